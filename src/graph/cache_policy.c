@@ -100,6 +100,7 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
     const char *kind = connection->graph->client_kind;
     const bool is_library = kind && strncmp(kind, "gfapi.", strlen("gfapi.")) == 0;
     const struct cache_options *missing = NULL;
+    bool has_fragments = false;
 
     /* The NFS server's volfile has no md-cache by default, and every reply needs attributes. */
     *ret_policy = (struct cache_policy){
@@ -112,6 +113,7 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
         const struct cache_options *options = xl->state;
         if (xl->type->children_hold == CHILDREN_HOLD_COPIES)
             ret_policy->reads_replicas = is_library;
+        has_fragments |= xl->type->children_hold == CHILDREN_HOLD_FRAGMENTS;
         if (xl->type == &xlator_performance_md_cache && !options->pass_through)
             apply_md_cache(xl, ret_policy);
         else if (xl->type == &xlator_performance_nl_cache && !options->pass_through)
@@ -124,6 +126,8 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
                  (xl->type == &xlator_performance_io_cache && !options->pass_through))
             apply_data_cache(xl, ret_policy);
     }
+    if (has_fragments) /* their data is read under a lock */
+        ret_policy->small_file_bytes = ret_policy->file_bytes_max = 0;
     ret_policy->missing_age_ns = missing ? missing->timeout_ns : ret_policy->metadata_age_ns;
     uint64_t bytes = (ret_policy->bytes_max ? ret_policy->bytes_max : DEFAULT_BYTES) +
                      (missing ? missing->bytes : 0);

@@ -7,7 +7,10 @@
 #include "graph/xlator.h"
 
 enum {
-    CACHE_XATTR_LIST_BYTES = 512
+    CACHE_XATTR_LIST_BYTES = 512,
+    /* The cache answers a request for a fragment's marks only if it has this value, the size of the
+     * xattr, under FRAGMENT_DIRTY_XATTR. Bricks ignore the value. */
+    CACHE_ACCEPTS_MARKS = 16,
 };
 
 /* An age is how long something is used without asking the brick; 0: it is not cached. Ages only

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "cluster/heal/heal_daemon.h"
+#include "fop/cache_lease.h"
 #include "fop/cluster_keys.h"
 #include "graph/dump.h"
 #include "graph/upcall.h"
@@ -66,7 +67,15 @@ static int disperse_readdir(struct disperse *disperse, struct call *call, enum f
         return cluster_readdir(&disperse->cluster, call, op, args, reply);
     struct readdirp_args in = *(const struct readdirp_args *)args;
     AUTO(dict) xdata = in.xdata = survey_request(in.xdata);
-    return xdata ? cluster_readdir(&disperse->cluster, call, op, &in, reply) : -ENOMEM;
+    if (!xdata || survey_accept_cached(xdata, true) < 0)
+        return -ENOMEM;
+    const int ret = cluster_readdir(&disperse->cluster, call, op, &in, reply);
+    /* The leases are those of one brick, which the next change may miss. */
+    if (call->cover && call->cover->name_until_ns != CACHE_UNLEASED)
+        cache_cover_lower(&call->cover->name_until_ns, 0);
+    if (call->cover && call->cover->attr_until_ns != CACHE_UNLEASED)
+        cache_cover_lower(&call->cover->attr_until_ns, 0);
+    return ret;
 }
 
 /* RCHECKSUM would be that of a fragment. No frontend sends ICREATE, NAMELINK or PUT. */

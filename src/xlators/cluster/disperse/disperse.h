@@ -74,6 +74,8 @@ struct verdict {
 
 /* A copy of xdata (may be NULL) that asks for the marks too. NULL: no memory. */
 struct dict *survey_request(const struct dict *xdata) nowait;
+/* Whether the connections' caches may answer that request. At first they may not. */
+must_check int survey_accept_cached(struct dict *request, bool accepts) nowait;
 /* Reads the replies of these bricks to such a request, or to an XATTROP on all marks. */
 void survey_read(const struct fanout *fan, brick_set bricks, struct survey *ret_survey) nowait;
 /* The bricks whose dirty mark has at least this unit. */

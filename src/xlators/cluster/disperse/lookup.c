@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* LOOKUP and STAT go to every brick with a request for the marks. One parallel round trip is enough
- * unless a file is being written: its size is then known only under its lock. */
+ * unless a file is being written: its size is then known only under its lock. The connections'
+ * caches may answer the first round, but no repetition. */
 #include "cluster/held_locks.h"
 #include "fop/cache_lease.h"
 #include "fop/cluster_keys.h"
@@ -110,10 +111,10 @@ static int inquiry_send(struct inquiry *inquiry, const void *args)
     *xdata = survey_request(*xdata);
     inquiry->view = view_connected(&inquiry->disperse->cluster, inquiry->call);
     inquiry->sent_ns = env_now_ns();
-    if (*xdata)
+    if (*xdata && survey_accept_cached(*xdata, true) == 0)
         inquiry->fan = view_fanout(&inquiry->view, inquiry->view.members, inquiry->op,
                                    &inquiry->in);
-    return inquiry->fan ? 0 : -ENOMEM;
+    return inquiry->fan ? survey_accept_cached(*xdata, false) : -ENOMEM;
 }
 
 static void inquiry_repeat(struct inquiry *inquiry, const struct disperse_burst *burst)

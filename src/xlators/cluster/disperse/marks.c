@@ -5,6 +5,7 @@
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "fop/migration.h"
+#include "graph/cache_policy.h"
 #include "xlators/cluster/disperse/disperse.h"
 
 /* The dirty mark is read first. It is cleared last, so a clean one vouches for the others. */
@@ -20,6 +21,11 @@ struct dict *survey_request(const struct dict *xdata)
             return NULL;
     dict_remove(request, "glusterfs.content"); /* it would be a fragment */
     return TAKE(request);
+}
+
+int survey_accept_cached(struct dict *request, bool accepts)
+{
+    return dict_set_uint(request, FRAGMENT_DIRTY_XATTR, accepts ? CACHE_ACCEPTS_MARKS : 0);
 }
 
 void survey_read(const struct fanout *fan, brick_set bricks, struct survey *ret_survey)

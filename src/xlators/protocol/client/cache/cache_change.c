@@ -34,6 +34,8 @@ static struct cache_node *take_over_locked(const struct change *change, const gf
     change_clock_tick(&cache->clock, cache_inode_lease(gfid));
     if (node && !is_known)
         cache_node_drop_inode(&cache->store, node);
+    if (is_known && change->footprint->name_count == 0) /* a commit names no mark that it sets */
+        node->known_keys &= ~cache->fragment_keys;
     return is_known ? node : NULL;
 }
 

@@ -47,6 +47,7 @@ struct cache {
     char *key[CACHE_KEYS_MAX]; /* the xattrs that have been asked for; never removed */
     unsigned key_count;
     uint64_t common_keys;    /* those that every request for attributes asks for */
+    uint64_t fragment_keys;  /* those of them that are the marks of a fragment */
     unsigned content_credit; /* lookups that may still fetch data which nobody has read */
     uint64_t migrated_ns;    /* when a file last left the brick; 0: never */
     uint64_t hits, misses, recalls;

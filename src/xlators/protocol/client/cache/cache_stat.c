@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "fop/fop_codec.h"
+#include "fop/fragments.h"
 #include "fop/migration.h"
 #include "xlators/protocol/client/cache/cache_parts.h"
 
@@ -44,6 +45,17 @@ static bool has_same_data(const struct iatt *a, const struct iatt *b)
     return a->size == b->size && a->mtime.sec == b->mtime.sec && a->mtime.nsec == b->mtime.nsec;
 }
 
+/* A rollback changes a fragment without a recall. A burst's mark precedes it, and recalls. */
+static bool may_roll_back(const struct cache *cache, const struct iatt *stat,
+                          const struct dict *xattrs)
+{
+    uint64_t dirty[2];
+
+    return cache->fragment_keys && S_ISREG(stat->mode) &&
+           words_get(xattrs, FRAGMENT_DIRTY_XATTR, dirty, sizeof(dirty)) == 0 &&
+           (dirty[0] >= DIRTY_RUNNING || dirty[1] >= DIRTY_RUNNING);
+}
+
 struct cache_node *cache_store_stat_locked(const struct cache_request *req, const struct iatt *stat,
                                            const struct dict *xattrs, uint64_t keys)
 {
@@ -62,7 +74,8 @@ struct cache_node *cache_store_stat_locked(const struct cache_request *req, cons
     node->stat = *stat;
     if (!node->has_lease)
         node->leased_ns = env_now_ns();
-    node->has_lease = node->has_stat = true;
+    node->has_lease = true;
+    node->has_stat = !may_roll_back(req->cache, stat, node->xattrs);
     node->object.stored_ns = req->now_ns;
     return node;
 }
@@ -177,7 +190,7 @@ static bool holds_fragments(const struct cache *cache)
     return xl->parent_count == 1 && xl->parents[0]->type->children_hold == CHILDREN_HOLD_FRAGMENTS;
 }
 
-/* The marks of fragments always come from the bricks. Leases still let the kernel keep names and
+/* For marks of fragments that must come from the brick. Leases still let the kernel keep names and
  * the attributes of directories and open files. */
 static int fetch_for_kernel(const struct cache_request *req, const struct query *query, void *reply)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Requests name the xattrs that they want in their xdata. Each name gets a bit, so that a node can
  * record cheaply which of them it knows, including those that the inode does not have. */
+#include "fop/fragments.h"
 #include "fop/migration.h"
 #include "xlators/protocol/client/cache/cache_parts.h"
 
@@ -25,9 +26,9 @@ static bool is_of_application(const char *key)
 
 static bool is_of_cluster(const char *key)
 {
-    return has_prefix(key, MARKS_PREFIX) || has_prefix(key, LAYOUT_XATTR) ||
-           has_prefix(key, "trusted.glusterfs.shard.") || strcmp(key, MIGRATION_XATTR) == 0 ||
-           strcmp(key, MIGRATION_SUPPORT_KEY) == 0;
+    return has_prefix(key, MARKS_PREFIX) || has_prefix(key, FRAGMENT_PREFIX) ||
+           has_prefix(key, LAYOUT_XATTR) || has_prefix(key, "trusted.glusterfs.shard.") ||
+           strcmp(key, MIGRATION_XATTR) == 0 || strcmp(key, MIGRATION_SUPPORT_KEY) == 0;
 }
 
 uint64_t cache_key_bit_locked(struct cache *cache, const char *key)
@@ -62,6 +63,13 @@ void cache_keys_want_locked(struct cache *cache, const char *comma_list)
             cache->common_keys |= cache_key_bit_locked(cache, key);
 }
 
+static bool accepts_cached_marks(const struct dict *xdata)
+{
+    int64_t value;
+
+    return dict_get_int(xdata, FRAGMENT_DIRTY_XATTR, &value) == 0 && value == CACHE_ACCEPTS_MARKS;
+}
+
 bool cache_keys_of_locked(struct cache *cache, const struct dict *xdata, uint64_t *ret_keys)
 {
     const struct dict_value *value;
@@ -72,9 +80,13 @@ bool cache_keys_of_locked(struct cache *cache, const struct dict *xdata, uint64_
         if (strcmp(key, "gfid-req") == 0 || strcmp(key, PARENT_LAYOUT_KEY) == 0 ||
             strcmp(key, CACHE_PROBE_KEY) == 0)
             continue;
+        const bool is_fragment_mark = has_prefix(key, FRAGMENT_PREFIX);
+        if (is_fragment_mark && !accepts_cached_marks(xdata))
+            return false;
         uint64_t bit = cache_key_bit_locked(cache, key);
         if (!bit)
             return false;
+        cache->fragment_keys |= is_fragment_mark ? bit : 0;
         *ret_keys |= bit;
         if (!(cache->common_keys & bit) && is_of_cluster(key))
             cache->common_keys |= bit;
