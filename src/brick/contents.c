@@ -22,6 +22,7 @@ enum {
     DENTS_BYTES = 4096,
     HANDLE_FOLDERS = 256,
     SAMPLE_FILES = 1024,        /* that each start looks at */
+    SAMPLE_FOLDERS = 4,         /* of HANDLE_FOLDERS, for an estimate */
     SAMPLE_DIRECTORY_COST = 32, /* in files; this also bounds the recursion */
 };
 
@@ -163,6 +164,34 @@ int brick_was_emptied(int root)
         return MIN(ret, 0);
     ret = names_search(root, ".", is_of_volume);
     return ret < 0 ? ret : handles_search(root, ret ? has_orphans_in : has_handles_in);
+}
+
+static uint64_t names_count(int parent, const char *path)
+{
+    AUTO_FD dir = brick_folder_open(parent, path);
+    struct dir_reader reader = { .fd = dir };
+    uint64_t count = 0;
+
+    while (dir_reader_next(&reader))
+        count++;
+    return count;
+}
+
+/* Gfids are random, apart from a few in the first folder. */
+uint64_t brick_estimate_inodes(int root)
+{
+    char path[sizeof(BRICK_STORE "/00")];
+    uint64_t count = 0;
+    unsigned folders = 0;
+
+    while (folders < SAMPLE_FOLDERS && count < SAMPLE_FILES) {
+        snprintf(path, sizeof(path), BRICK_STORE "/%02x", ++folders);
+        AUTO_FD dir = brick_folder_open(root, path);
+        struct dir_reader reader = { .fd = dir };
+        for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));)
+            count += names_count(dir, entry->d_name);
+    }
+    return count * HANDLE_FOLDERS / folders;
 }
 
 struct sample {

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "core/log.h"
+#include "mgmt/commands/progress.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/data/bitrot/bitrot.h"
@@ -19,6 +20,7 @@
 #include "mgmt/snapshots/slot.h"
 #include "mgmt/store.h"
 #include "mgmt/topology.h"
+#include "rpc/human.h"
 
 enum {
     PROBE_LIMIT_S = 30,
@@ -299,8 +301,29 @@ static int capture(struct creation *creation)
                                           ATTEMPTS_MAX);
 }
 
+/* Keeps the command's caller waiting. The snapshot goes on even if that has gone. */
+static void copies_report(const json_t *replies, uint64_t elapsed_ns)
+{
+    double least = 1; /* the share that the slowest brick has copied */
+
+    for (size_t i = 0; i < json_array_size(replies); i++) {
+        const json_t *reply = json_array_get(replies, i);
+        const int64_t total = command_number(reply, "total", 0);
+        if (total > 0 && !command_truth(reply, "done"))
+            least = MIN(least, (double)command_number(reply, "copied", 0) / (double)total);
+    }
+    if (least <= 0 || least >= 1) {
+        (void)!progress_note("Copying the bricks");
+        return;
+    }
+    const double left_s = (double)elapsed_ns / NS_PER_S * (1 - least) / least;
+    (void)!progress_note("Copying the bricks: %d%%, about %s left", (int)(100 * least),
+                         human_seconds(1 + (long long)MIN(left_s, (double)INT32_MAX)).text);
+}
+
 static int copies_finish(struct operation *operation)
 {
+    const uint64_t began_ns = env_now_ns();
     json_auto_t *replies = NULL;
     bool is_done = false;
     int ret = 0;
@@ -309,6 +332,7 @@ static int copies_finish(struct operation *operation)
         ret = snapshots_are_ending()
                   ? refuse(&operation->change, "glusterd is stopping")
                   : phase_run(operation, "finish", is_unfinished, SYNC_LIMIT_S, &replies);
+        copies_report(replies, env_now_ns() - began_ns);
         is_done = true;
         for_each_entry(entry, operation->record) {
             if (command_truth(json_array_get(replies, entry_index), "done"))

@@ -275,13 +275,23 @@ static int release(struct posix *posix, json_t *answer)
     return ret;
 }
 
+static int counts_add(const struct copy *copy, json_t *answer)
+{
+    uint64_t done, total;
+
+    copy_progress(copy, &done, &total);
+    json_t *counts = json_pack("{s:I, s:I}", "copied", (json_int_t)done, "total",
+                               (json_int_t)total);
+    return json_object_update_new(answer, counts) < 0 ? -ENOMEM : 0;
+}
+
 static int progress(struct capture *capture, json_t *answer)
 {
     const char *stray = NULL;
     int ret = capture->copy ? copy_result(capture->copy, &stray) : -ESTALE;
 
     if (ret == -EINPROGRESS)
-        return 0;
+        return counts_add(capture->copy, answer);
     if (stray)
         json_object_set_new(answer, "stray", json_string(stray) ?: json_string("?"));
     else if (ret == 0)

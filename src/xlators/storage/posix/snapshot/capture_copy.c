@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "brick/contents.h"
 #include "brick/dir_reader.h"
 #include "fop/fop_codec.h"
 #include "graph/footprint.h"
@@ -50,6 +51,7 @@ struct copy {
     struct new_brick to;
     _Atomic int error;
     _Atomic bool is_walked, is_finished;
+    _Atomic uint64_t names_done, names_total;
     struct frwlock running;
     pthread_mutex_t stripes[STRIPES], mutex;
     void *tree; /* of records, for tsearch */
@@ -417,6 +419,7 @@ static int live_entry_add(struct walk *walk, const char *name)
 
     if (!is_entry(&parent, name))
         return 0;
+    copy->names_done++;
     int ret = entry_read(copy, walk->live, name, &entry);
     if (is_recorded(copy, &parent, name))
         return 0;
@@ -500,8 +503,22 @@ static bool goes_on(struct copy *copy)
     return !copy->error;
 }
 
+static void estimate_job(void *arg)
+{
+    struct copy *copy = arg;
+
+    copy->names_total = brick_estimate_inodes(copy->posix->root_fd);
+}
+
+void copy_progress(const struct copy *copy, uint64_t *ret_done, uint64_t *ret_total)
+{
+    *ret_done = copy->names_done;
+    *ret_total = copy->is_walked ? *ret_done : MAX(*ret_done, (uint64_t)copy->names_total);
+}
+
 void copy_walk(struct copy *copy)
 {
+    hop(pool_default(), estimate_job, copy);
     copy_fail(copy,
               directory_append(&copy->directories, &copy->directory_count, &copy->directory_room,
                                &(struct directory){ .gfid = gfid_root }));

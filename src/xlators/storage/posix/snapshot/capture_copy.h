@@ -22,6 +22,8 @@ void copy_fail(struct copy *copy, int error) nowait;
 void copy_preserve(struct copy *copy, enum fop op, const void *args);
 /* Copies everything else. */
 void copy_walk(struct copy *copy);
+/* The names that the walk has passed, and an estimate of their total. */
+void copy_progress(const struct copy *copy, uint64_t *ret_done, uint64_t *ret_total) nowait;
 /* Puts the directories together. */
 void copy_finish(struct copy *copy);
 /* -EINPROGRESS until then. If an entry was not made through the volume, *ret_stray is its name. */
