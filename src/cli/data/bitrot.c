@@ -10,6 +10,7 @@
 #include "core/env.h"
 #include "core/quantity.h"
 #include "rpc/command.h"
+#include "rpc/human.h"
 
 #define RULE "========================================================="
 
@@ -120,6 +121,10 @@ static void node_show(const json_t *node)
         say("Progress: %lld%%\n", number_of(node, "percent"));
     if (command_truth(node, "signing"))
         say("Signing: in progress\n");
+    if (number_of(node, "scan-percent") > 0)
+        say("Searched for unsigned files: %lld%%\n", number_of(node, "scan-percent"));
+    if (number_of(node, "left-s") > 0)
+        say("Estimated time left: %s\n", human_seconds(number_of(node, "left-s")).text);
     if (number_of(node, "repaired") > 0)
         say("Repaired blocks: %lld\n", number_of(node, "repaired"));
 }

@@ -141,6 +141,9 @@ static void state_add(json_t *node, const json_t *state, const struct brick *bri
         field_add(node, sums[i], field_number(state, sums[i]));
     field_keep(node, state, "ended", true);
     field_keep(node, state, "duration", false);
+    field_keep(node, state, "left-s", false);
+    if (command_truth(state, "scanning"))
+        field_keep(node, state, "scan-percent", true);
     if (command_truth(state, "scrubbing")) {
         field_put(node, "scrubbing", json_true());
         field_keep(node, state, "percent", true);

@@ -153,7 +153,7 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
     writer_fini(&blocks);
     HOLD(&bitrot->mutex);
     const struct progress *progress = &bitrot->progress;
-    return json_pack("{s:I, s:b, s:i, s:b, s:I, s:I, s:I, s:I, s:I, s:i, s:I, s:I, s:O*}",
+    return json_pack("{s:I, s:b, s:i, s:b, s:I, s:I, s:I, s:I, s:I, s:i, s:I, s:I, s:O*, s:I, s:i}",
                      "generation", (json_int_t)bitrot->generation, "scrubbing",
                      progress->is_scrubbing || bitrot->wants_scrub, "percent",
                      progress->is_scrubbing
@@ -165,7 +165,9 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
                      "ended", (json_int_t)progress->ended_s, "duration",
                      (json_int_t)progress->duration_s, "damaged", MAX(damaged, 0), "detected",
                      (json_int_t)bitrot->detected, "repaired", (json_int_t)progress->repaired,
-                     "files", files);
+                     "files", files, "left-s", (json_int_t)sweep_left_locked(bitrot),
+                     "scan-percent",
+                     bitrot->is_scanning ? (int)(bitrot->pace.done * 100 / CENSUS_BUCKETS) : 0);
 }
 
 static void wake(struct bitrot *bitrot, bool wants_scrub)

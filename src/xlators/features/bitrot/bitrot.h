@@ -36,7 +36,8 @@ struct progress {
     uint64_t began_s, ended_s;     /* of the running or last scrub; ended_s of the last, or 0 */
     uint64_t duration_s, repaired; /* of the last scrub; blocks ever */
     gfid_t last;                   /* that the running scrub has finished */
-    uint64_t doubted_s; /* when it last failed to check a file, or to record a bad block */
+    uint64_t doubted_s;   /* when it last failed to check a file, or to record a bad block */
+    uint64_t scan_bucket; /* where the next scan begins */
 };
 
 struct bitrot {
@@ -72,6 +73,10 @@ struct bitrot {
     bool wants_scrub, is_scanning, is_signing;
     uint64_t owed_ns;   /* of rest, for the throttle */
     uint64_t stopped_s; /* when this process last left a scrub unfinished */
+    struct {
+        uint64_t began_ns;
+        uint32_t done, total; /* buckets */
+    } pace;                   /* of the running scrub or scan, since it began or resumed */
 };
 
 static inline bool may_have_bad(const struct bitrot *bitrot)
@@ -287,4 +292,6 @@ must_check int progress_open(struct bitrot *bitrot);
 void progress_close(struct bitrot *bitrot);
 /* Whether a scrub has ended within a day, and nothing has gone unchecked since it began. */
 bool scrub_is_fresh(struct bitrot *bitrot) nowait;
+/* The estimated seconds until the running scrub or scan ends; 0: unknown. */
+uint64_t sweep_left_locked(const struct bitrot *bitrot) nowait;
 fiber_fn scrubber_run;

@@ -43,8 +43,11 @@ bool throttle(struct bitrot *bitrot, uint64_t began_ns, bool may_pause)
                fcond_wait_until(&bitrot->changed, &bitrot->mutex, "scrub throttle", until_ns) == 0)
             ;
     }
-    while (may_pause && bitrot->is_paused && !bitrot->is_stopping)
+    while (may_pause && bitrot->is_paused && !bitrot->is_stopping) {
+        const uint64_t paused_ns = env_now_ns();
         fcond_wait(&bitrot->changed, &bitrot->mutex, "scrub resume");
+        bitrot->pace.began_ns += env_now_ns() - paused_ns;
+    }
     return !bitrot->is_stopping;
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Goes through all handles in gfid order, which renames do not disturb. A scrub checks and signs,
- * and goes on after a restart. A scan only signs, when the signer's queue may have missed files. */
+ * and goes on after a restart. A scan only signs, when the signer's queue may have missed files.
+ * It goes on after a restart too, and then wraps around, because the queue was lost. */
 #include <endian.h>
 #include <errno.h>
 
@@ -11,11 +12,13 @@
 enum {
     PROGRESS_WORDS = offsetof(struct progress, last) / sizeof(uint64_t),
     SAVE_EVERY_S = 10,
+    SAVE_EVERY_BUCKETS = CENSUS_BUCKETS / 32, /* if they had a few files */
+    SAVE_FILES_MIN = 16,
     RETRY_S = 60,
     FRESH_S = 24 * 3600,
     LOOK_EVERY_S = 600, /* the clock may be set */
 };
-static_assert(sizeof(struct progress) == 96, "as on disk");
+static_assert(sizeof(struct progress) == 104, "as on disk");
 
 static uint64_t now_s(void)
 {
@@ -33,6 +36,7 @@ static void progress_swap(struct progress *progress)
         words[i] = htobe64(words[i]);
     memcpy(progress, words, sizeof(words));
     progress->doubted_s = htobe64(progress->doubted_s);
+    progress->scan_bucket = htobe64(progress->scan_bucket);
 }
 
 static int progress_write(struct bitrot *bitrot)
@@ -55,7 +59,7 @@ int progress_open(struct bitrot *bitrot)
     struct progress *progress = &bitrot->progress;
     AUTO_FD fd = env_openat(home->dir, SUMS_PROGRESS_FILE, O_RDONLY | O_CLOEXEC, 0);
 
-    progress->doubted_s = 0; /* earlier releases have not stored it */
+    progress->doubted_s = progress->scan_bucket = 0; /* earlier releases have not stored them */
     if (fd >= 0 && file_read_at(fd, progress, sizeof(*progress), 0) >=
                        (ssize_t)offsetof(struct progress, doubted_s))
         progress_swap(progress);
@@ -94,7 +98,9 @@ struct sweep {
     struct bitrot *bitrot;
     bool is_scrub;
     gfid_t last;
+    uint32_t first; /* bucket */
     uint64_t saved_ns;
+    uint32_t saved_done, unsaved_files;
     unsigned pruned; /* first bytes of gfids */
 };
 
@@ -129,6 +135,42 @@ static void unreadable_hop(void *arg)
     damage_note(file->bitrot, file->gfid);
 }
 
+/* Returns how many buckets the sweep has passed. */
+static uint32_t position_note(const struct sweep *sweep, uint32_t bucket)
+{
+    struct bitrot *bitrot = sweep->bitrot;
+    HOLD(&bitrot->mutex);
+
+    if (!sweep->is_scrub)
+        bitrot->progress.scan_bucket = bucket;
+    bitrot->pace.done = (bucket + CENSUS_BUCKETS - sweep->first) % CENSUS_BUCKETS;
+    return bitrot->pace.done;
+}
+
+static void sweep_advance(struct sweep *sweep, const gfid_t *gfid)
+{
+    const uint32_t done = position_note(sweep, census_bucket_of(gfid));
+    const bool is_far = ++sweep->unsaved_files >= SAVE_FILES_MIN &&
+                        done - sweep->saved_done >= SAVE_EVERY_BUCKETS;
+
+    if (!is_far && env_now_ns() - sweep->saved_ns <= SAVE_EVERY_S * NS_PER_S)
+        return;
+    sweep->saved_ns = env_now_ns();
+    sweep->saved_done = done;
+    sweep->unsaved_files = 0;
+    hop(pool_default(), save_hop, sweep->bitrot);
+}
+
+uint64_t sweep_left_locked(const struct bitrot *bitrot)
+{
+    const uint64_t done = bitrot->pace.done;
+
+    if (done == 0 || (bitrot->is_paused && !bitrot->is_scanning))
+        return 0;
+    const uint64_t bucket_ns = (env_now_ns() - bitrot->pace.began_ns) / done;
+    return 1 + bucket_ns * (bitrot->pace.total - done) / NS_PER_S;
+}
+
 static int record_visit(struct sweep *sweep, const struct census_record *record)
 {
     struct bitrot *bitrot = sweep->bitrot;
@@ -149,13 +191,9 @@ static int record_visit(struct sweep *sweep, const struct census_record *record)
         log_warn(bitrot->xl, ret, "cannot check gfid %s", gfid_format(&record->gfid, text));
     if (ret == -EIO)
         hop(pool_default(), unreadable_hop, &(struct unreadable){ bitrot, &record->gfid });
-    if (!sweep->is_scrub)
-        return 0;
-    progress_note(bitrot, &record->gfid, ret);
-    if (env_now_ns() - sweep->saved_ns > SAVE_EVERY_S * NS_PER_S) {
-        sweep->saved_ns = env_now_ns();
-        hop(pool_default(), save_hop, bitrot);
-    }
+    if (sweep->is_scrub)
+        progress_note(bitrot, &record->gfid, ret);
+    sweep_advance(sweep, &record->gfid);
     return 0;
 }
 
@@ -166,16 +204,15 @@ static void prune_hop(void *arg)
     tables_prune(&sweep->bitrot->home, sweep->pruned++);
 }
 
-static int sweep_run(struct sweep *sweep)
+static int buckets_visit(struct sweep *sweep, uint32_t bucket, uint32_t end)
 {
     struct bitrot *bitrot = sweep->bitrot;
     int ret = 0;
 
-    sweep->saved_ns = env_now_ns();
-    for (uint32_t bucket = census_bucket_of(&sweep->last); ret == 0 && bucket < CENSUS_BUCKETS;) {
+    while (ret == 0 && bucket < end) {
         const uint64_t began_ns = env_now_ns();
         struct census_batch batch;
-        ret = census_scan(bitrot->census, &bucket, CENSUS_BUCKETS, &batch);
+        ret = census_scan(bitrot->census, &bucket, end, &batch);
         while (sweep->is_scrub && sweep->pruned < bucket >> 8)
             hop(pool_default(), prune_hop, sweep);
         if (!throttle(bitrot, began_ns, sweep->is_scrub))
@@ -185,6 +222,30 @@ static int sweep_run(struct sweep *sweep)
         census_batch_fini(&batch);
     }
     return ret;
+}
+
+static int sweep_run(struct sweep *sweep)
+{
+    const int ret = buckets_visit(sweep, sweep->first, CENSUS_BUCKETS);
+
+    return ret < 0 || sweep->is_scrub ? ret : buckets_visit(sweep, 0, sweep->first);
+}
+
+static struct sweep sweep_begin_locked(struct bitrot *bitrot, bool is_scrub)
+{
+    const struct progress *progress = &bitrot->progress;
+    const struct sweep sweep = {
+        .bitrot = bitrot,
+        .is_scrub = is_scrub,
+        .last = is_scrub ? progress->last : gfid_null,
+        .first = is_scrub ? census_bucket_of(&progress->last)
+                          : (uint32_t)(progress->scan_bucket % CENSUS_BUCKETS),
+        .saved_ns = env_now_ns(),
+    };
+
+    bitrot->pace.began_ns = sweep.saved_ns;
+    bitrot->pace.total = CENSUS_BUCKETS - (is_scrub ? sweep.first : 0);
+    return sweep;
 }
 
 /* What a scrub has checked before a long pause may have gone bad since. */
@@ -214,8 +275,7 @@ static bool sweep_await(struct bitrot *bitrot, uint64_t not_before_ns, struct sw
         }
         const bool scrubs = progress->is_scrubbing && !bitrot->is_paused;
         if (may_run && (scrubs || bitrot->needs_scan)) {
-            *ret_sweep = (struct sweep){ bitrot, scrubs, scrubs ? progress->last : gfid_null, 0,
-                                         0 };
+            *ret_sweep = sweep_begin_locked(bitrot, scrubs);
             bitrot->needs_scan &= !gfid_is_null(&ret_sweep->last);
             bitrot->wants_scrub &= !scrubs;
             bitrot->is_scanning = !scrubs;
@@ -237,6 +297,7 @@ static void sweep_end(const struct sweep *sweep, int ret)
     HOLD(&sweep->bitrot->mutex);
 
     sweep->bitrot->is_scanning = false;
+    sweep->bitrot->pace.done = 0;
     sweep->bitrot->needs_scan |= ret < 0 && gfid_is_null(&sweep->last);
     if (ret < 0 && sweep->is_scrub)
         sweep->bitrot->stopped_s = now_s();
