@@ -6,6 +6,7 @@
 #include "fop/migration.h"
 #include "fop/rebalance_state.h"
 #include "xlators/cluster/distribute/layout.h"
+#include "xlators/cluster/distribute/rebalance/cursor.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -34,6 +35,20 @@ static void try_locks(const uint8_t *data, size_t size)
         assert(lock.owner_bytes <= LKOWNER_BYTES_MAX && (i + 1) * sizeof(lock) <= size);
 }
 
+static void try_cursor(const uint8_t *data, size_t size)
+{
+    struct reader r = reader_of((uint8_t *)data, size);
+    struct rebalance_cursor cursor;
+    struct writer w = { 0 };
+
+    if (rebalance_cursor_decode(&r, &cursor) < 0)
+        return;
+    rebalance_cursor_encode(&cursor, &w);
+    assert(w.used <= size && memcmp(w.data, data, w.used) == 0);
+    writer_fini(&w);
+    pending_dirs_fini(&cursor.pending);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     AUTO_FREE char *text = strndup(size ? (const char *)data : "", size);
@@ -42,6 +57,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     try_layout(data, size);
     try_locks(data, size);
+    if (size > 0)
+        try_cursor(data, size);
     if (migration_record_parse(text, &record) == 0)
         assert(record.mode <= 07777 && strlen(text) < MIGRATION_RECORD_SIZE);
     if (rebalance_state_parse(text, &state) == 0)

@@ -192,13 +192,12 @@ static void run_round(struct rebalance *rebalance, bool is_first)
     rebalance->is_interrupted = survey(rebalance, &local) < 0;
     if (rebalance->is_interrupted)
         return;
-    rebalance->scanned = rebalance->misplaced = rebalance->moved = rebalance->retries = 0;
-    rebalance->work_total = rebalance->work_done = 0;
-    rebalance->state.failures = rebalance->state.skipped = 0;
+    rebalance_round_begin(rebalance);
+    rebalance->work_before = rebalance->work_done;
     rebalance->state.note[0] = '\0';
     if (local > 0 && is_first)
         await_clients(rebalance);
-    if (local > 0)
+    if (local > 0 && rebalance->pass == PASS_LINK)
         rebalance_pass(rebalance, PASS_LINK);
     rebalance->moving_since_ns = env_now_ns();
     if (rebalance->misplaced > 0)
@@ -222,13 +221,14 @@ static void save(struct rebalance *rebalance, uint64_t elapsed_ns)
 {
     struct rebalance_state *state = &rebalance->state;
     double done = (double)rebalance->work_done, total = (double)rebalance->work_total;
+    const double recent = done - (double)rebalance->work_before;
 
     state->run_ms += elapsed_ns / NS_PER_MS;
     state->percent = total > done ? (uint64_t)(100 * done / total) : 0;
     state->left_s = 0;
-    if (done > 0 && total > done)
+    if (recent > 0 && total > done)
         state->left_s = 1 + (uint64_t)((double)(env_now_ns() - rebalance->moving_since_ns) /
-                                       NS_PER_S * (total - done) / done);
+                                       NS_PER_S * (total - done) / recent);
     struct rebalance_state shown = *state;
     if (rebalance->edited_path &&
         env_now_ns() > rebalance->edited_since_ns + LOCK_NOTE_S * NS_PER_S)
@@ -257,6 +257,7 @@ static void run_rounds(void *arg)
                        (rebalance->is_interrupted ? 1 : PAUSE_MAX_S) * NS_PER_S);
         if (rebalance->is_interrupted)
             continue;
+        rebalance_cursor_drop(rebalance);
         rebalance->state.status = outcome(rebalance, ++rounds);
         if (rebalance->moved > 0)
             pause_ns = 0;
@@ -266,7 +267,7 @@ static void run_rounds(void *arg)
 
 static void run_task(struct rebalance *rebalance)
 {
-    rebalance->is_running = true;
+    rebalance->is_running = rebalance->may_resume = true;
     if (fiber_start("rebalance", run_rounds, rebalance) < 0)
         return;
     for (bool is_last = false; !is_last;) {
@@ -321,7 +322,9 @@ int dht_rebalance_start(struct dht *dht)
     pacer_init(&rebalance->pacer);
     fgroup_init(&rebalance->workers, 0);
     rebalance->state_file = strdup(state_file);
-    return rebalance->state_file
+    if (asprintf(&rebalance->cursor_file, "%s.cursor", state_file) < 0)
+        rebalance->cursor_file = NULL;
+    return rebalance->state_file && rebalance->cursor_file
                ? fgroup_start(&dht->background, "rebalance-task", serve, rebalance)
                : -ENOMEM;
 }
@@ -332,6 +335,8 @@ void dht_rebalance_free(struct rebalance *rebalance)
         return;
     fgroup_fini(&rebalance->workers);
     pacer_fini(&rebalance->pacer);
+    pending_dirs_fini(&rebalance->pending);
+    free(rebalance->cursor_file);
     free(rebalance->state_file);
     free(rebalance);
 }

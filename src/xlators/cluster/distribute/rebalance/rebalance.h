@@ -3,22 +3,18 @@
  * brick. All of it runs on one lane, so nothing here needs a lock.
  *
  * A link pass gives each directory a new layout, creates the linkto files that the local files now
- * need, and counts them. A move pass migrates them. Both can be repeated at any time, which is how
- * a task resumes after a crash. */
+ * need, and counts them. A move pass migrates them. Both can be repeated at any time, so after
+ * a crash a task resumes from its latest cursor. */
 #pragma once
 
 #include "fop/rebalance_state.h"
 #include "graph/pacer.h"
+#include "xlators/cluster/distribute/rebalance/cursor.h"
 #include "xlators/cluster/distribute/rebalance/migrate.h"
-
-enum pass_kind {
-    PASS_LINK,
-    PASS_MOVE
-};
 
 struct rebalance {
     struct dht *dht;
-    char *state_file;
+    char *state_file, *cursor_file;
     enum rebalance_kind kind;
     struct rebalance_state state;
     bool is_local[SUBVOLS_MAX]; /* by index */
@@ -26,10 +22,16 @@ struct rebalance {
     bool is_running;
     int save_error;
     uint64_t work_total, work_done, moving_since_ns;
+    uint64_t work_before; /* was done at moving_since_ns */
+    uint64_t save_ns;     /* when the next cursor is due */
+    bool may_resume;      /* the file may have a cursor of the current round */
+    bool is_resumed;
 
     /* of the current pass */
     enum pass_kind pass;
+    struct pending_dirs pending;
     bool is_interrupted;
+    bool has_tidied; /* the move pass has met what an interrupted migration left */
     uint64_t scanned, misplaced, moved, retries, problems;
     struct fgroup workers;
     uint32_t worker_count;
@@ -53,12 +55,23 @@ bool rebalance_note_foreign_clients(struct rebalance *rebalance);
 void rebalance_report(struct rebalance *rebalance, struct inode *dir, const char *name, int error);
 
 /* --- rebalance_crawl.c --- */
+/* Begins at the root, unless directories are pending. */
 void rebalance_pass(struct rebalance *rebalance, enum pass_kind pass);
+
+/* --- rebalance_resume.c --- */
+/* Sets the pass, the pending directories and the counters: from the cursor, or for a new round. */
+void rebalance_round_begin(struct rebalance *rebalance);
+/* Between two directories. It does nothing unless a save is due. */
+void rebalance_cursor_save(struct rebalance *rebalance);
+void rebalance_cursor_drop(struct rebalance *rebalance);
 
 /* --- rebalance_file.c --- */
 /* Starts what the pass has to do for an entry of a local subvolume, waiting for a free worker. */
 must_check int rebalance_file(struct rebalance *rebalance, const struct dir_view *dir,
                               struct subvol *subvol, const struct dirent_entry *entry);
+/* Adds the directories of the running jobs. */
+must_check int rebalance_jobs_push(const struct rebalance *rebalance, struct pending_dirs *dirs)
+    nowait;
 /* Forgets the hard links whose names were not all met. */
 void rebalance_links_clear(struct rebalance *rebalance) nowait;
 /* A file waits for its other names. If they turn up, the next round starts without the note. */

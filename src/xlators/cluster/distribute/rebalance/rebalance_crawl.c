@@ -12,25 +12,11 @@
 
 struct crawl {
     struct rebalance *rebalance;
-    gfid_t *pending; /* a stack of directories */
-    size_t count, size;
+    bool has_only_files;
     struct dir_view dir;
     struct subvol *subvol; /* that is being listed */
     struct seen subdirs;
 };
-
-static int push(struct crawl *crawl, const gfid_t *gfid)
-{
-    if (crawl->count == crawl->size) {
-        gfid_t *larger = reallocarray(crawl->pending, 2 * crawl->size + 64, sizeof(*larger));
-        if (!larger)
-            return -ENOMEM;
-        crawl->pending = larger;
-        crawl->size = 2 * crawl->size + 64;
-    }
-    crawl->pending[crawl->count++] = *gfid;
-    return 0;
-}
 
 static int visit_subdir(struct crawl *crawl, const struct dirent_entry *entry)
 {
@@ -46,7 +32,7 @@ static int visit_subdir(struct crawl *crawl, const struct dirent_entry *entry)
     /* Creates it where it is missing. If it has been renamed, its own visit does that. */
     if (crawl->rebalance->pass == PASS_LINK)
         (void)!dht_dir_lookup(crawl->rebalance->dht, &admin, &args, &entry->stat->gfid, &found);
-    return push(crawl, &entry->stat->gfid);
+    return pending_dirs_push(&crawl->rebalance->pending, &entry->stat->gfid, false);
 }
 
 /* An entry has no attributes if it was put on the brick by hand, or is just changing. */
@@ -82,7 +68,7 @@ static int visit_entry(struct dirent_entry *entry, void *arg)
         return -ECANCELED;
     int ret = gfid_is_null(&entry->stat->gfid) ? identify(crawl, entry) : 0;
     if (ret == 0 && S_ISDIR(entry->stat->mode))
-        ret = visit_subdir(crawl, entry);
+        ret = crawl->has_only_files ? 0 : visit_subdir(crawl, entry);
     else if (ret == 0 && rebalance->is_local[crawl->subvol->index])
         ret = rebalance_file(rebalance, &crawl->dir, crawl->subvol, entry);
     if (ret < 0)
@@ -251,16 +237,34 @@ static int visit_dir(struct crawl *crawl, struct inode *dir)
     return edit_layout(crawl, mark_done, &finish);
 }
 
+/* Tidying may have given a file its data back, after the listing had passed it. */
+static int visit_pending(struct crawl *crawl, struct inode *dir)
+{
+    struct rebalance *rebalance = crawl->rebalance;
+
+    rebalance->has_tidied = false;
+    const int ret = visit_dir(crawl, dir);
+    if (ret < 0 || !rebalance->has_tidied)
+        return ret;
+    fgroup_wait(&rebalance->workers, NULL, NULL);
+    crawl->has_only_files = true;
+    return visit_dir(crawl, dir);
+}
+
 void rebalance_pass(struct rebalance *rebalance, enum pass_kind pass)
 {
+    struct pending_dirs *pending = &rebalance->pending;
     struct crawl crawl = { .rebalance = rebalance };
 
     rebalance->pass = pass;
-    rebalance->is_interrupted |= push(&crawl, &gfid_root) < 0;
-    while (crawl.count > 0 && rebalance_goes_on(rebalance)) {
-        AUTO(inode)
-        dir = inode_get(rebalance->dht->xl->graph->inodes, &crawl.pending[--crawl.count]);
-        int ret = dir ? visit_dir(&crawl, dir) : 0;
+    if (pending->count == 0)
+        rebalance->is_interrupted |= pending_dirs_push(pending, &gfid_root, false) < 0;
+    while (pending->count > 0 && rebalance_goes_on(rebalance)) {
+        rebalance_cursor_save(rebalance);
+        const struct pending_dir next = pending->list[--pending->count];
+        AUTO(inode) dir = inode_get(rebalance->dht->xl->graph->inodes, &next.gfid);
+        crawl.has_only_files = next.has_only_files;
+        int ret = dir ? visit_pending(&crawl, dir) : 0;
         rebalance->is_interrupted |= !dir;
         if (ret < 0 && !dht_is_absent(ret))
             rebalance_report(rebalance, dir, NULL, ret);
@@ -268,5 +272,5 @@ void rebalance_pass(struct rebalance *rebalance, enum pass_kind pass)
     fgroup_wait(&rebalance->workers, NULL, NULL);
     rebalance_links_clear(rebalance);
     dir_view_fini(&crawl.dir);
-    free(crawl.pending);
+    pending_dirs_fini(pending);
 }

@@ -112,7 +112,9 @@ static int tidy_linkto(struct file_job *job)
     ret = dht_recover(migration->dht, migration->source, &migration->stat.gfid);
     if (ret >= 0)
         ret = dht_linkto_remove(&admin, migration->source, &job->entry);
-    return ret == -EBUSY ? -EAGAIN : ret; /* it has the data again */
+    if (ret != -EBUSY)
+        return ret;
+    return job->rebalance->pass == PASS_LINK ? -EAGAIN : 0; /* it has the data again */
 }
 
 /* Under the new layout, lookups might not lead to the file that has the mark. */
@@ -242,6 +244,20 @@ static void job_run(void *arg)
     free(job);
 }
 
+int rebalance_jobs_push(const struct rebalance *rebalance, struct pending_dirs *dirs)
+{
+    const struct inode *previous = NULL; /* the jobs of one directory are neighbours */
+    int ret = 0;
+
+    for (const struct file_job *job = LIST_FIRST(&rebalance->jobs); job && ret == 0;
+         job = LIST_NEXT(job, link)) {
+        if (job->entry.parent != previous)
+            ret = pending_dirs_push(dirs, &job->entry.parent->gfid, true);
+        previous = job->entry.parent;
+    }
+    return ret;
+}
+
 /* Two names of one file are never handled at once. */
 static bool may_start(void *arg)
 {
@@ -275,6 +291,7 @@ int rebalance_file(struct rebalance *rebalance, const struct dir_view *dir, stru
                  should_move(rebalance, subvol, entry->stat);
     bool is_linking = rebalance->pass == PASS_LINK;
     bool is_marked = is_linking && dht_replace_is_marked(entry->dict, dir->inode, entry->name);
+    bool is_leftover = !is_linking && rebalance->is_resumed && is_linkto && !is_placed;
     uint64_t work = moves ? entry->stat->blocks * 512 + FILE_WORK : 0;
 
     if (hashed < 0)
@@ -286,8 +303,9 @@ int rebalance_file(struct rebalance *rebalance, const struct dir_view *dir, stru
         rebalance->work_total += work;
     }
     if (is_linking ? is_placed && !is_marked && !(is_linkto && rebalance->kind == REBALANCE_REMOVE)
-                   : !moves)
+                   : !moves && !is_leftover)
         return 0;
+    rebalance->has_tidied |= is_leftover;
     size_t name_size = strlen(entry->name) + 1;
     struct file_job *job = malloc(sizeof(*job) + name_size);
     if (!job)

@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Saves a round's cursor between two directories, and resumes from it. An older cursor, or none,
+ * only repeats work. */
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "brick/own_files.h"
+#include "fop/topology_wire.h"
+#include "xlators/cluster/distribute/rebalance/rebalance.h"
+
+enum {
+    SAVE_MS_MIN = 100,
+    SAVE_MS_MAX = 30000,
+    SAVE_PARTS = 50, /* in between, a save follows this part of the task's time so far */
+    SAVE_COSTS = 10, /* and at least so many times what the last one took */
+};
+
+static uint64_t *counter_at(struct rebalance *rebalance, size_t index)
+{
+    uint64_t *const counters[CURSOR_COUNTERS] = {
+        &rebalance->scanned,        &rebalance->misplaced,     &rebalance->moved,
+        &rebalance->retries,        &rebalance->work_total,    &rebalance->work_done,
+        &rebalance->state.failures, &rebalance->state.skipped,
+    };
+
+    return counters[index];
+}
+
+static uint64_t epoch_of(const struct dht *dht)
+{
+    const struct xlator *xl = dht->xl;
+
+    while (xl->child_count > 0)
+        xl = xl->children[0];
+    HOLD(&xl->graph->shown);
+    return strtoull(option_set_get(&xl->options, TOPOLOGY_OPTION) ?: "0", NULL, 10);
+}
+
+/* --- the file --------------------------------------------------------------------------------- */
+
+struct cursor_file {
+    const char *path;
+    uint8_t *data;
+    size_t bytes;
+    int ret;
+};
+
+static void read_hop(void *arg)
+{
+    struct cursor_file *file = arg;
+    AUTO_FD fd = env_openat(AT_FDCWD, file->path, O_RDONLY | O_CLOEXEC, 0);
+
+    file->ret = fd < 0 ? fd : file_read_all(fd, &file->data, &file->bytes);
+}
+
+static void write_hop(void *arg)
+{
+    struct cursor_file *file = arg;
+    char temporary[PATH_MAX];
+
+    snprintf(temporary, sizeof(temporary), "%s.new", file->path);
+    AUTO_FD fd = env_openat(AT_FDCWD, temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    file->ret = fd < 0 ? fd : file_write_at(fd, file->data, file->bytes, 0) ?: env_fsync(fd, true);
+    if (file->ret == 0)
+        file->ret = env_renameat2(AT_FDCWD, temporary, AT_FDCWD, file->path, 0);
+}
+
+void rebalance_cursor_drop(struct rebalance *rebalance)
+{
+    rebalance->may_resume = false;
+    (void)!env_unlinkat(AT_FDCWD, rebalance->cursor_file, 0); /* else a restart repeats work */
+}
+
+/* --- saving ----------------------------------------------------------------------------------- */
+
+/* A power cut must not undo layouts or removals that the cursor has passed. */
+static int bricks_commit(struct dht *dht)
+{
+    AUTO(inode) root = inode_get(dht->xl->graph->inodes, &gfid_root);
+    AUTO(dict) xdata = dict_new();
+    const struct setattr_args args = { .inode = root, .xdata = xdata };
+    const struct call admin = dht_admin();
+
+    int ret = root && xdata ? dict_set_int(xdata, SETATTR_SYNC_KEY, 1) : -ENOMEM;
+    for (uint32_t i = 0; ret == 0 && i < dht->count; i++)
+        ret = subvol_bricks_run(dht->subvol[i], &admin, FOP_SETATTR, &args);
+    return ret;
+}
+
+/* It does not wait, so no job ends in between. */
+static int cursor_encode(struct rebalance *rebalance, struct writer *w)
+{
+    const size_t count = rebalance->pending.count;
+    const int ret = rebalance_jobs_push(rebalance, &rebalance->pending);
+    struct rebalance_cursor cursor = { .task = rebalance->state.task,
+                                       .epoch = epoch_of(rebalance->dht),
+                                       .pass = rebalance->pass,
+                                       .pending = rebalance->pending };
+
+    for (size_t i = 0; i < CURSOR_COUNTERS; i++)
+        cursor.counters[i] = *counter_at(rebalance, i);
+    rebalance_cursor_encode(&cursor, w);
+    rebalance->pending.count = count;
+    return writer_ok(w) ? ret : -ENOMEM;
+}
+
+static void save_schedule(struct rebalance *rebalance, uint64_t cost_ns)
+{
+    const uint64_t part_ms = MAX(rebalance->state.run_ms / SAVE_PARTS, (uint64_t)SAVE_MS_MIN);
+
+    /* A long stack or many bricks must not take most of the time. */
+    rebalance->save_ns = env_now_ns() +
+                         MAX(MIN(part_ms, (uint64_t)SAVE_MS_MAX) * NS_PER_MS, SAVE_COSTS * cost_ns);
+}
+
+/* A round that finds nothing proves that a subvolume is empty, so it is never pieced together. */
+void rebalance_cursor_save(struct rebalance *rebalance)
+{
+    __attribute__((cleanup(writer_fini))) struct writer w = { 0 };
+    const uint64_t began_ns = env_now_ns();
+
+    if (began_ns < rebalance->save_ns || rebalance->is_interrupted ||
+        (rebalance->kind == REBALANCE_REMOVE && rebalance->misplaced == 0))
+        return;
+    if (cursor_encode(rebalance, &w) == 0 && bricks_commit(rebalance->dht) == 0) {
+        struct cursor_file file = { rebalance->cursor_file, w.data, w.used, 0 };
+        hop(pool_default(), write_hop, &file);
+        rebalance->may_resume |= file.ret == 0;
+    }
+    save_schedule(rebalance, env_now_ns() - began_ns);
+}
+
+/* --- resuming --------------------------------------------------------------------------------- */
+
+static bool cursor_load(const struct rebalance *rebalance, struct rebalance_cursor *ret_cursor)
+{
+    struct cursor_file file = { .path = rebalance->cursor_file };
+
+    hop(pool_default(), read_hop, &file);
+    AUTO_FREE uint8_t *data = file.data;
+    if (file.ret < 0)
+        return false;
+    struct reader r = reader_of(data, file.bytes);
+    if (rebalance_cursor_decode(&r, ret_cursor) < 0)
+        return false;
+    if (gfid_equal(&ret_cursor->task, &rebalance->state.task) &&
+        ret_cursor->epoch == epoch_of(rebalance->dht))
+        return true;
+    pending_dirs_fini(&ret_cursor->pending);
+    return false;
+}
+
+void rebalance_round_begin(struct rebalance *rebalance)
+{
+    struct rebalance_cursor cursor;
+
+    rebalance->is_resumed = rebalance->may_resume && cursor_load(rebalance, &cursor);
+    if (!rebalance->is_resumed)
+        cursor = (struct rebalance_cursor){ .pass = PASS_LINK };
+    pending_dirs_fini(&rebalance->pending);
+    rebalance->pending = cursor.pending;
+    rebalance->pass = cursor.pass;
+    for (size_t i = 0; i < CURSOR_COUNTERS; i++)
+        *counter_at(rebalance, i) = cursor.counters[i];
+    save_schedule(rebalance, 0);
+}
