@@ -5,6 +5,7 @@
 #include "cli/data/data.h"
 #include "cli/names.h"
 #include "rpc/georep.h"
+#include "rpc/human.h"
 
 enum {
     BRIEF_COLUMNS = 9,
@@ -178,8 +179,14 @@ static void table_print(const json_t *rows, size_t columns)
 static void notes_print(const json_t *session, bool is_detailed)
 {
     const json_t *worker = json_object_get(session, "worker");
+    const json_t *crawl = json_object_get(worker, "first-crawl");
+    const long long left_s = field_number(crawl, "left-s");
     const char *name = field_text(session, "name");
 
+    if (crawl && is_detailed)
+        complain("First crawl of %s: %s so far; estimated time left: %s", name,
+                 human_count(field_number(crawl, "names"), "name", "names").text,
+                 left_s > 0 ? human_seconds(left_s).text : "unknown");
     if (*field_text(worker, "error"))
         complain("Note: %s on %s: %s", name, field_text(worker, "host"),
                  field_text(worker, "error"));

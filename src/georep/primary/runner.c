@@ -18,6 +18,7 @@ enum {
     RETRY_MS = 3000,
     PING_MS = 10000,
     SILENCE_S = 180,
+    KEEP_LEAD_S = 600,
     PIPE_BYTES = 1 << 20,
 };
 
@@ -61,9 +62,10 @@ static void store_job(void *arg)
 }
 
 /* An older position is as good, only slower. */
-static void state_store(struct runner *runner)
+static void state_store(struct sync *sync)
 {
-    json_auto_t *value = sync_save(&runner->sync);
+    const struct runner *runner = container_of(sync, struct runner, sync);
+    json_auto_t *value = sync_save(sync);
     struct state_file file = { field_text(runner->session, "state-file"), value, 0 };
 
     hop(pool_default(), store_job, &file);
@@ -198,7 +200,7 @@ static int rounds_run(struct runner *runner)
         if (ret < 0)
             return ret;
         if (ret > 0)
-            state_store(runner);
+            state_store(sync);
         if (!runner->checkpoint_done_s && sync->clean_s != clean_s &&
             sync->clean_s > MAX(runner->checkpoint_s, runner->checkpoint_seen_s))
             runner->checkpoint_done_s = env_wallclock().tv_sec;
@@ -257,6 +259,12 @@ static void absence_explain(struct runner *runner)
              knows_brick ? ": " : "", knows_brick ? why : "");
 }
 
+/* Another server has no bookmark and would begin again, so this one goes on trying for a while. */
+static bool keeps_lead(const struct sync *sync)
+{
+    return sync->bookmark && env_now_ns() < sync->bookmarked_ns + KEEP_LEAD_S * NS_PER_S;
+}
+
 static void runner_run(void *arg)
 {
     struct runner *runner = arg;
@@ -265,6 +273,7 @@ static void runner_run(void *arg)
     hop(pool_default(), load_job, &file);
     sync_load(&runner->sync, file.value);
     json_decref(file.value);
+    runner->sync.bookmarked_ns = env_now_ns();
     while (!runner->is_ending) {
         int ret = election_lock(runner, RANGE_WRITE);
         if (ret == 0)
@@ -273,10 +282,14 @@ static void runner_run(void *arg)
             runner->error[0] = '\0';
         else
             absence_explain(runner);
+        const bool stays = ret == 0 && keeps_lead(&runner->sync);
+        if (stays)
+            pause_for(runner, RETRY_MS);
         if (ret == 0)
             (void)!election_lock(runner, RANGE_UNLOCK); /* a lost connection has released it */
         runner->status = ret == -EAGAIN ? "Passive" : "Faulty";
-        pause_for(runner, ret == -EAGAIN ? ROUND_MS : RETRY_MS);
+        if (!stays)
+            pause_for(runner, ret == -EAGAIN ? ROUND_MS : RETRY_MS);
     }
     runner->is_over = true;
 }
@@ -289,6 +302,7 @@ int runner_start(struct runner *runner)
     runner->hosts = geo_hosts(runner->session);
     sync->graph = runner->graph;
     sync->link = &runner->link;
+    sync->store = state_store;
     sync->settings = (struct sync_settings){
         .keeps = (is_set(runner, "sync_acls") ? 0 : GEO_KEEPS_ACLS) |
                  (is_set(runner, "sync_xattrs") ? 0 : GEO_KEEPS_XATTRS),
@@ -362,7 +376,7 @@ json_t *runner_state(struct runner *runner)
     const struct sync *sync = &runner->sync;
     const bool is_active = strcmp(runner->status, "Active") == 0;
 
-    return json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:o, s:b, s:I}", "status",
+    return json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:o, s:b, s:I, s:o*}", "status",
                      runner->status, "reaches", host_of(runner), "error",
                      is_active && !*runner->error ? sync->why : runner->error, "crawl",
                      crawls[sync->phase], "synced", (json_int_t)sync->synced_s, "entries",
@@ -372,5 +386,6 @@ json_t *runner_state(struct runner *runner)
                      "holds-deletes", sync->holds_deletes, "checkpoint-done",
                      (json_int_t)(runner->checkpoint_s && !sync->lacks_records
                                       ? runner->checkpoint_done_s
-                                      : 0));
+                                      : 0),
+                     "first-crawl", first_crawl_show(sync));
 }

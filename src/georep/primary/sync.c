@@ -23,6 +23,7 @@ static void round_clear(struct sync *sync)
     map_clear(&sync->work, work_fini);
     map_clear(&sync->walk, NULL);
     map_clear(&sync->doomed, NULL);
+    json_decref(TAKE(sync->first.position));
     if (sync->phase != SYNC_BACKLOG || sync->removals.count > BACKLOG_REMOVALS_MAX)
         removals_clear(&sync->removals);
 }
@@ -40,7 +41,7 @@ static void names_run(struct sync *sync)
     jobs_finish(&jobs);
 }
 
-static void inodes_run(struct sync *sync)
+void inodes_run(struct sync *sync)
 {
     AUTO_FREE gfid_t *gfids = calloc(sync->work.count + 1, sizeof(*gfids));
     size_t count = 0;
@@ -107,6 +108,8 @@ static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoc
 
     if (ret == 0) {
         sync->sequence++;
+        sync->has_committed = true;
+        json_decref(TAKE(sync->bookmark));
         sync->doubts_data = doubts_data;
         sync->primary_epoch = primary_epoch;
         release_spend(sync);
@@ -147,7 +150,7 @@ static int round_commit(struct sync *sync, const struct feed *feed, int64_t bega
     const bool is_synced = is_complete && !is_catching_up;
     const bool is_clean = is_synced && sync->failures.count == 0;
     const int64_t clean_s = is_clean ? began_s : sync->clean_s;
-    json_auto_t *position = feed_position(feed);
+    json_auto_t *position = json_incref(sync->first.position) ?: feed_position(feed);
     const bool saves = sync->has_worked || sync->released_s != sync->settings.allows_deletes_s ||
                        is_catching_up != sync->is_catching_up ||
                        !json_equal(position, sync->position) ||
@@ -253,6 +256,7 @@ int sync_connect(struct sync *sync)
     sync->doubts_data = reply.flags & GEO_DOUBTS_DATA;
     sync->primary_epoch = MIN(reply.stat.rdev, (uint64_t)INT64_MAX);
     sync->has_staged = true;
+    first_crawl_connect(sync);
     return 0;
 }
 
@@ -273,6 +277,7 @@ void sync_init(struct sync *sync, const json_t *saved)
 void sync_fini(struct sync *sync)
 {
     json_decref(TAKE(sync->position));
+    json_decref(TAKE(sync->bookmark));
     map_clear(&sync->failures, NULL);
     map_clear(&sync->busy, NULL);
     removals_clear(&sync->removals);

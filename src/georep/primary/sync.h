@@ -69,12 +69,22 @@ struct removals {
     struct fmutex reading;
 };
 
+/* The running comparison, if it is a secondary's first and can be resumed. */
+struct first_crawl {
+    json_t *position;            /* at its very beginning; NULL: there is no such comparison */
+    uint64_t directories, names; /* compared, also before an interruption */
+    uint64_t saved_directories, saved_ns;
+    uint64_t began_ns, names_before; /* of this round */
+    uint64_t inodes;                 /* in use on the primary's disks */
+};
+
 struct sync {
     /* Given: */
     struct graph *graph;
     struct link *link;
     gfid_t volume;
     struct sync_settings settings;
+    void (*store)(struct sync *sync); /* stores sync_save in the middle of a round; may be NULL */
 
     /* What sync_save keeps. */
     json_t *position;
@@ -84,6 +94,7 @@ struct sync {
     bool is_catching_up;        /* a walk may have missed what was being moved */
     int64_t synced_s;           /* every earlier change is there, or in `failures` */
     struct map failures;
+    json_t *bookmark; /* where the first crawl resumes; or NULL */
 
     /* What the secondary keeps. */
     int64_t clean_s;        /* every earlier change is there */
@@ -92,16 +103,19 @@ struct sync {
     uint32_t held_loss;     /* loss_id of the last emptied set that began a hold; or 0 */
     uint32_t omitted;       /* the flags of settings.keeps under which its files were copied */
     bool holds_deletes, doubts_data;
+    bool has_committed; /* a round has ended or held deletes; bookmarks do not count */
 
     enum sync_phase phase;
     char why[FEED_WHY_SIZE]; /* some changes cannot be read; or "" */
     int64_t committed_s;
-    bool must_commit;     /* also an idle round has the secondary confirm what it has */
-    uint64_t compared_ns; /* when the last comparison ended */
-    bool keeps_parked;    /* the staging directory has what self-heal has set aside */
+    uint64_t bookmarked_ns; /* when the bookmark was made or loaded */
+    bool must_commit;       /* also an idle round has the secondary confirm what it has */
+    uint64_t compared_ns;   /* when the last comparison ended */
+    bool keeps_parked;      /* the staging directory has what self-heal has set aside */
     struct removals removals;
 
     /* Of a round. */
+    struct first_crawl first;
     struct map names;  /* struct tree_entry: enum name_flags */
     struct map work;   /* gfid: struct work */
     struct map busy;   /* gfids that a job is copying */
@@ -148,6 +162,19 @@ enum name_flags {
 /* sync.c */
 /* From now on the secondary deletes nothing, until the administrator allows it. */
 must_check int sync_hold(struct sync *sync);
+/* Runs the jobs of sync->work, which may add further ones. */
+void inodes_run(struct sync *sync);
+
+/* sync_first.c */
+/* After HELLO: sets has_committed, and drops a bookmark that is not for this secondary. */
+void first_crawl_connect(struct sync *sync) nowait;
+/* Pushes the directories with which a comparison begins: the root, or those of the bookmark. */
+void first_crawl_begin(struct sync *sync, const struct feed *feed);
+bool bookmark_is_due(const struct sync *sync) nowait;
+/* No walker may be running. */
+void bookmark_save(struct sync *sync);
+/* {names, left-s}, or NULL outside the first crawl. */
+json_t *first_crawl_show(const struct sync *sync) nowait;
 
 /* sync_work.c */
 /* Finds the paths of the failures that are shown. No job may be running. */

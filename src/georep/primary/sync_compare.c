@@ -12,7 +12,7 @@ static int64_t epoch_known(const struct sync *sync)
 
 static bool bricks_have_changed(const struct sync *sync, const struct feed *feed)
 {
-    return sync->sequence &&
+    return sync->has_committed &&
            feed->bricks_epoch > MAX(epoch_known(sync), sync->settings.restored_epoch);
 }
 
@@ -26,7 +26,7 @@ static bool has_emptied_set(const struct sync *sync, const struct feed *feed)
         const struct feed_brick *brick = &feed->bricks[i];
         const bool is_bare = brick->is_lost && !brick->error &&
                              (brick->was_emptied || bricks_have_changed(sync, feed) ||
-                              (brick->is_whole && sync->sequence &&
+                              (brick->is_whole && sync->has_committed &&
                                brick->since_ns / NS_PER_S >= (uint64_t)sync->clean_s));
         is_emptied |= is_bare;
         has_kept |= !is_bare && !brick->error;
@@ -101,7 +101,7 @@ static int deletes_decide(struct sync *sync, const struct feed *feed, bool is_em
 {
     const bool is_released = release_is_pending(sync);
     const bool is_forced = sync->settings.may_adopt && !sync->settings.adopted_s &&
-                           !sync->settings.was_promoted && !sync->sequence;
+                           !sync->settings.was_promoted && !sync->has_committed;
     /* Without a position, or with one from before another server's round, an old loss looks new. */
     const bool is_known_loss = (is_released && !sync->position) ||
                                (sync->held_loss == loss_id(feed) &&
@@ -152,7 +152,7 @@ static bool may_miss_rollback(const struct sync *sync, const struct feed *feed)
 {
     const uint64_t since_ns = (uint64_t)MAX(sync->clean_s - CLOCK_MARGIN_S, 0) * NS_PER_S;
 
-    return !sync->position && sync->sequence && has_set_started_since(feed, since_ns);
+    return !sync->position && sync->has_committed && has_set_started_since(feed, since_ns);
 }
 
 /* Without a position, the journals must reach back to the last round without failures. */
@@ -191,7 +191,7 @@ int comparison_begin(struct sync *sync, struct feed *feed)
     sync->phase = SYNC_COMPARING;
     sync->needs_comparison = sync->has_worked = sync->has_staged = true;
     sync->doubts_data |= sync->settings.restored_epoch > epoch_known(sync); /* ctimes went back */
-    walk_push(sync, &gfid_root);
+    first_crawl_begin(sync, feed);
     sync->doubts_data |= wants_omitted(sync) || sync->gap == GAP_ROLLBACK;
     if (is_new_loss || bricks_have_changed(sync, feed) || has_journal_since_release(sync, feed))
         release_spend(sync);

@@ -55,10 +55,12 @@ void sync_failures_load(struct sync *sync, const json_t *saved)
         struct failure *failure = key_parse(json_object_iter_key(at), &entry)
                                       ? map_put(&sync->failures, &entry, tree_entry_bytes(&entry))
                                       : NULL;
-        if (failure)
+        if (failure) {
             failure->error = error > 0 && error < ERRNO_MAX ? (int)-error : -EIO;
-        else
+        } else {
             json_decref(TAKE(sync->position));
+            json_decref(TAKE(sync->bookmark));
+        }
     }
 }
 
@@ -66,10 +68,10 @@ json_t *sync_save(const struct sync *sync)
 {
     char lineage[UUID_TEXT_SIZE];
 
-    return json_pack("{s:O*, s:s, s:I, s:b, s:I, s:o}", "position", sync->position, "lineage",
+    return json_pack("{s:O*, s:s, s:I, s:b, s:I, s:o, s:O*}", "position", sync->position, "lineage",
                      gfid_format(&sync->lineage, lineage), "sequence", (json_int_t)sync->sequence,
                      "catching-up", sync->is_catching_up, "synced", (json_int_t)sync->synced_s,
-                     "failures", sync_failures_save(sync));
+                     "failures", sync_failures_save(sync), "bookmark", sync->bookmark);
 }
 
 void sync_load(struct sync *sync, const json_t *saved)
@@ -81,5 +83,6 @@ void sync_load(struct sync *sync, const json_t *saved)
     sync->sequence = sync->position_sequence = (uint64_t)field_number(saved, "sequence");
     sync->is_catching_up = command_truth(saved, "catching-up");
     sync->synced_s = field_number(saved, "synced");
+    sync->bookmark = json_incref(json_object_get(saved, "bookmark"));
     sync_failures_load(sync, json_object_get(saved, "failures"));
 }

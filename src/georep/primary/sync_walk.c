@@ -82,6 +82,7 @@ static int primary_name_add(void *arg, const char *name, const struct iatt *stat
     struct comparison *comparison = arg;
 
     (void)stat;
+    comparison->jobs.sync->first.names++;
     jobs_add(&comparison->jobs, &comparison->dir, name, NAME_IS_COMPARED);
     return comparison->jobs.sync->error;
 }
@@ -145,7 +146,12 @@ static void directories_compare(struct sync *sync)
             free(walker);
             sync->error = -ENOMEM;
         }
+        sync->first.directories++;
         fgroup_wait(&walkers, has_directory, sync);
+        if (bookmark_is_due(sync)) {
+            fgroup_wait(&walkers, NULL, NULL);
+            bookmark_save(sync);
+        }
     }
     fgroup_wait(&walkers, NULL, NULL);
     fgroup_fini(&walkers);
