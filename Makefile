@@ -7,7 +7,7 @@ REPO    ?= $(BUILD)/repo
 CHAOS_SECONDS ?= 3600
 
 .PHONY: all build docs deb repo rpm demo demo-cluster quick check release release-summary soak \
-    chaos bench bench-quick applications install clean
+    chaos bench bench-quick applications scale install clean
 
 all: build
 
@@ -86,6 +86,13 @@ chaos: deps-check
 	$(MAKE) build
 	MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_ROUNDS=soak \
 	    python3 tests/chaos/chaos.py --seconds $(CHAOS_SECONDS)
+
+# What maintenance costs with SCALE_FILES files, and with a tenth of them. It needs an idle machine.
+SCALE_FILES ?= 1000000
+scale: deps-check
+	$(MAKE) build
+	MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_TIMED=1 \
+	    python3 tests/scale/maintenance.py --files $(SCALE_FILES) --limit 172800
 
 # Real programs on every pair of the choices that sites make.
 applications: deps-check

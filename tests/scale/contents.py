@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""The files of a large volume, and a writer that verifies what it adds to them."""
+import concurrent.futures
+import os
+import random
+import threading
+import time
+
+BLOCK = 4096
+IMAGE_BYTES_PER_FILE = 4_000_000    # 4 TB beside a million files
+FILES_PER_DIRECTORY = 100
+THREADS = 4
+
+
+def write(path, data, offset=0, syncs=False):
+    fd = os.open(path, os.O_WRONLY | os.O_CREAT)
+    try:
+        if os.pwrite(fd, data, offset) != len(data):
+            raise OSError("short write to " + path)
+        if syncs:
+            os.fsync(fd)
+    finally:
+        os.close(fd)
+
+
+def read(path, offset=0):
+    with open(path, "rb", buffering=0) as file:
+        return os.pread(file.fileno(), BLOCK, offset)
+
+
+class Contents:
+    """A fifth of the files are in one directory. Each contains its own path."""
+
+    def __init__(self, count):
+        self.image_blocks = count * IMAGE_BYTES_PER_FILE // BLOCK
+        self.blocks = {}    # of the image: the seed of their data
+        self.paths = [f"/data/wide/{number}" if number < count // 5 else
+                      f"/data/tree/{number // FILES_PER_DIRECTORY}/{number}"
+                      for number in range(count)]
+
+    def select(self, function):
+        """The paths for which the function is true."""
+        size = -(-len(self.paths) // THREADS)
+        with concurrent.futures.ThreadPoolExecutor(THREADS) as threads:
+            return sum(threads.map(lambda at: list(filter(function, self.paths[at:at + size])),
+                                   range(0, len(self.paths), size)), [])
+
+    def create(self, root):
+        for folder in sorted(set(map(os.path.dirname, self.paths))):
+            os.makedirs(root + folder)
+        self.select(lambda path: write(root + path, path.encode()))
+        write(root + "/data/image", b"")
+        os.truncate(root + "/data/image", self.image_blocks * BLOCK)
+
+    def add(self, root, choice):
+        path, block = f"/data/wide/{len(self.paths)}", choice.randrange(self.image_blocks)
+        write(root + path, path.encode(), syncs=True)
+        self.paths.append(path)
+        self.blocks[block] = path
+        write(root + "/data/image", random.Random(path).randbytes(BLOCK), block * BLOCK, True)
+        return block
+
+    def is_wrong_block(self, root, block):
+        expected = random.Random(self.blocks[block]).randbytes(BLOCK)
+        return read(root + "/data/image", block * BLOCK) != expected
+
+    def wrong(self, root):
+        return (self.select(lambda path: read(root + path) != path.encode()) +
+                [block for block in self.blocks if self.is_wrong_block(root, block)])
+
+
+class Writer:
+    """Four times a second it syncs a new file and a block of the image, and reads both kinds."""
+
+    def __init__(self, contents, root, seed):
+        self.contents, self.root, self.choice = contents, root, random.Random(seed)
+        self.must_stop, self.longest_s = threading.Event(), 0.0
+        self.threads = concurrent.futures.ThreadPoolExecutor(1)
+        self.running = None
+
+    def run(self):
+        while not self.must_stop.is_set():
+            began = time.monotonic()
+            block = self.contents.add(self.root, self.choice)
+            path = self.choice.choice(self.contents.paths)
+            assert read(self.root + path) == path.encode(), path
+            assert not self.contents.is_wrong_block(self.root, block), block
+            self.longest_s = max(self.longest_s, time.monotonic() - began)
+            self.must_stop.wait(0.25)
+
+    def __enter__(self):
+        self.running = self.threads.submit(self.run)
+        return self
+
+    def __exit__(self, *_):
+        self.must_stop.set()
+        self.threads.shutdown()
+        self.running.result()

@@ -1,0 +1,172 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""What maintenance costs on a large volume and on one of a tenth of its size, under a writer."""
+import json
+import os
+import re
+import sys
+import time
+
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import cluster
+import contents
+import harness
+import meters
+import selection
+
+LAYOUTS = {"replica": "replica 3", "dispersed": "disperse 6 redundancy 2"}
+PAUSE_MAX_S, MEMORY_MAX_MIB = 5, 256
+MISSED_FILES = 5
+
+
+class Volume:
+    def __init__(self, pool, layout, files):
+        self.pool, self.test, self.layout, self.files = pool, pool.test, layout, files
+        self.name, self.disks, self.requests = f"{layout}{files}", [], 0
+        self.contents = contents.Contents(files)
+        pool.create(self.name, LAYOUTS[layout], bricks=self.new_set())
+        self.mount = pool.mount(self.name)
+        self.contents.create(self.mount.dir)
+        self.command("profile", "start")
+
+    def new_set(self):
+        disks = [meters.Disk(self.pool[index % 3], 1024 + self.files // 50)
+                 for index in range(cluster.layout(LAYOUTS[self.layout])[1])]
+        self.disks += disks
+        return [disk.brick for disk in disks]
+
+    def gluster(self, *words):
+        return self.pool[0].run([cluster.program("ours", "gluster"), "--mode=script", *words],
+                                limit=self.test.args.limit).text
+
+    def command(self, verb, *words):
+        return self.gluster("volume", verb, self.name, *words)
+
+    def await_true(self, is_true, what):
+        self.test.await_true(is_true, what, self.test.args.limit, 0.5 + self.files / 200_000)
+
+    def count_requests(self):
+        """Also due before a brick stops, which forgets its count."""
+        profile = self.command("profile", "info", "incremental")
+        self.requests += sum(map(int, re.findall(r"s +(\d+) +[A-Z_]+$", profile, re.M)))
+        return self.requests
+
+    def stop_brick(self, disk):
+        self.count_requests()
+        self.command("reset-brick", disk.brick.name, "start")
+
+    def await_healed(self):
+        def is_healed():
+            summary = self.command("heal", "info", "summary")
+            return (summary.count("in heal pending: 0\n") == len(self.disks) and
+                    harness.bricks_connected(self.mount.dir) == len(self.disks) and
+                    "HEAL_" not in self.pool[0].try_gluster("health", self.name, "--json").text)
+
+        self.await_true(is_healed, "all is healed")
+
+    def await_counted(self):
+        def is_counted():
+            limit, = json.loads(self.command("quota", "list", "--json"))["limits"]
+            return not limit["provisional"]
+
+        self.await_true(is_counted, "the usage is exact")
+
+    def verify_and_delete(self):
+        self.mount.remount()
+        self.test.equal(self.contents.wrong(self.mount.dir), [], "wrong files and blocks")
+        self.mount.umount()
+        self.gluster("snapshot", "delete", "volume", self.name)
+        self.command("stop")
+        self.await_true(lambda: not self.pool[0].try_gluster("volume", "delete", self.name).status,
+                        "the snapshot's copies and the volume are deleted")
+        for disk in self.disks:
+            disk.remove()
+
+
+def set_a_quota(volume):
+    volume.command("quota", "enable")
+    volume.command("quota", "limit-usage", "/data", "10TB")
+    volume.await_counted()
+
+
+def restart_each_brick(volume):
+    for disk in volume.disks:
+        volume.stop_brick(disk)
+        disk.remount()
+        volume.command("start", "force")
+        volume.await_healed()
+    volume.await_counted()
+
+
+def heal_after_an_outage(volume):
+    brick = volume.disks[1].brick
+    volume.count_requests()
+    os.rename(brick.dir, brick.dir + ".away")   # so that glusterd cannot start it again
+    brick.kill()
+    missed = len(volume.contents.paths) + MISSED_FILES
+    volume.test.await_true(lambda: len(volume.contents.paths) >= missed, "the writer goes on")
+    os.rename(brick.dir + ".away", brick.dir)
+    volume.command("start", "force")
+    volume.await_healed()
+    volume.await_counted()
+
+
+def replace_a_disk(volume):
+    disk = volume.disks[2]
+    volume.stop_brick(disk)
+    disk.remount(is_new=True)
+    os.mkdir(disk.brick.dir)
+    volume.command("reset-brick", disk.brick.name, disk.brick.name, "commit", "force")
+    volume.await_healed()
+    volume.test.check(all(os.path.exists(disk.brick.dir + path)
+                          for path in volume.contents.paths[:volume.files]), "it has all files")
+
+
+def take_a_snapshot(volume):
+    volume.gluster("snapshot", "create", volume.name, volume.name)
+
+
+def add_a_set_and_rebalance(volume):
+    volume.command("add-brick", *(brick.name for brick in volume.new_set()), "force")
+    volume.command("rebalance", "start")
+    volume.await_true(lambda: "in progress" not in volume.command("rebalance", "status"), "it ends")
+    status = volume.command("rebalance", "status")
+    volume.test.check("completed" in status and " failed " not in status, status)
+
+
+def measure(volume, step):
+    """Returns a row of the table."""
+    test, name, began = volume.test, step.__name__.replace("_", " "), time.monotonic()
+    requests, reads = volume.count_requests(), sum(disk.reads() for disk in volume.disks)
+    with (meters.PeakMemory(volume.pool) as memory,
+          contents.Writer(volume.contents, volume.mount.dir, f"{test.seed} {name}") as writer):
+        step(volume)
+    test.check(memory.mib <= MEMORY_MAX_MIB, f"{name}: a process has taken {memory.mib} MiB")
+    test.timed(writer.longest_s <= PAUSE_MAX_S, f"{name}: a pause of {writer.longest_s:.1f} s")
+    return (f"| {volume.layout} | {volume.files:,} | {name} | {time.monotonic() - began:,.0f} "
+            f"| {volume.count_requests() - requests:,} "
+            f"| {sum(disk.reads() for disk in volume.disks) - reads:,} "
+            f"| {memory.mib} | {writer.longest_s:.1f} |")
+
+
+def main(test):
+    test.require(test.args.files >= 50, "--files is at least 50")
+    pool = cluster.Cluster(test, 3)
+    print("| Layout | Files | Step | Seconds | Requests | Disk reads | Peak MiB | Pause, s |")
+    for layout in filter(test.args.only.takes, LAYOUTS):
+        for files in (test.args.files // 10, test.args.files):
+            with test.step(f"{layout}, {files} files", limit=test.args.limit):
+                volume = Volume(pool, layout, files)
+                for step in (set_a_quota, restart_each_brick, heal_after_an_outage, replace_a_disk,
+                             take_a_snapshot, add_a_set_and_rebalance):
+                    print(measure(volume, step), flush=True)
+                volume.verify_and_delete()
+
+
+def add_arguments(parser):
+    parser.add_argument("--files", type=int, default=1_000_000, help="of the larger volume")
+    selection.add_argument(parser)
+
+
+if __name__ == "__main__":
+    harness.main(main, __doc__, add_arguments)
