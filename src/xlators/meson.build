@@ -29,6 +29,7 @@ xlator_sources = files(
     'features/index/names/record_marks.c',
     'features/index/names/records.c',
     'features/index/reboot.c',
+    'features/index/unsynced_blocks.c',
     'features/index/view.c',
     'features/index/watch.c',
     'features/leases/grants.c',

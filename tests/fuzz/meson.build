@@ -7,6 +7,7 @@ else
     fuzz_main = declare_dependency(link_with: static_library('replay', '../tools/fuzz_replay.c'))
 endif
 fuzz_targets = {
+    'block_numbers': [fop, rpc, core],
     'cache_lease': [fop, rpc, core],
     'change': [mgmt, rpc, core],
     'changed_names': [xlators, graph, fop, rpc, core],

@@ -184,6 +184,8 @@ int main(int argc, char **argv)
         run_named(changed_name_scenarios, "changed-names", name, first, count);
     if (name)
         run_named(pace_scenarios, "pace-scenarios", name, first, count);
+    if (name)
+        run_named(large_image_scenarios, "large-images", name, first, count);
     world_close();
     printf("%u passed, %u failed\n", runs - failures, failures);
     return failures || !runs ? 1 : 0;

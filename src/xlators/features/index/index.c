@@ -94,6 +94,8 @@ static int index_getxattr(struct xlator *xl, struct call *call, const struct get
         return (out->dict = dict_new()) ? 0 : -ENOMEM;
     if (in->name && strcmp(in->name, PENDING_EXCEPT_KEY) == 0)
         return pending_except(index, in->xdata, &out->dict);
+    if (in->name && strcmp(in->name, UNSYNCED_BLOCKS_KEY) == 0)
+        return unsynced_blocks_get(xl, in->xdata, &out->dict);
     if (!kind)
         return fop_getxattr(first_child(xl), call, in, out);
     out->dict = dict_new();

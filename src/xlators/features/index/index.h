@@ -75,6 +75,10 @@ void keeper_wake(struct keeper *keeper) nowait;
 /* backlog.c: how many entries wait for self-heal, or -errno. On a worker. */
 must_check int64_t backlog_count(struct xlator *xl);
 
+/* unsynced_blocks.c */
+must_check int unsynced_blocks_get(struct xlator *xl, const struct dict *xdata,
+                                   struct dict **ret_dict);
+
 /* changes.c: the changed names of a directory. Changes need the directory's order lock. */
 must_check int changes_open(const struct kind *kind, const gfid_t *directory); /* a descriptor */
 must_check int changes_add(struct xlator *xl, struct kind *kind, const gfid_t *directory,

@@ -15,6 +15,7 @@ xlator_sources += files(
     'search.c',
     'shard.c',
     'size.c',
+    'survey.c',
     'sync.c',
     'truncate.c',
     'worker.c',

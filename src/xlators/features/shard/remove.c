@@ -11,7 +11,7 @@
 enum {
     BATCH_MAX = 256,
     DELETION_VALID_S = 4,
-    PROBES_MAX = 1024, /* for a longer range, which may be mostly holes, /.shard is listed */
+    PROBES_MAX = 1024, /* a longer range may be mostly holes, so the bricks search it */
 };
 
 struct victim {
@@ -85,6 +85,7 @@ static int batch_add(struct shard_op *op, struct removal *removal, uint64_t inde
 {
     struct victim *victim = &removal->batch[removal->count++];
 
+    assert(index >= removal->first);
     shard_block_name(removal->gfid, index, victim->name);
     victim->args = (struct unlink_args){ .parent = removal->dir, .name = victim->name };
     return removal->count == removal->batch_size ? batch_run(op, removal) : 0;
@@ -126,14 +127,28 @@ static int remove_if_ours(struct shard_op *op, const char *name, void *arg)
     return index >= removal->first ? batch_add(op, removal, index) : 0;
 }
 
-/* Until a pass finds nothing: a block that is being migrated can escape one listing. */
-static int remove_by_listing(struct shard_op *op, struct removal *removal)
+static int remove_found(struct shard_op *op, struct removal *removal, uint64_t last)
+{
+    BLOCK_NUMBERS found = { 0 };
+    int ret = 0;
+
+    if (shard_survey_existing(op, removal->dir, removal->gfid, removal->first, last, &found) < 0)
+        return shard_dir_each(op, removal->dir, remove_if_ours, removal);
+    for (size_t i = found.count; i > 0 && ret == 0; i--) {
+        const uint64_t index = block_numbers_at(&found, i - 1);
+        ret = index >= removal->first ? batch_add(op, removal, index) : 0;
+    }
+    return ret;
+}
+
+/* Until a pass finds nothing: a block that is being migrated can escape one search. */
+static int remove_by_searching(struct shard_op *op, struct removal *removal, uint64_t last)
 {
     int ret = shard_check_all_reachable(op);
 
     for (uint64_t before = UINT64_MAX; ret == 0 && before != removal->removed;) {
         before = removal->removed;
-        ret = shard_dir_each(op, removal->dir, remove_if_ours, removal);
+        ret = remove_found(op, removal, last);
         if (ret == 0)
             ret = batch_run(op, removal);
     }
@@ -143,7 +158,7 @@ static int remove_by_listing(struct shard_op *op, struct removal *removal)
 static int remove_all(struct shard_op *op, struct removal *removal, uint64_t last)
 {
     const int ret = last < removal->first + PROBES_MAX ? remove_by_probing(op, removal, last)
-                                                       : remove_by_listing(op, removal);
+                                                       : remove_by_searching(op, removal, last);
 
     /* A block that came back after a power loss would show old data, or never be freed. */
     return ret < 0 || removal->removed == 0 ? ret : shard_dir_sync(op, removal->dir);

@@ -87,22 +87,12 @@ static int owner_note(struct shard_op *op, const char *name, void *owners)
     return map_put(owners, &gfid, sizeof(gfid)) ? 0 : -ENOMEM;
 }
 
-static uint64_t connections_digest(const struct graph *graph)
-{
-    uint64_t digest = 1;
-
-    for (uint32_t i = 0; i < graph->count; i++)
-        if (graph->xlators[i]->child_count == 0)
-            digest = digest * 1000003 + xlator_link(graph->xlators[i]).connection;
-    return digest;
-}
-
 /* A brick cannot be lost without a new connection, so one listing serves until then. */
 int shard_had_blocks(struct shard_op *op, const gfid_t *gfid)
 {
     struct shard *shard = op->shard;
     FLOCK(&shard->listing);
-    const uint64_t digest = connections_digest(op->xl->graph);
+    const uint64_t digest = shard_connections(op->xl);
 
     if (shard->owners_digest != digest) {
         map_clear(&shard->owners, NULL);

@@ -5,6 +5,7 @@
 #include "core/env.h"
 #include "core/map.h"
 #include "core/sync.h"
+#include "fop/block_numbers.h"
 #include "fop/fop_codec.h"
 #include "fop/older_writers.h"
 #include "fop/shard_names.h"
@@ -337,6 +338,16 @@ must_check int shard_skip_missing(struct shard_op *op, uint64_t *offset, uint64_
 /* 1: the gfid had blocks at some time since the bricks were last connected. 0: it can have only
  * those that it has got since. */
 must_check int shard_had_blocks(struct shard_op *op, const gfid_t *gfid);
+
+/* survey.c. dir is /.shard. After an error, as from an older brick, the caller must search. */
+/* A digest that changes when any brick comes or goes. */
+uint64_t shard_connections(const struct xlator *xl) nowait;
+/* The blocks in that range that any brick has. One that is being migrated can escape. */
+must_check int shard_survey_existing(struct shard_op *op, struct inode *dir, const gfid_t *gfid,
+                                     uint64_t first, uint64_t last, struct block_numbers *found);
+/* Syncs the bricks' file systems, and finds the blocks of op->file that still need an fsync. */
+must_check int shard_survey_unsynced(struct shard_op *op, struct inode *dir,
+                                     struct block_numbers *found);
 
 /* delete.c */
 must_check int shard_marker_put(struct shard_op *op, const gfid_t *gfid,

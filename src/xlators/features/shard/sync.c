@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* FSYNC reaches every block that this client has changed, and the base file with its size. If
- * another client may have changed the file since, it reaches all blocks. */
+ * another client may have changed the file since, it reaches all blocks that may be unsynced. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -8,6 +8,7 @@
 
 enum {
     SYNCS_PARALLEL = 32,
+    SURVEY_MIN = 64,    /* fewer blocks are not worth a sync of the file systems */
     PROBES_MAX = 16384, /* for a longer file, which may be mostly holes, /.shard is listed */
 };
 
@@ -159,6 +160,25 @@ static int sweep_listed(struct shard_op *op, const char *name, void *sweep)
     return index ? sweep_add(sweep, index) : 0;
 }
 
+static int sweep_run(struct sweep *sweep, struct inode *dir, uint64_t last)
+{
+    BLOCK_NUMBERS unsynced = { 0 };
+    int ret = 0;
+
+    if (last >= SURVEY_MIN && shard_survey_unsynced(sweep->op, dir, &unsynced) == 0) {
+        for (size_t i = 0; i < unsynced.count && ret == 0; i++) {
+            const uint64_t index = block_numbers_at(&unsynced, i);
+            ret = index ? sweep_add(sweep, index) : 0;
+        }
+        return ret;
+    }
+    if (last > PROBES_MAX)
+        return shard_dir_each(sweep->op, dir, sweep_listed, sweep);
+    for (uint64_t index = 1; index <= last && ret == 0; index++)
+        ret = sweep_add(sweep, index);
+    return ret;
+}
+
 static int sync_all_blocks(struct shard_op *op, uint64_t last)
 {
     struct sweep sweep = { .op = op };
@@ -168,10 +188,7 @@ static int sync_all_blocks(struct shard_op *op, uint64_t last)
     if (ret < 0)
         return ret == -ENOENT ? 0 : ret;
     fgroup_init(&sweep.group, SYNCS_PARALLEL);
-    if (last > PROBES_MAX)
-        ret = shard_dir_each(op, dir, sweep_listed, &sweep);
-    for (uint64_t index = 1; last <= PROBES_MAX && index <= last && ret == 0; index++)
-        ret = sweep_add(&sweep, index);
+    ret = sweep_run(&sweep, dir, last);
     fgroup_wait(&sweep.group, NULL, NULL);
     fgroup_fini(&sweep.group);
     return ret < 0 ? ret : sweep.error;

@@ -3,6 +3,7 @@ xlator_sources += files(
     'ancestry.c',
     'appends.c',
     'attr.c',
+    'block_search.c',
     'brick.c',
     'census/census.c',
     'census/census_totals.c',

@@ -8,7 +8,9 @@
 #include <strings.h>
 
 #include "fop/journal.h"
+#include "fop/shard_names.h"
 #include "xlators/storage/posix/ancestry.h"
+#include "xlators/storage/posix/block_search.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/names.h"
 #include "xlators/storage/posix/xattr.h"
@@ -226,6 +228,18 @@ static int get_real_filename(const struct query *query)
     return ret < 0 ? ret : ret + 1; /* the NUL counts here */
 }
 
+static int get_blocks(const struct query *query)
+{
+    BLOCK_NUMBERS found = { 0 };
+    AUTO(desc) dir = NULL;
+
+    if (!gfid_is(&query->node->inode->gfid, SHARD_DIR_GFID))
+        return -EOPNOTSUPP;
+    const int ret = dir_get(query->posix, query->node->inode, &dir)
+                        ?: block_search(dir->fd, query->argument, &found);
+    return ret ?: block_numbers_put(&found, query->dict, query->name);
+}
+
 static int get_open_count(const struct query *query)
 {
     int ret = dict_set_uint(query->dict, query->name, query->node->opens > 0);
@@ -385,6 +399,7 @@ static const struct {
     { "glusterfs.gfid2path", get_one_path },
     { "glusterfs.ancestry.path", get_ancestry },
     { NAMES_XATTR, get_names },
+    { BLOCKS_KEY, get_blocks },
     { "glusterfs.posix.acl", get_access_acl },
     { "glusterfs.posix.default_acl", get_default_acl },
     { "glusterfs.get_real_filename:", get_real_filename },
