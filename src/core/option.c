@@ -303,9 +303,17 @@ bool option_is_address_list(const char *text)
     return each_piece(text, ",", text[0] == '/' ? is_subdir_entry : is_list_entry);
 }
 
+static bool is_name_pattern(const char *text)
+{
+    for (const char *at = text; *at; at++)
+        if (!isalnum((unsigned char)*at) && !strchr("-._*?", *at))
+            return false;
+    return strpbrk(text, "*?") && strlen(text) < ADDRESS_BYTES_MAX;
+}
+
 static bool is_client_auth_entry(const char *text)
 {
-    return *text == '@' ? is_host_name(text + 1) : is_list_entry(text);
+    return *text == '@' ? is_host_name(text + 1) : is_list_entry(text) || is_name_pattern(text);
 }
 
 static bool is_priority_entry(const char *text)

@@ -123,9 +123,9 @@ static void add_accounts(struct volgen *gen, const struct brick *brick, bool is_
     volgen_debug(gen, "quota");
 }
 
-static void add_extras(struct volgen *gen)
+static void add_extras(struct volgen *gen, bool is_served)
 {
-    if (volgen_is_on(gen, "network.compression")) {
+    if (!is_served && volgen_is_on(gen, "network.compression")) {
         volgen_layer(gen, "features/cdc", "cdc");
         volgen_put(gen, "mode", "server");
         volgen_debug(gen, "cdc");
@@ -190,7 +190,7 @@ static int brick_text(const struct config *config, const struct volume *volume, 
     add_recorders(&gen, brick);
     add_rules(&gen);
     add_accounts(&gen, brick, is_served);
-    add_extras(&gen);
+    add_extras(&gen, is_served);
     volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", brick->path);
     volgen_put(&gen, "unique-id", "%s", brick->path);
     if (config->op_version >= OP_VERSION_STATISTICS_ID)

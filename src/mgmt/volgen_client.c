@@ -211,7 +211,7 @@ static void add_distribute(struct volgen *gen, unsigned first)
         volgen_put(gen, "was-shrunk", "on");
 }
 
-static void add_features(struct volgen *gen)
+static void add_features(struct volgen *gen, bool is_served)
 {
     if (volgen_is_on(gen, "features.cloudsync"))
         volgen_layer(gen, "features/cloudsync", "cloudsync");
@@ -221,7 +221,7 @@ static void add_features(struct volgen *gen)
         volgen_layer(gen, "features/utime", "utime");
     if (volume_is_snapshot(gen->volume))
         volgen_layer(gen, "features/read-only", "read-only");
-    if (volgen_is_on(gen, "network.compression")) {
+    if (!is_served && volgen_is_on(gen, "network.compression")) {
         volgen_layer(gen, "features/cdc", "cdc");
         volgen_put(gen, "mode", "client");
     }
@@ -333,7 +333,7 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
     gen.is_mount = true;
     gen.route = route;
     add_distribute(&gen, add_bricks(&gen, trusted));
-    add_features(&gen);
+    add_features(&gen, reader != VOLGEN_STORED);
     quota_volgen_client(&gen);
     add_performance(&gen, false);
     if (reader == VOLGEN_DELEGATING && delegation_is_on(volume))
@@ -426,7 +426,7 @@ int volgen_proxy(const struct config *config, const struct volume *volume, char 
     gen.is_mount = true;
     AUTO_FREE char *name = volgen_format(&gen, "gfproxyd-%s", volume->name);
     add_distribute(&gen, add_bricks(&gen, true));
-    add_features(&gen);
+    add_features(&gen, false);
     add_performance(&gen, true);
     add_snapshots(&gen, true);
     volgen_debug(&gen, "client");
@@ -449,7 +449,7 @@ int volgen_thin_client(const struct config *config, const struct volume *volume,
     volgen_put(&gen, "ping-timeout", "%s", volgen_value(&gen, "network.ping-timeout"));
     volgen_put(&gen, "remote-subvolume", "gfproxyd-%s", volume->name);
     put_connection(&gen, true);
-    add_features(&gen);
+    add_features(&gen, false);
     volgen_layer(&gen, "features/quiesce", "quiesce");
     if (volgen_is_on(&gen, "performance.write-behind"))
         volgen_layer(&gen, "performance/write-behind", "write-behind");

@@ -481,10 +481,12 @@ static bool matches(const char *pattern, const char *text)
 
 static int check_nfs_clients(const struct check *check)
 {
-    if (!matches("@|(^|,)/|[*?][^,]*[g-zG-Z]|[g-zG-Z][^,]*[*?]", check->value))
+    if (!matches("@|(^|,)/", check->value) &&
+        (is_on(volume_option(check->volume, "nfs.addr-namelookup")) ||
+         !matches("[*?][^,]*[g-zG-Z]|[g-zG-Z][^,]*[*?]", check->value)))
         return 0;
-    return refuse(check, "%s takes addresses, networks and host names, but no netgroups and no "
-                  "wildcards in names", check->option->key);
+    return refuse(check, "%s takes addresses, networks and host names. Wildcards in names need "
+                  "nfs.addr-namelookup, and netgroups the exports file", check->option->key);
 }
 
 static int check_nfs_directories(const struct check *check)

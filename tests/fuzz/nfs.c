@@ -51,6 +51,21 @@ static void parse_directories(const uint8_t *data, size_t size)
     }
 }
 
+static void parse_access_files(const uint8_t *data, size_t size)
+{
+    AUTO_FREE char *text = strndup((const char *)data, size);
+    char error[NFS_TABLE_ERROR_SIZE];
+    AUTO(nfs_table) exports = NULL;
+    AUTO(nfs_table) netgroups = NULL;
+
+    if (nfs_table_parse("", text, error, &netgroups) < 0)
+        assert(*error);
+    if (nfs_table_parse(text, "", error, &exports) < 0)
+        return;
+    for (size_t i = 0; i < exports->count; i++)
+        assert(*exports->entries[i].path == '/' && *exports->entries[i].client);
+}
+
 static int one_input(const uint8_t *data, size_t size)
 {
     static const struct nfs_program *const programs[] = { &nfs3_program, &nfsacl_program,
@@ -69,6 +84,7 @@ static int one_input(const uint8_t *data, size_t size)
     if (nfs_handle_parse(body, bytes, &handle) == 0)
         assert(bytes == sizeof(handle));
     parse_directories(body, bytes);
+    parse_access_files(body, bytes);
     return 0;
 }
 

@@ -2,6 +2,8 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """gluster-migration-check on a GlusterFS server, and glusterd's refusal of an unsafe volume."""
 import os
+import pathlib
+import re
 import shutil
 import sys
 
@@ -23,6 +25,13 @@ def create(pool, name, volume_type, *option):
 
 
 def story(test):
+    with test.step("the reference lists what the check refuses", limit=60):
+        script = pathlib.Path(CHECK).read_text("utf-8")
+        page = pathlib.Path(ROOT, "docs/reference/migration.md").read_text("utf-8")
+        cells = re.findall(r"(?m)^\| (.*?) \|", page.split("\n## ")[1])
+        test.equal(set(re.findall("`(.*?)`", " ".join(cells))),
+                   {*re.findall(r"(?m)^(?:unsafe|missing) (\S+)", script), "user.xlator.*"},
+                   "the same options")
     with test.step("supported volumes pass", limit=300):
         pool = cluster.Cluster(test, servers=1, kind="genuine")
         server = pool[0]

@@ -205,8 +205,8 @@ def protocol_options_act(test, site):
 
 def unsupported_values_are_refused(test, site):
     before = site.server.gluster("volume", "info", "v")
-    for key, value in (("trusted-sync", "on"), ("trusted-write", "on"), ("addr-namelookup", "on"),
-                       ("exports-auth-enable", "on"), ("transport-type", "rdma"), ("drc", "maybe"),
+    for key, value in (("trusted-sync", "on"), ("trusted-write", "on"),
+                       ("transport-type", "rdma"), ("drc", "maybe"),
                        ("rpc-auth-reject", "@group"), ("rpc-auth-reject", "*.example.org"),
                        ("export-dir", "/a(b"), ("export-dir", "/a,b"), ("export-dir", "/a/.."),
                        ("log-level", "loud"), ("drc-size", "-1")):

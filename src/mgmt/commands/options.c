@@ -20,6 +20,7 @@
 #include "mgmt/commands/brick_tls.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/commands/new_options.h"
 #include "mgmt/commands/option_targets.h"
 #include "mgmt/volgen.h"
 
@@ -233,7 +234,7 @@ static int set_prepare(struct change *change)
     }
     int ret = files_check(change);
     if (ret == 0)
-        ret = browse_check(change);
+        ret = browse_check(change) ?: new_options_check(change);
     if (ret == 0)
         ret = notes_make(setting, pairs);
     /* A start looks at it too: files may come between the two. */

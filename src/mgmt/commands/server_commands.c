@@ -47,6 +47,7 @@ const struct command server_commands[] = {
     { "heal-refresh", heal_refresh_here, 0 },
     { "nfs-statedump", nfs_statedump_here, COMMAND_READS },
     { "peers-redirect", peers_redirect_here, COMMAND_READS },
+    { "inherited-options-supported", data_supported_here, COMMAND_READS },
     { "peers-refresh", peers_refresh_here, 0 },
     { "quota-supported", quota_supported_here, COMMAND_READS },
     { "restart-coordinate", restart_coordinate_here, 0 },

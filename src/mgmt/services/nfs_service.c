@@ -90,7 +90,6 @@ static void withhold(struct volgen *gen, const char *key)
 
 static void put_volume_options(struct volgen *gen)
 {
-    static const char *const unsupported[] = { "nfs.exports-auth-enable", "nfs.addr-namelookup" };
     const struct volume *volume = gen->volume;
     const struct volume_option *option;
     char id[UUID_TEXT_SIZE];
@@ -113,9 +112,6 @@ static void put_volume_options(struct volgen *gen)
         else
             withhold(gen, option->key);
     }
-    for (unsigned i = 0; i < ARRAY_SIZE(unsupported); i++)
-        if (is_on(volume, unsupported[i], false))
-            withhold(gen, unsupported[i]);
 }
 
 static void put_server_options(struct volgen *gen)
@@ -129,6 +125,9 @@ static void put_server_options(struct volgen *gen)
         if (value)
             volgen_put(gen, option->option, "%s", value);
     }
+    for (unsigned i = 0; i < gen->config->volume_count; i++) /* no other volume may override it */
+        if (is_on(gen->config->volumes[i], "nfs.exports-auth-enable", false))
+            volgen_put(gen, "nfs.exports-auth-enable", "on");
 }
 
 /* Appends the volume's client graph. Its top is named "/VOLUME", because "VOLUME" may be the name

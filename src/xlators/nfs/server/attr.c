@@ -263,7 +263,7 @@ int nfs3_access(struct nfs_request *req)
     for (unsigned i = 0; i < ARRAY_SIZE(rights); i++) {
         uint32_t asked = req->args.mask.mask &
                          (S_ISDIR(stat.mode) ? rights[i].of_directory : rights[i].of_file);
-        if (!asked || (rights[i].mask == W_OK && req->rules->is_read_only))
+        if (!asked || (rights[i].mask == W_OK && nfs_request_is_read_only(req)))
             continue;
         ret = permission(req, &stat, rights[i].mask);
         if (ret == 0)

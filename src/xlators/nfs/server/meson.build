@@ -6,6 +6,10 @@ nfs_protocol = custom_target('nfs-protocol', input: 'protocol.x',
     command: [find_program('generate'), '@INPUT@', '@OUTPUT0@', '@OUTPUT1@'])
 nfs_needs = [xlators, graph, fop, rpc, core, dependency('libtirpc', include_type: 'system')]
 nfs_lib = static_library('nfs',
+    'access/exports_file.c',
+    'access/match.c',
+    'access/parse.c',
+    'access/peer.c',
     'acl.c',
     'attr.c',
     'callout.c',

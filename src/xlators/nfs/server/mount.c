@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* MOUNT 3: turns "/VOLUME/directory" into a client's first handle, and lists exports and mounts. */
 #include "rpc/flood.h"
+#include "xlators/nfs/server/access/exports_file.h"
 #include "xlators/nfs/server/nfs3.h"
 
 enum {
@@ -51,6 +52,8 @@ static int refuse(const struct nfs_request *req, const struct mount *mount)
 {
     const char *reason = "see nfs.rpc-auth-allow, nfs.rpc-auth-reject and the nfs.export options";
 
+    if (req->server->has_exports_file)
+        reason = "see the exports file, and the nfs.rpc-auth and nfs.export options";
     if (!req->rules->allows_any_port && address_is_unprivileged(req->peer))
         reason = "its port is above 1023, and nfs.ports-insecure is off";
     if (flood_admits(mount->host))
@@ -91,6 +94,11 @@ static int mount_resolve(struct nfs_request *req, const struct mount *mount)
         .root = gfid_root,
         .scope = entry ? entry->scope : 0,
     };
+    const size_t file_bytes = req->server->has_exports_file ? nfs_exports_file_root(req, path) : 0;
+    if (file_bytes > export_bytes) {
+        export_bytes = file_bytes;
+        req->handle.scope = nfs_scope_of(path, file_bytes);
+    }
     if (!nfs_request_is_allowed(req) || (path[export_bytes] && !req->server->exports_dirs))
         return refuse(req, mount);
     req->call = nfs_request_root_call(req);

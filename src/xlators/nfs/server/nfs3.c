@@ -50,7 +50,7 @@ static int handler_call(struct nfs_request *req, const struct nfs_procedure *pro
     int ret = nfs_request_resolve(req, &req->args.handle);
     if (ret < 0)
         return ret;
-    if ((procedure->flags & NFS_MODIFIES) && req->rules->is_read_only)
+    if ((procedure->flags & NFS_MODIFIES) && nfs_request_is_read_only(req))
         return -EROFS;
     graph_enter(req->export->graph);
     ret = procedure->handler(req);

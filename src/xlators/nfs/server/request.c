@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/nfs/server/request.h"
 
+#include "xlators/nfs/server/access/exports_file.h"
 #include "xlators/nfs/server/reply_cache.h"
 
 enum {
@@ -29,21 +30,23 @@ static int user_map(struct nfs_request *req)
     const struct nfs_rules *rules = req->rules;
     const struct rpc_cred *cred = req->cred;
     bool is_named = cred->flavor == RPC_AUTH_SYS;
+    const bool squashes_root = rules->squashes_root || req->terms.squashes_root;
+    const bool squashes_all = rules->squashes_all || req->terms.squashes_all;
     struct call *call = &req->call;
 
     if (!(is_named ? rules->allows_auth_unix : rules->allows_auth_null))
         return -EACCES;
     call->pid = NFS_PID;
-    call->uid = rules->anonymous_uid;
-    call->gid = rules->anonymous_gid;
+    call->uid = req->terms.has_uid ? req->terms.anonymous_uid : rules->anonymous_uid;
+    call->gid = req->terms.has_gid ? req->terms.anonymous_gid : rules->anonymous_gid;
     /* To system calls an ID of -1 means "unchanged", which on a brick is root. */
-    if (!is_named || rules->squashes_all || cred->uid == UINT32_MAX || cred->gid == UINT32_MAX)
+    if (!is_named || squashes_all || cred->uid == UINT32_MAX || cred->gid == UINT32_MAX)
         return 0;
-    if (cred->uid != 0 || !rules->squashes_root)
+    if (cred->uid != 0 || !squashes_root)
         call->uid = cred->uid;
-    if (cred->gid != 0 || !rules->squashes_root)
+    if (cred->gid != 0 || !squashes_root)
         call->gid = cred->gid;
-    if (rules->squashes_root && (cred->uid == 0 || has_root_group(cred)))
+    if (squashes_root && (cred->uid == 0 || has_root_group(cred)))
         return 0;
     call->groups = cred->groups;
     call->group_count = cred->group_count;
@@ -61,9 +64,12 @@ struct call nfs_request_root_call(const struct nfs_request *req)
 bool nfs_request_is_allowed(struct nfs_request *req)
 {
     uint64_t cache_ns = (uint64_t)req->server->decision_s * NS_PER_S;
+    uint32_t scope = req->handle.scope;
 
-    return (req->handle.scope != 0 || req->server->exports_volumes) &&
-           nfs_rules_allow(req->rules, req->peer, req->handle.scope, cache_ns);
+    if (req->server->has_exports_file && !nfs_exports_file_allows(req, &scope))
+        return false;
+    return (scope != 0 || req->server->exports_volumes) &&
+           nfs_rules_allow(req->rules, req->peer, scope, cache_ns);
 }
 
 int nfs_request_resolve(struct nfs_request *req, const nfs_fh *fh)

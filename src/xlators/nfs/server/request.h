@@ -6,6 +6,7 @@
 
 #include "graph/gate.h"
 #include "rpc/cred.h"
+#include "xlators/nfs/server/access/table.h"
 #include "xlators/nfs/server/codec.h"
 #include "xlators/nfs/server/exports.h"
 
@@ -60,11 +61,17 @@ struct nfs_request {
     /* From nfs_request_resolve. */
     struct nfs_export *export;
     struct nfs_rules *rules;
+    struct nfs_terms terms;
     struct nfs_handle handle;
     struct inode *inode;
     struct gids *gids;
     struct call call;
 };
+
+static inline bool nfs_request_is_read_only(const struct nfs_request *req)
+{
+    return req->rules->is_read_only || req->terms.is_read_only;
+}
 
 enum nfs_procedure_flags {
     NFS_MODIFIES = 1,

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "xlators/nfs/server/access/peer.h"
+
 enum {
     KEY_BYTES_MAX = 512,
     ITEM_BYTES_MAX = 320,
@@ -58,6 +60,11 @@ int nfs_path_normalize(char *path)
     return 0;
 }
 
+uint32_t nfs_scope_of(const char *path, size_t bytes)
+{
+    return htonl(XXH32(path, bytes, 0) | 1);
+}
+
 /* entry: "/path" or "/path(host|host)". */
 static int directory_add(struct nfs_rules *rules, char *entry)
 {
@@ -74,7 +81,7 @@ static int directory_add(struct nfs_rules *rules, char *entry)
     grown[rules->directory_count++] = (struct nfs_directory){
         .path = path,
         .hosts = hosts ? hosts : "*",
-        .scope = htonl(XXH32(path, strlen(path), 0) | 1),
+        .scope = nfs_scope_of(path, strlen(path)),
     };
     return 0;
 }
@@ -108,7 +115,8 @@ int nfs_rules_new(const struct option_set *options, const char *volume,
     };
     if (!rules->allow || !rules->reject || !rules->directory_text)
         return -ENOMEM;
-    int ret = strchr(reject, '@') ? -EINVAL : 0;
+    const char *lookup = option_set_get(options, "rpc-auth.addr.namelookup") ?: "off";
+    int ret = strchr(reject, '@') ? -EINVAL : option_parse_bool(lookup, &rules->looks_up_names);
     for (char *rest = rules->directory_text; ret == 0 && rest && *rest;)
         ret = directory_add(rules, strsep(&rest, ","));
     if (ret == 0)
@@ -141,37 +149,39 @@ const struct nfs_directory *nfs_rules_directory(const struct nfs_rules *rules, c
     return best;
 }
 
-static bool item_matches(const char *item, const struct env_address *peer, const char *host)
+static bool item_matches(const char *item, struct nfs_peer *peer, bool by_name)
 {
     if (!*item || strcmp(item, "none") == 0)
         return false;
     if (*item == '!')
-        return !address_matches(item + 1, peer, host);
-    return strcmp(item, "all") == 0 || address_matches(item, peer, host);
+        return !nfs_peer_matches(peer, item + 1) && !peer->is_uncertain;
+    return by_name ? nfs_peer_matches(peer, item)
+                   : address_matches(item, peer->address, peer->host);
 }
 
-static bool list_matches(const char *list, const struct env_address *peer, const char *host)
+static bool list_matches(const char *list, struct nfs_peer *peer, bool by_name)
 {
     while (*list) {
         char item[ITEM_BYTES_MAX];
         size_t bytes = strcspn(list, ",|");
 
         snprintf(item, sizeof(item), "%.*s", (int)bytes, list);
-        if (item_matches(item, peer, host))
+        if (item_matches(item, peer, by_name))
             return true;
         list += bytes + (list[bytes] != '\0');
     }
     return false;
 }
 
-static bool decide(const struct nfs_rules *rules, const struct env_address *peer, const char *host,
-                   uint32_t scope)
+/* Patterns reject also without nfs.addr-namelookup, so that resetting it admits nobody. */
+static bool decide(const struct nfs_rules *rules, struct nfs_peer *peer, uint32_t scope)
 {
-    if (list_matches(rules->reject, peer, host) || !list_matches(rules->allow, peer, host))
+    if (list_matches(rules->reject, peer, true) || peer->is_uncertain ||
+        !list_matches(rules->allow, peer, rules->looks_up_names))
         return false;
     for (unsigned i = 0; i < rules->directory_count; i++)
         if (rules->directories[i].scope == scope &&
-            list_matches(rules->directories[i].hosts, peer, host))
+            list_matches(rules->directories[i].hosts, peer, rules->looks_up_names))
             return true;
     return scope == 0;
 }
@@ -194,7 +204,11 @@ bool nfs_rules_allow(struct nfs_rules *rules, const struct env_address *peer, ui
             now.made_ns - cached->made_ns < cache_ns)
             return cached->is_allowed;
     }
-    now.is_allowed = decide(rules, peer, now.host, scope);
+    struct nfs_peer client;
+    nfs_peer_init(&client, peer);
+    now.is_allowed = decide(rules, &client, scope);
+    if (!now.is_allowed && client.is_uncertain)
+        return false;
     HOLD(&rules->mutex);
     *cached = now;
     return now.is_allowed;

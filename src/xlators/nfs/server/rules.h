@@ -27,7 +27,7 @@ struct nfs_rules {
     _Atomic unsigned refs;
     bool is_suspended; /* the volume is stopped: clients wait */
     bool is_read_only, allows_any_port, allows_auth_unix, allows_auth_null;
-    bool squashes_root, squashes_all, syncs_metadata;
+    bool squashes_root, squashes_all, syncs_metadata, looks_up_names;
     uint32_t anonymous_uid, anonymous_gid;
     char *allow, *reject, *directory_text;
     struct nfs_directory *directories; /* point into directory_text */
@@ -48,6 +48,8 @@ AUTO_DEFINE(nfs_rules, nfs_rules_unref)
 /* Removes repeated and trailing slashes, and "." components, from an absolute path. -EACCES: it
  * has a ".." component. */
 must_check int nfs_path_normalize(char *path) nowait;
+/* The scope of handles below an exported directory. Never 0. */
+uint32_t nfs_scope_of(const char *path, size_t bytes) nowait;
 /* The innermost entry that contains a normalized path, or NULL. */
 const struct nfs_directory *nfs_rules_directory(const struct nfs_rules *rules, const char *path)
     nowait;

@@ -11,6 +11,7 @@
 
 #include <limits.h>
 
+#include "xlators/nfs/server/access/exports_file.h"
 #include "xlators/nfs/server/files.h"
 #include "xlators/nfs/server/locks.h"
 #include "xlators/nfs/server/reply_cache.h"
@@ -43,6 +44,8 @@ static void housekeeping(void *arg)
             nfs_export_unref(export);
         }
         nfs_monitor_expire(server->monitor);
+        if (server->has_exports_file && second % server->refresh_s == 0)
+            nfs_exports_file_refresh(server);
         if (second % RPCBIND_CHECK_S == 0 || server->rpcbind_result < 0)
             nfs_rpcbind_update(server);
     }
@@ -86,6 +89,8 @@ static void server_fini(struct xlator *xl)
     line_file_fini(&server->mounts);
     gids_cache_fini(&server->gids);
     fmutex_fini(&server->rpcbind_mutex);
+    fmutex_fini(&server->table_loading);
+    nfs_table_unref(server->table);
 }
 
 static int server_init(struct xlator *xl)
@@ -97,10 +102,13 @@ static int server_init(struct xlator *xl)
     fcond_init(&server->changed);
     TAILQ_INIT(&server->exports);
     fmutex_init(&server->rpcbind_mutex);
+    fmutex_init(&server->table_loading);
     fgroup_init(&server->fibers, 0);
     gids_cache_init(&server->gids);
     line_file_init(&server->mounts);
     mounts_open(server);
+    if (server->has_exports_file)
+        nfs_exports_file_refresh(server);
     server->replies = nfs_reply_cache_new();
     server->monitor = nfs_monitor_new(server);
     if (server->replies && server->monitor)
@@ -134,6 +142,16 @@ static void server_stop(struct xlator *xl)
         return;
     nfs_rpcbind_update(server);
     nfs_transport_stop(server->transport);
+}
+
+/* The rules are read before they apply, so that admitted clients see no refusal. */
+static void server_before_options(struct xlator *xl, const struct option_set *set)
+{
+    bool is_on;
+
+    if (option_parse_bool(option_set_get(set, "nfs.exports-auth-enable") ?: "off", &is_on) == 0 &&
+        is_on)
+        nfs_exports_file_refresh(xl->state);
 }
 
 static int server_reconfigure(struct xlator *xl, const struct option_set *set)
@@ -202,6 +220,12 @@ static const struct option server_options[] = {
          .help = "Replies in that cache, which never exceeds 8 MiB."),
     LIVE(OPT_INT, decision_s, "nfs.auth-cache-ttl-sec", "300", .max = INT32_MAX,
          .help = "Seconds until host names in access lists are resolved again."),
+    LIVE(OPT_BOOL, has_exports_file, "nfs.exports-auth-enable", "off",
+         .help = "Clients need an entry in the working directory's exports file."),
+    LIVE(OPT_INT, refresh_s, "nfs.auth-refresh-interval-sec", "2", .min = 1, .max = INT32_MAX,
+         .help = "Seconds between checks of the exports and netgroups files."),
+    OPTION_GLOB(OPT_BOOL, "rpc-auth.addr.namelookup",
+                .help = "Host names with wildcards can admit clients."),
     LIVE(OPT_BOOL, has_ino32, "nfs.enable-ino32", "off", .help = "Report 32-bit inode numbers."),
     LIVE(OPT_BOOL, exports_volumes, "nfs3.export-volumes", "on", .help = "Export whole volumes."),
     LIVE(OPT_BOOL, exports_dirs, "nfs3.export-dirs", "on",
@@ -248,6 +272,7 @@ const struct xlator_type xlator_nfs_server = {
     .start = server_start,
     .stop = server_stop,
     .fini = server_fini,
+    .before_options = server_before_options,
     .reconfigure = server_reconfigure,
     .dump = server_dump,
 };

@@ -22,10 +22,11 @@ struct nfs_server {
     struct xlator *xl;
 
     /* Options. */
-    _Atomic int64_t port, outstanding_max, cached_replies_max, decision_s;
+    _Atomic int64_t port, outstanding_max, cached_replies_max, decision_s, refresh_s;
     _Atomic uint64_t read_bytes, write_bytes, readdir_bytes, lanes;
     _Atomic bool has_ino32, exports_dirs, exports_volumes, registers, has_nlm, has_acl;
     _Atomic bool has_mount_udp, looks_up_groups, caches_replies, has_readdirplus;
+    _Atomic bool has_exports_file;
     char *work_dir, *bind_address, *address_family;
 
     struct nfs_transport *transport;
@@ -40,9 +41,12 @@ struct nfs_server {
     _Atomic unsigned lock_waiters, reclaims;
     _Atomic bool is_stopping;
     int graph_count;
+    struct fmutex table_loading;
+    uint64_t table_sum; /* of the access files as they were last read */
 
     pthread_mutex_t mutex; /* the exports, with their `rules` and `users` */
     struct fcond changed;
+    struct nfs_table *table;    /* NULL: the access files have never been valid */
     unsigned deferred_reclaims; /* granted, but not yet by the bricks */
     TAILQ_HEAD(, nfs_export) exports;
 };

@@ -9,6 +9,7 @@
 #include "core/env.h"
 #include "core/guards.h"
 #include "fop/cluster_keys.h"
+#include "fop/compressed.h"
 #include "fop/first_try.h"
 #include "fop/fop_codec.h"
 #include "fop/lock_keys.h"
@@ -213,6 +214,12 @@ static int decode_answer(struct remote *remote, const struct call *call, enum fo
         log_error(remote->xl, ret, "cannot decode the reply of %s to %s: disconnecting",
                   rpc_client_peer(remote->rpc), fop_info[op].title);
         rpc_client_disconnect(remote->rpc);
+        return -EIO;
+    }
+    if (op == FOP_READV && payload_is_compressed(((struct readv_reply *)reply)->xdata)) {
+        log_error(remote->xl, 0, "%s sends compressed data: turn network.compression off",
+                  rpc_client_peer(remote->rpc));
+        fop_reply_fini(op, reply);
         return -EIO;
     }
     if (result == -FOP_OUTDATED && remote->xl->graph)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/compressed.h"
 #include "fop/first_try.h"
 #include "fop/fop_codec.h"
 #include "fop/keys.h"
@@ -183,6 +184,12 @@ static int check_data(const struct serving *serving)
     case FOP_READV:
         return check_range(args->readv.offset, args->readv.size);
     case FOP_WRITEV:
+        if (payload_is_compressed(args->writev.xdata)) {
+            log_warn(serving->session->server, 0, "client %s sends compressed data, which is "
+                     "refused: mount it again from a server that runs Mortar",
+                     serving->session->client->address);
+            return -EOPNOTSUPP;
+        }
         return check_range(args->writev.offset, args->writev.payload.bytes);
     case FOP_FALLOCATE:
         return check_range(args->fallocate.offset, args->fallocate.size);

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "mgmt/commands/new_options.h"
+
+#include "mgmt/commands/older_servers.h"
+#include "mgmt/data/support.h"
+
+static const struct {
+    const char *key, *step;
+} options[] = {
+    { "network.compression", "inherited-options-supported" },
+    { "nfs.addr-namelookup", "inherited-options-supported" },
+    { "nfs.exports-auth-enable", "inherited-options-supported" },
+};
+
+int new_options_check(struct change *change)
+{
+    AUTO(config) config = pool_get(change->glusterd->pool);
+    const struct volume *before = config_volume(config, change->name);
+    int ret = 0;
+
+    for (size_t i = 0; ret == 0 && before && change->volume && i < ARRAY_SIZE(options); i++) {
+        const char *key = options[i].key;
+        if (!volume_has(change->volume, key) || volume_has(before, key))
+            continue;
+        ret = servers_confirm_feature(change, options[i].step, key);
+    }
+    return ret;
+}

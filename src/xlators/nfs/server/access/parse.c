@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Parses the exports and netgroups files. An unknown option is an error, because it may have been
+ * meant to restrict access. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "xlators/nfs/server/access/table.h"
+#include "xlators/nfs/server/rules.h"
+
+#define BLANKS " \t\r"
+
+struct parser {
+    struct nfs_table *table;
+    const char *file;
+    unsigned line;
+    char *error;
+};
+
+static int refuse(const struct parser *parser, const char *what, const char *word)
+{
+    snprintf(parser->error, NFS_TABLE_ERROR_SIZE, "%s, line %u: %s '%.100s'", parser->file,
+             parser->line, what, word);
+    return -EINVAL;
+}
+
+/* Joins continued lines. */
+static char *line_next(struct parser *parser, char **rest)
+{
+    parser->line++;
+    for (char *end = *rest; end && (end = strchr(end, '\n')) && end > *rest && end[-1] == '\\';) {
+        end[-1] = end[0] = ' ';
+        parser->line++;
+    }
+    return strsep(rest, "\n");
+}
+
+/* Skips blanks. false: the line ends, or a comment begins. */
+static bool has_word(char **rest)
+{
+    if (*rest)
+        *rest += strspn(*rest, BLANKS);
+    return *rest && **rest && **rest != '#';
+}
+
+/* The word up to `closing`, without its first character. NULL: it does not end. */
+static char *enclosed_next(char **rest, const char *closing)
+{
+    char *word = ++*rest;
+
+    strsep(rest, closing);
+    return *rest ? word : NULL;
+}
+
+/* Makes room for one more item, by doubling. */
+static void *array_grow(void *items, size_t count, size_t item_bytes)
+{
+    return count & (count - 1) ? items : reallocarray(items, count ? 2 * count : 1, item_bytes);
+}
+
+static bool id_parse(const char *word, const char *prefix, uint32_t *ret_id, bool *ret_is_set)
+{
+    int64_t id;
+
+    if (strncmp(word, prefix, strlen(prefix)) != 0 ||
+        option_parse_int(word + strlen(prefix), &id) < 0 || id < -2 || id == -1 || id >= UINT32_MAX)
+        return false;
+    *ret_id = (uint32_t)id;
+    *ret_is_set = true;
+    return true;
+}
+
+static bool option_take(const char *word, struct nfs_terms *terms)
+{
+    bool unused;
+    const struct {
+        const char *on, *off;
+        bool *field;
+    } switches[] = {
+        { "ro", "rw", &terms->is_read_only },
+        { "root_squash", "no_root_squash", &terms->squashes_root },
+        { "all_squash", "no_all_squash", &terms->squashes_all },
+        { "secure", "insecure", &terms->needs_low_port },
+        { "sync", "async", &unused },
+        { "wdelay", "no_wdelay", &unused },
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(switches); i++)
+        if (strcmp(word, switches[i].on) == 0 || strcmp(word, switches[i].off) == 0) {
+            *switches[i].field = strcmp(word, switches[i].on) == 0;
+            return true;
+        }
+    return !*word || strcmp(word, "sec=sys") == 0 || strcmp(word, "no_subtree_check") == 0 ||
+           id_parse(word, "anonuid=", &terms->anonymous_uid, &terms->has_uid) ||
+           id_parse(word, "anongid=", &terms->anonymous_gid, &terms->has_gid);
+}
+
+static int options_take(const struct parser *parser, char *list, struct nfs_terms *terms)
+{
+    for (const char *word; (word = strsep(&list, ","));)
+        if (!option_take(word, terms))
+            return refuse(parser, "unsupported option", word);
+    return 0;
+}
+
+/* "host (rw)" would open the export to everybody, so it is refused. */
+static int client_add(struct parser *parser, struct nfs_table_entry entry, char *word)
+{
+    struct nfs_table *table = parser->table;
+
+    if (*word == '(')
+        return refuse(parser, "no client before", word);
+    entry.client = strsep(&word, "(");
+    char *options = strsep(&word, ")");
+    if (options && (!word || *word))
+        return refuse(parser, "malformed options of", entry.client);
+    const char *mask = strchr(entry.client, '/');
+    if (mask && (!mask[1] || mask[1 + strspn(mask + 1, "0123456789")]))
+        return refuse(parser, "no prefix length in", entry.client);
+    const int ret = options_take(parser, options, &entry.terms);
+    if (ret < 0)
+        return ret;
+    struct nfs_table_entry *entries = array_grow(table->entries, table->count, sizeof(entry));
+    if (!entries)
+        return -ENOMEM;
+    table->entries = entries;
+    entries[table->count++] = entry;
+    return 0;
+}
+
+static int export_parse(struct parser *parser, char *line)
+{
+    char *path = *line == '"' ? enclosed_next(&line, "\"") : strsep(&line, BLANKS);
+    struct nfs_table_entry entry = { .path = path, .terms.is_read_only = true };
+    int ret = 0;
+
+    if (!path || *path != '/' || nfs_path_normalize(path) < 0 || !*path)
+        return refuse(parser, "expected /VOLUME or a directory in it, not", path ?: "\"");
+    while (ret == 0 && has_word(&line)) {
+        char *word = strsep(&line, BLANKS);
+        ret = *word == '-' ? options_take(parser, word + 1, &entry.terms)
+                           : client_add(parser, entry, word);
+    }
+    return ret;
+}
+
+/* The host of "(host,user,domain)". An empty one means any. */
+static const char *triple_host(char **line)
+{
+    char *triple = enclosed_next(line, ")");
+
+    if (!triple || !strchr(triple, ','))
+        return NULL;
+    triple += strspn(triple, BLANKS);
+    return *triple == ',' ? "*" : strsep(&triple, "," BLANKS);
+}
+
+static int netgroup_parse(struct parser *parser, char *line)
+{
+    const char *name = strsep(&line, BLANKS);
+    struct nfs_netgroup *group = map_put(&parser->table->groups, name, strlen(name));
+
+    while (group && has_word(&line)) {
+        struct nfs_netgroup_member member = { .is_group = *line != '(' };
+        member.name = member.is_group ? strsep(&line, BLANKS) : triple_host(&line);
+        if (!member.name)
+            return refuse(parser, "expected (host,user,domain) in", name);
+        if (strcmp(member.name, "-") == 0)
+            continue;
+        void *members = array_grow(group->members, group->count, sizeof(member));
+        if (!members)
+            return -ENOMEM;
+        group->members = members;
+        group->members[group->count++] = member;
+    }
+    return group ? 0 : -ENOMEM;
+}
+
+static int lines_parse(struct parser parser, char *text, int (*parse)(struct parser *, char *))
+{
+    int ret = text ? 0 : -ENOMEM;
+
+    for (char *line; ret == 0 && (line = line_next(&parser, &text));)
+        ret = has_word(&line) ? parse(&parser, line) : 0;
+    return ret;
+}
+
+int nfs_table_parse(const char *exports, const char *netgroups, char error[NFS_TABLE_ERROR_SIZE],
+                    struct nfs_table **ret_table)
+{
+    AUTO(nfs_table) table = malloc(sizeof(*table));
+
+    error[0] = '\0';
+    if (!table)
+        return -ENOMEM;
+    *table = (struct nfs_table){
+        .refs = 1,
+        .exports = strdup(exports),
+        .netgroups = strdup(netgroups),
+        .groups = map_of(sizeof(struct nfs_netgroup)),
+        .mutex = PTHREAD_MUTEX_INITIALIZER,
+        .decisions = map_of(sizeof(struct nfs_table_decision)),
+    };
+    int ret = lines_parse((struct parser){ table, "exports", 0, error }, table->exports,
+                          export_parse);
+    if (ret == 0)
+        ret = lines_parse((struct parser){ table, "netgroups", 0, error }, table->netgroups,
+                          netgroup_parse);
+    if (ret == 0)
+        *ret_table = TAKE(table);
+    return ret;
+}
+
+static void group_fini(void *group)
+{
+    free(((struct nfs_netgroup *)group)->members);
+}
+
+void nfs_table_unref(struct nfs_table *table)
+{
+    if (!table || --table->refs > 0)
+        return;
+    map_clear(&table->groups, group_fini);
+    map_clear(&table->decisions, NULL);
+    free(table->entries);
+    free(table->exports);
+    free(table->netgroups);
+    free(table);
+}

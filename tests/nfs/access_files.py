@@ -1,0 +1,90 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""The exports and netgroups files, and access lists with wildcards in names."""
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import harness
+import nfs
+from nfs import eventually, status
+
+
+class Site:
+    def __init__(self, test):
+        harness.write_text(test.scratch + "/nsswitch", "passwd: files\nhosts: files\n")
+        test.run(["mount", "--bind", test.scratch + "/nsswitch", "/etc/nsswitch.conf"])
+        self.test, self.server = test, nfs.export(test)[0][0]
+        self.client, self.root = nfs.Client("s1"), nfs.mount("s1", "/v")
+        self.client.set(self.root, mode=0o777)
+        self.client.mkdir(self.client.mkdir(self.root, "a b"), "inner")
+
+    def set(self, *pairs):
+        self.server.gluster("volume", "set", "v", *pairs)
+
+    def write(self, name, text):
+        """Returns when the server has read it."""
+        def readings():
+            log = nfs.server_log(self.server)
+            return log.count("/exports has ") + log.count("the access files in ")
+
+        before = readings()
+        harness.write_text(self.server.work + "/nfs/draft", text)
+        os.rename(self.server.work + "/nfs/draft", f"{self.server.work}/nfs/{name}")
+        self.test.await_true(lambda: readings() > before, f"{name} is read")
+
+    def change(self):
+        return status(self.client.set, self.root, mode=0o777)
+
+
+def wildcards_match_names(test, site):
+    site.set("nfs.addr-namelookup", "on", "nfs.rpc-auth-allow", "other*")
+    eventually(test, site.change, nfs.ACCES, "another pattern keeps the client out")
+    site.set("nfs.rpc-auth-allow", "CLI*")
+    eventually(test, site.change, 0, "its own admits it")
+    site.set("nfs.rpc-auth-allow", "*", "nfs.rpc-auth-reject", "*ent", "nfs.addr-namelookup", "off")
+    eventually(test, site.change, nfs.ACCES, "a pattern rejects, also after the option is off")
+    site.server.gluster("volume", "reset", "v", "nfs.rpc-auth-reject")
+    eventually(test, site.change, 0, "until it is reset")
+
+
+def entries_apply_to_every_request(test, site):
+    site.set("nfs.exports-auth-enable", "on", "nfs.auth-refresh-interval-sec", "1")
+    eventually(test, site.change, nfs.ACCES, "without a file nobody is admitted")
+    site.write("netgroups", "outer (s2,,) \\\n inner\ninner outer ( client ,,)\nloop loop (-,,)\n")
+    for text, expected in (("/v client", nfs.ROFS), ("/v/ @outer(rw) *(ro) # all", 0),
+                           ("/v @loop(rw) s2(rw)\n/vv *(rw)\n/v/a *(rw)", nfs.ACCES),
+                           ("/v cl*(rw) 10.79.0.0/24(ro)", nfs.ROFS), ("/v -rw,sec=sys cl*", 0)):
+        site.write("exports", text)
+        eventually(test, site.change, expected, repr(text))
+
+
+def mistakes_change_nothing(test, site):
+    for text, message in (("\n/v *(sec=krb5)", "line 2: unsupported option 'sec=krb5'"),
+                          ("/v s2 (ro)", "line 1: no client before '(ro)'")):
+        site.write("exports", text)
+        test.check(message in nfs.server_log(site.server), message)
+        test.equal(site.change(), 0, "the previous rules stay")
+
+
+def directories_confine_and_squash(test, site):
+    site.write("exports", '"/v/a b" client(rw,root_squash,anonuid=7,anongid=8)')
+    eventually(test, lambda: status(nfs.mount, "s1", "/v"), nfs.ACCES, "the volume is closed")
+    top, client = nfs.mount("s1", "/v/a b"), site.client
+    test.equal(client.lookup(top, ".."), top, "the export has no parent")
+    attr = client.stat(client.create(nfs.mount("s1", "/v/a b/inner"), "file"))
+    test.equal((attr.uid, attr.gid), (7, 8), "root is squashed")
+    site.set("nfs.rpc-auth-reject", "client")
+    eventually(test, lambda: status(client.stat, top), nfs.ACCES, "the options still apply")
+
+
+def scenario(test):
+    site = Site(test)
+    for check in (wildcards_match_names, entries_apply_to_every_request, mistakes_change_nothing,
+                  directories_confine_and_squash):
+        with test.step(check.__name__, limit=300):
+            check(test, site)
+    nfs.check_clean_stop(test, site.server)
+
+
+nfs.main(scenario, __doc__)
