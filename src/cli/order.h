@@ -26,6 +26,7 @@ enum order_flags {
     ORDER_FAILS_AS_TEXT = 8, /* --xml is for success only */
     ORDER_XML_FAILS = 4,     /* --xml does not hide a failure from the exit status */
     ORDER_IN_FULL = 32,      /* its first word has no abbreviations: they are another's */
+    ORDER_NO_INITIAL = 64,   /* the first letter of its second word means another command */
 };
 
 enum help_list {

@@ -361,6 +361,17 @@ static const struct order_kind kinds[] = {
       .show = volume_top_show,
       .json = volume_top_json,
       .show_xml = volume_top_xml },
+    { .pattern = "volume trash <VOLNAME> {list [<PATH>] | restore [<PATH> [<DESTINATION>]] | "
+                 "purge [<PATH>]} [within <DURATION>]",
+      .list = HELP_NONE,
+      .help = "show, bring back or discard deleted files",
+      .command = "volume-trash",
+      .flags = ORDER_XML_FAILS | ORDER_NO_INITIAL,
+      .parse = volume_trash_parse,
+      .failed = "volume trash: failed$M",
+      .show = trash_show,
+      .json = trash_json,
+      .show_xml = trash_xml },
 
     /* --- bitrot and quota -------------------------------------------------------------------- */
     { .pattern = "volume bitrot <VOLNAME> scrub {pause|resume|status|ondemand}",
@@ -663,6 +674,8 @@ static bool narrow(bool alive[ARRAY_SIZE(kinds)], unsigned index, const char *wo
         }
         if (index == 0 && kinds[i].flags & ORDER_IN_FULL)
             continue;
+        if (index == 1 && typed.bytes == 1 && kinds[i].flags & ORDER_NO_INITIAL)
+            continue;
         is_ambiguous |= meant.bytes && !is_same(meant, fixed);
         meant = fixed;
     }
@@ -758,7 +771,7 @@ void help_general(void)
         const char *line, *help;
     } rows[] = {
         { "peer help", "commands for the servers of the pool; see also pool help" },
-        { "volume help", "commands for volumes" },
+        { "volume help", "commands for volumes; see also volume trash" },
         { "volume bitrot help", "commands for bitrot detection" },
         { "volume quota help", "commands for directory quotas" },
         { "snapshot help", "commands for snapshots; see also snapshot schedule and repair" },

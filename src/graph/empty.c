@@ -21,7 +21,8 @@ static const struct {
     bool off; /* the value that is fine */
     const char *refusal;
 } switches[] = {
-    { "features/trash", "trash", false, "the trash directory is not supported in this version" },
+    { "features/trash", "trash", false,
+      "the trash directory is not supported on a brick: use features/trash-client" },
     { "features/simple-quota", "pass-through", true, "use `gluster volume quota` instead" },
 };
 
@@ -67,10 +68,19 @@ static const struct option trash_options[] = {
     OPTION_END,
 };
 
+/* Tells glusterd that this brick guards the clients' trash. */
+static int trash_ask(struct xlator *xl, const char *what, const struct json_t *request,
+                     struct json_t *answer)
+{
+    (void)xl, (void)request, (void)answer;
+    return strcmp(what, "trash-supported") == 0 ? 0 : -EOPNOTSUPP;
+}
+
 static const struct xlator_type trash = {
     .name = "features/trash",
     .options = trash_options,
-    .empty_because = "deleted files are not kept: the trash directory is off",
+    .ask = trash_ask,
+    .empty_because = "clients keep deleted files, with features/trash-client",
     .children_min = 1,
     .children_max = 1,
     .init = empty_init,

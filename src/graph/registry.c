@@ -28,6 +28,8 @@ REAL(xlator_features_read_only);
 REAL(xlator_features_shard);
 REAL(xlator_features_snapshots);
 REAL(xlator_features_thin_arbiter);
+REAL(xlator_features_trash_client);
+REAL(xlator_features_trash_keeper);
 REAL(xlator_features_undo);
 REAL(xlator_features_upcall);
 REAL(xlator_features_utime);
@@ -67,6 +69,8 @@ static const struct {
     { "features/shard", { 0 }, &xlator_features_shard },
     { "features/snapshots", { 0 }, &xlator_features_snapshots },
     { "features/thin-arbiter", { 0 }, &xlator_features_thin_arbiter },
+    { "features/trash-client", { 0 }, &xlator_features_trash_client },
+    { "features/trash-keeper", { 0 }, &xlator_features_trash_keeper },
     { "features/undo", { 0 }, &xlator_features_undo },
     { "features/upcall", { 0 }, &xlator_features_upcall },
     { "features/utime", { 0 }, &xlator_features_utime },

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "fop/shard_names.h"
+#include "fop/trash.h"
 
 /* Without a leading slash; empty for the whole volume. */
 static const char *subdir_of(const struct xlator *xl)
@@ -42,6 +43,14 @@ char *subdir_walk_begin(const struct xlator *xl, char *path, gfid_t *ret_start)
     *ret_start = gfid_root;
     if (rest || !path)
         return rest;
+    for (const struct xlator *above = xl; above->parent_count > 0;) {
+        above = above->parents[0];
+        const char *trash = option_set_get(&above->options, "trash-dir");
+        if (trash && (rest = path_below(path, trash))) {
+            *ret_start = trash_top;
+            return rest;
+        }
+    }
     rest = path_below(path, SHARD_DIR_NAME);
     return rest && gfid_parse(SHARD_DIR_GFID, ret_start) == 0 ? rest : NULL;
 }

@@ -8,6 +8,7 @@
 #include "fop/cluster_keys.h"
 #include "fop/shard_block_name.h"
 #include "fop/shard_names.h"
+#include "fop/trash.h"
 #include "graph/gate.h"
 
 enum {
@@ -27,7 +28,8 @@ struct tree_entry tree_entry_of(const gfid_t *parent, const char *name)
 bool tree_is_private(const gfid_t *parent, const char *name)
 {
     if (!gfid_is_root(parent))
-        return gfid_is(parent, SHARD_DIR_GFID) || gfid_is(parent, SHARD_MARKERS_GFID);
+        return gfid_is(parent, SHARD_DIR_GFID) || gfid_is(parent, SHARD_MARKERS_GFID) ||
+               trash_owns(parent);
     return strcmp(name, SHARD_DIR_NAME) == 0 || strcmp(name, ".glusterfs") == 0 ||
            is_parking_name(name);
 }
@@ -36,7 +38,7 @@ bool tree_is_hidden(const gfid_t *parent, const char *name, const gfid_t *gfid)
 {
     if (gfid_is_root(parent) && strcmp(name, SHARD_DIR_NAME) == 0)
         return gfid_is_null(gfid) || gfid_is(gfid, SHARD_DIR_GFID);
-    return tree_is_private(parent, name);
+    return tree_is_private(parent, name) || trash_owns(gfid);
 }
 
 int tree_call(struct graph *graph, enum fop op, const void *args, void *reply)
@@ -150,6 +152,7 @@ static int is_parked(struct graph *graph, const gfid_t *parent, const char *name
 
 /* --- lookups ---------------------------------------------------------------------------------- */
 
+/* No name leads to the trash. */
 static int lookup_run(struct graph *graph, const struct lookup_args *in, struct iatt *ret_stat)
 {
     struct lookup_reply out = { 0 };
@@ -157,7 +160,7 @@ static int lookup_run(struct graph *graph, const struct lookup_args *in, struct 
 
     *ret_stat = out.stat;
     lookup_reply_fini(&out);
-    return MIN(ret, 0);
+    return ret >= 0 && in->parent && trash_owns(&ret_stat->gfid) ? -ENOENT : MIN(ret, 0);
 }
 
 int tree_stat(struct graph *graph, const gfid_t *gfid, struct iatt *ret_stat)
@@ -216,7 +219,7 @@ static int names_collect(struct graph *graph, const gfid_t *gfid, struct tree_na
 
 int tree_names(struct graph *graph, const struct iatt *stat, struct tree_names *ret_names)
 {
-    uint32_t confirmed = 0, parked = 0;
+    uint32_t confirmed = 0, parked = 0, trashed = 0;
     struct iatt found;
     int ret = names_collect(graph, &stat->gfid, ret_names);
     const bool may_be_parked = ret > 0;
@@ -224,6 +227,8 @@ int tree_names(struct graph *graph, const struct iatt *stat, struct tree_names *
     ret = MIN(ret, 0);
     for (uint32_t i = 0; ret == 0 && i < ret_names->count; i++) {
         const struct tree_entry entry = ret_names->list[i];
+        if (!S_ISDIR(stat->mode) && trash_is_inner(&entry.parent) && ++trashed < stat->nlink)
+            continue;
         if (tree_is_hidden(&entry.parent, entry.name, &stat->gfid))
             return -ENOENT;
         ret = tree_lookup(graph, &entry.parent, entry.name, &found);
@@ -236,8 +241,19 @@ int tree_names(struct graph *graph, const struct iatt *stat, struct tree_names *
         return -ENOENT;
     ret_names->count = confirmed;
     ret_names->is_complete = gfid_is_root(&stat->gfid) ||
-                             confirmed >= (S_ISDIR(stat->mode) ? 1 : stat->nlink);
+                             confirmed + trashed >= (S_ISDIR(stat->mode) ? 1 : stat->nlink);
     return ret;
+}
+
+int tree_is_trashed(struct graph *graph, const struct iatt *stat)
+{
+    TREE_NAMES names = { 0 };
+    uint32_t trashed = 0;
+    const int ret = S_ISDIR(stat->mode) ? 0 : names_fetch(graph, &stat->gfid, &names);
+
+    for (uint32_t i = 0; i < names.count; i++)
+        trashed += trash_is_inner(&names.list[i].parent);
+    return ret ?: trashed > 0 && trashed == names.count && trashed >= stat->nlink;
 }
 
 int tree_place(struct graph *graph, const gfid_t *dir, struct tree_entry *ret_entry)

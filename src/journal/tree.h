@@ -47,6 +47,8 @@ must_check int tree_names(struct graph *graph, const struct iatt *stat,
                           struct tree_names *ret_names);
 void tree_names_fini(struct tree_names *names) nowait;
 #define TREE_NAMES __attribute__((cleanup(tree_names_fini))) struct tree_names
+/* Whether all of a file's names are in the trash: 1, 0 or -errno. */
+must_check int tree_is_trashed(struct graph *graph, const struct iatt *stat);
 /* A directory's name. -EAGAIN: it keeps changing. */
 must_check int tree_place(struct graph *graph, const gfid_t *dir, struct tree_entry *ret_entry);
 /* One of the inode's paths, without a leading slash, for messages. NULL: unknown. */

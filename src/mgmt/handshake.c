@@ -18,6 +18,7 @@
 #include "mgmt/snapshots/browse.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/store.h"
+#include "mgmt/trash/trash.h"
 #include "mgmt/volgen.h"
 #include "rpc/dict_wire.h"
 #include "rpc/mgmt.h"
@@ -262,6 +263,7 @@ static void serve_getspec(struct rpc_request *req)
     }
     char key[GETSPEC_KEY_MAX + sizeof(DELEGATING_SUFFIX)];
     snprintf(key, sizeof(key), "%s%s", in.key,
+             in.trashes   ? TRASHING_SUFFIX :
              in.delegates ? DELEGATING_SUFFIX : in.browses_snapshots ? BROWSING_SUFFIX : "");
     bool is_trusted = is_own_client(glusterd, req->conn, in.key);
     FLOCK(&watchers->mutex);

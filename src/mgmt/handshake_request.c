@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "mgmt/handshake_request.h"
 
+#include "fop/keys.h"
 #include "rpc/dict_wire.h"
 
 static int dict_read(struct reader *body, struct dict **ret_dict)
@@ -39,6 +40,7 @@ int getspec_request_read(struct reader *body, struct getspec_request *ret_reques
         .max_op_version = op_version_of(dict, "max-op-version"),
         .browses_snapshots = dict_get(dict, "mortar.snapshots"),
         .delegates = dict_get(dict, "mortar.delegates"),
+        .trashes = dict_get(dict, TRASH_CLIENT_KEY),
     };
     return 0;
 }

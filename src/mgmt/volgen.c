@@ -13,6 +13,7 @@
 #include "mgmt/services/nfs_service.h"
 #include "mgmt/snapshots/browse.h"
 #include "mgmt/snapshots/served.h"
+#include "mgmt/trash/trash.h"
 #include "mgmt/volgen_graph.h"
 #include "rpc/mgmt.h"
 
@@ -190,6 +191,11 @@ static int by_id(const struct config *config, const char *id, bool trusted,
     id += id[0] == '/';
     if (strcmp(id, NFS_VOLFILE_ID) == 0)
         return trusted ? nfs_service_volfile(config, ret_text) : -EPERM;
+    if (strncmp(id, TRASH_VOLFILE_PREFIX, strlen(TRASH_VOLFILE_PREFIX)) == 0) {
+        const struct volume *kept = config_volume(config, id + strlen(TRASH_VOLFILE_PREFIX));
+        if (kept && trash_is_on(kept))
+            return trusted ? volgen_trash_keeper(config, kept, ret_text) : -EPERM;
+    }
     const struct volume *volume = volume_of(config, id, &rest);
     AUTO_FREE char *served_id = NULL;
     AUTO(config) served = volume ? NULL : served_config_for(config, id, &served_id);
@@ -222,9 +228,12 @@ int volgen_by_id(const struct config *config, const char *id, bool trusted, char
     if (strncmp(id, OWN_CLIENT_PREFIX, strlen(OWN_CLIENT_PREFIX)) == 0)
         id += strlen(OWN_CLIENT_PREFIX);
     const bool delegates = suffix && strcmp(suffix, DELEGATING_SUFFIX) == 0;
-    if (!delegates && (!suffix || strcmp(suffix, BROWSING_SUFFIX) != 0))
+    const bool trashes = suffix && strcmp(suffix, TRASHING_SUFFIX) == 0;
+    if (!trashes && !delegates && (!suffix || strcmp(suffix, BROWSING_SUFFIX) != 0))
         return by_id(config, id, trusted, VOLGEN_OLDER_CLIENT, ret_text);
     AUTO_FREE char *plain = strndup(id, (size_t)(suffix - id));
-    const enum volgen_reader reader = delegates ? VOLGEN_DELEGATING : VOLGEN_OWN_CLIENT;
+    const enum volgen_reader reader = trashes     ? VOLGEN_TRASHING
+                                      : delegates ? VOLGEN_DELEGATING
+                                                  : VOLGEN_OWN_CLIENT;
     return plain ? by_id(config, plain, trusted, reader, ret_text) : -ENOMEM;
 }

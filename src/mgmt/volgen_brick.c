@@ -199,6 +199,8 @@ static int brick_text(const struct config *config, const struct volume *volume, 
     volgen_debug(&gen, "io-stats");
     add_server(&gen, brick);
     volgen_apply_table(&gen);
+    if (is_served && volgen_is_on(&gen, "features.trash")) /* clients do that */
+        volgen_put_each(&gen, "features/trash", "trash", "off");
     if ((quota_is_on(volume) || journal_generation(volume)) &&
         volume_option(volume, "storage.gfid2path")) /* they need a file's names */
         volgen_put_each(&gen, "storage/posix", "gfid2path", "on");

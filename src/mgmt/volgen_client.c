@@ -14,6 +14,7 @@
 #include "mgmt/snapshots/served.h"
 #include "mgmt/task.h"
 #include "mgmt/topology.h"
+#include "mgmt/trash/trash.h"
 #include "mgmt/volgen.h"
 #include "mgmt/volgen_graph.h"
 
@@ -336,11 +337,14 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
     add_features(&gen, reader != VOLGEN_STORED);
     quota_volgen_client(&gen);
     add_performance(&gen, false);
-    if (reader == VOLGEN_DELEGATING && delegation_is_on(volume))
+    const bool delegates = reader == VOLGEN_DELEGATING || reader == VOLGEN_TRASHING;
+    if (reader == VOLGEN_TRASHING)
+        trash_volgen_client(&gen, trusted);
+    if (delegates && delegation_is_on(volume))
         volgen_layer(&gen, "performance/delegation", "delegation");
     if (reader == VOLGEN_STORED)
         add_snapshots(&gen, trusted);
-    else if (reader == VOLGEN_OWN_CLIENT || reader == VOLGEN_DELEGATING)
+    else if (reader == VOLGEN_OWN_CLIENT || delegates)
         browse_volgen(&gen);
     volgen_debug(&gen, "client");
     volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", volume->name);
@@ -413,6 +417,22 @@ int volgen_rebalancer(const struct config *config, const struct volume *volume, 
     volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", volume->name);
     volgen_put_logging(&gen, "client");
     volgen_apply_table(&gen);
+    return volgen_text(&gen, ret_text);
+}
+
+int volgen_trash_keeper(const struct config *config, const struct volume *volume, char **ret_text)
+{
+    struct volgen gen;
+
+    volgen_init(&gen, config, volume);
+    add_distribute(&gen, add_bricks(&gen, true));
+    add_features(&gen, true);
+    quota_volgen_client(&gen);
+    trash_volgen_keeper(&gen);
+    volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", volume->name);
+    volgen_put_logging(&gen, "client");
+    volgen_apply_table(&gen);
+    volgen_put_each(&gen, "features/quota", "deem-statfs", "on"); /* to free a full quota */
     return volgen_text(&gen, ret_text);
 }
 

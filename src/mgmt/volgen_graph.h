@@ -30,6 +30,7 @@ enum volgen_reader {
     VOLGEN_STORED,       /* anybody: it shows snapshots through GlusterFS's daemon */
     VOLGEN_OWN_CLIENT,   /* of this release, which browses snapshots itself */
     VOLGEN_DELEGATING,   /* such a client that also has performance/delegation */
+    VOLGEN_TRASHING,     /* one that has features/trash-client as well */
     VOLGEN_OLDER_CLIENT, /* of GlusterFS or an earlier release */
     VOLGEN_VIEW,         /* the part of our client that shows one snapshot */
 };
@@ -81,6 +82,8 @@ void volgen_put_transport(struct volgen *gen) nowait;
 must_check int volgen_client_over(const struct config *config, const struct volume *volume,
                                   bool trusted, enum volgen_route route,
                                   enum volgen_reader reader, char **ret_text);
+must_check int volgen_trash_keeper(const struct config *config, const struct volume *volume,
+                                   char **ret_text);
 /* Of a protocol/client or protocol/server; nothing until the volume's bricks have changed. */
 void volgen_put_epoch(struct volgen *gen) nowait;
 void volgen_put_tls(struct volgen *gen) nowait;

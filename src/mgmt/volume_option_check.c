@@ -559,6 +559,15 @@ static int check_separator(const struct check *check)
     return refuse(check, "%s can have at most %d bytes", check->option->key, SEPARATOR_BYTES_MAX);
 }
 
+static int check_trash_name(const struct check *check)
+{
+    if (strlen(check->value) <= 200 &&
+        !matches("/|^[.]([.]?|shard|snaps|meta|gfid|glusterfs.*)$", check->value))
+        return 0;
+    return refuse(check, "%s takes an unreserved name of up to 200 bytes, without a slash",
+                  check->option->key);
+}
+
 static int check_rule(const struct check *check)
 {
     static const struct {
@@ -585,6 +594,7 @@ static int check_rule(const struct check *check)
         { "cluster.nufa", check_nufa },
         { "cluster.switch", check_switch },
         { "features.shard", check_shard },
+        { "features.trash-dir", check_trash_name },
         { "debug.trace", check_debug_place },
         { "debug.error-gen", check_debug_place },
         { "debug.delay-gen", check_debug_place },

@@ -82,6 +82,9 @@ static const char *absence(const struct config *config, const struct volume *vol
     if (strcmp(option->key, "features.expiry-time") == 0 &&
         !has_value(volume, "features.bitrot", true))
         return "features.bitrot is off";
+    if (strcmp(option->xlator, "features/trash") == 0 && strcmp(option->option, "trash") != 0 &&
+        !has_value(volume, "features.trash", true))
+        return "features.trash is off";
     if (strcmp(option->xlator, "mgmt/glusterd") == 0 || strncmp(option->xlator, "rpc-", 4) == 0)
         return NULL;
     if ((is_switch(option) || strcmp(option->key, "features.uss") == 0) &&

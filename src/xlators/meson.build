@@ -101,12 +101,14 @@ xlator_sources = files(
     'protocol/server/stages.c',
     'protocol/server/standing.c',
     'protocol/server/tidings.c',
+    'protocol/server/trash_guard.c',
 )
 subdir('features/bitrot')
 subdir('features/changelog')
 subdir('features/quota')
 subdir('features/shard')
 subdir('features/snapshots')
+subdir('features/trash')
 subdir('features/undo')
 subdir('storage/posix')
 subdir('cluster/replicate')

@@ -79,6 +79,8 @@ class Deployment(Workplace):
             options |= {"group": "virt", "features.shard-block-size": "4MB"}
         if self.name.startswith("delegated-"):
             options["performance.directory-delegation"] = "on"
+        if self.name.startswith("trash-"):
+            options["features.trash"] = "on"
         if self.configuration.tls:
             options |= {"ssl.own-cert": self.servers.certificate,
                         "ssl.ca-list": self.servers.certificate,

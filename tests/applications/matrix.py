@@ -29,6 +29,8 @@ CONFIGURATIONS = [
     for letter in "ab" for index, layout in enumerate(LAYOUTS)]
 CONFIGURATIONS += [one._replace(name="delegated-" + one.layout, quota=False)
                    for one in CONFIGURATIONS if one.name in ("replica-b", "distributed-a")]
+CONFIGURATIONS += [one._replace(name="trash-" + one.layout)
+                   for one in CONFIGURATIONS if one.name in ("virt-a", "distributed-b")]
 
 
 def title(configuration):

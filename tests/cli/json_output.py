@@ -221,6 +221,13 @@ def quota(test, cli):
     cli.run("message", f"volume quota {NAME} disable")
 
 
+def trash(test, cli, pool):
+    volume = healing.Replicas(pool, "bin", "distribute 1", {"features.trash": "on"})
+    test.run(["sh", "-ec", "echo 1 >12; rm 12; echo 2 >12"], cwd=volume.dir)
+    entry, = cli.run("trash", "volume trash bin restore /12")["entries"]
+    test.equal((entry["path"], entry["failure"]), ("/12", "File exists"), "a refused restore")
+
+
 def main(test):
     pool = cluster.Cluster(test, 2)
     cli = Session(test, pool[0])
@@ -233,6 +240,7 @@ def main(test):
         scenario(test, cli, volume)
     migration(test, cli, pool)
     snapshots(test, cli, pool)
+    trash(test, cli, pool)
     pool[1].kill()
     missing = cli.run("volumeStatus", f"volume status {NAME}")["volumes"][0]["unreachable"]
     test.equal({one["host"] for one in missing}, {"s2"}, "what an absent server hides")

@@ -157,9 +157,9 @@ REFUSED = """
     volume replace-brick v HOST:USED HOST:NEW commit force
     volume replace-brick v HOST:NEW HOST:NEW-too commit force
     volume reset-brick v HOST:NEW start
-    volume set v features.trash on
+    volume set v features.cloudsync on
     volume set v nosuch.key 1
-    volume set v performance.cache-size 64MB features.trash on
+    volume set v performance.cache-size 64MB features.cloudsync on
     volume set v performance.cache-size lots
     volume set all auth.allow *
     volume set nosuch auth.allow *

@@ -21,7 +21,7 @@ WITHOUT_EFFECT = """config.brick-threads 0, network.compression.mem-level -1,
     debug.log-file on, debug.trace arbiter, client.send-gids off"""
 WITH_EFFECT = """network.ping-timeout 20, diagnostics.brick-log-level INFO, features.ctime on,
     server.statedump-path /var/tmp, transport.listen-backlog 100000, ssl.certificate-depth 2,
-    features.trash off, user.note text, performance.cache-size 0, performance.io-cache on,
+    features.cloudsync off, user.note text, performance.cache-size 0, performance.io-cache on,
     features.shard on, features.shard-block-size 8MB, debug.trace off"""
 VOLFILE = """volume disk
   type storage/posix
@@ -72,8 +72,8 @@ def help_lists_every_option_that_acts(test, pool):
     test.equal(everything.keys() - listed.keys() - inert, set(), "omitted options that act")
     acting = {"nfs.disable", "cluster.quorum-wait", "features.shard", "server.ssl", "auth.allow"}
     test.equal(acting - (listed.keys() - inert), set(), "these are listed, and act")
-    test.equal({"storage.linux-aio", "cluster.data-self-heal", "features.trash"} - inert, set(),
-               "these say that they do not")
+    test.equal({"storage.linux-aio", "cluster.data-self-heal", "features.cloudsync"} - inert,
+               set(), "these say that they do not")
 
 
 def removed_blanks_are_reported(test, pool):

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The commands for bitrot detection and geo-replication. */
+/* The commands for bitrot detection, geo-replication and the trash. */
 #pragma once
 
 #include <time.h>
@@ -24,3 +24,7 @@ static inline const char *time_text(time_t time_s, const char *never, char text[
 
 parse_fn volume_bitrot_parse, geo_replication_parse, execute_parse;
 show_fn bitrot_show, geo_replication_show, geo_replication_xml;
+
+parse_fn volume_trash_parse;
+show_fn trash_show, trash_xml;
+extern const struct view_field trash_json[];

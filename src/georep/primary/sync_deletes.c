@@ -3,6 +3,7 @@
  * have been emptied, in any way. Only a journal's record of the removal does. */
 #include "core/env.h"
 #include "core/log.h"
+#include "fop/trash.h"
 #include "georep/primary/sync.h"
 
 enum {
@@ -58,6 +59,14 @@ static bool is_recorded(const struct removals *removals, uint64_t key)
     return removals->count > 0 && *slot_find(removals, key) == key;
 }
 
+static bool is_deletion(const struct journal_record *record)
+{
+    if (record->kind == JOURNAL_ADDED)
+        return trash_is_inner(&record->parent) && !(record->flags & JOURNAL_IS_NEW);
+    return record->kind == JOURNAL_REMOVED && !(record->flags & JOURNAL_IS_INCIDENTAL) &&
+           !gfid_equal(&record->parent, &geo_staging);
+}
+
 /* One that does not fit counts as not recorded. */
 void removals_note(struct removals *removals, const struct journal_record *record)
 {
@@ -69,8 +78,7 @@ void removals_note(struct removals *removals, const struct journal_record *recor
 
     if (is_block && record->kind == JOURNAL_ADDED && is_recorded(removals, key))
         *slot_find(removals, key) &= ~(uint64_t)KEY_STANDS;
-    if (record->kind != JOURNAL_REMOVED || (record->flags & JOURNAL_IS_INCIDENTAL) ||
-        gfid_equal(&record->parent, &geo_staging))
+    if (!is_deletion(record))
         return;
     if (is_full(removals))
         removals_grow(removals);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Turns the journals' records into a round's work. */
+#include "fop/trash.h"
 #include "georep/primary/sync.h"
 #include "journal/blocks.h"
 
@@ -66,6 +67,8 @@ static int name_note(struct sync *sync, const struct journal_record *record, boo
         removals_note(&sync->removals, record);
         return record->kind == JOURNAL_REMOVED ? block_note(sync, &file, number, NULL) : 0;
     }
+    if (trash_is_inner(&record->parent))
+        removals_note(&sync->removals, record);
     if (tree_is_hidden(&record->parent, record->name, &record->gfid))
         return 0;
     removals_note(&sync->removals, record);

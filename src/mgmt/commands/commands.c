@@ -12,6 +12,7 @@
 #include "mgmt/maintenance/maintenance.h"
 #include "mgmt/quota/quota.h"
 #include "mgmt/snapshots/snapshots.h"
+#include "mgmt/trash/trash.h"
 
 /* NAME_hinted: the same command, whose refusals say what may have been meant. */
 #define HINTED(name)                                                                               \
@@ -60,6 +61,7 @@ NOTED(volume_heal)
 NOTED(volume_rebalance)
 NOTED(volume_quota)
 NOTED(volume_bitrot)
+NOTED(volume_trash)
 NOTED(snapshot)
 NOTED(geo_replication)
 NOTED(peer_probe)
@@ -110,6 +112,7 @@ const struct command glusterd_commands[] = {
     { "volume-rebalance", volume_rebalance_noted, 0 },
     { "volume-quota", volume_quota_noted, 0 },
     { "volume-bitrot", volume_bitrot_noted, 0 },
+    { "volume-trash", volume_trash_noted, 0 },
     { "snapshot", snapshot_noted, 0 },
     { "geo-replication", geo_replication_noted, 0 },
     { "geo-settings", geo_settings, 0 },

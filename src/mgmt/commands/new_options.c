@@ -6,10 +6,12 @@
 
 static const struct {
     const char *key, *step;
+    bool needs_bricks; /* they are asked the same */
 } options[] = {
-    { "network.compression", "inherited-options-supported" },
-    { "nfs.addr-namelookup", "inherited-options-supported" },
-    { "nfs.exports-auth-enable", "inherited-options-supported" },
+    { "features.trash", "trash-supported", true },
+    { "network.compression", "inherited-options-supported", false },
+    { "nfs.addr-namelookup", "inherited-options-supported", false },
+    { "nfs.exports-auth-enable", "inherited-options-supported", false },
 };
 
 int new_options_check(struct change *change)
@@ -23,6 +25,8 @@ int new_options_check(struct change *change)
         if (!volume_has(change->volume, key) || volume_has(before, key))
             continue;
         ret = servers_confirm_feature(change, options[i].step, key);
+        if (ret == 0 && options[i].needs_bricks)
+            ret = bricks_confirm_feature(change, options[i].step, key);
     }
     return ret;
 }

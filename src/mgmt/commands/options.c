@@ -8,6 +8,7 @@
 #include "mgmt/quota/limits.h"
 #include "mgmt/services/services.h"
 #include "mgmt/snapshots/browse.h"
+#include "mgmt/trash/trash.h"
 #include "mgmt/volume_option.h"
 
 #include <errno.h>
@@ -234,7 +235,7 @@ static int set_prepare(struct change *change)
     }
     int ret = files_check(change);
     if (ret == 0)
-        ret = browse_check(change) ?: new_options_check(change);
+        ret = browse_check(change) ?: new_options_check(change) ?: trash_options_check(change);
     if (ret == 0)
         ret = notes_make(setting, pairs);
     /* A start looks at it too: files may come between the two. */
@@ -388,7 +389,7 @@ static int reset_prepare(struct change *change)
         while (reset_some(resetting))
             ; /* what went may have been all that needed another */
     if (ret == 0 && change->volume)
-        ret = volume_set_always(change->volume);
+        ret = volume_set_always(change->volume) ?: trash_options_check(change);
     return ret ?: files_check(change) ?: journal_options_check(change) ?: geo_options_check(change);
 }
 

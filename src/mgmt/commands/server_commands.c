@@ -57,6 +57,7 @@ const struct command server_commands[] = {
     { "snapshot-step", snapshot_step_here, 0 },
     { "topology-supported", topology_supported_here, COMMAND_READS },
     { "traffic", traffic_here, COMMAND_READS },
+    { "trash-supported", data_supported_here, COMMAND_READS },
     { "volume-forget", volume_forget_here, 0 },
     { "service-status", service_status_here, COMMAND_READS },
     { "heal-ask", heal_ask_here, COMMAND_READS },

@@ -19,14 +19,13 @@ json_t *data_bricks_ask(struct glusterd *glusterd, const struct volume *volume, 
                           json_pack("{s:s, s:s}", "command", "ask", "what", what), until_ns);
 }
 
-int data_support_check(struct change *change, const char *feature)
+int bricks_confirm_feature(struct change *change, const char *what, const char *feature)
 {
     const struct volume *volume = change->volume;
-    int ret = servers_confirm_feature(change, "data-supported", feature);
 
-    if (ret < 0 || !volume || volume->status != VOLUME_STARTED)
-        return ret;
-    json_auto_t *replies = data_bricks_ask(change->glusterd, volume, "data-state",
+    if (!volume || volume->status != VOLUME_STARTED)
+        return 0;
+    json_auto_t *replies = data_bricks_ask(change->glusterd, volume, what,
                                            env_now_ns() + ASK_LIMIT_S * NS_PER_S);
     for (size_t i = 0; i < json_array_size(replies); i++)
         if (command_number(json_array_get(replies, i), "errno", 0) == EOPNOTSUPP)
@@ -35,6 +34,12 @@ int data_support_check(struct change *change, const char *feature)
                           "enabling %s",
                           volume->bricks[i].host, volume->bricks[i].path, feature);
     return replies ? 0 : -ENOMEM;
+}
+
+int data_support_check(struct change *change, const char *feature)
+{
+    return servers_confirm_feature(change, "data-supported", feature)
+               ?: bricks_confirm_feature(change, "data-state", feature);
 }
 
 /* At random, because a clone's bricks have the files of another volume's generations. */

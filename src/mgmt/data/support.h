@@ -8,6 +8,8 @@ bool volume_has(const struct volume *volume, const char *option) nowait;
 /* Refuses the change unless every server, and every running brick, is new enough. feature: for the
  * message. */
 must_check int data_support_check(struct change *change, const char *feature);
+/* Its second half: every running brick must know the question `what`. */
+must_check int bricks_confirm_feature(struct change *change, const char *what, const char *feature);
 command_fn data_supported_here;
 
 /* Bricks keep a feature's files by generation, so that those of an earlier time are never used. */

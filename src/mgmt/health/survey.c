@@ -207,7 +207,8 @@ static void ask_brick(const struct question *question)
         return;
     field_put(question->brick, "clients", json_integer(0));
     for_each_in(connection, status, "clients") {
-        if (field_is(connection, "kind", "glustershd") || field_is(connection, "kind", "rebalance"))
+        if (field_is(connection, "kind", "glustershd") ||
+            field_is(connection, "kind", "rebalance") || field_is(connection, "kind", "trash"))
             continue;
         field_add(question->brick, "clients", 1);
         if (!field_is(connection, "kind", "nfs"))

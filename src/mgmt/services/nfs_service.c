@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "core/log.h"
+#include "mgmt/trash/trash.h"
 #include "mgmt/volgen.h"
 #include "mgmt/volgen_graph.h"
 #include "mgmt/volume_login.h"
@@ -138,8 +139,9 @@ static int add_client_graph(struct volgen *gen, const struct volume *volume)
     unsigned base = volgen_count(gen);
     AUTO_FREE char *text = NULL;
     AUTO(volfile) client = NULL;
-    int ret = volgen_client_over(gen->config, volume, true, VOLGEN_DEFAULT, VOLGEN_OWN_CLIENT,
-                                 &text);
+    /* A volume with a trash never delegates. */
+    const enum volgen_reader reader = trash_is_on(volume) ? VOLGEN_TRASHING : VOLGEN_OWN_CLIENT;
+    int ret = volgen_client_over(gen->config, volume, true, VOLGEN_DEFAULT, reader, &text);
 
     if (ret == 0)
         ret = volfile_parse(text, strlen(text), error, &client);

@@ -5,6 +5,7 @@
 #include "mgmt/services/nfs_service.h"
 #include "mgmt/services/services.h"
 #include "mgmt/task.h"
+#include "mgmt/trash/trash.h"
 #include "rpc/georep.h"
 
 const struct service_kind service_kinds[] = {
@@ -50,6 +51,15 @@ const struct service_kind service_kinds[] = {
         .log_file = "%v-gsyncd.log",
         .arguments = { "--volume", "%v", "--glusterd-sock", "%s" },
         .is_wanted = geo_service_is_wanted,
+    },
+    {
+        .name = TRASH_SERVICE,
+        .is_per_volume = true,
+        .volfile_id = TRASH_VOLFILE_PREFIX "%v",
+        .pid_file = "trash/%v.pid",
+        .log_file = "%v-trash.log",
+        .arguments = { "--process-name", TRASH_SERVICE },
+        .is_wanted = trash_service_is_wanted,
     },
     { 0 },
 };

@@ -19,6 +19,7 @@
 #include "graph/volfile.h"
 #include "graph/xlator.h"
 #include "mgmt/services/nfs_service.h"
+#include "mgmt/trash/trash.h"
 #include "mgmt/volgen.h"
 #include "mgmt/volume_option.h"
 
@@ -100,6 +101,8 @@ static char *scene_describe(const struct scene *scene)
     if (volume->type == VOLUME_REPLICATE)
         file_describe(out, volgen_healer(config, volume, &text), &text);
     file_describe(out, volgen_rebalancer(config, volume, &text), &text);
+    if (trash_is_on(volume))
+        file_describe(out, volgen_trash_keeper(config, volume, &text), &text);
     if (nfs_service_is_wanted(config, volume))
         file_describe(out, nfs_service_volfile(config, &text), &text);
     assert_int_equal(fclose(out), 0);

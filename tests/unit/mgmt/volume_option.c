@@ -258,8 +258,8 @@ static void names_to_heal_are_noted_in_another_way_only_before_the_start(void **
 static void what_cannot_be_done_is_refused_unless_it_is_the_default(void **state)
 {
     static const struct refusal refusals[] = {
-        { "features.trash", "on",
-          "features.trash cannot be on: deleted files are not kept in this version" },
+        { "config.gfproxyd", "on",
+          "config.gfproxyd cannot be on: thin clients are not in this version" },
         { "cluster.shd-max-threads", "8",
           "Cannot set cluster.shd-max-threads for a non-replicate volume." },
         { "cluster.self-heal-daemon", "on", "Volume one is not of replicate type" },
@@ -269,7 +269,7 @@ static void what_cannot_be_done_is_refused_unless_it_is_the_default(void **state
 
     for (unsigned i = 0; i < ARRAY_SIZE(refusals); i++)
         assert_answer(pool, pool->one, &refusals[i], -EOPNOTSUPP);
-    assert_int_equal(volume_option_check(pool->config, pool->one, "features.trash", "no", error),
+    assert_int_equal(volume_option_check(pool->config, pool->one, "config.gfproxyd", "no", error),
                      0);
     assert_int_equal(volume_option_check(pool->config, pool->one, "features.shard-block-size",
                                          "64MB", error),

@@ -17,6 +17,7 @@
 #include "xlators/protocol/server/auth.h"
 #include "xlators/protocol/server/internal_work.h"
 #include "xlators/protocol/server/session.h"
+#include "xlators/protocol/server/trash_guard.h"
 
 enum { FD_ANONYMOUS = -2, PROC_NULL = 0, PROC_RELEASE = 41, PROC_RELEASEDIR = 42 };
 enum { SIZE_AT = 32 /* 16 gfid + 8 fd + 8 offset */, ENTRY_UNLOCK = 1 /* a command */ };
@@ -457,6 +458,8 @@ static bool serving_init(struct serving *serving, struct rpc_request *req, int *
     if (*ret_result == 0 && is_squashed && serving->call.uid != 0 && serving->op == FOP_ACCESS &&
         dict_get(serving->args.access.xdata, UNSQUASHED_KEY))
         *ret_result = -EACCES;
+    if (*ret_result == 0)
+        *ret_result = trash_guard_check(&serving->call, serving->op, &serving->args);
     if (*ret_result == 0 && !is_squashed)
         groups_manage(serving);
     return true;

@@ -11,6 +11,7 @@
 #include "fop/call_victim.h"
 #include "fop/rename_flags.h"
 #include "fop/shard_names.h"
+#include "fop/trash.h"
 #include "xlators/storage/posix/claim.h"
 #include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/evict.h"
@@ -602,6 +603,19 @@ static bool is_same_object(const struct move *move)
            move->old.st.st_dev == move->new.st.st_dev;
 }
 
+/* Backups skip the trash's directories by their gfids, so these never leave it, and no other
+ * directory enters it. After EXDEV, mv copies. */
+static bool moves_trash_directory(const struct move *move)
+{
+    const struct victim *moved = &move->old;
+    const gfid_t *to = move->new.parent_gfid;
+
+    if (!S_ISDIR(moved->st.st_mode) || move->call->pid == PID_SELF_HEAL)
+        return false;
+    return trash_is_inner(to) || trash_is_inner(&moved->gfid) ||
+           (trash_owns(&moved->gfid) && !gfid_is_root(to));
+}
+
 /* What rename(2) would refuse is refused before anything is taken apart. */
 static int move_check(struct move *move)
 {
@@ -609,6 +623,9 @@ static int move_check(struct move *move)
     if (ret < 0)
         return ret;
     ret = victim_find(&move->new) ?: victim_announce(&move->new, move->call);
+    if (moves_trash_directory(move) ||
+        ((move->flags & RENAME_EXCHANGE) && trash_owns(move->old.parent_gfid)))
+        return -EXDEV;
     if (ret == 0 && !move->new.is_labelled) {
         ret = entry_clear(move->posix, move->to.dir->fd, move->in->newname, false);
         move->new.exists = ret != 0;

@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* features/trash-keeper: the daemon of each server that lists, restores and expires the trash.
+ * Promises: it deletes only in directories that the trash has made, and replaces nothing. Only the
+ *           server of the first brick that is up expires.
+ * Keeps:    the sizes of batches and the running commands, in memory.
+ * Locks:    keeper.mutex, never held over an operation. Its fibers pass the gate for each one. */
+#include "xlators/features/trash/keeper/keeper.h"
+
+#include "core/env.h"
+#include "fop/path_xattrs.h"
+#include "graph/gate.h"
+
+enum {
+    ROUND_S = 5,
+    REST_FACTOR = 50, /* it rests so many times longer than a round has taken */
+    REST_S_MAX = 3600,
+};
+
+/* --- upkeep ----------------------------------------------------------------------------------- */
+
+static bool is_leader(struct trash_keeper *keeper)
+{
+    struct graph *graph = keeper->io.xl->graph;
+    char first[NAME_MAX + 64] = "";
+
+    graph_enter(graph);
+    for (uint32_t i = 0; !*first && i < graph->count; i++)
+        if (graph->xlators[i]->child_count == 0 && graph->xlators[i]->told == EVENT_CHILD_UP)
+            snprintf(first, sizeof(first), ",%s,", graph->xlators[i]->name);
+    graph_leave(graph);
+    HOLD(&keeper->mutex);
+    return *first && strstr(keeper->own_bricks, first);
+}
+
+static int top_maintain(struct trash_keeper *keeper)
+{
+    const struct trash_io *io = &keeper->io;
+    AUTO(dict) answer = NULL;
+    char name[NAME_MAX + 1];
+    struct iatt stat;
+    {
+        HOLD(&keeper->mutex);
+        memcpy(name, keeper->dir_name, sizeof(name));
+    }
+    int ret = trash_top_ensure(io, name) ?: trash_lookup(io, &gfid_root, name, &stat);
+    if (ret != -ENOENT)
+        return ret;
+    ret = trash_getxattr(io, &trash_top, ANCESTRY_PATH_XATTR, &answer);
+    const char *path = dict_get_str(answer, ANCESTRY_PATH_XATTR);
+    if (ret < 0 || !path || *path != '/')
+        return ret ?: -EIO;
+    return trash_move(io, &gfid_root, path + 1, &gfid_root, name, NULL);
+}
+
+/* Returns whether options or bricks have changed. */
+static bool round_await(struct trash_keeper *keeper)
+{
+    const uint64_t until_ns = env_now_ns() + ROUND_S * NS_PER_S;
+    int ret = 0;
+    HOLD(&keeper->mutex);
+
+    while (ret == 0 && !keeper->is_woken && !keeper->is_stopping)
+        ret = fcond_wait_until(&keeper->changed, &keeper->mutex, "the next round", until_ns);
+    const bool is_woken = keeper->is_woken;
+    keeper->is_woken = false;
+    return is_woken;
+}
+
+static void upkeep_run(void *arg)
+{
+    struct trash_keeper *keeper = arg;
+    uint64_t due_ns = 0;
+    int previous = 0;
+
+    while (!keeper->is_stopping) {
+        const bool is_due = round_await(keeper) || env_now_ns() >= due_ns;
+        if (keeper->is_stopping || keeper->is_read_only || !is_leader(keeper) ||
+            (!is_due && !trash_expiry_is_urgent(keeper)))
+            continue;
+        const uint64_t began_ns = env_now_ns();
+        const int ret = top_maintain(keeper) ?: trash_expire(keeper);
+        const uint64_t rest_ns = ret < 0 ? 0 : (env_now_ns() - began_ns) * REST_FACTOR;
+        due_ns = env_now_ns() + MIN(rest_ns, REST_S_MAX * NS_PER_S);
+        if (ret < 0 && ret != previous && ret != -ECANCELED)
+            log_warn(keeper->io.xl, ret, "cannot maintain the trash for now");
+        previous = ret;
+    }
+}
+
+/* --- life ------------------------------------------------------------------------------------- */
+
+static void keeper_wake(struct trash_keeper *keeper)
+{
+    HOLD(&keeper->mutex);
+
+    keeper->is_woken = true;
+    fcond_wake_all(&keeper->changed);
+}
+
+static void keeper_event(struct xlator *xl, struct xlator *child, enum xlator_event event,
+                         void *data)
+{
+    (void)child;
+    if (event == EVENT_CHILD_UP)
+        keeper_wake(xl->state);
+    xlator_notify(xl, event, data);
+}
+
+static int keeper_ask(struct xlator *xl, const char *what, const json_t *request, json_t *answer)
+{
+    if (strcmp(what, "trash-start") == 0)
+        return xl->told ? trash_job_start(xl->state, request, answer) : -EAGAIN;
+    return strcmp(what, "trash-poll") == 0 ? trash_job_poll(xl->state, request, answer)
+                                           : -EOPNOTSUPP;
+}
+
+static int keeper_reconfigure(struct xlator *xl, const struct option_set *set)
+{
+    struct trash_keeper *keeper = xl->state;
+    struct option_amount size_max;
+    const int ret = option_parse_amount(option_set_get(set, "trash-max-size") ?: "10%", &size_max);
+    char *own_bricks = ret < 0 ? NULL : strdup(option_set_get(set, "own-bricks") ?: "");
+
+    if (!own_bricks)
+        return ret ?: -ENOMEM;
+    {
+        HOLD(&keeper->mutex);
+        free(keeper->own_bricks);
+        keeper->own_bricks = own_bricks;
+        keeper->size_max = size_max;
+        snprintf(keeper->dir_name, sizeof(keeper->dir_name), "%s",
+                 option_set_get(set, "trash-dir") ?: TRASH_DIR_DEFAULT);
+    }
+    keeper_wake(keeper);
+    return 0;
+}
+
+static int keeper_init(struct xlator *xl)
+{
+    struct trash_keeper *keeper = xl->state;
+
+    keeper->io = (struct trash_io){ xl, .call.pid = PID_NO_ROOT_SQUASH, .is_background = true };
+    keeper->jobs = map_of(sizeof(struct trash_job));
+    pthread_mutex_init(&keeper->mutex, NULL);
+    fcond_init(&keeper->changed);
+    fgroup_init(&keeper->fibers, 0);
+    trash_expiry_init(keeper);
+    return keeper_reconfigure(xl, &xl->options);
+}
+
+static int keeper_start(struct xlator *xl)
+{
+    struct trash_keeper *keeper = xl->state;
+
+    return fgroup_start(&keeper->fibers, "trash upkeep", upkeep_run, keeper);
+}
+
+static void keeper_stop(struct xlator *xl)
+{
+    struct trash_keeper *keeper = xl->state;
+
+    keeper->is_stopping = true;
+    keeper_wake(keeper);
+    fgroup_wait(&keeper->fibers, NULL, NULL);
+}
+
+static void keeper_fini(struct xlator *xl)
+{
+    struct trash_keeper *keeper = xl->state;
+
+    fgroup_fini(&keeper->fibers);
+    map_clear(&keeper->jobs, trash_job_fini);
+    map_clear(&keeper->usages, NULL);
+    free(keeper->own_bricks);
+}
+
+static const struct option keeper_options[] = {
+    OPTION_GLOB(OPT_STR, "trash-dir", .help = "The name of the top directory."),
+    OPTION_TIME(struct trash_keeper, age_max_ns, "trash-max-age", .fallback = "604800",
+                .min = NS_PER_S, .flags = OPTION_LIVE, .help = "Older entries are deleted."),
+    OPTION_GLOB(OPT_PERCENT_OR_SIZE, "trash-max-size", .help = "Above it the oldest are deleted."),
+    OPTION_GLOB(OPT_ANY, "own-bricks", .help = "This server's subvolumes, each between commas."),
+    OPTION_BOOL(struct trash_keeper, is_read_only, "read-only", .fallback = "off",
+                .flags = OPTION_LIVE, .help = "Change nothing."),
+    OPTION_END,
+};
+
+const struct xlator_type xlator_features_trash_keeper = {
+    .name = "features/trash-keeper",
+    .state_size = sizeof(struct trash_keeper),
+    .options = keeper_options,
+    .children_min = 1,
+    .children_max = 1,
+    .init = keeper_init,
+    .start = keeper_start,
+    .stop = keeper_stop,
+    .fini = keeper_fini,
+    .reconfigure = keeper_reconfigure,
+    .event = keeper_event,
+    .ask = keeper_ask,
+};

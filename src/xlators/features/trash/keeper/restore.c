@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Puts the newest entry of each path back. Nothing is replaced, and no symlink is followed.
+ *
+ * A directory stays private to root until its contents are back. Its gfid derives from that of its
+ * record, which goes last, so that the same command completes an interrupted restore. */
+#include "xlators/features/trash/keeper/keeper.h"
+
+struct directory {
+    int ret;
+    gfid_t gfid;
+    struct trash_entry record; /* with a name of its own; NULL: the directory needs no attributes */
+};
+
+struct restore {
+    struct trash_job *job;
+    const struct trash_io *io;
+    struct map directories; /* by their new paths, parents first */
+};
+
+/* --- directories ------------------------------------------------------------------------------ */
+
+static gfid_t gfid_derive(const struct trash_entry *record)
+{
+    gfid_t gfid = record->gfid;
+
+    gfid.bytes[sizeof(gfid) - 1] ^= 0xff;
+    return gfid;
+}
+
+static int directory_create(const struct restore *restore, const gfid_t *parent, const char *name,
+                            const struct trash_entry *record, struct iatt *ret_stat)
+{
+    gfid_t gfid = record ? gfid_derive(record) : gfid_null;
+    const int found = record ? trash_lookup(restore->io, &gfid, "", ret_stat) : 0;
+
+    if (found < 0 && !trash_is_gone(found))
+        return found;
+    if (found == 0)
+        gfid_generate(&gfid);
+    *ret_stat = (struct iatt){ .gfid = gfid, .mode = S_IFDIR | 0700 };
+    const int ret = trash_mkdir(restore->io, parent, name, ret_stat);
+    restore->job->bare_directories += ret == 0 && !record;
+    return ret;
+}
+
+/* The record of a directory above the path that was asked for. */
+static int record_find(struct trash_scan *scan, const struct trash_entry **ret_record)
+{
+    const int ret = trash_scan_all(scan);
+
+    for (size_t i = 0; !*ret_record && i < scan->count; i++)
+        if (scan->entries[i].kind == TRASH_DIRECTORY)
+            *ret_record = &scan->entries[i];
+    return ret;
+}
+
+static int directory_ensure(const struct restore *restore, const gfid_t *parent,
+                            const struct trash_entry *record, struct directory *dir)
+{
+    struct trash_job *job = restore->job;
+    const char *path = map_key(&restore->directories, dir), *name = strrchr(path, '/') + 1;
+    TRASH_SCAN above = { job->keeper, path, .is_shallow = true, .steps = &job->steps };
+    struct iatt stat;
+    int ret = trash_lookup(restore->io, parent, name, &stat);
+    const bool is_missing = ret == -ENOENT;
+
+    if (ret < 0 && !is_missing)
+        return ret;
+    ret = 0;
+    if (!job->destination && strlen(path) < strlen(job->path) && (is_missing || stat.uid == 0))
+        ret = record_find(&above, &record);
+    if (ret == 0 && is_missing)
+        ret = directory_create(restore, parent, name, record, &stat);
+    if (ret < 0 || !S_ISDIR(stat.mode) || trash_owns(&stat.gfid))
+        return ret ?: S_ISDIR(stat.mode) ? -EPERM : -ENOTDIR;
+    dir->gfid = stat.gfid;
+    if (!record)
+        return 0;
+    const gfid_t derived = gfid_derive(record);
+    if (!is_missing && !gfid_equal(&stat.gfid, &derived))
+        return 0;
+    dir->record = *record;
+    dir->record.path = (char *)path;
+    dir->record.name = strdup(record->name);
+    return dir->record.name ? 0 : -ENOMEM;
+}
+
+/* The directory at the first `bytes` of a path. record: its own, or NULL. */
+static int directory_get(struct restore *restore, const char *path, size_t bytes,
+                         const struct trash_entry *record, gfid_t *ret_gfid)
+{
+    *ret_gfid = gfid_root;
+    for (size_t at = 0; at < bytes;) {
+        at += 1 + strcspn(path + at + 1, "/");
+        struct directory *dir = map_get(&restore->directories, path, at);
+        if (!dir && (dir = map_put(&restore->directories, path, at)))
+            dir->ret = directory_ensure(restore, ret_gfid, at == bytes ? record : NULL, dir);
+        if (!dir || dir->ret < 0)
+            return dir ? dir->ret : -ENOMEM;
+        *ret_gfid = dir->gfid;
+    }
+    return 0;
+}
+
+static int xattrs_restore(const struct trash_io *io, const gfid_t *dir, const struct dict *saved)
+{
+    const size_t prefix = strlen(TRASH_SAVED_PREFIX);
+    AUTO(inode) inode = trash_inode(io, dir);
+    AUTO(dict) xattrs = dict_new();
+    const struct dict_value *value;
+    const char *key;
+    int ret = inode && xattrs ? trash_drop_acls(io, dir) : -ENOMEM;
+
+    for (uint32_t i = 0; ret == 0 && (key = dict_at(saved, i, &value)); i++)
+        if (value->data && strncmp(key, TRASH_SAVED_PREFIX, prefix) == 0)
+            ret = dict_set_bytes(xattrs, key + prefix, value->data, value->bytes);
+    if (ret < 0 || dict_count(xattrs) == 0)
+        return ret;
+    return trash_call(io, FOP_SETXATTR, &(struct setxattr_args){ .inode = inode, .dict = xattrs },
+                      NULL);
+}
+
+static int directory_finish(const struct trash_io *io, const struct directory *dir)
+{
+    const int32_t valid = VALID_UID | VALID_GID | VALID_MODE | VALID_ATIME | VALID_MTIME;
+    AUTO(dict) saved = NULL;
+    struct trash_record record;
+    int ret = trash_getxattr(io, &dir->record.gfid, "", &saved) ?: trash_record_get(saved, &record);
+
+    record.stat.gfid = dir->gfid;
+    ret = ret ?: xattrs_restore(io, &dir->gfid, saved);
+    ret = ret ?: trash_setattr(io, &record.stat, valid);
+    return ret ?: trash_erase(io, &dir->record.parent, dir->record.name, false);
+}
+
+static void directory_fini(void *dir)
+{
+    free(((struct directory *)dir)->record.name);
+}
+
+/* --- entries ---------------------------------------------------------------------------------- */
+
+static int link_restore(const struct trash_io *io, const struct trash_entry *entry,
+                        const gfid_t *dir, const char *name)
+{
+    AUTO(dict) xattrs = NULL;
+    struct trash_record record;
+    struct iatt stat;
+    int ret = trash_getxattr(io, &entry->gfid, TRASH_RECORD_XATTR, &xattrs);
+
+    ret = ret ?: trash_record_get(xattrs, &record);
+    ret = ret ?: trash_lookup(io, &record.stat.gfid, "", &stat);
+    if (ret != 0 || stat.nlink == 0)
+        return ret == 0 || ret == -ESTALE ? -ENOENT : ret;
+    ret = trash_link(io, &record.stat.gfid, dir, name);
+    if (ret == -EEXIST && trash_lookup(io, dir, name, &stat) == 0 &&
+        gfid_equal(&stat.gfid, &record.stat.gfid))
+        ret = 0;
+    return ret ?: trash_erase(io, &entry->parent, entry->name, false);
+}
+
+static int entry_restore(struct restore *restore, const struct trash_entry *entry)
+{
+    const struct trash_job *job = restore->job;
+    char *text;
+    gfid_t dir;
+
+    if (asprintf(&text, "%s%s", job->destination ?: job->path, entry->path + strlen(job->path)) < 0)
+        return -ENOMEM;
+    AUTO_FREE char *path = text;
+    if (entry->kind == TRASH_DIRECTORY)
+        return directory_get(restore, path, strlen(path), entry, &dir);
+    const char *slash = strrchr(path, '/');
+    const int ret = slash ? directory_get(restore, path, (size_t)(slash - path), NULL, &dir)
+                          : -EEXIST;
+    if (ret != 0)
+        return ret;
+    return entry->kind == TRASH_LINK
+               ? link_restore(restore->io, entry, &dir, slash + 1)
+               : trash_move(restore->io, &entry->parent, entry->name, &dir, slash + 1, NULL);
+}
+
+int trash_restore(struct trash_job *job, const struct trash_scan *scan)
+{
+    struct restore restore = { job, &job->keeper->io, map_of(sizeof(struct directory)) };
+    const char *previous = "";
+    int ret = 0;
+
+    for (size_t i = 0; ret == 0 && i < scan->count; i++) {
+        const struct trash_entry *entry = &scan->entries[i];
+        if (!trash_job_covers(job, entry) || entry->kind == TRASH_DAMAGED ||
+            strcmp(entry->path, previous) == 0)
+            continue;
+        previous = entry->path;
+        const int result = entry_restore(&restore, entry);
+        if (result < 0 || entry->kind != TRASH_DIRECTORY)
+            trash_job_note(job, entry, result);
+        ret = result == -ENOTCONN ? result : trash_scan_step(scan);
+    }
+    for (struct directory *dir; ret == 0 && (dir = map_last(&restore.directories));) {
+        if (dir->record.name)
+            trash_job_note(job, &dir->record, directory_finish(restore.io, dir));
+        directory_fini(dir);
+        map_remove(&restore.directories, dir);
+        ret = trash_scan_step(scan);
+    }
+    map_clear(&restore.directories, directory_fini);
+    return ret;
+}

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What the parts of features/trash-client share. */
+#pragma once
+
+#include "xlators/features/trash/io.h"
+
+struct trash {
+    /* Live options. */
+    _Atomic uint64_t file_bytes_max, age_max_ns;
+    _Atomic int64_t anonymous_uid;
+    _Atomic bool squashes_root, squashes_all, is_trusted;
+
+    _Atomic uint64_t serial;
+    _Atomic uint64_t space_until_ns; /* when to ask again whether there is free space */
+    _Atomic bool is_bypassed;        /* for lack of it; so that only changes are logged */
+
+    pthread_mutex_t mutex; /* the rest, and every trash_node */
+    char dir_name[NAME_MAX + 1];
+    char *excluded;
+    struct trash_batch batch; /* id 0: none */
+};
+
+struct trash_node {
+    _Atomic bool is_deleted; /* a file that this client has moved to the trash */
+    /* Of a directory: */
+    uint64_t mirror_key; /* a hash of the user, batch and path for which `mirror` is valid */
+    gfid_t mirror;
+    struct iatt_time mtime;               /* before this client's latest series of removals */
+    struct iatt_time own_from, own_until; /* an mtime in this span is from the latest of them */
+    struct iatt_time own_reported;        /* and so is this one */
+};
+
+/* Where an entry of some directory goes. */
+struct trash_place {
+    gfid_t mirror;
+    uint32_t batch_id;
+};
+
+/* mirror.c */
+struct trash_node *trash_node_get(struct xlator *xl, struct inode *inode) nowait;
+/* Creates what is missing. path: that of `dir`. -EEXIST: it needs a new batch. */
+must_check int trash_place_find(const struct trash_io *io, struct inode *dir, const char *path,
+                                struct trash_place *ret_place);
+/* The mirror may have been purged. */
+void trash_place_forget(struct xlator *xl, struct inode *dir) nowait;
+void trash_batch_end(struct trash *trash, uint32_t batch_id) nowait;
+
+/* remove.c: UNLINK, RMDIR and RENAME. */
+must_check int trash_remove(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                            void *reply);
