@@ -49,6 +49,8 @@ def rows_of(sections: list[Section], *kinds: str) -> list[Row]:
 
 
 def exclusions(rule: Row) -> list[str]:
+    if rule.value == "none":
+        return []
     return list(COPIERS) if rule.value == "all" else rule.value.split(",")
 
 
@@ -62,7 +64,7 @@ def validate(sections: list[Section]) -> None:
         if rule.name.count("*") > 1 or not set(exclusions(rule)) <= set(COPIERS):
             raise ValueError(f"the rule for {rule.name} is invalid")
     for row in rows_of(sections, "xattr"):
-        if not excluded_from(sections, row.value):
+        if not has_rule(sections, row.value):
             raise ValueError(f"no rule covers {row.value}, so it would be copied like a user's")
 
 
@@ -80,6 +82,10 @@ def parse(text: str) -> list[Section]:
             raise ValueError(f"neither a section nor a row with a description: {line}")
     validate(sections)
     return sections
+
+
+def has_rule(sections: list[Section], name: str) -> bool:
+    return any(fnmatch.fnmatchcase(name, rule.name) for rule in rows_of(sections, "rule"))
 
 
 def excluded_from(sections: list[Section], name: str) -> set[str]:
@@ -106,7 +112,7 @@ def rules(sections: list[Section]) -> Iterator[str]:
     for rule in rows_of(sections, "rule"):
         prefix, star, suffix = rule.name.partition("*")
         ending = f'"{suffix}"' if star else "NULL"
-        mask = " | ".join("COPIER_" + copier.upper() for copier in exclusions(rule))
+        mask = " | ".join("COPIER_" + copier.upper() for copier in exclusions(rule)) or "0"
         yield f'{{ "{prefix}", {len(prefix)}, {ending}, {mask} }},'
 
 

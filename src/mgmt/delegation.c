@@ -20,7 +20,7 @@ const char *delegation_obstacle(const struct volume *volume)
     static const char *const switches[] = {
         "features.quota",           "features.read-only", "features.worm",
         "features.worm-file-level", "server.root-squash", "server.all-squash",
-        "server.manage-gids",       "features.trash",
+        "server.manage-gids",       "features.trash",     "features.immutable-files",
     };
     static const struct {
         const char *key;

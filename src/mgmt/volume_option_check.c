@@ -559,6 +559,26 @@ static int check_separator(const struct check *check)
     return refuse(check, "%s can have at most %d bytes", check->option->key, SEPARATOR_BYTES_MAX);
 }
 
+/* A file's blocks would lack its state, and without features.ctime a read can change its date. */
+static int check_retention(const struct check *check)
+{
+    static const char *const keys[] = { "features.worm-file-level", "features.shard",
+                                        "features.ctime" };
+    const char *values[ARRAY_SIZE(keys)];
+
+    for (unsigned i = 0; i < ARRAY_SIZE(keys); i++)
+        values[i] = strcmp(check->option->key, keys[i]) ? volume_option(check->volume, keys[i])
+                                                        : check->value;
+    if (!is_on(values[0]) || (!is_on(values[1]) && is_on(values[2] ?: "on")))
+        return 0;
+    return refuse(check, "features.worm-file-level needs features.shard off and features.ctime on");
+}
+
+static int check_sharding(const struct check *check)
+{
+    return check_shard(check) ?: check_retention(check);
+}
+
 static int check_trash_name(const struct check *check)
 {
     if (strlen(check->value) <= 200 &&
@@ -593,7 +613,9 @@ static int check_rule(const struct check *check)
         { "storage.gfid2path-separator", check_separator },
         { "cluster.nufa", check_nufa },
         { "cluster.switch", check_switch },
-        { "features.shard", check_shard },
+        { "features.shard", check_sharding },
+        { "features.ctime", check_retention },
+        { "features.worm-file-level", check_retention },
         { "features.trash-dir", check_trash_name },
         { "debug.trace", check_debug_place },
         { "debug.error-gen", check_debug_place },

@@ -32,6 +32,7 @@ fuzz_targets = {
     'quota': [xlators, graph, fop, rpc, core],
     'range_record': [xlators, graph, fop, rpc, core],
     'rdma_frame': [rpc, core],
+    'retention': [xlators, graph, fop, rpc, core],
     'rpc_record': [graph, fop, rpc, core],
     'shard_layout': [xlators, graph, fop, rpc, core],
     'snapshot_record': [mgmt, graph, fop, rpc, core],

@@ -30,8 +30,8 @@ def story(test):
         page = pathlib.Path(ROOT, "docs/reference/migration.md").read_text("utf-8")
         cells = re.findall(r"(?m)^\| (.*?) \|", page.split("\n## ")[1])
         test.equal(set(re.findall("`(.*?)`", " ".join(cells))),
-                   {*re.findall(r"(?m)^(?:unsafe|missing) (\S+)", script), "user.xlator.*"},
-                   "the same options")
+                   {*re.findall(r"(?m)^(?:unsafe|missing) (\S+)", script), "user.xlator.*",
+                    "features.worm-file-level"}, "the same options")
     with test.step("supported volumes pass", limit=300):
         pool = cluster.Cluster(test, servers=1, kind="genuine")
         server = pool[0]
@@ -49,6 +49,10 @@ def story(test):
         with open(copy + "/vols/images/info", "a", encoding="utf-8") as info:
             info.write("features.quota=on\n")
         test.check("upgrade clients first" in test.run([CHECK, copy]).text, "the note")
+    with test.step("retention is one only with shards", limit=300):
+        with open(copy + "/vols/images/info", "a", encoding="utf-8") as info:
+            info.write("features.worm-file-level=on\n")
+        test.check("retention of sharded" in test.run([CHECK, copy], ok=(1,)).text, "the finding")
     with test.step("a snapshot is no obstacle", limit=300):
         copy = shutil.copytree(server.work, test.scratch + "/with-snapshot")
         os.makedirs(copy + "/snaps/monday")     # making one needs thin LVM

@@ -24,7 +24,7 @@ RULED = """
     disperse.shd-max-threads disperse.shd-wait-qlength disperse.quorum-count
     features.bitrot features.scrub features.scrub-freq features.scrub-throttle features.quota
     features.inode-quota server.statedump-path auth.reject features.uss locks.mandatory-locking
-    transport.address-family features.snapshot-directory
+    transport.address-family features.snapshot-directory features.worm-file-level
 """.split()
 GOOD = {"bool": "on", "int": "1", "size": "1MB", "percent": "50%", "percent-or-size": "20%",
         "time": "1", "str": "text", "path": "/tmp", "xlator": "v-client-0", "any": "any",

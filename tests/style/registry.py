@@ -37,7 +37,7 @@ def private_names_come_from_the_registry(tree, sections):
 
 def every_trusted_xattr_has_a_rule(tree, sections):
     for path, number, text in literals(tree):
-        if re.match(r"trusted\.\w\w", text) and not keys.excluded_from(sections, text):
+        if re.match(r"trusted\.\w\w", text) and not keys.has_rule(sections, text):
             yield f"{path}:{number}: {REGISTRY} does not say where {text} is copied"
 
 

@@ -23,7 +23,7 @@ unit_tests = {
     'disperse': [['code'], [xlators]],
     'distribute': [['layout'], [xlators]],
     'features': [['access-control', 'barrier', 'index', 'io-threads', 'leases', 'locks', 'name_records',
-                  'read-only', 'upcall', 'utime', 'worm'],
+                  'read-only', 'retention', 'upcall', 'utime', 'worm'],
                  [fixture, sample, xlators, graph, fop, rpc, core]],
     'fop': [['codec', 'name_hash', 'quota', 'xattr_rules'], [sample, graph, fop, rpc, core]],
     'fuse': [['packets', 'pages', 'tree'], [xlators, graph, fop, rpc, core]],

@@ -9,6 +9,8 @@ static const struct {
     bool needs_bricks; /* they are asked the same */
 } options[] = {
     { "features.trash", "trash-supported", true },
+    { "features.immutable-files", "retention-supported", true },
+    { "features.worm-file-level", "retention-supported", true },
     { "network.compression", "inherited-options-supported", false },
     { "nfs.addr-namelookup", "inherited-options-supported", false },
     { "nfs.exports-auth-enable", "inherited-options-supported", false },

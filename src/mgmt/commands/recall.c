@@ -192,7 +192,8 @@ static bool is_on(const struct volume *volume, const char *key)
 
 int leases_recall_for_options(struct change *change)
 {
-    static const char *const keys[] = { "features.read-only", "features.barrier" };
+    static const char *const keys[] = { "features.read-only", "features.barrier",
+                                        "features.worm-file-level", "features.immutable-files" };
     AUTO(config) config = pool_get(change->glusterd->pool);
     const struct volume *before = config_volume(config, change->name);
 

@@ -52,6 +52,7 @@ const struct command server_commands[] = {
     { "quota-supported", quota_supported_here, COMMAND_READS },
     { "restart-coordinate", restart_coordinate_here, 0 },
     { "restart-processes", restart_processes_here, 0 },
+    { "retention-supported", data_supported_here, COMMAND_READS },
     { "snapshot-copies", snapshot_copies_here, COMMAND_READS },
     { "snapshot-running", snapshot_running_here, COMMAND_READS },
     { "snapshot-step", snapshot_step_here, 0 },

@@ -9,6 +9,7 @@ xlator_sources += files(
     'dir.c',
     'entry.c',
     'file.c',
+    'file_flags.c',
     'fuse.c',
     'groups.c',
     'handle.c',

@@ -11,6 +11,7 @@
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/device.h"
+#include "xlators/mount/fuse/file_flags.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/export.h"
 #include "xlators/mount/fuse/subjects.h"
@@ -676,7 +677,7 @@ static void request_admit(struct request *req)
     if (!req->operation)
         req->operation = alias_operation(req);
     if (!req->operation)
-        req->operation = operation_of(req->in.opcode);
+        req->operation = file_flags_operation(req) ?: operation_of(req->in.opcode);
     if (!req->operation)
         req->operation = &unknown;
     if (req->operation->flags & OP_INLINE)

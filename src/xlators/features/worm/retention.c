@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The retention of single files, in GlusterFS's xattrs (docs/translators/features-worm.md).
+ *
+ * A brick stores a state only within a creation or a SETATTR, which all replicas receive. That an
+ * idle file is committed, and that a retention has ended, follows from replicated times. */
+#include <errno.h>
+#include <inttypes.h>
+
+#include "core/env.h"
+#include "fop/fop_codec.h"
+#include "fop/keys.h"
+#include "xlators/features/worm/worm.h"
+
+enum {
+    STATE_COMMITTED = 1,
+    STATE_RETAINED = 2,
+    STATE_ENTERPRISE = 8,
+    WRITE_BITS = 0222,
+    SKEW_S_MAX = 30,
+};
+
+/* The client's time is the same on all bricks, so they agree. It counts only if it is near ours. */
+int64_t retention_now(const struct call *call)
+{
+    const uint64_t own_s = (uint64_t)env_wallclock().tv_sec;
+    const uint64_t skew_s = MAX(own_s, call->ctime_sec) - MIN(own_s, call->ctime_sec);
+
+    return (int64_t)(call->ctime_sec && skew_s <= SKEW_S_MAX ? call->ctime_sec : own_s);
+}
+
+bool retention_owns_xattr(const char *name)
+{
+    return strcmp(name, WORM_STATE_XATTR) == 0 || strcmp(name, WORM_START_XATTR) == 0 ||
+           strcmp(name, WORM_TERMS_XATTR) == 0 || strcmp(name, WORM_FILE_XATTR) == 0;
+}
+
+static int64_t time_add(int64_t time_s, int64_t span_s)
+{
+    int64_t sum;
+
+    return add_overflows(time_s, span_s, &sum) ? INT64_MAX : sum;
+}
+
+static struct retention_terms terms_of_volume(const struct worm *worm)
+{
+    return (struct retention_terms){ worm->is_enterprise ? STATE_ENTERPRISE : 0, worm->retention_s,
+                                     worm->auto_commit_s };
+}
+
+/* Leaves *terms as it is if the text is missing or damaged. */
+static bool terms_parse(const char *text, struct retention_terms *terms)
+{
+    int64_t numbers[3];
+    char *end;
+
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++, text = end + 1) {
+        if (!text || *text < '0' || *text > '9')
+            return false;
+        numbers[i] = strtoll(text, &end, 10);
+        if (*end != (i + 1 < ARRAY_SIZE(numbers) ? '/' : '\0'))
+            return false;
+    }
+    *terms = (struct retention_terms){ numbers[0], numbers[1], numbers[2] };
+    return true;
+}
+
+static int terms_put(struct dict *xattrs, const char *name, struct retention_terms terms)
+{
+    char text[64];
+
+    snprintf(text, sizeof(text), "%" PRId64 "/%" PRId64 "/%" PRId64, terms.flags, terms.period_s,
+             terms.auto_commit_s);
+    return dict_set_str(xattrs, name, text);
+}
+
+void retention_derive(const struct worm_request *request, const struct dict *xattrs,
+                      struct protection *protection)
+{
+    struct retention_terms *terms = &protection->terms;
+    int64_t start_s;
+
+    *terms = terms_of_volume(request->worm);
+    if (dict_get(xattrs, WORM_STATE_XATTR)) {
+        const bool is_valid = terms_parse(dict_get_str(xattrs, WORM_STATE_XATTR), terms);
+        protection->is_committed = true;
+        if (!is_valid || (terms->flags & STATE_RETAINED))
+            protection->until_s = protection->stat.atime.sec;
+        return;
+    }
+    if (dict_get_int(xattrs, WORM_START_XATTR, &start_s) < 0)
+        return;
+    terms_parse(dict_get_str(xattrs, WORM_TERMS_XATTR), terms);
+    const int64_t commit_s = time_add(MAX(start_s, protection->stat.mtime.sec),
+                                      terms->auto_commit_s);
+    protection->is_committed = terms->auto_commit_s > 0 && request->now_s > commit_s;
+    if (protection->is_committed)
+        protection->until_s = time_add(commit_s, terms->period_s);
+}
+
+/* The file keeps today's options, so that no later change of them can release it. */
+int retention_create(const struct worm_request *request)
+{
+    AUTO(dict) xdata = dict_copy(*fop_args_xdata(request->op, request->args));
+    union fop_args args;
+    char start[24];
+
+    if (!xdata)
+        return -ENOMEM;
+    memcpy(&args, request->args, fop_info[request->op].args_size);
+    *fop_args_xdata(request->op, &args) = xdata;
+    snprintf(start, sizeof(start), "%" PRId64, request->now_s);
+    int ret = dict_set_str(xdata, WORM_START_XATTR, start)
+                  ?: dict_set_str(xdata, WORM_FILE_XATTR, "1");
+    ret = ret ?: terms_put(xdata, WORM_TERMS_XATTR, terms_of_volume(request->worm));
+    return ret ?: worm_forward(request, &args);
+}
+
+static int state_store(const struct worm_request *request, struct inode *inode,
+                       struct retention_terms terms)
+{
+    AUTO(dict) xattrs = dict_new();
+    struct setxattr_reply out = { 0 };
+    struct call root = { .is_admitted = request->call->is_admitted,
+                         .ctime_sec = request->call->ctime_sec,
+                         .ctime_nsec = request->call->ctime_nsec };
+
+    terms.flags |= STATE_COMMITTED | STATE_RETAINED;
+    int ret = xattrs ? terms_put(xattrs, WORM_STATE_XATTR, terms) : -ENOMEM;
+    if (ret == 0)
+        ret = fop_setxattr(first_child(request->xl), &root,
+                           &(struct setxattr_args){ .inode = inode, .dict = xattrs }, &out);
+    setxattr_reply_fini(&out);
+    return ret;
+}
+
+/* A committed file can only lose its write bits, and get another date. */
+static bool is_permitted(const struct protection *file, const struct iatt *to, int32_t valid)
+{
+    const struct iatt *stat = &file->stat;
+    const bool may_shorten = !(file->terms.flags & STATE_ENTERPRISE);
+
+    if ((valid & VALID_SIZE) || ((valid & VALID_UID) && to->uid != stat->uid) ||
+        ((valid & VALID_GID) && to->gid != stat->gid) ||
+        ((valid & VALID_MTIME) && iatt_time_compare(to->mtime, stat->mtime) != 0))
+        return false;
+    if ((valid & VALID_MODE) && (to->mode & 07777) != (stat->mode & 07777 & ~(uint32_t)WRITE_BITS))
+        return false;
+    return !(valid & VALID_ATIME) || to->atime.sec >= file->until_s ||
+           (may_shorten && to->atime.sec >= stat->mtime.sec);
+}
+
+int retention_setattr(const struct worm_request *request, struct inode *inode,
+                      const struct protection *protection)
+{
+    union fop_args args;
+    struct iatt *to = request->op == FOP_SETATTR ? &args.setattr.stat : &args.fsetattr.stat;
+    int32_t *valid = request->op == FOP_SETATTR ? &args.setattr.valid : &args.fsetattr.valid;
+
+    memcpy(&args, request->args, fop_info[request->op].args_size);
+    if (protection->is_committed && !is_permitted(protection, to, *valid))
+        return -EROFS;
+    const bool seals = (*valid & VALID_MODE) && !(to->mode & WRITE_BITS);
+    const bool sets_date = protection->is_committed && (*valid & VALID_ATIME);
+    if ((!seals && !sets_date) || request->call->pid == PID_SELF_HEAL) /* it copies the state */
+        return worm_forward(request, &args);
+
+    const bool is_retained = protection->is_committed && request->now_s < protection->until_s;
+    struct retention_terms terms = is_retained ? protection->terms : terms_of_volume(request->worm);
+    if (!sets_date)
+        to->atime = (struct iatt_time){ .sec = is_retained
+                                                   ? protection->until_s
+                                                   : time_add(request->now_s, terms.period_s) };
+    if (sets_date)
+        terms.period_s = MAX(to->atime.sec, request->now_s) - request->now_s;
+    *valid |= VALID_ATIME;
+    const int ret = worm_forward(request, &args);
+    return ret < 0 ? ret : state_store(request, inode, terms);
+}
