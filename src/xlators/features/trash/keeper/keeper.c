@@ -118,7 +118,7 @@ static int keeper_reconfigure(struct xlator *xl, const struct option_set *set)
 {
     struct trash_keeper *keeper = xl->state;
     struct option_amount size_max;
-    const int ret = option_parse_amount(option_set_get(set, "trash-max-size") ?: "10%", &size_max);
+    const int ret = option_parse_amount(option_set_get(set, "trash-max-size") ?: "0", &size_max);
     char *own_bricks = ret < 0 ? NULL : strdup(option_set_get(set, "own-bricks") ?: "");
 
     if (!own_bricks)
