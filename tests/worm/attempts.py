@@ -4,7 +4,7 @@ import os
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[1:1] = [HERE + "/../lib", HERE + "/../trash"]
+sys.path[1:1] = [HERE + "/../lib", HERE + "/../trash", HERE + "/../gfapi"]
 import bins
 import harness
 import healing

@@ -1,15 +1,18 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """No client changes an immutable, append-only or retained file, also after heal and rebalance."""
+import ctypes
 import errno
 import os
 
 import attempts
 import cluster
+import glfs
 import harness
 import healing
 import nfs
 import selection
+import volumes
 
 LAYOUTS = {
     "arbiter": ("replica 3 arbiter 1", attempts.RETAINING),
@@ -79,6 +82,20 @@ def check_other_clients(test, v, files):
     test.check("not permitted" in v.shell("chattr -i immutable0", 1000, ok=(1,)), "a user")
 
 
+def check_writes_by_handle(test, v):
+    """Without an open, and to blocks on both replica sets."""
+    v.shell("truncate -s 64M template; chattr +i template")
+    api = glfs.Api(volumes.library("ours"))
+    fs = api.connect(v.name, "s1")
+    handle = api.h_lookupat(fs, None, "template", ctypes.byref(glfs.Stat()), 0)
+    for block in range(1, 16):
+        test.equal(harness.errno_of(api.h_anonymous_write, fs, handle, b"x", 1, block << 22),
+                   errno.EPERM, f"a write to block {block}")
+    api.h_close(handle)
+    api.fini(fs)
+    test.check(healing.read(v.dir + "/template") == bytes(64 << 20), "the image is unchanged")
+
+
 def check_layout(test, v):
     attempts.make(v.dir + "/early")
     v.command("heal", "disable")
@@ -110,6 +127,8 @@ def check_layout(test, v):
     test.check(any(map(os.path.getsize, moved)), "protected files have migrated")
     v.mounts.append(v.pool.mount(v.name, on=v.pool[0]))
     check_all(test, v, files, v.mounts[-1].dir)
+    if v.name == "sharded":
+        check_writes_by_handle(test, v)
     v.mounts.append(v.pool.mount(v.name, "genuine"))
     older = v.mounts[-1].dir
     for name in files:

@@ -71,6 +71,7 @@ struct shard_file {
     _Atomic uint64_t check_due_ns;             /* when a write fetches the attributes again */
     _Atomic uint64_t checked_boots;            /* shard_boots before that last happened */
     _Atomic uint64_t recalls;                  /* of its cache lease */
+    _Atomic uint64_t flags_due_ns;             /* until then, bricks are taken to have no chattr */
     _Atomic uint64_t seen_reach;
     _Atomic int sync_error;                        /* not reported yet */
     _Atomic bool was_locked;                       /* by an application on this client */

@@ -337,6 +337,27 @@ static int append_run(struct shard_op *op, struct change *change, void *reply)
     return ret == -ETIME ? -ENOTCONN : ret;
 }
 
+/* Only the bricks of the base file know that it is immutable, and they refuse to open it. A writer
+ * that has not opened it must ask. */
+static int flags_check(struct shard_op *op)
+{
+    const struct getxattr_args in = { .inode = op->file->inode, .name = FILE_FLAGS_QUERY };
+    struct getxattr_reply out = { 0 };
+
+    if (op->caller->pid < 0 && op->caller->pid != PID_NO_ROOT_SQUASH)
+        return 0;
+    if (env_now_ns() < op->file->flags_due_ns)
+        return 0;
+    const int ret = shard_call(op, FOP_GETXATTR, &in, &out);
+    const bool is_immutable = strchr(dict_get_str(out.dict, FILE_FLAGS_QUERY) ?: "", 'i');
+    getxattr_reply_fini(&out);
+    if (ret == -EOPNOTSUPP || ret == -ENODATA)
+        op->file->flags_due_ns = env_now_ns() + SHARD_CHECK_NS;
+    else if (ret < 0 && !shard_is_gone(ret))
+        return ret;
+    return is_immutable ? -EPERM : 0;
+}
+
 int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply)
 {
     struct change change = change_of(fop, args);
@@ -348,6 +369,8 @@ int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply
         return -EINVAL;
     shard_fence_begin(op, opened);
     int ret = shard_fence_check(op);
+    if (ret == 0 && opened->anonymous && change.offset + change.bytes > op->file->block_size)
+        ret = flags_check(op);
     if (ret < 0)
         return ret;
     /* On an O_APPEND descriptor the brick would write at the end of the first block. */
