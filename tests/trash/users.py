@@ -38,6 +38,21 @@ def versions_come_back_without_overwriting(test, v):
     test.equal(v.shell("stat -c '%a %u' up; ls up"), "751 5\na\n", "a parent comes back too")
 
 
+def a_tree_comes_back_without_earlier_deletions(test, v):
+    v.shell("mkdir -p t/old t/sub t/empty; touch t/old/f t/sub/lock t/sub/f t/empty/gone t/f\n"
+            "sqlite3 t/db 'create table t(a); insert into t values(1)'\n"
+            "rm -r t/old; rm t/sub/lock t/empty/gone")
+    before = v.shell("find t | sort; rm -r t")
+    test.check("earlier: 5" in v.command("trash", "restore", "/t"), "the rest is counted")
+    test.equal(v.shell("find t | sort"), before, "the tree as it was")
+    v.command("trash", "restore", "/t")
+    test.equal(v.shell("ls t/old/f t/sub/lock; sqlite3 t/db 'select * from t'"),
+               "t/old/f\nt/sub/lock\n1\n", "a second restore brings the rest, but no journal")
+    v.shell("mkdir u; touch u/a u/b; rm u/a; rm u/b; rmdir u")
+    v.command("trash", "restore", "/u")
+    test.equal(v.shell("ls u"), "a\nb\n", "a directory that other programs had emptied")
+
+
 def an_open_file_has_no_links(test, v):
     with open(v.dir + "/open", "wb", buffering=0) as file:
         os.unlink(file.name)
@@ -125,6 +140,7 @@ def options_apply(test, v):
 def story(test):
     volume = bins.Volume(cluster.Cluster(test, servers=2), "v", "distribute 2", nfs.EXPORTED)
     for check in (versions_come_back_without_overwriting, an_open_file_has_no_links,
+                  a_tree_comes_back_without_earlier_deletions,
                   users_reach_only_their_own, every_frontend_keeps_files, output_is_well_formed,
                   it_is_switched_under_a_running_mount, options_apply):
         with test.step(check.__name__, limit=300):

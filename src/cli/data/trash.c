@@ -83,6 +83,9 @@ int trash_show(const struct order *order)
         complain("%s: %s", command_text(entry, "path", ""), command_text(entry, "failure", ""));
     say("Entries %sd: %lld (%lld bytes)", verb, number_of(reply, "count"),
         number_of(reply, "bytes"));
+    if (number_of(reply, "earlier") > 0)
+        say("Entries left in the trash, because they had been deleted earlier: %lld",
+            number_of(reply, "earlier"));
     if (number_of(reply, "bare") > 0)
         say("Directories created for root only, because the trash has no record of them: %lld",
             number_of(reply, "bare"));
@@ -100,6 +103,7 @@ int trash_xml(const struct order *order)
     xml_number(xml, "count", number_of(order->reply, "count"));
     xml_number(xml, "bytes", number_of(order->reply, "bytes"));
     xml_number(xml, "failures", number_of(order->reply, "failures"));
+    xml_number(xml, "earlier", number_of(order->reply, "earlier"));
     for (size_t i = 0; (entry = entry_at(order, i)); i++) {
         xml_open(xml, "entry");
         xml_text(xml, "path", "%s", command_text(entry, "path", ""));
@@ -127,6 +131,7 @@ const struct view_field trash_json[] = {
     FIELD(COUNT, "count", "count"),
     FIELD(COUNT, "bytes", "bytes"),
     FIELD(COUNT, "failures", "failures"),
+    FIELD(COUNT, "earlier", "earlier"),
     NESTED(LIST, "entries", "entries", entry_json),
     { 0 },
 };

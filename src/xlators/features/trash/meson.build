@@ -8,6 +8,7 @@ xlator_sources += files(
     'keeper/scan.c',
     'mirror.c',
     'remove.c',
+    'series.c',
     'top.c',
     'trash.c',
 )

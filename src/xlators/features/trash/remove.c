@@ -29,6 +29,7 @@ struct removal {
     struct inode *parent;
     const char *name, *path; /* the path is the parent's */
     struct iatt stat;
+    struct iatt_time series_began;
     struct trash_place place;
 };
 
@@ -246,6 +247,7 @@ static int record_keep(struct removal *removal)
 
     if (removal->op == FOP_RMDIR) {
         removal->stat.mtime = mtime_before(removal, &removal->stat);
+        removal->stat.ctime = removal->series_began;
         ret = trash_getxattr(&removal->io, &removal->stat.gfid, "", &xattrs);
     }
     if (ret < 0)
@@ -339,6 +341,7 @@ int trash_remove(struct xlator *xl, struct call *call, enum fop op, const void *
     const int found = trash_call(&removal.io, FOP_STAT,
                                  &(struct stat_args){ .inode = removal.parent }, &parent);
     const struct iatt_time began = time_now();
+    removal.series_began = trash_series_extend(removal.trash, call->pid, began, op == FOP_UNLINK);
     const int ret = removal_run(&removal);
     if (ret == 0 && found == 0)
         mtime_remember(&removal, &parent.stat, began);

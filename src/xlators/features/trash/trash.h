@@ -4,6 +4,18 @@
 
 #include "xlators/features/trash/io.h"
 
+enum {
+    TRASH_SERIES_MAX = 256
+};
+
+/* The removals of one process, without a long pause. */
+struct trash_series {
+    int32_t pid;
+    bool has_files;
+    uint64_t used_ns; /* 0: the slot is free */
+    struct iatt_time began;
+};
+
 struct trash {
     /* Live options. */
     _Atomic uint64_t file_bytes_max, age_max_ns;
@@ -18,6 +30,7 @@ struct trash {
     char dir_name[NAME_MAX + 1];
     char *excluded;
     struct trash_batch batch; /* id 0: none */
+    struct trash_series series[TRASH_SERIES_MAX];
 };
 
 struct trash_node {
@@ -44,6 +57,10 @@ must_check int trash_place_find(const struct trash_io *io, struct inode *dir, co
 /* The mirror may have been purged. */
 void trash_place_forget(struct xlator *xl, struct inode *dir) nowait;
 void trash_batch_end(struct trash *trash, uint32_t batch_id) nowait;
+
+/* series.c: before each removal. Returns when the series began, or 0 if it has only directories. */
+struct iatt_time trash_series_extend(struct trash *trash, int32_t pid, struct iatt_time now,
+                                     bool is_file) nowait;
 
 /* remove.c: UNLINK, RMDIR and RENAME. */
 must_check int trash_remove(struct xlator *xl, struct call *call, enum fop op, const void *args,

@@ -173,10 +173,10 @@ int trash_job_poll(struct trash_keeper *keeper, const json_t *request, json_t *a
     if (!job->ended_ns)
         return json_object_set_new(answer, "steps", json_integer((json_int_t)job->steps)) ? -ENOMEM
                                                                                           : 0;
-    json_t *result = json_pack("{s:I, s:I, s:I, s:I, s:O}", "count", (json_int_t)job->count,
+    json_t *result = json_pack("{s:I, s:I, s:I, s:I, s:I, s:O}", "count", (json_int_t)job->count,
                                "bytes", (json_int_t)job->bytes, "failures",
                                (json_int_t)job->failures, "bare", (json_int_t)job->bare_directories,
-                               "entries", job->rows);
+                               "earlier", (json_int_t)job->earlier, "entries", job->rows);
     const int ret = json_object_update_new(answer, result) < 0 ? -ENOMEM : job->ret;
     job_remove_locked(job);
     return ret;

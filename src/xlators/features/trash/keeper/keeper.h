@@ -54,7 +54,9 @@ struct trash_entry {
     gfid_t parent, gfid;
     uint32_t uid;
     uint64_t serial, size, used_bytes;
-    struct iatt_time time; /* of the deletion */
+    struct iatt_time time;         /* of the deletion */
+    struct iatt_time series_began; /* of a directory: see series.c; or 0 */
+    int64_t written_s;
 };
 
 struct trash_scan {
@@ -89,7 +91,7 @@ struct trash_job {
     _Atomic uint64_t steps;
     uint64_t ended_ns; /* 0: it runs, and owns the results */
     int ret;
-    uint64_t count, bytes, failures, bare_directories;
+    uint64_t count, bytes, failures, bare_directories, earlier;
     json_t *rows;
     size_t row_bytes;
 };

@@ -1,9 +1,17 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Puts the newest entry of each path back. Nothing is replaced, and no symlink is followed.
+ * A tree comes back as it was when its removal began, without what had been deleted before.
  *
  * A directory stays private to root until its contents are back. Its gfid derives from that of its
  * record, which goes last, so that the same command completes an interrupted restore. */
 #include "xlators/features/trash/keeper/keeper.h"
+
+#define SQLITE_JOURNAL "-journal"
+
+enum {
+    COMMIT_MAX_S = 600,
+    LEFT_OUT = 1, /* a result */
+};
 
 struct directory {
     int ret;
@@ -15,6 +23,7 @@ struct restore {
     struct trash_job *job;
     const struct trash_io *io;
     struct map directories; /* by their new paths, parents first */
+    struct map removals;    /* when each began, by the old path of its directory */
 };
 
 /* --- directories ------------------------------------------------------------------------------ */
@@ -159,17 +168,64 @@ static int link_restore(const struct trash_io *io, const struct trash_entry *ent
     return ret ?: trash_erase(io, &entry->parent, entry->name, false);
 }
 
+/* Whether it was gone before the removal of the nearest directory above it began. */
+static bool predates_removal(const struct restore *restore, const struct trash_entry *entry)
+{
+    const char *path = entry->path;
+
+    for (const char *slash = strrchr(path, '/'); slash && slash > path;
+         slash = memrchr(path, '/', (size_t)(slash - path))) {
+        const struct iatt_time *began = map_get(&restore->removals, path, (size_t)(slash - path));
+        if (began)
+            return iatt_time_compare(entry->time, *began) < 0;
+    }
+    return false;
+}
+
+static int removal_note(struct restore *restore, const struct trash_entry *entry)
+{
+    if (!entry->series_began.sec)
+        return 0;
+    struct iatt_time *began = map_put(&restore->removals, entry->path, strlen(entry->path));
+    if (!began)
+        return -ENOMEM;
+    *began = entry->series_began;
+    return 0;
+}
+
+/* SQLite commits by deleting its journal. Beside its database, it would undo that transaction. */
+static int journal_check(const struct restore *restore, const struct trash_entry *entry,
+                         const gfid_t *dir, const char *name)
+{
+    const char *suffix = strrchr(name, '-');
+    char database[NAME_MAX + 1];
+    struct iatt stat;
+
+    if (!suffix || suffix == name || strcmp(suffix, SQLITE_JOURNAL) != 0 || entry->size == 0 ||
+        entry->time.sec - COMMIT_MAX_S > entry->written_s ||
+        strcmp(entry->path, restore->job->path) == 0)
+        return 0;
+    snprintf(database, sizeof(database), "%.*s", (int)(suffix - name), name);
+    const int ret = trash_lookup(restore->io, dir, database, &stat);
+    if (ret < 0)
+        return ret == -ENOENT ? 0 : ret;
+    return S_ISREG(stat.mode) ? LEFT_OUT : 0;
+}
+
 static int entry_restore(struct restore *restore, const struct trash_entry *entry)
 {
     const struct trash_job *job = restore->job;
     char *text;
     gfid_t dir;
 
+    if (predates_removal(restore, entry))
+        return LEFT_OUT;
     if (asprintf(&text, "%s%s", job->destination ?: job->path, entry->path + strlen(job->path)) < 0)
         return -ENOMEM;
     AUTO_FREE char *path = text;
     if (entry->kind == TRASH_DIRECTORY)
-        return directory_get(restore, path, strlen(path), entry, &dir);
+        return removal_note(restore, entry)
+                   ?: directory_get(restore, path, strlen(path), entry, &dir);
     const char *slash = strrchr(path, '/');
     const int ret = slash ? directory_get(restore, path, (size_t)(slash - path), NULL, &dir)
                           : -EEXIST;
@@ -177,12 +233,13 @@ static int entry_restore(struct restore *restore, const struct trash_entry *entr
         return ret;
     return entry->kind == TRASH_LINK
                ? link_restore(restore->io, entry, &dir, slash + 1)
-               : trash_move(restore->io, &entry->parent, entry->name, &dir, slash + 1, NULL);
+               : journal_check(restore, entry, &dir, slash + 1) ?: trash_move(restore->io, &entry->parent, entry->name, &dir, slash + 1, NULL);
 }
 
 int trash_restore(struct trash_job *job, const struct trash_scan *scan)
 {
-    struct restore restore = { job, &job->keeper->io, map_of(sizeof(struct directory)) };
+    struct restore restore = { job, &job->keeper->io, map_of(sizeof(struct directory)),
+                               map_of(sizeof(struct iatt_time)) };
     const char *previous = "";
     int ret = 0;
 
@@ -193,7 +250,9 @@ int trash_restore(struct trash_job *job, const struct trash_scan *scan)
             continue;
         previous = entry->path;
         const int result = entry_restore(&restore, entry);
-        if (result < 0 || entry->kind != TRASH_DIRECTORY)
+        if (result == LEFT_OUT)
+            job->earlier++;
+        else if (result < 0 || entry->kind != TRASH_DIRECTORY)
             trash_job_note(job, entry, result);
         ret = result == -ENOTCONN ? result : trash_scan_step(scan);
     }
@@ -205,5 +264,6 @@ int trash_restore(struct trash_job *job, const struct trash_scan *scan)
         ret = trash_scan_step(scan);
     }
     map_clear(&restore.directories, directory_fini);
+    map_clear(&restore.removals, NULL);
     return ret;
 }

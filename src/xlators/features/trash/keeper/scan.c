@@ -176,6 +176,7 @@ static int record_read(const struct trash_io *io, struct trash_entry *entry,
     if (ret != 0)
         return ret == -ENODATA || ret == -EBADMSG ? 0 : ret;
     entry->kind = S_ISDIR(record.stat.mode) ? TRASH_DIRECTORY : TRASH_LINK;
+    entry->series_began = record.stat.ctime;
     memcpy(name->stem, record.name, sizeof(name->stem));
     return 0;
 }
@@ -192,6 +193,7 @@ static int entry_visit(void *arg, const gfid_t *dir, const char *text, const str
         .parent = *dir,
         .gfid = stat->gfid,
         .serial = name.serial,
+        .written_s = stat->mtime.sec,
         .size = is_dir ? 0 : stat->size,
         .used_bytes = is_dir ? 0 : stat->blocks * 512,
         .time = { MIN(MAX(stat->ctime.sec, batch->began_s), batch->began_s + TRASH_BATCH_S),
