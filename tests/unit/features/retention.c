@@ -47,6 +47,7 @@ static void scene_begin(struct scene *scene, const char *xattr, const char *valu
         .xattrs = dict_new(),
         .stat = { .mode = S_IFREG | 0644,
                   .mtime.sec = now_s - idle_s,
+                  .ctime.sec = now_s - idle_s,
                   .atime.sec = now_s + until_s },
         .now_s = now_s,
     };
@@ -118,6 +119,21 @@ static void an_idle_file_follows_its_own_terms_by_the_requests_clock(void)
     scene_end(&scene);
 }
 
+static void an_mtime_that_a_program_sets_does_not_move_the_commit(void)
+{
+    struct scene scene;
+
+    scene_begin(&scene, WORM_TERMS_XATTR, "0/10/1000", 0, 0);
+    const struct setattr_args in = { .inode = scene.file,
+                                     .stat.mtime.sec = 1,
+                                     .valid = VALID_MTIME };
+    check_equal(attempt(&scene, 0, FOP_SETATTR, &in), 0);
+    check_equal(fixture_count(scene.fx, FOP_SETXATTR), 1);
+    scene.stat.mtime.sec += 100000;
+    check_equal(change(&scene, 0), -EROFS);
+    scene_end(&scene);
+}
+
 static void only_relax_mode_shortens(void)
 {
     struct scene scene;
@@ -152,6 +168,7 @@ static void no_wrong_clock_pid_or_damage_releases_a_file(void)
 
 static const struct fiber_case cases[] = {
     FIBER_CASE(an_idle_file_follows_its_own_terms_by_the_requests_clock, PLAIN_ONLY),
+    FIBER_CASE(an_mtime_that_a_program_sets_does_not_move_the_commit, PLAIN_ONLY),
     FIBER_CASE(only_relax_mode_shortens, PLAIN_ONLY),
     FIBER_CASE(no_wrong_clock_pid_or_damage_releases_a_file, PLAIN_ONLY),
 };

@@ -90,11 +90,24 @@ void retention_derive(const struct worm_request *request, const struct dict *xat
     if (dict_get_int(xattrs, WORM_START_XATTR, &start_s) < 0)
         return;
     terms_parse(dict_get_str(xattrs, WORM_TERMS_XATTR), terms);
-    const int64_t commit_s = time_add(MAX(start_s, protection->stat.mtime.sec),
-                                      terms->auto_commit_s);
+    protection->has_start = true;
+    /* No write can have left an mtime that lies after the ctime. */
+    const struct iatt *stat = &protection->stat;
+    const int64_t written_s = stat->mtime.sec > time_add(stat->ctime.sec, SKEW_S_MAX)
+                                  ? 0
+                                  : stat->mtime.sec;
+    const int64_t commit_s = time_add(MAX(start_s, written_s), terms->auto_commit_s);
     protection->is_committed = terms->auto_commit_s > 0 && request->now_s > commit_s;
     if (protection->is_committed)
         protection->until_s = time_add(commit_s, terms->period_s);
+}
+
+static int start_put(struct dict *xattrs, int64_t start_s)
+{
+    char text[24];
+
+    snprintf(text, sizeof(text), "%" PRId64, start_s);
+    return dict_set_str(xattrs, WORM_START_XATTR, text);
 }
 
 /* The file keeps today's options, so that no later change of them can release it. */
@@ -102,35 +115,47 @@ int retention_create(const struct worm_request *request)
 {
     AUTO(dict) xdata = dict_copy(*fop_args_xdata(request->op, request->args));
     union fop_args args;
-    char start[24];
 
     if (!xdata)
         return -ENOMEM;
     memcpy(&args, request->args, fop_info[request->op].args_size);
     *fop_args_xdata(request->op, &args) = xdata;
-    snprintf(start, sizeof(start), "%" PRId64, request->now_s);
-    int ret = dict_set_str(xdata, WORM_START_XATTR, start)
-                  ?: dict_set_str(xdata, WORM_FILE_XATTR, "1");
+    int ret = start_put(xdata, request->now_s) ?: dict_set_str(xdata, WORM_FILE_XATTR, "1");
     ret = ret ?: terms_put(xdata, WORM_TERMS_XATTR, terms_of_volume(request->worm));
     return ret ?: worm_forward(request, &args);
+}
+
+static int xattrs_store(const struct worm_request *request, struct inode *inode,
+                        struct dict *xattrs)
+{
+    struct setxattr_reply out = { 0 };
+    struct call root = { .is_admitted = request->call->is_admitted,
+                         .ctime_sec = request->call->ctime_sec,
+                         .ctime_nsec = request->call->ctime_nsec };
+    const int ret = fop_setxattr(first_child(request->xl), &root,
+                                 &(struct setxattr_args){ .inode = inode, .dict = xattrs }, &out);
+
+    setxattr_reply_fini(&out);
+    return ret;
 }
 
 static int state_store(const struct worm_request *request, struct inode *inode,
                        struct retention_terms terms)
 {
     AUTO(dict) xattrs = dict_new();
-    struct setxattr_reply out = { 0 };
-    struct call root = { .is_admitted = request->call->is_admitted,
-                         .ctime_sec = request->call->ctime_sec,
-                         .ctime_nsec = request->call->ctime_nsec };
 
     terms.flags |= STATE_COMMITTED | STATE_RETAINED;
-    int ret = xattrs ? terms_put(xattrs, WORM_STATE_XATTR, terms) : -ENOMEM;
-    if (ret == 0)
-        ret = fop_setxattr(first_child(request->xl), &root,
-                           &(struct setxattr_args){ .inode = inode, .dict = xattrs }, &out);
-    setxattr_reply_fini(&out);
-    return ret;
+    const int ret = xattrs ? terms_put(xattrs, WORM_STATE_XATTR, terms) : -ENOMEM;
+    return ret ?: xattrs_store(request, inode, xattrs);
+}
+
+/* An mtime that a program has set, as `cp -a` does, says nothing about the last write. */
+static int idleness_restart(const struct worm_request *request, struct inode *inode)
+{
+    AUTO(dict) xattrs = dict_new();
+    const int ret = xattrs ? start_put(xattrs, request->now_s) : -ENOMEM;
+
+    return ret ?: xattrs_store(request, inode, xattrs);
 }
 
 /* A committed file can only lose its write bits, and get another date. */
@@ -161,8 +186,14 @@ int retention_setattr(const struct worm_request *request, struct inode *inode,
         return -EROFS;
     const bool seals = (*valid & VALID_MODE) && !(to->mode & WRITE_BITS);
     const bool sets_date = protection->is_committed && (*valid & VALID_ATIME);
-    if ((!seals && !sets_date) || request->call->pid == PID_SELF_HEAL) /* it copies the state */
+    if (request->call->pid == PID_SELF_HEAL) /* it copies the state */
         return worm_forward(request, &args);
+    if (!seals && !sets_date) {
+        const bool restarts = (*valid & VALID_MTIME) && protection->has_start &&
+                              !protection->is_committed;
+        const int ret = worm_forward(request, &args);
+        return ret >= 0 && restarts ? idleness_restart(request, inode) : ret;
+    }
 
     const bool is_retained = protection->is_committed && request->now_s < protection->until_s;
     struct retention_terms terms = is_retained ? protection->terms : terms_of_volume(request->worm);

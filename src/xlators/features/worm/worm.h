@@ -38,6 +38,7 @@ struct protection { /* of one inode; all zero: none */
     bool is_sharded, is_fragment, is_linkto;
     bool is_committed; /* it never changes again */
     int64_t until_s;   /* and cannot be removed before then */
+    bool has_start;    /* it is committed when idle */
     struct retention_terms terms;
 };
 
