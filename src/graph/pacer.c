@@ -8,7 +8,7 @@
 
 #define SLICE_NS (50 * NS_PER_MS)
 #define SAMPLE_EVERY_NS (250 * NS_PER_MS)
-#define YIELDING_TERM_NS NS_PER_S  /* after the latest sample that showed load */
+#define YIELDING_TERM_NS NS_PER_S /* after the latest sample that showed load */
 #define POLL_NS (100 * NS_PER_MS) /* during a pause, for must_end */
 
 /* Shares of the time are in thousandths. */

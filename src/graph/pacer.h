@@ -37,7 +37,7 @@ struct pacer {
     bool is_sampling;
     uint64_t sampled_ns, loaded_ns; /* of the latest sample, and of the latest that showed load */
     uint64_t samples;               /* since the work began */
-    struct map bricks; /* the latest sample of each, by its name */
+    struct map bricks;              /* the latest sample of each, by its name */
 };
 
 /* A piece of work that has just ended. */
