@@ -65,6 +65,7 @@ static const struct {
     { "features/thin-arbiter", FOP_DISCARD, -EINVAL, 0 },
     { "features/thin-arbiter", FOP_ZEROFILL, -EINVAL, 0 },
     { "features/thin-arbiter", FOP_COPY_FILE_RANGE, -EINVAL, 0 },
+    { "features/trash-client", FOP_UNLINK, -EIO, 0 }, /* what it cannot keep is not deleted */
 };
 
 static const char *const leaves_and_doors[] = {
