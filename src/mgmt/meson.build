@@ -2,6 +2,7 @@
 subdir('commands')
 subdir('health')
 subdir('maintenance')
+subdir('placement')
 subdir('snapshots')
 options_table = custom_target('options-table',
     input: ['options.py', 'options.def'],
@@ -140,6 +141,7 @@ mgmt_lib = static_library('mgmt',
     'volume_option.c',
     'volume_option_check.c',
     'volume_option_effect.c',
+    placement_sources,
     snapshot_sources,
     console_assets,
     options_table,
