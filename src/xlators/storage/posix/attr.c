@@ -284,6 +284,16 @@ static uint64_t reserve_blocks(struct posix *posix, const struct statvfs *vfs)
     return vfs->f_bsize ? (reserve.bytes + vfs->f_bsize - 1) / vfs->f_bsize : 0;
 }
 
+static uint64_t own_part(const struct posix *posix, uint64_t whole)
+{
+    const uint64_t million = 1000000, ppm = (uint64_t)posix->share_ppm;
+    const int64_t sharers = posix->shared_brick_count;
+
+    if (ppm)
+        return whole / million * ppm + whole % million * ppm / million;
+    return sharers > 1 ? whole / (uint64_t)sharers : whole;
+}
+
 static int statfs_work(struct posix *posix, struct call *call, const struct statfs_args *in,
                        struct statfs_reply *out)
 {
@@ -296,7 +306,6 @@ static int statfs_work(struct posix *posix, struct call *call, const struct stat
         return ret;
     uint64_t reserve = reserve_blocks(posix, &vfs);
     uint64_t bfree = vfs.f_bfree > reserve ? vfs.f_bfree - reserve : 0;
-    uint64_t share = posix->shared_brick_count > 1 ? (uint64_t)posix->shared_brick_count : 1;
     struct fsstat *stat = &out->statfs;
 
     *stat = (struct fsstat){
@@ -305,12 +314,12 @@ static int statfs_work(struct posix *posix, struct call *call, const struct stat
     };
     if (!posix->export_statfs)
         return 0;
-    stat->blocks = vfs.f_blocks / share;
-    stat->bfree = bfree / share;
-    stat->bavail = MIN((uint64_t)vfs.f_bavail, bfree) / share;
-    stat->files = vfs.f_files / share;
-    stat->ffree = vfs.f_ffree / share;
-    stat->favail = vfs.f_favail / share;
+    stat->blocks = own_part(posix, vfs.f_blocks);
+    stat->bfree = own_part(posix, bfree);
+    stat->bavail = own_part(posix, MIN((uint64_t)vfs.f_bavail, bfree));
+    stat->files = own_part(posix, vfs.f_files);
+    stat->ffree = own_part(posix, vfs.f_ffree);
+    stat->favail = own_part(posix, vfs.f_favail);
     return 0;
 }
 POSIX_HOP(statfs)

@@ -62,6 +62,7 @@ struct posix {
     _Atomic bool node_uuid_pathinfo, fips_rchecksum, ctime, skip_permissions;
     bool mandate_attribute, o_direct;
     _Atomic int64_t janitor_s, brick_uid, brick_gid, health_interval_s, health_timeout_s;
+    _Atomic int64_t share_ppm;
     _Atomic int64_t shared_brick_count, force_create_mode, force_directory_mode, create_mask;
     _Atomic int64_t create_directory_mask, max_hardlinks;
     _Atomic bool keeps_quarantine;
