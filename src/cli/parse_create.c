@@ -7,6 +7,7 @@
 
 #include "cli/names.h"
 #include "cli/parse.h"
+#include "cli/placement/placement.h"
 
 /* A complaint before the usage. */
 struct layout {
@@ -274,6 +275,21 @@ bool replica_two_ask(const struct order *order)
         "deal-with-it/.\nDo you still want to continue?\n");
 }
 
+/* `auto` stands in place of the bricks, so the width of a set cannot be taken from them. */
+static enum order_next auto_parse(struct order *order, struct layout *layout, unsigned end)
+{
+    const uint64_t width = layout->disperse ?: layout->data + layout->redundancy;
+
+    if (!placement_words_take(order, layout->at + 1, end))
+        return ORDER_USAGE;
+    if (layout->is_disperse && !layout->disperse && !(layout->data && layout->redundancy))
+        return WRONG("auto needs the disperse count");
+    enum order_next next = layout->is_disperse ? disperse_check(order, layout, width) : ORDER_SEND;
+    layout_set(order, layout);
+    order_set(order, "auto", json_true());
+    return next;
+}
+
 /* What follows the name: options, bricks, force. last_option: of those that the command knows. */
 static enum order_next bricks_parse(struct order *order, enum option_word last_option)
 {
@@ -295,6 +311,8 @@ static enum order_next bricks_parse(struct order *order, enum option_word last_o
         return is_forced ? WRONG("No bricks specified") : ORDER_USAGE;
     if (layout.replica == 2 && !layout.thin_arbiter && !is_forced && !replica_two_ask(order))
         return ORDER_USAGE;
+    if (last_option == REDUNDANCY && strcmp(order->args[layout.at], "auto") == 0)
+        return auto_parse(order, &layout, end);
     next = bricks_take(order, layout.at, end, true, "Found duplicate exports");
     if (next == ORDER_SEND && last_option == REDUNDANCY)
         next = layout_check(order, &layout, end - layout.at);

@@ -34,10 +34,19 @@ enum order_next pool_help_parse(struct order *order)
 {
     (void)order;
     say("\ngluster pool commands\n=====================\n\n"
+        "pool add-disk <HOSTNAME>:<PATH> [zone <NAME>] [class <NAME>] - add a disk, for 'volume "
+        "create ... auto'\n"
         "pool adopt [files|log] - show or resolve changes that were made in " GLUSTERD_DIR "\n"
+        "pool balance [plan|status|stop] - spread the managed volumes over the disks\n"
         "pool can-stop [<HOSTNAME>...] - say whether these servers, or this one, may stop now\n"
+        "pool disks - show the disks and the managed volumes\n"
+        "pool drain <HOSTNAME>[:<PATH>] [plan] - move all files off a server or disk\n"
         "pool help - show these commands\n"
+        "pool hold {<DURATION>|off} - suspend automatic repair\n"
         "pool list - show all servers of the pool\n"
+        "pool manage <VOLNAME> {[size <SIZE>] [class <NAME>] [repair-after <DURATION>|off] | off} "
+        "- let Mortar place and repair a volume's bricks\n"
+        "pool remove-disk <HOSTNAME>[:<PATH>] - forget disks that have no bricks\n"
         "pool rename <OLD-HOSTNAME>=<NEW-HOSTNAME>... - record new names or addresses of servers\n"
         "pool restart [status|cancel] - restart all bricks and daemons, one server at a time\n"
         "pool survive without <HOSTNAME>... [force] - continue without a majority\n");

@@ -9,6 +9,7 @@
 #include "cli/events.h"
 #include "cli/health/health.h"
 #include "cli/parse.h"
+#include "cli/placement/placement.h"
 #include "cli/quota/quota.h"
 #include "cli/show.h"
 #include "cli/snapshot/snapshot.h"
@@ -80,6 +81,49 @@ static const struct order_kind kinds[] = {
       .list = HELP_NONE,
       .command = "pool-restart",
       .run = pool_restart_run },
+    { .pattern = "pool add-disk <HOSTNAME>:<PATH> [zone <NAME>] [class <NAME>]",
+      .list = HELP_NONE,
+      .flags = ORDER_IN_FULL,
+      .command = "pool-add-disk",
+      .parse = pool_add_disk_parse,
+      .done = "pool add-disk: success",
+      .failed = "pool add-disk: failed$M",
+      .show_xml = peer_note_xml },
+    { .pattern = "pool remove-disk <HOSTNAME>[:<PATH>]",
+      .list = HELP_NONE,
+      .command = "pool-remove-disk",
+      .parse = pool_remove_disk_parse,
+      .done = "pool remove-disk: success",
+      .failed = "pool remove-disk: failed$M",
+      .show_xml = peer_note_xml },
+    { .pattern = "pool manage <VOLNAME> {[size <SIZE>] [class <NAME>] "
+                 "[repair-after <DURATION>|off] | off}",
+      .list = HELP_NONE,
+      .command = "pool-manage",
+      .parse = pool_manage_parse,
+      .done = "pool manage: success",
+      .failed = "pool manage: failed$M",
+      .show_xml = peer_note_xml },
+    { .pattern = "pool hold {<DURATION>|off}",
+      .list = HELP_NONE,
+      .flags = ORDER_IN_FULL,
+      .command = "pool-hold",
+      .parse = pool_hold_parse,
+      .done = "pool hold: success",
+      .failed = "pool hold: failed$M",
+      .show_xml = peer_note_xml },
+    { .pattern = "pool disks",
+      .list = HELP_NONE,
+      .command = "pool-disks",
+      .run = pool_disks_run },
+    { .pattern = "pool balance [plan|status|stop]",
+      .list = HELP_NONE,
+      .command = "pool-balance",
+      .run = pool_balance_run },
+    { .pattern = "pool drain <HOSTNAME>[:<PATH>] [plan]",
+      .list = HELP_NONE,
+      .command = "pool-balance",
+      .run = pool_drain_run },
     { .pattern = "pool help",
       .list = HELP_NONE,
       .flags = ORDER_IS_LOCAL,
@@ -672,7 +716,8 @@ static bool narrow(bool alive[ARRAY_SIZE(kinds)], unsigned index, const char *wo
             is_ambiguous = false;
             break;
         }
-        if (index == 0 && kinds[i].flags & ORDER_IN_FULL)
+        /* Among the pool's commands it is the second word that would take an abbreviation. */
+        if (kinds[i].flags & ORDER_IN_FULL && index == (strncmp(kinds[i].pattern, "pool ", 5) == 0))
             continue;
         if (index == 1 && typed.bytes == 1 && kinds[i].flags & ORDER_NO_INITIAL)
             continue;

@@ -21,6 +21,7 @@
 #include "mgmt/data/georep/georep_broker.h"
 #include "mgmt/events/events.h"
 #include "mgmt/handshake.h"
+#include "mgmt/placement/placement.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/quota/quota.h"
 #include "mgmt/snapshots/served.h"
@@ -289,6 +290,7 @@ static void config_changed(const struct config *before, const struct config *now
     bricks_follow(glusterd->bricks, served);
     services_follow(glusterd->services, served);
     snapshots_wake();
+    placement_wake();
     watchers_tell(glusterd->watchers, before, now);
     events_config_changed(glusterd, before, now);
 }
@@ -389,6 +391,8 @@ static int daemon_start(struct daemon *daemon)
         ret = quota_watch_start(glusterd, &daemon->quota_watch);
     if (ret == 0)
         ret = snapshots_start(glusterd);
+    if (ret == 0)
+        ret = placement_start(glusterd);
     if (ret == 0 && daemon->settings->options.metrics_port)
         ret = metrics_new(daemon->settings->options.metrics_port, glusterd_page, daemon,
                           &daemon->metrics);
@@ -448,6 +452,7 @@ static void daemon_stop(struct daemon *daemon)
     }
     geo_broker_stop();
     quota_watch_stop(daemon->quota_watch);
+    placement_stop();
     snapshots_stop();
     console_close(glusterd);
     pool_close(glusterd->pool);

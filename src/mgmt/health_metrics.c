@@ -8,6 +8,7 @@
 #include "mgmt/events/health_events.h"
 #include "mgmt/events/monitor.h"
 #include "mgmt/events/webhooks.h"
+#include "mgmt/placement/placement.h"
 #include "rpc/json_fields.h"
 
 enum {
@@ -121,6 +122,7 @@ void health_metrics_page(FILE *out, struct glusterd *glusterd)
 
     findings_print(out, report);
     volumes_print(out, report);
+    placement_metrics_print(out, report);
     metrics_number(out, "events_total", "counter", "Events that this server has recorded.",
                    (uint64_t)journal_last_id(events->journal));
     metrics_number(out, "webhooks_failing", "gauge", "Webhooks whose latest delivery failed.",

@@ -30,7 +30,7 @@ console_assets = custom_target('console-assets',
         'console/web/api.js', 'console/web/app.js', 'console/web/bricks.js',
         'console/web/cards.js', 'console/web/charts.js', 'console/web/dom.js',
         'console/web/format.js', 'console/web/index.html', 'console/web/logo.svg',
-        'console/web/pages.js', 'console/web/quota.js',
+        'console/web/disks.js', 'console/web/pages.js', 'console/web/quota.js',
         'console/web/style.css', 'console/web/widgets.js')],
     output: 'console_assets.h',
     command: [find_program('python3'), '@INPUT@', '@OUTPUT@'])

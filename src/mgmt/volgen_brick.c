@@ -7,6 +7,7 @@
 #include "mgmt/data/bitrot/bitrot.h"
 #include "mgmt/data/journal/journal.h"
 #include "mgmt/delegation.h"
+#include "mgmt/placement/shares.h"
 #include "mgmt/quota/limits.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/volgen.h"
@@ -47,6 +48,9 @@ static void add_storage(struct volgen *gen, const struct brick *brick, unsigned 
     if (gen->config->op_version >= OP_VERSION_RCHECKSUM)
         volgen_put(gen, "fips-mode-rchecksum", "on");
     volgen_put(gen, "shared-brick-count", "%u", shared_count(gen->volume, brick));
+    const unsigned share_ppm = brick_share_ppm(gen->volume, index);
+    if (share_ppm)
+        volgen_put(gen, "share-ppm", "%u", share_ppm);
     if (!volgen_is_on(gen, "features.acl"))
         volgen_put(gen, "skip-permissions", "on"); /* GlusterFS ignores it */
     volgen_debug(gen, "posix");

@@ -176,6 +176,12 @@ def bitrot_and_geo_replication(page, pool):
     page.await_text(section("Geo-replication") + "tr", "s2::copy", "Faulty", "Unknown")
 
 
+def disks(page, pool):
+    pool[0].gluster("pool", "add-disk", "s1:" + pool[0].dir, "zone", "rack1")
+    go(page, "overview")
+    page.await_text(section("Disks") + "tr", pool[0].dir, "Up", "rack1", "256 MiB")
+
+
 def signs_in(test, page, pool):
     cert, key = monitoring.certificate(test, "DNS:s1")
     said = pool[0].gluster("console", "start", "listen", "s1:24443", "cert", cert, "key", key)
@@ -219,6 +225,8 @@ def story(test):
         snapshots_and_quota(test, page, pool)
     with test.step("bitrot and geo-replication", LIMIT_S):
         bitrot_and_geo_replication(page, pool)
+    with test.step("disks", LIMIT_S):
+        disks(page, pool)
     with test.step("TLS and the token", LIMIT_S):
         signs_in(test, page, pool)
     test.equal(page.errors, [], "exceptions and violations of the security policy")

@@ -24,6 +24,7 @@ fuzz_targets = {
     'lease_message': [fop, core],
     'monitoring': [mgmt, rpc, core],
     'peer': [mgmt, rpc, core],
+    'placement': [mgmt, graph, fop, rpc, core],
     'nfs': [nfs],
     'quarantine': [fop, rpc, core],
     'georep': [georep],

@@ -6,6 +6,7 @@
 
 #include "cli/health/health.h"
 #include "cli/health/terminal.h"
+#include "cli/placement/placement.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 
@@ -304,6 +305,7 @@ void health_screen_print(const json_t *report, bool is_detailed)
     summary_print(report);
     servers_print(report);
     volumes_print(report);
+    placement_tables_print(json_object_get(report, "placement"));
     for_each_in(volume, report, "volumes") {
         if (is_detailed) {
             bricks_print(volume);

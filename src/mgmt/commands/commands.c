@@ -10,6 +10,7 @@
 #include "mgmt/events/events.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/maintenance.h"
+#include "mgmt/placement/placement.h"
 #include "mgmt/quota/quota.h"
 #include "mgmt/snapshots/snapshots.h"
 #include "mgmt/trash/trash.h"
@@ -70,6 +71,11 @@ NOTED(pool_adopt)
 NOTED(pool_survive)
 NOTED(pool_rename)
 NOTED(pool_restart)
+NOTED(pool_add_disk)
+NOTED(pool_remove_disk)
+NOTED(pool_balance)
+NOTED(pool_manage)
+NOTED(pool_hold)
 NOTED(uuid_get)
 NOTED(uuid_reset)
 NOTED(get_state)
@@ -125,6 +131,12 @@ const struct command glusterd_commands[] = {
     { "pool-rename", pool_rename_noted, 0 },
     { "pool-can-stop", pool_can_stop, COMMAND_READS },
     { "pool-restart", pool_restart_noted, 0 },
+    { "pool-disks", pool_disks, COMMAND_READS },
+    { "pool-add-disk", pool_add_disk_noted, 0 },
+    { "pool-remove-disk", pool_remove_disk_noted, 0 },
+    { "pool-balance", pool_balance_noted, 0 },
+    { "pool-manage", pool_manage_noted, 0 },
+    { "pool-hold", pool_hold_noted, 0 },
     { "health", health_command_hinted, COMMAND_READS },
     { "uuid-get", uuid_get_noted, COMMAND_READS },
     { "uuid-reset", uuid_reset_noted, 0 },

@@ -15,6 +15,7 @@
 #include "mgmt/commands/replica_standing.h"
 #include "mgmt/commands/view.h"
 #include "mgmt/data/support.h"
+#include "mgmt/placement/placement.h"
 #include "rpc/rdma.h"
 
 enum {
@@ -173,6 +174,19 @@ static int volume_fill(struct change *change, struct volume *volume, const json_
     return ret < 0 ? ret : standings_found_sets(change, volume, 0);
 }
 
+/* `auto`: the planner chooses the bricks, and keeps them apart by its own rule. */
+static int volume_place(struct change *change, struct volume *volume)
+{
+    const size_t width = (size_t)(command_number(change->request, "disperse", 0)
+                                      ?: command_number(change->request, "replica", 1));
+    const size_t thin = (size_t)command_number(change->request, "thin-arbiter", 0);
+
+    int ret = layout_take(change, volume, width + thin) ?: volume_set_always(volume);
+    ret = ret ?: placement_fill(change, volume);
+    ret = ret ?: family_choose(&change->glusterd->paths, volume, volume->bricks[0].host);
+    return ret ?: brick_list_prepare(change, volume, 0) ?: standings_found_sets(change, volume, 0);
+}
+
 static int create_prepare(struct change *change)
 {
     const json_t *names = json_object_get(change->request, "bricks");
@@ -183,7 +197,7 @@ static int create_prepare(struct change *change)
         ret = transport_check(change);
     if (ret < 0)
         return ret;
-    if (!name)
+    if (!name && !command_truth(change->request, "auto"))
         return refuse(change, "No bricks specified");
     if (change->next->volume_count >= VOLUMES_MAX)
         return refuse(change, "The pool already has the maximum of %d volumes", VOLUMES_MAX);
@@ -193,7 +207,7 @@ static int create_prepare(struct change *change)
     if (!volume)
         return -ENOMEM;
     ret = config_put_volume(change->next, volume_ref(volume));
-    return ret < 0 ? ret : volume_fill(change, volume, names);
+    return ret < 0 ? ret : name ? volume_fill(change, volume, names) : volume_place(change, volume);
 }
 
 json_t *volume_create(const json_t *request, void *arg)

@@ -4,6 +4,7 @@
 
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/commands.h"
+#include "mgmt/placement/records.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/store_text.h"
 
@@ -18,7 +19,8 @@ json_t *options_view(const struct option_set *set)
     json_t *list = json_array();
 
     for (unsigned i = 0; i < set->count; i++)
-        json_array_append_new(list, json_pack("[ss]", set->pairs[i].key, set->pairs[i].value));
+        if (!is_placement_key(set->pairs[i].key))
+            json_array_append_new(list, json_pack("[ss]", set->pairs[i].key, set->pairs[i].value));
     return list;
 }
 

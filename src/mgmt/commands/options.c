@@ -23,6 +23,7 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/new_options.h"
 #include "mgmt/commands/option_targets.h"
+#include "mgmt/placement/records.h"
 #include "mgmt/volgen.h"
 
 enum {
@@ -368,7 +369,7 @@ static bool reset_some(struct resetting *resetting)
     free(TAKE(resetting->left)); /* of the round before */
     for (unsigned i = count; i > 0; i--) {
         AUTO_FREE char *key = strdup(set->pairs[i - 1].key); /* copy: it goes with the pair */
-        if (key && !is_left(resetting, key))
+        if (key && !is_placement_key(key) && !is_left(resetting, key))
             option_drop(change, key);
     }
     return set->count < count;

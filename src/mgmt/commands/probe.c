@@ -7,6 +7,7 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/logins.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/placement/records.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/snapshots/record.h"
 #include "mgmt/snapshots/snapshots.h"
@@ -244,6 +245,8 @@ static int detach_prepare(struct change *change)
     }
     if (snapshots_detach(change, &detaching->node, detaching->host) < 0)
         return -EINVAL;
+    if (pool_disks_drop_server(next, &detaching->node) < 0)
+        return -ENOMEM;
     detaching->was_connected = server_is_connected(change->glusterd, &detaching->node);
     self->is_suspended = false; /* the pool keeps a voter */
     members_remove(&next->members, &detaching->node);

@@ -19,6 +19,7 @@
 #include "mgmt/events/events.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/maintenance.h"
+#include "mgmt/placement/placement.h"
 #include "mgmt/quota/quota.h"
 #include "mgmt/snapshots/snapshots.h"
 
@@ -31,6 +32,8 @@ const struct command server_commands[] = {
     { "bricks-wait", bricks_wait_here, 0 },
     { "change-settle", change_settle_here, 0 },
     { "data-supported", data_supported_here, COMMAND_READS },
+    { "disk-claim", disk_claim_here, 0 },
+    { "disk-survey", disk_survey_here, COMMAND_READS },
     { "geo-forget", geo_forget_here, 0 },
     { "geo-key", geo_key_here, 0 },
     { "geo-revoke", geo_revoke_here, 0 },
@@ -49,6 +52,7 @@ const struct command server_commands[] = {
     { "peers-redirect", peers_redirect_here, COMMAND_READS },
     { "inherited-options-supported", data_supported_here, COMMAND_READS },
     { "peers-refresh", peers_refresh_here, 0 },
+    { "placement-supported", placement_supported_here, COMMAND_READS },
     { "quota-supported", quota_supported_here, COMMAND_READS },
     { "restart-coordinate", restart_coordinate_here, 0 },
     { "restart-processes", restart_processes_here, 0 },

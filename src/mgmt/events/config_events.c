@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "mgmt/events/event.h"
+#include "mgmt/placement/placement.h"
+#include "mgmt/placement/records.h"
 #include "mgmt/snapshots/record.h"
 #include "mgmt/task.h"
 
@@ -31,6 +33,8 @@ static void options_compare(json_t *events, const char *volume, const struct opt
     for (unsigned i = 0; i < now->count; i++) {
         const char *key = now->pairs[i].key, *value = now->pairs[i].value;
         const char *old = option_set_get(before, key);
+        if (is_placement_key(key))
+            continue;
         if (!old)
             ADD(events, "OPTION_SET", volume, key, "Option %s of %s was set to \"%s\".", key, owner,
                 value);
@@ -40,7 +44,7 @@ static void options_compare(json_t *events, const char *volume, const struct opt
     }
     for (unsigned i = 0; i < before->count; i++) {
         const char *key = before->pairs[i].key;
-        if (!option_set_get(now, key))
+        if (!option_set_get(now, key) && !is_placement_key(key))
             ADD(events, "OPTION_RESET", volume, key, "Option %s of %s was reset from \"%s\".", key,
                 owner, before->pairs[i].value);
     }
@@ -175,5 +179,6 @@ json_t *config_events(const struct config *before, const struct config *now)
         if (old != now->volumes[i])
             volume_compare(events, old, now->volumes[i]);
     }
+    placement_events_add(events, before, now);
     return events;
 }

@@ -10,10 +10,11 @@
 #include "mgmt/snapshots/health.h"
 #include "rpc/json_fields.h"
 
-static const struct finding_kind *const tables[] = {
-    server_findings, progress_findings, volume_findings,      layout_findings,    quota_findings,
-    data_findings,   snapshot_findings, file_system_findings, delegation_findings
-};
+static const struct finding_kind *const tables[] = { server_findings,     progress_findings,
+                                                     volume_findings,     layout_findings,
+                                                     quota_findings,      data_findings,
+                                                     snapshot_findings,   file_system_findings,
+                                                     delegation_findings, placement_findings };
 
 static const struct {
     const char *name, *status;
@@ -152,6 +153,12 @@ static void kind_check(const struct finding_kind *kind, struct finding at)
     for_each_in(volume, at.report, "volumes") {
         at.volume = volume;
         volume_check(kind, at);
+    }
+    at.volume = NULL;
+    for_each_in(disk, json_object_get(at.report, "placement"), "disks") {
+        at.disk = disk;
+        at.name = field_text(disk, "name");
+        check(kind, SCOPE_DISK, at);
     }
 }
 

@@ -32,13 +32,14 @@ enum scope {
     SCOPE_VOLUME,
     SCOPE_SET,
     SCOPE_BRICK,
+    SCOPE_DISK,
 };
 
 struct finding {
     const struct config *config;
     const json_t *report;
     /* The object and those that contain it; the others are NULL. */
-    const json_t *server, *daemon, *certificate, *volume, *set, *brick;
+    const json_t *server, *daemon, *certificate, *volume, *set, *brick, *disk;
     const struct volume *configured;
     unsigned set_index;
     const char *name; /* of the server, volume or brick */
@@ -55,7 +56,7 @@ struct finding_kind {
 
 extern const struct finding_kind server_findings[], volume_findings[], layout_findings[];
 extern const struct finding_kind quota_findings[], data_findings[], progress_findings[];
-extern const struct finding_kind delegation_findings[];
+extern const struct finding_kind delegation_findings[], placement_findings[];
 
 /* Runs all tables, and sets the status of the report and of its volumes. */
 void findings_add(json_t *report, const struct config *config) nowait;

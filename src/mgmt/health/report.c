@@ -6,6 +6,7 @@
 #include "mgmt/health/health.h"
 #include "mgmt/health/report_volume.h"
 #include "mgmt/health/survey.h"
+#include "mgmt/placement/placement.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/quota/monitoring.h"
 #include "rpc/json_fields.h"
@@ -103,9 +104,12 @@ json_t *health_report(struct glusterd *glusterd, const char *volume)
         return NULL;
     struct quota_inquiry *quotas = quota_inquiry_start(glusterd, config, only, REPORT_LIMIT_MS);
     struct data_inquiry *data = data_inquiry_start(glusterd, config, only, REPORT_LIMIT_MS);
+    struct placement_inquiry disks = { glusterd, config, .limit_ms = REPORT_LIMIT_MS };
+    placement_inquiry_start(&disks);
     json_t *report = health_gather(glusterd, config, only, REPORT_LIMIT_MS);
     quota_inquiry_finish(quotas, report);
     data_inquiry_finish(data, report);
+    placement_inquiry_finish(&disks, report);
     if (report)
         findings_add(report, config);
     return report;

@@ -8,6 +8,7 @@
 #include "mgmt/health/file_system.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/health/survey.h"
+#include "mgmt/placement/shares.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/snapshots/health.h"
 #include "mgmt/store_text.h"
@@ -229,10 +230,13 @@ static json_t *set_row(const struct join *join, unsigned first, unsigned size)
 /* --- sums over the sets ----------------------------------------------------------------------- */
 
 /* Bricks that share a file system share its size, as in `df` on a mount. */
-static unsigned brick_sharers(const struct volume *volume, const struct brick *brick)
+static double brick_sharers(const struct volume *volume, const struct brick *brick)
 {
+    const unsigned share_ppm = brick_share_ppm(volume, (unsigned)(brick - volume->bricks));
     unsigned count = 0;
 
+    if (share_ppm)
+        return (double)SHARE_WHOLE_PPM / share_ppm;
     for (unsigned i = 0; brick->fsid && i < volume->brick_count; i++)
         count += volume->bricks[i].fsid == brick->fsid &&
                  gfid_equal(&volume->bricks[i].node, &brick->node);
@@ -249,7 +253,7 @@ static void capacity_add(const struct volume *volume, json_t *row)
     for_each_in(set, row, "sets") {
         long long set_size = 0, set_free = 0;
         for_each_in(brick, set, "bricks") {
-            const unsigned sharers = brick_sharers(volume, configured++);
+            const double sharers = brick_sharers(volume, configured++);
             const long long brick_free = field_number(brick, "free") / sharers;
             if (!field_is(brick, "role", "data") || !field_is_known(brick, "size") ||
                 (set_size && brick_free >= set_free))

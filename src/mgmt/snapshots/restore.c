@@ -9,6 +9,8 @@
 #include <stdlib.h>
 
 #include "mgmt/data/bitrot/bitrot.h"
+#include "mgmt/placement/records.h"
+#include "mgmt/placement/shares.h"
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/script.h"
@@ -213,6 +215,9 @@ static int volume_restore(struct config *next, const struct plan *plan)
     while (volume->brick_count > 0)
         volume_drop_brick(volume, volume->brick_count - 1);
     task_clear(volume);
+    shares_clear(volume); /* they, and any plan, were for other sets */
+    if (plan_stage_get(volume) != PLAN_NONE && plan_stage_put(volume, PLAN_STOPPED) < 0)
+        return -ENOMEM;
     int ret = volume_take_layout(volume, plan->targets) ?: volume_topology_restore(volume)
  ?: bitrot_inherit(volume, plan->record->bitrot, NULL);
     for (size_t i = 0; i < plan->targets->width && ret == 0; i++) {

@@ -11,6 +11,7 @@ import {
   volumeTable
 } from './cards.js';
 import {chartsCard} from './charts.js';
+import {disksCard} from './disks.js';
 import {element, h} from './dom.js';
 import * as format from './format.js';
 import {quotaCard} from './quota.js';
@@ -100,6 +101,7 @@ function overview(view) {
       spaceTile(started)),
     h('div.pair', findingsCard(report.findings), progressCard(started, false)),
     card('Volumes', volumeTable(report.volumes)),
+    disksCard(report),
     chartsCard(view),
     recentEventsCard(view.events),
   ];

@@ -87,6 +87,7 @@ interface Finding {
 }
 
 interface HealthReport {
+  placement?: {disks: PoolDisk[], managed: ManagedVolume[]};
   status: string;
   time: number;
   server: string;
@@ -154,4 +155,20 @@ interface View {
   limits?: QuotaLimit[];
   /** The point of the charts that the pointer or the arrow keys have chosen. */
   cursor: number|null;
+}
+
+interface PoolDisk {
+  name: string;
+  state: string;
+  zone: string|null;
+  class: string|null;
+  size: number|null;
+  used: number|null;
+  bricks: number;
+}
+
+interface ManagedVolume {
+  volume: string;
+  plan: string|null;
+  percent: number|null;
 }

@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* `pool balance` and `pool drain`: show a plan, queue it for the leader, or stop it. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "mgmt/commands/rebalance.h"
+#include "mgmt/data/support.h"
+#include "mgmt/placement/arguments.h"
+#include "mgmt/placement/leader.h"
+#include "mgmt/placement/placement.h"
+#include "mgmt/placement/proposal.h"
+#include "mgmt/snapshots/record.h"
+#include "rpc/json_fields.h"
+
+struct balance {
+    struct change change;
+    struct space_forecast forecast;
+    json_t *reply;
+};
+
+static json_t *reply_new(void)
+{
+    return json_pack("{s:i, s:[], s:[]}", "ret", 0, "plans", "notes");
+}
+
+static bool is_drain(const struct change *change)
+{
+    return field_is_known(change->request, "disk");
+}
+
+static int drain_mark(struct change *change)
+{
+    AUTO_FREE struct disk_list *disks = disk_list_load(change->next);
+    bool is_named[DISKS_MAX];
+    int ret = disks ? argument_disks(change, disks, is_named) : -ENOMEM;
+
+    for (unsigned i = 0; ret == 0 && i < disks->count; i++) {
+        disks->all[i].is_draining |= is_named[i];
+        ret = pool_disk_put(change->next, &disks->all[i]);
+    }
+    return ret;
+}
+
+static bool uses_draining_disk(const struct disk_list *disks, const struct volume *volume)
+{
+    for (unsigned i = 0; i < disks->count; i++)
+        if (disks->all[i].is_draining && disk_list_bricks(disks, i, volume) > 0)
+            return true;
+    return false;
+}
+
+static void note_add(struct balance *balance, const struct volume *volume, const char *text)
+{
+    field_append(balance->reply, "notes", json_sprintf("Volume %s %s.", volume->name, text));
+}
+
+static void row_add(struct balance *balance, const struct volume *volume,
+                    const struct placement_proposal *proposal, uint64_t moved)
+{
+    const struct placement_plan *plan = &proposal->plan;
+    unsigned staying = 0;
+
+    for (unsigned i = 0; i < plan->set_count; i++)
+        staying += plan->sets[i].share > 0;
+    field_append(balance->reply, "plans",
+                 json_pack("{s:s, s:I, s:I, s:I, s:i, s:i}", "volume", volume->name, "size-before",
+                           (json_int_t)plan->before * proposal->fragments, "size-after",
+                           (json_int_t)plan->after * proposal->fragments, "bytes-to-move",
+                           (json_int_t)moved, "sets-before", proposal->input.set_count,
+                           "sets-after", staying));
+    if (snapshots_exist(volume))
+        note_add(balance, volume,
+                 "has snapshots. They stay on their disks, and keep the space of files that move");
+    if (volume_has(volume, "features.shard"))
+        note_add(balance, volume, "is sharded, so it waits while a GlusterFS client is connected");
+    if (proposal->input.set_count == 1 && plan->set_count > 1)
+        note_add(balance, volume,
+                 "gets a second set, and can then no longer hold overlayfs upper directories");
+}
+
+static int volume_queue(struct balance *balance, const struct disk_survey *survey,
+                        const struct volume *volume)
+{
+    struct change *change = &balance->change;
+    AUTO_FREE struct placement_proposal *proposal = NULL;
+
+    int ret = proposal_make(change, survey, volume, &proposal);
+    if (ret < 0 || (!proposal->plan.has_changes && plan_stage_get(volume) != PLAN_STOPPED))
+        return ret;
+    ret = plan_check_idle(change, volume) ?: disks_check_known(change, survey);
+    if (ret < 0)
+        return ret;
+    row_add(balance, volume, proposal,
+            proposal_forecast(proposal, survey, volume, &balance->forecast));
+    struct volume *edited = config_edit_volume(change->next, volume->name);
+    return edited ? plan_stage_put(edited, PLAN_QUEUED) : -ENOMEM;
+}
+
+static int volume_consider(struct balance *balance, const struct disk_survey *survey,
+                           const struct volume *volume)
+{
+    struct change *change = &balance->change;
+    struct placement_policy policy;
+    const bool is_managed = policy_get(volume, &policy);
+
+    if (is_managed && policy.stage >= PLAN_QUEUED)
+        return refuse(change, "A plan is running. See 'gluster pool balance status'");
+    if (is_drain(change) ? !uses_draining_disk(survey->disks, volume) : !is_managed)
+        return 0;
+    if (!is_managed)
+        return refuse(change,
+                      "Volume %s has bricks there, and is not managed. Move them, or use 'gluster "
+                      "pool manage %s'",
+                      volume->name, volume->name);
+    if (volume->status == VOLUME_STARTED || is_drain(change))
+        return volume_queue(balance, survey, volume);
+    note_add(balance, volume, "is left as it is, because it is not started");
+    return 0;
+}
+
+static int start_prepare(struct change *change)
+{
+    struct balance *balance = container_of(change, struct balance, change);
+
+    json_decref(balance->reply);
+    balance->reply = reply_new();
+    memset(&balance->forecast, 0, sizeof(balance->forecast));
+    if (!pool_has_disks(change->next))
+        return refuse(change, "The pool has no disks. Add them with 'gluster pool add-disk'");
+    int ret = placement_check_servers(change) ?: is_drain(change) ? drain_mark(change) : 0;
+    if (ret < 0)
+        return ret;
+    AUTO(disk_survey)
+    survey = disk_survey_take(change->glusterd, change->next, SURVEY_BRICKS, SURVEY_LIMIT_MS);
+    ret = survey ? 0 : -ENOMEM;
+    for (unsigned i = 0; ret == 0 && i < change->next->volume_count; i++) {
+        AUTO(volume) volume = volume_ref(change->next->volumes[i]);
+        ret = volume_consider(balance, survey, volume);
+    }
+    return ret ?: forecast_check(change, survey, &balance->forecast);
+}
+
+static int stop_prepare(struct change *change)
+{
+    bool has_any = false;
+    int ret = 0;
+
+    for (unsigned i = 0; ret == 0 && i < change->next->volume_count; i++) {
+        AUTO(volume) volume = volume_ref(change->next->volumes[i]);
+        if (plan_stage_get(volume) < PLAN_QUEUED)
+            continue;
+        struct volume *edited = config_edit_volume(change->next, volume->name);
+        ret = edited ? plan_stop(edited) : -ENOMEM;
+        has_any = true;
+    }
+    return has_any ? ret : refuse(change, "No plan is running");
+}
+
+json_t *pool_balance(const json_t *request, void *arg)
+{
+    struct balance balance = { .change = change_of(arg, request, NULL) };
+    struct change *change = &balance.change;
+    int ret;
+
+    change->name = ""; /* it concerns all volumes */
+    if (field_is(request, "verb", "start"))
+        ret = change_run(change, start_prepare);
+    else if (field_is(request, "verb", "stop"))
+        ret = change_run(change, stop_prepare);
+    else
+        ret = change_begin(change) ?: start_prepare(change);
+    json_auto_t *plans = balance.reply;
+    json_t *reply = ret < 0 ? change_answer(change, ret) : TAKE(plans) ?: reply_new();
+    change_fini(change);
+    return reply;
+}

@@ -1,0 +1,153 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Locks: none. glusterd has one lane, and only this fiber changes the waits. */
+#include "mgmt/placement/leader.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include "core/log.h"
+#include "mgmt/alarm.h"
+#include "mgmt/placement/placement.h"
+#include "mgmt/placement/records.h"
+#include "mgmt/pool/peers.h"
+
+enum {
+    BUSY_ROUND_S = 1,
+    IDLE_ROUND_S = 5,
+    UNUSED_ROUND_S = 86400,
+    BACKOFF_DOUBLINGS_MAX = 8,
+};
+
+static struct {
+    struct alarm alarm;
+    bool is_started;
+    struct leader_wait *waits;
+} leader;
+
+/* --- waits ------------------------------------------------------------------------------------ */
+
+struct leader_wait *leader_wait_for(const char *subject)
+{
+    struct leader_wait *wait = leader.waits;
+
+    while (wait && strcmp(wait->subject, subject) != 0)
+        wait = wait->next;
+    if (!wait) {
+        AUTO_FREE char *copy = strdup(subject);
+        wait = copy ? malloc(sizeof(*wait)) : NULL;
+        if (!wait)
+            return NULL;
+        *wait = (struct leader_wait){ leader.waits, TAKE(copy), .since_ns = env_now_ns() };
+        leader.waits = wait;
+    }
+    wait->is_current = true;
+    return wait;
+}
+
+void leader_wait_explain(struct leader_wait *wait, const char *format, ...)
+{
+    va_list args;
+
+    free(wait->reason);
+    va_start(args, format);
+    const int length = vasprintf(&wait->reason, format, args);
+    va_end(args);
+    if (length < 0)
+        wait->reason = NULL;
+    else if (length > 0 && wait->reason[length - 1] == '.')
+        wait->reason[length - 1] = '\0';
+}
+
+void leader_wait_fail(struct leader_wait *wait, const char *reason)
+{
+    const unsigned delay_s = 1U << MIN(wait->failures, (unsigned)BACKOFF_DOUBLINGS_MAX);
+
+    log_warn("placement", 0, "%s: next attempt in %u s: %s", wait->subject, delay_s, reason);
+    leader_wait_explain(wait, "%s", reason);
+    wait->failures++;
+    wait->retry_ns = env_now_ns() + delay_s * NS_PER_S;
+}
+
+json_t *leader_notes(void)
+{
+    json_t *notes = leader.waits ? json_object() : NULL;
+
+    for (const struct leader_wait *wait = leader.waits; wait; wait = wait->next)
+        if (wait->reason)
+            json_object_set_new(notes, wait->subject, json_string(wait->reason));
+    return notes;
+}
+
+static void waits_expire(void)
+{
+    for (struct leader_wait **link = &leader.waits, *wait; (wait = *link);) {
+        if (wait->is_current) {
+            wait->is_current = false;
+            link = &wait->next;
+            continue;
+        }
+        *link = wait->next;
+        free(wait->subject);
+        free(wait->reason);
+        free(wait);
+    }
+}
+
+/* --- rounds ----------------------------------------------------------------------------------- */
+
+static bool leads_majority(struct glusterd *glusterd, const struct config *config)
+{
+    if (config_is_alone(config))
+        return true;
+    const unsigned number = pool_status(glusterd->pool).leader;
+    return number && number <= config->members.count &&
+           gfid_equal(&config->members.list[number - 1].node, &config->node) &&
+           peers_may_commit(glusterd->peers) == 0;
+}
+
+/* Returns the seconds until the next one. */
+static unsigned round_run(struct glusterd *glusterd)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    bool repairs = false;
+
+    if (!pool_has_disks(config))
+        return UNUSED_ROUND_S;
+    if (!leads_majority(glusterd, config))
+        return BUSY_ROUND_S;
+    for (unsigned i = 0; i < config->volume_count; i++)
+        repairs |= repair_is_enabled(config->volumes[i]);
+    if (repairs)
+        repair_round(glusterd, config);
+    for (unsigned i = 0; i < config->volume_count && !leader.alarm.is_stopped; i++)
+        if (plan_stage_get(config->volumes[i]) >= PLAN_QUEUED)
+            plan_step_run(glusterd, config->volumes[i]);
+    return leader.waits ? BUSY_ROUND_S : IDLE_ROUND_S;
+}
+
+static void leader_run(void *arg)
+{
+    for (unsigned pause_s = BUSY_ROUND_S;
+         alarm_wait(&leader.alarm, env_now_ns() + pause_s * NS_PER_S); waits_expire())
+        pause_s = round_run(arg);
+    waits_expire();
+}
+
+int placement_start(struct glusterd *glusterd)
+{
+    leader.is_started = true;
+    return alarm_start(&leader.alarm, "placement", leader_run, glusterd);
+}
+
+void placement_wake(void)
+{
+    if (leader.is_started)
+        alarm_ring(&leader.alarm);
+}
+
+void placement_stop(void)
+{
+    if (leader.is_started)
+        alarm_stop(&leader.alarm);
+    leader.is_started = false;
+}

@@ -1,0 +1,274 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Replaces bricks that stay dead. replace-brick makes its own checks that no data depends on the
+ * old brick, whose directory is left as it is. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "core/log.h"
+#include "mgmt/commands/commands.h"
+#include "mgmt/commands/history.h"
+#include "mgmt/commands/view.h"
+#include "mgmt/placement/leader.h"
+#include "mgmt/placement/proposal.h"
+#include "mgmt/placement/shares.h"
+#include "mgmt/services/heal_service.h"
+#include "mgmt/snapshots/record.h"
+#include "mgmt/snapshots/snapshots.h"
+#include "rpc/human.h"
+#include "rpc/json_fields.h"
+
+enum {
+    FAILED_DISK_AFTER_S = 600,
+    TARGET_FULL_PERCENT = 85
+};
+
+struct repairs {
+    struct glusterd *glusterd;
+    const struct disk_survey *survey;
+    const struct brick *first_dead;
+    bool spans_zones, has_reset;
+    double incoming[DISKS_MAX]; /* bytes of the bricks that are being filled */
+};
+
+bool repair_is_enabled(const struct volume *volume)
+{
+    struct placement_policy policy;
+
+    return volume->status == VOLUME_STARTED && heal_service_supports(volume) &&
+           policy_get(volume, &policy) && policy.repair_after_s > 0;
+}
+
+static double brick_bytes(const struct disk_survey *survey, const struct volume *volume,
+                          unsigned brick)
+{
+    return brick_holds_data(volume, brick) ? survey_set_bytes(survey, volume, brick) : 0;
+}
+
+/* --- whether ---------------------------------------------------------------------------------- */
+
+static void damage_assess(struct repairs *repairs, const struct volume *volume)
+{
+    const struct disk_survey *survey = repairs->survey;
+
+    for (unsigned i = 0; i < volume->brick_count; i++) {
+        const struct brick *brick = &volume->bricks[i];
+        const enum brick_condition condition = survey_brick_condition(survey, volume, i);
+        const int disk = survey_brick_disk(survey, brick);
+        repairs->has_reset |= brick->is_out && disk >= 0;
+        if (condition == CONDITION_FILLING && disk >= 0)
+            repairs->incoming[disk] += MAX(brick_bytes(survey, volume, i), 0.0);
+        if (condition != CONDITION_DEAD)
+            continue;
+        repairs->first_dead = repairs->first_dead ?: brick;
+        repairs->spans_zones |= !disk_list_same_zone(survey->disks, &brick->node,
+                                                     &repairs->first_dead->node);
+    }
+}
+
+static const char *suspension_find(const struct repairs *repairs, const struct volume *volume)
+{
+    if (repair_hold_get(repairs->survey->config) > 0)
+        return "Repairs are suspended by 'gluster pool hold'";
+    if (repairs->survey->is_restarting)
+        return "A rolling restart is unfinished";
+    if (repairs->has_reset)
+        return "A reset-brick is unfinished";
+    if (repairs->spans_zones)
+        return "Bricks are down on more than one server or in more than one zone";
+    if (!heal_service_is_enabled(repairs->survey->config, volume))
+        return "Self-heal is disabled";
+    return NULL;
+}
+
+static uint64_t delay_s_of(const struct disk_survey *survey, const struct placement_policy *policy,
+                           const struct brick *brick)
+{
+    const int disk = survey_brick_disk(survey, brick);
+
+    if (disk >= 0 && survey->status[disk].state == DISK_FAILED)
+        return MIN(policy->repair_after_s, (uint64_t)FAILED_DISK_AFTER_S);
+    return policy->repair_after_s;
+}
+
+/* --- where ------------------------------------------------------------------------------------ */
+
+static bool disk_suits_set(const struct disk_survey *survey, const struct volume *volume,
+                           unsigned dead, unsigned index)
+{
+    const struct pool_disk *disk = &survey->disks->all[index];
+    const unsigned width = volume_set_size(volume), first = dead - dead % width;
+    char directory[DISK_DIRECTORY_SIZE];
+    unsigned in_zone = 0;
+
+    /* Not the file system on which it died. A new one at that path has another directory. */
+    if (strstr(volume->bricks[dead].path, pool_disk_directory(disk, directory)))
+        return false;
+    for (unsigned i = first; i < first + width; i++) {
+        if (i == dead)
+            continue;
+        if (survey_brick_disk(survey, &volume->bricks[i]) == (int)index)
+            return false;
+        in_zone += disk_list_same_zone(survey->disks, &disk->node, &volume->bricks[i].node);
+    }
+    return in_zone < (volume->redundancy ?: 1);
+}
+
+/* The disk that would be least full. NULL: the wait says why there is none. */
+static const struct pool_disk *target_choose(const struct repairs *repairs,
+                                             const struct placement_policy *policy,
+                                             const struct volume *volume, unsigned dead,
+                                             struct leader_wait *wait)
+{
+    const struct disk_survey *survey = repairs->survey;
+    const double bytes = brick_bytes(survey, volume, dead);
+    const struct pool_disk *best = NULL;
+    double least = 0;
+
+    for (unsigned i = 0; i < survey->disks->count; i++) {
+        const struct disk_status *status = &survey->status[i];
+        if (status->state != DISK_UP || !status->size ||
+            !policy_accepts(policy, &survey->disks->all[i]) ||
+            !disk_suits_set(survey, volume, dead, i))
+            continue;
+        const double fill = ((double)status->used + repairs->incoming[i] + bytes) /
+                            (double)status->size;
+        if (!best || fill < least) {
+            best = &survey->disks->all[i];
+            least = fill;
+        }
+    }
+    if (!best)
+        leader_wait_explain(wait, "No other disk of the volume's class keeps the set's bricks on "
+                                  "separate servers and zones. Add one");
+    else if (bytes < 0)
+        leader_wait_explain(wait, "No complete brick of its set reports its size");
+    else if (least * 100 > TARGET_FULL_PERCENT)
+        leader_wait_explain(wait, "Every suitable disk would be more than %d%% full. Add one",
+                            TARGET_FULL_PERCENT);
+    else
+        return best;
+    return NULL;
+}
+
+/* --- snapshots -------------------------------------------------------------------------------- */
+
+static int reminder_prepare(struct change *change)
+{
+    struct placement_policy policy;
+
+    if (!change->volume || !policy_get(change->volume, &policy))
+        return -ENOENT;
+    policy.must_repair_snapshots = command_truth(change->request, "on");
+    return policy_put(change->volume, &policy);
+}
+
+static void reminder_set(struct glusterd *glusterd, const struct volume *volume, bool is_on)
+{
+    json_auto_t *request = json_pack("{s:s, s:b}", "volume", volume->name, "on", is_on);
+    CHANGE change = change_of(glusterd, request, NULL);
+
+    (void)!change_run(&change, reminder_prepare); /* the next round tries again */
+}
+
+static void snapshots_queue(struct glusterd *glusterd, const struct volume *volume)
+{
+    json_auto_t *request = json_pack("{s:s, s:s, s:s, s:[]}", "verb", "repair", "action", "plan",
+                                     "volume", volume->name, "names");
+    json_auto_t *plan = snapshot(request, glusterd);
+
+    if (command_number(plan, "ret", -1) != 0 && snapshots_exist(volume))
+        return;
+    for_each_in(row, plan, "snapshots")
+        if (command_truth(row, "repairable"))
+            field_append(request, "names", json_string(field_text(row, "name")));
+    field_put(request, "action", json_string("start"));
+    json_auto_t *reply = snapshot(request, glusterd);
+    if (command_number(reply, "ret", -1) == 0)
+        reminder_set(glusterd, volume, false);
+}
+
+/* --- a round ---------------------------------------------------------------------------------- */
+
+static void brick_replace(struct glusterd *glusterd, const struct volume *volume,
+                          const struct pool_disk *target, struct leader_wait *wait)
+{
+    json_auto_t *name = proposal_brick_name(target, volume);
+    json_auto_t *request = json_pack("{s:s, s:s, s:s, s:O, s:o}", "command", "volume-replace-brick",
+                                     "volume", volume->name, "brick", wait->subject, "new-brick",
+                                     name, "line",
+                                     json_sprintf("automatic repair: volume replace-brick %s %s %s",
+                                                  volume->name, wait->subject,
+                                                  json_string_value(name) ?: ""));
+
+    log_info("placement", 0, "%s", field_text(request, "line"));
+    leader_wait_explain(wait, "It is being replaced");
+    json_auto_t *reply = history_note(glusterd, request,
+                                      snapshots_guard_departure(volume_replace_brick, request,
+                                                                glusterd));
+    if (command_number(reply, "ret", -1) != 0)
+        leader_wait_fail(wait, field_text(reply, "message"));
+}
+
+/* Any change, such as a hold or this round's first repair, needs a new survey. */
+static bool survey_is_current(const struct repairs *repairs)
+{
+    AUTO(config) now = pool_get(repairs->glusterd->pool);
+
+    return now->index == repairs->survey->config->index;
+}
+
+static void brick_repair(const struct repairs *repairs, const struct placement_policy *policy,
+                         const struct volume *volume, unsigned dead)
+{
+    json_auto_t *name = brick_name_view(&volume->bricks[dead]);
+    struct leader_wait *wait = name ? leader_wait_for(json_string_value(name)) : NULL;
+    const uint64_t delay_s = delay_s_of(repairs->survey, policy, &volume->bricks[dead]);
+    const char *suspension = suspension_find(repairs, volume);
+
+    if (!wait)
+        return;
+    if (suspension) { /* the brick gets its full time afterwards */
+        wait->since_ns = env_now_ns();
+        leader_wait_explain(wait, "%s", suspension);
+        return;
+    }
+    const struct pool_disk *target = target_choose(repairs, policy, volume, dead, wait);
+    const uint64_t down_s = (env_now_ns() - wait->since_ns) / NS_PER_S;
+    if (!target || env_now_ns() < wait->retry_ns || !survey_is_current(repairs))
+        return;
+    if (down_s < delay_s)
+        leader_wait_explain(wait, "It will be rebuilt on %s:%s in %s, unless it returns",
+                            target->host, target->path, human_seconds(delay_s - down_s).text);
+    else if (snapshots_exist(volume) && !policy->must_repair_snapshots)
+        reminder_set(repairs->glusterd, volume, true);
+    else
+        brick_replace(repairs->glusterd, volume, target, wait);
+}
+
+static void volume_repair(const struct repairs *repairs, const struct volume *volume)
+{
+    struct placement_policy policy;
+    bool is_whole = true;
+
+    if (!repair_is_enabled(volume) || !policy_get(volume, &policy))
+        return;
+    for (unsigned i = 0; i < volume->brick_count; i++) {
+        const enum brick_condition condition = survey_brick_condition(repairs->survey, volume, i);
+        is_whole &= condition == CONDITION_WHOLE;
+        if (condition == CONDITION_DEAD)
+            brick_repair(repairs, &policy, volume, i);
+    }
+    if (is_whole && policy.must_repair_snapshots)
+        snapshots_queue(repairs->glusterd, volume);
+}
+
+void repair_round(struct glusterd *glusterd, const struct config *config)
+{
+    AUTO(disk_survey) survey = disk_survey_take(glusterd, config, SURVEY_BRICKS, SURVEY_LIMIT_MS);
+    struct repairs repairs = { .glusterd = glusterd, .survey = survey };
+
+    for (unsigned i = 0; survey && i < config->volume_count; i++)
+        damage_assess(&repairs, config->volumes[i]);
+    for (unsigned i = 0; survey && i < config->volume_count; i++)
+        volume_repair(&repairs, config->volumes[i]);
+}

@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The state of disks, plans and repairs, for `pool disks` and the health report. */
+#include <stdlib.h>
+
+#include "mgmt/commands/view.h"
+#include "mgmt/placement/placement.h"
+#include "mgmt/placement/proposal.h"
+#include "mgmt/snapshots/record.h"
+#include "rpc/json_fields.h"
+
+static const char *label_or_null(const char *label)
+{
+    return strcmp(label, NO_LABEL) == 0 ? NULL : label;
+}
+
+static json_t *number_if(bool is_known, uint64_t number)
+{
+    return is_known ? json_integer((json_int_t)number) : json_null();
+}
+
+/* By the last name, which is unique, so that a brick that is known by another path counts. */
+static bool is_same_brick(const char *path, const char *found)
+{
+    return strstr(path, strrchr(found, '/') ?: found);
+}
+
+static bool path_is_used(const struct config *config, struct snapshot *snapshots, const char *path)
+{
+    for (unsigned i = 0; i < config->volume_count; i++)
+        for (unsigned j = 0; j < config->volumes[i]->brick_count; j++)
+            if (is_same_brick(config->volumes[i]->bricks[j].path, path))
+                return true;
+    for_each_snapshot(record, snapshots)
+        for_each_entry(entry, record)
+            if (is_same_brick(entry->path, path))
+                return true;
+    return false;
+}
+
+static json_t *unused_list(const struct config *config, struct snapshot *snapshots,
+                           const json_t *found)
+{
+    json_t *unused = json_array();
+
+    for (size_t i = 0; i < json_array_size(found); i++) {
+        const char *path = json_string_value(json_array_get(found, i));
+        if (path && !path_is_used(config, snapshots, path))
+            json_array_append_new(unused, json_string(path));
+    }
+    return unused;
+}
+
+static const char *state_name(const struct disk_survey *survey, unsigned index, unsigned bricks)
+{
+    static const char *const names[] = { "unknown", "up", "missing", "failed" };
+
+    if (survey->status[index].state != DISK_UP || !survey->disks->all[index].is_draining)
+        return names[survey->status[index].state];
+    if (bricks > 0)
+        return "draining";
+    return disk_list_has_snapshots(survey->disks, index, survey->config) ? "pinned" : "drained";
+}
+
+/* Takes `unused`. */
+static json_t *disk_row(const struct disk_survey *survey, unsigned index, json_t *unused)
+{
+    const struct pool_disk *disk = &survey->disks->all[index];
+    const struct disk_status *status = &survey->status[index];
+    unsigned bricks = 0;
+
+    for (unsigned i = 0; i < survey->config->volume_count; i++)
+        bricks += disk_list_bricks(survey->disks, index, survey->config->volumes[i]);
+    return json_pack("{s:s++, s:s, s:s?, s:s?, s:s, s:o, s:o, s:i, s:o}", "name", disk->host, ":",
+                     disk->path, "server", disk->host, "zone", label_or_null(disk->zone), "class",
+                     label_or_null(disk->class), "state", state_name(survey, index, bricks), "size",
+                     number_if(status->state == DISK_UP, status->size), "used",
+                     number_if(status->state == DISK_UP, status->used), "bricks", bricks, "unused",
+                     unused);
+}
+
+/* null: `pool balance` would change nothing, or cannot plan now. */
+static json_t *size_after_balance(const struct disk_survey *survey, const struct volume *volume)
+{
+    AUTO_FREE struct placement_proposal *proposal = NULL;
+    CHANGE refusal = change_of(NULL, NULL, NULL);
+
+    if (volume->status != VOLUME_STARTED || plan_stage_get(volume) >= PLAN_QUEUED ||
+        proposal_make(&refusal, survey, volume, &proposal) < 0)
+        return json_null();
+    return number_if(proposal->plan.has_changes, proposal->plan.after * proposal->fragments);
+}
+
+static void volume_add(json_t *report, const struct disk_survey *survey,
+                       const struct volume *volume)
+{
+    static const char *const stages[] = { NULL,       "stopped",  "queued",
+                                          "starting", "emptying", "rebalancing" };
+    struct placement_policy policy;
+
+    if (!policy_get(volume, &policy))
+        return;
+    const json_t *notes = policy.stage >= PLAN_QUEUED ? survey->notes : NULL;
+    field_append(
+        report, "managed",
+        json_pack("{s:s, s:o, s:s?, s:o, s:s?, s:o, s:s?, s:o}", "volume", volume->name, "size",
+                  number_if(policy.size, policy.size), "class", label_or_null(policy.class),
+                  "repair-after", number_if(policy.repair_after_s, policy.repair_after_s), "plan",
+                  stages[policy.stage], "percent",
+                  number_if(policy.stage > PLAN_ADDED, survey_task_percent(survey, volume)),
+                  "waiting", command_text(notes, volume->name, NULL), "size-after-balance",
+                  size_after_balance(survey, volume)));
+    for (unsigned i = 0; survey->notes && i < volume->brick_count; i++) {
+        json_auto_t *name = brick_name_view(&volume->bricks[i]);
+        const char *reason = command_text(survey->notes, json_string_value(name) ?: "", NULL);
+        if (reason)
+            field_append(report, "repairs",
+                         json_pack("{s:s, s:O, s:s}", "volume", volume->name, "brick", name,
+                                   "waiting", reason));
+    }
+}
+
+static json_t *report_make(struct glusterd *glusterd, const struct config *config,
+                           unsigned limit_ms)
+{
+    AUTO(disk_survey) survey = disk_survey_take(glusterd, config, SURVEY_DISKS, limit_ms);
+    AUTO(config) latest = pool_get(glusterd->pool);
+    AUTO(snapshot) snapshots = snapshots_all(latest, SNAPSHOT_ANY);
+
+    if (!survey)
+        return NULL;
+    json_t *report = json_pack("{s:[], s:[], s:[], s:I}", "disks", "managed", "repairs",
+                               "hold-seconds", (json_int_t)repair_hold_get(config));
+    for (unsigned i = 0; i < survey->disks->count; i++) {
+        /* A server that is ahead of this one may have bricks that look unused here. */
+        const json_t *found = survey->status[i].index == latest->index ? survey->status[i].found
+                                                                       : NULL;
+        field_append(report, "disks", disk_row(survey, i, unused_list(latest, snapshots, found)));
+    }
+    for (unsigned i = 0; i < config->volume_count; i++) {
+        volume_add(report, survey, config->volumes[i]);
+        fiber_yield();
+    }
+    return report;
+}
+
+json_t *pool_disks(const json_t *request, void *arg)
+{
+    struct glusterd *glusterd = arg;
+    AUTO(config) config = pool_get(glusterd->pool);
+    json_t *report = report_make(glusterd, config, SURVEY_LIMIT_MS);
+
+    (void)request;
+    field_put(report, "ret", json_integer(0));
+    return report;
+}
+
+static void inquiry_run(void *arg)
+{
+    struct placement_inquiry *inquiry = arg;
+
+    inquiry->result = report_make(inquiry->glusterd, inquiry->config, inquiry->limit_ms);
+}
+
+void placement_inquiry_start(struct placement_inquiry *inquiry)
+{
+    fgroup_init(&inquiry->fiber, 0);
+    if (pool_has_disks(inquiry->config) &&
+        fgroup_start(&inquiry->fiber, "survey disks", inquiry_run, inquiry) < 0)
+        inquiry_run(inquiry);
+}
+
+void placement_inquiry_finish(struct placement_inquiry *inquiry, json_t *report)
+{
+    fgroup_wait(&inquiry->fiber, NULL, NULL);
+    fgroup_fini(&inquiry->fiber);
+    if (inquiry->result)
+        field_put(report, "placement", inquiry->result);
+}

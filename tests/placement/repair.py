@@ -1,0 +1,145 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A brick that stays dead is rebuilt elsewhere, and no other is."""
+import contextlib
+import os
+import sys
+import time
+
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import clinic as clinics
+import cluster
+import harness
+import placing
+from placing import MIB, Disk
+
+ROUNDS_S = 8        # an idle round of the leader, and a repair-after of 1s
+
+
+@contextlib.contextmanager
+def volume(clinic, layout="replica 3", **more):
+    """On s2 to s4. Afterwards it must be whole."""
+    here = clinic.here
+    disks = [Disk(server, **more).add() for server in clinic.pool.servers[1:]]
+    here.gluster("volume", "create", "v", *layout.split(), "auto")
+    here.gluster("volume", "start", "v")
+    mount = clinic.pool.mount("v")
+    files = placing.populate(mount.dir, 24, MIB // 2)
+    yield disks
+    await_whole(clinic)
+    placing.check_files(here, "v", mount.dir, files, 3 if layout == "replica 3" else None)
+    clinic.delete("v", mount)
+    for row in placing.state(here)["disks"]:
+        here.gluster("pool", "remove-disk", row["name"])
+
+
+def await_whole(clinic):
+    clinic.await_report(lambda report: all(
+        brick["state"] == "up" and brick["filled"] and brick["pending"] == 0
+        for brick in report["volumes"][-1]["sets"][0]["bricks"]), "the set is whole")
+
+
+def repair_after(clinic, duration):
+    clinic.here.gluster("pool", "manage", "v", "repair-after", duration)
+
+
+def await_brick_on(clinic, disk, name="v"):
+    clinic.test.await_true(
+        lambda: any(brick.startswith(disk.name + "/")
+                    for brick in placing.bricks(clinic.here, name)),
+        lambda: f"{name} is repaired: " + clinic.here.gluster("pool", "disks"), placing.LIMIT_S, 1)
+
+
+def a_failed_disk_is_rebuilt_where_it_fits(test, clinic):
+    with volume(clinic) as disks:
+        manual = clinic.create("manual", "replica 3", bricks=[disk.brick("own") for disk in disks])
+        clinic.await_healthy()
+        Disk(clinic.pool[2]).add()
+        disks[0].fail()
+        manual.bricks[0].kill()
+        cluster.unmount_disk(test, disks[0].dir)
+        repair_after(clinic, "1s")
+        clinic.see("REPAIR_WAITING", "degraded", text="separate servers")
+        Disk(clinic.here, 16).add()
+        clinic.see("REPAIR_WAITING", "degraded", text="85% full")
+        spare = Disk(clinic.pool[1]).add()
+        await_brick_on(clinic, spare)
+        await_whole(clinic)
+        test.equal(placing.bricks(clinic.here, "manual"), [brick.name for brick in manual.bricks],
+                   "the bricks of a volume that has not opted in")
+        clinic.here.gluster("pool", "manage", "manual", "repair-after", "1s")
+        await_brick_on(clinic, spare, "manual")
+        test.equal(os.listdir(disks[0].dir), [], "files in the mount point")
+        clinic.delete("manual")
+
+
+def passing_outages_are_not_repaired(test, clinic):
+    here, pool = clinic.here, clinic.pool
+
+    def check_unchanged(during):
+        time.sleep(ROUNDS_S)
+        test.equal(placing.bricks(here, "v"), before, "the bricks during " + during)
+
+    with volume(clinic):
+        before = placing.bricks(here, "v")
+        Disk(here).add()
+        pool[3].kill()
+        clinic.see("REPAIR_WAITING", "degraded", text="unless it returns")
+        here.gluster("pool", "hold", "1h")
+        repair_after(clinic, "1s")
+        clinic.see("REPAIR_WAITING", "degraded", text="pool hold")
+        check_unchanged("a hold")
+        pool[3].start()
+        await_whole(clinic)
+        here.gluster("pool", "hold", "off")
+
+        pool[3].glusterd.kill9()
+        check_unchanged("the absence of a glusterd")
+        pool[3].start()
+        await_whole(clinic)
+
+        here.gluster("volume", "reset-brick", "v", before[0], "start")
+        clinic.see("REPAIR_WAITING", "degraded", text="reset-brick")
+        here.run(["timeout", "5", cluster.program("ours", "gluster"), "--mode=script", "pool",
+                  "restart"], ok=(124,))
+        clinic.see("REPAIR_WAITING", "degraded", text="rolling restart")
+        here.gluster("volume", "reset-brick", "v", before[0], before[0], "commit", "force")
+        here.gluster("pool", "restart")
+        repair_after(clinic, "15s")
+
+        for server in pool.servers[2:]:
+            pool.cut(server, pool.servers[:2])
+        time.sleep(20)
+        check_unchanged("a partition without a majority")
+        pool.reconnect()
+        await_whole(clinic)
+        check_unchanged("the recovery")
+
+
+def a_replaced_server_returns_harmlessly(test, clinic):
+    for layout in "replica 3", "disperse 3 redundancy 1":
+        with volume(clinic, layout, mib=320, kind="xfs") as disks:
+            old = placing.bricks(clinic.here, "v")[2].split(":")[1]
+            spare = Disk(clinic.here, 320, "xfs").add()
+            clinic.here.gluster("snapshot", "create", "before", "v", "no-timestamp")
+            repair_after(clinic, "5s")
+            clinic.pool.cut(disks[2].server)
+            await_brick_on(clinic, spare)
+            await_whole(clinic)
+            clinic.await_report(lambda r: r["volumes"][0]["snapshots"]["all"][0]["redundancy"] >= 1
+                                and os.path.isdir(os.path.dirname(
+                                    r["volumes"][0]["sets"][0]["bricks"][2]["path"])
+                                    + "/.mortar-snapshots"), "the snapshot is repaired")
+            clinic.pool.reconnect()
+            test.await_true(lambda old=old: not disks[2].server.pids(old), "the old brick stops")
+            clinic.see("FORMER_BRICKS", None, disks[2].name)
+            test.check(os.path.exists(old + "/d0/f0"), "its files are kept")
+            clinic.here.gluster("snapshot", "delete", "before")
+
+
+CASES = [a_failed_disk_is_rebuilt_where_it_fits, passing_outages_are_not_repaired,
+         a_replaced_server_returns_harmlessly]
+
+if __name__ == "__main__":
+    harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,
+                 clinics.add_arguments)
