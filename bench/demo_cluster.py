@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Three servers in network namespaces share a replicated volume. One is cut off while a client
-writes, then reconnected and healed. Nothing is installed, and the servers are removed.
-With --console they then keep running, and their web console is open to this machine."""
+writes, then reconnected and healed. A fourth server then joins. Nothing is installed, and the
+servers are removed. With --console they keep running, with their web console open to this machine.
+"""
 import argparse
 import os
 import pathlib
 import re
+import shutil
 import sys
 import time
 
@@ -14,6 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "tests", "lib")
 import cluster
 import demo_console
 import harness
+import placing
 
 BLOCK, BLOCKS = 64 << 10, 512
 PHASE_S, PAUSE_MAX_S, LIMIT_S = 3, 5, 300
@@ -49,26 +52,56 @@ def is_healed(server: cluster.Server) -> bool:
     return re.findall(r"Number of entries: (\S+)", listing) == ["0"] * 3
 
 
+def add_disk(server: cluster.Server) -> None:
+    """A file system in memory, which needs no loop device."""
+    path = server.dir + "/disk1"
+    os.mkdir(path)
+    server.test.run(["mount", "-t", "tmpfs", "-o", "size=900m", "disk", path])
+    gluster(server, f"pool add-disk {server.name}:{path}")
+
+
+def check_replicas(server: cluster.Server, writer: Writer) -> None:
+    holders = placing.holders(placing.bricks(server, "vms"), "disk.img", writer.expected)
+    server.test.require(len(holders) == 3, "three servers have the image")
+    for name in sorted(holders):
+        print(f"{name} has every acknowledged byte")
+
+
+def grow(pool: cluster.Cluster, writer: Writer, image: pathlib.Path) -> None:
+    before = shutil.disk_usage(image).total
+    fourth = pool.add_server()
+    print()
+    gluster(pool[0], "peer probe s4")
+    add_disk(fourth)
+    gluster(pool[0], "pool balance")
+    writer.write("s4 joining")
+    os.close(writer.fd)
+    placing.await_plan(pool[0])
+    gluster(pool[0], "pool disks")
+    print(f"\ndf showed {before >> 20} MiB, and now {shutil.disk_usage(image).total >> 20} MiB")
+    check_replicas(pool[0], writer)
+
+
 def demonstrate(test: harness.Test, pool: cluster.Cluster) -> None:
-    bricks = pool.new_bricks(3)
+    print("The servers' disks are in memory, so the times say nothing about real disks.\n")
     gluster(pool[0], "peer probe s2")
     gluster(pool[0], "peer probe s3")
-    gluster(pool[1], f"volume create vms replica 3 {' '.join(one.name for one in bricks)} force")
+    for server in pool.servers:
+        add_disk(server)
+    gluster(pool[1], "volume create vms replica 3 auto")
     gluster(pool[2], "volume start vms")
-    writer = Writer(test, pool.mount("vms").dir + "/disk.img")
+    image = pathlib.Path(pool.mount("vms").dir, "disk.img")
+    writer = Writer(test, str(image))
     writer.write("All servers up")
     pool.cut(pool[2])
     writer.write("s3 cut off")
     gluster(pool[0], "volume heal vms info")
     pool.reconnect()
     writer.write("s3 reconnected")
-    os.close(writer.fd)
     test.require(harness.wait_for(lambda: is_healed(pool[0]), LIMIT_S)[0], "the volume heals")
     gluster(pool[0], "volume heal vms info")
-    for brick in bricks:
-        message = f"{brick.server.name} has every acknowledged byte"
-        test.require(pathlib.Path(brick.dir, "disk.img").read_bytes() == writer.expected, message)
-        print(message)
+    check_replicas(pool[0], writer)
+    grow(pool, writer, image)
 
 
 def story(test: harness.Test) -> None:

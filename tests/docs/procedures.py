@@ -3,6 +3,7 @@
 """The guide's procedures work as written, one after the other on the pool of its first volume."""
 import os
 import pathlib
+import re
 import subprocess
 import sys
 
@@ -28,7 +29,10 @@ def prepare_disk(reader, where, disk="disk1"):
 
 
 def first_volume(test, reader):
-    reader.follow("first-volume.md")
+    """With the bricks that the other pages name. managed_volume.py follows the page as it is."""
+    manual = blocks("first-volume.md", "Choosing the bricks yourself")
+    code = blocks("first-volume.md").removesuffix(manual)
+    reader.run(re.sub(r"(gluster pool add-disk .*\n)+.* auto\n", manual, code))
     for name in NAMES:
         (DATA / name).write_text(name + "\n")
     test.await_true(lambda: files_on(reader, "server3") == NAMES, "the files are replicated")
@@ -52,11 +56,11 @@ def replace_server_with_same_name(test, reader):
 
 def grow_and_shrink(test, reader):
     prepare_disk(reader, "every server", "disk2")
-    reader.follow("growing.md")
+    reader.follow("growing.md", "Add bricks and rebalance", "Check")
     moved = files_on(reader, "server1", "disk2")
     test.check(moved, "files have moved to the new bricks")
     test.equal(files_on(reader, "server1"), NAMES - moved, "files on the old bricks")
-    reader.follow("shrinking.md")
+    reader.follow("shrinking.md", "Remove bricks")
     test.equal(files_on(reader, "server1"), NAMES, "files on the remaining bricks")
 
 

@@ -1,0 +1,42 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""The guide's procedures for a managed volume work as written."""
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import cluster
+import harness
+import placing
+from procedures import DATA, HELLO, LIMIT_S, prepare_disk
+from reader import ROOT, Reader
+
+
+def follow(test, reader):
+    reader.follow("first-volume.md", "Prepare the disks", "Create the pool and the volume",
+                  "Mount it", "Check")
+    prepare_disk(reader, "server4")
+    reader.follow("growing.md", "Add a server or disk")
+    test.equal(len(placing.bricks(reader.pool[0], "data")), 12, "bricks on four servers")
+    reader.follow("shrinking.md", "Drain a server or disk")
+    reader.run("umount --lazy /srv/disk1", "server3")
+    cluster.kill([pid for brick in placing.bricks(reader.pool[0], "data")
+                  for pid in reader.hosts["server3"].pids(brick.split(":")[1])])
+    prepare_disk(reader, "server3", "disk2")
+    reader.follow("replacing.md", "Managed volumes")
+    reader.run('cat /srv/disk2/*/*/hello.txt  # says "hello"', "server3")
+    test.equal(HELLO.read_text(), "hello\n", "the file")
+    test.run(["umount", str(DATA)])
+
+
+def main(test):
+    if any(path.startswith(("/mnt/", "/srv/"))
+           for path in (str(ROOT), harness.build_dir(), test.fresh_dir("any"))):
+        test.skip("the guide's /mnt and /srv would hide this test's own files")
+        return
+    with test.step("create, grow, drain and repair", LIMIT_S):
+        follow(test, Reader(test))
+
+
+if __name__ == "__main__":
+    harness.main(main, __doc__, leases=True)
