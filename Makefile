@@ -84,6 +84,7 @@ soak: deps-soak
 # CHAOS_SECONDS of faults with a new seed, which MORTAR_SEED overrides.
 chaos: deps-check
 	$(MAKE) build
+	MORTAR_BUILD=$(abspath $(BUILD)) python3 tests/chaos/resizing.py
 	MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_ROUNDS=soak \
 	    python3 tests/chaos/chaos.py --seconds $(CHAOS_SECONDS)
 

@@ -172,7 +172,7 @@ class Round:
         text = self.command("heal", "info") or ""
         return text.count("Number of entries: 0\n") == sum(map(len, layout.sets))
 
-    def begin(self, kinds):
+    def create_volume(self):
         volume_type, options = VOLUMES[self.kind]
         for disk in self.machines.disks.values():
             os.mkdir(f"{disk.dir}/{self.volume}")
@@ -181,6 +181,9 @@ class Round:
                                    cluster.layout(volume_type)[1])
         self.pool.create(self.volume, volume_type, {**OPTIONS, **options},
                          [self.new_brick(server) for server in servers])
+
+    def begin(self, kinds):
+        self.create_volume()
         usage.announce(self)
         for kind, host in zip(kinds, itertools.cycle(self.machines.hosts)):
             self.clients.append(Client(self, kind, host).launch())
