@@ -231,9 +231,10 @@ static int entry_restore(struct restore *restore, const struct trash_entry *entr
                           : -EEXIST;
     if (ret != 0)
         return ret;
-    return entry->kind == TRASH_LINK
-               ? link_restore(restore->io, entry, &dir, slash + 1)
-               : journal_check(restore, entry, &dir, slash + 1) ?: trash_move(restore->io, &entry->parent, entry->name, &dir, slash + 1, NULL);
+    if (entry->kind == TRASH_LINK)
+        return link_restore(restore->io, entry, &dir, slash + 1);
+    return journal_check(restore, entry, &dir, slash + 1)
+               ?: trash_move(restore->io, &entry->parent, entry->name, &dir, slash + 1, NULL);
 }
 
 int trash_restore(struct trash_job *job, const struct trash_scan *scan)
