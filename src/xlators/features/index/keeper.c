@@ -11,10 +11,9 @@
 
 #define SEARCH_DELAY_NS (2 * NS_PER_S) /* clients reconnect and reopen their files first */
 #define OVERFLOW_POLL_NS (30 * NS_PER_S)
-#define BATCH_NS (50 * NS_PER_MS) /* a graph edit waits for it */
 
 enum {
-    BATCH_ENTRIES = 256
+    BATCH_ENTRIES = 64
 };
 
 void keeper_wake(struct keeper *keeper)
@@ -75,6 +74,22 @@ static void bases_find(struct xlator *xl, struct kind *kind)
 
 /* --- blame ------------------------------------------------------------------------------------ */
 
+struct batch_of_entries {
+    struct dir_reader reader;
+    unsigned count;
+    gfid_t gfids[BATCH_ENTRIES];
+};
+
+static void batch_read(void *arg)
+{
+    struct batch_of_entries *batch = arg;
+    const struct dirent64 *entry;
+
+    batch->count = 0;
+    while (batch->count < BATCH_ENTRIES && (entry = dir_reader_next(&batch->reader)))
+        batch->count += gfid_parse(entry->d_name, &batch->gfids[batch->count]) == 0;
+}
+
 static int entry_read(struct xlator *xl, const gfid_t *gfid, struct dict *request)
 {
     AUTO(inode) inode = inode_get(xl->graph->inodes, gfid);
@@ -94,32 +109,6 @@ static int entry_read(struct xlator *xl, const gfid_t *gfid, struct dict *reques
     return 0;
 }
 
-struct reading {
-    struct xlator *xl;
-    struct dict *request;
-    struct dir_reader reader;
-    bool has_ended;
-    int ret;
-};
-
-static void batch_read(void *arg)
-{
-    struct reading *reading = arg;
-    const uint64_t until_ns = env_now_ns() + BATCH_NS;
-    gfid_t gfid;
-
-    for (unsigned i = 0; i < BATCH_ENTRIES && reading->ret == 0 && env_now_ns() < until_ns; i++) {
-        const struct dirent64 *entry = dir_reader_next(&reading->reader);
-        if (!entry) {
-            reading->has_ended = true;
-            reading->ret = reading->reader.error;
-            return;
-        }
-        if (gfid_parse(entry->d_name, &gfid) == 0)
-            reading->ret = entry_read(reading->xl, &gfid, reading->request);
-    }
-}
-
 /* What is linked behind the listing gets into the record by its own XATTROP. The disk is left to
  * others half of the time. */
 static int blames_read(struct xlator *xl)
@@ -127,24 +116,26 @@ static int blames_read(struct xlator *xl)
     struct index *index = xl->state;
     AUTO_FD dir = env_openat(index->kinds[KIND_PENDING].dir, ".",
                              O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    struct batch_of_entries batch = { .reader.fd = dir };
     AUTO(dict) request = dict_new();
-    struct reading reading = { .xl = xl, .request = request, .reader.fd = dir };
+    int ret = request ? dict_set_uint(request, "list-xattr", 1) : -ENOMEM;
 
-    reading.ret = request ? dict_set_uint(request, "list-xattr", 1) : -ENOMEM;
     blames_reset(&index->blames);
-    while (reading.ret == 0 && !reading.has_ended) {
+    while (ret == 0) {
         const uint64_t start_ns = env_now_ns();
-        graph_enter(xl->graph);
-        if (index->keeper.is_stopping)
-            reading.ret = -ECANCELED;
-        else
-            hop(pool_default(), batch_read, &reading);
-        graph_leave(xl->graph);
-        if (!reading.has_ended)
-            keeper_pause(&index->keeper, 2 * env_now_ns() - start_ns);
+        hop(pool_default(), batch_read, &batch);
+        for (unsigned i = 0; i < batch.count && ret == 0; i++) {
+            graph_enter(xl->graph);
+            ret = index->keeper.is_stopping ? -ECANCELED : entry_read(xl, &batch.gfids[i], request);
+            graph_leave(xl->graph);
+        }
+        if (batch.count < BATCH_ENTRIES)
+            break;
+        keeper_pause(&index->keeper, 2 * env_now_ns() - start_ns);
     }
-    blames_end_reading(&index->blames, reading.ret == 0);
-    return reading.ret;
+    ret = ret ?: batch.reader.error;
+    blames_end_reading(&index->blames, ret == 0);
+    return ret;
 }
 
 static bool has_shrunk(struct index *index)

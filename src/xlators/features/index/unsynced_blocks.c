@@ -2,6 +2,7 @@
 /* UNSYNCED_BLOCKS_KEY (fop/keys.def). The sync of the file system covers a sharded file's data. A
  * block with a dirty mark needs the client's fsync too, which makes its copies agree. */
 #include <errno.h>
+#include <stdlib.h>
 
 #include "brick/dir_reader.h"
 #include "core/env.h"
@@ -18,6 +19,8 @@ struct search {
     struct xlator *xl;
     gfid_t file;
     struct block_numbers *found;
+    gfid_t *marked; /* has room for ENTRIES_MAX */
+    size_t count;
     int ret;
 };
 
@@ -62,7 +65,7 @@ static int entry_visit(const struct search *search, const gfid_t *gfid)
     return ret == -ENOENT || ret == -ESTALE ? 0 : MIN(ret, 0);
 }
 
-static void marks_search(void *arg)
+static void marks_list(void *arg)
 {
     struct search *search = arg;
     struct index *index = search->xl->state;
@@ -70,12 +73,10 @@ static void marks_search(void *arg)
     AUTO_FD dir = env_openat(kind->dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     struct dir_reader reader = { .fd = dir };
     const struct dirent64 *entry;
-    gfid_t gfid;
-    int ret = kind->is_searching || kind_count(kind) > ENTRIES_MAX ? -E2BIG : 0;
 
-    while (ret == 0 && (entry = dir_reader_next(&reader)))
-        ret = gfid_parse(entry->d_name, &gfid) == 0 ? entry_visit(search, &gfid) : 0;
-    search->ret = ret ?: reader.error;
+    while (search->count < ENTRIES_MAX && (entry = dir_reader_next(&reader)))
+        search->count += gfid_parse(entry->d_name, &search->marked[search->count]) == 0;
+    search->ret = search->count == ENTRIES_MAX ? -E2BIG : reader.error;
 }
 
 static void sync_unreliably(void *arg)
@@ -88,9 +89,12 @@ static void sync_unreliably(void *arg)
 int unsynced_blocks_get(struct xlator *xl, const struct dict *xdata, struct dict **ret_dict)
 {
     BLOCK_NUMBERS found = { 0 };
-    struct search search = { .xl = xl, .found = &found };
+    AUTO_FREE gfid_t *marked = malloc(ENTRIES_MAX * sizeof(*marked));
+    struct search search = { .xl = xl, .found = &found, .marked = marked };
     struct ipc_reply synced = { 0 };
 
+    if (!marked)
+        return -ENOMEM;
     if (dict_get_gfid(xdata, UNSYNCED_BLOCKS_KEY, &search.file) < 0)
         return -EINVAL;
     search.ret = fop_ipc(first_child(xl), &(struct call){ .pid = PID_SELF_HEAL },
@@ -100,7 +104,9 @@ int unsynced_blocks_get(struct xlator *xl, const struct dict *xdata, struct dict
     if (search.ret == -EOPNOTSUPP && dict_get(xdata, LEAVES_MARKS_KEY))
         hop(pool_data(), sync_unreliably, &search);
     if (search.ret >= 0)
-        hop(pool_default(), marks_search, &search);
+        hop(pool_default(), marks_list, &search);
+    for (size_t i = 0; i < search.count && search.ret >= 0; i++)
+        search.ret = entry_visit(&search, &marked[i]);
     if (search.ret < 0)
         return search.ret;
     *ret_dict = dict_new();
