@@ -72,8 +72,17 @@ def bad_requests_change_nothing(test, clinic):
     test.check("placement" not in here.gluster("volume", "info").replace(clinic.pool.dir, ""),
                "disks are not shown as options")
     refused(test, here, "pool remove-disk s1", "Drain it first")
+    here.gluster("volume", "start", "a")
+    mount = clinic.pool.mount("a", on=here)
+    refused(test, here, "pool add-disk s1:" + mount.dir, "the mount of a volume")
+    mount.umount()
+    here.gluster("volume", "stop", "a")
+    refused(test, here, "pool add-disk s2:" + disks[0].dir, "another disk of the pool")
     for name in "abc":
         here.gluster("volume", "delete", name)
+    here.gluster("volume", "create", "linked", disks[0].name + "-alias/brick")
+    refused(test, here, "pool drain " + disks[0].name, "under another path")
+    here.gluster("volume", "delete", "linked")
     for disk in disks[:3]:
         here.gluster("pool", "remove-disk", disk.name)
 

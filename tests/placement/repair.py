@@ -137,8 +137,20 @@ def a_replaced_server_returns_harmlessly(test, clinic):
             clinic.here.gluster("snapshot", "delete", "before")
 
 
+def a_brick_that_takes_writes_alone_is_not_replaced(test, clinic):
+    with volume(clinic, "replica 2") as disks:
+        before = placing.bricks(clinic.here, "v")
+        Disk(clinic.here).add()
+        disks[0].server.kill()
+        repair_after(clinic, "1s")
+        time.sleep(ROUNDS_S)
+        test.await_true(lambda: "the only copy" in clinic.here.gluster("pool", "disks"), "a reason")
+        test.equal(placing.bricks(clinic.here, "v"), before, "the bricks")
+        disks[0].server.start()
+
+
 CASES = [a_failed_disk_is_rebuilt_where_it_fits, passing_outages_are_not_repaired,
-         a_replaced_server_returns_harmlessly]
+         a_replaced_server_returns_harmlessly, a_brick_that_takes_writes_alone_is_not_replaced]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

@@ -66,6 +66,16 @@ static bool is_quorum(const struct volume *volume, const struct votes *votes)
     return 2 * votes->voters > size || (2 * votes->voters == size && votes->has_first);
 }
 
+bool brick_is_quorum_alone(const struct volume *volume, unsigned brick)
+{
+    const struct votes votes = { .voters = 1,
+                                 .copies = 1,
+                                 .has_first = brick % volume_set_size(volume) == 0,
+                                 .has_thin_arbiter = true };
+
+    return is_quorum(volume, &votes);
+}
+
 bool brick_has_heal_figures(const json_t *brick)
 {
     return field_is_known(brick, "pending") && field_is_known(brick, "split-brain");

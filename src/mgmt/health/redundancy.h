@@ -15,6 +15,8 @@ enum assumption {
  * by name; may be NULL. */
 int set_redundancy(const struct volume *volume, const json_t *set, enum assumption assumption,
                    const json_t *stopped) nowait;
+/* Whether that brick takes changes while the others of its set are down. */
+bool brick_is_quorum_alone(const struct volume *volume, unsigned brick) nowait;
 /* Entries that some brick of the set has not got yet. Its sources list the same ones. */
 long long set_pending(const json_t *set) nowait;
 /* Whether the set has a quorum, but only a brick that is not up has the current copy of a file. */

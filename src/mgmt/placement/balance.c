@@ -96,6 +96,30 @@ static int volume_queue(struct balance *balance, const struct disk_survey *surve
     return edited ? plan_stage_put(edited, PLAN_QUEUED) : -ENOMEM;
 }
 
+/* A brick's path may lead to a disk through a symlink or a bind mount, and no plan would move it. */
+static int strays_check(struct balance *balance, const struct disk_survey *survey,
+                        const struct volume *volume)
+{
+    bool has_any = false;
+
+    for (const struct brick *at = volume->bricks; at < volume->bricks + volume->brick_count; at++) {
+        if (survey_brick_disk(survey, at) >= 0)
+            continue;
+        for_each_disk(disk, survey->disks) {
+            if (!disk->is_draining || !gfid_equal(&disk->node, &at->node))
+                continue;
+            if (at->fsid && at->fsid == survey->status[disk - survey->disks->all].fsid)
+                return refuse(&balance->change,
+                              "Brick %s:%s of volume %s is on %s under another path. Move it first",
+                              at->host, at->path, volume->name, disk->path);
+            has_any = true;
+        }
+    }
+    if (has_any)
+        note_add(balance, volume, "has bricks on that server outside the pool's disks. They stay");
+    return 0;
+}
+
 static int volume_consider(struct balance *balance, const struct disk_survey *survey,
                            const struct volume *volume)
 {
@@ -105,6 +129,9 @@ static int volume_consider(struct balance *balance, const struct disk_survey *su
 
     if (is_managed && policy.stage >= PLAN_QUEUED)
         return refuse(change, "A plan is running. See 'gluster pool balance status'");
+    const int ret = is_drain(change) ? strays_check(balance, survey, volume) : 0;
+    if (ret < 0)
+        return ret;
     if (is_drain(change) ? !uses_draining_disk(survey->disks, volume) : !is_managed)
         return 0;
     if (!is_managed)

@@ -42,6 +42,17 @@ static const char *identity_check(struct claim *claim, dev_t device, bool *ret_i
     return NULL;
 }
 
+static bool belongs_elsewhere(const struct claim *claim, int fd)
+{
+    char directory[DISK_DIRECTORY_SIZE];
+    struct stat st;
+
+    for_each_disk(other, claim->disks)
+        if (env_fstatat(fd, strrchr(pool_disk_directory(other, directory), '/') + 1, &st, 0) == 0)
+            return true;
+    return false;
+}
+
 static const char *disk_claim(struct claim *claim)
 {
     AUTO_FD fd = env_openat(AT_FDCWD, claim->disk.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
@@ -57,6 +68,8 @@ static const char *disk_claim(struct claim *claim)
         return strerror(-ret);
     if (own.st_dev == parent.st_dev || own.st_dev == root.st_dev)
         return "it is not the mount point of a separate file system";
+    if (env_fgetxattr(fd, "trusted.glusterfs.pathinfo", NULL, 0) > 0)
+        return "it is the mount of a volume";
     const ssize_t label = env_fgetxattr(fd, BRICK_LABEL, NULL, 0);
     if (label != -ENODATA)
         return label >= 0 ? "the mount point itself is a brick"
@@ -64,6 +77,8 @@ static const char *disk_claim(struct claim *claim)
     const char *problem = identity_check(claim, own.st_dev, &is_known);
     if (problem || is_known)
         return problem;
+    if (belongs_elsewhere(claim, fd))
+        return "it is another disk of the pool. Mount it where 'gluster pool disks' expects it";
     /* Through the descriptor, so that an unmount cannot redirect it. */
     const char *name = strrchr(pool_disk_directory(&claim->disk, directory), '/') + 1;
     ret = env_mkdirat(fd, name, DIRECTORY_MODE);

@@ -8,6 +8,7 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/history.h"
 #include "mgmt/commands/view.h"
+#include "mgmt/health/redundancy.h"
 #include "mgmt/placement/leader.h"
 #include "mgmt/placement/proposal.h"
 #include "mgmt/placement/shares.h"
@@ -227,6 +228,10 @@ static void brick_repair(const struct repairs *repairs, const struct placement_p
 
     if (!wait)
         return;
+    if (brick_is_quorum_alone(volume, dead))
+        suspension =
+            "It can take writes alone, so it may have the only copy of some. Bring it back, "
+            "or use replace-brick if it is lost";
     if (suspension) { /* the brick gets its full time afterwards */
         wait->since_ns = env_now_ns();
         leader_wait_explain(wait, "%s", suspension);

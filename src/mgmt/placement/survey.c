@@ -49,8 +49,8 @@ static json_t *disk_examine(const json_t *directory)
         dir_each(fd, brick_note, &listing) < 0)
         return json_pack("{s:i}", "state", fd == -ENOENT ? DISK_MISSING : DISK_FAILED);
     const uint64_t size = fs.f_blocks * fs.f_frsize, used = size - fs.f_bfree * fs.f_frsize;
-    return json_pack("{s:i, s:I, s:I, s:O}", "state", DISK_UP, "size", (json_int_t)size, "used",
-                     (json_int_t)used, "found", found);
+    return json_pack("{s:i, s:I, s:I, s:I, s:O}", "state", DISK_UP, "size", (json_int_t)size,
+                     "used", (json_int_t)used, "fsid", (json_int_t)fs.f_fsid, "found", found);
 }
 
 /* A disk or daemon that hangs leaves time for the next ones. */
@@ -124,6 +124,7 @@ static void reply_read(struct disk_survey *survey, const json_t *reply)
             survey->status[i] = (struct disk_status){ .state = (enum disk_state)state,
                                                       .size = MAX(field_number(row, "size"), 0),
                                                       .used = MAX(field_number(row, "used"), 0),
+                                                      .fsid = (uint64_t)field_number(row, "fsid"),
                                                       .index = field_number(reply, "index"),
                                                       .found = json_object_get(row, "found") };
     }

@@ -36,7 +36,7 @@ struct disk_survey {
     struct disk_list *disks;
     struct disk_status {
         enum disk_state state;
-        uint64_t size, used;
+        uint64_t size, used, fsid;
         double claims;       /* the sum of its bricks' weights, over the managed volumes */
         const json_t *found; /* paths of the brick directories in Mortar's directory */
         uint64_t index;      /* of its server's configuration after that listing */
