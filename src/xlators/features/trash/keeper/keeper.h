@@ -56,6 +56,8 @@ struct trash_entry {
     uint64_t serial, size, used_bytes;
     struct iatt_time time;         /* of the deletion */
     struct iatt_time series_began; /* of a directory: see series.c; or 0 */
+    struct iatt_time latest;       /* the deletion was no later, even if `time` is too early */
+    struct iatt_time born;         /* of a mirror */
     int64_t written_s;
 };
 

@@ -177,7 +177,7 @@ static bool predates_removal(const struct restore *restore, const struct trash_e
          slash = memrchr(path, '/', (size_t)(slash - path))) {
         const struct iatt_time *began = map_get(&restore->removals, path, (size_t)(slash - path));
         if (began)
-            return iatt_time_compare(entry->time, *began) < 0;
+            return iatt_time_compare(entry->latest, *began) < 0;
     }
     return false;
 }

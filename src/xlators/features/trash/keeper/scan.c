@@ -133,8 +133,9 @@ int trash_folders_list(struct trash_keeper *keeper, struct trash_folder **ret_fo
 struct walk {
     struct trash_scan *scan;
     const struct trash_folder *folder;
-    const char *path; /* of the directory that is being listed */
-    const char *only; /* the name that is wanted in it, or NULL */
+    const char *path;      /* of the directory that is being listed */
+    const char *only;      /* the name that is wanted in it, or NULL */
+    struct iatt_time born; /* when it was made, or 0 */
 };
 
 int trash_scan_step(const struct trash_scan *scan)
@@ -193,6 +194,7 @@ static int entry_visit(void *arg, const gfid_t *dir, const char *text, const str
         .parent = *dir,
         .gfid = stat->gfid,
         .serial = name.serial,
+        .born = stat->atime,
         .written_s = stat->mtime.sec,
         .size = is_dir ? 0 : stat->size,
         .used_bytes = is_dir ? 0 : stat->blocks * 512,
@@ -204,6 +206,10 @@ static int entry_visit(void *arg, const gfid_t *dir, const char *text, const str
     if (ret < 0 || (is_dir && !trash_is_inner(&stat->gfid)) ||
         (walk->only && strncmp(former, walk->only, TRASH_RECORD_STEM_MAX) != 0))
         return ret;
+    /* A copy that self-heal has moved here has the ctime from before its deletion. */
+    entry.latest = iatt_time_compare(stat->ctime, walk->born) >= 0
+                       ? stat->ctime
+                       : (struct iatt_time){ .sec = batch->began_s + TRASH_BATCH_S };
     if (!is_dir && name.is_record)
         ret = record_read(&walk->scan->keeper->io, &entry, &name);
     if (ret < 0 || (walk->only && strcmp(former, walk->only) != 0))
@@ -216,7 +222,7 @@ static int start_find(struct trash_scan *scan, const struct trash_folder *folder
 {
     const char *slash = strrchr(scan->path, '/');
     AUTO_FREE char *parent = strndup(scan->path, slash ? (size_t)(slash - scan->path) : 0);
-    struct walk walk = { scan, folder, parent, slash ? slash + 1 : NULL };
+    struct walk walk = { scan, folder, parent, .only = slash ? slash + 1 : NULL };
     struct iatt at = { .gfid = folder->gfid };
     char name[NAME_MAX + 1];
 
@@ -245,7 +251,7 @@ int trash_scan_folder(struct trash_scan *scan, const struct trash_folder *folder
 
     for (; ret == 0 && !scan->is_shallow && next < scan->count; next++) {
         const struct trash_entry entry = scan->entries[next];
-        struct walk walk = { scan, folder, entry.path, NULL };
+        struct walk walk = { scan, folder, entry.path, .born = entry.born };
         if (entry.kind == TRASH_MIRROR)
             ret = directory_list(&scan->keeper->io, entry.gfid, entry_visit, &walk);
     }
