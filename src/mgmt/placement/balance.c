@@ -96,7 +96,7 @@ static int volume_queue(struct balance *balance, const struct disk_survey *surve
     return edited ? plan_stage_put(edited, PLAN_QUEUED) : -ENOMEM;
 }
 
-/* A brick's path may lead to a disk through a symlink or a bind mount, and no plan would move it. */
+/* A brick may be on a disk through a symlink or a bind mount, and no plan would move it. */
 static int strays_check(struct balance *balance, const struct disk_survey *survey,
                         const struct volume *volume)
 {
