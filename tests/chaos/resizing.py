@@ -77,7 +77,7 @@ def main(test):
 
 
 def add_arguments(parser):
-    parser.add_argument("--pause", type=float, default=15, help="as for chaos.py")
+    parser.add_argument("--pause", type=float, default=1.5, help="as for chaos.py")
     parser.set_defaults(limit=2 * LIMIT_S)
 
 
