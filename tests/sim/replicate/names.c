@@ -297,6 +297,29 @@ static void removed_later(void)
         wrong("a removed name is back");
 }
 
+/* The third brick has also missed the file's creation, so the others still blame it for that. */
+static void removed_by_a_latecomer(void)
+{
+    sim_kill(FIRST_BRICK + staying);
+    populate();
+    restart(staying);
+    brick_hook = die_before_rename;
+    must(change(), "rename");
+    brick_hook = NULL;
+    settle();
+    restart(dying);
+    sim_kill(FIRST_BRICK + absent);
+    if (world_seed % LAYOUTS == 0 && chance(2)) /* with an arbiter, its data may be out of reach */
+        make_file(RIGHT, "new", FILLER);
+    else
+        must(discard(RIGHT, "new"), "remove");
+    settle();
+    restart(absent);
+    heal_in_any_order();
+    if (find(&mine, LEFT, "old") || find(&mine, RIGHT, "new") == SUBJECT)
+        wrong("a removed name is back");
+}
+
 static const struct scenario scenarios[] = {
     { "rename-in-place", completed, DEATHS, .target = LEFT },
     { "rename-to-another-parent", completed, DEATHS, .target = RIGHT },
@@ -308,6 +331,7 @@ static const struct scenario scenarios[] = {
     { "torn-file-over-another", torn, VARIANTS, RIGHT, .has_victim = true, .is_file = true },
     { "directory-removed-later", removed_later, VARIANTS, .target = RIGHT },
     { "file-removed-later", removed_later, VARIANTS, .target = RIGHT, .is_file = true },
+    { "file-removed-by-a-latecomer", removed_by_a_latecomer, VARIANTS, RIGHT, .is_file = true },
 };
 
 static void client_main(void *arg)

@@ -125,13 +125,20 @@ static int begin_with_victim(struct txn *txn, struct call *call, enum fop op,
     }
 }
 
+static bool awaits_healing(const struct txn *txn, const struct inode *parent)
+{
+    const struct replica_burst *burst = burst_of(txn, parent);
+
+    return burst->was_dirty || (txn->view.members & ~burst->sources);
+}
+
 /* In a directory that awaits healing, the operation must find the same name on every brick. */
 static int align_name(struct txn *txn, struct inode *parent, const char *name)
 {
     const struct replica_burst *burst = burst_of(txn, parent);
     brick_set agreeing = 0;
 
-    if (!burst->was_dirty && !(txn->view.members & ~burst->sources))
+    if (!awaits_healing(txn, parent))
         return 0;
     const struct cluster_view view = internal_view(txn);
     const struct locked_dir dir = { &view, parent, burst->sources, burst->was_dirty };
@@ -236,6 +243,16 @@ static int run_create(struct txn *txn, const struct create_args *in, struct crea
     return txn_run(txn, FOP_CREATE, &args, out);
 }
 
+/* A healthy directory pays nothing for this. */
+static void note_removal(const struct txn *txn, struct inode *parent, const char *name)
+{
+    if (bricks_count(txn->view.members) < 2 ||
+        (txn->view.members == txn->rep->cluster.all && !awaits_healing(txn, parent)))
+        return;
+    const struct cluster_view view = internal_view(txn);
+    stale_links_note_removal(&view, parent, name);
+}
+
 static int run_entry(struct txn *txn, const struct entries *entries, enum fop op, const void *args,
                      void *reply)
 {
@@ -245,6 +262,8 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
         ret = align_name(txn, entries->parent[i], entries->name[i]);
     if (ret == 0 && txn->victim)
         ret = align_victim(txn);
+    else if (ret == 0 && (op == FOP_UNLINK || op == FOP_RENAME))
+        note_removal(txn, entries->parent[entries->count - 1], entries->name[entries->count - 1]);
     if (ret == 0)
         ret = op == FOP_CREATE ? run_create(txn, args, reply) : txn_run(txn, op, args, reply);
     if (ret >= 0 && creates_inode(op))

@@ -39,6 +39,7 @@ xlator_sources += files(
     'shared_sync.c',
     'sizes.c',
     'sources.c',
+    'stale_links.c',
     'standing.c',
     'sync.c',
     'thin_arbiter.c',

@@ -84,6 +84,12 @@ must_check int names_check_partial(struct replicate *rep, struct inode *inode);
 /* Of these replies to LOOKUP, the one with the latest ctime. */
 unsigned names_newest(const struct fanout *fan, brick_set holders) nowait;
 
+/* stale_links.c. Before a name goes: tells the copies that have further links which have none. */
+void stale_links_note_removal(const struct cluster_view *view, struct inode *parent,
+                              const char *name);
+/* The bricks that a copy with these xattrs was told of. */
+brick_set stale_links_removed_from(const struct dict *xattrs) nowait;
+
 /* --- handlers --------------------------------------------------------------------------------- */
 
 typedef int replicate_fn(struct replicate *rep, struct call *call, enum fop op, const void *args,

@@ -11,6 +11,7 @@
 
 #include "fop/keys.h"
 #include "xlators/cluster/replicate/heal/heal_job.h"
+#include "xlators/cluster/replicate/operations.h"
 
 /* The xattr's value, without the name's NUL. */
 struct former_name {
@@ -63,11 +64,11 @@ static bool is_orphan(struct heal *object)
 {
     if (2 * bricks_count(object->present) <= object->settings.count || heal_named_on(object))
         return false;
-    const brick_set behind = object->cluster->unfilled |
-                             heal_accused(&replica_job(object)->marks[MARK_METADATA],
-                                          object->present);
+    brick_set behind = heal_accused(&replica_job(object)->marks[MARK_METADATA], object->present);
+    for_each_brick(i, object->present)
+        behind &= ~stale_links_removed_from(heal_xattrs(object, i));
     return S_ISDIR(heal_stat(object, bricks_first(object->present))->mode) ||
-           (object->present | behind) == object->settings.all;
+           (object->present | behind | object->cluster->unfilled) == object->settings.all;
 }
 
 /* The dirty mark has the next sweep give the name to the other bricks. */

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A brick that has missed a file's rename gets the new name as a second link, and keeps the old
+ * one until that directory is healed. Its copy therefore survives the file's deletion, and needs
+ * evidence of it: otherwise self-heal may restore it as the victim of an interrupted rename. */
+#include <endian.h>
+
+#include "fop/keys.h"
+#include "xlators/cluster/replicate/operations.h"
+
+#define REMOVED_FROM_XATTR "trusted.afr.removed-from"
+
+void stale_links_note_removal(const struct cluster_view *view, struct inode *parent,
+                              const char *name)
+{
+    const struct lookup_args in = { .parent = parent, .name = name };
+    AUTO(fanout) fan = view_fanout(view, view->members, FOP_LOOKUP, &in);
+    brick_set losing = 0;
+
+    for_each_brick(i, legs_succeeded(fan)) {
+        const struct iatt *stat = &fan->leg[i].reply.lookup.stat;
+        losing |= !S_ISDIR(stat->mode) && stat->nlink == 1 ? BRICK_BIT(i) : 0;
+    }
+    const brick_set keeping = losing ? names_same_file(fan, bricks_first(losing)) & ~losing : 0;
+    if (!keeping)
+        return;
+
+    const gfid_t *gfid = &fan->leg[bricks_first(keeping)].reply.lookup.stat.gfid;
+    const uint32_t value = htobe32(losing);
+    AUTO(inode) inode = inode_get(parent->table, gfid);
+    AUTO(dict) xattrs = dict_new();
+    if (inode && xattrs && dict_set_bytes(xattrs, REMOVED_FROM_XATTR, &value, sizeof(value)) == 0)
+        fanout_free(view_fanout(view, keeping, FOP_SETXATTR,
+                                &(struct setxattr_args){ .inode = inode, .dict = xattrs }));
+}
+
+brick_set stale_links_removed_from(const struct dict *xattrs)
+{
+    const struct dict_value *stored = dict_get(xattrs, REMOVED_FROM_XATTR);
+    uint32_t value = 0;
+
+    if (stored && stored->data && stored->bytes == sizeof(value))
+        memcpy(&value, stored->data, sizeof(value));
+    return be32toh(value);
+}
