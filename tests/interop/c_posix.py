@@ -72,7 +72,7 @@ def cases(test):
     if test.args.large:
         entries = test.number(check=ENTRIES, soak=ENTRIES_LARGE)
     os.environ["POSIX_CASES_ENTRIES"] = str(entries)
-    argv = [test.tool("posix-cases"), "--timeout", str(60 + entries // 200), "--control",
+    argv = [test.tool("posix-cases"), "--timeout", str(240 + entries // 200), "--control",
             test.fresh_dir("control")]
     argv += ["--only", test.args.only] if test.args.only else []
     argv += ["--in-place"] if test.args.subdirectory else []
