@@ -45,7 +45,7 @@ for pass in %s; do for module in /mod/*.ko; do insmod $module 2>/dev/null; done;
 poweroff -f
 """ % " ".join(map(str, range(MODULES_DEEP)))
 GRUB = """set root=(hd0,msdos1)
-linux /boot/vmlinuz console=ttyS0 quiet panic=-1
+linux /boot/vmlinuz console=ttyS0 quiet panic=-1 no_timer_check
 initrd /boot/initrd
 boot
 """
@@ -111,7 +111,7 @@ class Root:
     def boots(self, *parameters):
         """Arguments for QEMU: the kernel, and this root in memory."""
         return ["-kernel", self.kernel, "-initrd", self.pack(), "-append",
-                " ".join(["console=ttyS0 quiet panic=-1", *parameters])]
+                " ".join(["console=ttyS0 quiet panic=-1 no_timer_check", *parameters])]
 
 
 def make_bootable(test, root, path, size):

@@ -86,6 +86,7 @@ def prepare(home, script, programs=()):
                    check=True, capture_output=True)
     words = ["-kernel", CACHE + "/vmlinuz", "-initrd", home + "/initrd", "-nic", "none", "-append",
              "console=ttyS0 loglevel=1 panic=-1 mitigations=off init_on_alloc=0 cryptomgr.notests "
+             "no_timer_check "
              "tsc=reliable " + machine.LSM]
     for disk in sorted(glob.glob(home + "/vd?")):
         words += machine.drive(disk, "raw", "unsafe")
