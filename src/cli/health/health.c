@@ -70,6 +70,20 @@ int reply_print_json(const json_t *reply)
     return cli_json_print(document);
 }
 
+bool reply_has_failed(const json_t *reply)
+{
+    return command_number(reply, "ret", -1) != 0;
+}
+
+int pool_outcome_show(const struct order *order, const json_t *reply, const char *command)
+{
+    if (order->cli->is_json && reply_print_json(reply) != 0)
+        return STATUS_FAILED;
+    if (reply_has_failed(reply) && !order->cli->is_json)
+        complain("pool %s: failed: %s", command, field_text(reply, "message"));
+    return reply_has_failed(reply) ? STATUS_FAILED : 0;
+}
+
 static int status_of(const json_t *report)
 {
     static const char *const statuses[] = { "healthy", "degraded", "critical" };

@@ -24,4 +24,7 @@ void health_screen_print(const json_t *report, bool is_detailed);
 json_t *reply_fetch(const struct order *order, unsigned limit_s);
 /* Prints a reply for --json, with keys in camelCase. Returns 0 or a status. */
 int reply_print_json(const json_t *reply);
+bool reply_has_failed(const json_t *reply);
+/* Prints the failure of `pool COMMAND`, and with --json also its success. Returns a status. */
+int pool_outcome_show(const struct order *order, const json_t *reply, const char *command);
 void pause_for(unsigned seconds);

@@ -20,21 +20,6 @@ static void sentences_print(const json_t *reply, const char *key, enum style sty
             paragraph_print(INDENT, style, json_string_value(sentence));
 }
 
-static bool has_failed(const json_t *reply)
-{
-    return command_number(reply, "ret", -1) != 0;
-}
-
-/* Prints a failure, and with --json also a success. */
-static int outcome_show(const struct order *order, const json_t *reply, const char *command)
-{
-    if (order->cli->is_json && reply_print_json(reply) != 0)
-        return STATUS_FAILED;
-    if (has_failed(reply) && !order->cli->is_json)
-        complain("%s: failed: %s", command, field_text(reply, "message"));
-    return has_failed(reply) ? STATUS_FAILED : 0;
-}
-
 /* --- can-stop --------------------------------------------------------------------------------- */
 
 int pool_can_stop_run(struct order *order)
@@ -48,7 +33,7 @@ int pool_can_stop_run(struct order *order)
                                                              : 0;
 
     field_put(reply, "can-stop", json_boolean(status == 0));
-    if (outcome_show(order, reply, "pool can-stop") != 0)
+    if (pool_outcome_show(order, reply, "can-stop") != 0)
         return STATUS_UNKNOWN;
     styled_print(status == 0                ? STYLE_GOOD
                  : status == STATUS_WARNING ? STYLE_WARNING
@@ -124,7 +109,7 @@ static json_t *steps_run(struct order *order)
     for (;; fflush(stdout)) {
         json_auto_t *reply = restart_ask(order, "step");
         json_t *obstacles = json_object_get(reply, "obstacles");
-        if (has_failed(reply) || !command_truth(reply, "active"))
+        if (reply_has_failed(reply) || !command_truth(reply, "active"))
             return TAKE(reply);
         if (!obstacles) {
             say("[%zu/%zu] %s: restarted.", done_count(reply), field_count(reply, "servers"),
@@ -153,15 +138,15 @@ static int restart_run(struct order *order, json_t *line)
 {
     json_auto_t *plan = restart_ask(order, "status");
 
-    if (has_failed(plan))
-        return outcome_show(order, plan, "pool restart");
+    if (reply_has_failed(plan))
+        return pool_outcome_show(order, plan, "restart");
     if (!effects_are_accepted(order, plan))
         return 0;
     order_set(order, "line", json_incref(line));
     json_auto_t *begun = restart_ask(order, "begin");
     json_object_del(order->request, "line");
-    if (has_failed(begun))
-        return outcome_show(order, begun, "pool restart");
+    if (reply_has_failed(begun))
+        return pool_outcome_show(order, begun, "restart");
     if (command_truth(plan, "active"))
         say("Resuming: %zu of %zu servers are done.", done_count(begun),
             field_count(begun, "servers"));
@@ -170,9 +155,9 @@ static int restart_run(struct order *order, json_t *line)
             "command resumes it.");
     fflush(stdout);
     json_auto_t *last = steps_run(order);
-    if (!has_failed(last))
+    if (!reply_has_failed(last))
         say("pool restart: success");
-    return outcome_show(order, last, "pool restart");
+    return pool_outcome_show(order, last, "restart");
 }
 
 static int status_run(struct order *order)
@@ -187,10 +172,10 @@ static int status_run(struct order *order)
             grid_row(&grid, (const char *[]){ field_text(server, "name"),
                                               command_truth(server, "done") ? "yes" : "no" });
         grid_end(&grid);
-    } else if (!has_failed(reply)) {
+    } else if (!reply_has_failed(reply)) {
         say("No rolling restart is under way.");
     }
-    return outcome_show(order, reply, "pool restart");
+    return pool_outcome_show(order, reply, "restart");
 }
 
 /* Only the requests that begin and cancel it carry the line for cmd_history.log. */
@@ -201,9 +186,9 @@ int pool_restart_run(struct order *order)
 
     if (strcmp(verb, "cancel") == 0) {
         json_auto_t *reply = restart_ask(order, verb);
-        if (!has_failed(reply))
+        if (!reply_has_failed(reply))
             say("pool restart: cancelled");
-        return outcome_show(order, reply, "pool restart");
+        return pool_outcome_show(order, reply, "restart");
     }
     json_object_del(order->request, "line");
     if (order->count == 0)

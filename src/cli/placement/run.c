@@ -21,20 +21,6 @@ static struct human plain(long long number)
     return result;
 }
 
-static bool has_failed(const json_t *reply)
-{
-    return command_number(reply, "ret", -1) != 0;
-}
-
-static int outcome_show(const struct order *order, const json_t *reply, const char *command)
-{
-    if (order->cli->is_json && reply_print_json(reply) != 0)
-        return STATUS_FAILED;
-    if (has_failed(reply) && !order->cli->is_json)
-        complain("pool %s: failed: %s", command, field_text(reply, "message"));
-    return has_failed(reply) ? STATUS_FAILED : 0;
-}
-
 static int usage(const struct order *order)
 {
     usage_print(order->kind);
@@ -87,14 +73,14 @@ static int state_show(struct order *order, const char *command)
     json_auto_t *reply = reply_fetch(order, TIMEOUT_S);
     for_each_in(row, reply, "managed")
         is_running |= field_is_known(row, "plan") && !field_is(row, "plan", "stopped");
-    if (!has_failed(reply))
+    if (!reply_has_failed(reply))
         say("The pool has %s. %s plan is running.",
             human_count(field_count(reply, "disks"), "disk", "disks").text,
             is_running ? "A" : "No");
     placement_tables_print(reply);
     waits_print(reply, "managed", "volume");
     waits_print(reply, "repairs", "brick");
-    return outcome_show(order, reply, command);
+    return pool_outcome_show(order, reply, command);
 }
 
 int pool_disks_run(struct order *order)
@@ -130,19 +116,19 @@ static int plan_run(struct order *order, const char *command, bool starts)
     json_object_del(order->request, "line"); /* only the start belongs in the history */
     json_auto_t *plan = verb_send(order, "plan");
     const bool moves = field_count(plan, "plans") > 0;
-    if (!has_failed(plan))
+    if (!reply_has_failed(plan))
         plans_print(plan);
-    if (has_failed(plan) || !starts || (!moves && !field_is_known(order->request, "disk")))
-        return outcome_show(order, plan, command);
+    if (reply_has_failed(plan) || !starts || (!moves && !field_is_known(order->request, "disk")))
+        return pool_outcome_show(order, plan, command);
     if (moves &&
         !ask(order->cli, "No snapshot can be taken while files move. Do you want to start?"))
         return 0;
     order_set(order, "line", json_incref(line));
     json_auto_t *reply = verb_send(order, "start");
-    if (!has_failed(reply))
+    if (!reply_has_failed(reply))
         say("pool %s: %s", command,
             moves ? "started. See 'gluster pool balance status'." : "success");
-    return outcome_show(order, reply, command);
+    return pool_outcome_show(order, reply, command);
 }
 
 int pool_balance_run(struct order *order)
@@ -156,9 +142,9 @@ int pool_balance_run(struct order *order)
     if (strcmp(order->args[0], "stop") != 0)
         return usage(order);
     json_auto_t *reply = verb_send(order, "stop");
-    if (!has_failed(reply))
+    if (!reply_has_failed(reply))
         say("pool balance: stopped");
-    return outcome_show(order, reply, "balance");
+    return pool_outcome_show(order, reply, "balance");
 }
 
 int pool_drain_run(struct order *order)
