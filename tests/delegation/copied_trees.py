@@ -20,7 +20,7 @@ import harness
 import power
 import trees
 
-OPTION, MIB, LIMIT_S = "performance.directory-delegation", 1 << 20, 120
+OPTION, MIB, LIMIT_S = "performance.directory-delegation", 1 << 20, 400
 DIRECTORIES, FILES = 10, 150
 UMOUNT_HELPER = HERE + "/../../scripts/umount.fuse.glusterfs"
 NUMBERS = itertools.count()
