@@ -23,6 +23,7 @@ cluster_sources = files(
     'heal/heal_shortlist.c',
     'heal/heal_summary.c',
     'held_locks.c',
+    'indexed.c',
     'listing.c',
     'lock.c',
     'quorum.c',

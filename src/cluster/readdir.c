@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "cluster/agreement.h"
+#include "cluster/indexed.h"
 #include "cluster/listing.h"
 #include "core/guards.h"
 #include "fop/bitrot.h"
@@ -12,7 +13,9 @@
 
 enum {
     RESTATS_AT_ONCE = 32,
-    PAGE_REQUESTS_MAX = 8, /* a descriptor with more is not likely to be continued by another */
+    FEW_ENTRIES = 2,        /* are fetched again sooner than the indexes are read */
+    INDEXED_PER_ENTRY = 16, /* an index entry is about so much cheaper than a STAT */
+    PAGE_REQUESTS_MAX = 8,  /* a descriptor with more is not likely to be continued by another */
     PROBE_BYTES = 1024,
 };
 #define PENDING_COUNT_KEY "link-count"
@@ -188,6 +191,8 @@ struct restat {
     struct cluster *cluster;
     struct dict *xdata;
     struct dirent_entry *_Atomic next;
+    const struct map *only; /* gfids; NULL: all entries */
+    bool uses_cache;        /* for directories */
 };
 
 static void restat_entry(const struct restat *restat, struct dirent_entry *entry)
@@ -198,6 +203,8 @@ static void restat_entry(const struct restat *restat, struct dirent_entry *entry
     struct call call = { .pid = PID_SELF_HEAL }; /* bricks refuse others a linkto file */
     struct stat_reply out = { 0 };
 
+    if (restat->uses_cache && S_ISDIR(entry->stat->mode))
+        call.pid = 0;
     if (inode && cluster->ops->stat(cluster, &call, &in, &out) >= 0) {
         dict_unref(entry->dict);
         entry->dict = TAKE(out.xdata);
@@ -214,17 +221,9 @@ static void restat_worker(void *arg)
 
     for (struct dirent_entry *entry; (entry = restat->next);)
         if (atomic_compare_exchange_strong(&restat->next, &entry, entry->next) &&
-            !gfid_is_null(&entry->stat->gfid))
+            !gfid_is_null(&entry->stat->gfid) &&
+            (!restat->only || map_get(restat->only, &entry->stat->gfid, sizeof(gfid_t))))
             restat_entry(restat, entry);
-}
-
-static bool convert_all(const struct cluster *cluster, const struct dirents *entries)
-{
-    bool is_complete = true;
-
-    for (struct dirent_entry *entry = entries->first; entry; entry = entry->next)
-        is_complete &= !cluster->ops->convert_entry || cluster->ops->convert_entry(cluster, entry);
-    return is_complete;
 }
 
 /* Self-heal creates a linkto file before it copies the xattr, and may have finished since. */
@@ -244,9 +243,11 @@ static bool has_doubted_size(const struct dirents *entries)
     return false;
 }
 
-static void restat_all(struct cluster *cluster, struct dict *xdata, struct dirents *entries)
+static void restat_all(const struct reading *reading, struct dict *xdata, struct dirents *entries,
+                       const struct map *only)
 {
-    struct restat restat = { cluster, xdata, entries->first };
+    struct restat restat = { reading->cluster, xdata, entries->first, only,
+                             reading->cluster->ops->convert_entry && reading->call->pid >= 0 };
     struct fgroup group;
 
     fgroup_init(&group, 0);
@@ -256,6 +257,39 @@ static void restat_all(struct cluster *cluster, struct dict *xdata, struct diren
     restat_worker(&restat);
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
+}
+
+/* Converts the attributes of fragments. Returns whether only those in `doubted` may be wrong. */
+static bool fragments_convert(const struct reading *reading, unsigned brick,
+                              const struct dirents *entries, struct map *doubted)
+{
+    const struct cluster *cluster = reading->cluster;
+    bool is_known = entries->count > FEW_ENTRIES;
+
+    for (struct dirent_entry *entry = entries->first; entry; entry = entry->next)
+        if (!cluster->ops->convert_entry(cluster, entry))
+            is_known &= map_put(doubted, &entry->stat->gfid, sizeof(gfid_t)) != NULL;
+    if (!is_known || !may_be_stale(&reading->view, BRICK_BIT(brick)))
+        return is_known;
+    /* The top of a subdirectory mount has another gfid in the indexes. */
+    return map_put(doubted, &gfid_root, sizeof(gfid_root)) &&
+           indexed_read(&reading->view, reading->view.members & ~BRICK_BIT(brick),
+                        entries->count * INDEXED_PER_ENTRY, doubted) == 0;
+}
+
+static void attributes_confirm(const struct reading *reading, unsigned brick,
+                               const struct readdirp_args *in, struct dirents *entries)
+{
+    struct map doubted = map_of(sizeof(bool));
+    bool is_known = !has_bare_linkto(entries, in->xdata) && !has_doubted_size(entries);
+
+    if (reading->cluster->ops->convert_entry)
+        is_known &= fragments_convert(reading, brick, entries, &doubted);
+    else if (is_known && !agreement_confirms(&reading->view, brick, in, entries))
+        is_known = !may_be_stale(&reading->view, BRICK_BIT(brick));
+    if (!is_known || doubted.count > 0)
+        restat_all(reading, in->xdata, entries, is_known ? &doubted : NULL);
+    map_clear(&doubted, NULL);
 }
 
 /* --- the operation ---------------------------------------------------------------------------- */
@@ -315,11 +349,8 @@ static int read_brick(struct reading *reading, unsigned brick, enum fop op, cons
         if (ret < 0)
             return ret;
     } while (entries->count == 0);
-    if (is_plus && (!convert_all(reading->cluster, entries) ||
-                    has_bare_linkto(entries, in.readdirp.xdata) || has_doubted_size(entries) ||
-                    (!agreement_confirms(&reading->view, brick, &in.readdirp, entries) &&
-                     may_be_stale(&reading->view, BRICK_BIT(brick)))))
-        restat_all(reading->cluster, in.readdirp.xdata, entries);
+    if (is_plus)
+        attributes_confirm(reading, brick, &in.readdirp, entries);
     return (int)entries->count;
 }
 

@@ -178,7 +178,9 @@ static bool is_enough(const struct cluster *cluster, brick_set set)
 
 static int list_sources(struct cluster *cluster, struct fd *fd, brick_set *ret_sources)
 {
-    return disperse_sources(disperse_of(cluster), fd->inode, PART_CONTENTS, ret_sources);
+    const int32_t pid = fd->anonymous ? PID_SELF_HEAL : fd->pid; /* it may be anybody's */
+
+    return disperse_sources(disperse_of(cluster), pid, fd->inode, PART_CONTENTS, ret_sources);
 }
 
 static int stat_current(struct cluster *cluster, struct call *call, const struct stat_args *in,

@@ -418,11 +418,13 @@ int disperse_lookup(struct disperse *disperse, struct call *call, enum fop op, c
 
 /* --- bricks to read from ---------------------------------------------------------------------- */
 
-int disperse_sources(struct disperse *disperse, struct inode *inode, enum part part,
+/* Caches answer only applications, to which bricks refuse a linkto file. */
+int disperse_sources(struct disperse *disperse, int32_t pid, struct inode *inode, enum part part,
                      brick_set *ret_sources)
 {
+    const bool uses_cache = pid >= 0 && S_ISDIR(inode->type);
     INQUIRY inquiry = { .disperse = disperse,
-                        .call = &(struct call){ .pid = PID_SELF_HEAL },
+                        .call = &(struct call){ .pid = uses_cache ? 0 : PID_SELF_HEAL },
                         .op = FOP_STAT };
     struct claim claim = { .inode = inode, .is_shared = true };
     const brick_set all = disperse->cluster.all;

@@ -12,8 +12,8 @@ disperse_fn disperse_lookup, disperse_stat;
 /* Replaces the attributes of a regular file that came from one brick. */
 must_check int disperse_restat(struct disperse *disperse, struct iatt *stat);
 /* The bricks from which that part of the inode may be read now. */
-must_check int disperse_sources(struct disperse *disperse, struct inode *inode, enum part part,
-                                brick_set *ret_sources);
+must_check int disperse_sources(struct disperse *disperse, int32_t pid, struct inode *inode,
+                                enum part part, brick_set *ret_sources);
 /* The error for an inode that cannot be read although every brick has replied: -EIO, or -ESTALE if
  * those that lack it were only the first to remove it. May wait two seconds to find that out. */
 must_check int disperse_damage_error(struct disperse *disperse, struct inode *inode,

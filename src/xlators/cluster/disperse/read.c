@@ -132,7 +132,7 @@ int disperse_inquire(struct disperse *disperse, struct call *call, enum fop op, 
     if (cluster_xattr_is_combined(name))
         return cluster_get_combined(cluster, call, inode, name, "EC", dict);
     const struct cluster_view view = view_connected(cluster, call);
-    int ret = disperse_sources(disperse, inode, PART_METADATA, &sources);
+    int ret = disperse_sources(disperse, call->pid, inode, PART_METADATA, &sources);
     while (sources) {
         const unsigned brick = disperse_choose(cluster, &inode->gfid, sources);
         fop_reply_fini(op, reply);
