@@ -237,6 +237,18 @@ static int copy_pieces(struct heal *heal, struct disperse_burst *burst, brick_se
     return stripes_seek(burst, false, *offset, offset);
 }
 
+static int times_copy(const struct heal *heal, unsigned source, brick_set sinks)
+{
+    AUTO(heal) job = NULL;
+
+    int ret = heal_fork(heal, &heal->inode->gfid, &job);
+    if (ret < 0)
+        return ret;
+    job->up &= BRICK_BIT(source);
+    ret = heal_inspect(job, NULL);
+    return ret < 0 ? ret : job->present ? heal_times(job, source, sinks) : -ENOENT;
+}
+
 static int finish(struct heal *heal, struct disperse_burst *burst, brick_set sinks)
 {
     const uint64_t steps[PARTS] = { 0 - VERSION_HEALING };
@@ -244,9 +256,7 @@ static int finish(struct heal *heal, struct disperse_burst *burst, brick_set sin
 
     int ret = repair_metadata(burst);
     if (ret >= 0)
-        ret = heal_inspect(heal, NULL);
-    if (ret == 0)
-        ret = heal->present & BRICK_BIT(source) ? heal_times(heal, source, sinks) : -ENOENT;
+        ret = times_copy(heal, source, sinks);
     if (ret == 0)
         ret = heal_send(heal, sinks, FOP_FSYNC, fsync, .fd = heal->fd);
     if (ret < 0)

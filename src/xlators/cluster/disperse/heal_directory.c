@@ -7,7 +7,7 @@
 #include "xlators/cluster/disperse/repair.h"
 
 enum {
-    BATCH_NAMES = 64, /* it doubles in each round, so that the sink outruns the applications */
+    BATCH_NAMES = 16, /* it doubles after each round that does not halve the work */
     LISTINGS_MAX = 3, /* without the lock */
 };
 
@@ -130,14 +130,16 @@ int heal_directory(struct heal *heal, struct claim *claim, bool compares_all)
     if (ret >= 0)
         heal_scope_count(heal, HEAL_OF_NAMES,
                          ret > 0 ? SCOPE_RECORDED : reason_for_all(&state, compares_all));
-    for (; ret > 0 ? names.count > batch : ret == 0 && listing_can_help(&state); batch *= 2) {
+    while (ret > 0 ? names.count > batch : ret == 0 && listing_can_help(&state)) {
         ret = ret > 0 ? 0 : list_unlocked(&state);
+        const size_t before = names.count;
         if (ret == 0 && names.count > batch)
             ret = batches_repair(&state, batch);
         if (ret == 0)
             ret = claim_join(disperse_of(heal->cluster), claim, ACCESS_WRITE);
         if (ret == 0)
             ret = records_read(&state, NAMES_SINCE_POSITION);
+        batch *= 2 * names.count > before ? 2 : 1;
     }
     if (ret == 0)
         ret = repair_compare_all(claim_burst(claim), targets_of(&state), &names);
