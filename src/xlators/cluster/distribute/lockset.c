@@ -127,8 +127,12 @@ void lockset_add_links(struct lockset *set, struct subvol *cached, struct inode 
 
 void lockset_add_replicas(struct lockset *set, struct subvol *subvol, struct inode *file)
 {
+    const struct xlator *replicas = subvol_replicas(subvol);
+
     add_inner(set, subvol, FOP_INODELK, file, false);
-    add_inner(set, subvol, FOP_INODELK, file, true);
+    if (replicas &&
+        replicas->type->children_hold != CHILDREN_HOLD_FRAGMENTS) /* they have one lock */
+        add_inner(set, subvol, FOP_INODELK, file, true);
 }
 
 static const void *args_for(struct brick_lock *lock, enum action action)

@@ -235,6 +235,8 @@ static int migrate_file(struct migration *migration)
     ret = migration_note_versions(migration);
     if (ret == 0)
         ret = migration_copy(migration);
+    if (ret == -EIO && migration->target_version && migration_is_disturbed(migration))
+        ret = -EBUSY; /* bricks refuse our writes while the recovery has an undo log */
     if (ret == 0)
         ret = lock_current_names(migration, &locks);
     if (ret == 0)

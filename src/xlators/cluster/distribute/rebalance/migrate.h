@@ -93,6 +93,8 @@ must_check int migration_copy_attributes(struct migration *migration,
 must_check int migration_note_versions(struct migration *migration);
 /* For the frozen file: checks that the copy is valid, and gives the target the file's size. */
 must_check int migration_finish_fragments(struct migration *migration);
+/* Whether self-heal or a client has begun to recover the target, which voids the copy. */
+bool migration_is_disturbed(struct migration *migration);
 /* Lists a target whose marks ask for a heal in the bricks' indexes. */
 void migration_index_target(struct migration *migration);
 /* Makes a linkto file's fragments those of an empty file, or has self-heal do it. */

@@ -239,7 +239,7 @@ int migration_copy(struct migration *migration)
                                               : copy_range(migration, 0, size, 0);
     }
     migration->is_first_pass = false;
-    if (ret == 0)
+    if (ret == 0 && migration->target_size != size) /* fragments are resized again at the end */
         ret = resize_target(migration, size);
     int64_t left = ret < 0 ? ret : (int64_t)size;
     for (unsigned round = 0; left > FINAL_BYTES; round++) {

@@ -133,6 +133,16 @@ int migration_note_versions(struct migration *migration)
                ?: version_renew(migration, migration->target_version - target.version[0]);
 }
 
+bool migration_is_disturbed(struct migration *migration)
+{
+    struct fragment_marks target = { 0 };
+
+    if (!migration->has_fragments)
+        return false;
+    const int ret = marks_read(migration, migration->target, &target);
+    return ret == -EBUSY || (ret == 0 && target.version[0] != migration->target_version);
+}
+
 int migration_finish_fragments(struct migration *migration)
 {
     struct fragment_marks source = { 0 }, target = { 0 };
