@@ -194,6 +194,12 @@ uint64_t brick_estimate_inodes(int root)
     return count * HANDLE_FOLDERS / folders;
 }
 
+uint64_t brick_estimate_names(int root)
+{
+    return 2 * brick_estimate_inodes(root) +
+           HANDLE_FOLDERS * (1 + names_count(root, BRICK_STORE "/01"));
+}
+
 struct sample {
     int root;
     gfid_t gfid;

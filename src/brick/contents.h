@@ -22,6 +22,8 @@ must_check int brick_has_lost_blocks(int root);
 must_check int brick_was_emptied(int root);
 /* From a sample of its handles. Folders that cannot be read count as empty. */
 uint64_t brick_estimate_inodes(int root);
+/* The same for all entries of its directory tree, with the handles and their folders. */
+uint64_t brick_estimate_names(int root);
 /* Of one name in the root that `rm -r *` would remove; null if there is none. */
 gfid_t brick_sample_gfid(int root);
 /* It has a handle, but no name. */

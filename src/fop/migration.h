@@ -14,6 +14,8 @@
 #define NAME_DOMAIN "dht.entry.sync" /* of a name's lock, on its hashed subvolume */
 
 #define DHT_INTERNAL_KEY "glusterfs-internal-fop"
+/* In a brick's unlink/: how far `remove-brick commit` has found it empty. */
+#define SEARCH_POSITION_FILE "mortar-served.search"
 
 /* Values of the commit word other than the volume's commit hash, which marks a settled layout. */
 enum layout_commit {
@@ -31,6 +33,7 @@ enum layout_commit {
 #define MIGRATION_RANGES_KEY "ranges"   /* reply: struct migration_range[] */
 #define MIGRATION_USERS_KEY "users"     /* reply of CLIENTS; FREEZE, END: with the file open */
 #define MIGRATION_FOREIGN_KEY "foreign" /* reply of CLIENTS, FREEZE: clients of GlusterFS */
+#define MIGRATION_INODES_KEY "inodes"   /* CLIENTS and its reply: estimate the inodes instead */
 #define MIGRATION_LOCKS_KEY "locks"     /* reply of FGETXATTR: struct migration_lock[] */
 
 enum {

@@ -9,6 +9,7 @@ endif
 fuzz_targets = {
     'block_numbers': [fop, rpc, core],
     'cache_lease': [fop, rpc, core],
+    'capture_log': [xlators, graph, fop, rpc, core],
     'change': [mgmt, rpc, core],
     'changed_names': [xlators, graph, fop, rpc, core],
     'cli_names': [cli_names],

@@ -1,79 +1,127 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Searches a brick that is about to be removed for a file that has not been migrated. A search
- * that has an id pauses after a few seconds, and the next request with that id continues it. */
+/* Searches a brick that is about to be removed for a file that has not been migrated. It walks in
+ * sorted order, so a path says how far it has got. The position is kept on the brick, which removes
+ * it when a file arrives. If the brick cannot do so, the position lasts only for one command. */
 #include <errno.h>
 #include <fts.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/queue.h>
 #include <sys/xattr.h>
 
+#include "brick/contents.h"
+#include "brick/layout.h"
+#include "brick/mount_id.h"
+#include "brick/own_files.h"
 #include "fop/migration.h"
+#include "mgmt/commands/ask.h"
 #include "mgmt/commands/rebalance.h"
+#include "mgmt/snapshots/steps.h"
 #include "rpc/json_name.h"
 
 #define HANDLES "/.glusterfs/"
+#define POSITION_PATH BRICK_UNLINK_DIR "/" SEARCH_POSITION_FILE
 #define PART_NS (2 * NS_PER_S)
-#define ABANDONED_NS (600 * NS_PER_S)
+
+enum {
+    SAVE_NAMES = 64,
+    POSITION_BYTES_MAX = 4096, /* one page, so that a kill cannot tear it */
+};
 
 struct search {
-    LIST_ENTRY(search) link;
-    gfid_t id;
-    char *brick, *found;
-    FTS *tree; /* it has no open descriptor, so it does not keep the disk busy */
-    uint64_t until_ns;
+    const char *brick, *task;
+    int root, file;   /* no file: the position travels with the requests */
+    json_t *basis;    /* for which a position in the file holds */
+    json_t *position; /* "after": the last path below the brick; "passed", "total", "is-done" */
     json_int_t passed;
-    bool is_unfinished;
+    char *found;
     int error;
 };
 
-static pthread_mutex_t paused_mutex = PTHREAD_MUTEX_INITIALIZER;
-static LIST_HEAD(, search) paused;
-
-static void search_free(struct search *search)
+static void search_fini(struct search *search)
 {
-    if (!search)
-        return;
-    if (search->tree)
-        fts_close(search->tree);
-    free(search->brick);
+    close_auto(&search->root);
+    close_auto(&search->file);
+    json_decref(search->basis);
+    json_decref(search->position);
     free(search->found);
-    free(search);
 }
-AUTO_DEFINE(search, search_free)
 
-/* NULL: there is none with that id. Also frees those that nobody has continued. */
-static struct search *paused_take(const gfid_t *id)
+/* --- the position ----------------------------------------------------------------------------- */
+
+/* A disk that has lost power may have files again whose removal was not synced. */
+static json_t *basis_make(const struct search *search)
 {
-    struct search *taken = NULL, *next;
-    HOLD(&paused_mutex);
+    AUTO_FD own = brick_folder_open(search->root, BRICK_OWN_DIR);
+    gfid_t boot;
 
-    for (struct search *search = LIST_FIRST(&paused); search; search = next) {
-        const bool is_wanted = !taken && gfid_equal(&search->id, id);
-        next = LIST_NEXT(search, link);
-        if (!is_wanted && env_now_ns() < search->until_ns + ABANDONED_NS)
-            continue;
-        LIST_REMOVE(search, link);
-        if (is_wanted)
-            taken = search;
-        else
-            search_free(search);
+    if (own < 0 || boot_id_get(&boot) < 0)
+        return NULL;
+    return json_pack("[s, o, I]", search->task, uuid_to_json(&boot),
+                     (json_int_t)brick_superblock_id(own));
+}
+
+/* Without a valid position it leaves a new, empty file. */
+static void position_load(void *arg)
+{
+    struct search *search = arg;
+    char text[POSITION_BYTES_MAX + 1] = "";
+    json_auto_t *stored = NULL;
+
+    search->root = env_openat(AT_FDCWD, search->brick, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    if (search->root < 0 || !(search->basis = basis_make(search)))
+        return;
+    search->file = env_openat(search->root, POSITION_PATH, O_RDWR | O_CLOEXEC, 0);
+    if (search->file >= 0 && file_read_at(search->file, text, POSITION_BYTES_MAX, 0) > 0 &&
+        command_parse(text, strlen(text), &stored) == 0 &&
+        json_equal(json_object_get(stored, "basis"), search->basis)) {
+        search->position = TAKE(stored);
+        return;
     }
-    return taken;
+    close_auto(&search->file);
+    (void)!env_unlinkat(search->root, POSITION_PATH, 0); /* the open tells */
+    search->file = env_openat(search->root, POSITION_PATH, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC,
+                              0600);
+    search->position = json_pack("{s:O, s:I}", "basis", search->basis, "total",
+                                 (json_int_t)brick_estimate_names(search->root));
 }
 
-static void paused_add(struct search *search)
+static void file_give_up(struct search *search)
 {
-    HOLD(&paused_mutex);
-
-    LIST_INSERT_HEAD(&paused, search, link);
+    close_auto(&search->file);
+    search->file = -1;
 }
+
+static void position_save(struct search *search, const char *key, json_t *value)
+{
+    if (json_object_set_new(search->position, key, value) < 0 ||
+        json_object_set_new(search->position, "passed", json_integer(search->passed)) < 0)
+        search->error = ENOMEM;
+    AUTO_FREE char *text = json_dumps(search->position, JSON_COMPACT);
+    if (search->file >= 0 && (!text || strlen(text) >= POSITION_BYTES_MAX ||
+                              file_write_at(search->file, text, strlen(text) + 1, 0) < 0))
+        file_give_up(search);
+}
+
+static bool brick_watches(struct glusterd *glusterd, const json_t *request)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = config_volume(config, field(request, "volume"));
+    const int index = brick_at(volume, &config->node, field(request, "path"));
+    json_auto_t *ask = json_pack("{s:s, s:s}", "command", "ask", "what", "watch-arrivals");
+    json_auto_t *reply = NULL;
+
+    return index >= 0 && ask &&
+           bricks_ask(glusterd->bricks, volume, (unsigned)index, ask,
+                      env_now_ns() + ASK_LIMIT_S * NS_PER_S, &reply) == 0 &&
+           command_number(reply, "ret", -1) == 0;
+}
+
+/* --- the walk --------------------------------------------------------------------------------- */
 
 /* Handles are searched too: unlike names, they cannot be renamed out of the search's way. */
-static bool holds_data(const struct search *search, const FTSENT *entry)
+static bool holds_data(const struct search *search, const FTSENT *entry, const struct stat *st)
 {
     const char *path = entry->fts_path + strlen(search->brick);
-    const struct stat *st = entry->fts_statp;
 
     if (strncmp(path, HANDLES, strlen(HANDLES)) == 0) {
         path += strlen(HANDLES);
@@ -88,66 +136,132 @@ static bool holds_data(const struct search *search, const FTSENT *entry)
            lgetxattr(entry->fts_path, MIGRATION_XATTR, NULL, 0) > 0;
 }
 
-/* Dot names last, so that a file is reported by its name rather than its handle. */
-static int compare(const FTSENT **a, const FTSENT **b)
+/* Dot names last, so that a file is reported by its name rather than its handle. unlink/ follows
+ * the handles, from which files move there. Each name ends at a slash. */
+static int names_compare(const char *a, const char *b)
 {
-    return ((*a)->fts_name[0] == '.') - ((*b)->fts_name[0] == '.');
+    const size_t a_bytes = strcspn(a, "/"), b_bytes = strcspn(b, "/");
+
+    return (a[0] == '.') - (b[0] == '.') ?: memcmp(a, b, MIN(a_bytes, b_bytes))
+                                                ?: (a_bytes > b_bytes) - (a_bytes < b_bytes);
+}
+
+static int entries_compare(const FTSENT **a, const FTSENT **b)
+{
+    return names_compare((*a)->fts_name, (*b)->fts_name);
+}
+
+/* Both are empty or begin with a slash. 0: `path` is `after`, or leads to it. */
+static int paths_compare(const char *path, const char *after)
+{
+    int order = 0;
+
+    for (; order == 0 && *path && *after; after = strchrnul(after + 1, '/')) {
+        order = names_compare(path + 1, after + 1);
+        path = strchrnul(path + 1, '/');
+    }
+    return order ?: *path != '\0';
+}
+
+static void entry_check(struct search *search, FTS *tree, FTSENT *entry)
+{
+    struct stat st;
+
+    if (entry->fts_info == FTS_D)
+        return;
+    if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR || entry->fts_info == FTS_NS) {
+        search->error = entry->fts_errno == ENOENT ? 0 : entry->fts_errno;
+    } else if (lstat(entry->fts_path, &st) < 0) {
+        search->error = errno == ENOENT ? 0 : errno;
+    } else if (S_ISDIR(st.st_mode)) {
+        fts_set(tree, entry, entry->fts_info == FTS_NSOK ? FTS_AGAIN : FTS_SKIP);
+    } else if (holds_data(search, entry, &st)) {
+        search->found = strdup(entry->fts_path);
+        search->error = search->found ? 0 : ENOMEM;
+    }
+}
+
+/* A part's time begins at the position, so that it gets on however long the way there is. */
+static void tree_walk(struct search *search, FTS *tree, const char *after)
+{
+    uint64_t until_ns = 0;
+
+    for (FTSENT *entry; errno = 0, (entry = fts_read(tree));) {
+        const char *path = entry->fts_path + strlen(search->brick);
+        const int order = paths_compare(path, after);
+        if (order < 0 && entry->fts_info == FTS_D)
+            fts_set(tree, entry, FTS_SKIP);
+        if (order < 0 || entry->fts_info == FTS_DP)
+            continue;
+        entry_check(search, tree, entry);
+        if (search->found || search->error)
+            return;
+        search->passed += order > 0;
+        if (order == 0 || !search->task || !name_is_utf8(path))
+            continue;
+        until_ns = until_ns ?: env_now_ns() + PART_NS;
+        const bool must_pause = env_now_ns() >= until_ns;
+        if (must_pause || search->passed % SAVE_NAMES == 0)
+            position_save(search, "after", json_string(path));
+        if (must_pause || search->error)
+            return;
+    }
+    search->error = errno;
+    if (!search->error)
+        position_save(search, "is-done", json_true());
 }
 
 static void search_run(void *arg)
 {
     struct search *search = arg;
-    char *roots[] = { search->brick, NULL };
+    AUTO_FREE char *brick = strdup(search->brick);
+    AUTO_FREE char *after = strdup(field(search->position, "after"));
+    struct stat st;
 
     /* An empty mount point proves nothing. */
-    if (getxattr(search->brick, "trusted.glusterfs.volume-id", NULL, 0) < 0) {
+    if (!brick || !after || getxattr(brick, "trusted.glusterfs.volume-id", NULL, 0) < 0) {
         search->error = errno;
         return;
     }
-    search->tree = search->tree
-                       ?: fts_open(roots, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, compare);
-    search->error = search->tree ? 0 : errno;
-    search->is_unfinished = false;
-    while (!search->found && !search->error && !search->is_unfinished) {
-        errno = 0;
-        FTSENT *entry = fts_read(search->tree);
-        if (!entry) {
-            search->error = errno;
-            break;
-        }
-        search->passed++;
-        if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR || entry->fts_info == FTS_NS) {
-            search->error = entry->fts_errno == ENOENT ? 0 : entry->fts_errno;
-        } else if (!S_ISDIR(entry->fts_statp->st_mode) && holds_data(search, entry)) {
-            search->found = strdup(entry->fts_path);
-            search->error = search->found ? 0 : ENOMEM;
-        }
-        search->is_unfinished = env_now_ns() >= search->until_ns;
+    search->passed = command_number(search->position, "passed", 0);
+    if (command_truth(search->position, "is-done"))
+        return;
+    FTS *tree = fts_open((char *[]){ brick, NULL },
+                         FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_NOSTAT, entries_compare);
+    if (!tree) {
+        search->error = errno;
+        return;
     }
+    tree_walk(search, tree, after);
+    fts_close(tree);
+    if (search->file >= 0 && (env_fstat(search->file, &st) < 0 || st.st_nlink == 0))
+        json_object_clear(search->position); /* a file has arrived */
 }
 
+/* A server of an earlier release names no task, and expects the answer in one part. */
 json_t *brick_leftover_here(const json_t *request, void *arg)
 {
-    gfid_t id = gfid_null;
-    const bool has_id = gfid_parse(command_text(request, "search", ""), &id) == 0;
-    AUTO(search) search = paused_take(&id);
+    __attribute__((cleanup(search_fini))) struct search search = {
+        .brick = field(request, "path"),
+        .task = command_text(request, "task", NULL),
+        .root = -1,
+        .file = -1,
+        .position = json_deep_copy(json_object_get(request, "position")),
+    };
 
-    (void)arg;
-    if (!search && command_truth(request, "continues"))
-        return command_error(-1, ESTALE, "its glusterd has restarted during the search");
-    if (!search && (search = calloc(1, sizeof(*search))))
-        *search = (struct search){ .id = id, .brick = strdup(command_text(request, "path", "")) };
-    if (!search || !search->brick)
-        return NULL;
-    search->until_ns = has_id ? env_now_ns() + PART_NS : UINT64_MAX;
-    hop(pool_default(), search_run, search);
-    if (search->error)
-        return command_error(-1, search->error, "%s", strerror(search->error));
-    if (search->found)
-        return json_pack("{s:i, s:o}", "ret", 0, "file", name_to_json(search->found));
-    json_t *reply = json_pack("{s:i, s:I, s:b}", "ret", 0, "passed", search->passed, "unfinished",
-                              search->is_unfinished);
-    if (search->is_unfinished)
-        paused_add(TAKE(search));
-    return reply;
+    if (search.task && !search.position)
+        hop(pool_default(), position_load, &search);
+    const bool has_begun = !field_is_known(search.position, "passed");
+    if (has_begun && search.file >= 0 && !brick_watches(arg, request))
+        file_give_up(&search);
+    search.position = search.position ?: json_object();
+    hop(pool_default(), search_run, &search);
+    if (search.error)
+        return command_error(-1, search.error, "%s", strerror(search.error));
+    if (search.found)
+        return json_pack("{s:i, s:o}", "ret", 0, "file", name_to_json(search.found));
+    return json_pack("{s:i, s:I, s:O*, s:b, s:b, s:O*}", "ret", 0, "passed", search.passed, "total",
+                     json_object_get(search.position, "total"), "has-begun", has_begun,
+                     "unfinished", !command_truth(search.position, "is-done"), "position",
+                     search.file < 0 ? search.position : NULL);
 }

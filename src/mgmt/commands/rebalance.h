@@ -23,3 +23,5 @@ json_t *task_list(struct glusterd *glusterd, const struct volume *volume);
 command_fn task_progress_here;
 /* brick_leftover.c: {"path"} -> {"file"} names a file with data on that brick, if there is one. */
 command_fn brick_leftover_here;
+/* emptied.c: refuses unless these bricks of the volume, by index, have no such file. */
+must_check int bricks_check_emptied(struct change *change, const bool *is_named);

@@ -5,15 +5,8 @@
 
 #include "mgmt/commands/brick_name.h"
 #include "mgmt/commands/commands.h"
-#include "mgmt/commands/progress.h"
 #include "mgmt/commands/rebalance.h"
-#include "mgmt/commands/servers.h"
 #include "mgmt/lost_blocks.h"
-
-enum {
-    SCAN_LIMIT_S = 100, /* of each part */
-    CLOSE_LIMIT_S = 20,
-};
 
 struct selection {
     bool has[BRICKS_MAX];
@@ -128,71 +121,9 @@ static int stop_prepare(struct change *change)
     return ret < 0 ? ret : task_stop(change->volume);
 }
 
-static bool is_deleted(const char *file)
-{
-    return file && strstr(file, "/.glusterfs/unlink/");
-}
-
-/* A server of an earlier release answers in one part. */
-static json_t *search_once(struct change *change, const struct brick *brick)
-{
-    char text[UUID_TEXT_SIZE];
-    gfid_t id;
-
-    gfid_generate(&id);
-    for (bool continues = false;; continues = true) {
-        json_t *request = json_pack("{s:s, s:s, s:s, s:b}", "command", "brick-leftover", "path",
-                                    brick->path, "search", gfid_format(&id, text), "continues",
-                                    continues);
-        json_auto_t *reply = server_call(change->glusterd, &brick->node, request,
-                                         env_now_ns() + SCAN_LIMIT_S * NS_PER_S);
-        const int ret = progress_note("Checking that the bricks are empty: %lld names so far",
-                                      (long long)command_number(reply, "passed", 0));
-        if (!command_truth(reply, "unfinished"))
-            return TAKE(reply);
-        if (ret < 0)
-            return command_error(-1, -ret, "%s", strerror(-ret));
-        change_check_pause(change);
-    }
-}
-
-/* Servers such as NFS keep a deleted file open for a few seconds. */
-static json_t *search_brick(struct change *change, const struct brick *brick)
-{
-    for (uint64_t until_ns = env_now_ns() + CLOSE_LIMIT_S * NS_PER_S;; env_sleep(NS_PER_S)) {
-        json_t *reply = search_once(change, brick);
-        if (!is_deleted(command_text(reply, "file", NULL)) || env_now_ns() >= until_ns)
-            return reply;
-        json_decref(reply);
-    }
-}
-
-/* The counters are not trusted: the brick's directory is searched. */
-static int check_emptied(struct change *change, const struct brick *brick)
-{
-    json_auto_t *reply = search_brick(change, brick);
-    const char *file = command_text(reply, "file", NULL);
-
-    if (command_number(reply, "ret", -1) != 0)
-        return refuse(change, "Cannot verify that brick %s:%s is empty: %s", brick->host,
-                      brick->path, command_text(reply, "message", "no reply"));
-    if (is_deleted(file))
-        return refuse(change,
-                      "Brick %s:%s holds a deleted file that is still open. Retry once it is "
-                      "closed, or use 'force'",
-                      brick->host, brick->path);
-    if (file)
-        return refuse(change,
-                      "Brick %s:%s still holds data, such as %s. Run remove-brick 'stop' and "
-                      "'start' again, or use 'force' to drop the data",
-                      brick->host, brick->path, file);
-    return 0;
-}
-
 static int check_commit(struct change *change, const struct selection *named)
 {
     const struct volume *volume = change->volume;
-    int ret = 0;
 
     for (unsigned i = 0; i < volume->brick_count; i++)
         if (named->has[i] && !volume->bricks[i].is_decommissioned)
@@ -204,10 +135,7 @@ static int check_commit(struct change *change, const struct selection *named)
     if (status == REBALANCE_FAILED)
         return refuse(change, "use 'force' option as migration has failed. That drops the files "
                               "that were not migrated; to keep them, run 'stop' and 'start' again");
-    for (unsigned i = 0; i < volume->brick_count && ret == 0 && !change_is_checked(change); i++)
-        if (named->has[i])
-            ret = check_emptied(change, &volume->bricks[i]);
-    return change_check_end(change, ret);
+    return change_is_checked(change) ? 0 : bricks_check_emptied(change, named->has);
 }
 
 static int check_force(struct change *change, const struct selection *named)

@@ -43,6 +43,13 @@ command_fn snapshot_list, snapshot_info, snapshot_status; /* view.c */
 command_fn snapshot_config;                               /* limits.c */
 command_fn snapshot_schedule;                             /* schedule.c */
 
+/* create.c: completes a snapshot or clone that has a basis, or gives it up. */
+void snapshot_resume(struct glusterd *glusterd, const char *id);
+
+/* finish.c */
+bool entry_is_captured(const struct snapshot_entry *entry) nowait;
+must_check int copies_finish(struct operation *operation);
+
 /* quorum.c: refuses unless the entries with a copy hold every acknowledged change. */
 must_check int quorum_check(struct change *change, const struct snapshot *record) nowait;
 /* Takes from a step's reply which replicas the copy knows to be stale, and its root's version. */
@@ -87,7 +94,7 @@ json_t *snapshots_import(struct glusterd *glusterd);
 /* schedule.c: takes the snapshots that are due. Returns whether there is any schedule. */
 bool schedules_run(struct glusterd *glusterd);
 
-/* upkeep.c: a snapshot that is being created, and that no command runs, is given up. */
+/* upkeep.c: a snapshot that is being created, and that no command runs, is resumed or given up. */
 struct running {
     LIST_ENTRY(running) link;
     char id[SNAPSHOT_ID_SIZE];

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* snapshot create and clone. A clone is a snapshot of an activated snapshot, which becomes a volume
- * at its second commit. Changes are never held across a commit.
+ * at its last commit. Changes are never held across a commit.
  *
- *     probe, commit "creating", prepare, hold, release, finish, commit "ready" */
+ *     probe, commit "creating", prepare, hold, release, commit the basis, finish, commit "ready"
+ *
+ * With the basis, the leader can do the rest if this server fails. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
 #include "core/log.h"
-#include "mgmt/commands/progress.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/data/bitrot/bitrot.h"
@@ -20,7 +21,6 @@
 #include "mgmt/snapshots/slot.h"
 #include "mgmt/store.h"
 #include "mgmt/topology.h"
-#include "rpc/human.h"
 
 enum {
     PROBE_LIMIT_S = 30,
@@ -29,6 +29,7 @@ enum {
     CLEANUP_LIMIT_S = 30,
     ATTEMPTS_MAX = 8, /* of a snapshot whose replicas differ by a rename */
     PAUSE_STEP_MS = 40,
+    BASIS_SIZE = 64,
     DESCRIPTION_BYTES_MAX = 1024,
     STAMP_BYTES = sizeof("_GMT-2000.01.01-00.00.00") - 1,
 };
@@ -37,8 +38,7 @@ struct creation {
     struct operation operation;
     gfid_t id;
     char name[SNAPSHOT_NAME_MAX + 1];
-    int64_t epoch;
-    struct volume_task task;
+    char basis[BASIS_SIZE];
     int64_t pause_us;
     bool may_repeat, must_repeat;
 };
@@ -189,6 +189,18 @@ static int volume_check(struct change *change, const struct volume *volume, cons
     return 0;
 }
 
+/* It changes when files may have moved between the bricks. */
+static char *basis_format(const struct volume *volume, char text[BASIS_SIZE])
+{
+    char id[UUID_TEXT_SIZE] = "";
+    struct volume_task task;
+
+    if (task_get(volume, &task))
+        gfid_format(&task.id, id);
+    snprintf(text, BASIS_SIZE, "%lld/%s", (long long)volume_topology_epoch(volume), id);
+    return text;
+}
+
 static int create_prepare(struct change *change)
 {
     struct creation *creation = creation_in(change);
@@ -203,23 +215,11 @@ static int create_prepare(struct change *change)
                   ?: volume_check(change, volume, name);
     if (ret < 0)
         return ret;
-    creation->epoch = volume_topology_epoch(volume);
-    creation->task = (struct volume_task){ 0 };
-    (void)task_get(volume, &creation->task); /* none: it stays zero */
+    basis_format(volume, creation->basis);
     return record_begin(creation, volume, NULL);
 }
 
 /* --- the copies ------------------------------------------------------------------------------- */
-
-static bool is_captured(const struct snapshot_entry *entry)
-{
-    return entry_has_copy(entry) && !entry_uses(entry, METHOD_BLANK);
-}
-
-static bool is_unfinished(const struct snapshot_entry *entry)
-{
-    return is_captured(entry) && !entry->is_examined;
-}
 
 static int phase_run(struct operation *operation, const char *verb, entry_filter *filter,
                      unsigned limit_s, json_t **ret_replies)
@@ -278,13 +278,13 @@ static int capture(struct creation *creation)
     struct operation *operation = &creation->operation;
     const struct snapshot *record = operation->record;
     json_auto_t *held = NULL;
-    int ret = phase_run(operation, "hold", is_captured, HOLD_LIMIT_S, &held);
-    json_auto_t *released = steps_run(operation->change.glusterd, record, "release", is_captured,
-                                      HOLD_LIMIT_S);
+    int ret = phase_run(operation, "hold", entry_is_captured, HOLD_LIMIT_S, &held);
+    json_auto_t *released = steps_run(operation->change.glusterd, record, "release",
+                                      entry_is_captured, HOLD_LIMIT_S);
 
     for (size_t i = 0; i < record->width && ret == 0; i++) {
         const struct snapshot_entry *entry = snapshot_entry(record, i);
-        if (is_captured(entry) && !quorum_has_vote(record, held, i))
+        if (entry_is_captured(entry) && !quorum_has_vote(record, held, i))
             ret = refuse(&operation->change, "Brick %s:%s has lost its vote meanwhile", entry->host,
                          entry->path);
         creation->pause_us = MAX(creation->pause_us,
@@ -301,49 +301,7 @@ static int capture(struct creation *creation)
                                           ATTEMPTS_MAX);
 }
 
-/* Keeps the command's caller waiting. The snapshot goes on even if that has gone. */
-static void copies_report(const json_t *replies, uint64_t elapsed_ns)
-{
-    double least = 1; /* the share that the slowest brick has copied */
-
-    for (size_t i = 0; i < json_array_size(replies); i++) {
-        const json_t *reply = json_array_get(replies, i);
-        const int64_t total = command_number(reply, "total", 0);
-        if (total > 0 && !command_truth(reply, "done"))
-            least = MIN(least, (double)command_number(reply, "copied", 0) / (double)total);
-    }
-    if (least <= 0 || least >= 1) {
-        (void)!progress_note("Copying the bricks");
-        return;
-    }
-    const double left_s = (double)elapsed_ns / NS_PER_S * (1 - least) / least;
-    (void)!progress_note("Copying the bricks: %d%%, about %s left", (int)(100 * least),
-                         human_seconds(1 + (long long)MIN(left_s, (double)INT32_MAX)).text);
-}
-
-static int copies_finish(struct operation *operation)
-{
-    const uint64_t began_ns = env_now_ns();
-    json_auto_t *replies = NULL;
-    bool is_done = false;
-    int ret = 0;
-
-    while (ret == 0 && !is_done) {
-        ret = snapshots_are_ending()
-                  ? refuse(&operation->change, "glusterd is stopping")
-                  : phase_run(operation, "finish", is_unfinished, SYNC_LIMIT_S, &replies);
-        copies_report(replies, env_now_ns() - began_ns);
-        is_done = true;
-        for_each_entry(entry, operation->record) {
-            if (command_truth(json_array_get(replies, entry_index), "done"))
-                entry_note_findings(entry, json_array_get(replies, entry_index));
-            is_done &= !is_unfinished(entry);
-        }
-    }
-    return ret ?: quorum_check_sources(&operation->change, operation->record);
-}
-
-/* The leader gives a snapshot up when it loses touch with the server that takes it. */
+/* The leader ends a snapshot when it loses touch with the server that takes it. */
 static int record_reload(struct operation *operation, struct snapshot **ret_record)
 {
     *ret_record = snapshot_get(operation->change.next, operation->record->id);
@@ -352,26 +310,52 @@ static int record_reload(struct operation *operation, struct snapshot **ret_reco
     return 0;
 }
 
+static int basis_prepare(struct change *change)
+{
+    struct creation *creation = creation_in(change);
+    AUTO(snapshot) record = NULL;
+    const int ret = record_reload(&creation->operation, &record);
+
+    if (ret < 0)
+        return ret;
+    record->basis = creation->basis;
+    record->pause_us = creation->pause_us;
+    return snapshot_put(change->next, record);
+}
+
 static int ready_prepare(struct change *change)
 {
     struct creation *creation = creation_in(change);
-    struct volume_task task = { 0 };
+    char basis[BASIS_SIZE];
     AUTO(snapshot) record = NULL;
     int ret = record_reload(&creation->operation, &record);
 
     if (ret < 0)
         return ret;
     const struct volume *volume = config_volume(change->next, record->volume);
-    if (volume_topology_epoch(volume) != creation->epoch ||
-        (task_get(volume, &task) && !gfid_equal(&task.id, &creation->task.id)))
+    basis_format(volume, basis);
+    if (strncmp(basis, record->basis, strlen(basis)) != 0) /* an old task may have been cleared */
         return refuse(change, "The volume's bricks were changed or rebalanced meanwhile");
     for_each_entry(entry, record)
         if (entry_has_copy(entry))
             entry->whole = quorum_is_whole(creation->operation.record, entry_index);
-    record->owner = "";
+    record->owner = record->basis = "";
     record->state = SNAPSHOT_READY;
-    record->pause_us = creation->pause_us;
     return snapshot_put(change->next, record);
+}
+
+/* The leader may have done the same work, and ended first. */
+static int creation_finish(struct creation *creation, change_fn *end)
+{
+    struct operation *operation = &creation->operation;
+    const int ret = copies_finish(operation) ?: change_run(&operation->change, end);
+    AUTO(config) config = pool_get(operation->change.glusterd->pool);
+    AUTO(snapshot) record = snapshot_get(config, operation->record->id);
+    const struct volume *clone = config_volume(config, creation->name);
+
+    return snapshot_is(record, SNAPSHOT_READY) || (clone && gfid_equal(&clone->id, &creation->id))
+               ? 0
+               : ret;
 }
 
 static int attempt_run(struct creation *creation, change_fn *begin, change_fn *end)
@@ -388,11 +372,14 @@ static int attempt_run(struct creation *creation, change_fn *begin, change_fn *e
     if (ret == 0)
         ret = phase_run(operation, "prepare", entry_has_copy, SYNC_LIMIT_S, &replies);
     if (ret == 0)
-        ret = writers_recall(operation) ?: capture(creation) ?: copies_finish(operation);
+        ret = writers_recall(operation) ?: capture(creation);
     if (ret == 0)
-        ret = change_run(&operation->change, end);
+        ret = change_run(&operation->change, basis_prepare);
+    if (ret == 0)
+        ret = creation_finish(creation, end);
     running_end(&running);
-    if (ret < 0 && has_begun && snapshot_abort(glusterd, running.id) == 0) {
+    if (ret < 0 && has_begun && !snapshots_are_ending() &&
+        snapshot_abort(glusterd, running.id) == 0) {
         AUTO_FREE char *problem = NULL; /* the leader goes on with what is left */
         (void)!snapshot_settle(glusterd, running.id, env_now_ns() + CLEANUP_LIMIT_S * NS_PER_S,
                                &problem);
@@ -502,6 +489,7 @@ static int clone_prepare(struct change *change)
     AUTO(volume) volume = ret < 0 ? NULL : snapshot_volume(change->next, source);
     if (!volume)
         return ret ?: -ENOMEM;
+    basis_format(volume, creation->basis);
     return record_begin(creation, volume, source);
 }
 
@@ -565,4 +553,31 @@ json_t *snapshot_clone(const json_t *request, void *arg)
         json_object_set_new(reply, "uuid", uuid_to_json(&creation.id));
     operation_fini(&creation.operation);
     return reply;
+}
+
+/* --- after the command's server has failed ---------------------------------------------------- */
+
+void snapshot_resume(struct glusterd *glusterd, const char *id)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    struct creation creation = { .operation = operation_of(glusterd, NULL) };
+    const struct snapshot *record = creation.operation.record = snapshot_get(config, id);
+
+    if (snapshot_is(record, SNAPSHOT_CREATING)) {
+        assert(*record->basis);
+        creation.id = snapshot_volume_id(record);
+        snprintf(creation.name, sizeof(creation.name), "%s", record->name);
+        const int ret = creation_finish(&creation,
+                                        *record->source ? volume_prepare : ready_prepare);
+        json_auto_t *reply = ret < 0 ? operation_answer(&creation.operation, ret)
+                                     : json_pack("{s:s, s:s}", "name", record->name, "volume",
+                                                 record->volume);
+        log_info("snapshot", 0, "resumed %s: %s", creation.name,
+                 ret < 0 ? field(reply, "message") : "it is complete");
+        if (ret == 0 && !*record->source)
+            limits_apply(glusterd, reply);
+        if (ret < 0 && !snapshots_are_ending())
+            (void)!snapshot_abort(glusterd, id); /* otherwise the next round tries again */
+    }
+    operation_fini(&creation.operation);
 }

@@ -8,6 +8,7 @@ snapshot_sources = files(
     'create.c',
     'delete.c',
     'departure.c',
+    'finish.c',
     'health.c',
     'import.c',
     'inventory.c',

@@ -68,6 +68,7 @@ struct snapshot_entry {
 
 struct snapshot {
     const char *id, *uuid, *name, *volume, *shard, *source, *owner;
+    const char *basis; /* once the instant is fixed: what must stay the same until it is ready */
     const char *description, *schedule, *bitrot, *part_of, *repair_error; /* optional */
     enum snapshot_state state;
     enum answer active; /* none before the first activation */

@@ -49,6 +49,7 @@ static const struct key record_keys[] = {
     KEY("source", TEXT, source),
     KEY("force", ANSWER, forced),
     KEY("owner", TEXT, owner),
+    KEY("basis", TEXT, basis),
     KEY("pause-us", OPTIONAL_NUMBER, pause_us),
     KEY("active", ANSWER, active),
     KEY("slots", OPTIONAL_NUMBER, slots),

@@ -306,19 +306,31 @@ int slot_find_stale(struct slot *slot)
     return marks_find_stale(root, ids, set, own % set, &slot->stale);
 }
 
+int slot_check_sealed(struct slot *slot)
+{
+    const gfid_t id = snapshot_volume_id(slot->record);
+    AUTO_FD root = folder_open(slot->entry->copy);
+
+    return has_label(root, &id) ? 0 : -ENODATA;
+}
+
+/* The label comes last, and proves that the rest is on the disk. */
 int slot_seal(struct slot *slot)
 {
     const gfid_t id = snapshot_volume_id(slot->record);
     AUTO_FD root = folder_open(slot->entry->copy);
-    int ret = root < 0 ? root : bookkeeping_drop(root) ?: folders_make(root);
+    int ret = folder_lock(root);
 
+    if (has_label(root, &id))
+        return env_fsync(root, false);
+    ret = ret ?: bookkeeping_drop(root) ?: folders_make(root);
     if (ret == 0 && *slot->record->source)
         ret = marks_rename(root, slot->record->name);
     if (ret == 0 && is_replica(slot))
         ret = MIN(standing_found(root), 0);
     if (ret == 0 && slot->record->type == VOLUME_DISPERSE)
         ret = undo_dir_seal(root);
-    return ret ?: marker_set(root, slot) ?: label_set(root, &id) ?: env_syncfs(root);
+    return ret ?: marker_set(root, slot) ?: env_syncfs(root) ?: label_set(root, &id);
 }
 
 int slot_measure(struct slot *slot)

@@ -47,8 +47,11 @@ slot_fn slot_prepare;
 slot_fn slot_snapshot_subvolume;
 /* Sets `stale` and `root_version`. Fragments do not say which brick is stale, so all count. */
 slot_fn slot_find_stale;
-/* Turns the finished copy into a brick of the snapshot's volume, durably. */
+/* Turns the finished copy into a brick of the snapshot's volume, durably. -EAGAIN: another
+ * request is doing so. */
 slot_fn slot_seal;
+/* -ENODATA: not yet. */
+slot_fn slot_check_sealed;
 slot_fn slot_measure;
 slot_fn slot_measure_contents; /* sets `size` */
 /* Sets `space`. -ENODEV: the entry's brick is not there. */

@@ -67,9 +67,10 @@ static int brick_ask(struct step *step, const char *verb)
     AUTO(volume) volume = source_of(step);
     const int index = brick_find(volume, entry);
     json_auto_t *reply = NULL;
-    json_auto_t *request = json_pack("{s:s, s:s, s:s, s:o, s:s*, s:b}", "command", "ask", "what",
-                                     "snapshot", "verb", verb, "id", uuid_to_json(&id), "target",
-                                     copies ? entry->copy : NULL, "full", is_full);
+    json_auto_t *request = json_pack("{s:s, s:s, s:s, s:o, s:s*, s:b, s:b}", "command", "ask",
+                                     "what", "snapshot", "verb", verb, "id", uuid_to_json(&id),
+                                     "target", copies ? entry->copy : NULL, "full", is_full,
+                                     "keeps", true);
 
     if (index < 0 || bricks_ask(step->glusterd->bricks, volume, (unsigned)index, request,
                                 env_now_ns() + limit_s * NS_PER_S, &reply) < 0)
@@ -79,6 +80,8 @@ static int brick_ask(struct step *step, const char *verb)
     const int error = (uint8_t)command_number(reply, "errno", 0) ?: EIO;
     if (error == EOPNOTSUPP)
         return step_fail(step, -EPROTO, "it still runs an earlier version of Mortar: restart it");
+    if (error == ESTALE && strcmp(verb, "progress") == 0)
+        return step_fail(step, -error, "it has been restarted, and cannot resume its copy");
     if (error == EAGAIN || error == ESTALE || error == ECANCELED)
         return step_fail(step, -ENOTCONN, "it has been stopped or restarted");
     if (error == EMEDIUMTYPE)
@@ -173,7 +176,7 @@ static int step_hold(struct step *step)
 
 static int step_release(struct step *step)
 {
-    return brick_ask(step, "release");
+    return brick_ask(step, "release") ?: -(uint8_t)command_number(step->reply, "undo-errno", 0);
 }
 
 static int copy_await(struct step *step)
@@ -203,17 +206,22 @@ static int staleness_add(struct step *step)
     return json_object_update_new(step->reply, fields) < 0 ? -ENOMEM : ret;
 }
 
-/* Replies without "done" if the brick is still copying. */
+/* Replies without "done" if the brick is still copying. It may be repeated. */
 static int step_finish(struct step *step)
 {
-    if (!has_device(step) && !entry_uses(step->slot.entry, METHOD_BTRFS)) {
+    const bool copies = !has_device(step) && !entry_uses(step->slot.entry, METHOD_BTRFS);
+
+    if (copies && slot_run(slot_check_sealed, &step->slot) < 0) {
         int ret = copy_await(step);
         if (ret < 0 || !command_truth(step->reply, "done"))
             return ret;
     }
     json_object_set_new(step->reply, "done", json_true());
     int ret = step_mount(step, true) ?: staleness_add(step);
-    return ret ?: slot_run(slot_seal, &step->slot) ?: step_mount(step, false);
+    ret = ret ?: slot_run(slot_seal, &step->slot) ?: step_mount(step, false);
+    if (ret == 0 && copies)
+        (void)brick_ask(step, "cancel"); /* otherwise it keeps its log until the next snapshot */
+    return ret;
 }
 
 /* --- use -------------------------------------------------------------------------------------- */

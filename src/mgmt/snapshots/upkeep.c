@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The leader's part: it gives up snapshots whose command has died, has servers do the work that
- * they missed, and runs repairs and schedules. In a pool without such work the fiber sleeps.
+/* The leader's part: it resumes or gives up snapshots whose command has died, has servers do the
+ * work that they missed, and runs repairs and schedules. In a pool without such work it sleeps.
  * Locks: `mutex` over the rest of `upkeep`, never across a wait. */
 #include <errno.h>
 #include <stdlib.h>
@@ -43,16 +43,46 @@ void running_end(struct running *running)
     LIST_REMOVE(running, link);
 }
 
+static bool is_running(const char *id)
+{
+    HOLD(&upkeep.mutex);
+    const struct running *running = LIST_FIRST(&upkeep.running);
+
+    while (running && strcmp(id, running->id) != 0)
+        running = LIST_NEXT(running, link);
+    return running;
+}
+
 json_t *snapshot_running_here(const json_t *request, void *arg)
 {
-    const struct running *running;
-    HOLD(&upkeep.mutex);
-
     (void)arg;
-    LIST_FOREACH(running, &upkeep.running, link)
-    if (field_is(request, "id", running->id))
-        break;
-    return json_pack("{s:i, s:b}", "ret", 0, "running", running != NULL);
+    return json_pack("{s:i, s:b}", "ret", 0, "running", is_running(field(request, "id")));
+}
+
+struct resumption {
+    struct glusterd *glusterd;
+    struct running running;
+};
+
+static void resumption_run(void *arg)
+{
+    AUTO_FREE struct resumption *resumption = arg;
+
+    snapshot_resume(resumption->glusterd, resumption->running.id);
+    running_end(&resumption->running);
+}
+
+static void resumption_start(struct glusterd *glusterd, const struct snapshot *record)
+{
+    struct resumption *resumption = malloc(sizeof(*resumption));
+    const gfid_t id = snapshot_volume_id(record);
+
+    if (!resumption)
+        return; /* the next round tries again */
+    resumption->glusterd = glusterd;
+    running_begin(&resumption->running, &id);
+    if (fgroup_start(&upkeep.fiber, "resumed snapshot", resumption_run, resumption) < 0)
+        resumption_run(resumption);
 }
 
 /* --- a round ---------------------------------------------------------------------------------- */
@@ -66,7 +96,7 @@ static bool is_leader(struct glusterd *glusterd, const struct config *config)
            gfid_equal(&config->members.list[leader - 1].node, &config->node);
 }
 
-static void orphan_abort(struct glusterd *glusterd, const struct snapshot *record)
+static void orphan_end(struct glusterd *glusterd, const struct snapshot *record)
 {
     gfid_t owner = gfid_null;
 
@@ -78,6 +108,10 @@ static void orphan_abort(struct glusterd *glusterd, const struct snapshot *recor
 
     if (command_truth(reply, "running"))
         return;
+    if (*record->basis) {
+        resumption_start(glusterd, record);
+        return;
+    }
     int ret = snapshot_abort(glusterd, record->id);
     if (ret < 0)
         log_debug("snapshot", ret, "cannot give up %s yet", record->name);
@@ -97,8 +131,8 @@ bool snapshots_upkeep(struct glusterd *glusterd)
     for (struct snapshot *record = records; record && !upkeep.is_ending; record = record->next) {
         AUTO_FREE char *problem = NULL;
         has_work |= needs_leader(record);
-        if (snapshot_is(record, SNAPSHOT_CREATING))
-            orphan_abort(glusterd, record);
+        if (snapshot_is(record, SNAPSHOT_CREATING) && !is_running(record->id))
+            orphan_end(glusterd, record);
         else if (snapshot_is(record, SNAPSHOT_DELETING) &&
                  snapshot_settle(glusterd, record->id, 0, &problem) < 0 && problem)
             log_debug("snapshot", 0, "%s is not removed yet. %s", record->name, problem);

@@ -125,18 +125,20 @@ static int prepare(struct undo *undo, const char *target)
     return job.ret;
 }
 
-/* A failure waits for "progress", so that storage/posix is released too. */
-static void release(struct undo *undo)
+/* A failure does not fail the request, so that storage/posix is released too. "progress" reports it
+ * to earlier releases of glusterd. */
+static void release(struct undo *undo, json_t *answer)
 {
     struct job job = { .undo = undo };
 
     if (undo->target && undo->held_until_ns)
         hop(pool_default(), copy_work, &job);
     undo->copy_error = undo->copy_error ?: job.ret;
+    json_object_set_new(answer, "undo-errno", json_integer(-undo->copy_error));
     undo->held_until_ns = 0;
 }
 
-int snapshot_ask(struct undo *undo, const json_t *request)
+int snapshot_ask(struct undo *undo, const json_t *request, json_t *answer)
 {
     const char *verb = json_string_value(json_object_get(request, "verb")) ?: "";
 
@@ -145,6 +147,6 @@ int snapshot_ask(struct undo *undo, const json_t *request)
     if (strcmp(verb, "hold") == 0)
         undo->held_until_ns = env_now_ns() + HOLD_LIMIT_NS;
     if (strcmp(verb, "release") == 0)
-        release(undo);
+        release(undo, answer);
     return strcmp(verb, "progress") == 0 ? undo->copy_error : 0;
 }

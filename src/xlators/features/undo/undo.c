@@ -191,9 +191,9 @@ static int undo_ask(struct xlator *xl, const char *what, const json_t *request, 
     struct undo *undo = xl->state;
     const json_int_t seconds = json_integer_value(json_object_get(request, "seconds"));
 
-    (void)answer; /* features/index and storage/posix reply */
+    /* features/index and storage/posix reply */
     if (strcmp(what, "snapshot") == 0)
-        return snapshot_ask(undo, request) ?: -EOPNOTSUPP;
+        return snapshot_ask(undo, request, answer) ?: -EOPNOTSUPP;
     if (strcmp(what, "leaving") == 0 && seconds >= 0 && seconds <= LEAVING_S_MAX)
         undo->leaving_until_ns = seconds ? env_now_ns() + (uint64_t)seconds * NS_PER_S : 0;
     return -EOPNOTSUPP;

@@ -115,7 +115,7 @@ void rot_clear(const struct fragment *fragment, uint64_t length);
 /* --- snapshot.c ------------------------------------------------------------------------------- */
 
 /* Sees each of glusterd's requests before storage/posix does. */
-must_check int snapshot_ask(struct undo *undo, const struct json_t *request);
+must_check int snapshot_ask(struct undo *undo, const struct json_t *request, struct json_t *answer);
 /* Delays the reply to a request that has written to a log, while changes are held. */
 void snapshot_await(const struct xlator *xl, const struct call *call);
 /* Fills in the boots after the first; on a worker. */

@@ -34,3 +34,12 @@ int foreign_stay_note(struct posix *posix, const struct brick_evidence *evidence
         best_effort(env_fsync(posix->unlink_fd, false));
     return 0;
 }
+
+bool brick_may_have_changed(const struct posix *posix)
+{
+    struct stat seal;
+
+    return !posix->is_sole || posix->standing.state != STANDING_FILLED ||
+           env_fstatat(posix->unlink_fd, FOREIGN_STAY_SEAL, &seal, 0) < 0 ||
+           brick_file_was_restored(&seal) || brick_has_lost_files(posix->root_fd) != 0;
+}

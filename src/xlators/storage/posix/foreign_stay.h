@@ -10,3 +10,6 @@
 /* At the start, inside hop. It renews the seal, so other conclusions must be on disk before it, and
  * appends_open, which renews the second seal, follows it. */
 must_check int foreign_stay_note(struct posix *posix, const struct brick_evidence *evidence);
+/* After appends_open: whether the brick may have been emptied or restored since its last run. That
+ * leaves a file in unlink/ alone, but outdates it. */
+bool brick_may_have_changed(const struct posix *posix);

@@ -9,7 +9,9 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "brick/contents.h"
 #include "fop/keys.h"
+#include "fop/migration.h"
 #include "fop/older_writers.h"
 #include "graph/ipc.h"
 #include "xlators/storage/posix/health.h"
@@ -160,6 +162,11 @@ static int ipc_work(struct posix *posix, struct call *call, const struct ipc_arg
     switch (in->op) {
     case 0: /* registrations of translators that this brick does not have (changelog, upcall) */
         return 0;
+    case MIGRATION_CLIENTS:
+        if (!(out->xdata = dict_new()))
+            return -ENOMEM;
+        return dict_set_int(out->xdata, MIGRATION_INODES_KEY,
+                            (int64_t)brick_estimate_inodes(posix->root_fd));
     case MIGRATION_SEAL:
     case MIGRATION_UNSEAL:
     case MIGRATION_CANCEL:

@@ -43,6 +43,7 @@
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/leases/lend.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/migration/arrivals.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
 #include "xlators/storage/posix/ranges/ranges.h"
 #include "xlators/storage/posix/snapshot/capture.h"
@@ -211,6 +212,8 @@ static void open_brick_hop(void *arg)
 {
     struct open_brick *open = arg;
     open->ret = brick_attach(open->posix);
+    if (open->ret == 0)
+        open->ret = arrivals_load(open->posix) ?: capture_load(open->posix);
     if (open->ret == 0 && !(open->posix->quarantine = quarantine_new()))
         open->ret = -ENOMEM;
     if (open->ret == 0)
@@ -231,6 +234,7 @@ static int posix_init(struct xlator *xl)
     struct open_brick open = { .posix = posix };
     hop(pool_default(), open_brick_hop, &open);
     if (open.ret < 0) { /* nobody calls fini, and a running graph may try it again and again */
+        capture_fini(posix);
         brick_detach(posix);
         free(TAKE(posix->root_path));
     }
@@ -243,7 +247,7 @@ static int posix_start(struct xlator *xl)
     if (ret == 0)
         ret = unlinked_start(xl->state);
     if (ret == 0)
-        ret = lend_start(xl->state);
+        ret = lend_start(xl->state) ?: capture_start(xl->state);
     if (ret == 0)
         xlator_notify(xl, EVENT_CHILD_UP, NULL);
     return ret;
@@ -301,6 +305,7 @@ static void posix_stop(struct xlator *xl)
     files_closed(posix);
     hop(pool_default(), close_brick_hop, posix);
     hop(pool_default(), save_ranges_hop, posix);
+    capture_stop(posix);
     nodes_drop(posix);
 }
 
@@ -492,6 +497,10 @@ static int posix_ask(struct xlator *xl, const char *what, const struct json_t *r
     }
     if (strcmp(what, "snapshot") == 0)
         return capture_ask(xl->state, request, answer);
+    if (strcmp(what, "watch-arrivals") == 0) {
+        arrivals_watch(xl->state);
+        return 0;
+    }
     return quarantine_ask(xl, what, request, answer);
 }
 
@@ -511,7 +520,9 @@ static bool may_change(enum fop op, const void *args)
         if (!may_change(FOP_##OP, in))                                                             \
             return brick_##op(xl, call, in, out);                                                  \
         ranges_note(xl->state, FOP_##OP, in);                                                      \
-        int ret = capture_enter(xl->state, call, FOP_##OP, in) ?: brick_##op(xl, call, in, out);   \
+        int ret = capture_enter(xl->state, call, FOP_##OP, in);                                    \
+        ret = ret ?: arrivals_note(xl->state, FOP_##OP, in) ?: brick_##op(xl, call, in, out);      \
+        ret = arrivals_note(xl->state, FOP_##OP, in) ?: ret;                                       \
         capture_note(xl->state, call, FOP_##OP, in, ret);                                          \
         capture_leave(xl->state);                                                                  \
         return ret;                                                                                \

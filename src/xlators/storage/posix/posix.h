@@ -88,6 +88,7 @@ struct posix {
     ino_t root_ino, handle_ino;
     struct appends *appends;             /* appends.c */
     struct capture capture;
+    _Atomic uint64_t searches_begun, searches_voided; /* migration/arrivals.c */
     struct quarantine *quarantine;       /* quarantine.c */
     struct ranges *ranges;               /* ranges/ */
     uint8_t *totals;                     /* census/census_totals.c, as the next */

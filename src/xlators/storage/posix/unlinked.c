@@ -11,9 +11,11 @@
 
 #include <errno.h>
 
+#include "fop/migration.h"
 #include "xlators/storage/posix/appends.h"
 #include "xlators/storage/posix/foreign_stay.h"
 #include "xlators/storage/posix/handle.h"
+#include "xlators/storage/posix/snapshot/capture_log.h"
 
 static const char in_use[] = "in-use";
 
@@ -34,10 +36,22 @@ static void each_unlinked(struct posix *posix, unlinked_fn *fn)
             if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
                 strcmp(entry->d_name, APPENDS_SEAL) != 0 &&
                 strcmp(entry->d_name, FOREIGN_STAY_SEAL) != 0 &&
+                strcmp(entry->d_name, CAPTURE_LOG_FILE) != 0 &&
+                strcmp(entry->d_name, SEARCH_POSITION_FILE) != 0 &&
                 strncmp(entry->d_name, HANDOVER_PREFIX, strlen(HANDOVER_PREFIX)) != 0)
                 fn(posix, entry->d_name);
             at += entry->d_reclen;
         }
+}
+
+int unlinked_remove_own(struct posix *posix, const char *name)
+{
+    const int ret = env_unlinkat(posix->unlink_fd, name, 0);
+
+    if (ret < 0)
+        return ret == -ENOENT ? 0 : ret;
+    AUTO_FD dir = env_openat(posix->unlink_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    return dir < 0 ? dir : env_fsync(dir, false);
 }
 
 /* --- at start --------------------------------------------------------------------------------- */

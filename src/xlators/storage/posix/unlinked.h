@@ -41,3 +41,5 @@ void unlinked_leave(struct node *node) nowait;
 void unlinked_found(struct node *node) nowait;
 /* The inode's lock held: removes the file unless somebody has it open, or may have. */
 void unlinked_forget_locked(struct posix *posix, struct node *node);
+/* Durably removes one of Mortar's own files from unlink/, if it is there. Inside hop. */
+must_check int unlinked_remove_own(struct posix *posix, const char *name);

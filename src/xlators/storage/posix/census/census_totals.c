@@ -9,19 +9,10 @@
 #include "brick/layout.h"
 #include "core/env_clone.h"
 #include "xlators/storage/posix/census/census.h"
+#include "xlators/storage/posix/foreign_stay.h"
 
 /* Not under HANDOVER_PREFIX, which a release spares even if it does not know the file. */
 #define TOTALS_FILE "mortar-served.quota"
-
-/* A backup that is unpacked over the brick leaves the newer file of totals alone. */
-static bool may_have_changed(const struct posix *posix)
-{
-    struct stat seal;
-
-    return !posix->is_sole || posix->standing.state != STANDING_FILLED ||
-           env_fstatat(posix->unlink_fd, FOREIGN_STAY_SEAL, &seal, 0) < 0 ||
-           brick_file_was_restored(&seal) || brick_has_lost_files(posix->root_fd) != 0;
-}
 
 int census_totals_load(struct posix *posix)
 {
@@ -31,7 +22,7 @@ int census_totals_load(struct posix *posix)
     if (ret < 0)
         log_error(posix->xl, ret, "cannot remove %s/" HANDLE_DIR "/unlink/" TOTALS_FILE,
                   posix->root_path);
-    if (posix->totals && may_have_changed(posix))
+    if (posix->totals && brick_may_have_changed(posix))
         free(TAKE(posix->totals));
     return ret;
 }

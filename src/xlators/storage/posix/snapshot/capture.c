@@ -15,6 +15,8 @@
 
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/snapshot/capture_copy.h"
+#include "xlators/storage/posix/snapshot/capture_log.h"
+#include "xlators/storage/posix/unlinked.h"
 
 enum {
     PREPARED_LIMIT_S = 600,
@@ -29,21 +31,22 @@ static void phase_set_locked(struct capture *capture, enum capture_phase phase, 
     fcond_wake_all(&capture->changed);
 }
 
-/* Returns the copy that the capture had, for the caller to release. */
-static struct copy *abandon_locked(struct capture *capture)
-{
-    if (capture->copy)
-        copy_fail(capture->copy, -ECANCELED);
-    phase_set_locked(capture, CAPTURE_IDLE, 0);
-    return TAKE(capture->copy);
-}
-
-static void abandon(struct capture *capture)
+static void copy_drop(struct capture *capture)
 {
     AUTO(copy) copy = NULL;
     HOLD(&capture->mutex);
 
-    copy = abandon_locked(capture);
+    phase_set_locked(capture, CAPTURE_IDLE, 0);
+    copy = TAKE(capture->copy);
+}
+
+static void abandon(struct capture *capture)
+{
+    AUTO(copy) copy = capture->copy ? copy_ref(capture->copy) : NULL;
+
+    if (copy)
+        copy_cancel(copy);
+    copy_drop(capture);
 }
 
 void capture_init(struct posix *posix)
@@ -52,9 +55,33 @@ void capture_init(struct posix *posix)
     fcond_init(&posix->capture.changed);
 }
 
+int capture_load(struct posix *posix)
+{
+    struct capture *capture = &posix->capture;
+
+    if (env_faccessat(posix->unlink_fd, CAPTURE_LOG_FILE, F_OK, 0) == -ENOENT)
+        return 0;
+    const int ret = copy_load(posix, &capture->id, &capture->copy);
+    if (ret < 0) {
+        log_warn(posix->xl, ret, "cannot resume the snapshot that was being taken: it fails");
+        return unlinked_remove_own(posix, CAPTURE_LOG_FILE);
+    }
+    log_info(posix->xl, 0, "resuming the snapshot that was being taken");
+    capture->phase = CAPTURE_COPYING;
+    return 0;
+}
+
+void capture_stop(struct posix *posix)
+{
+    AUTO(copy) copy = posix->capture.copy ? copy_ref(posix->capture.copy) : NULL;
+
+    if (copy)
+        copy_suspend(copy);
+}
+
 void capture_fini(struct posix *posix)
 {
-    abandon(&posix->capture);
+    copy_drop(&posix->capture);
 }
 
 /* --- operations ------------------------------------------------------------------------------- */
@@ -204,7 +231,7 @@ static int prepare(struct posix *posix, const gfid_t *id, const json_t *request)
     struct copy *copy = NULL;
 
     abandon(capture);
-    int ret = target ? copy_new(posix, target, is_full, &copy) : 0;
+    int ret = target ? copy_new(posix, id, target, is_full, &copy) : 0;
     if (ret < 0)
         return ret;
     hop(pool_default(), times_store, posix);
@@ -243,36 +270,42 @@ static void copy_run(void *arg)
     struct copy *copy = arg;
     struct posix *posix = copy_brick(copy);
 
-    copy_walk(copy);
-    {
+    const bool is_walked = copy_walk(copy);
+    if (is_walked) {
         HOLD(&posix->capture.mutex);
         if (posix->capture.copy == copy)
             phase_set_locked(&posix->capture, CAPTURE_IDLE, 0);
     }
-    copy_finish(copy);
+    if (is_walked)
+        copy_finish(copy);
     copy_unref(copy);
     posix_fiber_ends(posix);
+}
+
+int capture_start(struct posix *posix)
+{
+    struct copy *copy = posix->capture.copy;
+    const int ret = copy ? posix_fiber_start(posix, "snapshot", copy_run, copy_ref(copy)) : 0;
+
+    if (ret < 0) {
+        copy_unref(copy);
+        abandon(&posix->capture);
+    }
+    return ret;
 }
 
 static int release(struct posix *posix, json_t *answer)
 {
     struct capture *capture = &posix->capture;
-    struct copy *copy;
     {
         HOLD(&capture->mutex);
         if (capture->phase != CAPTURE_HELD)
             return -ETIMEDOUT;
-        copy = capture->copy ? copy_ref(capture->copy) : NULL;
-        phase_set_locked(capture, copy ? CAPTURE_COPYING : CAPTURE_IDLE, 0);
+        phase_set_locked(capture, capture->copy ? CAPTURE_COPYING : CAPTURE_IDLE, 0);
     }
     const uint64_t pause_us = (env_now_ns() - capture->held_ns) / NS_PER_US;
     json_object_set_new(answer, "pause-us", json_integer((json_int_t)pause_us));
-    int ret = copy ? posix_fiber_start(posix, "snapshot", copy_run, copy) : 0;
-    if (ret < 0) {
-        copy_unref(copy);
-        abandon(capture);
-    }
-    return ret;
+    return capture_start(posix);
 }
 
 static int counts_add(const struct copy *copy, json_t *answer)
@@ -285,7 +318,8 @@ static int counts_add(const struct copy *copy, json_t *answer)
     return json_object_update_new(answer, counts) < 0 ? -ENOMEM : 0;
 }
 
-static int progress(struct capture *capture, json_t *answer)
+/* With "keeps", a success lasts until `cancel`, because glusterd may die before it has used it. */
+static int progress(struct capture *capture, const json_t *request, json_t *answer)
 {
     const char *stray = NULL;
     int ret = capture->copy ? copy_result(capture->copy, &stray) : -ESTALE;
@@ -296,7 +330,8 @@ static int progress(struct capture *capture, json_t *answer)
         json_object_set_new(answer, "stray", json_string(stray) ?: json_string("?"));
     else if (ret == 0)
         json_object_set_new(answer, "done", json_true());
-    abandon(capture);
+    if (ret < 0 || !json_is_true(json_object_get(request, "keeps")))
+        abandon(capture);
     return stray ? 0 : ret;
 }
 
@@ -314,7 +349,7 @@ static int verb_run(struct posix *posix, const char *verb, const gfid_t *id, con
     if (strcmp(verb, "release") == 0)
         return release(posix, answer);
     if (strcmp(verb, "progress") == 0)
-        return progress(&posix->capture, answer);
+        return progress(&posix->capture, request, answer);
     if (strcmp(verb, "cancel") != 0)
         return -EINVAL;
     abandon(&posix->capture);

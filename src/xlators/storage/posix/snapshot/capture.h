@@ -10,6 +10,10 @@
 #include "xlators/storage/posix/posix.h"
 
 void capture_init(struct posix *posix) nowait;
+/* Inside hop, before any change: takes over the copy that the previous process was making. */
+must_check int capture_load(struct posix *posix);
+must_check int capture_start(struct posix *posix);
+void capture_stop(struct posix *posix);
 void capture_fini(struct posix *posix);
 
 /* May wait. If the old state cannot be saved, the snapshot fails and the change goes on. A worker

@@ -3,7 +3,8 @@
  * records what the name meant. The walk therefore finds each name and inode either unchanged or
  * saved. It checks for a record after it has read a name, because a change may come in between.
  *
- * Keeps:  a record of each directory, and of each name and inode that has changed.
+ * Keeps:  a record of each directory, and of each name and inode that has changed. Each is in
+ *         the log before it takes effect, so that the next process can go on.
  * Locks:  an inode's stripe while it is copied, on workers only and before any lock of the brick;
  *         `mutex` over the records. Preserving holds `running` shared, so that the end can wait. */
 #include "xlators/storage/posix/snapshot/capture_copy.h"
@@ -18,6 +19,7 @@
 #include "fop/fop_codec.h"
 #include "graph/footprint.h"
 #include "xlators/storage/posix/snapshot/capture_inode.h"
+#include "xlators/storage/posix/snapshot/capture_log.h"
 
 enum {
     DENTS_BYTES = 4096
@@ -29,7 +31,7 @@ struct record {
     struct record *next_of_all;
     /* of an inode */
     struct record *names;
-    bool is_dir, may_be_gone;
+    bool is_dir, may_be_gone, is_queued;
     /* of a name */
     struct record *next_name;
     struct meaning {
@@ -49,6 +51,7 @@ struct copy {
     _Atomic unsigned refs;
     struct posix *posix;
     struct new_brick to;
+    struct capture_log log;
     _Atomic int error;
     _Atomic bool is_walked, is_finished;
     _Atomic uint64_t names_done, names_total;
@@ -59,6 +62,8 @@ struct copy {
     char stray[NAME_BYTES_MAX + 1];
     struct directory *directories; /* the walk's own; parents come before their children */
     size_t directory_count, directory_room;
+    size_t begun_count; /* of directories; all but the last are complete */
+    bool is_resumed;
 };
 
 /* --- records ---------------------------------------------------------------------------------- */
@@ -100,25 +105,109 @@ static struct record *record_add_locked(struct copy *copy, const gfid_t *gfid, c
     return copy->records = record;
 }
 
+static int directory_append(struct directory **list, size_t *count, size_t *room,
+                            const struct directory *directory)
+{
+    if (*count == *room) {
+        struct directory *larger = reallocarray(*list, 2 * *room + 16, sizeof(**list));
+        if (!larger)
+            return -ENOMEM;
+        *list = larger;
+        *room = 2 * *room + 16;
+    }
+    (*list)[(*count)++] = *directory;
+    return 0;
+}
+
+static int inode_apply_locked(struct copy *copy, const struct copy_event *event)
+{
+    struct record *record = record_find_locked(copy, &event->gfid, "")
+                                ?: record_add_locked(copy, &event->gfid, "");
+
+    if (record)
+        record->is_dir = event->flag;
+    return record ? 0 : -ENOMEM;
+}
+
 /* Whoever records a name first has read it before any change. */
+static int name_apply_locked(struct copy *copy, const struct copy_event *event)
+{
+    struct record *directory = record_find_locked(copy, &event->parent, "");
+    struct record *inode = record_find_locked(copy, &event->gfid, "");
+
+    if (!directory || (event->flag && !inode))
+        return -EBADMSG;
+    if (record_find_locked(copy, &event->parent, event->name))
+        return 0;
+    struct record *record = record_add_locked(copy, &event->parent, event->name);
+    if (!record)
+        return -ENOMEM;
+    record->was = (struct meaning){ event->gfid, event->flag };
+    record->next_name = directory->names;
+    directory->names = record;
+    if (event->flag)
+        inode->may_be_gone = true;
+    return 0;
+}
+
+static int queued_apply_locked(struct copy *copy, const struct copy_event *event)
+{
+    struct record *record = record_find_locked(copy, &event->gfid, "");
+
+    if (!record || record->is_queued)
+        return record ? 0 : -EBADMSG;
+    const struct directory directory = { .gfid = event->gfid,
+                                         .parent = event->parent,
+                                         .name = strdup(event->name) };
+    record->is_queued = directory.name &&
+                        directory_append(&copy->directories, &copy->directory_count,
+                                         &copy->directory_room, &directory) == 0;
+    if (!record->is_queued)
+        free(directory.name);
+    return record->is_queued ? 0 : -ENOMEM;
+}
+
+static int event_apply(struct copy *copy, const struct copy_event *event)
+{
+    HOLD(&copy->mutex);
+
+    switch (event->kind) {
+    case COPY_PREPARED:
+        copy->to.is_full = event->flag;
+        return directory_append(&copy->directories, &copy->directory_count, &copy->directory_room,
+                                &(struct directory){ .gfid = gfid_root });
+    case COPY_INODE_SAVED:
+        return inode_apply_locked(copy, event);
+    case COPY_NAME_SAVED:
+        return name_apply_locked(copy, event);
+    case COPY_DIR_QUEUED:
+        return queued_apply_locked(copy, event);
+    case COPY_DIR_BEGUN:
+        if (copy->begun_count == copy->directory_count)
+            return -EBADMSG;
+        memcpy(copy->directories[copy->begun_count++].times, event->times, sizeof(event->times));
+        copy->names_done = event->names_done;
+        return 0;
+    case COPY_WALKED:
+        copy->is_walked = true;
+        return 0;
+    case COPY_FINISHED:
+        copy->is_walked = copy->is_finished = true;
+        return 0;
+    }
+    abort();
+}
+
+static int event_record(struct copy *copy, const struct copy_event *event)
+{
+    return capture_log_append(&copy->log, event) ?: event_apply(copy, event);
+}
+
 static int name_record(struct copy *copy, const gfid_t *parent, const char *name,
                        const struct meaning *was)
 {
-    HOLD(&copy->mutex);
-    struct record *directory = record_find_locked(copy, parent, "");
-
-    assert(directory);
-    if (record_find_locked(copy, parent, name))
-        return 0;
-    struct record *record = record_add_locked(copy, parent, name);
-    if (!record)
-        return -ENOMEM;
-    record->was = *was;
-    record->next_name = directory->names;
-    directory->names = record;
-    if (was->is_dir)
-        record_find_locked(copy, &was->gfid, "")->may_be_gone = true;
-    return 0;
+    return event_record(copy, &(struct copy_event){ COPY_NAME_SAVED, was->is_dir, was->gfid,
+                                                    *parent, .name = name });
 }
 
 static bool may_be_gone(struct copy *copy, const gfid_t *dir)
@@ -129,7 +218,8 @@ static bool may_be_gone(struct copy *copy, const gfid_t *dir)
 
 /* --- saving ----------------------------------------------------------------------------------- */
 
-void copy_fail(struct copy *copy, int error)
+/* The first error stops all further work. */
+static void copy_fail(struct copy *copy, int error)
 {
     int none = 0;
 
@@ -153,12 +243,7 @@ static pthread_mutex_t *stripe_of(struct copy *copy, const gfid_t *gfid)
 
 static int inode_record(struct copy *copy, const gfid_t *gfid, bool is_dir)
 {
-    HOLD(&copy->mutex);
-    struct record *record = record_add_locked(copy, gfid, "");
-
-    if (record)
-        record->is_dir = is_dir;
-    return record ? 0 : -ENOMEM;
+    return event_record(copy, &(struct copy_event){ COPY_INODE_SAVED, is_dir, .gfid = *gfid });
 }
 
 static struct stripes stripe_lock(struct copy *copy, const gfid_t *gfid)
@@ -210,7 +295,7 @@ static int entry_read(struct copy *copy, int dir, const char *name, struct meani
 }
 
 /* An inode without a record still has all its names, and keeps them while its stripe is held. The
- * walk records only directories: for a file, the existing copy shows that it is saved. */
+ * walk records only directories: for a file, a copy with a name shows that it is saved. */
 static int entry_save(struct copy *copy, int dir, const char *name, const struct meaning *entry,
                       bool will_change)
 {
@@ -262,20 +347,6 @@ static int live_open(struct copy *copy, const gfid_t *gfid)
     if (ret == 0)
         ret = env_openat(desc->fd, ".", O_RDONLY | O_DIRECTORY | O_NOATIME | O_CLOEXEC, 0);
     return ret == -ENOENT || ret == -ENOTDIR ? -ESTALE : ret;
-}
-
-static int directory_append(struct directory **list, size_t *count, size_t *room,
-                            const struct directory *directory)
-{
-    if (*count == *room) {
-        struct directory *larger = reallocarray(*list, 2 * *room + 16, sizeof(**list));
-        if (!larger)
-            return -ENOMEM;
-        *list = larger;
-        *room = 2 * *room + 16;
-    }
-    (*list)[(*count)++] = *directory;
-    return 0;
 }
 
 /* Before a directory is removed with all that is in it. */
@@ -342,6 +413,8 @@ static void change_save(void *arg)
         if (footprint->parent[i] && footprint->name[i])
             copy_fail(copy,
                       change_save_name(change, &footprint->parent[i]->gfid, footprint->name[i]));
+    if (copy->error)
+        capture_log_void(&copy->log);
 }
 
 void copy_preserve(struct copy *copy, enum fop op, const void *args)
@@ -349,7 +422,7 @@ void copy_preserve(struct copy *copy, enum fop op, const void *args)
     const union fop_args *in = args;
     struct change change = { .copy = copy, .removes_tree = op == FOP_RMDIR && in->rmdir.flags };
 
-    if (copy->error || !footprint_of(op, args, &change.footprint))
+    if (copy->log.is_void || !footprint_of(op, args, &change.footprint))
         return;
     change.inodes[0] = op == FOP_LINK ? in->link.inode->gfid : change.footprint.gfid;
     if (change.footprint.name_count == 0 && is_recorded(copy, &change.inodes[0], ""))
@@ -369,9 +442,10 @@ struct walk {
     size_t index; /* of the directory */
     int live, target;
     bool is_listed;
+    bool is_resumed; /* the previous process has begun it */
 };
 
-/* A name may come twice, from the listing and from a later record. */
+/* A name may come twice, from the listing and from a later record or process. */
 static int subdirectory_add(struct copy *copy, const gfid_t *parent, const char *name,
                             const gfid_t *gfid)
 {
@@ -383,17 +457,13 @@ static int subdirectory_add(struct copy *copy, const gfid_t *parent, const char 
     if (ret == -EEXIST) {
         const bool is_same = env_readlinkat(copy->to.store, path, found, sizeof(found) - 1) > 0 &&
                              strcmp(found, text) == 0;
-        return is_same ? 0 : stray_note(copy, name);
+        ret = is_same ? 0 : stray_note(copy, name);
     }
-    AUTO_FREE char *kept = strdup(name);
-    if (ret == 0)
-        ret = !kept ? -ENOMEM
-                    : directory_append(&copy->directories, &copy->directory_count,
-                                       &copy->directory_room,
-                                       &(struct directory){ *gfid, *parent, kept, { { 0 } } });
-    if (ret == 0)
-        kept = NULL;
-    return ret;
+    return ret
+               ?: event_record(copy, &(struct copy_event){ .kind = COPY_DIR_QUEUED,
+                                                           .gfid = *gfid,
+                                                           .parent = *parent,
+                                                           .name = name });
 }
 
 static int entry_add(struct walk *walk, const char *name, const struct meaning *entry)
@@ -407,6 +477,7 @@ static int entry_add(struct walk *walk, const char *name, const struct meaning *
     if (entry->is_dir)
         return subdirectory_add(copy, &parent, name, &entry->gfid);
     new_handle_path(&entry->gfid, path);
+    STRIPES_HELD held = stripe_lock(copy, &entry->gfid); /* a change may be copying it again */
     int ret = env_linkat(copy->to.store, path, walk->target, name, 0);
     return ret == -ENOENT ? stray_note(copy, name) : ret == -EEXIST ? 0 : ret;
 }
@@ -420,6 +491,9 @@ static int live_entry_add(struct walk *walk, const char *name)
     if (!is_entry(&parent, name))
         return 0;
     copy->names_done++;
+    if (walk->is_resumed &&
+        env_fstatat(walk->target, name, &(struct stat){ 0 }, AT_SYMLINK_NOFOLLOW) == 0)
+        return 0;
     int ret = entry_read(copy, walk->live, name, &entry);
     if (is_recorded(copy, &parent, name))
         return 0;
@@ -457,9 +531,11 @@ static int directory_begin(struct walk *walk)
     ret = walk->target < 0 ? walk->target : env_fstat(walk->target, &st);
     if (ret < 0)
         return ret == -ENOENT ? stray_note(copy, directory->name ?: "/") : ret;
-    directory->times[0] = st.st_atim;
-    directory->times[1] = st.st_mtim;
-    walk->live = live_open(copy, &directory->gfid);
+    if (!walk->is_resumed)
+        ret = event_record(copy, &(struct copy_event){ .kind = COPY_DIR_BEGUN,
+                                                       .names_done = copy->names_done,
+                                                       .times = { st.st_atim, st.st_mtim } });
+    walk->live = ret ?: live_open(copy, &directory->gfid);
     return walk->live == -ESTALE ? 0 : MIN(walk->live, 0);
 }
 
@@ -498,9 +574,7 @@ static bool goes_on(struct copy *copy)
 {
     HOLD(&copy->posix->mutex);
 
-    if (copy->posix->stopping)
-        copy_fail(copy, -ECANCELED);
-    return !copy->error;
+    return !copy->posix->stopping && !copy->error;
 }
 
 static void estimate_job(void *arg)
@@ -516,28 +590,53 @@ void copy_progress(const struct copy *copy, uint64_t *ret_done, uint64_t *ret_to
     *ret_total = copy->is_walked ? *ret_done : MAX(*ret_done, (uint64_t)copy->names_total);
 }
 
-void copy_walk(struct copy *copy)
+static void stage_end(struct copy *copy, enum copy_event_kind kind)
 {
+    if (!copy->error)
+        copy_fail(copy, event_record(copy, &(struct copy_event){ .kind = kind }));
+    if (copy->error) {
+        capture_log_void(&copy->log);
+        best_effort(event_apply(copy, &(struct copy_event){ .kind = kind })); /* cannot fail */
+    }
+}
+
+static void walked_job(void *copy)
+{
+    stage_end(copy, COPY_WALKED);
+}
+
+bool copy_walk(struct copy *copy)
+{
+    if (copy->is_walked)
+        return true;
     hop(pool_default(), estimate_job, copy);
-    copy_fail(copy,
-              directory_append(&copy->directories, &copy->directory_count, &copy->directory_room,
-                               &(struct directory){ .gfid = gfid_root }));
-    for (size_t i = 0; i < copy->directory_count && !copy->error; i++) {
-        struct walk walk = { .copy = copy, .index = i, .live = -1, .target = -1 };
+    for (size_t i = MAX(copy->begun_count, 1u) - 1; i < copy->directory_count && !copy->error;
+         i++) {
+        struct walk walk = { copy, i, -1, -1, .is_resumed = i < copy->begun_count };
         while (!walk.is_listed && goes_on(copy))
             hop(pool_default(), walk_step, &walk);
         close_auto(&walk.live);
         close_auto(&walk.target);
+        if (!walk.is_listed && !copy->error)
+            return false;
     }
     frwlock_write(&copy->running);
-    copy->is_walked = true;
+    hop(pool_default(), walked_job, copy);
     frwlock_unlock(&copy->running);
+    return true;
 }
 
 /* --- the end ---------------------------------------------------------------------------------- */
 
-static int directory_place(const struct new_brick *to, const struct directory *directory)
+/* The previous process may have done the step already. */
+static int unless_repeated(const struct copy *copy, int ret)
 {
+    return copy->is_resumed && ret == -ENOENT ? 0 : ret;
+}
+
+static int directory_place(const struct copy *copy, const struct directory *directory)
+{
+    const struct new_brick *to = &copy->to;
     char from[COPY_PATH_SIZE], parent[COPY_PATH_SIZE], path[COPY_PATH_SIZE + NAME_BYTES_MAX + 1];
 
     new_directory_path(&directory->gfid, from);
@@ -545,7 +644,7 @@ static int directory_place(const struct new_brick *to, const struct directory *d
         return env_utimensat(to->store, from, directory->times, 0);
     new_directory_path(&directory->parent, parent);
     snprintf(path, sizeof(path), "%s/%s", parent, directory->name);
-    int ret = env_renameat2(to->store, from, to->store, path, 0);
+    int ret = unless_repeated(copy, env_renameat2(to->store, from, to->store, path, 0));
     return ret < 0 ? ret : env_utimensat(to->store, path, directory->times, AT_SYMLINK_NOFOLLOW);
 }
 
@@ -555,21 +654,25 @@ static void finish_job(void *arg)
 {
     struct copy *copy = arg;
 
-    for (size_t i = copy->directory_count; i-- > 0 && goes_on(copy);)
-        copy_fail(copy, directory_place(&copy->to, &copy->directories[i]));
+    for (size_t i = copy->directory_count; i-- > 0 && !copy->error;) {
+        if (!goes_on(copy) && !copy->error)
+            return;
+        copy_fail(copy, unless_repeated(copy, directory_place(copy, &copy->directories[i])));
+    }
     for (const struct record *one = copy->records; one && !copy->error; one = one->next_of_all)
         if (!one->name[0] && !one->is_dir)
             copy_fail(copy, new_inode_prune(&copy->to, &one->gfid));
     if (!copy->error)
-        copy_fail(copy, env_unlinkat(copy->to.store, STAGING, AT_REMOVEDIR));
+        copy_fail(copy, unless_repeated(copy, env_unlinkat(copy->to.store, STAGING, AT_REMOVEDIR)));
     new_brick_close(&copy->to);
+    stage_end(copy, COPY_FINISHED);
 }
 
 void copy_finish(struct copy *copy)
 {
     assert(copy->is_walked);
-    hop(pool_default(), finish_job, copy);
-    copy->is_finished = true;
+    if (!copy->is_finished)
+        hop(pool_default(), finish_job, copy);
 }
 
 int copy_result(struct copy *copy, const char **ret_stray)
@@ -582,36 +685,99 @@ int copy_result(struct copy *copy, const char **ret_stray)
 
 /* --- life ------------------------------------------------------------------------------------- */
 
+static struct copy *copy_alloc(struct posix *posix)
+{
+    struct copy *copy = calloc(1, sizeof(*copy));
+
+    if (!copy)
+        return NULL;
+    copy->refs = 1;
+    copy->posix = posix;
+    copy->to = (struct new_brick){ -1, -1, false, &copy->error, posix->root_fd };
+    capture_log_init(&copy->log, posix);
+    frwlock_init(&copy->running);
+    pthread_mutex_init(&copy->mutex, NULL);
+    for (unsigned i = 0; i < STRIPES; i++)
+        pthread_mutex_init(&copy->stripes[i], NULL);
+    return copy;
+}
+
 struct opening {
     struct copy *copy;
-    const char *target;
+    struct copy_event first;
 };
 
 static void open_job(void *arg)
 {
     const struct opening *opening = arg;
+    struct copy *copy = opening->copy;
+    const int ret = new_brick_open(&copy->to, opening->first.name)
+                        ?: capture_log_create(&copy->log);
 
-    copy_fail(opening->copy, new_brick_open(&opening->copy->to, opening->target));
+    copy_fail(copy, ret ?: event_record(copy, &opening->first));
 }
 
-int copy_new(struct posix *posix, const char *target, bool is_full, struct copy **ret_copy)
+int copy_new(struct posix *posix, const gfid_t *id, const char *target, bool is_full,
+             struct copy **ret_copy)
 {
-    AUTO(copy) copy = calloc(1, sizeof(*copy));
+    AUTO(copy) copy = copy_alloc(posix);
 
     if (!copy)
         return -ENOMEM;
-    copy->refs = 1;
-    copy->posix = posix;
-    copy->to = (struct new_brick){ -1, -1, is_full, &copy->error, posix->root_fd };
-    frwlock_init(&copy->running);
-    pthread_mutex_init(&copy->mutex, NULL);
-    for (unsigned i = 0; i < STRIPES; i++)
-        pthread_mutex_init(&copy->stripes[i], NULL);
-    hop(pool_default(), open_job, &(struct opening){ copy, target });
+    hop(pool_default(), open_job,
+        &(struct opening){ copy, { COPY_PREPARED, is_full, *id, .name = target } });
     if (copy->error)
         return copy->error;
     *ret_copy = TAKE(copy);
     return 0;
+}
+
+static int event_replay(const struct copy_event *event, void *arg)
+{
+    struct opening *opening = arg;
+    struct copy *copy = opening->copy;
+
+    if ((event->kind == COPY_PREPARED) != (copy->directory_count == 0))
+        return -EBADMSG;
+    if (event->kind != COPY_PREPARED)
+        return event_apply(copy, event);
+    opening->first.gfid = event->gfid;
+    return new_brick_reopen(&copy->to, event->name) ?: event_apply(copy, event);
+}
+
+int copy_load(struct posix *posix, gfid_t *ret_id, struct copy **ret_copy)
+{
+    AUTO(copy) copy = copy_alloc(posix);
+    struct opening opening = { .copy = copy };
+    const int ret = copy ? capture_log_replay(&copy->log, event_replay, &opening) : -ENOMEM;
+
+    if (ret < 0 || !copy->records) /* only a record proves that the instant had come */
+        return ret ?: -ESTALE;
+    copy->is_resumed = true;
+    *ret_id = opening.first.gfid;
+    *ret_copy = TAKE(copy);
+    return 0;
+}
+
+static void suspend_job(void *log)
+{
+    capture_log_suspend(log);
+}
+
+void copy_suspend(struct copy *copy)
+{
+    hop(pool_default(), suspend_job, &copy->log);
+}
+
+static void void_job(void *log)
+{
+    capture_log_void(log);
+}
+
+void copy_cancel(struct copy *copy)
+{
+    copy_fail(copy, -ECANCELED);
+    hop(pool_default(), void_job, &copy->log);
 }
 
 struct copy *copy_ref(struct copy *copy)
@@ -625,6 +791,7 @@ void copy_unref(struct copy *copy)
     if (!copy || --copy->refs > 0)
         return;
     new_brick_close(&copy->to);
+    capture_log_fini(&copy->log);
     tdestroy(copy->tree, free);
     for (size_t i = 0; i < copy->directory_count; i++)
         free(copy->directories[i].name);

@@ -8,20 +8,24 @@
 struct copy;
 
 /* target: an empty directory. is_full: copy the data instead of sharing it. Waits. */
-must_check int copy_new(struct posix *posix, const char *target, bool is_full,
+must_check int copy_new(struct posix *posix, const gfid_t *id, const char *target, bool is_full,
                         struct copy **ret_copy);
+/* Inside hop: the copy that the brick's previous process left. */
+must_check int copy_load(struct posix *posix, gfid_t *ret_id, struct copy **ret_copy);
+/* At a clean stop. */
+void copy_suspend(struct copy *copy);
+/* Stops all further work, also that of a later process. */
+void copy_cancel(struct copy *copy);
 struct copy *copy_ref(struct copy *copy) nowait;
 void copy_unref(struct copy *copy); /* NULL is fine */
 AUTO_DEFINE(copy, copy_unref)
 struct posix *copy_brick(const struct copy *copy) nowait;
-/* The first error stops all further work. */
-void copy_fail(struct copy *copy, int error) nowait;
 
 /* Saves what the operation is about to change. Every change from the instant on must pass here,
- * until copy_walk has returned. */
+ * until copy_walk has returned true. */
 void copy_preserve(struct copy *copy, enum fop op, const void *args);
-/* Copies everything else. */
-void copy_walk(struct copy *copy);
+/* Copies everything else, or fails. false: the brick is stopping. */
+bool copy_walk(struct copy *copy);
 /* The names that the walk has passed, and an estimate of their total. */
 void copy_progress(const struct copy *copy, uint64_t *ret_done, uint64_t *ret_total) nowait;
 /* Puts the directories together. */

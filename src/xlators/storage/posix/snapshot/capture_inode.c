@@ -36,6 +36,13 @@ int new_brick_open(struct new_brick *brick, const char *path)
     return ret < 0 ? ret : new_handle_symlink(brick, &gfid_root, "../../..");
 }
 
+int new_brick_reopen(struct new_brick *brick, const char *path)
+{
+    brick->root = directory_open(AT_FDCWD, path);
+    brick->store = brick->root < 0 ? brick->root : directory_open(brick->root, HANDLE_DIR);
+    return MIN(brick->store, 0);
+}
+
 void new_brick_close(struct new_brick *brick)
 {
     if (brick->root >= 0)
@@ -275,7 +282,7 @@ static int special_make(const struct new_brick *brick, const char *path, const s
     return env_symlinkat(text, brick->store, path);
 }
 
-int new_inode_copy(const struct new_brick *brick, const gfid_t *gfid, const struct object *from)
+static int inode_copy(const struct new_brick *brick, const gfid_t *gfid, const struct object *from)
 {
     char path[COPY_PATH_SIZE];
     const struct object to = object_at(brick->store, path);
@@ -287,7 +294,7 @@ int new_inode_copy(const struct new_brick *brick, const gfid_t *gfid, const stru
     if (S_ISDIR(st.st_mode)) {
         new_directory_path(gfid, path);
         ret = gfid_is_root(gfid) ? 0 : env_mkdirat(brick->store, path, 0700);
-        return ret < 0 ? ret : attributes_copy(brick, gfid, from, &st, &to);
+        return ret < 0 && ret != -EEXIST ? ret : attributes_copy(brick, gfid, from, &st, &to);
     }
     new_handle_path(gfid, path);
     ret = handle_folder_make(brick, gfid);
@@ -295,6 +302,15 @@ int new_inode_copy(const struct new_brick *brick, const gfid_t *gfid, const stru
         ret = regular_copy(brick, gfid, path, from, &st);
     else if (ret == 0 && (ret = special_make(brick, path, from, &st)) == 0)
         ret = attributes_copy(brick, gfid, from, &st, &to);
+    return ret;
+}
+
+int new_inode_copy(const struct new_brick *brick, const gfid_t *gfid, const struct object *from)
+{
+    int ret = inode_copy(brick, gfid, from);
+
+    if (ret == -EEXIST)
+        ret = new_inode_prune(brick, gfid) ?: inode_copy(brick, gfid, from);
     return ret == -EEXIST ? 0 : ret;
 }
 

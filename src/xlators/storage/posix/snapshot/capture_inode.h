@@ -19,6 +19,7 @@ struct new_brick {
 };
 
 must_check int new_brick_open(struct new_brick *brick, const char *path);
+must_check int new_brick_reopen(struct new_brick *brick, const char *path);
 void new_brick_close(struct new_brick *brick);
 
 /* Both are relative to `store`. */
@@ -27,7 +28,8 @@ void new_directory_path(const gfid_t *gfid, char path[COPY_PATH_SIZE]) nowait;
 /* -EEXIST: the gfid has a handle already. */
 must_check int new_handle_symlink(const struct new_brick *brick, const gfid_t *gfid,
                                   const char *text);
-/* Does nothing if a file has been copied before. -ENOSPC: less than 1% of the disk is free. */
+/* The original must be unchanged since the instant. A file's copy with a name is kept; any other
+ * may be incomplete, and is made again. -ENOSPC: less than 1% of the disk is free. */
 must_check int new_inode_copy(const struct new_brick *brick, const gfid_t *gfid,
                               const struct object *from);
 /* capture_sums.c, for the entry `name` of the quarantine. root: the brick's. */
