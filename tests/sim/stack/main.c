@@ -183,6 +183,8 @@ int main(int argc, char **argv)
     if (name)
         run_named(changed_name_scenarios, "changed-names", name, first, count);
     if (name)
+        run_named(long_task_scenarios, "long-tasks", name, first, count);
+    if (name)
         run_named(pace_scenarios, "pace-scenarios", name, first, count);
     if (name)
         run_named(large_image_scenarios, "large-images", name, first, count);

@@ -187,68 +187,6 @@ static void a_long_check_has_no_limit_and_blocks_no_command(void)
     at_most(served[FOP_LOOKUP], 2 * 3 * 1600, "lookups");
 }
 
-/* --- remove-brick commit ---------------------------------------------------------------------- */
-
-static unsigned slow_jobs;
-static uint64_t job_skew_ns;
-static bool is_in_job;
-
-struct slow_job {
-    hop_fn *fn;
-    void *arg;
-};
-
-/* Within a job, each look at the clock finds it a second later. */
-static uint64_t skewed_now_ns(void)
-{
-    job_skew_ns += is_in_job ? NS_PER_S : 0;
-    return env_sim.now_ns() + (is_in_job ? job_skew_ns : 0);
-}
-
-static void slow_job_run(void *arg)
-{
-    const struct slow_job *job = arg;
-
-    job_skew_ns = 0;
-    is_in_job = true;
-    job->fn(job->arg);
-    is_in_job = false;
-    slow_jobs += job_skew_ns > 0;
-}
-
-static void slow_hop(struct pool *pool, hop_fn *fn, void *arg)
-{
-    if (strcmp(fiber_name(fiber_self()), "call") != 0 || sim_self() == MANAGER)
-        env_sim.hop(pool, fn, arg);
-    else
-        env_sim.hop(pool, slow_job_run, &(struct slow_job){ fn, arg });
-}
-
-static void the_search_of_an_emptied_brick_goes_on_in_parts(void)
-{
-    static struct env_ops ops;
-    char path[512], other[520];
-
-    begin(two_bricks);
-    make_file(ROOT, NAME_A, 0);
-    demand(admin_remove_set(1, "start") && admin_await_task(60), "remove-brick start");
-    snprintf(path, sizeof(path), "%s/.glusterfs/ff/ff", disk_path(admin_server(1)));
-    (void)mkdir(path, 0700);
-    snprintf(path, sizeof(path), "%s/.glusterfs/ff/ff/handle", disk_path(admin_server(1)));
-    demand(close(open(path, O_CREAT | O_WRONLY, 0644)) == 0, "leaving a file");
-    snprintf(other, sizeof(other), "%s2", path);
-    demand(link(path, other) == 0, "giving it a name");
-    ops = env_sim;
-    ops.hop = slow_hop;
-    ops.now_ns = skewed_now_ns;
-    env_ops = &ops;
-    demand(!admin_remove_set(1, "commit"), "the refusal");
-    demand(unlink(path) == 0 && unlink(other) == 0, "removing the file");
-    slow_jobs = 0;
-    demand(admin_remove_set(1, "commit") && slow_jobs > 100, "remove-brick commit");
-    run_verify();
-}
-
 /* --- heal info -------------------------------------------------------------------------------- */
 
 static void summary_expect(unsigned brick, int64_t pending, int64_t split)
@@ -366,7 +304,6 @@ const struct scenario backlog_scenarios[] = {
     { "replace-after-start", a_check_waits_for_bricks_that_have_just_started },
     { "foreign-blame", blame_from_another_program_is_found },
     { "long-check", a_long_check_has_no_limit_and_blocks_no_command },
-    { "leftover-in-parts", the_search_of_an_emptied_brick_goes_on_in_parts },
     { "summary", a_summary_counts_a_backlog_and_finds_its_split_brains },
     { "listing-in-parts", a_listing_in_parts_has_each_entry_once },
     { "summary-in-use", files_in_use_are_not_counted },

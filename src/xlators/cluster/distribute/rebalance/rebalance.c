@@ -185,6 +185,36 @@ static void await_clients(struct rebalance *rebalance)
         is_ready = have_same_clients(rebalance->dht) || env_now_ns() >= until_ns;
 }
 
+/* Bricks of an earlier release do not tell. */
+static uint64_t estimate_inodes(const struct rebalance *rebalance)
+{
+    AUTO(dict) xdata = dict_new();
+    const struct ipc_args args = { .op = MIGRATION_CLIENTS, .xdata = xdata };
+    struct call admin = dht_admin();
+    uint64_t sum = 0;
+
+    if (!xdata || dict_set_int(xdata, MIGRATION_INODES_KEY, 1) < 0)
+        return 0;
+    for (uint32_t i = 0; i < rebalance->dht->count; i++) {
+        DHT_REPLY(ipc) reply = { 0 };
+        int64_t count;
+        if (rebalance->is_local[i] &&
+            fop_ipc(subvol_first_brick(rebalance->dht->subvol[i]), &admin, &args, &reply) >= 0 &&
+            dict_get_int(reply.xdata, MIGRATION_INODES_KEY, &count) == 0)
+            sum += (uint64_t)count;
+    }
+    return sum;
+}
+
+static void run_pass(struct rebalance *rebalance, enum pass_kind pass)
+{
+    if (pass == PASS_LINK)
+        rebalance->inodes = estimate_inodes(rebalance);
+    rebalance->work_before = rebalance->work_done;
+    rebalance->pass_since_ns = env_now_ns();
+    rebalance_pass(rebalance, pass);
+}
+
 static void run_round(struct rebalance *rebalance, bool is_first)
 {
     uint32_t local = 0;
@@ -198,10 +228,9 @@ static void run_round(struct rebalance *rebalance, bool is_first)
     if (local > 0 && is_first)
         await_clients(rebalance);
     if (local > 0 && rebalance->pass == PASS_LINK)
-        rebalance_pass(rebalance, PASS_LINK);
-    rebalance->moving_since_ns = env_now_ns();
+        run_pass(rebalance, PASS_LINK);
     if (rebalance->misplaced > 0)
-        rebalance_pass(rebalance, PASS_MOVE);
+        run_pass(rebalance, PASS_MOVE);
 }
 
 /* Emptying a subvolume ends only with a round that finds nothing, and waits for busy files. */
@@ -223,11 +252,14 @@ static void save(struct rebalance *rebalance, uint64_t elapsed_ns)
     double done = (double)rebalance->work_done, total = (double)rebalance->work_total;
     const double recent = done - (double)rebalance->work_before;
 
+    /* The files that are yet to be listed are taken to be like the others. */
+    if (rebalance->pass == PASS_LINK && rebalance->is_running && rebalance->scanned > 0)
+        total *= (double)MAX(rebalance->inodes, rebalance->scanned) / (double)rebalance->scanned;
     state->run_ms += elapsed_ns / NS_PER_MS;
     state->percent = total > done ? (uint64_t)(100 * done / total) : 0;
     state->left_s = 0;
     if (recent > 0 && total > done)
-        state->left_s = 1 + (uint64_t)((double)(env_now_ns() - rebalance->moving_since_ns) /
+        state->left_s = 1 + (uint64_t)((double)(env_now_ns() - rebalance->pass_since_ns) /
                                        NS_PER_S * (total - done) / recent);
     struct rebalance_state shown = *state;
     if (rebalance->edited_path &&

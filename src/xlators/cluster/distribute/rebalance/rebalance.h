@@ -21,8 +21,10 @@ struct rebalance {
     struct pacer pacer;
     bool is_running;
     int save_error;
-    uint64_t work_total, work_done, moving_since_ns;
-    uint64_t work_before; /* was done at moving_since_ns */
+    uint64_t work_total, work_done; /* of both passes, for the files that have been listed */
+    uint64_t inodes;                /* of the local subvolumes, estimated; 0: unknown */
+    uint64_t pass_since_ns;
+    uint64_t work_before; /* was done at pass_since_ns */
     uint64_t save_ns;     /* when the next cursor is due */
     bool may_resume;      /* the file may have a cursor of the current round */
     bool is_resumed;

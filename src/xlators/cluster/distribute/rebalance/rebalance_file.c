@@ -7,7 +7,9 @@
 #include "xlators/cluster/distribute/replace.h"
 
 enum {
-    FILE_WORK = 256 * 1024,  /* a file takes about as long as so many bytes */
+    FILE_WORK = 256 * 1024, /* a file takes about as long as so many bytes */
+    LIST_WORK = FILE_WORK / 64,
+    LINK_WORK = FILE_WORK / 16,
     PACE_BYTES = 4 << 20,    /* of a large file between two pauses */
     LINK_NAMES_MAX = 100000, /* collected at once; the rest waits for the next pass */
 };
@@ -300,7 +302,9 @@ int rebalance_file(struct rebalance *rebalance, const struct dir_view *dir, stru
         rebalance->scanned += !is_linkto;
         rebalance->state.scanned = MAX(rebalance->state.scanned, rebalance->scanned);
         rebalance->misplaced += moves;
-        rebalance->work_total += work;
+        const uint64_t own_work = is_placed ? LIST_WORK : LINK_WORK;
+        rebalance->work_total += own_work + work;
+        rebalance->work_done += own_work;
     }
     if (is_linking ? is_placed && !is_marked && !(is_linkto && rebalance->kind == REBALANCE_REMOVE)
                    : !moves && !is_leftover)

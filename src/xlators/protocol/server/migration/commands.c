@@ -201,6 +201,9 @@ int tracker_command(struct session *session, struct call *call, const struct ipc
     struct trackers *trackers = trackers_of(session);
     gfid_t gfid;
 
+    if (in->op == MIGRATION_CLIENTS && call->pid == PID_REBALANCE &&
+        dict_get(in->xdata, MIGRATION_INODES_KEY))
+        return export_call(session, call, FOP_IPC, in, out);
     if (in->op == MIGRATION_CLIENTS)
         return count_clients(session->server->state, out);
     if (dict_get_gfid(in->xdata, MIGRATION_GFID_KEY, &gfid) < 0)
