@@ -6,10 +6,14 @@ import random
 import threading
 import time
 
+import planting
+
 BLOCK = 4096
 IMAGE_BYTES_PER_FILE = 4_000_000    # 4 TB beside a million files
 FILES_PER_DIRECTORY = 100
 THREADS = 4
+MODELS = 17     # different contents
+READ_SHARE = 101    # one file in so many is read through the mount at the end
 
 
 def write(path, data, offset=0, syncs=False):
@@ -28,33 +32,60 @@ def read(path, offset=0):
         return os.pread(file.fileno(), BLOCK, offset)
 
 
+def model_of(path):
+    return int(os.path.basename(path)) % MODELS
+
+
+def data_of(path):
+    return b"%d," % model_of(path) * (1 + model_of(path))
+
+
 class Contents:
-    """A fifth of the files are in one directory. Each contains its own path."""
+    """A fifth of the files are in one directory. The first few are the models of the others."""
 
     def __init__(self, count):
         self.image_blocks = count * IMAGE_BYTES_PER_FILE // BLOCK
+        self.count, self.models = count, []     # for each, what the bricks of a set store
         self.blocks = {}    # of the image: the seed of their data
         self.paths = [f"/data/wide/{number}" if number < count // 5 else
                       f"/data/tree/{number // FILES_PER_DIRECTORY}/{number}"
                       for number in range(count)]
 
-    def select(self, function):
+    @staticmethod
+    def select(function, paths):
         """The paths for which the function is true."""
-        size = -(-len(self.paths) // THREADS)
+        size = -(-len(paths) // THREADS)
         with concurrent.futures.ThreadPoolExecutor(THREADS) as threads:
-            return sum(threads.map(lambda at: list(filter(function, self.paths[at:at + size])),
-                                   range(0, len(self.paths), size)), [])
+            return sum(threads.map(lambda at: list(filter(function, paths[at:at + size])),
+                                   range(0, len(paths), size)), [])
 
     def create(self, root):
         for folder in sorted(set(map(os.path.dirname, self.paths))):
             os.makedirs(root + folder)
-        self.select(lambda path: write(root + path, path.encode()))
+        for path in self.paths[:MODELS]:
+            write(root + path, data_of(path))
         write(root + "/data/image", b"")
         os.truncate(root + "/data/image", self.image_blocks * BLOCK)
 
+    def plant(self, bricks):
+        self.models = [[planting.Model(brick + path) for brick in bricks]
+                       for path in self.paths[:MODELS]]
+        for path in self.paths[MODELS:]:
+            planting.plant(bricks, path, self.models[model_of(path)])
+
+    def lacking_on(self, bricks, position):
+        """The files that none of these bricks, which have one position in their sets, stores."""
+        def is_on(brick, path):
+            try:
+                return read(brick + path) == self.models[model_of(path)][position].data
+            except FileNotFoundError:
+                return False
+
+        return [path for path in self.paths if not any(is_on(brick, path) for brick in bricks)]
+
     def add(self, root, choice):
         path, block = f"/data/wide/{len(self.paths)}", choice.randrange(self.image_blocks)
-        write(root + path, path.encode(), syncs=True)
+        write(root + path, data_of(path), syncs=True)
         self.paths.append(path)
         self.blocks[block] = path
         write(root + "/data/image", random.Random(path).randbytes(BLOCK), block * BLOCK, True)
@@ -65,12 +96,16 @@ class Contents:
         return read(root + "/data/image", block * BLOCK) != expected
 
     def wrong(self, root):
-        return (self.select(lambda path: read(root + path) != path.encode()) +
+        listed = {f"{folder}/{name}" for folder in set(map(os.path.dirname, self.paths))
+                  for name in os.listdir(root + folder)}
+        sample = self.paths[:self.count:READ_SHARE] + self.paths[self.count:]
+        return (sorted(listed ^ set(self.paths)) +
+                self.select(lambda path: read(root + path) != data_of(path), sample) +
                 [block for block in self.blocks if self.is_wrong_block(root, block)])
 
 
 class Writer:
-    """Four times a second it syncs a new file and a block of the image, and reads both kinds."""
+    """Once a second it syncs a new file and a block of the image, and reads both kinds."""
 
     def __init__(self, contents, root, seed):
         self.contents, self.root, self.choice = contents, root, random.Random(seed)
@@ -83,10 +118,10 @@ class Writer:
             began = time.monotonic()
             block = self.contents.add(self.root, self.choice)
             path = self.choice.choice(self.contents.paths)
-            assert read(self.root + path) == path.encode(), path
+            assert read(self.root + path) == data_of(path), path
             assert not self.contents.is_wrong_block(self.root, block), block
             self.longest_s = max(self.longest_s, time.monotonic() - began)
-            self.must_stop.wait(0.25)
+            self.must_stop.wait(1)
 
     def __enter__(self):
         self.running = self.threads.submit(self.run)

@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What maintenance costs on a large volume and on one of a tenth of its size, under a writer."""
+import collections
+import contextlib
+import itertools
 import json
 import os
 import re
@@ -17,21 +20,25 @@ import selection
 LAYOUTS = {"replica": "replica 3", "dispersed": "disperse 6 redundancy 2"}
 PAUSE_MAX_S, MEMORY_MAX_MIB = 5, 256
 MISSED_FILES = 5
+SHORT_INDEX = 20
+MOVED_FILES = 10_000    # about so many at most: the added set has smaller disks
+# Unpaced: that is the hardest case for the writer, and the default would stretch the run.
+OPTIONS = {"cluster.background-rate-min": "1GB"}
 
 
 class Volume:
     def __init__(self, pool, layout, files):
         self.pool, self.test, self.layout, self.files = pool, pool.test, layout, files
-        self.name, self.disks, self.requests = f"{layout}{files}", [], 0
+        self.name, self.disks, self.requests = f"{layout}{files}", [], collections.Counter()
         self.contents = contents.Contents(files)
-        pool.create(self.name, LAYOUTS[layout], bricks=self.new_set())
+        self.width = cluster.layout(LAYOUTS[layout])[1]
+        gib = max(1, self.test.args.files // MOVED_FILES)
+        pool.create(self.name, LAYOUTS[layout], OPTIONS, self.new_set(gib))
         self.mount = pool.mount(self.name)
-        self.contents.create(self.mount.dir)
         self.command("profile", "start")
 
-    def new_set(self):
-        disks = [meters.Disk(self.pool[index % 3], 1024 + self.files // 50)
-                 for index in range(cluster.layout(LAYOUTS[self.layout])[1])]
+    def new_set(self, gib):
+        disks = [meters.Disk(self.pool[index % 3], 1024 * gib) for index in range(self.width)]
         self.disks += disks
         return [disk.brick for disk in disks]
 
@@ -43,22 +50,33 @@ class Volume:
         return self.gluster("volume", verb, self.name, *words)
 
     def await_true(self, is_true, what):
-        self.test.await_true(is_true, what, self.test.args.limit, 0.5 + self.files / 200_000)
+        self.test.await_true(is_true, what, self.test.args.limit, 1 + self.files / 50_000)
 
     def count_requests(self):
         """Also due before a brick stops, which forgets its count."""
         profile = self.command("profile", "info", "incremental")
-        self.requests += sum(map(int, re.findall(r"s +(\d+) +[A-Z_]+$", profile, re.M)))
-        return self.requests
+        for count, operation in re.findall(r"s +(\d+) +([A-Z_]+)$", profile, re.M):
+            self.requests[operation] += int(count)
+        return self.requests.copy()
 
     def stop_brick(self, disk):
         self.count_requests()
         self.command("reset-brick", disk.brick.name, "start")
 
+    def has_no_pending_heal(self):
+        """The summary would inspect up to 1,000 entries of each brick, and distort the counts."""
+        for disk in self.disks:
+            with (contextlib.suppress(FileNotFoundError),
+                  os.scandir(disk.brick.dir + "/.glusterfs/indices/xattrop") as index):
+                entries = (entry for entry in index if not entry.name.startswith("xattrop"))
+                if any(itertools.islice(entries, SHORT_INDEX, None)):
+                    return False
+        summary = self.command("heal", "info", "summary")
+        return summary.count("in heal pending: 0\n") == len(self.disks)
+
     def await_healed(self):
         def is_healed():
-            summary = self.command("heal", "info", "summary")
-            return (summary.count("in heal pending: 0\n") == len(self.disks) and
+            return (self.has_no_pending_heal() and
                     harness.bricks_connected(self.mount.dir) == len(self.disks) and
                     "HEAL_" not in self.pool[0].try_gluster("health", self.name, "--json").text)
 
@@ -71,16 +89,31 @@ class Volume:
 
         self.await_true(is_counted, "the usage is exact")
 
-    def verify_and_delete(self):
-        self.mount.remount()
-        self.test.equal(self.contents.wrong(self.mount.dir), [], "wrong files and blocks")
+    def discard(self):
+        """Deleting the snapshot would remove each of its files."""
         self.mount.umount()
-        self.gluster("snapshot", "delete", "volume", self.name)
         self.command("stop")
-        self.await_true(lambda: not self.pool[0].try_gluster("volume", "delete", self.name).status,
-                        "the snapshot's copies and the volume are deleted")
         for disk in self.disks:
             disk.remove()
+
+
+def create_the_files(volume):
+    volume.contents.create(volume.mount.dir)
+    volume.mount.umount()
+    volume.await_true(volume.has_no_pending_heal, "the models have no marks")
+    volume.count_requests()
+    volume.command("stop")
+    volume.contents.plant([disk.brick.dir for disk in volume.disks])
+    volume.command("start")
+    volume.mount = volume.pool.mount(volume.name)
+
+
+def read_the_files(volume):
+    volume.mount.remount()
+    volume.test.equal(volume.contents.wrong(volume.mount.dir), [], "wrong files and blocks")
+    for position in range(volume.width):
+        bricks = [disk.brick.dir for disk in volume.disks[position::volume.width]]
+        volume.test.equal(volume.contents.lacking_on(bricks, position)[:10], [], f"not on {bricks}")
 
 
 def set_a_quota(volume):
@@ -127,44 +160,55 @@ def take_a_snapshot(volume):
 
 
 def add_a_set_and_rebalance(volume):
-    volume.command("add-brick", *(brick.name for brick in volume.new_set()), "force")
+    volume.command("add-brick", *(brick.name for brick in volume.new_set(1)), "force")
     volume.command("rebalance", "start")
     volume.await_true(lambda: "in progress" not in volume.command("rebalance", "status"), "it ends")
     status = volume.command("rebalance", "status")
     volume.test.check("completed" in status and " failed " not in status, status)
 
 
+MAINTENANCE = (set_a_quota, restart_each_brick, heal_after_an_outage, replace_a_disk,
+               take_a_snapshot, add_a_set_and_rebalance)
+
+
 def measure(volume, step):
-    """Returns a row of the table."""
+    """Prints a row of the table."""
     test, name, began = volume.test, step.__name__.replace("_", " "), time.monotonic()
     requests, reads = volume.count_requests(), sum(disk.reads() for disk in volume.disks)
+    cpu_s = meters.cpu_seconds()
+    writer = contents.Writer(volume.contents, volume.mount.dir, f"{test.seed} {name}")
     with (meters.PeakMemory(volume.pool) as memory,
-          contents.Writer(volume.contents, volume.mount.dir, f"{test.seed} {name}") as writer):
+          writer if step in MAINTENANCE else contextlib.nullcontext()):
         step(volume)
     test.check(memory.mib <= MEMORY_MAX_MIB, f"{name}: a process has taken {memory.mib} MiB")
     test.timed(writer.longest_s <= PAUSE_MAX_S, f"{name}: a pause of {writer.longest_s:.1f} s")
-    return (f"| {volume.layout} | {volume.files:,} | {name} | {time.monotonic() - began:,.0f} "
-            f"| {volume.count_requests() - requests:,} "
-            f"| {sum(disk.reads() for disk in volume.disks) - reads:,} "
-            f"| {memory.mib} | {writer.longest_s:.1f} |")
+    requests = volume.count_requests() - requests
+    print(f"| {volume.layout} | {volume.files:,} | {name} | {time.monotonic() - began:,.0f} "
+          f"| {meters.cpu_seconds() - cpu_s:,.1f} | {requests.total():,} "
+          f"| {sum(disk.reads() for disk in volume.disks) - reads:,} "
+          f"| {sum(disk.used_mib() for disk in volume.disks):,.0f} "
+          f"| {memory.mib} | {writer.longest_s:.1f} |", flush=True)
+    if test.args.operations:
+        print("   ", ", ".join(f"{op} {count}" for op, count in requests.most_common()), flush=True)
 
 
 def main(test):
-    test.require(test.args.files >= 50, "--files is at least 50")
+    test.require(test.args.files >= 200, "--files is at least 200")
     pool = cluster.Cluster(test, 3)
-    print("| Layout | Files | Step | Seconds | Requests | Disk reads | Peak MiB | Pause, s |")
+    print("| Layout | Files | Step | Seconds | CPU, s | Requests | Disk reads | Disks, MiB "
+          "| Peak MiB | Pause, s |")
     for layout in filter(test.args.only.takes, LAYOUTS):
         for files in (test.args.files // 10, test.args.files):
             with test.step(f"{layout}, {files} files", limit=test.args.limit):
                 volume = Volume(pool, layout, files)
-                for step in (set_a_quota, restart_each_brick, heal_after_an_outage, replace_a_disk,
-                             take_a_snapshot, add_a_set_and_rebalance):
-                    print(measure(volume, step), flush=True)
-                volume.verify_and_delete()
+                for step in (create_the_files, *MAINTENANCE, read_the_files):
+                    measure(volume, step)
+                volume.discard()
 
 
 def add_arguments(parser):
     parser.add_argument("--files", type=int, default=1_000_000, help="of the larger volume")
+    parser.add_argument("--operations", action="store_true", help="list each step's requests")
     selection.add_argument(parser)
 
 

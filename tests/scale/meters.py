@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Disks that count their reads, and the peak memory of a pool's processes."""
+"""Disks that count their reads, and the CPU time and peak memory of a pool's processes."""
 import contextlib
 import os
 import pathlib
@@ -7,6 +7,15 @@ import re
 import threading
 
 import cluster
+
+
+def cpu_seconds():
+    """Of all processes of the test, also those that have ended. Kernel threads do not count."""
+    ticks = 0
+    for stat in pathlib.Path("/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(OSError):
+            ticks += sum(map(int, stat.read_text().rpartition(")")[2].split()[11:15]))
+    return ticks / os.sysconf("SC_CLK_TCK")
 
 
 class Disk:
@@ -25,6 +34,9 @@ class Disk:
         device = os.stat(self.dir).st_dev
         figures = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
         return self.earlier_reads + int(figures.read_text(encoding="ascii").split()[0])
+
+    def used_mib(self):
+        return os.stat(self.image).st_blocks / 2048
 
     def mount(self, is_new):
         if is_new:
