@@ -7,8 +7,6 @@
 #include "fop/keys.h"
 #include "xlators/cluster/replicate/operations.h"
 
-#define REMOVED_FROM_XATTR "trusted.afr.removed-from"
-
 void stale_links_note_removal(const struct cluster_view *view, struct inode *parent,
                               const char *name)
 {
