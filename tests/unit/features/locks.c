@@ -1428,6 +1428,26 @@ static void a_silent_clients_lock_yields_and_its_files_are_marked(void)
     brick_delete();
 }
 
+static void a_holders_test_takes_a_silent_clients_lock(void)
+{
+    brick_make();
+    struct world *world = brick_starts();
+    struct later_lk w;
+
+    answers = 0;
+    check_equal(lk(world, 0, "a", SETLK, RANGE_READ, 101, 1), 0);
+    xlator_client_silent(world->fx->top, world->client[0]);
+    check_equal(lk(world, 1, "b", GETLK, RANGE_WRITE, 101, 1), 0);
+    check_equal(lk(world, 1, "b", SETLK, RANGE_READ, 101, 1), 0);
+    check(!world->fd[0]->is_void && is_on_disk(0));
+    check_equal(later_lk(world, &w, 1, "b", GETLK, RANGE_WRITE, 101), -FOP_LATER);
+    await_count(&w.order, 1);
+    check_equal(w.result, 0);
+    check(world->fd[0]->is_void && !is_on_disk(0) && !world->fd[1]->is_void);
+    world_free(world);
+    brick_delete();
+}
+
 /* A lock of flock is its open file's: others of the client go on. */
 static void a_lost_lock_of_flock_marks_one_file(void)
 {
@@ -1868,6 +1888,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(a_grace_ends_after_eight_seconds, SIM_ONLY),
     FIBER_CASE(who_asks_at_the_very_end_of_a_grace_is_answered, SIM_ONLY),
     FIBER_CASE(who_went_with_locks_may_reclaim_until_somebody_locks, PLAIN_ONLY | SIM_ONLY),
+    FIBER_CASE(a_holders_test_takes_a_silent_clients_lock, PLAIN_ONLY | SIM_ONLY),
     FIBER_CASE(a_silent_clients_lock_yields_and_its_files_are_marked, PLAIN_ONLY | SIM_ONLY),
     FIBER_CASE(a_lost_lock_of_flock_marks_one_file, ALL),
     FIBER_CASE(who_comes_back_in_time_lost_nothing, PLAIN_ONLY | SIM_ONLY),

@@ -486,6 +486,22 @@ static bool take_from_silent_locked(struct locks *locks, struct locks_inode *li,
     return any;
 }
 
+/* QEMU excludes other writers by taking a shared lock and then testing for theirs. So a test by
+ * one of the file's lock holders takes a silent client's lock away, as a request for it does. */
+static bool displaces_silent(const struct locks *locks, const struct held *want)
+{
+    const struct held *held;
+
+    if (locks->silent_clients == 0)
+        return false;
+    if (want->mode != HELD_TEST)
+        return true;
+    TAILQ_FOREACH(held, &want->inode->granted, in_inode)
+        if (held->client == want->client && held_is_range(held))
+            return true;
+    return false;
+}
+
 /* --- granting -------------------------------------------------------------------------------- */
 enum verdict { IS_FREE, IS_TAKEN, NOT_YET };
 
@@ -499,14 +515,16 @@ static enum verdict judge_locked(struct locks *locks, const struct locks_inode *
         return IS_TAKEN;
     if (held_is_range(want) && !proxied_admits_locked(locks, want))
         return NOT_YET;
-    return want->mode == HELD_TEST || silent_are_off_locked(locks, li, want) ? IS_FREE : NOT_YET;
+    return !displaces_silent(locks, want) || silent_are_off_locked(locks, li, want) ? IS_FREE : NOT_YET;
 }
 
-static void tell_locked(const struct held *want, const struct held *blocker)
+static void tell_locked(struct locks *locks, const struct held *want, const struct held *blocker)
 {
     held_lock(blocker ? blocker : want, want->out);
     if (!blocker)
         want->out->type = RANGE_UNLOCK;
+    if (!blocker && displaces_silent(locks, want))
+        take_from_silent_locked(locks, want->inode, want);
 }
 
 /* Whether that makes room for others: a lock of fcntl may replace a stronger one of its owner. */
@@ -551,7 +569,7 @@ static enum outcome settle_locked(struct locks *locks, struct locks_inode *li, s
     if (verdict == NOT_YET)
         return NOT_GRANTED;
     if (want->mode == HELD_TEST) {
-        tell_locked(want, blocker);
+        tell_locked(locks, want, blocker);
         held_decide_locked(locks, want, 0);
     } else if (verdict == IS_FREE && want->mode == HELD_WAIT && handover_is_missed(want)) {
         held_decide_locked(locks, want, -ENOLCK);
@@ -780,7 +798,7 @@ static int take_locked(struct locks *locks, struct held *want, struct wait *wait
         return -EBUSY; /* cluster/replicate takes that as a veto */
     enum verdict verdict = judge_locked(locks, want->inode, want, &blocker);
     if (want->mode == HELD_TEST && verdict != NOT_YET) {
-        tell_locked(want, blocker);
+        tell_locked(locks, want, blocker);
         held_free(want);
         return 0;
     }
