@@ -52,6 +52,7 @@ enum vouching {
 struct xlator_link {
     uint32_t connection;  /* differs for every connection; 0: disconnected */
     uint32_t boot;        /* changes when the brick's host reboots; 0: unknown */
+    uint64_t boot_digest; /* likewise, but the same in every client */
     bool is_mortar;       /* the brick supports Mortar's protocol extensions */
     bool is_local;        /* the brick runs on this host */
     bool is_idle;         /* closed for lack of use; the brick counts as up */

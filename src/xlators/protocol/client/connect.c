@@ -234,6 +234,7 @@ static void note_boot(struct remote *remote, const struct dict *answer)
     (void)!dict_get_int(answer, STANDING_MOUNT_KEY, &mount_id);
     const bool is_remounted = mount_id && remote->mount_id && mount_id != remote->mount_id;
     remote->mount_id = mount_id;
+    remote->boot_digest = gfid_is_null(&boot) ? 0 : gfid_key(&boot) + (uint64_t)mount_id;
     if (gfid_equal(&boot, &remote->boot_id) && !is_remounted)
         return;
     if (!gfid_is_null(&remote->boot_id))
@@ -698,6 +699,7 @@ struct xlator_link remote_link(struct xlator *xl)
     bool was_idle = remote->is_idle; /* read twice, so that no transition looks like a failure */
     struct visit visit = remote_visit(remote);
     return (struct xlator_link){ .connection = visit.generation, .boot = visit.boot,
+                                 .boot_digest = remote->boot_digest,
                                  .is_mortar = remote->has_session,
                                  .is_local = remote->is_same_host,
                                  .vouching = remote->vouching,

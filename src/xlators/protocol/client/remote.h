@@ -123,6 +123,7 @@ struct remote {
     _Atomic uint32_t boot;            /* counts how often the brick's host began anew */
     int64_t mount_id;                 /* of the brick's disk; 0: unknown. The connector's */
     gfid_t boot_id;                   /* by which we know. The connector's */
+    _Atomic uint64_t boot_digest;     /* of boot_id and mount_id */
     uint64_t boot_end_ns[BOOTS_KNOWN]; /* when we last saw the host in boot n % BOOTS_KNOWN */
     _Atomic enum vouching vouching;
     _Atomic bool has_session;         /* the brick keeps ours when a connection ends */
