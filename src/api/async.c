@@ -81,17 +81,6 @@ static void job_run(void *arg)
     job_end(job);
 }
 
-/* All transfers of a batch have ended, so those of one lease can share an fstat. */
-static const struct iatt *batch_stat(struct ring_batch *batch, const struct held_lease *lease)
-{
-    const unsigned slot = (unsigned)lease->fd % RING_BATCH_STATS;
-
-    if (batch->leases[slot] != lease && lease_io_stat_cheaply(lease, &batch->stats[slot]) < 0)
-        return NULL;
-    batch->leases[slot] = lease;
-    return &batch->stats[slot];
-}
-
 static void job_complete_leased(struct ring_job *ring_job, struct ring_batch *batch)
 {
     struct job *job = container_of(ring_job, struct job, ring_job);
@@ -100,7 +89,7 @@ static void job_complete_leased(struct ring_job *ring_job, struct ring_batch *ba
     job->ret = ring_job->io.result;
     if (deed->op == FOP_WRITEV)
         lease_io_note_write(job->lease);
-    const struct iatt *stat = batch_stat(batch, job->lease);
+    const struct iatt *stat = leased_batch_stat(batch, job->lease);
     held_lease_unref(TAKE(job->lease));
     if (stat && leased_end(job->file, &job->query, deed, job->ret, stat)) {
         deed->post = job->query.is_part ? job->query.stat : *stat;

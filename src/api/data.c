@@ -183,8 +183,8 @@ static long write_chunk(struct file *file, struct call *call, struct deed *deed,
     struct writev_reply out = { 0 };
     long ret = 0;
 
-    if (!borrow(&ahead, bytes, &args.payload))
-        ret = copy_in(&ahead, bytes, &args.payload); /* copy: it is in many small pieces */
+    if (deed->must_copy || !borrow(&ahead, bytes, &args.payload))
+        ret = copy_in(&ahead, bytes, &args.payload); /* copy: it may change, or has many pieces */
     if (ret == 0)
         ret = fop_writev(file->top, call, &args, &out);
     if (ret >= 0) {

@@ -76,3 +76,13 @@ bool leased_transfer(struct file *file, const struct call *call, const struct de
     return leased_end(file, &query, deed, *ret_bytes, NULL) ||
            (lease_io_stat(lease, &stat) == 0 && leased_end(file, &query, deed, *ret_bytes, &stat));
 }
+
+const struct iatt *leased_batch_stat(struct ring_batch *batch, const struct held_lease *lease)
+{
+    const unsigned slot = (unsigned)lease->fd % RING_BATCH_STATS;
+
+    if (batch->leases[slot] != lease && lease_io_stat_cheaply(lease, &batch->stats[slot]) < 0)
+        return NULL;
+    batch->leases[slot] = lease;
+    return &batch->stats[slot];
+}

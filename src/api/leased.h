@@ -7,6 +7,7 @@
 #pragma once
 
 #include "api/data.h"
+#include "api/ring.h"
 #include "graph/leases/lease_io.h"
 
 /* Inside the gate: a reference to the lease on which the transfer can run, or NULL. It runs at
@@ -20,3 +21,5 @@ must_check bool leased_end(struct file *file, const struct lease_query *query,
 /* Both, with the system call on this thread. Does not fill in the attributes. */
 must_check bool leased_transfer(struct file *file, const struct call *call, const struct deed *deed,
                                 long *ret_bytes);
+/* All transfers of a batch have ended, so those of one lease share an fstat. NULL: it failed. */
+const struct iatt *leased_batch_stat(struct ring_batch *batch, const struct held_lease *lease);

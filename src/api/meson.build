@@ -53,6 +53,9 @@ gfapi_lib = shared_library('gfapi',
     dependencies: [volume, xlators, graph, fop, rpc, core, libacl],
     install: true)
 
+# For programs that contain the library.
+api_io_queue = files('io_queue.c')
+
 # For unit tests.
 api_parts = declare_dependency(sources: [api_headers], include_directories: src,
     dependencies: graph,

@@ -143,3 +143,18 @@ void env_ring_wake(struct env_ring *ring)
 {
     (void)eventfd_write(ring->wake_fd, 1); /* 64 bits do not overflow */
 }
+
+int env_ring_fd(const struct env_ring *ring)
+{
+    return ring->uring.ring_fd;
+}
+
+int env_ring_keep_open(struct env_ring *ring, int fd)
+{
+    return io_uring_register_files(&ring->uring, &fd, 1);
+}
+
+bool env_ring_has_unsubmitted(const struct env_ring *ring)
+{
+    return io_uring_sq_ready(&ring->uring) > 0;
+}

@@ -36,3 +36,8 @@ must_check bool env_ring_start(struct env_ring *ring, struct env_ring_io *io);
 unsigned env_ring_run(struct env_ring *ring, bool may_wait,
                       struct env_ring_io *ret_done[ENV_RING_DEPTH]);
 void env_ring_wake(struct env_ring *ring) nowait; /* from any thread */
+/* It is readable while env_ring_run has something to collect. */
+int env_ring_fd(const struct env_ring *ring) nowait;
+/* Once. Keeps a file open until the ring's last I/O has ended, which can be after this process. */
+must_check int env_ring_keep_open(struct env_ring *ring, int fd);
+bool env_ring_has_unsubmitted(const struct env_ring *ring) nowait;
