@@ -15,6 +15,10 @@ foreach unit : ['glusterd.service', 'gluster-bricks.service']
         configuration: { 'SBINDIR': get_option('prefix') / get_option('sbindir') },
         install: true, install_dir: get_option('prefix') / 'lib/systemd/system')
 endforeach
+configure_file(input: 'gluster-vhost-user-blk@.service', output: 'gluster-vhost-user-blk@.service',
+    configuration: { 'BINDIR': get_option('prefix') / get_option('bindir'),
+                     'QEMU_USER': fs.exists('/etc/debian_version') ? 'libvirt-qemu' : 'qemu' },
+    install: true, install_dir: get_option('prefix') / 'lib/systemd/system')
 # Named as GlusterFS's: with both files in place logrotate would refuse every log.
 install_data('glusterfs-common.logrotate', rename: 'glusterfs-common',
     install_dir: get_option('sysconfdir') / 'logrotate.d')

@@ -166,7 +166,10 @@ exit 0
 %{_sbindir}/glusterfsd
 %{_sbindir}/mount.*glusterfs
 %{_sbindir}/umount.fuse.glusterfs
+%{_bindir}/gluster-vhost-user-blk
+%{_unitdir}/gluster-vhost-user-blk@.service
 %{_mandir}/man1/gluster-bench.1*
+%{_mandir}/man1/gluster-vhost-user-blk.1*
 %{_mandir}/man8/*glusterfs*.8*
 %dir %{_localstatedir}/log/glusterfs
 %dir %{_localstatedir}/log/glusterfs/bricks
@@ -174,7 +177,8 @@ exit 0
 %files server
 %dir %{_sysconfdir}/glusterfs
 %config(noreplace) %{_sysconfdir}/glusterfs/glusterd.vol
-%{_unitdir}/gluster*.service
+%{_unitdir}/gluster-bricks.service
+%{_unitdir}/glusterd.service
 %{_prefix}/lib/firewalld/services/mortar.xml
 %{_libexecdir}/glusterd-*
 %{_libexecdir}/mortar

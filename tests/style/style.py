@@ -42,6 +42,7 @@ KNOWS = {
     "volume": ("core", "rpc"),
     "api": ("volume", "graph", "fop", "core"),
     "nbd": ("api",),
+    "vhost": ("api", "graph", "core"),
     "restore": ("api", "graph", "brick", "fop"),
     "journal": ("core", "rpc", "fop", "graph", "volume"),
     "find": ("core", "rpc", "fop", "graph", "brick", "journal"),
