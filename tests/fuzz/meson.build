@@ -43,6 +43,8 @@ fuzz_targets = {
     'trash': [fop, rpc, core],
     'undo_log': [xlators, graph, fop, rpc, core],
     'upcall': [xlators, graph, fop, rpc, core],
+    'vhost_message': [vhost_device],
+    'vhost_ring': [vhost_device],
     'volgen': [mgmt, graph, fop, rpc, core],
     'volfile': [graph, fop, rpc, core],
 }

@@ -158,4 +158,5 @@ def add_arguments(parser):
     parser.add_argument("--mount", action="store_true", help="use FUSE instead of libgfapi")
 
 
-harness.main(main, __doc__, add_arguments, leases=True)
+if __name__ == "__main__":
+    harness.main(main, __doc__, add_arguments, leases=True)

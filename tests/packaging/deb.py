@@ -169,8 +169,9 @@ def judge_take_over(test, system):
         test.check(not system.has(package), package + " is gone")
     said = system.run("gluster", "--version")
     test.check("Mortar" in said, "gluster is ours: " + said)
-    said = system.run("systemd-analyze", "verify", "/lib/systemd/system/glusterd.service")
-    test.check("glusterd" not in said, "systemd finds no fault with the service: " + said)
+    said = system.run("systemd-analyze", "verify", "/lib/systemd/system/glusterd.service",
+                      "/lib/systemd/system/gluster-vhost-user-blk@.service")
+    test.check("gluster" not in said, "systemd finds no fault with the service: " + said)
     said = system.run("service", "glusterd", "status")
     test.check("glusterd -p " in said, "its installation started glusterd: " + said)
     said = system.gluster("volume", "info", VOLUME)
