@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The formats of a virtio block device (virtio 1.2, section 5.2): features, configuration, requests.
+/* Formats of a virtio block device (virtio 1.2, section 5.2): features, configuration, requests.
  *
  *     uint8_t status = blk_parse(blk, &chain, &request);
  *     ...

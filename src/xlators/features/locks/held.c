@@ -515,7 +515,9 @@ static enum verdict judge_locked(struct locks *locks, const struct locks_inode *
         return IS_TAKEN;
     if (held_is_range(want) && !proxied_admits_locked(locks, want))
         return NOT_YET;
-    return !displaces_silent(locks, want) || silent_are_off_locked(locks, li, want) ? IS_FREE : NOT_YET;
+    if (displaces_silent(locks, want) && !silent_are_off_locked(locks, li, want))
+        return NOT_YET;
+    return IS_FREE;
 }
 
 static void tell_locked(struct locks *locks, const struct held *want, const struct held *blocker)
