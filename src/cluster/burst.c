@@ -20,6 +20,7 @@ enum {
 /* A contended lock is kept until its holder pauses, or for a time slice. */
 #define BUSY_SLICE_NS (50 * NS_PER_MS)
 #define PAUSE_NS (2 * NS_PER_MS)
+#define WARM_IDLE_NS (60 * NS_PER_S)
 #define SYNC_RETRY_NS (10 * NS_PER_S)
 /* Bounds the wait of others if a contention notice is lost. Some bursts poll instead. */
 #define AGE_MAX_NS (3 * NS_PER_S)
@@ -49,6 +50,8 @@ enum burst_event {
     ON_TURN_OVER, /* another client wants a turn, and ours has paused or used its time slice */
     ON_SUSPENDED, /* burst_suspend has returned */
     ON_CLAIM,     /* an operation needs the turn */
+    ON_IDLE,      /* it is due, but warm */
+    ON_SETTLED,   /* burst_settle has returned */
     ON_RETIRE,    /* it is due or contended, or something has failed */
     BURST_EVENTS
 };
@@ -56,12 +59,15 @@ enum burst_event {
 /* What is not listed cannot happen. The closer frees a burst that is closing and has no claims. */
 static const enum burst_phase transitions[BURST_PHASES][BURST_EVENTS] = {
     [BURST_OPENING] = { [ON_LOCKED] = BURST_OPEN, [ON_RETIRE] = BURST_CLOSING_UNOPENED },
-    [BURST_OPEN] = { [ON_TURN_OVER] = BURST_SUSPENDING, [ON_RETIRE] = BURST_CLOSING },
+    [BURST_OPEN] = { [ON_TURN_OVER] = BURST_SUSPENDING,
+                     [ON_IDLE] = BURST_SETTLING,
+                     [ON_RETIRE] = BURST_CLOSING },
+    [BURST_SETTLING] = { [ON_SETTLED] = BURST_OPEN, [ON_RETIRE] = BURST_CLOSING },
     [BURST_SUSPENDING] = { [ON_SUSPENDED] = BURST_SUSPENDED,
                            [ON_RETIRE] = BURST_CLOSING_SUSPENDED },
     [BURST_SUSPENDED] = { [ON_CLAIM] = BURST_RESUMING, [ON_RETIRE] = BURST_CLOSING_SUSPENDED },
     [BURST_RESUMING] = { [ON_LOCKED] = BURST_OPEN, [ON_RETIRE] = BURST_CLOSING_SUSPENDED },
-    [BURST_CLOSING] = { [ON_RETIRE] = BURST_CLOSING },
+    [BURST_CLOSING] = { [ON_SETTLED] = BURST_CLOSING, [ON_RETIRE] = BURST_CLOSING },
     [BURST_CLOSING_SUSPENDED] = { [ON_LOCKED] = BURST_CLOSING,
                                   [ON_SUSPENDED] = BURST_CLOSING_SUSPENDED,
                                   [ON_RETIRE] = BURST_CLOSING_SUSPENDED },
@@ -75,6 +81,7 @@ static void move_locked(struct burst *burst, enum burst_event event)
 
     assert(next);
     assert(TAILQ_EMPTY(&burst->claims) || (event != ON_SUSPENDED && event != ON_CLAIM));
+    assert(TAILQ_EMPTY(&burst->claims) || (event != ON_IDLE && event != ON_SETTLED));
     burst->phase = next;
 }
 
@@ -146,7 +153,7 @@ static bool must_end_locked(const struct burst *burst)
 
 static bool is_urgent_locked(const struct burst *burst)
 {
-    return must_end_locked(burst) || burst->is_turn_wanted;
+    return must_end_locked(burst) || burst->is_turn_wanted || burst->phase == BURST_SETTLING;
 }
 
 static bool admits_claims_locked(const struct burst *burst)
@@ -165,13 +172,16 @@ static uint64_t expiry_locked(const struct burst *burst)
         return 0;
     if (burst->is_contended || burst->is_turn_wanted)
         return MIN(used_ns + PAUSE_NS, burst->opened_ns + BUSY_SLICE_NS);
+    if (burst->is_warm && burst->is_settled)
+        return used_ns + MAX(delay_ns, WARM_IDLE_NS);
     if (burst->polls)
         return used_ns + delay_ns;
     return MIN(used_ns + (delay_ns << burst->lingers), burst->opened_ns + AGE_MAX_NS);
 }
 
-/* Waits until the burst is to be suspended or closed. false: it is the sweeper's again. */
-static bool await_step(struct burst *burst)
+/* Waits until the burst is to be suspended, settled or closed, and returns that phase.
+ * 0: it is the sweeper's again. */
+static enum burst_phase await_step(struct burst *burst)
 {
     pthread_mutex_t *mutex = &burst->cluster->mutex;
 
@@ -182,8 +192,9 @@ static bool await_step(struct burst *burst)
             must_end_locked(burst))
             move_locked(burst, ON_RETIRE);
         if (TAILQ_EMPTY(&burst->claims) &&
-            (burst_is_closing(burst) || burst->phase == BURST_SUSPENDING))
-            return true;
+            (burst_is_closing(burst) || burst->phase == BURST_SUSPENDING ||
+             burst->phase == BURST_SETTLING))
+            return burst->phase;
         if (!admits_claims_locked(burst))
             fcond_wait(&burst->closer, mutex, "a burst's operations");
         else if (env_now_ns() < expiry_ns)
@@ -192,7 +203,7 @@ static bool await_step(struct burst *burst)
             move_locked(burst, burst->is_turn_wanted ? ON_TURN_OVER : ON_RETIRE);
     }
     burst->has_closer = false;
-    return false;
+    return 0;
 }
 
 static void suspend(struct burst *burst)
@@ -204,6 +215,30 @@ static void suspend(struct burst *burst)
     if (!is_suspended)
         move_locked(burst, ON_RETIRE);
     burst->is_turn_wanted = burst->is_busy = false;
+    fcond_wake_all(&burst->state->changed);
+}
+
+static void leave_wave_locked(struct cluster *cluster, unsigned weight)
+{
+    const bool was_wave_running = cluster->wave_weight > WAVE_TAIL;
+
+    cluster->wave_weight -= weight;
+    if (was_wave_running && cluster->wave_weight <= WAVE_TAIL)
+        fcond_wake_all(&cluster->sweep);
+}
+
+/* No claim runs meanwhile: a failed write is reported to one sync only, and an application's must
+ * not succeed before that failure has been recorded. */
+static void settle(struct burst *burst)
+{
+    const bool may_stay = burst->cluster->ops->burst_settle(burst);
+
+    HOLD(&burst->cluster->mutex);
+    move_locked(burst, ON_SETTLED);
+    if (!may_stay || !burst->is_warm)
+        move_locked(burst, ON_RETIRE);
+    leave_wave_locked(burst->cluster, burst->weight);
+    burst->weight = 0;
     fcond_wake_all(&burst->state->changed);
 }
 
@@ -219,11 +254,11 @@ static void close_when_due(void *arg)
 {
     struct burst *burst = arg;
     struct cluster *cluster = burst->cluster;
-    bool is_due;
+    enum burst_phase step;
 
-    while ((is_due = await_step(burst)) && !burst_is_closing(burst))
-        suspend(burst);
-    if (!is_due)
+    while ((step = await_step(burst)) == BURST_SUSPENDING || step == BURST_SETTLING)
+        (step == BURST_SETTLING ? settle : suspend)(burst);
+    if (!step)
         return;
     cluster->ops->burst_close(burst);
     detach(burst);
@@ -232,11 +267,12 @@ static void close_when_due(void *arg)
     free(burst);
 
     HOLD(&cluster->mutex);
-    const bool was_wave_running = cluster->wave_weight > WAVE_TAIL;
-    cluster->wave_weight -= weight;
+    leave_wave_locked(cluster, weight);
     cluster->burst_count--; /* last, since the graph may be freed once it is 0 */
-    if (cluster->burst_count == 0 || (was_wave_running && cluster->wave_weight <= WAVE_TAIL))
+    if (cluster->burst_count == 0) {
         fcond_wake_all(&cluster->sweep);
+        fcond_wake_all(&cluster->keeper.wake);
+    }
     fcond_wake_all(&cluster->burst_ended);
 }
 
@@ -284,7 +320,9 @@ void burst_yield(struct cluster *cluster, struct inode *inode, unsigned kind)
 
 static void yield_turn_locked(struct burst *burst)
 {
-    if (!burst->cluster->ops->burst_suspend) {
+    burst->is_shared = true;
+    burst->is_warm = false;
+    if (!burst->cluster->ops->burst_suspend || burst->is_settled) {
         yield_locked(burst);
     } else if (burst->phase != BURST_SUSPENDED) {
         burst->is_turn_wanted = true;
@@ -330,7 +368,8 @@ void bursts_drain(struct cluster *cluster)
 {
     HOLD(&cluster->mutex);
     end_all_locked(cluster, retire_locked);
-    while (cluster->is_sweeping || cluster->syncs_begun != cluster->syncs_ended)
+    while (cluster->is_sweeping || cluster->keeper.is_running ||
+           cluster->syncs_begun != cluster->syncs_ended)
         fcond_wait(&cluster->burst_ended, &cluster->mutex, "delayed post-ops");
     assert(cluster->burst_count == 0);
 }
@@ -351,6 +390,13 @@ static unsigned count_max_locked(const struct cluster *cluster)
     return idle_max_locked(cluster) + 2 * WAVE;
 }
 
+static bool stays_locked(const struct burst *burst)
+{
+    return burst->is_warm && !burst->is_settled && !burst->is_outdated &&
+           burst->phase == BURST_OPEN && TAILQ_EMPTY(&burst->claims) &&
+           burst->cluster->burst_count <= idle_max_locked(burst->cluster);
+}
+
 static void add_to_wave_locked(struct burst *burst)
 {
     const bool may_sync = !burst->cluster->ops->sync_all || needs_sync_locked(burst);
@@ -358,7 +404,14 @@ static void add_to_wave_locked(struct burst *burst)
     if (TAILQ_EMPTY(&burst->claims)) /* an operation may take any time */
         burst->weight = may_sync ? SYNC_WEIGHT : 1;
     burst->cluster->wave_weight += burst->weight;
-    retire_locked(burst);
+    if (!stays_locked(burst)) {
+        retire_locked(burst);
+        return;
+    }
+    move_locked(burst, ON_IDLE);
+    burst->is_settled = burst->was_settled = true;
+    burst->awaited_sync = 0;
+    wake_closer_locked(burst);
 }
 
 /* When the sweeper is to end an open burst; 0: now. What expires before the horizon is due. */
@@ -615,6 +668,7 @@ void burst_leave(struct claim *claim)
     HOLD(&burst->cluster->mutex);
     TAILQ_REMOVE(&burst->claims, claim, link);
     burst->used_ns = env_now_ns();
+    burst_warm_touch_locked(burst);
     if (!TAILQ_EMPTY(&burst->claims))
         fcond_wake_all(&burst->state->changed);
     else if (burst_is_closing(burst) || burst->phase == BURST_SUSPENDING)

@@ -5,6 +5,7 @@
  *       first change     one round trip each   in the background, when idle or contended
  *
  * Between two changes a burst may be suspended, so that another client's burst has a turn.
+ * A warm burst, of a block of an open image, only syncs when it is idle (burst_warm.c).
  * This layer decides when a burst begins and ends. The translator locks and marks. */
 #pragma once
 
@@ -21,6 +22,7 @@ struct claim {
     unsigned kind;
     uint64_t start, end; /* bytes or name hashes; end is exclusive */
     bool is_shared;      /* it does not wait for other shared claims */
+    bool is_advance;     /* it only opens the burst, for a change that may never come */
     void *context;       /* for cluster_ops.burst_open */
     struct burst *burst;
     TAILQ_ENTRY(claim) link;
@@ -42,6 +44,7 @@ enum burst_phase {
     BURST_SUSPENDING,        /* it gives the turn away once its claims have left */
     BURST_SUSPENDED,         /* it has no claims, and keeps its mark */
     BURST_RESUMING,          /* a new claim takes the turn back */
+    BURST_SETTLING,          /* it is warm and idle, and its closer syncs it */
     BURST_CLOSING,           /* retired with the turn; it ends once its claims have left */
     BURST_CLOSING_SUSPENDED, /* the same, but it may not have the turn */
     BURST_CLOSING_UNOPENED,  /* the same, but its opening has failed or is still running */
@@ -72,6 +75,13 @@ struct burst {
     bool is_outdated;            /* it ends with the next wave, or before its next use */
     uint64_t opened_ns, used_ns; /* opened_ns: when its latest turn began */
     uint64_t awaited_sync;       /* it is due, and waits until cluster.syncs_ended is this; or 0 */
+
+    /* And these, for a block of an image. */
+    unsigned warm_weight; /* as counted for the latest renewal; 0: it may not stay */
+    bool is_warm;         /* the bricks' allowance covers it */
+    bool is_settled;      /* it has been kept past its delay, and not used since */
+    bool was_settled;     /* at any time */
+    bool is_shared;       /* another client has wanted it, so it is never warm again */
 };
 
 static inline bool burst_is_closing(const struct burst *burst)
@@ -120,3 +130,10 @@ void burst_note_lock_count(struct burst *burst, int64_t count) nowait;
 void bursts_yield_all(struct cluster *cluster) nowait;
 /* Ends every burst and waits for that. */
 void bursts_drain(struct cluster *cluster);
+
+/* --- burst_warm.c ----------------------------------------------------------------------------- */
+
+/* After each use of a burst. */
+void burst_warm_touch_locked(struct burst *burst) nowait;
+/* A brick wants the warm bursts ended. */
+void bursts_warm_recall(struct cluster *cluster) nowait;

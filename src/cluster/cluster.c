@@ -22,6 +22,7 @@ int cluster_init(struct cluster *cluster, struct xlator *xl, const struct cluste
     fcond_init(&cluster->changed);
     fcond_init(&cluster->burst_ended);
     fcond_init(&cluster->sweep);
+    fcond_init(&cluster->keeper.wake);
     TAILQ_INIT(&cluster->bursts);
     TAILQ_INIT(&cluster->parked);
     return healer_new(cluster, &cluster->heal);

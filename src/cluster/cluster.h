@@ -91,6 +91,10 @@ struct cluster_ops {
     bool (*burst_needs_sync)(const struct burst *burst);
     /* With it: syncs all open bursts at once. */
     int (*sync_all)(struct cluster *cluster);
+    /* Optional: whether the open burst may stay open while it is idle. Never waits. */
+    bool (*burst_may_stay)(const struct burst *burst);
+    /* With it: syncs a burst that has no claims, and keeps lock and mark. false: it must end. */
+    bool (*burst_settle)(struct burst *burst);
 
     /* Optional: a quorum has granted an application's lock. An error takes it back. */
     int (*confirm_lock)(const struct cluster_view *view, struct fd *fd);
@@ -142,14 +146,19 @@ struct cluster {
     bool has_quorum, is_announcing, is_stopping;
     uint64_t quorum_changed_ns;
     struct fcond burst_ended;
-    TAILQ_HEAD(, burst) bursts; /* oldest first */
+    TAILQ_HEAD(, burst) bursts; /* oldest first; an image's blocks by their latest use */
     unsigned burst_count, wave_weight;
     unsigned bursts_idle_max; /* above this the oldest are ended early */
     struct fcond sweep;       /* wakes the sweeper, which runs while there are bursts */
     bool is_sweeping;
     uint64_t syncs_begun, syncs_ended; /* of ops->sync_all, one at a time */
     uint64_t no_sync_until_ns;
-    bool lacks_sync_all;                  /* a brick has said that it cannot do it */
+    bool lacks_sync_all; /* a brick has said that it cannot do it */
+    struct {
+        struct fcond wake;
+        bool is_running, is_recalled;
+        _Atomic bool is_refused;          /* the bricks have granted less than it last asked for */
+    } keeper;                             /* burst_warm.c */
     TAILQ_HEAD(, cluster_listing) parked; /* listing.c */
 };
 

@@ -4,6 +4,7 @@ cluster_sources = files(
     'brick_ids.c',
     'brick_xattrs.c',
     'burst.c',
+    'burst_warm.c',
     'cluster.c',
     'forward_locks.c',
     'heal/heal_blocks.c',

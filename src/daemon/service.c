@@ -14,6 +14,7 @@
 #include "daemon/control.h"
 #include "daemon/metrics.h"
 #include "daemon/source.h"
+#include "fop/warm.h"
 #include "graph/registry.h"
 #include "graph/statedump.h"
 #include "rpc/mgmt.h"
@@ -595,6 +596,8 @@ static void service_stop(struct service *service)
         graph_ending(service->graph);
     FLOCK(&service->work);
 
+    if (service->is_running) /* it has no answer */
+        (void)!graph_ask(service->graph, WARM_RECALL_REQUEST, NULL, NULL);
     service->is_running = false;
     manager_free(manager_take(service));
     if (service->fuse)

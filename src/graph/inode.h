@@ -57,6 +57,7 @@ struct inode {
     bool owns_key;              /* fixed: inode_by_key finds it */
     _Atomic bool was_locked;       /* a brick has granted this client a lock on it */
     _Atomic bool has_lost_changes; /* across a change of the graph: the next fsync fails */
+    _Atomic uint16_t warm_weight;  /* not 0: a block of an image that is being written */
     struct inode *next;         /* in its hash chain */
     LIST_HEAD(, fd) fds;        /* open files of it, but anonymous ones; under slots.mutex */
     _Atomic bool is_retained, is_recent; /* inode_lru.c */

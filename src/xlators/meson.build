@@ -47,6 +47,7 @@ xlator_sources = files(
     'features/locks/posix.c',
     'features/locks/proxied.c',
     'features/locks/suspend.c',
+    'features/locks/warm.c',
     'features/read-only/read-only.c',
     'features/thin-arbiter/thin-arbiter.c',
     'features/upcall/upcall.c',

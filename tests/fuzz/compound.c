@@ -74,6 +74,8 @@ static void run(enum fop op, struct dict *xdata)
         args.writev = (struct writev_args){ .fd = &fd, .xdata = xdata };
     else if (op == FOP_SETATTR)
         args.setattr = (struct setattr_args){ .inode = &inode, .xdata = xdata };
+    else if (op == FOP_MKNOD)
+        args.mknod = (struct mknod_args){ .parent = &inode, .mode = S_IFREG, .xdata = xdata };
     else
         args.create = (struct create_args){ .parent = &inode, .fd = &fd, .xdata = xdata };
     memset(&reply, 0, sizeof(reply));
@@ -98,8 +100,12 @@ static int one_input(const uint8_t *data, size_t size)
     struct reader reader = reader_of(copy + 2, size - 2);
     memset(&brick, 0, sizeof(brick));
     brick.failures = data[1];
-    if (dict_decode(&reader, &xdata) == 0)
-        run(requests[data[0] % ARRAY_SIZE(requests)], xdata);
+    if (dict_decode(&reader, &xdata) != 0)
+        return 0;
+    run(requests[data[0] % ARRAY_SIZE(requests)], xdata);
+    memset(&brick, 0, sizeof(brick));
+    brick.failures = data[1];
+    run(FOP_MKNOD, xdata);
     return 0;
 }
 

@@ -188,6 +188,10 @@ int main(int argc, char **argv)
         run_named(pace_scenarios, "pace-scenarios", name, first, count);
     if (name)
         run_named(large_image_scenarios, "large-images", name, first, count);
+    if (name) {
+        run_named(warm_cost_scenarios, "warm-bursts", name, first, count);
+        run_named(warm_fault_scenarios, "warm-bursts", name, first, count);
+    }
     world_close();
     printf("%u passed, %u failed\n", runs - failures, failures);
     return failures || !runs ? 1 : 0;

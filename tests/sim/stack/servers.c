@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "disks.h"
+#include "fop/warm.h"
 #include "mgmt/bricks/brick_standing.h"
 #include "mgmt/commands/brick_pending.h"
 #include "mgmt/commands/servers.h"
@@ -224,6 +225,7 @@ void server_boot(unsigned host)
 static void brick_stop(void *graph)
 {
     graph_ending(graph);
+    (void)!graph_ask(graph, WARM_RECALL_REQUEST, NULL, NULL);
     graph_stop(graph);
     graph_fini(graph);
 }

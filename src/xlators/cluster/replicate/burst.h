@@ -71,6 +71,7 @@ struct replica_burst {
     bool was_dirty;   /* an earlier burst did not finish */
     bool has_glusterfs_brick;
     bool is_suspended;
+    bool has_durable_mark; /* a new file's is not synced */
 
     /* sync.c */
     _Atomic uint64_t epoch;      /* replicate.epoch when the next was found */
@@ -100,6 +101,9 @@ static inline struct replica_burst *claim_burst(const struct claim *claim)
 {
     return (struct replica_burst *)claim->burst;
 }
+
+/* range_cuts.c: whether every brick has every change that has ended, and has not restarted. */
+bool burst_has_equal_copies(const struct replica_burst *burst) nowait;
 
 /* sources.c: after this client has blamed these bricks for data. */
 void sources_note_blame(struct replicate *rep, struct replica_inode *state, brick_set blamed)
@@ -156,10 +160,22 @@ void turn_discount(struct replica_burst *burst, struct marks *marks);
 /* --- post_op.c -------------------------------------------------------------------------------- */
 
 bool post_op_needs_sync(const struct burst *base) nowait;
+/* Syncs a burst without claims. A failure is recorded, as blame or for the next fsync. */
+void post_op_sync(struct replica_burst *burst);
 /* Adds to the targets' dirty mark, and unlocks all bricks. */
 void post_op_unlock(struct replica_burst *burst, brick_set targets, int32_t dirty);
 /* Syncs, clears the dirty mark and unlocks. Also follows a failed pre-op. */
 void post_op_run(struct burst *base);
+
+/* --- warm.c ----------------------------------------------------------------------------------- */
+
+/* For struct cluster_ops. */
+bool warm_may_stay(const struct burst *base) nowait;
+bool warm_settle(struct burst *base);
+/* Opens the burst of a block before its first write, if that is easy. */
+void warm_open_ahead(struct replicate *rep, struct inode *inode);
+/* The pre-op of such a burst. It never waits for a lock, and fails unless all copies are clean. */
+must_check int warm_lock_and_mark(struct replica_burst *burst, struct marks *ret_marks);
 
 /* --- unsynced.c ------------------------------------------------------------------------------- */
 

@@ -43,6 +43,8 @@ static brick_set acknowledged(const struct replica_burst *burst, const struct fa
             burst->rep->has_two_locks[i] = burst->view.link[i].connection;
         if (level >= COMPOUND_LEVEL_SUSPEND)
             burst->rep->can_suspend[i] = burst->view.link[i].connection;
+        if (level >= COMPOUND_LEVEL_WARM)
+            burst->rep->can_warm[i] = burst->view.link[i].connection;
         done |= BRICK_BIT(i);
         burst->rep->has_compounds[i] = burst->view.link[i].connection;
     }
@@ -105,6 +107,12 @@ bool compound_can_suspend(const struct cluster_view *view)
 {
     return view->members == view->cluster->all &&
            have_shown(view, replicate_of(view->cluster)->can_suspend);
+}
+
+bool compound_can_warm(const struct cluster_view *view)
+{
+    return view->members == view->cluster->all &&
+           have_shown(view, replicate_of(view->cluster)->can_warm);
 }
 
 static struct dict *with_second_lock(const struct dict *xdata, const struct replica_burst *burst)

@@ -253,6 +253,24 @@ static void note_removal(const struct txn *txn, struct inode *parent, const char
     stale_links_note_removal(&view, parent, name);
 }
 
+/* The same for the data of a shard's new block. */
+static int run_mknod(struct txn *txn, const struct mknod_args *in, struct mknod_reply *out)
+{
+    struct mknod_args args = *in;
+    gfid_t gfid;
+
+    if (!dict_get(in->xdata, EXPECTS_WRITE_KEY) || txn->view.call.pid < 0 ||
+        !txn->rep->cluster.eager_lock || !compound_can_warm(&txn->view) ||
+        dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0)
+        return txn_run(txn, FOP_MKNOD, in, out);
+    AUTO(inode) inode = inode_get(txn->rep->cluster.xl->graph->inodes, &gfid);
+    const struct replica_burst *data = reserve(txn, &txn->created, inode, MARK_DATA);
+    AUTO(dict) xdata = data ? compound_create_request(data, NULL, in->xdata) : NULL;
+    if (xdata)
+        args.xdata = xdata;
+    return txn_run(txn, FOP_MKNOD, &args, out);
+}
+
 static int run_entry(struct txn *txn, const struct entries *entries, enum fop op, const void *args,
                      void *reply)
 {
@@ -265,7 +283,9 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
     else if (ret == 0 && (op == FOP_UNLINK || op == FOP_RENAME))
         note_removal(txn, entries->parent[entries->count - 1], entries->name[entries->count - 1]);
     if (ret == 0)
-        ret = op == FOP_CREATE ? run_create(txn, args, reply) : txn_run(txn, op, args, reply);
+        ret = op == FOP_CREATE  ? run_create(txn, args, reply)
+              : op == FOP_MKNOD ? run_mknod(txn, args, reply)
+                                : txn_run(txn, op, args, reply);
     if (ret >= 0 && creates_inode(op))
         note_created(txn, fop_reply_stat(op, reply));
     /* After a lost connection others may have found the name and be using it. */

@@ -47,6 +47,7 @@ xlator_sources += files(
     'turn.c',
     'txn.c',
     'unsynced.c',
+    'warm.c',
     'write.c',
     'xattr.c',
 )

@@ -57,6 +57,15 @@ static void sync_changes(struct replica_burst *burst)
         unsynced_report_loss(burst, error);
 }
 
+void post_op_sync(struct replica_burst *burst)
+{
+    times_align(burst);
+    if (burst->changes == burst->synced || !burst->rep->ensure_durability)
+        return;
+    sync_changes(burst);
+    burst->synced = burst->changes;
+}
+
 static bool can_clear_both(const struct replica_burst *data, const struct replica_burst *metadata)
 {
     const brick_set all = data->rep->cluster.all;
@@ -88,9 +97,11 @@ void post_op_run(struct burst *base)
 
     if (burst->is_suspended)
         (void)!pre_op_resume(base); /* else only the unlock is left */
-    times_align(burst);
-    if (burst->changes != burst->synced && burst->rep->ensure_durability)
-        sync_changes(burst);
+    post_op_sync(burst);
+    /* A brick that is away keeps our mark. Unless it is blamed, it would outrank one clean copy,
+     * and self-heal would compare the whole block. It lacks nothing, so a failure is harmless. */
+    if (base->was_settled && burst->active && view_alive(&burst->view) != burst->view.members)
+        (void)!blame_all_but(burst, view_alive(&burst->view));
     if (burst->may_differ || burst->is_ahead) {
         post_op_unlock(burst, burst->active & ~burst->marked, 1);
     } else {

@@ -99,6 +99,7 @@ static int lock_and_mark(struct replica_burst *burst, struct early_change *early
     if (burst->kind == MARK_DATA &&
         env_now_ns() >= atomic_exchange(&burst->state->empty_until_ns, 0))
         delta.is_durable = burst->rep->ensure_durability;
+    burst->has_durable_mark = delta.is_durable;
     delta.dirty[burst->kind] = 1;
     delta.names = burst_vouches_for_names(burst) ? NAMES_MARK_BURST : NAMES_MARK_NONE;
     delta.ranges = burst->kind == MARK_DATA ? RANGES_BEGIN : 0;
@@ -197,6 +198,8 @@ void pre_op_prepare(struct replica_burst *burst)
     burst->state = (struct replica_inode *)burst->base.state;
     burst->kind = (enum mark_kind)burst->base.kind;
     burst->base.polls = burst->kind == MARK_DATA;
+    /* An image's mtime is stored once a second. */
+    burst->base.lingers = burst->kind == MARK_METADATA && burst->inode->warm_weight;
     fmutex_init(&burst->blaming);
     burst->epoch = burst->rep->cluster.epoch;
     burst->view = view_internal(&burst->rep->cluster, 0);
@@ -215,7 +218,8 @@ int pre_op_run(struct claim *claim)
 
     cluster_await_bricks(burst->base.cluster, state->unsynced[claim->kind].holders);
     pre_op_prepare(burst);
-    int ret = lock_and_mark(burst, claim->context, &marks);
+    int ret = claim->is_advance ? warm_lock_and_mark(burst, &marks)
+                                : lock_and_mark(burst, claim->context, &marks);
     if (ret == 0) {
         turn_discount(burst, &marks);
         ret = find_sources(burst, &marks);

@@ -23,8 +23,7 @@ void range_cuts_leave(struct range_cuts *cuts, uint64_t era)
     cuts->running[era % 2]--;
 }
 
-/* Whether every brick has every change that has ended, and has not restarted since. */
-static bool are_copies_equal(const struct replica_burst *burst)
+bool burst_has_equal_copies(const struct replica_burst *burst)
 {
     const struct cluster *cluster = &burst->rep->cluster;
     const brick_set current = burst->sources | ~cluster->data_bricks;
@@ -58,7 +57,7 @@ struct cut_step range_cuts_begin(struct replica_burst *burst, const struct dict 
 
     if (atomic_exchange(&cuts->is_taken, true))
         return step;
-    if (are_copies_equal(burst))
+    if (burst_has_equal_copies(burst))
         step.is_taken = cuts->open ? cuts->running[(cuts->era - 1) % 2] == 0
                                    : cut_prepare(burst, xdata, &step);
     cuts->is_taken = step.is_taken;
@@ -72,7 +71,7 @@ void range_cuts_end(struct replica_burst *burst, struct cut_step *step, brick_se
     if (!step->is_taken)
         return;
     dict_unref(TAKE(step->xdata));
-    if (done == burst->rep->cluster.all && are_copies_equal(burst)) {
+    if (done == burst->rep->cluster.all && burst_has_equal_copies(burst)) {
         cuts->settled = cuts->open;
         cuts->open = step->id;
     }

@@ -52,11 +52,21 @@ static int replicate_readdir(struct replicate *rep, struct call *call, enum fop 
     return cluster_readdir(&rep->cluster, call, op, args, reply);
 }
 
+static int replicate_fstat(struct replicate *rep, struct call *call, enum fop op, const void *args,
+                           void *reply)
+{
+    const struct fstat_args *in = args;
+
+    if (dict_get(in->xdata, EXPECTS_WRITE_KEY))
+        warm_open_ahead(rep, in->fd->inode);
+    return replicate_stat(rep, call, op, args, reply);
+}
+
 /* ICREATE, NAMELINK and PUT have no handler; no frontend sends them. */
 static replicate_fn *const handlers[FOP_COUNT] = {
     [FOP_LOOKUP] = replicate_lookup,
     [FOP_STAT] = replicate_stat,
-    [FOP_FSTAT] = replicate_stat,
+    [FOP_FSTAT] = replicate_fstat,
     [FOP_STATFS] = replicate_statfs,
     [FOP_OPEN] = replicate_open,
     [FOP_OPENDIR] = replicate_opendir,
@@ -137,6 +147,10 @@ static bool yield_to_contender(struct replicate *rep, const struct upcall *upcal
 {
     size_t length = strlen(rep->cluster.xl->name);
 
+    if (upcall->contention && strcmp(upcall->domain, WARM_KEY) == 0) {
+        bursts_warm_recall(&rep->cluster);
+        return true;
+    }
     if (!upcall->contention || strncmp(upcall->domain, rep->cluster.xl->name, length) != 0)
         return false;
     bool is_metadata = strcmp(upcall->domain + length, METADATA_DOMAIN_SUFFIX) == 0;
@@ -188,6 +202,7 @@ static void replicate_fini(struct xlator *xl)
     for (size_t i = 0; i < ARRAY_SIZE(rep->pending_key); i++)
         free(rep->pending_key[i]);
     fmutex_fini(&rep->reading);
+    fmutex_fini(&rep->committing);
     cluster_fini(&rep->cluster);
 }
 
@@ -196,6 +211,7 @@ static int replicate_init(struct xlator *xl)
     struct replicate *rep = xl->state;
 
     fmutex_init(&rep->reading);
+    fmutex_init(&rep->committing);
     int ret = cluster_init(&rep->cluster, xl, &replicate_cluster_ops);
     if (ret == 0)
         ret = replicate_read_layout(rep);

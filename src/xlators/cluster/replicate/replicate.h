@@ -47,11 +47,18 @@ struct replicate {
     _Atomic uint32_t has_compounds[REPLICAS_MAX]; /* by child: a connection that ran one */
     _Atomic uint32_t has_two_locks[REPLICAS_MAX]; /* by child: one that can take two locks */
     _Atomic uint32_t can_suspend[REPLICAS_MAX];   /* by child: one of COMPOUND_LEVEL_SUSPEND */
+    _Atomic uint32_t can_warm[REPLICAS_MAX];      /* by child: one of COMPOUND_LEVEL_WARM */
     _Atomic uint32_t choice_minutes;              /* choice.c; 0: the default */
     /* standing.c */
     struct fmutex reading;
     _Atomic uint64_t readings;
     _Atomic brick_set needed; /* suspect, and waiting for an administrator */
+
+    /* warm.c */
+    struct fmutex committing;
+    _Atomic uint64_t commits_begun;
+    uint64_t committed;           /* the latest that has succeeded; under `committing` */
+    _Atomic unsigned marks_ahead; /* on their way to the bricks */
 
     _Atomic brick_set awaited_holders; /* of unsynced changes; see unsynced_watch */
     _Atomic uint64_t blames;

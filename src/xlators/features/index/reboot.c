@@ -132,12 +132,35 @@ void index_note_reboot(struct xlator *xl)
         flags_set(xl);
 }
 
+struct commit {
+    int dir, ret;
+};
+
+static void commit_work(void *arg)
+{
+    struct commit *commit = arg;
+
+    commit->ret = env_commit_metadata(commit->dir);
+}
+
+/* Afterwards a reboot finds every mark. Without a journal it would have to write all data too. */
+static int marks_commit(const struct index *index)
+{
+    struct commit commit = { index->base_dir, -EOPNOTSUPP };
+
+    if (index->shares_journal)
+        hop(pool_data(), commit_work, &commit);
+    return commit.ret;
+}
+
 int index_ipc(struct xlator *xl, struct call *call, const struct ipc_args *in,
               struct ipc_reply *out)
 {
     struct index *index = xl->state;
     struct standing next;
 
+    if (in->op == COMMIT_MARKS)
+        return marks_commit(index);
     if (index->owes_reboot_flags && in->op == STANDING_SET &&
         standing_from_dict(in->xdata, &next) == 0 && next.state == STANDING_FILLED) {
         hop(pool_default(), flags_set, xl);

@@ -121,6 +121,7 @@ int locks_ask(struct xlator *xl, const char *what, const json_t *request, json_t
     struct clear clear;
     gfid_t gfid;
 
+    warm_observe(locks, what, request);
     if (strcmp(what, "clear-locks") != 0)
         return -EOPNOTSUPP;
     int ret = clear_parse(request, &clear);

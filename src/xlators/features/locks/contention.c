@@ -24,6 +24,8 @@ void contention_note_locked(struct locks *locks, struct held *held, const struct
     uint64_t *next_ns = wants_turn ? &held->next_turn_notice_ns : &held->next_notice_ns;
     uint64_t now_ns = env_now_ns();
 
+    if (held->kind == HELD_INODELK && held->start == 0)
+        held->is_contended = held->client->has_contended = true;
     if (!(locks->notifies_contention || held->is_suspended) || held_is_range(held) ||
         now_ns < *next_ns)
         return;
@@ -46,6 +48,26 @@ void contention_note_locked(struct locks *locks, struct held *held, const struct
     notice->next = locks->notices;
     locks->notices = notice;
     *next_ns = now_ns + (uint64_t)locks->contention_delay_s * NS_PER_S;
+}
+
+/* Without memory, the client learns of it at its next renewal. */
+void contention_recall_warm_locked(struct locks_client *lc)
+{
+    struct notice *notice = malloc(sizeof(*notice));
+
+    if (!notice)
+        return;
+    notice->holder = lc->identity;
+    notice->upcall = (struct upcall){
+        .gfid = gfid_root,
+        .contention = CONTENTION_INODELK,
+        .domain = WARM_KEY,
+        .name = "",
+        .clients = &notice->holder,
+        .client_count = 1,
+    };
+    notice->next = lc->locks->notices;
+    lc->locks->notices = notice;
 }
 
 void contention_send(struct xlator *xl, struct notice *notices)

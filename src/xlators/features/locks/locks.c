@@ -495,6 +495,7 @@ static int locks_fsetxattr(struct xlator *xl, struct call *call, const struct fs
 /* --- ends ------------------------------------------------------------------------------------ */
 static void client_leaves_locked(struct locks *locks, struct locks_client *lc)
 {
+    warm_charge_locked(lc, 0);
     lc->gone = true;
     locks->silent_clients -= lc->is_silent;
     lc->is_silent = false;
@@ -533,6 +534,7 @@ static void locks_client_disconnected(struct xlator *xl, struct client *client)
     if (!lc)
         return;
     LOCKS_HOLD(locks);
+    warm_charge_locked(lc, 0);
     client_yields_locked(locks, lc);
     for (struct held *held = TAILQ_FIRST(&lc->all), *next; held; held = next) {
         next = TAILQ_NEXT(held, in_client);
@@ -700,6 +702,7 @@ static void locks_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "lost-by-silent-clients", "%lu", (unsigned long)locks->lost);
     HOLD(&locks->mutex);
     dump_value(dump, "held-bytes", "%lu", (unsigned long)locks->held_bytes);
+    dump_value(dump, "warm-weight", "%u", locks->warm.weight);
     dump_value(dump, "waiting", "%u", locks->waits);
     dump_value(dump, "waiting-for-journal", "%u", locks->postponed_count);
     dump_value(dump, "silent-clients", "%u", locks->silent_clients);

@@ -42,6 +42,7 @@ struct held {
     enum held_mode mode;
     enum suspend_mode suspend;   /* of its request */
     bool is_suspended;           /* it blocks only requests with SUSPEND_NONE */
+    bool is_contended;           /* and its client has not polled since (warm.c) */
     int sync_error;              /* that another client got meanwhile; for its next FSYNC */
     struct locks_client *client;
     const struct locks_client *asked_by; /* before a handover; only for comparison */
@@ -87,6 +88,9 @@ struct locks_client { /* in the client's slot */
     uint32_t lost_fds;           /* open files of it whose locks went to others */
     uint64_t loss;               /* the latest one for which its open files were looked through */
     struct holder *holder;       /* journal.c; NULL: it cannot reclaim */
+    uint32_t warm_weight;        /* what it may keep, or has yet to end (warm.c) */
+    LIST_ENTRY(locks_client) in_warm; /* while that is not 0 */
+    bool has_contended;          /* one of its locks may have is_contended */
     bool gone, is_silent;
     bool is_vague;               /* a genuine one, which does not tell flock's from fcntl's */
 };
@@ -123,12 +127,19 @@ struct proxied { /* proxied.c */
     bool has_disk, is_unread, is_running, is_stopping, is_failing;
 };
 
+struct warm_allowances { /* warm.c */
+    LIST_HEAD(, locks_client) clients;
+    uint32_t weight;           /* their sum */
+    uint64_t refuses_until_ns; /* after a recall */
+};
+
 struct locks {
     struct xlator *xl;
     pthread_mutex_t mutex; /* over everything above and below, of this brick */
     struct locks_client internal; /* calls without a client */
     struct journal journal;
     struct proxied proxied;
+    struct warm_allowances warm;
     struct held_list postponed;
     uint32_t postponed_count, waits, silent_clients;
     uint64_t held_bytes;          /* of all clients */
@@ -217,7 +228,16 @@ void closing_await(struct xlator *xl, const struct call *call, const struct held
 
 /* contention.c: queues a notice for the holder; sends and frees a list of them. */
 void contention_note_locked(struct locks *locks, struct held *held, const struct held *want) nowait;
+void contention_recall_warm_locked(struct locks_client *lc) nowait;
 void contention_send(struct xlator *xl, struct notice *notices) nowait;
+
+/* warm.c */
+int warm_renew(struct xlator *xl, const struct call *call, const struct dict *request,
+               struct dict **ret_reply);
+/* Sets the client's share of the brick's limit; 0 when its connection has ended. */
+void warm_charge_locked(struct locks_client *lc, uint32_t weight) nowait;
+/* Before a snapshot or a planned stop, has the clients end their warm bursts. */
+void warm_observe(struct locks *locks, const char *what, const struct json_t *request);
 
 /* suspend.c */
 enum suspend_mode suspend_mode_of(const struct dict *xdata) nowait;

@@ -37,6 +37,8 @@ int locks_ipc(struct xlator *xl, struct call *call, const struct ipc_args *in,
     struct locks *locks = xl->state;
     gfid_t gfid;
 
+    if (in->op == WARM_RENEW)
+        return warm_renew(xl, call, in->xdata, &out->xdata);
     if (in->op != MIGRATION_TRACK && in->op != MIGRATION_FREEZE)
         return fop_ipc(first_child(xl), call, in, out);
     if (dict_get_gfid(in->xdata, MIGRATION_GFID_KEY, &gfid) < 0)

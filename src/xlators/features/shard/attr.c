@@ -130,6 +130,7 @@ static struct shard_file *file_get(struct xlator *xl, struct inode *inode, uint6
     fmutex_init(&file->syncing);
     fmutex_init(&file->storing);
     TAILQ_INIT(&file->dirty);
+    TAILQ_INIT(&file->warm);
     struct shard_file *stored = slot_add(&inode->slots, xl, file);
     if (stored != file)
         shard_forget(xl, inode, file);

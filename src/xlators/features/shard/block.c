@@ -32,7 +32,7 @@ static int block_compare(const void *left, const void *right)
     return (a->index > b->index) - (a->index < b->index);
 }
 
-static struct shard_block *block_find_locked(struct shard_file *file, uint64_t index)
+struct shard_block *shard_block_find_locked(struct shard_file *file, uint64_t index)
 {
     const struct shard_block key = { .index = index };
     struct shard_block **found = tfind(&key, &file->blocks, block_compare);
@@ -62,6 +62,7 @@ static struct shard_block *block_add_locked(struct shard_op *op, uint64_t index,
 static void block_drop_locked(struct shard *shard, struct shard_block *block,
                               struct shard_blocks *dropped)
 {
+    shard_cool_block_locked(block);
     tdelete(block, &block->file->blocks, block_compare);
     if (block->is_dirty)
         TAILQ_REMOVE(&block->file->dirty, block, in_dirty);
@@ -101,7 +102,7 @@ static void block_forget_stale(struct shard_op *op, uint64_t index, const struct
 {
     DROPPED(dropped);
     HOLD(&op->shard->mutex);
-    struct shard_block *block = block_find_locked(op->file, index);
+    struct shard_block *block = shard_block_find_locked(op->file, index);
     if (!block || block->fd->inode != fd->inode)
         return;
     if (block->is_dirty)
@@ -113,7 +114,7 @@ static void block_forget_stale(struct shard_op *op, uint64_t index, const struct
 int shard_block_remember(struct shard_op *op, uint64_t index, struct fd *fd, bool is_dirty)
 {
     HOLD(&op->shard->mutex);
-    struct shard_block *block = block_find_locked(op->file, index);
+    struct shard_block *block = shard_block_find_locked(op->file, index);
     if (!block)
         block = block_add_locked(op, index, fd);
     if (!block)
@@ -157,7 +158,7 @@ static void cache_trim(const struct shard_op *op)
 struct fd *shard_block_cached(struct shard_op *op, uint64_t index)
 {
     HOLD(&op->shard->mutex);
-    struct shard_block *block = block_find_locked(op->file, index);
+    struct shard_block *block = shard_block_find_locked(op->file, index);
     if (!block)
         return NULL;
     TAILQ_REMOVE(&op->shard->lru, block, in_lru);
@@ -206,6 +207,8 @@ static int block_create(struct shard_op *op, struct inode *dir, uint64_t index, 
     if (ret == 0 && base.nlink == 0)
         ret = marker_extend(op, index, &base);
     ret = ret ?: shard_block_announce(op, index);
+    if (ret == 0 && shard_redundancy(op->xl) == CHILDREN_HOLD_COPIES)
+        ret = dict_set_int(xdata, EXPECTS_WRITE_KEY, 1);
     if (ret < 0)
         return ret;
     in.mode = S_IFREG | SHARD_BLOCK_MODE;
@@ -252,6 +255,11 @@ static int block_open(struct shard_op *op, uint64_t index, bool create, struct f
     return *ret_fd ? 0 : block_resolve(op, index, true, ret_fd);
 }
 
+int shard_block_open(struct shard_op *op, uint64_t index, struct fd **ret_fd)
+{
+    return block_open(op, index, false, ret_fd);
+}
+
 /* The next fsync must reach the block. If it cannot be remembered, it is synced now. */
 static int block_changed(struct shard_op *op, uint64_t index, struct fd *fd)
 {
@@ -267,6 +275,8 @@ static int request_send(struct shard_op *op, const struct shard_request *request
 
     if (is_change)
         shard_note_begin(op);
+    if (op->warms && request->fop == FOP_WRITEV)
+        shard_warm_block(op, request->index, request->args);
     *request->fd = fd;
     int ret = is_change && fd->anonymous
                   ? shard_fenced(op, shard_forward, request->fop, request->args, request->reply)

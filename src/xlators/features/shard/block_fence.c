@@ -30,13 +30,14 @@ int shard_lk(struct xlator *xl, struct call *call, const struct lk_args *in, str
             return ret;
         op.file->was_locked = true;
     }
+    if (in->lock.type == RANGE_UNLOCK) /* as QEMU does when it hands the image to another host */
+        shard_cool_file(xl, in->fd->inode);
     return fop_lk(first_child(xl), call, in, out);
 }
 
 void shard_release(struct xlator *xl, struct fd *fd, void *state)
 {
-    (void)xl;
-    (void)fd;
+    shard_cool_file(xl, fd->inode);
     free(state);
 }
 
@@ -45,23 +46,28 @@ void shard_fence_begin(struct shard_op *op, struct fd *fd)
     op->fenced = fd && !fd->anonymous && op->file->was_locked ? fd : NULL;
 }
 
-static struct fence *fence_of(struct shard_op *op)
+static struct fence *fence_of(struct xlator *xl, struct fd *fd)
 {
-    struct fence *fence = slot_get(&op->fenced->slots, op->xl);
+    struct fence *fence = slot_get(&fd->slots, xl);
     struct fence *fresh = fence ? NULL : calloc(1, sizeof(*fresh));
 
     if (!fresh)
         return fence;
-    fence = slot_add(&op->fenced->slots, op->xl, fresh);
+    fence = slot_add(&fd->slots, xl, fresh);
     if (fence != fresh)
         free(fresh);
     return fence;
 }
 
+bool shard_watch_release(struct xlator *xl, struct fd *fd)
+{
+    return fence_of(xl, fd) != NULL;
+}
+
 /* Gives the time of a recent check. */
 static int fence_verify(struct shard_op *op, uint64_t *ret_checked_ns)
 {
-    struct fence *fence = fence_of(op);
+    struct fence *fence = fence_of(op->xl, op->fenced);
     uint64_t now_ns = env_now_ns();
 
     if (!fence)

@@ -18,6 +18,7 @@ xlator_sources += files(
     'survey.c',
     'sync.c',
     'truncate.c',
+    'warm.c',
     'worker.c',
     'write.c',
 )

@@ -317,6 +317,9 @@ static int shard_init(struct xlator *xl)
     shard->protector = (struct shard_worker){ .xl = xl,
                                               .name = "shard-protect",
                                               .run = shard_protect };
+    shard->opener = (struct shard_worker){ .xl = xl,
+                                           .name = "shard-ahead",
+                                           .run = shard_open_ahead };
     return 0;
 }
 

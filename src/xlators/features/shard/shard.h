@@ -17,6 +17,7 @@
 enum {
     SHARD_NAME_SIZE = UUID_TEXT_SIZE + 21, /* "<gfid>.<index>" */
     SHARD_REACH_UNIT = 4096,  /* the remainder of a reach counts the removals of leftovers */
+    SHARD_STREAMS_MAX = 16,   /* that wait for their next blocks to be opened */
     SHARD_TRIES_MAX = 4,      /* after a stale block or a lost connection */
     SHARD_LOCK_TRIES_MAX = 8, /* of an append or truncate that loses its lock */
 };
@@ -45,10 +46,12 @@ struct shard_layout {
 struct shard_block {
     uint64_t index;
     struct shard_file *file;
-    struct fd *fd;  /* anonymous */
-    bool is_dirty;  /* written since its last fsync began */
-    uint64_t boots; /* shard_boots when it became dirty */
-    TAILQ_ENTRY(shard_block) in_lru, in_dirty;
+    struct fd *fd;      /* anonymous */
+    bool is_dirty;      /* written since its last fsync began */
+    uint64_t boots;     /* shard_boots when it became dirty */
+    uint64_t warmed_ns; /* its latest write or opening ahead; 0: it is not in file->warm */
+    uint64_t streamed;  /* bytes written since it last counted as part of a stream */
+    TAILQ_ENTRY(shard_block) in_lru, in_dirty, in_warm;
 };
 TAILQ_HEAD(shard_blocks, shard_block);
 
@@ -91,7 +94,8 @@ struct shard_file {
     bool is_queued;
     TAILQ_ENTRY(shard_file) in_queue;
     void *blocks; /* tsearch(3) tree, by index */
-    struct shard_blocks dirty;
+    struct shard_blocks dirty, warm;
+    uint64_t base_streamed; /* as shard_block.streamed */
 };
 
 /* An operation in progress. Blocks belong to root, whoever owns the file. */
@@ -108,6 +112,7 @@ struct shard_op {
     uint64_t held_ns;           /* when it had older writers delayed; 0: it does not need that */
     unsigned misses;            /* blocks in a row that it has not found */
     bool is_background;
+    bool warms; /* it writes to an open image */
 };
 
 /* A fiber that exists only while it has work. */
@@ -138,7 +143,12 @@ struct shard {
     struct shard_blocks lru; /* oldest first */
     int64_t block_count;
     TAILQ_HEAD(, shard_file) queue; /* with attributes to store; holds their inodes */
-    struct shard_worker storer, deleter, protector;
+    struct shard_stream {
+        gfid_t file;
+        uint64_t next; /* the first block to open */
+    } streams[SHARD_STREAMS_MAX];
+    unsigned stream_count;
+    struct shard_worker storer, deleter, protector, opener;
 };
 
 static inline bool shard_is_gone(int ret)
@@ -166,6 +176,14 @@ static inline uint64_t shard_reach_to(const struct shard_layout *layout, uint64_
 {
     return (offset + SHARD_REACH_UNIT - 1) / SHARD_REACH_UNIT * SHARD_REACH_UNIT +
            layout->reach % SHARD_REACH_UNIT;
+}
+
+/* What the bricks of one subvolume have of each block. */
+static inline enum children_hold shard_redundancy(const struct xlator *xl)
+{
+    while (xl->child_count > 0 && xl->type->children_hold == CHILDREN_HOLD_OTHER)
+        xl = first_child(xl);
+    return xl->type->children_hold;
 }
 
 /* A file has fewer than 2^31 blocks: 8 PiB with the smallest ones. */
@@ -273,8 +291,21 @@ must_check int shard_block_remember(struct shard_op *op, uint64_t index, struct 
                                     bool is_dirty);
 /* A reference, or NULL. */
 struct fd *shard_block_cached(struct shard_op *op, uint64_t index) nowait;
+/* A reference to a block that exists. -ENOENT: it is a hole. */
+must_check int shard_block_open(struct shard_op *op, uint64_t index, struct fd **ret_fd);
+struct shard_block *shard_block_find_locked(struct shard_file *file, uint64_t index) nowait;
 /* Drops cached blocks from that index on. file NULL: of all files. */
 void shard_blocks_forget(struct shard *shard, const struct shard_file *file, uint64_t first);
+
+/* warm.c */
+/* Before a write through that descriptor. Sets op->warms. */
+void shard_warm_begin(struct shard_op *op, struct fd *fd) nowait;
+/* Before a block gets that write. */
+void shard_warm_block(struct shard_op *op, uint64_t index, const struct writev_args *in) nowait;
+/* Their bursts then end like any others. */
+void shard_cool_block_locked(struct shard_block *block) nowait;
+void shard_cool_file(struct xlator *xl, struct inode *inode) nowait;
+bool shard_open_ahead(struct shard_op *op);
 
 /* sync.c */
 /* Syncs dirty blocks so that they can be evicted. A failure is kept for the next fsync. */
@@ -373,6 +404,8 @@ fop_readdirp_fn shard_readdirp;
 
 /* block_fence.c */
 fop_lk_fn shard_lk;
+/* Makes shard_release see the end of that descriptor. false: no memory. */
+bool shard_watch_release(struct xlator *xl, struct fd *fd) nowait;
 void shard_release(struct xlator *xl, struct fd *fd, void *state);
 /* The operation changes op->file through fd, which may be NULL. */
 void shard_fence_begin(struct shard_op *op, struct fd *fd) nowait;

@@ -77,6 +77,7 @@ void shard_workers_stop(struct shard *shard)
     HOLD(&shard->mutex);
     shard->is_stopping = true;
     fcond_wake_all(&shard->changed);
-    while (shard->storer.is_running || shard->deleter.is_running || shard->protector.is_running)
+    while (shard->storer.is_running || shard->deleter.is_running || shard->protector.is_running ||
+           shard->opener.is_running)
         fcond_wait(&shard->changed, &shard->mutex, "shard's background work");
 }

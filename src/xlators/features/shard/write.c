@@ -207,9 +207,7 @@ static int change_confine(struct shard_op *op, struct change *change, uint64_t s
 /* Dispersed sets take no cache leases, so nothing tells of another client's truncate. */
 static bool lacks_recalls(const struct xlator *xl)
 {
-    while (xl->child_count > 0 && xl->type->children_hold == CHILDREN_HOLD_OTHER)
-        xl = first_child(xl);
-    return xl->type->children_hold == CHILDREN_HOLD_FRAGMENTS;
+    return shard_redundancy(xl) == CHILDREN_HOLD_FRAGMENTS;
 }
 
 static int change_prepare(struct shard_op *op, struct change *change, struct iatt *pre)
@@ -377,6 +375,8 @@ int shard_write(struct shard_op *op, enum fop fop, const void *args, void *reply
     AUTO(fd) fd = opened->flags & O_APPEND ? fd_anonymous(opened->inode) : fd_ref(opened);
     if (!fd)
         return -ENOMEM;
+    if (fop == FOP_WRITEV)
+        shard_warm_begin(op, opened);
     change.fop = fop;
     change.fd = fd;
     change.is_prepaid = dict_get_int(*fop_args_xdata(fop, args), QUOTA_PREPAY_KEY,

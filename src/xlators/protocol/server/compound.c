@@ -72,7 +72,7 @@ static int acknowledge(struct dict **xdata)
 {
     if (!*xdata)
         *xdata = dict_new();
-    return *xdata ? dict_set_int(*xdata, COMPOUND_DONE_KEY, COMPOUND_LEVEL_SUSPEND) : -ENOMEM;
+    return *xdata ? dict_set_int(*xdata, COMPOUND_DONE_KEY, COMPOUND_LEVEL_WARM) : -ENOMEM;
 }
 
 /* The client does not expect to hold the lock unless it sees the acknowledgement. */
@@ -208,13 +208,13 @@ static void lock_and_mark_created(struct compound *compound, struct create_reply
     (void)report_marks(compound, &mark, &out->xdata);
 }
 
-static struct inode *requested_inode(const struct create_args *in)
+static struct inode *requested_inode(const struct inode *parent, const struct dict *xdata)
 {
     gfid_t gfid;
 
-    if (!in->parent || dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0 || gfid_is_null(&gfid))
+    if (!parent || dict_get_gfid(xdata, "gfid-req", &gfid) < 0 || gfid_is_null(&gfid))
         return NULL;
-    return inode_get(in->parent->table, &gfid);
+    return inode_get(parent->table, &gfid);
 }
 
 /* Without the acknowledgement, the client sends the same changes as ordinary requests. */
@@ -257,7 +257,9 @@ static void store_content(struct compound *compound, struct call call, struct fd
 static int lock_create_and_mark(struct compound *compound, struct call *call,
                                 const struct create_args *in, struct create_reply *out)
 {
-    AUTO(inode) requested = may_carry_mark(compound, FOP_CREATE) ? requested_inode(in) : NULL;
+    AUTO(inode)
+    requested = may_carry_mark(compound, FOP_CREATE) ? requested_inode(in->parent, in->xdata)
+                                                     : NULL;
     MARK mark = { .is_for_new_file = true };
 
     compound->inode = requested;
@@ -273,6 +275,23 @@ static int lock_create_and_mark(struct compound *compound, struct call *call,
         (void)set_lock(compound, RANGE_UNLOCK); /* else it ends with the connection */
     if (ret >= 0 && (compound->inode = in->fd->inode))
         lock_and_mark_created(compound, out);
+    return ret;
+}
+
+/* Without the acknowledgement, the client locks the new file itself. */
+static int lock_mknod_and_mark(struct compound *compound, struct call *call,
+                               const struct mknod_args *in, struct mknod_reply *out)
+{
+    AUTO(inode) requested = S_ISREG(in->mode) ? requested_inode(in->parent, in->xdata) : NULL;
+    MARK mark = { .is_for_new_file = true };
+
+    compound->inode = requested;
+    const bool is_locked = requested && lock_embedded(compound, &mark) >= 0;
+    const int ret = compound->step(compound->session, call, FOP_MKNOD, in, out);
+    if (!is_locked || unlock_on_failure(compound, ret) < 0)
+        return ret;
+    mark_separately(compound, &mark);
+    (void)report_marks(compound, &mark, &out->xdata);
     return ret;
 }
 
@@ -301,7 +320,7 @@ int compound_call(stage_fn *step, struct session *session, struct call *call, en
                   const void *args, void *reply)
 {
     if (op != FOP_XATTROP && op != FOP_CREATE && op != FOP_WRITEV && op != FOP_SETATTR &&
-        op != FOP_FSETATTR)
+        op != FOP_FSETATTR && op != FOP_MKNOD)
         return step(session, call, op, args, reply);
     struct dict *xdata = *fop_args_xdata(op, args);
     const char *lock = dict_get_str(xdata, COMPOUND_LOCK_KEY);
@@ -319,6 +338,8 @@ int compound_call(stage_fn *step, struct session *session, struct call *call, en
     };
     if (op == FOP_CREATE)
         return lock_create_and_mark(&compound, call, args, reply);
+    if (op == FOP_MKNOD)
+        return lock_mknod_and_mark(&compound, call, args, reply);
     if (op == FOP_XATTROP)
         return lock ? lock_and_mark(&compound, args, reply)
                     : mark_and_unlock(&compound, args, reply);

@@ -306,7 +306,7 @@ static enum request_kind kind_of(const struct session *session, enum fop op,
     case FOP_LEASE:
         return args->lease.lease.cmd == LEASE_SET ? CHANGES : UPKEEP;
     case FOP_IPC:
-        return args->ipc.op == SYNC_ALL ? UPKEEP : CHANGES;
+        return args->ipc.op == SYNC_ALL || args->ipc.op == WARM_RENEW ? UPKEEP : CHANGES;
     case FOP_SETACTIVELK:
         return CHANGES;
     default:
