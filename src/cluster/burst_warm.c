@@ -112,13 +112,16 @@ static bool round_begin(struct cluster *cluster, bool is_charged, struct demand 
 
 static void round_end(struct cluster *cluster, struct demand demand, unsigned granted)
 {
-    const uint64_t next_ns = env_now_ns() + (demand.held && !granted ? COOLING_NS : RENEW_NS);
+    const uint64_t next_ns = env_now_ns() + RENEW_NS;
+    const bool is_cooling = demand.held && !granted;
 
     HOLD(&cluster->mutex);
     allowance_spend_locked(cluster, granted);
     cluster->keeper.is_refused = granted < demand.wanted;
-    if (cluster->burst_count > 0 && !cluster->keeper.is_recalled)
-        (void)!fcond_wait_until(&cluster->keeper.wake, &cluster->mutex, "warm bursts", next_ns);
+    while (cluster->burst_count > 0 && !cluster->keeper.is_recalled && env_now_ns() < next_ns &&
+           (!is_cooling || demand_count_locked(cluster).held))
+        (void)!fcond_wait_until(&cluster->keeper.wake, &cluster->mutex, "warm bursts",
+                                is_cooling ? env_now_ns() + COOLING_NS : next_ns);
 }
 
 static void keep(void *cluster)
