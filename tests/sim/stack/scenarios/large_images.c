@@ -61,6 +61,7 @@ static void a_first_flush_does_not_grow_with_the_image(void)
     counting_begin();
     must(file_sync(file), "sync");
     at_most(requests_per_brick(), 25, "requests for each brick");
+    must(file_close(file), "close");
     boot_and_verify();
 }
 
