@@ -100,11 +100,13 @@ applications: deps-check
 	$(MAKE) build
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 tests/applications/healthy_pool.py
 
+WITHOUT_CEPH = --system mortar --system glusterfs
 bench: deps-soak
 	$(MAKE) build
-	set -e; for name in headline.py bench.py everyday_table.py "everyday_table.py --cluster" \
+	set -e; for name in "headline.py $(if $(wildcard /usr/bin/ceph-osd),,$(WITHOUT_CEPH))" \
+	    bench.py everyday_table.py "everyday_table.py --cluster" \
 	    latency.py qemu_table.py gfapi.py streams.py replicate.py heal.py heal_guest.py \
-	    distribute.py shard.py \
+	    distribute.py shard.py request_cost.py \
 	    disperse.py journal_services.py nfs_servers.py commands.py server_cpu.py \
 	    console_cost.py replica_streams.py copied_trees.py "copied_trees.py --round-trip-ms 1"; do \
 	    MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/$$name; done

@@ -17,11 +17,12 @@ def box(x: float, y: float, width: float, height: float, color: str) -> str:
 
 
 def draw(title: str, panels: dict[str, Panel], colors: dict[str, str]) -> str:
-    """All panels have the same rows, and each row has a value for every series in `colors`."""
+    """All panels have the same rows. A row has values for some of the series in `colors`."""
     rows, step = list(next(iter(panels.values()))), len(colors) * BAR + GAP
-    width, height = LABELS + len(panels) * PANEL, TOP + len(rows) * step
+    width = max(LABELS + len(panels) * PANEL, len(colors) * LEGEND)
+    height = TOP + len(rows) * step
     unit = (PANEL - 50) / max(1, *(row[series] for panel in panels.values()
-                                   for row in panel.values() for series in colors))
+                                   for row in panel.values() for series in row))
     parts = [box(0, 0, width, height, "white"),
              text(MARGIN, 24, title, 'font-size="15" font-weight="bold"')]
     for index, (series, color) in enumerate(colors.items()):
@@ -33,8 +34,8 @@ def draw(title: str, panels: dict[str, Panel], colors: dict[str, str]) -> str:
         parts += [text(x, TOP - 12, name, 'font-weight="bold"'),
                   box(x + unit, TOP - 4, 1, height - TOP - 4, "#bbb")]
         for line, row in enumerate(rows):
-            for index, (series, color) in enumerate(colors.items()):
-                y, value = TOP + line * step + index * BAR, panel[row][series]
+            for index, (series, value) in enumerate(panel[row].items()):
+                y, color = TOP + line * step + index * BAR, colors[series]
                 parts += [box(x, y, value * unit, BAR - 2, color),
                           text(x + value * unit + 4, y + 9, f"{value:.2f}", 'font-size="10"')]
     return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" '

@@ -1,184 +1,146 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""The headline tables and chart: direct I/O by a client on a server, relative to the local disk.
+"""The headline tables and chart: direct I/O on a VM image by a client on a server, relative to a
+local file on the same XFS file system.
 
-Mortar and GlusterFS each serve one brick with default options, and replica 3 with the options of
-Mortar's `group virt`. One brick is also measured without FUSE passthrough, as before Linux 6.9.
-Debian's GlusterFS has no NFS server. NFS writes are stable, and NFS reads come from the server's
-page cache. For latency, all access methods work at once, each on its own file at a fixed rate,
-first on a healthy volume and then while another server's brick is healed."""
+Mortar and GlusterFS serve replica 3 with the options of Mortar's `group virt`, and one brick with
+the defaults. Ceph RBD keeps three copies; it needs the packages ceph-mon and ceph-osd. Unless
+MORTAR_TEST_DIR is on XFS, a loop device is used, which takes four times --size plus 11 GiB."""
 import argparse
-import dataclasses
-import os
+import shutil
 import statistics
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 import bar_chart
-import systems
-from gluster_bench import cli, runner, suites
-from gluster_bench.target import FioOptions, Target, VolumePath
+import images
+from gluster_bench import runner, suites
+from gluster_bench.target import FioOptions, Target
 
-import harness  # isort: skip (systems extends the path)
-import healing  # isort: skip
-import nfs  # isort: skip
-import volumes  # isort: skip
+import harness  # isort: skip (images extends the path)
 
-ROOT = Path(__file__).resolve().parent.parent
-DEFAULTS = suites.Settings(size_mib=256, seconds=1, rounds=3)
-ONE_BRICK, VM_VOLUME, LOCAL = "One brick", "Replica 3, group virt", "Local"
-NO_PASSTHROUGH = "One brick, kernel-passthrough=off"
-VOLUME_NAMES = {ONE_BRICK: "one", NO_PASSTHROUGH: "plain", VM_VOLUME: "virt"}
-COLORS = {"FUSE": "#08519c", "libgfapi": "#4292c6", "NFS": "#9ecae1",
-          "GlusterFS FUSE": "#d94801", "GlusterFS libgfapi": "#fdae6b"}
-LATENCY_LOAD = {"rw": "randrw", "bs": "4k", "rate_iops": 200, "time_based": 1, "runtime": 2}
+LIMIT_S = 3600
+SYSTEMS = ("mortar", "glusterfs", "ceph")
+TITLES = {3: "Three copies", 1: "One brick"}
+LOCAL, NO_PASSTHROUGH, CEPH = "Local", "FUSE, no passthrough", "Ceph RBD"
+COLORS = {"FUSE": "#08519c", NO_PASSTHROUGH: "#9ecae1", "libgfapi": "#4292c6",
+          "GlusterFS FUSE": "#d94801", "GlusterFS libgfapi": "#fdae6b", CEPH: "#737373"}
+
+Rates = dict[str, list[float]]      # by load, for each round
 
 
-@dataclasses.dataclass
-class ServerTarget(Target):
-    prefix: tuple[str, ...] = ()
-
-    def run(self, argv: list[str], **env: str) -> str:
-        return super().run([*self.prefix, "env", "-C", self.directory, *argv], **env)
-
-    def fio(self, *jobs: FioOptions) -> list[dict[str, Any]]:
-        """The ramp covers taking over the previous client's locks, and obtaining leases."""
-        return super().fio(*(dict(job, ramp_time="100ms") for job in jobs))
+def loads(verb: str, size: int) -> dict[str, list[FioOptions]]:
+    part = size // len(suites.AIO_DEPTHS)
+    return {f"random {verb} 4 KiB, depth 8": [{"rw": "rand" + verb, "bs": "4k", "iodepth": 8}],
+            f"{verb} 128 KiB, 4 queues": [
+                {"rw": verb, "bs": "128k", "iodepth": depth, "offset": index * part, "size": part}
+                for index, depth in enumerate(suites.AIO_DEPTHS)],
+            f"{verb} 1 MiB, 1 job": [{"rw": verb, "bs": "1m"}]}
 
 
-def streams(pattern: str, settings: suites.Settings, target: Target) -> suites.Rows:
-    total = suites.aio(pattern, settings, target)[pattern + " aggrb"]
-    return {f"{pattern} 128 KiB, 4 queues": total}
+def run_load(disk: str, name: str, jobs: list[FioOptions], settings: suites.Settings,
+             target: Target) -> suites.Rows:
+    """The previous run may have left data in a brick's page cache. The ramp covers taking over
+    the previous client's locks."""
+    target.run(["sync", "-f", disk])
+    reports = target.fio(*({**job, **suites.duration(settings), "ramp_time": "100ms",
+                            "randrepeat": 0} for job in jobs))
+    return {name: suites.Sample(sum(suites.sample_of(report).rate for report in reports))}
 
 
-def cases(verb: str) -> list[suites.Case]:
-    """A guest's eight synchronous jobs reach the volume as one client's queue."""
-    return [suites.load("rand" + verb, "4k", depth=8, name=f"random {verb} 4 KiB, depth 8"),
-            partial(streams, verb), suites.load(verb, "1m", name=f"{verb} 1 MiB, 1 job")]
+def measure(site: images.Site, targets: list[Target]) -> dict[str, Rates]:
+    args = site.test.args
+    cases: list[suites.Case] = [partial(run_load, site.disk, *load) for verb in ("read", "write")
+                                for load in loads(verb, site.mib * images.MIB).items()]
+    table, = runner.run([suites.Suite("headline", "", cases)], targets,
+                        suites.Settings(site.mib, args.seconds, args.rounds))
+    site.test.require(not table.errors, f"every run succeeds: {table.errors}")
+    return {target: {load: [sample.rate for sample in row[target].values()]
+                     for load, row in table.rows.items()} for target in table.columns}
 
 
-def after_sync(case: suites.Case, settings: suites.Settings, target: Target) -> suites.Rows:
-    """The previous run may have left data in a brick's page cache."""
-    target.run(["sync", "-f", ".."])
-    return case(settings, target)
+def measure_system(site: images.Site, system: str, copies: int,
+                   beside: list[Target]) -> dict[str, Rates]:
+    if system == "ceph":
+        with site.ceph(CEPH) as image:
+            return measure(site, [*beside, image.fill()])
+    with site.volume(system, copies, site.test.args.set):
+        maker = "" if system == "mortar" else "GlusterFS "
+        fuse = site.through_fuse(maker + "FUSE", site.pool[0]).fill()
+        plain = [site.through_fuse(NO_PASSTHROUGH, site.pool[0], "--kernel-passthrough=off")
+                 ] if (system, copies) == ("mortar", 1) else []
+        return measure(site, [*beside, fuse, *plain, site.through_gfapi(maker + "libgfapi", fuse)])
 
 
-SUITE = suites.Suite("headline", "",
-                     [*cases("read"), *(partial(after_sync, case) for case in cases("write"))])
+def spread(values: list[float], digits: int) -> str:
+    return (f"{statistics.median(values):.{digits}f} "
+            f"({min(values):.{digits}f} to {max(values):.{digits}f})")
 
 
-def start(pool: Any, title: str) -> tuple[Any, list[Target]]:
-    """Returns a new volume and the ways to reach it."""
-    server, is_mortar = pool[0], pool.kind == "ours"
-    group = (ROOT / "packaging/groups/virt").read_text().split() if title == VM_VOLUME else []
-    options = dict(line.split("=", 1) for line in group + pool.test.args.set)
-    volume = healing.Replicas(pool, VOLUME_NAMES[title],
-                              "replica 3" if group else "distribute 1",
-                              options | (nfs.EXPORTED if is_mortar else {}), pool.kind)
-    args = ["--kernel-passthrough=off"] if is_mortar and title == NO_PASSTHROUGH else []
-    volume.mounts.append(pool.mount(volume.name, pool.kind, on=server, args=args))
-    system = "" if is_mortar else "GlusterFS "
-    local = ServerTarget(LOCAL, pool.dir, harness.build_dir() + "/bench",
-                         prefix=tuple(server.prefix))
-    fuse = dataclasses.replace(local, name=system + "FUSE", directory=volume.mounts[-1].dir)
-    api = dataclasses.replace(fuse, name=system + "libgfapi", env=volumes.environment(pool.kind),
-                              remote=VolumePath(server.name, volume.name, ""))
-    targets: list[Target] = [local, fuse, api]
-    if is_mortar:
-        nfs.await_program(server, "mountd")
-        targets.append(dataclasses.replace(api, name="NFS", preload=("nfs-preload.so",)))
-    return volume, targets
+def relative(rates: Rates, local: Rates) -> Rates:
+    """One baseline serves all, so that a system cannot gain by slowing the local runs."""
+    ratios = {load: [rate / statistics.median(local[load]) for rate in rounds]
+              for load, rounds in rates.items()}
+    return ratios | {"geometric mean": [*map(statistics.geometric_mean, zip(*ratios.values()))]}
 
 
-def relative_speeds(tables: dict[str, list[runner.Table]]) -> dict[str, bar_chart.Panel]:
-    """One baseline serves all volumes, so that a system cannot gain by slowing the local runs."""
-    every = [table for own in tables.values() for table in own]
-    local = {row: statistics.median(one.rate for table in every
-                                    for one in table.samples(row, LOCAL))
-             for row in every[0].rows}
-    return {title: {row: {LOCAL: rate} | {column: table.median(row, column).rate / rate
-                                          for table in own for column in table.columns[1:]}
-                    for row, rate in local.items()} for title, own in tables.items()}
+def print_table(title: str, local: Rates, ratios: dict[str, Rates]) -> None:
+    print(f"\n| {title} | {' | '.join(local)} | geometric mean |")
+    print("|---" * (len(local) + 2) + "|")
+    print(f"| {LOCAL}, MB/s | {' | '.join(spread(rounds, 0) for rounds in local.values())} | |")
+    for target, row in ratios.items():
+        print(f"| {target} | {' | '.join(spread(rounds, 3) for rounds in row.values())} |")
 
 
-def add_latencies(targets: list[Target], settings: suites.Settings, state: str,
-                  panel: bar_chart.Panel) -> None:
-    def measure(target: Target, depth: int) -> dict[str, Any]:
-        file = suites.data_file(settings, target, f"aio-{depth}", len(suites.AIO_DEPTHS))
-        return target.fio({**file, **LATENCY_LOAD})[0]
-
-    with ThreadPoolExecutor(len(targets)) as threads:
-        for target, job in zip(targets, threads.map(measure, targets, suites.AIO_DEPTHS)):
-            for verb in "read", "write":
-                panel.setdefault(f"{state}: {verb}", {}).setdefault(
-                    target.name, job[verb]["clat_ns"]["percentile"]["99.000000"] / 1e6)
-
-
-def stored_mib(test: Any, brick: Any) -> int:
-    return int(test.run(["du", "-sm", brick.dir], ok=None).text.splitlines()[-1].split()[0])
-
-
-def start_heal(test: Any, volume: Any) -> int:
-    """Returns once data is arriving at the last brick, with the MiB that it will hold."""
-    before = stored_mib(test, volume.bricks[-1])
-    volume.command("heal", "disable")
-    with volume.outage(-1), open(volume.dir + "/missed", "wb", buffering=0) as file:
-        file.writelines([os.urandom(suites.MIB)] * test.args.heal_mib)
-        os.fsync(file.fileno())
-    volume.command("heal", "enable")
-    test.await_true(lambda: stored_mib(test, volume.bricks[-1]) > before + 4, "the heal begins")
-    return before + int(test.args.heal_mib)
-
-
-def print_table(title: str, local_unit: str, digits: int, panel: bar_chart.Panel) -> None:
-    print(f"\n| {title} | {LOCAL}{local_unit} | {' | '.join(COLORS)} |")
-    print("|---" * (len(COLORS) + 2) + "|")
-    for row, values in panel.items():
-        local = f"{values[LOCAL]:.{digits}f}" if LOCAL in values else ""
-        print(f"| {row} | {local} | {' | '.join(f'{values[name]:.2f}' for name in COLORS)} |")
+def report(site: images.Site, local: Rates, tables: dict[str, dict[str, Rates]]) -> None:
+    args = site.test.args
+    print(f"\nMedians and ranges of {args.rounds} rounds of {args.seconds:g} s, with images of "
+          f"{site.mib} MiB on {site.storage}.")
+    for title, table in tables.items():
+        print_table(title, local, table)
+    if CEPH in tables.get(TITLES[3], {}):
+        print("\nCeph makes every write durable, which the others do at a flush. Sharing a few "
+              "cores with the client also hurts it more.")
+    args.chart.write_text(bar_chart.draw(
+        "Direct I/O on a server, relative to one local file (all copies share its disk)",
+        {title: {load: {target: statistics.median(row[load]) for target, row in table.items()}
+                 for load in local} for title, table in tables.items()}, COLORS))
 
 
 def story(test: Any) -> None:
-    settings = cli.settings_of(test.args, DEFAULTS)
-    pool = systems.new_pool(test, ["replica 3"])
-    tables: dict[str, list[runner.Table]] = {title: [] for title in VOLUME_NAMES}
-    latencies: bar_chart.Panel = {}
-    for system in "mortar", "glusterfs":
-        pool.restart_as(systems.KINDS[system])
-        nfs.start_rpcbind(pool[0])
-        for title, own in tables.items():
-            with test.step(f"{system}: {title}", systems.LIMIT_S):
-                volume, targets = start(pool, title)
-                own += runner.run([SUITE], targets, settings)
-                test.require(not own[-1].errors, f"every run succeeds: {own[-1].errors}")
-                add_latencies(targets, settings, title, latencies)
-                if title == VM_VOLUME:
-                    healed_mib = start_heal(test, volume)
-                    add_latencies(targets, settings, "During a heal", latencies)
-                    test.check(stored_mib(test, volume.bricks[-1]) < healed_mib,
-                               "the heal outlasts the measurement; otherwise raise --heal-mib")
-                for mount in volume.mounts:
-                    mount.umount()
-    for server in pool.servers:
-        server.kill()
-    speeds = relative_speeds(tables)
-    for title, panel in speeds.items():
-        means = {name: statistics.geometric_mean(row[name] for row in panel.values())
-                 for name in COLORS}
-        print_table(title, ", MB/s", 0, panel | {"geometric mean": means})
-    print_table("99th percentile of 4 KiB, ms", "", 2, latencies)
-    test.args.chart.write_text(bar_chart.draw(
-        "Direct I/O on a server, relative to one local file (all replicas share its disk)",
-        {title: speeds[title] for title in (ONE_BRICK, VM_VOLUME)}, COLORS))
+    args, local = test.args, Rates()
+    tables: dict[str, dict[str, Rates]] = {}
+    plan = [(copies, system) for copies in args.copies or TITLES
+            for system in args.system or SYSTEMS if (copies, system) != (1, "ceph")]
+    with test.step("set up", LIMIT_S):
+        test.require(plan, "Ceph is measured only with three copies")
+        test.require(args.size >= 4 and args.rounds >= 1 and args.seconds >= 0.01,
+                     "the minimum is --size 4 --rounds 1 --seconds 0.01")
+        test.require((3, "ceph") not in plan or shutil.which("ceph-osd"),
+                     "ceph-mon and ceph-osd are installed; or choose with --system")
+        site = images.Site(test, args.size)
+        file = site.image(LOCAL, site.disk, site.pool[0]).fill()
+    try:
+        for copies, system in plan:
+            with test.step(f"{TITLES[copies]}: {system}", LIMIT_S):
+                rates = measure_system(site, system, copies, [] if local else [file])
+                local = rates.pop(LOCAL, local)
+                tables.setdefault(TITLES[copies], {}).update(
+                    (target, relative(own, local)) for target, own in rates.items())
+    finally:
+        if tables:
+            report(site, local, tables)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    cli.add_settings(parser)
+    parser.add_argument("--size", type=int, default=4096, metavar="MIB", help="of each image")
+    parser.add_argument("--seconds", type=float, default=3, help="length of each run")
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--system", action="append", choices=SYSTEMS, help="default: all")
+    parser.add_argument("--copies", action="append", type=int, choices=TITLES, help="default: both")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE")
-    parser.add_argument("--heal-mib", type=int, default=1536, help="what the brick has missed")
-    parser.add_argument("--chart", type=Path, default=ROOT / "docs/headline.svg")
+    parser.add_argument("--chart", type=Path, default=images.ROOT / "docs/headline.svg")
 
 
 if __name__ == "__main__":
