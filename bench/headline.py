@@ -109,7 +109,8 @@ def report(site: images.Site, local: Rates, tables: dict[str, dict[str, Rates]])
 
 
 def story(test: Any) -> None:
-    args, local = test.args, Rates()
+    args = test.args
+    local: Rates = {}
     tables: dict[str, dict[str, Rates]] = {}
     plan = [(copies, system) for copies in args.copies or TITLES
             for system in args.system or SYSTEMS if (copies, system) != (1, "ceph")]

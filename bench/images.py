@@ -152,4 +152,4 @@ class Site:
             done = subprocess.run([*server.prefix, "sh", "-efc", CEPH_START.format(**values)],
                                   env=os.environ | env, stdout=out, stderr=out, check=False)
             self.test.require(done.returncode == 0, f"Ceph starts: {log.read_bytes()[-500:]!r}")
-            yield RbdImage(**vars(self.image(name, home, server)) | {"env": env})
+            yield dataclasses.replace(RbdImage(**vars(self.image(name, home, server))), env=env)
