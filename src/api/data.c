@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Memory of the program is sent from where it is, and what is read lands there, unless it is in
- * more pieces than a payload has room for: then it is copied. */
+ * more pieces than a payload has room for, or goes to several bricks: then it is copied. */
 #include "api/data.h"
 
 #include <errno.h>
@@ -173,6 +173,17 @@ static long read_chunk(struct file *file, struct call *call, struct deed *deed,
     return ret;
 }
 
+/* Each replica or fragment is sent at another moment, and a guest may change a page meanwhile. */
+bool deed_needs_copy(const struct file *file, const struct deed *deed)
+{
+    const struct graph *graph = file->volume->graph;
+
+    for (uint32_t i = 0; deed->op == FOP_WRITEV && i < graph->count; i++)
+        if (graph->xlators[i]->type->children_hold != CHILDREN_HOLD_OTHER)
+            return true;
+    return false;
+}
+
 static long write_chunk(struct file *file, struct call *call, struct deed *deed,
                         struct cursor *cursor, uint64_t done)
 {
@@ -183,7 +194,7 @@ static long write_chunk(struct file *file, struct call *call, struct deed *deed,
     struct writev_reply out = { 0 };
     long ret = 0;
 
-    if (deed->must_copy || !borrow(&ahead, bytes, &args.payload))
+    if (deed_needs_copy(file, deed) || !borrow(&ahead, bytes, &args.payload))
         ret = copy_in(&ahead, bytes, &args.payload); /* copy: it may change, or has many pieces */
     if (ret == 0)
         ret = fop_writev(file->top, call, &args, &out);

@@ -14,7 +14,6 @@ struct deed {
     int iov_count;
     uint64_t offset, size;    /* size: of what has no iov; of ftruncate: the new one */
     uint32_t flags;           /* fsync: datasync; fallocate: FALLOC_FL_*; WRITEV: O_SYNC, O_DSYNC */
-    bool must_copy;           /* WRITEV: read the memory only once, because it may change */
     struct iatt pre, post;    /* after a success; READV has no pre */
     bool is_at_end;           /* READV: nothing follows what was read */
 };
@@ -23,5 +22,7 @@ struct deed {
 must_check int deed_check(const struct file *file, const struct deed *deed) nowait;
 /* A count of bytes, or 0; or -errno. */
 must_check long deed_do(struct file *file, struct call *call, struct deed *deed);
+/* Inside the gate: whether it is a write whose memory must be read only once. */
+bool deed_needs_copy(const struct file *file, const struct deed *deed) nowait;
 /* Whether a buffer is NULL that has a length. */
 bool deed_lacks_memory(const struct deed *deed) nowait;

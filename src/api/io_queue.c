@@ -35,27 +35,18 @@ static void job_finish(struct io_job *job, long result)
         env_eventfd_signal(queue->wake_fd);
 }
 
-/* Replicas and fragments are each made from the memory at another moment. */
-static bool needs_copy(const struct graph *graph, const struct deed *deed)
-{
-    for (uint32_t i = 0; deed->op == FOP_WRITEV && i < graph->count; i++)
-        if (graph->xlators[i]->type->children_hold != CHILDREN_HOLD_OTHER)
-            return true;
-    return false;
-}
-
 static void job_run(void *arg)
 {
     struct io_job *job = arg;
     struct graph *graph = job->file->volume->graph;
-    struct deed *deed = &job->deed;
+    bool was_copied;
     long ret;
 
     graph_enter(graph);
     do { /* again if the volume got its first replica during the write */
-        deed->must_copy = needs_copy(graph, deed);
-        ret = deed_do(job->file, &job->call, deed);
-    } while (ret >= 0 && !deed->must_copy && needs_copy(graph, deed));
+        was_copied = deed_needs_copy(job->file, &job->deed);
+        ret = deed_do(job->file, &job->call, &job->deed);
+    } while (ret >= 0 && !was_copied && deed_needs_copy(job->file, &job->deed));
     graph_leave(graph);
     job_finish(job, ret);
 }
