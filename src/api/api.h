@@ -60,7 +60,8 @@ struct volume {                      /* what a glfs_t stands for */
     _Atomic unsigned locked_files;   /* open ones with has_locks */
 
     pthread_mutex_t mutex;           /* what follows */
-    struct fcond changed;
+    struct fcond changed, copy_ended;
+    uint64_t copied_bytes;           /* of the arena, for the running writes */
     _Atomic bool is_up;              /* read without it, too */
     bool was_down;
     int refusal;                     /* by a brick: -EACCES, or -EPROTO when TLS fails */

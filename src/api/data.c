@@ -17,6 +17,7 @@ enum {
     IOVS_MAX = 1 << 16,
     PIECE_BYTES = 1 << 20,   /* of a large transfer */
     PIECES_AT_ONCE = 4,
+    COPIED_BYTES_MAX = 32 << 20,
     DIRECT_BYTES = 4096,     /* any disk takes such pieces with O_DIRECT */
 };
 
@@ -184,6 +185,22 @@ bool deed_needs_copy(const struct file *file, const struct deed *deed)
     return false;
 }
 
+/* Copies must leave most of the arena free: a write needs more buffers before it can end. */
+static void copy_begin(struct volume *volume, uint32_t bytes)
+{
+    HOLD(&volume->mutex);
+    while (volume->copied_bytes >= COPIED_BYTES_MAX)
+        fcond_wait(&volume->copy_ended, &volume->mutex, "room for a write's copy");
+    volume->copied_bytes += buf_room(bytes);
+}
+
+static void copy_end(struct volume *volume, uint32_t bytes)
+{
+    HOLD(&volume->mutex);
+    volume->copied_bytes -= buf_room(bytes);
+    fcond_wake_all(&volume->copy_ended);
+}
+
 static long write_chunk(struct file *file, struct call *call, struct deed *deed,
                         struct cursor *cursor, uint64_t done)
 {
@@ -192,10 +209,13 @@ static long write_chunk(struct file *file, struct call *call, struct deed *deed,
                                 .flags = flags_of(file, deed->offset + done, bytes) | deed->flags };
     struct cursor ahead = *cursor;
     struct writev_reply out = { 0 };
+    const bool is_copied = deed_needs_copy(file, deed) || !borrow(&ahead, bytes, &args.payload);
     long ret = 0;
 
-    if (deed_needs_copy(file, deed) || !borrow(&ahead, bytes, &args.payload))
+    if (is_copied) {
+        copy_begin(file->volume, bytes);
         ret = copy_in(&ahead, bytes, &args.payload); /* copy: it may change, or has many pieces */
+    }
     if (ret == 0)
         ret = fop_writev(file->top, call, &args, &out);
     if (ret >= 0) {
@@ -204,6 +224,8 @@ static long write_chunk(struct file *file, struct call *call, struct deed *deed,
         deed->post = out.poststat;
     }
     payload_fini(&args.payload);
+    if (is_copied)
+        copy_end(file->volume, bytes);
     writev_reply_fini(&out);
     return ret;
 }

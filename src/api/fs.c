@@ -68,6 +68,7 @@ static struct volume *volume_new(const char *name)
         return NULL;
     pthread_mutex_init(&volume->mutex, NULL);
     fcond_init(&volume->changed);
+    fcond_init(&volume->copy_ended);
     volume->name = strdup(name);
     volume->servers = calloc(SERVERS_MAX, sizeof(*volume->servers));
     volume->overrides = calloc(OVERRIDES_MAX, sizeof(*volume->overrides));
