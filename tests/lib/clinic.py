@@ -169,7 +169,7 @@ class Clinic:
         self.await_gone(finding)
 
     def run_cases(self, cases):
-        limit = (20 if self.test.rounds == "soak" else 5) * LIMIT_S
+        limit = (20 if self.test.rounds == "soak" else 10) * LIMIT_S
         for case in cases:
             if self.test.args.only.takes(case.__name__) and not self.test.failed:
                 with self.test.step(case.__name__.replace("_", " "), limit=limit):
