@@ -48,7 +48,7 @@ struct replica_inode {
         missed_ctime_ns; /* they are healed once they have the data of this ctime; 0: unknown */
     unsigned dirty_kinds;
     unsigned read_checks; /* in progress */
-    uint64_t epoch, checked_ns, rechecked_ns, invalidated_ns;
+    uint64_t epoch, checked_ns, rechecked_ns, invalidated_ns, lease_retry_ns;
     uint64_t cache_lease_until_ns; /* see struct sources_stamp */
 };
 

@@ -427,6 +427,19 @@ static bool was_clean(struct replicate *rep, const struct replica_inode *state)
            sources == rep->cluster.data_bricks;
 }
 
+/* A check through a descriptor with locks always asks the bricks, and brings no cache lease.
+ * QEMU locks its images, so without one every read would need another check. */
+static void lease_obtain(struct replicate *rep, struct replica_inode *state, struct inode *inode)
+{
+    {
+        HOLD(&rep->cluster.mutex);
+        if (state->cache_lease_until_ns != 0 || env_now_ns() < state->lease_retry_ns)
+            return;
+        state->lease_retry_ns = env_now_ns() + CACHE_NS / 10;
+    }
+    (void)!refresh(rep, inode, NULL);
+}
+
 static int find_current(struct replicate *rep, struct replica_inode *state, struct inode *inode,
                         struct fd *fd, brick_set *ret_sources)
 {
@@ -451,6 +464,8 @@ int sources_get_current(struct replicate *rep, struct inode *inode, struct fd *f
     if (*ret_sources)
         return 0;
     const int ret = find_current(rep, state, inode, fd, ret_sources);
+    if (ret == 0 && inode->was_locked && !sources_cached(rep, inode))
+        lease_obtain(rep, state, inode);
     HOLD(&rep->cluster.mutex);
     state->read_checks--;
     fcond_wake_all(&state->base.changed);
