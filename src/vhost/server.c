@@ -10,7 +10,7 @@
 #include "core/process.h"
 
 #define COMPLETION_POLL_NS (200 * NS_PER_US)
-#define REQUEST_POLL_NS (50 * NS_PER_US)
+#define REQUEST_POLL_NS (150 * NS_PER_US)
 #define BUSY_NS_MAX NS_PER_MS /* between two checks for messages */
 #define PREDECESSOR_PAUSE_NS (20 * NS_PER_MS)
 
