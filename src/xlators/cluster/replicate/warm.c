@@ -60,7 +60,9 @@ bool warm_settle(struct burst *base)
     struct replica_burst *burst = (struct replica_burst *)base;
 
     post_op_sync(burst);
-    return warm_may_stay(base) && mark_sync(burst);
+    if (warm_may_stay(base) && !burst->has_durable_mark) /* not worth a sync of its own */
+        burst->has_durable_mark = commit_shared(burst);
+    return warm_may_stay(base) && burst->has_durable_mark;
 }
 
 static bool has_only_our_mark(const struct marks *marks)
