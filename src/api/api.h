@@ -174,6 +174,8 @@ static inline struct xlator *guest_top(const struct guest *guest)
 void caller_fill(struct guest *guest) nowait;
 /* uid, gid and lease where this thread has set any. */
 void caller_fill_file(const struct file *file, struct call *call) nowait;
+/* An empty owner becomes the pid, as on the wire, so that bricks list locks as we know them. */
+void caller_set_owner(struct call *call, struct lkowner owner) nowait;
 /* set_id_clear after a change through a file, whose calls carry no groups. */
 must_check int caller_clear_set_id(const struct file *file, const struct call *call,
                                    struct iatt *stat);

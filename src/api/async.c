@@ -140,7 +140,7 @@ static int job_start(struct guest *guest, const struct deed *deed, struct reply 
     if (deed->iov_count)
         memcpy(job->iov, deed->iov, (size_t)deed->iov_count * sizeof(job->iov[0]));
     job->deed.iov = job->iov;
-    job->call.owner = job->file->owner;
+    caller_set_owner(&job->call, job->file->owner);
     caller_fill_file(job->file, &job->call);
     place_enter_again(job->file->handle);
     if (deed->op != FOP_READV)

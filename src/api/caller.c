@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* In whose name a thread calls: what it has set itself, else what the process is. And under whose
  * lease. */
+#include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -49,6 +50,17 @@ void caller_fill_file(const struct file *file, struct call *call)
     call->uid = caller.has_uid ? caller.uid : file->uid;
     call->gid = caller.has_gid ? caller.gid : file->gid;
     memcpy(call->lease_id, caller.lease_id, sizeof(call->lease_id));
+}
+
+void caller_set_owner(struct call *call, struct lkowner owner)
+{
+    const uint32_t pid = htole32((uint32_t)call->pid);
+
+    if (owner.bytes == 0) {
+        owner.bytes = sizeof(pid);
+        memcpy(owner.data, &pid, sizeof(pid));
+    }
+    call->owner = owner;
 }
 
 int caller_clear_set_id(const struct file *file, const struct call *call, struct iatt *stat)

@@ -342,6 +342,7 @@ static int file_flush(struct file *file, struct call *call)
         call->owner.bytes = sizeof(file);
         memcpy(call->owner.data, &file, sizeof(file));
     }
+    caller_set_owner(call, call->owner);
     graph_enter(file->volume->graph);
     ret = fop_flush(file->top, call, &args, &out);
     graph_leave(file->volume->graph);

@@ -128,7 +128,7 @@ long file_call(glfs_fd_t *fd, action_fn *action, void *arg)
     if (ret == 0) {
         const struct spot spot = { .fd = guest.file->fd, .inode = guest.file->fd->inode };
         caller_fill(&guest);
-        guest.call.owner = guest.file->owner;
+        caller_set_owner(&guest.call, guest.file->owner);
         graph_enter(guest.volume->graph);
         ret = action(&guest, &spot, arg);
         graph_leave(guest.volume->graph);

@@ -27,7 +27,7 @@ static long do_here(glfs_fd_t *fd, struct deed *deed, bool is_here, struct wish 
     }
     if (ret == 0) {
         caller_fill_file(guest.file, &guest.call);
-        guest.call.owner = guest.file->owner;
+        caller_set_owner(&guest.call, guest.file->owner);
         graph_enter(guest.volume->graph);
         if (wish.pre || wish.post || !leased_transfer(guest.file, &guest.call, deed, &ret))
             ret = deed_do(guest.file, &guest.call, deed);

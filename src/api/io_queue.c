@@ -101,7 +101,7 @@ void io_queue_start(struct io_queue *queue, glfs_fd_t *fd, struct io_job *job)
     } else {
         job->file = caller.file;
         job->call = caller.call;
-        job->call.owner = job->file->owner;
+        caller_set_owner(&job->call, job->file->owner);
         caller_fill_file(job->file, &job->call);
         if (!start_leased(queue, job))
             start_in_graph(job);

@@ -153,7 +153,7 @@ int glfs_file_lock(glfs_fd_t *fd, int cmd, struct flock *flock, glfs_lock_mode_t
         ret = flock ? cmd_of(cmd) : -EINVAL;
     if (ret >= 0) {
         caller_fill_file(guest.file, &guest.call);
-        guest.call.owner = guest.file->owner;
+        caller_set_owner(&guest.call, guest.file->owner);
         ret = lock_do(&guest, (uint32_t)ret, flock, xdata);
     }
     return (int)guest_answer(&guest, ret);

@@ -180,6 +180,24 @@ def a_replay_waits_for_writes_that_a_brick_still_has(test, image):
                (OK, OK, b"n" * PAGE), "the replay, and a newer write")
 
 
+def the_lock_leaves_a_removed_brick(test, image):
+    def command(verb, *words):
+        return image.pool[0].gluster("volume", verb, image.volume.name, *words)
+
+    served, guest = remote_guest(image)
+    old = image.volume.bricks[0].name
+    write_blocks(test, guest)
+    command("add-brick", DISKS[1].brick("larger").name, "force")
+    command("remove-brick", old, "start")
+    test.await_true(lambda: "in progress" not in command("remove-brick", old, "status"),
+                    "the image moves", pause_s=1)
+    command("remove-brick", old, "commit")
+    write_blocks(test, guest)
+    test.await_true(lambda: served.count_logged("graph was edited") == 2, "the client follows")
+    test.equal(served.count_logged("postponing"), 0, "delays for locks on the removed brick")
+    test.check("lock" in image.qemu_write(), "the image is still locked")
+
+
 def main(test):
     pool = cluster.Cluster(test)
     back_end.install_groups(pool)
@@ -189,7 +207,8 @@ def main(test):
               a_flush_covers_the_previous_process, a_loss_between_two_processes_fails_one_flush]
     back_end.run_cases(pool, pool.create("single", bricks=[DISKS[0].brick("single")]), [
         a_replay_waits_for_writes_that_a_brick_still_has, *common,
-        a_driver_without_flush_writes_through, a_migration_flushes, a_loss_follows_a_migration])
+        a_driver_without_flush_writes_through, a_migration_flushes, a_loss_follows_a_migration,
+        the_lock_leaves_a_removed_brick])
     volume = pool.create("virt", "replica 3", back_end.VIRT, [disk.brick("virt") for disk in DISKS])
     back_end.run_cases(pool, volume, [the_reboot_of_one_replica_is_no_loss, *common])
 
