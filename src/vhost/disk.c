@@ -68,18 +68,35 @@ void disk_resize(struct disk *disk)
     update_mark(disk, true);
 }
 
+static void close_if_open(glfs_fd_t **fd)
+{
+    if (*fd)
+        glfs_close(TAKE(*fd));
+}
+
 void disk_unlock(struct disk *disk)
 {
-    if (disk->fd)
-        glfs_close(TAKE(disk->fd));
+    close_if_open(&disk->fd);
+    close_if_open(&disk->reserved);
+}
+
+/* Readers share the lock. The mark reveals another guest of this program. */
+void disk_hand_over(struct disk *disk)
+{
+    if (!disk->fd || disk->image->is_read_only)
+        return;
+    assert(!disk->reserved);
+    const int ret = image_reserve(disk->image, &disk->reserved);
+    if (ret < 0)
+        disk_note_error(disk, ret, "reserve");
+    close_if_open(&disk->fd);
 }
 
 static int lock(struct disk *disk)
 {
     const int ret = image_open(disk->image, &disk->fd) ?: image_lock(disk->image, disk->fd);
 
-    if (ret < 0)
-        disk_unlock(disk);
+    close_if_open(ret < 0 ? &disk->fd : &disk->reserved);
     return ret;
 }
 

@@ -28,6 +28,7 @@ struct disk {
 
     enum disk_state state;
     glfs_fd_t *fd;        /* locked, or NULL */
+    glfs_fd_t *reserved;  /* instead, while a migration may still be cancelled */
     uint64_t retry_ns;    /* while waiting */
     uint64_t conflict_ns; /* since when it has been in use; 0: the last attempt did not find that */
     int reported;         /* the reason for waiting that was logged */
@@ -47,6 +48,8 @@ void disk_note_error(struct disk *disk, int error, const char *operation);
 /* These wait, so no I/O may be in flight. */
 void disk_suspend(struct disk *disk); /* after a flush */
 void disk_unlock(struct disk *disk);
+/* Lets a migration's destination lock the image. */
+void disk_hand_over(struct disk *disk);
 /* Reads the image's size again. The disk never shrinks under its guest. */
 void disk_resize(struct disk *disk);
 /* A guest that has used the image needs the lock back before it stops, to replay and to flush.

@@ -113,7 +113,19 @@ int image_lock(const struct image *image, glfs_fd_t *fd)
         ret = lock_byte(fd, F_RDLCK, BYTE_FORBIDS_WRITES) ?: expect_unlocked(fd, BYTE_WRITES);
     else
         ret = lock_byte_alone(fd, BYTE_FORBIDS_WRITES) ?: lock_byte_alone(fd, BYTE_WRITES);
-    if (ret < 0)
-        return ret;
-    return lock_byte(fd, F_RDLCK, BYTE_READS) ?: expect_unlocked(fd, BYTE_FORBIDS_READS);
+    return ret ?: lock_byte(fd, F_RDLCK, BYTE_READS);
+}
+
+/* With an owner of its own, so that closing the locked descriptor leaves it. */
+int image_reserve(const struct image *image, glfs_fd_t **ret_fd)
+{
+    char owner[] = "migration";
+    glfs_fd_t *fd = glfs_open(image->fs, image->path, O_RDONLY);
+
+    if (!fd)
+        return -errno;
+    *ret_fd = fd;
+    if (glfs_fd_set_lkowner(fd, owner, sizeof(owner)) < 0)
+        return -errno;
+    return lock_byte(fd, F_RDLCK, BYTE_FORBIDS_READS);
 }

@@ -26,5 +26,7 @@ must_check int image_open(const struct image *image, glfs_fd_t **ret_fd);
 must_check int image_check(const struct image *image, uint64_t *ret_bytes);
 /* -EAGAIN: it is in use. Close the file after a failure. */
 must_check int image_lock(const struct image *image, glfs_fd_t *fd);
+/* Keeps out QEMU on a mount, but not this program. Close *ret_fd, also after a failure. */
+must_check int image_reserve(const struct image *image, glfs_fd_t **ret_fd);
 must_check int image_read_mark(glfs_fd_t *fd, struct image_mark *ret_mark);
 must_check int image_write_mark(glfs_fd_t *fd, const struct image_mark *mark);

@@ -231,7 +231,7 @@ static void suspend(void *arg)
     io_queue_drain(session->io);
     disk_suspend(&session->disk);
     if (session->device->memory.is_logging) /* only a migration needs the log */
-        disk_unlock(&session->disk);
+        disk_hand_over(&session->disk);
 }
 
 struct vhost_session *session_open(struct session_config *config, struct io_queue *io, int events,

@@ -167,7 +167,9 @@ def migration_there_and_back(test, image):
 def migration_logs_each_changed_page(test, image):
     guest = image.serve().guest()
     guest.start_logging()
+    guest.write(0, bytes(PAGE))
     guest.stop()
+    test.check("lock" in image.qemu_write(), "the image is reserved for the destination")
     guest.free = front_end.MEMORY // 2 - 2 * PAGE - 512
     requests = [guest.submit(IN, 0, room=5 * PAGE), guest.submit(OUT, BLOCK, b"x" * 3 * PAGE),
                 guest.submit(front_end.GET_ID, room=20, queue=1)]
