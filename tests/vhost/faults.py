@@ -180,6 +180,17 @@ def a_replay_waits_for_writes_that_a_brick_still_has(test, image):
                (OK, OK, b"n" * PAGE), "the replay, and a newer write")
 
 
+def preallocated_space_is_writable_on_a_full_brick(test, image):
+    test.run(["fallocate", "-l", str(BLOCK), str(image.path)])
+    _, guest = remote_guest(image)
+    holes = iter(range(2 * BLOCK, 4 * BLOCK, 4 * PAGE))
+    image.pool[0].gluster("volume", "set", image.volume.name, "storage.reserve", "2GB")
+    test.await_true(lambda: guest.write(next(holes), bytes(PAGE)) == IOERR, "it is full", pause_s=1)
+    test.equal(guest.write(BLOCK // 2, b"x" * PAGE), OK, "a first write to preallocated space")
+    image.pool[0].gluster("volume", "reset", image.volume.name, "storage.reserve")
+    test.await_true(lambda: guest.write(next(holes), bytes(PAGE)) == OK, "it has room", pause_s=1)
+
+
 def the_lock_leaves_a_removed_brick(test, image):
     def command(verb, *words):
         return image.pool[0].gluster("volume", verb, image.volume.name, *words)
@@ -208,7 +219,7 @@ def main(test):
     back_end.run_cases(pool, pool.create("single", bricks=[DISKS[0].brick("single")]), [
         a_replay_waits_for_writes_that_a_brick_still_has, *common,
         a_driver_without_flush_writes_through, a_migration_flushes, a_loss_follows_a_migration,
-        the_lock_leaves_a_removed_brick])
+        preallocated_space_is_writable_on_a_full_brick, the_lock_leaves_a_removed_brick])
     volume = pool.create("virt", "replica 3", back_end.VIRT, [disk.brick("virt") for disk in DISKS])
     back_end.run_cases(pool, volume, [the_reboot_of_one_replica_is_no_loss, *common])
 

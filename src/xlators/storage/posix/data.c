@@ -425,6 +425,31 @@ static bool has_blocks(const struct io *io, const struct writev_args *in)
     return hole.offset >= (int64_t)end;
 }
 
+struct reservation {
+    int fd;
+    uint64_t start, end;
+    bool is_whole;
+};
+
+static void reservation_hop(void *arg)
+{
+    struct reservation *range = arg;
+    range->is_whole = env_allocated_bytes(range->fd, range->start, range->end) ==
+                      (int64_t)(range->end - range->start);
+}
+
+/* SEEK_HOLE takes space that fallocate has reserved for a hole. */
+static bool is_preallocated(const struct io *io, const struct writev_args *in)
+{
+    struct reservation range = { io->fd, in->offset, in->offset + in->payload.bytes, false };
+    struct stat st;
+
+    if (!((in->flags | io->flags) & O_APPEND) && env_fstat(io->fd, &st) == 0 &&
+        range.end <= (uint64_t)st.st_size)
+        hop(pool_default(), reservation_hop, &range);
+    return range.is_whole;
+}
+
 /* Replicate and shard need the size, and shard the block count, exactly as the write found them.
  * Overwrites change neither, so they run in parallel. The caller shares the content lock. */
 static bool may_share_lock(struct posix *posix, const struct io *io, const struct writev_args *in)
@@ -455,7 +480,7 @@ static int write_in_turn(struct posix *posix, struct call *call, const struct io
     }
     if (ret == 0)
         ret = posix_room(posix, call, in->xdata);
-    if (ret < 0 && !(ret == -ENOSPC && has_blocks(io, in)))
+    if (ret < 0 && !(ret == -ENOSPC && (has_blocks(io, in) || is_preallocated(io, in))))
         return ret;
     if (!is_exclusive && !migration_is_guarded(in->xdata)) {
         CHANGES(io->node);
