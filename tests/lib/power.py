@@ -16,6 +16,7 @@ import cluster
 import harness
 
 IOCTL_SHUTDOWN, COMMIT_JOURNAL, DROP_JOURNAL = 0x8004587D, 1, 2
+LOOP_MAJOR = 7
 
 
 class Disk:
@@ -37,6 +38,7 @@ class Disk:
     def shut_down(self, commits_journal):
         """Nothing more is written, except perhaps the journal of metadata changes."""
         fd = os.open(self.dir, os.O_RDONLY)
+        assert os.major(os.fstat(fd).st_dev) == LOOP_MAJOR and os.path.ismount(self.dir), self.dir
         fcntl.ioctl(fd, IOCTL_SHUTDOWN,
                     struct.pack("I", COMMIT_JOURNAL if commits_journal else DROP_JOURNAL))
         os.close(fd)
