@@ -106,7 +106,7 @@ bench: deps-soak
 	set -e; for name in "headline.py $(if $(wildcard /usr/bin/ceph-osd),,$(WITHOUT_CEPH))" \
 	    bench.py everyday_table.py "everyday_table.py --cluster" \
 	    latency.py qemu_table.py gfapi.py streams.py replicate.py heal.py heal_guest.py \
-	    distribute.py shard.py request_cost.py \
+	    distribute.py shard.py request_cost.py "vhost_user_blk.py --fetch" vhost_user_blk.py \
 	    disperse.py journal_services.py nfs_servers.py commands.py server_cpu.py \
 	    console_cost.py replica_streams.py copied_trees.py "copied_trees.py --round-trip-ms 1"; do \
 	    MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/$$name; done
