@@ -6,11 +6,13 @@
 #define GATHER_NS (50 * NS_PER_MS) /* that a commit waits for the other marks of a stream */
 #define GATHER_POLL_NS NS_PER_MS
 
-/* Only where bricks record changed ranges, so that a mark that is left behind is cheap to heal. */
+/* Only where bricks record changed ranges, so that a mark that is left behind is cheap to heal.
+ * With an arbiter, the blame for a lost brick would leave idle blocks with a single copy. */
 static bool can_keep_bursts(const struct replicate *rep)
 {
     return rep->ensure_durability && !rep->has_checksums && replicate_has_one_history(rep) &&
-           rep->cluster.eager_lock && rep->cluster.post_op_delay_s > 0 && !rep->cluster.unfilled;
+           rep->cluster.eager_lock && rep->cluster.post_op_delay_s > 0 && !rep->cluster.unfilled &&
+           rep->cluster.data_bricks == rep->cluster.all;
 }
 
 bool warm_may_stay(const struct burst *base)

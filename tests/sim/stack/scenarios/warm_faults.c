@@ -21,7 +21,7 @@ static void expect_only_partial_heals(void)
 
 static void a_dead_client_costs_only_its_changed_ranges(void)
 {
-    struct guest *guest = guest_begin_warm(any_shape(), BLOCKS);
+    struct guest *guest = guest_begin_warm(replica_3, BLOCKS);
 
     fault_crash(FIRST_CLIENT, true);
     guest_verify(guest);
@@ -30,7 +30,7 @@ static void a_dead_client_costs_only_its_changed_ranges(void)
 
 static void a_dead_server_costs_only_the_changed_ranges(void)
 {
-    struct guest *guest = guest_begin_warm(any_shape(), BLOCKS);
+    struct guest *guest = guest_begin_warm(replica_3, BLOCKS);
 
     fault_crash(admin_server(chance(2)), true);
     sleep_ms(DETECTION_MS);
@@ -58,6 +58,21 @@ static void successive_outages_keep_the_image_current(void)
     must(guest_sync(guest), "sync");
     sleep_ms(GUEST_IDLE_MS);
     at_most(marked_on((brick + 2) % 3), 0, "demoted blocks on the brick that has never failed");
+    guest_verify(guest);
+}
+
+static void with_an_arbiter_an_idle_image_survives_successive_outages(void)
+{
+    guests_begin((struct shape){ 1, 3, 1, 0 });
+    struct guest *guest = guest_cold(&first, NAME_A, BLOCKS);
+    guest_write_all(guest);
+    must(guest_sync(guest), "sync");
+    sleep_ms(GUEST_IDLE_MS);
+    crash_brick(0);
+    sleep_ms(DETECTION_MS);
+    boot_brick(0);
+    crash_brick(1);
+    guest_check(guest);
     guest_verify(guest);
 }
 
@@ -90,7 +105,7 @@ static void a_flush_reports_what_the_idle_sync_has_lost(void)
 
 static void a_write_does_not_go_to_a_block_that_another_client_has_removed(void)
 {
-    struct guest *guest = guest_begin_warm(any_shape(), BLOCKS);
+    struct guest *guest = guest_begin_warm(replica_3, BLOCKS);
     struct file *other = open_file(&second, guest->file->object);
     const uint64_t began_ns = env_now_ns();
 
@@ -112,7 +127,7 @@ static void power_cut(bool is_everywhere)
 /* A mark that the power cut took back would leave the copies different. */
 static void blocks_that_were_opened_ahead_are_marked_on_disk(void)
 {
-    guests_begin(any_shape());
+    guests_begin(replica_3);
     struct guest *guest = guest_cold(&first, NAME_A, BLOCKS);
 
     guest_stream(guest, 0);
@@ -166,6 +181,7 @@ const struct scenario warm_fault_scenarios[] = {
     { "warm-dead-client", a_dead_client_costs_only_its_changed_ranges },
     { "warm-dead-server", a_dead_server_costs_only_the_changed_ranges },
     { "warm-outages", successive_outages_keep_the_image_current },
+    { "warm-arbiter", with_an_arbiter_an_idle_image_survives_successive_outages },
     { "warm-failed-sync", a_flush_reports_what_the_idle_sync_has_lost },
     { "warm-removed-block", a_write_does_not_go_to_a_block_that_another_client_has_removed },
     { "warm-ahead-power", blocks_that_were_opened_ahead_are_marked_on_disk },
