@@ -41,7 +41,7 @@ must_check int io_queue_init(struct io_queue *queue, int events, int kept_fd);
 void io_queue_fini(struct io_queue *queue); /* after glfs_fini */
 /* The file must stay open until the job is done. */
 void io_queue_start(struct io_queue *queue, glfs_fd_t *fd, struct io_job *job);
-/* Submits and collects without waiting. Returns 0 if there is nothing more to do for now. */
+/* Submits and collects without waiting. Returns 0 if no job has completed. */
 unsigned io_queue_run(struct io_queue *queue);
 /* false: do not wait, because a job has finished. */
 must_check bool io_queue_prepare_wait(struct io_queue *queue);
