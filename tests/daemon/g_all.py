@@ -98,8 +98,10 @@ def disturb(scene, end):
         beats += 1
         reconfigure([killed, staying][beats % 2], beats)
         redraw(scene.test, scene.mounts[beats % 3], [killed, killed, staying][beats % 3])
-        if time.monotonic() > next_kill:
+        is_due = time.monotonic() > next_kill
+        if is_due or rhythm <= GIVEN_BACK_S:    # a short run has too few kills for a slope
             scene.watched.read_one("killed", killed.pid)
+        if is_due:
             kill(killed, scene.crews[0])
             visit(scene.test, scene.visitor)
             stand_still(staying, scene.crews[1])
