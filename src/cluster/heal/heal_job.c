@@ -207,6 +207,12 @@ int heal_lock(struct heal_lock *lock)
     return ret;
 }
 
+int heal_try_lock(struct heal_lock *lock, brick_set set)
+{
+    assert(lock->held == 0 && !lock->with);
+    return lock_take(lock, set, STEP_TRY);
+}
+
 void heal_unlock(struct heal_lock *lock)
 {
     for (; lock; lock = lock->with)

@@ -89,6 +89,8 @@ struct heal_lock {
 };
 /* On every connected brick. */
 must_check int heal_lock(struct heal_lock *lock);
+/* Only on these bricks, and without waiting. After a failure, some of them may have granted it. */
+must_check int heal_try_lock(struct heal_lock *lock, brick_set set);
 void heal_unlock(struct heal_lock *lock);
 #define HEAL_LOCK __attribute__((cleanup(heal_unlock))) struct heal_lock
 
@@ -134,6 +136,8 @@ bool heal_xattrs_match(const struct heal *heal, unsigned a, unsigned b) nowait;
 /* Copies the owner, mode and xattrs of the inspected inode. */
 must_check int heal_metadata(struct heal *heal, unsigned source, brick_set sinks);
 must_check int heal_times(struct heal *heal, unsigned source, brick_set sinks);
+/* Both, for a new copy of a regular file. Without xattrs, that takes one request. */
+must_check int heal_attributes(struct heal *heal, unsigned source, brick_set sinks);
 
 /* --- heal_place.c: `entry` is a job on a directory that has inspected the name ---------------- */
 

@@ -117,3 +117,14 @@ int heal_metadata(struct heal *heal, unsigned source, brick_set sinks)
     }
     return 0;
 }
+
+int heal_attributes(struct heal *heal, unsigned source, brick_set sinks)
+{
+    for_each_brick(i, sinks)
+        if (!heal_xattrs_match(heal, source, i))
+            return heal_metadata(heal, source, sinks) ?: heal_times(heal, source, sinks);
+    return heal_send(heal, sinks, FOP_SETATTR, setattr, .inode = heal->inode,
+                     .stat = *heal_stat(heal, source),
+                     .valid = VALID_UID | VALID_GID | VALID_MODE | VALID_ATIME | VALID_MTIME |
+                              VALID_CTIME);
+}

@@ -38,6 +38,19 @@ static int table_add(void *table, unsigned brick, const char *name, const gfid_t
     return 0;
 }
 
+struct map names_equal_empty(void)
+{
+    return map_of(sizeof(struct seen_name));
+}
+
+void names_note_equal(struct map *equal, const char *name, const gfid_t *gfid, brick_set bricks)
+{
+    struct seen_name *seen = map_put(equal, name, strlen(name));
+
+    if (seen) /* otherwise it is only visited again */
+        *seen = (struct seen_name){ *gfid, bricks };
+}
+
 static int table_drain(const struct heal *dir, struct map *table, brick_set bricks,
                        struct map *names)
 {
@@ -138,13 +151,19 @@ static int log_tabulate(const struct writer *log, unsigned brick, struct map *ta
     return ret;
 }
 
+static void table_clear(struct map **table)
+{
+    map_clear(*table, NULL);
+}
+
 /* A name whose last change had the same result on every brick needs no visit. */
 int names_recorded(struct heal *dir, struct names_search *search, struct map *names)
 {
     __attribute__((cleanup(reading_fini))) struct reading reading = { .search = search,
                                                                       .unread = search->asked,
                                                                       .is_complete = true };
-    NAME_SET table = map_of(sizeof(struct seen_name));
+    struct map own = names_equal_empty();
+    __attribute__((cleanup(table_clear))) struct map *table = search->equal ?: &own;
     int ret = 0;
 
     assert(bricks_within(search->asked, search->compared));
@@ -155,10 +174,10 @@ int names_recorded(struct heal *dir, struct names_search *search, struct map *na
     if (ret < 0 || !reading.is_complete || search->versions_differ)
         return ret;
     for_each_brick(i, search->asked)
-        ret = ret < 0 ? ret : log_tabulate(&reading.logs[i], i, &table);
+        ret = ret < 0 ? ret : log_tabulate(&reading.logs[i], i, table);
     if (ret < 0)
         return ret == -EBADMSG ? 0 : ret;
-    return table_drain(dir, &table, search->compared, names) ?: 1;
+    return table_drain(dir, table, search->compared, names) ?: 1;
 }
 
 /* --- listings --------------------------------------------------------------------------------- */

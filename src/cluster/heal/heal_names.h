@@ -30,7 +30,14 @@ struct names_search {
     /* Read for NAMES_SINCE_POSITION, and always set to the end of each record. */
     struct names_position at[CLUSTER_BRICKS_MAX];
     bool versions_differ; /* set: the records are complete, but do not begin alike */
+    struct map *equal;    /* from names_equal_empty, or NULL */
 };
+
+/* Names that a heal has made equal since the search's position. Only the repaired bricks have
+ * recorded that, so the search would find them again. names_recorded empties the set. */
+struct map names_equal_empty(void) nowait;
+void names_note_equal(struct map *equal, const char *name, const gfid_t *gfid, brick_set bricks)
+    nowait;
 
 /* Returns 1 if the records are complete and the names are added, and 0 if they cannot be used. */
 must_check int names_recorded(struct heal *dir, struct names_search *search, struct map *names);

@@ -163,6 +163,8 @@ must_check int repair_metadata(struct disperse_burst *burst);
  * the sinks current. Returns 1 if that changed something. */
 must_check int repair_directory(struct disperse_burst *burst, brick_set sinks);
 
-/* Repairs names on the current bricks and the sinks. The caller syncs the directory. */
+/* Repairs names on the current bricks and the sinks. The caller syncs the directory. `small`
+ * gets the files that it can fill, and may be NULL. */
+struct small_fragments;
 must_check int names_repair(struct disperse_burst *burst, brick_set sinks,
-                            const char *const names[], size_t count);
+                            const char *const names[], size_t count, struct small_fragments *small);

@@ -73,8 +73,20 @@ static bool accuses(const struct heal *heal, unsigned brick)
            !survey_dirty(survey_of(heal), DIRTY_RUNNING);
 }
 
+/* heal_small_fragments.c marks and locks only the new bricks. */
+static bool is_being_filled(const struct heal *heal)
+{
+    const brick_set marked = survey_dirty(survey_of(heal), 1);
+
+    return heal->present == heal->settings.all && marked && marked == heal_locked_bricks(heal) &&
+           !survey_dirty(survey_of(heal), DIRTY_DEEP) &&
+           is_decodable(disperse_of(heal->cluster), heal->present & ~marked);
+}
+
 static bool may_be_running(const struct heal *heal)
 {
+    if (is_being_filled(heal))
+        return true;
     for_each_brick(i, heal->present)
         for (unsigned part = 0; part < PARTS; part++) {
             const uint64_t dirty = survey_of(heal)->of[i].dirty[part];
@@ -131,6 +143,14 @@ static bool must_compare_names(const struct heal *heal)
     return heal->is_full && !heal->is_sample;
 }
 
+static bool has_blank_directory(const struct heal *heal, brick_set bricks)
+{
+    for_each_brick(i, bricks)
+        if (survey_of(heal)->of[i].version[PART_CONTENTS] == 0)
+            return true;
+    return false;
+}
+
 static bool was_requested(const struct survey *survey)
 {
     for_each_brick(i, survey->known)
@@ -149,7 +169,8 @@ static int heal_claimed(struct heal *heal, struct claim *claim)
     int ret = 0;
 
     if (burst->type == S_IFDIR)
-        ret = heal_directory(heal, claim, must_compare_names(heal));
+        ret = heal_directory(heal, claim, must_compare_names(heal),
+                             has_blank_directory(heal, sinks));
     else if (burst->type == S_IFREG && sinks)
         ret = heal_fragments(heal, claim, sinks) ?: 1;
     if (ret < 0)
@@ -343,7 +364,7 @@ static int run_name(struct heal *dir, const char *name)
         return -ENOENT;
     int ret = claim_join(disperse_of(dir->cluster), &claim, ACCESS_WRITE);
     if (ret == 0)
-        ret = names_repair(claim_burst(&claim), sinks_of(dir, claim_burst(&claim)), names, 1);
+        ret = names_repair(claim_burst(&claim), sinks_of(dir, claim_burst(&claim)), names, 1, NULL);
     claim_finish(&claim);
     return ret;
 }

@@ -95,9 +95,10 @@ static int reset(struct heal *heal, struct disperse_burst *burst, const struct s
     return ret;
 }
 
-static int write_run(struct heal *heal, const struct disperse *disperse, brick_set sinks,
-                     uint64_t offset, const uint8_t *data, size_t bytes)
+int heal_write_stripes(struct heal *heal, brick_set sinks, uint64_t offset, const uint8_t *data,
+                       size_t bytes)
 {
+    const struct disperse *disperse = disperse_of(heal->cluster);
     AUTO_FREE struct writev_args *in = calloc(disperse->cluster.count, sizeof(*in));
     AUTO(fanout) fan = fanout_new(&heal->call, disperse->cluster.count);
     FRAGMENTS fragments = { 0 };
@@ -152,7 +153,7 @@ static int zeros_store(const struct piece *piece, uint64_t offset, const uint8_t
         heal_start(heal, fan, i, FOP_DISCARD, &in);
     fanout_wait(fan);
     const brick_set left = piece->sinks & ~legs_succeeded(fan);
-    return left ? write_run(heal, disperse, left, offset, zeros, bytes) : 0;
+    return left ? heal_write_stripes(heal, left, offset, zeros, bytes) : 0;
 }
 
 static void copy_piece(void *arg)
@@ -173,8 +174,8 @@ static void copy_piece(void *arg)
         if (is_hole)
             piece->ret = zeros_store(piece, piece->offset + start, data + start, stop - start);
         else if (piece->sinks)
-            piece->ret = write_run(piece->heal, disperse, piece->sinks, piece->offset + start,
-                                   data + start, stop - start);
+            piece->ret = heal_write_stripes(piece->heal, piece->sinks, piece->offset + start,
+                                            data + start, stop - start);
     }
 }
 

@@ -4,6 +4,7 @@
  * bricks have recorded since the one before. Only the last round holds the lock throughout, and it
  * has one batch. A listing, where the records are not enough, holds no lock. */
 #include "cluster/heal/heal_daemon.h"
+#include "xlators/cluster/disperse/heal_small_fragments.h"
 #include "xlators/cluster/disperse/repair.h"
 
 enum {
@@ -78,8 +79,24 @@ static int list_unlocked(struct catch_up *state)
     return names_compare(heal, state->known, state->names);
 }
 
+/* Leaves the claim. */
+static void batch_repair(struct catch_up *state, void **next, size_t count, bool fills)
+{
+    struct disperse_burst *burst = claim_burst(state->claim);
+    const brick_set sinks = sinks_of(state->heal, burst);
+    struct small_fragments small;
+
+    state->known &= targets_of(state);
+    state->has_repaired = true;
+    small_fragments_begin(state->heal, fills ? sinks : 0, state->search.equal, &small);
+    (void)!repair_names(burst, sinks, state->names, next, small.sinks ? SMALL_FRAGMENTS_MAX : count,
+                        &small);
+    burst_leave(state->claim);
+    small_fragments_end(&small);
+}
+
 /* Leaves the claim. A name that fails stays for the next round. */
-static int batches_repair(struct catch_up *state, size_t batch)
+static int batches_repair(struct catch_up *state, size_t batch, bool fills)
 {
     struct heal *heal = state->heal;
     int ret = 0;
@@ -89,13 +106,8 @@ static int batches_repair(struct catch_up *state, size_t batch)
         ret = heal_must_yield(heal)
                   ? -ECANCELED
                   : claim_join(disperse_of(heal->cluster), state->claim, ACCESS_WRITE);
-        if (ret == 0) {
-            struct disperse_burst *burst = claim_burst(state->claim);
-            state->known &= targets_of(state);
-            state->has_repaired = true;
-            (void)!repair_names(burst, sinks_of(heal, burst), state->names, &next, batch);
-        }
-        burst_leave(state->claim);
+        if (ret == 0)
+            batch_repair(state, &next, batch, fills);
     }
     return ret;
 }
@@ -120,10 +132,13 @@ static bool listing_can_help(const struct catch_up *state)
     return state->listings < LISTINGS_MAX;
 }
 
-int heal_directory(struct heal *heal, struct claim *claim, bool compares_all)
+int heal_directory(struct heal *heal, struct claim *claim, bool compares_all, bool is_blank)
 {
     NAME_SET names = name_set_empty();
-    struct catch_up state = { .heal = heal, .claim = claim, .names = &names };
+    NAME_SET equal = names_equal_empty();
+    struct catch_up state = {
+        .heal = heal, .claim = claim, .search.equal = &equal, .names = &names
+    };
     size_t batch = BATCH_NAMES;
 
     int ret = records_read(&state, compares_all ? NAMES_SINCE_NOW : NAMES_SINCE_CLEAN);
@@ -131,10 +146,11 @@ int heal_directory(struct heal *heal, struct claim *claim, bool compares_all)
         heal_scope_count(heal, HEAL_OF_NAMES,
                          ret > 0 ? SCOPE_RECORDED : reason_for_all(&state, compares_all));
     while (ret > 0 ? names.count > batch : ret == 0 && listing_can_help(&state)) {
+        const bool fills = ret == 0 && state.listings == 0 && is_blank;
         ret = ret > 0 ? 0 : list_unlocked(&state);
         const size_t before = names.count;
-        if (ret == 0 && names.count > batch)
-            ret = batches_repair(&state, batch);
+        if (ret == 0 && (fills || names.count > batch))
+            ret = batches_repair(&state, batch, fills);
         if (ret == 0)
             ret = claim_join(disperse_of(heal->cluster), claim, ACCESS_WRITE);
         if (ret == 0)

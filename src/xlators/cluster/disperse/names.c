@@ -2,6 +2,7 @@
 /* Repairs the names on which the bricks of a directory differ. */
 #include "cluster/heal/heal_daemon.h"
 #include "xlators/cluster/disperse/burst.h"
+#include "xlators/cluster/disperse/heal_small_fragments.h"
 
 enum {
     PARALLEL_NAMES = 16,
@@ -63,6 +64,7 @@ struct repair {
     brick_set targets;
     const char *const *names;
     size_t count;
+    struct small_fragments *small;
     _Atomic size_t next;
     _Atomic int error;
 };
@@ -122,7 +124,8 @@ static int repair_name(const struct repair *repair, const char *name)
         return ret;
     if (heal_holders(entry, &gfid) != holders)
         return -EAGAIN;
-    return place(repair, entry, name, (unsigned)winner);
+    ret = small_fragments_create(repair->small, entry, name);
+    return ret ? MIN(ret, 0) : place(repair, entry, name, (unsigned)winner);
 }
 
 /* A name that fails does not hold up the others. */
@@ -138,7 +141,7 @@ static void repair_some(void *arg)
 }
 
 int names_repair(struct disperse_burst *burst, brick_set sinks, const char *const names[],
-                 size_t count)
+                 size_t count, struct small_fragments *small)
 {
     AUTO(heal) dir = NULL;
     struct fgroup group;
@@ -150,7 +153,8 @@ int names_repair(struct disperse_burst *burst, brick_set sinks, const char *cons
                              .dir = dir,
                              .targets = burst->current | sinks,
                              .names = names,
-                             .count = count };
+                             .count = count,
+                             .small = small };
     assert(!burst->lock.is_shared && !(repair.targets & ~burst->view.members));
     fgroup_init(&group, 0);
     for (size_t i = 1; i < MIN(count, (size_t)PARALLEL_NAMES); i++)

@@ -114,7 +114,7 @@ int repair_read_records(struct disperse_burst *burst, struct names_search *searc
 }
 
 int repair_names(struct disperse_burst *burst, brick_set sinks, struct map *names, void **next,
-                 size_t count)
+                 size_t count, struct small_fragments *small)
 {
     const char *chunk[CHUNK_NAMES];
     void *values[CHUNK_NAMES];
@@ -127,7 +127,7 @@ int repair_names(struct disperse_burst *burst, brick_set sinks, struct map *name
             chunk[taken] = map_key(names, *next);
             *next = map_next(names, *next);
         }
-        const int ret = names_repair(burst, sinks, chunk, taken);
+        const int ret = names_repair(burst, sinks, chunk, taken, small);
         for (unsigned i = 0; ret == 0 && i < taken; i++)
             map_remove(names, values[i]);
         error = ret < 0 ? ret : error;
@@ -143,7 +143,7 @@ int repair_finish(struct disperse_burst *burst, brick_set sinks, struct map *nam
 
     int ret = heal_new_in_view(&burst->view, &burst->base.inode->gfid, &dir);
     if (ret == 0)
-        ret = repair_names(burst, sinks, names, &next, SIZE_MAX);
+        ret = repair_names(burst, sinks, names, &next, SIZE_MAX, NULL);
     assert(ret < 0 || names->count == 0);
     if (ret == 0)
         ret = sync_directory(dir, burst->current);

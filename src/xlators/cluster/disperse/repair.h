@@ -16,7 +16,7 @@ must_check int repair_compare_all(struct disperse_burst *burst, brick_set bricks
 /* Repairs up to `count` names from *next on, which it advances. Those that may still differ stay in
  * the set. */
 must_check int repair_names(struct disperse_burst *burst, brick_set sinks, struct map *names,
-                            void **next, size_t count);
+                            void **next, size_t count, struct small_fragments *small);
 /* The bricks differ in no other names. Repairs these, and makes the sinks current. Returns 1 if
  * there were any of either. */
 must_check int repair_finish(struct disperse_burst *burst, brick_set sinks, struct map *names);
@@ -25,5 +25,7 @@ must_check int repair_finish(struct disperse_burst *burst, brick_set sinks, stru
 
 /* The stale bricks that the job can heal in this burst. */
 brick_set sinks_of(const struct heal *heal, const struct disperse_burst *burst) nowait;
-/* Starts and, on success, ends with the claim joined. Returns 1 if it has changed something. */
-must_check int heal_directory(struct heal *heal, struct claim *claim, bool compares_all);
+/* Starts and, on success, ends with the claim joined. Returns 1 if it has changed something.
+ * is_blank: a brick's copy has never been current, as on a new disk. */
+must_check int heal_directory(struct heal *heal, struct claim *claim, bool compares_all,
+                              bool is_blank);

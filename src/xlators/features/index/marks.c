@@ -346,7 +346,8 @@ int index_fsetattr(struct xlator *xl, struct call *call, const struct fsetattr_a
 int index_mknod_dirty(struct xlator *xl, struct call *call, const struct mknod_args *in,
                       struct mknod_reply *out)
 {
-    const struct index *index = xl->state;
+    struct index *index = xl->state;
+    const enum kind_id kind = dict_get(in->xdata, FRAGMENT_DIRTY_XATTR) ? KIND_PENDING : KIND_DIRTY;
     gfid_t gfid;
 
     if (dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0 || gfid_is_null(&gfid))
@@ -356,15 +357,18 @@ int index_mknod_dirty(struct xlator *xl, struct call *call, const struct mknod_a
         .xl = xl,
         .gfid = &gfid,
         .cached = inode ? index_inode_get(xl, inode) : NULL,
-        .wanted[KIND_DIRTY] = index->shares_journal ? MEMBER_LINKED : MEMBER_SYNCED,
     };
     if (!update.cached)
         return -ENOMEM;
     inode_retain(inode);
     FLOCK(&update.cached->order);
-    update.cached->member[KIND_DIRTY] = MEMBER_UNKNOWN;
+    update.wanted[kind] = index->shares_journal ? MEMBER_LINKED : MEMBER_SYNCED;
+    update.cached->member[kind] = MEMBER_UNKNOWN;
     update.cached->born_ns = env_now_ns();
-    return update_run(&update) ?: index_change_name(xl, call, FOP_MKNOD, in, out);
+    const int ret = update_run(&update);
+    if (ret == 0 && kind == KIND_PENDING)
+        blames_raise(index, &gfid, in->xdata);
+    return ret ?: index_change_name(xl, call, FOP_MKNOD, in, out);
 }
 
 /* A crawl drops an entry whose file it has not found, and may have looked just before its birth. */
@@ -397,5 +401,5 @@ int index_drop(struct xlator *xl, enum kind_id id, const gfid_t *gfid, const cha
     if (id != KIND_CHANGES)
         update.wanted[id] = MEMBER_ABSENT;
     FLOCK(&update.cached->order);
-    return id == KIND_DIRTY && is_newborn(xl, inode, update.cached) ? 0 : update_run(&update);
+    return id != KIND_CHANGES && is_newborn(xl, inode, update.cached) ? 0 : update_run(&update);
 }

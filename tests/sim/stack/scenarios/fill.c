@@ -10,6 +10,8 @@ enum {
     FILES = 6, /* enough for a shared sync */
 };
 
+static const struct shape four_and_two = { 1, 6, 0, 2 };
+
 static bool is_heal(const struct call *call)
 {
     return call->pid == PID_SELF_HEAL && strcmp(call->client->kind, "glustershd") == 0;
@@ -42,11 +44,9 @@ static void request_count(const struct call *call, enum fop op, const void *args
              (op == FOP_IPC && ((const struct ipc_args *)args)->op == SYNC_ALL);
 }
 
-static void a_small_file_takes_few_requests_and_no_sync_of_its_own(void)
+static void fill_counted(struct shape shape, unsigned count)
 {
-    const unsigned count = scaled(32);
-
-    begin_unhealed(replica_3);
+    begin_unhealed(shape);
     bulk_directory = make_directory(ROOT);
     bulk_create(0, count, 3000);
     sink_replace();
@@ -55,6 +55,23 @@ static void a_small_file_takes_few_requests_and_no_sync_of_its_own(void)
     sleep_ms(2000);
     before_serving = NULL;
     replicas_compare();
+}
+
+static void a_small_fragment_takes_few_requests_and_no_sync_of_its_own(void)
+{
+    const unsigned count = scaled(8);
+
+    fill_counted(four_and_two, count);
+    at_most(requests, 47 * count / 2 + 200, "requests");
+    at_most(syncs, count / 16 + 30, "syncs");
+    bulk_verify();
+}
+
+static void a_small_file_takes_few_requests_and_no_sync_of_its_own(void)
+{
+    const unsigned count = scaled(32);
+
+    fill_counted(replica_3, count);
     at_most(requests, 27 * count / 2 + 180, "requests");
     at_most(syncs, count / 16 + 30, "syncs");
     bulk_verify();
@@ -86,11 +103,19 @@ static void disturb_at_step(const struct call *call, enum fop op, const void *ar
     sleep_ms(chance(2) ? 20 : 3000); /* the client's burst is open or has ended */
 }
 
-/* The seed chooses the step, among the 12 that a file takes with the syncs. */
+/* The seed chooses the layout, and one of the steps that a file takes with the syncs. */
 static void fill_disturbed(void (*run)(void *), bool is_cut_off)
 {
+    const struct {
+        struct shape shape;
+        unsigned steps;
+    } layouts[] = {
+        { replica_3, 12 }, { { 1, 3, 0, 1 }, 13 }, { { 1, 2, 0, 0 }, 11 }, { four_and_two, 18 }
+    };
+    const unsigned layout = world_seed % ARRAY_SIZE(layouts);
+
     cell_distance = 520;
-    begin_unhealed(world_seed / 12 % 2 ? (struct shape){ 1, 2, 0, 0 } : replica_3);
+    begin_unhealed(layouts[layout].shape);
     const unsigned object = make_file(ROOT, NAME_A, 1), sink = pool_volume()->replica - 1;
     bulk_create(0, FILES, 3000);
     sleep_ms(3000);
@@ -100,7 +125,7 @@ static void fill_disturbed(void (*run)(void *), bool is_cut_off)
     if (is_cut_off)
         network_cut(FIRST_CLIENT, admin_server(sink));
     sleep_ms(8000);
-    disturbance.steps_left = world_seed % 12 % (9 + sink + 1);
+    disturbance.steps_left = world_seed / ARRAY_SIZE(layouts) % layouts[layout].steps;
     disturbance.gfid = objects[object].gfid;
     disturbance.run = run;
     before_serving = disturb_at_step;
@@ -162,6 +187,7 @@ static void nor_does_the_death_of_the_daemon(void)
 
 const struct scenario fill_scenarios[] = {
     { "fill-cost", a_small_file_takes_few_requests_and_no_sync_of_its_own },
+    { "fill-cost-dispersed", a_small_fragment_takes_few_requests_and_no_sync_of_its_own },
     { "fill-write", a_write_at_any_step_reaches_the_new_brick },
     { "fill-write-cut-off", also_from_a_client_that_cannot_reach_it },
     { "fill-power-cut", a_power_cut_at_any_step_leaves_no_file_unfilled },

@@ -144,20 +144,6 @@ static int data_write(struct file_fill *fill)
     return 0;
 }
 
-/* Without xattrs, one request sets owner, mode and times. */
-static int attributes_copy(struct file_fill *fill)
-{
-    struct heal *heal = fill->heal;
-    const unsigned source = fill->file->source;
-
-    if (!heal_xattrs_match(heal, source, bricks_first(fill->sink)))
-        return heal_metadata(heal, source, fill->sink) ?: heal_times(heal, source, fill->sink);
-    return heal_send(heal, fill->sink, FOP_SETATTR, setattr, .inode = heal->inode,
-                     .stat = *heal_stat(heal, source),
-                     .valid = VALID_UID | VALID_GID | VALID_MODE | VALID_ATIME | VALID_MTIME |
-                              VALID_CTIME);
-}
-
 static int file_copy(struct file_fill *fill)
 {
     struct heal *heal = fill->heal;
@@ -173,7 +159,8 @@ static int file_copy(struct file_fill *fill)
     ret = ret ?: heal_inspect_all(heal);
     if (ret < 0 || !is_undisturbed(fill))
         return ret < 0 ? ret : -EAGAIN;
-    return (has_data ? data_write(fill) : 0) ?: attributes_copy(fill);
+    return (has_data ? data_write(fill) : 0)
+               ?: heal_attributes(heal, fill->file->source, fill->sink);
 }
 
 static void copy_run(void *arg)
