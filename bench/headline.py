@@ -5,8 +5,10 @@ local file on the same XFS file system.
 
 Mortar and GlusterFS serve replica 3 with the options of Mortar's `group virt`, and one brick with
 the defaults. Ceph RBD keeps three copies; it needs the packages ceph-mon and ceph-osd. Unless
-MORTAR_TEST_DIR is on XFS, a loop device is used, which takes four times --size plus 11 GiB."""
+MORTAR_TEST_DIR is on XFS, a loop device is used, which takes ten times --size plus 11 GiB.
+All targets of a table, and the local file, take turns in each round."""
 import argparse
+import contextlib
 import shutil
 import statistics
 from functools import partial
@@ -60,17 +62,15 @@ def measure(site: images.Site, targets: list[Target]) -> dict[str, Rates]:
                      for load, row in table.rows.items()} for target in table.columns}
 
 
-def measure_system(site: images.Site, system: str, copies: int,
-                   beside: list[Target]) -> dict[str, Rates]:
+def start(site: images.Site, system: str, copies: int, stack: contextlib.ExitStack) -> list[Target]:
     if system == "ceph":
-        with site.ceph(CEPH) as image:
-            return measure(site, [*beside, image.fill()])
-    with site.volume(system, copies, site.test.args.set):
-        maker = "" if system == "mortar" else "GlusterFS "
-        fuse = site.through_fuse(maker + "FUSE", site.pool[0]).fill()
-        plain = [site.through_fuse(NO_PASSTHROUGH, site.pool[0], "--kernel-passthrough=off")
-                 ] if (system, copies) == ("mortar", 1) else []
-        return measure(site, [*beside, fuse, *plain, site.through_gfapi(maker + "libgfapi", fuse)])
+        return [stack.enter_context(site.ceph(CEPH)).fill()]
+    stack.enter_context(site.volume(system, copies, site.test.args.set))
+    maker = "" if system == "mortar" else "GlusterFS "
+    fuse = site.through_fuse(maker + "FUSE", site.pool[0]).fill()
+    plain = [site.through_fuse(NO_PASSTHROUGH, site.pool[0], "--kernel-passthrough=off")
+             ] if (system, copies) == ("mortar", 1) else []
+    return [fuse, *plain, site.through_gfapi(maker + "libgfapi", fuse)]
 
 
 def spread(values: list[float], digits: int) -> str:
@@ -79,8 +79,7 @@ def spread(values: list[float], digits: int) -> str:
 
 
 def relative(rates: Rates, local: Rates) -> Rates:
-    """One baseline serves all, so that a system cannot gain by slowing the local runs."""
-    ratios = {load: [rate / statistics.median(local[load]) for rate in rounds]
+    ratios = {load: [rate / base for rate, base in zip(rounds, local[load], strict=True)]
               for load, rounds in rates.items()}
     return ratios | {"geometric mean": [*map(statistics.geometric_mean, zip(*ratios.values()))]}
 
@@ -90,27 +89,26 @@ def print_table(title: str, local: Rates, ratios: dict[str, Rates]) -> None:
     print("|---" * (len(local) + 2) + "|")
     print(f"| {LOCAL}, MB/s | {' | '.join(spread(rounds, 0) for rounds in local.values())} | |")
     for target, row in ratios.items():
-        print(f"| {target} | {' | '.join(spread(rounds, 3) for rounds in row.values())} |")
+        print(f"| {target} | {' | '.join(spread(rounds, 3) for rounds in row.values())} |",
+              flush=True)
 
 
-def report(site: images.Site, local: Rates, tables: dict[str, dict[str, Rates]]) -> None:
+def report(site: images.Site, tables: dict[str, dict[str, Rates]]) -> None:
     args = site.test.args
     print(f"\nMedians and ranges of {args.rounds} rounds of {args.seconds:g} s, with images of "
           f"{site.mib} MiB on {site.storage}.")
-    for title, table in tables.items():
-        print_table(title, local, table)
     if CEPH in tables.get(TITLES[3], {}):
         print("\nCeph makes every write durable, which the others do at a flush. Sharing a few "
               "cores with the client also hurts it more.")
     args.chart.write_text(bar_chart.draw(
         "Direct I/O on a server, relative to one local file (all copies share its disk)",
         {title: {load: {target: statistics.median(row[load]) for target, row in table.items()}
-                 for load in local} for title, table in tables.items()}, COLORS))
+                 for verb in ("read", "write") for load in loads(verb, 0)}
+         for title, table in tables.items()}, COLORS))
 
 
 def story(test: Any) -> None:
     args = test.args
-    local: Rates = {}
     tables: dict[str, dict[str, Rates]] = {}
     plan = [(copies, system) for copies in args.copies or TITLES
             for system in args.system or SYSTEMS if (copies, system) != (1, "ceph")]
@@ -120,18 +118,16 @@ def story(test: Any) -> None:
                      "the minimum is --size 4 --rounds 1 --seconds 0.01")
         test.require((3, "ceph") not in plan or shutil.which("ceph-osd"),
                      "ceph-mon and ceph-osd are installed; or choose with --system")
-        site = images.Site(test, args.size)
-        file = site.image(LOCAL, site.disk, site.pool[0]).fill()
-    try:
-        for copies, system in plan:
-            with test.step(f"{TITLES[copies]}: {system}", LIMIT_S):
-                rates = measure_system(site, system, copies, [] if local else [file])
-                local = rates.pop(LOCAL, local)
-                tables.setdefault(TITLES[copies], {}).update(
-                    (target, relative(own, local)) for target, own in rates.items())
-    finally:
-        if tables:
-            report(site, local, tables)
+        site = images.Site(test, args.size, images=7, has_ceph=(3, "ceph") in plan)
+        file = site.image(LOCAL, site.disk, site.pool.client).fill()
+    for copies in dict(plan):
+        with test.step(TITLES[copies], LIMIT_S), contextlib.ExitStack() as stack:
+            rates = measure(site, [file, *(target for count, system in plan if count == copies
+                                           for target in start(site, system, copies, stack))])
+            local = rates.pop(LOCAL)
+            tables[TITLES[copies]] = {target: relative(own, local) for target, own in rates.items()}
+            print_table(TITLES[copies], local, tables[TITLES[copies]])
+    report(site, tables)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -88,17 +88,20 @@ class RbdImage(Image):
 
 
 class Site:
-    """Three servers that share one XFS file system. They run one system at a time."""
+    """Servers that share one XFS file system. Each system gets its own, so that all can run."""
 
-    def __init__(self, test: Any, mib: int) -> None:
-        self.test, self.mib, self.pool = test, mib, systems.new_pool(test, ["replica 3"])
+    def __init__(self, test: Any, mib: int, images: int, has_ceph: bool = False) -> None:
+        """images: how many copies are stored at once, apart from Ceph's."""
+        self.test, self.mib, self.pool = test, mib, cluster.Cluster(test, servers=0)
         self.disk, self.storage = self.pool.dir + "/disk", "XFS"
         self.mounts: list[Any] = []
+        self.server_count = 0
+        disk_mib = images * mib + has_ceph * 3 * (mib + CEPH_SPARE_MIB) + XFS_SPARE_MIB
         os.mkdir(self.disk)
         if test.run(["stat", "-fc%T", self.disk]).text.strip() != "xfs":
             self.storage = "XFS on a loop device with direct I/O"
             test.run(["sh", "-ec", f"""
-                fallocate -l {mib + 3 * (mib + CEPH_SPARE_MIB) + XFS_SPARE_MIB}M {self.disk}.img
+                fallocate -l {disk_mib}M {self.disk}.img
                 mkfs.xfs -qK {self.disk}.img
                 mount -o loop {self.disk}.img {self.disk}
                 losetup --direct-io=on $(findmnt -no SOURCE {self.disk} | tail -n 1)
@@ -109,15 +112,19 @@ class Site:
                      mib=self.mib)
 
     @contextlib.contextmanager
-    def servers(self) -> Iterator[str]:
-        """Yields a directory for their data. Ends their processes and erases it afterwards."""
-        home = tempfile.mkdtemp(dir=self.disk)  # GlusterFS would trust an earlier brick's pid file
+    def servers(self, count: int) -> Iterator[str]:
+        """Makes new servers the pool, and yields a directory for their data. Ends their processes
+        and erases it afterwards."""
+        home, earlier_mounts = tempfile.mkdtemp(dir=self.disk), len(self.mounts)
+        self.pool.servers = servers = [cluster.Server(self.pool, self.server_count + number, "ours")
+                                       for number in range(1, count + 1)]
+        self.server_count += count
         try:
             yield home
         finally:
-            while self.mounts:
+            while len(self.mounts) > earlier_mounts:
                 self.mounts.pop().umount()
-            for server in self.pool.servers:
+            for server in servers:
                 server.kill()
             shutil.rmtree(home)
 
@@ -125,12 +132,12 @@ class Site:
     def volume(self, system: str, copies: int, settings: list[str]) -> Iterator[Any]:
         """Replicas get the options of Mortar's `group virt`, and one brick the defaults."""
         group = (ROOT / "packaging/groups/virt").read_text().split() if copies > 1 else []
-        with self.servers() as home:
+        with self.servers(copies) as home:
             self.pool.restart_as(systems.KINDS[system])
             yield self.pool.create(
                 "v", f"replica {copies}" if group else "distribute 1",
                 dict(line.split("=", 1) for line in group + settings),
-                [cluster.Brick(one, f"{home}/{one.name}") for one in self.pool.servers[:copies]])
+                [cluster.Brick(one, f"{home}/{one.name}") for one in self.pool.servers])
 
     def through_fuse(self, name: str, host: Any, *args: str) -> Image:
         self.mounts.append(self.pool.mount("v", self.pool.kind, on=host, args=args))
@@ -142,9 +149,10 @@ class Site:
 
     @contextlib.contextmanager
     def ceph(self, name: str) -> Iterator[Image]:
-        """Three BlueStore disks in files on the first server, and an image with three copies."""
-        server, log = self.pool[0], Path(self.pool.dir, "ceph.out")
-        with self.servers() as home, log.open("wb") as out:
+        """Three BlueStore disks in files on one server, and an image with three copies."""
+        log = Path(self.pool.dir, "ceph.out")
+        with self.servers(1) as home, log.open("wb") as out:
+            server = self.pool[0]
             values = {"fsid": uuid.uuid4(), "address": server.address, "home": home,
                       "mib": self.mib, "bytes": (self.mib + CEPH_SPARE_MIB) * MIB}
             env = {"CEPH_CONF": home + "/ceph.conf"}

@@ -78,7 +78,7 @@ def story(test: Any) -> None:
     with test.step("set up", systems.LIMIT_S):
         test.require(test.args.size >= 128 and test.args.requests > 1,
                      "the minimum is --size 128 --requests 2")
-        site = images.Site(test, test.args.size)
+        site = images.Site(test, test.args.size, images=3)
         latency.add_taps(test)
     for system in test.args.system or ("mortar", "glusterfs"):
         with test.step(system, systems.LIMIT_S), site.volume(system, 3, test.args.set) as volume:
