@@ -197,6 +197,7 @@ static int add_to_version(struct disperse_burst *burst, enum part part, uint64_t
     fan = marks_add_pair(&burst->view, burst_active(burst), burst->base.inode,
                          FRAGMENT_VERSION_XATTR, steps, true);
     burst->version[part] += step;
+    burst->has_synced_versions = true;
     return keep_succeeded(burst, fan);
 }
 
@@ -251,6 +252,7 @@ int burst_sync(struct disperse_burst *burst)
             ret = raise_version(burst, (enum part)part);
         burst->is_unsynced[part] &= ret < 0;
     }
+    burst->has_unsynced_move &= ret < 0;
     return ret;
 }
 

@@ -147,6 +147,31 @@ static int repair_all(struct entry_txn *txn)
     return 0;
 }
 
+static bool is_moved_from(const struct entry_txn *txn, const struct inode *dir)
+{
+    return txn->op == FOP_RENAME && dir == txn->parent[0] && dir != txn->parent[1];
+}
+
+/* After a power loss each directory is decided by itself, so an old name may go only if k bricks
+ * have the move. Fewer could outrank the others with an unsynced version, or leave too few copies
+ * of a directory that they have removed. */
+static int protect_moves(struct entry_txn *txn)
+{
+    int ret = 0;
+
+    for (struct claim *claim = txn->claim; ret == 0 && claim < txn->claim + txn->count; claim++) {
+        struct disperse_burst *burst = claim_burst(claim);
+        const bool may_lag = !burst->has_synced_versions &&
+                             burst->version[PART_CONTENTS] > VERSION_FIRST;
+        if ((is_moved_from(txn, claim->inode) && may_lag) ||
+            (claim->inode == txn->victim && burst->has_unsynced_move)) {
+            burst->is_unsynced[PART_CONTENTS] = true;
+            ret = burst_sync(burst);
+        }
+    }
+    return ret;
+}
+
 static int begin_once(struct entry_txn *txn)
 {
     int ret = 0;
@@ -161,7 +186,8 @@ static int begin_once(struct entry_txn *txn)
     }
     if (ret < 0)
         return ret;
-    if (!is_decodable(txn->disperse, common_bricks(txn)))
+    ret = protect_moves(txn);
+    if (ret == 0 && !is_decodable(txn->disperse, common_bricks(txn)))
         ret = repair_all(txn);
     if (ret == 0)
         ret = settle(txn, common_bricks(txn), false);
@@ -245,6 +271,7 @@ static int judge(struct entry_txn *txn, struct fanout *fan, void *reply)
     }
     for (unsigned i = 0; i < txn->count; i++) {
         struct disperse_burst *burst = claim_burst(&txn->claim[i]);
+        burst->has_unsynced_move |= is_moved_from(txn, txn->claim[i].inode);
         if (txn->claim[i].inode == txn->victim)
             burst_retire(&burst->base);
         else

@@ -25,7 +25,8 @@ static int bricks_with_inode(const struct heal *entry, unsigned brick, brick_set
 /* The brick that has the right inode under the name, or -ENOENT. Current bricks differ only in
  * changes that were never synced, so either side is right. Without k that agree, the name stays if
  * its inode can be read: it may be all that a rename has left. -ENOTCONN: bricks that are away may
- * make the file readable, and a client that has it open could then sync it without a name. */
+ * make the file readable, and a client that has it open could then sync it without a name. A
+ * directory may hold the only name of a file that was moved. */
 static int winner_of(const struct disperse *disperse, const struct heal *entry, brick_set current)
 {
     const brick_set named = entry->present & current, away = disperse->cluster.all & ~entry->up;
@@ -40,6 +41,7 @@ static int winner_of(const struct disperse *disperse, const struct heal *entry, 
             return (int)i;
     }
     for_each_brick(i, named) {
+        const uint32_t mode = heal_stat(entry, i)->mode;
         brick_set present;
         const int ret = bricks_with_inode(entry, i, &present);
         if (ret < 0)
@@ -49,7 +51,7 @@ static int winner_of(const struct disperse *disperse, const struct heal *entry, 
             most = bricks_count(present);
             winner = (int)i;
         }
-        if (winner < 0 && S_ISREG(heal_stat(entry, i)->mode) &&
+        if (winner < 0 && (S_ISREG(mode) || S_ISDIR(mode)) &&
             is_decodable(disperse, present | away))
             winner = -ENOTCONN;
     }
