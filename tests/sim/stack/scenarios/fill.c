@@ -86,6 +86,7 @@ static struct {
     bool has_begun;
 } disturbance;
 static struct file *target;
+static unsigned sink;
 
 static void disturb_at_step(const struct call *call, enum fop op, const void *args)
 {
@@ -116,7 +117,8 @@ static void fill_disturbed(void (*run)(void *), bool is_cut_off)
 
     cell_distance = 520;
     begin_unhealed(layouts[layout].shape);
-    const unsigned object = make_file(ROOT, NAME_A, 1), sink = pool_volume()->replica - 1;
+    const unsigned object = make_file(ROOT, NAME_A, 1);
+    sink = layouts[layout].shape.replica - 1;
     bulk_create(0, FILES, 3000);
     sleep_ms(3000);
     demand(admin_replace_brick(sink), "replace-brick");
@@ -149,7 +151,7 @@ static void overwrite(void *unused)
 
 static void sink_lose_power(void *unused)
 {
-    const unsigned host = admin_server(pool_volume()->replica - 1);
+    const unsigned host = admin_server(sink);
 
     (void)unused;
     fault_crash(host, true);
