@@ -72,6 +72,7 @@ struct replica_burst {
     bool has_glusterfs_brick;
     bool is_suspended;
     bool has_durable_mark; /* a new file's is not synced */
+    bool began_large;      /* otherwise the bricks record no ranges for it */
 
     /* sync.c */
     _Atomic uint64_t epoch;      /* replicate.epoch when the next was found */

@@ -100,6 +100,7 @@ static int lock_and_mark(struct replica_burst *burst, struct early_change *early
         env_now_ns() >= atomic_exchange(&burst->state->empty_until_ns, 0))
         delta.is_durable = burst->rep->ensure_durability;
     burst->has_durable_mark = delta.is_durable;
+    burst->began_large = burst->state->is_large;
     delta.dirty[burst->kind] = 1;
     delta.names = burst_vouches_for_names(burst) ? NAMES_MARK_BURST : NAMES_MARK_NONE;
     delta.ranges = burst->kind == MARK_DATA ? RANGES_BEGIN : 0;

@@ -57,14 +57,14 @@ static bool mark_sync(struct replica_burst *burst)
     return burst->has_durable_mark;
 }
 
+/* A block that has grown without a record of ranges gets one with its next burst. */
 bool warm_settle(struct burst *base)
 {
     struct replica_burst *burst = (struct replica_burst *)base;
 
     post_op_sync(burst);
-    if (warm_may_stay(base) && !burst->has_durable_mark) /* not worth a sync of its own */
-        burst->has_durable_mark = commit_shared(burst);
-    return warm_may_stay(base) && burst->has_durable_mark;
+    return warm_may_stay(base) && burst->has_durable_mark &&
+           (burst->began_large || !burst->state->is_large);
 }
 
 static bool has_only_our_mark(const struct marks *marks)
@@ -81,6 +81,7 @@ int warm_lock_and_mark(struct replica_burst *burst, struct marks *ret_marks)
 
     if (!compound_can_warm(&burst->view) || burst->state->unsynced[MARK_DATA].holders)
         return -EAGAIN;
+    burst->began_large = burst->state->is_large;
     burst->rep->marks_ahead++;
     const bool is_locked = compound_lock_and_mark(burst, &delta, ret_marks);
     burst->rep->marks_ahead--;

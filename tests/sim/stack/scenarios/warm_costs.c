@@ -169,6 +169,7 @@ static void a_rebalance_moves_warm_blocks(void)
 
 static void a_stream_opens_eight_blocks_under_one_sync(void)
 {
+    guest_offset = 3 * MIB; /* the stream overwrites blocks, and does not make them large */
     guests_begin(replica_3);
     struct guest *guest = guest_cold(&first, NAME_A, BLOCKS);
 
@@ -186,6 +187,18 @@ static void a_stream_opens_eight_blocks_under_one_sync(void)
     sleep_ms(GUEST_IDLE_MS);
     expect_marked(BLOCKS);
     at_most(commits + synced_marks, 2 * 3, "syncs of marks on three bricks");
+}
+
+static void a_block_that_has_grown_is_warm_only_with_a_record_of_ranges(void)
+{
+    guests_begin(replica_3);
+    struct guest *guest = guest_cold(&first, NAME_A, 2);
+
+    for (unsigned burst = 0; burst < 2; burst++) {
+        guest_stream(guest, 1);
+        sleep_ms(GUEST_IDLE_MS);
+        expect_marked(burst);
+    }
 }
 
 static uint64_t trips_since(uint64_t began_ns)
@@ -266,6 +279,7 @@ const struct scenario warm_cost_scenarios[] = {
     { "warm-poll", contention_is_found_without_notices },
     { "warm-stop", a_planned_stop_leaves_nothing_to_heal },
     { "warm-rebalance", a_rebalance_moves_warm_blocks },
+    { "warm-grown", a_block_that_has_grown_is_warm_only_with_a_record_of_ranges },
     { "warm-stream", a_stream_opens_eight_blocks_under_one_sync },
     { "warm-trips", writes_and_flushes_keep_their_round_trips },
     { "warm-limits", a_power_cut_leaves_no_more_than_the_limits },
