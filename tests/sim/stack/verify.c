@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "verify.h"
 
+#include "cluster/burst.h"
 #include "compare.h"
 #include "disks.h"
 #include "faults.h"
@@ -9,6 +10,7 @@
 #include "plugins.h"
 
 enum {
+    WARM_S = 65,
     SETTLE_S = 150
 };
 
@@ -99,9 +101,35 @@ static void verify_tree(struct client_host *client)
     must_succeed = false;
 }
 
+static bool has_warm_burst(const struct graph *graph)
+{
+    const struct burst *burst;
+
+    for (uint32_t i = 0; graph && i < graph->count; i++) {
+        if (graph->xlators[i]->type->children_hold != CHILDREN_HOLD_COPIES)
+            continue;
+        const struct cluster *cluster = graph->xlators[i]->state;
+        for (burst = TAILQ_FIRST(&cluster->bursts); burst; burst = TAILQ_NEXT(burst, link))
+            if (burst->is_warm)
+                return true;
+    }
+    return false;
+}
+
+void run_await_cold(void)
+{
+    for (unsigned client = 0, waited_s = 0; client < client_count; client++)
+        while (has_warm_burst(program_graph(&clients[client].program))) {
+            if (++waited_s > WARM_S)
+                wrong("marks remain: an idle block stays warm");
+            sleep_ms(1000);
+        }
+}
+
 void run_verify(void)
 {
     run_settle();
+    run_await_cold();
     replicas_compare();
     host_crash(clients[0].program.host, false);
     client_mount(&clients[0]);

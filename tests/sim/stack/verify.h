@@ -8,5 +8,7 @@
 void run_begin(struct shape shape, bool per_server_healers);
 /* When all faults are over: waits until rebalance and heal have finished. */
 void run_settle(void);
+/* Waits until the blocks of open images are no longer kept marked. */
+void run_await_cold(void);
 /* Settles, and checks that the replicas are equal and that a new mount sees what it must. */
 void run_verify(void);

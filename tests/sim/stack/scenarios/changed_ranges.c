@@ -79,6 +79,7 @@ static void one_write_costs_the_same_in_ten_times_the_file(void)
     while (image_size < (uint64_t)10 * SIZE)
         image_write(image_size, 32 * PAGE);
     image_rest();
+    run_await_cold();
     crash_brick(STALE_BRICK);
     image_write(9 * SIZE + MISSED, PAGE);
     image_expect_partial(COST_MAX);
