@@ -85,7 +85,7 @@ def story(test):
         said, took_s = demonstrate(system)
         print(said[said.rfind("bench/demo.py"):], flush=True)
         test.check(", 0 failed" in said, "it says so")
-        test.check(took_s <= DEMO_S_MAX, "it takes %.0f s, and %d are promised" % (took_s, DEMO_S_MAX))
+        test.timed(took_s <= DEMO_S_MAX, "it takes %.0f s, and %d are promised" % (took_s, DEMO_S_MAX))
         print("  %.0f s" % took_s)
 
 
