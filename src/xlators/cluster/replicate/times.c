@@ -8,16 +8,27 @@
 
 struct sighting {
     const gfid_t *gfid;
-    struct burst_times *times;
+    struct burst_times times;
 };
 
-/* The latest state is the one with the latest ctime. */
+/* The attributes after the change come last. Those before it may have a later ctime, which the
+ * first stored times of an inode have replaced. */
 static void note_stat(struct iatt *stat, void *arg)
 {
-    const struct sighting *sighting = arg;
+    struct sighting *sighting = arg;
 
-    if (gfid_equal(&stat->gfid, sighting->gfid) && ns_of(stat->ctime) > sighting->times->ctime_ns)
-        *sighting->times = (struct burst_times){ ns_of(stat->mtime), ns_of(stat->ctime) };
+    if (gfid_equal(&stat->gfid, sighting->gfid))
+        sighting->times = (struct burst_times){ ns_of(stat->mtime), ns_of(stat->ctime) };
+}
+
+/* Among replies, the latest state is the one with the latest ctime. */
+static void note_reply(struct replica_burst *burst, unsigned brick, struct fanout_leg *leg)
+{
+    struct sighting sighting = { .gfid = &burst->inode->gfid };
+
+    fop_reply_each_iatt(leg->op, &leg->reply, note_stat, &sighting);
+    if (sighting.times.ctime_ns > burst->times[brick].ctime_ns)
+        burst->times[brick] = sighting.times;
 }
 
 void times_note(const struct txn *txn, struct fanout *fan, brick_set survivors)
@@ -28,8 +39,7 @@ void times_note(const struct txn *txn, struct fanout *fan, brick_set survivors)
     for (unsigned claim = 0; claim < txn->count; claim++) {
         struct replica_burst *burst = claim_burst(&txn->claim[claim]);
         for_each_brick(i, survivors)
-            fop_reply_each_iatt(fan->leg[i].op, &fan->leg[i].reply, note_stat,
-                                &(struct sighting){ &burst->inode->gfid, &burst->times[i] });
+            note_reply(burst, i, &fan->leg[i]);
         if (burst->kind == MARK_DATA && survivors && survivors != txn->rep->cluster.all)
             burst->state->missed_ctime_ns = MAX(burst->state->missed_ctime_ns,
                                                 burst->times[bricks_first(survivors)].ctime_ns);

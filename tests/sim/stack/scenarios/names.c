@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Scenarios with changes of names that are interrupted or race. */
 #include "../georep.h"
+#include "../trace.h"
+#include "fop/keys.h"
 #include "steps.h"
 
 static void a_failed_rmdir_removes_nothing(void)
@@ -325,6 +327,32 @@ static void the_staging_directory_goes_after_a_retry(void)
     run_verify();
 }
 
+/* Without stored times, a directory shows the ctime of the pre-op, which differs on each brick and
+ * may be later than the client's stamp. */
+static int serve_with_own_ctime(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                                void *reply)
+{
+    static unsigned count;
+    struct mkdir_reply *made = reply;
+
+    if (op == FOP_XATTROP && dict_get(((const struct xattrop_args *)args)->xdata, ALIGN_TIMES_KEY))
+        wrong("equal times are aligned");
+    const int ret = request_serve(xl, call, op, args, reply);
+    if (op == FOP_MKDIR && ret >= 0) {
+        made->preparent.ctime = made->postparent.ctime;
+        made->preparent.ctime.nsec += count++;
+    }
+    return ret;
+}
+
+static void times_from_before_a_change_are_not_aligned(void)
+{
+    begin(replica_3);
+    request_hook = serve_with_own_ctime;
+    make_directory(ROOT);
+    run_verify();
+}
+
 const struct scenario name_scenarios[] = {
     { "failed-rmdir", a_failed_rmdir_removes_nothing },
     { "rename-power-cut", renamed_files_survive_a_power_cut },
@@ -344,5 +372,6 @@ const struct scenario name_scenarios[] = {
     { "restored-from-arbiter", a_file_that_is_restored_from_the_arbiter_does_not_split },
     { "rename-from-removed", a_repeated_rename_is_recognized_without_its_old_directory },
     { "staging-retry", the_staging_directory_goes_after_a_retry },
+    { "first-times", times_from_before_a_change_are_not_aligned },
     { 0 },
 };
