@@ -201,6 +201,15 @@ static void a_block_that_has_grown_is_warm_only_with_a_record_of_ranges(void)
     }
 }
 
+static void a_guest_does_not_list_the_blocks_of_other_images(void)
+{
+    guests_begin(one_brick);
+    guest_cold(&first, NAME_A, GUEST_BLOCKS_MAX);
+    counting_begin();
+    guest_write_all(guest_thin(&second, NAME_B, 40));
+    at_most(served[FOP_READDIRP], 1, "pages of /.shard");
+}
+
 static uint64_t trips_since(uint64_t began_ns)
 {
     return ms_since(began_ns) / TRIP_MS;
@@ -280,6 +289,7 @@ const struct scenario warm_cost_scenarios[] = {
     { "warm-stop", a_planned_stop_leaves_nothing_to_heal },
     { "warm-rebalance", a_rebalance_moves_warm_blocks },
     { "warm-grown", a_block_that_has_grown_is_warm_only_with_a_record_of_ranges },
+    { "unlisted-blocks", a_guest_does_not_list_the_blocks_of_other_images },
     { "warm-stream", a_stream_opens_eight_blocks_under_one_sync },
     { "warm-trips", writes_and_flushes_keep_their_round_trips },
     { "warm-limits", a_power_cut_leaves_no_more_than_the_limits },

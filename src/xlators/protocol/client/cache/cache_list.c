@@ -2,6 +2,7 @@
 /* Listings. Each entry is stored under the cookie that precedes it, so a request of any offset and
  * size can be served. The attributes come from the entries' own nodes. */
 #include "fop/migration.h"
+#include "fop/shard_names.h"
 #include "xlators/protocol/client/cache/cache_parts.h"
 
 enum {
@@ -160,6 +161,9 @@ static bool is_prefetch_due(struct cache_request *req, const struct inode *inode
     if (++dir->misses < MISSES_BEFORE_PREFETCH << dir->prefetches)
         return false;
     dir->misses = 0;
+    /* It has the blocks of all images, so a further page is unlikely to have one of ours. */
+    if (dir->prefetch_cookie != 0 && gfid_is(&inode->gfid, SHARD_DIR_GFID))
+        return false;
     /* Whoever creates files in a large directory only has to know which names are free. */
     req->wants_only_names = dir->was_name_absent && dir->prefetch_cookie != 0;
     ret_range->offset = dir->prefetch_cookie;
