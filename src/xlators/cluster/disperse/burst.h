@@ -52,7 +52,7 @@ struct disperse_burst {
     bool excludes_stale[PARTS]; /* no other brick can pass for a current one */
     bool is_unsynced[PARTS];    /* has changes of names or metadata that need a sync */
     bool is_changed[PARTS];     /* has had such changes: the version rises at the end */
-    bool has_synced_versions;   /* the end of the previous burst has raised them without a sync */
+    bool has_synced_versions;   /* until then, a power loss may undo their last rise */
     bool has_unsynced_move;     /* of a name to another directory */
     bool has_shrunk;        /* since the last checkpoint: a migration must see the version jump */
     bool is_verified;       /* self-heal has compared the current bricks */
