@@ -41,8 +41,8 @@ void *slot_take(struct slots *slots, const struct xlator *xl) nowait;
 struct fd;
 
 struct kernel_view { /* the permissions that the kernel has: mount/fuse/callers/vouch.c */
-    _Atomic uint64_t owner;
-    _Atomic uint32_t mode, acl, witness;
+    _Atomic uint64_t owner, invalidated_ns;
+    _Atomic uint32_t mode, acl, witness, doubt;
 };
 
 struct inode {

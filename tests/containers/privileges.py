@@ -2,8 +2,10 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A mount honours capabilities, user namespaces and id mappings, unless the bricks' options or
 another client's change say otherwise."""
+import contextlib
 import os
 import pathlib
+import signal
 import stat
 import sys
 
@@ -124,6 +126,43 @@ def outdated_cache_grants_nothing(test, site):
         ["EACCES", "EACCES", "EACCES", "EPERM"], "after them")
 
 
+@contextlib.contextmanager
+def touching(path):
+    if (child := os.fork()) == 0:
+        try:
+            while True:
+                os.utime(path)
+        finally:
+            os._exit(1)
+    try:
+        yield
+    finally:
+        os.kill(child, signal.SIGKILL)
+        os.waitpid(child, 0)
+
+
+def recalls_do_not_hide_a_new_mode(test, site):
+    """Linux discards attributes that a recall overtakes, and checks the former ones."""
+    data = site.folder("recalled", "touch $(seq 0 29)")
+    other = site.pool.mount("v").dir + "/recalled/"
+    results = set()
+    for number in range(30):
+        caller = BACKUP if number % 3 == 0 else USER
+        with touching(f"{other}{number}"):
+            os.chmod(f"{other}{number}", 0o600)
+            results.add((caller.uid, caller.attempt(data, read, str(number))))
+    test.equal(results, {(USER.uid, "EACCES"), (BACKUP.uid, "ok")}, "reads")
+
+
+def capabilities_apply_after_another_clients_change(test, site):
+    data = site.folder("changed", "mkdir -p a/b/c to; echo row >a/b/f")
+    other = site.pool.mount("v")
+    site.shell(other.dir + "/changed", f"chown -R {BASE + 9}:{BASE + 9} .; chmod -R go= .")
+    other.umount()
+    test.equal(site.container_root.shell(data, "cat a/b/f; mv a/b/c to; ls to"), "row\nc\n",
+               "a container's root")
+
+
 def former_owner_cannot_change_the_mode(test, site):
     data = site.folder("former", f"touch f; chown {BASE + 1} f")
     slow = site.pool.mount("v", args=["--attribute-timeout=600", "--entry-timeout=600"])
@@ -198,6 +237,8 @@ def story(test):
                  only_an_access_acl_clears_set_group_id,
                  overlayfs_serves_other_users,
                  outdated_cache_grants_nothing,
+                 recalls_do_not_hide_a_new_mode,
+                 capabilities_apply_after_another_clients_change,
                  former_owner_cannot_change_the_mode,
                  bricks_see_each_change_of_user,
                  caller_outside_the_pid_namespace_keeps_its_rights,

@@ -112,7 +112,7 @@ void entry_out_fill(const struct request *req, const char *name, uint64_t nodeid
     const bool is_uncached = req->way || replaced_is_noted(req);
     timeout_fill(is_uncached ? 0 : coherence_name_timeout(req, name, stat->mode),
                  &ret_entry->entry_valid, &ret_entry->entry_valid_nsec);
-    timeout_fill(coherence_attr_timeout(req), &ret_entry->attr_valid, &ret_entry->attr_valid_nsec);
+    timeout_fill(coherence_attr_timeout(req, &stat->gfid), &ret_entry->attr_valid, &ret_entry->attr_valid_nsec);
     attr_fill(req->fuse, stat, &ret_entry->attr);
 }
 
@@ -136,7 +136,7 @@ int attr_reply(struct request *req, const struct iatt *stat)
 {
     struct fuse_attr_out out = {};
 
-    timeout_fill(coherence_attr_timeout(req), &out.attr_valid, &out.attr_valid_nsec);
+    timeout_fill(coherence_attr_timeout(req, &stat->gfid), &out.attr_valid, &out.attr_valid_nsec);
     attr_fill(req->fuse, stat, &out.attr);
     note_attributes(req, stat);
     return request_reply(req, &out, sizeof(out));
@@ -233,7 +233,7 @@ int statx_reply(struct request *req, const struct iatt *stat)
 {
     struct wire_statx_out out = {};
 
-    timeout_fill(coherence_attr_timeout(req), &out.attr_valid, &out.attr_valid_nsec);
+    timeout_fill(coherence_attr_timeout(req, &stat->gfid), &out.attr_valid, &out.attr_valid_nsec);
     statx_fill(req->fuse, stat, &out);
     note_attributes(req, stat);
     return request_reply(req, &out, sizeof(out));

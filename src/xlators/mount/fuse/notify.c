@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "core/env.h"
+#include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/device.h"
 #include "xlators/mount/fuse/mount.h"
 #include "xlators/mount/fuse/traffic.h"
@@ -36,7 +37,7 @@ static struct pool *forgetters_get(void)
 
 /* --- what is old ------------------------------------------------------------------------------ */
 /* offset: -1 for the attributes alone, which waits for nobody. */
-static bool invalidate(struct fuse *fuse, const struct inode *inode, int64_t offset, int64_t bytes)
+static bool invalidate(struct fuse *fuse, struct inode *inode, int64_t offset, int64_t bytes)
 {
     struct fuse_notify_inval_inode_out what = { .ino = inode_nodeid(inode),
                                                 .off = offset,
@@ -45,10 +46,13 @@ static bool invalidate(struct fuse *fuse, const struct inode *inode, int64_t off
                                    .error = FUSE_NOTIFY_INVAL_INODE };
     struct iovec iov[] = { { &out, sizeof(out) }, { &what, sizeof(what) } };
 
-    return device_write(fuse, fuse->devices[0].fd, iov, 2) != -ENOENT;
+    vouch_note_invalidation(inode, UINT64_MAX);
+    const bool is_known = device_write(fuse, fuse->devices[0].fd, iov, 2) != -ENOENT;
+    vouch_note_invalidation(inode, env_now_ns());
+    return is_known;
 }
 
-bool kernel_forget_attributes(struct fuse *fuse, const struct inode *inode)
+bool kernel_forget_attributes(struct fuse *fuse, struct inode *inode)
 {
     return invalidate(fuse, inode, -1, 0);
 }
@@ -82,7 +86,7 @@ void kernel_forget_name(struct fuse *fuse, uint64_t dir_nodeid, const char *name
 
 struct forgetting {
     struct fuse *fuse;
-    const struct inode *inode;
+    struct inode *inode;
     uint64_t offset, bytes;
     _Atomic uint32_t *thread;
 };
@@ -95,20 +99,20 @@ static void forget_hop(void *arg)
     invalidate(frame->fuse, frame->inode, (int64_t)frame->offset, (int64_t)frame->bytes);
 }
 
-void kernel_forget_range(struct fuse *fuse, const struct inode *inode, uint64_t offset,
+void kernel_forget_range(struct fuse *fuse, struct inode *inode, uint64_t offset,
                          uint64_t bytes)
 {
     kernel_forget_range_observed(fuse, inode, offset, bytes, NULL);
 }
 
-void kernel_forget_range_observed(struct fuse *fuse, const struct inode *inode, uint64_t offset,
+void kernel_forget_range_observed(struct fuse *fuse, struct inode *inode, uint64_t offset,
                                   uint64_t bytes, _Atomic uint32_t *ret_thread)
 {
     struct forgetting frame = { fuse, inode, offset, bytes, ret_thread };
     hop(forgetters_get(), forget_hop, &frame); /* it waits for pages that are read or written */
 }
 
-void kernel_forget_file(struct fuse *fuse, const struct inode *inode, uint64_t offset)
+void kernel_forget_file(struct fuse *fuse, struct inode *inode, uint64_t offset)
 {
     kernel_forget_range(fuse, inode, offset, 0);
 }

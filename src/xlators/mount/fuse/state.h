@@ -160,6 +160,7 @@ struct fuse {
     struct ring_queue *ring_queues; /* one a processor; NULL: not used */
     struct group_cache groups;
     struct thread_cache threads;
+    struct recheck rechecks[RECHECKS_KEPT]; /* direct-mapped by thread; under mutex */
     struct tree tree;
     struct coherence coherence;
     pthread_mutex_t aliases_mutex;

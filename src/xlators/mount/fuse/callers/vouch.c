@@ -22,6 +22,16 @@
 #define WITNESS_NOBODY UINT32_MAX
 #define WITNESS_NEXT (UINT32_MAX - 1) /* nobody, but older replies are void: the next one counts */
 
+/* Linux also discards a reply that an invalidation overlaps, and then checks the former
+ * permissions. So rights that a reply has taken away are in doubt until one check is known to have
+ * begun after the last invalidation. */
+enum doubt {
+    DOUBT_NONE,
+    DOUBT_INVALIDATION,
+    DOUBT_WRITES, /* also: they may overlap every reply while the file is open */
+};
+#define CHECK_MAX_NS (10 * NS_PER_S) /* from the kernel's check to ours */
+
 /* --- the kernel's view ------------------------------------------------------------------------ */
 static uint64_t owner_of(const struct iatt *stat)
 {
@@ -41,18 +51,57 @@ static bool is_new_to_kernel(const struct request *req, const struct inode *inod
            (inode != req->subjects.inodes[0] && inode->lookups == 1);
 }
 
+static bool takes_rights_away(const struct kernel_view *view, const struct iatt *stat)
+{
+    return view->owner != owner_of(stat) || (view->mode & ~stat->mode & ACCESSPERMS) ||
+           (stat->mode & ~view->mode & S_ISVTX);
+}
+
+static void note_recheck(const struct request *req)
+{
+    HOLD(&req->fuse->mutex);
+    req->fuse->rechecks[req->in.pid % RECHECKS_KEPT] = (struct recheck){ req->in.pid,
+                                                                         env_now_ns() };
+}
+
+static bool began_after_invalidation(const struct request *req, const struct inode *inode)
+{
+    const struct recheck *recheck = &req->fuse->rechecks[req->in.pid % RECHECKS_KEPT];
+    const uint64_t invalidated_ns = inode->kernel_view.invalidated_ns, now_ns = env_now_ns();
+
+    if (invalidated_ns <= now_ns - MIN(now_ns, CHECK_MAX_NS))
+        return true;
+    HOLD(&req->fuse->mutex);
+    return recheck->thread == req->in.pid && invalidated_ns <= recheck->asked_ns;
+}
+
+void vouch_note_invalidation(struct inode *inode, uint64_t end_ns)
+{
+    struct kernel_view *view = &inode->kernel_view;
+    uint32_t witness = view->witness;
+
+    view->invalidated_ns = end_ns;
+    if (witness != WITNESS_EVERYBODY)
+        atomic_compare_exchange_strong(&view->witness, &witness, WITNESS_NOBODY);
+}
+
 void vouch_note_stat(const struct request *req, struct inode *inode, const struct iatt *stat)
 {
     struct kernel_view *view = &inode->kernel_view;
 
     if (req->replied || (req->way && S_ISDIR(stat->mode))) /* an alias has its own attributes */
         return;
-    if (req->in.opcode == FUSE_SETATTR || is_new_to_kernel(req, inode)) {
+    const bool is_applied = req->in.opcode == FUSE_SETATTR || is_new_to_kernel(req, inode);
+    if (!is_applied && takes_rights_away(view, stat))
+        view->doubt = pages_have_writer(inode) ? DOUBT_WRITES : DOUBT_INVALIDATION;
+    if (is_applied) {
+        view->doubt = DOUBT_NONE;
         view->witness = WITNESS_EVERYBODY;
         view->acl = ACL_NOT_CACHED;
     } else if (view->owner != owner_of(stat) && view->witness != WITNESS_NEXT) {
         view->witness = WITNESS_NOBODY;
-    } else if (view->witness != WITNESS_EVERYBODY && !pages_have_writer(inode)) {
+    } else if (view->witness != WITNESS_EVERYBODY && !pages_have_writer(inode) &&
+               began_after_invalidation(req, inode)) {
         view->witness = req->in.pid + 1;
     }
     if (view->owner != owner_of(stat))
@@ -97,6 +146,7 @@ static int stat_current(struct check *check, struct inode *inode, struct iatt *r
 
 static int outdated(struct check *check, struct inode *inode)
 {
+    coherence_suspend(check->req->fuse, inode);
     kernel_forget_attributes(check->req->fuse, inode);
     vouch_forget_acl(inode);
     return -ESTALE;
@@ -118,10 +168,26 @@ static int check_acl(struct check *check, struct inode *inode)
     return current == cached ? 0 : outdated(check, inode);
 }
 
+static bool has_refreshed_permissions(const struct request *req)
+{
+    return req->in.opcode == FUSE_LOOKUP || req->in.opcode == FUSE_OPEN ||
+           req->in.opcode == FUSE_OPENDIR || (req->operation->flags & OP_NAMES);
+}
+
 static int check_permissions(struct check *check, struct inode *inode, const struct iatt *stat)
 {
-    if (inode->kernel_view.owner != owner_of(stat) || inode->kernel_view.mode != stat->mode)
+    struct kernel_view *view = &inode->kernel_view;
+
+    if (view->owner != owner_of(stat) || view->mode != stat->mode)
         return outdated(check, inode);
+    if (view->doubt == DOUBT_WRITES && pages_have_writer(inode))
+        return -ESTALE;
+    if (view->doubt != DOUBT_NONE && !began_after_invalidation(check->req, inode)) {
+        coherence_suspend(check->req->fuse, inode);
+        return -ESTALE;
+    }
+    if (has_refreshed_permissions(check->req))
+        view->doubt = DOUBT_NONE;
     return check_acl(check, inode);
 }
 
@@ -260,5 +326,7 @@ int vouch_for(struct request *req)
         ret = check_entries(&check);
     if (ret == 0)
         req->call.vouched = check.call.vouched;
+    else if (ret == -ESTALE)
+        note_recheck(req);
     return ret;
 }

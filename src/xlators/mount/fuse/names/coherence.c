@@ -11,6 +11,7 @@
 #define STALL_NS (100 * NS_PER_MS) /* a shorter wait for the lock is an ordinary delay */
 #define SLOW_CHANGE_NS (CACHE_KERNEL_NS / 2)
 #define RETRY_NS (200 * NS_PER_US)
+#define SUSPENSION_NS (5 * NS_PER_S)
 #define MISS_MEMORY_NS (5 * NS_PER_S)
 
 enum {
@@ -100,11 +101,19 @@ static double covered(const struct request *req, uint64_t until_ns, double timeo
     return MIN(timeout_s, (double)(until_ns - now_ns) / NS_PER_S);
 }
 
-double coherence_attr_timeout(const struct request *req)
+static struct suspension *suspension_of(struct fuse *fuse, const gfid_t *gfid)
 {
+    return &fuse->coherence.suspensions[cache_bucket(gfid) % COHERENCE_DIRS];
+}
+
+double coherence_attr_timeout(const struct request *req, const gfid_t *gfid)
+{
+    const uint64_t suspended_until_ns = suspension_of(req->fuse, gfid)->until_ns;
     double timeout_s = req->fuse->options.attribute_timeout;
     uint64_t until_ns = req->cover.attr_until_ns;
 
+    if (suspended_until_ns && env_now_ns() < suspended_until_ns)
+        return 0;
     return is_leased(req, until_ns) && follows_leases(timeout_s) ? covered(req, until_ns, timeout_s)
                                                                  : timeout_s;
 }
@@ -316,6 +325,34 @@ bool coherence_is_contended(struct fuse *fuse, const gfid_t *file)
     return now_ns < time_of(*recall_of(fuse, file), now_ns);
 }
 
+static bool is_suspended_locked(const struct suspension *suspension, const struct inode *inode)
+{
+    return gfid_equal(&suspension->gfid, &inode->gfid) && env_now_ns() < suspension->until_ns;
+}
+
+static bool is_suspended(struct fuse *fuse, const struct inode *inode)
+{
+    HOLD(&fuse->mutex);
+    return is_suspended_locked(suspension_of(fuse, &inode->gfid), inode);
+}
+
+void coherence_suspend(struct fuse *fuse, struct inode *inode)
+{
+    struct suspension *suspension = suspension_of(fuse, &inode->gfid);
+
+    {
+        HOLD(&fuse->mutex);
+        const bool was_suspended = is_suspended_locked(suspension, inode);
+        suspension->until_ns = env_now_ns() + SUSPENSION_NS;
+        if (was_suspended)
+            return;
+        suspension->gfid = (gfid_t){ 0 };
+    }
+    kernel_forget_attributes(fuse, inode);
+    HOLD(&fuse->mutex);
+    suspension->gfid = inode->gfid;
+}
+
 struct attr_job {
     struct fuse *fuse;
     struct inode *inode;
@@ -341,7 +378,7 @@ static void recall_attributes(struct fuse *fuse, struct inode *inode,
 {
     *recall_of(fuse, &inode->gfid) = tick_of(env_now_ns() + CONTENDED_NS);
     pages_recall(fuse, inode);
-    if (kernel_forget_attributes(fuse, inode))
+    if (is_suspended(fuse, inode) || kernel_forget_attributes(fuse, inode))
         return;
     struct attr_job *job = malloc(sizeof(*job));
     if (!job)

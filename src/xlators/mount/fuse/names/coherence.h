@@ -12,12 +12,18 @@
 #include "fop/cache_lease.h"
 
 struct fuse;
+struct inode;
 struct rename_args;
 struct request;
 
 enum {
     COHERENCE_NAMES = 1 << 16,
     COHERENCE_DIRS = 1 << 10,
+};
+
+struct suspension {
+    _Atomic uint64_t until_ns;
+    gfid_t gfid; /* once the kernel has dropped its attributes; under the mount's mutex */
 };
 
 struct coherence { /* the tables are indexed by hash, and hold env's clock in 2^24 ns units */
@@ -29,15 +35,18 @@ struct coherence { /* the tables are indexed by hash, and hold env's clock in 2^
     _Atomic uint32_t dir_expiry[COHERENCE_DIRS];      /* the latest of their names */
     _Atomic uint32_t contended_until[COHERENCE_DIRS];
     _Atomic uint32_t recalled_until[COHERENCE_DIRS]; /* of files */
-    bool has_negative_timeout;                       /* the option is given */
+    struct suspension suspensions[COHERENCE_DIRS];
+    bool has_negative_timeout; /* the option is given */
 };
 
 /* Before a handler whose reply the kernel caches. */
 void coherence_begin(struct request *req) nowait;
 /* The timeouts of the reply, in seconds. Ask after counting the kernel's reference to the inode.
  * name is an entry of the request's directory, or NULL; mode is 0 if it is missing. */
-double coherence_attr_timeout(const struct request *req) nowait;
+double coherence_attr_timeout(const struct request *req, const gfid_t *gfid) nowait;
 double coherence_name_timeout(const struct request *req, const char *name, uint32_t mode) nowait;
+/* For a moment the kernel caches no attributes of the inode, so recalls need not invalidate them. */
+void coherence_suspend(struct fuse *fuse, struct inode *inode);
 /* After a request. If it has changed names, it may have waited for another mount's stall. */
 void coherence_note_change(const struct request *req) nowait;
 /* Before a rename, which moves the kernel's entry with its timeout. */
