@@ -22,6 +22,7 @@ cluster_sources = files(
     'heal/heal_scope.c',
     'heal/heal_settings.c',
     'heal/heal_shortlist.c',
+    'heal/heal_small.c',
     'heal/heal_summary.c',
     'held_locks.c',
     'indexed.c',

@@ -6,14 +6,12 @@
 
 #include <stdlib.h>
 
+#include "cluster/heal/heal_small.h"
 #include "fop/cluster_keys.h"
 #include "xlators/cluster/disperse/heal_data.h"
 
 enum {
     FRAGMENT_BYTES_MAX = 64 * 1024,
-    PAGE = 4096,
-    PARALLEL_FILES = 16,
-    SHARED_SYNC_FILES_MIN = 4, /* fewer are synced one by one */
 };
 
 struct fragment_fill {
@@ -40,13 +38,6 @@ static bool all_have_marks(const struct heal *heal, brick_set bricks,
         if (memcmp(&survey.of[i], marks, sizeof(*marks)) != 0)
             return false;
     return true;
-}
-
-/* The sticky bit is on linkto files and on files that are migrating. */
-static bool is_plain_and_small(const struct iatt *stat)
-{
-    return S_ISREG(stat->mode) && !(stat->mode & S_ISVTX) && stat->size <= FRAGMENT_BYTES_MAX &&
-           (stat->size <= PAGE || stat->blocks * 512 >= stat->size);
 }
 
 /* --- under the directory's lock --------------------------------------------------------------- */
@@ -76,7 +67,7 @@ static bool is_candidate(const struct small_fragments *batch, const struct heal 
     struct survey survey;
 
     if (entry->present != sources || heal_holders(entry, &stat->gfid) != sources ||
-        !is_plain_and_small(stat) || stat->nlink != 1)
+        !heal_is_plain_and_small(stat, FRAGMENT_BYTES_MAX) || stat->nlink != 1)
         return false;
     survey_read(entry->lookups, sources, &survey);
     *ret_marks = survey.of[bricks_first(sources)];
@@ -177,7 +168,7 @@ static bool is_undisturbed(const struct fragment_fill *fill)
     const brick_set sources = sources_of(fill->batch);
 
     for_each_brick(i, sources)
-        if (!is_plain_and_small(heal_stat(heal, i)) ||
+        if (!heal_is_plain_and_small(heal_stat(heal, i), FRAGMENT_BYTES_MAX) ||
             !heal_metadata_matches(heal, bricks_first(sources), i))
             return false;
     return all_have_marks(heal, sources, &fill->marks) &&
@@ -261,16 +252,9 @@ static void step_run(void *arg)
 
 static void each_run(struct small_fragments *batch, int (*step)(struct fragment_fill *fill))
 {
-    struct fgroup group;
-
-    fgroup_init(&group, PARALLEL_FILES);
-    for (struct fragment_fill *fill = batch->files; fill < batch->files + batch->count; fill++) {
-        fill->step = step;
-        if (fgroup_start(&group, "fill a fragment", step_run, fill) < 0)
-            step_run(fill);
-    }
-    fgroup_wait(&group, NULL, NULL);
-    fgroup_fini(&group);
+    for (unsigned i = 0; i < batch->count; i++)
+        batch->files[i].step = step;
+    heal_each_run(batch->files, batch->count, sizeof(*batch->files), step_run);
 }
 
 static void sinks_sync(struct small_fragments *batch)

@@ -8,14 +8,12 @@
 #include <stdlib.h>
 
 #include "cluster/heal/heal_blocks.h"
+#include "cluster/heal/heal_small.h"
 #include "fop/cluster_keys.h"
 #include "fop/standing.h"
 
 enum {
     SMALL_BYTES_MAX = 128 * 1024,
-    PAGE = 4096,
-    PARALLEL_FILES = 16,
-    SHARED_SYNC_FILES_MIN = 4, /* fewer are synced one by one */
     XATTROP_ADD = 0,
 };
 
@@ -38,13 +36,6 @@ void small_files_begin(struct heal *dir, struct small_files *files)
         return;
     files->sink = sink;
     replica_job(dir)->small_files = files;
-}
-
-/* The sticky bit is on linkto files and on files that are migrating. */
-static bool is_plain_and_small(const struct iatt *stat)
-{
-    return S_ISREG(stat->mode) && !(stat->mode & S_ISVTX) && stat->size <= SMALL_BYTES_MAX &&
-           (stat->size <= PAGE || stat->blocks * 512 >= stat->size);
 }
 
 /* Whether the inspected inode has no marks but the demotion of these bricks. */
@@ -70,7 +61,7 @@ bool small_files_add(const struct heal *entry, brick_set sinks)
         return false;
     const unsigned source = bricks_first(sources & entry->local ?: sources);
     const struct iatt *stat = heal_stat(entry, source);
-    if (!is_plain_and_small(stat))
+    if (!heal_is_plain_and_small(stat, SMALL_BYTES_MAX))
         return false;
     files->list[files->count++] = (struct small_file){ stat->gfid, source, (uint32_t)stat->size };
     return true;
@@ -116,7 +107,8 @@ static bool is_undisturbed(const struct file_fill *fill)
     const struct heal *heal = fill->heal;
     const unsigned source = fill->file->source;
 
-    if (!is_only_demoted(heal, fill->sink) || !is_plain_and_small(heal_stat(heal, source)) ||
+    if (!is_only_demoted(heal, fill->sink) ||
+        !heal_is_plain_and_small(heal_stat(heal, source), SMALL_BYTES_MAX) ||
         heal_stat(heal, bricks_first(fill->sink))->size != 0)
         return false;
     for_each_brick(i, heal->present & ~fill->sink) {
@@ -188,18 +180,6 @@ static void commit_run(void *arg)
 
 /* --- the batch -------------------------------------------------------------------------------- */
 
-static void each_run(struct file_fill *fills, unsigned count, fiber_fn *run)
-{
-    struct fgroup group;
-
-    fgroup_init(&group, PARALLEL_FILES);
-    for (unsigned i = 0; i < count; i++)
-        if (fgroup_start(&group, "fill a file", run, &fills[i]) < 0)
-            run(&fills[i]);
-    fgroup_wait(&group, NULL, NULL);
-    fgroup_fini(&group);
-}
-
 static int sink_sync(struct heal *dir, brick_set sink)
 {
     return heal_send(dir, sink, FOP_IPC, ipc, .op = SYNC_ALL);
@@ -227,11 +207,11 @@ int small_files_end(struct heal *dir, struct small_files *files)
         return 0;
     for (unsigned i = 0; i < count; i++)
         fill_init(&fills[i], dir, files->sink, &files->list[i]);
-    each_run(fills, count, copy_run);
+    heal_each_run(fills, count, sizeof(*fills), copy_run);
     const bool shares_sync = count >= SHARED_SYNC_FILES_MIN && sink_sync(dir, files->sink) == 0;
     for (unsigned i = 0; i < count; i++)
         fills[i].syncs_itself = !shares_sync;
-    each_run(fills, count, commit_run);
+    heal_each_run(fills, count, sizeof(*fills), commit_run);
     for (unsigned i = 0; i < count; i++)
         heal_free(fills[i].heal);
     return shares_sync ? sink_sync(dir, files->sink) : 0;
