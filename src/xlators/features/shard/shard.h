@@ -95,7 +95,8 @@ struct shard_file {
     TAILQ_ENTRY(shard_file) in_queue;
     void *blocks; /* tsearch(3) tree, by index */
     struct shard_blocks dirty, warm;
-    uint64_t base_streamed; /* as shard_block.streamed */
+    uint64_t base_streamed;              /* as shard_block.streamed */
+    uint64_t cold_writes, cold_until_ns; /* first writes to blocks, in the period that ends then */
 };
 
 /* An operation in progress. Blocks belong to root, whoever owns the file. */

@@ -10,6 +10,7 @@ enum {
     AHEAD_BLOCKS = 8
 };
 #define STILL_OPEN_NS (45 * NS_PER_S) /* for so long a warmed block is taken to have its burst */
+#define COLD_PERIOD_NS (5 * NS_PER_S)
 
 void shard_warm_begin(struct shard_op *op, struct fd *fd)
 {
@@ -70,6 +71,22 @@ static bool needs_opening_locked(struct shard_file *file, uint64_t index)
            (!block || !block->warmed_ns || env_now_ns() > block->warmed_ns + STILL_OPEN_NS);
 }
 
+/* Counts a write to a block that is not open. At a rate that would soon open most blocks of a full
+ * image one by one, opening them in groups saves syncs and leaves few more to compare. */
+static bool is_scattering_locked(struct shard_file *file)
+{
+    const uint64_t now_ns = env_now_ns();
+
+    if (now_ns >= file->cold_until_ns) {
+        file->cold_until_ns = now_ns + COLD_PERIOD_NS;
+        file->cold_writes = 0;
+    }
+    file->cold_writes++;
+    return file->cold_writes >= AHEAD_BLOCKS && file->stat.blocks * 512 >= file->stat.size / 2 &&
+           file->cold_writes * (STILL_OPEN_NS / COLD_PERIOD_NS) >
+               shard_last_index(file->stat.size, file->block_size);
+}
+
 /* A block is part of a stream once half its size has been written, in whatever order. Returns
  * whether the opener has new work. */
 static bool write_note(struct shard_op *op, uint64_t index, uint64_t bytes)
@@ -78,12 +95,14 @@ static bool write_note(struct shard_op *op, uint64_t index, uint64_t bytes)
     struct shard *shard = op->shard;
 
     HOLD(&shard->mutex);
+    const bool scatters = index > 0 && needs_opening_locked(file, index) &&
+                          is_scattering_locked(file);
     struct shard_block *block = block_warm_locked(file, index);
     if (index > 0 && !block)
         return false;
     uint64_t *streamed = block ? &block->streamed : &file->base_streamed;
     *streamed += bytes;
-    if (*streamed < file->block_size / 2)
+    if (*streamed < file->block_size / 2 && !scatters)
         return false;
     *streamed = 0;
     if (shard->stream_count == SHARD_STREAMS_MAX || !needs_opening_locked(file, index + 1))

@@ -189,6 +189,24 @@ static void a_stream_opens_eight_blocks_under_one_sync(void)
     at_most(commits + synced_marks, 2 * 3, "syncs of marks on three bricks");
 }
 
+static void fast_scattered_writes_open_the_blocks_of_a_full_image_in_groups(void)
+{
+    guest_offset = 3 * MIB;
+    guests_begin(replica_3);
+    struct guest *guest = guest_cold(&first, NAME_A, 2 * BLOCKS);
+
+    for (unsigned block = 0; block < guest->blocks; block++)
+        guest_stream(guest, block);
+    for (unsigned is_fast = 0; is_fast < 2; is_fast++) {
+        sleep_ms(65000);
+        for (unsigned block = 1; block <= 8; block++, sleep_ms(is_fast ? 50 : 1000))
+            guest_write(guest, block);
+        sleep_ms(GUEST_IDLE_MS);
+        expect_marked(is_fast ? 16 : 8);
+    }
+    guest_verify(guest);
+}
+
 static void a_block_that_has_grown_is_warm_only_with_a_record_of_ranges(void)
 {
     guests_begin(replica_3);
@@ -291,6 +309,7 @@ const struct scenario warm_cost_scenarios[] = {
     { "warm-grown", a_block_that_has_grown_is_warm_only_with_a_record_of_ranges },
     { "unlisted-blocks", a_guest_does_not_list_the_blocks_of_other_images },
     { "warm-stream", a_stream_opens_eight_blocks_under_one_sync },
+    { "warm-groups", fast_scattered_writes_open_the_blocks_of_a_full_image_in_groups },
     { "warm-trips", writes_and_flushes_keep_their_round_trips },
     { "warm-limits", a_power_cut_leaves_no_more_than_the_limits },
     { 0 },
