@@ -69,12 +69,21 @@ def a_scrub_resumes(test, volume, paths):
     test.equal(volume.count("Error count"), 1, "it has not gone back by a tenth")
 
 
+def a_scrub_that_has_just_been_requested_resumes(test, volume, paths):
+    pid, = volume.bricks[0].server.pids(volume.bricks[0].dir)
+    rot.flip(paths[-1], 0)
+    test.await_true(lambda: "(Idle)" in volume.status(), "the former scrub has ended")
+    volume.gluster("bitrot", "scrub", "ondemand")
+    os.kill(pid, signal.SIGKILL)
+    test.await_true(lambda: volume.count("Error count") == 3, "it finds all damaged files")
+
+
 def main(test):
     volume = rot.Volume(clinics.Clinic(test, 1), "v", "distribute 1")
     for number in range(FILES):
         harness.write_text(f"{volume.root}/{number}", "data")
     paths = sorted(glob.glob(volume.bricks[0].dir + "/*"), key=gfid_of)
-    for case in (signing_resumes, a_scrub_resumes):
+    for case in (signing_resumes, a_scrub_resumes, a_scrub_that_has_just_been_requested_resumes):
         with test.step(case.__name__.replace("_", " "), limit=300):
             case(test, volume, paths)
 

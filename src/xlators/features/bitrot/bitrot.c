@@ -155,7 +155,7 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
     const struct progress *progress = &bitrot->progress;
     return json_pack("{s:I, s:b, s:i, s:b, s:I, s:I, s:I, s:I, s:I, s:i, s:I, s:I, s:O*, s:I, s:i}",
                      "generation", (json_int_t)bitrot->generation, "scrubbing",
-                     progress->is_scrubbing || bitrot->wants_scrub, "percent",
+                     progress->is_scrubbing, "percent",
                      progress->is_scrubbing
                          ? census_bucket_of(&progress->last) * 100 / CENSUS_BUCKETS
                          : 0,
@@ -170,11 +170,10 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
                      bitrot->is_scanning ? (int)(bitrot->pace.done * 100 / CENSUS_BUCKETS) : 0);
 }
 
-static void wake(struct bitrot *bitrot, bool wants_scrub)
+static void wake(struct bitrot *bitrot)
 {
     HOLD(&bitrot->mutex);
 
-    bitrot->wants_scrub |= wants_scrub && !bitrot->progress.is_scrubbing;
     fcond_wake_all(&bitrot->changed);
 }
 
@@ -191,7 +190,7 @@ static int bitrot_ask(struct xlator *xl, const char *what, const struct json_t *
     if (!bitrot->is_on)
         return 0;
     if (scrubs)
-        wake(bitrot, true);
+        scrub_request(bitrot);
     return json_object_set_new(answer, "bitrot", state_of(bitrot, lists)) < 0 ? -ENOMEM : 0;
 }
 
@@ -320,7 +319,7 @@ static void bitrot_resume(struct xlator *xl)
 static int bitrot_reconfigure(struct xlator *xl, const struct option_set *set)
 {
     (void)set;
-    wake(xl->state, false);
+    wake(xl->state);
     return 0;
 }
 
@@ -348,7 +347,7 @@ static void bitrot_stop(struct xlator *xl)
     struct bitrot *bitrot = xl->state;
 
     bitrot->is_stopping = true;
-    wake(bitrot, false);
+    wake(bitrot);
     fgroup_wait(&bitrot->fibers, NULL, NULL);
     if (bitrot->home.dir >= 0)
         hop(pool_default(), close_hop, bitrot);

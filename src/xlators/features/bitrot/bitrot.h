@@ -70,7 +70,7 @@ struct bitrot {
     struct map stash;      /* struct bitrot_block, in the host's byte order: struct stashed */
     struct progress progress;
     bool needs_scan; /* files may be unsigned that are not in the queue */
-    bool wants_scrub, is_scanning, is_signing;
+    bool is_scanning, is_signing;
     uint64_t owed_ns;   /* of rest, for the throttle */
     uint64_t stopped_s; /* when this process last left a scrub unfinished */
     struct {
@@ -290,6 +290,8 @@ must_check bool throttle(struct bitrot *bitrot, uint64_t began_ns, bool may_paus
 /* Both block. */
 must_check int progress_open(struct bitrot *bitrot);
 void progress_close(struct bitrot *bitrot);
+/* Begins a scrub unless one is running, and saves that. */
+void scrub_request(struct bitrot *bitrot);
 /* Whether a scrub has ended within a day, and nothing has gone unchecked since it began. */
 bool scrub_is_fresh(struct bitrot *bitrot) nowait;
 /* The estimated seconds until the running scrub or scan ends; 0: unknown. */

@@ -257,6 +257,26 @@ static void doubt_after_pause_locked(struct bitrot *bitrot)
         progress->doubted_s = MAX(progress->doubted_s, progress->began_s);
 }
 
+static void scrub_begin_locked(struct progress *progress)
+{
+    if (progress->is_scrubbing)
+        return;
+    progress->is_scrubbing = true;
+    progress->began_s = now_s();
+    progress->scrubbed = progress->skipped = 0;
+    progress->last = gfid_null;
+}
+
+void scrub_request(struct bitrot *bitrot)
+{
+    {
+        HOLD(&bitrot->mutex);
+        scrub_begin_locked(&bitrot->progress);
+        fcond_wake_all(&bitrot->changed);
+    }
+    hop(pool_default(), save_hop, bitrot);
+}
+
 /* Waits until there is one to run. A scrub from its start also does a scan's work. */
 static bool sweep_await(struct bitrot *bitrot, uint64_t not_before_ns, struct sweep *ret_sweep)
 {
@@ -266,18 +286,12 @@ static bool sweep_await(struct bitrot *bitrot, uint64_t not_before_ns, struct sw
     while (!bitrot->is_stopping) {
         const uint64_t due_s = progress->began_s + (uint64_t)bitrot->period_s;
         const bool may_run = bitrot->is_inserted && env_now_ns() >= not_before_ns;
-        if (may_run && !bitrot->is_paused && !progress->is_scrubbing &&
-            (bitrot->wants_scrub || now_s() >= due_s)) {
-            progress->is_scrubbing = true;
-            progress->began_s = now_s();
-            progress->scrubbed = progress->skipped = 0;
-            progress->last = gfid_null;
-        }
+        if (may_run && !bitrot->is_paused && now_s() >= due_s)
+            scrub_begin_locked(progress);
         const bool scrubs = progress->is_scrubbing && !bitrot->is_paused;
         if (may_run && (scrubs || bitrot->needs_scan)) {
             *ret_sweep = sweep_begin_locked(bitrot, scrubs);
             bitrot->needs_scan &= !gfid_is_null(&ret_sweep->last);
-            bitrot->wants_scrub &= !scrubs;
             bitrot->is_scanning = !scrubs;
             if (scrubs)
                 doubt_after_pause_locked(bitrot);
