@@ -177,6 +177,8 @@ int main(int argc, char **argv)
     if (name)
         run_named(dispersed_scenarios, "dispersed-scenarios", name, first, count);
     if (name)
+        run_named(dispersed_move_scenarios, "dispersed-moves", name, first, count);
+    if (name)
         run_named(backlog_scenarios, "backlog-scenarios", name, first, count);
     if (name)
         run_named(fill_scenarios, "fill-scenarios", name, first, count);

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "cluster/burst.h"
+#include "core/map.h"
 #include "xlators/cluster/disperse/disperse.h"
 
 /* Acknowledged changes that were still unsynced when their burst lost quorum. */
@@ -25,6 +26,8 @@ struct disperse_inode {
     _Atomic int sync_error;   /* for the next fsync to report */
     uint64_t stepped_epoch;   /* of the cluster, at this client's last checkpoint */
     uint64_t shared_until_ns; /* another client had its lock lately */
+    uint64_t linked_until_ns; /* under cluster.mutex, as the next: see moves.c */
+    gfid_t linked_in;         /* the directory of its recent links; null: several */
     struct unsynced_changes *_Atomic unsynced; /* between two bursts; may be NULL */
 };
 
@@ -54,6 +57,7 @@ struct disperse_burst {
     bool is_changed[PARTS];     /* has had such changes: the version rises at the end */
     bool has_synced_versions;   /* until then, a power loss may undo their last rise */
     bool has_unsynced_move;     /* of a name to another directory */
+    struct map arrivals;        /* unsynced names from a rename, link or mkdir */
     bool has_shrunk;        /* since the last checkpoint: a migration must see the version jump */
     bool is_verified;       /* self-heal has compared the current bricks */
     _Atomic bool is_broken; /* quorum was lost in a change: the marks and logs stay */

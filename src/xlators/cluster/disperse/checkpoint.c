@@ -253,6 +253,8 @@ int burst_sync(struct disperse_burst *burst)
         burst->is_unsynced[part] &= ret < 0;
     }
     burst->has_unsynced_move &= ret < 0;
+    if (ret == 0)
+        map_clear(&burst->arrivals, NULL);
     return ret;
 }
 
@@ -398,5 +400,6 @@ void burst_close(struct burst *base)
             deltas[i][part] = final_mark(burst, i, (enum part)part) - burst->dirty[i][part];
     burst_release(burst, deltas);
     fmutex_fini(&burst->syncing);
+    map_clear(&burst->arrivals, NULL);
     free(burst->stripe);
 }

@@ -19,6 +19,7 @@ struct disperse {
     const struct code_kernel *kernel;
     _Atomic uint64_t recoveries, exclusions;
     _Atomic bool has_foreign_readers; /* according to the latest change */
+    _Atomic uint64_t linked_until_ns; /* so long a link of this client's may be unsynced */
 
     /* restored.c */
     struct fmutex reading_stamps;

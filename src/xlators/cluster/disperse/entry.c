@@ -6,6 +6,8 @@
 #include "cluster/victim.h"
 #include "fop/fop_codec.h"
 #include "fop/migration.h"
+#include "fop/rename_flags.h"
+#include "xlators/cluster/disperse/moves.h"
 #include "xlators/cluster/disperse/operations.h"
 
 enum {
@@ -17,8 +19,11 @@ struct entry_txn {
     struct disperse *disperse;
     struct call *call;
     enum fop op;
-    struct inode *parent[2];        /* the second of a RENAME; the last is that of `name` */
-    const char *name;               /* that is created or removed */
+    struct inode *parent[2]; /* the second of a RENAME; the last is that of `name` */
+    const char *name;        /* that is created or removed */
+    const char *old_name;    /* of a RENAME */
+    bool is_exchange;
+    enum recent_link link;          /* of the file that loses `name` */
     struct inode *victim;           /* owned: a directory that the operation removes */
     struct claim claim[CLAIMS_MAX]; /* in gfid order, which is the order of locking */
     unsigned count;
@@ -92,6 +97,9 @@ static int find_victim(struct entry_txn *txn, const void *args)
 
     inode_unref(TAKE(txn->victim));
     int ret = find(txn, target_parent(txn), txn->name, &stat);
+    txn->link = moves_find_link(txn->disperse, target_parent(txn), &stat);
+    if (txn->op == FOP_UNLINK)
+        return 0; /* a file that cannot be looked up may still be removed */
     if (ret == 0 && txn->op == FOP_RENAME && S_ISREG(stat.mode))
         return sync_replacement(txn, args);
     if (ret == 0 && txn->op == FOP_RMDIR && !stat.mode)
@@ -149,25 +157,29 @@ static int repair_all(struct entry_txn *txn)
 
 static bool is_moved_from(const struct entry_txn *txn, const struct inode *dir)
 {
-    return txn->op == FOP_RENAME && dir == txn->parent[0] && dir != txn->parent[1];
+    return txn->is_exchange ||
+           (txn->op == FOP_RENAME && dir == txn->parent[0] && dir != txn->parent[1]) ||
+           (txn->link == LINKED_ELSEWHERE && dir == target_parent(txn));
 }
 
-/* After a power loss each directory is decided by itself, so an old name may go only if k bricks
- * have the move. Fewer could outrank the others with an unsynced version, or leave too few copies
- * of a directory that they have removed. */
 static int protect_moves(struct entry_txn *txn)
 {
+    const bool arrives = txn->op == FOP_RENAME || txn->op == FOP_LINK || txn->op == FOP_MKDIR;
     int ret = 0;
 
     for (struct claim *claim = txn->claim; ret == 0 && claim < txn->claim + txn->count; claim++) {
         struct disperse_burst *burst = claim_burst(claim);
-        const bool may_lag = !burst->has_synced_versions &&
-                             burst->version[PART_CONTENTS] > VERSION_FIRST;
-        if ((is_moved_from(txn, claim->inode) && may_lag) ||
-            (claim->inode == txn->victim && burst->has_unsynced_move)) {
-            burst->is_unsynced[PART_CONTENTS] = true;
-            ret = burst_sync(burst);
-        }
+        const struct inode *dir = claim->inode;
+        if (txn->old_name && dir == txn->parent[0])
+            ret = moves_before_departure(burst, txn->old_name, is_moved_from(txn, dir));
+        if ((txn->link != LINKED_NOWHERE || txn->is_exchange) && dir == target_parent(txn))
+            ret = ret ?: moves_before_departure(burst, txn->name, is_moved_from(txn, dir));
+        if (arrives && dir == target_parent(txn))
+            ret = ret ?: moves_before_arrival(burst, txn->name);
+        if (txn->is_exchange && dir == txn->parent[0])
+            ret = ret ?: moves_before_arrival(burst, txn->old_name);
+        if (dir == txn->victim)
+            ret = ret ?: moves_before_rmdir(burst);
     }
     return ret;
 }
@@ -210,11 +222,12 @@ static bool has_other_victim(const struct entry_txn *txn, uint64_t searched_ns)
 static int begin(struct entry_txn *txn, const void *args)
 {
     const bool may_remove = txn->op == FOP_RMDIR || txn->op == FOP_RENAME;
+    const bool may_end_move = txn->op == FOP_UNLINK && moves_have_recent_link(txn->disperse);
     uint64_t until_ns = 0;
 
     for (unsigned attempt = 1;; attempt++) {
         const uint64_t searched_ns = may_remove ? env_now_ns() : 0;
-        int ret = may_remove ? find_victim(txn, args) : 0;
+        int ret = may_remove || may_end_move ? find_victim(txn, args) : 0;
         if (ret == 0)
             ret = begin_once(txn);
         if (ret == 0 &&
@@ -369,6 +382,8 @@ int disperse_entry(struct disperse *disperse, struct call *call, enum fop op, co
                     : op == FOP_LINK ? link->newparent
                                      : fop_subject(op, args);
     txn.parent[1] = op == FOP_RENAME ? move->newparent : NULL;
+    txn.is_exchange = op == FOP_RENAME && (rename_flags(move) & RENAME_EXCHANGE);
+    txn.old_name = op == FOP_RENAME ? move->oldname : NULL;
     txn.name = op == FOP_RENAME ? move->newname
                : op == FOP_LINK ? link->newname
                                 : fop_subject_name(op, args);
@@ -380,6 +395,8 @@ int disperse_entry(struct disperse *disperse, struct call *call, enum fop op, co
     int ret = begin(&txn, args);
     if (ret == 0)
         ret = run(&txn, args, reply);
+    if (op == FOP_LINK)
+        moves_note_link(disperse, link);
     leave_claims(&txn);
     inode_unref(txn.victim);
     struct iatt *stat = fop_reply_stat(op, reply);

@@ -14,6 +14,7 @@ xlator_sources += files(
     'lookup.c',
     'marks.c',
     'metadata.c',
+    'moves.c',
     'names.c',
     'open.c',
     'options.c',

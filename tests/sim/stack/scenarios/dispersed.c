@@ -205,42 +205,6 @@ static void a_write_into_a_bad_block_outlasts_a_crash(void)
     run_verify();
 }
 
-/* The client dies too. The first `keeping` bricks have committed everything. */
-static void pool_lose_power(unsigned bricks, unsigned keeping)
-{
-    fault_crash(FIRST_CLIENT, false);
-    for (unsigned brick = 0; brick < bricks; brick++)
-        fault_crash(admin_server(brick), brick >= keeping);
-    for (unsigned brick = 0; brick < bricks; brick++)
-        server_boot(admin_server(brick));
-    server_boot(HEALER);
-    run_verify();
-}
-
-/* The end of the previous burst has raised the version of the old directory, without a sync. */
-static void a_moved_file_keeps_a_name_after_a_power_cut(void)
-{
-    begin_without_heal((struct shape){ 1, 3, 0, 1 });
-    const unsigned dir = make_directory(ROOT);
-    sleep_ms(2000);
-    make_file(dir, NAME_A, 0);
-    sleep_ms(1500);
-    must(name_rename(&first, dir, NAME_A, ROOT, NAME_B), "rename");
-    pool_lose_power(3, 1);
-}
-
-/* Two bricks have only the old directory, and two only the new one. */
-static void also_if_its_old_directory_was_removed(void)
-{
-    begin_without_heal((struct shape){ 1, 4, 0, 1 });
-    const unsigned from = make_directory(ROOT);
-    make_file(from, NAME_A, 0);
-    const int to = must(name_create(&first, ROOT, NAME_P + 1, NULL), "mkdir");
-    must(name_rename(&first, from, NAME_A, (unsigned)to, NAME_A), "rename");
-    must(name_remove(&first, ROOT, NAME_P), "rmdir");
-    pool_lose_power(4, 2);
-}
-
 const struct scenario dispersed_scenarios[] = {
     { "revived-linkto", a_revived_linkto_file_is_healed },
     { "backup-before-migration", a_backup_is_stale_after_a_file_has_moved_away_and_back },
@@ -251,7 +215,5 @@ const struct scenario dispersed_scenarios[] = {
     { "dropped-brick", a_rename_that_a_dropped_brick_loses_fails_the_next_fsync },
     { "replace-beside-empty", a_brick_is_not_replaced_beside_an_empty_one },
     { "write-into-rot", a_write_into_a_bad_block_outlasts_a_crash },
-    { "moved-file", a_moved_file_keeps_a_name_after_a_power_cut },
-    { "moved-file-rmdir", also_if_its_old_directory_was_removed },
     { 0 },
 };

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A synced file of a dispersed volume keeps a name, wherever a power cut interrupts its moves. */
+#include "steps.h"
+
+/* The client dies too. The first `keeping` bricks have committed everything. */
+static void pool_restart(unsigned bricks, unsigned keeping)
+{
+    fault_crash(FIRST_CLIENT, false);
+    for (unsigned brick = 0; brick < bricks; brick++)
+        fault_crash(admin_server(brick), brick >= keeping);
+    for (unsigned brick = 0; brick < bricks; brick++)
+        server_boot(admin_server(brick));
+    server_boot(HEALER);
+    sleep_ms(20000);
+}
+
+static void pool_lose_power(unsigned bricks, unsigned keeping)
+{
+    pool_restart(bricks, keeping);
+    run_verify();
+}
+
+/* The end of the previous burst has raised the version of the old directory, without a sync. */
+static void a_moved_file_keeps_a_name_after_a_power_cut(void)
+{
+    begin_without_heal((struct shape){ 1, 3, 0, 1 });
+    const unsigned dir = make_directory(ROOT);
+    sleep_ms(2000);
+    make_file(dir, NAME_A, 0);
+    sleep_ms(1500);
+    must(name_rename(&first, dir, NAME_A, ROOT, NAME_B), "rename");
+    pool_lose_power(3, 1);
+}
+
+/* Two bricks have only the old directory, and two only the new one. */
+static void also_if_its_old_directory_was_removed(void)
+{
+    begin_without_heal((struct shape){ 1, 4, 0, 1 });
+    const unsigned from = make_directory(ROOT);
+    make_file(from, NAME_A, 0);
+    const int to = must(name_create(&first, ROOT, NAME_P + 1, NULL), "mkdir");
+    must(name_rename(&first, from, NAME_A, (unsigned)to, NAME_A), "rename");
+    must(name_remove(&first, ROOT, NAME_P), "rmdir");
+    pool_lose_power(4, 2);
+}
+
+static void move(unsigned file, unsigned from, unsigned name, unsigned to, bool by_link)
+{
+    if (!by_link) {
+        must(name_rename(&first, from, name, to, name + 1), "rename");
+        return;
+    }
+    must(name_link(&first, file, to, name + 1), "link");
+    must(name_remove(&first, from, name), "unlink");
+}
+
+static void expect_a_name(unsigned file, unsigned dir)
+{
+    for (unsigned name = NAME_A; name < NAME_P; name++)
+        if (name_lookup(&second, ROOT, name) == (int)file ||
+            name_lookup(&second, dir, name) == (int)file)
+            return;
+    wrong("the file has no name");
+}
+
+/* Each of three bricks has another name, which the other two deny. */
+static void also_if_it_was_moved_twice(void)
+{
+    begin_without_heal((struct shape){ 1, 3, 0, 1 });
+    const unsigned dir = make_directory(ROOT), between = world_seed % 2 ? dir : ROOT;
+    const unsigned file = make_file(dir, NAME_A, 0);
+    move(file, dir, NAME_A, between, world_seed & 2);
+    sim_disk_sync(admin_server(1));
+    move(file, between, NAME_B, dir, world_seed & 2);
+    pool_restart(3, 1);
+    expect_a_name(file, dir);
+    run_verify();
+}
+
+static void also_if_it_was_moved_by_a_link(void)
+{
+    begin_without_heal((struct shape){ 1, 3, 0, 1 });
+    const unsigned dir = make_directory(ROOT);
+    sleep_ms(2000);
+    const unsigned file = make_file(dir, NAME_A, 0);
+    sleep_ms(1500);
+    move(file, dir, NAME_A, ROOT, true);
+    pool_restart(3, 1);
+    expect_a_name(file, dir);
+    run_verify();
+}
+
+static void also_if_its_new_directory_was_renamed(void)
+{
+    begin_without_heal((struct shape){ 1, 3, 0, 1 });
+    make_file(ROOT, NAME_A, 0);
+    const int to = must(name_create(&first, ROOT, NAME_P, NULL), "mkdir");
+    must(name_rename(&first, ROOT, NAME_A, (unsigned)to, NAME_A), "rename");
+    sim_disk_sync(admin_server(1));
+    must(name_rename(&first, ROOT, NAME_P, ROOT, NAME_P + 1), "rename");
+    pool_lose_power(3, 1);
+}
+
+const struct scenario dispersed_move_scenarios[] = {
+    { "moved-file", a_moved_file_keeps_a_name_after_a_power_cut },
+    { "moved-file-rmdir", also_if_its_old_directory_was_removed },
+    { "moved-twice", also_if_it_was_moved_twice },
+    { "moved-by-link", also_if_it_was_moved_by_a_link },
+    { "moved-with-directory", also_if_its_new_directory_was_renamed },
+    { 0 },
+};
