@@ -44,13 +44,14 @@ static void also_if_its_old_directory_was_removed(void)
     pool_lose_power(4, 2);
 }
 
-static void move(unsigned file, unsigned from, unsigned name, unsigned to, bool by_link)
+static void move(unsigned file, unsigned from, unsigned name, unsigned to, unsigned to_name,
+                 bool by_link)
 {
     if (!by_link) {
-        must(name_rename(&first, from, name, to, name + 1), "rename");
+        must(name_rename(&first, from, name, to, to_name), "rename");
         return;
     }
-    must(name_link(&first, file, to, name + 1), "link");
+    must(name_link(&first, file, to, to_name), "link");
     must(name_remove(&first, from, name), "unlink");
 }
 
@@ -69,9 +70,9 @@ static void also_if_it_was_moved_twice(void)
     begin_without_heal((struct shape){ 1, 3, 0, 1 });
     const unsigned dir = make_directory(ROOT), between = world_seed % 2 ? dir : ROOT;
     const unsigned file = make_file(dir, NAME_A, 0);
-    move(file, dir, NAME_A, between, world_seed & 2);
+    move(file, dir, NAME_A, between, NAME_B, world_seed & 2);
     sim_disk_sync(admin_server(1));
-    move(file, between, NAME_B, dir, world_seed & 2);
+    move(file, between, NAME_B, dir, NAME_C, world_seed & 2);
     pool_restart(3, 1);
     expect_a_name(file, dir);
     run_verify();
@@ -84,7 +85,7 @@ static void also_if_it_was_moved_by_a_link(void)
     sleep_ms(2000);
     const unsigned file = make_file(dir, NAME_A, 0);
     sleep_ms(1500);
-    move(file, dir, NAME_A, ROOT, true);
+    move(file, dir, NAME_A, ROOT, NAME_B, true);
     pool_restart(3, 1);
     expect_a_name(file, dir);
     run_verify();
@@ -101,11 +102,45 @@ static void also_if_its_new_directory_was_renamed(void)
     pool_lose_power(3, 1);
 }
 
+/* Files take the names that others have just left, as in the rotation of logs. */
+static void also_after_random_moves_of_several_files(void)
+{
+    static const struct shape shapes[] = { { 1, 3, 0, 1 }, { 1, 4, 0, 1 }, { 1, 6, 0, 2 } };
+    enum {
+        PLACES = 6,
+        FILES = 4
+    };
+    const unsigned bricks = shapes[world_seed % 3].replica;
+    unsigned files[PLACES] = { 0 };
+
+    begin_without_heal(shapes[world_seed % 3]);
+    const unsigned dirs[] = { ROOT, make_directory(ROOT) };
+    for (unsigned at = 0; at < FILES; at++)
+        files[at] = make_file(dirs[at % 2], at / 2, 0);
+    sleep_ms(chance(2) * 1500);
+    for (unsigned left = 2 + chance(5); left > 0;) {
+        const unsigned from = chance(PLACES), to = chance(PLACES);
+        if (!files[from] || files[to])
+            continue;
+        move(files[from], dirs[from % 2], from / 2, dirs[to % 2], to / 2, chance(3) == 0);
+        files[to] = files[from];
+        files[from] = 0;
+        sim_disk_sync(admin_server(chance(bricks)));
+        left--;
+    }
+    pool_restart(bricks, chance(2));
+    for (unsigned at = 0; at < PLACES; at++)
+        if (files[at])
+            expect_a_name(files[at], dirs[1]);
+    run_verify();
+}
+
 const struct scenario dispersed_move_scenarios[] = {
     { "moved-file", a_moved_file_keeps_a_name_after_a_power_cut },
     { "moved-file-rmdir", also_if_its_old_directory_was_removed },
     { "moved-twice", also_if_it_was_moved_twice },
     { "moved-by-link", also_if_it_was_moved_by_a_link },
     { "moved-with-directory", also_if_its_new_directory_was_renamed },
+    { "moved-at-random", also_after_random_moves_of_several_files },
     { 0 },
 };
