@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """The files of a large volume, and a writer that verifies what it adds to them."""
 import concurrent.futures
+import functools
 import os
 import random
 import threading
@@ -11,7 +12,7 @@ import planting
 BLOCK = 4096
 IMAGE_BYTES_PER_FILE = 4_000_000    # 4 TB beside a million files
 FILES_PER_DIRECTORY = 100
-THREADS = 4
+THREADS, PROCESSES = 4, 6
 MODELS = 17     # different contents
 READ_SHARE = 101    # one file in so many is read through the mount at the end
 
@@ -30,6 +31,12 @@ def write(path, data, offset=0, syncs=False):
 def read(path, offset=0):
     with open(path, "rb", buffering=0) as file:
         return os.pread(file.fileno(), BLOCK, offset)
+
+
+def in_processes(function, *arguments):
+    """Like map. Each process spends much of its time waiting for a disk."""
+    with concurrent.futures.ProcessPoolExecutor(PROCESSES) as processes:
+        return list(processes.map(function, *arguments))
 
 
 def model_of(path):
@@ -70,7 +77,12 @@ class Contents:
     def plant(self, bricks):
         self.models = [[planting.Model(brick + path) for brick in bricks]
                        for path in self.paths[:MODELS]]
-        for path in self.paths[MODELS:]:
+        size = -(-(self.count - MODELS) // PROCESSES)
+        in_processes(functools.partial(self.plant_some, bricks),
+                     [self.paths[at:at + size] for at in range(MODELS, self.count, size)])
+
+    def plant_some(self, bricks, paths):
+        for path in paths:
             planting.plant(bricks, path, self.models[model_of(path)])
 
     def lacking_on(self, bricks, position):

@@ -111,9 +111,11 @@ def create_the_files(volume):
 def read_the_files(volume):
     volume.mount.remount()
     volume.test.equal(volume.contents.wrong(volume.mount.dir), [], "wrong files and blocks")
-    for position in range(volume.width):
-        bricks = [disk.brick.dir for disk in volume.disks[position::volume.width]]
-        volume.test.equal(volume.contents.lacking_on(bricks, position)[:10], [], f"not on {bricks}")
+    positions = range(volume.width)
+    bricks = [[disk.brick.dir for disk in volume.disks[at::volume.width]] for at in positions]
+    lacking = contents.in_processes(volume.contents.lacking_on, bricks, positions)
+    for at, paths in enumerate(lacking):
+        volume.test.equal(paths[:10], [], f"not on {bricks[at]}")
 
 
 def set_a_quota(volume):
@@ -197,9 +199,9 @@ def main(test):
     pool = cluster.Cluster(test, 3)
     print("| Layout | Files | Step | Seconds | CPU, s | Requests | Disk reads | Disks, MiB "
           "| Peak MiB | Pause, s |")
-    for layout in filter(test.args.only.takes, LAYOUTS):
-        for files in (test.args.files // 10, test.args.files):
-            with test.step(f"{layout}, {files} files", limit=test.args.limit):
+    for layout, files in itertools.product(LAYOUTS, (test.args.files // 10, test.args.files)):
+        if test.args.only.takes(name := f"{layout}, {files} files"):
+            with test.step(name, limit=test.args.limit):
                 volume = Volume(pool, layout, files)
                 for step in (create_the_files, *MAINTENANCE, read_the_files):
                     measure(volume, step)
