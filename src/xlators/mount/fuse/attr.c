@@ -112,7 +112,8 @@ void entry_out_fill(const struct request *req, const char *name, uint64_t nodeid
     const bool is_uncached = req->way || replaced_is_noted(req);
     timeout_fill(is_uncached ? 0 : coherence_name_timeout(req, name, stat->mode),
                  &ret_entry->entry_valid, &ret_entry->entry_valid_nsec);
-    timeout_fill(coherence_attr_timeout(req, &stat->gfid), &ret_entry->attr_valid, &ret_entry->attr_valid_nsec);
+    timeout_fill(coherence_attr_timeout(req, &stat->gfid), &ret_entry->attr_valid,
+                 &ret_entry->attr_valid_nsec);
     attr_fill(req->fuse, stat, &ret_entry->attr);
 }
 

@@ -45,7 +45,7 @@ void coherence_begin(struct request *req) nowait;
  * name is an entry of the request's directory, or NULL; mode is 0 if it is missing. */
 double coherence_attr_timeout(const struct request *req, const gfid_t *gfid) nowait;
 double coherence_name_timeout(const struct request *req, const char *name, uint32_t mode) nowait;
-/* For a moment the kernel caches no attributes of the inode, so recalls need not invalidate them. */
+/* For a moment the kernel caches none of its attributes, so recalls need not invalidate them. */
 void coherence_suspend(struct fuse *fuse, struct inode *inode);
 /* After a request. If it has changed names, it may have waited for another mount's stall. */
 void coherence_note_change(const struct request *req) nowait;
