@@ -106,6 +106,31 @@ def outage_heals(volume, other, model):
     return expected
 
 
+def a_thin_image_heals_without_reading_its_holes(volume):
+    test, path = volume.test, volume.dir + "/thin"
+    lengths = [1, 4096, 60_000] * 8 + [65_537, 200_000]
+    extents = {(index << 30) + 5000: test.random.randbytes(length)
+               for index, length in enumerate(lengths)}
+    volume.command("profile", "start")
+    with volume.without([0]), open(path, "wb") as file:
+        for offset, data in extents.items():
+            os.pwrite(file.fileno(), data, offset)
+        file.truncate(1 << 40)
+        os.fsync(file.fileno())
+        volume.command("profile", "info", "clear")
+    volume.await_healed()
+    profile = volume.command("profile", "info", "cumulative")
+    read = sum(map(int, re.findall(r"Data Read: (\d+)", profile)))
+    test.check(sum(lengths) < read < len(lengths) * 2 * MIB, f"the heal has read {read} bytes")
+    with volume.without(range(-volume.redundancy, 0)), open(path, "rb") as file:
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        for offset, data in extents.items():
+            found = os.pread(file.fileno(), len(data) + 2, offset - 1)
+            test.check(found == b"\0" + data + b"\0", f"the extent at {offset}")
+    os.unlink(path)
+    volume.await_healed()
+
+
 def too_few_fragments_fail(volume):
     """The bricks that are left have enough votes, but not enough current fragments."""
     test, path, last = volume.test, volume.dir + "/split", volume.bricks[-1]
@@ -216,6 +241,8 @@ def run(test):
         other_clients_agree(volume)
     with test.step("an outage", LIMIT_S):
         outage_heals(volume, other, model)
+    with test.step("a thin image", LIMIT_S):
+        a_thin_image_heals_without_reading_its_holes(volume)
     with test.step("too few fragments", LIMIT_S):
         too_few_fragments_fail(volume)
     with test.step("replaced and restored bricks", LIMIT_S):

@@ -4,7 +4,6 @@
  * the end of the file, it is complete. The copy leaves out what the sink is known to have. */
 #include "xlators/cluster/disperse/heal_data.h"
 
-#include <endian.h>
 #include <stdlib.h>
 
 #include "cluster/heal/heal_daemon.h"
@@ -16,7 +15,10 @@
 #define LARGE_FILE_BYTES (UINT64_C(16) << 20)
 
 enum {
-    PARALLEL_PIECES = 4 /* of a large file; small files are healed in parallel */
+    PARALLEL_PIECES = 4, /* of a large file; small files are healed in parallel */
+    /* After a long hole: one piece for the data, and one to see whether it goes on. */
+    PROBE_PIECES = 2,
+    PROBE_PAGES = 4,
 };
 
 /* What the sinks lack, by offsets in a fragment. A zeroed one stands for everything. */
@@ -191,11 +193,18 @@ static uint64_t next_lacking(const struct disperse_burst *burst, const struct la
     return found < end / data_count ? MAX(offset, (found - found % RANGE_PAGE) * data_count) : end;
 }
 
+struct cursor {
+    uint64_t offset;
+    bool follows_long_hole;
+};
+
 static size_t piece_bytes(const struct disperse_burst *burst, const struct lack *lack,
-                          uint64_t offset, uint64_t end)
+                          const struct cursor *at, uint64_t end)
 {
+    const uint64_t offset = at->offset;
     const size_t page = (size_t)RANGE_PAGE * burst->disperse->data_count;
-    const size_t most = MIN(end - offset, BUF_BYTES_MAX / page * page);
+    const size_t pages = at->follows_long_hole ? PROBE_PAGES : BUF_BYTES_MAX / page;
+    const size_t most = MIN(end - offset, pages * page);
     size_t bytes = page;
 
     while (bytes < most && next_lacking(burst, lack, offset + bytes, end) == offset + bytes)
@@ -203,39 +212,51 @@ static size_t piece_bytes(const struct disperse_burst *burst, const struct lack 
     return MIN(bytes, most);
 }
 
-/* Advances *offset. Without sinks it only reads. */
+static int skip_hole(struct disperse_burst *burst, struct cursor *at)
+{
+    const uint64_t start = at->offset;
+    const int ret = stripes_seek(burst, false, start, &at->offset);
+
+    at->follows_long_hole = at->offset - start >= (uint64_t)PARALLEL_PIECES * BUF_BYTES_MAX;
+    return ret;
+}
+
+/* Advances the cursor. Without sinks it only reads. */
 static int copy_pieces(struct heal *heal, struct disperse_burst *burst, brick_set sinks,
-                       const struct lack *lack, uint64_t *offset)
+                       const struct lack *lack, struct cursor *at)
 {
     const struct disperse *disperse = burst->disperse;
     const uint64_t end = fragment_length(burst->size, disperse->data_count) * disperse->data_count;
-    const unsigned most = burst->size < LARGE_FILE_BYTES ? 1 : PARALLEL_PIECES;
+    const unsigned most = at->follows_long_hole            ? PROBE_PIECES
+                          : burst->size < LARGE_FILE_BYTES ? 1
+                                                           : PARALLEL_PIECES;
     struct piece pieces[PARALLEL_PIECES];
     struct fgroup group;
     unsigned count = 0;
 
-    assert(*offset < end && !(sinks & burst->current));
-    *offset = next_lacking(burst, lack, *offset, end);
-    if (*offset == end)
+    assert(at->offset < end && !(sinks & burst->current));
+    at->offset = next_lacking(burst, lack, at->offset, end);
+    if (at->offset == end)
         return 0;
     fgroup_init(&group, 0);
     do {
         struct piece *piece = &pieces[count++];
-        *piece = (struct piece){ heal, burst,   sinks,
-                                 lack, *offset, .bytes = piece_bytes(burst, lack, *offset, end) };
-        *offset = next_lacking(burst, lack, *offset + piece->bytes, end);
+        *piece = (struct piece){ heal, burst,      sinks,
+                                 lack, at->offset, .bytes = piece_bytes(burst, lack, at, end) };
+        at->offset = next_lacking(burst, lack, at->offset + piece->bytes, end);
         if (count == most || fgroup_start(&group, "heal piece", copy_piece, piece) < 0)
             copy_piece(piece);
-    } while (count < most && *offset < end);
+    } while (count < most && at->offset < end);
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
+    at->follows_long_hole = false;
     for (unsigned i = 0; i < count; i++)
         if (pieces[i].ret < 0)
             return pieces[i].ret;
-    if (pieces[count - 1].has_data || *offset == end ||
-        *offset / disperse->data_count < lack->blank_from)
+    if (pieces[count - 1].has_data || at->offset == end ||
+        at->offset / disperse->data_count < lack->blank_from)
         return 0;
-    return stripes_seek(burst, false, *offset, offset);
+    return skip_hole(burst, at);
 }
 
 static int times_copy(const struct heal *heal, unsigned source, brick_set sinks)
@@ -287,36 +308,20 @@ static int copy(struct heal *heal, struct claim *claim, brick_set sinks, const s
 {
     struct disperse *disperse = disperse_of(heal->cluster);
 
-    for (uint64_t offset = 0;;) {
+    for (struct cursor at = { 0 };;) {
         struct disperse_burst *burst = claim_burst(claim);
         sinks = still_following(heal, burst, sinks);
         if (!sinks || heal_must_yield(heal))
             return sinks ? -ECANCELED : -EAGAIN;
-        int ret = offset < burst->size ? copy_pieces(heal, burst, sinks, lack, &offset) : 0;
-        if (ret < 0 || offset >= burst->size)
+        int ret = at.offset < burst->size ? copy_pieces(heal, burst, sinks, lack, &at) : 0;
+        if (ret < 0 || at.offset >= burst->size)
             return ret < 0 ? ret : finish(heal, burst, sinks);
-        transfer->done = MIN(offset, transfer->size);
+        transfer->done = MIN(at.offset, transfer->size);
         burst_leave(claim);
         ret = heal_pace_data(heal, sinks) ?: claim_join(disperse, claim, ACCESS_WRITE);
         if (ret < 0)
             return ret;
     }
-}
-
-/* The stale fragments that still have their data. */
-static int with_old_data(const struct disperse_burst *burst, brick_set *ret_bricks,
-                         uint64_t ret_lengths[CLUSTER_BRICKS_MAX])
-{
-    struct survey survey;
-    const int ret = burst_survey(burst, &survey);
-
-    *ret_bricks = 0;
-    for_each_brick(i, ret < 0 ? 0 : survey.known & ~burst->current)
-        if (survey.of[i].length > 0 && !(survey.of[i].version[PART_CONTENTS] & VERSION_HEALING))
-            *ret_bricks |= BRICK_BIT(i);
-    for_each_brick(i, *ret_bricks)
-        ret_lengths[i] = survey.of[i].length;
-    return ret;
 }
 
 /* Without a spare source, or if sources can have bad blocks, a stale fragment may have a block that
@@ -342,11 +347,10 @@ static int check_sources(struct heal *heal, struct claim *claim)
     struct disperse *disperse = disperse_of(heal->cluster);
     int ret = 0;
 
-    for (uint64_t offset = 0; ret == 0 && offset < claim_burst(claim)->size;) {
-        ret = heal_must_yield(heal)
-                  ? -ECANCELED
-                  : copy_pieces(heal, claim_burst(claim), 0, &everything, &offset);
-        if (ret < 0 || offset >= claim_burst(claim)->size)
+    for (struct cursor at = { 0 }; ret == 0 && at.offset < claim_burst(claim)->size;) {
+        ret = heal_must_yield(heal) ? -ECANCELED
+                                    : copy_pieces(heal, claim_burst(claim), 0, &everything, &at);
+        if (ret < 0 || at.offset >= claim_burst(claim)->size)
             return ret == -EIO ? -EREMOTEIO : ret;
         burst_leave(claim);
         ret = heal_pace_data(heal, 0) ?: claim_join(disperse, claim, ACCESS_WRITE);
@@ -403,80 +407,5 @@ int heal_fragments(struct heal *heal, struct claim *claim, brick_set sinks)
     if (ret == 0)
         ret = rebuild(heal, claim, sinks, &transfer);
     heal_transfer_end(&transfer);
-    return ret;
-}
-
-/* --- bitrot ----------------------------------------------------------------------------------- */
-
-/* The sink refuses to read the block, so the data comes from other bricks, which verify theirs.
- * With a stale brick among them, the sink accepts it only if it has the block's checksum. That
- * ignores trailing zeros, so a stale brick will do that has missed only the file's growth. */
-static int rebuild_block(struct heal *heal, struct disperse_burst *burst,
-                         const struct bitrot_block *block, unsigned sink, brick_set stale,
-                         const uint64_t *stale_lengths, bool skips_logs)
-{
-    const struct disperse *disperse = burst->disperse;
-    uint64_t length = fragment_length(burst->size, disperse->data_count);
-    for_each_brick(i, stale)
-        length = MIN(length, stale_lengths[i] / CHUNK_BYTES * CHUNK_BYTES);
-    const uint64_t offset = be64toh(block->number) * BITROT_BLOCK_BYTES;
-    const uint32_t bytes = (uint32_t)MIN(length - MIN(length, offset), BITROT_BLOCK_BYTES);
-    const struct stripe_read read = { .offset = offset * disperse->data_count,
-                                      .stale = stale,
-                                      .skips_logs = skips_logs };
-    const enum block_source source = stale ? BLOCK_FROM_ANY : BLOCK_FROM_CURRENT;
-    FRAGMENTS fragments = { 0 };
-
-    if (bytes == 0)
-        return heal_send_block(heal, sink, block, NULL, 0, source);
-    const int ret = stripes_rebuild(burst, NULL, &read, sink, bytes, &fragments);
-    return ret < 0 ? ret : heal_send_block(heal, sink, block, fragments.of[sink], bytes, source);
-}
-
-/* A brick that has died in a change may have one in its log that the others have undone. */
-static int salvage_block(struct heal *heal, struct disperse_burst *burst,
-                         const struct bitrot_block *block, unsigned sink, brick_set stale,
-                         const uint64_t *stale_lengths)
-{
-    const int ret = rebuild_block(heal, burst, block, sink, stale, stale_lengths, false);
-
-    return ret == -EBADMSG && burst->sent == 0
-               ? rebuild_block(heal, burst, block, sink, stale, stale_lengths, true)
-               : ret;
-}
-
-/* Tries the current bricks, then each stale one with them, and then all. */
-static int rebuild_block_somehow(struct heal *heal, struct disperse_burst *burst,
-                                 const struct bitrot_block *block, unsigned sink)
-{
-    uint64_t lengths[CLUSTER_BRICKS_MAX] = { 0 };
-    brick_set old = 0;
-    int ret = rebuild_block(heal, burst, block, sink, 0, lengths, false);
-
-    if (ret != -EIO || with_old_data(burst, &old, lengths) < 0)
-        return ret;
-    for_each_brick(i, old)
-        ret = ret < 0 ? salvage_block(heal, burst, block, sink, BRICK_BIT(i), lengths) : 0;
-    return ret < 0 && bricks_count(old) > 1 ? salvage_block(heal, burst, block, sink, old, lengths)
-                                            : ret;
-}
-
-/* A stale fragment is left to the heal that replaces all of it. One that the disk has cut short is
- * stale, and in no index. */
-int heal_fragment_block(struct heal *heal, const struct bitrot_block *block, unsigned sink)
-{
-    struct claim claim = { .inode = heal->inode, .end = UINT64_MAX };
-
-    int ret = claim_join(disperse_of(heal->cluster), &claim, ACCESS_READ);
-    if (ret < 0)
-        return ret;
-    struct disperse_burst *burst = claim_burst(&claim);
-    const bool is_current = burst->type == S_IFREG && (burst->current & BRICK_BIT(sink)) &&
-                            burst->view.link[sink].connection == heal->connection[sink];
-    ret = is_current ? rebuild_block_somehow(heal, burst, block, sink) : -EAGAIN;
-    if (!is_current && heal_inspect(heal, NULL) == 0 && (heal->present & BRICK_BIT(sink)) &&
-        !heal->healer->ops->is_dirty(heal, sink))
-        (void)!marks_request_heal(&burst->view, BRICK_BIT(sink), heal->inode, S_IFREG); /* later */
-    claim_finish(&claim);
     return ret;
 }

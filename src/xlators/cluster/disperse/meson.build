@@ -7,6 +7,7 @@ xlator_sources += files(
     'disperse.c',
     'entry.c',
     'heal.c',
+    'heal_block.c',
     'heal_data.c',
     'heal_directory.c',
     'heal_ranges.c',
