@@ -79,6 +79,17 @@ static int list_unlocked(struct catch_up *state)
     return names_compare(heal, state->known, state->names);
 }
 
+/* A large batch saves syncs, but it ends early if a client waits for the directory. */
+static void batch_fill(struct catch_up *state, void **next, struct small_fragments *small)
+{
+    struct disperse_burst *burst = claim_burst(state->claim);
+
+    for (unsigned done = 0; *next && done < SMALL_FRAGMENTS_MAX; done += BATCH_NAMES)
+        if (repair_names(burst, small->sinks, state->names, next, BATCH_NAMES, small) < 0 ||
+            burst_is_closing(&burst->base))
+            return;
+}
+
 /* Leaves the claim. */
 static void batch_repair(struct catch_up *state, void **next, size_t count, bool fills)
 {
@@ -89,8 +100,10 @@ static void batch_repair(struct catch_up *state, void **next, size_t count, bool
     state->known &= targets_of(state);
     state->has_repaired = true;
     small_fragments_begin(state->heal, fills ? sinks : 0, state->search.equal, &small);
-    (void)!repair_names(burst, sinks, state->names, next, small.sinks ? SMALL_FRAGMENTS_MAX : count,
-                        &small);
+    if (small.sinks)
+        batch_fill(state, next, &small);
+    else
+        (void)!repair_names(burst, sinks, state->names, next, count, NULL);
     burst_leave(state->claim);
     small_fragments_end(&small);
 }
