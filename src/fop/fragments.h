@@ -25,6 +25,8 @@
 #define DIRTY_OUTDATED DIRTY_DEEP /* of a file: its brick was restored, and another is ahead */
 #define DIRTY_RUNNING (UINT64_C(1) << 40) /* a burst is open, or was interrupted */
 
+#define LINK_UNSYNCED_NS (60 * NS_PER_S) /* file systems commit their journals sooner */
+
 enum {
     XATTROP_ADD_64 = 1,
     XATTROP_GET_AND_SET = 4,

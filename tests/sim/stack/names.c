@@ -2,7 +2,9 @@
 #include "names.h"
 
 #include <fcntl.h>
+#include <linux/fs.h>
 
+#include "fop/rename_flags.h"
 #include "trees.h"
 
 #define ANY_OBJECT (~VALUE(0))
@@ -196,6 +198,29 @@ int name_rename(struct app *app, unsigned dir, unsigned name, unsigned to_dir, u
                     : is_missing ? VALUE(0)
                                  : 0,
                     "rename");
+    return ret;
+}
+
+int name_exchange(struct app *app, unsigned dir, unsigned name, unsigned to_dir, unsigned to_name)
+{
+    AUTO(dict) xdata = dict_new();
+    const struct rename_args args = { .oldparent = app_inode(app, dir),
+                                      .newparent = app_inode(app, to_dir),
+                                      .oldname = name_texts[name],
+                                      .newname = name_texts[to_name],
+                                      .xdata = xdata };
+    const value_set one = variable_allowed(&objects[dir].names[name], history_now());
+    const value_set other = variable_allowed(&objects[to_dir].names[to_name], history_now());
+
+    if (!xdata || dict_set_int(xdata, RENAME_FLAGS_KEY, RENAME_EXCHANGE) < 0)
+        return -ENOMEM;
+    struct update *to = name_update(app, to_dir, to_name, one);
+    struct update *from = name_update(app, dir, name, other);
+    const int ret = app_run(app, FOP_RENAME, &args);
+    app_tell(app, ret, "exchange #%u/%s and #%u/%s", dir, name_texts[name], to_dir,
+             name_texts[to_name]);
+    update_end(to, outcome_of(ret));
+    update_end(from, outcome_of(ret));
     return ret;
 }
 

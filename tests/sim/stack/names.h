@@ -12,6 +12,8 @@ int name_lookup(struct app *app, unsigned dir, unsigned name);
 int name_create(struct app *app, unsigned dir, unsigned name, struct fd **ret_fd);
 int name_remove(struct app *app, unsigned dir, unsigned name);
 int name_rename(struct app *app, unsigned dir, unsigned name, unsigned to_dir, unsigned to_name);
+/* Nothing else may change the two names meanwhile. */
+int name_exchange(struct app *app, unsigned dir, unsigned name, unsigned to_dir, unsigned to_name);
 int name_link(struct app *app, unsigned file, unsigned dir, unsigned name);
 /* Returns a bit for each name that is listed. */
 int directory_list(struct app *app, unsigned dir);

@@ -23,6 +23,7 @@ struct entry_txn {
     const char *name;        /* that is created or removed */
     const char *old_name;    /* of a RENAME */
     bool is_exchange;
+    bool expects_no_link;           /* an UNLINK without a lookup, which the bricks may refuse */
     enum recent_link link;          /* of the file that loses `name` */
     struct inode *victim;           /* owned: a directory that the operation removes */
     struct claim claim[CLAIMS_MAX]; /* in gfid order, which is the order of locking */
@@ -222,7 +223,7 @@ static bool has_other_victim(const struct entry_txn *txn, uint64_t searched_ns)
 static int begin(struct entry_txn *txn, const void *args)
 {
     const bool may_remove = txn->op == FOP_RMDIR || txn->op == FOP_RENAME;
-    const bool may_end_move = txn->op == FOP_UNLINK && moves_have_recent_link(txn->disperse);
+    const bool may_end_move = txn->op == FOP_UNLINK && !txn->expects_no_link;
     uint64_t until_ns = 0;
 
     for (unsigned attempt = 1;; attempt++) {
@@ -346,6 +347,19 @@ static void outrank_earlier(struct entry_txn *txn, const struct fanout *fan)
         fanout_free(marks_add_pair(&view, links, inode, FRAGMENT_VERSION_XATTR, steps, true));
 }
 
+/* Returns false if the bricks have refused it because of a recent link. If one has removed the
+ * name, as when their minutes end at different moments, the others follow. */
+static bool complete_unlink(const struct entry_txn *txn, struct fanout *fan, const void *args)
+{
+    const brick_set refusing = legs_failed_with(fan, -EMLINK);
+
+    if (refusing && !legs_succeeded(fan))
+        return false;
+    if (refusing)
+        view_fanout_more(&txn->view, fan, refusing, FOP_UNLINK, args);
+    return true;
+}
+
 static int run(struct entry_txn *txn, const void *args, void *reply)
 {
     const enum fop op = txn->op;
@@ -362,7 +376,11 @@ static int run(struct entry_txn *txn, const void *args, void *reply)
     int ret = xdata ? marks_of_new(txn->disperse, type, false, xdata) : -ENOMEM;
     if (ret == 0 && op == FOP_CREATE && reserve_created(txn, args, &created))
         ret = burst_prepare_create(&created, &txn->view, xdata);
+    if (ret == 0 && txn->expects_no_link)
+        ret = dict_set_int(xdata, UNLESS_LINKED_KEY, 1);
     AUTO(fanout) fan = ret < 0 ? NULL : view_fanout(&txn->view, txn->view.members, op, &in);
+    if (txn->expects_no_link && !complete_unlink(txn, fan, args))
+        return legs_failed_with(fan, -ENOTCONN) ? leave_open(txn, -EMLINK) : -EMLINK;
     if (created.burst)
         burst_adopt_created(&created, fan);
     inode_unref(created.inode);
@@ -392,9 +410,14 @@ int disperse_entry(struct disperse *disperse, struct call *call, enum fop op, co
         return -EPERM;
     if (creates_inode(op) && !dict_get(*fop_args_xdata(op, args), "gfid-req"))
         return -EPERM; /* the bricks would not agree on a gfid */
-    int ret = begin(&txn, args);
-    if (ret == 0)
-        ret = run(&txn, args, reply);
+    txn.expects_no_link = op == FOP_UNLINK && !moves_have_recent_link(disperse);
+    int ret = begin(&txn, args) ?: run(&txn, args, reply);
+    if (ret == -EMLINK && txn.expects_no_link) {
+        leave_claims(&txn);
+        moves_note_some_link(disperse);
+        txn.expects_no_link = false;
+        ret = begin(&txn, args) ?: run(&txn, args, reply);
+    }
     if (op == FOP_LINK)
         moves_note_link(disperse, link);
     leave_claims(&txn);

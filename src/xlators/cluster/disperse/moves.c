@@ -3,8 +3,6 @@
 
 #include <string.h>
 
-#define LINK_UNSYNCED_NS (60 * NS_PER_S) /* file systems commit their journals sooner */
-
 enum {
     ARRIVALS_MAX = 1024
 };
@@ -40,12 +38,17 @@ int moves_before_rmdir(struct disperse_burst *burst)
     return burst->has_unsynced_move ? sync_names(burst) : 0;
 }
 
+void moves_note_some_link(struct disperse *disperse)
+{
+    disperse->linked_until_ns = env_now_ns() + LINK_UNSYNCED_NS;
+}
+
 void moves_note_link(struct disperse *disperse, const struct link_args *link)
 {
     struct disperse_inode *state = (void *)cluster_inode_of(&disperse->cluster, link->inode);
     const uint64_t now_ns = env_now_ns();
 
-    disperse->linked_until_ns = now_ns + LINK_UNSYNCED_NS;
+    moves_note_some_link(disperse);
     if (!state)
         return;
     HOLD(&disperse->cluster.mutex);
@@ -63,13 +66,13 @@ bool moves_have_recent_link(const struct disperse *disperse)
 enum recent_link moves_find_link(struct disperse *disperse, const struct inode *dir,
                                  const struct iatt *file)
 {
-    if (S_ISDIR(file->mode) || file->nlink < 2 || !moves_have_recent_link(disperse))
+    if (S_ISDIR(file->mode) || file->nlink < 2)
         return LINKED_NOWHERE;
     AUTO(inode) inode = inode_find(dir->table, &file->gfid);
     const struct disperse_inode *state = inode ? slot_get(&inode->slots, disperse->cluster.xl)
                                                : NULL;
     HOLD(&disperse->cluster.mutex);
-    /* Without a record, the inode may have been forgotten since its link. */
+    /* Without a record, another client may have linked it, or this one has forgotten the inode. */
     return state && env_now_ns() < state->linked_until_ns &&
                    gfid_equal(&state->linked_in, &dir->gfid)
                ? LINKED_HERE

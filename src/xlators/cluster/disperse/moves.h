@@ -17,6 +17,8 @@ must_check int moves_before_rmdir(struct disperse_burst *burst);
 
 /* A link and an unlink are a move too. */
 void moves_note_link(struct disperse *disperse, const struct link_args *link) nowait;
+/* The bricks have reported one, through UNLESS_LINKED_KEY. */
+void moves_note_some_link(struct disperse *disperse) nowait;
 bool moves_have_recent_link(const struct disperse *disperse) nowait;
 
 enum recent_link {
@@ -24,6 +26,6 @@ enum recent_link {
     LINKED_HERE,
     LINKED_ELSEWHERE,
 };
-/* Where this client may have made an unsynced link to a file that has a name in dir. */
+/* Where there may be an unsynced link to a file that has a name in dir. */
 enum recent_link moves_find_link(struct disperse *disperse, const struct inode *dir,
                                  const struct iatt *file);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "fop/call_victim.h"
+#include "fop/fragments.h"
 #include "fop/rename_flags.h"
 #include "fop/shard_names.h"
 #include "fop/trash.h"
@@ -342,6 +343,9 @@ static int is_kept_by_request(const struct victim *victim, const struct call *ca
     if (dict_get(xdata, "dont-unlink-for-open-fd") &&
         (victim->node->opens > 0 || object_getxattr(&victim->object, MIGRATION_XATTR, NULL, 0) > 0))
         return -EBUSY;
+    if (!victim->is_last && dict_get(xdata, UNLESS_LINKED_KEY) &&
+        env_now_ns() < victim->posix->linked_until_ns)
+        return -EMLINK;
     return is_linkto ? compat_check_linkto_unlink(call, &victim->object) : 0;
 }
 
@@ -567,6 +571,7 @@ static int link_work(struct posix *posix, struct call *call, const struct link_a
     if (ret < 0)
         return ret;
     STRIPES_HELD inode_held = inodes_lock(posix, &in->inode->gfid, NULL);
+    posix->linked_until_ns = env_now_ns() + LINK_UNSYNCED_NS;
     ret = add_name(posix, &located, &parent, in);
     if (ret < 0)
         return ret;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A synced file of a dispersed volume keeps a name, wherever a power cut interrupts its moves. */
+#include "../compare.h"
 #include "steps.h"
 
 /* The client dies too. The first `keeping` bricks have committed everything. */
@@ -44,14 +45,15 @@ static void also_if_its_old_directory_was_removed(void)
     pool_lose_power(4, 2);
 }
 
+/* Without a linker, it is a rename. */
 static void move(unsigned file, unsigned from, unsigned name, unsigned to, unsigned to_name,
-                 bool by_link)
+                 struct app *linker)
 {
-    if (!by_link) {
+    if (!linker) {
         must(name_rename(&first, from, name, to, to_name), "rename");
         return;
     }
-    must(name_link(&first, file, to, to_name), "link");
+    must(name_link(linker, file, to, to_name), "link");
     must(name_remove(&first, from, name), "unlink");
 }
 
@@ -70,9 +72,9 @@ static void also_if_it_was_moved_twice(void)
     begin_without_heal((struct shape){ 1, 3, 0, 1 });
     const unsigned dir = make_directory(ROOT), between = world_seed % 2 ? dir : ROOT;
     const unsigned file = make_file(dir, NAME_A, 0);
-    move(file, dir, NAME_A, between, NAME_B, world_seed & 2);
+    move(file, dir, NAME_A, between, NAME_B, world_seed & 2 ? &first : NULL);
     sim_disk_sync(admin_server(1));
-    move(file, between, NAME_B, dir, NAME_C, world_seed & 2);
+    move(file, between, NAME_B, dir, NAME_C, world_seed & 2 ? &first : NULL);
     pool_restart(3, 1);
     expect_a_name(file, dir);
     run_verify();
@@ -85,10 +87,25 @@ static void also_if_it_was_moved_by_a_link(void)
     sleep_ms(2000);
     const unsigned file = make_file(dir, NAME_A, 0);
     sleep_ms(1500);
-    move(file, dir, NAME_A, ROOT, NAME_B, true);
+    move(file, dir, NAME_A, ROOT, NAME_B, world_seed % 2 ? &first : &second);
     pool_restart(3, 1);
     expect_a_name(file, dir);
     run_verify();
+}
+
+/* One brick has restarted, so only the others remember the link. */
+static void an_unlink_that_some_bricks_refuse_reaches_all(void)
+{
+    begin_without_heal((struct shape){ 1, 3, 0, 1 });
+    const unsigned file = make_file(ROOT, NAME_A, 0);
+    must(name_link(&second, file, ROOT, NAME_B), "link");
+    sleep_ms(3000);
+    fault_crash(admin_server(1), false);
+    server_boot(admin_server(1));
+    sleep_ms(15000);
+    must(name_remove(&first, ROOT, NAME_A), "unlink");
+    sleep_ms(3000);
+    replicas_compare();
 }
 
 static void also_if_its_new_directory_was_renamed(void)
@@ -111,6 +128,7 @@ static void also_after_random_moves_of_several_files(void)
         FILES = 4
     };
     const unsigned bricks = shapes[world_seed % 3].replica;
+    struct app *const linkers[] = { NULL, NULL, &first, &second };
     unsigned files[PLACES] = { 0 };
 
     begin_without_heal(shapes[world_seed % 3]);
@@ -120,11 +138,16 @@ static void also_after_random_moves_of_several_files(void)
     sleep_ms(chance(2) * 1500);
     for (unsigned left = 2 + chance(5); left > 0;) {
         const unsigned from = chance(PLACES), to = chance(PLACES);
-        if (!files[from] || files[to])
+        const unsigned other = files[to];
+        if (!files[from] || from == to || (other && chance(2)))
             continue;
-        move(files[from], dirs[from % 2], from / 2, dirs[to % 2], to / 2, chance(3) == 0);
+        if (other)
+            must(name_exchange(&first, dirs[from % 2], from / 2, dirs[to % 2], to / 2), "exchange");
+        else
+            move(files[from], dirs[from % 2], from / 2, dirs[to % 2], to / 2,
+                 linkers[chance(ARRAY_SIZE(linkers))]);
         files[to] = files[from];
-        files[from] = 0;
+        files[from] = other;
         sim_disk_sync(admin_server(chance(bricks)));
         left--;
     }
@@ -140,6 +163,7 @@ const struct scenario dispersed_move_scenarios[] = {
     { "moved-file-rmdir", also_if_its_old_directory_was_removed },
     { "moved-twice", also_if_it_was_moved_twice },
     { "moved-by-link", also_if_it_was_moved_by_a_link },
+    { "unlink-partly-refused", an_unlink_that_some_bricks_refuse_reaches_all },
     { "moved-with-directory", also_if_its_new_directory_was_renamed },
     { "moved-at-random", also_after_random_moves_of_several_files },
     { 0 },
