@@ -198,7 +198,8 @@ def stopped_brick_affects_only_its_files(test, pool, volume, mounts):
 
 def story(test):
     pool = cluster.Cluster(test, servers=2)
-    volume = pool.create("v", "distribute 3", bricks=pool.new_bricks(3, [pool[0], *pool.servers]))
+    volume = pool.create("v", "distribute 3", {"cluster.min-free-disk": "0%"},  # of the host's disk
+                         pool.new_bricks(3, [pool[0], *pool.servers]))
     mounts = [pool.mount("v", args=FRESH) for _ in range(2)]
     for case in (lookups_ask_one_brick, racing_clients_leave_one_tree, replaced_name_never_vanishes,
                  lookups_repair_damage, replicas_may_disagree_about_a_layout,
