@@ -22,7 +22,8 @@
 #include "xlators/storage/posix/snapshot/capture_log.h"
 
 enum {
-    DENTS_BYTES = 4096
+    DENTS_BYTES = 4096,
+    MANY_NAMES = 1 << 17, /* so many need 86% of the handle folders */
 };
 
 struct record {
@@ -269,12 +270,27 @@ static int inode_save(struct copy *copy, const gfid_t *gfid)
     return ret < 0 ? ret : inode_record(copy, gfid, S_ISDIR(located.st.st_mode));
 }
 
+/* Reading the brick's handle costs a seek. A file's second link is normally that handle. If it is
+ * another name instead, the copy has the gfid already when that name is read. */
+static bool has_foreign_gfid(struct copy *copy, const gfid_t *gfid, const struct stat *st)
+{
+    char path[HANDLE_PATH_SIZE], copied[COPY_PATH_SIZE];
+    struct stat handle;
+
+    new_handle_path(gfid, copied);
+    if (st->st_nlink == 2 &&
+        env_fstatat(copy->to.store, copied, &handle, AT_SYMLINK_NOFOLLOW) == -ENOENT)
+        return false;
+    handle_path(gfid, path);
+    return env_fstatat(handle_dir_fd(copy->posix, gfid), path, &handle, AT_SYMLINK_NOFOLLOW) == 0 &&
+           handle.st_ino != st->st_ino;
+}
+
 /* -EUCLEAN: it has no gfid, or that of another file. */
 static int entry_read(struct copy *copy, int dir, const char *name, struct meaning *ret_entry)
 {
     const struct object object = object_at(dir, name);
-    char path[HANDLE_PATH_SIZE];
-    struct stat st, handle;
+    struct stat st;
     int ret = object_stat(&object, &st);
 
     *ret_entry = (struct meaning){ 0 };
@@ -285,13 +301,7 @@ static int entry_read(struct copy *copy, int dir, const char *name, struct meani
     if (ret < 0)
         return ret == -ENODATA ? -EUCLEAN : ret;
     ret_entry->is_dir = S_ISDIR(st.st_mode);
-    handle_path(&ret_entry->gfid, path);
-    if (!ret_entry->is_dir &&
-        env_fstatat(handle_dir_fd(copy->posix, &ret_entry->gfid), path, &handle,
-                    AT_SYMLINK_NOFOLLOW) == 0 &&
-        handle.st_ino != st.st_ino)
-        return -EUCLEAN;
-    return 0;
+    return !ret_entry->is_dir && has_foreign_gfid(copy, &ret_entry->gfid, &st) ? -EUCLEAN : 0;
 }
 
 /* An inode without a record still has all its names, and keeps them while its stripe is held. The
@@ -577,11 +587,17 @@ static bool goes_on(struct copy *copy)
     return !copy->posix->stopping && !copy->error;
 }
 
-static void estimate_job(void *arg)
+/* Each file changes the inode of a random handle folder. If the folders are made together, those
+ * inodes share few blocks, and are not scattered among the inodes of the files. */
+static void prepare_job(void *arg)
 {
     struct copy *copy = arg;
 
     copy->names_total = brick_estimate_inodes(copy->posix->root_fd);
+    if (copy->names_total < MANY_NAMES || copy->begun_count > 0)
+        return;
+    for (unsigned first = 0; first <= UINT8_MAX && goes_on(copy); first++)
+        copy_fail(copy, new_handle_folders_make(&copy->to, (uint8_t)first));
 }
 
 void copy_progress(const struct copy *copy, uint64_t *ret_done, uint64_t *ret_total)
@@ -609,7 +625,7 @@ bool copy_walk(struct copy *copy)
 {
     if (copy->is_walked)
         return true;
-    hop(pool_default(), estimate_job, copy);
+    hop(pool_default(), prepare_job, copy);
     for (size_t i = MAX(copy->begun_count, 1u) - 1; i < copy->directory_count && !copy->error;
          i++) {
         struct walk walk = { copy, i, -1, -1, .is_resumed = i < copy->begun_count };

@@ -98,6 +98,15 @@ static int handle_folder_make(const struct new_brick *brick, const gfid_t *gfid)
     return ret == -EEXIST ? 0 : ret;
 }
 
+int new_handle_folders_make(const struct new_brick *brick, uint8_t first_byte)
+{
+    int ret = space_check(brick);
+
+    for (unsigned second = 0; second <= UINT8_MAX && ret == 0; second++)
+        ret = handle_folder_make(brick, &(gfid_t){ .bytes = { first_byte, (uint8_t)second } });
+    return ret;
+}
+
 int new_handle_symlink(const struct new_brick *brick, const gfid_t *gfid, const char *text)
 {
     char path[COPY_PATH_SIZE];

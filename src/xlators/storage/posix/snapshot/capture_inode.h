@@ -25,6 +25,8 @@ void new_brick_close(struct new_brick *brick);
 /* Both are relative to `store`. */
 void new_handle_path(const gfid_t *gfid, char path[COPY_PATH_SIZE]) nowait;
 void new_directory_path(const gfid_t *gfid, char path[COPY_PATH_SIZE]) nowait;
+/* Makes the folders for all gfids that begin so. Otherwise each is made when it is needed. */
+must_check int new_handle_folders_make(const struct new_brick *brick, uint8_t first_byte);
 /* -EEXIST: the gfid has a handle already. */
 must_check int new_handle_symlink(const struct new_brick *brick, const gfid_t *gfid,
                                   const char *text);
