@@ -197,13 +197,14 @@ def measure(volume, step):
 def main(test):
     test.require(test.args.files >= 200, "--files is at least 200")
     pool = cluster.Cluster(test, 3)
+    steps = [step for step in MAINTENANCE if step.__name__ not in test.args.skip]
     print("| Layout | Files | Step | Seconds | CPU, s | Requests | Disk reads | Disks, MiB "
           "| Peak MiB | Pause, s |")
     for layout, files in itertools.product(LAYOUTS, (test.args.files // 10, test.args.files)):
         if test.args.only.takes(name := f"{layout}, {files} files"):
             with test.step(name, limit=test.args.limit):
                 volume = Volume(pool, layout, files)
-                for step in (create_the_files, *MAINTENANCE, read_the_files):
+                for step in (create_the_files, *steps, read_the_files):
                     measure(volume, step)
                 volume.discard()
 
@@ -211,6 +212,8 @@ def main(test):
 def add_arguments(parser):
     parser.add_argument("--files", type=int, default=1_000_000, help="of the larger volume")
     parser.add_argument("--operations", action="store_true", help="list each step's requests")
+    parser.add_argument("--skip", nargs="+", default=[], help="steps to leave out",
+                        choices=[step.__name__ for step in MAINTENANCE if step is not set_a_quota])
     selection.add_argument(parser)
 
 
