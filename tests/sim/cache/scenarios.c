@@ -205,6 +205,58 @@ static void listing_answers_the_stats_that_follow(void)
         wrong("%u requests for %u of %u files", requests, listed, files);
 }
 
+static uint64_t page_ms;
+
+/* Short pages stand for a large directory. */
+static int count_pages(struct call *call, enum fop op, const void *args, void *reply)
+{
+    if (op != FOP_READDIRP)
+        return brick_call(call, op, args, reply);
+    struct readdirp_args page = *(const struct readdirp_args *)args;
+    page.size = 1024;
+    requests++;
+    env_sleep(page_ms * NS_PER_MS);
+    return brick_call(call, op, &page, reply);
+}
+
+static void miss_names(void *gap_ms)
+{
+    static unsigned number;
+    char name[TEXT_BYTES];
+
+    for (unsigned i = 0; i < 28; i++) {
+        snprintf(name, sizeof(name), "missing%u", number++);
+        if (mount_lookup(client_self(), name, &(struct iatt){ 0 }) != -ENOENT)
+            wrong("%s is not missing", name);
+        env_sleep(*(const uint64_t *)gap_ms * NS_PER_MS);
+    }
+}
+
+static void check_pages(const char *what, uint64_t gap_ms, unsigned expected)
+{
+    env_sleep(30 * NS_PER_S);
+    requests = 0;
+    on(HOLDER, miss_names, &gap_ms);
+    if (requests != expected * brick_count)
+        wrong("%s: %u pages from %u bricks", what, requests, brick_count);
+}
+
+static void misses_list_a_directory_only_while_that_pays(void)
+{
+    char name[TEXT_BYTES];
+
+    for (unsigned i = 0; i < 60; i++) {
+        snprintf(name, sizeof(name), "file%u", i);
+        on(WRITER, write_file, name);
+    }
+    brick_hook = count_pages;
+    check_pages("rare misses", 500, 0);
+    page_ms = 1000;
+    check_pages("a slow disk", 1, 1);
+    page_ms = 1;
+    check_pages("frequent misses on a quick disk", 1, 3);
+}
+
 static void open_cached(void *ret_fd)
 {
     char text[TEXT_BYTES];
@@ -260,6 +312,7 @@ static const struct scenario {
     SCENARIO(idle_holder_delays_nobody, 4),
     SCENARIO(cached_reads_send_nothing, 4),
     SCENARIO(listing_answers_the_stats_that_follow, 6),
+    SCENARIO(misses_list_a_directory_only_while_that_pays, 2),
     SCENARIO(open_file_survives_its_removal, 16),
 };
 static const struct scenario *current;

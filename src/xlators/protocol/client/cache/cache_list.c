@@ -5,10 +5,14 @@
 #include "fop/shard_names.h"
 #include "xlators/protocol/client/cache/cache_parts.h"
 
+#define MISS_GAP_MAX_NS (250 * NS_PER_MS) /* on average; rarer misses gain nothing by a prefetch */
+#define SLOW_PAGE_NS (250 * NS_PER_MS)    /* the brick has read its inodes from the disk */
+
 enum {
     ENTRY_WIRE_BYTES = 200, /* and its name */
     MISSES_BEFORE_PREFETCH = 8,
     PREFETCH_DOUBLINGS_MAX = 12,
+    REST_PER_SLOW_PAGE = 20, /* times its duration */
     FILL_PAGES_MAX = 4,
 };
 
@@ -147,6 +151,19 @@ static int fetch_page(struct cache_request *req, struct inode *dir, struct readd
 }
 
 /* Each pass over the directory that does not end the misses doubles the misses before the next. */
+static bool are_misses_enough_locked(struct cache_node *dir, uint64_t now_ns)
+{
+    const unsigned needed = MISSES_BEFORE_PREFETCH << dir->prefetches;
+
+    if (now_ns < dir->misses_ns)
+        return false;
+    if (dir->misses == 0 || now_ns > dir->misses_ns + needed * MISS_GAP_MAX_NS) {
+        dir->misses = 0;
+        dir->misses_ns = now_ns;
+    }
+    return ++dir->misses >= needed;
+}
+
 static bool is_prefetch_due(struct cache_request *req, const struct inode *inode,
                             struct readdirp_args *ret_range)
 {
@@ -158,7 +175,7 @@ static bool is_prefetch_due(struct cache_request *req, const struct inode *inode
         return false;
     if (dir->scan_ns && req->now_ns >= dir->scan_ns + cache->policy.metadata_age_ns)
         dir->prefetches = 0;
-    if (++dir->misses < MISSES_BEFORE_PREFETCH << dir->prefetches)
+    if (!are_misses_enough_locked(dir, req->now_ns))
         return false;
     dir->misses = 0;
     /* It has the blocks of all images, so a further page is unlikely to have one of ours. */
@@ -179,6 +196,7 @@ bool cache_prefetch(struct cache_request *req, struct inode *inode)
         return false;
     struct cache_cover *cover = TAKE(req->call->cover);
     int ret = fetch_page(req, inode, &in, 0);
+    const uint64_t now_ns = env_now_ns(), page_ns = now_ns - req->now_ns;
     req->call->cover = cover;
     req->wants_only_names = false;
     HOLD(&req->cache->mutex);
@@ -186,6 +204,8 @@ bool cache_prefetch(struct cache_request *req, struct inode *inode)
     if (dir) {
         dir->prefetch_cookie = in.offset;
         dir->prefetches += in.offset == 0 && dir->prefetches < PREFETCH_DOUBLINGS_MAX;
+        if (page_ns >= SLOW_PAGE_NS)
+            dir->misses_ns = now_ns + REST_PER_SLOW_PAGE * page_ns;
     }
     return ret >= 0;
 }

@@ -42,6 +42,7 @@ struct cache_node {
     uint16_t misses; /* of lookups, less one for every CACHE_HITS_PER_MISS hits */
     uint8_t hits, prefetches;
     uint64_t prefetch_cookie;
+    uint64_t misses_ns;            /* they count from then on */
     uint64_t scan_cookie, scan_ns; /* every name before the cookie is an item; scan_ns 0: none */
     bool is_complete;              /* so is every other name */
     bool was_name_absent;          /* in the brick's latest reply to a lookup */
