@@ -596,6 +596,7 @@ static void prepare_job(void *arg)
     copy->names_total = brick_estimate_inodes(copy->posix->root_fd);
     if (copy->names_total < MANY_NAMES || copy->begun_count > 0)
         return;
+    copy_fail(copy, inode_save(copy, &gfid_root)); /* copy_load needs a record to resume */
     for (unsigned first = 0; first <= UINT8_MAX && goes_on(copy); first++)
         copy_fail(copy, new_handle_folders_make(&copy->to, (uint8_t)first));
 }
