@@ -63,8 +63,7 @@ void inodes_run(struct sync *sync)
 /* Names first, because they change the times of directories. Any step can make work for another. */
 static void round_run(struct sync *sync)
 {
-    if (tree_is_sharded(sync->graph))
-        blocks_resolve(sync);
+    blocks_resolve(sync);
     names_run(sync);
     walk_run(sync);
     for (unsigned pass = 0; !sync->error && (sync->has_staged || sync->work.count > 0); pass++) {

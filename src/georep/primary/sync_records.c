@@ -113,16 +113,18 @@ int records_read(struct sync *sync, struct feed *feed)
 }
 
 /* A block that is gone has a record of its removal. One whose name cannot be read is left as it is:
- * its job fails, and its retry comes here again. */
+ * its job fails, and its retry comes here again. Private directories, such as the trash's, are
+ * dropped from the work on every volume. */
 void blocks_resolve(struct sync *sync)
 {
     BLOCK_FINDER finder = block_finder_of(sync->graph);
+    const bool is_sharded = tree_is_sharded(sync->graph);
 
     for (struct work *work = map_next(&sync->work, NULL), *next; work && !sync->error;
          work = next) {
         const gfid_t gfid = *(const gfid_t *)map_key(&sync->work, work);
         struct block_place place;
-        int ret = block_find(&finder, &gfid, &place);
+        int ret = is_sharded ? block_find(&finder, &gfid, &place) : 0;
         if (ret > 0)
             (void)!block_note(sync, &place.file, place.number,
                               work->is_doubtful ? NULL : &work->extents);
