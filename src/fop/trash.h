@@ -15,7 +15,6 @@
 
 enum {
     TRASH_BATCH_S = 3600, /* a client fills a batch for at most so long */
-    TRASH_FREE_PERCENT_MIN = 5,
     TRASH_RECORD_STEM_MAX = 200,
 };
 

@@ -336,10 +336,10 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
     add_distribute(&gen, add_bricks(&gen, trusted));
     add_features(&gen, reader != VOLGEN_STORED);
     quota_volgen_client(&gen);
+    if (reader == VOLGEN_TRASHING) /* below write-behind, to make room for its writes too */
+        trash_volgen_client(&gen, trusted);
     add_performance(&gen, false);
     const bool delegates = reader == VOLGEN_DELEGATING || reader == VOLGEN_TRASHING;
-    if (reader == VOLGEN_TRASHING)
-        trash_volgen_client(&gen, trusted);
     if (delegates && delegation_is_on(volume))
         volgen_layer(&gen, "performance/delegation", "delegation");
     if (reader == VOLGEN_STORED)

@@ -152,9 +152,3 @@ int trash_statfs(const struct trash_io *io, struct fsstat *ret_stat)
     statfs_reply_fini(&out);
     return ret;
 }
-
-bool trash_lacks_space(const struct fsstat *stat)
-{
-    return (double)stat->bavail * 100 < (double)stat->blocks * TRASH_FREE_PERCENT_MIN ||
-           (double)stat->ffree * 100 < (double)stat->files * TRASH_FREE_PERCENT_MIN;
-}

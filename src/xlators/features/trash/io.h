@@ -15,8 +15,14 @@
 struct trash_io {
     struct xlator *xl;
     struct call call;
-    bool is_background; /* it runs outside the graph's gate */
+    bool is_background;              /* it runs outside the graph's gate */
+    const _Atomic bool *is_stopping; /* or NULL */
 };
+
+static inline bool trash_is_stopping(const struct trash_io *io)
+{
+    return io->is_stopping && *io->is_stopping;
+}
 
 static inline bool trash_is_gone(int ret)
 {
@@ -45,9 +51,8 @@ must_check int trash_link(const struct trash_io *io, const gfid_t *file, const g
 /* Deletes a name in the trash for good. */
 must_check int trash_erase(const struct trash_io *io, const gfid_t *dir, const char *name,
                            bool is_dir);
-/* Of the volume, or of its quota. */
+/* Of the volume, or of its quota. bavail may be that of the disks even then. */
 must_check int trash_statfs(const struct trash_io *io, struct fsstat *ret_stat);
-bool trash_lacks_space(const struct fsstat *stat) nowait;
 
 /* top.c. Finds the top directory, or creates it under that name. */
 must_check int trash_top_ensure(const struct trash_io *io, const char *name);

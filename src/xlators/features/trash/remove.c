@@ -15,6 +15,8 @@
 
 enum {
     TRIES_MAX = 16,
+    ROOM_TRIES_MAX = 8,
+    BYPASS_REPORT_S = 60,
     NOT_KEPT = 1, /* a result: the operation is to run as it came */
     START_OVER,   /* a result: nothing has changed */
 };
@@ -31,12 +33,13 @@ struct removal {
     struct iatt stat;
     struct iatt_time series_began;
     struct trash_place place;
+    unsigned room_tries;
 };
 
 static int forward(const struct removal *removal)
 {
-    const int ret = fop_call(first_child(removal->io.xl), removal->call, removal->op, removal->args,
-                             removal->reply);
+    const int ret = trash_forward(removal->io.xl, removal->call, removal->op, removal->args,
+                                  removal->reply);
 
     return MIN(ret, 0);
 }
@@ -121,28 +124,28 @@ static bool is_wanted(const struct removal *removal)
     return removal->op != FOP_RENAME || (stat->nlink == 1 && stat->size > 0);
 }
 
-/* On a nearly full volume a removal must free its space at once. */
-static int space_check(const struct removal *removal)
+static int bypass(const struct removal *removal, int reason)
 {
-    struct fsstat stat;
+    struct trash *trash = removal->trash;
 
-    if (env_now_ns() < removal->trash->space_until_ns || trash_statfs(&removal->io, &stat) < 0)
-        return 0;
-    if (trash_lacks_space(&stat))
-        return -ENOSPC;
-    removal->trash->space_until_ns = env_now_ns() + NS_PER_S;
-    return 0;
+    if (env_now_ns() >= trash->quiet_until_ns) {
+        trash->quiet_until_ns = env_now_ns() + BYPASS_REPORT_S * NS_PER_S;
+        log_warn(removal->io.xl, reason, "the trash cannot take files: they are deleted for good");
+        trash_note_event(&trash->root, TRASH_BYPASSED_XATTR);
+    }
+    return NOT_KEPT;
 }
 
 /* What follows from a failure to put something into the trash. EXDEV comes from project quotas. */
-static int failure_handle(const struct removal *removal, int ret)
+static int failure_handle(struct removal *removal, int ret)
 {
-    if (ret == -ENOSPC || ret == -EDQUOT || ret == -EXDEV || ret == -EMLINK ||
-        ret == -ENAMETOOLONG || ret == -ELOOP) {
-        if (!atomic_exchange(&removal->trash->is_bypassed, true))
-            log_warn(removal->io.xl, ret, "the trash cannot take files: they are deleted for good");
-        return NOT_KEPT;
-    }
+    const bool is_full = ret == -ENOSPC || ret == -EDQUOT;
+
+    if (is_full && removal->room_tries++ < ROOM_TRIES_MAX &&
+        (trash_room_make(removal->trash, removal->trash->rooms, NULL) || removal->room_tries == 1))
+        return START_OVER; /* the first time also because another may have made room */
+    if (is_full || ret == -EXDEV || ret == -EMLINK || ret == -ENAMETOOLONG || ret == -ELOOP)
+        return bypass(removal, ret);
     if (ret == -EEXIST)
         trash_batch_end(removal->trash, removal->place.batch_id);
     else if (trash_is_gone(ret))
@@ -192,7 +195,7 @@ static int file_replace(const struct removal *removal, const char *link)
     return ret;
 }
 
-static int file_keep(const struct removal *removal)
+static int file_keep(struct removal *removal)
 {
     char name[NAME_MAX + 1];
     int ret = file_put(removal, false, name);
@@ -207,7 +210,7 @@ static int file_keep(const struct removal *removal)
     struct trash_node *node = file && ret == 0 ? trash_node_get(removal->io.xl, file) : NULL;
     if (node)
         node->is_deleted = true;
-    removal->trash->is_bypassed = false;
+    removal->trash->has_new_entries = true;
     return ret;
 }
 
@@ -256,7 +259,8 @@ static int record_keep(struct removal *removal)
     if (ret < 0)
         return ret;
     ret = record_write(removal, xattrs, "");
-    if (trash_is_gone(ret)) {
+    if (trash_is_gone(ret) ||
+        (ret == -ENOSPC && trash_room_make(removal->trash, removal->trash->rooms, NULL))) {
         trash_place_forget(removal->io.xl, removal->parent);
         ret = trash_place_find(&removal->io, removal->parent, removal->path, &removal->place)
                   ?: record_write(removal, xattrs, "");
@@ -291,8 +295,9 @@ static int removal_try(struct removal *removal)
         return failure_handle(removal, ret ?: -EIO);
     if (is_excluded(removal))
         return NOT_KEPT;
-    ret = space_check(removal)
-              ?: trash_place_find(io, removal->parent, removal->path, &removal->place);
+    if (trash_room_check(removal->trash) < 0)
+        return bypass(removal, -ENOSPC);
+    ret = trash_place_find(io, removal->parent, removal->path, &removal->place);
     if (ret < 0)
         return failure_handle(removal, ret);
     return removal->op == FOP_RMDIR || removal->stat.nlink > 1 ? record_keep(removal)

@@ -2,9 +2,10 @@
 /* features/trash-client: moves what applications delete to the volume's trash.
  * Promises: a removal that cannot be kept fails, unless it is excluded or space is short. A deleted
  *           file has no links on this client. The trash is not listed, takes only deletions, and
- *           is closed to subdirectory mounts. The pool's daemons delete for good.
+ *           is closed to subdirectory mounts. The pool's daemons delete for good. An operation
+ *           that lacks space gets it from the oldest entries.
  * Keeps:    the current batch, and a trash_node for directories and deleted files.
- * Locks:    trash.mutex, never held over a wait. */
+ * Locks:    trash.mutex, never held over a wait; trash.reclaiming, and then those of locks.h. */
 #include "xlators/features/trash/trash.h"
 
 #include "core/env.h"
@@ -35,7 +36,6 @@ static void name_seen(struct xlator *xl, const struct iatt *stat)
 
 static bool is_top(struct xlator *xl, const struct dirent_entry *entry)
 {
-    const struct trash_io root = { xl, .call.pid = PID_NO_ROOT_SQUASH };
     struct trash *trash = xl->state;
     struct iatt stat;
 
@@ -46,7 +46,7 @@ static bool is_top(struct xlator *xl, const struct dirent_entry *entry)
         if (strncmp(entry->name, trash->dir_name, strlen(trash->dir_name)) != 0)
             return false;
     }
-    return trash_lookup(&root, &gfid_root, entry->name, &stat) == 0 &&
+    return trash_lookup(&trash->root, &gfid_root, entry->name, &stat) == 0 &&
            gfid_equal(&stat.gfid, &trash_top);
 }
 
@@ -116,7 +116,7 @@ static int trash_any(struct xlator *xl, struct call *call, enum fop op, const vo
     struct inode *inode = subject_of(op, in);
 
     if (!inode || (call->pid < 0 && call->pid != PID_NO_ROOT_SQUASH))
-        return fop_call(first_child(xl), call, op, args, reply);
+        return trash_forward(xl, call, op, args, reply);
     int ret = trash_owns(&inode->gfid) ? inside_check(xl, call, op) : 0;
     if (ret < 0)
         return ret;
@@ -127,7 +127,7 @@ static int trash_any(struct xlator *xl, struct call *call, enum fop op, const vo
         return trash_remove(xl, call, op, args, reply);
     if (op == FOP_READDIR || op == FOP_READDIRP)
         return directory_read(xl, call, op, args, reply);
-    ret = fop_call(first_child(xl), call, op, args, reply);
+    ret = trash_forward(xl, call, op, args, reply);
     if (ret < 0)
         return ret;
     if (op == FOP_LINK || (op == FOP_LOOKUP && in->lookup.parent))
@@ -157,13 +157,21 @@ static int trash_reconfigure(struct xlator *xl, const struct option_set *set)
 
 static int trash_init(struct xlator *xl)
 {
-    pthread_mutex_init(&((struct trash *)xl->state)->mutex, NULL);
+    struct trash *trash = xl->state;
+
+    trash->root = (struct trash_io){ xl, .call.pid = PID_NO_ROOT_SQUASH };
+    pthread_mutex_init(&trash->mutex, NULL);
+    fmutex_init(&trash->reclaiming);
+    trash_reclaimer_init(&trash->reclaimer, &trash->root);
     return trash_reconfigure(xl, &xl->options);
 }
 
 static void trash_fini(struct xlator *xl)
 {
-    free(((struct trash *)xl->state)->excluded);
+    struct trash *trash = xl->state;
+
+    trash_reclaimer_fini(&trash->reclaimer);
+    free(trash->excluded);
 }
 
 static void trash_forget(struct xlator *xl, struct inode *inode, void *node)

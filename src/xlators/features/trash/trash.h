@@ -2,7 +2,8 @@
 /* What the parts of features/trash-client share. */
 #pragma once
 
-#include "xlators/features/trash/io.h"
+#include "core/sync.h"
+#include "xlators/features/trash/reclaim.h"
 
 enum {
     TRASH_SERIES_MAX = 256
@@ -24,7 +25,14 @@ struct trash {
 
     _Atomic uint64_t serial;
     _Atomic uint64_t space_until_ns; /* when to ask again whether there is free space */
-    _Atomic bool is_bypassed;        /* for lack of it; so that only changes are logged */
+    _Atomic uint64_t quiet_until_ns; /* when to report again that the trash is bypassed */
+    _Atomic uint64_t rooms;          /* how often room has been made */
+    _Atomic bool has_new_entries;
+    struct trash_io root;
+
+    struct fmutex reclaiming; /* the next two */
+    struct trash_reclaimer reclaimer;
+    uint64_t impatient_until_ns;
 
     pthread_mutex_t mutex; /* the rest, and every trash_node */
     char dir_name[NAME_MAX + 1];
@@ -61,6 +69,15 @@ void trash_batch_end(struct trash *trash, uint32_t batch_id) nowait;
 /* series.c: before each removal. Returns when the series began, or 0 if it has only directories. */
 struct iatt_time trash_series_extend(struct trash *trash, int32_t pid, struct iatt_time now,
                                      bool is_file) nowait;
+
+/* room.c */
+/* Returns whether there is more room than when trash.rooms was `rooms`. need may be NULL. */
+bool trash_room_make(struct trash *trash, uint64_t rooms, const struct trash_need *need);
+/* -ENOSPC: the volume is nearly full even without the trash, so a removal must free its space. */
+must_check int trash_room_check(struct trash *trash);
+/* Passes an operation down, and repeats it if it lacks space that the trash can give. */
+must_check int trash_forward(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                             void *reply);
 
 /* remove.c: UNLINK, RMDIR and RENAME. */
 must_check int trash_remove(struct xlator *xl, struct call *call, enum fop op, const void *args,

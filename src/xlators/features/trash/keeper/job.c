@@ -4,6 +4,7 @@
 #include "core/env.h"
 #include "fop/quarantine.h"
 #include "xlators/features/trash/keeper/keeper.h"
+#include "xlators/features/trash/locks.h"
 
 enum {
     JOBS_MAX = 16,
@@ -58,11 +59,13 @@ bool trash_job_covers(const struct trash_job *job, const struct trash_entry *ent
 
 static int job_work(struct trash_job *job)
 {
-    TRASH_SCAN scan = { job->keeper, job->path, .steps = &job->steps };
+    TRASH_SCAN scan = { &job->keeper->io, job->path, .steps = &job->steps };
     const bool restores = is_verb(job, "restore"), purges = is_verb(job, "purge");
     bool has_any = false;
-    int ret = trash_scan_all(&scan);
+    TRASH_LOCK lock = { 0 };
 
+    scan.lock = restores ? &lock : NULL;
+    int ret = trash_scan_step(&scan) ?: trash_scan_all(&scan);
     for (size_t i = 0; ret == 0 && i < scan.count; i++) {
         const struct trash_entry *entry = &scan.entries[i];
         has_any |= trash_job_covers(job, entry);
@@ -78,6 +81,8 @@ static int job_work(struct trash_job *job)
         ret = has_any ? trash_restore(job, &scan) : -ENOENT;
     if (ret == 0 && (restores || purges))
         trash_scan_prune(&scan);
+    if (job->count > 0 && (restores || purges))
+        trash_note_change(scan.io);
     return ret;
 }
 
@@ -86,9 +91,7 @@ static void job_run(void *arg)
     struct trash_job *job = arg;
     struct trash_keeper *keeper = job->keeper;
 
-    keeper->restores += is_verb(job, "restore");
     job->ret = job_work(job);
-    keeper->restores -= is_verb(job, "restore");
     HOLD(&keeper->mutex);
     job->ended_ns = env_now_ns();
     fcond_wake_all(&keeper->changed);
@@ -100,6 +103,7 @@ void trash_job_fini(void *arg)
 
     json_decref(job->request);
     json_decref(job->rows);
+    json_decref(job->successors);
     free(job->path);
     free(job->destination);
 }
@@ -130,8 +134,9 @@ static int job_prepare(struct trash_job *job, const json_t *request)
 
     job->request = json_deep_copy(request);
     job->rows = json_array();
+    job->successors = json_object();
     job->since_s = within_s > 0 ? env_wallclock().tv_sec - within_s : INT64_MIN;
-    if (!job->request || !job->rows)
+    if (!job->request || !job->rows || !job->successors)
         return -ENOMEM;
     if (!is_verb(job, "list") && job->keeper->is_read_only)
         return -EROFS;
@@ -170,6 +175,8 @@ int trash_job_poll(struct trash_keeper *keeper, const json_t *request, json_t *a
         (void)!fcond_wait_until(&keeper->changed, &keeper->mutex, "a job", until_ns);
     if (!job)
         return -ECANCELED;
+    if (json_object_set_new(answer, "successors", json_deep_copy(job->successors)) < 0)
+        return -ENOMEM;
     if (!job->ended_ns)
         return json_object_set_new(answer, "steps", json_integer((json_int_t)job->steps)) ? -ENOMEM
                                                                                           : 0;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* features/trash-keeper: the daemon of each server that lists, restores and expires the trash.
  * Promises: it deletes only in directories that the trash has made, and replaces nothing. Only the
- *           server of the first brick that is up expires.
+ *           server of the first brick that is up expires, and not during any server's restore.
  * Keeps:    the sizes of batches and the running commands, in memory.
  * Locks:    keeper.mutex, never held over an operation. Its fibers pass the gate for each one. */
 #include "xlators/features/trash/keeper/keeper.h"
@@ -55,7 +55,8 @@ static int top_maintain(struct trash_keeper *keeper)
 /* Returns whether options or bricks have changed. */
 static bool round_await(struct trash_keeper *keeper)
 {
-    const uint64_t until_ns = env_now_ns() + ROUND_S * NS_PER_S;
+    const bool is_watchful = keeper->reclaimer.fill_percent >= TRASH_WATCH_PERCENT;
+    const uint64_t until_ns = env_now_ns() + (is_watchful ? 1 : ROUND_S) * NS_PER_S;
     int ret = 0;
     HOLD(&keeper->mutex);
 
@@ -66,6 +67,41 @@ static bool round_await(struct trash_keeper *keeper)
     return is_woken;
 }
 
+/* Clients learn of snapshots from the notes, and glusterd of what clients have done. */
+static int space_maintain(struct trash_keeper *keeper)
+{
+    const int64_t snapshot_s = keeper->snapshot_s;
+    struct trash_notes notes;
+    int ret = trash_notes_read(&keeper->io, &notes);
+
+    if (ret < 0)
+        return ret;
+    if (notes.snapshot_s != snapshot_s) {
+        /* A disk too full for this needs the rest most of all. */
+        (void)!trash_note_write(&keeper->io, &trash_top, TRASH_SNAPSHOT_XATTR, snapshot_s);
+        trash_reclaimer_resume(&keeper->reclaimer);
+    }
+    ret = trash_reclaim(&keeper->reclaimer, NULL);
+    HOLD(&keeper->mutex);
+    keeper->state.early_s = notes.early_s;
+    keeper->state.bypassed_s = notes.bypassed_s;
+    keeper->state.is_full = ret == 0 && keeper->reclaimer.fill_percent > SPACE_TRASH_NONE_PERCENT;
+    return ret;
+}
+
+/* Space is checked in each round, and the entries' age and size when *due_ns has come. */
+static int round_run(struct trash_keeper *keeper, uint64_t *due_ns)
+{
+    if (env_now_ns() < *due_ns)
+        return space_maintain(keeper);
+    int ret = top_maintain(keeper) ?: space_maintain(keeper);
+    const uint64_t began_ns = env_now_ns();
+    ret = ret ?: trash_expire(keeper);
+    const uint64_t rest_ns = ret < 0 ? 0 : (env_now_ns() - began_ns) * REST_FACTOR;
+    *due_ns = env_now_ns() + MIN(MAX(rest_ns, ROUND_S * NS_PER_S), REST_S_MAX * NS_PER_S);
+    return ret;
+}
+
 static void upkeep_run(void *arg)
 {
     struct trash_keeper *keeper = arg;
@@ -73,18 +109,31 @@ static void upkeep_run(void *arg)
     int previous = 0;
 
     while (!keeper->is_stopping) {
-        const bool is_due = round_await(keeper) || env_now_ns() >= due_ns;
-        if (keeper->is_stopping || keeper->is_read_only || !is_leader(keeper) ||
-            (!is_due && !trash_expiry_is_urgent(keeper)))
+        if (round_await(keeper))
+            due_ns = 0;
+        if (keeper->is_stopping || keeper->is_read_only || !is_leader(keeper)) {
+            HOLD(&keeper->mutex);
+            keeper->state = (struct trash_state){ 0 };
+            due_ns = 0;
             continue;
-        const uint64_t began_ns = env_now_ns();
-        const int ret = top_maintain(keeper) ?: trash_expire(keeper);
-        const uint64_t rest_ns = ret < 0 ? 0 : (env_now_ns() - began_ns) * REST_FACTOR;
-        due_ns = env_now_ns() + MIN(rest_ns, REST_S_MAX * NS_PER_S);
-        if (ret < 0 && ret != previous && ret != -ECANCELED)
+        }
+        const int ret = round_run(keeper, &due_ns);
+        if (ret < 0 && ret != previous && ret != -ECANCELED && ret != -EBUSY &&
+            ret != -FOP_OUTDATED)
             log_warn(keeper->io.xl, ret, "cannot maintain the trash for now");
         previous = ret;
     }
+}
+
+static int state_report(struct trash_keeper *keeper, json_t *answer)
+{
+    HOLD(&keeper->mutex);
+    const struct trash_state *state = &keeper->state;
+    json_t *fields = json_pack("{s:I, s:I, s:I, s:b}", "bytes", (json_int_t)state->bytes, "early",
+                               (json_int_t)state->early_s, "bypassed",
+                               (json_int_t)state->bypassed_s, "full", state->is_full);
+
+    return json_object_update_new(answer, fields) < 0 ? -ENOMEM : 0;
 }
 
 /* --- life ------------------------------------------------------------------------------------- */
@@ -108,6 +157,8 @@ static void keeper_event(struct xlator *xl, struct xlator *child, enum xlator_ev
 
 static int keeper_ask(struct xlator *xl, const char *what, const json_t *request, json_t *answer)
 {
+    if (strcmp(what, "trash-state") == 0)
+        return state_report(xl->state, answer);
     if (strcmp(what, "trash-start") == 0)
         return xl->told ? trash_job_start(xl->state, request, answer) : -EAGAIN;
     return strcmp(what, "trash-poll") == 0 ? trash_job_poll(xl->state, request, answer)
@@ -139,12 +190,14 @@ static int keeper_init(struct xlator *xl)
 {
     struct trash_keeper *keeper = xl->state;
 
-    keeper->io = (struct trash_io){ xl, .call.pid = PID_NO_ROOT_SQUASH, .is_background = true };
+    keeper->io = (struct trash_io){ xl, .call.pid = PID_NO_ROOT_SQUASH, .is_background = true,
+                                    .is_stopping = &keeper->is_stopping };
     keeper->jobs = map_of(sizeof(struct trash_job));
     pthread_mutex_init(&keeper->mutex, NULL);
     fcond_init(&keeper->changed);
     fgroup_init(&keeper->fibers, 0);
-    trash_expiry_init(keeper);
+    trash_reclaimer_init(&keeper->reclaimer, &keeper->io);
+    keeper->reclaimer.sweep.is_read_only = &keeper->is_read_only;
     return keeper_reconfigure(xl, &xl->options);
 }
 
@@ -170,7 +223,7 @@ static void keeper_fini(struct xlator *xl)
 
     fgroup_fini(&keeper->fibers);
     map_clear(&keeper->jobs, trash_job_fini);
-    map_clear(&keeper->usages, NULL);
+    trash_reclaimer_fini(&keeper->reclaimer);
     free(keeper->own_bricks);
 }
 
@@ -180,6 +233,8 @@ static const struct option keeper_options[] = {
                 .min = NS_PER_S, .flags = OPTION_LIVE, .help = "Older entries are deleted."),
     OPTION_GLOB(OPT_PERCENT_OR_SIZE, "trash-max-size", .help = "Above it the oldest are deleted."),
     OPTION_GLOB(OPT_ANY, "own-bricks", .help = "This server's subvolumes, each between commas."),
+    OPTION_INT(struct trash_keeper, snapshot_s, "snapshot-time", .fallback = "0",
+               .flags = OPTION_LIVE, .help = "Of the newest snapshot that shares blocks."),
     OPTION_BOOL(struct trash_keeper, is_read_only, "read-only", .fallback = "off",
                 .flags = OPTION_LIVE, .help = "Change nothing."),
     OPTION_END,

@@ -63,12 +63,25 @@ static int record_find(struct trash_scan *scan, const struct trash_entry **ret_r
     return ret;
 }
 
+/* Quota limits are stored by gfid, so glusterd has to move them to the new directories. */
+static int successor_note(struct trash_job *job, const struct directory *dir)
+{
+    char former[UUID_TEXT_SIZE], present[UUID_TEXT_SIZE];
+
+    gfid_format(&dir->record.former, former);
+    if (!json_object_get(json_object_get(job->request, "limited"), former))
+        return 0;
+    gfid_format(&dir->gfid, present);
+    HOLD(&job->keeper->mutex);
+    return json_object_set_new(job->successors, former, json_string(present)) < 0 ? -ENOMEM : 0;
+}
+
 static int directory_ensure(const struct restore *restore, const gfid_t *parent,
                             const struct trash_entry *record, struct directory *dir)
 {
     struct trash_job *job = restore->job;
     const char *path = map_key(&restore->directories, dir), *name = strrchr(path, '/') + 1;
-    TRASH_SCAN above = { job->keeper, path, .is_shallow = true, .steps = &job->steps };
+    TRASH_SCAN above = { restore->io, path, .is_shallow = true, .steps = &job->steps };
     struct iatt stat;
     int ret = trash_lookup(restore->io, parent, name, &stat);
     const bool is_missing = ret == -ENOENT;
@@ -91,7 +104,7 @@ static int directory_ensure(const struct restore *restore, const gfid_t *parent,
     dir->record = *record;
     dir->record.path = (char *)path;
     dir->record.name = strdup(record->name);
-    return dir->record.name ? 0 : -ENOMEM;
+    return dir->record.name ? successor_note(job, dir) : -ENOMEM;
 }
 
 /* The directory at the first `bytes` of a path. record: its own, or NULL. */
@@ -202,7 +215,7 @@ static int journal_check(const struct restore *restore, const struct trash_entry
     struct iatt stat;
 
     if (!suffix || suffix == name || strcmp(suffix, SQLITE_JOURNAL) != 0 || entry->size == 0 ||
-        entry->time.sec - COMMIT_MAX_S > entry->written_s ||
+        entry->time.sec - COMMIT_MAX_S > entry->written.sec ||
         strcmp(entry->path, restore->job->path) == 0)
         return 0;
     snprintf(database, sizeof(database), "%.*s", (int)(suffix - name), name);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Finds the entries at and below a path. It enters only directories that the trash has made. */
+#include "xlators/features/trash/scan.h"
+
 #include <fcntl.h>
 
-#include "graph/gate.h"
-#include "xlators/features/trash/keeper/keeper.h"
+#include "xlators/features/trash/sets.h"
 
 enum {
     LISTING_BYTES = 128 << 10
@@ -12,21 +13,6 @@ enum {
 typedef int visit_fn(void *arg, const gfid_t *dir, const char *name, const struct iatt *stat);
 
 /* --- listings --------------------------------------------------------------------------------- */
-
-/* cluster/distribute lists a directory where it can reach it. */
-static int reach_check(struct graph *graph)
-{
-    bool is_whole = true;
-
-    graph_enter(graph);
-    for (uint32_t i = 0; i < graph->count; i++) {
-        const struct xlator *xl = graph->xlators[i];
-        for (uint32_t j = 0; xl->type->spreads_files && j < xl->child_count; j++)
-            is_whole &= xl->children[j]->told == EVENT_CHILD_UP;
-    }
-    graph_leave(graph);
-    return is_whole ? 0 : -ENOTCONN;
-}
 
 static int dirent_visit(const struct trash_io *io, const gfid_t *dir,
                         const struct dirent_entry *entry, visit_fn *visit, void *arg)
@@ -54,12 +40,12 @@ static int directory_list(const struct trash_io *io, gfid_t dir, visit_fn *visit
     if (!fd)
         return -ENOMEM;
     fd->is_dir = true;
-    int ret = reach_check(io->xl->graph) ?: trash_lookup(io, &dir, "", &stat);
+    int ret = trash_sets_check_up(io) ?: trash_lookup(io, &dir, "", &stat);
     if (ret == 0)
         ret = trash_call(io, FOP_OPENDIR, &(struct opendir_args){ .inode = inode, .fd = fd }, NULL);
     for (bool has_more = true; ret == 0 && has_more;) {
         struct readdirp_reply out = { 0 };
-        ret = trash_call(io, FOP_READDIRP, &in, &out) ?: reach_check(io->xl->graph);
+        ret = trash_call(io, FOP_READDIRP, &in, &out) ?: trash_sets_check_up(io);
         has_more = out.entries.first;
         for (const struct dirent_entry *at = out.entries.first; ret == 0 && at; at = at->next) {
             in.offset = at->off;
@@ -94,6 +80,7 @@ static int folder_add(void *arg, const gfid_t *bin, const char *name, const stru
     struct trash_folder *list = array_grow(folders->list, folders->count, sizeof(folder));
     if (!list)
         return -ENOMEM;
+    folder.born_s = folder.batch.began_s;
     folders->list = list;
     list[folders->count++] = folder;
     return 0;
@@ -112,17 +99,22 @@ static int folder_compare(const void *left, const void *right)
 {
     const struct trash_folder *a = left, *b = right;
 
-    return (a->batch.began_s > b->batch.began_s) - (a->batch.began_s < b->batch.began_s);
+    return (a->born_s > b->born_s) - (a->born_s < b->born_s);
 }
 
-int trash_folders_list(struct trash_keeper *keeper, struct trash_folder **ret_folders,
+void trash_folders_sort(struct trash_folder *folders, size_t count)
+{
+    if (folders)
+        qsort(folders, count, sizeof(*folders), folder_compare);
+}
+
+int trash_folders_list(const struct trash_io *io, struct trash_folder **ret_folders,
                        size_t *ret_count)
 {
-    struct folders folders = { .io = &keeper->io };
-    const int ret = directory_list(&keeper->io, trash_top, bin_visit, &folders);
+    struct folders folders = { .io = io };
+    const int ret = directory_list(io, trash_top, bin_visit, &folders);
 
-    if (folders.list)
-        qsort(folders.list, folders.count, sizeof(*folders.list), folder_compare);
+    trash_folders_sort(folders.list, folders.count);
     *ret_folders = folders.list;
     *ret_count = folders.count;
     return ret;
@@ -142,7 +134,9 @@ int trash_scan_step(const struct trash_scan *scan)
 {
     if (scan->steps)
         ++*scan->steps;
-    return scan->keeper->is_stopping ? -ECANCELED : 0;
+    if (trash_is_stopping(scan->io))
+        return -ECANCELED;
+    return scan->lock ? trash_lock_restore(scan->io, scan->lock) : 0;
 }
 
 static int entry_add(const struct walk *walk, struct trash_entry entry, const char *name,
@@ -177,6 +171,7 @@ static int record_read(const struct trash_io *io, struct trash_entry *entry,
     if (ret != 0)
         return ret == -ENODATA || ret == -EBADMSG ? 0 : ret;
     entry->kind = S_ISDIR(record.stat.mode) ? TRASH_DIRECTORY : TRASH_LINK;
+    entry->former = record.stat.gfid;
     entry->series_began = record.stat.ctime;
     memcpy(name->stem, record.name, sizeof(name->stem));
     return 0;
@@ -195,7 +190,7 @@ static int entry_visit(void *arg, const gfid_t *dir, const char *text, const str
         .gfid = stat->gfid,
         .serial = name.serial,
         .born = stat->atime,
-        .written_s = stat->mtime.sec,
+        .written = stat->mtime,
         .size = is_dir ? 0 : stat->size,
         .used_bytes = is_dir ? 0 : stat->blocks * 512,
         .time = { MIN(MAX(stat->ctime.sec, batch->began_s), batch->began_s + TRASH_BATCH_S),
@@ -211,7 +206,7 @@ static int entry_visit(void *arg, const gfid_t *dir, const char *text, const str
                        ? stat->ctime
                        : (struct iatt_time){ .sec = batch->began_s + TRASH_BATCH_S };
     if (!is_dir && name.is_record)
-        ret = record_read(&walk->scan->keeper->io, &entry, &name);
+        ret = record_read(walk->scan->io, &entry, &name);
     if (ret < 0 || (walk->only && strcmp(former, walk->only) != 0))
         return trash_is_gone(ret) ? 0 : ret;
     return entry_add(walk, entry, text, former);
@@ -237,11 +232,11 @@ static int start_find(struct trash_scan *scan, const struct trash_folder *folder
         const gfid_t dir = at.gfid;
         if (snprintf(name, sizeof(name), "%.*s", (int)strcspn(rest + 1, "/"), rest + 1) > NAME_MAX)
             return -ENAMETOOLONG;
-        const int ret = trash_lookup(&scan->keeper->io, &dir, name, &at);
+        const int ret = trash_lookup(scan->io, &dir, name, &at);
         if (ret < 0 || !trash_is_inner(&at.gfid))
             return trash_is_gone(ret) ? 0 : ret;
     }
-    return directory_list(&scan->keeper->io, at.gfid, entry_visit, &walk);
+    return directory_list(scan->io, at.gfid, entry_visit, &walk);
 }
 
 int trash_scan_folder(struct trash_scan *scan, const struct trash_folder *folder)
@@ -253,7 +248,7 @@ int trash_scan_folder(struct trash_scan *scan, const struct trash_folder *folder
         const struct trash_entry entry = scan->entries[next];
         struct walk walk = { scan, folder, entry.path, .born = entry.born };
         if (entry.kind == TRASH_MIRROR)
-            ret = directory_list(&scan->keeper->io, entry.gfid, entry_visit, &walk);
+            ret = directory_list(scan->io, entry.gfid, entry_visit, &walk);
     }
     return ret;
 }
@@ -276,7 +271,7 @@ int trash_scan_all(struct trash_scan *scan)
 {
     AUTO_FREE struct trash_folder *folders = NULL;
     size_t count;
-    int ret = trash_folders_list(scan->keeper, &folders, &count);
+    int ret = trash_folders_list(scan->io, &folders, &count);
 
     for (size_t i = 0; ret == 0 && i < count; i++)
         ret = trash_scan_folder(scan, &folders[i]);
@@ -290,7 +285,7 @@ void trash_scan_prune(struct trash_scan *scan)
     for (size_t i = scan->count; i-- > 0 && trash_scan_step(scan) == 0;) {
         const struct trash_entry *entry = &scan->entries[i];
         if (entry->kind == TRASH_MIRROR) /* one that stays expires later */
-            (void)!trash_erase(&scan->keeper->io, &entry->parent, entry->name, true);
+            (void)!trash_erase(scan->io, &entry->parent, entry->name, true);
     }
 }
 

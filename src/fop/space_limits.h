@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What happens as a disk fills, in percent used. Each use of space is preceded by a step at which
+ * the trash gives way to it. docs/guide/trash.md has the same table for users. */
+#pragma once
+
+#include <assert.h>
+
+enum {
+    SPACE_TRASH_OLD_PERCENT = 80,    /* the trash keeps only its last day */
+    SPACE_REPAIR_PERCENT = 85,       /* no repair fills a disk further, not counting the trash */
+    SPACE_TRASH_RECENT_PERCENT = 88, /* the trash keeps only its newest deletions */
+    /* The default of cluster.min-free-disk: new files and rebalance avoid the brick. */
+    SPACE_LOW_PERCENT = 90,
+    SPACE_PLAN_PERCENT = 95,       /* no balance or drain fills a disk further, likewise */
+    SPACE_TRASH_NONE_PERCENT = 95, /* the trash keeps nothing; once it is empty, it is bypassed */
+    SPACE_RESERVE_PERCENT = 99,    /* the default of storage.reserve: writes fail */
+};
+
+static_assert(SPACE_TRASH_OLD_PERCENT < SPACE_REPAIR_PERCENT, "the trash yields to repairs");
+static_assert(SPACE_TRASH_RECENT_PERCENT < SPACE_LOW_PERCENT, "and to a rebalance");
+static_assert(SPACE_TRASH_NONE_PERCENT <= SPACE_PLAN_PERCENT, "and to plans");
+static_assert(SPACE_TRASH_NONE_PERCENT < SPACE_RESERVE_PERCENT, "and to writes");

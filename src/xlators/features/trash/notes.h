@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Numbers that daemons and clients store for each other in xattrs of the trash's directories.
+ * fop/keys.def explains each. One that is absent reads as 0. */
+#pragma once
+
+#include "xlators/features/trash/io.h"
+
+struct trash_notes { /* of the top */
+    int64_t listed_s, snapshot_s, early_s, bypassed_s, change;
+};
+
+must_check int trash_notes_read(const struct trash_io *io, struct trash_notes *ret_notes);
+must_check int trash_note_read(const struct trash_io *io, const gfid_t *dir, const char *key,
+                               int64_t *ret_value);
+must_check int trash_note_write(const struct trash_io *io, const gfid_t *dir, const char *key,
+                                int64_t value);
+/* Stores the present time on the top. It serves only reports, so a failure is ignored. */
+void trash_note_event(const struct trash_io *io, const char *key);
+/* Entries have left the trash, so the sizes that others remember are too large. */
+void trash_note_change(const struct trash_io *io);

@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/features/trash/sweep.h"
+
+#include "core/env.h"
+#include "xlators/features/trash/locks.h"
+
+enum {
+    LISTED_STORE_S = 600
+};
+
+struct known_batch {
+    uint64_t bytes;
+    int64_t born_s;
+    bool is_stored; /* born_s */
+    bool is_final;  /* bytes */
+    bool is_listed;
+};
+
+void trash_sweep_init(struct trash_sweep *sweep, const struct trash_io *io)
+{
+    *sweep = (struct trash_sweep){ io, .batches = map_of(sizeof(struct known_batch)) };
+}
+
+void trash_sweep_fini(struct trash_sweep *sweep)
+{
+    map_clear(&sweep->batches, NULL);
+    free(sweep->folders);
+}
+
+/* --- when the batches began ------------------------------------------------------------------- */
+
+/* A new batch began between the previous listing and this one, whatever its name says. */
+static int batch_date(const struct trash_sweep *sweep, const struct trash_folder *folder,
+                      struct known_batch *known)
+{
+    const struct trash_io *io = sweep->io;
+    int64_t stored_s;
+    const int ret = trash_note_read(io, &folder->gfid, TRASH_BORN_XATTR, &stored_s);
+
+    if (ret < 0 && !trash_is_gone(ret) && ret != -EIO)
+        return ret;
+    const int64_t listed_s = MAX(sweep->listed_s, sweep->notes.listed_s);
+    const int64_t named_s = MAX(folder->batch.began_s, listed_s);
+    const int64_t latest_s = io->is_background ? sweep->now_s : INT64_MAX; /* a server's clock */
+    known->born_s = stored_s ?: known->born_s ?: MIN(named_s, latest_s);
+    known->is_stored = stored_s != 0;
+    if (!stored_s && io->is_background)
+        known->is_stored = trash_note_write(io, &folder->gfid, TRASH_BORN_XATTR, known->born_s) ==
+                           0;
+    return 0;
+}
+
+static int batches_update(struct trash_sweep *sweep, bool has_changed)
+{
+    for (size_t i = 0; i < sweep->count; i++) {
+        struct trash_folder *folder = &sweep->folders[i];
+        struct known_batch *known = map_put(&sweep->batches, &folder->gfid, sizeof(gfid_t));
+        if (!known)
+            return -ENOMEM;
+        const int ret = known->is_stored ? 0 : batch_date(sweep, folder, known);
+        if (ret < 0)
+            return ret;
+        folder->born_s = known->born_s;
+        known->is_final &= !has_changed;
+        known->is_listed = true;
+    }
+    for (struct known_batch *known = map_next(&sweep->batches, NULL), *next; known; known = next) {
+        next = map_next(&sweep->batches, known);
+        if (known->is_listed)
+            known->is_listed = false;
+        else
+            map_remove(&sweep->batches, known);
+    }
+    trash_folders_sort(sweep->folders, sweep->count);
+    return 0;
+}
+
+int trash_sweep_begin(struct trash_sweep *sweep)
+{
+    const struct trash_io *io = sweep->io;
+    const int64_t change = sweep->notes.change;
+
+    free(TAKE(sweep->folders));
+    sweep->now_s = env_wallclock().tv_sec;
+    int ret = trash_folders_list(io, &sweep->folders, &sweep->count);
+    ret = ret ?: trash_notes_read(io, &sweep->notes);
+    ret = ret ?: batches_update(sweep, sweep->notes.change != change);
+    if (ret < 0 || !io->is_background)
+        return ret;
+    sweep->listed_s = sweep->now_s;
+    if (llabs(sweep->now_s - sweep->notes.listed_s) >= LISTED_STORE_S) /* or the next one does */
+        (void)!trash_note_write(io, &trash_top, TRASH_LISTED_XATTR, sweep->now_s);
+    return 0;
+}
+
+/* --- entries ---------------------------------------------------------------------------------- */
+
+static struct known_batch *known_at(const struct trash_sweep *sweep, size_t index)
+{
+    return map_get(&sweep->batches, &sweep->folders[index].gfid, sizeof(gfid_t));
+}
+
+static int time_compare(const void *left, const void *right)
+{
+    const struct trash_entry *a = left, *b = right;
+
+    return iatt_time_compare(a->time, b->time);
+}
+
+int trash_sweep_read(struct trash_sweep *sweep, size_t *index, int64_t until_s,
+                     struct trash_scan *scan)
+{
+    for (; *index < sweep->count && sweep->folders[*index].born_s < until_s; ++*index) {
+        const struct trash_folder *folder = &sweep->folders[*index];
+        const size_t first = scan->count;
+        const int ret = trash_scan_folder(scan, folder);
+        if (ret < 0)
+            return ret;
+        known_at(sweep, *index)->is_final = false;
+        /* Less is no proof of a wrong clock: a batch's directory may be made late in its hour. */
+        const int64_t lag_s = folder->born_s - folder->batch.began_s;
+        for (size_t i = first; llabs(lag_s) > TRASH_BATCH_S && i < scan->count; i++)
+            scan->entries[i].time.sec += lag_s;
+    }
+    if (scan->entries)
+        qsort(scan->entries, scan->count, sizeof(*scan->entries), time_compare);
+    return 0;
+}
+
+int trash_sweep_measure(struct trash_sweep *sweep, bool is_exact, uint64_t enough,
+                        uint64_t *ret_bytes)
+{
+    *ret_bytes = 0;
+    for (size_t i = 0; i < sweep->count && *ret_bytes < enough; i++) {
+        struct known_batch *known = known_at(sweep, i);
+        if (!known->is_final || is_exact) {
+            TRASH_SCAN scan = { sweep->io, .path = "" };
+            const int ret = trash_scan_folder(&scan, &sweep->folders[i]);
+            if (ret < 0)
+                return ret;
+            known->bytes = 0;
+            for (size_t j = 0; j < scan.count; j++)
+                known->bytes += scan.entries[j].used_bytes;
+            known->is_final = sweep->now_s > known->born_s + TRASH_BATCH_S;
+        }
+        *ret_bytes += known->bytes;
+    }
+    return 0;
+}
+
+int trash_sweep_erase(struct trash_sweep *sweep, const struct trash_entry *entry)
+{
+    const uint64_t now_ns = env_now_ns();
+
+    assert(entry->kind != TRASH_MIRROR);
+    if (trash_is_stopping(sweep->io) || (sweep->is_read_only && *sweep->is_read_only))
+        return -ECANCELED;
+    if (now_ns >= sweep->permitted_until_ns) {
+        const int ret = trash_restores_check(sweep->io);
+        if (ret < 0)
+            return ret;
+        sweep->permitted_until_ns = now_ns + TRASH_RESTORE_CHECK_MS * NS_PER_MS;
+    }
+    const int ret = trash_erase(sweep->io, &entry->parent, entry->name, false);
+    if (ret == -ENOTCONN || ret == -EROFS || ret == -FOP_OUTDATED)
+        return ret;
+    if (ret < 0 && !trash_is_gone(ret))
+        log_warn(sweep->io->xl, ret, "cannot delete %s from the trash", entry->path);
+    sweep->erased += ret == 0;
+    return 0;
+}
+
+bool trash_sweep_report(struct trash_sweep *sweep, const char *reason)
+{
+    const unsigned long long count = sweep->erased;
+
+    if (count > 0)
+        log_info(sweep->io->xl, 0, "deleted %llu entries because of %s", count, reason);
+    sweep->erased = 0;
+    return count > 0;
+}
