@@ -137,6 +137,13 @@ def options_apply(test, v):
     test.equal(v.paths(), ["/tmp2/0", "/tmp2/1002"], "only these are kept, with root squashed")
 
 
+def the_oldest_expire_for_a_writer(test, pool):
+    v = bins.Volume(pool, "small", bricks=[bins.small_disk(test, pool, "disk", 32)])
+    v.shell("for n in $(seq 10 29); do dd if=/dev/zero of=$n bs=1M count=2; rm $n; done")
+    kept = v.paths()
+    test.check("/10" not in kept and "/29" in kept, f"only the newest are kept: {kept}")
+
+
 def story(test):
     volume = bins.Volume(cluster.Cluster(test, servers=2), "v", "distribute 2", nfs.EXPORTED)
     for check in (versions_come_back_without_overwriting, an_open_file_has_no_links,
@@ -146,6 +153,8 @@ def story(test):
         with test.step(check.__name__, limit=300):
             volume.pool[1].gluster("volume", "trash", "v", "purge")
             check(test, volume)
+    with test.step("the oldest expire for a writer", limit=300):
+        the_oldest_expire_for_a_writer(test, volume.pool)
 
 
 harness.main(story, __doc__)

@@ -10,11 +10,11 @@
 #include "mgmt/snapshots/health.h"
 #include "rpc/json_fields.h"
 
-static const struct finding_kind *const tables[] = { server_findings,     progress_findings,
-                                                     volume_findings,     layout_findings,
-                                                     quota_findings,      data_findings,
-                                                     snapshot_findings,   file_system_findings,
-                                                     delegation_findings, placement_findings };
+static const struct finding_kind *const tables[] = {
+    server_findings,     progress_findings,  volume_findings,   layout_findings,
+    quota_findings,      data_findings,      snapshot_findings, file_system_findings,
+    delegation_findings, placement_findings, trash_findings
+};
 
 static const struct {
     const char *name, *status;

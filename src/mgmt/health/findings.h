@@ -56,7 +56,7 @@ struct finding_kind {
 
 extern const struct finding_kind server_findings[], volume_findings[], layout_findings[];
 extern const struct finding_kind quota_findings[], data_findings[], progress_findings[];
-extern const struct finding_kind delegation_findings[], placement_findings[];
+extern const struct finding_kind delegation_findings[], placement_findings[], trash_findings[];
 
 /* Runs all tables, and sets the status of the report and of its volumes. */
 void findings_add(json_t *report, const struct config *config) nowait;

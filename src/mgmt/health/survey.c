@@ -16,6 +16,7 @@
 #include "mgmt/maintenance/restart_state.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/snapshots/copies.h"
+#include "mgmt/trash/trash.h"
 #include "rpc/json_fields.h"
 #include "rpc/json_name.h"
 
@@ -311,6 +312,14 @@ static void ask_task(const struct question *question)
     field_put(question->result, "task", task_progress_here(request, question->survey->glusterd));
 }
 
+static void ask_trash(const struct question *question)
+{
+    const struct survey *survey = question->survey;
+
+    field_put(question->result, "trash",
+              trash_state_ask(survey->glusterd, question->volume, survey->until_ns));
+}
+
 static void ask_copies(const struct question *question)
 {
     field_put(question->result, question->volume->name,
@@ -333,6 +342,8 @@ static void volume_survey(struct survey *survey, const struct volume *volume, js
             brick_survey(&question);
     if (heal_service_is_wanted(survey->config, volume))
         question_start(&question, ask_healer);
+    if (trash_is_on(volume))
+        question_start(&question, ask_trash);
 }
 
 struct state_space {

@@ -4,14 +4,11 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/space_limits.h"
 #include "mgmt/commands/brick_list.h"
 #include "mgmt/placement/shares.h"
 #include "mgmt/snapshots/record.h"
 #include "rpc/human.h"
-
-enum {
-    FULL_PERCENT = 95
-};
 
 /* --- the planner's input ---------------------------------------------------------------------- */
 
@@ -165,14 +162,14 @@ int forecast_check(struct change *change, const struct disk_survey *survey,
     for (unsigned i = 0; i < survey->disks->count; i++) {
         const struct disk_status *status = &survey->status[i];
         const double gain = MAX(forecast->halfway[i], forecast->end[i]);
-        const double peak = (double)status->used + gain;
-        if (gain >= 1 && peak > (double)status->size * FULL_PERCENT / 100)
+        const double peak = (double)status->kept + gain;
+        if (gain >= 1 && peak > (double)status->size * SPACE_PLAN_PERCENT / 100)
             return refuse(change,
                           "Disk %s:%s would run out of space: it would hold about %s of %s, and "
                           "the limit is %d%%. Add a disk, or delete files or snapshots",
                           survey->disks->all[i].host, survey->disks->all[i].path,
                           human_bytes((long long)peak).text, human_bytes(status->size).text,
-                          FULL_PERCENT);
+                          SPACE_PLAN_PERCENT);
     }
     return 0;
 }

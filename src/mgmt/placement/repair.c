@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "core/log.h"
+#include "fop/space_limits.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/history.h"
 #include "mgmt/commands/view.h"
@@ -19,8 +20,7 @@
 #include "rpc/json_fields.h"
 
 enum {
-    FAILED_DISK_AFTER_S = 600,
-    TARGET_FULL_PERCENT = 85
+    FAILED_DISK_AFTER_S = 600
 };
 
 struct repairs {
@@ -131,7 +131,7 @@ static const struct pool_disk *target_choose(const struct repairs *repairs,
             !policy_accepts(policy, &survey->disks->all[i]) ||
             !disk_suits_set(survey, volume, dead, i))
             continue;
-        const double fill = ((double)status->used + repairs->incoming[i] + bytes) /
+        const double fill = ((double)status->kept + repairs->incoming[i] + bytes) /
                             (double)status->size;
         if (!best || fill < least) {
             best = &survey->disks->all[i];
@@ -143,9 +143,9 @@ static const struct pool_disk *target_choose(const struct repairs *repairs,
                                   "separate servers and zones. Add one");
     else if (bytes < 0)
         leader_wait_explain(wait, "No complete brick of its set reports its size");
-    else if (least * 100 > TARGET_FULL_PERCENT)
+    else if (least * 100 > SPACE_REPAIR_PERCENT)
         leader_wait_explain(wait, "Every suitable disk would be more than %d%% full. Add one",
-                            TARGET_FULL_PERCENT);
+                            SPACE_REPAIR_PERCENT);
     else
         return best;
     return NULL;

@@ -13,6 +13,7 @@
 #include "mgmt/services/heal_service.h"
 #include "mgmt/store_dir.h"
 #include "mgmt/task.h"
+#include "mgmt/trash/trash.h"
 #include "rpc/json_fields.h"
 
 enum {
@@ -76,6 +77,7 @@ static json_t *volume_examine(struct glusterd *glusterd, const struct config *co
         field_put(row, "percent",
                   json_integer(state.status == REBALANCE_COMPLETE ? 100 : state.percent));
     }
+    field_put(row, "trash", trash_state_ask(glusterd, volume, until_ns));
     return row;
 }
 
@@ -124,6 +126,7 @@ static void reply_read(struct disk_survey *survey, const json_t *reply)
             survey->status[i] = (struct disk_status){ .state = (enum disk_state)state,
                                                       .size = MAX(field_number(row, "size"), 0),
                                                       .used = MAX(field_number(row, "used"), 0),
+                                                      .kept = MAX(field_number(row, "used"), 0),
                                                       .fsid = (uint64_t)field_number(row, "fsid"),
                                                       .index = field_number(reply, "index"),
                                                       .found = json_object_get(row, "found") };
@@ -136,6 +139,42 @@ static void claims_add(struct disk_survey *survey, const struct volume *volume)
         const int disk = survey_brick_disk(survey, &volume->bricks[i]);
         if (disk >= 0 && brick_holds_data(volume, i))
             survey->status[disk].claims += (double)survey_brick_weight(survey, volume, i);
+    }
+}
+
+static const json_t *volume_row(const struct disk_survey *survey, size_t server,
+                                const struct volume *volume)
+{
+    return json_object_get(json_object_get(json_array_get(survey->replies, server), "volumes"),
+                           volume->name);
+}
+
+/* The trash is taken to be spread like the volume. What snapshots may hold is not deducted. */
+static void trash_deduct(struct disk_survey *survey, const struct volume *volume)
+{
+    const unsigned fragments = volume->type == VOLUME_DISPERSE
+                                   ? volume->disperse - volume->redundancy
+                                   : 1;
+    double weights = 0, data_bricks = volume_set_size(volume) - volume->arbiter;
+    long long bytes = 0;
+
+    for (size_t i = 0; i < json_array_size(survey->replies); i++)
+        bytes = MAX(bytes,
+                    field_number(json_object_get(volume_row(survey, i, volume), "trash"), "bytes"));
+    if (bytes == 0 || trash_snapshot_time(volume))
+        return;
+    for (unsigned i = 0; i < volume->brick_count; i++)
+        weights += brick_holds_data(volume, i) ? (double)survey_brick_weight(survey, volume, i) : 0;
+    for (unsigned i = 0; i < volume->brick_count; i++) {
+        const int disk = survey_brick_disk(survey, &volume->bricks[i]);
+        if (disk < 0 || !brick_holds_data(volume, i) ||
+            survey_brick_condition(survey, volume, i) == CONDITION_FILLING)
+            continue;
+        const double part = MIN(data_bricks * (double)survey_brick_weight(survey, volume, i) /
+                                    weights,
+                                1.0);
+        uint64_t *kept = &survey->status[disk].kept;
+        *kept -= MIN(*kept, (uint64_t)((double)bytes * part / fragments));
     }
 }
 
@@ -160,6 +199,8 @@ struct disk_survey *disk_survey_take(struct glusterd *glusterd, const struct con
     for (unsigned i = 0; i < config->volume_count; i++)
         if (policy_get(config->volumes[i], &policy) && config->volumes[i]->status != VOLUME_CREATED)
             claims_add(survey, config->volumes[i]);
+    for (unsigned i = 0; i < config->volume_count; i++)
+        trash_deduct(survey, config->volumes[i]);
     return TAKE(survey);
 }
 
@@ -175,13 +216,6 @@ void disk_survey_free(struct disk_survey *survey)
 int survey_brick_disk(const struct disk_survey *survey, const struct brick *brick)
 {
     return disk_list_locate(survey->disks, &brick->node, brick->path);
-}
-
-static const json_t *volume_row(const struct disk_survey *survey, size_t server,
-                                const struct volume *volume)
-{
-    return json_object_get(json_object_get(json_array_get(survey->replies, server), "volumes"),
-                           volume->name);
 }
 
 enum brick_condition survey_brick_condition(const struct disk_survey *survey,
@@ -227,7 +261,7 @@ double survey_set_bytes(const struct disk_survey *survey, const struct volume *v
         if (disk < 0 || survey->status[disk].state != DISK_UP || survey->status[disk].claims == 0 ||
             condition == CONDITION_DEAD || condition == CONDITION_FILLING)
             continue;
-        const double bytes = (double)survey->status[disk].used / survey->status[disk].claims *
+        const double bytes = (double)survey->status[disk].kept / survey->status[disk].claims *
                              (double)survey_brick_weight(survey, volume, i);
         least = least < 0 ? bytes : MIN(least, bytes);
     }

@@ -37,6 +37,7 @@ struct disk_survey {
     struct disk_status {
         enum disk_state state;
         uint64_t size, used, fsid;
+        uint64_t kept;       /* `used` without the trash, which expires as the disk fills */
         double claims;       /* the sum of its bricks' weights, over the managed volumes */
         const json_t *found; /* paths of the brick directories in Mortar's directory */
         uint64_t index;      /* of its server's configuration after that listing */
@@ -59,7 +60,8 @@ enum brick_condition survey_brick_condition(const struct disk_survey *survey,
 /* The brick's share, or else an even part of its disk. */
 uint64_t survey_brick_weight(const struct disk_survey *survey, const struct volume *volume,
                              unsigned brick) nowait;
-/* An estimate of the bytes on each data brick of that brick's set. Negative: there is none. */
+/* An estimate of the bytes on each data brick of that brick's set, without the trash. Negative:
+ * there is none. */
 double survey_set_bytes(const struct disk_survey *survey, const struct volume *volume,
                         unsigned brick) nowait;
 /* Of the volume's task, on its slowest server. */

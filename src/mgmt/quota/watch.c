@@ -10,6 +10,7 @@
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/quota/quota.h"
+#include "mgmt/trash/trash.h"
 #include "rpc/human.h"
 
 #define ALERT_NS_DEFAULT (86400 * NS_PER_S)
@@ -73,7 +74,7 @@ static void removed_forget(struct glusterd *glusterd, const struct volume *volum
     for (size_t i = 0; i < survey->count; i++)
         if (survey->list[i].is_gone)
             gfid_append(gfids, &survey->list[i]);
-    if (json_array_size(gfids) > 0)
+    if (json_array_size(gfids) > 0 && !trash_keeps_limits(volume, survey->count))
         (void)change_volume(glusterd, volume, gfids, limits_drop); /* or the next time */
 }
 

@@ -42,8 +42,20 @@ static int keeper_ask(struct glusterd *glusterd, const struct volume *volume, co
     return command_number(*reply, "ret", -1) < 0 ? -(int)(field_number(*reply, "errno") ?: EIO) : 0;
 }
 
+json_t *trash_state_ask(struct glusterd *glusterd, const struct volume *volume, uint64_t until_ns)
+{
+    json_auto_t *request = json_pack("{s:s, s:s}", "command", "ask", "what", "trash-state");
+    json_auto_t *reply = NULL;
+
+    if (!trash_service_is_wanted(NULL, volume) ||
+        services_ask(glusterd->services, TRASH_SERVICE, volume, request, until_ns, &reply) < 0)
+        return NULL;
+    return command_number(reply, "ret", -1) == 0 ? TAKE(reply) : NULL;
+}
+
+/* Collects the successors with each poll, so that they outlast a failure. */
 static int job_run(struct glusterd *glusterd, const struct volume *volume, json_t *request,
-                   json_t **reply)
+                   json_t *successors, json_t **reply)
 {
     const uint64_t until_ns = env_now_ns() + CONNECT_LIMIT_S * NS_PER_S;
     long long steps = 0;
@@ -52,9 +64,11 @@ static int job_run(struct glusterd *glusterd, const struct volume *volume, json_
     while ((ret = keeper_ask(glusterd, volume, "trash-start", request, reply)) == -EAGAIN &&
            env_now_ns() < until_ns)
         env_sleep(CONNECT_POLL_MS * NS_PER_MS);
+    json_object_del(request, "limited");
     field_put(request, "job", json_integer(field_number(*reply, "job")));
     while (ret == 0 && !json_object_get(*reply, "entries")) {
         ret = keeper_ask(glusterd, volume, "trash-poll", request, reply);
+        json_object_update(successors, json_object_get(*reply, "successors"));
         if (ret == 0 && field_number(*reply, "steps") > steps) {
             steps = field_number(*reply, "steps");
             ret = progress_note("Working on the trash: %lld steps", steps);
@@ -89,7 +103,7 @@ json_t *volume_trash(const json_t *request, void *arg)
     AUTO(config) config = pool_get(glusterd->pool);
     const char *name = field_text(request, "volume");
     const struct volume *volume = config_volume(config, name);
-    json_auto_t *job = json_deep_copy(request), *reply = NULL;
+    json_auto_t *job = json_deep_copy(request), *successors = json_object(), *reply = NULL;
 
     if (!volume)
         return command_error(-1, ERROR_NO_VOLUME, "Volume %s does not exist", name);
@@ -97,6 +111,13 @@ json_t *volume_trash(const json_t *request, void *arg)
         return command_error(-1, ERROR_NOT_STARTED, "Volume %s is not started", name);
     if (!trash_is_on(volume))
         return command_error(-1, EINVAL, "Volume %s has features.trash off", name);
-    const int ret = job ? job_run(glusterd, volume, job, &reply) : -ENOMEM;
+    if (!successors || json_object_set_new(job, "limited", trash_limits_list(volume)) < 0)
+        return NULL;
+    const int ret = job_run(glusterd, volume, job, successors, &reply);
+    const int moved = trash_limits_move(glusterd, volume, successors);
+    if (moved < 0)
+        return command_error(-1, -moved,
+                             "Directories were restored without their quota limits, because "
+                             "the configuration cannot be changed. Set the limits again");
     return ret < 0 ? command_error(-1, -ret, "%s", failure_text(ret)) : json_incref(reply);
 }

@@ -4,6 +4,7 @@
 
 #include "mgmt/data/support.h"
 #include "mgmt/snapshots/served.h"
+#include "mgmt/snapshots/slot.h"
 #include "mgmt/trash/trash.h"
 
 bool trash_is_on(const struct volume *volume)
@@ -15,6 +16,18 @@ bool trash_service_is_wanted(const struct config *config, const struct volume *v
 {
     (void)config;
     return volume->status == VOLUME_STARTED && trash_is_on(volume);
+}
+
+int64_t trash_snapshot_time(const struct volume *volume)
+{
+    AUTO(snapshot) all = snapshots_of(volume, SNAPSHOT_READY);
+    int64_t time_s = 0;
+
+    for_each_snapshot(record, all)
+        for_each_entry(entry, record)
+            if (entry_has_copy(entry) && strcmp(entry->method, METHOD_FULL) != 0)
+                time_s = MAX(time_s, record->time);
+    return time_s;
 }
 
 static void option_pass(struct volgen *gen, const char *key)
@@ -62,6 +75,9 @@ void trash_volgen_keeper(struct volgen *gen)
     option_pass(gen, "features.trash-dir");
     option_pass(gen, "features.trash-max-age");
     option_pass(gen, "features.trash-max-size");
+    const long long snapshot_s = trash_snapshot_time(volume);
+    if (snapshot_s)
+        volgen_put(gen, "snapshot-time", "%lld", snapshot_s);
     if (volume_has(volume, "features.read-only") || volume_has(volume, "features.worm"))
         volgen_put(gen, "read-only", "on");
 }
