@@ -19,6 +19,7 @@ sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", 
 import access
 import appends
 import copies
+import discards
 import fillers
 import history
 import mapped
@@ -27,7 +28,7 @@ import registers
 
 WORKLOADS = [registers.Blocks, registers.Sizes, registers.Xattrs, registers.Replacements,
              registers.Locks, appends.Appends, names.Names, fillers.Fillers, mapped.Mappings,
-             mapped.Databases]
+             mapped.Databases, discards.Discards]
 if os.environ.get("MORTAR_ROUNDS") == "soak":
     WORKLOADS += [mapped.Mixed, copies.Copies]
 NUMBERS_MAX = 100       # of applications in one round

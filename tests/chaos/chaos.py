@@ -16,6 +16,7 @@ import time
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
                  for folder in ("lib", "gfapi")]
 import administration
+import discards
 import faults
 import harness
 import rounds
@@ -51,14 +52,17 @@ def play(round_, seconds, due):
     test, failed = round_.test, round_.test.failed
     try:
         round_.begin(CLIENTS)
+        discards.fill_disks(round_)
         disturb(round_, max(due - time.monotonic(), seconds / 2))
         round_.note("the faults are over")
+        discards.free_disks(round_)
         round_.settle()
         round_.survey()
         round_.check_replicas()
         usage.check(round_)
         services.check(round_)
         snapshots.check(round_)
+        discards.check_trash(round_)
     except harness.Failed as failure:
         test.fail(str(failure))
     round_.check_history()

@@ -30,6 +30,7 @@ SHOWN_MAX = 3           # violations of each workload
 OPTIONS = {"nfs.disable": "off", "nfs.register-with-portmap": "off", "nfs.nlm": "off",
            "cluster.quorum-type": "auto"}
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
+TRASH = {"features.trash": "on"}
 DELEGATED = {"performance.directory-delegation": "on"}
 VOLUMES = {
     "replica": ("replica 3", {}),
@@ -40,10 +41,12 @@ VOLUMES = {
     "services": ("2 x replica 3", {}),
     "delegated": ("replica 3", DELEGATED),
     "delegated-distributed": ("2 x replica 3", DELEGATED),
+    "trash": ("2 x replica 3", TRASH | SHARDED),
     "dispersed": ("2 x disperse 3 redundancy 1", {}),
     "dispersed-wide": ("disperse 6 redundancy 2", {}),
     "dispersed-services": ("2 x disperse 3 redundancy 1", {}),
     "dispersed-sharded": ("2 x disperse 3 redundancy 1", SHARDED),
+    "dispersed-trash": ("2 x disperse 3 redundancy 1", TRASH),
 }
 Layout = collections.namedtuple("Layout", "sets has_arbiter")
 

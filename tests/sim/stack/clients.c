@@ -5,12 +5,13 @@
 
 #include "graph/gate.h"
 #include "mgmt/delegation.h"
+#include "mgmt/trash/trash.h"
 #include "objects.h"
 #include "servers.h"
 
 struct client_host clients[CLIENTS];
 unsigned client_count = 2;
-bool clients_delegate, must_succeed;
+bool clients_delegate, clients_trash, must_succeed;
 
 void clients_notify(void)
 {
@@ -30,9 +31,9 @@ void client_mount(struct client_host *client)
         .mount = ++mounts,
     };
     client->program.outages = outages;
-    if (clients_delegate)
-        snprintf(client->program.volfile_id, sizeof(client->program.volfile_id),
-                 VOLUME DELEGATING_SUFFIX);
+    if (clients_delegate || clients_trash)
+        snprintf(client->program.volfile_id, sizeof(client->program.volfile_id), VOLUME "%s",
+                 clients_trash ? TRASHING_SUFFIX : DELEGATING_SUFFIX);
     program_override(&client->program, "*-client-*", "remote-port", "49152");
     host_boot(host);
     program_start(&client->program);

@@ -22,6 +22,7 @@ struct app {
 extern struct client_host clients[CLIENTS];
 extern unsigned client_count; /* in use */
 extern bool clients_delegate; /* they get performance/delegation if the volume has it */
+extern bool clients_trash;    /* likewise features/trash-client */
 /* Set when nothing is allowed to fail any more. */
 extern bool must_succeed;
 

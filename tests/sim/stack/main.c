@@ -5,6 +5,7 @@
  *     sim-stack FIRST COUNT             runs random seeds
  *     sim-stack dispersed FIRST COUNT   the same on dispersed volumes
  *     sim-stack delegated FIRST COUNT   the same with directory delegation, and copies of trees
+ *     sim-stack trash FIRST COUNT       the same with the trash, on nearly full disks
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios",
  *                                       "dispersed-scenarios", "backlog-scenarios",
@@ -19,6 +20,7 @@
 #include "files.h"
 #include "plugins.h"
 #include "scenarios/scenarios.h"
+#include "trash.h"
 #include "trees.h"
 #include "upkeep.h"
 #include "verify.h"
@@ -27,6 +29,7 @@
 enum {
     RUN_LIMIT_S = 1500,
     TREE_COPIES = 3,
+    TRASH_BURSTS = 4,
 };
 
 static unsigned faults_left, fault_odds;
@@ -67,6 +70,8 @@ static void run_one_of(const struct shape *shapes, unsigned count)
     faults_choose();
     plugins_choose();
     run_begin(shapes[chance(count)], chance(8) == 0);
+    if (clients_trash)
+        trash_run_prepare();
     workload_prepare();
     if (clients_delegate)
         trees_prepare();
@@ -77,6 +82,8 @@ static void run_one_of(const struct shape *shapes, unsigned count)
     workload_start(is_long ? 8 : 3, maybe_start_fault);
     for (unsigned i = 0; clients_delegate && i < TREE_COPIES; i++, sleep_ms(chance(3000)))
         trees_copy(maybe_start_fault);
+    for (unsigned i = 0; clients_trash && i < TRASH_BURSTS; i++, sleep_ms(chance(3000)))
+        trash_run_churn(maybe_start_fault);
     sleep_ms(1000);
     await_quiet();
     workload_stop();
@@ -90,6 +97,11 @@ static void run_one_of(const struct shape *shapes, unsigned count)
         run_settle();
         client_await_bricks(&clients[0]);
         trees_verify();
+    }
+    if (clients_trash) {
+        run_settle();
+        client_await_bricks(&clients[0]);
+        trash_run_verify();
     }
     run_verify();
 }
@@ -128,9 +140,16 @@ static void delegated_run(void)
     run_one_of(shapes, ARRAY_SIZE(shapes));
 }
 
+static void trash_run(void)
+{
+    trash_run_begin();
+    (chance(4) ? random_run : dispersed_run)();
+}
+
 static const struct scenario variants[] = {
     { "dispersed", dispersed_run },
     { "delegated", delegated_run },
+    { "trash", trash_run },
     { 0 },
 };
 static unsigned runs, failures;

@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-# The layers of glusterd that servers.c replaces, and what trace.c watches.
+# The layers of glusterd that servers.c replaces, what trace.c watches, and what capacity.c limits.
 stack_wraps = []
 foreach name : ['bricks_ask', 'bricks_kick', 'bricks_state', 'bricks_wait', 'peers_call',
                 'peers_catch_up', 'peers_state', 'pool_await', 'pool_commit', 'pool_get',
-                'services_ask', 'services_wait', 'fop_call']
+                'services_ask', 'services_wait', 'fop_call', 'env_fstatvfs', 'env_writev_file']
     stack_wraps += '-Wl,--wrap=' + name
 endforeach
 executable('sim-stack',
     'admin.c',
     'bitrot.c',
+    'capacity.c',
     'clients.c',
     'compare.c',
     'disks.c',
@@ -45,6 +46,7 @@ executable('sim-stack',
     'snapshots.c',
     'survey.c',
     'trace.c',
+    'trash.c',
     'trees.c',
     'upkeep.c',
     'verify.c',

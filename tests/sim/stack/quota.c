@@ -7,6 +7,7 @@
 
 #include "disks.h"
 #include "fop/migration.h"
+#include "fop/trash.h"
 #include "mgmt/quota/limits.h"
 #include "rpc/command.h"
 #include "servers.h"
@@ -72,6 +73,12 @@ static void file_tally(const char *path, const struct stat *st, struct tally *ta
         tally->bytes += 512 * sectors;
 }
 
+/* The trash and its records count. */
+static bool is_uncounted(const char *name)
+{
+    return name[0] == '.' && strcmp(name, TRASH_DIR_DEFAULT) != 0 && !strchr(name, '~');
+}
+
 static void tree_tally(const char *path, struct tally *tally)
 {
     DIR *dir = opendir(path);
@@ -80,7 +87,7 @@ static void tree_tally(const char *path, struct tally *tally)
 
     tally->dirs += dir != NULL;
     for (const struct dirent *entry; dir && (entry = readdir(dir)) != NULL;) {
-        if (entry->d_name[0] == '.')
+        if (is_uncounted(entry->d_name))
             continue;
         snprintf(below, sizeof(below), "%.250s/%.250s", path, entry->d_name);
         must(lstat(below, &st), "stat a file of a brick");

@@ -11,6 +11,7 @@
 #include "mgmt/pool/peers.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/task.h"
+#include "mgmt/trash/trash.h"
 
 #define BRICK_PORT "49152"
 
@@ -27,7 +28,7 @@ void (*pool_changed)(void);
 uint64_t longest_answer_ns;
 
 static struct server servers[MANAGER + 1];
-static struct program healer, rebalancer;
+static struct program healer, rebalancer, keeper;
 static bool has_healers;
 
 const struct volume *pool_volume(void)
@@ -178,6 +179,7 @@ static void services_supervise(void *unused)
 
     (void)unused;
     service_supervise(&healer, heal_service_is_wanted(pool_config, volume));
+    service_supervise(&keeper, trash_service_is_wanted(pool_config, volume));
     service_supervise(&rebalancer, task_get(volume, &task) && !task.is_stopped);
 }
 
@@ -397,6 +399,8 @@ int __wrap_services_ask(struct services *services, const char *kind, const struc
     struct program *own = &server_self()->healer;
 
     (void)services, (void)volume, (void)until_ns;
+    if (strcmp(kind, TRASH_SERVICE) == 0)
+        return program_ask(&keeper, request, ret_reply);
     assert(strcmp(kind, "shd") == 0);
     const uint64_t start_ns = env_now_ns();
     const int ret = program_ask(program_graph(own) ? own : &healer, request, ret_reply);
@@ -460,6 +464,20 @@ static void server_init(unsigned host)
     program_override(&server->healer, "*-disperse-*", "node-uuid", paths->node);
 }
 
+/* One trash daemon, beside the heal daemon, stands for that of whichever server leads. */
+static void keeper_init(void)
+{
+    enum {
+        BRICK_IDS = 64
+    };
+    static char bricks[BRICK_IDS * 16];
+
+    for (int i = 0, at = 0; i < BRICK_IDS; i++)
+        at += snprintf(bricks + at, sizeof(bricks) - (size_t)at, "," VOLUME "-client-%d,", i);
+    service_init(&keeper, HEALER, TRASH_SERVICE, TRASH_VOLFILE_PREFIX VOLUME, &pool_config);
+    program_override(&keeper, "*-trash-keeper", "own-bricks", bricks);
+}
+
 void servers_begin(bool per_server_healers)
 {
     static char state_file[256];
@@ -480,6 +498,7 @@ void servers_begin(bool per_server_healers)
     for (unsigned host = FIRST_SERVER; host < FIRST_CLIENT; host++)
         host_boot(host);
     service_init(&healer, HEALER, "glustershd", "shd/" VOLUME, &pool_config);
+    keeper_init();
     service_init(&rebalancer, REBALANCER, "rebalance", "rebalance/" VOLUME, &pool_config);
     snprintf(state_file, sizeof(state_file), "%s/vols/" VOLUME "/" TASK_STATE_FILE,
              disk_work_path(MANAGER));

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "capacity.h"
+
+#include <ftw.h>
+
+#include "disks.h"
+
+enum {
+    UNIT_BYTES = 512,
+    DENSE_BYTES_MAX = 64 << 10,
+    OPEN_DIRECTORIES_MAX = 16,
+};
+
+unsigned capacity_taken_percent;
+static int64_t counted_bytes;
+
+/* Real block counts must not steer a seed. Larger files are sparse, with a few cells. */
+static int file_count(const char *path, const struct stat *st, int type, struct FTW *at)
+{
+    if (strcmp(path + at->base, ".glusterfs") == 0)
+        return FTW_SKIP_SUBTREE;
+    if (type == FTW_F)
+        counted_bytes += st->st_size <= DENSE_BYTES_MAX ? st->st_size : UNIT_BYTES;
+    return FTW_CONTINUE;
+}
+
+static bool is_limited(void)
+{
+    return capacity_taken_percent && sim_self() >= FIRST_SERVER && sim_self() < MANAGER;
+}
+
+static uint64_t free_bytes(void)
+{
+    counted_bytes = (int64_t)CAPACITY_BYTES * capacity_taken_percent / 100;
+    nftw(disk_path(sim_self()), file_count, OPEN_DIRECTORIES_MAX, FTW_PHYS | FTW_ACTIONRETVAL);
+    return (uint64_t)MAX(CAPACITY_BYTES - counted_bytes, 0);
+}
+
+#define WRAP(name) __typeof__(name) __wrap_##name, __real_##name
+
+WRAP(env_fstatvfs);
+int __wrap_env_fstatvfs(int fd, struct statvfs *ret_statvfs)
+{
+    const int ret = __real_env_fstatvfs(fd, ret_statvfs);
+
+    if (ret < 0 || !is_limited())
+        return ret;
+    ret_statvfs->f_bsize = ret_statvfs->f_frsize = UNIT_BYTES;
+    ret_statvfs->f_blocks = CAPACITY_BYTES / UNIT_BYTES;
+    ret_statvfs->f_bfree = ret_statvfs->f_bavail = free_bytes() / UNIT_BYTES;
+    ret_statvfs->f_files = ret_statvfs->f_ffree = ret_statvfs->f_favail = CAPACITY_BYTES;
+    return 0;
+}
+
+WRAP(env_writev_file);
+ssize_t __wrap_env_writev_file(int fd, const struct iovec *iov, int count, uint64_t offset,
+                               int flags)
+{
+    struct stat st;
+
+    if (is_limited() && count > 0 && fstat(fd, &st) == 0 && offset >= (uint64_t)st.st_size &&
+        free_bytes() < iov->iov_len)
+        return -ENOSPC;
+    return __real_env_writev_file(fd, iov, count, offset, flags);
+}

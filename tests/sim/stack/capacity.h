@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Small disks. Other data takes a fixed part of each, and the brick's files take the rest. */
+#pragma once
+
+enum {
+    CAPACITY_BYTES = 8 << 20
+};
+
+/* Of that other data. 0: disks have their real size. */
+extern unsigned capacity_taken_percent;

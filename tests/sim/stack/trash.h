@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The trash on nearly full disks. Beside the usual workload, files are written and deleted. */
+#pragma once
+
+#define JUNK_PREFIX "junk" /* of those files, which are in the root */
+
+/* Before the volume is created. */
+void trash_run_begin(void);
+/* Turns the trash on. */
+void trash_run_prepare(void);
+/* One burst of files, during faults. */
+void trash_run_churn(void (*before_file)(void));
+/* On the healed volume: no write lacks space, and the newest deletion comes back. */
+void trash_run_verify(void);
