@@ -4,6 +4,7 @@
 import contextlib
 import glob
 import os
+import signal
 import threading
 import time
 
@@ -174,6 +175,35 @@ def a_full_set_leaves_the_others_alone(test, clinic):
         clinic.await_gone(finding)
 
 
+def sets_on_one_disk_lose_the_older_entries_first(test, clinic):
+    disk = Disk(clinic.here)
+    v = bins.Volume(clinic.pool, "v", "distribute 2", bricks=[disk.brick("a"), disk.brick("b")])
+    v.shell("touch $(seq 40)")
+    first, second = ([name for name in os.listdir(b.dir) if name.isdigit()] for b in v.bricks)
+    for name in second[:12] + first[:1]:
+        v.shell(f"head -c 1M /dev/zero >{name}; rm {name}")
+    fill(disk, 98)
+    test.await_true(lambda: percent_used(disk) < 90, "expiry", pause_s=0.5)
+    test.check("/" + first[0] in v.paths(), "the newest deletion stays")
+    clinic.delete("v", *v.mounts)
+
+
+def a_restarted_brick_causes_no_bypass(test, clinic):
+    """It keeps deleted files for a while, because the client that it waits for may have them."""
+    with volume(clinic) as (v, (disk,)):
+        discard(v.dir, "old", 10)
+        v.mount("ours")
+        v.mounts[1].signal(signal.SIGSTOP)
+        v.bricks[0].kill()
+        v.shell("echo x >new")
+        fill(disk, 96)
+        v.shell("sleep 1; rm new")
+        v.mounts[1].signal(signal.SIGCONT)
+        test.await_true(lambda: clinic.here.try_gluster("volume", "trash", "v", "list").status == 0,
+                        "the keeper is connected", pause_s=0.5)
+        test.check("/new" in v.paths(), "the newest deletion is kept")
+
+
 def a_bypass_is_reported_afterwards(test, clinic):
     with volume(clinic) as (v, (disk,)):
         v.shell("fallocate -l 30M image")
@@ -286,6 +316,7 @@ CASES = [steady_writers_find_room_and_keep_the_newest, every_layout_makes_room,
          a_squashed_client_waits_for_the_keeper, an_allocation_gets_room_only_if_it_can_fit,
          a_quota_above_the_disks_size_is_no_lack_of_space,
          the_newest_deletion_outlasts_older_ones, a_full_set_leaves_the_others_alone,
+         sets_on_one_disk_lose_the_older_entries_first, a_restarted_brick_causes_no_bypass,
          a_bypass_is_reported_afterwards, what_a_snapshot_holds_stays,
          expiry_stops_when_it_frees_nothing, expiry_yields_to_another_servers_restore,
          a_slow_clock_expires_nothing_after_a_restart, a_directory_returns_with_its_quota,

@@ -27,6 +27,7 @@ enum {
     FIRST_CHANGE_MS = 3000,
     REST_FACTOR = 50,
     PAUSE_S_MAX = 3600,
+    LATE_SPACE_S = 120, /* a restarted brick keeps deleted files for clients that may return */
     DAY_S = 86400,
     OVER = 1, /* a result: there is enough space, or deleting does not help */
 };
@@ -53,7 +54,7 @@ struct shortage {
     struct trash_reclaimer *reclaimer;
     struct trash_sweep *sweep;
     uint32_t set;
-    bool of_inodes;
+    bool of_inodes, spares_newest;
     bool takes_all; /* also entries that free no bytes; otherwise other sets' files need them */
     const struct stage *stage;
     int64_t size, free, needed;
@@ -109,9 +110,13 @@ static int space_read(struct shortage *shortage)
     return ret;
 }
 
+/* An application waits for a client, which therefore does only what is urgent. */
 static int64_t shortfall_of(const struct shortage *shortage)
 {
-    return part_of(shortage, 100 - shortage->stage->percent) + shortage->needed - shortage->free;
+    const int percent = shortage->sweep->io->is_background ? shortage->stage->percent
+                                                           : SPACE_TRASH_NONE_PERCENT;
+
+    return part_of(shortage, 100 - percent) + shortage->needed - shortage->free;
 }
 
 /* Whether so much may have gone into the reserves, which a brick does not report as free. */
@@ -296,6 +301,8 @@ static int stage_run(struct shortage *shortage, struct pause *pause)
         pause_ns = 0;
     else
         pause_ns = MIN(pause_ns, (env_now_ns() - began_ns) * REST_FACTOR);
+    if (is_fruitless(shortage))
+        shortage->reclaimer->expects_until_ns = env_now_ns() + LATE_SPACE_S * NS_PER_S;
     *pause = (struct pause){ env_now_ns() + pause_ns, shortage->free, is_fruitless(shortage) };
     return 0;
 }
@@ -306,9 +313,7 @@ static int shortage_relieve(struct shortage *shortage)
 
     for (uint32_t i = 0; shortage->size > 0 && i < ARRAY_SIZE(stages); i++) {
         shortage->stage = &stages[i];
-        /* An application waits for a client, which therefore does only what is urgent. */
-        if (shortfall_of(shortage) <= 0 ||
-            (stages[i].spared_s && !shortage->sweep->io->is_background))
+        if (shortfall_of(shortage) <= 0 || (!stages[i].spared_s && shortage->spares_newest))
             continue;
         const uint32_t key[] = { shortage->set, shortage->of_inodes, i };
         struct pause *pause = map_put(&reclaimer->pauses, key, sizeof(key));
@@ -365,15 +370,18 @@ static int need_assess(struct shortage *shortage, const struct trash_need *need,
     return ret ?: held < lacking ? -EFBIG : 0;
 }
 
-static int spaces_relieve(struct trash_reclaimer *reclaimer, const struct trash_need *need)
+static int spaces_relieve(struct trash_reclaimer *reclaimer, bool spares_newest,
+                          const struct trash_need *need)
 {
     const struct trash_io *io = reclaimer->sweep.io;
     const uint32_t count = trash_sets_count(io);
     struct fsstat stat;
     uint64_t bytes = 0, inodes = 0;
 
+    reclaimer->fill_percent = 0;
     for (uint32_t set = 0; set < count; set++) {
-        struct shortage like = { reclaimer, &reclaimer->sweep, set, .takes_all = count == 1 };
+        struct shortage like = { reclaimer, &reclaimer->sweep, set, .spares_newest = spares_newest,
+                                 .takes_all = count == 1 };
         int ret = trash_set_statfs(io, set, &stat) ?: need_assess(&like, need, &stat);
         ret = ret ?: space_relieve(like, &stat);
         if (ret < 0)
@@ -385,7 +393,7 @@ static int spaces_relieve(struct trash_reclaimer *reclaimer, const struct trash_
     /* Only a quota makes the volume smaller than its sets. The total of inodes varies on XFS. */
     stat.blocks = stat.blocks * stat.frsize < bytes - bytes / 100 ? stat.blocks : 0;
     stat.files = stat.files < inodes / 2 ? stat.files : 0;
-    struct shortage like = { reclaimer, &reclaimer->sweep, .set = QUOTA };
+    struct shortage like = { reclaimer, &reclaimer->sweep, QUOTA, .spares_newest = spares_newest };
     return ret ?: need_assess(&like, need, &stat) ?: space_relieve(like, &stat);
 }
 
@@ -393,9 +401,11 @@ int trash_reclaim(struct trash_reclaimer *reclaimer, const struct trash_need *ne
 {
     const struct trash_io *io = reclaimer->sweep.io;
 
-    reclaimer->fill_percent = 0;
     reclaimer->has_room = false;
-    const int ret = trash_sets_check_up(io) ?: spaces_relieve(reclaimer, need);
+    /* Sets may share a disk, so all give up their older entries before any loses its newest. */
+    int ret = trash_sets_check_up(io) ?: spaces_relieve(reclaimer, true, need);
+    if (ret == 0 && (need || reclaimer->fill_percent > SPACE_TRASH_NONE_PERCENT))
+        ret = spaces_relieve(reclaimer, false, need);
     if (trash_sweep_report(&reclaimer->sweep, "lack of space")) {
         trash_note_event(io, TRASH_EARLY_XATTR);
         if (!io->is_background)

@@ -76,7 +76,7 @@ int trash_room_check(struct trash *trash)
         return 0;
     /* If writers take the room at once, it is still the older entries that have to go. */
     if (volume_is_full(&trash->root) && !trash_room_make(trash, rooms, NULL) &&
-        volume_is_full(&trash->root))
+        env_now_ns() >= trash->reclaimer.expects_until_ns && volume_is_full(&trash->root))
         return -ENOSPC;
     trash->space_until_ns = env_now_ns() + NS_PER_S;
     return 0;
