@@ -179,7 +179,7 @@ struct env_transfer {
     uint64_t moved_bytes;               /* that the peer sent, and that it took; TCP only, else 0 */
     int32_t unread_bytes, unsent_bytes; /* that wait for us, and for the peer */
 };
-must_check int env_transfer(int fd, struct env_transfer *ret_transfer) nowait; /* not under sim */
+must_check int env_transfer(int fd, struct env_transfer *ret_transfer) nowait;
 /* What is there already, without waiting: -EAGAIN when there is nothing. */
 ssize_t env_recv_ready(int fd, void *buffer, size_t bytes);
 /* Threads wait for this socket inside one call of the kernel; fibers as ever. */

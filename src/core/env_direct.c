@@ -14,6 +14,7 @@
 #include <time.h>
 
 #include "core/env_internal.h"
+#include "core/env_sim_parts.h"
 
 enum { FILES_MAX_UNKNOWN = 1024, FILES_MAX_SIM = 20000 };
 
@@ -132,7 +133,7 @@ int env_transfer(int fd, struct env_transfer *ret_transfer)
     socklen_t bytes = sizeof(info);
     *ret_transfer = (struct env_transfer){ 0 };
     if (env_ops->kind == ENV_SIM)
-        return -EOPNOTSUPP;
+        return sim_transfer(fd, ret_transfer);
     if (ioctl(fd, SIOCINQ, &ret_transfer->unread_bytes) < 0 ||
         ioctl(fd, SIOCOUTQ, &ret_transfer->unsent_bytes) < 0)
         return -errno;

@@ -45,6 +45,19 @@ void sim_mend(unsigned from, unsigned to);
 /* Added to each packet's time; in `loss_percent` of all cases a packet comes only when it is sent
  * again. */
 void sim_slow(unsigned from, unsigned to, uint64_t extra_ns, unsigned loss_percent) nowait;
+/* The speed of the host's link in each direction, which its connections share. 0: unlimited. */
+void sim_set_rate(unsigned host, unsigned kbit_per_s) nowait;
+uint64_t sim_sent_bytes(unsigned from, unsigned to) nowait;
+
+/* Faults of single connections: those on which either end limits its unsent bytes, as bulk
+ * connections do. The filter sees each packet and may change it. NULL: none. */
+enum sim_verdict {
+    SIM_DELIVER,
+    SIM_STALL, /* nothing more arrives in this direction */
+    SIM_RESET,
+};
+typedef enum sim_verdict sim_filter_fn(unsigned from, unsigned to, char *data, size_t bytes);
+void sim_set_filter(sim_filter_fn *filter) nowait;
 
 /* --- disks ------------------------------------------------------------------------------------ */
 /* What the host changes below `directory` can be undone from now on. `attic` is an empty directory

@@ -10,7 +10,10 @@
  * Between two hosts each direction can be cut. What is on its way then, and what is sent later,
  * waits with its sender, who tries again after 0.2 s, 0.4 s, 0.8 s ... An end that gets no answer
  * for as long as its socket options say gives up, and the other end learns of it when it is heard
- * again: from a reset. The same goes for an end whose host lost power. */
+ * again: from a reset. The same goes for an end whose host lost power.
+ *
+ * On a link with a rate, packets first wait in the sender's buffer. A fiber of the world transmits
+ * them one by one, so that the connections of a host take turns. */
 #include <arpa/inet.h>
 #include <assert.h>
 #include <netinet/in.h>
@@ -25,6 +28,8 @@ enum {
     SOCKETS_MAX = 4096,
     WINDOW_BYTES = 256 * 1024,
     CHUNK_BYTES = 64 * 1024,
+    RATED_WINDOW_BYTES = 4 << 20,
+    RATED_CHUNK_BYTES = 16 * 1024,
     PORT_FIRST = 49152,
     DELAY_US = 200,
     RETRY_MS = 200, /* the first time; each further one after twice as long */
@@ -62,6 +67,10 @@ struct sim_socket {
     struct sim_socket *peer; /* of a stream */
     STAILQ_HEAD(, chunk) chunks;
     size_t window_used;
+    STAILQ_HEAD(, chunk) unsent; /* in the peer's buffer, waiting for the link */
+    size_t unsent_bytes, unsent_max; /* max: of what this end sends; 0: no limit */
+    uint64_t taken_bytes;
+    bool is_fed, is_stalled, ends_when_fed; /* fed: a fiber transmits `unsent` */
     uint64_t last_at_ns, end_at_ns; /* of the newest chunk; of the peer's end, 0: not ended */
     uint64_t end_sent_ns;
     int end_error;         /* of that end: 0, or what the next call says */
@@ -84,8 +93,14 @@ static struct link {
     bool is_cut;
     uint64_t slow_ns;
     unsigned loss_percent;
+    uint64_t sent_bytes;
 } links[SIM_HOSTS_MAX][SIM_HOSTS_MAX]; /* from, to */
 static bool is_off[SIM_HOSTS_MAX];     /* lost power, and was not started again */
+static struct port {
+    unsigned kbit_per_s;
+    uint64_t out_free_ns, in_free_ns;
+} ports[SIM_HOSTS_MAX];
+static sim_filter_fn *packet_filter;
 
 /* --- links ------------------------------------------------------------------------------------ */
 
@@ -115,6 +130,18 @@ static uint64_t travel_ns(unsigned from, unsigned to)
     return ns;
 }
 
+static bool is_rated(unsigned from, unsigned to)
+{
+    return from != to && (ports[from].kbit_per_s || ports[to].kbit_per_s);
+}
+
+/* Queues a packet in one direction of a port. Returns when it has passed. */
+static uint64_t port_pass(const struct port *port, uint64_t *free_ns, size_t bytes)
+{
+    const uint64_t ns = port->kbit_per_s ? bytes * 8 * NS_PER_MS / port->kbit_per_s : 0;
+    return *free_ns = MAX(*free_ns, env_now_ns()) + ns;
+}
+
 /* When something that was sent in vain at sent_ns is sent the next time from now on. */
 static uint64_t retry_at_ns(uint64_t sent_ns)
 {
@@ -141,6 +168,7 @@ static struct sim_socket *socket_new(const struct env_address *address)
     TAILQ_INIT(&socket->readers);
     TAILQ_INIT(&socket->writers);
     STAILQ_INIT(&socket->chunks);
+    STAILQ_INIT(&socket->unsent);
     STAILQ_INIT(&socket->pending);
     return socket;
 }
@@ -156,6 +184,7 @@ static void socket_free(struct sim_socket *socket)
     LIST_REMOVE(socket, all);
     if (lane_current)
         (void)lane_timer_remove(lane_current, &socket->patience);
+    STAILQ_CONCAT(&socket->chunks, &socket->unsent);
     for (struct chunk *chunk; (chunk = STAILQ_FIRST(&socket->chunks));) {
         STAILQ_REMOVE_HEAD(&socket->chunks, next);
         free(chunk);
@@ -203,6 +232,8 @@ void sim_net_reset(void)
     next_port = PORT_FIRST;
     memset(links, 0, sizeof(links));
     memset(is_off, 0, sizeof(is_off));
+    memset(ports, 0, sizeof(ports));
+    packet_filter = NULL;
     memset(sockets, 0, (size_t)sockets_end * sizeof(*sockets));
     sockets_end = 0;
     while (!LIST_EMPTY(&all))
@@ -542,26 +573,92 @@ static bool has_ended(const struct sim_socket *socket)
     return socket->end_at_ns && socket->end_at_ns <= env_now_ns();
 }
 
+static void transmit(struct sim_socket *to, struct chunk *chunk)
+{
+    const bool is_filtered = packet_filter && (to->unsent_max || to->peer->unsent_max);
+    const enum sim_verdict verdict =
+        is_filtered ? packet_filter(to->peer->host, to->host, chunk->data, chunk->bytes)
+                    : SIM_DELIVER;
+    links[to->peer->host][to->host].sent_bytes += chunk->bytes;
+    to->is_stalled |= verdict != SIM_DELIVER;
+    if (verdict == SIM_RESET)
+        stream_fail(to);
+    if (to->is_stalled)
+        return free(chunk);
+    chunk->at_ns = arrival_ns(to);
+    chunk->sent_ns = env_now_ns();
+    STAILQ_INSERT_TAIL(&to->chunks, chunk, next);
+    wake_all(&to->readers);
+}
+
+static bool can_feed(const struct sim_socket *to)
+{
+    return to->peer && !to->peer->is_lost && !to->is_lost;
+}
+
+/* As in a kernel, it goes on after the sending process has died. */
+static void feed(void *arg)
+{
+    SOCKET_HOLD to = arg;
+    for (struct chunk *chunk; can_feed(to) && (chunk = STAILQ_FIRST(&to->unsent));) {
+        struct port *out = &ports[to->peer->host], *in = &ports[to->host];
+        env_sleep(MAX(port_pass(out, &out->out_free_ns, chunk->bytes),
+                      port_pass(in, &in->in_free_ns, chunk->bytes)) - env_now_ns());
+        if (!can_feed(to))
+            break;
+        STAILQ_REMOVE_HEAD(&to->unsent, next);
+        to->unsent_bytes -= chunk->bytes;
+        wake_all(&to->peer->writers);
+        transmit(to, chunk);
+    }
+    to->is_fed = false;
+    if (can_feed(to) && to->ends_when_fed && !to->end_at_ns)
+        stream_ends_at(to, arrival_ns(to), 0);
+}
+
+static void queue_unsent(struct sim_socket *to, struct chunk *chunk)
+{
+    STAILQ_INSERT_TAIL(&to->unsent, chunk, next);
+    to->unsent_bytes += chunk->bytes;
+    if (to->is_fed)
+        return;
+    to->is_fed = true;
+    const int ret = sim_start(SIM_WORLD, "link", feed, socket_ref(to));
+    assert(ret == 0);
+}
+
+static bool has_room(const struct sim_socket *socket)
+{
+    const struct sim_socket *to = socket->peer;
+    if (socket->unsent_max && to->unsent_bytes >= socket->unsent_max)
+        return false;
+    return to->window_used < (is_rated(socket->host, to->host) ? RATED_WINDOW_BYTES : WINDOW_BYTES);
+}
+
 /* Up to a chunk of the iov from `sent` on; returns what went. */
 static ssize_t send_chunk(struct sim_socket *to, const struct iovec *iov, int count, uint64_t sent,
                           size_t bytes)
 {
     struct iovec window[ENV_WINDOW];
     int n = env_iov_window(iov, count, sent, window);
-    bytes = MIN(bytes, (size_t)CHUNK_BYTES);
+    const bool waits = to->is_fed || is_rated(to->peer->host, to->host);
+    bytes = MIN(bytes, (size_t)(waits ? RATED_CHUNK_BYTES : CHUNK_BYTES));
     struct chunk *chunk = malloc(sizeof(*chunk) + bytes);
     if (!chunk)
         return -ENOBUFS;
-    *chunk = (struct chunk){ .at_ns = arrival_ns(to), .sent_ns = env_now_ns() };
+    *chunk = (struct chunk){ 0 };
     for (int i = 0; i < n && chunk->bytes < bytes; i++) {
         size_t part = MIN(window[i].iov_len, bytes - chunk->bytes);
         memcpy(chunk->data + chunk->bytes, window[i].iov_base, part);
         chunk->bytes += part;
     }
-    STAILQ_INSERT_TAIL(&to->chunks, chunk, next);
-    to->window_used += chunk->bytes;
-    wake_all(&to->readers);
-    return (ssize_t)chunk->bytes;
+    bytes = chunk->bytes;
+    to->window_used += bytes;
+    if (waits)
+        queue_unsent(to, chunk);
+    else
+        transmit(to, chunk);
+    return (ssize_t)bytes;
 }
 
 ssize_t sim_send(int fd, const struct iovec *iov, int count)
@@ -583,7 +680,7 @@ ssize_t sim_send(int fd, const struct iovec *iov, int count)
         }
         if (socket->peer->is_shut)
             return (ssize_t)bytes; /* on its way to somebody who left */
-        if (socket->peer->window_used >= WINDOW_BYTES) {
+        if (!has_room(socket)) {
             wait_in(&socket->writers, "send", 0);
             continue;
         }
@@ -613,6 +710,7 @@ static size_t take(struct sim_socket *socket, char *buffer, size_t bytes)
         }
     }
     socket->window_used -= taken;
+    socket->taken_bytes += taken;
     if (taken && socket->peer)
         wake_all(&socket->peer->writers);
     return taken;
@@ -663,7 +761,10 @@ static void stream_end(struct sim_socket *socket)
     struct sim_socket *peer = socket->peer;
     if (!peer || !peer->peer || peer->end_at_ns || socket->is_lost)
         return;
-    stream_ends_at(peer, arrival_ns(peer), 0);
+    if (peer->is_fed)
+        peer->ends_when_fed = true;
+    else
+        stream_ends_at(peer, arrival_ns(peer), 0);
 }
 
 static void socket_shut(struct sim_socket *socket)
@@ -852,6 +953,57 @@ void sim_slow(unsigned from, unsigned to, uint64_t extra_ns, unsigned loss_perce
 {
     links[from][to].slow_ns = extra_ns;
     links[from][to].loss_percent = loss_percent;
+}
+
+void sim_set_rate(unsigned host, unsigned kbit_per_s)
+{
+    ports[host].kbit_per_s = kbit_per_s;
+}
+
+uint64_t sim_sent_bytes(unsigned from, unsigned to)
+{
+    return links[from][to].sent_bytes;
+}
+
+void sim_set_filter(sim_filter_fn *filter)
+{
+    packet_filter = filter;
+}
+
+static size_t unread_bytes(const struct sim_socket *socket)
+{
+    const struct chunk *chunk;
+    size_t bytes = 0;
+    STAILQ_FOREACH(chunk, &socket->chunks, next)
+    bytes += chunk->at_ns <= env_now_ns() ? chunk->bytes - chunk->taken : 0;
+    return bytes;
+}
+
+int sim_transfer(int fd, struct env_transfer *ret_transfer)
+{
+    SOCKET_HOLD socket = socket_find(fd);
+    if (!socket || !socket->peer || !is_rated(socket->host, socket->peer->host))
+        return -EOPNOTSUPP;
+    const size_t ours = unread_bytes(socket), theirs = unread_bytes(socket->peer);
+    *ret_transfer = (struct env_transfer){
+        .moved_bytes = socket->taken_bytes + ours + socket->peer->taken_bytes + theirs,
+        .unread_bytes = (int32_t)ours,
+        .unsent_bytes = (int32_t)(socket->peer->window_used - theirs),
+    };
+    return 0;
+}
+
+bool sim_link_is_full(int fd)
+{
+    SOCKET_HOLD socket = socket_find(fd);
+    return socket && socket->peer && socket->peer->unsent_bytes > 0;
+}
+
+void sim_limit_unsent(int fd, uint32_t bytes)
+{
+    SOCKET_HOLD socket = socket_find(fd);
+    if (socket)
+        socket->unsent_max = bytes;
 }
 
 void sim_net_boot(unsigned host)

@@ -51,3 +51,6 @@ int sim_shutdown(int fd);
 int sim_close(int fd);
 int sim_tcp_options(int fd, const struct env_tcp *options);
 int sim_peer_creds(int fd, struct env_creds *ret_creds);
+int sim_transfer(int fd, struct env_transfer *ret_transfer); /* only on a link with a rate */
+bool sim_link_is_full(int fd);
+void sim_limit_unsent(int fd, uint32_t bytes);
