@@ -32,6 +32,7 @@ cluster_sources = files(
     'readdir.c',
     'relock.c',
     'standings.c',
+    'trial.c',
     'victim.c',
     'view.c',
 )

@@ -468,6 +468,20 @@ void payload_ref(struct payload *to, const struct payload *from)
     }
 }
 
+void payload_slice(struct payload *slice, const struct payload *from, size_t skip, size_t bytes)
+{
+    for (uint32_t i = 0; i < from->segs && slice->bytes < bytes; i++) {
+        size_t skipped = MIN(skip, from->iov[i].iov_len);
+        size_t length = MIN(from->iov[i].iov_len - skipped, bytes - slice->bytes);
+        skip -= skipped;
+        if (length == 0)
+            continue;
+        slice->iov[slice->segs] = (struct iovec){ (char *)from->iov[i].iov_base + skipped, length };
+        slice->buf[slice->segs++] = from->buf[i];
+        slice->bytes += (uint32_t)length;
+    }
+}
+
 void payload_fini(struct payload *payload)
 {
     for (uint32_t i = 0; i < payload->segs; i++)

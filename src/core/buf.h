@@ -63,6 +63,9 @@ must_check int payload_alloc(struct payload *payload, uint32_t bytes);
 void payload_truncate(struct payload *payload, uint32_t bytes) nowait;
 /* References the same buffers. */
 void payload_ref(struct payload *to, const struct payload *from) nowait;
+/* Fills an empty slice. It borrows the buffers' references, so it must not be freed. */
+void payload_slice(struct payload *slice, const struct payload *from, size_t skip, size_t bytes)
+    nowait;
 void payload_fini(struct payload *payload) nowait;
 uint64_t payload_room(const struct payload *payload) nowait; /* of the arena */
 void payload_copy_out(const struct payload *payload, void *to) nowait;  /* all bytes */

@@ -79,6 +79,17 @@ struct call {
     /* On a brick, work for the operation's own worker (fop/call_mark.h, call_victim.h), or NULL. */
     struct call_mark *mark;
     struct call_victim *victim;
+    /* Of reads and writes: flows get equal shares of a full link. 0: each file is a flow. */
+    uint64_t flow;
+    /* Of a WRITE, or NULL: the bricks that have its payload already (fop/bulk_payload.h). */
+    const struct push *push;
+    struct call_expiry *expiry; /* of a WRITE with SEND_BEFORE_KEY, or NULL */
+};
+
+/* Lets a write outlast its SEND_BEFORE_KEY while its payload waits for a full link. */
+struct call_expiry {
+    void (*extend)(struct call_expiry *expiry); /* keeps before_ns ahead from now on; never waits */
+    _Atomic uint64_t before_ns;                 /* counts if it is later than the key's time */
 };
 
 /* How a call is answered that waits for somebody's unlock and holds no fiber meanwhile. Where

@@ -55,6 +55,20 @@ struct xlator_link xlator_link(struct xlator *xl)
     return owner->type->link(owner);
 }
 
+bool xlator_push_ticket(struct xlator *xl, gfid_t *ret_ticket)
+{
+    struct xlator *owner = link_owner(xl);
+
+    return owner && owner->type->push_ticket && owner->type->push_ticket(owner, ret_ticket);
+}
+
+void xlator_push(struct xlator *xl, struct push *push, unsigned first, unsigned count)
+{
+    struct xlator *owner = link_owner(xl);
+
+    owner->type->push(owner, push, first, count);
+}
+
 void xlator_wake_children(struct xlator *xl)
 {
     for (int wait = 0; wait < 2; wait++) {

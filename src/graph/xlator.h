@@ -24,6 +24,7 @@ struct graph;
 struct json_t;
 struct latency;
 struct lease_ops;
+struct push;
 struct xlator;
 
 enum xlator_event {
@@ -57,6 +58,7 @@ struct xlator_link {
     bool is_local;        /* the brick runs on this host */
     bool is_idle;         /* closed for lack of use; the brick counts as up */
     bool is_in_grace;     /* it has restarted, and cannot recall the cache leases from before */
+    bool limits_reads;    /* the link from the brick has been full lately */
     enum vouching vouching;
 };
 
@@ -102,6 +104,8 @@ struct xlator_type {
     struct xlator_link (*link)(struct xlator *xl);
     void (*disconnect)(struct xlator *xl, uint32_t connection);
     void (*wake)(struct xlator *xl, bool wait);
+    bool (*push_ticket)(struct xlator *xl, gfid_t *ret_ticket);
+    void (*push)(struct xlator *xl, struct push *push, unsigned first, unsigned count);
     /* Whether all operations go straight to the only child. Asked whenever the shape changes. */
     bool (*passes_through)(const struct xlator *xl);
     /* An edit gave it other children. Never waits; no operation is under way. */
@@ -186,6 +190,11 @@ struct xlator_link xlator_link(struct xlator *xl) nowait;
 void xlator_wake_children(struct xlator *xl);
 /* Ends that connection if it is still the current one, so that calls pinned to it fail. */
 void xlator_disconnect(struct xlator *xl, uint32_t connection) nowait;
+/* Whether large payloads are pushed to that brick at present, and then the ticket for that. */
+bool xlator_push_ticket(struct xlator *xl, gfid_t *ret_ticket) nowait;
+/* Sends the payload to xl's brick, which is push->targets[first]. That relays it to the following
+ * targets, up to `count` in all. Sets has_payload where it has arrived. */
+void xlator_push(struct xlator *xl, struct push *push, unsigned first, unsigned count);
 /* Tells xl what its child told before they met. */
 void xlator_catch_up(struct xlator *xl, struct xlator *child);
 /* client_gone on every translator of the graph below and including xl, top down. */

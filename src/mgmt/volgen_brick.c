@@ -182,6 +182,26 @@ static void add_server(struct volgen *gen, const struct brick *brick)
     put_hash_rule(gen, "cluster." EXTRA_RULE_OPTION, EXTRA_RULE_OPTION);
 }
 
+/* The only bricks to which this one may relay payloads. */
+static void put_relay_peers(struct volgen *gen, unsigned index)
+{
+    const struct volume *volume = gen->volume;
+    char key[32];
+
+    if (volume->replica < 2 || !volume->username || is_arbiter(volume, index))
+        return;
+    volgen_put(gen, "relay.user", "%s", volume->username);
+    for (unsigned i = 0; i < volume->replica; i++) {
+        const unsigned peer = index - index % volume->replica + i;
+        if (peer == index || peer >= volume->brick_count || is_arbiter(volume, peer))
+            continue;
+        snprintf(key, sizeof(key), "relay.%u.host", i);
+        volgen_put(gen, key, "%s", volume->bricks[peer].host);
+        snprintf(key, sizeof(key), "relay.%u.path", i);
+        volgen_put(gen, key, "%s", volume->bricks[peer].path);
+    }
+}
+
 static int brick_text(const struct config *config, const struct volume *volume, unsigned index,
                       bool is_served, char **ret_text)
 {
@@ -202,6 +222,8 @@ static int brick_text(const struct config *config, const struct volume *volume, 
     volgen_put_logging(&gen, "brick");
     volgen_debug(&gen, "io-stats");
     add_server(&gen, brick);
+    if (is_served)
+        put_relay_peers(&gen, index);
     volgen_apply_table(&gen);
     if (is_served && volgen_is_on(&gen, "features.trash")) /* clients do that */
         volgen_put_each(&gen, "features/trash", "trash", "off");

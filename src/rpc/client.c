@@ -165,3 +165,26 @@ const char *rpc_client_peer(struct rpc_client *client)
 {
     return client->peer;
 }
+
+struct env_address rpc_client_address(struct rpc_client *client)
+{
+    HOLD(&client->mutex);
+    return client->address;
+}
+
+bool rpc_client_take_full(struct rpc_client *client)
+{
+    HOLD(&client->mutex);
+    return client->link && atomic_exchange(&client->link->conn.was_full, false);
+}
+
+uint64_t rpc_client_moved_bytes(struct rpc_client *client)
+{
+    struct env_transfer transfer;
+    HOLD(&client->mutex);
+    if (!client->link)
+        return 0;
+    struct conn *conn = &client->link->conn;
+    HOLD(&conn->mutex);
+    return conn_progress_locked(conn, &transfer) == 0 ? transfer.moved_bytes : conn->received_bytes;
+}

@@ -40,6 +40,9 @@ struct rpc_client_config {
     uint64_t frame_timeout_ns; /* a call's, 0: 1800 s */
     uint64_t ping_timeout_ns;  /* 0: no pings */
     struct env_tcp tcp;        /* of the connection, where it is one */
+    bool watches_link;         /* for rpc_client_take_full */
+    /* Flows take turns. No call is ever abandoned, so a reply to none ends the connection. */
+    bool is_bulk;
     /* On a fiber of the connection's lane, after every call of the connection has failed; may wait,
      * and connect again. */
     void (*disconnected)(struct rpc_client *client);
@@ -102,6 +105,11 @@ struct rpc_client_stats {
 };
 void rpc_client_get_stats(struct rpc_client *client, struct rpc_client_stats *ret_stats) nowait;
 const char *rpc_client_peer(struct rpc_client *client) nowait; /* of the latest connection */
+struct env_address rpc_client_address(struct rpc_client *client) nowait; /* likewise */
+/* Whether payloads have waited for the link since this was last called. */
+bool rpc_client_take_full(struct rpc_client *client) nowait;
+/* The bytes that have arrived at either end of the connection, also of unfinished records. */
+uint64_t rpc_client_moved_bytes(struct rpc_client *client) nowait;
 
 struct rpc_call {
     struct rpc_client *client;
@@ -129,6 +137,7 @@ struct rpc_call *rpc_call_new(struct rpc_client *client, uint32_t program, uint3
 struct writer *rpc_call_writer(struct rpc_call *call) nowait; /* for the body */
 /* Follows the body; references the buffers. */
 void rpc_call_add_payload(struct rpc_call *call, const struct payload *payload) nowait;
+void rpc_call_set_flow(struct rpc_call *call, uint64_t flow) nowait; /* rpc/conn_flows.h */
 /* The bulk of the answer lands there: at least bulk_max bytes, borrowed until rpc_call_run returns.
  * Not with until_ns or late, and not for who may be cancelled. */
 void rpc_call_land(struct rpc_call *call, const struct payload *landing) nowait;

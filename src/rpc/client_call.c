@@ -89,6 +89,11 @@ void rpc_call_add_payload(struct rpc_call *pub, const struct payload *payload)
         call->has_borrowed |= !payload->buf[i];
 }
 
+void rpc_call_set_flow(struct rpc_call *pub, uint64_t flow)
+{
+    call_of(pub)->message.flow = flow;
+}
+
 void rpc_call_land(struct rpc_call *pub, const struct payload *landing)
 {
     assert(!pub->until_ns && !pub->late && landing->bytes >= pub->bulk_max);
@@ -500,7 +505,7 @@ static int answer_place(struct link *link, struct reader r, uint32_t record_byte
     struct call *call = answer_claim(link, xid);
     landing->token = call;
     if (!call)
-        return 0;
+        return link->client->config.is_bulk ? -EBADMSG : 0;
     if (ret < 0) {
         call->pub.accept = accept;
         return 0; /* no body: deliver says -EREMOTEIO */
@@ -519,7 +524,7 @@ static int callback_place(struct link *link, struct reader r, uint32_t record_by
     struct rpc_header header;
     struct rpc_cred cred;
     int ret = rpc_decode_call(&r, &header, &cred);
-    if (ret == -EACCES)
+    if (ret == -EACCES || link->client->config.is_bulk)
         ret = -EBADMSG;
     uint32_t skip = (uint32_t)(r.pos - begin), bytes = record_bytes - skip;
     if (ret == 0 && (bytes > CALLBACK_BYTES_MAX || link->callback_count >= CALLBACKS_WAITING_MAX))

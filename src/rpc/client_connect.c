@@ -3,6 +3,7 @@
 #include "rpc/client_parts.h"
 
 #include "core/address.h"
+#include "rpc/conn_flows.h"
 
 enum {
     HIGH_PORT_MAX = 49151,
@@ -67,6 +68,8 @@ static struct link *link_new(struct rpc_client *client, struct transport transpo
         return NULL;
     }
     link->conn.always_reads = true; /* the server may wait for that before it reads more */
+    if (client->config.is_bulk)
+        conn_make_fair(&link->conn);
     link->client = client;
     link->refs = 1;
     link->callbacks_last = &link->callbacks;
@@ -142,6 +145,7 @@ static int link_open(struct rpc_client *client, struct transport transport,
     struct link *link = link_new(client, transport);
     if (!link)
         return -ENOMEM;
+    link->conn.watches_link = client->config.watches_link && address;
     link_install(client, link, address);
     int ret = link_secure(client, link);
     if (ret == 0)

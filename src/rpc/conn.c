@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include "rpc/conn_flows.h"
 #include "rpc/flood.h"
 
 #define LAST_FRAGMENT 0x80000000u
@@ -49,6 +50,7 @@ void conn_message_init(struct conn_message *message, void (*done)(struct conn_me
     message->next = NULL;
     message->done = done;
     message->may_linger = false;
+    message->flow = message->finish = 0;
     message->payload.segs = 0;
     message->payload.bytes = 0;
     message->head = writer_into(message->room, sizeof(message->room));
@@ -85,14 +87,17 @@ static uint64_t queue_bytes_max(const struct conn *conn)
 static struct conn_message *take_batch_locked(struct conn *conn)
 {
     struct conn_message *first = conn->queue, *last = NULL;
+    const uint64_t bytes_max = conn->is_fair ? CONN_TURN_BYTES : CONN_SEND_BYTES_MAX;
     uint64_t bytes = 0;
     unsigned iovs = 0;
     for (struct conn_message *m = first; m; last = m, m = m->next) {
         iovs += 1 + m->payload.segs;
         bytes += message_bytes(m);
-        if (last && (iovs > CONN_SEND_IOVS_MAX || bytes > CONN_SEND_BYTES_MAX))
+        if (last && (iovs > CONN_SEND_IOVS_MAX || bytes > bytes_max))
             break;
+        conn_probe_locked(conn, m);
     }
+    conn->finish = last->finish;
     conn->linger_until_ns = 0;
     conn->queue = last->next;
     if (!conn->queue)
@@ -243,8 +248,13 @@ static bool enqueue_locked(struct conn *conn, struct conn_message *message)
         conn->linger_until_ns = 0;
     else if (!conn->queue)
         conn->linger_until_ns = env_now_ns() + CONN_LINGER_MS * NS_PER_MS;
-    *conn->queue_last = message;
-    conn->queue_last = &message->next;
+    struct conn_message **position =
+        conn->is_fair ? conn_fair_position_locked(conn, message, message_bytes(message))
+                      : conn->queue_last;
+    message->next = *position;
+    *position = message;
+    if (!message->next)
+        conn->queue_last = &message->next;
     conn->queue_bytes += message_cost(message);
     return true;
 }
@@ -725,7 +735,7 @@ static void drop_queue(struct conn *conn)
 static void wait_for_users(struct conn *conn)
 {
     HOLD(&conn->mutex);
-    while (!conn->sender_ended || (conn->is_read && !conn->is_readers))
+    while (!conn->sender_ended || conn->is_probing || (conn->is_read && !conn->is_readers))
         fcond_wait(&conn->changed, &conn->mutex, "who sends and who reads");
 }
 

@@ -53,6 +53,7 @@ struct conn_message {
      * */
     void (*done)(struct conn_message *message);
     bool may_linger; /* nobody waits for it: it goes with the next one, or after CONN_LINGER_MS */
+    uint64_t flow, finish; /* conn_flows.h */
     uint8_t room[CONN_MESSAGE_ROOM];
 };
 void conn_message_init(struct conn_message *message,
@@ -92,6 +93,9 @@ struct conn {
     _Atomic uint32_t record_bytes_max; /* CONN_RECORD_BYTES_MAX, or less for whom we do not know */
     uint32_t fragments_bytes_max;      /* raises CONN_FRAGMENTS_BYTES_MAX */
     bool always_reads;     /* also with a full queue: what it receives adds nothing to that */
+    bool watches_link;     /* conn_flows.h */
+    bool may_reorder;      /* flows take turns once the link has been full */
+    _Atomic bool was_full; /* a probe has found that; the owner clears it */
     uint8_t *input;
     uint32_t input_start, input_end;
     bool is_readers;       /* the reader's own: it reads alone, and waits while it reads */
@@ -111,6 +115,8 @@ struct conn {
     struct conn_message *queue, **queue_last;
     uint64_t linger_until_ns; /* not 0: all that is queued may wait until then */
     uint64_t queue_bytes;  /* of memory, queued and in flight */
+    bool is_fair, is_probing; /* conn_flows.h, as the next two */
+    uint64_t finish, probed_ns;
     struct fcond changed;  /* room in the queue, or closing, or the sender ended */
 };
 

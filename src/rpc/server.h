@@ -97,6 +97,8 @@ struct rpc_server_config {
     unsigned lanes_max;
     bool refuse_insecure;         /* the opposite of allow-insecure: ports >= 1024 are denied */
     bool reports_versions;        /* in RPC_PROG_MISMATCH; GlusterFS's programs report 0 */
+    bool watches_links;           /* for rpc_conn_take_full */
+    bool reorders_replies;        /* with it: on a full link, their flows take turns */
     uint32_t fragments_bytes_max; /* of a record in fragments; 0: CONN_FRAGMENTS_BYTES_MAX */
     struct env_tcp tcp;           /* of connections that are */
     /* Both run on a fiber of the connection's lane. disconnected: the reader has ended, no request
@@ -180,6 +182,14 @@ void rpc_conn_counts(const struct rpc_conn *conn, uint64_t *ret_received, uint64
 /* When its latest bytes came (env's clock), and why it ended (conn_reason in rpc/conn.h). */
 uint64_t rpc_conn_heard_ns(const struct rpc_conn *conn) nowait;
 int rpc_conn_reason(struct rpc_conn *conn) nowait;
+/* Whether replies have waited for the link since this was last called. */
+bool rpc_conn_take_full(struct rpc_conn *conn) nowait;
+/* Admits the request's connection without a user, as one for bulk data: the flows of its replies
+ * take turns, and any request but one of this program ends it. role is the caller's, and not 0. */
+void rpc_conn_dedicate(struct rpc_request *req, unsigned role) nowait;
+unsigned rpc_conn_role(const struct rpc_conn *conn) nowait; /* 0: it is not dedicated */
+/* Whether both come from one address, with the same name in their certificates or without TLS. */
+bool rpc_conn_is_same_peer(const struct rpc_conn *a, const struct rpc_conn *b) nowait;
 /* Ends it soon; disconnected follows. */
 void rpc_conn_close(struct rpc_conn *conn) nowait;
 struct rpc_conn *rpc_conn_ref(struct rpc_conn *conn) nowait;
@@ -206,6 +216,7 @@ struct writer *rpc_reply_begin(struct rpc_request *req) nowait;
 /* Sends what was written, then payload's bytes. payload (or NULL) is moved out of: it is empty
  * afterwards. Memory ran out while writing: sends RPC_SYSTEM_ERR instead. Never waits. */
 void rpc_reply_send(struct rpc_request *req, struct payload *payload) nowait;
+void rpc_reply_set_flow(struct rpc_request *req, uint64_t flow) nowait; /* rpc/conn_flows.h */
 void rpc_reply_error(struct rpc_request *req, enum rpc_accept accept) nowait;
 void rpc_reply_denied(struct rpc_request *req, enum rpc_auth_stat stat) nowait;
 /* For the few procedures that are not answered. */

@@ -7,6 +7,7 @@
 
 #include "core/address.h"
 #include "core/env_owner.h"
+#include "rpc/conn_flows.h"
 
 enum {
     FILES_PART = 8,    /* of the process's descriptors are for connections, at most */
@@ -47,6 +48,29 @@ void rpc_conn_set_user(struct rpc_conn *conn, void *user)
         conn->server->strangers--;
     conn->conn.record_bytes_max = user ? (uint32_t)CONN_RECORD_BYTES_MAX
                                        : conn->server->config.stranger_bytes_max;
+}
+
+void rpc_conn_dedicate(struct rpc_request *req, unsigned role)
+{
+    struct rpc_conn *conn = req->conn;
+
+    assert(role);
+    conn->role = role;
+    conn->only_program = req->program;
+    conn->conn.record_bytes_max = CONN_RECORD_BYTES_MAX;
+    if (atomic_exchange(&conn->is_stranger, false))
+        conn->server->strangers--;
+    conn_make_fair(&conn->conn);
+}
+
+unsigned rpc_conn_role(const struct rpc_conn *conn)
+{
+    return conn->role;
+}
+
+bool rpc_conn_take_full(struct rpc_conn *conn)
+{
+    return conn->conn.was_full && atomic_exchange(&conn->conn.was_full, false);
 }
 
 const char *rpc_conn_peer(const struct rpc_conn *conn)
@@ -285,6 +309,14 @@ static bool same_host(const struct env_address *a, const struct env_address *b)
                   &((const struct sockaddr_in6 *)(const void *)&b->sockaddr)->sin6_addr, 16) == 0;
 }
 
+bool rpc_conn_is_same_peer(const struct rpc_conn *a, const struct rpc_conn *b)
+{
+    const char *name = rpc_conn_tls_name(a), *other = rpc_conn_tls_name(b);
+
+    return same_host(&a->address, &b->address) &&
+           (name && other ? strcmp(name, other) == 0 : name == other);
+}
+
 static bool has_too_many_locked(const struct rpc_server *server, const struct env_address *address)
 {
     const struct rpc_conn *conn;
@@ -332,6 +364,8 @@ static struct rpc_conn *adopt(struct rpc_server *server, struct transport transp
     if (!conn)
         return NULL;
     conn->can_move = can_move;
+    conn->conn.watches_link = server->config.watches_links && can_move;
+    conn->conn.may_reorder = server->config.reorders_replies;
     rpc_lanes_prepare(conn);
     int ret = conn_enlist(server, conn);
     if (ret < 0) {

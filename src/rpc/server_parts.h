@@ -26,6 +26,8 @@ struct rpc_conn {
     struct rpc_server *server;
     _Atomic unsigned refs;
     _Atomic(void *) user;
+    const struct rpc_program *only_program; /* rpc_conn_dedicate, as the next */
+    unsigned role;
     struct env_address address;
     uint16_t port;
     _Atomic uint32_t callback_xid;

@@ -136,6 +136,11 @@ void rpc_reply_send(struct rpc_request *req, struct payload *payload)
     reply_send(request);
 }
 
+void rpc_reply_set_flow(struct rpc_request *req, uint64_t flow)
+{
+    request_of(req)->reply.flow = flow;
+}
+
 /* Starts the reply over: what a handler wrote so far does not count. */
 static struct writer *reply_restart(struct request *request)
 {
@@ -375,7 +380,9 @@ static int server_place(struct conn *base, uint8_t *prefix, uint32_t bytes, uint
         request->pub.procedure = header.procedure;
         judge(request, &header, ret);
         landing->skip = (uint32_t)(r.pos - prefix);
-        if (request->verdict == SERVE)
+        if (conn_of(base)->only_program && request->pub.program != conn_of(base)->only_program)
+            ret = -EACCES;
+        else if (request->verdict == SERVE)
             ret = request_land(request, r, record_bytes - landing->skip, landing);
         else
             ret = request_enter(request, r, 0, 0);

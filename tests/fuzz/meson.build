@@ -8,6 +8,7 @@ else
 endif
 fuzz_targets = {
     'block_numbers': [fop, rpc, core],
+    'bulk': [xlators, graph, fop, rpc, core],
     'cache_lease': [fop, rpc, core],
     'capture_log': [xlators, graph, fop, rpc, core],
     'change': [mgmt, rpc, core],

@@ -2,6 +2,7 @@
 #include "plugins.h"
 
 #include "bitrot.h"
+#include "bulk_links.h"
 #include "files.h"
 #include "georep.h"
 #include "journal.h"
@@ -45,6 +46,14 @@ static const struct plugin plugins[] = {
         .options = { "features.expiry-time", "1" },
         .operate = bitrot_operate,
         .verify = bitrot_check,
+    },
+    {
+        .name = "bulk",
+        .one_in = 3,
+        .options = { "network.bulk-connection", "always", "cluster.relay-writes", "always",
+                     "cluster.spread-reads", "always" },
+        .begin = bulk_links_begin,
+        .verify = bulk_links_check,
     },
     { .name = "write-through", .one_in = 4, .options = { "performance.write-behind", "off" } },
     { .name = "shared-sync", .one_in = 2, .options = { "cluster.shared-sync-threshold", "1" } },

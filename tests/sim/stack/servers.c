@@ -237,6 +237,11 @@ void server_shut_down(unsigned host)
     host_crash(host, true);
 }
 
+struct program *server_brick(unsigned host)
+{
+    return &servers[host].brick;
+}
+
 struct program *servers_healer(void)
 {
     return &healer;
@@ -455,6 +460,7 @@ static void server_init(unsigned host)
     server->brick = (struct program){ .host = host, .kind = "brick", .config = &server->config };
     program_override(&server->brick, "*-posix", "glusterd-uuid", paths->node);
     program_override(&server->brick, "*-server", "listen-port", BRICK_PORT);
+    program_override(&server->brick, "*-server", "relay-port", BRICK_PORT);
     service_init(&server->healer, host, "glustershd", "shd/" VOLUME, &server->config);
     program_override(&server->healer, "*-replicate-*", "node-uuid", paths->node);
     program_override(&server->healer, "*-disperse-*", "node-uuid", paths->node);

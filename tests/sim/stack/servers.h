@@ -34,6 +34,7 @@ bool server_is_current(unsigned host);
 void server_boot(unsigned host);
 /* Stops a server's brick cleanly, and then the server. */
 void server_shut_down(unsigned host);
+struct program *server_brick(unsigned host);
 /* The heal daemon on HEALER. */
 struct program *servers_healer(void);
 /* Lets the servers that MANAGER can reach apply the committed configuration. */

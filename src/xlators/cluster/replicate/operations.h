@@ -45,6 +45,10 @@ must_check int sources_find_dirty(struct replicate *rep, struct fd *fd, unsigned
 /* What sources_get_current would return without a request, or none. */
 brick_set sources_cached(struct replicate *rep, struct inode *inode) nowait;
 void sources_invalidate(struct replicate *rep, struct inode *inode) nowait;
+/* Whether these copies have the same bytes in the range of a read, and no other client can have
+ * changed them since that time. */
+bool sources_are_equal(struct replicate *rep, const struct readv_args *in, brick_set sources,
+                       uint64_t since_ns) nowait;
 
 /* --- recheck.c -------------------------------------------------------------------------------- */
 
@@ -129,3 +133,12 @@ extern const struct option replicate_options[];
 /* Derives the sets of bricks and their xattr names from the children and the options. */
 must_check int replicate_read_layout(struct replicate *rep) nowait;
 void replicate_read_live_options(struct replicate *rep, const struct option_set *set) nowait;
+
+/* --- relay.c and spread.c: large writes and reads on full links ------------------------------- */
+
+/* Sends a write's payload ahead. true: *ret_push is to be the write's call->push. */
+bool relay_push(struct replicate *rep, const struct call *call, const struct writev_args *in,
+                struct push *ret_push);
+/* -EAGAIN: the caller must read from one brick. */
+must_check int spread_read(struct replicate *rep, const struct call *call,
+                           const struct readv_args *in, brick_set sources, struct readv_reply *out);

@@ -27,6 +27,8 @@ void replicate_read_live_options(struct replicate *rep, const struct option_set 
                                      strcmp(rep->cluster.xl->children[i]->name, preferred) == 0))
             preference = BRICK_BIT(i);
     rep->read_preference = preference;
+    rep->relay.mode = bulk_mode_of(option_set_get(set, "relay-writes"));
+    rep->spread.mode = bulk_mode_of(option_set_get(set, "spread-reads"));
 }
 
 static int read_pending_keys(struct replicate *rep)
@@ -107,6 +109,12 @@ const struct option replicate_options[] = {
     OPTION_TIME(struct replicate, cluster.quorum_wait_ns, "quorum-wait", .fallback = "5", .min = 0,
                 .max = 3600 * (double)NS_PER_S, .flags = OPTION_LIVE,
                 .help = "How long after the loss of quorum operations wait before they fail."),
+    OPTION_STR(struct replicate, relay.mode_name, "relay-writes", .fallback = "auto",
+               .values = bulk_modes, .flags = OPTION_BY_HOOK,
+               .help = "Bricks pass pushed payloads on. auto: while that is faster."),
+    OPTION_STR(struct replicate, spread.mode_name, "spread-reads", .fallback = "auto",
+               .values = bulk_modes, .flags = OPTION_BY_HOOK,
+               .help = "Large reads use all current copies. auto: while a link is full."),
     OPTION_TIME(struct replicate, cluster.slow_brick_ns, "slow-brick-timeout", .fallback = "4",
                 .min = 0, .max = 3600 * (double)NS_PER_S, .flags = OPTION_LIVE,
                 .help = "A brick that lags this far behind a quorum is disconnected; 0: never."),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The end of a burst: sync, clear the dirty mark unless the copies may differ, and unlock. */
 #include "xlators/cluster/replicate/compound.h"
+#include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/times.h"
 
 bool post_op_needs_sync(const struct burst *base)
@@ -103,6 +104,7 @@ void post_op_run(struct burst *base)
     if (base->was_settled && burst->active && view_alive(&burst->view) != burst->view.members)
         (void)!blame_all_but(burst, view_alive(&burst->view));
     if (burst->may_differ || burst->is_ahead) {
+        sources_invalidate(burst->rep, burst->inode); /* no recall follows our own mark */
         post_op_unlock(burst, burst->active & ~burst->marked, 1);
     } else {
         if (burst->kind == MARK_DATA)

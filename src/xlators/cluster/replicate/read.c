@@ -29,6 +29,8 @@ int replicate_read(struct replicate *rep, struct call *call, enum fop op, const 
         return ret;
     direct.fail_fast = true;
     direct.connection = 0;
+    if (op == FOP_READV && (ret = spread_read(rep, &direct, args, sources, reply)) != -EAGAIN)
+        return ret;
     for (;;) {
         unsigned child = sources_choose_latest(rep, inode, sources);
         ret = fop_call(rep->cluster.xl->children[child], &direct, op, args, reply);

@@ -212,6 +212,10 @@ static int replicate_init(struct xlator *xl)
 
     fmutex_init(&rep->reading);
     fmutex_init(&rep->committing);
+    trial_init(&rep->relay.trial);
+    trial_init(&rep->spread.trial);
+    read_speeds_init(&rep->spread.speeds);
+    env_random(&rep->relay.start, sizeof(rep->relay.start));
     int ret = cluster_init(&rep->cluster, xl, &replicate_cluster_ops);
     if (ret == 0)
         ret = replicate_read_layout(rep);
@@ -289,6 +293,9 @@ static void replicate_dump(struct xlator *xl, struct dump *dump)
         dump_value(dump, key, "%s", rep->pending_key[i]);
     }
     dump_value(dump, "blames", "%lu", (unsigned long)rep->blames);
+    dump_value(dump, "relaying-pays", "%d", rep->relay.trial.pays);
+    dump_value(dump, "spreading-pays", "%d", rep->spread.trial.pays);
+    dump_value(dump, "spread-bytes", "%lu", (unsigned long)rep->spread.bytes);
 }
 
 static int replicate_ask(struct xlator *xl, const char *what, const struct json_t *request,

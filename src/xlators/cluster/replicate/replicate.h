@@ -17,7 +17,10 @@
 #include <errno.h>
 
 #include "cluster/cluster.h"
+#include "cluster/trial.h"
+#include "fop/bulk_payload.h"
 #include "fop/range_record.h"
+#include "xlators/cluster/replicate/read_speeds.h"
 
 enum {
     REPLICAS_MAX = 8
@@ -59,6 +62,20 @@ struct replicate {
     _Atomic uint64_t commits_begun;
     uint64_t committed;           /* the latest that has succeeded; under `committing` */
     _Atomic unsigned marks_ahead; /* on their way to the bricks */
+
+    struct {
+        char *mode_name;
+        _Atomic enum bulk_mode mode;
+        struct trial trial;
+        uint16_t start; /* random */
+    } relay;            /* relay.c */
+    struct {
+        char *mode_name;
+        _Atomic enum bulk_mode mode;
+        struct trial trial;
+        struct read_speeds speeds;
+        _Atomic uint64_t bytes;
+    } spread; /* spread.c */
 
     _Atomic brick_set awaited_holders; /* of unsynced changes; see unsynced_watch */
     _Atomic uint64_t blames;

@@ -480,6 +480,43 @@ brick_set sources_cached(struct replicate *rep, struct inode *inode)
     return state && load(rep, state, MARK_DATA, CURRENT, &sources) ? sources : 0;
 }
 
+static bool burst_keeps_equal_locked(const struct replica_burst *burst, const struct readv_args *in,
+                                     brick_set sources)
+{
+    const struct claim *claim;
+
+    if (burst->base.phase != BURST_OPEN || burst->was_dirty || burst->may_differ ||
+        burst->is_ahead || !bricks_within(sources, burst->sources & burst->active) ||
+        !bricks_within(sources, view_alive(&burst->view)))
+        return false;
+    TAILQ_FOREACH(claim, &burst->base.claims, link)
+    {
+        if (claim->start < in->offset + in->size && in->offset < claim->end)
+            return false;
+    }
+    return true;
+}
+
+/* Another client marks a large file before it writes, and that recalls the cache leases. */
+bool sources_are_equal(struct replicate *rep, const struct readv_args *in, brick_set sources,
+                       uint64_t since_ns)
+{
+    const struct replica_inode *state = slot_get(&in->fd->inode->slots, rep->cluster.xl);
+
+    HOLD(&rep->cluster.mutex);
+    if (!state || !state->is_large || state->epoch != rep->cluster.epoch ||
+        !bricks_within(sources, state->readable[MARK_DATA]))
+        return false;
+    const struct burst *burst = state->base.burst[MARK_DATA];
+    if (burst)
+        return burst->opened_ns < since_ns &&
+               burst_keeps_equal_locked((const struct replica_burst *)burst, in, sources);
+    return !(state->dirty_kinds & KIND(MARK_DATA)) &&
+           state->invalidated_ns < MIN(since_ns, state->checked_ns) &&
+           state->cache_lease_until_ns != CACHE_UNLEASED &&
+           env_now_ns() < state->cache_lease_until_ns;
+}
+
 unsigned sources_choose_latest(struct replicate *rep, struct inode *inode, brick_set set)
 {
     const struct replica_inode *state = slot_get(&inode->slots, rep->cluster.xl);

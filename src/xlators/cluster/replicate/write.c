@@ -134,7 +134,14 @@ int replicate_write(struct replicate *rep, struct call *call, enum fop op, const
 {
     const struct writev_args *in = args;
     struct txn txn = { .rep = rep, .is_stable = (in->flags | in->fd->flags) & O_DSYNC };
+    struct call pushed;
+    struct push push;
 
+    if (relay_push(rep, call, in, &push)) {
+        pushed = *call;
+        pushed.push = &push;
+        call = &pushed;
+    }
     if (write_appends(in->fd->flags, in->flags)) {
         claim_range(&txn, in->fd->inode, 0, UINT64_MAX);
         return txn_transact(&txn, call, run_append, op, args, reply);

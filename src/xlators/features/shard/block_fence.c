@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A brick refuses a descriptor whose locks went to another client, but sees only the base file. So
- * the locks are verified there, and a change of another block is sent only shortly after that. It
- * arrives within 3.5 s or not at all, and a silent client keeps its locks for 8 s.
+ * the locks are verified there, and a change of another block is sent only shortly after that. Its
+ * brick refuses it after another 3.5 s, and a silent client keeps its locks for 8 s.
  * The inode lock of an append or truncate is verified in the same way, and so is the absence of
  * older writers. */
 #include <errno.h>
@@ -116,8 +116,8 @@ int shard_older_writers_hold(struct shard_op *op)
     return ret == -EOPNOTSUPP ? -EBUSY : MIN(ret, 0);
 }
 
-int shard_fence_stamp(struct shard_op *op, const struct dict *xdata, unsigned attempt,
-                      struct dict **ret_xdata)
+/* Gives the time of the oldest check that the operation depends on. */
+static int verify_all(struct shard_op *op, uint64_t *ret_checked_ns)
 {
     uint64_t checked_ns = UINT64_MAX;
     int ret = op->fenced ? fence_verify(op, &checked_ns) : 0;
@@ -131,6 +131,16 @@ int shard_fence_stamp(struct shard_op *op, const struct dict *xdata, unsigned at
         ret = shard_older_writers_hold(op);
         checked_ns = MIN(checked_ns, op->held_ns);
     }
+    *ret_checked_ns = checked_ns;
+    return ret;
+}
+
+int shard_fence_stamp(struct shard_op *op, const struct dict *xdata, unsigned attempt,
+                      struct dict **ret_xdata)
+{
+    uint64_t checked_ns;
+    const int ret = verify_all(op, &checked_ns);
+
     if (ret < 0)
         return ret;
     AUTO(dict) stamped = dict_copy(xdata);
@@ -139,6 +149,70 @@ int shard_fence_stamp(struct shard_op *op, const struct dict *xdata, unsigned at
         return -ENOMEM;
     *ret_xdata = TAKE(stamped);
     return 0;
+}
+
+/* Repeats the checks while a write's payload waits for a full link. */
+struct renewal {
+    struct call_expiry expiry;
+    const struct shard_op *op;
+    pthread_mutex_t mutex;
+    struct fcond changed;
+    bool is_running, is_over;
+};
+
+/* false: the renewal has ended, and may be gone. */
+static bool renewal_await(struct renewal *renewal, bool is_valid)
+{
+    HOLD(&renewal->mutex);
+    if (is_valid && !renewal->is_over)
+        (void)!fcond_wait_until(&renewal->changed, &renewal->mutex, "next check of the locks",
+                                env_now_ns() + RECHECK_NS / 4);
+    renewal->is_running = is_valid && !renewal->is_over;
+    fcond_wake_all(&renewal->changed);
+    return renewal->is_running;
+}
+
+static void renewal_run(void *arg)
+{
+    struct renewal *renewal = arg;
+    struct shard_op op = *renewal->op;
+    uint64_t checked_ns;
+
+    for (bool is_valid = true; renewal_await(renewal, is_valid);) {
+        is_valid = verify_all(&op, &checked_ns) == 0;
+        if (is_valid)
+            renewal->expiry.before_ns = checked_ns + VALID_NS;
+    }
+}
+
+static void renewal_start(struct call_expiry *expiry)
+{
+    struct renewal *renewal = container_of(expiry, struct renewal, expiry);
+
+    HOLD(&renewal->mutex);
+    if (!renewal->is_running)
+        renewal->is_running = fiber_start("shard-fence", renewal_run, renewal) == 0;
+}
+
+static int send_renewing(struct shard_op *op, shard_send_fn *sender, enum fop fop, const void *args,
+                         void *reply)
+{
+    struct renewal renewal = {
+        .expiry.extend = renewal_start,
+        .op = op,
+        .mutex = PTHREAD_MUTEX_INITIALIZER,
+    };
+
+    fcond_init(&renewal.changed);
+    op->expiry = &renewal.expiry;
+    const int ret = sender(op, fop, args, reply);
+    HOLD(&renewal.mutex);
+    renewal.is_over = true;
+    fcond_wake_all(&renewal.changed);
+    while (renewal.is_running)
+        fcond_wait(&renewal.changed, &renewal.mutex, "check of the locks");
+    op->expiry = NULL;
+    return ret;
 }
 
 int shard_fenced(struct shard_op *op, shard_send_fn *sender, enum fop fop, const void *args,
@@ -154,7 +228,7 @@ int shard_fenced(struct shard_op *op, shard_send_fn *sender, enum fop fop, const
         int ret = shard_fence_stamp(op, *fop_args_xdata(fop, args), attempt, &xdata);
         *fop_args_xdata(fop, &copy) = xdata;
         if (ret == 0)
-            ret = sender(op, fop, &copy, reply);
+            ret = send_renewing(op, sender, fop, &copy, reply);
         if (ret != -ETIME)
             return ret;
         fop_reply_fini(fop, reply);

@@ -80,7 +80,12 @@ int shard_call(struct shard_op *op, enum fop fop, const void *args, void *reply)
 
 int shard_forward(struct shard_op *op, enum fop fop, const void *args, void *reply)
 {
-    return child_call(op, op->caller, fop, args, reply);
+    if (!op->file || (fop != FOP_READV && fop != FOP_WRITEV))
+        return child_call(op, op->caller, fop, args, reply);
+    struct call call = *op->caller;
+    call.flow = gfid_key(&op->file->inode->gfid); /* all blocks of a file are one flow */
+    call.expiry = op->expiry;
+    return child_call(op, &call, fop, args, reply);
 }
 
 static gfid_t dir_gfid(enum shard_dir dir)

@@ -112,6 +112,7 @@ struct shard_op {
     struct shard_layout layout; /* what that found */
     uint64_t held_ns;           /* when it had older writers delayed; 0: it does not need that */
     unsigned misses;            /* blocks in a row that it has not found */
+    struct call_expiry *expiry; /* while it sends a fenced write */
     bool is_background;
     bool warms; /* it writes to an open image */
 };

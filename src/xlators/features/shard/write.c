@@ -77,22 +77,6 @@ static bool may_be_short(const struct change *change)
     return change->payload || change->copy;
 }
 
-/* The slice borrows the buffers' references, so it must not be freed. */
-static void payload_slice(struct payload *slice, const struct payload *from, size_t skip,
-                          size_t bytes)
-{
-    for (uint32_t i = 0; i < from->segs && slice->bytes < bytes; i++) {
-        size_t skipped = MIN(skip, from->iov[i].iov_len);
-        size_t length = MIN(from->iov[i].iov_len - skipped, bytes - slice->bytes);
-        skip -= skipped;
-        if (length == 0)
-            continue;
-        slice->iov[slice->segs] = (struct iovec){ (char *)from->iov[i].iov_base + skipped, length };
-        slice->buf[slice->segs++] = from->buf[i];
-        slice->bytes += (uint32_t)length;
-    }
-}
-
 /* Fills in the arguments for one block, and returns the place of their fd. */
 static struct fd **piece_args(const struct change *change, uint64_t offset, uint64_t bytes,
                               union fop_args *args)

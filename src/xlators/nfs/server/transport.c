@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/nfs/server/transport.h"
 
+#include <xxhash.h>
+
 #include "core/address.h"
 #include "core/env_udp.h"
 #include "rpc/server.h"
@@ -56,6 +58,15 @@ static int address_of(const struct nfs_server *server, uint16_t port,
 
 /* --- TCP -------------------------------------------------------------------------------------- */
 
+/* Each file is a flow, by the handle with which a READ begins. */
+static uint64_t flow_of(struct reader body)
+{
+    uint8_t *handle;
+    uint32_t bytes;
+
+    return reader_opaque(&body, UINT16_MAX, &handle, &bytes) < 0 ? 0 : XXH3_64bits(handle, bytes);
+}
+
 static void tcp_serve(struct rpc_request *rpc)
 {
     const struct nfs_program *program = container_of(rpc->program, struct tcp_program, rpc)
@@ -74,6 +85,8 @@ static void tcp_serve(struct rpc_request *rpc)
 
     if (program == &nlm_program)
         nfs_transport_find_local_address(&req);
+    if (rpc->procedure == NFS3_READ)
+        rpc_reply_set_flow(rpc, flow_of(rpc->body));
     enum rpc_accept result = nfs_request_serve(&req, program);
     if (result != RPC_SUCCESS)
         rpc_reply_error(rpc, result);
@@ -263,6 +276,8 @@ int nfs_transport_start(struct nfs_server *server)
         .fragments_bytes_max = RECORD_BYTES_MAX,
         .memory_max = REQUESTS_BYTES_MAX,
         .reports_versions = true,
+        .watches_links = true,
+        .reorders_replies = true,
         .tcp.keepalive_s = KEEPALIVE_S,
     };
     struct nfs_transport *transport = server->transport = calloc(1, sizeof(*transport));

@@ -239,6 +239,22 @@ static void expect_data(struct rpc_call *rpc_call, const struct call *call,
         rpc_call_land(rpc_call, landing);
 }
 
+static void encode_request(struct rpc_call *rpc_call, enum fop op, const void *args,
+                           const int64_t numbers[2])
+{
+    const struct writev_args *write = args;
+    struct writev_args bare;
+    if (op == FOP_WRITEV && dict_get(write->xdata, BULK_PAYLOAD_KEY)) {
+        bare = *write;
+        bare.payload.segs = bare.payload.bytes = 0;
+        args = &bare;
+    }
+    fop_encode_args(op, args, numbers, rpc_call_writer(rpc_call));
+    const struct payload *payload = fop_args_payload(op, args);
+    if (payload)
+        rpc_call_add_payload(rpc_call, payload);
+}
+
 static int exchange(struct remote *remote, struct call *call, enum fop op, const void *args,
                     const int64_t numbers[2], struct visit *visit, void *reply,
                     enum fate *ret_fate)
@@ -266,10 +282,7 @@ static int exchange(struct remote *remote, struct call *call, enum fop op, const
     int ret = add_lease_id(call, op, &args, &copy, &xdata);
     if (ret < 0)
         return ret;
-    fop_encode_args(op, args, numbers, rpc_call_writer(rpc_call));
-    const struct payload *payload = fop_args_payload(op, args);
-    if (payload)
-        rpc_call_add_payload(rpc_call, payload);
+    encode_request(rpc_call, op, args, numbers);
     rpc_call->until_ns = call->deadline_ns;
     if (op == FOP_READV)
         expect_data(rpc_call, call, args);
@@ -470,9 +483,11 @@ static void renew_descriptor(struct remote *remote, const struct fgetxattr_args 
     rfd->is_bad = rfd->has_unknown_locks = false;
 }
 
-int remote_attempt(struct remote *remote, struct call *call, enum fop op, const void *args,
-                   void *reply, struct visit *visit, enum fate *ret_fate)
+static int send_request(struct remote *remote, struct call *call, enum fop op, const void *args,
+                        void *reply, struct visit *visit, enum fate *ret_fate)
 {
+    union fop_args stamped;
+    AUTO(dict) stamp = NULL;
     int64_t numbers[2] = { FD_NONE, FD_NONE };
     *ret_fate = ANSWERED;
     if (op == FOP_RENAME && !remote->has_session && rename_flags(args))
@@ -481,13 +496,19 @@ int remote_attempt(struct remote *remote, struct call *call, enum fop op, const 
         renew_descriptor(remote, args);
     int ret = fd_numbers(remote, call, op, args, visit->generation, numbers);
     if (ret == 0)
-        ret = remote_expiry_check(remote, op, args, visit->generation);
+        ret = remote_expiry_check(remote, call, op, args, visit->generation, &stamp);
+    if (stamp) {
+        args = memcpy(&stamped, args, fop_info[op].args_size);
+        *fop_args_xdata(op, &stamped) = stamp;
+    }
     *ret_fate = ret == -ENOTCONN ? UNSENT : ANSWERED;
     if (ret == -EBADFD && is_giving_up(op, args))
         return 0;
     if (ret < 0)
         return ret;
     int result = exchange(remote, call, op, args, numbers, visit, reply, ret_fate);
+    if (result == -ETIME && stamp)
+        remote_expiry_missed(remote);
     if (result == -EBADFD && numbers[0] >= 0 && remote->has_session &&
         remote_fd_renew(remote, fop_subject_fd(op, args), numbers[0], visit->generation))
         *ret_fate = UNSENT; /* as good as */
@@ -500,6 +521,21 @@ int remote_attempt(struct remote *remote, struct call *call, enum fop op, const 
     if (ret < 0)
         fop_reply_fini(op, reply);
     return ret < 0 ? ret : result;
+}
+
+int attempt_send(const struct attempt *attempt, const void *args)
+{
+    return send_request(attempt->remote, attempt->call, attempt->op, args, attempt->reply,
+                        attempt->visit, attempt->fate);
+}
+
+int remote_attempt(struct remote *remote, struct call *call, enum fop op, const void *args,
+                   void *reply, struct visit *visit, enum fate *ret_fate)
+{
+    struct attempt attempt = { remote, call, op, reply, visit, ret_fate };
+    if (op == FOP_READV)
+        return attempt_read(&attempt, args);
+    return op == FOP_WRITEV ? attempt_write(&attempt, args) : attempt_send(&attempt, args);
 }
 
 /* --- when the answer is lost ------------------------------------------------------------------ */

@@ -177,6 +177,7 @@ static int make_rpc(struct xlator *xl)
         .frame_timeout_ns = remote->frame_timeout_ns,
         .ping_timeout_ns = ping_timeout(remote, &xl->options),
         .tcp = tcp_of(remote),
+        .watches_link = true,
         .disconnected = remote_disconnected,
         .callback = remote_callback,
     };
@@ -201,6 +202,8 @@ static int client_init(struct xlator *xl)
         ret = names_new(&remote->names);
     if (ret == 0)
         ret = cache_new(remote, &remote->cache);
+    if (ret == 0)
+        ret = remote_bulk_init(remote);
     if (ret == 0)
         ret = make_rpc(xl);
     if (ret < 0)
@@ -240,6 +243,7 @@ static void client_stop(struct xlator *xl)
         while (remote->connector_runs)
             fcond_wait(&remote->changed, &remote->mutex, "connector's end");
     }
+    bulk_channel_stop(&remote->bulk.channel);
     cache_drain(remote->cache);
     lease_channels_stop(remote);
 }
@@ -248,6 +252,7 @@ static void client_fini(struct xlator *xl)
 {
     struct remote *remote = xl->state;
     rpc_client_free(TAKE(remote->rpc));
+    bulk_channel_fini(&remote->bulk.channel);
     remote_locks_give_back(remote, 0, false);
     remote_fds_forget(remote, 0);
     cache_free(TAKE(remote->cache));
@@ -307,6 +312,7 @@ static int client_reconfigure(struct xlator *xl, const struct option_set *set)
     const struct env_tcp tcp = tcp_of(remote);
     rpc_client_set_timeouts(remote->rpc, remote->frame_timeout_ns, ping_timeout(remote, set));
     rpc_client_set_tcp(remote->rpc, &tcp);
+    remote_bulk_configure(remote, set);
     hold_begin(&remote->mutex);
     if (remote->patience_ns)
         remote_patience_set_locked(remote);
@@ -386,6 +392,8 @@ static void client_dump(struct xlator *xl, struct dump *dump)
     struct remote *remote = xl->state;
     struct rpc_client_stats stats;
     rpc_client_get_stats(remote->rpc, &stats);
+    stats.received_bytes += remote->bulk.reads.total_bytes;
+    stats.sent_bytes += remote->bulk.writes.total_bytes;
     dump_value(dump, "connected", "%d", remote->generation != 0);
     dump_value(dump, "ping_timeout", "%lu",
                (unsigned long)(ping_timeout(remote, &xl->options) / NS_PER_S));
@@ -405,6 +413,7 @@ static void client_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "total_bytes_read", "%lu", (unsigned long)stats.received_bytes);
     dump_value(dump, "total_bytes_written", "%lu", (unsigned long)stats.sent_bytes);
     dump_value(dump, "ping-usec", "%lu", (unsigned long)(stats.last_ping_ns / NS_PER_US));
+    remote_bulk_dump(remote, dump);
     cache_dump(remote->cache, dump);
 }
 
@@ -471,6 +480,9 @@ static const struct option client_options[] = {
     OPTION_INT(struct remote, idle_timeout_s, "idle-timeout", .fallback = "0", .max = 86400,
                .flags = OPTION_LIVE,
                .help = "Close the connection after so many seconds without use. 0: never."),
+    OPTION_STR(struct remote, bulk.mode_name, "bulk-connection", .fallback = "auto",
+               .values = bulk_modes, .flags = OPTION_BY_HOOK,
+               .help = "Large payloads take a second connection. auto: while the link is full."),
     OPTION_INT(struct remote, first_epoch, TOPOLOGY_OPTION, .fallback = "0", .max = INT32_MAX,
                .flags = OPTION_BY_HOOK,
                .help = "Counts changes of the volume's bricks. The brick refuses a lower number."),
@@ -558,6 +570,8 @@ const struct xlator_type xlator_protocol_client = {
     .forget = client_forget,
     .dump = client_dump,
     .wake = idle_wake,
+    .push_ticket = remote_push_ticket,
+    .push = remote_push,
     .bypass = bypass_always,
     .lease_ops = &client_lease_ops,
     .any = idle_any,

@@ -30,6 +30,7 @@
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/cache/cache.h"
 #include "xlators/protocol/client/epoch.h"
+#include "xlators/protocol/client/expiry.h"
 #include "xlators/protocol/client/idle.h"
 #include "xlators/protocol/client/rdma.h"
 #include "xlators/protocol/client/remote.h"
@@ -139,7 +140,7 @@ static int setvolume_dict(struct remote *remote, const struct remote_target *tar
     static const char *const fixed[][2] = {
         { "fops-version", "1298437" }, { "clnt-lk-version", "1" }, { "opversion", "100000" },
         { "client-version", "Mortar" }, { TOPOLOGY_KEY, "1" }, { STANDING_KEY, "1" },
-        { VERSION_KEY, MORTAR_VERSION },
+        { VERSION_KEY, MORTAR_VERSION }, { BULK_TICKET_KEY, "1" },
     };
     const char *kind = remote->xl->graph->client_kind;
     AUTO(dict) dict = dict_copy(target->options);
@@ -285,6 +286,8 @@ static void note_session(struct remote *remote, const struct dict *answer, uint3
     const char *session = dict_get_str(answer, SESSION_KEY);
     note_boot(remote, answer);
     cache_connect(remote->cache, answer, generation);
+    remote_bulk_connected(remote, answer, generation);
+    remote_expiry_connected(remote, answer);
     *ret_is_kept = remote->life && session && strcmp(session, "resumed") == 0;
     remote->has_session = session != NULL;
     remote->vouching = vouching_of(answer);
@@ -683,6 +686,7 @@ void remote_disconnected(struct rpc_client *rpc)
     struct remote *remote = rpc_client_arg(rpc);
     HOLD(&remote->mutex);
     stop_serving_locked(remote);
+    bulk_channel_reset(&remote->bulk.channel);
 }
 
 void remote_disconnect(struct xlator *xl, uint32_t connection)
@@ -703,6 +707,7 @@ struct xlator_link remote_link(struct xlator *xl)
                                  .is_mortar = remote->has_session,
                                  .is_local = remote->is_same_host,
                                  .vouching = remote->vouching,
+                                 .limits_reads = remote->bulk.reads.full_bytes > 0,
                                  .is_idle = was_idle || remote->is_idle,
                                  .is_in_grace = cache_is_in_grace(remote->cache) };
 }

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 xlator_sources += files(
+    'bulk.c',
     'cache/cache.c',
     'cache/cache_change.c',
     'cache/cache_data.c',

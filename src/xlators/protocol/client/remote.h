@@ -11,6 +11,7 @@
 #include "graph/upcall.h"
 #include "rpc/client.h"
 #include "rpc/mgmt.h"
+#include "xlators/protocol/client/bulk.h"
 
 enum { FOP_PROGRAM = 1298437, FOP_VERSION = 400, FD_ANONYMOUS = -2, FD_NONE = -1 };
 enum { LK_GETLK = 0, LK_SETLK = 1, LK_SETLKW = 2, LK_RESLKW = 4 };
@@ -139,10 +140,15 @@ struct remote {
     _Atomic bool is_idle, was_used;   /* idle.h */
     _Atomic int64_t holds;            /* calls, internal locks and leases that keep it open */
     struct cache *cache;              /* cache.h */
+    struct remote_bulk bulk;
     struct names *names;              /* what names lately meant */
 
     pthread_mutex_t mutex;            /* what follows */
     struct remote_target target;
+    struct brick_clock {              /* expiry.c */
+        int64_t ahead_ns;             /* at least so far ahead of ours, when it was read */
+        uint64_t read_ns;             /* 0: the brick does not report it */
+    } clock;
     bool has_moved; /* the target has changed since the current attempt to connect began */
     struct remote_fds fds, released;  /* released: between connections, to be told to the next */
     struct remote_locks locks[LOCK_BUCKETS];
@@ -336,6 +342,19 @@ must_check int remote_insist(struct remote *remote, struct call *call, enum fop 
 must_check int remote_attempt(struct remote *remote, struct call *call, enum fop op,
                               const void *args, void *reply, struct visit *visit,
                               enum fate *ret_fate);
+/* Its arguments, for bulk.c, which may need several requests for a READ or WRITE. */
+struct attempt {
+    struct remote *remote;
+    struct call *call;
+    enum fop op;
+    void *reply;
+    struct visit *visit;
+    enum fate *fate;
+};
+/* One request. A WRITE with BULK_PAYLOAD_KEY goes without its payload. */
+must_check int attempt_send(const struct attempt *attempt, const void *args);
+must_check int attempt_read(struct attempt *attempt, const struct readv_args *in);
+must_check int attempt_write(struct attempt *attempt, const struct writev_args *in);
 /* What names mean after a success. */
 void remote_note_names(struct remote *remote, enum fop op, const void *args, const void *reply);
 /* Sends RELEASE or RELEASEDIR; never waits. */

@@ -294,6 +294,8 @@ static int find_former(struct handshake *shake)
     count_add(&server->resumed, shake->is_resumed);
     int ret = dict_set_str(shake->out, BOOT_KEY, server->boot);
     if (ret == 0)
+        ret = dict_set_uint(shake->out, CLOCK_KEY, env_now_ns());
+    if (ret == 0)
         ret = cache_holders_announce(session, shake->out);
     if (ret == 0)
         ret = dict_set_str(shake->out, VOUCHING_KEY,
@@ -376,6 +378,20 @@ static void reply_result(struct rpc_request *req, int ret, const struct dict *di
     rpc_reply_send(req, NULL);
 }
 
+/* Without memory the client does without a bulk connection. */
+static void issue_ticket(struct handshake *shake, struct session *session)
+{
+    struct bulk_store *store = &((struct server *)shake->xl->state)->bulk.store;
+    char text[UUID_TEXT_SIZE];
+
+    session->ticket = gfid_null;
+    if (!dict_get(shake->in, BULK_TICKET_KEY))
+        return;
+    gfid_generate(&session->ticket);
+    if (bulk_inbox_open(store, &session->ticket, shake->req->conn) == 0)
+        (void)!dict_set_str(shake->out, BULK_TICKET_KEY, gfid_format(&session->ticket, text));
+}
+
 /* From here on the session is the connection's. */
 static void begin_serving(struct handshake *shake)
 {
@@ -386,6 +402,7 @@ static void begin_serving(struct handshake *shake)
     if (flood_admits(rpc_conn_peer(conn)))
         log_info(shake->xl, 0, "accepted client from %s (%s)%s", rpc_conn_peer(conn),
                  session->client->uid, shake->is_resumed ? ": session resumed" : "");
+    issue_ticket(shake, session);
     if (session->client->can.resume)
         sessions_settle(shake->xl, session, conn);
     rpc_conn_set_user(conn, session);

@@ -50,6 +50,8 @@ static void client_add(struct rpc_conn *conn, void *arg)
     if (!session)
         return;
     rpc_conn_counts(conn, &received, &sent);
+    bulk_inbox_count(&((struct server *)session->server->state)->bulk.store, &session->ticket,
+                     &received, &sent);
     report_add(arg, json_pack("{s:s, s:I, s:I, s:i, s:s, s:b, s:s, s:I}",
                               "hostname", rpc_conn_peer(conn),
                               "read", (json_int_t)received, "written", (json_int_t)sent,

@@ -423,6 +423,18 @@ static void take_lease_id(struct serving *serving)
         memcpy(serving->call.lease_id, id->data, LEASE_ID_BYTES);
 }
 
+/* A change that depends on a lock elsewhere may have waited in the network until that has ended. */
+static int check_arrival(struct serving *serving)
+{
+    struct dict **xdata = fop_args_xdata(serving->op, &serving->args);
+    int64_t before_ns;
+
+    if (!xdata || dict_get_int(*xdata, ARRIVE_BEFORE_KEY, &before_ns) < 0)
+        return 0;
+    dict_remove(*xdata, ARRIVE_BEFORE_KEY); /* it means nothing to the bricks behind a proxy */
+    return (int64_t)env_now_ns() < before_ns ? 0 : -ETIME;
+}
+
 /* false: it was refused. Else *ret_result is what is wrong with it, or 0. */
 static bool serving_init(struct serving *serving, struct rpc_request *req, int *ret_result)
 {
@@ -462,11 +474,23 @@ static bool serving_init(struct serving *serving, struct rpc_request *req, int *
         *ret_result = trash_guard_check(&serving->call, serving->op, &serving->args);
     if (*ret_result == 0 && !is_squashed)
         groups_manage(serving);
+    if (*ret_result == 0)
+        *ret_result = check_arrival(serving);
     return true;
 }
 
 static int serving_call(struct serving *serving)
 {
+    if (serving->op == FOP_READV)
+        return server_bulk_read(serving->session, serving->req->conn, &serving->call,
+                                &serving->args.readv, &serving->reply.readv);
+    if (serving->op == FOP_WRITEV)
+        return server_bulk_write(serving->session, &serving->call, &serving->args.writev,
+                                 &serving->reply.writev);
+    if (serving->op == FOP_INODELK && dict_get(serving->args.inodelk.xdata, CLOCK_KEY)) {
+        struct dict *clock = serving->reply.inodelk.xdata = dict_new();
+        return clock ? dict_set_uint(clock, CLOCK_KEY, env_now_ns()) : -ENOMEM;
+    }
     return busy_time_call(serving->session, &serving->call, serving->op, &serving->args,
                           &serving->reply);
 }

@@ -48,6 +48,7 @@ static void disconnected(struct rpc_conn *conn)
         log_info(xl, 0,
                  "client %s (%s) has disconnected", rpc_conn_peer(conn), session->client->uid);
     rpc_conn_set_user(conn, NULL);
+    bulk_inbox_close(&((struct server *)xl->state)->bulk.store, &session->ticket);
     cache_holder_disconnect(session);
     later_take_back(((struct server *)xl->state)->later, conn);
     session->client->is_away = true;
@@ -194,16 +195,21 @@ static unsigned lanes_wanted(const struct server *server)
     return server->event_threads ? (unsigned)server->event_threads : lanes_default();
 }
 
-static int tls_take(struct xlator *xl, const struct option_set *set)
+int server_tls_config(const struct option_set *set, struct tls_config **ret_config)
 {
-    struct server *server = xl->state;
-    AUTO(tls_config) config = NULL;
     const char *text = option_set_get(set, "transport.socket.ssl-enabled");
     bool is_on = false;
     int ret = text ? option_parse_bool(text, &is_on) : 0;
 
-    if (ret == 0 && is_on)
-        ret = tls_config_new(set, &config);
+    return ret == 0 && is_on ? tls_config_new(set, ret_config) : ret;
+}
+
+static int tls_take(struct xlator *xl, const struct option_set *set)
+{
+    struct server *server = xl->state;
+    AUTO(tls_config) config = NULL;
+    int ret = server_tls_config(set, &config);
+
     if (ret == 0)
         rpc_server_set_tls(server->rpc, config);
     return ret;
@@ -219,6 +225,7 @@ static int server_init(struct xlator *xl)
         return ret;
     sessions_init(&server->kept);
     busy_time_init(&server->busy);
+    bulk_store_init(&server->bulk.store);
     trackers_init(&server->trackers);
     open_retries_init(&server->open_retries);
     placement_configure(xl);
@@ -242,6 +249,7 @@ static int server_init(struct xlator *xl)
         .stranger_requests_max = STRANGER_REQUESTS_MAX,
         .strangers_max = STRANGERS_MAX,
         .lanes_max = lanes_wanted(server),
+        .watches_links = true,
     };
     ret = rpc_server_new(&config, &server->rpc);
     if (ret == 0)
@@ -252,6 +260,10 @@ static int server_init(struct xlator *xl)
         ret = rpc_server_register(server->rpc, &server_cache_program);
     if (ret == 0)
         ret = rpc_server_register(server->rpc, &server_topology_program);
+    if (ret == 0)
+        ret = rpc_server_register(server->rpc, &server_bulk_program);
+    if (ret == 0)
+        ret = relay_init(&server->bulk.relay, xl);
     if (ret == 0)
         ret = tls_take(xl, &xl->options);
     if (ret < 0)
@@ -309,6 +321,7 @@ static void server_stop(struct xlator *xl)
 {
     struct server *server = xl->state;
     rpc_rdma_service_stop(server->rdma);
+    relay_stop(&server->bulk.relay);
     if (server->rpc)
         rpc_server_stop(server->rpc);
     same_host_stop(xl);
@@ -322,6 +335,8 @@ static void server_fini(struct xlator *xl)
     rpc_rdma_service_free(TAKE(server->rdma));
     rpc_server_free(server->rpc);
     server->rpc = NULL;
+    relay_fini(&server->bulk.relay);
+    bulk_store_fini(&server->bulk.store);
     later_lanes_fini(server->later);
     sessions_fini(&server->kept);
     trackers_clear(&server->trackers);
@@ -339,6 +354,7 @@ static int server_reconfigure(struct xlator *xl, const struct option_set *set)
     epochs_configure(xl);
     placement_configure(xl);
     server->rules++;
+    relay_reset(&server->bulk.relay);
     xl->graph->cache_epoch++;
     lru_limit_apply(xl);
     rpc_server_set_outstanding(server->rpc, (unsigned)server->outstanding_max);
@@ -369,6 +385,7 @@ static void server_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, TOPOLOGY_OPTION, "%lld", (long long)server->epochs.active);
     dump_value(dump, "child_up", "%d", server->child_is_up);
     server_rdma_dump(xl, dump);
+    server_bulk_dump(&server->bulk, dump);
     cache_holders_dump(&server->cache, dump);
     lease_admin_dump(dump);
 }
@@ -505,6 +522,10 @@ static const struct option server_options[] = {
     OPTION_GLOB(OPT_ANY, "auth.login.*.password", .help = "A user's password."),
     OPTION_GLOB(OPT_ANY, "auth.login.*.ssl-allow",
                 .help = "Names in certificates of clients that may use a brick."),
+    OPTION_INT(struct server, bulk.relay.port, "relay-port", .fallback = "0", .max = 65535,
+               .flags = OPTION_LIVE, .help = "The port of the set's bricks. 0: ask glusterd."),
+    OPTION_GLOB(OPT_ANY, "relay.*",
+                .help = "N.host and N.path: brick N of the replica set; user: the login there."),
     OPTION_GLOB(OPT_ANY, "transport.socket.ssl-*", .help = OF_TLS),
     OPTION_GLOB(OPT_ANY, "ssl-*", .help = OF_TLS),
     OPTION_GLOB(OPT_ANY, "transport.rdma.*", .help = "No effect: the address selects the device."),

@@ -7,6 +7,7 @@
 #include "graph/fop_call.h"
 #include "rpc/server.h"
 #include "xlators/protocol/server/answers.h"
+#include "xlators/protocol/server/bulk/bulk.h"
 #include "xlators/protocol/server/busy_time.h"
 #include "xlators/protocol/server/compat/block_cuts.h"
 #include "xlators/protocol/server/compat/open_retries.h"
@@ -51,6 +52,7 @@ struct server {
     struct epochs epochs;
     struct stamp_clock stamp;
     struct busy_time busy;
+    struct server_bulk bulk;
     struct cache_holders cache;
     struct dir_holders delegation;
     struct same_host *same_host;   /* NULL: all clients use the configured transport */
@@ -74,6 +76,7 @@ struct session {
     struct block_cuts cuts;
     struct fdtable fds;
     struct session_epoch epoch;
+    gfid_t ticket;                 /* of its latest connection (bulk/store.h), or null */
     struct session_login {         /* as presented; checked again when the rules change */
         char *user, *password;
         uint32_t rules;            /* by which client->trusted was decided */
@@ -108,6 +111,9 @@ void session_unref(struct session *session);
 AUTO_DEFINE(session, session_unref)
 /* The client is gone: locks and fds go. The reference stays the caller's. */
 void session_end(struct session *session);
+
+/* server.c: leaves *ret_config alone if these options have no TLS. */
+must_check int server_tls_config(const struct option_set *set, struct tls_config **ret_config);
 
 /* exports.c: the child of that name, or NULL. */
 struct xlator *server_export(const struct xlator *xl, const char *name) nowait;

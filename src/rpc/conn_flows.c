@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "rpc/conn_flows.h"
+
+#include "core/env_link.h"
+
+enum {
+    UNSENT_BYTES = 2 * CONN_TURN_BYTES,
+    PROBED_BYTES_MIN = 16 << 10,
+    ADVANCES = 3,
+    SAMPLES_MAX = 40,
+};
+#define SAMPLE_NS (600 * NS_PER_US)
+#define PROBE_INTERVAL_NS (20 * NS_PER_MS)
+
+void conn_make_fair(struct conn *conn)
+{
+    HOLD(&conn->mutex);
+    if (!conn->is_fair && conn->transport.fd >= 0)
+        env_link_limit_unsent(conn->transport.fd, UNSENT_BYTES);
+    conn->is_fair = true;
+}
+
+/* Self-clocked fair queueing: the queue is sorted by the number of bytes that each flow will have
+ * sent, and a new flow starts with the count of the message that is being sent. */
+struct conn_message **conn_fair_position_locked(struct conn *conn, struct conn_message *message,
+                                                uint64_t bytes)
+{
+    struct conn_message **position = &conn->queue;
+
+    message->finish = conn->finish + bytes;
+    for (const struct conn_message *queued = conn->queue; queued; queued = queued->next)
+        if (queued->flow == message->flow)
+            message->finish = queued->finish + bytes;
+    while (*position && (*position)->finish <= message->finish)
+        position = &(*position)->next;
+    return position;
+}
+
+/* A receiver that is not scheduled holds bytes back too, but then it takes all of them at once. So
+ * they must keep waiting while others arrive. Samples slow down for slow links. */
+static bool stays_full(const struct conn *conn)
+{
+    const int fd = conn->transport.fd;
+    struct env_transfer transfer;
+    uint64_t moved_bytes = 0;
+
+    for (unsigned i = 0, advances = 0; i < SAMPLES_MAX && !conn->closing; i++) {
+        env_sleep(SAMPLE_NS * (1 + i - advances));
+        if (env_transfer(fd, &transfer) < 0 || !env_link_is_full(fd))
+            return false;
+        advances += transfer.moved_bytes != moved_bytes;
+        moved_bytes = transfer.moved_bytes;
+        if (advances > ADVANCES)
+            return true;
+    }
+    return false;
+}
+
+static void probe(void *arg)
+{
+    struct conn *conn = arg;
+    const bool is_full = stays_full(conn);
+
+    if (is_full)
+        conn->was_full = true;
+    if (is_full && conn->may_reorder)
+        conn_make_fair(conn);
+    HOLD(&conn->mutex);
+    conn->is_probing = false;
+    fcond_wake_all(&conn->changed);
+}
+
+void conn_probe_locked(struct conn *conn, const struct conn_message *message)
+{
+    if (message->payload.bytes < PROBED_BYTES_MIN || !conn->watches_link || conn->is_probing ||
+        conn->was_full || conn->transport.fd < 0 ||
+        env_now_ns() < conn->probed_ns + PROBE_INTERVAL_NS)
+        return;
+    conn->probed_ns = env_now_ns();
+    conn->is_probing = fiber_start_on(conn->lane, "rpc-probe", probe, conn) == 0;
+}

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A connection on a full link: finding that out, and letting flows take turns. A flow is the
+ * messages with the same `flow`, which keep their order. */
+#pragma once
+
+#include "rpc/conn.h"
+
+enum {
+    CONN_TURN_BYTES = 128 << 10, /* of one send while flows take turns */
+};
+
+/* From now on, the connection's flows get equal shares of its bytes. */
+void conn_make_fair(struct conn *conn) nowait;
+/* Where a message of that size belongs in the queue of such a connection. */
+struct conn_message **conn_fair_position_locked(struct conn *conn, struct conn_message *message,
+                                                uint64_t bytes) nowait;
+/* A message is about to be sent. If it is large, this may start a probe, which sets was_full if
+ * bytes keep waiting for the link. The connection must stay while is_probing is set. */
+void conn_probe_locked(struct conn *conn, const struct conn_message *message) nowait;
