@@ -20,6 +20,7 @@ import faults
 import harness
 import rounds
 import services
+import shaping
 import snapshots
 import usage
 
@@ -32,6 +33,13 @@ def back_up_bricks(round_):
     """Copies of running bricks, as a careless backup makes them."""
     for brick in itertools.chain(*round_.layout().sets):
         round_.test.run(["cp", "-a", brick.dir, brick.dir + ".backup"], ok=None)
+
+
+def await_bulk(round_, way):
+    """The bricks' counters end with their processes, so this is asked before and after faults."""
+    if "bulk" in round_.kind:
+        round_.await_true(lambda: shaping.bulk_counts(round_.pool, round_.volume)[way + "-bytes"],
+                          lambda: f"no payload is {way}")
 
 
 def disturb(round_, seconds):
@@ -51,10 +59,12 @@ def play(round_, seconds, due):
     test, failed = round_.test, round_.test.failed
     try:
         round_.begin(CLIENTS)
+        await_bulk(round_, "pushed" if rounds.is_dispersed(round_.kind) else "relayed")
         disturb(round_, max(due - time.monotonic(), seconds / 2))
         round_.note("the faults are over")
         round_.settle()
         round_.survey()
+        await_bulk(round_, "pulled")
         round_.check_replicas()
         usage.check(round_)
         services.check(round_)

@@ -31,17 +31,21 @@ OPTIONS = {"nfs.disable": "off", "nfs.register-with-portmap": "off", "nfs.nlm": 
            "cluster.quorum-type": "auto"}
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
 DELEGATED = {"performance.directory-delegation": "on"}
+BULK = dict.fromkeys(("network.bulk-connection", "cluster.relay-writes", "cluster.spread-reads"),
+                     "always")
 VOLUMES = {
     "replica": ("replica 3", {}),
     "arbiter": ("replica 3 arbiter 1", {}),
     "distributed": ("2 x replica 3", {}),
     "sharded": ("2 x replica 3", SHARDED),
+    "bulk": ("2 x replica 3", BULK | SHARDED),
     "quota": ("2 x replica 3", {}),
     "services": ("2 x replica 3", {}),
     "delegated": ("replica 3", DELEGATED),
     "delegated-distributed": ("2 x replica 3", DELEGATED),
     "dispersed": ("2 x disperse 3 redundancy 1", {}),
     "dispersed-wide": ("disperse 6 redundancy 2", {}),
+    "dispersed-bulk": ("2 x disperse 3 redundancy 1", {"network.bulk-connection": "always"}),
     "dispersed-services": ("2 x disperse 3 redundancy 1", {}),
     "dispersed-sharded": ("2 x disperse 3 redundancy 1", SHARDED),
 }
