@@ -103,7 +103,8 @@ applications: deps-check
 WITHOUT_CEPH = --system mortar --system glusterfs
 bench: deps-soak
 	$(MAKE) build
-	set -e; for name in "headline.py $(if $(wildcard /usr/bin/ceph-osd),,$(WITHOUT_CEPH))" \
+	set -e; for name in links.py \
+	    "headline.py $(if $(wildcard /usr/bin/ceph-osd),,$(WITHOUT_CEPH))" \
 	    bench.py everyday_table.py "everyday_table.py --cluster" \
 	    latency.py qemu_table.py gfapi.py streams.py replicate.py heal.py heal_guest.py \
 	    distribute.py shard.py request_cost.py "vhost_user_blk.py --fetch" vhost_user_blk.py \

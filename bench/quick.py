@@ -1,17 +1,18 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Compares this build with another on small files: the speed, and the CPU time of the daemons.
+"""Compares this build with another on small and large files: speed, and the daemons' CPU time.
 
 BASE is a commit, which is built below this build's directory, or a directory that is built already.
 The builds take turns until the time is used, and each figure is the median of the rounds."""
 import argparse
 import collections
 import contextlib
+import itertools
 import os
 import statistics
 import time
 from pathlib import Path
-from typing import Any
+from typing import Any, Iterator
 from unittest import mock
 
 import everyday_table
@@ -20,10 +21,12 @@ import systems
 from gluster_bench.target import Target
 
 import harness  # isort: skip (systems extends the path)
+import shaping  # isort: skip
 
 SOURCE = Path(__file__).resolve().parent.parent
 GIT = ["git", "-c", f"safe.directory={SOURCE}", "-C", str(SOURCE)]
 BUILD_LIMIT_S = 3600
+SHAPED_MBIT, SHAPED_ROW = 400, "write MiB, shaped"
 Samples = dict[str, list[float]]
 
 
@@ -47,6 +50,20 @@ def base_build(test: Any, base: str) -> str:
     return f"{source}/build"
 
 
+def streams(pool: Any, mounts: list[str]) -> Iterator[tuple[str, float, str]]:
+    """The third mount is on a server. It writes last, over links of limited speed."""
+    def rate(mib: int, *words: str) -> float:
+        began = time.monotonic()
+        pool.test.run(["dd", "bs=1M", f"count={mib}", *words], limit=systems.LIMIT_S)
+        return mib / (time.monotonic() - began)
+
+    yield "write MiB", rate(256, "if=/dev/zero", f"of={mounts[0]}/large", "conv=fsync"), ""
+    yield "read MiB", rate(256, f"if={mounts[1]}/large", "of=/dev/null"), ""
+    shaping.limit(pool.servers, SHAPED_MBIT)
+    yield SHAPED_ROW, rate(64, "if=/dev/zero", f"of={mounts[2]}/shaped", "conv=fsync"), ""
+    shaping.limit(pool.servers, None)
+
+
 class Side:
     def __init__(self, build: str) -> None:
         self.build = build
@@ -55,10 +72,12 @@ class Side:
 
     def measure(self, pool: Any, args: argparse.Namespace) -> None:
         with mock.patch.dict(os.environ, MORTAR_BUILD=self.build), \
-                systems.mounted(pool, "mortar", args.volume, [pool.client] * 2) as mounts:
+                systems.mounted(pool, "mortar", args.volume,
+                                [pool.client, pool.client, pool[0]]) as mounts:
             target = Target("mortar", mounts[0], "", other=mounts[1])
             before_ns = everyday_table.cpu_time_ns().total()
-            for name, rate, _ in small_files.measure(target, args.files):
+            for name, rate, _ in itertools.chain(small_files.measure(target, args.files),
+                                                 streams(pool, mounts)):
                 after_ns = everyday_table.cpu_time_ns().total()
                 self.rates[name].append(rate)
                 self.cpu_ms[name].append((after_ns - before_ns) / 1e6)
@@ -76,8 +95,8 @@ def show(this: Side, base: Side) -> None:
         costs.append(cpu / base_cpu)
         print(f"{name:20}{rate:9.0f}{base_rate:9.0f}{speeds[-1]:9.2f}"
               f"{cpu:9.0f}{base_cpu:9.0f}{costs[-1]:9.2f}")
-    print(f"{'geometric mean':20}{statistics.geometric_mean(speeds):27.2f}"
-          f"{statistics.geometric_mean(costs):27.2f}", flush=True)
+    print(f"{'mean, unshaped':20}{statistics.geometric_mean(speeds[:-1]):27.2f}"
+          f"{statistics.geometric_mean(costs[:-1]):27.2f}", flush=True)
 
 
 def run(test: Any) -> None:
