@@ -174,15 +174,20 @@ static long read_chunk(struct file *file, struct call *call, struct deed *deed,
     return ret;
 }
 
-/* Each replica or fragment is sent at another moment, and a guest may change a page meanwhile. */
-bool deed_needs_copy(const struct file *file, const struct deed *deed)
+bool file_has_sets(const struct file *file)
 {
     const struct graph *graph = file->volume->graph;
 
-    for (uint32_t i = 0; deed->op == FOP_WRITEV && i < graph->count; i++)
+    for (uint32_t i = 0; i < graph->count; i++)
         if (graph->xlators[i]->type->children_hold != CHILDREN_HOLD_OTHER)
             return true;
     return false;
+}
+
+/* Each replica or fragment is sent at another moment, and a guest may change a page meanwhile. */
+bool deed_needs_copy(const struct file *file, const struct deed *deed)
+{
+    return deed->op == FOP_WRITEV && file_has_sets(file);
 }
 
 /* Copies must leave most of the arena free: a write needs more buffers before it can end. */

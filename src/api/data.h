@@ -26,3 +26,5 @@ must_check long deed_do(struct file *file, struct call *call, struct deed *deed)
 bool deed_needs_copy(const struct file *file, const struct deed *deed) nowait;
 /* Whether a buffer is NULL that has a length. */
 bool deed_lacks_memory(const struct deed *deed) nowait;
+/* Whether its changes go to several bricks, as copies or fragments. Inside the gate. */
+bool file_has_sets(const struct file *file) nowait;

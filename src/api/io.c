@@ -6,14 +6,60 @@
 
 #include "api/data.h"
 #include "api/leased.h"
+#include "core/env.h"
 #include "graph/gate.h"
 
 enum { COPY_BYTES_MAX = 64 << 20 }; /* of one request: short is allowed */
+enum { LANE_BYTES_MAX = 64 << 10 };
+#define NEXT_CALL_NS (50 * NS_PER_US) /* for which the lane polls, as a mount does */
 
 /* What a program wants to know of before and after; may be NULL. */
 struct wish {
     struct glfs_stat *pre, *post;
 };
+
+struct lane_deed {
+    struct guest *guest;
+    struct deed *deed;
+    long ret;
+};
+
+/* Requests to several bricks run on the lane. One hand-off for the whole operation is cheaper than
+ * one for each of them. A buffered write needs none, and a large one has bytes to copy. */
+static bool belongs_on_lane(const struct file *file, const struct deed *deed)
+{
+    const bool is_small_direct = deed->op == FOP_WRITEV && deed->iov_count == 1 &&
+                                 deed->iov[0].iov_len <= LANE_BYTES_MAX &&
+                                 ((file->fd->flags | deed->flags) & (O_DIRECT | O_DSYNC));
+
+    return (is_small_direct || deed->op == FOP_FSYNC) && file_has_sets(file);
+}
+
+static void lane_deed_run(void *arg)
+{
+    struct lane_deed *job = arg;
+    struct guest *guest = job->guest;
+
+    graph_enter(guest->volume->graph);
+    job->ret = deed_do(guest->file, &guest->call, job->deed);
+    graph_leave(guest->volume->graph);
+    lane_expect_event(NEXT_CALL_NS);
+}
+
+static long deed_run(struct guest *guest, struct deed *deed, struct wish wish)
+{
+    struct lane_deed job = { guest, deed, 0 };
+
+    graph_enter(guest->volume->graph);
+    const bool is_here = !belongs_on_lane(guest->file, deed);
+    if (is_here &&
+        (wish.pre || wish.post || !leased_transfer(guest->file, &guest->call, deed, &job.ret)))
+        job.ret = deed_do(guest->file, &guest->call, deed);
+    graph_leave(guest->volume->graph);
+    if (!is_here && runtime_errand(lane_deed_run, &job) < 0)
+        lane_deed_run(&job);
+    return job.ret;
+}
 
 /* At the file's own offset where is_here. */
 static long do_here(glfs_fd_t *fd, struct deed *deed, bool is_here, struct wish wish)
@@ -28,10 +74,7 @@ static long do_here(glfs_fd_t *fd, struct deed *deed, bool is_here, struct wish 
     if (ret == 0) {
         caller_fill_file(guest.file, &guest.call);
         caller_set_owner(&guest.call, guest.file->owner);
-        graph_enter(guest.volume->graph);
-        if (wish.pre || wish.post || !leased_transfer(guest.file, &guest.call, deed, &ret))
-            ret = deed_do(guest.file, &guest.call, deed);
-        graph_leave(guest.volume->graph);
+        ret = deed_run(&guest, deed, wish);
     }
     if (ret >= 0) {
         glfs_stat_fill(guest.volume, &deed->pre, wish.pre);

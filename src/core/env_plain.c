@@ -208,6 +208,17 @@ static void plain_lane_turn(struct lane *lane, uint64_t until_ns)
         plain_event(plain, &events[i]);
 }
 
+/* After a short read the socket is empty, so the next one waits first and saves a call. */
+static ssize_t plain_recv(int fd, void *buffer, size_t bytes)
+{
+    struct fiber *fiber = fiber_self();
+    if (!fiber->is_hot && bytes > 0)
+        (void)plain_wait_fd(fd, EPOLLIN, 0); /* a failure shows in the read */
+    const ssize_t ret = env_socket_recv(fd, buffer, bytes);
+    fiber->is_hot = ret == (ssize_t)bytes;
+    return ret;
+}
+
 static int plain_close(int fd)
 {
     struct plain *plain = lane_current ? lane_current->backend : NULL;
@@ -303,7 +314,7 @@ const struct env_ops env_plain = {
     .accept = env_socket_accept,
     .connect = env_socket_connect,
     .send = env_socket_send,
-    .recv = env_socket_recv,
+    .recv = plain_recv,
     .recv_all = env_socket_recv_all,
     .shutdown = env_socket_shutdown,
     .close = plain_close,

@@ -708,6 +708,8 @@ static int receive_shared(struct conn *conn)
     }
     for (unsigned i = 1; ret == 0; i++) {
         ret = receive_ready(conn);
+        if (ret == 0 && input_bytes(conn) == 0 && conn->input_end < CONN_INPUT_BYTES)
+            ret = -EAGAIN; /* a short read has emptied the socket */
         if (i % READS_AT_ONCE == 0)
             fiber_yield(); /* those who got their answers have something to do */
     }
