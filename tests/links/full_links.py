@@ -118,7 +118,7 @@ def glusterfs_clients_still_work(site):
 
 def previous_release_mixes_with_this_one(site):
     """The old brick gets a volfile from the new glusterd, as it does during an upgrade."""
-    build = rolling_upgrade.build_release(site.test, "1e78c0d1")
+    build = rolling_upgrade.build_release(site.test, rolling_upgrade.RELEASES["0.5"])
     if not build:
         site.test.skip("the git history is missing")
     volume = site.pool.create("mixed", "replica 3")
