@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Runs the tests that need one earlier release. The first of them builds it.
 
-    upgrades.py 0.2|0.3|0.4
+    upgrades.py 0.2|0.3|0.4|0.5
 """
 import os
 import subprocess
@@ -14,6 +14,7 @@ PROGRAMS = {
             "shard/older_clients.py"],
     "0.3": ["snapshot/upgrade.py", "safety/upgrade_with_services.py"],
     "0.4": ["safety/heals_pending.py --other 0.4", "safety/rolling_upgrade.py --release 0.4"],
+    "0.5": ["safety/rolling_upgrade.py --release 0.5", "links/full_links.py --only previous"],
 }
 
 
