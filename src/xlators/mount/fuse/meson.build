@@ -3,6 +3,7 @@ xlator_sources += files(
     'alias.c',
     'attr.c',
     'callers/caller_syscall.c',
+    'callers/capabilities.c',
     'callers/thread_ids.c',
     'callers/vouch.c',
     'device.c',

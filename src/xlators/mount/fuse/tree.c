@@ -12,6 +12,7 @@
 #include "core/env.h"
 #include "graph/meta.h"
 #include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/callers/capabilities.h"
 #include "xlators/mount/fuse/dir.h"
 
 enum { SETTING_BYTES_MAX = 64 };
@@ -61,10 +62,12 @@ static unsigned frames(void *door, FILE *out)
 
 static struct meta meta_for(const struct request *req)
 {
+    const bool is_access = req->in.opcode == FUSE_OPEN || req->in.opcode == FUSE_WRITE;
+
     return (struct meta){ .graph = req->fuse->xl->graph,
                           .frames = frames,
                           .door = req->fuse,
-                          .is_root = req->in.uid == 0 };
+                          .is_root = is_access && caller_is_root_with(req, CAP_SYS_ADMIN) };
 }
 
 /* --- nodes ------------------------------------------------------------------------------------ */

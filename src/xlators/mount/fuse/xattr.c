@@ -12,6 +12,7 @@
 #include "core/env.h"
 #include "graph/xattr.h"
 #include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/callers/capabilities.h"
 #include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/replaced.h"
@@ -144,10 +145,21 @@ int getxattr_run(struct request *req)
 }
 
 /* --- LISTXATTR -------------------------------------------------------------------------------- */
-/* As a local file system does: trusted ones are for root's eyes. */
-static bool is_listed(const struct request *req, const char *name)
+/* As on a local file system, they need CAP_SYS_ADMIN. Most files have none, and cost no check. */
+static bool lists_trusted(const struct request *req, const struct dict *dict)
 {
-    if (has_prefix(name, "trusted.") && req->in.uid != 0)
+    const struct dict_value *value;
+    const char *name;
+
+    for (uint32_t i = 0; req->in.uid == 0 && (name = dict_at(dict, i, &value)); i++)
+        if (has_prefix(name, "trusted."))
+            return !caller_is_root_without(req, CAP_SYS_ADMIN);
+    return false;
+}
+
+static bool is_listed(const struct request *req, const char *name, bool with_trusted)
+{
+    if (has_prefix(name, "trusted.") && !with_trusted)
         return false;
     return name_check(req, name, -ENODATA) == 0;
 }
@@ -157,9 +169,10 @@ static int names_reply(struct request *req, uint32_t room, const struct dict *di
     const struct dict_value *value;
     const char *name;
     size_t bytes = 0, at = 0;
+    const bool with_trusted = lists_trusted(req, dict);
 
     for (uint32_t i = 0; (name = dict_at(dict, i, &value)); i++)
-        bytes += is_listed(req, name) ? strlen(name) + 1 : 0;
+        bytes += is_listed(req, name, with_trusted) ? strlen(name) + 1 : 0;
     if (room == 0 || bytes > room)
         return value_reply(req, room, NULL, bytes);
 
@@ -167,7 +180,7 @@ static int names_reply(struct request *req, uint32_t room, const struct dict *di
     if (!names)
         return -ENOMEM;
     for (uint32_t i = 0; (name = dict_at(dict, i, &value)); i++)
-        if (is_listed(req, name))
+        if (is_listed(req, name, with_trusted))
             at = (size_t)(stpcpy(names + at, name) - names) + 1;
     return request_reply(req, names, bytes);
 }
@@ -246,9 +259,21 @@ static int setgid_drop(struct request *req)
     return ret;
 }
 
+/* The kernel checks no capability for these names, and the translators see only the user. */
+static bool lacks_capability(const struct request *req, const char *name)
+{
+    if (req->in.uid != 0)
+        return false;
+    if (has_prefix(name, "replica."))
+        return !caller_is_root_with(req, CAP_SYS_ADMIN);
+    return has_prefix(name, "glusterfs.posix.") &&
+           request_inode(req)->kernel_view.owner >> 32 != 0 &&
+           !caller_is_root_with(req, CAP_FOWNER);
+}
+
 static int set_check(const struct request *req, const char *name)
 {
-    if (xattr_is_identity(name))
+    if (xattr_is_identity(name) || lacks_capability(req, name))
         return -EPERM;
     if (strcmp(name, "glusterfs.gfid") == 0 || strcmp(name, "glusterfs.gfid.string") == 0)
         return -EOPNOTSUPP;
