@@ -81,6 +81,29 @@ int brick_has_names(int root)
     return names_search(root, ".", is_of_volume);
 }
 
+static int is_block(int dir, const char *name)
+{
+    (void)dir;
+    return name[0] != '.';
+}
+
+int brick_has_blocks(int root)
+{
+    return names_search(root, SHARD_DIR_NAME, is_block);
+}
+
+static int is_data(int dir, const char *name)
+{
+    if (strcmp(name, SHARD_DIR_NAME) == 0)
+        return brick_has_blocks(dir);
+    return is_of_volume(dir, name) && strcmp(name, ".trashcan") != 0;
+}
+
+int brick_has_data(int root)
+{
+    return names_search(root, ".", is_data);
+}
+
 int brick_has_contents(int root)
 {
     int ret = brick_has_names(root);
@@ -198,6 +221,35 @@ uint64_t brick_estimate_names(int root)
 {
     return 2 * brick_estimate_inodes(root) +
            HANDLE_FOLDERS * (1 + names_count(root, BRICK_STORE "/01"));
+}
+
+static void sizes_add(int parent, const char *path, struct size_sample *sample)
+{
+    AUTO_FD dir = brick_folder_open(parent, path);
+    struct dir_reader reader = { .fd = dir };
+    struct stat st;
+
+    for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));)
+        if (env_fstatat(dir, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode)) {
+            sample->files++;
+            sample->filled += st.st_size > 0;
+        }
+}
+
+struct size_sample brick_sample_sizes(int root)
+{
+    char path[sizeof(BRICK_STORE "/00")];
+    struct size_sample sample = { 0 };
+
+    for (unsigned i = 0; i < HANDLE_FOLDERS && sample.files < SAMPLE_FILES; i++) {
+        snprintf(path, sizeof(path), BRICK_STORE "/%02x", i);
+        AUTO_FD dir = brick_folder_open(root, path);
+        struct dir_reader reader = { .fd = dir };
+        for (const struct dirent64 *entry;
+             sample.files < SAMPLE_FILES && (entry = dir_reader_next(&reader));)
+            sizes_add(dir, entry->d_name, &sample);
+    }
+    return sample;
 }
 
 struct sample {

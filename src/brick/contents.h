@@ -10,6 +10,10 @@
 /* Returns a descriptor. Follows no symlink at the end. */
 must_check int brick_folder_open(int dir, const char *path);
 must_check int brick_has_names(int root);
+/* Blocks of sharded files. */
+must_check int brick_has_blocks(int root);
+/* Names other than an unused directory for blocks and the default one for the trash. */
+must_check int brick_has_data(int root);
 /* Names or handles. */
 must_check int brick_has_contents(int root);
 /* glusterd has prepared it for a volume, and it has never been started. */
@@ -24,6 +28,11 @@ must_check int brick_was_emptied(int root);
 uint64_t brick_estimate_inodes(int root);
 /* The same for all entries of its directory tree, with the handles and their folders. */
 uint64_t brick_estimate_names(int root);
+/* Counts some of its regular files, and those among them that are not empty. */
+struct size_sample {
+    unsigned files, filled;
+};
+struct size_sample brick_sample_sizes(int root);
 /* Of one name in the root that `rm -r *` would remove; null if there is none. */
 gfid_t brick_sample_gfid(int root);
 /* It has a handle, but no name. */

@@ -125,15 +125,23 @@ static int place_forget(int root)
     return ret == -ENOENT || ret == -ENOTDIR ? 0 : ret;
 }
 
+int standing_read_place(int root, char id[NAME_MAX + 1])
+{
+    const ssize_t bytes = env_readlinkat(root, PLACE_PATH, id, NAME_MAX);
+
+    id[MAX(bytes, 0)] = '\0';
+    return (int)MIN(bytes, 0);
+}
+
 int standing_check_place(int root, const char *brick_id)
 {
-    char found[NAME_MAX + 1] = "";
-    ssize_t bytes = env_readlinkat(root, PLACE_PATH, found, sizeof(found) - 1);
+    char found[NAME_MAX + 1];
+    const int ret = standing_read_place(root, found);
 
-    if (bytes >= 0)
+    if (ret == 0)
         return strncmp(found, brick_id, sizeof(found) - 1) == 0 ? 0 : -EXDEV;
     /* A full or read-only disk must still start. */
-    if (bytes == -ENOENT && folders_make(root) == 0 &&
+    if (ret == -ENOENT && folders_make(root) == 0 &&
         env_symlinkat(brick_id, root, PLACE_PATH) == 0)
         (void)!folder_sync(root, BRICK_OWN_DIR);
     return 0;
@@ -153,24 +161,25 @@ int standing_found(int root)
     return ret < 0 ? ret : brick_has_names(root);
 }
 
-static int has_foreign_blame(int fd, const char *prefix)
+static int file_each_blame(int fd, blame_fn *fn, void *arg)
 {
     static const uint8_t zeros[3 * sizeof(uint32_t)];
     char names[XATTR_LIST_BYTES];
     const ssize_t bytes = env_flistxattr(fd, names, sizeof(names));
     uint8_t value[sizeof(zeros)];
+    int ret = 0;
 
-    for (ssize_t at = 0; at < bytes; at += (ssize_t)strlen(names + at) + 1)
+    for (ssize_t at = 0; at < bytes && ret == 0; at += (ssize_t)strlen(names + at) + 1)
         if (strncmp(names + at, MARKS_PREFIX, strlen(MARKS_PREFIX)) == 0 &&
-            strstr(names + at, "-client-") && strncmp(names + at, prefix, strlen(prefix)) != 0 &&
+            strstr(names + at, "-client-") &&
             env_fgetxattr(fd, names + at, value, sizeof(value)) == sizeof(value) &&
             memcmp(value, zeros, sizeof(value)) != 0)
-            return 1;
-    return 0;
+            ret = fn(names + at + strlen(MARKS_PREFIX), arg);
+    return ret;
 }
 
 /* A user's symlink or device is not opened: its directory is in the index too. */
-static int entry_has_foreign_blame(int root, const char *name, const char *prefix)
+static int entry_each_blame(int root, const char *name, blame_fn *fn, void *arg)
 {
     char path[BRICK_HANDLE_PATH_SIZE];
     struct stat st;
@@ -184,22 +193,33 @@ static int entry_has_foreign_blame(int root, const char *name, const char *prefi
         return 0;
     AUTO_FD fd = env_openat(root, path,
                             O_RDONLY | O_CLOEXEC | (S_ISLNK(st.st_mode) ? O_DIRECTORY : 0), 0);
-    return fd < 0 ? 0 : has_foreign_blame(fd, prefix);
+    return fd < 0 ? 0 : file_each_blame(fd, fn, arg);
+}
+
+int standing_each_blame(int root, blame_fn *fn, void *arg)
+{
+    AUTO_FD index = brick_folder_open(root, BRICK_STORE "/indices/xattrop");
+    struct dir_reader reader = { .fd = index };
+    int ret = 0;
+
+    if (index < 0)
+        return 0;
+    for (const struct dirent64 *entry; ret == 0 && (entry = dir_reader_next(&reader));)
+        ret = entry_each_blame(root, entry->d_name, fn, arg);
+    return ret ?: reader.error;
+}
+
+static int blame_check(const char *brick_id, void *prefix)
+{
+    return strncmp(brick_id, prefix, strlen(prefix)) == 0 ? 0 : -EUCLEAN;
 }
 
 int standing_check_blame(int root, const char *volume_name)
 {
     char prefix[XATTR_NAME_MAX + 1];
-    AUTO_FD index = brick_folder_open(root, BRICK_STORE "/indices/xattrop");
-    struct dir_reader reader = { .fd = index };
 
-    if (index < 0)
-        return 0;
-    snprintf(prefix, sizeof(prefix), "trusted.afr.%s-client-", volume_name);
-    for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));)
-        if (entry_has_foreign_blame(root, entry->d_name, prefix))
-            return -EUCLEAN;
-    return reader.error;
+    snprintf(prefix, sizeof(prefix), "%s-client-", volume_name);
+    return standing_each_blame(root, blame_check, prefix);
 }
 
 static int root_demote(int root)

@@ -6,6 +6,8 @@
  * While the brick runs, only its process may write the file. */
 #pragma once
 
+#include <limits.h>
+
 #include "fop/standing.h"
 
 /* A missing file gives the standing of zeros, and a damaged one STANDING_SUSPECT. */
@@ -14,6 +16,11 @@ must_check int standing_store(int root, const struct standing *standing);
 
 /* What glusterd does to a brick that is not running. */
 
+/* The id that standing_check_place has recorded. -ENOENT. */
+must_check int standing_read_place(int root, char id[NAME_MAX + 1]);
+/* Calls fn with the id of the brick that each pending heal blames, until it fails. */
+typedef int blame_fn(const char *brick_id, void *arg);
+must_check int standing_each_blame(int root, blame_fn *fn, void *arg);
 /* -EUCLEAN: it has pending heals from a volume of another name, which this one would not see. */
 must_check int standing_check_blame(int root, const char *volume_name);
 /* The brick is one of a new replica set. Returns 1 if it has contents. */

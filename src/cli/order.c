@@ -30,6 +30,11 @@ const char *order_text(const struct order *order, const char *key)
     return command_text(order->request, key, "");
 }
 
+const char *order_volume(const struct order *order)
+{
+    return command_text(order->request, "volume", command_text(order->reply, "volume", ""));
+}
+
 static void line_fill(const struct order *order, FILE *file, const char *line)
 {
     const char *message = command_text(order->reply, "message", "");
@@ -41,7 +46,7 @@ static void line_fill(const struct order *order, FILE *file, const char *line)
         }
         switch (*++at) {
         case 'V':
-            fputs(order_text(order, "volume"), file);
+            fputs(order_volume(order), file);
             break;
         case 'M':
             fprintf(file, "%s%s", *message ? ": " : "", message);

@@ -79,6 +79,8 @@ int order_run(const struct cli *cli, char **words, unsigned count);
 void order_set(struct order *order, const char *key, json_t *value);
 /* The request's field, for whoever shows the answer. */
 const char *order_text(const struct order *order, const char *key);
+/* The volume that the request names, or else the reply. */
+const char *order_volume(const struct order *order);
 /* For parsers of what this version does not have, where glusterd need not be asked: the message, as
  * XML for who wants that. */
 enum order_next order_absent(const struct order *order, const char *message);

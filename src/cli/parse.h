@@ -11,7 +11,7 @@ typedef enum order_next parse_fn(struct order *order);
 parse_fn volume_create_parse, volume_add_brick_parse;
 /* parse_bricks.c */
 parse_fn volume_remove_brick_parse, volume_replace_brick_parse, volume_reset_brick_parse,
-    volume_log_parse;
+    volume_log_parse, volume_recover_parse;
 /* parse_heal.c */
 parse_fn volume_heal_parse;
 /* parse_option.c */

@@ -65,6 +65,15 @@ enum order_next brick_take(struct order *order, const char *word, bool is_new, c
     return ORDER_SEND;
 }
 
+enum order_next volume_recover_parse(struct order *order)
+{
+    const bool is_forced = order->count > 0 && strcmp(order->args[order->count - 1], "force") == 0;
+    const unsigned count = order->count - is_forced;
+
+    order_set(order, "force", json_boolean(is_forced));
+    return count > 0 ? bricks_take(order, 0, count, true, "Found duplicate exports") : ORDER_USAGE;
+}
+
 /* --- remove-brick ----------------------------------------------------------------------------- */
 
 enum removal {

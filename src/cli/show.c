@@ -66,7 +66,7 @@ int changed_xml(const struct order *order)
     if (!has_failed(order)) {
         xml_open(xml, order->kind->element);
         xml_open(xml, "volume");
-        xml_text(xml, "name", "%s", order_text(order, "volume"));
+        xml_text(xml, "name", "%s", order_volume(order));
         xml_text(xml, "id", "%s", command_text(order->reply, "id", ""));
     }
     return xml_print(xml);

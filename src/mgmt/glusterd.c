@@ -24,6 +24,7 @@
 #include "mgmt/placement/placement.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/quota/quota.h"
+#include "mgmt/recovery/writer.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/snapshots/snapshots.h"
 
@@ -291,6 +292,7 @@ static void config_changed(const struct config *before, const struct config *now
     services_follow(glusterd->services, served);
     snapshots_wake();
     placement_wake();
+    definitions_wake();
     watchers_tell(glusterd->watchers, before, now);
     events_config_changed(glusterd, before, now);
 }
@@ -393,6 +395,8 @@ static int daemon_start(struct daemon *daemon)
         ret = snapshots_start(glusterd);
     if (ret == 0)
         ret = placement_start(glusterd);
+    if (ret == 0)
+        ret = definitions_start(glusterd);
     if (ret == 0 && daemon->settings->options.metrics_port)
         ret = metrics_new(daemon->settings->options.metrics_port, glusterd_page, daemon,
                           &daemon->metrics);
@@ -454,6 +458,7 @@ static void daemon_stop(struct daemon *daemon)
     quota_watch_stop(daemon->quota_watch);
     placement_stop();
     snapshots_stop();
+    definitions_stop();
     console_close(glusterd);
     pool_close(glusterd->pool);
     events_close(glusterd);

@@ -10,6 +10,31 @@
 #define RENEWAL_KEY "mortar-login" /* "due", "next USER PASSWORD" or "former USER PASSWORD" */
 #define HANDLE_KEY "mortar-handle-key"
 
+void volume_login_clear(struct volume *volume)
+{
+    free(TAKE(volume->username));
+    free(TAKE(volume->password));
+    option_set_drop(&volume->others, RENEWAL_KEY);
+    option_set_drop(&volume->others, HANDLE_KEY);
+}
+
+static char *secret_make(void)
+{
+    gfid_t secret;
+    char text[UUID_TEXT_SIZE];
+
+    gfid_generate(&secret);
+    return strdup(gfid_format(&secret, text));
+}
+
+int volume_login_create(struct volume *volume)
+{
+    volume_login_clear(volume);
+    volume->username = secret_make();
+    volume->password = secret_make();
+    return volume->username && volume->password ? 0 : -ENOMEM;
+}
+
 const char *volume_handle_key(const struct volume *volume)
 {
     return option_set_get(&volume->others, HANDLE_KEY) ?: volume->password;

@@ -19,6 +19,10 @@ struct volume_login {
     char user[LOGIN_TEXT_SIZE], password[LOGIN_TEXT_SIZE];
 };
 
+/* Removes every secret of the login. */
+void volume_login_clear(struct volume *volume) nowait;
+/* Gives a volume that has no clients a new login. -ENOMEM. */
+must_check int volume_login_create(struct volume *volume) nowait;
 /* Starts a renewal, or starts it again. -ENOMEM. */
 must_check int volume_login_revoke(struct volume *volume) nowait;
 bool volume_login_is_renewing(const struct volume *volume) nowait;

@@ -8,13 +8,24 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import cluster
 import harness
 import placing
-from procedures import DATA, HELLO, LIMIT_S, prepare_disk
-from reader import ROOT, Reader
+from procedures import DATA, HELLO, LIMIT_S, lose_configuration, prepare_disk
+from reader import ROOT, Reader, blocks
+
+
+def recover(reader):
+    brick = placing.bricks(reader.pool[0], "data")[0]
+    lose_configuration(reader)
+    code = blocks("restoring.md", "Every server has lost it")
+    reader.run(code.replace("server1:/srv/disk1/brick", brick))
+    for number in 1, 2, 3:
+        reader.run(f"gluster pool add-disk server{number}:/srv/disk1")
+    reader.run("gluster pool manage data")
 
 
 def follow(test, reader):
     reader.follow("first-volume.md", "Prepare the disks", "Create the pool and the volume",
                   "Mount it", "Check")
+    recover(reader)
     prepare_disk(reader, "server4")
     reader.follow("growing.md", "Add a server or disk")
     test.equal(len(placing.bricks(reader.pool[0], "data")), 12, "bricks on four servers")
@@ -34,7 +45,7 @@ def main(test):
            for path in (str(ROOT), harness.build_dir(), test.fresh_dir("any"))):
         test.skip("the guide's /mnt and /srv would hide this test's own files")
         return
-    with test.step("create, grow, drain and repair", LIMIT_S):
+    with test.step("create, recover, grow, drain and repair", LIMIT_S):
         follow(test, Reader(test))
 
 

@@ -54,6 +54,21 @@ def replace_server_with_same_name(test, reader):
     test.equal(files_on(reader, "server2"), NAMES, "files on the new server")
 
 
+def lose_configuration(reader):
+    reader.run(f"umount {DATA}", "the client")
+    for server in reader.pool.servers[:3]:
+        server.kill()
+    for server in reader.pool.servers[:3]:
+        server.run(["find", server.work, "-mindepth", "1", "-delete"])
+        server.start()
+
+
+def recover_volume(test, reader):
+    lose_configuration(reader)
+    reader.follow("restoring.md", "Every server has lost it")
+    test.equal({(DATA / name).read_text().strip() for name in NAMES}, NAMES, "the recovered files")
+
+
 def grow_and_shrink(test, reader):
     prepare_disk(reader, "every server", "disk2")
     reader.follow("growing.md", "Add bricks and rebalance", "Check")
@@ -124,9 +139,9 @@ def main(test):
         test.skip("the guide's /mnt and /srv would hide this test's own files")
         return
     reader = Reader(test)
-    for procedure in (first_volume, replace_disk, replace_server_with_same_name, grow_and_shrink,
-                      back_up_and_restore, replace_server_with_other_name, snapshots,
-                      shadow_copies):
+    for procedure in (first_volume, replace_disk, replace_server_with_same_name, recover_volume,
+                      grow_and_shrink, back_up_and_restore, replace_server_with_other_name,
+                      snapshots, shadow_copies):
         with test.step(procedure.__name__, LIMIT_S):
             procedure(test, reader)
     test.run(["umount", str(DATA)])

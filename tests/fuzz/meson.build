@@ -19,6 +19,7 @@ fuzz_targets = {
     'dict': [rpc, core],
     'dict_legacy': [rpc, core],
     'distribute': [xlators],
+    'definition': [mgmt, graph, fop, rpc, core],
     'fop_args': [sample, graph, fop, rpc, core],
     'fop_reply': [sample, graph, fop, rpc, core],
     'handshake_request': [mgmt],

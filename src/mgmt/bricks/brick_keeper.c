@@ -18,6 +18,8 @@
 #include <stdlib.h>
 #include <sys/wait.h>
 
+#include "mgmt/recovery/writer.h"
+#include "mgmt/snapshots/served.h"
 #include "mgmt/store.h"
 
 extern void __lsan_ignore_object(const void *object) __attribute__((weak));
@@ -157,6 +159,8 @@ static int keeper_renew(struct keeper *keeper, const struct volume *volume, unsi
         return -ECANCELED;
     int ret = keeper_start(keeper, volume, index, error);
     start_slot_free(keeper);
+    if (ret == 0 && !volume_is_snapshot(volume))
+        definitions_renew(path);
     *ret_is_new = ret == 0;
     if (ret < 0 && ret != -EIO)
         return ret;

@@ -8,6 +8,7 @@
 #include "brick/contents.h"
 #include "brick/own_files.h"
 #include "brick/undo_dir.h"
+#include "mgmt/commands/undo.h"
 
 #define NEW_PATH FRAGMENT_PLACE_PATH ".new"
 
@@ -33,6 +34,17 @@ static int record_read(int root, char record[RECORD_SIZE], char place[FRAGMENT_P
     record[MAX(bytes, 0)] = '\0';
     snprintf(place, FRAGMENT_PLACE_SIZE, "%.*s", (int)strcspn(record, "\n"), record);
     return bytes == -ENOENT ? 0 : (int)MIN(bytes, 0);
+}
+
+int fragment_place_read_id(int root, char id[NAME_MAX + 1])
+{
+    char record[RECORD_SIZE], place[FRAGMENT_PLACE_SIZE], volume[UUID_TEXT_SIZE];
+    gfid_t recorded, label;
+
+    if (record_read(root, record, place) < 0 ||
+        sscanf(record, "%*[^\n] %36s %255s", volume, id) != 2 || gfid_parse(volume, &recorded) < 0)
+        return -ENODATA;
+    return brick_dir_label(root, &label) < 0 || gfid_equal(&label, &recorded) ? 0 : -ENODATA;
 }
 
 static int record_write(int root, const char *record)

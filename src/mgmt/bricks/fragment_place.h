@@ -3,6 +3,8 @@
  * brick of a dispersed volume records its place (docs/spec/mortar-disperse.md). */
 #pragma once
 
+#include <limits.h>
+
 #include "fop/keys.h"
 #include "mgmt/config.h"
 
@@ -15,6 +17,9 @@ enum {
 /* Such as "3 of 4+2". */
 const char *fragment_place_format(const struct volume *volume, unsigned index,
                                   char place[FRAGMENT_PLACE_SIZE]) nowait;
+
+/* The id under which the brick last started in its present volume. -ENODATA. Blocks. */
+must_check int fragment_place_read_id(int root, char id[NAME_MAX + 1]);
 
 /* These two block. root: the brick's directory. One without files fits any place. -EXDEV: it has
  * the files of another place, which is put into `found`. -ENODATA: it has files, and no record. */

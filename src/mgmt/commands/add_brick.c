@@ -7,6 +7,7 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/replica_standing.h"
+#include "mgmt/recovery/reuse.h"
 
 enum {
     START_LIMIT_S = 100
@@ -49,7 +50,7 @@ static int add_prepare(struct change *change)
     if (ret == 0)
         ret = brick_list_check_spread(change, volume, first);
     if (ret == 0)
-        ret = brick_list_prepare(change, volume, first);
+        ret = reuse_prepare(change, volume, first);
     return ret < 0 ? ret : standings_found_sets(change, volume, first);
 }
 

@@ -229,10 +229,8 @@ static int step_unused(struct making *making)
     return MIN(fd, 0);
 }
 
-/* What the brick's file says of its file system: its number, and the path below its mount point. */
-static int step_describe(struct making *making)
+int brick_dir_describe(int fd, struct brick *brick)
 {
-    struct brick *brick = making->brick;
     struct statvfs fs;
     struct stat own, above;
     AUTO_FREE char *real = path_resolve(brick->path);
@@ -240,9 +238,9 @@ static int step_describe(struct making *making)
 
     if (!parent || !root)
         return -ENOMEM;
-    int ret = env_fstatvfs(making->fd, &fs);
+    int ret = env_fstatvfs(fd, &fs);
     if (ret == 0)
-        ret = env_fstat(making->fd, &own);
+        ret = env_fstat(fd, &own);
     while (ret == 0 && path_rise(parent) && env_fstatat(AT_FDCWD, parent, &above, 0) == 0 &&
            above.st_dev == own.st_dev)
         strcpy(root, parent);
@@ -251,6 +249,11 @@ static int step_describe(struct making *making)
     brick->mount_dir = strdup(real[bytes] ? real + bytes : "/");
     brick->fsid = fs.f_fsid;
     return ret < 0 || brick->mount_dir ? ret : -ENOMEM;
+}
+
+static int step_describe(struct making *making)
+{
+    return brick_dir_describe(making->fd, making->brick);
 }
 
 static void make_job(void *arg)

@@ -17,3 +17,5 @@ must_check int brick_dir_check(struct change *change, const struct brick *brick,
 must_check int brick_dir_make_here(struct change *change, struct brick *brick, bool is_forced);
 must_check int brick_dir_check_here(struct change *change, const struct brick *brick,
                                     bool is_forced);
+/* Sets the brick's fsid and mount_dir from its open directory. Blocks. */
+must_check int brick_dir_describe(int fd, struct brick *brick);

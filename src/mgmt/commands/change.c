@@ -14,6 +14,7 @@
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/topology_change.h"
 #include "mgmt/pool/peers.h"
+#include "mgmt/recovery/writer.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/services/nfs_service.h"
 
@@ -34,6 +35,7 @@ void change_fini(struct change *change)
     brick_dirs_fini(&change->dirs);
     config_unref(change->next);
     json_decref(change->settled);
+    json_decref(change->notes);
     free(change->message);
 }
 
@@ -74,6 +76,18 @@ static int refuse_for_pool(struct change *change, int ret)
     return why ? refuse(change, "%s", json_string_value(why)) : ret;
 }
 
+void change_note(struct change *change, const char *format, ...)
+{
+    json_auto_t *earlier = change->notes;
+    va_list args;
+
+    va_start(args, format);
+    json_auto_t *line = json_vsprintf(format, args);
+    va_end(args);
+    change->notes = json_sprintf("%s%s%s", json_string_value(earlier) ?: "", earlier ? "\n" : "",
+                                 json_string_value(line) ?: "");
+}
+
 json_t *change_answer(struct change *change, int ret)
 {
     char id[UUID_TEXT_SIZE];
@@ -90,7 +104,8 @@ json_t *change_answer(struct change *change, int ret)
         return command_error(-1, ERROR_MANAGEMENT, "The configuration in %s cannot be changed: %s",
                              change->glusterd->paths.work_dir, strerror(-ret));
     hooks_after(change);
-    return json_pack("{s:i, s:s}", "ret", 0, "id", gfid_format(&change->id, id));
+    return json_pack("{s:i, s:s, s:O*}", "ret", 0, "id", gfid_format(&change->id, id), "notes",
+                     change->notes);
 }
 
 /* --- the change ------------------------------------------------------------------------------- */
@@ -111,6 +126,7 @@ int change_begin(struct change *change)
     config_unref(change->next);
     change->volume = NULL;
     change->attempt = gfid_null;
+    json_decref(TAKE(change->notes));
     change->next = config_copy(now);
     if (!change->next)
         return -ENOMEM;
@@ -171,6 +187,7 @@ json_t *change_settle_here(const json_t *request, void *arg)
 {
     (void)request;
     brick_pending_settle(arg);
+    definitions_flush();
     return command_ok();
 }
 
@@ -279,5 +296,7 @@ int change_run(struct change *change, change_fn *prepare)
     ret = change_retry(change, prepare, false);
     if (ret == 0 && has_peers(change->glusterd))
         change_settle(change);
+    else if (ret == 0)
+        definitions_flush();
     return ret;
 }

@@ -41,6 +41,7 @@ struct change {
     unsigned long_checks;   /* how many have paused */
     uint64_t checked_version; /* of the volume that has passed such a check; 0: none has */
     json_t *settled;        /* the servers' replies after the commit; NULL: there are no peers */
+    json_t *notes;          /* a text for the answer, if it succeeds; NULL: none */
     char *message;          /* why it is refused */
     int status, error;      /* of the answer: -1 and ERROR_MANAGEMENT unless told otherwise */
 };
@@ -70,6 +71,8 @@ command_fn change_settle_here;
 /* Notes the reason, and returns an error for prepare to return. */
 must_check int refuse(struct change *change, const char *format, ...) printf_like(2, 3) nowait;
 must_check int refuse_unknown_volume(struct change *change) nowait;
+/* For prepare: adds a line to the notes of a successful answer. */
+void change_note(struct change *change, const char *format, ...) printf_like(2, 3) nowait;
 /* What change_run came to, as an answer; scripts hear of a success. */
 json_t *change_answer(struct change *change, int ret);
 /* Adds a note to a successful answer for each server that has not got the change. `effect` is a

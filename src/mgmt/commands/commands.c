@@ -41,6 +41,7 @@ static json_t *conclude(struct glusterd *glusterd, const json_t *request, json_t
     }
 
 NOTED(volume_create)
+NOTED(volume_recover)
 NOTED(volume_start)
 NOTED(volume_stop)
 NOTED(volume_delete)
@@ -93,6 +94,7 @@ GUARDED(volume_reset_brick)
 
 const struct command glusterd_commands[] = {
     { "volume-create", volume_create_noted, 0 },
+    { "volume-recover", volume_recover_noted, 0 },
     { "volume-start", volume_start_noted, 0 },
     { "volume-stop", volume_stop_noted, 0 },
     { "volume-delete", volume_delete_noted, 0 },

@@ -6,6 +6,8 @@
 
 /* create.c */
 command_fn volume_create;
+/* recovery/recover.c */
+command_fn volume_recover;
 /* lifecycle.c */
 command_fn volume_start, volume_stop, volume_delete, volume_forget_here;
 /* info.c */

@@ -16,6 +16,8 @@
 #include "mgmt/commands/view.h"
 #include "mgmt/data/support.h"
 #include "mgmt/placement/placement.h"
+#include "mgmt/recovery/reuse.h"
+#include "mgmt/volume_login.h"
 #include "rpc/rdma.h"
 
 enum {
@@ -117,15 +119,6 @@ static int layout_take(struct change *change, struct volume *volume, size_t coun
 
 /* --- what it becomes -------------------------------------------------------------------------- */
 
-static char *secret_make(void)
-{
-    gfid_t secret;
-    char text[UUID_TEXT_SIZE];
-
-    gfid_generate(&secret);
-    return strdup(gfid_format(&secret, text));
-}
-
 static struct volume *volume_make(const struct change *change)
 {
     AUTO(volume) volume = volume_new(change->name);
@@ -134,11 +127,7 @@ static struct volume *volume_make(const struct change *change)
         return NULL;
     volume->id = change->id;
     volume->transport = (enum volume_transport)transport_of(change);
-    volume->username = secret_make();
-    volume->password = secret_make();
-    if (!volume->username || !volume->password)
-        return NULL;
-    return TAKE(volume);
+    return volume_login_create(volume) < 0 ? NULL : TAKE(volume);
 }
 
 /* Bricks listen to one family, and clients look for them in it: IPv4, unless the host has none
@@ -170,7 +159,7 @@ static int volume_fill(struct change *change, struct volume *volume, const json_
     if (ret == 0)
         ret = brick_list_check_spread(change, volume, 0);
     if (ret == 0)
-        ret = brick_list_prepare(change, volume, 0);
+        ret = reuse_prepare(change, volume, 0);
     return ret < 0 ? ret : standings_found_sets(change, volume, 0);
 }
 

@@ -21,6 +21,7 @@
 #include "mgmt/maintenance/maintenance.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/quota/quota.h"
+#include "mgmt/recovery/brick_record.h"
 #include "mgmt/snapshots/snapshots.h"
 
 const struct command server_commands[] = {
@@ -28,6 +29,7 @@ const struct command server_commands[] = {
     { "brick-cancel", brick_cancel_here, COMMAND_READS },
     { "brick-detail", brick_detail_here, COMMAND_READS },
     { "brick-prepare", brick_prepare_here, 0 },
+    { "brick-record", brick_record_here, COMMAND_READS },
     { "bricks-state", bricks_state_here, COMMAND_READS },
     { "bricks-wait", bricks_wait_here, 0 },
     { "change-settle", change_settle_here, 0 },

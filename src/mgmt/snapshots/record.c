@@ -261,6 +261,16 @@ int snapshot_drop(struct config *next, const struct snapshot *record)
     return 0;
 }
 
+void snapshots_drop_unfinished(struct volume *volume)
+{
+    AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_ANY);
+    char key[KEY_SIZE];
+
+    for_each_snapshot(record, records)
+        if (!snapshot_is(record, SNAPSHOT_READY))
+            option_set_drop(&volume->others, key_of(record->id, key));
+}
+
 int snapshots_edit_entries(struct config *next, entry_edit_fn *edit, const void *arg)
 {
     AUTO(snapshot) records = snapshots_all(next, SNAPSHOT_ANY);

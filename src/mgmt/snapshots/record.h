@@ -150,6 +150,8 @@ struct snapshot *snapshot_get(const struct config *config, const char *id) nowai
 /* These replace the record's volume in `next` by a changed copy. -E2BIG: too many bricks. */
 must_check int snapshot_put(struct config *next, const struct snapshot *record) nowait;
 must_check int snapshot_drop(struct config *next, const struct snapshot *record) nowait;
+/* Keeps only the records of snapshots that are ready. */
+void snapshots_drop_unfinished(struct volume *volume) nowait;
 /* Edits each entry of each record, also those that a repair is replacing. */
 typedef void entry_edit_fn(struct snapshot_entry *entry, const void *arg);
 must_check int snapshots_edit_entries(struct config *next, entry_edit_fn *edit, const void *arg)
