@@ -141,8 +141,7 @@ int standing_check_place(int root, const char *brick_id)
     if (ret == 0)
         return strncmp(found, brick_id, sizeof(found) - 1) == 0 ? 0 : -EXDEV;
     /* A full or read-only disk must still start. */
-    if (ret == -ENOENT && folders_make(root) == 0 &&
-        env_symlinkat(brick_id, root, PLACE_PATH) == 0)
+    if (ret == -ENOENT && folders_make(root) == 0 && env_symlinkat(brick_id, root, PLACE_PATH) == 0)
         (void)!folder_sync(root, BRICK_OWN_DIR);
     return 0;
 }

@@ -98,8 +98,8 @@ def fragments_stay_in_their_set(_test, pool):
 
 
 def unrelated_and_unfilled_bricks_are_no_replicas(_test, pool):
-    bricks = pool.make("v", "distribute 2", files("v")) + pool.make("w", "replica 3", files("w"),
-                                                                     NO_HEAL)
+    bricks = pool.make("v", "distribute 2", files("v"))
+    bricks += pool.make("w", "replica 3", files("w"), NO_HEAL)
     pool.run(f"volume reset-brick w {bricks[4].name} start")
     pool.run(f"volume reset-brick w {bricks[4].name} {bricks[4].name} commit force")
     pool.delete("v")

@@ -67,7 +67,7 @@ class Pool(cluster.Cluster):
     def check(self, name, contents):
         with self.mounted(name) as root:
             self.test.equal([file for file, data in contents.items()
-                             if healing.read(f"{root}/{file}") != data], [], f"wrong files in {name}")
+                             if healing.read(f"{root}/{file}") != data], [], "wrong files")
 
     def await_healed(self, bricks):
         self.test.await_true(lambda: not any(map(healing.unfinished, bricks)), "the heal ends")

@@ -64,7 +64,8 @@ def disks_move_to_other_servers(test, pool):
     moved = {"s1": "s3", "s2": pool[0].address, "s3": "s2"}
     for name, bricks in volumes.items():
         expected = [moved[old[:2]] + old[2:] for old in names(bricks)]
-        test.equal(json.loads(pool.run(f"--json volume recover {expected[1]}"))["name"], name, "name")
+        reply = json.loads(pool.run(f"--json volume recover {expected[1]}"))
+        test.equal(reply["name"], name, "the name")
         test.equal(pool.brick_names(name), expected, "the bricks")
         pool.run(f"volume start {name}")
         pool.check(name, files(name))
@@ -95,11 +96,12 @@ def a_missing_brick_needs_force(test, pool):
     shutil.rmtree(volumes["r"][2].dir)
     for name, bricks in volumes.items():
         pool.refuses(f"volume recover {bricks[0].name}", bricks[2].name, "was not found")
-        test.check(bricks[2].name + " is missing" in recover(pool, bricks[0], force="force"), "note")
+        said = recover(pool, bricks[0], force="force")
+        test.check(bricks[2].name + " is missing" in said, "the warning")
         pool.check(name, files(name))
         spare = Brick(pool[0], name + "-spare")
         pool.run(f"volume replace-brick {name} {bricks[2].name} {spare.name} commit force")
-        test.await_true(lambda new=spare: set(os.listdir(new.dir)) >= set(files("")), "it is filled")
+        test.await_true(lambda new=spare: set(os.listdir(new.dir)) >= set(files("")), "filled")
         if name == "r":
             pool.run("peer detach s3")  # for the next volume, the whole server is missing
 
@@ -157,7 +159,7 @@ def bricks_without_a_definition_get_one(test, pool):
         os.unlink(brick.dir + DEFINITION)
     pool[0].start()
     test.await_true(lambda: all(os.path.exists(brick.dir + DEFINITION)
-                                for brick in (running[0], stopped[0])), "glusterd's start stores it")
+                                for brick in (running[0], stopped[0])), "glusterd stores it")
     pool.lose_configuration()
     write(running[1].dir + DEFINITION, b'{"format":1,"bri')
     os.removexattr(running[2].dir, "trusted.glusterfs.volume-id")

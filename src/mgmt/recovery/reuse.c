@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The newest definition on the bricks says what each of them was. Bricks of GlusterFS and of earlier
- * releases have none, and are judged by their ids, hash ranges and pending heals. */
+/* The newest definition on the bricks says what each of them was. Bricks of GlusterFS and of
+ * earlier releases have none, and are judged by their ids, hash ranges and pending heals. */
 #include "mgmt/recovery/reuse.h"
 
 #include <errno.h>
@@ -201,7 +201,8 @@ static const char *replica_fault(const struct reuse *reuse, unsigned index, unsi
     if (other > index && is_out_of_order(brick, replica))
         return "is in the wrong order: it did not come before";
     if (would_misdirect_heal(reuse, index, other))
-        return "has another place or volume name in the pending heals of";
+        return other == index ? "has pending heals for another order of bricks or volume name"
+                              : "has another place or volume name in the pending heals of";
     if (command_truth(brick->record, "incomplete") && !command_truth(replica->record, "incomplete"))
         return "had yet to be filled from";
     if (!is_arbiter(reuse->volume, index) && seems_arbiter(brick, replica))
@@ -237,7 +238,7 @@ static int layout_check(const struct reuse *reuse)
         for (unsigned j = 0; reuse->bricks[i].has_data && j < volume->brick_count; j++) {
             const char *fault = pair_fault(reuse, i, j);
             if (fault)
-                return reuse_refuse(reuse, i, fault, &volume->bricks[j]);
+                return reuse_refuse(reuse, i, fault, j == i ? NULL : &volume->bricks[j]);
         }
     return 0;
 }
