@@ -65,6 +65,12 @@ int brick_list_check_spread(struct change *change, const struct volume *volume, 
 
 int brick_list_prepare(struct change *change, struct volume *volume, unsigned first)
 {
+    return brick_list_prepare_with(change, volume, first, NULL, NULL);
+}
+
+int brick_list_prepare_with(struct change *change, struct volume *volume, unsigned first,
+                            brick_inspect_fn *inspect, void *arg)
+{
     bool is_forced = command_truth(change->request, "force");
     unsigned count = volume->brick_count, sets = count / volume_set_size(volume);
     char error[STORE_ERROR_SIZE];
@@ -75,6 +81,8 @@ int brick_list_prepare(struct change *change, struct volume *volume, unsigned fi
     if (sets > SUBVOLUMES_MAX)
         return refuse(change, "A volume can have at most %d subvolumes", SUBVOLUMES_MAX);
     for (unsigned i = first; i < count && ret == 0; i++) {
+        if (inspect)
+            inspect(change, &volume->bricks[i], arg);
         volume->brick_count = i; /* a brick must not collide with itself */
         ret = brick_dir_make(change, &volume->bricks[i], is_forced);
         /* A brick beyond the last whole set replaces another, and must be empty. */

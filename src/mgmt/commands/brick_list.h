@@ -21,6 +21,10 @@ must_check int brick_list_check_spread(struct change *change, const struct volum
 /* Creates and marks the directories of the bricks from `first` on. The volume must be in
  * change->next, so that each brick is checked against the ones before it. */
 must_check int brick_list_prepare(struct change *change, struct volume *volume, unsigned first);
+/* The same, but calls `inspect` before it touches each directory. */
+typedef void brick_inspect_fn(struct change *change, const struct brick *brick, void *arg);
+must_check int brick_list_prepare_with(struct change *change, struct volume *volume, unsigned first,
+                                       brick_inspect_fn *inspect, void *arg);
 /* Records the thin arbiter, which runs outside the pool. */
 must_check int brick_list_set_thin_arbiter(struct change *change, struct volume *volume,
                                            const char *name);

@@ -334,28 +334,31 @@ static int reuse_check(struct change *change, struct volume *volume, const json_
     return ret;
 }
 
+static void record_append(struct change *change, const struct brick *brick, void *records)
+{
+    json_array_append_new(records, record_fetch(change->glusterd, &brick->node, brick->path,
+                                                RECORD_CONTENTS));
+}
+
 /* The records are read before the directories get the volume's id. They are judged afterwards, so
  * that the refusals which scripts know come first. */
 int reuse_prepare(struct change *change, struct volume *volume, unsigned first)
 {
     json_auto_t *records = json_array();
-    const char *failure = NULL;
     bool has_file_data = false;
 
-    for (unsigned i = 0; i < volume->brick_count && !failure; i++) {
-        const struct brick *brick = &volume->bricks[i];
-        json_t *record = i < first ? json_object()
-                                   : record_fetch(change->glusterd, &brick->node, brick->path,
-                                                  RECORD_CONTENTS);
-        if (json_array_append_new(records, record) < 0)
-            return -ENOMEM;
+    for (unsigned i = 0; i < first; i++)
+        json_array_append_new(records, json_null());
+    const int ret = brick_list_prepare_with(change, volume, first, record_append, records);
+    if (ret < 0 || json_array_size(records) != volume->brick_count)
+        return ret ?: -ENOMEM;
+    for (unsigned i = first; i < volume->brick_count; i++) {
+        const json_t *record = json_array_get(records, i);
+        /* A server of an earlier release cannot tell. */
         if (field_number(record, "ret") < 0 && field_number(record, "errno") != EOPNOTSUPP)
-            failure = field_text(record, "message"); /* not just a server of an earlier release */
+            return refuse(change, "%s", field_text(record, "message"));
         has_file_data |= field_number(record, "filled-files") > 0;
     }
-    const int ret = brick_list_prepare(change, volume, first);
-    if (ret < 0 || failure)
-        return ret ?: refuse(change, "%s", failure);
     /* Bricks that remove-brick has drained keep their directories, and fit anywhere. */
     return first == 0 || has_file_data ? reuse_check(change, volume, records, first > 0) : 0;
 }
