@@ -43,3 +43,7 @@ static inline bool is_parking_name(const char *name)
 /* Virtual xattrs that concern one replica set. For a directory, every set must be asked. */
 #define SPLIT_BRAIN_PREFIX "replica.split-brain-"
 #define NO_SPLIT_BRAIN_TEXT "The file is not under data or metadata split-brain"
+
+/* For graph_ask: the "index" of the subvolume to which a "name" in the directory with the gfid
+ * "parent" hashes. It uses the cached layout, so it is only a hint. */
+#define HASHED_SUBVOLUME_REQUEST "hashed-subvolume"

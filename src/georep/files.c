@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "georep/files.h"
 
+#include <fcntl.h>
+#include <jansson.h>
+
 #include "core/sync.h"
+#include "fop/cluster_keys.h"
 #include "fop/standing.h"
 #include "fop/topology_wire.h"
 #include "graph/gate.h"
@@ -12,6 +16,31 @@ struct fd *geo_file_of(struct graph *graph, const gfid_t *gfid)
     AUTO(inode) inode = inode_get(graph->inodes, gfid);
 
     return inode ? fd_anonymous(inode) : NULL;
+}
+
+int geo_file_open(struct graph *graph, const gfid_t *gfid, struct fd **ret_fd)
+{
+    AUTO(inode) inode = inode_get(graph->inodes, gfid);
+    AUTO(fd) fd = inode ? fd_new(inode, O_RDONLY, PID_GSYNCD) : NULL;
+    const struct open_args in = { .inode = inode, .fd = fd, .flags = O_RDONLY };
+    const int ret = fd ? tree_call(graph, FOP_OPEN, &in, NULL) : -ENOMEM;
+
+    if (ret >= 0)
+        *ret_fd = TAKE(fd);
+    return MIN(ret, 0);
+}
+
+int geo_hashed_set(struct graph *graph, const struct tree_entry *entry)
+{
+    char parent[UUID_TEXT_SIZE];
+    json_auto_t *answer = json_object();
+    json_auto_t *request = json_pack("{s:s, s:o}", "parent", gfid_format(&entry->parent, parent),
+                                     "name", json_string_nocheck(entry->name));
+
+    graph_enter(graph);
+    const int ret = graph_ask(graph, HASHED_SUBVOLUME_REQUEST, request, answer);
+    graph_leave(graph);
+    return ret ?: (int)json_integer_value(json_object_get(answer, "index"));
 }
 
 int geo_file_read(struct fd *fd, struct graph *graph, uint64_t offset, void *data, uint32_t bytes)

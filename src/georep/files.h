@@ -7,6 +7,10 @@
 
 /* An anonymous descriptor. NULL: no memory. */
 struct fd *geo_file_of(struct graph *graph, const gfid_t *gfid);
+/* Opens it for reading, so that it stays readable after its last name is removed. */
+must_check int geo_file_open(struct graph *graph, const gfid_t *gfid, struct fd **ret_fd);
+/* The index of the set on which a file with that name would probably be created, or -errno. */
+int geo_hashed_set(struct graph *graph, const struct tree_entry *entry);
 /* Returns the number of bytes, which is smaller only at the end of the file. */
 must_check int geo_file_read(struct fd *fd, struct graph *graph, uint64_t offset, void *data,
                              uint32_t bytes);

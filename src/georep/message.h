@@ -54,6 +54,7 @@ enum geo_flags {
     GEO_HAS_NO_UNSENT = 65536, /* likewise: there are none, or they have been given up */
     GEO_FINDS_DATA =
         131072, /* SUMS and its reply: only the offset of the first 128 KiB with data */
+    GEO_ONLY_STAGES = 262144, /* PLACE: add no name, but create a missing inode in staging */
 };
 
 struct geo_message {

@@ -23,6 +23,8 @@ static void round_clear(struct sync *sync)
     map_clear(&sync->work, work_fini);
     map_clear(&sync->walk, NULL);
     map_clear(&sync->doomed, NULL);
+    map_clear(&sync->copied, NULL);
+    map_clear(&sync->vanished, NULL);
     json_decref(TAKE(sync->first.position));
     if (sync->phase != SYNC_BACKLOG || sync->removals.count > BACKLOG_REMOVALS_MAX)
         removals_clear(&sync->removals);
@@ -60,13 +62,9 @@ void inodes_run(struct sync *sync)
     jobs_finish(&jobs);
 }
 
-/* Names first, because they change the times of directories. Any step can make work for another. */
-static void round_run(struct sync *sync)
+/* Any step can make work for another. */
+static void work_finish(struct sync *sync)
 {
-    if (tree_is_sharded(sync->graph))
-        blocks_resolve(sync);
-    names_run(sync);
-    walk_run(sync);
     for (unsigned pass = 0; !sync->error && (sync->has_staged || sync->work.count > 0); pass++) {
         if (sync->has_staged)
             sync->error = staging_clear(sync) ?: sync->error;
@@ -74,6 +72,23 @@ static void round_run(struct sync *sync)
         if (pass == TREE_DEPTH_MAX)
             sync->error = -ELOOP;
     }
+}
+
+/* Names first, because they change the times of directories. Removals last. */
+static void round_run(struct sync *sync, const struct feed *feed)
+{
+    if (tree_is_sharded(sync->graph))
+        blocks_resolve(sync);
+    sync->defers_removals = true;
+    names_run(sync);
+    walk_run(sync);
+    inodes_run(sync);
+    sync->defers_removals = false;
+    work_finish(sync);
+    sync->has_postponed = !deferred_run(sync, feed);
+    work_finish(sync);
+    if (sync->has_postponed && !sync->error)
+        sync->phase = SYNC_BACKLOG;
 }
 
 /* Too few bricks of a set answer to know that they have its latest changes. */
@@ -147,7 +162,7 @@ static int round_commit(struct sync *sync, const struct feed *feed, int64_t bega
 {
     const bool is_complete = feed_judge(feed, sync->why) == FEED_COMPLETE && !feed_has_more(feed);
     const bool is_catching_up = sync->has_walked || (sync->is_catching_up && !is_complete);
-    const bool is_synced = is_complete && !is_catching_up;
+    const bool is_synced = is_complete && !is_catching_up && !sync->has_postponed;
     const bool is_clean = is_synced && sync->failures.count == 0;
     const int64_t clean_s = is_clean ? began_s : sync->clean_s;
     json_auto_t *position = json_incref(sync->first.position) ?: feed_position(feed);
@@ -170,6 +185,9 @@ static int round_commit(struct sync *sync, const struct feed *feed, int64_t bega
     sync->is_catching_up = is_catching_up;
     sync->clean_s = clean_s;
     sync->synced_s = is_synced ? began_s : sync->synced_s;
+    if (sync->has_postponed)
+        return 0;
+    map_clear(&sync->deferred, NULL);
     return saves;
 }
 
@@ -197,7 +215,7 @@ int sync_round(struct sync *sync)
     if (ret == 0 && !sync->removals.position)
         sync->removals.position = feed_position(feed);
     if (ret == 0)
-        round_run(sync);
+        round_run(sync, feed);
     ret = ret ?: sync->error ?: round_commit(sync, feed, began_s);
     round_clear(sync);
     if (ret >= 0)
@@ -265,7 +283,8 @@ void sync_init(struct sync *sync, const json_t *saved)
     sync->failures = map_of(sizeof(struct failure));
     sync->names = map_of(sizeof(unsigned));
     sync->work = map_of(sizeof(struct work));
-    sync->busy = sync->walk = sync->doomed = map_of(0);
+    sync->busy = sync->walk = sync->doomed = sync->copied = sync->vanished = map_of(0);
+    sync->deferred = map_of(sizeof(gfid_t));
     pthread_mutex_init(&sync->busy_mutex, NULL);
     fcond_init(&sync->idle);
     fmutex_init(&sync->removals.reading);
@@ -280,6 +299,7 @@ void sync_fini(struct sync *sync)
     json_decref(TAKE(sync->bookmark));
     map_clear(&sync->failures, NULL);
     map_clear(&sync->busy, NULL);
+    map_clear(&sync->deferred, NULL);
     removals_clear(&sync->removals);
     fmutex_fini(&sync->removals.reading);
     pthread_mutex_destroy(&sync->busy_mutex);

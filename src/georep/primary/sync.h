@@ -5,7 +5,8 @@
  * is on the primary now. Whatever changes meanwhile is recorded for a later round. Without a usable
  * position it compares all names instead. The position moves only after the secondary has synced.
  * Promises: an inode is destroyed only after the primary has said that it does not exist, and a
- *           journal has recorded its removal or the administrator has agreed. */
+ *           journal has recorded its removal or the administrator has agreed. That happens after
+ *           the round's data has arrived. A file gets a name only when it is complete. */
 #pragma once
 
 #include <jansson.h>
@@ -111,20 +112,25 @@ struct sync {
     uint64_t bookmarked_ns; /* when the bookmark was made or loaded */
     bool must_commit;       /* also an idle round has the secondary confirm what it has */
     uint64_t compared_ns;   /* when the last comparison ended */
-    bool keeps_parked;      /* the staging directory has what self-heal has set aside */
+    bool keeps_parked;      /* the staging directory has what must wait for a later round */
     struct removals removals;
+    struct map deferred;    /* struct tree_entry: the gfid that is to lose this name */
+    unsigned postponements; /* of those, in a row, because files have vanished */
 
     /* Of a round. */
     struct first_crawl first;
-    struct map names;  /* struct tree_entry: enum name_flags */
-    struct map work;   /* gfid: struct work */
-    struct map busy;   /* gfids that a job is copying */
-    struct map walk;   /* directories to be compared */
-    struct map doomed; /* names that go after all others have been placed */
+    struct map names;    /* struct tree_entry: enum name_flags */
+    struct map work;     /* gfid: struct work */
+    struct map busy;     /* gfids that a job is copying, and names that one is delivering */
+    struct map copied;   /* gfids whose data it has changed; only in SYNC_CURRENT */
+    struct map vanished; /* gfids that were deleted before their data was sent */
+    struct map walk;     /* directories to be compared */
+    struct map doomed;   /* names that go after all others have been placed */
     pthread_mutex_t busy_mutex;
     struct fcond idle;
     struct budget jobs, bytes;
     bool has_staged, has_walked, has_worked, needs_comparison, may_delete_unrecorded;
+    bool defers_removals, has_postponed;
     bool lacks_records; /* it does not know what has changed, so blocks may be missing unnoticed */
     bool may_be_ahead;  /* the secondary may have changes that a rollback has undone */
     enum gap gap;
@@ -147,16 +153,18 @@ must_check int sync_round(struct sync *sync);
 /* What is known to be due for an inode. */
 struct work {
     struct extents extents;
-    bool is_due;      /* false: there was no entry */
-    bool is_doubtful; /* compare all its data */
+    const struct tree_entry *new_name; /* that the file gets afterwards; or NULL */
+    bool is_due;                       /* false: there was no entry */
+    bool is_doubtful;                  /* compare all its data */
 };
 
 enum name_flags {
     NAME_IS_COMPARED = 1, /* nothing is known about its inode and what is below it */
     NAME_IS_DOUBTFUL = 2, /* compare all its data */
     NAME_ONLY_REMOVES = 4,
-    NAME_IS_DOOMED = 8,  /* no other job runs, and what was below it has been dealt with */
-    NAME_IS_HEALED = 16, /* its inode may have been parked while changes below it were read */
+    NAME_IS_DOOMED = 8,      /* no other job runs, and what was below it has been dealt with */
+    NAME_IS_HEALED = 16,     /* its inode may have been parked while changes below it were read */
+    NAME_IS_IN_THE_WAY = 32, /* its removal is not deferred */
 };
 
 /* sync.c */
@@ -183,6 +191,8 @@ void sync_failures_name(struct sync *sync);
 void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int ret) nowait;
 /* Whether that inode is listed as a failure, or may not have fitted on the list. */
 bool has_failed(const struct sync *sync, const gfid_t *gfid) nowait;
+/* Whether that name has failed, and is not tried (again) in this round. */
+bool awaits_retry(const struct sync *sync, const struct tree_entry *entry) nowait;
 /* The inode's attributes are to be copied before the round ends. */
 struct work *sync_touch(struct sync *sync, const gfid_t *gfid) nowait;
 /* Takes the inode's entry out of sync->work. */
@@ -213,6 +223,13 @@ must_check int journals_confirm(struct sync *sync);
 /* The same for a block of a sharded file. */
 must_check int block_removal_check(struct sync *sync, const gfid_t *file, uint64_t number);
 
+/* sync_deferred.c */
+/* false: the name is to be removed at once. */
+bool removal_defer(struct sync *sync, const struct tree_entry *entry, const gfid_t *gfid) nowait;
+void vanished_note(struct sync *sync, const gfid_t *gfid) nowait;
+/* After the round's data: removes the deferred names. false: they wait for the next round. */
+bool deferred_run(struct sync *sync, const struct feed *feed);
+
 /* sync_failback.c */
 /* These hold deletes if the secondary's file may have changes that it never sent. */
 must_check int failback_check_delete(struct sync *sync, const gfid_t *gfid);
@@ -233,19 +250,24 @@ json_t *sync_failures_save(const struct sync *sync);
 void sync_failures_load(struct sync *sync, const json_t *saved);
 
 /* sync_names.c */
+/* 1: its removal is deferred. */
 must_check int name_sync(struct sync *sync, const struct tree_entry *entry, unsigned flags);
 /* Gives an inode that the primary has its names on the secondary. -ENOENT: it is gone.
- * is_claimed: the caller is copying it, so a file whose name is taken waits in staging. */
-must_check int names_place(struct sync *sync, const struct iatt *stat, bool is_claimed);
+ * -EALREADY: they have failed, and wait for their retry. */
+must_check int names_place(struct sync *sync, const struct iatt *stat);
 must_check int staging_clear(struct sync *sync);
 /* Calls fn for each name in a directory of the secondary. */
 typedef void secondary_name_fn(void *arg, const char *name);
 must_check int secondary_list(struct sync *sync, const gfid_t *dir, secondary_name_fn *fn,
                               void *arg);
 
-/* sync_data.c. remote: the secondary's reply about the inode, or NULL. */
+/* sync_data.c. remote: the secondary's reply about the inode, or NULL. -ESTALE, only with a
+ * new_name: the primary's file is gone, and the secondary's may be incomplete. */
 must_check int inode_sync(struct sync *sync, const gfid_t *gfid, const struct work *work,
                           const struct geo_message *remote);
+/* One job at a time for a key of sync->busy, a name before an inode. Returns whether it waited. */
+bool sync_claim(struct sync *sync, const void *key, size_t bytes);
+void sync_release(struct sync *sync, const void *key, size_t bytes);
 /* 1: the secondary's file, which has the same size, has other data. Changes nothing. */
 must_check int file_differs(struct sync *sync, const struct iatt *stat);
 /* From the primary, or into a translator's own directory. Not a reason to delete it. */

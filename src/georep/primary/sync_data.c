@@ -9,14 +9,16 @@ enum {
     CHUNKS_AT_ONCE = 8,
     SENT_BLIND_MAX = 256 << 10, /* a longer range is compared first */
     SECTOR_BYTES = 512,
+    NEED_CHECK_BYTES = 16 << 20,
 };
 
 struct copy {
     struct sync *sync;
     struct fd *fd;
     struct iatt stat;
-    uint64_t remote_size; /* beyond it the secondary has nothing that counts */
-    uint64_t end;         /* of the file, as reads have found it */
+    const struct tree_entry *new_name; /* as in struct work */
+    uint64_t remote_size;              /* beyond it the secondary has nothing that counts */
+    uint64_t end;                      /* of the file, as reads have found it */
     struct fgroup chunks;
     bool has_written, is_sharded;
     bool is_guarded; /* its zeros may be lost blocks, of which the secondary has the only copies */
@@ -158,6 +160,17 @@ static int chunk_copy(const struct chunk *chunk)
     return ret;
 }
 
+/* A file that has been replaced is finished all the same, because its successors may be just as
+ * short-lived. One that has been deleted is not. */
+static bool is_needless(const struct copy *copy)
+{
+    const struct tree_entry *entry = copy->new_name;
+    struct iatt stat;
+
+    return entry && tree_lookup(copy->sync->graph, &entry->parent, entry->name, &stat) == -ENOENT &&
+           inode_is_gone(copy->sync, &copy->stat.gfid);
+}
+
 static void chunk_run(void *arg)
 {
     AUTO_FREE struct chunk *chunk = arg;
@@ -183,6 +196,8 @@ static void data_copy(struct copy *copy, uint64_t offset, uint64_t end, bool com
             fgroup_start(&copy->chunks, "chunk", chunk_run, chunk) < 0)
             chunk_run(chunk);
         offset += bytes;
+        if (offset % NEED_CHECK_BYTES == 0 && is_needless(copy))
+            copy->error = copy->error ?: -ESTALE;
     }
 }
 
@@ -253,6 +268,18 @@ static int size_check(const struct copy *copy, const struct extents *written)
     return MIN(ret, 0);
 }
 
+/* Whether the file may have writes whose records have not been read yet. Size and mtime do not show
+ * those if they were copied after them, in this round or in one of the same backlog. */
+static bool may_lag(const struct copy *copy, const struct iatt *remote)
+{
+    const struct sync *sync = copy->sync;
+    const struct iatt *stat = &copy->stat;
+
+    return stat->size != remote->size || iatt_time_compare(stat->mtime, remote->mtime) != 0 ||
+           sync->phase != SYNC_CURRENT || has_failed(sync, &stat->gfid) ||
+           map_get(&sync->copied, &stat->gfid, sizeof(gfid_t));
+}
+
 /* Chunks arrive in any order, so a file that grows by several is marked until it is complete. */
 static int file_copy(struct copy *copy, const struct work *work, const struct geo_message *remote)
 {
@@ -263,7 +290,12 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
     copy->error = size_check(copy, &work->extents);
     if (copy->error < 0)
         return copy->error;
-    bool is_doubtful = work->is_doubtful || (remote->flags & GEO_IS_PARTIAL);
+    const bool lags = may_lag(copy, &remote->stat);
+    if (lags && copy->sync->phase == SYNC_CURRENT &&
+        !map_put(&copy->sync->copied, &copy->stat.gfid, sizeof(gfid_t)))
+        return -ENOMEM;
+    bool is_doubtful = work->is_doubtful || (remote->flags & GEO_IS_PARTIAL) ||
+                       (work->new_name && lags);
     const int guards = image_judge(copy->sync, &copy->stat, copy->remote_size, &is_doubtful);
     if (guards < 0)
         return guards;
@@ -325,29 +357,29 @@ static int attributes_copy(struct copy *copy)
 
 /* --- one job for an inode at a time ----------------------------------------------------------- */
 
-/* Returns whether another job has had it meanwhile. */
-static bool inode_claim(struct sync *sync, const gfid_t *gfid)
+bool sync_claim(struct sync *sync, const void *key, size_t bytes)
 {
     HOLD(&sync->busy_mutex);
     bool has_waited = false;
 
-    for (; map_get(&sync->busy, gfid, sizeof(*gfid)); has_waited = true)
-        fcond_wait(&sync->idle, &sync->busy_mutex, "another job on the inode");
-    if (!map_put(&sync->busy, gfid, sizeof(*gfid)))
+    for (; map_get(&sync->busy, key, bytes); has_waited = true)
+        fcond_wait(&sync->idle, &sync->busy_mutex, "another job on the inode or name");
+    if (!map_put(&sync->busy, key, bytes))
         sync->error = -ENOMEM;
     return has_waited;
 }
 
-static void inode_release(struct sync *sync, const gfid_t *gfid)
+void sync_release(struct sync *sync, const void *key, size_t bytes)
 {
     HOLD(&sync->busy_mutex);
-    void *claim = map_get(&sync->busy, gfid, sizeof(*gfid));
+    void *claim = map_get(&sync->busy, key, bytes);
 
     if (claim)
         map_remove(&sync->busy, claim);
     fcond_wake_all(&sync->idle);
 }
 
+/* 1: the secondary lacks that regular file. */
 static int remote_stat(struct sync *sync, const struct iatt *stat, struct geo_message *remote)
 {
     const struct geo_message request = { .stat.gfid = stat->gfid };
@@ -355,9 +387,12 @@ static int remote_stat(struct sync *sync, const struct iatt *stat, struct geo_me
 
     if (ret != -ENOENT)
         return ret;
-    return names_place(sync, stat, true) ?: link_call(sync->link, GEO_STAT, &request, remote);
+    if (S_ISREG(stat->mode))
+        return 1;
+    return names_place(sync, stat) ?: link_call(sync->link, GEO_STAT, &request, remote);
 }
 
+/* 1: as from remote_stat. */
 static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work *work,
                         const struct geo_message *remote)
 {
@@ -367,14 +402,20 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
 
     if (ret == 0 && (copy->stat.flags & IATT_DISPUTED)) /* its size is that of any one copy */
         return -EIO;
+    if (ret == 0 && work->new_name)
+        ret = geo_file_open(sync->graph, gfid, &copy->fd);
+    else if (ret == 0 && !(copy->fd = geo_file_of(sync->graph, gfid)))
+        ret = -ENOMEM;
     if (ret == 0 && !remote)
         ret = remote_stat(sync, &copy->stat, &asked);
+    if (ret != 0)
+        return ret;
     remote = remote ?: &asked;
     /* Records do not show what a change does to lost blocks, so that is left to the retry. */
-    if (ret == 0 && sync->holds_deletes && !work->is_doubtful && has_failed(sync, gfid) &&
+    if (sync->holds_deletes && !work->is_doubtful && !work->new_name && has_failed(sync, gfid) &&
         may_have_blocks(sync, &copy->stat, remote->stat.size))
         return 0;
-    if (ret == 0 && S_ISREG(copy->stat.mode) && remote->stat.size > 0)
+    if (S_ISREG(copy->stat.mode) && remote->stat.size > 0)
         ret = failback_check_write(sync, &copy->stat);
     if (ret == 0 && S_ISREG(copy->stat.mode))
         ret = file_copy(copy, work, remote);
@@ -414,14 +455,23 @@ bool inode_is_gone(struct sync *sync, const gfid_t *gfid)
 int inode_sync(struct sync *sync, const gfid_t *gfid, const struct work *work,
                const struct geo_message *remote)
 {
-    AUTO(fd) fd = geo_file_of(sync->graph, gfid);
-    struct copy copy = { .sync = sync, .fd = fd };
+    struct copy copy = { .sync = sync, .new_name = work->new_name };
 
-    if (!fd)
-        return -ENOMEM;
     sync->has_worked = true;
-    const bool has_waited = inode_claim(sync, gfid);
+    const bool has_waited = sync_claim(sync, gfid, sizeof(*gfid));
     int ret = claimed_sync(&copy, gfid, work, has_waited ? NULL : remote);
-    inode_release(sync, gfid);
-    return ret != -ENOENT && ret != -ESTALE ? ret : inode_is_gone(sync, gfid) ? 0 : -EAGAIN;
+    if (copy.fd)
+        fd_unref(copy.fd);
+    sync_release(sync, gfid, sizeof(*gfid));
+    if (ret > 0) {
+        ret = work->new_name ? -EAGAIN : names_place(sync, &copy.stat);
+        ret = ret == -EALREADY ? 0 : ret;
+    }
+    if (ret != -ENOENT && ret != -ESTALE)
+        return ret;
+    if (!inode_is_gone(sync, gfid))
+        return -EAGAIN;
+    if (work->new_name || work->extents.count > 0 || work->extents.is_all)
+        vanished_note(sync, gfid);
+    return work->new_name ? -ESTALE : 0;
 }

@@ -135,18 +135,30 @@ static int bookmark_commit(struct sync *sync)
     return ret;
 }
 
+/* The keys of the map begin with a directory's gfid. */
+static int pending_add(json_t *pending, const struct map *map)
+{
+    char text[UUID_TEXT_SIZE];
+    const gfid_t *previous = &gfid_null;
+    const void *value;
+
+    map_each(map, value) {
+        const gfid_t *dir = map_key(map, value);
+        if (!gfid_equal(dir, previous) &&
+            json_array_append_new(pending, json_string(gfid_format(dir, text))) < 0)
+            return -ENOMEM;
+        previous = dir;
+    }
+    return 0;
+}
+
 /* NULL: no memory. */
 static json_t *bookmark_of(const struct sync *sync)
 {
     json_auto_t *pending = json_array();
-    char text[UUID_TEXT_SIZE];
-    const void *dir;
 
-    map_each(&sync->walk, dir) {
-        gfid_format(map_key(&sync->walk, dir), text);
-        if (json_array_append_new(pending, json_string(text)) < 0)
-            return NULL;
-    }
+    if (pending_add(pending, &sync->deferred) < 0 || pending_add(pending, &sync->walk) < 0)
+        return NULL;
     return json_pack("{s:o, s:I, s:I, s:O, s:O, s:I, s:I}", "conditions", conditions_of(sync),
                      "sequence", (json_int_t)sync->sequence, "next",
                      (json_int_t)sequence_after(sync->sequence), "position", sync->first.position,

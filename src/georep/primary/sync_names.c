@@ -4,6 +4,10 @@
 #include "georep/files.h"
 #include "georep/primary/sync.h"
 
+enum {
+    VERSIONS_MAX = 3 /* of a name that are tried, if each is gone before it is opened */
+};
+
 /* --- placing ---------------------------------------------------------------------------------- */
 
 static int target_read(struct sync *sync, const gfid_t *gfid, struct readlink_reply *out)
@@ -45,12 +49,14 @@ static int occupant_keep(struct sync *sync, const struct tree_entry *entry, cons
     return link_call(sync->link, GEO_PLACE, &request, NULL);
 }
 
+/* how: GEO_MAY_REPLACE or GEO_ONLY_STAGES. */
 static int place_send(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
-                      bool may_replace, struct geo_message *reply)
+                      uint32_t how, struct geo_message *reply)
 {
     struct readlink_reply link = { 0 };
     int ret = S_ISLNK(stat->mode) ? target_read(sync, &stat->gfid, &link) : 0;
-    struct geo_message request = { .parent = entry->parent,
+    struct geo_message request = { .flags = how & GEO_ONLY_STAGES,
+                                   .parent = entry->parent,
                                    .name = entry->name,
                                    .stat = *stat,
                                    .data = (const uint8_t *)link.path,
@@ -58,7 +64,7 @@ static int place_send(struct sync *sync, const struct tree_entry *entry, const s
 
     ret = ret ?: link_call(sync->link, GEO_PLACE, &request, reply);
     request.flags = GEO_MAY_REPLACE;
-    if (ret == -EEXIST && may_replace)
+    if (ret == -EEXIST && how == GEO_MAY_REPLACE)
         ret = occupant_keep(sync, entry, &stat->gfid)
                   ?: link_call(sync->link, GEO_PLACE, &request, reply);
     readlink_reply_fini(&link);
@@ -92,7 +98,7 @@ static int ancestors_place(struct sync *sync, const gfid_t *dir)
     while (ret == 0 && count-- > 0) {
         GEO_MESSAGE reply = { 0 };
         const struct iatt stat = { .gfid = steps[count].gfid, .mode = S_IFDIR };
-        ret = place_send(sync, &steps[count].entry, &stat, true, &reply);
+        ret = place_send(sync, &steps[count].entry, &stat, GEO_MAY_REPLACE, &reply);
         if (ret == 0 && (reply.flags & GEO_HAS_CHANGED))
             sync_touch(sync, &stat.gfid);
     }
@@ -100,14 +106,13 @@ static int ancestors_place(struct sync *sync, const gfid_t *dir)
 }
 
 static int entry_place(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
-                       bool may_replace, struct geo_message *reply)
+                       uint32_t how, struct geo_message *reply)
 {
-    int ret = place_send(sync, entry, stat, may_replace, reply);
+    int ret = place_send(sync, entry, stat, how, reply);
 
     if (ret != -ENOENT && ret != -ELOOP)
         return ret;
-    return ancestors_place(sync, &entry->parent)
-               ?: place_send(sync, entry, stat, may_replace, reply);
+    return ancestors_place(sync, &entry->parent) ?: place_send(sync, entry, stat, how, reply);
 }
 
 static int inode_stage(struct sync *sync, const struct iatt *stat)
@@ -116,7 +121,7 @@ static int inode_stage(struct sync *sync, const struct iatt *stat)
     const struct tree_entry staged = tree_entry_of(&geo_staging, gfid_format(&stat->gfid, text));
     GEO_MESSAGE reply = { 0 };
 
-    return place_send(sync, &staged, stat, true, &reply);
+    return place_send(sync, &staged, stat, GEO_MAY_REPLACE, &reply);
 }
 
 static int file_stage(struct sync *sync, const struct iatt *stat)
@@ -129,6 +134,8 @@ static int file_stage(struct sync *sync, const struct iatt *stat)
 }
 
 static int name_remove(struct sync *sync, const struct tree_entry *entry, unsigned flags);
+static int remove_send(struct sync *sync, const struct tree_entry *entry, const gfid_t *gfid,
+                       bool may_destroy);
 
 static bool is_incomplete(struct sync *sync, const struct tree_entry *entry)
 {
@@ -143,38 +150,86 @@ static bool is_incomplete(struct sync *sync, const struct tree_entry *entry)
            (remote.flags & GEO_IS_PARTIAL);
 }
 
-/* The file that has the name stays until the new one is complete, unless it is incomplete itself
- * and the next attempt needs its room. */
-static int file_replace(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
-                        struct geo_message *reply)
+/* Sends all that the file lacks. staged: the reply to GEO_ONLY_STAGES, with a name if it is new. */
+static int file_complete(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
+                         const struct geo_message *staged, bool is_doubtful)
 {
-    const struct work work = { .is_doubtful = true };
-    const int ret = file_stage(sync, stat) ?: inode_sync(sync, &stat->gfid, &work, NULL)
-                        ?: entry_place(sync, entry, stat, true, reply);
+    struct work work = work_take(sync, &stat->gfid);
 
-    if ((ret == -ENOSPC || ret == -EDQUOT) && is_incomplete(sync, entry))
-        return name_remove(sync, entry, 0) ?: ret;
+    work.is_doubtful |= is_doubtful;
+    work.new_name = entry;
+    const int ret = inode_sync(sync, &stat->gfid, &work,
+                               staged->name && stat->nlink == 1 ? staged : NULL);
+    /* The name's retry covers a new file, but not the work that was due under an older name. */
+    if (has_failed(sync, &stat->gfid) || (!staged->name && (work.is_due || ret == -EPERM)))
+        sync_note(sync, &stat->gfid, "", ret == -ESTALE ? 0 : ret);
+    extents_clear(&work.extents);
     return ret;
 }
 
-int names_place(struct sync *sync, const struct iatt *stat, bool is_claimed)
+/* The file gets the name when it is complete. One that has the name stays until then, unless it is
+ * incomplete itself and the next attempt needs its room. */
+static int file_deliver(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
+                        unsigned flags, struct geo_message *reply)
+{
+    GEO_MESSAGE placed = { 0 };
+    int ret = entry_place(sync, entry, stat, GEO_ONLY_STAGES, reply);
+    const bool replaces = ret == -EEXIST;
+
+    if (replaces || ret == -EINPROGRESS) {
+        const bool is_doubtful = replaces ||
+                                 (flags & (NAME_IS_COMPARED | NAME_IS_DOUBTFUL | NAME_IS_HEALED));
+        ret = replaces && !reply->name ? file_stage(sync, stat) : 0; /* for an older agent */
+        ret = ret ?: file_complete(sync, entry, stat, reply, is_doubtful);
+        if (ret == -EPERM && sync->holds_deletes && !replaces && !reply->name)
+            ret = 0; /* the secondary keeps its own version, whose names follow the primary's */
+        ret = ret ?: entry_place(sync, entry, stat, GEO_MAY_REPLACE, &placed) ?: 1;
+    }
+    if (ret > 0 && reply->name) {
+        const struct tree_entry staged = tree_entry_of(&geo_staging, reply->name);
+        (void)remove_send(sync, &staged, &stat->gfid, false); /* or else staging_clear does */
+    }
+    if ((ret == -ENOSPC || ret == -EDQUOT) && is_incomplete(sync, entry))
+        return name_remove(sync, entry, NAME_IS_IN_THE_WAY) ?: ret;
+    return ret;
+}
+
+/* 0: the inode has the name, and the reply describes it. 1: its data and attributes have been
+ * copied too. -ESTALE: it has vanished. */
+static int inode_place(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
+                       unsigned flags, struct geo_message *reply)
+{
+    if (!S_ISREG(stat->mode))
+        return entry_place(sync, entry, stat, GEO_MAY_REPLACE, reply);
+    sync_claim(sync, entry, tree_entry_bytes(entry));
+    const int ret = file_deliver(sync, entry, stat, flags, reply);
+    sync_release(sync, entry, tree_entry_bytes(entry));
+    return ret;
+}
+
+int names_place(struct sync *sync, const struct iatt *stat)
 {
     TREE_NAMES names = { 0 };
     int ret = S_ISDIR(stat->mode) ? ancestors_place(sync, &stat->gfid)
                                   : tree_names(sync->graph, stat, &names);
-    bool is_placed = S_ISDIR(stat->mode);
+    bool is_placed = S_ISDIR(stat->mode), waits = false;
 
-    for (uint32_t i = 0; ret == 0 && i < names.count; i++) {
+    for (uint32_t i = 0; ret >= 0 && i < names.count; i++) {
         GEO_MESSAGE reply = { 0 };
         if (inode_is_gone(sync, &names.list[i].parent))
             continue;
-        ret = entry_place(sync, &names.list[i], stat, !S_ISREG(stat->mode), &reply);
-        if (ret == -EEXIST && S_ISREG(stat->mode))
-            ret = is_claimed ? file_stage(sync, stat)
-                             : file_replace(sync, &names.list[i], stat, &reply);
+        if (S_ISREG(stat->mode) && awaits_retry(sync, &names.list[i])) {
+            waits = true;
+            continue;
+        }
+        ret = inode_place(sync, &names.list[i], stat, 0, &reply);
+        if (ret == 0 && S_ISREG(stat->mode) && (reply.flags & GEO_HAS_CHANGED))
+            sync_touch(sync, &stat->gfid); /* an older agent has placed it without its data */
         is_placed = true;
     }
-    return ret ?: is_placed ? 0 : names.count ? -ENOENT : -ENODATA;
+    if (ret < 0 || is_placed)
+        return MIN(ret, 0);
+    return waits ? -EALREADY : names.count ? -ENOENT : -ENODATA;
 }
 
 /* Whether a file that no record names needs a job, and how thorough. */
@@ -196,10 +251,10 @@ static int name_copy(struct sync *sync, const struct tree_entry *entry, const st
                      unsigned flags)
 {
     GEO_MESSAGE reply = { 0 };
-    int ret = entry_place(sync, entry, stat, !S_ISREG(stat->mode), &reply);
+    const int ret = inode_place(sync, entry, stat, flags, &reply);
 
-    if (ret == -EEXIST && S_ISREG(stat->mode))
-        ret = file_replace(sync, entry, stat, &reply);
+    if (ret > 0)
+        return 0;
     if (ret < 0)
         return ret == -ENOENT && inode_is_gone(sync, &entry->parent) ? 0 : ret;
     if ((flags & NAME_IS_HEALED) && (reply.flags & GEO_HAS_CHANGED))
@@ -280,7 +335,9 @@ static int name_withdraw(struct sync *sync, const struct tree_entry *entry, cons
 
     if (ret != -EBUSY)
         return ret;
-    ret = names_place(sync, stat, false);
+    ret = names_place(sync, stat);
+    if (ret == -EALREADY && gfid_equal(&entry->parent, &geo_staging))
+        return name_park(sync, entry, stat, flags);
     if (ret == -ENOENT && inode_is_gone(sync, &stat->gfid) &&
         tree_stat(sync->graph, &stat->gfid, &again) == 0)
         return name_park(sync, entry, stat, flags);
@@ -307,6 +364,8 @@ static int name_remove(struct sync *sync, const struct tree_entry *entry, unsign
         return ret;
     if (geo_volume_epoch(sync->graph) != sync->epoch) /* the next round sees what has been lost */
         return -EAGAIN;
+    if (!(flags & NAME_IS_IN_THE_WAY) && removal_defer(sync, entry, &remote.stat.gfid))
+        return 1;
     ret = remove_send(sync, entry, &remote.stat.gfid, !sync->holds_deletes);
     if (ret == -EBUSY && sync->holds_deletes)
         return 0;
@@ -349,7 +408,7 @@ static int reserved_check(struct sync *sync, const struct tree_entry *entry)
     return ret == -ENOENT || (ret == 0 && gfid_equal(&stat.gfid, &geo_staging)) ? 0 : ret ?: -EPERM;
 }
 
-int name_sync(struct sync *sync, const struct tree_entry *entry, unsigned flags)
+static int name_try(struct sync *sync, const struct tree_entry *entry, unsigned flags)
 {
     struct iatt stat;
 
@@ -362,4 +421,13 @@ int name_sync(struct sync *sync, const struct tree_entry *entry, unsigned flags)
     if (ret == -ENOENT)
         return name_remove(sync, entry, flags);
     return ret < 0 || (flags & NAME_ONLY_REMOVES) ? ret : name_copy(sync, entry, &stat, flags);
+}
+
+int name_sync(struct sync *sync, const struct tree_entry *entry, unsigned flags)
+{
+    int ret = -ESTALE;
+
+    for (unsigned i = 0; ret == -ESTALE && i < VERSIONS_MAX; i++)
+        ret = name_try(sync, entry, flags);
+    return ret;
 }

@@ -14,6 +14,14 @@ struct job {
     unsigned flags;
 };
 
+static void name_run(struct sync *sync, const struct tree_entry *entry, unsigned flags)
+{
+    const int ret = name_sync(sync, entry, flags);
+
+    if (ret <= 0)
+        sync_note(sync, &entry->parent, entry->name, ret);
+}
+
 static void job_run(void *arg)
 {
     AUTO_FREE struct job *job = arg;
@@ -22,7 +30,7 @@ static void job_run(void *arg)
     struct work work = *entry->name ? (struct work){ 0 } : work_take(sync, &entry->parent);
 
     if (*entry->name)
-        sync_note(sync, &entry->parent, entry->name, name_sync(sync, entry, job->flags));
+        name_run(sync, entry, job->flags);
     else if (work.is_due)
         sync_note(sync, &entry->parent, "", inode_sync(sync, &entry->parent, &work, NULL));
     extents_clear(&work.extents);
@@ -164,7 +172,7 @@ static void doomed_remove(struct sync *sync)
         const struct tree_entry *key = map_key(&sync->doomed, latest);
         const struct tree_entry entry = tree_entry_of(&key->parent, key->name);
         map_remove(&sync->doomed, latest);
-        sync_note(sync, &entry.parent, entry.name, name_sync(sync, &entry, NAME_IS_DOOMED));
+        name_run(sync, &entry, NAME_IS_DOOMED);
     }
 }
 

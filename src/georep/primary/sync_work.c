@@ -29,6 +29,13 @@ bool has_failed(const struct sync *sync, const gfid_t *gfid)
     return overflow_of(sync) || map_get(&sync->failures, &entry, tree_entry_bytes(&entry));
 }
 
+bool awaits_retry(const struct sync *sync, const struct tree_entry *entry)
+{
+    const struct failure *failure = map_get(&sync->failures, entry, tree_entry_bytes(entry));
+
+    return failure && !failure->is_retried;
+}
+
 static void overflow_note(struct sync *sync)
 {
     const struct tree_entry entry = tree_entry_of(&gfid_root, WALK_NAME);
@@ -138,7 +145,8 @@ void failures_retry(struct sync *sync, bool takes_all)
                               (sync->failures.count == 1 && overflow_of(sync));
         if (!failure->is_retried)
             continue;
-        sync->has_staged |= gfid_equal(&entry->parent, &geo_staging); /* it may become empty */
+        /* The staging directory may become empty. */
+        sync->has_staged |= sync->keeps_parked || gfid_equal(&entry->parent, &geo_staging);
         struct work *work = *entry->name ? NULL : sync_touch(sync, &entry->parent);
         if (work)
             work->is_doubtful = true;

@@ -42,6 +42,7 @@ struct agent {
     uint64_t permit_until_ns; /* 0: before HELLO */
     uint64_t boots;           /* of the bricks, at the last commit */
     bool is_fenced, is_over;
+    bool has_staging;                          /* that directory is known to exist */
     bool may_fail_back;                        /* as HELLO has said */
     bool lacks_position;                       /* the last one could not be stored */
     uint32_t position_room;                    /* the longest one that was stored */

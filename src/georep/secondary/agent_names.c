@@ -11,6 +11,7 @@
 
 enum {
     LISTINGS_MAX = 256,
+    NAME_TRIES_MAX = 512,
     PAGE_BYTES = 32 << 10,
 };
 
@@ -161,11 +162,16 @@ static int staging_make(struct agent *agent)
     const struct geo_message dir = { .stat = { .gfid = geo_staging, .mode = S_IFDIR } };
     struct iatt stat;
     FLOCK(&agent->staging);
-    int ret = tree_lookup(agent->graph, &entry.parent, entry.name, &stat);
 
+    if (agent->has_staging)
+        return 0;
+    int ret = tree_lookup(agent->graph, &entry.parent, entry.name, &stat);
     if (ret == -ENOENT)
-        return node_create(agent, &entry, &dir);
-    return ret ?: gfid_equal(&stat.gfid, &geo_staging) ? 0 : -ENOTUNIQ;
+        ret = node_create(agent, &entry, &dir);
+    else if (ret == 0 && !gfid_equal(&stat.gfid, &geo_staging))
+        ret = -ENOTUNIQ;
+    agent->has_staging = ret == 0;
+    return ret;
 }
 
 /* A name there that nothing else uses. */
@@ -251,6 +257,33 @@ static int occupant_replace(const struct placing *placing)
     return ret;
 }
 
+/* The staged name hashes to the same set as the final one, which then needs no linkto file. */
+static int file_stage(const struct placing *placing, struct geo_message *out)
+{
+    struct agent *agent = placing->agent;
+    const struct geo_message *in = placing->in;
+    struct tree_entry staged;
+    struct iatt parent;
+    const int set = geo_hashed_set(agent->graph, &placing->entry);
+
+    if (set < 0 && tree_stat(agent->graph, &in->parent, &parent) == -ENOENT)
+        return -ENOENT;
+    int ret = staging_entry(agent, &staged);
+    for (unsigned i = 0; ret == 0 && set >= 0 && i < NAME_TRIES_MAX; i++) {
+        const int found = geo_hashed_set(agent->graph, &staged);
+        if (found < 0 || found == set)
+            break;
+        ret = staging_entry(agent, &staged);
+    }
+    out->flags = GEO_HAS_PARKED;
+    ret = ret ?: node_create(agent, &staged, in) ?: agent_file_receive(agent, &in->stat.gfid);
+    if (ret < 0)
+        return ret == -ENOENT || ret == -EEXIST ? -EAGAIN : ret;
+    out->stat = (struct iatt){ .gfid = in->stat.gfid, .mode = S_IFREG };
+    out->name = out->body = strdup(staged.name);
+    return 0;
+}
+
 static int stat_or_none(int ret, struct iatt *stat)
 {
     if (ret == -ENOENT)
@@ -276,6 +309,10 @@ static int place_locked(struct placing *placing, bool is_exclusive, struct geo_m
     ret = stat_or_none(tree_stat(agent->graph, &in->stat.gfid, &placing->own), &placing->own);
     if (ret == 0 && placing->own.mode && (placing->own.mode ^ in->stat.mode) & S_IFMT)
         return -ENOTUNIQ;
+    if (ret == 0 && (in->flags & GEO_ONLY_STAGES) && S_ISREG(in->stat.mode)) {
+        ret = placing->own.mode ? 0 : file_stage(placing, out);
+        return ret ?: placing->occupant.mode ? -EEXIST : -EINPROGRESS;
+    }
     if (ret == 0 && !is_exclusive &&
         (S_ISDIR(placing->own.mode) || S_ISDIR(placing->occupant.mode)))
         return -EDEADLK;
@@ -338,7 +375,7 @@ static bool is_placeable(const struct geo_message *in)
 }
 
 /* -ENOENT: the parent is missing. -ELOOP: it is below the directory. -EEXIST: another inode has
- * the name. */
+ * the name. -EINPROGRESS: the name is free, and stays so because of GEO_ONLY_STAGES. */
 int agent_place(struct agent *agent, const struct geo_message *in, struct geo_message *out)
 {
     AUTO_FREE struct placing *placing = calloc(1, sizeof(*placing));
@@ -359,6 +396,7 @@ int agent_place(struct agent *agent, const struct geo_message *in, struct geo_me
         ret = place_locked(placing, true, out);
         frwlock_unlock(&agent->moving);
     }
+    agent->has_staging &= ret == 0 || ret == -EEXIST || ret == -EINPROGRESS;
     return ret ?: partial_note(agent, out);
 }
 
@@ -392,6 +430,7 @@ int agent_remove(struct agent *agent, const struct geo_message *in, struct geo_m
         return -EINVAL;
     frwlock_read(&agent->moving);
     int ret = remove_locked(agent, in, out);
+    agent->has_staging &= !gfid_equal(&in->stat.gfid, &geo_staging);
     frwlock_unlock(&agent->moving);
     return ret;
 }

@@ -252,6 +252,7 @@ const struct xlator_type xlator_cluster_distribute = {
     .forget = dht_forget,
     .release = dht_release,
     .dump = distribute_dump,
+    .ask = dht_ask,
     .bypass = distribute_bypass,
     .fops = { .opendir = dht_opendir,
               .readdir = dht_readdir,

@@ -175,6 +175,8 @@ must_check int dht_create(struct dht *dht, struct call *call, enum fop op, const
                           void *reply); /* CREATE, MKNOD, SYMLINK */
 must_check int dht_getxattr(struct dht *dht, struct call *call, enum fop op, const void *args,
                             void *reply);
+must_check int dht_ask(struct xlator *xl, const char *what, const struct json_t *request,
+                       struct json_t *answer);
 must_check int dht_setxattr(struct dht *dht, struct call *call, enum fop op, const void *args,
                             void *reply); /* and removal */
 fop_lookup_fn dht_lookup;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Extended attributes: hiding and protecting distribute's own, and answering the virtual ones. */
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -113,6 +114,24 @@ static int get_hashed_subvol(struct dht *dht, const struct getxattr_args *in,
     if (ret < 0)
         return ret;
     return entry.hashed ? reply_text(ret_dict, in->name, entry.hashed->xl->name) : -ENODATA;
+}
+
+int dht_ask(struct xlator *xl, const char *what, const json_t *request, json_t *answer)
+{
+    const char *dir, *name;
+    gfid_t gfid;
+
+    if (strcmp(what, HASHED_SUBVOLUME_REQUEST) != 0)
+        return -EOPNOTSUPP;
+    if (json_unpack((json_t *)request, "{s:s, s:s}", "parent", &dir, "name", &name) < 0 ||
+        gfid_parse(dir, &gfid) < 0)
+        return -EINVAL;
+    AUTO(inode) parent = inode_get(xl->graph->inodes, &gfid);
+    DHT_ENTRY entry = { .parent = parent, .name = name };
+    const int ret = parent ? dht_entry_hash(xl->state, &entry, false) : -ENOMEM;
+    if (ret < 0 || !entry.hashed)
+        return ret ?: -ENODATA;
+    return json_object_set_new(answer, "index", json_integer(entry.hashed->index)) ? -ENOMEM : 0;
 }
 
 /* Samba's case-insensitive search: the name may be on any subvolume. */
