@@ -52,6 +52,14 @@ static int64_t grant_ask(void *secondary)
     return command_number(reply, "ret", -1) < 0 ? -ENOTCONN : field_number(reply, "grant");
 }
 
+static struct promotion promotion_of(const json_t *reply)
+{
+    const json_t *promotion = json_object_get(reply, "promotion");
+
+    return (struct promotion){ .time_s = (uint64_t)field_number(promotion, "time"),
+                               .grant = (uint64_t)field_number(promotion, "grant") };
+}
+
 /* --- the agent -------------------------------------------------------------------------------- */
 
 /* sshd may not notice for hours that the primary has gone. */
@@ -86,6 +94,7 @@ static int agent_serve(struct secondary *secondary)
     secondary->agent.graph = secondary->client.graph;
     secondary->agent.link = &secondary->link;
     secondary->agent.grant = grant_ask;
+    secondary->agent.promotion = promotion_of(reply);
     secondary->agent.grant_arg = secondary;
     agent_run(&secondary->agent);
     return 0;
@@ -141,6 +150,27 @@ static int takeover_check(struct secondary *secondary, const json_t *checked)
     return emptiness_check(secondary);
 }
 
+/* Force is not enough to take a volume from the applications that have moved to it. */
+static int promotion_check(struct secondary *secondary, const json_t *checked)
+{
+    const struct promotion promotion = promotion_of(checked);
+    const char *name = secondary->client.volume;
+    char error[CLIENT_ERROR_SIZE];
+
+    if (!command_truth(json_object_get(checked, "promotion"), "awaits-failback") ||
+        command_truth(checked, "is-read-only"))
+        return 0;
+    if (volume_client_open(&secondary->client, error) < 0)
+        return fail_with("%s", error);
+    if (agent_volume_is_unchanged(secondary->client.graph, &promotion) ||
+        agent_volume_is_empty(secondary->client.graph) == 1)
+        return 0;
+    return fail_with("Volume %s was promoted, and may have changes that the primary lacks. To keep "
+                     "them, replicate from it first. To give them up, run `gluster volume set %s "
+                     "features.read-only on` in its pool, and repeat this command",
+                     name, name);
+}
+
 static int authorize(struct secondary *secondary)
 {
     json_auto_t *checked = verb_ask(secondary, "geo-replication", "check");
@@ -148,6 +178,8 @@ static int authorize(struct secondary *secondary)
     if (command_number(checked, "ret", -1) < 0)
         return refusal_report(checked);
     if (!secondary->forces && grant_ask(secondary) <= 0 && takeover_check(secondary, checked) != 0)
+        return 1;
+    if (secondary->forces && promotion_check(secondary, checked) != 0)
         return 1;
     if (keys_write(secondary, secondary->keys) != 0)
         return 1;

@@ -54,7 +54,8 @@ enum geo_flags {
     GEO_HAS_NO_UNSENT = 65536, /* likewise: there are none, or they have been given up */
     GEO_FINDS_DATA =
         131072, /* SUMS and its reply: only the offset of the first 128 KiB with data */
-    GEO_ONLY_STAGES = 262144, /* PLACE: add no name, but create a missing inode in staging */
+    GEO_ONLY_STAGES = 262144,  /* PLACE: add no name, but create a missing inode in staging */
+    GEO_WAS_PROMOTED = 524288, /* reply of HELLO: applications may have written there */
 };
 
 struct geo_message {

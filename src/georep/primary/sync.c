@@ -270,6 +270,7 @@ int sync_connect(struct sync *sync)
     sync->sequence = reply.offset;
     sync->clean_s = (int64_t)MIN(reply.count, (uint64_t)INT64_MAX);
     sync->holds_deletes = reply.flags & GEO_HOLDS_DELETES;
+    sync->was_secondary_promoted = reply.flags & GEO_WAS_PROMOTED;
     sync->omitted = reply.flags & (GEO_KEEPS_ACLS | GEO_KEEPS_XATTRS);
     sync->doubts_data = reply.flags & GEO_DOUBTS_DATA;
     sync->primary_epoch = MIN(reply.stat.rdev, (uint64_t)INT64_MAX);

@@ -104,6 +104,7 @@ struct sync {
     uint32_t held_loss;     /* loss_id of the last emptied set that began a hold; or 0 */
     uint32_t omitted;       /* the flags of settings.keeps under which its files were copied */
     bool holds_deletes, doubts_data;
+    bool was_secondary_promoted;
     bool has_committed; /* a round has ended or held deletes; bookmarks do not count */
 
     enum sync_phase phase;

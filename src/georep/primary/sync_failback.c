@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* After a promotion the secondary may be the former primary. What changed there after its last
  * clean round never arrived here, or only in part, so it is kept until deletes are released. The
- * agent says which files have no such changes (agent_unsent.c); an older one says that of none. */
+ * agent says which files have no such changes (agent_unsent.c); an older one says that of none.
+ * The same holds for what was written to a secondary while it was promoted. */
 #include "core/log.h"
 #include "georep/primary/sync.h"
 
@@ -13,7 +14,8 @@ static bool is_protected(const struct sync *sync)
     const bool is_released = settings->allows_deletes_s &&
                              settings->allows_deletes_s >= settings->created_s;
 
-    return settings->was_promoted && (sync->holds_deletes || (!is_released && !sync->clean_s));
+    return (settings->was_promoted || sync->was_secondary_promoted) &&
+           (sync->holds_deletes || (!is_released && !sync->clean_s));
 }
 
 /* 1: the secondary's file may have a change that it never sent. */

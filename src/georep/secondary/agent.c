@@ -297,15 +297,24 @@ static int mark_take(struct agent *agent, const struct agent_mark *mark)
     return ret ?: permit_renew(agent);
 }
 
+/* Whether all that the volume had at its promotion came from the primary that now returns. */
+static bool was_only_a_copy(const struct agent *agent, const struct agent_mark *mark)
+{
+    return mark->grant == agent->promotion.grant && gfid_equal(&mark->primary, &agent->primary) &&
+           (mark->flags & GEO_HAS_NO_UNSENT) && !(mark->flags & GEO_HOLDS_DELETES);
+}
+
 /* The files' xattrs are on disk before the mark vouches for them. After a failure every file may
  * have unsent changes, and the next HELLO tries again. */
-static void unsent_find(struct agent *agent, const struct geo_message *hello)
+static void unsent_find(struct agent *agent, const struct geo_message *hello, bool was_copy)
 {
     json_auto_t *position = geo_position_decode(hello->data, hello->bytes);
     const bool is_empty = agent_volume_is_empty(agent->graph) == 1;
     char why[FEED_WHY_SIZE] = "the primary has no position in this volume's journals";
     struct agent_mark mark = agent->mark;
-    int ret = is_empty ? 0 : position ? agent_unsent_mark(agent, position, why) : -ENODATA;
+    int ret = is_empty               ? 0
+              : position || was_copy ? agent_unsent_mark(agent, position, why)
+                                     : -ENODATA;
 
     ret = ret ?: bricks_sync(agent);
     if (ret == 0 && boots_of(agent->graph) != agent->boots)
@@ -338,6 +347,7 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
         return ret;
     if (mark.grant == (uint64_t)grant && !gfid_equal(&mark.primary, &agent->primary))
         return -EBUSY;
+    const bool was_copy = !(in->flags & GEO_MAY_FAIL_BACK) && was_only_a_copy(agent, &mark);
     const uint64_t epoch = geo_volume_epoch(agent->graph);
     if (mark.grant != (uint64_t)grant) {
         ret = in->flags & GEO_MAY_ADOPT ? 1 : agent_volume_is_empty(agent->graph);
@@ -362,10 +372,11 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
                                  .stat.rdev = mark.primary_epoch,
                                  .offset = mark.sequence,
                                  .count = mark.clean_s };
-    agent->may_fail_back = in->flags & GEO_MAY_FAIL_BACK;
+    out->flags |= agent->promotion.time_s ? GEO_WAS_PROMOTED : 0;
+    agent->may_fail_back = (in->flags & GEO_MAY_FAIL_BACK) || agent->promotion.time_s;
     ret = mark_take(agent, &mark);
     if (ret == 0 && agent->may_fail_back && !(mark.flags & (GEO_KNOWS_UNSENT | GEO_HAS_NO_UNSENT)))
-        unsent_find(agent, in);
+        unsent_find(agent, in, was_copy);
     out->stat.mtime.sec = (int64_t)MIN(mark.taken_s, (uint64_t)INT64_MAX);
     out->stat.atime.sec = env_wallclock().tv_sec;
     return ret;

@@ -27,6 +27,12 @@ struct agent_mark {
     uint64_t taken_s;       /* of the first HELLO under this grant, for older workers; or 0 */
 };
 
+/* The volume's latest. */
+struct promotion {
+    uint64_t time_s; /* since when applications could write; 0: it has had none */
+    uint64_t grant;  /* that it ended; 0: unknown */
+};
+
 struct agent {
     /* Given: */
     struct graph *graph;
@@ -36,6 +42,7 @@ struct agent {
      * accept geo-replication; or -errno. May wait. */
     int64_t (*grant)(void *arg);
     void *grant_arg;
+    struct promotion promotion;
 
     struct agent_mark mark;
     struct fmutex marking;
@@ -43,7 +50,7 @@ struct agent {
     uint64_t boots;           /* of the bricks, at the last commit */
     bool is_fenced, is_over;
     bool has_staging;                          /* that directory is known to exist */
-    bool may_fail_back;                        /* as HELLO has said */
+    bool may_fail_back;                        /* either volume has been promoted */
     bool lacks_position;                       /* the last one could not be stored */
     uint32_t position_room;                    /* the longest one that was stored */
     struct frwlock moving;                     /* exclusive while a directory moves */
@@ -58,6 +65,8 @@ struct agent {
 void agent_run(struct agent *agent);
 /* 1 if the volume has no files, 0 or -errno. */
 must_check int agent_volume_is_empty(struct graph *graph);
+/* Whether its journals prove that nothing has changed since. */
+bool agent_volume_is_unchanged(struct graph *graph, const struct promotion *promotion);
 /* All zero if it has none. */
 must_check int agent_mark_load(struct graph *graph, struct agent_mark *ret_mark);
 /* The former primary's position up to which this volume has all its changes, as the text of
@@ -78,7 +87,8 @@ must_check int agent_set_xattr(struct agent *agent, const gfid_t *gfid, const ch
 void agent_listings_free(struct agent *agent);
 
 /* agent_unsent.c */
-/* Marks the files that have changed since the position. -ENODATA: the journals do not tell. */
+/* Marks the files that have changed since the position, or with NULL since the promotion.
+ * -ENODATA: the journals do not tell. */
 must_check int agent_unsent_mark(struct agent *agent, const json_t *position,
                                  char why[FEED_WHY_SIZE]);
 /* 1: the file has no change that this volume never sent. 0: it may have one. */

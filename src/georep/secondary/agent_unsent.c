@@ -6,6 +6,7 @@
  *           found equal to the other site's file, or created by this session. */
 #include "georep/secondary/agent.h"
 
+#include "core/env.h"
 #include "fop/keys.h"
 #include "georep/files.h"
 #include "journal/feed.h"
@@ -99,7 +100,9 @@ int agent_unsent_mark(struct agent *agent, const json_t *position, char why[FEED
 {
     struct search search = { agent, tree_is_sharded(agent->graph), map_of(0) };
     AUTO(feed) feed = NULL;
-    int ret = feed_open(agent->graph, position, &feed);
+    int ret = position ? feed_open(agent->graph, position, &feed)
+                       : feed_open_span(agent->graph, agent->promotion.time_s * NS_PER_S,
+                                        UINT64_MAX, &feed);
 
     ret = ret ?: feed_read(feed, record_mark, &search);
     map_clear(&search.seen, NULL);
@@ -107,4 +110,19 @@ int agent_unsent_mark(struct agent *agent, const json_t *position, char why[FEED
         return ret;
     assert(!feed_has_more(feed));
     return feed_judge(feed, why) == FEED_COMPLETE ? 0 : -ENODATA;
+}
+
+static int record_refuse(void *arg, unsigned brick, const struct journal_record *record)
+{
+    (void)arg, (void)brick, (void)record;
+    return -ENOTEMPTY;
+}
+
+bool agent_volume_is_unchanged(struct graph *graph, const struct promotion *promotion)
+{
+    AUTO(feed) feed = NULL;
+    char why[FEED_WHY_SIZE];
+
+    return feed_open_span(graph, promotion->time_s * NS_PER_S, UINT64_MAX, &feed) == 0 &&
+           feed_read(feed, record_refuse, NULL) == 0 && feed_judge(feed, why) == FEED_COMPLETE;
 }

@@ -220,10 +220,12 @@ static int config_change(struct errand *errand)
 }
 
 /* Applications can write to the secondary until it is authorized, which is later than `create`. */
-static void session_start(json_t *session)
+static void session_start(struct volume *volume, json_t *session)
 {
-    if (command_truth(session, "unstarted"))
+    if (command_truth(session, "unstarted")) {
         field_put(session, "created", json_integer(env_wallclock().tv_sec));
+        geo_failback_note(volume, session);
+    }
     json_object_del(session, "unstarted");
     field_put(session, "state", json_string("Started"));
 }
@@ -242,7 +244,7 @@ static int session_prepare(struct change *change)
     if (ret < 0)
         return ret;
     if (is_verb(change, "start") || is_verb(change, "resume"))
-        session_start(session);
+        session_start(change->volume, session);
     else if (is_verb(change, "stop"))
         field_put(session, "state", json_string("Stopped"));
     else if (is_verb(change, "pause") && field_is(session, "state", "Started"))

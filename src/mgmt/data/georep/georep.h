@@ -55,7 +55,11 @@ int64_t geo_grant(const struct volume *volume, const char *primary) nowait;
 /* The id of the volume's primary, or NULL. */
 const char *geo_primary_of(const struct volume *volume) nowait;
 int64_t geo_promoted_s(const struct volume *volume) nowait;
-void geo_grant_drop(struct volume *volume) nowait;
+/* {time, grant, awaits-failback} of its latest promotion; NULL if it has had none. */
+json_t *geo_promotion(const struct volume *volume) nowait;
+/* For a session that starts. */
+void geo_failback_note(struct volume *volume, const json_t *session) nowait;
+must_check int geo_grant_drop(struct volume *volume) nowait;
 /* The verbs check, allow and promote. */
 json_t *geo_secondary_command(struct change *change);
 

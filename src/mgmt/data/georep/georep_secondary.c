@@ -13,6 +13,8 @@
 #define PRIMARY_LINE "mortar-geo-primary"
 #define OWN_ID_LINE "mortar-geo-secondary"
 #define PROMOTED_LINE "mortar-geo-promoted"
+#define FORMER_GRANT_LINE "mortar-geo-former-grant"
+#define FORMER_PRIMARY_LINE "mortar-geo-former-primary" /* until a failback to it starts */
 #define READ_ONLY_OPTION "features.read-only"
 
 enum {
@@ -43,17 +45,47 @@ int64_t geo_promoted_s(const struct volume *volume)
     return (int64_t)generation_get(volume, PROMOTED_LINE);
 }
 
-void geo_grant_drop(struct volume *volume)
+json_t *geo_promotion(const struct volume *volume)
+{
+    if (!volume || !geo_promoted_s(volume))
+        return NULL;
+    return json_pack("{s:I, s:I, s:b}", "time", (json_int_t)geo_promoted_s(volume), "grant",
+                     (json_int_t)generation_get(volume, FORMER_GRANT_LINE), "awaits-failback",
+                     option_set_get(&volume->others, FORMER_PRIMARY_LINE) != NULL);
+}
+
+/* A session whose keys were installed by hand does not know its secondary's id. */
+void geo_failback_note(struct volume *volume, const json_t *session)
+{
+    const char *former = option_set_get(&volume->others, FORMER_PRIMARY_LINE);
+
+    if (former && (field_is(session, "id", former) || field_is(session, "id", "")))
+        option_set_drop(&volume->others, FORMER_PRIMARY_LINE);
+}
+
+static int promotion_stamp(struct volume *volume)
 {
     char now[24];
 
     snprintf(now, sizeof(now), "%lld", (long long)env_wallclock().tv_sec);
-    if (option_set_get(&volume->others, GRANT_LINE) &&
-        option_set_put(&volume->others, PROMOTED_LINE, now) < 0)
-        option_set_drop(&volume->others, PROMOTED_LINE);
+    return option_set_put(&volume->others, PROMOTED_LINE, now);
+}
+
+static int line_copy(struct volume *volume, const char *from, const char *to)
+{
+    return option_set_put(&volume->others, to, option_set_get(&volume->others, from) ?: "0");
+}
+
+int geo_grant_drop(struct volume *volume)
+{
+    if (!geo_is_secondary(volume))
+        return 0;
+    const int ret = promotion_stamp(volume) ?: line_copy(volume, GRANT_LINE, FORMER_GRANT_LINE)
+        ?: line_copy(volume, PRIMARY_LINE, FORMER_PRIMARY_LINE);
     option_set_drop(&volume->others, GRANT_LINE);
     option_set_drop(&volume->others, PRIMARY_LINE);
     option_set_drop(&volume->others, OWN_ID_LINE);
+    return ret;
 }
 
 static int fitness_check(struct change *change, const struct volume *volume)
@@ -101,9 +133,9 @@ static int fence_prepare(struct change *change)
     if (!volume_has(change->volume, READ_ONLY_OPTION) ||
         (!geo_primary_of(change->volume) && !geo_promoted_s(change->volume)))
         return refuse(change, "Volume %s is not a secondary", change->name);
-    geo_grant_drop(change->volume);
-    if (command_truth(change->request, "force"))
-        return 0;
+    const int ret = geo_grant_drop(change->volume);
+    if (ret < 0 || command_truth(change->request, "force"))
+        return ret;
     return data_support_check(change, "promotion without force")
                ?: volume_set_option(change->volume, JOURNAL_OPTION, "on")
                ?: journal_options_check(change);
@@ -114,6 +146,14 @@ static int open_prepare(struct change *change)
     if (!change->volume || geo_primary_of(change->volume))
         return refuse(change, "Volume %s has changed meanwhile. Try again", change->name);
     return volume_set_option(change->volume, READ_ONLY_OPTION, "off");
+}
+
+/* The agents' last changes are before this time, and all changes of applications after it. */
+static int first_open_prepare(struct change *change)
+{
+    const bool is_closed = volume_has(change->volume, READ_ONLY_OPTION);
+
+    return open_prepare(change) ?: is_closed ? promotion_stamp(change->volume) : 0;
 }
 
 static json_t *change_apply(struct change *change, change_fn *prepare)
@@ -127,13 +167,15 @@ static json_t *change_apply(struct change *change, change_fn *prepare)
 
 static json_t *promote(struct change *change)
 {
+    AUTO(config) config = pool_get(change->glusterd->pool);
+    const bool was_secondary = geo_primary_of(config_volume(config, change->name));
     json_auto_t *fenced = change_apply(change, fence_prepare);
 
     if (command_number(fenced, "ret", -1) < 0)
         return TAKE(fenced);
     env_sleep(AGENTS_END_MS * NS_PER_MS);
     CHANGE opening = change_of(change->glusterd, change->request, NULL);
-    return change_apply(&opening, open_prepare);
+    return change_apply(&opening, was_secondary ? first_open_prepare : open_prepare);
 }
 
 json_t *geo_secondary_command(struct change *change)
@@ -149,9 +191,9 @@ json_t *geo_secondary_command(struct change *change)
     int ret = fitness_check(change, volume);
     if (ret != 0)
         return change_answer(change, ret);
-    return json_pack("{s:i, s:s, s:b, s:b}", "ret", 0, "id", gfid_format(&volume->id, id),
+    return json_pack("{s:i, s:s, s:b, s:b, s:o*}", "ret", 0, "id", gfid_format(&volume->id, id),
                      "is-secondary", geo_primary_of(volume) != NULL, "is-read-only",
-                     volume_has(volume, READ_ONLY_OPTION));
+                     volume_has(volume, READ_ONLY_OPTION), "promotion", geo_promotion(volume));
 }
 
 bool geo_is_secondary(const struct volume *volume)

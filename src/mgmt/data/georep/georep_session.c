@@ -415,6 +415,7 @@ json_t *geo_settings(const json_t *request, void *arg)
                       worker_session(&glusterd->paths, volume, session));
     }
     field_put(answer, "sessions", started);
+    field_put(answer, "promotion", geo_promotion(volume));
     field_put(answer, "grant", json_integer(geo_grant(volume, field_text(request, "primary"))));
     return answer;
 }
@@ -425,8 +426,8 @@ int geo_options_check(struct change *change)
 {
     if (!change->volume)
         return 0;
-    if (!volume_has(change->volume, "features.read-only"))
-        geo_grant_drop(change->volume);
+    if (!volume_has(change->volume, "features.read-only") && geo_grant_drop(change->volume) < 0)
+        return -ENOMEM;
     return !volume_has(change->volume, JOURNAL_OPTION) && geo_has_sessions(change->volume)
                ? refuse(change,
                         JOURNAL_OPTION " cannot be disabled while geo-replication sessions exist")
