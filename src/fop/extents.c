@@ -40,9 +40,9 @@ void extents_sort(struct extents *extents)
 
 static bool room_make(struct extents *extents)
 {
-    if (extents->capacity == EXTENTS_MAX) {
+    if (extents->capacity >= (extents->is_large ? LARGE_EXTENTS_MAX : EXTENTS_MAX)) {
         extents_sort(extents);
-        for (uint64_t gap = 4096; extents->count > EXTENTS_MAX * 3 / 4; gap += gap / 2)
+        for (uint64_t gap = 4096; extents->count > extents->capacity * 3 / 4; gap += gap / 2)
             gaps_close(extents, gap);
         return true;
     }

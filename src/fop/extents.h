@@ -6,7 +6,8 @@
 #include "core/auto.h"
 
 enum {
-    EXTENTS_MAX = 2048
+    EXTENTS_MAX = 2048,
+    LARGE_EXTENTS_MAX = 1 << 20,
 };
 
 struct extent {
@@ -16,7 +17,8 @@ struct extent {
 struct extents {
     struct extent *list;
     uint32_t count, capacity;
-    bool is_all; /* the list is empty then */
+    bool is_all;   /* the list is empty then */
+    bool is_large; /* LARGE_EXTENTS_MAX applies, so it may not fit into a record */
 };
 
 void extents_add(struct extents *extents, uint64_t start, uint64_t end) nowait;

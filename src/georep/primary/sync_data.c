@@ -7,6 +7,7 @@
 
 enum {
     CHUNKS_AT_ONCE = 8,
+    RANGES_AT_ONCE = 64,        /* of a file that has more: they are probably short */
     SENT_BLIND_MAX = 256 << 10, /* a longer range is compared first */
     SECTOR_BYTES = 512,
     NEED_CHECK_BYTES = 16 << 20,
@@ -226,7 +227,7 @@ static void extent_copy(struct copy *copy, struct extent extent)
 static void extents_copy(struct copy *copy, struct extents *extents)
 {
     extents_sort(extents);
-    fgroup_init(&copy->chunks, CHUNKS_AT_ONCE);
+    fgroup_init(&copy->chunks, extents->count > RANGES_AT_ONCE ? RANGES_AT_ONCE : CHUNKS_AT_ONCE);
     if (extents->is_all)
         extent_copy(copy, (struct extent){ 0, UINT64_MAX });
     for (uint32_t i = 0; i < extents->count; i++)
@@ -283,7 +284,7 @@ static bool may_lag(const struct copy *copy, const struct iatt *remote)
 /* Chunks arrive in any order, so a file that grows by several is marked until it is complete. */
 static int file_copy(struct copy *copy, const struct work *work, const struct geo_message *remote)
 {
-    struct extents extents = { 0 };
+    struct extents extents = { .is_large = true };
 
     copy->remote_size = remote->stat.size;
     copy->end = copy->stat.size;

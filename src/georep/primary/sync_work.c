@@ -108,7 +108,7 @@ struct work *sync_touch(struct sync *sync, const gfid_t *gfid)
                                                        : map_put(&sync->work, gfid, sizeof(*gfid));
 
     if (work)
-        work->is_due = true;
+        work->is_due = work->extents.is_large = true;
     else if (!gfid_equal(gfid, &geo_staging))
         sync->error = -ENOMEM;
     return work;
