@@ -132,15 +132,13 @@ int geo_xattrs_decode(const struct geo_message *message, struct dict *xattrs)
 /* --- positions and sums ----------------------------------------------------------------------- */
 
 /* Without the bricks' paths, because it has to fit into an xattr. */
-char *geo_position_encode(const json_t *position)
+char *geo_position_encode(const json_t *position, const char *omitted)
 {
     json_auto_t *copy = json_deep_copy(position);
     json_t *rows = json_object_get(copy, "bricks");
 
-    for (void *at = json_object_iter(rows); at; at = json_object_iter_next(rows, at)) {
-        json_object_del(json_object_iter_value(at), "brick");
-        json_object_del(json_object_iter_value(at), "started");
-    }
+    for (void *at = json_object_iter(rows); at; at = json_object_iter_next(rows, at))
+        json_object_del(json_object_iter_value(at), omitted);
     return copy ? json_dumps(copy, JSON_COMPACT) : NULL;
 }
 

@@ -81,9 +81,9 @@ void geo_xattrs_encode(struct writer *w, const struct dict *xattrs, uint32_t fla
 /* -EBADMSG, also for one that is not copied. */
 must_check int geo_xattrs_decode(const struct geo_message *message, struct dict *xattrs) nowait;
 
-/* The data of HELLO and COMMIT: a position (journal/feed.h). The text is the caller's; NULL: no
- * memory. */
-char *geo_position_encode(const json_t *position) nowait;
+/* The data of HELLO and COMMIT: a position (journal/feed.h), without one field of each brick.
+ * The text is the caller's; NULL: no memory. */
+char *geo_position_encode(const json_t *position, const char *omitted) nowait;
 /* NULL: it is none. */
 json_t *geo_position_decode(const void *text, size_t bytes) nowait;
 

@@ -290,11 +290,13 @@ json_t *feed_position(const struct feed *feed)
 {
     json_auto_t *rows = json_object();
     char text[JOURNAL_CURSOR_TEXT_SIZE], why[FEED_WHY_SIZE];
-    const bool is_final = !feed_has_more(feed) && feed_judge(feed, why) == FEED_COMPLETE;
+    const bool has_more = feed_has_more(feed);
+    const bool is_final = !has_more && feed_judge(feed, why) == FEED_COMPLETE;
 
     for (const struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count;
          brick++) {
-        const char *cursor = gfid_is_null(&brick->cursor.id)
+        /* A cursor stays lost until the other journals have been read to their end. */
+        const char *cursor = gfid_is_null(&brick->cursor.id) || (brick->is_lost && has_more)
                                  ? NULL
                                  : journal_cursor_format(&brick->cursor, text);
         json_t *row = json_pack("{s:s, s:s*, s:o*, s:o*, s:o*, s:o*}", "brick", brick->label,

@@ -80,6 +80,9 @@ def wrap_journal(pair, brick):
 
 
 def lose_positions(pair):
+    for brick in pair.far_bricks:
+        with contextlib.suppress(OSError):
+            os.removexattr(brick.dir, "trusted.glusterfs.geo-position")
     for server in pair.clinic.pool.servers:
         for path in glob.glob(f"{server.work}/geo-replication/{pair.name}_*/state-*"):
             with contextlib.suppress(FileNotFoundError):

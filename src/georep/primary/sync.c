@@ -107,7 +107,7 @@ static bool may_read_stale(const struct feed *feed)
 static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoch,
                        const json_t *position)
 {
-    AUTO_FREE char *text = position ? geo_position_encode(position) : NULL;
+    AUTO_FREE char *text = position ? geo_position_encode(position, "brick") : NULL;
     const bool doubts_data = sync->doubts_data && clean_s == sync->clean_s;
     const struct geo_message request = { .flags = (sync->holds_deletes ? GEO_HOLDS_DELETES : 0) |
                                                   (doubts_data ? GEO_DOUBTS_DATA : 0) |
@@ -250,6 +250,33 @@ static int hello_send(struct sync *sync, struct geo_message *reply)
     return ret ?: link_call(sync->link, GEO_HELLO, &request, reply);
 }
 
+/* Without them a rollback of the bricks would go unnoticed. */
+static bool has_start_times(const json_t *position)
+{
+    json_t *rows = json_object_get(position, "bricks");
+
+    for (void *at = json_object_iter(rows); at; at = json_object_iter_next(rows, at)) {
+        const json_t *row = json_object_iter_value(at);
+        if (json_object_get(row, "cursor") && !json_object_get(row, "started"))
+            return false;
+    }
+    return rows;
+}
+
+/* Resumes where another server's last round without failures ended. A round from before `create`
+ * does not count, because `delete reset-sync-time` asks for a comparison. */
+static void position_adopt(struct sync *sync, const struct geo_message *hello)
+{
+    json_auto_t *position = geo_position_decode(hello->data, hello->bytes);
+
+    if (!has_start_times(position) || sync->holds_deletes || sync->doubts_data ||
+        sync->clean_s <= MAX(sync->synced_s, sync->settings.created_s))
+        return;
+    json_decref(sync->position);
+    sync->position = TAKE(position);
+    sync->synced_s = sync->clean_s;
+}
+
 /* A position counts only for the secondary that has seen it, and has not gone back since. */
 int sync_connect(struct sync *sync)
 {
@@ -276,6 +303,7 @@ int sync_connect(struct sync *sync)
     sync->primary_epoch = MIN(reply.stat.rdev, (uint64_t)INT64_MAX);
     sync->has_staged = true;
     first_crawl_connect(sync);
+    position_adopt(sync, &reply);
     return 0;
 }
 

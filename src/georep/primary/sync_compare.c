@@ -56,8 +56,13 @@ static uint32_t loss_id(const struct feed *feed)
     return (uint32_t)sum ?: 1;
 }
 
+/* Unless the other journals of its set make up for it now: the next position forgets the loss. */
 static bool has_lost_cursor(const struct feed *feed)
 {
+    char why[FEED_WHY_SIZE];
+
+    if (feed_judge(feed, why) == FEED_COMPLETE)
+        return false;
     for (unsigned i = 0; i < feed->count; i++)
         if (feed->bricks[i].is_lost && !feed->bricks[i].error)
             return true;

@@ -234,16 +234,16 @@ int agent_position_load(struct graph *graph, char **ret_text)
 
 /* On ext4 all xattrs of a directory share one block. A value that is longer than any before is
  * first stored with padding, which shows that it leaves room for the marks of self-heal. */
-static void position_store(struct agent *agent, const struct geo_message *in)
+static int position_write(struct agent *agent, const void *text, uint32_t length)
 {
-    const uint32_t skipped = sizeof(agent->mark.lineage), bytes = skipped + in->bytes;
+    const uint32_t skipped = sizeof(agent->mark.lineage), bytes = skipped + length;
     AUTO_FREE uint8_t *value = calloc(1, bytes + POSITION_SPARE_BYTES);
     int ret = 0;
 
     if (!value)
-        return;
+        return -ENOMEM;
     memcpy(value, &agent->mark.lineage, skipped);
-    memcpy(value + skipped, in->data, in->bytes);
+    memcpy(value + skipped, text, length);
     if (bytes > agent->position_room)
         ret = agent_set_xattr(agent, &gfid_root, POSITION_XATTR, value,
                               bytes + POSITION_SPARE_BYTES);
@@ -252,6 +252,18 @@ static void position_store(struct agent *agent, const struct geo_message *in)
         ret = bricks_sync(agent);
     if (ret == 0)
         agent->position_room = MAX(agent->position_room, bytes);
+    return ret;
+}
+
+/* Without the bricks' start times it is shorter, and still serves a failback. */
+static void position_store(struct agent *agent, const struct geo_message *in)
+{
+    int ret = position_write(agent, in->data, in->bytes);
+    json_auto_t *position = ret < 0 ? geo_position_decode(in->data, in->bytes) : NULL;
+    AUTO_FREE char *shorter = position ? geo_position_encode(position, "started") : NULL;
+
+    if (shorter)
+        ret = position_write(agent, shorter, (uint32_t)strlen(shorter));
     if (ret < 0 && !agent->lacks_position)
         log_warn("gsyncd", ret, "cannot store the primary's position: a failback will hold more");
     agent->lacks_position = ret < 0;
@@ -329,6 +341,17 @@ static void unsent_find(struct agent *agent, const struct geo_message *hello, bo
                  ret == -ENODATA ? why : strerror(-ret));
 }
 
+/* A worker that gets none and has none compares all names. */
+static void position_offer(struct agent *agent, struct geo_message *out)
+{
+    char *text = NULL;
+
+    if (agent_position_load(agent->graph, &text) < 0 || !text)
+        return;
+    out->data = out->body = text;
+    out->bytes = (uint32_t)strlen(text);
+}
+
 static int serve_hello(struct agent *agent, const struct geo_message *in, struct geo_message *out)
 {
     FLOCK(&agent->marking);
@@ -377,6 +400,8 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
     ret = mark_take(agent, &mark);
     if (ret == 0 && agent->may_fail_back && !(mark.flags & (GEO_KNOWS_UNSENT | GEO_HAS_NO_UNSENT)))
         unsent_find(agent, in, was_copy);
+    if (ret == 0)
+        position_offer(agent, out);
     out->stat.mtime.sec = (int64_t)MIN(mark.taken_s, (uint64_t)INT64_MAX);
     out->stat.atime.sec = env_wallclock().tv_sec;
     return ret;

@@ -3,6 +3,7 @@
  * Promises: every difference between the brick's states at two cursors is in the records between
  *           them, or reading them fails with -ESTALE. A journal that cannot be written never
  *           fails an operation. With `changelog off`, no operation enters it.
+ *           What self-heal copies to an unfilled brick is not recorded.
  * Keeps:    the newest records, up to max-size. Readers keep their own cursors.
  * Locks:    closing, then storing, then mutex. */
 #include "xlators/features/changelog/changelog.h"

@@ -327,6 +327,12 @@ static int standing_record(const struct request *request)
     return ret;
 }
 
+/* No reader has seen this brick's files, and the other journals have what self-heal copies. */
+static bool is_filling(const struct changelog *log, const struct call *call)
+{
+    return call->pid == PID_SELF_HEAL && !census_is_filled(census_of(log->xl));
+}
+
 int changelog_record(struct changelog *log, struct call *call, enum fop op, const void *args,
                      void *reply)
 {
@@ -338,9 +344,11 @@ int changelog_record(struct changelog *log, struct call *call, enum fop op, cons
     struct request request = { .log = log, .call = call, .op = op, .in = args, .reply = reply };
     if (sets_standing)
         return standing_record(&request);
+    const bool removes = op == FOP_UNLINK || op == FOP_RMDIR || op == FOP_RENAME;
+    if (!removes && is_filling(log, call))
+        return request_run(&request);
     if (!footprint.name_count)
         return inode_record(&request, &footprint.gfid);
-    const bool removes = op == FOP_UNLINK || op == FOP_RMDIR || op == FOP_RENAME;
     log->removals_begun += removes;
     const int ret = names_record(&request, &footprint);
     log->removals_ended += removes;
