@@ -14,6 +14,7 @@
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/data/bitrot/bitrot.h"
+#include "mgmt/data/georep/georep.h"
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/inventory.h"
 #include "mgmt/snapshots/marks.h"
@@ -513,6 +514,8 @@ static int clone_fill(struct volume *clone, const struct volume *origin, struct 
         option_set_add(&clone->options, &origin->options) < 0)
         return -ENOMEM;
     volume_drop_origin_options(clone);
+    if (geo_is_secondary(origin)) /* no session feeds the clone */
+        volume_drop_option(clone, "features.read-only");
     int ret = volume_take_layout(clone, record) ?: bitrot_inherit(clone, record->bitrot, "Active");
     for (size_t i = 0; i < record->width && ret == 0; i++) {
         struct snapshot_entry *entry = &record->entries[i];
