@@ -232,6 +232,7 @@ int gsyncd_main(int argc, char **argv)
     const char *verb = argc > 1 ? argv[1] : "", *wish = env_variable("SSH_ORIGINAL_COMMAND") ?: "";
     const bool authorizes = strcmp(verb, "authorize") == 0, serves = strcmp(verb, "agent") == 0;
     const bool revokes = strcmp(verb, "revoke") == 0 || (serves && strcmp(wish, GEO_REVOKE) == 0);
+    const bool adds_keys = serves && strcmp(wish, GEO_ADD_KEYS) == 0;
     const struct log_config log = { .path = LOG_DIR "/gsyncd-agent.log",
                                     .level = LOG_WARNING,
                                     .to_syslog = geteuid() != 0 };
@@ -243,8 +244,10 @@ int gsyncd_main(int argc, char **argv)
                          "       glusterfs gsyncd revoke VOLUME PRIMARY-ID");
     if (revokes)
         return keys_write(&secondary, NULL) ?: puts(GEO_REVOKED) < 0;
-    if (authorizes && !(secondary.keys = keys_read(stdin)))
+    if ((authorizes || adds_keys) && !(secondary.keys = keys_read(stdin)))
         return fail_with("The input must be ssh-ed25519 public keys, one on each line");
+    if (adds_keys) /* they can do no more than the key that has asked */
+        return keys_write(&secondary, secondary.keys) ?: puts(GEO_KEYS_ADDED) < 0;
     if (authorizes)
         process_end_within(ENDING_S);
     process_prepare("gsyncd");

@@ -11,9 +11,11 @@
 #define GEO_STATE_PREFIX "state-"
 /* What `gsyncd authorize` prints before the secondary volume's id. */
 #define GEO_AUTHORIZED "Authorized for volume id "
-/* The one thing besides the agent that a session's key may ask for, and its answer. */
+/* What a session's key may ask for besides the agent, and the answers. */
 #define GEO_REVOKE GSYNCD_VERB " revoke"
 #define GEO_REVOKED "The session's keys are removed"
+#define GEO_ADD_KEYS GSYNCD_VERB " add-keys"
+#define GEO_KEYS_ADDED "The keys are added"
 /* Follows the path of glusterd's socket to give the one for unprivileged accounts. */
 #define GEO_BROKER_SUFFIX ".broker"
 

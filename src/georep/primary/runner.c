@@ -9,13 +9,17 @@
 #include "core/env.h"
 #include "core/process.h"
 #include "fop/lock_commands.h"
+#include "journal/client.h"
 #include "rpc/georep.h"
 #include "rpc/json_name.h"
+
+#define KEY_ADVICE "`create push-pem force` installs the keys of all servers"
 
 enum {
     ROUND_MS = 1000,
     POLL_MS = 50,
     RETRY_MS = 3000,
+    ENROLL_MS = 10000,
     PING_MS = 10000,
     SILENCE_S = 180,
     KEEP_LEAD_S = 600,
@@ -177,6 +181,8 @@ static void error_note(struct runner *runner, int errors, int ret)
              : ret == -ENOTEMPTY         ? "The secondary is not empty: use `create force`"
              : ret == -EHOSTDOWN         ? runner->sync.why
                                          : strerror(-ret));
+    if (ret == -ECONNRESET && strstr(line, "Permission denied ("))
+        snprintf(runner->error, sizeof(runner->error), "%.400s " KEY_ADVICE, line);
     for (char *at = runner->error; *at; at++)
         *at = *at < ' ' || *at > '~' ? '?' : *at;
 }
@@ -265,6 +271,25 @@ static bool keeps_lead(const struct sync *sync)
     return sync->bookmark && env_now_ns() < sync->bookmarked_ns + KEEP_LEAD_S * NS_PER_S;
 }
 
+/* A server that has joined the volume after `create` has none yet. */
+static void key_await(struct runner *runner)
+{
+    while (!runner->is_ending) {
+        json_t *request = json_pack("{s:s, s:s, s:s, s:O}", "command", "geo-enroll", "volume",
+                                    runner->volume, "name", field_text(runner->session, "name"),
+                                    "session", runner->session);
+        json_auto_t *reply = glusterd_ask(runner->socket, request);
+        runner->lacks_key = field_number(reply, "errno") == ENOKEY;
+        *runner->error = '\0';
+        if (!runner->lacks_key)
+            return;
+        runner->status = "Faulty";
+        snprintf(runner->error, sizeof(runner->error),
+                 "A new server has no key: %.300s. " KEY_ADVICE, field_text(reply, "message"));
+        pause_for(runner, ENROLL_MS);
+    }
+}
+
 static void runner_run(void *arg)
 {
     struct runner *runner = arg;
@@ -274,6 +299,7 @@ static void runner_run(void *arg)
     sync_load(&runner->sync, file.value);
     json_decref(file.value);
     runner->sync.bookmarked_ns = env_now_ns();
+    key_await(runner);
     while (!runner->is_ending) {
         int ret = election_lock(runner, RANGE_WRITE);
         if (ret == 0)
@@ -376,16 +402,15 @@ json_t *runner_state(struct runner *runner)
     const struct sync *sync = &runner->sync;
     const bool is_active = strcmp(runner->status, "Active") == 0;
 
-    return json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:o, s:b, s:I, s:o*}", "status",
-                     runner->status, "reaches", host_of(runner), "error",
-                     is_active && !*runner->error ? sync->why : runner->error, "crawl",
-                     crawls[sync->phase], "synced", (json_int_t)sync->synced_s, "entries",
-                     (json_int_t)sync->names.count + (json_int_t)sync->walk.count, "data",
-                     (json_int_t)sync->work.count + (json_int_t)sync->busy.count, "failures",
-                     (json_int_t)sync->failures.count, "failed", failures_show(sync),
-                     "holds-deletes", sync->holds_deletes, "checkpoint-done",
-                     (json_int_t)(runner->checkpoint_s && !sync->lacks_records
-                                      ? runner->checkpoint_done_s
-                                      : 0),
-                     "first-crawl", first_crawl_show(sync));
+    return json_pack(
+        "{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:o, s:b, s:I, s:o*, s:o*}", "status",
+        runner->status, "reaches", host_of(runner), "error",
+        is_active && !*runner->error ? sync->why : runner->error, "crawl", crawls[sync->phase],
+        "synced", (json_int_t)sync->synced_s, "entries",
+        (json_int_t)sync->names.count + (json_int_t)sync->walk.count, "data",
+        (json_int_t)sync->work.count + (json_int_t)sync->busy.count, "failures",
+        (json_int_t)sync->failures.count, "failed", failures_show(sync), "holds-deletes",
+        sync->holds_deletes, "checkpoint-done",
+        (json_int_t)(runner->checkpoint_s && !sync->lacks_records ? runner->checkpoint_done_s : 0),
+        "first-crawl", first_crawl_show(sync), "lacks-key", runner->lacks_key ? json_true() : NULL);
 }

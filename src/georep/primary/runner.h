@@ -12,11 +12,12 @@ enum {
 struct runner {
     /* Given: */
     struct graph *graph;
-    json_t *session; /* from glusterd's geo-settings; owned */
+    const char *volume, *socket; /* the primary's name; glusterd's socket */
+    json_t *session;             /* from glusterd's geo-settings; owned */
     int64_t checkpoint_s;
 
     struct fgroup fibers;
-    bool is_ending, is_over;
+    bool is_ending, is_over, lacks_key;
     const char *status;
     char error[RUNNER_ERROR_SIZE];
     int64_t checkpoint_seen_s, checkpoint_done_s;

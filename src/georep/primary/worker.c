@@ -32,6 +32,8 @@ static void runner_renew(struct worker *worker, const char *name, json_t *sessio
 
     if (!runner && (runner = map_put(&worker->runners, name, strlen(name))) != NULL) {
         runner->graph = worker->client.graph;
+        runner->volume = worker->client.volume;
+        runner->socket = worker->client.socket;
         runner->session = json_incref(json_object_get(session, "settings"));
         runner->is_over = runner_start(runner) < 0;
     }

@@ -122,6 +122,7 @@ const struct command glusterd_commands[] = {
     { "snapshot", snapshot_noted, 0 },
     { "geo-replication", geo_replication_noted, 0 },
     { "geo-settings", geo_settings, 0 },
+    { "geo-enroll", geo_enroll, 0 },
     { "peer-status", peer_status, COMMAND_READS },
     { "pool-list", peer_status, COMMAND_READS },
     { "peer-probe", peer_probe_noted, 0 },

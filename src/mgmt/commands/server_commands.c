@@ -37,6 +37,7 @@ const struct command server_commands[] = {
     { "geo-forget", geo_forget_here, 0 },
     { "geo-key", geo_key_here, 0 },
     { "geo-revoke", geo_revoke_here, 0 },
+    { "geo-vouch", geo_vouch_here, 0 },
     { "geo-status", geo_status_here, COMMAND_READS },
     { "health-survey", health_survey_here, COMMAND_READS },
     { "events-note", command_event_here, COMMAND_READS },

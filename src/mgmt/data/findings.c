@@ -43,7 +43,8 @@ static void georep_faulty(struct finding *f)
 {
     for_each_in(session, f->volume, "geo-replication")
         if (field_is(session, "state", "Faulty") || *field_text(session, "problem")) {
-            finding_text(f, "Changes of volume %s do not reach %s: %s.", f->name,
+            finding_text(f, "Changes of volume %s %s not reach %s: %s.", f->name,
+                         field_is(session, "state", "Active") ? "may" : "do",
                          field_text(session, "secondary"), field_text(session, "problem"));
             finding_fix(f, NULL, "gluster volume geo-replication %s status", f->name);
             return;

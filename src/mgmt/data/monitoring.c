@@ -115,6 +115,17 @@ static json_t *bitrot_summary(const struct question *question)
     return summary;
 }
 
+/* A server without a key could not take over. */
+static const char *problem_of(const json_t *session)
+{
+    const char *problem = field_text(json_object_get(session, "worker"), "error");
+
+    for_each_in(pair, session, "pairs")
+        if (!*problem && command_truth(pair, "lacks-key"))
+            problem = field_text(pair, "error");
+    return problem;
+}
+
 static json_t *sessions_summary(const struct question *question)
 {
     json_t *summary = json_array();
@@ -128,7 +139,7 @@ static json_t *sessions_summary(const struct question *question)
                                         json_sprintf("%s::%s", field_text(session, "host"),
                                                      field_text(session, "secondary")),
                                         "state", field_text(worker, "status"), "problem",
-                                        field_text(worker, "error"), "synced-at",
+                                        problem_of(session), "synced-at",
                                         synced_s ? json_integer(synced_s) : json_null(), "failures",
                                         field_number(worker, "failures"), "holds-deletes",
                                         command_truth(worker, "holds-deletes")));

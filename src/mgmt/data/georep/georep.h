@@ -65,7 +65,9 @@ json_t *geo_secondary_command(struct change *change);
 
 /* --- georep_keys.c ---------------------------------------------------------------------------- */
 
-command_fn geo_key_here, geo_revoke_here, geo_forget_here;
+command_fn geo_key_here, geo_revoke_here, geo_forget_here, geo_vouch_here;
+/* For a worker: gets this server a key, if it has joined the volume after `create`. */
+command_fn geo_enroll;
 /* Makes each server's key. With "push-pem" it authorizes them, and puts "id" into the session;
  * otherwise it returns what the administrator has to do, in *note. */
 must_check int geo_keys_set_up(struct change *change, const struct volume *volume, json_t *session,

@@ -14,7 +14,7 @@
 enum {
     KEYS_LIMIT_S = 20,
     PUSH_LIMIT_S = 80,
-    REVOKE_LIMIT_S = 10,
+    AGENT_LIMIT_S = 10,
     OUTPUT_SIZE = 1024,
 };
 
@@ -110,39 +110,68 @@ static json_t *import_describe(struct glusterd *glusterd, const json_t *request,
     return TAKE(taken);
 }
 
-json_t *geo_key_here(const json_t *request, void *arg)
+/* Keeps a key that exists. The line gets its public half, or the error. */
+static bool key_make(const char *path, char line[OUTPUT_SIZE])
 {
     static const char script[] =
         "umask 077; mkdir -p \"${1%/*}\" && { [ -s \"$1\" ] || { rm -f \"$1\" && "
         "ssh-keygen -q -t ed25519 -N '' -C '' -f \"$1\" && sync \"$1\" \"${1%/*}\"; }; } && "
         "ssh-keygen -y -f \"$1\"";
-    AUTO_FREE char *path = file_of(arg, request, GEO_KEY_PREFIX, "");
     json_auto_t *words = json_pack("[sssss]", "/bin/sh", "-c", script, "sh", path);
-    char line[OUTPUT_SIZE] = "no such session";
 
-    if (!words || program_run(words, "", KEYS_LIMIT_S, line) != 0)
+    snprintf(line, OUTPUT_SIZE, "no such session");
+    return words && program_run(words, "", KEYS_LIMIT_S, line) == 0;
+}
+
+json_t *geo_key_here(const json_t *request, void *arg)
+{
+    AUTO_FREE char *path = file_of(arg, request, GEO_KEY_PREFIX, "");
+    char line[OUTPUT_SIZE];
+
+    if (!key_make(path, line))
         return command_error(-1, EIO, "ssh-keygen failed: %s", line);
     json_t *reply = json_pack("{s:i, s:s}", "ret", 0, "key", line);
     return reply && json_object_get(request, "imports") ? import_describe(arg, request, reply)
                                                         : reply;
 }
 
-/* The session's own key may do that, so the administrator needs no access to the secondary. */
-json_t *geo_revoke_here(const json_t *request, void *arg)
+/* With the session's own key, so the administrator needs no access to the secondary. */
+static json_t *agent_ask(struct glusterd *glusterd, const json_t *request, const char *command,
+                         const char *success)
 {
-    struct glusterd *glusterd = arg;
     AUTO(config) config = pool_get(glusterd->pool);
     const struct volume *volume = config_volume(config, field_text(request, "volume"));
     json_auto_t *settings = volume ? geo_worker_settings(&glusterd->paths, volume,
                                                          json_object_get(request, "session"))
                                    : NULL;
-    json_auto_t *words = settings ? geo_ssh_words(settings, field_text(request, "at"), GEO_REVOKE)
+    json_auto_t *words = settings ? geo_ssh_words(settings, field_text(request, "at"), command)
                                   : NULL;
     char line[OUTPUT_SIZE];
 
-    if (program_run(words, "", REVOKE_LIMIT_S, line) != 0 || strcmp(line, GEO_REVOKED) != 0)
+    if (program_run(words, field_text(request, "key"), AGENT_LIMIT_S, line) != 0 ||
+        strcmp(line, success) != 0)
         return command_error(-1, EIO, "%s", *line ? line : "ssh failed");
     return command_ok();
+}
+
+json_t *geo_revoke_here(const json_t *request, void *arg)
+{
+    return agent_ask(arg, request, GEO_REVOKE, GEO_REVOKED);
+}
+
+static bool key_exists(const char *path)
+{
+    AUTO_FD fd = path ? env_openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0) : -ENOENT;
+
+    return fd >= 0;
+}
+
+json_t *geo_vouch_here(const json_t *request, void *arg)
+{
+    AUTO_FREE char *path = file_of(arg, request, GEO_KEY_PREFIX, "");
+
+    return key_exists(path) ? agent_ask(arg, request, GEO_ADD_KEYS, GEO_KEYS_ADDED)
+                            : command_error(-1, ENOKEY, "this server has no key either");
 }
 
 json_t *geo_forget_here(const json_t *request, void *arg)
@@ -263,6 +292,44 @@ int geo_keys_set_up(struct change *change, const struct volume *volume, json_t *
                                             json_string_value(keys)));
     }
     return ret;
+}
+
+/* --- new servers ------------------------------------------------------------------------------ */
+
+/* All servers of the pool are asked: those that have a key may have given up their bricks. */
+static bool key_announce(struct glusterd *glusterd, const json_t *request, const char *key)
+{
+    json_t *session = json_object_get(request, "session");
+    json_auto_t *hosts = geo_hosts(session);
+    bool is_accepted = false;
+
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        json_t *step = json_pack("{s:s, s:s, s:s, s:O, s:O, s:s}", "command", "geo-vouch", "volume",
+                                 field_text(request, "volume"), "name", field_text(request, "name"),
+                                 "session", session, "at", json_array_get(hosts, i), "key", key);
+        json_auto_t *replies = servers_call(glusterd, NULL, step,
+                                            env_now_ns() + KEYS_LIMIT_S * NS_PER_S);
+        for (size_t j = 0; j < json_array_size(replies); j++)
+            is_accepted |= command_number(json_array_get(replies, j), "ret", -1) == 0;
+    }
+    return is_accepted;
+}
+
+/* The key gets its name only when the secondary has it, so an interrupted attempt is repeated. */
+json_t *geo_enroll(const json_t *request, void *arg)
+{
+    AUTO_FREE char *path = file_of(arg, request, GEO_KEY_PREFIX, "");
+    AUTO_FREE char *draft = file_of(arg, request, GEO_KEY_PREFIX, ".new");
+    char line[OUTPUT_SIZE] = "no such session";
+
+    if (key_exists(path))
+        return command_ok();
+    if (!path || !key_make(draft, line))
+        return command_error(-1, ENOKEY, "ssh-keygen failed: %s", line);
+    if (!key_announce(arg, request, line))
+        return command_error(-1, ENOKEY, "no other server could give one to the secondary");
+    const int ret = key_exists(path) ? 0 : env_renameat2(AT_FDCWD, draft, AT_FDCWD, path, 0);
+    return ret < 0 ? command_error(-1, ENOKEY, "%s", strerror(-ret)) : command_ok();
 }
 
 /* --- delete ----------------------------------------------------------------------------------- */
