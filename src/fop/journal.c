@@ -170,3 +170,32 @@ int journal_cursor_put(struct dict *dict, const char *key, const struct journal_
 
     return dict_set_str(dict, key, journal_cursor_format(cursor, text));
 }
+
+bool journal_cursor_precedes(const struct journal_cursor *a, const struct journal_cursor *b)
+{
+    return a->segment != b->segment ? a->segment < b->segment : a->offset < b->offset;
+}
+
+int journal_bequest_parse(const char **text, struct journal_bequest *ret_bequest)
+{
+    uint64_t *const numbers[] = { &ret_bequest->departed_s, &ret_bequest->from.segment,
+                                  &ret_bequest->from.offset, &ret_bequest->started_ns };
+    const char *at = *text;
+
+    *ret_bequest = (struct journal_bequest){ 0 };
+    if (*at++ != ',')
+        return -EINVAL;
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
+        const size_t digits = strspn(at, "0123456789");
+        if (digits == 0 || at[digits] != '/')
+            return -EINVAL;
+        *numbers[i] = strtoull(at, NULL, 10);
+        at += digits + 1;
+    }
+    const size_t length = strcspn(at, ",");
+    if (length == 0 || length >= sizeof(ret_bequest->brick))
+        return -EINVAL;
+    memcpy(ret_bequest->brick, at, length);
+    *text = at + length;
+    return 0;
+}

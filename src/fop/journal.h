@@ -20,6 +20,11 @@
 #define JOURNAL_IS_UNFILLED_KEY "unfilled" /* it has no vote in its set */
 #define JOURNAL_BATCHES_KEY "batches"
 
+/* For graph_ask, when a set leaves the volume. */
+#define JOURNAL_LOCATE_REQUEST "journal-locate"
+#define JOURNAL_EXPORT_REQUEST "journal-export"
+#define JOURNAL_IMPORT_REQUEST "journal-import"
+
 /* glusterd leaves this file in a brick that it adds, and the brick's first start removes it.
  * A brick that is empty without it may have been emptied. */
 #define JOURNAL_UNUSED_FILE ".glusterfs/" UNUSED_FILE
@@ -28,6 +33,7 @@ enum {
     JOURNAL_BATCH_HEADER_BYTES = 16,
     JOURNAL_BATCH_BYTES_MAX = 128 << 10,
     JOURNAL_CURSOR_TEXT_SIZE = 80,
+    JOURNAL_BRICK_NAME_SIZE = 320,
 };
 
 struct journal_cursor {
@@ -49,6 +55,7 @@ enum journal_flags {
     JOURNAL_IS_DIR = 8,         /* REMOVED: it was a directory */
     JOURNAL_IS_INCIDENTAL = 16, /* REMOVED: the inode lives on, or heal or rebalance did it */
     JOURNAL_WAS_UNFILLED = 32,  /* ATTRIBUTES of the root: the brick had no vote until then */
+    JOURNAL_IS_INHERITED = 64,  /* from a brick that has left; a reader may have seen it there */
 };
 
 struct journal_record {
@@ -58,6 +65,18 @@ struct journal_record {
     const char *name;
     struct extents extents;
 };
+
+/* A brick that has left the volume, and whose last records another set has inherited. */
+struct journal_bequest {
+    uint64_t departed_s;        /* of the volume, before it left */
+    struct journal_cursor from; /* without an id; all zero: since the brick was new */
+    uint64_t started_ns;
+    char brick[JOURNAL_BRICK_NAME_SIZE];
+};
+
+/* Reads one ",DEPARTED/SEGMENT/OFFSET/STARTED/BRICK", and advances *text. -EINVAL. */
+must_check int journal_bequest_parse(const char **text, struct journal_bequest *ret_bequest) nowait;
+bool journal_cursor_precedes(const struct journal_cursor *a, const struct journal_cursor *b) nowait;
 
 void journal_record_encode(struct writer *w, const struct journal_record *record) nowait;
 /* The name points into the input, which is changed. The extents are the caller's. -EBADMSG. */

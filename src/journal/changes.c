@@ -14,7 +14,7 @@ struct name {
     bool may_be_copied; /* the copy may have it as it was at any time since the position */
     bool lost_dir;      /* at any time since the position */
     bool was_moved_to, is_vacated, is_listed;
-    unsigned decided_by; /* brick + 1 */
+    unsigned decided_by; /* from 1: the brick, or what it has inherited */
     unsigned depth, rank;
     struct name *next_source;
 };
@@ -66,6 +66,8 @@ static int record_note(void *arg, unsigned brick, const struct journal_record *r
 {
     struct changes *changes = arg;
     const bool is_sure = !(record->flags & (JOURNAL_IS_UNSURE | JOURNAL_IS_REPLAY));
+    const bool is_inherited = record->flags & JOURNAL_IS_INHERITED;
+    const unsigned origin = 1 + brick + (is_inherited ? changes->feed->count : 0);
     gfid_t gfid = record->gfid;
     uint64_t block;
 
@@ -84,14 +86,14 @@ static int record_note(void *arg, unsigned brick, const struct journal_record *r
     name->entry = map_key(&changes->names, name);
     name->is_doubtful |= !is_sure;
     node->is_doubtful |= !is_sure && record->kind == JOURNAL_REMOVED;
-    name->may_be_copied |= changes->feed->bricks[brick].is_copied;
+    name->may_be_copied |= is_inherited || changes->feed->bricks[brick].is_copied;
     if (record->kind == JOURNAL_ADDED)
         name->was_moved_to |= !(record->flags & JOURNAL_IS_NEW);
     else
         name->lost_dir |= (record->flags & JOURNAL_IS_DIR) != 0;
-    if (name->decided_by != brick + 1 &&
+    if (name->decided_by != origin &&
         (record->kind == JOURNAL_REMOVED || !(record->flags & JOURNAL_IS_UNSURE))) {
-        name->decided_by = brick + 1;
+        name->decided_by = origin;
         first_note(name, record);
     }
     return 0;

@@ -18,8 +18,10 @@ void feed_free(struct feed *feed)
         free(feed->bricks[i].name);
         free(feed->bricks[i].label);
     }
-    if (feed)
+    if (feed) {
         free(feed->bricks);
+        free(feed->bequests);
+    }
     free(feed);
 }
 
@@ -86,6 +88,8 @@ static int bricks_find(struct graph *graph, struct feed *feed)
         if (feed->epoch > 0 && feed->epoch == number_of(xl, "same-bricks-epoch"))
             feed->bricks_epoch--;
         feed->departed_s = number_of(xl, "departed-time");
+        if (!feed->bequests && *option_of(xl, "bequests"))
+            feed->bequests = strdup(option_of(xl, "bequests"));
         brick->renewed_epoch = number_of(xl, "renewed-epoch");
         previous = set;
         if (asprintf(&brick->label, "%s:%s", option_of(xl, "remote-host"),
@@ -167,11 +171,6 @@ static int feed_new(struct graph *graph, struct feed **ret_feed)
 
 /* --- positions -------------------------------------------------------------------------------- */
 
-static bool precedes(const struct journal_cursor *a, const struct journal_cursor *b)
-{
-    return a->segment != b->segment ? a->segment < b->segment : a->offset < b->offset;
-}
-
 static void brick_lose(struct feed_brick *brick)
 {
     brick->is_lost = true;
@@ -199,20 +198,55 @@ static void brick_place(struct feed_brick *brick, const json_t *row, bool may_be
     else if (!brick->is_new &&
              journal_cursor_parse(command_text(row, "cursor", NULL), &brick->cursor) < 0)
         brick_lose(brick);
-    if (!brick->error && !brick->is_lost && precedes(&brick->end, &brick->copied))
+    if (!brick->error && !brick->is_lost && journal_cursor_precedes(&brick->end, &brick->copied))
         brick_lose(brick); /* its disk was rolled back behind the reader's copy */
 }
 
-/* A set that came and went shows only in the time of its departure. */
-static bool bricks_have_left(const struct feed *feed, const json_t *position)
+static bool bequest_covers(const struct journal_bequest *bequest, const json_t *row)
 {
-    const json_t *rows = json_object_get(position, "bricks");
-    size_t kept = 0;
+    struct journal_cursor cursor;
 
+    if (!row || command_truth(row, "new"))
+        return bequest->from.offset == 0;
+    return journal_cursor_parse(command_text(row, "cursor", NULL), &cursor) == 0 &&
+           !journal_cursor_precedes(&cursor, &bequest->from);
+}
+
+/* Whether other bricks have inherited all that the position lacks of the sets that have left since.
+ * Takes their bricks out of rows. */
+static bool bequests_apply(struct feed *feed, json_t *rows, uint64_t departed_s)
+{
+    struct journal_bequest bequest;
+    bool reaches_back = false;
+
+    for (const char *text = feed->bequests ?: ""; *text;) {
+        if (journal_bequest_parse(&text, &bequest) < 0)
+            return false;
+        if (bequest.departed_s < departed_s)
+            continue;
+        const json_t *row = json_object_get(rows, bequest.brick);
+        if (!bequest_covers(&bequest, row))
+            return false;
+        reaches_back |= bequest.departed_s == departed_s;
+        feed->has_restarted_leaver |= row && (uint64_t)command_number(row, "started", 0) !=
+                                                 bequest.started_ns;
+        json_object_del(rows, bequest.brick);
+    }
+    return reaches_back;
+}
+
+/* With their records. A set that came and went shows only in the time of its departure. */
+static bool bricks_have_left(struct feed *feed, const json_t *position)
+{
+    json_auto_t *rows = json_copy(json_object_get(position, "bricks"));
+    const int64_t departed_s = command_number(position, "departed", 0);
+
+    if (!rows ||
+        (feed->departed_s > departed_s && !bequests_apply(feed, rows, (uint64_t)departed_s)))
+        return true;
     for (unsigned i = 0; i < feed->count; i++)
-        kept += json_object_get(rows, feed->bricks[i].name) != NULL;
-    return kept < json_object_size(rows) ||
-           feed->departed_s > command_number(position, "departed", 0);
+        json_object_del(rows, feed->bricks[i].name);
+    return json_object_size(rows) > 0;
 }
 
 static bool set_has_restarted(const struct feed *feed, unsigned set)
@@ -258,7 +292,9 @@ int feed_open(struct graph *graph, const json_t *position, struct feed **ret_fee
                     feed->bricks[i].renewed_epoch > command_number(position, "epoch", 0));
         feed->bricks[i].is_copied |= !row && command_truth(position, "copied");
     }
+    feed->has_restarted_leaver = command_truth(position, "restarted");
     feed->has_lost_bricks = rows && bricks_have_left(feed, position);
+    feed->has_restarted_set = feed->has_restarted_leaver;
     restarts_find(feed);
     return 0;
 }
@@ -307,8 +343,9 @@ json_t *feed_position(const struct feed *feed)
         if (json_object_set_new(rows, brick->name, row) < 0)
             return NULL;
     }
-    return json_pack("{s:I, s:o*, s:O}", "epoch", (json_int_t)feed->epoch, "departed",
-                     feed->departed_s ? json_integer(feed->departed_s) : NULL, "bricks", rows);
+    return json_pack("{s:I, s:o*, s:o*, s:O}", "epoch", (json_int_t)feed->epoch, "departed",
+                     feed->departed_s ? json_integer(feed->departed_s) : NULL, "restarted",
+                     feed->has_restarted_leaver ? json_true() : NULL, "bricks", rows);
 }
 
 int position_note_copy(json_t *position, const struct feed *later)
@@ -337,7 +374,7 @@ int position_note_copy(json_t *position, const struct feed *later)
 
 void feed_skip(struct feed *feed)
 {
-    feed->has_lost_bricks = feed->has_restarted_set = false;
+    feed->has_lost_bricks = feed->has_restarted_set = feed->has_restarted_leaver = false;
     for (struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++) {
         brick->is_lost = brick->has_joined = brick->was_unfilled = false;
         if (brick->error)
@@ -412,7 +449,7 @@ static int brick_read(struct feed_brick *brick, const struct journal_cursor *end
 static bool is_between(const struct journal_cursor *start, const struct journal_cursor *cursor,
                        const struct journal_cursor *end)
 {
-    return precedes(start, cursor) && !precedes(end, cursor);
+    return journal_cursor_precedes(start, cursor) && !journal_cursor_precedes(end, cursor);
 }
 
 int feed_read(struct feed *feed, feed_fn *fn, void *arg)

@@ -53,11 +53,13 @@ struct feed {
     struct feed_brick *bricks;
     unsigned count;
     int64_t epoch, departed_s; /* mgmt/topology.h */
+    char *bequests;            /* likewise; or NULL */
     int64_t bricks_epoch;      /* the latest that may have begun with a change of bricks */
     bool has_lost_bricks;      /* some have left the volume with their records */
     /* All bricks of some set have restarted since the position, so their disks may have been rolled
      * back to any point after it. Later positions keep this until feed_skip. */
     bool has_restarted_set;
+    bool has_restarted_leaver; /* that may hold for a set that has left */
     uint64_t from_ns, to_ns;
 };
 

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "mgmt/topology.h"
 
+#include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "core/env.h"
@@ -10,10 +12,14 @@
 #define SAME_BRICKS_LINE "mortar-same-bricks"
 #define RESTORED_LINE "mortar-restored"
 #define DEPARTED_LINE "mortar-departed"
+#define BEQUESTS_LINE "mortar-bequests"
+#define BEQUEATHED_LINE "mortar-bequeathed" /* the departure up to which that line holds */
+#define PENDING "pending"
 #define RENEWED_LINE "mortar-renewed"
 
 enum {
-    LINE_SIZE = 384
+    LINE_SIZE = 384,
+    BEQUESTS_LENGTH_MAX = 4000,
 };
 
 static int64_t epoch_get(const struct volume *volume, const char *line)
@@ -75,10 +81,38 @@ int64_t volume_departed_s(const struct volume *volume)
                                                                                             : 0;
 }
 
+/* An earlier release notes a departure without dropping the bequests. */
+const char *volume_bequests(const struct volume *volume)
+{
+    const char *departed = option_set_get(&volume->others, DEPARTED_LINE);
+
+    if (!departed || strcmp(departed, option_set_get(&volume->others, BEQUEATHED_LINE) ?: "") != 0)
+        return "";
+    return option_set_get(&volume->others, BEQUESTS_LINE) ?: "";
+}
+
+int volume_note_bequests(struct volume *volume, const char *bequests)
+{
+    const char *earlier = volume_bequests(volume);
+    AUTO_FREE char *text = malloc(BEQUESTS_LENGTH_MAX + 1);
+
+    if (!text || strlen(bequests) > BEQUESTS_LENGTH_MAX)
+        return text ? 0 : -ENOMEM;
+    snprintf(text, BEQUESTS_LENGTH_MAX + 1, "%s%s",
+             strlen(earlier) + strlen(bequests) > BEQUESTS_LENGTH_MAX ? "" : earlier, bequests);
+    return option_set_put(&volume->others, BEQUESTS_LINE, text)
+               ?: option_set_put(&volume->others, BEQUEATHED_LINE, PENDING);
+}
+
 int volume_note_departure(struct volume *volume)
 {
-    return epoch_put(volume, DEPARTED_LINE,
-                     MAX(volume_departed_s(volume) + 1, (int64_t)env_wallclock().tv_sec));
+    const int64_t time_s = MAX(volume_departed_s(volume) + 1, (int64_t)env_wallclock().tv_sec);
+    const bool is_bequeathed = strcmp(option_set_get(&volume->others, BEQUEATHED_LINE) ?: "",
+                                      PENDING) == 0;
+
+    return epoch_put(volume, DEPARTED_LINE, time_s)
+               ?: is_bequeathed ? epoch_put(volume, BEQUEATHED_LINE, time_s)
+                                : 0;
 }
 
 static const char *renewed_line(const struct volume *volume, unsigned index, char line[LINE_SIZE])

@@ -53,6 +53,8 @@ static void add_client(struct volgen *gen, const struct brick *brick, unsigned i
         volgen_put(gen, "restored-epoch", "%lld", (long long)volume_restored_epoch(gen->volume));
     if (volume_departed_s(gen->volume))
         volgen_put(gen, "departed-time", "%lld", (long long)volume_departed_s(gen->volume));
+    if (index == 0 && *volume_bequests(gen->volume) && journal_generation(gen->volume))
+        volgen_put(gen, "bequests", "%s", volume_bequests(gen->volume));
     const long long same_bricks = volume_same_bricks_epoch(gen->volume);
     if (same_bricks && journal_generation(gen->volume))
         volgen_put(gen, "same-bricks-epoch", "%lld", same_bricks);

@@ -37,7 +37,7 @@ static void state_try(const uint8_t *data, size_t size)
 static void position_try(const uint8_t *data, size_t size)
 {
     json_auto_t *position = geo_position_decode(data, size);
-    AUTO_FREE char *text = position ? geo_position_encode(position) : NULL;
+    AUTO_FREE char *text = position ? geo_position_encode(position, "brick") : NULL;
     json_auto_t *again = text ? geo_position_decode(text, strlen(text)) : NULL;
 
     assert(!again || json_object_size(json_object_get(again, "bricks")) ==

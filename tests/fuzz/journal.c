@@ -28,6 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     AUTO_FREE char *copy = calloc(1, size + 1);
     char text[JOURNAL_CURSOR_TEXT_SIZE];
     struct journal_cursor cursor;
+    struct journal_bequest bequest;
     struct reader r = reader_of(copy, size), records;
     uint64_t time_ns;
 
@@ -36,6 +37,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memcpy(copy, data, size);
     if (journal_cursor_parse(copy, &cursor) == 0)
         assert(strcmp(journal_cursor_format(&cursor, text), copy) == 0);
+    for (const char *at = copy; journal_bequest_parse(&at, &bequest) == 0;)
+        assert(*bequest.brick && at <= copy + size && (*at == ',' || !*at));
     while (journal_batch_decode(&r, &time_ns, &records) == 0)
         records_try(records);
     records_try(r);

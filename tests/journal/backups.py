@@ -187,10 +187,12 @@ def bricks_come_and_go(test, clinic):
     test.equal(subject.copy.pre("--full", ok=None).status, 1, "nor is a full list possible")
     clinics.plug_disk(subject.bricks[0])
     subject.gluster("start", "force")
+    subject.await_bricks()
+    subject.change()
     subject.gluster("remove-brick", subject.bricks[1].name, "start")
     subject.await_task("remove-brick", subject.bricks[1].name, "status")
     subject.gluster("remove-brick", subject.bricks[1].name, "commit")
-    subject.check_refusal("bricks have left the volume. Use --full")
+    subject.check("after a brick has left")
     subject.check("a full list", "--full")
     clinic.delete(subject.name, subject.mount)
 

@@ -65,7 +65,11 @@ static int name_note(struct sync *sync, const struct journal_record *record, boo
 
     if (tree_entry_is_block(&record->parent, record->name, &file, &number)) {
         removals_note(&sync->removals, record);
-        return record->kind == JOURNAL_REMOVED ? block_note(sync, &file, number, NULL) : 0;
+        const bool has_migrated = (record->flags & JOURNAL_IS_INHERITED) &&
+                                  (record->flags & JOURNAL_IS_INCIDENTAL);
+        return record->kind == JOURNAL_REMOVED && !has_migrated
+                   ? block_note(sync, &file, number, NULL)
+                   : 0;
     }
     if (trash_is_inner(&record->parent))
         removals_note(&sync->removals, record);

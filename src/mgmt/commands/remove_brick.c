@@ -6,6 +6,7 @@
 #include "mgmt/commands/brick_name.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/rebalance.h"
+#include "mgmt/data/journal/journal.h"
 #include "mgmt/lost_blocks.h"
 
 struct selection {
@@ -138,6 +139,16 @@ static int check_commit(struct change *change, const struct selection *named)
     return change_is_checked(change) ? 0 : bricks_check_emptied(change, named->has);
 }
 
+/* If the journals take long, the bricks may have got files again. */
+static int commit_prepare(struct change *change, const struct selection *named)
+{
+    int ret = check_commit(change, named);
+    const uint64_t checked_ns = env_now_ns();
+
+    ret = ret ?: journals_bequeath(change, named->has);
+    return ret < 0 || env_now_ns() - checked_ns < NS_PER_S ? ret : check_commit(change, named);
+}
+
 static int check_force(struct change *change, const struct selection *named)
 {
     if (!lost_blocks_would_hide(change->volume) || change->volume->status == VOLUME_CREATED ||
@@ -161,7 +172,7 @@ static int drop_prepare(struct change *change)
 
     int ret = select_bricks(change, &named);
     if (ret == 0)
-        ret = (has_verb(change->request, "force") ? check_force : check_commit)(change, &named);
+        ret = (has_verb(change->request, "force") ? check_force : commit_prepare)(change, &named);
     if (ret < 0)
         return ret;
     for (unsigned i = volume->brick_count; i-- > 0;) {

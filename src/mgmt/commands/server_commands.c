@@ -15,6 +15,7 @@
 #include "mgmt/commands/topology_change.h"
 #include "mgmt/console/traffic.h"
 #include "mgmt/data/georep/georep.h"
+#include "mgmt/data/journal/journal.h"
 #include "mgmt/events/command_events.h"
 #include "mgmt/events/events.h"
 #include "mgmt/health/health.h"
@@ -38,6 +39,7 @@ const struct command server_commands[] = {
     { "geo-key", geo_key_here, 0 },
     { "geo-revoke", geo_revoke_here, 0 },
     { "geo-vouch", geo_vouch_here, 0 },
+    { "journal-positions", journal_positions_here, 0 },
     { "geo-status", geo_status_here, COMMAND_READS },
     { "health-survey", health_survey_here, COMMAND_READS },
     { "events-note", command_event_here, COMMAND_READS },

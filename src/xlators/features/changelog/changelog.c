@@ -122,9 +122,8 @@ static int changelog_ask(struct xlator *xl, const char *what, const struct json_
 {
     struct changelog *log = xl->state;
 
-    (void)request;
     if (strcmp(what, "data-state") != 0)
-        return -EOPNOTSUPP;
+        return log->is_on ? bequest_serve(log, what, request, answer) : -EOPNOTSUPP;
     if (!log->is_on)
         return 0;
     return json_object_set_new(answer, "journal",

@@ -64,6 +64,13 @@ struct interval *interval_enter(struct changelog *log, const struct journal_reco
                                 unsigned count);
 void interval_leave(struct changelog *log, struct interval *interval,
                     const struct journal_record *records, unsigned count) nowait;
+/* Between those two: adds a record as it is. */
+void interval_add(struct changelog *log, struct interval *interval,
+                  const struct journal_record *record) nowait;
+
+/* bequest.c. -EOPNOTSUPP: it is another request. */
+must_check int bequest_serve(struct changelog *log, const char *what, const struct json_t *request,
+                             struct json_t *answer);
 
 /* blame.c */
 /* Before a change of data. The inode keeps the first such interval since it was last clean. */

@@ -217,12 +217,21 @@ struct interval *interval_enter(struct changelog *log, const struct journal_reco
     return interval;
 }
 
+void interval_add(struct changelog *log, struct interval *interval,
+                  const struct journal_record *record)
+{
+    HOLD(&log->mutex);
+
+    record_add(interval, record);
+}
+
 void interval_leave(struct changelog *log, struct interval *interval,
                     const struct journal_record *records, unsigned count)
 {
     HOLD(&log->mutex);
 
-    for (const struct journal_record *record = records; record < records + count; record++) {
+    for (unsigned i = 0; i < count; i++) {
+        const struct journal_record *record = &records[i];
         if (record->name || record->flags) {
             record_add(interval, record);
             continue;

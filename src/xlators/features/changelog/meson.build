@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-xlator_sources += files('blame.c', 'changelog.c', 'interval.c', 'record.c', 'store.c')
+xlator_sources += files('bequest.c', 'blame.c', 'changelog.c', 'interval.c', 'record.c', 'store.c')

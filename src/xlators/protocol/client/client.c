@@ -480,6 +480,8 @@ static const struct option client_options[] = {
     OPTION_INT(struct remote, departed_s, "departed-time", .fallback = "0", .max = INT64_MAX,
                .flags = OPTION_BY_HOOK,
                .help = "For readers of the journal: the Unix time of the latest removal of a set."),
+    OPTION_STR(struct remote, bequests, "bequests", .flags = OPTION_BY_HOOK,
+               .help = "For readers of the journal: which records of removed bricks were kept."),
     OPTION_INT(struct remote, renewed_epoch, "renewed-epoch", .fallback = "0", .max = INT32_MAX,
                .flags = OPTION_BY_HOOK,
                .help = "For readers of the journal: the epoch of the brick's latest new disk."),

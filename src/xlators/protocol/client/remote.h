@@ -104,7 +104,7 @@ enum remote_told { TOLD_NOTHING, TOLD_UP, TOLD_DOWN };
 struct remote {
     /* options */
     char *remote_host, *remote_subvolume, *transport_type, *address_family, *connect_path;
-    char *username, *password, *subdir_mount;
+    char *username, *password, *subdir_mount, *bequests;
     int64_t remote_port, keepalive_s, keepalive_interval_s, keepalive_count, user_timeout_s;
     int64_t event_threads, first_epoch, restored_epoch, departed_s, renewed_epoch;
     int64_t same_bricks_epoch;
