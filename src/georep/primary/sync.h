@@ -154,9 +154,9 @@ must_check int sync_round(struct sync *sync);
 /* What is known to be due for an inode. */
 struct work {
     struct extents extents;
-    const struct tree_entry *new_name; /* that the file gets afterwards; or NULL */
-    bool is_due;                       /* false: there was no entry */
-    bool is_doubtful;                  /* compare all its data */
+    bool gets_name;   /* afterwards, so it must be complete */
+    bool is_due;      /* false: there was no entry */
+    bool is_doubtful; /* compare all its data */
 };
 
 enum name_flags {
@@ -262,8 +262,8 @@ typedef void secondary_name_fn(void *arg, const char *name);
 must_check int secondary_list(struct sync *sync, const gfid_t *dir, secondary_name_fn *fn,
                               void *arg);
 
-/* sync_data.c. remote: the secondary's reply about the inode, or NULL. -ESTALE, only with a
- * new_name: the primary's file is gone, and the secondary's may be incomplete. */
+/* sync_data.c. remote: the secondary's reply about the inode, or NULL. -ESTALE, only with
+ * gets_name: the primary's file is gone, and the secondary's may be incomplete. */
 must_check int inode_sync(struct sync *sync, const gfid_t *gfid, const struct work *work,
                           const struct geo_message *remote);
 /* One job at a time for a key of sync->busy, a name before an inode. Returns whether it waited. */

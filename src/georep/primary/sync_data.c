@@ -10,16 +10,14 @@ enum {
     RANGES_AT_ONCE = 64,        /* of a file that has more: they are probably short */
     SENT_BLIND_MAX = 256 << 10, /* a longer range is compared first */
     SECTOR_BYTES = 512,
-    NEED_CHECK_BYTES = 16 << 20,
 };
 
 struct copy {
     struct sync *sync;
     struct fd *fd;
     struct iatt stat;
-    const struct tree_entry *new_name; /* as in struct work */
-    uint64_t remote_size;              /* beyond it the secondary has nothing that counts */
-    uint64_t end;                      /* of the file, as reads have found it */
+    uint64_t remote_size; /* beyond it the secondary has nothing that counts */
+    uint64_t end;         /* of the file, as reads have found it */
     struct fgroup chunks;
     bool has_written, is_sharded;
     bool is_guarded; /* its zeros may be lost blocks, of which the secondary has the only copies */
@@ -161,17 +159,6 @@ static int chunk_copy(const struct chunk *chunk)
     return ret;
 }
 
-/* A file that has been replaced is finished all the same, because its successors may be just as
- * short-lived. One that has been deleted is not. */
-static bool is_needless(const struct copy *copy)
-{
-    const struct tree_entry *entry = copy->new_name;
-    struct iatt stat;
-
-    return entry && tree_lookup(copy->sync->graph, &entry->parent, entry->name, &stat) == -ENOENT &&
-           inode_is_gone(copy->sync, &copy->stat.gfid);
-}
-
 static void chunk_run(void *arg)
 {
     AUTO_FREE struct chunk *chunk = arg;
@@ -197,8 +184,6 @@ static void data_copy(struct copy *copy, uint64_t offset, uint64_t end, bool com
             fgroup_start(&copy->chunks, "chunk", chunk_run, chunk) < 0)
             chunk_run(chunk);
         offset += bytes;
-        if (offset % NEED_CHECK_BYTES == 0 && is_needless(copy))
-            copy->error = copy->error ?: -ESTALE;
     }
 }
 
@@ -296,7 +281,7 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
         !map_put(&copy->sync->copied, &copy->stat.gfid, sizeof(gfid_t)))
         return -ENOMEM;
     bool is_doubtful = work->is_doubtful || (remote->flags & GEO_IS_PARTIAL) ||
-                       (work->new_name && lags);
+                       (work->gets_name && lags);
     const int guards = image_judge(copy->sync, &copy->stat, copy->remote_size, &is_doubtful);
     if (guards < 0)
         return guards;
@@ -403,7 +388,8 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
 
     if (ret == 0 && (copy->stat.flags & IATT_DISPUTED)) /* its size is that of any one copy */
         return -EIO;
-    if (ret == 0 && work->new_name)
+    /* It is finished even if it is deleted: its successors may be just as short-lived. */
+    if (ret == 0 && work->gets_name)
         ret = geo_file_open(sync->graph, gfid, &copy->fd);
     else if (ret == 0 && !(copy->fd = geo_file_of(sync->graph, gfid)))
         ret = -ENOMEM;
@@ -413,7 +399,7 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
         return ret;
     remote = remote ?: &asked;
     /* Records do not show what a change does to lost blocks, so that is left to the retry. */
-    if (sync->holds_deletes && !work->is_doubtful && !work->new_name && has_failed(sync, gfid) &&
+    if (sync->holds_deletes && !work->is_doubtful && !work->gets_name && has_failed(sync, gfid) &&
         may_have_blocks(sync, &copy->stat, remote->stat.size))
         return 0;
     if (S_ISREG(copy->stat.mode) && remote->stat.size > 0)
@@ -456,7 +442,7 @@ bool inode_is_gone(struct sync *sync, const gfid_t *gfid)
 int inode_sync(struct sync *sync, const gfid_t *gfid, const struct work *work,
                const struct geo_message *remote)
 {
-    struct copy copy = { .sync = sync, .new_name = work->new_name };
+    struct copy copy = { .sync = sync };
 
     sync->has_worked = true;
     const bool has_waited = sync_claim(sync, gfid, sizeof(*gfid));
@@ -465,14 +451,14 @@ int inode_sync(struct sync *sync, const gfid_t *gfid, const struct work *work,
         fd_unref(copy.fd);
     sync_release(sync, gfid, sizeof(*gfid));
     if (ret > 0) {
-        ret = work->new_name ? -EAGAIN : names_place(sync, &copy.stat);
+        ret = work->gets_name ? -EAGAIN : names_place(sync, &copy.stat);
         ret = ret == -EALREADY ? 0 : ret;
     }
     if (ret != -ENOENT && ret != -ESTALE)
         return ret;
     if (!inode_is_gone(sync, gfid))
         return -EAGAIN;
-    if (work->new_name || work->extents.count > 0 || work->extents.is_all)
+    if (work->gets_name || work->extents.count > 0 || work->extents.is_all)
         vanished_note(sync, gfid);
-    return work->new_name ? -ESTALE : 0;
+    return work->gets_name ? -ESTALE : 0;
 }

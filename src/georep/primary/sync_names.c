@@ -151,13 +151,13 @@ static bool is_incomplete(struct sync *sync, const struct tree_entry *entry)
 }
 
 /* Sends all that the file lacks. staged: the reply to GEO_ONLY_STAGES, with a name if it is new. */
-static int file_complete(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
+static int file_complete(struct sync *sync, const struct iatt *stat,
                          const struct geo_message *staged, bool is_doubtful)
 {
     struct work work = work_take(sync, &stat->gfid);
 
     work.is_doubtful |= is_doubtful;
-    work.new_name = entry;
+    work.gets_name = true;
     const int ret = inode_sync(sync, &stat->gfid, &work,
                                staged->name && stat->nlink == 1 ? staged : NULL);
     /* The name's retry covers a new file, but not the work that was due under an older name. */
@@ -180,7 +180,7 @@ static int file_deliver(struct sync *sync, const struct tree_entry *entry, const
         const bool is_doubtful = replaces ||
                                  (flags & (NAME_IS_COMPARED | NAME_IS_DOUBTFUL | NAME_IS_HEALED));
         ret = replaces && !reply->name ? file_stage(sync, stat) : 0; /* for an older agent */
-        ret = ret ?: file_complete(sync, entry, stat, reply, is_doubtful);
+        ret = ret ?: file_complete(sync, stat, reply, is_doubtful);
         if (ret == -EPERM && sync->holds_deletes && !replaces && !reply->name)
             ret = 0; /* the secondary keeps its own version, whose names follow the primary's */
         ret = ret ?: entry_place(sync, entry, stat, GEO_MAY_REPLACE, &placed) ?: 1;

@@ -123,6 +123,8 @@ int dht_ask(struct xlator *xl, const char *what, const json_t *request, json_t *
 
     if (strcmp(what, HASHED_SUBVOLUME_REQUEST) != 0)
         return -EOPNOTSUPP;
+    if (xl->child_count == 1) /* it may keep no layouts */
+        return json_object_set_new(answer, "index", json_integer(0)) ? -ENOMEM : 0;
     if (json_unpack((json_t *)request, "{s:s, s:s}", "parent", &dir, "name", &name) < 0 ||
         gfid_parse(dir, &gfid) < 0)
         return -EINVAL;
