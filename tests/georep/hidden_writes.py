@@ -250,6 +250,7 @@ def a_file_that_a_session_creates_again_is_compared(test, clinic):
         onward.command("stop")
         if is_first:
             os.unlink(pair.far + "/image")
+            there.gluster("volume", "set", "again2", "features.read-only", "on")
             test.run(["fallocate", "--punch-hole", "--offset=4096", "--length=1M", str(image)])
     test.check(pathlib.Path(last.dir, "image").read_bytes() == image.read_bytes(),
                "the third volume has the hole")
