@@ -17,7 +17,7 @@ int64_t volume_restored_epoch(const struct volume *volume) nowait;
 must_check int volume_topology_restore(struct volume *volume) nowait;
 /* The Unix time at which a set was last removed, with its journals; 0: never. It always rises. */
 int64_t volume_departed_s(const struct volume *volume) nowait;
-/* The text of the journal_bequests (fop/journal.h) of the latest departures, without a gap; or "". */
+/* The journal_bequests (fop/journal.h) of the latest departures, without a gap; or "". */
 const char *volume_bequests(const struct volume *volume) nowait;
 /* Adds those of the departure that this change is about to note. */
 must_check int volume_note_bequests(struct volume *volume, const char *bequests) nowait;

@@ -268,8 +268,9 @@ static bool has_start_times(const json_t *position)
 static void position_adopt(struct sync *sync, const struct geo_message *hello)
 {
     json_auto_t *position = geo_position_decode(hello->data, hello->bytes);
+    const bool is_own_latest = sync->position && sync->position_sequence == sync->sequence;
 
-    if (!has_start_times(position) || sync->holds_deletes || sync->doubts_data ||
+    if (is_own_latest || !has_start_times(position) || sync->holds_deletes || sync->doubts_data ||
         sync->clean_s <= MAX(sync->synced_s, sync->settings.created_s))
         return;
     json_decref(sync->position);

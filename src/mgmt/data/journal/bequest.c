@@ -112,9 +112,9 @@ int journals_bequeath(struct change *change, const bool *is_leaving)
     json_auto_t *bequests = handover.bequests;
     if (ret == 0)
         return volume_note_bequests(volume, json_string_value(bequests));
-    log_warn(
-        "mgmt", ret,
-        "cannot keep the journals of the bricks that leave volume %s: their readers will look at all files",
-        volume->name);
+    log_warn("mgmt", ret,
+             "cannot keep the journals of the bricks that leave volume %s: their readers "
+             "will look at all files",
+             volume->name);
     return 0;
 }
