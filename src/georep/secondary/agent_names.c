@@ -264,11 +264,12 @@ static int file_stage(const struct placing *placing, struct geo_message *out)
     const struct geo_message *in = placing->in;
     struct tree_entry staged;
     struct iatt parent;
-    const int set = geo_hashed_set(agent->graph, &placing->entry);
+    int ret = tree_stat(agent->graph, &in->parent, &parent);
 
-    if (set < 0 && tree_stat(agent->graph, &in->parent, &parent) == -ENOENT)
-        return -ENOENT;
-    int ret = staging_entry(agent, &staged);
+    if (ret < 0)
+        return ret;
+    const int set = geo_hashed_set(agent->graph, &placing->entry);
+    ret = staging_entry(agent, &staged);
     for (unsigned i = 0; ret == 0 && set >= 0 && i < NAME_TRIES_MAX; i++) {
         const int found = geo_hashed_set(agent->graph, &staged);
         if (found < 0 || found == set)
