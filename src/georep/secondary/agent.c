@@ -234,16 +234,16 @@ int agent_position_load(struct graph *graph, char **ret_text)
 
 /* On ext4 all xattrs of a directory share one block. A value that is longer than any before is
  * first stored with padding, which shows that it leaves room for the marks of self-heal. */
-static void position_store(struct agent *agent, const struct geo_message *in)
+static int position_write(struct agent *agent, const void *text, uint32_t length)
 {
-    const uint32_t skipped = sizeof(agent->mark.lineage), bytes = skipped + in->bytes;
+    const uint32_t skipped = sizeof(agent->mark.lineage), bytes = skipped + length;
     AUTO_FREE uint8_t *value = calloc(1, bytes + POSITION_SPARE_BYTES);
     int ret = 0;
 
     if (!value)
-        return;
+        return -ENOMEM;
     memcpy(value, &agent->mark.lineage, skipped);
-    memcpy(value + skipped, in->data, in->bytes);
+    memcpy(value + skipped, text, length);
     if (bytes > agent->position_room)
         ret = agent_set_xattr(agent, &gfid_root, POSITION_XATTR, value,
                               bytes + POSITION_SPARE_BYTES);
@@ -252,6 +252,18 @@ static void position_store(struct agent *agent, const struct geo_message *in)
         ret = bricks_sync(agent);
     if (ret == 0)
         agent->position_room = MAX(agent->position_room, bytes);
+    return ret;
+}
+
+/* Without the bricks' start times it is shorter, and still serves a failback. */
+static void position_store(struct agent *agent, const struct geo_message *in)
+{
+    int ret = position_write(agent, in->data, in->bytes);
+    json_auto_t *position = ret < 0 ? geo_position_decode(in->data, in->bytes) : NULL;
+    AUTO_FREE char *shorter = position ? geo_position_encode(position, "started") : NULL;
+
+    if (shorter)
+        ret = position_write(agent, shorter, (uint32_t)strlen(shorter));
     if (ret < 0 && !agent->lacks_position)
         log_warn("gsyncd", ret, "cannot store the primary's position: a failback will hold more");
     agent->lacks_position = ret < 0;
@@ -297,15 +309,24 @@ static int mark_take(struct agent *agent, const struct agent_mark *mark)
     return ret ?: permit_renew(agent);
 }
 
+/* Whether all that the volume had at its promotion came from the primary that now returns. */
+static bool was_only_a_copy(const struct agent *agent, const struct agent_mark *mark)
+{
+    return mark->grant == agent->promotion.grant && gfid_equal(&mark->primary, &agent->primary) &&
+           (mark->flags & GEO_HAS_NO_UNSENT) && !(mark->flags & GEO_HOLDS_DELETES);
+}
+
 /* The files' xattrs are on disk before the mark vouches for them. After a failure every file may
  * have unsent changes, and the next HELLO tries again. */
-static void unsent_find(struct agent *agent, const struct geo_message *hello)
+static void unsent_find(struct agent *agent, const struct geo_message *hello, bool was_copy)
 {
     json_auto_t *position = geo_position_decode(hello->data, hello->bytes);
     const bool is_empty = agent_volume_is_empty(agent->graph) == 1;
     char why[FEED_WHY_SIZE] = "the primary has no position in this volume's journals";
     struct agent_mark mark = agent->mark;
-    int ret = is_empty ? 0 : position ? agent_unsent_mark(agent, position, why) : -ENODATA;
+    int ret = is_empty               ? 0
+              : position || was_copy ? agent_unsent_mark(agent, position, why)
+                                     : -ENODATA;
 
     ret = ret ?: bricks_sync(agent);
     if (ret == 0 && boots_of(agent->graph) != agent->boots)
@@ -318,6 +339,17 @@ static void unsent_find(struct agent *agent, const struct geo_message *hello)
         log_warn("gsyncd", 0,
                  "cannot tell which changes were sent, so all that differs is kept: %s",
                  ret == -ENODATA ? why : strerror(-ret));
+}
+
+/* A worker that gets none and has none compares all names. */
+static void position_offer(struct agent *agent, struct geo_message *out)
+{
+    char *text = NULL;
+
+    if (agent_position_load(agent->graph, &text) < 0 || !text)
+        return;
+    out->data = out->body = text;
+    out->bytes = (uint32_t)strlen(text);
 }
 
 static int serve_hello(struct agent *agent, const struct geo_message *in, struct geo_message *out)
@@ -338,6 +370,7 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
         return ret;
     if (mark.grant == (uint64_t)grant && !gfid_equal(&mark.primary, &agent->primary))
         return -EBUSY;
+    const bool was_copy = !(in->flags & GEO_MAY_FAIL_BACK) && was_only_a_copy(agent, &mark);
     const uint64_t epoch = geo_volume_epoch(agent->graph);
     if (mark.grant != (uint64_t)grant) {
         ret = in->flags & GEO_MAY_ADOPT ? 1 : agent_volume_is_empty(agent->graph);
@@ -362,10 +395,13 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
                                  .stat.rdev = mark.primary_epoch,
                                  .offset = mark.sequence,
                                  .count = mark.clean_s };
-    agent->may_fail_back = in->flags & GEO_MAY_FAIL_BACK;
+    out->flags |= agent->promotion.time_s ? GEO_WAS_PROMOTED : 0;
+    agent->may_fail_back = (in->flags & GEO_MAY_FAIL_BACK) || agent->promotion.time_s;
     ret = mark_take(agent, &mark);
     if (ret == 0 && agent->may_fail_back && !(mark.flags & (GEO_KNOWS_UNSENT | GEO_HAS_NO_UNSENT)))
-        unsent_find(agent, in);
+        unsent_find(agent, in, was_copy);
+    if (ret == 0)
+        position_offer(agent, out);
     out->stat.mtime.sec = (int64_t)MIN(mark.taken_s, (uint64_t)INT64_MAX);
     out->stat.atime.sec = env_wallclock().tv_sec;
     return ret;

@@ -15,6 +15,7 @@
 #include "mgmt/commands/topology_change.h"
 #include "mgmt/console/traffic.h"
 #include "mgmt/data/georep/georep.h"
+#include "mgmt/data/journal/journal.h"
 #include "mgmt/events/command_events.h"
 #include "mgmt/events/events.h"
 #include "mgmt/health/health.h"
@@ -39,6 +40,8 @@ const struct command server_commands[] = {
     { "geo-forget", geo_forget_here, 0 },
     { "geo-key", geo_key_here, 0 },
     { "geo-revoke", geo_revoke_here, 0 },
+    { "geo-vouch", geo_vouch_here, 0 },
+    { "journal-positions", journal_positions_here, 0 },
     { "geo-status", geo_status_here, COMMAND_READS },
     { "health-survey", health_survey_here, COMMAND_READS },
     { "events-note", command_event_here, COMMAND_READS },
