@@ -16,6 +16,7 @@ import time
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
                  for folder in ("lib", "gfapi")]
 import administration
+import discards
 import faults
 import harness
 import rounds
@@ -60,8 +61,10 @@ def play(round_, seconds, due):
     try:
         round_.begin(CLIENTS)
         await_bulk(round_, "pushed" if rounds.is_dispersed(round_.kind) else "relayed")
+        discards.fill_disks(round_)
         disturb(round_, max(due - time.monotonic(), seconds / 2))
         round_.note("the faults are over")
+        discards.free_disks(round_)
         round_.settle()
         round_.survey()
         await_bulk(round_, "pulled")
@@ -69,6 +72,7 @@ def play(round_, seconds, due):
         usage.check(round_)
         services.check(round_)
         snapshots.check(round_)
+        discards.check_trash(round_)
     except harness.Failed as failure:
         test.fail(str(failure))
     round_.check_history()

@@ -77,8 +77,7 @@ static void work_finish(struct sync *sync)
 /* Names first, because they change the times of directories. Removals last. */
 static void round_run(struct sync *sync, const struct feed *feed)
 {
-    if (tree_is_sharded(sync->graph))
-        blocks_resolve(sync);
+    blocks_resolve(sync);
     sync->defers_removals = true;
     names_run(sync);
     walk_run(sync);
