@@ -21,6 +21,7 @@ import faults
 import harness
 import rounds
 import services
+import shaping
 import snapshots
 import usage
 
@@ -33,6 +34,13 @@ def back_up_bricks(round_):
     """Copies of running bricks, as a careless backup makes them."""
     for brick in itertools.chain(*round_.layout().sets):
         round_.test.run(["cp", "-a", brick.dir, brick.dir + ".backup"], ok=None)
+
+
+def await_bulk(round_, way):
+    """The bricks' counters end with their processes, so this is asked before and after faults."""
+    if "bulk" in round_.kind:
+        round_.await_true(lambda: shaping.bulk_counts(round_.pool, round_.volume)[way + "-bytes"],
+                          lambda: f"no payload is {way}")
 
 
 def disturb(round_, seconds):
@@ -52,12 +60,14 @@ def play(round_, seconds, due):
     test, failed = round_.test, round_.test.failed
     try:
         round_.begin(CLIENTS)
+        await_bulk(round_, "pushed" if rounds.is_dispersed(round_.kind) else "relayed")
         discards.fill_disks(round_)
         disturb(round_, max(due - time.monotonic(), seconds / 2))
         round_.note("the faults are over")
         discards.free_disks(round_)
         round_.settle()
         round_.survey()
+        await_bulk(round_, "pulled")
         round_.check_replicas()
         usage.check(round_)
         services.check(round_)

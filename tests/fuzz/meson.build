@@ -8,6 +8,7 @@ else
 endif
 fuzz_targets = {
     'block_numbers': [fop, rpc, core],
+    'bulk': [xlators, graph, fop, rpc, core],
     'cache_lease': [fop, rpc, core],
     'capture_log': [xlators, graph, fop, rpc, core],
     'change': [mgmt, rpc, core],
@@ -19,6 +20,7 @@ fuzz_targets = {
     'dict': [rpc, core],
     'dict_legacy': [rpc, core],
     'distribute': [xlators],
+    'definition': [mgmt, graph, fop, rpc, core],
     'fop_args': [sample, graph, fop, rpc, core],
     'fop_reply': [sample, graph, fop, rpc, core],
     'handshake_request': [mgmt],

@@ -15,12 +15,14 @@
 #include "mgmt/commands/topology_change.h"
 #include "mgmt/console/traffic.h"
 #include "mgmt/data/georep/georep.h"
+#include "mgmt/data/journal/journal.h"
 #include "mgmt/events/command_events.h"
 #include "mgmt/events/events.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/maintenance.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/quota/quota.h"
+#include "mgmt/recovery/brick_record.h"
 #include "mgmt/snapshots/snapshots.h"
 
 const struct command server_commands[] = {
@@ -28,6 +30,7 @@ const struct command server_commands[] = {
     { "brick-cancel", brick_cancel_here, COMMAND_READS },
     { "brick-detail", brick_detail_here, COMMAND_READS },
     { "brick-prepare", brick_prepare_here, 0 },
+    { "brick-record", brick_record_here, COMMAND_READS },
     { "bricks-state", bricks_state_here, COMMAND_READS },
     { "bricks-wait", bricks_wait_here, 0 },
     { "change-settle", change_settle_here, 0 },
@@ -37,6 +40,8 @@ const struct command server_commands[] = {
     { "geo-forget", geo_forget_here, 0 },
     { "geo-key", geo_key_here, 0 },
     { "geo-revoke", geo_revoke_here, 0 },
+    { "geo-vouch", geo_vouch_here, 0 },
+    { "journal-positions", journal_positions_here, 0 },
     { "geo-status", geo_status_here, COMMAND_READS },
     { "health-survey", health_survey_here, COMMAND_READS },
     { "events-note", command_event_here, COMMAND_READS },

@@ -39,10 +39,10 @@ static int size_enforce(struct trash_sweep *sweep, uint64_t limit, uint64_t *byt
 
     if (*bytes <= limit)
         return ret;
-    for (size_t i = 0; ret == 0 && i<sweep->count && * bytes> goal;) {
+    for (size_t i = 0; ret == 0 && *bytes > goal && i < sweep->count;) {
         TRASH_SCAN scan = { sweep->io, .path = "" };
         ret = trash_sweep_read(sweep, &i, sweep->folders[i].born_s + TRASH_BATCH_S, &scan);
-        for (size_t j = 0; ret == 0 && j<scan.count && * bytes> goal; j++) {
+        for (size_t j = 0; ret == 0 && *bytes > goal && j < scan.count; j++) {
             if (scan.entries[j].kind != TRASH_MIRROR)
                 ret = trash_sweep_erase(sweep, &scan.entries[j]);
             *bytes -= MIN(*bytes, scan.entries[j].used_bytes);
