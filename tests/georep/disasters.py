@@ -99,6 +99,21 @@ def a_returned_primary_overwrites_no_work(test, clinic):
     pair.end()
 
 
+def a_restored_file_is_deleted_again_on_a_restarted_brick(_test, clinic):
+    """That brick still keeps the first copy, which has the same gfid."""
+    pair = bare_pair(clinic, "twice", ("distribute 1", "distribute 1"), {"features.trash": "on"})
+    harness.write_text(pair.near + "/file", "x")
+    pair.session.start().checkpoint()
+    pair.far_bricks[0].kill()
+    for _ in range(2):
+        os.unlink(pair.near + "/file")
+        pair.session.checkpoint()
+        clinic.here.gluster("volume", "trash", pair.name, "restore", "/file")
+        pair.session.checkpoint()
+    pair.check("at the end")
+    pair.end()
+
+
 def a_clone_of_the_secondary_is_writable(test, clinic):
     site = clinic.site
     clinic.create("live", "distribute 1")
@@ -115,7 +130,8 @@ def story(test):
     two_sites(test).run_cases([
         a_file_that_is_replaced_on_its_way_arrives_whole, a_removal_waits_for_earlier_data,
         a_removal_waits_for_the_backlog_of_another_brick, staged_files_need_no_linkto_files,
-        a_returned_primary_overwrites_no_work, a_clone_of_the_secondary_is_writable])
+        a_returned_primary_overwrites_no_work, a_clone_of_the_secondary_is_writable,
+        a_restored_file_is_deleted_again_on_a_restarted_brick])
 
 
 if __name__ == "__main__":

@@ -369,7 +369,7 @@ static int name_remove(struct sync *sync, const struct tree_entry *entry, unsign
     ret = remove_send(sync, entry, &remote.stat.gfid, !sync->holds_deletes);
     if (ret == -EBUSY && sync->holds_deletes)
         return 0;
-    if (ret != -ENOTEMPTY && ret != -EEXIST)
+    if (!S_ISDIR(remote.stat.mode) || (ret != -ENOTEMPTY && ret != -EEXIST))
         return ret;
     if (flags & NAME_IS_DOOMED)
         return sync->settings.ignores_deletes ? 0 : -ENOTEMPTY;

@@ -423,8 +423,6 @@ static bool lives_without_a_name(const struct birth *birth)
     char name[UUID_TEXT_SIZE];
     struct stat st;
 
-    if (birth->call->pid < 0)
-        return false;
     return (node && node->is_unlinked) ||
            (posix->is_grace && env_fstatat(posix->unlink_fd, gfid_format(&birth->gfid, name), &st,
                                            AT_SYMLINK_NOFOLLOW) == 0);
@@ -438,8 +436,10 @@ static int deliver(struct birth *birth)
     struct posix *posix = birth->posix;
     STRIPES_HELD held = inodes_lock(posix, &birth->gfid, NULL);
     int dir = birth->parent.dir->fd, ret;
+    const bool has_predecessor = lives_without_a_name(birth);
+    char name[UUID_TEXT_SIZE];
 
-    if (lives_without_a_name(birth))
+    if (has_predecessor && birth->call->pid >= 0) /* a daemon's copy takes its place */
         return -EEXIST;
     if (S_ISLNK(birth->mode)) {
         ret = object_link(&birth->object, dir, birth->name);
@@ -451,6 +451,8 @@ static int deliver(struct birth *birth)
             /* the object goes with its descriptor */
             best_effort(handle_unlink(posix, &birth->gfid));
     }
+    if (ret == 0 && has_predecessor) /* its descriptors stay valid */
+        best_effort(env_unlinkat(posix->unlink_fd, gfid_format(&birth->gfid, name), 0));
     drop_temp(birth); /* still locked: whoever unlinks next must count the links right */
     return ret;
 }
