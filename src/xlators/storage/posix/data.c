@@ -457,6 +457,9 @@ static bool may_share_lock(struct posix *posix, const struct io *io, const struc
     bool counts_blocks = dict_get(in->xdata, SHARD_WRITE_KEY) != NULL;
     struct iatt now;
 
+    /* A page that becomes dirty while a direct write to it is in flight undoes that write. */
+    if (io->is_direct != io->node->has_direct_writes)
+        return false;
     if (!counts_blocks && !dict_get(in->xdata, IS_APPEND_KEY))
         return true;
     if ((io->flags & O_APPEND) || stat_before(posix, io, &now) < 0 ||
@@ -467,7 +470,7 @@ static bool may_share_lock(struct posix *posix, const struct io *io, const struc
 }
 
 static int write_in_turn(struct posix *posix, struct call *call, const struct io *io,
-                         const struct writev_args *in, bool is_exclusive, struct writev_reply *out)
+                         const struct writev_args *in, struct writev_reply *out)
 {
     struct append_id id;
 
@@ -482,24 +485,25 @@ static int write_in_turn(struct posix *posix, struct call *call, const struct io
         ret = posix_room(posix, call, in->xdata);
     if (ret < 0 && !(ret == -ENOSPC && (has_blocks(io, in) || is_preallocated(io, in))))
         return ret;
-    if (!is_exclusive && !migration_is_guarded(in->xdata)) {
+    if (!migration_is_guarded(in->xdata)) {
         CHANGES(io->node);
         if (may_share_lock(posix, io, in))
             return write_and_stat(posix, call, io, in, out);
     }
     CHANGES_ALONE(io->node); /* the size before and the write are one step */
+    if (io->is_direct)
+        io->node->has_direct_writes = true;
     ret = migration_guard(io->fd, in->xdata);
     return ret < 0 ? ret : write_and_stat(posix, call, io, in, out);
 }
 
-/* Exclusive: a cached page must not become dirty while a direct write to it is in flight. */
 static int write_partial_sector(struct posix *posix, struct call *call,
                                 const struct writev_args *in, struct writev_reply *out)
 {
     IO io = {};
 
     int ret = io_begin_write(posix, in->fd, buffered_flags(in->flags), &io);
-    return ret < 0 ? ret : write_in_turn(posix, call, &io, in, true, out);
+    return ret < 0 ? ret : write_in_turn(posix, call, &io, in, out);
 }
 
 struct times_frame {
@@ -533,7 +537,7 @@ int brick_writev(struct xlator *xl, struct call *call, const struct writev_args 
         return -EBADF;
     if (in->offset > INT64_MAX)
         return -EINVAL;
-    ret = write_in_turn(posix, call, &io, in, false, out);
+    ret = write_in_turn(posix, call, &io, in, out);
     if (needs_page_cache(&io, ret, in->offset, in->payload.bytes))
         ret = write_partial_sector(posix, call, in, out);
     /* A crash must not leave new data with an mtime that a backup has seen. Images would pay for

@@ -50,6 +50,7 @@ struct node {
     pthread_mutex_t mutex;          /* over what follows; never held across a wait */
     struct desc *desc[NODE_DESCS];  /* directory; anonymous reads and writes */
     _Atomic enum mdata_state mdata_state;
+    _Atomic bool has_direct_writes; /* set under CHANGES_ALONE */
     _Atomic bool has_old_mtime;     /* the disk's is more than a second behind */
     bool is_dirty;                  /* mdata is newer than the disk's; in posix->dirty */
     struct mdata mdata;
