@@ -304,6 +304,10 @@ static int statfs_work(struct posix *posix, struct call *call, const struct stat
     int ret = env_fstatvfs(posix->root_fd, &vfs);
     if (ret < 0)
         return ret;
+    const uint64_t awaited = MIN(posix->awaited_bytes / MAX(vfs.f_frsize, 1ul),
+                                 vfs.f_blocks - vfs.f_bfree);
+    vfs.f_bfree += awaited;
+    vfs.f_bavail += awaited;
     uint64_t reserve = reserve_blocks(posix, &vfs);
     uint64_t bfree = vfs.f_bfree > reserve ? vfs.f_bfree - reserve : 0;
     struct fsstat *stat = &out->statfs;

@@ -273,15 +273,20 @@ static ssize_t write_once(struct posix *posix, const struct io *io, const struct
     return bytes;
 }
 
+static bool room_make(struct posix *posix, uint64_t bytes)
+{
+    return quarantine_make_room(posix, bytes) || unlinked_make_room(posix);
+}
+
 static ssize_t write_bytes(struct posix *posix, const struct io *io, const struct writev_args *in)
 {
     quarantine_before_write(posix, in->payload.bytes);
     ssize_t bytes = write_once(posix, io, in);
     if (bytes >= 0 && bytes < (ssize_t)in->payload.bytes && !(io->flags & O_APPEND) &&
-        quarantine_make_room(posix, in->payload.bytes))
+        room_make(posix, in->payload.bytes))
         bytes = write_once(posix, io, in);
     if (bytes == -ENOSPC && !(io->flags & O_DSYNC) && /* which may fail when all is written */
-        (quarantine_make_room(posix, in->payload.bytes) || unlinked_make_room(posix)))
+        room_make(posix, in->payload.bytes))
         bytes = write_once(posix, io, in);
     bool is_sync = in->flags & (O_SYNC | O_DSYNC) & ~io->flags;
     if (bytes < 0 && bytes != -EINVAL && (io->flags & O_DSYNC))
@@ -698,7 +703,7 @@ static int space_change_open(struct space *space)
     if (ret < 0)
         return ret;
     hop(pool_default(), space_hop, space);
-    if (space->ret == -ENOSPC && quarantine_make_room(space->posix, space->size))
+    if (space->ret == -ENOSPC && room_make(space->posix, space->size))
         hop(pool_default(), space_hop, space);
     return space->ret;
 }

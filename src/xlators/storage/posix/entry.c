@@ -281,7 +281,7 @@ static int keep_unlinked(struct victim *victim)
     if (ret == -ENOENT) /* it had no handle */
         ret = env_linkat(victim->object.at, victim->name, posix->unlink_fd, unlinked, 0);
     if (ret == 0 && is_wanted)
-        unlinked_enter(posix, victim->node);
+        unlinked_enter(posix, victim->node, (uint64_t)victim->st.st_blocks * 512);
     else if (ret == 0)
         victim->node->is_unlinked = true; /* until victim_gone() */
     return is_no_room(ret) ? 0 : ret;

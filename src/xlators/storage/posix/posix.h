@@ -100,6 +100,7 @@ struct posix {
     _Atomic bool is_leaving;             /* what is closed now will be opened again elsewhere */
     _Atomic bool is_grace;               /* clients may open their files again (unlinked.c) */
     _Atomic bool has_awaited;            /* some lost their last name since it began */
+    _Atomic uint64_t awaited_bytes;      /* of those, which unlinked_make_room would free */
     struct timespec settled;             /* when it began */
     uid_t own_uid;                       /* whose files the daemon makes; -1: not known */
     gid_t own_gid;

@@ -148,6 +148,7 @@ static void make_room_hop(void *arg)
     struct posix *posix = arg;
 
     pthread_mutex_lock(&posix->make_room); /* others wait for the room, too */
+    posix->awaited_bytes = 0;
     if (atomic_exchange(&posix->has_awaited, false))
         each_unlinked(posix, end_wait_early);
     pthread_mutex_unlock(&posix->make_room);
@@ -171,6 +172,7 @@ static void end_grace_hop(void *arg)
         pthread_mutex_unlock(&posix->inode_lock[i]);
     }
     each_unlinked(posix, end_wait);
+    posix->awaited_bytes = 0;
 }
 
 static void grace_fiber(void *arg)
@@ -237,11 +239,13 @@ bool unlinked_is_wanted(struct posix *posix, const struct node *node)
            (posix->is_grace && !posix->is_full && !is_short_of_room(posix));
 }
 
-void unlinked_enter(struct posix *posix, struct node *node)
+void unlinked_enter(struct posix *posix, struct node *node, uint64_t bytes)
 {
     node->is_awaited = posix->is_grace;
     if (node->is_awaited)
         posix->has_awaited = true;
+    if (node->is_awaited && node->opens == 0)
+        posix->awaited_bytes += bytes;
     node->is_unlinked = true;
 }
 

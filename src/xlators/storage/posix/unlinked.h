@@ -34,7 +34,7 @@ bool unlinked_is_wanted(struct posix *posix, const struct node *node) nowait;
  * false: nothing waits. No lock of workers is held. */
 must_check bool unlinked_make_room(struct posix *posix);
 /* The file has no name now, only the one in unlink/. */
-void unlinked_enter(struct posix *posix, struct node *node) nowait;
+void unlinked_enter(struct posix *posix, struct node *node, uint64_t bytes) nowait;
 /* It has one again, or nothing any more. */
 void unlinked_leave(struct node *node) nowait;
 /* It was found in unlink/. */
