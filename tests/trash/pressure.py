@@ -204,6 +204,68 @@ def a_restarted_brick_causes_no_bypass(test, clinic):
         test.check("/new" in v.paths(), "the newest deletion is kept")
 
 
+def a_restarted_brick_gives_its_space_at_once(test, clinic):
+    with volume(clinic) as (v, _):
+        paths = discard(v.dir, "old", 40)
+        v.bricks[0].kill()
+        v.shell("dd if=/dev/zero of=new bs=1M count=20 conv=fsync; fallocate -l 10M image")
+        kept = {"/" + os.path.basename(path)
+                for path in glob.glob(v.bricks[0].dir + "/.trashcan/0/*/old*")}
+        test.check(set(paths[-8:]) <= kept, f"the newest entries stay: {sorted(kept)}")
+
+
+def a_creation_that_some_bricks_refuse_gets_room(test, clinic):
+    with volume(clinic, "replica 3", {"cluster.self-heal-daemon": "off"}, mib=32) as (v, disks):
+        discard(v.dir, "f", 700, 0)
+        keepers = [pid for server in clinic.pool.servers for pid in server.pids("trash")]
+        for pid in keepers:
+            os.kill(pid, signal.SIGSTOP)
+        for disk in disks[1:]:
+            for number in range(os.statvfs(disk.dir).f_ffree - 40):
+                os.mknod(f"{disk.dir}/{number}")
+        for number in range(60):
+            os.close(os.open(f"{v.dir}/{number}", os.O_CREAT | os.O_EXCL | os.O_WRONLY))
+            test.require(os.path.exists(f"{v.bricks[0].dir}/{number}"), "the roomy brick has it")
+        for pid in keepers:
+            os.kill(pid, signal.SIGCONT)
+
+
+def an_open_entry_is_passed_over(test, clinic):
+    with volume(clinic) as (v, _), open(v.dir + "/open", "wb", buffering=0) as file:
+        file.write(bytes(10 * MIB))
+        os.unlink(file.name)
+        discard(v.dir, "f", 30)
+        time.sleep(5)
+        v.shell("dd if=/dev/zero of=new bs=1M count=25 conv=fsync")
+        test.check("/open" in v.paths(), "it stays")
+
+
+def sharded_entries_stay_while_a_brick_is_down(test, clinic):
+    sharded = {"features.shard": "on", "features.shard-block-size": "4MB"}
+    with volume(clinic, "replica 3", sharded) as (v, disks):
+        paths = discard(v.dir, "f", 3, 10 * MIB)
+        v.command("reset-brick", v.bricks[2].name, "start")
+        fill(disks[0], 97)
+        time.sleep(ROUNDS_S)
+        test.equal(v.paths(), paths, "their blocks could not be freed")
+        v.command("start", "force")
+        test.await_true(lambda: percent_used(disks[0]) < 95, "then they expire", pause_s=0.5)
+
+
+def an_allocation_gets_room_under_the_roots_quota_only(test, clinic):
+    with volume(clinic) as (v, _):
+        v.shell("mkdir small")
+        v.command("quota", "enable")
+        for path, size in ("/", "30MB"), ("/small", "5MB"):
+            v.command("quota", "limit-usage", path, size)
+        v.dir = v.mount("ours")
+        paths = discard(v.dir, "f", 20)
+        v.shell("! fallocate -l 15M small/image")
+        test.equal(v.paths(), paths, "another quota's refusal leaves the trash")
+        v.shell("fallocate -l 15M image")
+        test.check(paths[-1] in v.paths(), "the newest entry stays")
+
+
 def a_bypass_is_reported_afterwards(test, clinic):
     with volume(clinic) as (v, (disk,)):
         v.shell("fallocate -l 30M image")
@@ -317,6 +379,9 @@ CASES = [steady_writers_find_room_and_keep_the_newest, every_layout_makes_room,
          a_quota_above_the_disks_size_is_no_lack_of_space,
          the_newest_deletion_outlasts_older_ones, a_full_set_leaves_the_others_alone,
          sets_on_one_disk_lose_the_older_entries_first, a_restarted_brick_causes_no_bypass,
+         a_restarted_brick_gives_its_space_at_once, a_creation_that_some_bricks_refuse_gets_room,
+         an_allocation_gets_room_under_the_roots_quota_only, an_open_entry_is_passed_over,
+         sharded_entries_stay_while_a_brick_is_down,
          a_bypass_is_reported_afterwards, what_a_snapshot_holds_stays,
          expiry_stops_when_it_frees_nothing, expiry_yields_to_another_servers_restore,
          a_slow_clock_expires_nothing_after_a_restart, a_directory_returns_with_its_quota,

@@ -28,6 +28,8 @@ enum {
     REST_FACTOR = 50,
     PAUSE_S_MAX = 3600,
     LATE_SPACE_S = 120, /* a restarted brick keeps deleted files for clients that may return */
+    PINNED_BYTES_MIN = 1 << 20, /* smaller files are not worth a lookup */
+    CLOSING_S = 3,              /* a file that was open at its deletion may be about to close */
     DAY_S = 86400,
     OVER = 1, /* a result: there is enough space, or deleting does not help */
 };
@@ -204,6 +206,18 @@ static struct iatt_time turnover_find(const struct shortage *shortage,
     return (struct iatt_time){ 0 };
 }
 
+static bool is_pinned(const struct shortage *shortage, const struct trash_entry *entry)
+{
+    const struct trash_sweep *sweep = shortage->sweep;
+
+    if (entry->used_bytes < PINNED_BYTES_MIN ||
+        !trash_file_is_pinned(sweep->io, &entry->gfid, entry->size,
+                              sweep->now_s > entry->time.sec + CLOSING_S))
+        return false;
+    shortage->reclaimer->expects_until_ns = env_now_ns() + LATE_SPACE_S * NS_PER_S;
+    return true;
+}
+
 /* What its deletion would free. -ENOENT: it is to stay. */
 static int64_t gain_of(const struct shortage *shortage, const struct trash_entry *entry)
 {
@@ -218,6 +232,8 @@ static int64_t gain_of(const struct shortage *shortage, const struct trash_entry
             return -ENOENT;
         bytes = trash_set_share(shortage->sweep->io, shortage->set, &entry->gfid, entry->used_bytes,
                                 entry->size);
+        if (bytes > 0 && is_pinned(shortage, entry))
+            return -ENOENT;
     }
     return bytes >= 0 && shortage->of_inodes ? 1 : bytes;
 }

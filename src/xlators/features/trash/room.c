@@ -101,12 +101,27 @@ static bool may_repeat(enum fop op)
     }
 }
 
+/* Deleting from the trash does nothing for a quota below the root. */
+static bool is_limited_by_root(const struct trash_io *io, struct inode *file)
+{
+    struct statfs_reply out = { 0 };
+    struct fsstat root;
+    const bool is_same = trash_call(io, FOP_STATFS, &(struct statfs_args){ .inode = file }, &out) ==
+                             0 &&
+                         trash_statfs(io, &root) == 0 && out.statfs.blocks == root.blocks;
+
+    statfs_reply_fini(&out);
+    return is_same;
+}
+
 /* The space that an allocation still needs. A failed one may have kept a part. */
-static struct trash_need need_of(const struct trash_io *io, enum fop op, const union fop_args *in)
+static struct trash_need need_of(const struct trash_io *io, enum fop op, const union fop_args *in,
+                                 int error)
 {
     struct iatt stat;
 
     if ((op != FOP_FALLOCATE && op != FOP_ZEROFILL) ||
+        (error == -EDQUOT && !is_limited_by_root(io, fop_subject_fd(op, in)->inode)) ||
         trash_lookup(io, fd_gfid(fop_subject_fd(op, in)), "", &stat) < 0)
         return (struct trash_need){ 0 };
     const uint64_t offset = op == FOP_FALLOCATE ? in->fallocate.offset : in->zerofill.offset;
@@ -126,9 +141,12 @@ int trash_forward(struct xlator *xl, struct call *call, enum fop op, const void 
         const bool is_full = ret == -ENOSPC || (ret == -EDQUOT && !is_squashed(trash));
         if (!is_full || is_last || tries == TRIES_MAX || !may_repeat(op))
             return ret;
-        const struct trash_need need = need_of(&trash->root, op, args);
+        const struct trash_need need = need_of(&trash->root, op, args, ret);
         /* Without success it tries once more, because another may have made room. */
-        is_last = !trash_room_make(trash, rooms, need.bytes && ret == -ENOSPC ? &need : NULL);
+        is_last = !trash_room_make(trash, rooms, need.bytes ? &need : NULL);
+        /* Some brick has the undone file open, so the frontend must bring a new fd and gfid. */
+        if (op == FOP_CREATE && ((const struct create_args *)args)->fd->inode)
+            return is_last ? ret : -ESTALE;
         fop_reply_fini(op, reply);
     }
 }

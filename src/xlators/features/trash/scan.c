@@ -194,7 +194,7 @@ static int entry_visit(void *arg, const gfid_t *dir, const char *text, const str
         .size = is_dir ? 0 : stat->size,
         .used_bytes = is_dir ? 0 : stat->blocks * 512,
         .time = { MIN(MAX(stat->ctime.sec, batch->began_s), batch->began_s + TRASH_BATCH_S),
-                  stat->ctime.nsec },
+                  stat->ctime.sec < batch->began_s ? 0 : stat->ctime.nsec },
     };
     int ret = trash_scan_step(walk->scan);
 

@@ -4,9 +4,12 @@
 #include <endian.h>
 #include <stdio.h>
 
+#include "fop/cluster_keys.h"
 #include "fop/migration.h"
 #include "fop/shard_names.h"
 #include "graph/gate.h"
+
+#define OPEN_COUNT_KEY "glusterfs.open-fd-count"
 
 enum {
     SHARDS_LOOKED_UP_MAX = 256
@@ -75,6 +78,17 @@ int trash_set_statfs(const struct trash_io *io, uint32_t set, struct fsstat *ret
     return ret;
 }
 
+/* 0: the file is not sharded. */
+static uint64_t shard_bytes_of(const struct dict *xdata)
+{
+    const struct dict_value *value = dict_get(xdata, SHARD_BLOCK_SIZE_KEY);
+    uint64_t word = 0;
+
+    if (value && value->data && value->bytes == sizeof(word))
+        memcpy(&word, value->data, sizeof(word));
+    return be64toh(word);
+}
+
 /* The bytes that an inode takes on the set, without shards. -ENOENT: it is elsewhere. name: as for
  * trash_lookup. *shard_bytes is set only for a sharded file. */
 static int64_t part_find(const struct trash_io *io, uint32_t set, const gfid_t *dir,
@@ -86,16 +100,12 @@ static int64_t part_find(const struct trash_io *io, uint32_t set, const gfid_t *
         .inode = *name ? NULL : inode, .parent = *name ? inode : NULL, .name = name, .xdata = xdata
     };
     struct lookup_reply out = { 0 };
-    uint64_t word = 0;
 
-    if (!inode || !xdata || dict_set_uint(xdata, SHARD_BLOCK_SIZE_KEY, sizeof(word)) < 0)
+    if (!inode || !xdata || dict_set_uint(xdata, SHARD_BLOCK_SIZE_KEY, sizeof(uint64_t)) < 0)
         return -ENOMEM;
     int ret = trash_set_call(io, set, FOP_LOOKUP, &in, &out);
     const int64_t bytes = (int64_t)(out.stat.blocks * 512 & INT64_MAX);
-    const struct dict_value *value = dict_get(out.xdata, SHARD_BLOCK_SIZE_KEY);
-    if (value && value->data && value->bytes == sizeof(word))
-        memcpy(&word, value->data, sizeof(word));
-    *shard_bytes = be64toh(word) ?: *shard_bytes;
+    *shard_bytes = shard_bytes_of(out.xdata) ?: *shard_bytes;
     if (trash_is_gone(ret) || ret == -EIO || (ret == 0 && out.stat.mode == LINKTO_MODE))
         ret = -ENOENT;
     lookup_reply_fini(&out);
@@ -140,4 +150,40 @@ int64_t trash_set_share(const struct trash_io *io, uint32_t set, const gfid_t *f
         return i == 0 && shards >= 0 ? base + shards : shards ?: -ENOENT;
     }
     return -ENOENT;
+}
+
+/* features/shard frees a file's blocks only when every brick confirms that it is gone. */
+static bool can_confirm_deletions(const struct trash_io *io)
+{
+    gfid_t absent;
+
+    trash_gfid_generate(&absent);
+    AUTO(inode) inode = trash_inode(io, &absent);
+    AUTO(dict) xdata = dict_new();
+    const struct lookup_args in = { .inode = inode, .name = "", .xdata = xdata };
+    struct lookup_reply out = { 0 };
+    if (!inode || !xdata || dict_set_uint(xdata, UNLINKED_KEY, 1) < 0)
+        return false;
+    const int ret = trash_set_call(io, TRASH_ALL_SETS, FOP_LOOKUP, &in, &out);
+    lookup_reply_fini(&out);
+    return trash_is_gone(ret);
+}
+
+bool trash_file_is_pinned(const struct trash_io *io, const gfid_t *file, uint64_t size,
+                          bool counts_opens)
+{
+    AUTO(inode) inode = trash_inode(io, file);
+    AUTO(dict) xdata = dict_new();
+    const struct lookup_args in = { .inode = inode, .name = "", .xdata = xdata };
+    struct lookup_reply out = { 0 };
+    int64_t opens = 0;
+
+    if (!inode || !xdata || dict_set_uint(xdata, OPEN_COUNT_KEY, 0) < 0 ||
+        dict_set_uint(xdata, SHARD_BLOCK_SIZE_KEY, sizeof(uint64_t)) < 0)
+        return false;
+    const int ret = trash_set_call(io, TRASH_ALL_SETS, FOP_LOOKUP, &in, &out);
+    const bool has_shards = size > (shard_bytes_of(out.xdata) ?: size);
+    const bool is_open = dict_get_int(out.xdata, OPEN_COUNT_KEY, &opens) == 0 && opens > 0;
+    lookup_reply_fini(&out);
+    return ret == 0 && ((is_open && counts_opens) || (has_shards && !can_confirm_deletions(io)));
 }

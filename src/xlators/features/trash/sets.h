@@ -17,3 +17,6 @@ must_check int trash_set_statfs(const struct trash_io *io, uint32_t set, struct 
  * file's, or 0 if the bytes are yet to be allocated. Many or future shards are estimated. */
 must_check int64_t trash_set_share(const struct trash_io *io, uint32_t set, const gfid_t *file,
                                    uint64_t bytes, uint64_t size);
+/* Whether deleting the file would free its space only later. counts_opens: if it is open. */
+bool trash_file_is_pinned(const struct trash_io *io, const gfid_t *file, uint64_t size,
+                          bool counts_opens);

@@ -104,7 +104,7 @@ static int time_compare(const void *left, const void *right)
 {
     const struct trash_entry *a = left, *b = right;
 
-    return iatt_time_compare(a->time, b->time);
+    return iatt_time_compare(a->time, b->time) ?: iatt_time_compare(a->written, b->written);
 }
 
 int trash_sweep_read(struct trash_sweep *sweep, size_t *index, int64_t until_s,

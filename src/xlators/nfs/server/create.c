@@ -97,6 +97,8 @@ static int make_file(struct nfs_request *req, struct creation *new)
     int ret = fop_create(nfs_top(req), &req->call, &in, &out);
     if (ret == -EEXIST && req->args.create.how.mode != NFS_GUARDED)
         return use_existing(req, new);
+    if (ret == -ESTALE && fd->inode) /* not the directory: the client is to try again */
+        return -EAGAIN;
     made(new, &out.stat, &out.postparent);
     return ret;
 }
