@@ -2,7 +2,7 @@
 /* While links are full, a large read is cut into pieces, each for the brick that can deliver it
  * first.
  *
- * Several copies can be readable and yet differ in a write that is unfinished. A reader that changes
+ * Several copies can be readable and yet differ in an unfinished write. A reader that changes
  * bricks could then see new data, and afterwards old. So the copies must be known to be equal, both
  * before and after the read. Otherwise it goes to the file's usual brick. */
 #include "xlators/cluster/replicate/burst.h"

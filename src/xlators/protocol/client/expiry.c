@@ -88,8 +88,8 @@ static int bound_delay(struct remote *remote, struct inode *inode, uint32_t gene
 }
 
 /* A killed client's locks end after 1.2 s, while its kernel may still be sending. In a set of
- * bricks (fail_fast), the set's own lock puts such a change before the next holder's. A single brick
- * must refuse it, unless the caller has had to allow more time than that anyway. */
+ * bricks (fail_fast), the set's own lock puts such a change before the next holder's. A single
+ * brick must refuse it, unless the caller has had to allow more time than that anyway. */
 static int deadline_put(struct remote *remote, const struct call *call, const struct dict *xdata,
                         uint64_t before_ns, struct dict **ret_xdata)
 {

@@ -132,8 +132,8 @@ static void write_next_page(void *unused)
     range_write(holder, late_offset, 4096, 1);
 }
 
-/* The lock is on one brick. The holder has queued 15 s of writes for the other, when it is killed or
- * cut off from the first. */
+/* The lock is on one brick. The holder has queued 15 s of writes for the other, when it is killed
+ * or cut off from the first. */
 static void a_former_lock_holders_write_does_not_land_late(void)
 {
     plugins_enable("shard");

@@ -42,5 +42,5 @@ void stream_stop(struct stream *stream);
 uint64_t stream_run(struct stream *stream, enum fop op, uint64_t total_bytes);
 
 void at_least(uint64_t count, uint64_t limit, const char *what);
-/* No guard has fired since links_limit, the bricks hold no payloads, and they are equal without a heal. */
+/* No guard has fired since links_limit, and the bricks hold no payloads and need no heal. */
 void expect_undisturbed(void);

@@ -133,7 +133,7 @@ unsigned relay_forward(struct relay *relay, const struct bulk_push *push,
 
     next.name.ticket = push->route[0].ticket;
     memcpy(next.route, push->route + 1, next.hops * sizeof(next.route[0]));
-    const int ret = (peer->queued_bytes += bytes) > QUEUED_BYTES_MAX
+    const int ret = atomic_fetch_add(&peer->queued_bytes, bytes) + bytes > QUEUED_BYTES_MAX
                         ? -ENOBUFS
                         : bulk_push(&peer->channel, &next, data);
     peer->queued_bytes -= bytes;
