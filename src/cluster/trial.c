@@ -12,7 +12,7 @@
 #define GAIN_MIN 1.2
 
 enum {
-    TRIAL_BYTES = 4 << 20,
+    TRIAL_BYTES = 2 << 20,
 };
 
 void trial_init(struct trial *trial)

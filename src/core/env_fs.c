@@ -134,3 +134,9 @@ bool env_thread_awaits_thaw(pid_t thread)
     return fd >= 0 && read(fd, function, sizeof(function) - 1) > 0 &&
            strstr(function, "percpu_rwsem_wait") != NULL;
 }
+
+void env_start_writeback(int fd, uint64_t offset, uint64_t bytes)
+{
+    if (env_kind() != ENV_SIM)
+        (void)sync_file_range(fd, (off_t)offset, (off_t)bytes, SYNC_FILE_RANGE_WRITE);
+}

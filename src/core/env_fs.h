@@ -44,6 +44,8 @@ must_check ssize_t env_readv_rest(int fd, const struct iovec *iov, int count, ui
 
 /* Drops the clean pages of a range; 0 bytes: up to the end. It blocks. The simulator has none. */
 void env_drop_pages(int fd, uint64_t offset, uint64_t bytes);
+/* Starts writing the range's dirty pages, and may block. The next sync reports any failure. */
+void env_start_writeback(int fd, uint64_t offset, uint64_t bytes);
 
 /* RENAME_NOREPLACE. Where the file system lacks it (ZFS before 2.2, NFS), the check and the rename
  * are two steps, so the caller must be the only one that creates `to`. */

@@ -213,6 +213,15 @@ static int push_and_write(struct attempt *attempt, const struct writev_args *in)
     return push.targets[0].has_payload ? write_pushed(attempt, in, &push.label) : -ENOMSG;
 }
 
+/* The other replicas' links set the pace for a brick on this host too. */
+static int write_beside_push(struct attempt *attempt, const struct writev_args *args)
+{
+    struct writev_args in = *args;
+    AUTO(dict) xdata = in.xdata = dict_copy(args->xdata);
+
+    return attempt_send(attempt, xdata && dict_set_int(xdata, LINK_FULL_KEY, 1) == 0 ? &in : args);
+}
+
 int attempt_write(struct attempt *attempt, const struct writev_args *in)
 {
     struct remote *remote = attempt->remote;
@@ -220,7 +229,7 @@ int attempt_write(struct attempt *attempt, const struct writev_args *in)
     int ret = -ENOMSG;
 
     if (!may_take_bulk(attempt, in->payload.bytes))
-        return attempt_send(attempt, in);
+        return attempt->call->push ? write_beside_push(attempt, in) : attempt_send(attempt, in);
     writes_update(remote);
     if (is_pushed(remote, attempt->call->push, &in->payload))
         ret = write_pushed(attempt, in, &attempt->call->push->label);

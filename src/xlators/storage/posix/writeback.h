@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* What follows a failed write of a file's pages. Linux reports it to one sync only, and keeps the
+/* Writing a file's pages to the disk. Linux reports a failure to one sync only, and keeps the
  * pages as if the disk had them: self-heal would compare those, and find nothing to copy. */
 #pragma once
 
@@ -12,3 +12,6 @@ must_check int writeback_sync_metadata(struct node *node, int fd);
 void writeback_note_failure(struct node *node, int fd);
 /* Before self-heal compares the range. Pages that were in use at the failure may be free now. */
 void writeback_drop_doubted(const struct node *node, int fd, uint64_t offset, uint64_t bytes);
+/* After a buffered write of a stream that its link limits: the disk works meanwhile, and not only
+ * at the final sync. */
+void writeback_follow_stream(struct posix *posix, int fd, uint64_t offset, uint64_t bytes);
