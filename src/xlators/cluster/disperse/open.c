@@ -239,6 +239,18 @@ static int recover_file(struct disperse_burst *burst, const struct verdict *verd
     return burst_checkpoint(burst, true);
 }
 
+/* A stale brick without room for the xattrs stays behind. The heal daemon reports it. */
+static int recover_metadata(struct disperse_burst *burst, const struct survey *survey)
+{
+    const brick_set newest = survey_newest(burst->disperse, survey, PART_METADATA);
+    const int ret = repair_metadata(burst);
+
+    if (ret != -ENOSPC || burst->disperse->is_daemon || !burst_is_viable(burst, newest))
+        return ret;
+    burst_keep(burst, newest);
+    return repair_metadata(burst);
+}
+
 /* What was interrupted is decided now and for good, so that nothing that is read, built on it or
  * synced can be taken back by a brick that is away. */
 static int recover(struct disperse_burst *burst, const struct survey *survey,
@@ -253,7 +265,7 @@ static int recover(struct disperse_burst *burst, const struct survey *survey,
     if (ret >= 0 && burst->type == S_IFDIR && (was_running || is_short))
         ret = repair_directory(burst, is_short ? survey->known & ~burst->current : 0);
     if (ret >= 0 && (survey_dirty(survey, 1) || survey_differs(survey)))
-        ret = repair_metadata(burst);
+        ret = recover_metadata(burst, survey);
     burst->has_recovered = ret > 0 || was_running || verdict->needs_recovery ||
                            survey_differs(survey);
     if (ret < 0 || !was_running)
