@@ -61,6 +61,7 @@ def interrupted(clinic, name, directories):
     cluster.kill([worker])
     os.kill(far_brick, signal.SIGCONT)
     pair.session.command("stop", "force")
+    pair.test.await_true(lambda: not clinic.site.server.pids("agent"), "no mark is on its way")
     clinic.site.listen(clinic.site.server)
     return pair
 
