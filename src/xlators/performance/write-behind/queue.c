@@ -16,6 +16,7 @@
 
 enum {
     QUEUE_CHUNKS_MAX = 16,
+    FULL_LINK_FACTOR = 4,
     HELD_BYTES_MAX = 64 << 20, /* for all files; above it writes are sent directly */
 };
 #define STREAM_GAP_NS (100 * NS_PER_MS) /* bounds the age of the attributes in a reply */
@@ -563,6 +564,25 @@ static int enqueue(struct chunk *chunk, const struct writev_args *in, struct wri
     return acknowledge_locked(wb, queue, in, out);
 }
 
+static bool has_full_link(const struct graph *graph)
+{
+    gfid_t ticket;
+
+    for (unsigned i = 0; i < graph->count; i++)
+        if (graph->xlators[i]->child_count == 0 && xlator_push_ticket(graph->xlators[i], &ticket))
+            return true;
+    return false;
+}
+
+/* A pushed write takes several hops and a second round trip, during which the link must not idle. */
+static bool has_room_locked(const struct write_behind *wb, const struct queue *queue)
+{
+    if (queue->bytes <= wb->window_bytes && queue->count < QUEUE_CHUNKS_MAX)
+        return true;
+    return !wb->is_window_set && queue->bytes <= FULL_LINK_FACTOR * wb->window_bytes &&
+           queue->count < FULL_LINK_FACTOR * QUEUE_CHUNKS_MAX && has_full_link(wb->xl->graph);
+}
+
 int queue_write(struct write_behind *wb, struct queue *queue, const struct call *call,
                 const struct writev_args *in, struct writev_reply *out)
 {
@@ -583,7 +603,7 @@ int queue_write(struct write_behind *wb, struct queue *queue, const struct call 
                 hurry_locked(tail, DRAIN_KEEP);
             if (in->offset == queue->next_offset || write_appends(in->fd->flags, in->flags))
                 capacity = MIN(wb->aggregate_bytes, MIN(wb->window_bytes, (uint64_t)BUF_BYTES_MAX));
-            if (queue->bytes <= wb->window_bytes && queue->count < QUEUE_CHUNKS_MAX)
+            if (has_room_locked(wb, queue))
                 break;
             oldest = TAILQ_FIRST(&queue->chunks)->number;
         }

@@ -11,6 +11,7 @@ TAILQ_HEAD(chunks, chunk);
 
 struct write_behind {
     _Atomic uint64_t window_bytes, aggregate_bytes;
+    _Atomic bool is_window_set; /* by the administrator */
     _Atomic bool pass_through, flush_behind, trickling, strict_ordering, resync_after_fsync;
 
     struct xlator *xl;

@@ -249,6 +249,14 @@ static unsigned behind_bypass(struct xlator *xl, struct inode *inode, struct xla
 
 /* --- life ------------------------------------------------------------------------------------- */
 
+static int behind_reconfigure(struct xlator *xl, const struct option_set *set)
+{
+    struct write_behind *wb = xl->state;
+
+    wb->is_window_set = option_set_get(set, "cache-size") || option_set_get(set, "window-size");
+    return 0;
+}
+
 static int behind_init(struct xlator *xl)
 {
     struct write_behind *wb = xl->state;
@@ -258,7 +266,7 @@ static int behind_init(struct xlator *xl)
     pthread_mutex_init(&wb->mutex, NULL);
     TAILQ_INIT(&wb->chunks);
     fcond_init(&wb->chunk_ended);
-    return 0;
+    return behind_reconfigure(xl, &xl->options);
 }
 
 static void behind_quiesce(struct xlator *xl)
@@ -359,6 +367,7 @@ const struct xlator_type xlator_performance_write_behind = {
     .children_min = 1,
     .children_max = 1,
     .init = behind_init,
+    .reconfigure = behind_reconfigure,
     .stop = behind_stop,
     .fini = behind_fini,
     .detach = behind_detach,
