@@ -12,6 +12,7 @@ enum {
     SPREAD_BYTES_MIN = 64 << 10,
     PIECE_BYTES = 256 << 10,
     PIECES_MAX = 16,
+    PIECE_ALIGNMENT = 4096,
 };
 
 struct spread_read {
@@ -47,11 +48,19 @@ static bool is_wanted(const struct replicate *rep, const struct readv_args *in, 
     return is_limited;
 }
 
+/* Equal bricks get equal shares, so that none of them idles at the end of a read. */
+static uint32_t piece_bytes(uint32_t size, unsigned bricks)
+{
+    const uint32_t count = MIN(size / PIECE_BYTES, (uint32_t)PIECES_MAX) / bricks * bricks;
+
+    return count ? ((size - 1) / count / PIECE_ALIGNMENT + 1) * PIECE_ALIGNMENT : PIECE_BYTES;
+}
+
 /* Neighbours for the preferred brick become one piece. */
 static void pieces_plan(struct spread_read *read, brick_set sources, brick_set preferred)
 {
     const uint32_t size = read->in->size;
-    const uint32_t step = size <= PIECES_MAX * PIECE_BYTES ? PIECE_BYTES : BUF_BYTES_MAX;
+    const uint32_t step = piece_bytes(size, bricks_count(sources));
 
     for (uint32_t skip = 0; skip < size; skip += step) {
         const uint32_t bytes = MIN(step, size - skip);
