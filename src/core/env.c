@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "core/env_internal.h"
+#include "core/sync_times.h"
 #include "core/log.h"
 
 static const struct env_ops *const backends[] = { &env_uring, &env_plain, &env_sim };
@@ -157,7 +158,11 @@ ssize_t env_pwritev(int fd, const struct iovec *iov, int count, uint64_t offset,
 
 int env_fsync(int fd, bool data_only)
 {
-    return fiber_self() ? env_ops->fsync(fd, data_only) : env_direct_fsync(fd, data_only);
+    const uint64_t began_ns = env_now_ns();
+    const int ret = fiber_self() ? env_ops->fsync(fd, data_only) : env_direct_fsync(fd, data_only);
+
+    sync_times_add(&process_sync_times, began_ns);
+    return ret;
 }
 
 /* --- sockets ---------------------------------------------------------------------------------- */

@@ -26,3 +26,25 @@ void env_link_limit_unsent(int fd, uint32_t bytes)
     else /* without it, streams only take longer turns */
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
 }
+
+struct env_link_state env_link_state(int fd)
+{
+    enum {
+        HEADERS_IPV4 = 40,
+        HEADERS_IPV6 = 60,
+        TIMESTAMPS = 12,
+    };
+    struct tcp_info info = { 0 };
+    struct sockaddr_storage local = { 0 };
+    socklen_t bytes = sizeof(info), local_bytes = sizeof(local);
+
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &bytes) < 0 ||
+        getsockname(fd, (struct sockaddr *)&local, &local_bytes) < 0)
+        return (struct env_link_state){ 0 };
+    return (struct env_link_state){
+        .packet_bytes = info.tcpi_snd_mss +
+                        (local.ss_family == AF_INET6 ? HEADERS_IPV6 : HEADERS_IPV4) +
+                        (info.tcpi_options & TCPI_OPT_TIMESTAMPS ? TIMESTAMPS : 0),
+        .retransmissions = info.tcpi_total_retrans,
+    };
+}

@@ -14,6 +14,7 @@
 #include <sys/un.h>
 
 #include "core/env_internal.h"
+#include "core/env_link.h"
 
 #define LOOK_NS (50 * NS_PER_MS) /* whether somebody still wants the connection */
 enum {
@@ -295,11 +296,17 @@ static int connect_inet(int fd, const struct env_address *address, uint64_t unti
 int env_socket_connect(const struct env_address *address, const struct env_address *bind_to,
                        uint64_t until_ns, const _Atomic bool *is_given_up)
 {
+    return env_link_connect(address, bind_to, until_ns, is_given_up, 0);
+}
+
+int env_link_connect(const struct env_address *address, const struct env_address *bind_to,
+                     uint64_t until_ns, const _Atomic bool *is_given_up, uint32_t segment_bytes)
+{
     AUTO_FD fd = socket_new(address->sockaddr.ss_family);
     if (fd < 0)
         return fd;
-    int ret = 0;
-    if (bind_to && bind_to->sockaddr.ss_family != AF_UNIX)
+    int ret = segment_bytes ? option_set(fd, IPPROTO_TCP, TCP_MAXSEG, (int)segment_bytes) : 0;
+    if (ret == 0 && bind_to && bind_to->sockaddr.ss_family != AF_UNIX)
         ret = option_set(fd, SOL_SOCKET, SO_REUSEADDR, 1);
     if (ret == 0 && bind_to)
         ret = socket_bind(fd, bind_to);

@@ -15,6 +15,7 @@
  * A thread (a program's, with the library) has no waiter while it reads the connection itself, for
  * all; others are in line to go on when it has its answer. */
 #include "rpc/client_parts.h"
+#include "rpc/path/mtu.h"
 
 #include <stdio.h>
 
@@ -637,10 +638,24 @@ void rpc_table_fail_locked(struct rpc_client *client, const struct link *link)
     }
 }
 
+/* Whether this end has given up on a silent peer. */
+static bool has_stalled(struct conn *conn)
+{
+    const int reason = conn_reason(conn);
+    const uint64_t received_ns = conn->received_ns;
+
+    return (reason == -ECANCELED || reason == -ETIMEDOUT) &&
+           env_now_ns() >= received_ns + LINK_STALL_NS;
+}
+
 static void client_ended(struct conn *conn)
 {
     struct link *link = link_of(conn);
     struct rpc_client *client = link->client;
+    if (has_stalled(conn)) {
+        const struct env_address address = rpc_client_address(client);
+        mtu_suspect(&address);
+    }
     hold_begin(&client->mutex);
     link->ended = true;
     if (conn->why)

@@ -3,7 +3,11 @@
 #include "rpc/client_parts.h"
 
 #include "core/address.h"
+#include "core/env_link.h"
 #include "rpc/conn_flows.h"
+#include "rpc/path/mtu.h"
+
+#define CONNECT_DEFAULT_NS (120 * NS_PER_S) /* about the kernel's own limit */
 
 enum {
     HIGH_PORT_MAX = 49151,
@@ -27,34 +31,49 @@ void rpc_link_unref(struct link *link)
     fcond_wake_all(&client->link_ended);
 }
 
-/* From the highest free local port in [low, high] (spec/wire.md 1.6). -EADDRINUSE: none is. */
-static int connect_from(const struct env_address *address, uint16_t high, uint16_t low,
-                        uint64_t until_ns, const _Atomic bool *is_ending)
+struct dial {
+    const struct env_address *address;
+    uint64_t until_ns;
+    const _Atomic bool *is_ending;
+    uint32_t segment_bytes; /* 0: any */
+};
+
+static int dial_from(const struct dial *dial, const struct env_address *local)
 {
+    if (dial->segment_bytes)
+        return env_link_connect(dial->address, local, dial->until_ns, dial->is_ending,
+                                dial->segment_bytes);
+    return env_connect_unless(dial->address, local, dial->until_ns, dial->is_ending);
+}
+
+/* From the highest free local port in [low, high] (spec/wire.md 1.6). -EADDRINUSE: none is. */
+static int connect_from(const struct dial *dial, uint16_t high, uint16_t low)
+{
+    const struct env_address *address = dial->address;
     struct env_address local = { .bytes = address->bytes };
     local.sockaddr.ss_family = address->sockaddr.ss_family;
     int ret = -EADDRINUSE;
     for (unsigned port = high, tries = 0; port >= low && tries < PORT_TRIES_MAX; port--, tries++) {
         address_set_port(&local, (uint16_t)port);
-        ret = env_connect_unless(address, &local, until_ns, is_ending);
+        ret = dial_from(dial, &local);
         if (ret != -EADDRINUSE && ret != -EADDRNOTAVAIL)
             break;
     }
     return ret == -EADDRNOTAVAIL ? -EADDRINUSE : ret;
 }
 
-static int connect_bound(const struct env_address *address, enum rpc_bind bind, uint64_t until_ns,
-                         const _Atomic bool *is_ending)
+static int connect_bound(const struct dial *dial, enum rpc_bind bind)
 {
+    const struct env_address *address = dial->address;
     int ret = -EADDRINUSE;
     bool is_inet = address->sockaddr.ss_family == AF_INET ||
                    address->sockaddr.ss_family == AF_INET6;
     if (is_inet && bind == RPC_BIND_LOW)
-        ret = connect_from(address, LOW_PORT_MAX, 1, until_ns, is_ending);
+        ret = connect_from(dial, LOW_PORT_MAX, 1);
     if (is_inet && (bind == RPC_BIND_HIGH || ret == -EACCES) && bind != RPC_BIND_ANY)
-        ret = connect_from(address, HIGH_PORT_MAX, LOW_PORT_MAX + 1, until_ns, is_ending);
+        ret = connect_from(dial, HIGH_PORT_MAX, LOW_PORT_MAX + 1);
     if (ret == -EADDRINUSE || ret == -EACCES)
-        ret = env_connect_unless(address, NULL, until_ns, is_ending);
+        ret = dial_from(dial, NULL);
     return ret;
 }
 
@@ -158,8 +177,23 @@ static int link_open(struct rpc_client *client, struct transport transport,
 static int connect_link(struct rpc_client *client, const struct env_address *address,
                         enum rpc_bind bind, uint64_t until_ns)
 {
-    int fd = connect_bound(address, bind, until_ns, &client->is_ending);
-    return fd < 0 ? fd : link_open(client, transport_of_socket(fd), address);
+    AUTO(tls_config) tls = client_tls(client);
+    const uint64_t began_ns = env_now_ns();
+    const uint64_t left_ns = until_ns ? MAX(until_ns, began_ns) - began_ns : CONNECT_DEFAULT_NS;
+    const struct echo_target target = { *address, tls, &client->is_ending, left_ns };
+    const int segment = mtu_segment_bytes(&target);
+
+    if (segment < 0)
+        return segment;
+    const struct dial dial = { address, until_ns ? env_now_ns() + left_ns : 0, &client->is_ending,
+                               (uint32_t)segment };
+    const int fd = connect_bound(&dial, bind);
+    if (fd < 0)
+        return fd;
+    const int ret = link_open(client, transport_of_socket(fd), address);
+    if (ret < 0 && env_now_ns() - began_ns >= LINK_STALL_NS)
+        mtu_suspect(address); /* certificates fill packets */
+    return ret;
 }
 
 int rpc_client_switch_transport(struct rpc_client *client, struct transport transport)

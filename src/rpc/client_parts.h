@@ -16,6 +16,7 @@ enum {
     ANSWER_ROOM = 2048,
     XID_OFFSET = 4, /* in a message: after the record mark */
 };
+#define LINK_STALL_NS NS_PER_S
 
 enum call_state {
     CALL_NEW,

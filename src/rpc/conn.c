@@ -153,8 +153,10 @@ static void send_batch(struct conn *conn, struct conn_message *batch)
     bool is_bulk[CONN_SEND_IOVS_MAX];
     int count;
     uint64_t cost, bytes = gather(batch, iov, is_bulk, &count, &cost);
+    const uint64_t began_ns = conn_wait_begin(conn, bytes);
     ssize_t ret = conn->tls ? send_encrypted(conn, batch)
                             : conn->transport.ops->send(&conn->transport, iov, is_bulk, count);
+    conn_wait_end(began_ns);
     if (ret < 0) {
         conn_end(conn, (int)ret);
     } else {
@@ -489,8 +491,10 @@ static int receive_record(struct conn *conn, uint32_t bytes)
         ret = input_fill(conn, bytes); /* with what follows it */
     if (ret == 0 && landing.body)
         ret = input_skip(conn, landing.skip);
+    const uint64_t began_ns = conn_wait_begin(conn, bytes);
     if (ret == 0 && landing.body)
         ret = receive(conn, iov, landing_iov(&landing, iov));
+    conn_wait_end(began_ns);
     if (ret < 0)
         conn->ops->abandon(conn, &landing);
     else

@@ -79,3 +79,21 @@ void conn_probe_locked(struct conn *conn, const struct conn_message *message)
     conn->probed_ns = env_now_ns();
     conn->is_probing = fiber_start_on(conn->lane, "rpc-probe", probe, conn) == 0;
 }
+
+static _Atomic uint64_t waited_ns;
+
+uint64_t conn_wait_begin(const struct conn *conn, uint64_t bytes)
+{
+    return conn->watches_link && bytes >= PROBED_BYTES_MIN ? env_now_ns() : 0;
+}
+
+void conn_wait_end(uint64_t began_ns)
+{
+    if (began_ns)
+        count_add(&waited_ns, env_now_ns() - began_ns);
+}
+
+uint64_t conn_waited_ns(void)
+{
+    return waited_ns;
+}

@@ -17,3 +17,8 @@ struct conn_message **conn_fair_position_locked(struct conn *conn, struct conn_m
 /* A message is about to be sent. If it is large, this may start a probe, which sets was_full if
  * bytes keep waiting for the link. The connection must stay while is_probing is set. */
 void conn_probe_locked(struct conn *conn, const struct conn_message *message) nowait;
+
+/* Around each transfer: adds up how long large ones take, over all connections of the process. */
+uint64_t conn_wait_begin(const struct conn *conn, uint64_t bytes) nowait;
+void conn_wait_end(uint64_t began_ns) nowait;
+uint64_t conn_waited_ns(void) nowait;

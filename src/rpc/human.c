@@ -55,3 +55,14 @@ struct human human_count(long long count, const char *one, const char *many)
              count == 1 ? one : many);
     return human;
 }
+
+struct human human_bit_rate(long long bits_per_s)
+{
+    const bool is_giga = bits_per_s >= 1000000000;
+    const double value = (double)bits_per_s / (is_giga ? 1e9 : 1e6);
+    struct human human;
+
+    snprintf(human.text, sizeof(human.text), "%.*f %cbit/s", value < 10, value,
+             is_giga ? 'G' : 'M');
+    return human;
+}

@@ -14,3 +14,5 @@ struct human human_bytes(long long bytes) nowait;
 struct human human_seconds(long long seconds) nowait;
 /* "1 entry", "1,312 entries" */
 struct human human_count(long long count, const char *one, const char *many) nowait;
+/* "40 Mbit/s", "9.4 Gbit/s" */
+struct human human_bit_rate(long long bits_per_s) nowait;

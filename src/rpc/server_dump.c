@@ -1,10 +1,19 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The dump program of every server: NULL, DUMP and PING. */
+#include "rpc/path/echo.h"
 #include "rpc/server_parts.h"
 
 static void dump_null(struct rpc_request *req)
 {
-    (void)rpc_reply_begin(req);
+    uint32_t magic = 0, bytes = 0;
+    const bool is_echo = reader_u32(&req->body, &magic) == 0 && magic == ECHO_MAGIC &&
+                         reader_u32(&req->body, &bytes) == 0;
+
+    if (is_echo && (bytes > ECHO_LARGE_BYTES || bytes > reader_left(&req->body)))
+        return rpc_reply_error(req, RPC_GARBAGE_ARGS);
+    struct writer *w = rpc_reply_begin(req);
+    if (is_echo)
+        writer_raw(w, req->body.pos, bytes);
     rpc_reply_send(req, NULL);
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "rpc/command.h"
+#include "rpc/conn_flows.h"
 #include "rpc/json_name.h"
 #include "rpc/rdma.h"
 #include "xlators/protocol/server/leases/lease_admin.h"
@@ -156,6 +157,9 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
                    ? -ENOMEM : 0;
     if (strcmp(what, TOPOLOGY_OPTION) == 0)
         return json_object_set_new(answer, what, json_integer(server->epochs.known)) ? -ENOMEM : 0;
+    if (strcmp(what, "link-wait-ms") == 0)
+        return json_object_set_new(answer, what, json_integer(conn_waited_ns() / NS_PER_MS))
+                   ? -ENOMEM : 0;
     if (strcmp(what, "metrics") == 0)
         return metrics(server, answer);
     for (size_t i = 0; i < ARRAY_SIZE(reports); i++) {

@@ -61,8 +61,10 @@ static void reserve_hop(void *arg)
 static void reserve_fiber(void *arg)
 {
     struct posix *posix = arg;
-    while (period_pause(posix, RESERVE_PERIOD_S * NS_PER_S, "next look at the free space"))
+    while (period_pause(posix, RESERVE_PERIOD_S * NS_PER_S, "next look at the free space")) {
+        sync_watch_poll(posix);
         hop(pool_default(), reserve_hop, posix);
+    }
     posix_fiber_ends(posix);
 }
 

@@ -17,6 +17,7 @@ xlator_sources += files(
     'data.c',
     'dir.c',
     'disk_watch.c',
+    'sync_watch.c',
     'entry.c',
     'evict.c',
     'fdstate.c',

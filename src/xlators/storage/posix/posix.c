@@ -486,9 +486,10 @@ static json_t *traits_report(const struct fs_traits *traits)
 static int posix_ask(struct xlator *xl, const char *what, const struct json_t *request,
                      struct json_t *answer)
 {
-    const struct posix *posix = xl->state;
+    struct posix *posix = xl->state;
 
     if (strcmp(what, "disk-state") == 0) {
+        sync_watch_report(&posix->sync_watch, json_is_true(json_object_get(request, "test")), answer);
         disk_watch_report(&posix->disk_watch, (uint64_t)posix->health_timeout_s, answer);
         json_object_set_new(answer, "traits", traits_report(&posix->traits));
         if (posix->is_down)

@@ -16,6 +16,7 @@
 #include "graph/xlator.h"
 #include "xlators/storage/posix/compat/older_writers.h"
 #include "xlators/storage/posix/disk_watch.h"
+#include "xlators/storage/posix/sync_watch.h"
 #include "xlators/storage/posix/sync_all.h"
 
 #define HANDLE_DIR ".glusterfs"
@@ -134,6 +135,7 @@ struct posix {
     _Atomic bool is_full, is_down;
     _Atomic bool is_short;               /* of room: writes may hear so, after a wait (data.c) */
     struct disk_watch disk_watch;
+    struct sync_watch sync_watch;
     bool is_read_only;                   /* as the latest health check found */
     _Atomic uint64_t fds_open, heals, purges;
     _Atomic uint32_t worker_syncs;       /* FSYNCs that occupy a worker (data.c) */
