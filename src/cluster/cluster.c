@@ -81,6 +81,7 @@ void cluster_dump(struct cluster *cluster, struct dump *dump)
         dump_value(dump, key, "%d", (connected & BRICK_BIT(i)) != 0);
     }
     dump_value(dump, "up", "%d", cluster_is_quorum(cluster, connected));
+    dump_value(dump, "sidelined-bricks", "%u", bricks_count(cluster->sideline.omitted));
     dump_value(dump, "bursts-opened", "%lu", (unsigned long)cluster->bursts_opened);
     dump_value(dump, "slow-brick-disconnects", "%lu", (unsigned long)cluster->slow_disconnects);
     HOLD(&cluster->mutex);

@@ -116,6 +116,13 @@ struct cluster_ops {
     const struct heal_ops *heal;
 };
 
+/* sideline.h */
+struct sideline {
+    _Atomic brick_set wanted, omitted; /* one brick at most */
+    _Atomic bool is_restoring;
+    uint64_t needed_until_ns, locks_due_ns, locks_rest_until_ns; /* under cluster.mutex */
+};
+
 struct cluster {
     /* Options of the translator. */
     _Atomic int64_t post_op_delay_s, shared_sync_threshold;
@@ -140,6 +147,8 @@ struct cluster {
     _Atomic brick_set usable;        /* read, and not suspect */
     _Atomic brick_set unfilled;      /* have no vote */
     _Atomic brick_set dispensable;   /* known to be filling: no quorum needs them */
+
+    struct sideline sideline;
 
     pthread_mutex_t mutex; /* protects the rest, and the translator's state in inodes */
     struct fcond changed;
@@ -183,7 +192,7 @@ void cluster_refresh_standings(struct cluster *cluster);
 /* --- quorum.c --------------------------------------------------------------------------------- */
 
 bool cluster_child_is_up(const struct cluster *cluster, unsigned index) nowait;
-/* The bricks that are up; and those of them that take part, which excludes suspect ones. */
+/* The bricks that are up; and those of them that take part: neither suspect nor sidelined. */
 brick_set cluster_reachable(const struct cluster *cluster) nowait;
 brick_set cluster_connected(const struct cluster *cluster) nowait;
 /* Whether these bricks are a quorum if all of them have a vote. */
@@ -216,12 +225,15 @@ struct cluster_view {
     struct cluster *cluster;
     struct call call;
     brick_set members;
+    brick_set spare;     /* sidelined; it can take the place of a member that lags */
     brick_set essential; /* no slow brick is disconnected before one of these has replied */
     struct xlator_link link[CLUSTER_BRICKS_MAX];
 };
 
 /* The bricks that are connected now, on behalf of a caller. */
 struct cluster_view view_connected(struct cluster *cluster, const struct call *call) nowait;
+/* Adds the sidelined brick, if it is connected. */
+void view_add_sidelined(struct cluster_view *view) nowait;
 /* The same as root, with a lock owner of its own. */
 struct cluster_view view_internal(struct cluster *cluster, int32_t pid) nowait;
 /* The same with every brick that is up, whatever its standing. */

@@ -8,6 +8,7 @@
 #include "cluster/burst.h"
 #include "cluster/held_locks.h"
 #include "cluster/relock.h"
+#include "cluster/sideline.h"
 #include "fop/lock_keys.h"
 
 /* A later brick may not have processed an unlock that the first one already has. */
@@ -281,6 +282,8 @@ static int take_application_lock(struct cluster_view *view, const struct lk_args
     lock_change_end(&change, cluster);
     if (ret == 0 && (cluster_connected(cluster) & ~granted))
         relock_request(cluster);
+    if (ret == 0 && (cluster->sideline.omitted & ~granted))
+        sideline_note_missed_lock(cluster);
     return ret;
 }
 
@@ -306,6 +309,8 @@ int cluster_forward_lock(struct cluster *cluster, struct call *call, enum fop op
     brick_set granted = 0;
     union fop_args unlock;
 
+    if (op == FOP_LK)
+        view_add_sidelined(&view);
     memcpy(&unlock, args, fop_info[op].args_size);
     enum action action = to_unlock(op, &unlock);
     if (action == ACTION_RELEASE && op == FOP_LK)

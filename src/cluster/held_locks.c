@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "cluster/burst.h"
+#include "cluster/sideline.h"
 #include "core/guards.h"
 #include "fop/lock_keys.h"
 
@@ -34,6 +35,15 @@ struct fanout *held_locks_list(struct cluster *cluster, struct fd *fd, const str
         leg->ret = fop_fgetxattr(leg->child, &call, &args, &leg->reply.fgetxattr);
     }
     return legs_failed_with(lists, -ENOMEM) ? NULL : TAKE(lists);
+}
+
+brick_set held_locks_bricks(const struct fanout *lists)
+{
+    brick_set locked = 0;
+
+    for_each_brick(i, legs_succeeded(lists))
+        locked |= held_locks_of(lists, i) ? BRICK_BIT(i) : 0;
+    return locked;
 }
 
 brick_set held_locks_holders(const struct fanout *lists, const struct migration_lock *lock)
@@ -276,6 +286,10 @@ int fence_check(struct cluster *cluster, struct fd *fd)
         ret = fence_examine(&view, fd, &is_refused);
     if (ret != -EBADFD)
         return ret;
+    if (view.spare) {
+        sideline_lift(cluster); /* that brick may complete the locks' quorum */
+        return -ENOTCONN;
+    }
     guards_count(GUARD_LOCK_WITHOUT_QUORUM);
     log_error(cluster->xl, -EBADFD,
               "no quorum has the locks on gfid %s any more: changes are refused",

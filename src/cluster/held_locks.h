@@ -18,6 +18,8 @@ static inline const struct dict *held_locks_of(const struct fanout *lists, unsig
 
 /* The children that list the lock. */
 brick_set held_locks_holders(const struct fanout *lists, const struct migration_lock *lock) nowait;
+/* The bricks with any lock. */
+brick_set held_locks_bricks(const struct fanout *lists) nowait;
 
 /* A lock, unlock or flush in flight. It reaches the bricks one after another, so until it ends they
  * differ about that owner's locks in that range, and this is no sign of a lost lock. */

@@ -31,6 +31,7 @@ cluster_sources = files(
     'quorum.c',
     'readdir.c',
     'relock.c',
+    'sideline.c',
     'standings.c',
     'trial.c',
     'victim.c',

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Client quorum: which bricks may speak for the set, and what happens without enough. */
 #include "cluster/relock.h"
+#include "cluster/sideline.h"
 #include "core/guards.h"
 
 #define RETRY_PAUSE_NS (100 * NS_PER_MS)
@@ -30,7 +31,9 @@ brick_set cluster_reachable(const struct cluster *cluster)
 
 brick_set cluster_connected(const struct cluster *cluster)
 {
-    return cluster_reachable(cluster) & (cluster->ops->standings ? cluster->usable : cluster->all);
+    const brick_set usable = cluster->ops->standings ? cluster->usable : cluster->all;
+
+    return sideline_apply(cluster, cluster_reachable(cluster) & usable);
 }
 
 bool cluster_is_enough(const struct cluster *cluster, brick_set set)
@@ -78,6 +81,7 @@ static bool has_quorum_locked(struct cluster *cluster)
 void cluster_update_quorum(struct cluster *cluster)
 {
     cluster->epoch++;
+    sideline_update(cluster);
     HOLD(&cluster->mutex);
     (void)has_quorum_locked(cluster); /* for the time of the change */
     fcond_wake_all(&cluster->changed);
@@ -104,6 +108,7 @@ bool cluster_may_retry(struct cluster *cluster, uint64_t *until_ns)
 {
     uint64_t now_ns = env_now_ns();
 
+    sideline_lift(cluster);
     if (*until_ns == 0)
         *until_ns = now_ns + MAX(cluster->quorum_wait_ns, RETRY_MIN_NS);
     else if (now_ns < *until_ns)
@@ -117,7 +122,8 @@ void cluster_await_bricks(const struct cluster *cluster, brick_set bricks)
 {
     const uint64_t until_ns = bricks ? env_now_ns() + RECONNECT_GRACE_NS : 0;
 
-    while ((bricks & ~cluster_connected(cluster)) && env_now_ns() < until_ns)
+    while ((bricks & ~cluster->sideline.omitted & ~cluster_connected(cluster)) &&
+           env_now_ns() < until_ns)
         env_sleep(RECONNECT_POLL_NS);
 }
 
@@ -161,6 +167,8 @@ static void announce(void *arg)
     ret = fgroup_start(&helpers, "relock", relock_run, cluster);
     if (ret < 0)
         log_error(cluster->xl, ret, "bricks that return will not get the locks of open files");
+    if (standings) /* without it, a sidelined brick that was needed once stays in use */
+        (void)!fgroup_start(&helpers, "sideline", sideline_watch, cluster);
     if (cluster->ops->watch) /* without it, operations do its work */
         (void)!fgroup_start(&helpers, "watch", cluster->ops->watch, cluster);
     for (int event; (event = next_announcement(cluster));) {

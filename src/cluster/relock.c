@@ -77,15 +77,6 @@ static void copy_locks(struct pass *pass, struct fd *fd, const struct fanout *li
                  view->cluster->xl->children[child]->name, gfid_format(fd_gfid(fd), gfid));
 }
 
-static brick_set locked_of(const struct fanout *lists)
-{
-    brick_set locked = 0;
-
-    for_each_brick(i, legs_succeeded(lists))
-        locked |= held_locks_of(lists, i) ? BRICK_BIT(i) : 0;
-    return locked;
-}
-
 static void relock_descriptor(struct fd *fd, void *arg)
 {
     struct pass *pass = arg;
@@ -94,7 +85,7 @@ static void relock_descriptor(struct fd *fd, void *arg)
     if (fd->anonymous || fd->is_dir)
         return;
     AUTO(fanout) lists = held_locks_list(view->cluster, fd, NULL);
-    if (lists && !locked_of(lists) && !legs_failed_with(lists, -EBADFD))
+    if (lists && !held_locks_bricks(lists) && !legs_failed_with(lists, -EBADFD))
         return;
     /* A copy must not overtake a lock or unlock that is in flight. */
     AUTO(lock_snapshot) snapshot = lists ? lock_snapshot_new(view->cluster, fd, NULL) : NULL;
@@ -109,8 +100,8 @@ static void relock_descriptor(struct fd *fd, void *arg)
     for_each_brick(i, survey.refusing)
         targets |= renew(view, i, fd) >= 0 ? BRICK_BIT(i) : 0;
     /* A new brick gets the file from self-heal. */
-    pass->is_incomplete |= locked_of(lists) && targets != view->members;
-    for_each_brick(donor, locked_of(lists) & survey.serving) {
+    pass->is_incomplete |= held_locks_bricks(lists) && targets != view->members;
+    for_each_brick(donor, held_locks_bricks(lists) & survey.serving) {
         fanout_free(lists);
         lists = held_locks_list(view->cluster, fd, NULL);
         pass->is_incomplete |= !lists;
@@ -131,6 +122,7 @@ static bool relock_all(struct cluster *cluster)
     graph_enter(cluster->xl->graph);
     cluster_update_standings(cluster);
     struct pass pass = { .view = view_internal(cluster, PID_REBALANCE) };
+    view_add_sidelined(&pass.view);
     for_each_brick(i, pass.view.members)
         if (!pass.view.link[i].is_mortar)
             pass.view.members &= ~BRICK_BIT(i);
@@ -146,7 +138,7 @@ static uint64_t connections_of(const struct cluster *cluster)
 {
     uint64_t digest = cluster->relocks_wanted;
 
-    for_each_brick(i, cluster_connected(cluster))
+    for_each_brick(i, cluster_connected(cluster) | cluster->sideline.omitted)
         digest = digest * 65599 + i +
                  (cluster->ops->standings ? cluster->checked[i]
                                           : xlator_link(cluster->xl->children[i]).connection);

@@ -2,7 +2,7 @@
 /* Calls to the bricks of a set, pinned to their connections. */
 #include <string.h>
 
-#include "cluster/cluster.h"
+#include "cluster/sideline.h"
 #include "core/guards.h"
 #include "fop/older_writers.h"
 
@@ -12,6 +12,20 @@ enum {
 };
 #define SLOW_CHECK_NS (250 * NS_PER_MS)
 #define GRACE_POLL_NS (50 * NS_PER_MS)
+
+static void members_add(struct cluster_view *view, brick_set bricks, bool is_checked)
+{
+    const struct cluster *cluster = view->cluster;
+
+    for_each_brick(i, bricks & cluster_reachable(cluster)) {
+        const struct xlator_link link = xlator_link(cluster->xl->children[i]);
+        if (!link.connection || (is_checked && (link.connection != cluster->checked[i] ||
+                                                !(cluster->usable & BRICK_BIT(i)))))
+            continue;
+        view->link[i] = link;
+        view->members |= BRICK_BIT(i);
+    }
+}
 
 static struct cluster_view view_with(struct cluster *cluster, const struct call *call,
                                      bool is_checked)
@@ -24,15 +38,19 @@ static struct cluster_view view_with(struct cluster *cluster, const struct call 
 
     view.call.fail_fast = true;
     view.call.deadline_ns = 0; /* a request that timed out could still run after the unlock */
-    for_each_brick(i, cluster_reachable(cluster)) {
-        const struct xlator_link link = xlator_link(cluster->xl->children[i]);
-        if (!link.connection || (is_checked && (link.connection != cluster->checked[i] ||
-                                                !(cluster->usable & BRICK_BIT(i)))))
-            continue;
-        view.link[i] = link;
-        view.members |= BRICK_BIT(i);
-    }
+    members_add(&view, cluster->all, is_checked);
+    view.spare = is_checked ? view.members & ~sideline_apply(cluster, view.members) : 0;
+    view.members &= ~view.spare;
+    for_each_brick(i, view.spare)
+        view.link[i] = (struct xlator_link){ 0 };
     return view;
+}
+
+void view_add_sidelined(struct cluster_view *view)
+{
+    if (view->spare)
+        members_add(view, view->spare, true);
+    view->spare = 0;
 }
 
 struct cluster_view view_connected(struct cluster *cluster, const struct call *call)
@@ -150,7 +168,8 @@ static brick_set stragglers(const struct cluster_view *view, const struct fanout
             last_ns = MAX(last_ns, done_ns);
         }
     }
-    if (!cluster_is_quorum(view->cluster, replied) || !(replied & view->essential))
+    const brick_set spare = view->spare & cluster_reachable(view->cluster);
+    if (!cluster_is_quorum(view->cluster, replied | spare) || !(replied & view->essential))
         return 0;
     uint64_t allowed_ns = SLOW_FACTOR * (last_ns - start_ns) + view->cluster->slow_brick_ns;
     return env_now_ns() >= start_ns + allowed_ns ? running : 0;
@@ -183,6 +202,7 @@ static void await_legs(const struct cluster_view *view, struct fanout *fan, bric
     if (view->cluster->slow_brick_ns && view->cluster->enforces_quorum)
         disconnect_stragglers(view, fan, targets, start_ns);
     fanout_wait(fan);
+    sideline_check_legs(view->cluster, fan);
 }
 
 /* An arbiter discards data, so it is sent only the first byte. Returns the arbiter if so. */

@@ -31,6 +31,7 @@ CHECK = [
     ("a brick loses power, and its changed ranges", "POWER_LOSSES=1 WRITES=1 RANGES=1", None),
     ("a brick is replaced or restored", "REPLACEMENTS=1 WRITES=1", None),
     ("bursts take turns", "SUSPENSIONS=2 POWER_LOSSES=1 WRITES=1 FAULTS=1", None),
+    ("a brick is sidelined, and another fails", "SIDELINE=1 LOCKS=1 WRITES=1 FAULTS=0", None),
     ("a chmod with its lock races with a chown", "SETATTR", None),
     ("replicas record changed names", "NAMES", None),
     ("a dispersed set records changed names", "NAMES DISPERSED=1", None),
@@ -40,6 +41,7 @@ SOAK = [
     ("old rules: heal undoes another client's fsync", "OLD_RULES POWER_LOSSES=1 WRITES=1", LOST),
 ]
 LARGE = [
+    "SIDELINE=1 WRITES=1 FAULTS=1 LOCKS=1 POWER_LOSSES=1",
     "NAMES EVENTS=5",
     "NAMES EVENTS=5 DISPERSED=1",
     "SUSPENSIONS=1 WRITES=2",
@@ -77,6 +79,9 @@ NEEDED = {
     "RANGES_CUT": ("POWER_LOSSES=1 WRITES=1 RANGES=1", UNCOVERED),
     "RESUME_PINNED": ("SUSPENSIONS=2 WRITES=1 FAULTS=1 POWER_LOSSES=3", LOST),
     "RESUME_READS": ("SUSPENSIONS=1 WRITES=1 FAULTS=3", SPLIT),
+    "LIFT_ON_LOSS": ("SIDELINE=1 LOCKS=1 WRITES=1 FAULTS=0", "pages"),
+    "LIFT_ON_NEED": ("SIDELINE=1 WRITES=1", "pages"),
+    "SIDELINE_LOCKS": ("SIDELINE=1 LOCKS=1 WRITES=1 FAULTS=0", "has_locked"),
     "UNDO": ("SETATTR", "has_mode"),
     "DOUBT": ("SETATTR", FENCED),
     "FROM_CLEAN": ("NAMES", "is_due"),

@@ -11,6 +11,7 @@
 
 #define ALL 7
 #define NOBODY 2
+#define SLOW 2
 #define BIT(b) (1 << (b))
 #define IN(set, b) (((set) >> (b)) & 1)
 #define COUNT(set) (IN(set, 0) + IN(set, 1) + IN(set, 2))
@@ -98,11 +99,13 @@ inline choose_subset(result, from)
     fi
 }
 
-/* The bricks that a round of requests reaches. Missing any counts as one fault. */
+/* The bricks that a round of requests reaches. Missing any counts as one fault, except for a brick
+ * that may be sidelined: each client learns of that, and of its end, at a time of its own. */
 inline reach(result, from)
 {
     if
     :: result = from
+    :: SIDELINE && IN(from, SLOW) -> result = (from) & ~BIT(SLOW)
     :: faults < FAULTS -> choose_subset(result, from); faults = faults + (result != (from))
     fi
 }
@@ -403,6 +406,7 @@ inline take_lock()
 inline copy_lock()
 {
     reach(reached, ALL);
+    reached = reached | (SIDELINE && SIDELINE_LOCKS && !faults) * BIT(SLOW);
     if
     :: (has_locked -> LOCK_STANDS(reached) : MAY_GRANT(reached) && !locked[1]) ->
         has_locked = 1;
@@ -410,6 +414,21 @@ inline copy_lock()
         refusing = refusing & ~locked[0]
     :: else
     fi
+}
+
+/* A client that omits the slow brick has lost at most one other. It must be served if a client that
+ * omits none would be, and always if nothing has failed before. */
+inline survive_second_failure()
+{
+    if :: reached = ALL :: reached = 5 :: reached = 6 fi;
+    rank_copies(reached);
+    pages = sources || !faults && !power_losses;
+    replied = (LIFT_ON_LOSS && reached != ALL -> reached : reached & ~BIT(SLOW));
+    rank_copies(replied);
+    replied = (LIFT_ON_NEED && !sources -> reached : replied);
+    rank_copies(replied);
+    assert(!pages || QUORUM(replied) && sources);
+    assert(faults || !has_locked || refusing || QUORUM(replied & locked[0]))
 }
 
 proctype client(bit self)
@@ -442,6 +461,9 @@ end:
     }
 #endif
     :: atomic { self == 1 -> choose_subset(reached, ALL); read(); end_step(Read) }
+#if SIDELINE
+    :: atomic { self == 1 -> survive_second_failure(); end_step(Read) }
+#endif
     :: atomic { owner == self || self == 1 && !kept_marks[1] -> fsync(self); end_step(Fsync) }
     :: atomic {
         LOCKS && self == 1 && has_locked && !is_fenced && !kept_marks[1] ->

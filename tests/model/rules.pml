@@ -51,6 +51,15 @@
 #ifndef FSYNC_BURST /* so does fsync, whoever made the file dirty */
 #define FSYNC_BURST RULE
 #endif
+#ifndef LIFT_ON_LOSS /* a sidelined brick is used while another one is away */
+#define LIFT_ON_LOSS 1
+#endif
+#ifndef LIFT_ON_NEED /* and if the others have no source */
+#define LIFT_ON_NEED 1
+#endif
+#ifndef SIDELINE_LOCKS /* it gets applications' locks */
+#define SIDELINE_LOCKS 1
+#endif
 #ifndef RANK /* copies on rebooted bricks rank lower; size and ctime do not overrule a majority */
 #define RANK RULE
 #endif
@@ -94,6 +103,9 @@
 #endif
 #ifndef FAULTS /* rounds that miss a brick, and bursts and heals that are cut short */
 #define FAULTS 2
+#endif
+#ifndef SIDELINE
+#define SIDELINE 0
 #endif
 #ifndef SUSPENSIONS
 #define SUSPENSIONS 0

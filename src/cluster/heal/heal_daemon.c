@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "cluster/heal/heal_blocks.h"
+#include "cluster/sideline.h"
 #include "core/env.h"
 #include "graph/gate.h"
 
@@ -90,7 +91,7 @@ static int crawl_prepare(struct heal *root, void *arg)
 
 static void entry_heal(struct crawl *crawl, struct heal *heal, int ret)
 {
-    if (ret == 0 && crawl->healer->ops->lacks_source(heal))
+    if (ret == 0 && crawl->healer->ops->lacks_source(heal) && !sideline_lift(heal->cluster))
         heal_progress_lack_source(crawl->healer, crawl->brick);
     if (heal->settings.is_daemon && !heal->settings.is_enabled)
         ret = -ECANCELED;

@@ -27,6 +27,9 @@ void replicate_read_live_options(struct replicate *rep, const struct option_set 
                                      strcmp(rep->cluster.xl->children[i]->name, preferred) == 0))
             preference = BRICK_BIT(i);
     rep->read_preference = preference;
+    rep->cluster.sideline.wanted = rep->sidelined < 0
+                                       ? 0
+                                       : BRICK_BIT(rep->sidelined) & rep->cluster.all;
     rep->relay.mode = bulk_mode_of(option_set_get(set, "relay-writes"));
     rep->spread.mode = bulk_mode_of(option_set_get(set, "spread-reads"));
 }
@@ -118,6 +121,9 @@ const struct option replicate_options[] = {
     OPTION_TIME(struct replicate, cluster.slow_brick_ns, "slow-brick-timeout", .fallback = "4",
                 .min = 0, .max = 3600 * (double)NS_PER_S, .flags = OPTION_LIVE,
                 .help = "A brick that lags this far behind a quorum is disconnected; 0: never."),
+    OPTION_INT(struct replicate, sidelined, "sidelined-index", .fallback = "-1", .min = -1,
+               .max = REPLICAS_MAX - 1, .flags = OPTION_LIVE,
+               .help = "The position of a slow brick that is used only while another is missing."),
 
     OPTION_(struct replicate, read_subvolume, OPT_XLATOR, "read-subvolume", .flags = OPTION_BY_HOOK,
             .help = "Read from this subvolume while it is up to date."),

@@ -2,6 +2,7 @@
 /* Operations that change nothing: reads from one up-to-date brick, and opens on all. */
 #include <fcntl.h>
 
+#include "cluster/sideline.h"
 #include "fop/cluster_keys.h"
 #include "graph/bypass.h"
 #include "xlators/cluster/replicate/operations.h"
@@ -39,6 +40,8 @@ int replicate_read(struct replicate *rep, struct call *call, enum fop op, const 
         if (ret == -ENOTCONN) /* the retry checks the marks, which may have changed meanwhile */
             sources_invalidate(rep, inode);
         sources &= ~BRICK_BIT(child);
+        if (!sources && !error_is_absent(ret) && sideline_lift(&rep->cluster))
+            return -ENOTCONN;
         if (!sources || ret == -ENOTCONN)
             return ret;
         fop_reply_fini(op, reply);

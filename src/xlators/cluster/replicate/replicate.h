@@ -39,7 +39,7 @@ struct replicate {
     char *pending_names, *dirty_key, *thin_arbiter_brick, *volume_id;
     char *quorum_name, *read_subvolume;
     int64_t arbiter_count;
-    _Atomic int64_t quorum_count, read_index, read_hash_mode;
+    _Atomic int64_t quorum_count, read_index, sidelined, read_hash_mode;
     _Atomic bool choose_local, ensure_durability, granular_entry_heal;
     _Atomic bool has_checksums; /* a brick may refuse a change to a bad block */
     _Atomic enum quorum_type quorum_type;

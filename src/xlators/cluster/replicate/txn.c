@@ -88,6 +88,7 @@ static int join_bursts(struct txn *txn, const struct call *call)
         const struct replica_burst *burst = claim_burst(&txn->claim[i]);
         locked &= burst->active & view_alive(&burst->view);
         txn->view.essential &= burst->sources;
+        txn->view.spare |= burst->view.spare;
     }
     return txn_settle(txn, locked);
 }
@@ -450,13 +451,22 @@ static bool is_repeatable(enum fop op, const void *args)
     }
 }
 
+/* Another brick's disk has failed, and the sidelined brick can take its place in the quorum. */
+static bool is_sideline_lifted(const struct txn *txn, brick_set omitted_before)
+{
+    return omitted_before && !txn->rep->cluster.sideline.omitted;
+}
+
 int txn_transact(struct txn *txn, const struct call *call, txn_body_fn *body, enum fop op,
                  const void *args, void *reply)
 {
     struct fd *fd = fop_subject_fd(op, args);
 
     for (uint64_t until_ns = 0;;) {
+        const brick_set omitted = txn->rep->cluster.sideline.omitted;
         int ret = txn_begin(txn, call);
+        if (ret == -EIO && is_sideline_lifted(txn, omitted))
+            continue;
         if (ret < 0)
             return ret;
         /* An early write has been fenced already, and has run. */
@@ -466,6 +476,11 @@ int txn_transact(struct txn *txn, const struct call *call, txn_body_fn *body, en
         if (has_run)
             ret = body(txn, op, args, reply);
         txn_end(txn);
+        if (ret == -EIO && op == FOP_WRITEV && is_repeatable(op, args) &&
+            is_sideline_lifted(txn, omitted)) {
+            fop_reply_fini(op, reply);
+            continue;
+        }
         if (ret != -ENOTCONN || (has_run && !is_repeatable(op, args)) ||
             !cluster_may_retry(&txn->rep->cluster, &until_ns))
             return ret;
