@@ -93,12 +93,22 @@ groups:
           summary: "Brick {{ $labels.brick }} has {{ $value | humanizePercentage }} of its inodes free"
           action: "Delete files, or add bricks and rebalance."
 
+      - alert: MortarPartSlow
+        expr: |
+          max without (instance) (mortar_health_finding{
+            code=~"DISK_SLOW|LINK_SLOW|LINK_MTU|BRICK_SIDELINED"})
+        for: 2m
+        annotations:
+          summary: "gluster health reports {{ $labels.code }} for {{ $labels.subject }}"
+          action: "Run `gluster health`, which shows its figures beside its peers'."
+
       # Every finding that has no rule above. It keeps its own severity.
       - alert: MortarHealthFinding
         expr: |
           max without (instance) (mortar_health_finding{
             severity!="notice",
             code!~"SERVER_UNREACHABLE|POOL_NO_QUORUM|SET_UNAVAILABLE|BRICK_(DOWN|UNRESPONSIVE)",
+            code!~"DISK_SLOW|LINK_SLOW|LINK_MTU|BRICK_SIDELINED",
             code!~"SPLIT_BRAIN|HEAL_PENDING|SPACE_LOW|INODES_LOW"})
         for: 10m
         annotations:

@@ -25,6 +25,7 @@
 #include "mgmt/pool/peers.h"
 #include "mgmt/quota/quota.h"
 #include "mgmt/recovery/writer.h"
+#include "mgmt/slow/slow.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/snapshots/snapshots.h"
 
@@ -397,6 +398,8 @@ static int daemon_start(struct daemon *daemon)
         ret = placement_start(glusterd);
     if (ret == 0)
         ret = definitions_start(glusterd);
+    if (ret == 0)
+        ret = link_watch_start(glusterd);
     if (ret == 0 && daemon->settings->options.metrics_port)
         ret = metrics_new(daemon->settings->options.metrics_port, glusterd_page, daemon,
                           &daemon->metrics);
@@ -459,6 +462,7 @@ static void daemon_stop(struct daemon *daemon)
     placement_stop();
     snapshots_stop();
     definitions_stop();
+    link_watch_stop();
     console_close(glusterd);
     pool_close(glusterd->pool);
     events_close(glusterd);

@@ -9,6 +9,7 @@
 #include "mgmt/events/monitor.h"
 #include "mgmt/events/webhooks.h"
 #include "mgmt/placement/placement.h"
+#include "mgmt/slow/slow.h"
 #include "rpc/json_fields.h"
 
 enum {
@@ -122,6 +123,7 @@ void health_metrics_page(FILE *out, struct glusterd *glusterd)
 
     findings_print(out, report);
     volumes_print(out, report);
+    slow_metrics_print(out, report);
     placement_metrics_print(out, report);
     metrics_number(out, "events_total", "counter", "Events that this server has recorded.",
                    (uint64_t)journal_last_id(events->journal));

@@ -10,6 +10,7 @@
 #include "mgmt/data/journal/journal.h"
 #include "mgmt/delegation.h"
 #include "mgmt/quota/limits.h"
+#include "mgmt/slow/sideline.h"
 #include "mgmt/snapshots/browse.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/task.h"
@@ -122,6 +123,9 @@ static void put_replicate(struct volgen *gen, unsigned first)
     volgen_put(gen, "afr-pending-xattr", "%s", names ? names : "");
     if (gen->config->op_version >= OP_VERSION_REPLICATE_ID)
         volgen_put(gen, "volume-id", "%s", volume_parking_id(volume, id));
+    const int sidelined = sideline_choice(volume, first);
+    if (sidelined >= 0)
+        volgen_put(gen, "sidelined-index", "%u", (unsigned)sidelined - first);
     if (volume->arbiter > 0)
         volgen_put(gen, "arbiter-count", "%u", volume->arbiter);
     if (volume->thin_arbiter > 0)

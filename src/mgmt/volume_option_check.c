@@ -15,6 +15,7 @@
 #include <sys/sysinfo.h>
 
 #include "core/env.h"
+#include "mgmt/slow/sideline.h"
 #include "mgmt/store.h"
 #include "mgmt/volume_option.h"
 
@@ -588,6 +589,13 @@ static int check_trash_name(const struct check *check)
                   check->option->key);
 }
 
+static int check_sideline(const struct check *check)
+{
+    const char *fault = sideline_option_check(check->volume, check->value);
+
+    return fault ? refuse(check, SIDELINE_OPTION " %s", fault) : 0;
+}
+
 static int check_rule(const struct check *check)
 {
     static const struct {
@@ -603,6 +611,7 @@ static int check_rule(const struct check *check)
         { "disperse.shd-max-threads", check_dispersed },
         { "disperse.quorum-count", check_fragment_quorum },
         { "cluster.quorum-count", check_quorum_count },
+        { SIDELINE_OPTION, check_sideline },
         { "cluster.subvols-per-directory", check_spread },
         { "cluster.rebal-throttle", check_throttle },
         { "cluster.rsync-hash-regex", check_pattern },

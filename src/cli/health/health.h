@@ -15,6 +15,8 @@ int health_run(struct order *order);
 /* maintenance.c */
 int pool_can_stop_run(struct order *order);
 int pool_restart_run(struct order *order);
+/* network.c */
+int pool_check_network_run(struct order *order);
 
 /* --- for them --------------------------------------------------------------------------------- */
 

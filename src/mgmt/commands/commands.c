@@ -12,6 +12,7 @@
 #include "mgmt/maintenance/maintenance.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/quota/quota.h"
+#include "mgmt/slow/slow.h"
 #include "mgmt/snapshots/snapshots.h"
 #include "mgmt/trash/trash.h"
 
@@ -133,6 +134,7 @@ const struct command glusterd_commands[] = {
     { "pool-survive", pool_survive_noted, 0 },
     { "pool-rename", pool_rename_noted, 0 },
     { "pool-can-stop", pool_can_stop, COMMAND_READS },
+    { "pool-check-network", pool_check_network, 0 },
     { "pool-restart", pool_restart_noted, 0 },
     { "pool-disks", pool_disks, COMMAND_READS },
     { "pool-add-disk", pool_add_disk_noted, 0 },

@@ -23,6 +23,7 @@
 #include "mgmt/placement/placement.h"
 #include "mgmt/quota/quota.h"
 #include "mgmt/recovery/brick_record.h"
+#include "mgmt/slow/slow.h"
 #include "mgmt/snapshots/snapshots.h"
 
 const struct command server_commands[] = {
@@ -44,6 +45,7 @@ const struct command server_commands[] = {
     { "journal-positions", journal_positions_here, 0 },
     { "geo-status", geo_status_here, COMMAND_READS },
     { "health-survey", health_survey_here, COMMAND_READS },
+    { "path-measure", path_measure_here, COMMAND_READS },
     { "events-note", command_event_here, COMMAND_READS },
     { "events-wake", events_wake_here, COMMAND_READS },
     { "hooks-run", hooks_run_here, 0 },

@@ -13,6 +13,7 @@
 #include "mgmt/health/health.h"
 #include "mgmt/local_file.h"
 #include "mgmt/pool/peers.h"
+#include "mgmt/slow/sideline.h"
 #include "mgmt/task.h"
 #include "rpc/json_fields.h"
 
@@ -23,6 +24,7 @@ enum {
     SOON_MS = FINDING_SETTLE_MS + 100,
     QUIET_INTERVAL_MS = 30000,
     BUSY_INTERVAL_MS = 10000,
+    SLOW_DISK_INTERVAL_MS = 4000,
     UNUSED_INTERVAL_MS = 120000, /* for a healthy pool without clients, from so many bricks on */
     UNUSED_BRICKS_MIN = 32,
     /* Every server asks every other, so intervals grow with each so many servers or bricks. */
@@ -208,6 +210,8 @@ static void monitor_run(void *arg)
             json_auto_t *report = monitor_report(monitor, 0);
             if (!is_large_and_unused(report))
                 report_within(monitor, QUIET_INTERVAL_MS);
+            if (sidelines_round(monitor->glusterd, report))
+                report_within(monitor, SLOW_DISK_INTERVAL_MS);
         } else if (env_now_ns() >= check_ns) {
             local_state_check(monitor);
             check_ns = env_now_ns() + interval_ns(monitor, 1000);

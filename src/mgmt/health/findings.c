@@ -7,13 +7,14 @@
 #include <stdlib.h>
 
 #include "mgmt/health/file_system.h"
+#include "mgmt/slow/slow.h"
 #include "mgmt/snapshots/health.h"
 #include "rpc/json_fields.h"
 
 static const struct finding_kind *const tables[] = {
-    server_findings,     progress_findings,  volume_findings,   layout_findings,
-    quota_findings,      data_findings,      snapshot_findings, file_system_findings,
-    delegation_findings, placement_findings, trash_findings
+    server_findings,      slow_findings,       progress_findings,  volume_findings,
+    layout_findings,      quota_findings,      data_findings,      snapshot_findings,
+    file_system_findings, delegation_findings, placement_findings, trash_findings
 };
 
 static const struct {

@@ -8,11 +8,6 @@
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 
-enum {
-    SLOW_MS = 200,
-    SLOW_FACTOR = 10,
-};
-
 static void disk_hung(struct finding *f)
 {
     AUTO_FREE char *path = shell_word(field_text(f->brick, "path"));
@@ -23,26 +18,6 @@ static void disk_hung(struct finding *f)
                  human_seconds(field_number(f->brick, "disk-hung-ms") / 1000).text);
     finding_fix(f, field_text(f->brick, "server"), "fsfreeze --unfreeze \"$(stat -c %%m %s)\"",
                 path);
-}
-
-/* Bricks of a set have the same load, except for an arbiter. Without sets, all are compared. */
-static void disk_slow(struct finding *f)
-{
-    const long long own_ms = field_number(f->brick, "disk-latency-ms");
-    long long best_ms = own_ms;
-
-    if (own_ms < SLOW_MS || !field_is(f->brick, "state", "up"))
-        return;
-    for_each_in(set, f->volume, "sets")
-        for_each_in(brick, set, "bricks")
-            if ((set == f->set || f->configured->type == VOLUME_DISTRIBUTE) &&
-                field_is(brick, "role", "data"))
-                best_ms = MIN(best_ms, command_number(brick, "disk-latency-ms", own_ms));
-    if (own_ms / SLOW_FACTOR < best_ms)
-        return;
-    finding_text(f, "The disk of brick %s is slow: a check takes %lld ms, and %lld ms on a peer.",
-                 f->name, own_ms, best_ms);
-    finding_fix(f, field_text(f->brick, "server"), "dmesg --level=err,warn");
 }
 
 /* The handle is never a file's only link here, and a lookup of any real name makes it again. */
@@ -132,8 +107,6 @@ static void rebalance_waiting(struct finding *f)
 const struct finding_kind progress_findings[] = {
     { "DISK_HUNG", SEVERITY_WARNING, SCOPE_BRICK, disk_hung,
       "If nobody has frozen it, look for the disk in dmesg, and replace it." },
-    { "DISK_SLOW", SEVERITY_WARNING, SCOPE_BRICK, disk_slow,
-      "Writes wait for it. Look for errors and for other users of the disk, or replace it." },
     { "HEAL_STALLED", SEVERITY_WARNING, SCOPE_SET, heal_stalled, NULL },
     { "REBALANCE_WAITING", SEVERITY_NOTICE, SCOPE_VOLUME, rebalance_waiting, NULL },
     { 0 },

@@ -36,6 +36,7 @@ static json_t *server_row(const json_t *report, const char *uuid, const json_t *
                             "certificates", list_in(survey, "certificates"));
 
     field_put(row, "state-free", json_incref(json_object_get(survey, "state-free")));
+    field_put(row, "link", json_incref(json_object_get(survey, "link")));
     for_each_in(daemon, row, "daemons")
         field_add(row, "outdated-processes", command_truth(daemon, "outdated"));
     for_each_in(volume, report, "volumes")

@@ -10,6 +10,7 @@
 #include "mgmt/health/survey.h"
 #include "mgmt/placement/shares.h"
 #include "mgmt/services/heal_service.h"
+#include "mgmt/slow/sideline.h"
 #include "mgmt/snapshots/health.h"
 #include "mgmt/store_text.h"
 #include "mgmt/task.h"
@@ -134,6 +135,9 @@ static void process_add(const json_t *process, json_t *row)
     const json_t *watch = json_object_get(process, "watch");
     field_put(row, "disk-hung-ms", json_incref(json_object_get(watch, "hung-ms")));
     field_put(row, "disk-latency-ms", json_incref(json_object_get(watch, "latency-ms")));
+    field_put(row, "sync-us", json_incref(json_object_get(watch, "sync-us")));
+    field_put(row, "sync-slow-ms", json_incref(json_object_get(watch, "slow-ms")));
+    field_put(row, "sync-fast-ms", json_incref(json_object_get(watch, "fast-ms")));
     field_put(row, "deferred-failure", json_incref(json_object_get(watch, "deferred-failure")));
     field_put(row, "file-system", runs ? file_system_row(process) : NULL);
     field_put(row, "outdated", json_boolean(command_truth(process, "outdated")));
@@ -177,7 +181,8 @@ static json_t *brick_row(const struct join *join, unsigned index)
 
     process_add(process, row);
     heal_add(join, part, process, id, row);
-    gaps_note(join, survey, row);
+    if (sideline_choice(volume, index) != (int)index)
+        gaps_note(join, survey, row);
     return row;
 }
 
@@ -210,6 +215,18 @@ static bool is_in_doubt(const struct join *join, unsigned first, const json_t *s
     return json_is_object(thin_arbiter) && !field_is_known(thin_arbiter, "connected");
 }
 
+/* Clients use a sidelined brick unless all bricks of its set are up and filled. */
+static void sideline_mark(const struct join *join, unsigned first, const json_t *set)
+{
+    const int choice = sideline_choice(join->volume, first);
+
+    for_each_in(brick, set, "bricks")
+        if (choice < 0 || !field_is(brick, "state", "up") || !command_truth(brick, "filled"))
+            return;
+    field_put(json_array_get(json_object_get(set, "bricks"), (unsigned)choice - first), "state",
+              json_string("sidelined"));
+}
+
 static json_t *set_row(const struct join *join, unsigned first, unsigned size)
 {
     json_t *set = json_pack("{s:n, s:n, s:o?, s:[]}", "available", "redundancy", "thin-arbiter",
@@ -219,6 +236,7 @@ static json_t *set_row(const struct join *join, unsigned first, unsigned size)
         field_append(set, "bricks", brick_row(join, i));
     if (join->volume->status != VOLUME_STARTED)
         return set;
+    sideline_mark(join, first, set);
     const int least = set_redundancy(join->volume, set, ASSUME_NOTHING, NULL);
     if (is_in_doubt(join, first, set) &&
         least != set_redundancy(join->volume, set, ASSUME_UNKNOWN_UP, NULL))

@@ -15,6 +15,8 @@
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/restart_state.h"
 #include "mgmt/services/heal_service.h"
+#include "mgmt/slow/sideline.h"
+#include "mgmt/slow/slow.h"
 #include "mgmt/snapshots/copies.h"
 #include "mgmt/trash/trash.h"
 #include "rpc/json_fields.h"
@@ -193,8 +195,10 @@ static long long without_files_in_use(const struct question *question, long long
 
 static void ask_brick(const struct question *question)
 {
-    json_t *watch = brick_reply(question,
-                                json_pack("{s:s, s:s}", "command", "ask", "what", "disk-state"));
+    const bool is_out = sideline_record_get(question->volume, question->index).state ==
+                        SIDELINE_OUT;
+    json_t *watch = brick_reply(question, json_pack("{s:s, s:s, s:b}", "command", "ask", "what",
+                                                    "disk-state", "test", is_out));
 
     field_put(question->brick, "watch", watch);
     if (command_truth(watch, "failed"))
@@ -404,6 +408,7 @@ json_t *health_survey_here(const json_t *request, void *arg)
     daemons_add(&survey, only, reply);
     field_put(reply, "certificates", certificates_list(config, only));
     field_put(reply, "restart", restart_state_read(glusterd, config));
+    field_put(reply, "link", link_watch_report());
     field_put(reply, "state-free", state_free(glusterd->paths.work_dir));
     fgroup_wait(&survey.questions, NULL, NULL);
     fgroup_fini(&survey.questions);

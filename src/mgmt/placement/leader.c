@@ -95,16 +95,6 @@ static void waits_expire(void)
 
 /* --- rounds ----------------------------------------------------------------------------------- */
 
-static bool leads_majority(struct glusterd *glusterd, const struct config *config)
-{
-    if (config_is_alone(config))
-        return true;
-    const unsigned number = pool_status(glusterd->pool).leader;
-    return number && number <= config->members.count &&
-           gfid_equal(&config->members.list[number - 1].node, &config->node) &&
-           peers_may_commit(glusterd->peers) == 0;
-}
-
 /* Returns the seconds until the next one. */
 static unsigned round_run(struct glusterd *glusterd)
 {
@@ -113,7 +103,7 @@ static unsigned round_run(struct glusterd *glusterd)
 
     if (!pool_has_disks(config))
         return UNUSED_ROUND_S;
-    if (!leads_majority(glusterd, config))
+    if (!peers_is_leader(glusterd, config))
         return BUSY_ROUND_S;
     for (unsigned i = 0; i < config->volume_count; i++)
         repairs |= repair_is_enabled(config->volumes[i]);

@@ -132,3 +132,13 @@ void peers_catch_up(struct peers *peers)
             hello.epoch.number > 0 && !hello.is_joinable)
             (void)!pool_await(pool, &hello.epoch, hello.index, until_ns); /* or it gets -ESTALE */
 }
+
+bool peers_is_leader(struct glusterd *glusterd, const struct config *config)
+{
+    if (config_is_alone(config))
+        return true;
+    const unsigned number = pool_status(glusterd->pool).leader;
+    return number && number <= config->members.count &&
+           gfid_equal(&config->members.list[number - 1].node, &config->node) &&
+           peers_may_commit(glusterd->peers) == 0;
+}

@@ -68,6 +68,8 @@ must_check int peers_visit(struct peers *peers, const char *host, struct peer_he
 
 /* --- peer_quorum.c ---------------------------------------------------------------------------- */
 bool peers_have_majority(struct peers *peers, const struct config *config) nowait;
+/* Whether this server leads a majority, or is alone. */
+bool peers_is_leader(struct glusterd *glusterd, const struct config *config) nowait;
 /* 0, or -ENOLINK: the pool takes no changes now. */
 must_check int peers_may_commit(struct peers *peers) nowait;
 /* Why it does not, and what to do: a JSON string. */

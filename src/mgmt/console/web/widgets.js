@@ -34,6 +34,7 @@ const TONES = {
   unfilled: 'warning',
   critical: 'critical',
   down: 'critical',
+  sidelined: 'warning',
   unresponsive: 'critical',
   unreachable: 'critical',
   rejected: 'critical',

@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Findings about slow disks and links. */
+#include "core/timeout.h"
+#include "mgmt/events/health_events.h"
+#include "mgmt/slow/sideline.h"
+#include "mgmt/slow/slow.h"
+#include "rpc/human.h"
+#include "rpc/json_fields.h"
+
+enum {
+    CHECK_SLOW_MS = 200,
+    CHECK_FACTOR = 10,
+    SYNCS_SLOW_S = 20,
+};
+
+/* --- disks ------------------------------------------------------------------------------------ */
+
+static bool checks_are_slow(const json_t *bricks, long long own_ms, long long *ret_best_ms)
+{
+    *ret_best_ms = own_ms;
+    for (size_t i = 0; i < json_array_size(bricks); i++)
+        if (field_is(json_array_get(bricks, i), "role", "data"))
+            *ret_best_ms = MIN(*ret_best_ms, command_number(json_array_get(bricks, i),
+                                                            "disk-latency-ms", own_ms));
+    return own_ms >= CHECK_SLOW_MS && own_ms / CHECK_FACTOR >= *ret_best_ms;
+}
+
+/* The bricks to compare with. Those of a set have the same load, except for an arbiter. Other slow
+ * ones are left out, so that two slow disks do not hide each other. */
+static json_t *peers_list(const struct finding *f)
+{
+    json_t *bricks = f->configured->type == VOLUME_DISTRIBUTE
+                         ? report_bricks(f->volume)
+                         : json_copy(json_object_get(f->set, "bricks"));
+
+    for (size_t i = json_array_size(bricks); i-- > 0;)
+        if (field_number(json_array_get(bricks, i), "sync-slow-ms") > 0)
+            json_array_remove(bricks, i);
+    return bricks;
+}
+
+static void disk_slow(struct finding *f)
+{
+    const long long check_ms = field_number(f->brick, "disk-latency-ms");
+    long long peers;
+
+    if ((check_ms < CHECK_SLOW_MS && !field_number(f->brick, "sync-slow-ms")) ||
+        (!field_is(f->brick, "state", "up") && !field_is(f->brick, "state", "sidelined")))
+        return;
+    json_auto_t *bricks = peers_list(f);
+    if (syncs_are_slow(bricks, f->brick, timeout_seconds(SYNCS_SLOW_S) * 1000LL, &peers))
+        finding_text(
+            f, "The disk of brick %s is slow: a sync takes %lld ms, and %.1f ms on its peers.",
+            f->name, field_number(f->brick, "sync-us") / 1000, (double)peers / 1000);
+    else if (checks_are_slow(bricks, check_ms, &peers))
+        finding_text(f,
+                     "The disk of brick %s is slow: a check takes %lld ms, and %lld ms on a peer.",
+                     f->name, check_ms, peers);
+    else
+        return;
+    finding_fix(f, field_text(f->brick, "server"), "dmesg --level=err,warn");
+    finding_advice(f, "%sLook for errors and for other users of the disk, or replace it.",
+                   field_is(f->brick, "state", "up") ? "Writes wait for it. " : "");
+}
+
+static void brick_sidelined(struct finding *f)
+{
+    if (!field_is(f->brick, "state", "sidelined"))
+        return;
+    const bool is_forced = sideline_is_forced(f->configured,
+                                              (unsigned)volume_find_brick(f->configured, f->name));
+    finding_text(f, "Brick %s is sidelined %s, so changes have one copy fewer.", f->name,
+                 is_forced ? "by " SIDELINE_OPTION : "because its disk was slow");
+    finding_fix(f, NULL, "gluster volume set %s " SIDELINE_OPTION " %s", f->configured->name,
+                is_forced ? "auto" : "off");
+    if (!is_forced)
+        finding_advice(f, "Without that, it returns by itself once its disk has stayed fast.");
+}
+
+/* --- links ------------------------------------------------------------------------------------ */
+
+static void link_slow(struct finding *f)
+{
+    const json_t *link = json_object_get(f->server, "link");
+
+    if (field_is_known(link, "loss"))
+        finding_text(f,
+                     "The link of server %s loses packets: %.1f%% of round trips fail, and %.1f%% "
+                     "between its peers.",
+                     f->name, 100 * json_number_value(json_object_get(link, "loss")),
+                     100 * json_number_value(json_object_get(link, "peers-loss")));
+    else if (field_is_known(link, "bits-per-second"))
+        finding_text(f, "The link of server %s is slow: it carries %s, and its peers' links %s.",
+                     f->name, human_bit_rate(field_number(link, "bits-per-second")).text,
+                     human_bit_rate(field_number(link, "peers-bits-per-second")).text);
+    else
+        return;
+    finding_fix(f, NULL, "gluster pool check-network");
+}
+
+/* A server that reaches none of several peers with large packets names itself, and any other
+ * names those that it does not reach. */
+static void link_mtu(struct finding *f)
+{
+    for_each_in(server, f->report, "servers") {
+        const json_t *link = json_object_get(server, "link");
+        const bool is_own = field_count(link, "small-packet-peers") > 1 &&
+                            field_number(link, "large-packet-peers") == 0;
+        for_each_in(peer, link, "small-packet-peers") {
+            if (is_own ? server != f->server : !field_is(peer, "name", f->name))
+                continue;
+            finding_text(
+                f,
+                "The link of server %s drops large packets, so connections use small ones. "
+                "Packets of %lld bytes pass between it and %s.",
+                f->name, field_number(peer, "largest-packet"),
+                field_text(is_own ? peer : server, "name"));
+            finding_fix(f, NULL, "gluster pool check-network");
+            return;
+        }
+    }
+}
+
+const struct finding_kind slow_findings[] = {
+    { "LINK_MTU", SEVERITY_WARNING, SCOPE_SERVER, link_mtu,
+      "Raise the MTU of its switch port, or lower that of all hosts." },
+    { "LINK_SLOW", SEVERITY_WARNING, SCOPE_SERVER, link_slow,
+      "Check its cable, its switch port and the speed that ethtool shows. " SIDELINE_OPTION
+      " can leave its replicas out meanwhile." },
+    { "DISK_SLOW", SEVERITY_WARNING, SCOPE_BRICK, disk_slow, NULL },
+    { "BRICK_SIDELINED", SEVERITY_WARNING, SCOPE_BRICK, brick_sidelined, NULL },
+    { 0 },
+};
