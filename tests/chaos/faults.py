@@ -8,7 +8,9 @@ import threading
 import time
 
 import cluster
+import limping
 import power
+import shaping
 
 # Around the timeouts for a silent brick (5 s) and a silent client (8 s).
 DURATIONS_S = [0.5, 2, 4, 7, 10, 14]
@@ -24,6 +26,7 @@ class Faults:
         self.random = random.Random(f"{round_.seed} faults")
         self.active = []                    # (when it ends, generator, description)
         self.affected = set()               # a host has one fault at a time
+        self.has_sidelined = False
         self.lock = threading.Lock()        # held while a fault begins or ends
 
     def pick(self, hosts):
@@ -71,6 +74,11 @@ class Faults:
                     self.begin()
         finally:
             self.end_those_due(float("inf"))
+        if self.has_sidelined:
+            self.round.test.await_true(lambda: self.sideline("auto"), "no brick is sidelined", 120)
+
+    def sideline(self, value, server=None):
+        return self.round.command("set", "cluster.sideline", value, on=server)
 
 
 def kill_daemons(faults):
@@ -144,6 +152,41 @@ def cut_one_link(faults):
             source.run(["ip", "neighbour", "delete", target.address, "dev", "eth0"])
 
 
+def limp(faults, server, description):
+    """The fault is too short for glusterd to act, so an administrator sidelines the bricks."""
+    layout = faults.round.layout(server)
+    names = ",".join(brick.name for bricks in (layout.sets if layout else []) for brick in bricks
+                     if brick.server is server)
+    tries = names and faults.random.random() < 0.7
+    faults.has_sidelined |= bool(tries)
+    is_sidelined = bool(tries and faults.sideline(names, server))
+    faults.round.events["sidelines"] += is_sidelined
+    yield description + ", and its bricks are sidelined" * is_sidelined
+    if is_sidelined:
+        faults.sideline("auto", server)
+
+
+def slow_disk(faults):
+    with faults.affecting(server := faults.pick(faults.round.machines.limpers)):
+        limping.delay(server, ms := faults.random.choice([20, 200, 1000]))
+        yield from limp(faults, server, f"syncs take {ms} ms on {server.name}")
+        limping.delay(server, 0)
+
+
+def slow_link(faults):
+    with faults.affecting(server := faults.pick_server()):
+        shaping.limit([server], mbit := faults.random.choice([2, 20]))
+        yield from limp(faults, server, f"{server.name} has {mbit} Mbit/s")
+        shaping.limit([server], None)
+
+
+def lose_packets(faults):
+    with faults.affecting(host := faults.pick(faults.pool.servers + faults.round.machines.hosts)):
+        shaping.lose(host, percent := faults.random.choice([1, 5, 20]))
+        yield f"{host.name} loses {percent}% of its packets"
+        shaping.lose(host, 0)
+
+
 def kill_client(faults):
     """Its successor starts when no fault is active."""
     client = faults.random.choice(faults.round.clients)
@@ -153,4 +196,5 @@ def kill_client(faults):
 
 
 FAULTS = {kill_daemons: 3, kill_server: 3, freeze_server: 1, cut_power_of_one: 5,
-          cut_power_of_all: 2, unplug_server: 3, unplug_client: 3, cut_one_link: 3, kill_client: 2}
+          cut_power_of_all: 2, unplug_server: 3, unplug_client: 3, cut_one_link: 3, kill_client: 2,
+          slow_disk: 3, slow_link: 3, lose_packets: 2}

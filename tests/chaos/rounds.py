@@ -19,6 +19,7 @@ import fragments
 import harness
 import healing
 import history
+import limping
 import power
 import services
 import usage
@@ -60,6 +61,8 @@ class Machines:
 
     def __init__(self, test):
         self.test, self.pool = test, cluster.Cluster(test, SERVERS)
+        self.limpers = self.pool.servers[1::2]
+        limping.prepare(self.pool, self.limpers)
         self.disks = {server: power.Disk(server) for server in self.pool.servers}
         self.hosts = [cluster.Server(self.pool, SERVERS + 1 + index, "ours")
                       for index in range(CLIENT_HOSTS)]

@@ -151,7 +151,16 @@ tests:
       - {series: 'mortar_health_finding{code="CLOCK_SKEW", severity="warning", subject="s2"}', values: 1x20}
       - {series: 'mortar_health_finding{code="BRICK_DOWN", severity="warning", subject="b"}', values: 1x20}
       - {series: 'mortar_health_finding{code="QUARANTINE_USED", severity="notice", subject="b"}', values: 1x20}
+      - {series: 'mortar_health_finding{code="LINK_SLOW", severity="warning", subject="s3"}', values: 1x20}
     alert_rule_test:
+      - {alertname: MortarPartSlow, eval_time: 1m}
+      - alertname: MortarPartSlow
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {code: LINK_SLOW, subject: s3, severity: warning}
+            exp_annotations:
+              summary: "gluster health reports LINK_SLOW for s3"
+              action: "Run `gluster health`, which shows its figures beside its peers'."
       - {alertname: MortarHealthFinding, eval_time: 9m}
       - alertname: MortarHealthFinding
         eval_time: 15m

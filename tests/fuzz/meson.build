@@ -39,6 +39,7 @@ fuzz_targets = {
     'retention': [xlators, graph, fop, rpc, core],
     'rpc_record': [graph, fop, rpc, core],
     'shard_layout': [xlators, graph, fop, rpc, core],
+    'sideline': [mgmt, graph, fop, rpc, core],
     'snapshot_record': [mgmt, graph, fop, rpc, core],
     'standing': [fop, rpc, core],
     'store': [mgmt, rpc, core],

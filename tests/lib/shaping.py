@@ -34,6 +34,24 @@ def limit(hosts, mbit):
         host.test.run(["tc", "qdisc", "replace", "dev", "to-" + host.name, "root", *rule])
 
 
+def lose(host, percent):
+    """Drops packets at random where they arrive, in both directions."""
+    # Classic BPF: load a random number; pass if it is above the threshold, or else drop.
+    program = f"4,32 0 0 4294963256,37 0 1 {int(2 ** 32 * percent / 100)},6 0 0 0,6 0 0 2"
+    for where, device in (host, "eth0"), (host.test, "to-" + host.name):
+        where.run(["tc", "qdisc", "delete", "dev", device, "clsact"], ok=None)
+        if percent:
+            where.run(["tc", "qdisc", "add", "dev", device, "clsact"])
+            where.run(["tc", "filter", "add", "dev", device, "ingress", "protocol", "ip", "bpf",
+                       "bytecode", program, "da"])
+
+
+def set_mtu(host, own, port):
+    """Offloading is off, because a virtual link would not check the size of such packets."""
+    host.run(["ip", "link", "set", "eth0", "mtu", str(own), "gso_max_segs", "1"])
+    host.test.run(["ip", "link", "set", "to-" + host.name, "mtu", str(port)])
+
+
 def sent_bytes(host):
     with open(f"/proc/{host.holder.pid}/net/dev", encoding="ascii") as devices:
         return int(re.search(r"eth0:(.*)", devices.read())[1].split()[8])

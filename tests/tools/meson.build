@@ -8,6 +8,8 @@ executable('confine', 'confine.c', c_args: '-D_GNU_SOURCE')
 shared_module('like-zfs', 'like_zfs.c', name_prefix: '', override_options: ['b_sanitize=none'])
 shared_module('clock-ahead', 'clock_ahead.c', name_prefix: '',
     override_options: ['b_sanitize=none'])
+shared_module('limping-disk', 'limping_disk.c', name_prefix: '',
+    override_options: ['b_sanitize=none'])
 shared_module('slow-sync', 'slow_sync.c', name_prefix: '', override_options: ['b_sanitize=none'])
 shared_module('failing-read', 'failing_read.c', name_prefix: '', c_args: '-D_GNU_SOURCE',
     override_options: ['b_sanitize=none'])

@@ -19,7 +19,7 @@ from runner.results import FAILED, GLUSTERFS, PASSED
 # Other distributions, GlusterFS against itself, benchmarks, and a million files.
 SOAK_ONLY = {"tests/packaging/rpms.py", "tests/packaging/debian13.py", "tests/interop/c_genuine.py",
              "bench/console_cost.py", "bench/server_cpu.py", "bench/commands.py",
-             "bench/links.py", "tests/heal/long_backlog.py"}
+             "bench/links.py", "bench/limping_disk.py", "tests/heal/long_backlog.py"}
 
 
 def part(name, cpu=1, **keys):

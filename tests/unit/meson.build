@@ -88,6 +88,10 @@ foreach name : ['brick_process', 'handshake_request', 'health_events', 'planner'
         suite: ['unit', 'mgmt'], timeout: 120)
 endforeach
 
+test('mgmt/sideline', executable('unit-mgmt-sideline', 'mgmt' / 'sideline.c', commit,
+        dependencies: [cmocka, mgmt, graph, fop, rpc, core]),
+    suite: ['unit', 'mgmt'], timeout: 120)
+
 test('mgmt/snapshot_record', executable('unit-mgmt-snapshot_record', 'mgmt' / 'snapshot_record.c',
         dependencies: [cmocka, mgmt, graph, fop, rpc, core]),
     args: meson.project_source_root() / 'tests' / 'fuzz' / 'corpus' / 'snapshot_record',

@@ -121,6 +121,20 @@ bool admin_reset_brick(unsigned brick, const char *verb)
                          name, "new-brick", name, "verb", verb, "force", true));
 }
 
+bool admin_sideline(unsigned brick)
+{
+    return run(json_pack("{s:s, s:[[s, o]]}", "command", "volume-set", "pairs", "cluster.sideline",
+                         server_brick_name(admin_server(brick))));
+}
+
+void admin_end_sideline(void)
+{
+    for (uint64_t since_ns = env_now_ns();
+         !run(json_pack("{s:s, s:[[s, s]]}", "command", "volume-set", "pairs", "cluster.sideline",
+                        "auto"));)
+        admin_wait_to_retry(since_ns, "volume set");
+}
+
 void admin_await_stop(unsigned host)
 {
     for (uint64_t since_ns = env_now_ns(); server_runs_brick(host) || !server_is_current(host);)

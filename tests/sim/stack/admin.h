@@ -30,6 +30,8 @@ void admin_await_stop(unsigned host);
 /* Repeats the commit until it succeeds. */
 void admin_commit_reset(unsigned brick);
 bool admin_start_force(void);
+bool admin_sideline(unsigned brick);
+void admin_end_sideline(void);
 /* verb: "start", "stop" or "commit". */
 bool admin_remove_set(unsigned set, const char *verb);
 /* verb: "start", "fix-layout" or "stop". */

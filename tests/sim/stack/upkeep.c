@@ -144,6 +144,16 @@ static bool change_disk(void)
     return true;
 }
 
+/* glusterd refuses it for layouts without a spare copy. */
+static bool sideline(void)
+{
+    if (!admin_sideline(any_brick()))
+        return false;
+    sleep_ms(chance(20000));
+    admin_end_sideline();
+    return true;
+}
+
 /* --- the administrator ------------------------------------------------------------------------ */
 
 static void upkeep_main(void *unused)
@@ -152,7 +162,8 @@ static void upkeep_main(void *unused)
     static bool (*const jobs[])(void) = {
         add_set,       add_set,       remove_set,    remove_set,         raise_replica,
         raise_replica, raise_replica, lower_replica, replace_brick,      reset_brick,
-        reset_brick,   change_disk,   rebalance,     plugins_administer,
+        reset_brick,   change_disk,   rebalance,     plugins_administer, sideline,
+        sideline,
     };
 
     (void)unused;

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A sidelined brick gets no work, and steps in whenever the others do not suffice. */
+#include "streams.h"
+
+enum moment {
+    MOMENT_LEAVING,
+    MOMENT_OUT,
+    MOMENT_RETURNING,
+    MOMENT_HEALING,
+    MOMENTS,
+};
+
+enum failure {
+    FAILURE_CRASH,
+    FAILURE_POWER,
+    FAILURE_CUT, /* from the writer only, so that nobody else notices */
+    FAILURE_HANG,
+    FAILURES,
+};
+
+static unsigned watched_host, requests, commits;
+static bool is_writing, may_doubt;
+static uint64_t hang_until_ns;
+
+static void request_count(const struct call *call, enum fop op, const void *args)
+{
+    (void)call;
+    (void)args;
+    requests += sim_self() == watched_host &&
+                (op == FOP_WRITEV || op == FOP_READV || op == FOP_FSYNC || op == FOP_XATTROP ||
+                 op == FOP_MKDIR);
+}
+
+static void disk_hang(const struct call *call, enum fop op, const void *args)
+{
+    (void)call;
+    (void)args;
+    while (env_now_ns() < hang_until_ns && sim_self() == watched_host &&
+           (op == FOP_WRITEV || op == FOP_FSYNC))
+        sleep_ms(100);
+}
+
+static void commit(struct file *file)
+{
+    must(file_write(file, 0), "write");
+    const int ret = file_sync(file);
+    if (ret == -EIO && may_doubt)
+        may_doubt = false;
+    else
+        must(ret, "sync");
+    must(file_read(file, 0), "read");
+    commits++;
+}
+
+static void guest_run(void *file)
+{
+    for (unsigned round = 0; is_writing; sleep_ms(++round < 8 ? chance(3) : 2000)) {
+        must(file_write(file, 1), "write");
+        sleep_ms(chance(2) ? 0 : chance(chance(2) ? 300 : 9000));
+        commit(file);
+    }
+}
+
+static void a_sidelined_brick_gets_no_work(void)
+{
+    begin(replica_3);
+    struct file *file = open_file(&first, make_file(ROOT, NAME_A, 0));
+    commit(file);
+    demand(admin_sideline(world_seed % 3), "sideline");
+    sleep_ms(5000);
+    watched_host = admin_server(world_seed % 3);
+    requests = 0;
+    before_serving = request_count;
+    for (unsigned i = 0; i < 5; i++, sleep_ms(8000))
+        commit(file);
+    must(file_read(open_file(&second, make_file(make_directory(ROOT), NAME_B, 0)), 0), "read");
+    at_most(requests, 0, "requests to the sidelined brick");
+    admin_end_sideline();
+    run_verify();
+    at_least(requests, 1, "requests after its return");
+}
+
+/* The writer holds a lock: from before, or of a file that is new to the sidelined brick. */
+static void a_second_brick_may_fail_at_any_moment(void)
+{
+    const enum moment moment = world_seed % MOMENTS;
+    const enum failure failure = world_seed / MOMENTS % FAILURES;
+    const unsigned slow = chance(3), failing = (slow + 1 + chance(2)) % 3;
+    const bool is_new = moment != MOMENT_LEAVING && chance(2);
+
+    begin(replica_3);
+    disturbance_begin();
+    if (is_new)
+        demand(admin_sideline(slow), "sideline");
+    sleep_ms(3000);
+    struct file *file = open_file(&first, make_file(make_directory(ROOT), NAME_A, 0));
+    must(file_lock(file), "lock");
+    commit(file);
+    demand(admin_sideline(slow), "sideline");
+    for (unsigned i = 0; moment >= MOMENT_OUT && i < 5; i++, sleep_ms(900))
+        commit(file);
+    is_writing = true;
+    run_later(0, guest_run, file);
+    if (moment >= MOMENT_RETURNING)
+        admin_end_sideline();
+    sleep_ms(chance(moment == MOMENT_HEALING ? 1500 : 20));
+    watched_host = admin_server(failing);
+    /* The writer cannot know from which copy self-heal has taken its unsynced writes. */
+    may_doubt = moment >= MOMENT_RETURNING && failure >= FAILURE_CUT;
+    /* Self-heal waits for a disk that hangs, and holds the file's lock meanwhile. */
+    hang_until_ns = env_now_ns() + (moment >= MOMENT_RETURNING ? 8 : 40) * NS_PER_S;
+    if (failure == FAILURE_HANG)
+        before_serving = disk_hang;
+    else if (failure == FAILURE_CUT)
+        network_cut(FIRST_CLIENT, watched_host);
+    else
+        fault_crash(watched_host, failure == FAILURE_POWER);
+    commits = 0;
+    sleep_ms(40000);
+    at_least(commits, 3, "commits without the failed brick");
+    demand(file_lock(open_file(&second, file->object)) < 0, "refusing a second lock");
+    is_writing = may_doubt = false;
+    if (failure == FAILURE_CUT)
+        network_mend(FIRST_CLIENT, watched_host);
+    else if (failure != FAILURE_HANG)
+        boot_brick(failing);
+    sleep_ms(15000);
+    admin_end_sideline();
+    run_verify();
+}
+
+/* Each of the others has missed a write. Odd seeds leave it to the heal daemon. */
+static void the_only_current_copy_is_used(void)
+{
+    begin_without_heal(replica_3);
+    struct file *file = open_file(&first, make_file(ROOT, NAME_A, 0));
+    for (unsigned brick = 0; brick < 2; brick++) {
+        sleep_ms(5000);
+        crash_brick(brick);
+        commit(file);
+        boot_brick(brick);
+    }
+    sleep_ms(5000);
+    demand(admin_sideline(2), "sideline");
+    sleep_ms(5000);
+    at_least(dumped(&second.client->program, "sidelined-bricks"), 1, "sidelined bricks");
+    if (world_seed % 2 == 0)
+        commit(open_file(&second, file->object));
+    server_boot(HEALER);
+    sleep_ms(20000);
+    crash_brick(2);
+    commit(file);
+    boot_brick(2);
+    admin_end_sideline();
+    run_verify();
+}
+
+const struct scenario sideline_scenarios[] = {
+    { "sideline-idle", a_sidelined_brick_gets_no_work },
+    { "sideline-second-failure", a_second_brick_may_fail_at_any_moment },
+    { "sideline-only-copy", the_only_current_copy_is_used },
+    { 0 },
+};
