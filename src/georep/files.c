@@ -6,10 +6,15 @@
 
 #include "core/sync.h"
 #include "fop/cluster_keys.h"
+#include "fop/space_limits.h"
 #include "fop/standing.h"
 #include "fop/topology_wire.h"
 #include "graph/gate.h"
 #include "graph/graph.h"
+
+enum {
+    SECTOR_BYTES = 512
+};
 
 struct fd *geo_file_of(struct graph *graph, const gfid_t *gfid)
 {
@@ -107,6 +112,56 @@ int geo_file_set_xattr(struct graph *graph, const gfid_t *gfid, const char *name
     return ret == -ENODATA && !value ? 0 : MIN(ret, 0);
 }
 
+uint64_t geo_used_bytes(const struct iatt *stat)
+{
+    return MIN(stat->blocks * SECTOR_BYTES, stat->size);
+}
+
+/* Its children are the sets, if it has several. */
+static const struct xlator *distributor_of(const struct graph *graph)
+{
+    const struct xlator *xl = graph->top;
+
+    while (xl->child_count > 0 && !xl->type->spreads_files)
+        xl = xl->children[0];
+    return xl;
+}
+
+static uint64_t bytes_until(struct xlator *xl, unsigned full_percent)
+{
+    AUTO(inode) root = inode_get(xl->graph->inodes, &gfid_root);
+    struct call call = { .pid = PID_GSYNCD, .fail_fast = true };
+    const struct statfs_args in = { .inode = root };
+    struct statfs_reply out = { 0 };
+    const int ret = root ? fop_statfs(xl, &call, &in, &out) : -ENOMEM;
+    const uint64_t kept = out.statfs.blocks / 100 * (100 - full_percent);
+    const uint64_t bytes = (out.statfs.bavail - MIN(kept, out.statfs.bavail)) * out.statfs.frsize;
+
+    statfs_reply_fini(&out);
+    return ret < 0 ? UINT64_MAX : bytes;
+}
+
+uint64_t geo_volume_free(struct graph *graph)
+{
+    graph_enter(graph);
+    const uint64_t bytes = bytes_until(graph->top, 100);
+    graph_leave(graph);
+    return bytes;
+}
+
+uint64_t geo_volume_room(struct graph *graph)
+{
+    graph_enter(graph);
+    const struct xlator *xl = distributor_of(graph);
+    uint64_t room = bytes_until(graph->top, SPACE_TRASH_NONE_PERCENT);
+    for (uint32_t i = 0; xl->child_count > 1 && i < xl->child_count; i++) {
+        const uint64_t bytes = bytes_until(xl->children[i], SPACE_TRASH_NONE_PERCENT);
+        room = MIN(room, bytes);
+    }
+    graph_leave(graph);
+    return room;
+}
+
 static uint64_t epoch_find(struct graph *graph)
 {
     HOLD(&graph->shown);
@@ -145,12 +200,10 @@ static int set_ask(struct xlator *set, const char *name, geo_value_fn *fn, void 
 
 int geo_root_xattr_each(struct graph *graph, const char *name, geo_value_fn *fn, void *arg)
 {
-    const struct xlator *xl;
     int ret = 0;
 
     graph_enter(graph);
-    for (xl = graph->top; xl->child_count > 0 && !xl->type->spreads_files;)
-        xl = xl->children[0];
+    const struct xlator *xl = distributor_of(graph);
     for (uint32_t i = 0; ret == 0 && xl->child_count > 1 && i < xl->child_count; i++)
         ret = set_ask(xl->children[i], name, fn, arg);
     graph_leave(graph);

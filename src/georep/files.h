@@ -23,6 +23,13 @@ must_check int geo_file_xattrs(struct graph *graph, const gfid_t *gfid, const ch
 /* A NULL value removes it, if it is there. */
 must_check int geo_file_set_xattr(struct graph *graph, const gfid_t *gfid, const char *name,
                                   const void *value, uint32_t bytes);
+/* Without its holes. */
+uint64_t geo_used_bytes(const struct iatt *stat) nowait;
+/* The volume's free bytes. UINT64_MAX: unknown. */
+uint64_t geo_volume_free(struct graph *graph);
+/* The bytes that can be written before any set, or a quota on the root, is nearly full. */
+uint64_t geo_volume_room(struct graph *graph);
+
 /* It rises when the volume's bricks change, and when a snapshot is restored. */
 uint64_t geo_volume_epoch(struct graph *graph);
 /* Calls fn with an xattr of the root as each replica set or other subvolume has it; NULL if it has

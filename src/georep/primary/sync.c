@@ -77,6 +77,7 @@ static void work_finish(struct sync *sync)
 /* Names first, because they change the times of directories. Removals last. */
 static void round_run(struct sync *sync, const struct feed *feed)
 {
+    pins_watch_begin(sync);
     blocks_resolve(sync);
     sync->defers_removals = true;
     names_run(sync);
@@ -86,6 +87,7 @@ static void round_run(struct sync *sync, const struct feed *feed)
     work_finish(sync);
     sync->has_postponed = !deferred_run(sync, feed);
     work_finish(sync);
+    pins_watch_end(sync);
     if (sync->has_postponed && !sync->error)
         sync->phase = SYNC_BACKLOG;
 }
@@ -205,7 +207,7 @@ int sync_round(struct sync *sync)
     AUTO(feed) feed = NULL;
 
     sync->error = 0;
-    sync->has_worked = sync->has_walked = false;
+    sync->has_worked = sync->has_walked = sync->lacks_space = false;
     sync->may_delete_unrecorded = sync->lacks_records = sync->may_be_ahead = false;
     sync->gap = GAP_NONE;
     int ret = failures ? feed_open(sync->graph, sync->position, &feed) : -ENOMEM;

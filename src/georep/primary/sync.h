@@ -10,6 +10,7 @@
 #pragma once
 
 #include <jansson.h>
+#include <sys/queue.h>
 
 #include "georep/link.h"
 #include "journal/feed.h"
@@ -79,6 +80,21 @@ struct first_crawl {
     uint64_t inodes;                 /* in use on the primary's disks */
 };
 
+/* An open file of the primary. */
+struct pin {
+    LIST_ENTRY(pin) link;
+    struct fd *fd; /* NULL once it is released, which can happen at any wait */
+    uint64_t bytes;
+};
+
+struct pins {
+    LIST_HEAD(, pin) list;
+    uint64_t bytes;
+    bool is_watched;
+    struct fcond unwatched;
+    struct fgroup watcher;
+};
+
 struct sync {
     /* Given: */
     struct graph *graph;
@@ -127,11 +143,13 @@ struct sync {
     struct map vanished; /* gfids that were deleted before their data was sent */
     struct map walk;     /* directories to be compared */
     struct map doomed;   /* names that go after all others have been placed */
+    struct pins pins;
     pthread_mutex_t busy_mutex;
     struct fcond idle;
     struct budget jobs, bytes;
     bool has_staged, has_walked, has_worked, needs_comparison, may_delete_unrecorded;
     bool defers_removals, has_postponed;
+    bool lacks_space;   /* a file did not fit on the secondary */
     bool lacks_records; /* it does not know what has changed, so blocks may be missing unnoticed */
     bool may_be_ahead;  /* the secondary may have changes that a rollback has undone */
     enum gap gap;
@@ -155,6 +173,7 @@ must_check int sync_round(struct sync *sync);
 struct work {
     struct extents extents;
     bool gets_name;   /* afterwards, so it must be complete */
+    bool must_fit;    /* it is not sent unless the secondary reports enough free space */
     bool is_due;      /* false: there was no entry */
     bool is_doubtful; /* compare all its data */
 };
@@ -194,6 +213,8 @@ void sync_note(struct sync *sync, const gfid_t *parent, const char *name, int re
 bool has_failed(const struct sync *sync, const gfid_t *gfid) nowait;
 /* Whether that name has failed, and is not tried (again) in this round. */
 bool awaits_retry(const struct sync *sync, const struct tree_entry *entry) nowait;
+/* Whether that name keeps failing for lack of space. */
+bool is_too_large(const struct sync *sync, const struct tree_entry *entry) nowait;
 /* The inode's attributes are to be copied before the round ends. */
 struct work *sync_touch(struct sync *sync, const gfid_t *gfid) nowait;
 /* Takes the inode's entry out of sync->work. */
@@ -202,6 +223,13 @@ void name_add(struct sync *sync, const struct tree_entry *entry, unsigned flags)
 /* Makes work of the failures that are due, or of all. */
 void failures_retry(struct sync *sync, bool takes_all) nowait;
 bool has_failed_names(const struct sync *sync) nowait;
+
+/* sync_pins.c */
+must_check int pin_take(struct sync *sync, struct pin *pin, const struct iatt *stat);
+void pin_release(struct sync *sync, struct pin *pin);
+/* In between, the largest pins are released while the primary is short of space. */
+void pins_watch_begin(struct sync *sync);
+void pins_watch_end(struct sync *sync);
 
 /* sync_records.c */
 must_check int records_read(struct sync *sync, struct feed *feed);

@@ -9,12 +9,12 @@ enum {
     CHUNKS_AT_ONCE = 8,
     RANGES_AT_ONCE = 64,        /* of a file that has more: they are probably short */
     SENT_BLIND_MAX = 256 << 10, /* a longer range is compared first */
-    SECTOR_BYTES = 512,
 };
 
 struct copy {
     struct sync *sync;
-    struct fd *fd;
+    struct fd *fd; /* anonymous */
+    struct pin pin;
     struct iatt stat;
     uint64_t remote_size; /* beyond it the secondary has nothing that counts */
     uint64_t end;         /* of the file, as reads have found it */
@@ -33,6 +33,21 @@ struct chunk {
     bool compares;
 };
 
+static int source_read(const struct copy *copy, uint64_t offset, void *data, uint32_t bytes)
+{
+    AUTO(fd) fd = fd_ref(copy->pin.fd ?: copy->fd);
+
+    return geo_file_read(fd, copy->sync->graph, offset, data, bytes);
+}
+
+static uint64_t source_seek(const struct copy *copy, uint64_t offset, enum seek_what what,
+                            uint64_t fallback)
+{
+    AUTO(fd) fd = fd_ref(copy->pin.fd ?: copy->fd);
+
+    return geo_file_seek(fd, copy->sync->graph, offset, what, fallback);
+}
+
 /* Sends the whole block in which that offset lies. Zeros fill it beyond the end of the file, which
  * FINISH cuts off again. */
 static int block_replace(struct copy *copy, uint64_t offset, uint32_t block_bytes)
@@ -45,8 +60,7 @@ static int block_replace(struct copy *copy, uint64_t offset, uint32_t block_byte
     const struct geo_message request = {
         .stat.gfid = copy->stat.gfid, .offset = start, .data = data, .bytes = block_bytes
     };
-    const int ret = data ? geo_file_read(copy->fd, copy->sync->graph, start, data, request.bytes)
-                         : -ENOMEM;
+    const int ret = data ? source_read(copy, start, data, request.bytes) : -ENOMEM;
     copy->has_written = true;
     return ret < 0 ? ret : link_call(copy->sync->link, GEO_WRITE, &request, NULL);
 }
@@ -128,7 +142,7 @@ static int chunk_copy(const struct chunk *chunk)
                                 : 0;
     if (ret == -EIO) /* the secondary's copy is damaged, and is overwritten */
         ret = 0;
-    ret = ret ?: geo_file_read(copy->fd, copy->sync->graph, chunk->offset, data, chunk->bytes);
+    ret = ret ?: source_read(copy, chunk->offset, data, chunk->bytes);
     if (ret >= 0 &&
         (uint32_t)ret < chunk->bytes) /* it has shrunk, or a damaged replica was asked */
         copy->end = MIN(copy->end, chunk->offset + (uint64_t)ret);
@@ -189,18 +203,17 @@ static void data_copy(struct copy *copy, uint64_t offset, uint64_t end, bool com
 
 static void extent_copy(struct copy *copy, struct extent extent)
 {
-    struct graph *graph = copy->sync->graph;
     const uint64_t end = MIN(extent.end, copy->stat.size);
     const bool is_long = end > extent.start && end - extent.start > SENT_BLIND_MAX;
-    const bool seeks = copy->stat.blocks * SECTOR_BYTES < copy->stat.size &&
+    const bool seeks = geo_used_bytes(&copy->stat) < copy->stat.size &&
                        (is_long || extent.end > end || copy->only_punches);
 
     for (uint64_t offset = extent.start; copy->error == 0 && offset < end;) {
         uint64_t data = offset, hole = end;
         if (seeks)
-            data = MIN(geo_file_seek(copy->fd, graph, offset, SEEK_FOR_DATA, offset), end);
+            data = MIN(source_seek(copy, offset, SEEK_FOR_DATA, offset), end);
         if (seeks && data < end)
-            hole = MIN(geo_file_seek(copy->fd, graph, data, SEEK_FOR_HOLE, end), end);
+            hole = MIN(source_seek(copy, data, SEEK_FOR_HOLE, end), end);
         int ret = range_send(copy, offset, NULL, data - offset);
         copy->error = copy->error ?: ret;
         offset = hole > data ? hole : end;
@@ -226,6 +239,7 @@ static void room_make(struct copy *copy, struct extents *extents)
 {
     const int error = copy->error;
 
+    copy->sync->lacks_space = true;
     copy->error = 0;
     copy->only_punches = true;
     extents_copy(copy, extents);
@@ -248,9 +262,9 @@ static int size_check(const struct copy *copy, const struct extents *written)
         may_have_changed |= written->list[i].end > size;
     if (!may_have_changed || size == 0 || former == 0)
         return 0;
-    int ret = geo_file_read(copy->fd, copy->sync->graph, size - 1, &byte, 1);
+    int ret = source_read(copy, size - 1, &byte, 1);
     if (ret >= 0 && has_left_block)
-        ret = geo_file_read(copy->fd, copy->sync->graph, former - 1, &byte, 1);
+        ret = source_read(copy, former - 1, &byte, 1);
     return MIN(ret, 0);
 }
 
@@ -264,6 +278,14 @@ static bool may_lag(const struct copy *copy, const struct iatt *remote)
     return stat->size != remote->size || iatt_time_compare(stat->mtime, remote->mtime) != 0 ||
            sync->phase != SYNC_CURRENT || has_failed(sync, &stat->gfid) ||
            map_get(&sync->copied, &stat->gfid, sizeof(gfid_t));
+}
+
+static int begin_send(const struct copy *copy, const struct work *work)
+{
+    const uint64_t needed = work->must_fit ? geo_used_bytes(&copy->stat) : 0;
+    const struct geo_message request = { .stat = { .gfid = copy->stat.gfid, .size = needed } };
+
+    return link_call(copy->sync->link, GEO_BEGIN, &request, NULL);
 }
 
 /* Chunks arrive in any order, so a file that grows by several is marked until it is complete. */
@@ -293,8 +315,7 @@ static int file_copy(struct copy *copy, const struct work *work, const struct ge
     if (copy->stat.size > copy->remote_size)
         extents_add(&extents, copy->remote_size, UINT64_MAX);
     if (copy->stat.size > copy->remote_size + GEO_CHUNK_BYTES || (remote->flags & GEO_IS_PARTIAL))
-        copy->error = link_call(copy->sync->link, GEO_BEGIN,
-                                &(struct geo_message){ .stat.gfid = copy->stat.gfid }, NULL);
+        copy->error = begin_send(copy, work);
     extents_copy(copy, &extents);
     if (copy->error == -ENOSPC || copy->error == -EDQUOT)
         room_make(copy, &extents);
@@ -390,8 +411,8 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
         return -EIO;
     /* It is finished even if it is deleted: its successors may be just as short-lived. */
     if (ret == 0 && work->gets_name)
-        ret = geo_file_open(sync->graph, gfid, &copy->fd);
-    else if (ret == 0 && !(copy->fd = geo_file_of(sync->graph, gfid)))
+        ret = pin_take(sync, &copy->pin, &copy->stat);
+    if (ret == 0 && !(copy->fd = geo_file_of(sync->graph, gfid)))
         ret = -ENOMEM;
     if (ret == 0 && !remote)
         ret = remote_stat(sync, &copy->stat, &asked);
@@ -406,6 +427,9 @@ static int claimed_sync(struct copy *copy, const gfid_t *gfid, const struct work
         ret = failback_check_write(sync, &copy->stat);
     if (ret == 0 && S_ISREG(copy->stat.mode))
         ret = file_copy(copy, work, remote);
+    /* Without the pin, the blocks of a deleted file may have been read as holes. */
+    if (ret == 0 && work->gets_name && !copy->pin.fd)
+        ret = tree_stat(sync->graph, gfid, &(struct iatt){ 0 });
     return ret < 0 ? ret : attributes_copy(copy);
 }
 
@@ -447,6 +471,7 @@ int inode_sync(struct sync *sync, const gfid_t *gfid, const struct work *work,
     sync->has_worked = true;
     const bool has_waited = sync_claim(sync, gfid, sizeof(*gfid));
     int ret = claimed_sync(&copy, gfid, work, has_waited ? NULL : remote);
+    pin_release(sync, &copy.pin);
     if (copy.fd)
         fd_unref(copy.fd);
     sync_release(sync, gfid, sizeof(*gfid));

@@ -151,13 +151,14 @@ static bool is_incomplete(struct sync *sync, const struct tree_entry *entry)
 }
 
 /* Sends all that the file lacks. staged: the reply to GEO_ONLY_STAGES, with a name if it is new. */
-static int file_complete(struct sync *sync, const struct iatt *stat,
+static int file_complete(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
                          const struct geo_message *staged, bool is_doubtful)
 {
     struct work work = work_take(sync, &stat->gfid);
 
     work.is_doubtful |= is_doubtful;
     work.gets_name = true;
+    work.must_fit = is_too_large(sync, entry);
     const int ret = inode_sync(sync, &stat->gfid, &work,
                                staged->name && stat->nlink == 1 ? staged : NULL);
     /* The name's retry covers a new file, but not the work that was due under an older name. */
@@ -180,7 +181,7 @@ static int file_deliver(struct sync *sync, const struct tree_entry *entry, const
         const bool is_doubtful = replaces ||
                                  (flags & (NAME_IS_COMPARED | NAME_IS_DOUBTFUL | NAME_IS_HEALED));
         ret = replaces && !reply->name ? file_stage(sync, stat) : 0; /* for an older agent */
-        ret = ret ?: file_complete(sync, stat, reply, is_doubtful);
+        ret = ret ?: file_complete(sync, entry, stat, reply, is_doubtful);
         if (ret == -EPERM && sync->holds_deletes && !replaces && !reply->name)
             ret = 0; /* the secondary keeps its own version, whose names follow the primary's */
         ret = ret ?: entry_place(sync, entry, stat, GEO_MAY_REPLACE, &placed) ?: 1;
@@ -326,6 +327,18 @@ static int name_park(struct sync *sync, const struct tree_entry *entry, const st
     return 0;
 }
 
+/* A partial file whose only name is in the staging directory must not keep the secondary full.
+ * It stays marked as partial, so the next attempt compares all of it. */
+static int staged_empty(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat)
+{
+    const struct geo_message hole = { .stat.gfid = stat->gfid, .count = stat->size };
+
+    assert(gfid_equal(&entry->parent, &geo_staging));
+    if (!sync->lacks_space || sync->holds_deletes || stat->size == 0 || !is_incomplete(sync, entry))
+        return 0;
+    return link_call(sync->link, GEO_WRITE, &hole, NULL);
+}
+
 /* The primary has the inode under other names, which the secondary gets first. */
 static int name_withdraw(struct sync *sync, const struct tree_entry *entry, const struct iatt *stat,
                          unsigned flags)
@@ -337,7 +350,7 @@ static int name_withdraw(struct sync *sync, const struct tree_entry *entry, cons
         return ret;
     ret = names_place(sync, stat);
     if (ret == -EALREADY && gfid_equal(&entry->parent, &geo_staging))
-        return name_park(sync, entry, stat, flags);
+        return staged_empty(sync, entry, stat) ?: name_park(sync, entry, stat, flags);
     if (ret == -ENOENT && inode_is_gone(sync, &stat->gfid) &&
         tree_stat(sync->graph, &stat->gfid, &again) == 0)
         return name_park(sync, entry, stat, flags);

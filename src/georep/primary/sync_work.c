@@ -10,6 +10,8 @@ enum {
     FAILURES_MAX = 10000,
     RETRY_MAX_S = 60,
     TRIES_BEFORE_COMPARISON = 3,
+    TRIES_BEFORE_SPACE_CHECK = 2,
+    UNCHECKED_TRY_PERIOD = 10,
     COMPARISON_PAUSE_S = 600,
 };
 
@@ -34,6 +36,15 @@ bool awaits_retry(const struct sync *sync, const struct tree_entry *entry)
     const struct failure *failure = map_get(&sync->failures, entry, tree_entry_bytes(entry));
 
     return failure && !failure->is_retried;
+}
+
+/* Now and then it is sent anyway: a trash or compression may give more space than is reported. */
+bool is_too_large(const struct sync *sync, const struct tree_entry *entry)
+{
+    const struct failure *failure = map_get(&sync->failures, entry, tree_entry_bytes(entry));
+
+    return failure && (failure->error == -ENOSPC || failure->error == -EDQUOT) &&
+           failure->tries >= TRIES_BEFORE_SPACE_CHECK && failure->tries % UNCHECKED_TRY_PERIOD != 0;
 }
 
 static void overflow_note(struct sync *sync)

@@ -103,9 +103,23 @@ static int resize(struct agent *agent, struct fd *fd, uint64_t size)
                0);
 }
 
+/* Whether the file can grow to use so many bytes. */
+static int space_check(struct agent *agent, const struct iatt *wanted)
+{
+    struct iatt stat;
+    const int ret = tree_stat(agent->graph, &wanted->gfid, &stat);
+
+    if (ret < 0 || geo_used_bytes(&stat) >= wanted->size)
+        return ret;
+    return wanted->size - geo_used_bytes(&stat) > geo_volume_free(agent->graph) ? -ENOSPC : 0;
+}
+
 int agent_begin(struct agent *agent, const struct geo_message *in, struct geo_message *out)
 {
     (void)out;
+    const int ret = in->stat.size ? space_check(agent, &in->stat) : 0;
+    if (ret < 0)
+        return ret;
     /* With a count, earlier workers ask for a step that features/shard has made needless. */
     return in->count ? 0 : agent_set_xattr(agent, &in->stat.gfid, PARTIAL_XATTR, "1", 1);
 }
