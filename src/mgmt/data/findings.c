@@ -3,14 +3,12 @@
 #include "mgmt/health/findings.h"
 
 #include "core/env.h"
+#include "mgmt/data/georep/georep.h"
 #include "mgmt/services/heal_service.h"
 #include "rpc/command.h"
+#include "rpc/georep.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
-
-enum {
-    LAG_MAX_S = 15 * 60
-};
 
 static void journal_failing(struct finding *f)
 {
@@ -56,12 +54,43 @@ static void georep_behind(struct finding *f)
     for_each_in(session, f->volume, "geo-replication") {
         const long long synced_s = field_number(session, "synced-at");
         const long long lag_s = env_wallclock().tv_sec - synced_s;
-        if (field_is(session, "state", "Active") && synced_s && lag_s > LAG_MAX_S) {
+        if (field_is(session, "state", "Active") && synced_s &&
+            lag_s > field_number(session, "max-lag")) {
             finding_text(f, "%s is %s behind volume %s.", field_text(session, "secondary"),
                          human_seconds(lag_s).text, f->name);
             finding_fix(f, NULL, "gluster volume geo-replication %s status detail", f->name);
             return;
         }
+    }
+}
+
+/* One that a recovery or a restore has stopped has no time, and is reported at once. */
+static bool is_left_idle(const json_t *session)
+{
+    const bool is_new = field_is(session, "state", "Created");
+    const long long since_s = field_number(session, is_new ? "created" : "halted");
+
+    return !field_is(session, "state", "Started") && !field_is_known(session, "imported") &&
+           env_wallclock().tv_sec - since_s > geo_config_number(session, "max_lag");
+}
+
+/* A secondary's own sessions cannot run. */
+static void georep_stopped(struct finding *f)
+{
+    json_auto_t *sessions = geo_is_secondary(f->configured) ? NULL : geo_sessions(f->configured);
+
+    for (size_t i = 0; i < json_array_size(sessions); i++) {
+        const json_t *session = json_array_get(sessions, i);
+        const bool is_paused = field_is(session, "state", "Paused");
+        const char *verb = is_paused ? "resume" : "start";
+        if (!is_left_idle(session))
+            continue;
+        finding_text(f, "Changes of volume %s do not reach " GEO_URL ": the session is %s.",
+                     f->name, GEO_URL_PARTS(session), is_paused ? "paused" : "stopped");
+        finding_fix(f, NULL, "gluster volume geo-replication %s " GEO_URL " %s", f->name,
+                    GEO_URL_PARTS(session),
+                    command_truth(session, "lacks-keys") ? "create push-pem force" : verb);
+        return;
     }
 }
 
@@ -95,6 +124,8 @@ const struct finding_kind data_findings[] = {
       "A started session goes on by itself when the cause is gone." },
     { "GEOREP_BEHIND", SEVERITY_WARNING, SCOPE_VOLUME, georep_behind,
       "It is working through a backlog or a comparison. Check the link and bandwidth-limit." },
+    { "GEOREP_STOPPED", SEVERITY_WARNING, SCOPE_VOLUME, georep_stopped,
+      "Delete the session if you no longer need it. For planned pauses, raise its max-lag." },
     { "GEOREP_FAILURES", SEVERITY_WARNING, SCOPE_VOLUME, georep_failures,
       "They are tried again every minute. Check that the secondary has space." },
     { "GEOREP_DELETES_HELD", SEVERITY_WARNING, SCOPE_VOLUME, georep_deletes_held,

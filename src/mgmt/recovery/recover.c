@@ -203,6 +203,8 @@ static int sessions_stop(struct change *change, struct volume *volume)
         if (field_is_known(session, "imported"))
             continue;
         field_put(session, "state", json_string("Stopped"));
+        field_put(session, "lacks-keys", json_true());
+        json_object_del(session, "halted");
         ret = geo_session_store(volume, session);
         change_note(change,
                     "Geo-replication to %s::%s is stopped. It needs new keys: run 'create "

@@ -123,6 +123,7 @@ static int session_make(struct errand *errand, const struct volume *volume)
         return -ENOMEM;
     if (!field_is(errand->session, "state", "Started"))
         session_renew(errand->session);
+    json_object_del(errand->session, "lacks-keys");
     field_put(errand->session, "force",
               json_boolean(command_truth(request, "force") || is_imported(errand->session)));
     field_put(errand->session, "name", geo_session_name(volume, errand->session));
@@ -227,7 +228,15 @@ static void session_start(struct volume *volume, json_t *session)
         geo_failback_note(volume, session);
     }
     json_object_del(session, "unstarted");
+    json_object_del(session, "halted");
     field_put(session, "state", json_string("Started"));
+}
+
+static void session_halt(json_t *session, const char *state)
+{
+    if (field_is(session, "state", "Started") || field_is(session, "state", "Created"))
+        field_put(session, "halted", json_integer(env_wallclock().tv_sec));
+    field_put(session, "state", json_string(state));
 }
 
 static int session_prepare(struct change *change)
@@ -246,9 +255,9 @@ static int session_prepare(struct change *change)
     if (is_verb(change, "start") || is_verb(change, "resume"))
         session_start(change->volume, session);
     else if (is_verb(change, "stop"))
-        field_put(session, "state", json_string("Stopped"));
+        session_halt(session, "Stopped");
     else if (is_verb(change, "pause") && field_is(session, "state", "Started"))
-        field_put(session, "state", json_string("Paused"));
+        session_halt(session, "Paused");
     else if (!is_verb(change, "pause") && !is_verb(change, "config") && !is_verb(change, "delete"))
         return refuse(change, "Invalid geo-replication command");
     if (!is_verb(change, "delete"))

@@ -35,6 +35,7 @@ char *geo_session_file(const struct paths *paths, const struct volume *volume,
                        const json_t *session, const char *prefix, const char *suffix) nowait;
 /* Every key with its value. */
 json_t *geo_config(const json_t *session) nowait;
+int64_t geo_config_number(const json_t *session, const char *key) nowait;
 /* value NULL: the default. -ENOENT: no such key; -EINVAL. Returns 1 if the key has no effect. */
 must_check int geo_config_set(json_t *session, const char *key, const char *value) nowait;
 /* What the key's values look like, for a message. */

@@ -18,6 +18,7 @@
 enum {
     LINE_SIZE = 24,
     VALUE_LENGTH_MAX = 250,
+    DURATION_S_MAX = 365 * 86400,
 };
 
 static const char *line_of(long long slot, char line[LINE_SIZE])
@@ -151,6 +152,7 @@ enum key_type {
     KEY_NUMBER,
     KEY_RATE, /* in KiB per second */
     KEY_TIME,
+    KEY_DURATION, /* in seconds */
     KEY_HOSTS,
     KEY_IGNORED,
 };
@@ -166,6 +168,7 @@ static const struct key {
     { "gfid_conflict_resolution", "true", KEY_IGNORED, 0, 0 },
     { "ignore_deletes", "false", KEY_BOOL, 0, 0 },
     { "log_level", "INFO", KEY_IGNORED, 0, 0 },
+    { "max_lag", "900", KEY_DURATION, 1, DURATION_S_MAX },
     { "other_hosts", "", KEY_HOSTS, 0, 0 },
     { "remote_gsyncd", "", KEY_IGNORED, 0, 0 },
     { "rsync_options", "", KEY_IGNORED, 0, 0 },
@@ -275,6 +278,13 @@ json_t *geo_config(const json_t *session)
     return config;
 }
 
+int64_t geo_config_number(const json_t *session, const char *key)
+{
+    json_auto_t *config = geo_config(session);
+
+    return strtoll(field_text(config, key), NULL, 10);
+}
+
 static bool is_host_list(const char *text)
 {
     unsigned count = 2;
@@ -304,6 +314,8 @@ static int number_parse(const struct key *key, const char *text, int64_t *ret_nu
     *ret_number = env_wallclock().tv_sec;
     if (option_parse_int(text, ret_number) == 0)
         return 0;
+    if (key->type == KEY_DURATION)
+        return quantity_duration_in(text, NS_PER_S, (uint64_t *)ret_number);
     if (key->type == KEY_TIME)
         return strcasecmp(text, "now") == 0 ? 0 : quantity_date(text, ZONE_LOCAL, ret_number);
     return key->type == KEY_RATE ? rate_parse(text, ret_number) : -EINVAL;
@@ -319,7 +331,8 @@ static json_t *value_of(const struct key *key, const char *text)
         return NULL;
     if (key->type == KEY_BOOL)
         return option_parse_bool(text, &is_on) < 0 ? NULL : json_string(is_on ? "true" : "false");
-    if (key->type == KEY_NUMBER || key->type == KEY_RATE || key->type == KEY_TIME)
+    if (key->type == KEY_NUMBER || key->type == KEY_RATE || key->type == KEY_TIME ||
+        key->type == KEY_DURATION)
         return number_parse(key, text, &number) == 0 && number >= key->min && number <= key->max
                    ? json_sprintf("%lld", (long long)number)
                    : NULL;
@@ -340,6 +353,8 @@ json_t *geo_config_expected(const char *name)
         return json_sprintf("a number from %lld to %lld", (long long)key->min, (long long)key->max);
     case KEY_TIME:
         return json_string("`now`, or seconds since 1970, or " DATE_FORMS);
+    case KEY_DURATION:
+        return json_string(DURATION_FORMS ", from 1s to 365d");
     case KEY_RATE:
         return json_string("a number of KiB per second, or a size such as 512K or 10MB/s");
     case KEY_HOSTS:
@@ -381,6 +396,7 @@ json_t *geo_worker_settings(const struct paths *paths, const struct volume *volu
     json_t *settings = json_deep_copy(session), *config = geo_config(session);
 
     json_object_del(config, "checkpoint");
+    json_object_del(config, "max_lag");
     field_put(settings, "config", config);
     field_put(settings, "key-file", json_string(key));
     field_put(settings, "state-file", json_string(state));

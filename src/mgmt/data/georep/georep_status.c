@@ -75,6 +75,7 @@ static void session_describe(json_t *session, const struct volume *volume, const
     field_put(session, "volume", json_string(volume->name));
     field_put(session, "checkpoint",
               json_integer(strtoll(field_text(config, "checkpoint"), NULL, 10)));
+    field_put(session, "max-lag", json_integer(geo_config_number(session, "max_lag")));
     json_object_del(session, "config");
 }
 
