@@ -51,8 +51,8 @@ cmocka = dependency('cmocka', required: get_option('tests'))
 src = include_directories('src')
 
 # One static library a folder; a folder knows the ones before it. Each has its list of files.
-foreach folder : ['core', 'rpc', 'fop', 'brick', 'graph', 'cluster', 'xlators', 'volume', 'api',
-                  'nbd', 'vhost', 'restore', 'journal', 'find', 'georep', 'daemon', 'mgmt', 'cli']
+foreach folder : ['core', 'rpc', 'fop', 'brick', 'graph', 'job', 'cluster', 'xlators', 'volume',
+                  'api', 'nbd', 'vhost', 'restore', 'journal', 'find', 'georep', 'daemon', 'mgmt', 'cli']
     if fs.exists('src' / folder / 'meson.build')
         subdir('src' / folder)
     endif

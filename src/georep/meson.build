@@ -26,5 +26,5 @@ georep_lib = static_library('georep',
     'secondary/agent_unsent.c',
     'secondary/keys.c',
     include_directories: src,
-    dependencies: journal)
-georep = declare_dependency(link_with: georep_lib, dependencies: journal)
+    dependencies: [job, journal])
+georep = declare_dependency(link_with: georep_lib, dependencies: [job, journal])

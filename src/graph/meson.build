@@ -20,7 +20,6 @@ graph_sources = files(
     'leases/lease_table.c',
     'meta.c',
     'oplist.c',
-    'pacer.c',
     'set_id.c',
     'statedump.c',
     'subdir.c',

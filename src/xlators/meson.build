@@ -127,7 +127,7 @@ subdir('mount/fuse')
 subdir('protocol/client')
 xlators_lib = static_library('xlators', xlator_sources, cluster_sources,
     include_directories: src,
-    dependencies: [brick, graph, libxxhash, libacl, zlib, libcrypto, jansson])
+    dependencies: [brick, graph, job, libxxhash, libacl, zlib, libcrypto, jansson])
 xlators = declare_dependency(link_with: xlators_lib, include_directories: src,
-    dependencies: [brick, graph, libxxhash, libacl, zlib, libcrypto, jansson])
+    dependencies: [brick, graph, job, libxxhash, libacl, zlib, libcrypto, jansson])
 subdir('nfs/server')

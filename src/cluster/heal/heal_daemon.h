@@ -6,7 +6,7 @@
 
 #include "cluster/heal/heal_job.h"
 #include "cluster/heal/heal_scope.h"
-#include "graph/pacer.h"
+#include "job/pacer.h"
 
 enum {
     CRAWLS_KEPT = 10,

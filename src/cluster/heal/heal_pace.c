@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Where self-heal yields to applications (graph/pacer.h). */
+/* Where self-heal yields to applications (job/pacer.h). */
 #include "cluster/heal/heal_daemon.h"
 
 static bool must_end(void *heal)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The options of cluster/disperse. */
-#include "graph/pacer.h"
+#include "job/pacer.h"
 #include "xlators/cluster/disperse/operations.h"
 
 /* Self-heal reads these from the option set. */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "graph/pacer.h"
+#include "job/pacer.h"
 #include "xlators/cluster/distribute/distribute.h"
 
 enum {

@@ -2,7 +2,7 @@
 /* The options of cluster/replicate, and what is derived from them. */
 #include <stdlib.h>
 
-#include "graph/pacer.h"
+#include "job/pacer.h"
 #include "xlators/cluster/replicate/operations.h"
 
 void replicate_read_live_options(struct replicate *rep, const struct option_set *set)

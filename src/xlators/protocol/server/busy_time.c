@@ -6,7 +6,7 @@
 
 #include "core/env.h"
 #include "fop/keys.h"
-#include "graph/pacer.h"
+#include "job/pacer.h"
 #include "xlators/protocol/server/session.h"
 
 void busy_time_init(struct busy_time *busy)

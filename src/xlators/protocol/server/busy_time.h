@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* For how long the brick has had a request of an application in progress. Self-heal and rebalance
- * yield by that (graph/pacer.h). It is measured only while they ask. */
+ * yield by that (job/pacer.h). It is measured only while they ask. */
 #pragma once
 
 #include "xlators/protocol/server/stages.h"

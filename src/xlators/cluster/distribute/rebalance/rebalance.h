@@ -8,7 +8,7 @@
 #pragma once
 
 #include "fop/rebalance_state.h"
-#include "graph/pacer.h"
+#include "job/pacer.h"
 #include "xlators/cluster/distribute/rebalance/cursor.h"
 #include "xlators/cluster/distribute/rebalance/migrate.h"
 

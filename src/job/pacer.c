@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "graph/pacer.h"
+#include "job/pacer.h"
 
 #include <string.h>
 
