@@ -12,12 +12,13 @@
 #include "brick/dir_reader.h"
 #include "brick/evidence.h"
 #include "brick/layout.h"
+#include "brick/own_files.h"
 #include "core/env.h"
+#include "core/small_file.h"
 #include "fop/cluster_keys.h"
 #include "fop/keys.h"
 
 #define FILE_PATH BRICK_OWN_DIR "/" STANDING_FILE
-#define DRAFT_PATH FILE_PATH ".new"
 #define PLACE_PATH BRICK_OWN_DIR "/" BRICK_PLACE_FILE
 #define HISTORY_PATH BRICK_OWN_DIR "/" HISTORY_FILE
 
@@ -65,13 +66,12 @@ int standing_load(int root, struct standing *ret_standing)
     return 0;
 }
 
-static int file_write(int root, const char *path, int flags, const struct standing *standing)
+static int contents_write(int fd, const void *standing)
 {
     uint8_t bytes[FILE_BYTES] = { 0 };
     struct writer w = writer_into(bytes, sizeof(bytes));
     struct file_identity identity;
-    AUTO_FD fd = env_openat(root, path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | flags, 0600);
-    int ret = fd < 0 ? fd : file_identity_of(fd, &identity);
+    const int ret = file_identity_of(fd, &identity);
 
     if (ret < 0)
         return ret;
@@ -79,10 +79,14 @@ static int file_write(int root, const char *path, int flags, const struct standi
     writer_u64(&w, identity.birth_ns);
     standing_write(&w, standing);
     assert(!w.on_heap);
-    ssize_t count = env_pwritev(fd, &(struct iovec){ bytes, sizeof(bytes) }, 1, 0, 0);
-    if (count != sizeof(bytes))
-        return count < 0 ? (int)count : -ENOSPC;
-    return env_fsync(fd, false);
+    return file_write_at(fd, bytes, sizeof(bytes), 0);
+}
+
+static int file_overwrite(int root, int flags, const struct standing *standing)
+{
+    AUTO_FD fd = env_openat(root, FILE_PATH, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | flags, 0600);
+
+    return fd < 0 ? fd : contents_write(fd, standing) ?: env_fsync(fd, false);
 }
 
 static int folder_sync(int root, const char *path)
@@ -95,15 +99,12 @@ static int folder_sync(int root, const char *path)
 /* Each version is a new inode, so a backup that is restored over the brick shows as a copy too. */
 int standing_store(int root, const struct standing *standing)
 {
-    int ret = env_unlinkat(root, DRAFT_PATH, 0);
+    const int ret = small_file_replace(
+        &(struct small_file){ root, FILE_PATH, standing, .write = contents_write });
 
-    if (ret == 0 || ret == -ENOENT)
-        ret = file_write(root, DRAFT_PATH, O_CREAT | O_EXCL, standing);
     if (ret == -ENOSPC || ret == -EDQUOT)
-        return file_write(root, FILE_PATH, 0, standing) < 0 ? ret : 0;
-    if (ret == 0)
-        ret = env_renameat2(root, DRAFT_PATH, root, FILE_PATH, 0);
-    return ret < 0 ? ret : folder_sync(root, BRICK_OWN_DIR);
+        return file_overwrite(root, 0, standing) < 0 ? ret : 0;
+    return ret;
 }
 
 /* --- what glusterd does ----------------------------------------------------------------------- */
@@ -154,7 +155,7 @@ int standing_found(int root)
         ret = place_forget(root);
     if (ret < 0)
         return ret;
-    ret = file_write(root, FILE_PATH, O_CREAT, &(struct standing){ .stamp = 1 });
+    ret = file_overwrite(root, O_CREAT, &(struct standing){ .stamp = 1 });
     if (ret == 0)
         ret = folder_sync(root, BRICK_OWN_DIR);
     return ret < 0 ? ret : brick_has_names(root);

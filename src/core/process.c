@@ -18,6 +18,7 @@
 #include "core/env.h"
 #include "core/env_datagram.h"
 #include "core/fiber.h"
+#include "core/small_file.h"
 
 enum { FILES_WANTED = 1048576, FILES_NEEDED = 65536 };
 enum { PID_FILE_WAIT_MS = 2000, PID_FILE_RETRY_MS = 20 };
@@ -83,21 +84,6 @@ static int log_open_elsewhere(const struct log_config *config, const char *name,
     return log_open(&other);
 }
 
-static int text_put(const char *path, const char *text, size_t bytes)
-{
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    FILE *file = fd < 0 ? NULL : fdopen(fd, "w");
-
-    if (!file) {
-        int ret = -errno;
-        if (fd >= 0)
-            close(fd);
-        return ret;
-    }
-    bool is_written = fwrite(text, 1, bytes, file) == bytes;
-    return fclose(file) == 0 && is_written ? 0 : -(errno ? errno : EIO);
-}
-
 int process_text_write(const char *path, const char *text, size_t bytes)
 {
     AUTO_FREE char *temporary = NULL;
@@ -106,17 +92,13 @@ int process_text_write(const char *path, const char *text, size_t bytes)
         temporary = NULL;
         return -ENOMEM;
     }
-    unlink(temporary); /* left by a crash */
-    int ret = text_put(temporary, text, bytes);
-    if (ret == -ENOENT) {
-        directories_make(path);
-        ret = text_put(temporary, text, bytes);
-    }
-    if (ret == 0 && rename(temporary, path) < 0)
-        ret = -errno;
-    if (ret < 0)
-        unlink(temporary);
-    return ret;
+    const struct small_file file = { AT_FDCWD, path, text, bytes, .draft = temporary,
+                                     .skips_sync = true };
+    const int ret = small_file_replace(&file);
+    if (ret != -ENOENT)
+        return ret;
+    directories_make(path);
+    return small_file_replace(&file);
 }
 
 int process_log_open(const struct log_config *config, const char *name, const char *command_line)

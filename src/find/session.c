@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "brick/own_files.h"
+#include "core/small_file.h"
 #include "rpc/command.h"
 
 #define SESSIONS_DIR "/var/lib/glusterd/glusterfind"
@@ -57,13 +58,9 @@ int session_remove(int dir, const char *session, const char *volume)
 static int text_store(int dir, const char *file, const char *suffix, const char *text)
 {
     char name[FILE_NAME_SIZE];
-    AUTO_FD fd = env_openat(dir, "draft", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
 
     snprintf(name, sizeof(name), "%s%s", file, suffix);
-    return fd < 0 ? fd
-                  : file_write_at(fd, text, strlen(text), 0)
-                        ?: env_fsync(fd, false)
-                        ?: env_renameat2(dir, "draft", dir, name, 0) ?: env_fsync(dir, false);
+    return small_file_replace(&(struct small_file){ dir, name, text, strlen(text), .mode = 0644 });
 }
 
 static char *text_load(int dir, const char *name)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "core/small_file.h"
 
 enum {
     TEXT_SIZE = 2048
@@ -60,7 +61,6 @@ int rebalance_state_save(const char *path, const struct rebalance_state *state)
 {
     char text[TEXT_SIZE];
     struct iovec iov = { text, strlen(gfid_format(&state->task, text)) };
-    AUTO_FREE char *temporary = NULL;
     unsigned long long number;
 
     for (size_t i = 0; i < ARRAY_SIZE(fields); i++) {
@@ -70,11 +70,6 @@ int rebalance_state_save(const char *path, const struct rebalance_state *state)
     }
     iov.iov_len += (size_t)snprintf(text + iov.iov_len, sizeof(text) - iov.iov_len, "\n%s",
                                     state->note);
-    if (asprintf(&temporary, "%s.new", path) < 0)
-        return -ENOMEM;
-    AUTO_FD fd = env_openat(AT_FDCWD, temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    ssize_t bytes = fd < 0 ? fd : env_pwritev(fd, &iov, 1, 0, 0);
-    if (bytes != (ssize_t)iov.iov_len)
-        return bytes < 0 ? (int)bytes : -ENOSPC;
-    return env_renameat2(AT_FDCWD, temporary, AT_FDCWD, path, 0);
+    return small_file_replace(
+        &(struct small_file){ AT_FDCWD, path, text, iov.iov_len, .skips_sync = true });
 }

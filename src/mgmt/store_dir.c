@@ -7,10 +7,10 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "core/small_file.h"
 
 enum {
-    DENTS_BYTES = 4096,
-    STAGED_NAME_SIZE = 512
+    DENTS_BYTES = 4096
 };
 
 int dir_open(int at, const char *name, unsigned mode)
@@ -63,56 +63,19 @@ int dir_read(int dir, const char *name, char **ret_text)
     return 0;
 }
 
-static int staged_name(const char *name, char staged[STAGED_NAME_SIZE])
-{
-    return snprintf(staged, STAGED_NAME_SIZE, "%s.tmp", name) < STAGED_NAME_SIZE ? 0
-                                                                                 : -ENAMETOOLONG;
-}
-
-static int write_all(int fd, const char *text)
-{
-    size_t count = strlen(text), done = 0;
-
-    while (done < count) {
-        struct iovec part = { (char *)(uintptr_t)text + done, count - done };
-        ssize_t ret = env_pwritev(fd, &part, 1, done, 0);
-        if (ret <= 0)
-            return ret < 0 ? (int)ret : -EIO;
-        done += (size_t)ret;
-    }
-    return env_fsync(fd, false);
-}
-
 int dir_stage(int dir, const char *name, const char *text)
 {
-    char staged[STAGED_NAME_SIZE];
-    int ret = staged_name(name, staged);
-
-    if (ret < 0)
-        return ret;
-    AUTO_FD fd = env_openat(dir, staged, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW, 0600);
-    if (fd < 0)
-        return fd;
-    ret = write_all(fd, text);
-    if (ret < 0)
-        dir_unstage(dir, name);
-    return ret;
+    return small_file_stage(&(struct small_file){ dir, name, text, .bytes = strlen(text) });
 }
 
 int dir_publish(int dir, const char *name)
 {
-    char staged[STAGED_NAME_SIZE];
-    int ret = staged_name(name, staged);
-
-    return ret < 0 ? ret : env_renameat2(dir, staged, dir, name, 0);
+    return small_file_publish(&(struct small_file){ dir, .path = name });
 }
 
 void dir_unstage(int dir, const char *name)
 {
-    char staged[STAGED_NAME_SIZE];
-
-    if (staged_name(name, staged) == 0)
-        (void)!env_unlinkat(dir, staged, 0); /* the next one writes over it */
+    small_file_discard(&(struct small_file){ dir, .path = name });
 }
 
 int dir_sync(int dir)
@@ -126,12 +89,7 @@ int dir_replace(int dir, const char *name, const char *text)
 
     if (dir_read(dir, name, &old) == 0 && strcmp(old, text) == 0)
         return 0;
-    int ret = dir_stage(dir, name, text);
-    if (ret == 0)
-        ret = dir_publish(dir, name);
-    if (ret == 0)
-        ret = dir_sync(dir);
-    return ret < 0 ? ret : 1;
+    return small_file_replace(&(struct small_file){ dir, name, text, .bytes = strlen(text) }) ?: 1;
 }
 
 static int visit_one(int dir, const struct dirent64 *entry, dir_visit_fn *visit, void *arg)

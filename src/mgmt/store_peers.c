@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "core/small_file.h"
 #include "mgmt/store_dir.h"
 #include "mgmt/store_text.h"
 
@@ -14,7 +15,7 @@ enum {
 
 static int peer_write(int root, int dir, const struct member *member)
 {
-    char uuid[UUID_TEXT_SIZE], key[32];
+    char uuid[UUID_TEXT_SIZE], key[32], path[sizeof("peers/") + UUID_TEXT_SIZE];
     AUTO_FREE char *bytes = NULL, *old = NULL;
     struct text text;
 
@@ -28,8 +29,10 @@ static int peer_write(int root, int dir, const struct member *member)
     int ret = text_end(&text, &bytes);
     if (ret < 0 || (dir_read(dir, uuid, &old) == 0 && strcmp(old, bytes) == 0))
         return ret;
-    ret = dir_stage(root, "peer", bytes); /* outside: every file in peers/ counts as a peer */
-    return ret < 0 ? ret : env_renameat2(root, "peer.tmp", dir, uuid, 0);
+    snprintf(path, sizeof(path), "peers/%s", uuid);
+    /* The draft is outside, because every file in peers/ counts as a peer. */
+    return small_file_replace(
+        &(struct small_file){ root, path, bytes, strlen(bytes), .draft = "peer.tmp" });
 }
 
 static int former_peer_remove(int dir, const char *name, bool is_directory, void *arg)

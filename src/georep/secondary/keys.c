@@ -3,12 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <pwd.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 
+#include "core/small_file.h"
 #include "rpc/georep.h"
 
 #define KEY_TYPE "ssh-ed25519 "
@@ -80,33 +80,31 @@ static int others_copy(FILE *from, FILE *to, const char *agent)
             count++;
         else if (fwrite(line, (size_t)length, 1, to) != 1)
             return -errno;
-    return ferror(from) || fflush(to) != 0 || fsync(fileno(to)) < 0 ? -errno : count;
+    return ferror(from) || fflush(to) != 0 ? -errno : count;
 }
 
 /* A crash must not cost the administrator's own keys. The file may be a symbolic link. */
 static int lines_remove(FILE *file, const char *path, const char *agent)
 {
     AUTO_FREE char *target = realpath(path, NULL);
-    char draft[PATH_MAX + 8];
+    AUTO_FREE char *text = NULL;
+    char draft[PATH_MAX + 16];
+    size_t bytes = 0;
     struct stat st;
 
     if (!target || fstat(fileno(file), &st) < 0)
         return -errno;
-    snprintf(draft, sizeof(draft), "%s.XXXXXX", target);
-    const int fd = mkostemp(draft, O_CLOEXEC);
-    if (fd < 0)
-        return -errno;
-    (void)fchmod(fd, st.st_mode & 0777); /* sshd accepts 0600 too */
-    FILE *copy = fdopen(fd, "w");
-    int ret = copy ? others_copy(file, copy, agent) : -errno;
-    if ((copy ? fclose(copy) : close(fd)) != 0 || (ret > 0 && rename(draft, target) < 0))
-        ret = -errno;
-    if (ret <= 0) {
-        unlink(draft);
+    FILE *copy = open_memstream(&text, &bytes);
+    if (!copy)
+        return -ENOMEM;
+    const int ret = others_copy(file, copy, agent);
+    if (fclose(copy) != 0)
+        return -ENOMEM;
+    if (ret <= 0)
         return ret;
-    }
-    AUTO_FD dir = open(dirname(target), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return dir < 0 || fsync(dir) < 0 ? -errno : 0;
+    snprintf(draft, sizeof(draft), "%s.%d", target, (int)getpid());
+    return small_file_replace(
+        &(struct small_file){ AT_FDCWD, target, text, bytes, st.st_mode & 0777, .draft = draft });
 }
 
 int keys_change(const char *volume, const char *primary, const json_t *keys, char path[PATH_MAX])

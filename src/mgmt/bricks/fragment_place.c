@@ -8,9 +8,8 @@
 #include "brick/contents.h"
 #include "brick/own_files.h"
 #include "brick/undo_dir.h"
+#include "core/small_file.h"
 #include "mgmt/commands/undo.h"
-
-#define NEW_PATH FRAGMENT_PLACE_PATH ".new"
 
 /* Three lines: the place, the volume's id and the brick's id. */
 enum {
@@ -49,19 +48,12 @@ int fragment_place_read_id(int root, char id[NAME_MAX + 1])
 
 static int record_write(int root, const char *record)
 {
-    int ret = env_mkdirat(root, ".glusterfs", 0600);
+    const int ret = env_mkdirat(root, ".glusterfs", 0600);
     AUTO_FD store = ret < 0 && ret != -EEXIST ? ret : brick_folder_open(root, ".glusterfs");
-    AUTO_FD fd = store < 0
-                     ? store
-                     : env_openat(root, NEW_PATH,
-                                  O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+    const struct small_file file = { store, basename(FRAGMENT_PLACE_PATH), record,
+                                     .bytes = strlen(record) };
 
-    ret = fd < 0 ? fd : file_write_at(fd, record, strlen(record), 0);
-    if (ret == 0)
-        ret = env_fsync(fd, false);
-    if (ret == 0)
-        ret = env_renameat2(root, NEW_PATH, root, FRAGMENT_PLACE_PATH, 0);
-    return ret < 0 ? ret : env_fsync(store, false);
+    return store < 0 ? store : small_file_replace(&file);
 }
 
 static int refuse_contents(int root, int error)

@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <stdlib.h>
 
+#include "core/small_file.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/quota/quota.h"
@@ -153,17 +154,10 @@ static int conf_write(const struct conf *conf)
 
     if (dir < 0)
         return dir;
-    AUTO_FD fd = env_openat(dir, CONF_FILE ".tmp", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return fd;
-    ssize_t bytes = env_pwritev(fd, &(struct iovec){ conf->bytes, conf->count }, 1, 0, 0);
-    int ret = bytes == (ssize_t)conf->count ? env_fsync(fd, false) : -ENOSPC;
-    if (ret == 0)
-        ret = dir_publish(dir, CONF_FILE);
-    if (ret < 0) {
-        dir_unstage(dir, CONF_FILE);
+    int ret = small_file_replace(
+        &(struct small_file){ dir, CONF_FILE, conf->bytes, .bytes = conf->count });
+    if (ret < 0)
         return ret;
-    }
     snprintf(sum, sizeof(sum), "cksum=0\nversion=%llu\n", (unsigned long long)conf->version);
     ret = dir_replace(dir, "quota.cksum", sum);
     return MIN(ret, 0);

@@ -2,11 +2,10 @@
 /* Saves a round's cursor between two directories, and resumes from it. An older cursor, or none,
  * only repeats work. */
 #include <fcntl.h>
-#include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "brick/own_files.h"
+#include "core/small_file.h"
 #include "fop/topology_wire.h"
 #include "xlators/cluster/distribute/rebalance/rebalance.h"
 
@@ -58,13 +57,9 @@ static void read_hop(void *arg)
 static void write_hop(void *arg)
 {
     struct cursor_file *file = arg;
-    char temporary[PATH_MAX];
 
-    snprintf(temporary, sizeof(temporary), "%s.new", file->path);
-    AUTO_FD fd = env_openat(AT_FDCWD, temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    file->ret = fd < 0 ? fd : file_write_at(fd, file->data, file->bytes, 0) ?: env_fsync(fd, true);
-    if (file->ret == 0)
-        file->ret = env_renameat2(AT_FDCWD, temporary, AT_FDCWD, file->path, 0);
+    file->ret = small_file_replace(
+        &(struct small_file){ AT_FDCWD, file->path, file->data, .bytes = file->bytes });
 }
 
 void rebalance_cursor_drop(struct rebalance *rebalance)
