@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "job/pacer.h"
 
+#include <jansson.h>
 #include <string.h>
 
 #include "fop/keys.h"
 #include "graph/fanout.h"
+#include "job/job.h"
 
 #define SLICE_NS (50 * NS_PER_MS)
 #define SAMPLE_EVERY_NS (250 * NS_PER_MS)
@@ -39,6 +41,13 @@ void pacer_fini(struct pacer *pacer)
 {
     map_clear(&pacer->bricks, NULL);
     pthread_mutex_destroy(&pacer->mutex);
+}
+
+void pacer_restart(struct pacer *pacer)
+{
+    HOLD(&pacer->mutex);
+
+    pacer->worked_ns = 0;
 }
 
 static bool has_been_idle_locked(const struct pacer *pacer)
@@ -83,16 +92,15 @@ struct bricks {
     unsigned count;
 };
 
-static void bricks_add(struct bricks *bricks, struct xlator *set)
+static void bricks_add(struct bricks *bricks, struct xlator *xl)
 {
-    while (set->child_count == 1)
-        set = first_child(set);
-    for (unsigned i = 0; i < MAX(set->child_count, 1) && bricks->count < BRICKS_MAX; i++) {
-        struct xlator *brick = set->child_count ? set->children[i] : set;
-        const struct xlator_link link = xlator_link(brick);
-        if (link.connection && link.is_mortar)
-            bricks->list[bricks->count++] = brick;
-    }
+    for (unsigned i = 0; i < xl->child_count; i++)
+        bricks_add(bricks, xl->children[i]);
+    if (xl->child_count > 0 || bricks->count == BRICKS_MAX)
+        return;
+    const struct xlator_link link = xlator_link(xl);
+    if (link.connection && link.is_mortar)
+        bricks->list[bricks->count++] = xl;
 }
 
 static struct fanout *bricks_ask(const struct graph *graph, const struct bricks *bricks)
@@ -109,14 +117,32 @@ static struct fanout *bricks_ask(const struct graph *graph, const struct bricks 
     return fan;
 }
 
-/* A brick that does not answer, or that has restarted, counts as idle. */
-static unsigned load_of_locked(struct pacer *pacer, const char *name, const struct fanout_leg *leg)
+/* Both return -1 if the brick does not tell. */
+static int64_t remote_busy_ns(const struct fanout_leg *leg)
 {
-    struct brick_sample *sample = map_put(&pacer->bricks, name, strlen(name));
     int64_t total_ns;
 
-    if (!sample || leg->ret < 0 ||
-        dict_get_int(leg->reply.getxattr.dict, BUSY_TIME_KEY, &total_ns) < 0)
+    return leg->ret < 0 || dict_get_int(leg->reply.getxattr.dict, BUSY_TIME_KEY, &total_ns) < 0
+               ? -1
+               : total_ns;
+}
+
+static int64_t own_busy_ns(const struct graph *graph)
+{
+    struct xlator *server = graph->top;
+    json_auto_t *answer = json_object();
+
+    if (!server->type->ask || server->type->ask(server, BUSY_TIME_REQUEST, NULL, answer) < 0)
+        return -1;
+    return json_integer_value(json_object_get(answer, BUSY_TIME_REQUEST));
+}
+
+/* A brick that does not answer, or that has restarted, counts as idle. */
+static unsigned load_of_locked(struct pacer *pacer, const char *name, int64_t total_ns)
+{
+    struct brick_sample *sample = map_put(&pacer->bricks, name, strlen(name));
+
+    if (!sample || total_ns < 0)
         return 0;
     const struct brick_sample before = *sample;
     *sample = (struct brick_sample){ env_now_ns(), (uint64_t)total_ns };
@@ -135,12 +161,13 @@ static void sample(struct pacer *pacer, const struct pace *pace)
     for (unsigned i = 0; i < PACER_SETS_MAX && pace->sets[i]; i++)
         bricks_add(&bricks, pace->sets[i]);
     AUTO(fanout) fan = bricks_ask(pace->owner->graph, &bricks);
+    const int64_t own_ns = pace->is_in_brick ? own_busy_ns(pace->owner->graph) : -1;
     HOLD(&pacer->mutex);
     pacer->rate_min = rate_min;
     pacer->rate_max = rate_max;
-    pacer->load = 0;
+    pacer->load = load_of_locked(pacer, pace->owner->name, own_ns);
     for (unsigned i = 0; fan && i < fan->count; i++) {
-        const unsigned load = load_of_locked(pacer, bricks.list[i]->name, &fan->leg[i]);
+        const unsigned load = load_of_locked(pacer, bricks.list[i]->name, remote_busy_ns(&fan->leg[i]));
         pacer->load = MAX(pacer->load, load);
     }
     pacer->sampled_ns = env_now_ns();
@@ -182,7 +209,7 @@ static uint64_t time_at(uint64_t bytes, double rate)
 }
 
 /* Work that was under way when the pause began still belongs to the slice, and prolongs it. */
-static void slice_judge(struct pacer *pacer)
+static void slice_judge(struct pacer *pacer, const struct pace *pace)
 {
     HOLD(&pacer->mutex);
     const unsigned urgency = pacer->is_urgent ? URGENCY_FACTOR : 1;
@@ -194,7 +221,10 @@ static void slice_judge(struct pacer *pacer)
         period_ns = MIN(period_ns, time_at(pacer->bytes, (double)pacer->rate_min * urgency));
     if (pacer->rate_max)
         period_ns = MAX(period_ns, time_at(pacer->bytes, (double)pacer->rate_max));
-    if (work_ns >= SLICE_NS || pacer->resume_ns || (pacer->rate_max && period_ns >= SLICE_NS))
+    if (pace->share_percent)
+        period_ns = work_ns * 100 / pace->share_percent;
+    const bool is_limited = pacer->rate_max || pace->share_percent;
+    if (work_ns >= SLICE_NS || pacer->resume_ns || (is_limited && period_ns >= SLICE_NS))
         pacer->resume_ns = pacer->slice_ns + MAX(period_ns, work_ns);
 }
 
@@ -223,7 +253,9 @@ void pacer_pause(struct pacer *pacer, const struct pace *pace)
 {
     if (work_add(pacer, pace))
         sample(pacer, pace);
-    slice_judge(pacer);
+    slice_judge(pacer, pace);
+    if (pace->job)
+        job_set_yielding(pace->job, pacer_is_yielding(pacer));
     for (uint64_t left_ns; (left_ns = pause_left_ns(pacer, pace)) > 0;) {
         if (pace->must_end(pace->arg))
             pause_end(pacer);

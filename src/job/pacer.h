@@ -7,7 +7,7 @@
  *         ...                      // sync what was copied, so that the slice has the disk's time
  *     pacer_pause(pacer, &(struct pace){ .owner = xl, .sets = { xl }, .bytes = bytes });
  *
- * Call it inside the gate, and without any lock for which an application could wait. */
+ * Call it without any lock for which an application could wait, and with sets inside the gate. */
 #pragma once
 
 #include "core/env.h"
@@ -16,6 +16,9 @@
 
 /* A brick measures its busy time for so long after each question. */
 #define BUSY_TIME_TERM_NS (10 * NS_PER_S)
+#define BUSY_TIME_REQUEST "busy-time" /* to protocol/server, from its own process */
+
+struct job;
 
 #define PACER_RATE_MIN_OPTION "background-rate-min"
 #define PACER_RATE_MAX_OPTION "background-rate-max"
@@ -45,13 +48,18 @@ struct pace {
     const struct xlator *owner;          /* has the options */
     struct xlator *sets[PACER_SETS_MAX]; /* the bricks below them did the work; may be NULL */
     uint64_t bytes;
-    bool is_urgent;              /* no redundancy is left */
+    bool is_urgent;              /* it keeps at least half of the time */
     bool (*must_end)(void *arg); /* ends the pause */
     void *arg;
+    bool is_in_brick;       /* in place of sets: the load is that of the owner's own brick */
+    unsigned share_percent; /* if not 0, it works this share of the time, whatever the load */
+    struct job *job;        /* shows whether it yields; may be NULL */
 };
 
 void pacer_init(struct pacer *pacer) nowait;
 void pacer_fini(struct pacer *pacer) nowait;
+/* The time since the last piece of work was not work. */
+void pacer_restart(struct pacer *pacer) nowait;
 /* Whether work is going on, and applications use the bricks. */
 bool pacer_is_yielding(struct pacer *pacer) nowait;
 /* Whether they are known not to. That takes one slice of work to find out. */

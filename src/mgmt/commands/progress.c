@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "core/fiber.h"
+#include "rpc/human.h"
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static LIST_HEAD(, progress) running;
@@ -47,6 +48,14 @@ int progress_note(const char *format, ...)
     progress->steps++;
     progress->is_waiting = false;
     return rpc_conn_is_open(progress->conn) ? 0 : -ECANCELED;
+}
+
+int progress_note_estimate(const char *doing, double share, uint64_t left_s)
+{
+    if (left_s == 0)
+        return progress_note("%s", doing);
+    return progress_note("%s: %d%%, about %s left", doing, (int)(100 * share),
+                         human_seconds((long long)left_s).text);
 }
 
 void progress_wait(const char *text)

@@ -30,6 +30,8 @@ void progress_end(struct progress *progress) nowait;
 
 /* The calling fiber's command has made a step. -ECANCELED: its caller has gone. */
 must_check int progress_note(const char *format, ...) printf_like(1, 2) nowait;
+/* The same with a percentage and the time left, unless left_s is 0. */
+must_check int progress_note_estimate(const char *doing, double share, uint64_t left_s) nowait;
 /* Until the next note, it waits for work that cannot be divided. The callee's silence must end
  * that wait. */
 void progress_wait(const char *text) nowait;

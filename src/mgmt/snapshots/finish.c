@@ -3,10 +3,10 @@
  * and several at once. */
 #include <errno.h>
 
+#include "job/report.h"
 #include "mgmt/commands/progress.h"
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/slot.h"
-#include "rpc/human.h"
 
 enum {
     STEP_LIMIT_S = 300,
@@ -27,23 +27,21 @@ static bool is_unfinished(const struct snapshot_entry *entry)
 }
 
 /* Keeps the command's caller waiting. The snapshot goes on even if that has gone. */
-static void copies_report(const json_t *replies, uint64_t elapsed_ns)
+static void copies_report(const json_t *replies, uint64_t began_ns)
 {
     double least = 1; /* the share that the slowest brick has copied */
+    uint64_t left_s = 0;
 
     for (size_t i = 0; i < json_array_size(replies); i++) {
         const json_t *reply = json_array_get(replies, i);
-        const int64_t total = command_number(reply, "total", 0);
-        if (total > 0 && !command_truth(reply, "done"))
-            least = MIN(least, (double)command_number(reply, "copied", 0) / (double)total);
+        const uint64_t total = (uint64_t)command_number(reply, "total", 0);
+        const uint64_t copied = (uint64_t)command_number(reply, "copied", 0);
+        if (command_truth(reply, "done") || (double)copied >= least * (double)total)
+            continue;
+        least = (double)copied / (double)total;
+        left_s = job_estimate(began_ns, copied, total - copied);
     }
-    if (least <= 0 || least >= 1) {
-        (void)!progress_note("Copying the bricks");
-        return;
-    }
-    const double left_s = (double)elapsed_ns / NS_PER_S * (1 - least) / least;
-    (void)!progress_note("Copying the bricks: %d%%, about %s left", (int)(100 * least),
-                         human_seconds(1 + (long long)MIN(left_s, (double)INT32_MAX)).text);
+    (void)!progress_note_estimate("Copying the bricks", least, left_s);
 }
 
 static bool may_return(const json_t *reply)
@@ -101,7 +99,7 @@ int copies_finish(struct operation *operation)
             (void)!progress_note("Waiting for brick %s:%s", absent->host, absent->path);
             env_sleep(RETRY_MS * NS_PER_MS);
         } else {
-            copies_report(replies, env_now_ns() - began_ns);
+            copies_report(replies, began_ns);
         }
     }
     return refuse(&operation->change, "glusterd is stopping. The pool goes on with the snapshot");

@@ -31,18 +31,25 @@ static void running_add(struct busy_time *busy, int count)
     busy->running += (unsigned)count;
 }
 
+uint64_t busy_time_total(struct busy_time *busy)
+{
+    HOLD(&busy->mutex);
+
+    busy->asked_ns = env_now_ns();
+    advance_locked(busy);
+    return busy->total_ns;
+}
+
 static int total_report(struct busy_time *busy, struct getxattr_reply *out)
 {
     out->dict = dict_new();
-    HOLD(&busy->mutex);
-    busy->asked_ns = env_now_ns();
-    advance_locked(busy);
-    return out->dict ? dict_set_uint(out->dict, BUSY_TIME_KEY, busy->total_ns) : -ENOMEM;
+    return out->dict ? dict_set_uint(out->dict, BUSY_TIME_KEY, busy_time_total(busy)) : -ENOMEM;
 }
 
 static bool is_background(const struct client *client)
 {
-    return strcmp(client->kind, "glustershd") == 0 || strcmp(client->kind, "rebalance") == 0;
+    return strcmp(client->kind, "glustershd") == 0 || strcmp(client->kind, "rebalance") == 0 ||
+           strcmp(client->kind, "trash") == 0;
 }
 
 /* An IPC may wait for an event. */

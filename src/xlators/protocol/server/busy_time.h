@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* For how long the brick has had a request of an application in progress. Self-heal and rebalance
+/* For how long the brick has had a request of an application in progress. Background jobs
  * yield by that (job/pacer.h). It is measured only while they ask. */
 #pragma once
 
@@ -14,5 +14,7 @@ struct busy_time {
 };
 
 void busy_time_init(struct busy_time *busy) nowait;
+/* Reading it keeps the measurement on. */
+uint64_t busy_time_total(struct busy_time *busy) nowait;
 /* stages_call with the measurement. It answers BUSY_TIME_KEY itself. */
 must_check stage_fn busy_time_call;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "job/pacer.h"
 #include "rpc/command.h"
 #include "rpc/json_name.h"
 #include "rpc/rdma.h"
@@ -156,6 +157,9 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
                    ? -ENOMEM : 0;
     if (strcmp(what, TOPOLOGY_OPTION) == 0)
         return json_object_set_new(answer, what, json_integer(server->epochs.known)) ? -ENOMEM : 0;
+    if (strcmp(what, BUSY_TIME_REQUEST) == 0)
+        return json_object_set_new(answer, what, json_integer(busy_time_total(&server->busy)))
+                   ? -ENOMEM : 0;
     if (strcmp(what, "metrics") == 0)
         return metrics(server, answer);
     for (size_t i = 0; i < ARRAY_SIZE(reports); i++) {

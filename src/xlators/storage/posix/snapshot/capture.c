@@ -13,6 +13,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "job/job.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/snapshot/capture_copy.h"
 #include "xlators/storage/posix/snapshot/capture_log.h"
@@ -265,12 +266,17 @@ static int hold(struct posix *posix)
     return ret;
 }
 
+/* Its position is the log of the copy. */
+static const struct job_type copy_job = { "snapshot", .unit = "names" };
+
 static void copy_run(void *arg)
 {
     struct copy *copy = arg;
     struct posix *posix = copy_brick(copy);
+    JOB job = { 0 };
 
-    const bool is_walked = copy_walk(copy);
+    job_begin(&job, &copy_job, &(struct job_target){ 0 });
+    const bool is_walked = copy_walk(copy, &job);
     if (is_walked) {
         HOLD(&posix->capture.mutex);
         if (posix->capture.copy == copy)

@@ -18,6 +18,8 @@
 #include "brick/dir_reader.h"
 #include "fop/fop_codec.h"
 #include "graph/footprint.h"
+#include "job/job.h"
+#include "job/pacer.h"
 #include "xlators/storage/posix/snapshot/capture_inode.h"
 #include "xlators/storage/posix/snapshot/capture_log.h"
 
@@ -65,6 +67,7 @@ struct copy {
     size_t directory_count, directory_room;
     size_t begun_count; /* of directories; all but the last are complete */
     bool is_resumed;
+    struct pacer pacer;
 };
 
 /* --- records ---------------------------------------------------------------------------------- */
@@ -622,7 +625,31 @@ static void walked_job(void *copy)
     stage_end(copy, COPY_WALKED);
 }
 
-bool copy_walk(struct copy *copy)
+static bool pause_must_end(void *copy)
+{
+    return !goes_on(copy);
+}
+
+/* Changes cost more until the walk ends, so it is urgent. */
+static void walk_advance(struct walk *walk, struct job *job)
+{
+    struct copy *copy = walk->copy;
+    const uint64_t before = copy->names_done;
+
+    job_progress(job, before, copy->names_total);
+    hop(pool_default(), walk_step, walk);
+    pacer_pause(&copy->pacer, &(struct pace){
+                                  .owner = copy->posix->xl,
+                                  .bytes = (copy->names_done - before) * PACER_ENTRY_BYTES,
+                                  .is_urgent = true,
+                                  .must_end = pause_must_end,
+                                  .arg = copy,
+                                  .is_in_brick = true,
+                                  .job = job,
+                              });
+}
+
+bool copy_walk(struct copy *copy, struct job *job)
 {
     if (copy->is_walked)
         return true;
@@ -631,7 +658,7 @@ bool copy_walk(struct copy *copy)
          i++) {
         struct walk walk = { copy, i, -1, -1, .is_resumed = i < copy->begun_count };
         while (!walk.is_listed && goes_on(copy))
-            hop(pool_default(), walk_step, &walk);
+            walk_advance(&walk, job);
         close_auto(&walk.live);
         close_auto(&walk.target);
         if (!walk.is_listed && !copy->error)
@@ -712,6 +739,7 @@ static struct copy *copy_alloc(struct posix *posix)
     copy->posix = posix;
     copy->to = (struct new_brick){ -1, -1, false, &copy->error, posix->root_fd };
     capture_log_init(&copy->log, posix);
+    pacer_init(&copy->pacer);
     frwlock_init(&copy->running);
     pthread_mutex_init(&copy->mutex, NULL);
     for (unsigned i = 0; i < STRIPES; i++)
@@ -813,6 +841,7 @@ void copy_unref(struct copy *copy)
     for (size_t i = 0; i < copy->directory_count; i++)
         free(copy->directories[i].name);
     free(copy->directories);
+    pacer_fini(&copy->pacer);
     frwlock_fini(&copy->running);
     free(copy);
 }

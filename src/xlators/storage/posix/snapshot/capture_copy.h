@@ -6,6 +6,7 @@
 #include "xlators/storage/posix/posix.h"
 
 struct copy;
+struct job;
 
 /* target: an empty directory. is_full: copy the data instead of sharing it. Waits. */
 must_check int copy_new(struct posix *posix, const gfid_t *id, const char *target, bool is_full,
@@ -25,7 +26,7 @@ struct posix *copy_brick(const struct copy *copy) nowait;
  * until copy_walk has returned true. */
 void copy_preserve(struct copy *copy, enum fop op, const void *args);
 /* Copies everything else, or fails. false: the brick is stopping. */
-bool copy_walk(struct copy *copy);
+bool copy_walk(struct copy *copy, struct job *job);
 /* The names that the walk has passed, and an estimate of their total. */
 void copy_progress(const struct copy *copy, uint64_t *ret_done, uint64_t *ret_total) nowait;
 /* Puts the directories together. */
