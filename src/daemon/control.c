@@ -20,6 +20,7 @@
 #include "graph/dump.h"
 #include "graph/fop_call.h"
 #include "graph/graph.h"
+#include "job/job.h"
 #include "rpc/command.h"
 
 enum {
@@ -353,6 +354,7 @@ static const struct command commands[] = {
     { "ping", ping, COMMAND_READS },
     { "status", status, COMMAND_READS },
     { "metrics", metrics, COMMAND_READS },
+    { "jobs", jobs_serve, COMMAND_READS },
     { "ask", ask_translators, 0 },
     { "profile", profile, 0 },
     { "top", top, 0 },

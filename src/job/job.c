@@ -217,3 +217,9 @@ json_t *jobs_list(void)
             return NULL;
     return TAKE(rows);
 }
+
+json_t *jobs_serve(const json_t *request, void *arg)
+{
+    (void)request, (void)arg;
+    return json_pack("{s:i, s:o}", "ret", 0, "jobs", jobs_list());
+}

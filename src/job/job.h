@@ -97,6 +97,8 @@ void job_reset_rate(struct job *job) nowait;
 uint64_t job_seconds_left(const struct job *job) nowait;
 /* A row (job/report.h) for each job of this process. NULL: no memory. */
 struct json_t *jobs_list(void) nowait;
+/* The command "jobs" of a control socket. */
+struct json_t *jobs_serve(const struct json_t *request, void *arg) nowait;
 
 /* --- the position (position.c); only for the one fiber or worker that runs the job ------------ */
 

@@ -328,6 +328,7 @@ int runner_start(struct runner *runner)
     runner->hosts = geo_hosts(runner->session);
     sync->graph = runner->graph;
     sync->link = &runner->link;
+    sync->name = field_text(runner->session, "name");
     sync->store = state_store;
     sync->settings = (struct sync_settings){
         .keeps = (is_set(runner, "sync_acls") ? 0 : GEO_KEEPS_ACLS) |

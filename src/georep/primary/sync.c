@@ -26,6 +26,7 @@ static void round_clear(struct sync *sync)
     map_clear(&sync->copied, NULL);
     map_clear(&sync->vanished, NULL);
     json_decref(TAKE(sync->first.position));
+    job_end(&sync->crawl);
     if (sync->phase != SYNC_BACKLOG || sync->removals.count > BACKLOG_REMOVALS_MAX)
         removals_clear(&sync->removals);
 }

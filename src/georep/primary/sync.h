@@ -12,6 +12,7 @@
 #include <jansson.h>
 
 #include "georep/link.h"
+#include "job/job.h"
 #include "journal/feed.h"
 #include "journal/tree.h"
 
@@ -74,9 +75,7 @@ struct removals {
 struct first_crawl {
     json_t *position;            /* at its very beginning; NULL: there is no such comparison */
     uint64_t directories, names; /* compared, also before an interruption */
-    uint64_t saved_directories, saved_ns;
-    uint64_t began_ns, names_before; /* of this round */
-    uint64_t inodes;                 /* in use on the primary's disks */
+    uint64_t inodes;             /* in use on the primary's disks */
 };
 
 struct sync {
@@ -84,6 +83,7 @@ struct sync {
     struct graph *graph;
     struct link *link;
     gfid_t volume;
+    const char *name; /* of the session, for `gluster jobs`; may be NULL */
     struct sync_settings settings;
     void (*store)(struct sync *sync); /* stores sync_save in the middle of a round; may be NULL */
 
@@ -108,6 +108,7 @@ struct sync {
     bool has_committed; /* a round has ended or held deletes; bookmarks do not count */
 
     enum sync_phase phase;
+    struct job crawl; /* the running comparison */
     char why[FEED_WHY_SIZE]; /* some changes cannot be read; or "" */
     int64_t committed_s;
     uint64_t bookmarked_ns; /* when the bookmark was made or loaded */
@@ -180,8 +181,9 @@ void first_crawl_connect(struct sync *sync) nowait;
 /* Pushes the directories with which a comparison begins: the root, or those of the bookmark. */
 void first_crawl_begin(struct sync *sync, const struct feed *feed);
 bool bookmark_is_due(const struct sync *sync) nowait;
-/* No walker may be running. */
-void bookmark_save(struct sync *sync);
+/* Count what a walk compares. */
+void crawl_count_name(struct sync *sync) nowait;
+void crawl_count_directory(struct sync *sync) nowait;
 /* {names, left-s}, or NULL outside the first crawl. */
 json_t *first_crawl_show(const struct sync *sync) nowait;
 

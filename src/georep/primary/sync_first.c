@@ -11,11 +11,14 @@
 #define ONLY_BOOKMARKED UINT32_MAX
 
 enum {
-    SAVE_S = 60,
-    SAVE_DIRECTORIES_MIN = 64,
-    SAVE_PARTS = 32, /* a bookmark also follows this part of the directories so far */
     STEP_MAX = 1 << 30,
 };
+
+static void bookmark_save(struct job *job);
+
+/* The session's lock makes this server its owner. A step is a directory. */
+static const struct job_type crawl_job = { "geo-crawl", "names", .save = bookmark_save,
+                                           .save_steps = 64, .save_ms = 60000 };
 
 /* What was copied under other settings or from other bricks has to be compared again. */
 static json_t *conditions_of(const struct sync *sync)
@@ -85,27 +88,35 @@ void first_crawl_begin(struct sync *sync, const struct feed *feed)
     struct first_crawl *first = &sync->first;
 
     assert(!first->position);
-    *first = (struct first_crawl){ .began_ns = env_now_ns(), .saved_ns = env_now_ns() };
+    *first = (struct first_crawl){ 0 };
     if (!is_first || !bookmark_resume(sync)) {
         json_decref(TAKE(sync->bookmark));
         first->position = is_first ? feed_position(feed) : NULL;
         walk_push(sync, &gfid_root);
     }
-    first->saved_directories = first->directories;
-    first->names_before = first->names;
-    first->inodes = is_first ? inodes_in_use(sync->graph) : 0;
+    first->inodes = inodes_in_use(sync->graph);
+    job_begin(&sync->crawl, &crawl_job, &(struct job_target){ .subject = sync->name });
+    job_progress(&sync->crawl, first->names, first->inodes);
+}
+
+/* Other rounds walk too, through directories that the secondary lacks. */
+void crawl_count_name(struct sync *sync)
+{
+    if (job_is_active(&sync->crawl))
+        job_progress(&sync->crawl, ++sync->first.names, sync->first.inodes);
+}
+
+void crawl_count_directory(struct sync *sync)
+{
+    sync->first.directories++;
+    job_count_step(&sync->crawl);
 }
 
 /* A bookmark has no place for doomed names. */
 bool bookmark_is_due(const struct sync *sync)
 {
-    const struct first_crawl *first = &sync->first;
-    const uint64_t unsaved = first->directories - first->saved_directories;
-
-    return first->position && !sync->has_committed && !sync->error && sync->doomed.count == 0 &&
-           sync->walk.count > 0 &&
-           (unsaved >= MAX(first->directories / SAVE_PARTS, (uint64_t)SAVE_DIRECTORIES_MIN) ||
-            env_now_ns() - first->saved_ns >= SAVE_S * NS_PER_S);
+    return sync->first.position && !sync->has_committed && !sync->error &&
+           sync->doomed.count == 0 && sync->walk.count > 0 && job_save_is_due(&sync->crawl);
 }
 
 /* Random, so that no other worker's bookmark has the same after a rollback of the secondary. */
@@ -166,34 +177,28 @@ static json_t *bookmark_of(const struct sync *sync)
                      "names", (json_int_t)sync->first.names);
 }
 
-void bookmark_save(struct sync *sync)
+/* No walker may be running. */
+static void bookmark_save(struct job *job)
 {
+    struct sync *sync = container_of(job, struct sync, crawl);
+
     inodes_run(sync);
-    if (bookmark_is_due(sync) && sync->work.count == 0) {
-        sync->error = bookmark_commit(sync);
-        if (sync->error)
-            return;
-        json_decref(sync->bookmark);
-        sync->bookmark = bookmark_of(sync);
-        sync->bookmarked_ns = env_now_ns();
-        if (sync->store)
-            sync->store(sync);
-    }
-    sync->first.saved_directories = sync->first.directories;
-    sync->first.saved_ns = env_now_ns();
+    if (!bookmark_is_due(sync) || sync->work.count > 0)
+        return;
+    sync->error = bookmark_commit(sync);
+    if (sync->error)
+        return;
+    json_decref(sync->bookmark);
+    sync->bookmark = bookmark_of(sync);
+    sync->bookmarked_ns = env_now_ns();
+    if (sync->store)
+        sync->store(sync);
 }
 
 json_t *first_crawl_show(const struct sync *sync)
 {
-    const struct first_crawl *first = &sync->first;
-    const uint64_t recent = first->names - first->names_before;
-    double left_s = 0;
-
-    if (!first->position)
+    if (!sync->first.position)
         return NULL;
-    if (recent > 0 && first->inodes > first->names)
-        left_s = 1 + (double)(env_now_ns() - first->began_ns) / NS_PER_S *
-                         (double)(first->inodes - first->names) / (double)recent;
-    return json_pack("{s:I, s:I}", "names", (json_int_t)first->names, "left-s",
-                     (json_int_t)MIN(left_s, (double)INT32_MAX));
+    return json_pack("{s:I, s:I}", "names", (json_int_t)sync->first.names, "left-s",
+                     (json_int_t)job_seconds_left(&sync->crawl));
 }

@@ -8,7 +8,7 @@ enum {
 
 /* --- jobs ------------------------------------------------------------------------------------- */
 
-struct job {
+struct sync_job {
     struct sync *sync;
     struct tree_entry entry;
     unsigned flags;
@@ -24,7 +24,7 @@ static void name_run(struct sync *sync, const struct tree_entry *entry, unsigned
 
 static void job_run(void *arg)
 {
-    AUTO_FREE struct job *job = arg;
+    AUTO_FREE struct sync_job *job = arg;
     struct sync *sync = job->sync;
     const struct tree_entry *entry = &job->entry;
     struct work work = *entry->name ? (struct work){ 0 } : work_take(sync, &entry->parent);
@@ -46,13 +46,13 @@ void jobs_init(struct jobs *jobs, struct sync *sync)
 void jobs_add(struct jobs *jobs, const gfid_t *parent, const char *name, unsigned flags)
 {
     struct sync *sync = jobs->sync;
-    struct job *job = sync->error ? NULL : malloc(sizeof(*job));
+    struct sync_job *job = sync->error ? NULL : malloc(sizeof(*job));
 
     if (!job) {
         sync->error = sync->error ?: -ENOMEM;
         return;
     }
-    *job = (struct job){ sync, tree_entry_of(parent, name), flags };
+    *job = (struct sync_job){ sync, tree_entry_of(parent, name), flags };
     budget_take(&sync->jobs, 1);
     if (fgroup_start(&jobs->group, "job", job_run, job) < 0)
         job_run(job);
@@ -90,7 +90,7 @@ static int primary_name_add(void *arg, const char *name, const struct iatt *stat
     struct comparison *comparison = arg;
 
     (void)stat;
-    comparison->jobs.sync->first.names++;
+    crawl_count_name(comparison->jobs.sync);
     jobs_add(&comparison->jobs, &comparison->dir, name, NAME_IS_COMPARED);
     return comparison->jobs.sync->error;
 }
@@ -154,11 +154,11 @@ static void directories_compare(struct sync *sync)
             free(walker);
             sync->error = -ENOMEM;
         }
-        sync->first.directories++;
+        crawl_count_directory(sync);
         fgroup_wait(&walkers, has_directory, sync);
         if (bookmark_is_due(sync)) {
             fgroup_wait(&walkers, NULL, NULL);
-            bookmark_save(sync);
+            job_save(&sync->crawl);
         }
     }
     fgroup_wait(&walkers, NULL, NULL);
