@@ -5,10 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "job/report.h"
 #include "mgmt/commands/progress.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/servers.h"
-#include "rpc/human.h"
+#include "mgmt/commands/verdicts.h"
 
 enum {
     PART_LIMIT_S = 100,
@@ -20,6 +21,8 @@ struct leg {
     struct change *change;
     const struct brick *brick;
     json_t *reply, *position;
+    struct leftover_verdict verdict; /* of the reply */
+    int ret;
     unsigned beginnings;
     uint64_t closed_by_ns;
     uint64_t first_ns; /* of the first reply, which may have resumed an earlier search */
@@ -31,8 +34,7 @@ static void leg_run(void *arg)
     struct leg *leg = arg;
     struct volume_task task;
 
-    if (command_number(leg->reply, "ret", -1) == 0 && !json_object_get(leg->reply, "file") &&
-        !json_object_get(leg->reply, "unfinished"))
+    if (leg->reply && leg->ret == 0 && !leg->verdict.file && !leg->verdict.is_in_parts)
         return; /* an earlier release would search it again */
     json_t *id = task_get(leg->change->volume, &task) ? uuid_to_json(&task.id) : NULL;
     json_t *request = json_pack("{s:s, s:s, s:s, s:o*, s:O*}", "command", "brick-leftover",
@@ -41,14 +43,15 @@ static void leg_run(void *arg)
     json_decref(leg->reply);
     leg->reply = server_call(leg->change->glusterd, &leg->brick->node, request,
                              env_now_ns() + PART_LIMIT_S * NS_PER_S);
+    leg->ret = leftover_verdict_parse(leg->reply, &leg->verdict);
     if (json_object_get(leg->reply, "position")) {
         json_decref(leg->position);
         leg->position = json_incref(json_object_get(leg->reply, "position"));
     }
-    leg->beginnings += command_truth(leg->reply, "has-begun");
-    if (!leg->first_ns || command_truth(leg->reply, "has-begun")) {
+    leg->beginnings += leg->verdict.has_begun;
+    if (!leg->first_ns || leg->verdict.has_begun) {
         leg->first_ns = env_now_ns();
-        leg->first_passed = command_number(leg->reply, "passed", 0);
+        leg->first_passed = leg->verdict.passed;
     }
 }
 
@@ -56,11 +59,11 @@ static void leg_run(void *arg)
 static int leg_check(struct leg *leg)
 {
     const struct brick *brick = leg->brick;
-    const char *file = command_text(leg->reply, "file", NULL);
+    const char *file = leg->verdict.file;
 
-    if (command_number(leg->reply, "ret", -1) != 0)
+    if (leg->ret < 0)
         return refuse(leg->change, "Cannot verify that brick %s:%s is empty: %s", brick->host,
-                      brick->path, command_text(leg->reply, "message", "no reply"));
+                      brick->path, command_text(leg->reply, "message", "no complete reply"));
     if (file && strstr(file, "/.glusterfs/unlink/")) {
         leg->closed_by_ns = leg->closed_by_ns ?: env_now_ns() + CLOSE_LIMIT_S * NS_PER_S;
         if (env_now_ns() < leg->closed_by_ns)
@@ -80,29 +83,25 @@ static int leg_check(struct leg *leg)
                       "Brick %s:%s keeps getting new files. Mount clients of GlusterFS again, "
                       "then retry",
                       brick->host, brick->path);
-    return command_truth(leg->reply, "unfinished");
+    return leg->verdict.is_unfinished;
 }
 
 /* The slowest brick decides. */
 static int legs_report(const struct leg *legs, unsigned count)
 {
-    double left_s = 0, share = 0;
+    uint64_t left_s = 0;
+    double share = 0;
 
     for (const struct leg *leg = legs; leg < legs + count; leg++) {
-        const double passed = (double)command_number(leg->reply, "passed", 0);
-        const double total = (double)command_number(leg->reply, "total", 0);
-        if (!command_truth(leg->reply, "unfinished") || passed <= (double)leg->first_passed)
+        const int64_t passed = leg->verdict.passed, total = leg->verdict.total;
+        if (!leg->verdict.is_unfinished || passed <= leg->first_passed || passed >= total)
             continue;
-        const double own_s = (double)(env_now_ns() - leg->first_ns) / NS_PER_S * (total - passed) /
-                             (passed - (double)leg->first_passed);
-        share = own_s > left_s ? passed / total : share;
+        const uint64_t own_s = job_estimate(leg->first_ns, (uint64_t)(passed - leg->first_passed),
+                                            (uint64_t)(total - passed));
+        share = own_s > left_s ? (double)passed / (double)total : share;
         left_s = MAX(left_s, own_s);
     }
-    if (left_s <= 0)
-        return progress_note("Checking that the bricks are empty");
-    return progress_note("Checking that the bricks are empty: %d%%, about %s left",
-                         (int)(100 * share),
-                         human_seconds(1 + (long long)MIN(left_s, (double)INT32_MAX)).text);
+    return progress_note_estimate("Checking that the bricks are empty", share, left_s);
 }
 
 /* Returns 1 if another is needed. */
@@ -120,7 +119,7 @@ static int round_run(struct change *change, struct leg *legs, unsigned count)
     fgroup_fini(&group);
     for (unsigned i = 0; i < count && ret >= 0; i++) {
         ret = leg_check(&legs[i]) ?: ret;
-        is_searching |= command_truth(legs[i].reply, "unfinished");
+        is_searching |= legs[i].verdict.is_unfinished;
     }
     if (ret <= 0)
         return ret;

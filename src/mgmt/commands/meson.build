@@ -50,5 +50,6 @@ mgmt_commands_lib = static_library('mgmt-commands',
     'topology_change.c',
     'undo.c',
     'upkeep.c',
+    'verdicts.c',
     include_directories: src,
     dependencies: [core, rpc, fop, graph])

@@ -12,6 +12,7 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/heal_listing.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/commands/verdicts.h"
 #include "mgmt/data/bitrot/bitrot.h"
 #include "mgmt/services/heal_service.h"
 #include "rpc/human.h"
@@ -296,6 +297,13 @@ static json_t *copies_ask(struct copies_check *check, size_t index, bool searche
     return heal_listing_ask(check->change->glusterd, check->change->volume, &request);
 }
 
+static int reply_refuse(struct change *change, const char *what, const json_t *reply)
+{
+    return refuse(change, "Cannot check for %s. %s", what,
+                  command_text(reply, "message",
+                               "The self-heal daemon's reply is incomplete; try again."));
+}
+
 /* Without a search, only the state of the bricks is checked. */
 static int copies_check(struct copies_check *check, bool searches)
 {
@@ -303,24 +311,23 @@ static int copies_check(struct copies_check *check, bool searches)
 
     for (size_t i = 0; i < json_array_size(check->leaving); i++) {
         json_auto_t *reply = copies_ask(check, i, searches);
-        const char *obstacle = command_text(reply, "obstacle", NULL);
-        long long count = command_number(reply, "last-copy", 0);
-        if (obstacle)
-            return obstacle_refuse(change, obstacle);
-        if (command_truth(reply, "holds-quorum"))
+        struct copies_verdict verdict;
+        if (copies_verdict_parse(reply, &verdict) < 0)
+            return reply_refuse(change, "pending heals", reply);
+        if (*verdict.obstacle)
+            return obstacle_refuse(change, verdict.obstacle);
+        if (verdict.holds_quorum)
             return refuse(change, "Another brick of the replica set is down, so the set would lose "
                                   "quorum without this one. Start or replace that brick first.");
-        if (count > 0)
+        if (verdict.last_copies > 0)
             return refuse(change,
                           "The remaining bricks lack changes to %s, such as %s. Wait "
                           "until 'gluster volume heal %s info' lists none.",
-                          human_count(count, "entry", "entries").text,
-                          command_text(json_array_get(json_object_get(reply, "entries"), 0), "path",
-                                       ""),
-                          change->name);
-        if (command_number(reply, "ret", -1) != 0 || command_number(reply, "error", 0) != 0)
-            return refuse(change, "Cannot check for pending heals. %s",
-                          command_text(reply, "message", "A brick has gone away; try again."));
+                          human_count(verdict.last_copies, "entry", "entries").text,
+                          verdict.example, change->name);
+        if (verdict.error)
+            return refuse(change,
+                          "Cannot check for pending heals. A brick has gone away; try again.");
     }
     return 0;
 }
@@ -381,16 +388,17 @@ int member_check_resettable(struct change *change, unsigned index)
                                   .leaving = ids,
                                   .departure = DEPARTURE_REPLACE };
     json_auto_t *reply = ids ? copies_ask(&check, 0, false) : NULL;
-    const char *obstacle = command_text(reply, "obstacle", "");
+    struct copies_verdict verdict;
+    const int ret = copies_verdict_parse(reply, &verdict);
+    const char *obstacle = verdict.obstacle;
     const bool checks_rot = change->volume->status == VOLUME_STARTED &&
                             volume_has(change->volume, BITROT_OPTION);
 
-    if (checks_rot && command_number(reply, "ret", -1) != 0)
-        return refuse(change, "Cannot check for bad blocks. %s",
-                      command_text(reply, "message", "Try again."));
-    if (!command_truth(reply, "is-connected"))
+    if (ret == -EBADMSG || (checks_rot && ret < 0))
+        return reply_refuse(change, checks_rot ? "bad blocks" : "pending heals", reply);
+    if (!verdict.is_connected)
         return 0;
-    if (change->volume->type == VOLUME_DISPERSE || command_truth(reply, "fills-others"))
+    if (change->volume->type == VOLUME_DISPERSE || verdict.fills_others)
         return resettable_search(&check);
     return strcmp(obstacle, "incomplete") == 0 || strcmp(obstacle, "rotten") == 0 ||
                    strcmp(obstacle, "unscrubbed") == 0 ||
