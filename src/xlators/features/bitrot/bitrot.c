@@ -165,9 +165,9 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
                      "ended", (json_int_t)progress->ended_s, "duration",
                      (json_int_t)progress->duration_s, "damaged", MAX(damaged, 0), "detected",
                      (json_int_t)bitrot->detected, "repaired", (json_int_t)progress->repaired,
-                     "files", files, "left-s", (json_int_t)sweep_left_locked(bitrot),
+                     "files", files, "left-s", (json_int_t)job_seconds_left(&bitrot->job),
                      "scan-percent",
-                     bitrot->is_scanning ? (int)(bitrot->pace.done * 100 / CENSUS_BUCKETS) : 0);
+                     bitrot->is_scanning ? (int)(bitrot->passed * 100 / CENSUS_BUCKETS) : 0);
 }
 
 static void wake(struct bitrot *bitrot)
@@ -227,6 +227,7 @@ static int bitrot_init(struct xlator *xl)
     pthread_mutex_init(&bitrot->mutex, NULL);
     fcond_init(&bitrot->changed);
     fmutex_init(&bitrot->signing);
+    pacer_init(&bitrot->pacer);
     fgroup_init(&bitrot->fibers, 0);
     return 0;
 }
@@ -367,6 +368,7 @@ static void bitrot_fini(struct xlator *xl)
     map_clear(&bitrot->unfiled, NULL);
     map_clear(&bitrot->unrecorded, NULL);
     map_clear(&bitrot->stash, NULL);
+    pacer_fini(&bitrot->pacer);
     fgroup_fini(&bitrot->fibers);
     fmutex_fini(&bitrot->signing);
     pthread_mutex_destroy(&bitrot->mutex);

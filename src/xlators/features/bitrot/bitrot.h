@@ -6,6 +6,8 @@
 #include "core/sync.h"
 #include "graph/census.h"
 #include "graph/written.h"
+#include "job/job.h"
+#include "job/pacer.h"
 #include "xlators/features/bitrot/sums.h"
 
 struct json_t;
@@ -61,6 +63,8 @@ struct bitrot {
     bool is_leaving;
     struct fmutex signing; /* held from marking blocks SETTLING until they are SIGNED */
     struct fgroup fibers;
+    struct job job; /* the scrub or scan */
+    struct pacer pacer;
 
     pthread_mutex_t mutex; /* over the rest */
     struct fcond changed;
@@ -71,12 +75,8 @@ struct bitrot {
     struct progress progress;
     bool needs_scan; /* files may be unsigned that are not in the queue */
     bool is_scanning, is_signing;
-    uint64_t owed_ns;   /* of rest, for the throttle */
     uint64_t stopped_s; /* when this process last left a scrub unfinished */
-    struct {
-        uint64_t began_ns;
-        uint32_t done, total; /* buckets */
-    } pace;                   /* of the running scrub or scan, since it began or resumed */
+    uint32_t passed;    /* buckets, by the running scrub or scan */
 };
 
 static inline bool may_have_bad(const struct bitrot *bitrot)
@@ -282,8 +282,6 @@ enum pass_flags {
 
 /* Goes through one file. Returns 1 if it has left blocks unsigned. -ECANCELED: the brick stops. */
 must_check int file_pass(struct bitrot *bitrot, const gfid_t *gfid, unsigned flags);
-/* Rests in proportion to the work since began_ns, and while paused. false: the brick stops. */
-must_check bool throttle(struct bitrot *bitrot, uint64_t began_ns, bool may_pause);
 
 /* --- scrubber.c ------------------------------------------------------------------------------- */
 
@@ -294,6 +292,6 @@ void progress_close(struct bitrot *bitrot);
 void scrub_request(struct bitrot *bitrot);
 /* Whether a scrub has ended within a day, and nothing has gone unchecked since it began. */
 bool scrub_is_fresh(struct bitrot *bitrot) nowait;
-/* The estimated seconds until the running scrub or scan ends; 0: unknown. */
-uint64_t sweep_left_locked(const struct bitrot *bitrot) nowait;
+/* After a piece of work: rests for scrub-load, and while paused. false: the brick stops. */
+must_check bool sweep_pace(struct bitrot *bitrot, bool may_pause);
 fiber_fn scrubber_run;

@@ -6,8 +6,6 @@
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {
-    REST_MIN_MS = 20,
-    PERCENT = 100,
     STEP_CHUNKS = 8,
     CHUNKS_AT_ONCE = 2,  /* so that the disk reads on while the end of one is hashed */
     HOLE_SCANS_MAX = 32, /* while the file is locked */
@@ -29,27 +27,6 @@ struct pass {
     int sign_error;     /* a scrub checks the rest all the same */
     int ret;
 };
-
-bool throttle(struct bitrot *bitrot, uint64_t began_ns, bool may_pause)
-{
-    const uint64_t load = (uint64_t)bitrot->load_percent;
-    HOLD(&bitrot->mutex);
-
-    bitrot->owed_ns += (env_now_ns() - began_ns) * (PERCENT - load) / load;
-    if (bitrot->owed_ns >= REST_MIN_MS * NS_PER_MS) {
-        const uint64_t until_ns = env_now_ns() + MIN(bitrot->owed_ns, 10 * NS_PER_S);
-        bitrot->owed_ns = 0;
-        while (!bitrot->is_stopping &&
-               fcond_wait_until(&bitrot->changed, &bitrot->mutex, "scrub throttle", until_ns) == 0)
-            ;
-    }
-    while (may_pause && bitrot->is_paused && !bitrot->is_stopping) {
-        const uint64_t paused_ns = env_now_ns();
-        fcond_wait(&bitrot->changed, &bitrot->mutex, "scrub resume");
-        bitrot->pace.began_ns += env_now_ns() - paused_ns;
-    }
-    return !bitrot->is_stopping;
-}
 
 static int small_sign(struct backing *backing)
 {
@@ -320,10 +297,9 @@ static int chunks_pass(struct pass *pass)
     int ret = 0;
 
     while (ret >= 0 && pass->next < pass->blocks) {
-        const uint64_t began_ns = env_now_ns();
         ret = pass_step(pass);
         if (pass->flags & PASS_IS_THROTTLED
-                ? !throttle(pass->bitrot, began_ns, pass->flags & PASS_VERIFIES)
+                ? !sweep_pace(pass->bitrot, pass->flags & PASS_VERIFIES)
                 : pass->bitrot->is_stopping)
             return -ECANCELED;
     }
@@ -349,7 +325,6 @@ static int foreign_end(struct bitrot *bitrot, struct backing *backing, void *arg
 
 int file_pass(struct bitrot *bitrot, const gfid_t *gfid, unsigned flags)
 {
-    const uint64_t began_ns = env_now_ns();
     AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, gfid);
     struct pass pass = { .bitrot = bitrot, .inode = inode, .flags = flags, .fd = -1 };
     int ret = inode ? watched_run(bitrot, inode, pass_begin, &pass) : -ENOMEM;
@@ -361,7 +336,7 @@ int file_pass(struct bitrot *bitrot, const gfid_t *gfid, unsigned flags)
                   ?: watched_run(bitrot, inode, pass_begin, &pass);
     }
     AUTO_FD fd = pass.fd;
-    if ((flags & PASS_IS_THROTTLED) && !throttle(bitrot, began_ns, flags & PASS_VERIFIES))
+    if ((flags & PASS_IS_THROTTLED) && !sweep_pace(bitrot, flags & PASS_VERIFIES))
         return -ECANCELED;
     if (ret == 0 && fd >= 0)
         ret = chunks_pass(&pass);

@@ -11,9 +11,8 @@
 
 enum {
     PROGRESS_WORDS = offsetof(struct progress, last) / sizeof(uint64_t),
-    SAVE_EVERY_S = 10,
-    SAVE_EVERY_BUCKETS = CENSUS_BUCKETS / 32, /* if they had a few files */
-    SAVE_FILES_MIN = 16,
+    SAVE_MS = 10000,
+    SAVE_FILES = 16,
     RETRY_S = 60,
     FRESH_S = 24 * 3600,
     LOOK_EVERY_S = 600, /* the clock may be set */
@@ -92,6 +91,16 @@ static void save_hop(void *bitrot)
     (void)!progress_write(bitrot); /* after a restart, some files are checked twice */
 }
 
+static void position_save(struct job *job)
+{
+    hop(pool_default(), save_hop, container_of(job, struct bitrot, job));
+}
+
+static const struct job_type scrub_job = { "scrub", .save = position_save, .save_steps = SAVE_FILES,
+                                           .save_ms = SAVE_MS };
+static const struct job_type scan_job = { "signing", .save = position_save,
+                                          .save_steps = SAVE_FILES, .save_ms = SAVE_MS };
+
 /* --- passes ----------------------------------------------------------------------------------- */
 
 struct sweep {
@@ -99,8 +108,6 @@ struct sweep {
     bool is_scrub;
     gfid_t last;
     uint32_t first; /* bucket */
-    uint64_t saved_ns;
-    uint32_t saved_done, unsaved_files;
     unsigned pruned; /* first bytes of gfids */
 };
 
@@ -135,40 +142,37 @@ static void unreadable_hop(void *arg)
     damage_note(file->bitrot, file->gfid);
 }
 
-/* Returns how many buckets the sweep has passed. */
-static uint32_t position_note(const struct sweep *sweep, uint32_t bucket)
+static void position_note(const struct sweep *sweep, uint32_t bucket)
 {
     struct bitrot *bitrot = sweep->bitrot;
+    const uint32_t origin = sweep->is_scrub ? 0 : sweep->first;
     HOLD(&bitrot->mutex);
 
     if (!sweep->is_scrub)
         bitrot->progress.scan_bucket = bucket;
-    bitrot->pace.done = (bucket + CENSUS_BUCKETS - sweep->first) % CENSUS_BUCKETS;
-    return bitrot->pace.done;
+    bitrot->passed = (bucket + CENSUS_BUCKETS - origin) % CENSUS_BUCKETS;
+    job_progress(&bitrot->job, bitrot->passed, CENSUS_BUCKETS);
 }
 
-static void sweep_advance(struct sweep *sweep, const gfid_t *gfid)
+static bool is_stopping(void *bitrot)
 {
-    const uint32_t done = position_note(sweep, census_bucket_of(gfid));
-    const bool is_far = ++sweep->unsaved_files >= SAVE_FILES_MIN &&
-                        done - sweep->saved_done >= SAVE_EVERY_BUCKETS;
-
-    if (!is_far && env_now_ns() - sweep->saved_ns <= SAVE_EVERY_S * NS_PER_S)
-        return;
-    sweep->saved_ns = env_now_ns();
-    sweep->saved_done = done;
-    sweep->unsaved_files = 0;
-    hop(pool_default(), save_hop, sweep->bitrot);
+    return ((const struct bitrot *)bitrot)->is_stopping;
 }
 
-uint64_t sweep_left_locked(const struct bitrot *bitrot)
+bool sweep_pace(struct bitrot *bitrot, bool may_pause)
 {
-    const uint64_t done = bitrot->pace.done;
-
-    if (done == 0 || (bitrot->is_paused && !bitrot->is_scanning))
-        return 0;
-    const uint64_t bucket_ns = (env_now_ns() - bitrot->pace.began_ns) / done;
-    return 1 + bucket_ns * (bitrot->pace.total - done) / NS_PER_S;
+    pacer_pause(&bitrot->pacer, &(struct pace){ .owner = bitrot->xl,
+                                                .must_end = is_stopping,
+                                                .arg = bitrot,
+                                                .share_percent = (unsigned)bitrot->load_percent });
+    HOLD(&bitrot->mutex);
+    while (may_pause && bitrot->is_paused && !bitrot->is_stopping) {
+        job_pause(&bitrot->job);
+        fcond_wait(&bitrot->changed, &bitrot->mutex, "scrub resume");
+        job_resume(&bitrot->job);
+        pacer_restart(&bitrot->pacer);
+    }
+    return !bitrot->is_stopping;
 }
 
 static int record_visit(struct sweep *sweep, const struct census_record *record)
@@ -193,7 +197,8 @@ static int record_visit(struct sweep *sweep, const struct census_record *record)
         hop(pool_default(), unreadable_hop, &(struct unreadable){ bitrot, &record->gfid });
     if (sweep->is_scrub)
         progress_note(bitrot, &record->gfid, ret);
-    sweep_advance(sweep, &record->gfid);
+    position_note(sweep, census_bucket_of(&record->gfid));
+    job_step(&bitrot->job);
     return 0;
 }
 
@@ -210,12 +215,11 @@ static int buckets_visit(struct sweep *sweep, uint32_t bucket, uint32_t end)
     int ret = 0;
 
     while (ret == 0 && bucket < end) {
-        const uint64_t began_ns = env_now_ns();
         struct census_batch batch;
         ret = census_scan(bitrot->census, &bucket, end, &batch);
         while (sweep->is_scrub && sweep->pruned < bucket >> 8)
             hop(pool_default(), prune_hop, sweep);
-        if (!throttle(bitrot, began_ns, sweep->is_scrub))
+        if (!sweep_pace(bitrot, sweep->is_scrub))
             ret = -ECANCELED;
         for (size_t i = 0; ret == 0 && i < batch.count; i++)
             ret = record_visit(sweep, &batch.records[i]);
@@ -226,26 +230,37 @@ static int buckets_visit(struct sweep *sweep, uint32_t bucket, uint32_t end)
 
 static int sweep_run(struct sweep *sweep)
 {
-    const int ret = buckets_visit(sweep, sweep->first, CENSUS_BUCKETS);
+    struct bitrot *bitrot = sweep->bitrot;
 
+    job_end(&bitrot->job); /* a paused scrub */
+    job_begin(&bitrot->job, sweep->is_scrub ? &scrub_job : &scan_job, &(struct job_target){ 0 });
+    pacer_restart(&bitrot->pacer);
+    position_note(sweep, sweep->first);
+    const int ret = buckets_visit(sweep, sweep->first, CENSUS_BUCKETS);
     return ret < 0 || sweep->is_scrub ? ret : buckets_visit(sweep, 0, sweep->first);
 }
 
 static struct sweep sweep_begin_locked(struct bitrot *bitrot, bool is_scrub)
 {
     const struct progress *progress = &bitrot->progress;
-    const struct sweep sweep = {
+
+    return (struct sweep){
         .bitrot = bitrot,
         .is_scrub = is_scrub,
         .last = is_scrub ? progress->last : gfid_null,
         .first = is_scrub ? census_bucket_of(&progress->last)
                           : (uint32_t)(progress->scan_bucket % CENSUS_BUCKETS),
-        .saved_ns = env_now_ns(),
     };
+}
 
-    bitrot->pace.began_ns = sweep.saved_ns;
-    bitrot->pace.total = CENSUS_BUCKETS - (is_scrub ? sweep.first : 0);
-    return sweep;
+/* For a scrub that was paused before this process began it. */
+static void pause_show_locked(struct bitrot *bitrot)
+{
+    if (!bitrot->progress.is_scrubbing || !bitrot->is_paused || job_is_active(&bitrot->job))
+        return;
+    job_begin(&bitrot->job, &scrub_job, &(struct job_target){ 0 });
+    job_progress(&bitrot->job, census_bucket_of(&bitrot->progress.last), CENSUS_BUCKETS);
+    job_pause(&bitrot->job);
 }
 
 /* What a scrub has checked before a long pause may have gone bad since. */
@@ -297,6 +312,7 @@ static bool sweep_await(struct bitrot *bitrot, uint64_t not_before_ns, struct sw
                 doubt_after_pause_locked(bitrot);
             return true;
         }
+        pause_show_locked(bitrot);
         const uint64_t wait_s = due_s > now_s() ? MIN(due_s - now_s(), LOOK_EVERY_S) : LOOK_EVERY_S;
         (void)!fcond_wait_until(&bitrot->changed, &bitrot->mutex, "next scrub",
                                 MAX(not_before_ns,
@@ -311,7 +327,7 @@ static void sweep_end(const struct sweep *sweep, int ret)
     HOLD(&sweep->bitrot->mutex);
 
     sweep->bitrot->is_scanning = false;
-    sweep->bitrot->pace.done = 0;
+    sweep->bitrot->passed = 0;
     sweep->bitrot->needs_scan |= ret < 0 && gfid_is_null(&sweep->last);
     if (ret < 0 && sweep->is_scrub)
         sweep->bitrot->stopped_s = now_s();
@@ -341,10 +357,12 @@ void scrubber_run(void *arg)
         int ret = sweep_run(&sweep);
         sweep_end(&sweep, ret);
         if (sweep.is_scrub)
-            hop(pool_default(), save_hop, bitrot);
+            job_save(&bitrot->job);
+        job_end(&bitrot->job);
         if (ret < 0 && ret != -ECANCELED) {
             log_warn(bitrot->xl, ret, "cannot list the brick's files: trying again in a minute");
             not_before_ns = env_now_ns() + RETRY_S * NS_PER_S;
         }
     }
+    job_end(&bitrot->job);
 }

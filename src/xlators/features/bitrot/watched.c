@@ -37,7 +37,7 @@ static bool has_too_many_open(const struct bitrot *bitrot)
     return bitrot->home.open > 0 && bitrot->home.open > env_files_max() / DESCRIPTOR_SHARE;
 }
 
-struct job {
+struct backing_call {
     struct bitrot *bitrot;
     struct watched *watched;
     struct backing backing;
@@ -47,7 +47,7 @@ struct job {
 };
 
 /* Until that has succeeded, the slots must not change. */
-static void removal_settle(struct job *job)
+static void removal_settle(struct backing_call *job)
 {
     if (removal_finish(job->bitrot, &job->backing, job->watched->outcome) == 0)
         job->watched->outcome = REMOVAL_INTERRUPTED;
@@ -57,7 +57,7 @@ static void removal_settle(struct job *job)
 
 static void job_hop(void *arg)
 {
-    struct job *job = arg;
+    struct backing_call *job = arg;
 
     job->ret = backing_open(&job->backing);
     if (job->ret == 0 && job->backing.sums->removal.end)
@@ -74,7 +74,7 @@ static void job_hop(void *arg)
 int watched_run_locked(struct bitrot *bitrot, struct inode *inode, struct watched *watched,
                        backing_fn *fn, void *arg)
 {
-    struct job job = {
+    struct backing_call job = {
         .bitrot = bitrot,
         .watched = watched,
         .backing = { .home = &bitrot->home, .sums = &watched->sums, .gfid = inode->gfid },
@@ -107,7 +107,7 @@ int watched_run(struct bitrot *bitrot, struct inode *inode, backing_fn *fn, void
 
 static void sync_hop(void *arg)
 {
-    struct job *job = arg;
+    struct backing_call *job = arg;
     struct backing *backing = &job->backing;
     const bool is_inline = backing->sums->kind == SUMS_INLINE;
 
@@ -121,7 +121,7 @@ int watched_sync(struct bitrot *bitrot, struct inode *inode, struct watched *wat
 {
     if (watched->is_synced || watched->sums.kind == SUMS_NONE)
         return 0;
-    struct job job = { .backing = {
+    struct backing_call job = { .backing = {
                            .home = &bitrot->home, .sums = &watched->sums, .gfid = inode->gfid } };
     FLOCK(&watched->syncing);
     if (!watched->is_synced)
