@@ -6,6 +6,7 @@
 
 #include "cluster/heal/heal_daemon.h"
 #include "core/env.h"
+#include "job/report.h"
 
 const char *heal_reason(int error)
 {
@@ -193,9 +194,7 @@ static void paths_add(const struct heal *root, unsigned brick, json_t *files, bo
 /* At the rate so far. -1: unknown. */
 static json_int_t seconds_left(uint64_t start_ns, uint64_t done, uint64_t left)
 {
-    double elapsed_s = (double)(env_now_ns() - start_ns) / NS_PER_S;
-
-    return done ? (json_int_t)(elapsed_s * (double)left / (double)done) + 1 : -1;
+    return (json_int_t)job_estimate(start_ns, done, left) ?: -1;
 }
 
 static json_t *record_report(const struct crawl_record *record)

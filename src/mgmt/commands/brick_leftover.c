@@ -13,6 +13,7 @@
 #include "brick/mount_id.h"
 #include "brick/own_files.h"
 #include "fop/migration.h"
+#include "job/job.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/snapshots/steps.h"
@@ -23,16 +24,18 @@
 #define PART_NS (2 * NS_PER_S)
 
 enum {
-    SAVE_NAMES = 64,
+    CLAIM_POLL_MS = 50,
     POSITION_BYTES_MAX = 4096, /* one page, so that a kill cannot tear it */
 };
 
 struct search {
+    struct job job; /* one part of it */
     const char *brick, *task;
     int root, file;   /* no file: the position travels with the requests */
     json_t *basis;    /* for which a position in the file holds */
     json_t *position; /* "after": the last path below the brick; "passed", "total", "is-done" */
     json_int_t passed;
+    const char *path; /* that the walk has just checked */
     char *found;
     int error;
 };
@@ -44,6 +47,7 @@ static void search_fini(struct search *search)
     json_decref(search->basis);
     json_decref(search->position);
     free(search->found);
+    job_end(&search->job);
 }
 
 /* --- the position ----------------------------------------------------------------------------- */
@@ -100,6 +104,28 @@ static void position_save(struct search *search, const char *key, json_t *value)
     if (search->file >= 0 && (!text || strlen(text) >= POSITION_BYTES_MAX ||
                               file_write_at(search->file, text, strlen(text) + 1, 0) < 0))
         file_give_up(search);
+}
+
+static void path_save(struct job *job)
+{
+    struct search *search = container_of(job, struct search, job);
+
+    position_save(search, "after", json_string(search->path));
+}
+
+static const struct job_type search_job = { "remove-brick-commit", "names", .save = path_save,
+                                            .save_steps = 64 };
+
+/* Two commands take turns, and each goes on from the other's position. */
+static int search_claim(struct search *search, struct glusterd *glusterd, const char *volume)
+{
+    const struct job_target target = { glusterd, volume, search->brick };
+    const uint64_t until_ns = search->task ? env_now_ns() + PART_NS : UINT64_MAX;
+    int ret;
+
+    while ((ret = job_claim(&search->job, &search_job, &target)) < 0 && env_now_ns() < until_ns)
+        env_sleep(CLAIM_POLL_MS * NS_PER_MS);
+    return ret;
 }
 
 static bool brick_watches(struct glusterd *glusterd, const json_t *request)
@@ -184,6 +210,7 @@ static void entry_check(struct search *search, FTS *tree, FTSENT *entry)
 /* A part's time begins at the position, so that it gets on however long the way there is. */
 static void tree_walk(struct search *search, FTS *tree, const char *after)
 {
+    const uint64_t total = (uint64_t)command_number(search->position, "total", 0);
     uint64_t until_ns = 0;
 
     for (FTSENT *entry; errno = 0, (entry = fts_read(tree));) {
@@ -197,12 +224,16 @@ static void tree_walk(struct search *search, FTS *tree, const char *after)
         if (search->found || search->error)
             return;
         search->passed += order > 0;
+        job_progress(&search->job, (uint64_t)search->passed, total);
         if (order == 0 || !search->task || !name_is_utf8(path))
             continue;
         until_ns = until_ns ?: env_now_ns() + PART_NS;
         const bool must_pause = env_now_ns() >= until_ns;
-        if (must_pause || search->passed % SAVE_NAMES == 0)
-            position_save(search, "after", json_string(path));
+        search->path = path;
+        if (must_pause)
+            job_save(&search->job);
+        else
+            job_step(&search->job);
         if (must_pause || search->error)
             return;
     }
@@ -249,6 +280,9 @@ json_t *brick_leftover_here(const json_t *request, void *arg)
         .position = json_deep_copy(json_object_get(request, "position")),
     };
 
+    if (search_claim(&search, arg, field(request, "volume")) < 0)
+        return json_pack("{s:i, s:i, s:b, s:b}", "ret", 0, "passed", 0, "has-begun", false,
+                         "unfinished", true);
     if (search.task && !search.position)
         hop(pool_default(), position_load, &search);
     const bool has_begun = !field_is_known(search.position, "passed");

@@ -8,6 +8,7 @@
 #include "graph/gate.h"
 
 #define NODE_XATTR "trusted.glusterfs.node-uuid"
+#define WAITING "waiting for " /* begins a note */
 #define TICK_NS (100 * NS_PER_MS)
 
 enum {
@@ -123,7 +124,7 @@ static int survey(struct rebalance *rebalance, uint32_t *ret_local)
         if (dht_first_error(fan) < 0 || !subvol_is_up(dht->subvol[i])) {
             if (dht->xl->told)
                 snprintf(rebalance->state.note, sizeof(rebalance->state.note),
-                         "waiting for a brick of %s", dht->subvol[i]->xl->name);
+                         WAITING "a brick of %s", dht->subvol[i]->xl->name);
             return -ENOTCONN;
         }
         const char *text = dict_get_str(fan->leg[0].reply.getxattr.dict, NODE_XATTR);
@@ -206,12 +207,24 @@ static uint64_t estimate_inodes(const struct rebalance *rebalance)
     return sum;
 }
 
+static void progress_update(struct rebalance *rebalance)
+{
+    double done = (double)rebalance->work_done, total = (double)rebalance->work_total;
+
+    /* The files that are yet to be listed are taken to be like the others. */
+    if (rebalance->pass == PASS_LINK && rebalance->is_running && rebalance->scanned > 0)
+        total *= (double)MAX(rebalance->inodes, rebalance->scanned) / (double)rebalance->scanned;
+    job_progress(&rebalance->job, rebalance->work_done, (uint64_t)MIN(total, (double)INT64_MAX));
+    rebalance->state.percent = total > done ? (uint64_t)(100 * done / total) : 0;
+    rebalance->state.left_s = job_seconds_left(&rebalance->job);
+}
+
 static void run_pass(struct rebalance *rebalance, enum pass_kind pass)
 {
     if (pass == PASS_LINK)
         rebalance->inodes = estimate_inodes(rebalance);
-    rebalance->work_before = rebalance->work_done;
-    rebalance->pass_since_ns = env_now_ns();
+    job_reset_rate(&rebalance->job);
+    progress_update(rebalance);
     rebalance_pass(rebalance, pass);
 }
 
@@ -223,7 +236,7 @@ static void run_round(struct rebalance *rebalance, bool is_first)
     if (rebalance->is_interrupted)
         return;
     rebalance_round_begin(rebalance);
-    rebalance->work_before = rebalance->work_done;
+    job_reset_rate(&rebalance->job);
     rebalance->state.note[0] = '\0';
     if (local > 0 && is_first)
         await_clients(rebalance);
@@ -246,31 +259,32 @@ static enum rebalance_status outcome(const struct rebalance *rebalance, unsigned
     return rebalance->state.failures > 0 ? REBALANCE_FAILED : REBALANCE_COMPLETE;
 }
 
-static void save(struct rebalance *rebalance, uint64_t elapsed_ns)
+static void save(struct rebalance *rebalance, const struct rebalance_state *state)
 {
-    struct rebalance_state *state = &rebalance->state;
-    double done = (double)rebalance->work_done, total = (double)rebalance->work_total;
-    const double recent = done - (double)rebalance->work_before;
+    const int ret = rebalance_state_save(rebalance->state_file, state);
 
-    /* The files that are yet to be listed are taken to be like the others. */
-    if (rebalance->pass == PASS_LINK && rebalance->is_running && rebalance->scanned > 0)
-        total *= (double)MAX(rebalance->inodes, rebalance->scanned) / (double)rebalance->scanned;
-    state->run_ms += elapsed_ns / NS_PER_MS;
-    state->percent = total > done ? (uint64_t)(100 * done / total) : 0;
-    state->left_s = 0;
-    if (recent > 0 && total > done)
-        state->left_s = 1 + (uint64_t)((double)(env_now_ns() - rebalance->pass_since_ns) /
-                                       NS_PER_S * (total - done) / recent);
-    struct rebalance_state shown = *state;
-    if (rebalance->edited_path &&
-        env_now_ns() > rebalance->edited_since_ns + LOCK_NOTE_S * NS_PER_S)
-        snprintf(shown.note, sizeof(shown.note), "waiting for a client's lock on %.800s",
-                 rebalance->edited_path);
-    int ret = rebalance_state_save(rebalance->state_file, &shown);
     if (ret < 0 && ret != rebalance->save_error)
         log_error(rebalance->dht->xl, ret, "cannot record the progress in %s",
                   rebalance->state_file);
     rebalance->save_error = ret;
+}
+
+static void publish(struct rebalance *rebalance, uint64_t elapsed_ns)
+{
+    rebalance->state.run_ms += elapsed_ns / NS_PER_MS;
+    progress_update(rebalance);
+    struct rebalance_state shown = rebalance->state;
+    if (rebalance->edited_path &&
+        env_now_ns() > rebalance->edited_since_ns + LOCK_NOTE_S * NS_PER_S)
+        snprintf(shown.note, sizeof(shown.note), WAITING "a client's lock on %.800s",
+                 rebalance->edited_path);
+    if (strncmp(shown.note, WAITING, strlen(WAITING)) == 0)
+        job_wait(&rebalance->job, "%s", shown.note + strlen(WAITING));
+    else if (rebalance->awaits_files)
+        job_wait(&rebalance->job, "files that cannot move yet");
+    else
+        job_resume(&rebalance->job);
+    save(rebalance, &shown);
 }
 
 static void run_rounds(void *arg)
@@ -281,7 +295,9 @@ static void run_rounds(void *arg)
     unsigned rounds = 0;
 
     while (rebalance->state.status == REBALANCE_RUNNING && is_current(rebalance)) {
+        rebalance->awaits_files = pause_ns > 0 && !rebalance->is_interrupted;
         pause_for(rebalance, pause_ns);
+        rebalance->awaits_files = false;
         graph_enter(graph);
         run_round(rebalance, rounds == 0);
         graph_leave(graph);
@@ -307,7 +323,7 @@ static void run_task(struct rebalance *rebalance)
         while (rebalance->is_running && env_now_ns() - start_ns < NS_PER_S / 2)
             env_sleep(TICK_NS / 5);
         is_last = !rebalance->is_running;
-        save(rebalance, env_now_ns() - start_ns);
+        publish(rebalance, env_now_ns() - start_ns);
     }
     log_info(rebalance->dht->xl, 0,
              "rebalance ends: %llu files migrated, %llu skipped, %llu failed",
@@ -334,10 +350,14 @@ static void serve(void *arg)
             rebalance_state_load(rebalance->state_file, &task, &rebalance->state);
         if (gfid_is_null(&task))
             continue;
-        if (rebalance->state.status == REBALANCE_RUNNING)
+        if (rebalance->state.status == REBALANCE_RUNNING) {
+            job_begin(&rebalance->job, rebalance_job_type(rebalance->kind),
+                      &(struct job_target){ 0 });
             run_task(rebalance);
-        else if (rebalance->save_error < 0)
-            save(rebalance, 0);
+            job_end(&rebalance->job);
+        } else if (rebalance->save_error < 0) {
+            save(rebalance, &rebalance->state);
+        }
     }
 }
 

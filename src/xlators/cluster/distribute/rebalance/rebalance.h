@@ -8,6 +8,7 @@
 #pragma once
 
 #include "fop/rebalance_state.h"
+#include "job/job.h"
 #include "job/pacer.h"
 #include "xlators/cluster/distribute/rebalance/cursor.h"
 #include "xlators/cluster/distribute/rebalance/migrate.h"
@@ -18,14 +19,13 @@ struct rebalance {
     enum rebalance_kind kind;
     struct rebalance_state state;
     bool is_local[SUBVOLS_MAX]; /* by index */
+    struct job job;
     struct pacer pacer;
     bool is_running;
+    bool awaits_files; /* between two rounds */
     int save_error;
     uint64_t work_total, work_done; /* of both passes, for the files that have been listed */
     uint64_t inodes;                /* of the local subvolumes, estimated; 0: unknown */
-    uint64_t pass_since_ns;
-    uint64_t work_before; /* was done at pass_since_ns */
-    uint64_t save_ns;     /* when the next cursor is due */
     bool may_resume;      /* the file may have a cursor of the current round */
     bool is_resumed;
 
@@ -61,6 +61,7 @@ void rebalance_report(struct rebalance *rebalance, struct inode *dir, const char
 void rebalance_pass(struct rebalance *rebalance, enum pass_kind pass);
 
 /* --- rebalance_resume.c --- */
+const struct job_type *rebalance_job_type(enum rebalance_kind kind) nowait;
 /* Sets the pass, the pending directories and the counters: from the cursor, or for a new round. */
 void rebalance_round_begin(struct rebalance *rebalance);
 /* Between two directories. It does nothing unless a save is due. */

@@ -151,7 +151,8 @@ static void job_pause(struct file_job *job)
                                .sets = { job->migration.source->xl, job->migration.target->xl },
                                .bytes = job->unpaced_bytes,
                                .must_end = pause_must_end,
-                               .arg = job->rebalance };
+                               .arg = job->rebalance,
+                               .job = &job->rebalance->job };
 
     pacer_pause(&job->rebalance->pacer, &pace);
     job->unpaced_bytes = 0;

@@ -10,10 +10,7 @@
 #include "xlators/cluster/distribute/rebalance/rebalance.h"
 
 enum {
-    SAVE_MS_MIN = 100,
-    SAVE_MS_MAX = 30000,
-    SAVE_PARTS = 50, /* in between, a save follows this part of the task's time so far */
-    SAVE_COSTS = 10, /* and at least so many times what the last one took */
+    SAVE_MS = 100
 };
 
 static uint64_t *counter_at(struct rebalance *rebalance, size_t index)
@@ -101,30 +98,36 @@ static int cursor_encode(struct rebalance *rebalance, struct writer *w)
     return writer_ok(w) ? ret : -ENOMEM;
 }
 
-static void save_schedule(struct rebalance *rebalance, uint64_t cost_ns)
+static void cursor_store(struct job *job)
 {
-    const uint64_t part_ms = MAX(rebalance->state.run_ms / SAVE_PARTS, (uint64_t)SAVE_MS_MIN);
+    struct rebalance *rebalance = container_of(job, struct rebalance, job);
+    __attribute__((cleanup(writer_fini))) struct writer w = { 0 };
 
-    /* A long stack or many bricks must not take most of the time. */
-    rebalance->save_ns = env_now_ns() +
-                         MAX(MIN(part_ms, (uint64_t)SAVE_MS_MAX) * NS_PER_MS, SAVE_COSTS * cost_ns);
+    if (cursor_encode(rebalance, &w) < 0 || bricks_commit(rebalance->dht) != 0)
+        return;
+    struct cursor_file file = { rebalance->cursor_file, w.data, w.used, 0 };
+    hop(pool_default(), write_hop, &file);
+    rebalance->may_resume |= file.ret == 0;
+}
+
+const struct job_type *rebalance_job_type(enum rebalance_kind kind)
+{
+    static const struct job_type rebalance = { "rebalance", .save = cursor_store,
+                                               .save_ms = SAVE_MS };
+    static const struct job_type layout = { "fix-layout", .save = cursor_store,
+                                            .save_ms = SAVE_MS };
+    static const struct job_type removal = { "remove-brick", .save = cursor_store,
+                                             .save_ms = SAVE_MS };
+
+    return kind == REBALANCE_REMOVE ? &removal : kind == REBALANCE_LAYOUT ? &layout : &rebalance;
 }
 
 /* A round that finds nothing proves that a subvolume is empty, so it is never pieced together. */
 void rebalance_cursor_save(struct rebalance *rebalance)
 {
-    __attribute__((cleanup(writer_fini))) struct writer w = { 0 };
-    const uint64_t began_ns = env_now_ns();
-
-    if (began_ns < rebalance->save_ns || rebalance->is_interrupted ||
-        (rebalance->kind == REBALANCE_REMOVE && rebalance->misplaced == 0))
-        return;
-    if (cursor_encode(rebalance, &w) == 0 && bricks_commit(rebalance->dht) == 0) {
-        struct cursor_file file = { rebalance->cursor_file, w.data, w.used, 0 };
-        hop(pool_default(), write_hop, &file);
-        rebalance->may_resume |= file.ret == 0;
-    }
-    save_schedule(rebalance, env_now_ns() - began_ns);
+    if (!rebalance->is_interrupted &&
+        (rebalance->kind != REBALANCE_REMOVE || rebalance->misplaced > 0))
+        job_step(&rebalance->job);
 }
 
 /* --- resuming --------------------------------------------------------------------------------- */
@@ -159,5 +162,4 @@ void rebalance_round_begin(struct rebalance *rebalance)
     rebalance->pass = cursor.pass;
     for (size_t i = 0; i < CURSOR_COUNTERS; i++)
         *counter_at(rebalance, i) = cursor.counters[i];
-    save_schedule(rebalance, 0);
 }
