@@ -84,6 +84,8 @@ static const char *failure_text(int ret)
         return "Give paths from the volume's root, as 'trash list' shows them";
     case ENOENT:
         return "The trash has nothing for that path";
+    case EALREADY:
+        return "That path is already being restored. See 'gluster jobs'";
     case EROFS:
         return "The volume is read-only";
     case ESRCH:

@@ -7,6 +7,7 @@
 
 enum {
     WAIT_LIMIT_S = 10,
+    JOB_WAIT_S = 2, /* for the bricks to notice that an owner has died */
     RENEW_S = 1,
     POLL_MS = 20,
 };
@@ -81,7 +82,17 @@ int trash_restores_check(const struct trash_io *io)
 
 int trash_lock_reclaim(const struct trash_io *io, struct trash_lock *ret_lock)
 {
-    const struct trash_lock lock = { io, TRASH_RECLAIM_DOMAIN, .range.type = RANGE_WRITE };
+    const struct trash_lock lock = { io, TRASH_RECLAIM_DOMAIN, .range = { RANGE_WRITE, .len = 1 } };
 
     return lock_take(lock, WAIT_LIMIT_S, ret_lock);
+}
+
+int trash_lock_job(const struct trash_io *io, uint64_t key, struct trash_lock *ret_lock)
+{
+    const struct trash_lock lock = {
+        io, TRASH_RECLAIM_DOMAIN, .range = { RANGE_WRITE, .start = 1 + key % INT32_MAX, .len = 1 }
+    };
+    const int ret = lock_take(lock, JOB_WAIT_S, ret_lock);
+
+    return ret == -EAGAIN ? -EBUSY : ret;
 }

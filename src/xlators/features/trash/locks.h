@@ -18,10 +18,12 @@ struct trash_lock {
 void trash_unlock(struct trash_lock *lock);
 #define TRASH_LOCK __attribute__((cleanup(trash_unlock))) struct trash_lock
 
-/* Returns when all expiry has stopped. Restores do not exclude each other. Call it again
+/* Returns when all expiry has stopped. This lock excludes no other restore. Call it again
  * while the restore lasts: that replaces a lock which a brick has lost. */
 must_check int trash_lock_restore(const struct trash_io *io, struct trash_lock *held);
 /* -EBUSY: a restore is running. */
 must_check int trash_restores_check(const struct trash_io *io);
 /* Keeps two from deleting for the same shortfall. -EAGAIN: another has held it for too long. */
 must_check int trash_lock_reclaim(const struct trash_io *io, struct trash_lock *ret_lock);
+/* The owner of a job, by its key. -EBUSY: it has another. */
+must_check int trash_lock_job(const struct trash_io *io, uint64_t key, struct trash_lock *ret_lock);

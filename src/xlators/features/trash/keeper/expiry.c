@@ -1,10 +1,41 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Deletes the oldest entries: by age, and above the size limit. */
 #include "core/env.h"
+#include "graph/gate.h"
 #include "xlators/features/trash/keeper/keeper.h"
 
-static int age_enforce(struct trash_sweep *sweep, int64_t age_s)
+/* It saves no position: what it has done has left the trash. */
+static const struct job_type expiry_job = { "trash-expiry", "entries", .lock = trash_claim_lock,
+                                            .unlock = trash_claim_unlock };
+
+static bool pause_must_end(void *arg)
 {
+    const struct trash_keeper *keeper = arg;
+
+    return keeper->is_stopping || gate_is_shut(keeper->io.xl->graph);
+}
+
+/* Only while space is plentiful, so that writers cannot outrun it. */
+static void expiry_pace(struct trash_keeper *keeper)
+{
+    struct xlator *xl = keeper->io.xl;
+
+    if (keeper->reclaimer.fill_percent >= TRASH_WATCH_PERCENT)
+        return;
+    graph_enter(xl->graph);
+    pacer_pause(&keeper->pacer, &(struct pace){ .owner = xl,
+                                                .sets = { xl },
+                                                .bytes = PACER_ENTRY_BYTES,
+                                                .is_urgent = true,
+                                                .must_end = pause_must_end,
+                                                .arg = keeper,
+                                                .job = &keeper->expiry.job });
+    graph_leave(xl->graph);
+}
+
+static int age_enforce(struct trash_keeper *keeper, int64_t age_s)
+{
+    struct trash_sweep *sweep = &keeper->reclaimer.sweep;
     const int64_t until_s = sweep->now_s - age_s;
     const int64_t born_until_s = until_s - MIN(age_s, (int64_t)TRASH_BATCH_S);
     int ret = 0;
@@ -12,9 +43,13 @@ static int age_enforce(struct trash_sweep *sweep, int64_t age_s)
     for (size_t i = 0; ret == 0 && i < sweep->count && sweep->folders[i].born_s < born_until_s;) {
         TRASH_SCAN scan = { sweep->io, .path = "" };
         ret = trash_sweep_read(sweep, &i, sweep->folders[i].born_s + 1, &scan);
-        for (size_t j = 0; ret == 0 && j < scan.count; j++)
-            if (scan.entries[j].kind != TRASH_MIRROR && scan.entries[j].time.sec < until_s)
-                ret = trash_sweep_erase(sweep, &scan.entries[j]);
+        for (size_t j = 0; ret == 0 && j < scan.count; j++) {
+            if (scan.entries[j].kind == TRASH_MIRROR || scan.entries[j].time.sec >= until_s)
+                continue;
+            job_progress(&keeper->expiry.job, sweep->erased, 0);
+            expiry_pace(keeper);
+            ret = trash_sweep_erase(sweep, &scan.entries[j]);
+        }
         if (ret == 0)
             trash_scan_prune(&scan);
     }
@@ -32,8 +67,9 @@ static uint64_t limit_of(struct trash_keeper *keeper, uint64_t volume_bytes)
 
 /* Files may have been restored, so remembered sizes never justify a deletion. Going a tenth below
  * the limit makes that recount rare. Batches overlap, so those of one hour are taken together. */
-static int size_enforce(struct trash_sweep *sweep, uint64_t limit, uint64_t *bytes)
+static int size_enforce(struct trash_keeper *keeper, uint64_t limit, uint64_t *bytes)
 {
+    struct trash_sweep *sweep = &keeper->reclaimer.sweep;
     const uint64_t goal = limit - limit / 10;
     int ret = trash_sweep_measure(sweep, true, UINT64_MAX, bytes);
 
@@ -46,6 +82,7 @@ static int size_enforce(struct trash_sweep *sweep, uint64_t limit, uint64_t *byt
             if (scan.entries[j].kind != TRASH_MIRROR)
                 ret = trash_sweep_erase(sweep, &scan.entries[j]);
             *bytes -= MIN(*bytes, scan.entries[j].used_bytes);
+            job_progress(&keeper->expiry.job, sweep->erased, 0);
         }
         if (ret == 0)
             trash_scan_prune(&scan);
@@ -55,7 +92,7 @@ static int size_enforce(struct trash_sweep *sweep, uint64_t limit, uint64_t *byt
     return ret;
 }
 
-int trash_expire(struct trash_keeper *keeper)
+static int limits_enforce(struct trash_keeper *keeper)
 {
     struct trash_sweep *sweep = &keeper->reclaimer.sweep;
     struct fsstat volume;
@@ -63,14 +100,31 @@ int trash_expire(struct trash_keeper *keeper)
     int ret = trash_statfs(&keeper->io, &volume) ?: trash_sweep_begin(sweep);
     const uint64_t limit = limit_of(keeper, volume.blocks * volume.frsize);
 
-    ret = ret ?: age_enforce(sweep, (int64_t)(keeper->age_max_ns / NS_PER_S));
+    ret = ret ?: age_enforce(keeper, (int64_t)(keeper->age_max_ns / NS_PER_S));
     if (ret == 0 && (keeper->reclaimer.fill_percent >= TRASH_WATCH_PERCENT ||
                      (limit > 0 && (volume.blocks - volume.bfree) * volume.frsize > limit)))
         ret = trash_sweep_measure(sweep, false, UINT64_MAX, &bytes);
     if (ret == 0 && limit > 0 && bytes > limit)
-        ret = size_enforce(sweep, limit, &bytes);
+        ret = size_enforce(keeper, limit, &bytes);
     HOLD(&keeper->mutex);
     if (ret == 0)
         keeper->state.bytes = bytes;
+    return ret;
+}
+
+/* Two keepers can both take themselves for the first while they see different bricks. */
+int trash_expire(struct trash_keeper *keeper)
+{
+    struct job *job = &keeper->expiry.job;
+    int ret = job_claim(job, &expiry_job, &(struct job_target){ .scope = keeper });
+
+    if (ret < 0)
+        return ret;
+    pacer_restart(&keeper->pacer);
+    ret = limits_enforce(keeper);
+    if (ret == -EBUSY)
+        job_wait(job, "a restore to end");
+    else
+        job_end(job);
     return ret;
 }

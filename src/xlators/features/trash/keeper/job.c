@@ -57,6 +57,24 @@ bool trash_job_covers(const struct trash_job *job, const struct trash_entry *ent
     return entry->kind != TRASH_MIRROR && entry->time.sec >= job->since_s;
 }
 
+/* They save no position: what they have done has left the trash. */
+static int command_begin(struct trash_job *job)
+{
+    static const struct job_type list = { "trash-list", .unit = "entries" };
+    static const struct job_type purge = { "trash-purge", .unit = "entries" };
+    static const struct job_type restore = { "trash-restore", "entries", .lock = trash_claim_lock,
+                                             .unlock = trash_claim_unlock };
+    const struct job_target target = { job->keeper, .subject = *job->path ? job->path : "/" };
+
+    job->claim.lock.io = &job->keeper->io;
+    if (!is_verb(job, "restore")) {
+        job_begin(&job->claim.job, is_verb(job, "purge") ? &purge : &list, &target);
+        return 0;
+    }
+    const int ret = job_claim(&job->claim.job, &restore, &target);
+    return ret == -EBUSY ? -EALREADY : ret;
+}
+
 static int job_work(struct trash_job *job)
 {
     TRASH_SCAN scan = { &job->keeper->io, job->path, .steps = &job->steps };
@@ -71,6 +89,7 @@ static int job_work(struct trash_job *job)
         has_any |= trash_job_covers(job, entry);
         if (restores || !trash_job_covers(job, entry))
             continue;
+        job_progress(&job->claim.job, i, scan.count);
         const int result = purges
                                ? trash_erase(&job->keeper->io, &entry->parent, entry->name, false)
                                : 0;
@@ -91,7 +110,8 @@ static void job_run(void *arg)
     struct trash_job *job = arg;
     struct trash_keeper *keeper = job->keeper;
 
-    job->ret = job_work(job);
+    job->ret = command_begin(job) ?: job_work(job);
+    job_end(&job->claim.job);
     HOLD(&keeper->mutex);
     job->ended_ns = env_now_ns();
     fcond_wake_all(&keeper->changed);

@@ -16,6 +16,18 @@ enum {
     REST_S_MAX = 3600,
 };
 
+int trash_claim_lock(struct job *job)
+{
+    struct trash_lock *lock = &container_of(job, struct trash_claim, job)->lock;
+
+    return trash_lock_job(lock->io, job_key(job), lock);
+}
+
+void trash_claim_unlock(struct job *job)
+{
+    trash_unlock(&container_of(job, struct trash_claim, job)->lock);
+}
+
 /* --- upkeep ----------------------------------------------------------------------------------- */
 
 static bool is_leader(struct trash_keeper *keeper)
@@ -94,6 +106,7 @@ static int round_run(struct trash_keeper *keeper, uint64_t *due_ns)
 {
     if (env_now_ns() < *due_ns)
         return space_maintain(keeper);
+    job_end(&keeper->expiry.job);
     int ret = top_maintain(keeper) ?: space_maintain(keeper);
     const uint64_t began_ns = env_now_ns();
     ret = ret ?: trash_expire(keeper);
@@ -112,6 +125,7 @@ static void upkeep_run(void *arg)
         if (round_await(keeper))
             due_ns = 0;
         if (keeper->is_stopping || keeper->is_read_only || !is_leader(keeper)) {
+            job_end(&keeper->expiry.job);
             HOLD(&keeper->mutex);
             keeper->state = (struct trash_state){ 0 };
             due_ns = 0;
@@ -123,6 +137,7 @@ static void upkeep_run(void *arg)
             log_warn(keeper->io.xl, ret, "cannot maintain the trash for now");
         previous = ret;
     }
+    job_end(&keeper->expiry.job);
 }
 
 static int state_report(struct trash_keeper *keeper, json_t *answer)
@@ -196,6 +211,8 @@ static int keeper_init(struct xlator *xl)
     pthread_mutex_init(&keeper->mutex, NULL);
     fcond_init(&keeper->changed);
     fgroup_init(&keeper->fibers, 0);
+    keeper->expiry.lock.io = &keeper->io;
+    pacer_init(&keeper->pacer);
     trash_reclaimer_init(&keeper->reclaimer, &keeper->io);
     keeper->reclaimer.sweep.is_read_only = &keeper->is_read_only;
     return keeper_reconfigure(xl, &xl->options);
@@ -223,6 +240,7 @@ static void keeper_fini(struct xlator *xl)
 
     fgroup_fini(&keeper->fibers);
     map_clear(&keeper->jobs, trash_job_fini);
+    pacer_fini(&keeper->pacer);
     trash_reclaimer_fini(&keeper->reclaimer);
     free(keeper->own_bricks);
 }

@@ -7,6 +7,8 @@
 #include "core/map.h"
 #include "core/sync.h"
 #include "fop/space_limits.h"
+#include "job/job.h"
+#include "job/pacer.h"
 #include "xlators/features/trash/reclaim.h"
 
 enum {
@@ -21,6 +23,15 @@ struct trash_state { /* for glusterd; all 0 unless this keeper expires */
     bool is_full;
 };
 
+/* A job that only one of the pool's keepers may run. */
+struct trash_claim {
+    struct job job;
+    struct trash_lock lock; /* set its io first */
+};
+/* For its struct job_type. */
+must_check int trash_claim_lock(struct job *job);
+void trash_claim_unlock(struct job *job);
+
 struct trash_keeper {
     /* Live options. */
     _Atomic uint64_t age_max_ns;
@@ -30,7 +41,9 @@ struct trash_keeper {
     struct trash_io io;
     struct fgroup fibers;
     _Atomic bool is_stopping;
-    struct trash_reclaimer reclaimer; /* the upkeep's own */
+    struct trash_reclaimer reclaimer; /* the upkeep's own, like the next two */
+    struct trash_claim expiry;
+    struct pacer pacer;
 
     pthread_mutex_t mutex; /* the rest */
     struct fcond changed;
@@ -46,6 +59,7 @@ struct trash_keeper {
 
 struct trash_job {
     struct trash_keeper *keeper;
+    struct trash_claim claim;
     json_t *request;
     char *path, *destination;
     int64_t since_s;
@@ -68,5 +82,5 @@ void trash_job_note(struct trash_job *job, const struct trash_entry *entry, int 
 /* restore.c */
 must_check int trash_restore(struct trash_job *job, const struct trash_scan *scan);
 
-/* expiry.c */
+/* expiry.c. While it waits for a restore, keeper.expiry stays claimed after the call. */
 must_check int trash_expire(struct trash_keeper *keeper);

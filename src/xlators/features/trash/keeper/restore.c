@@ -263,6 +263,7 @@ int trash_restore(struct trash_job *job, const struct trash_scan *scan)
             strcmp(entry->path, previous) == 0)
             continue;
         previous = entry->path;
+        job_progress(&job->claim.job, i, scan->count);
         const int result = entry_restore(&restore, entry);
         if (result == LEFT_OUT)
             job->earlier++;
