@@ -71,3 +71,12 @@ int changed_xml(const struct order *order)
     }
     return xml_print(xml);
 }
+
+int derived_xml(const struct order *order)
+{
+    struct xml *xml = xml_new(order->reply, NULL);
+
+    xml_open(xml, order->kind->element);
+    view_xml(xml, order->kind->json, order->reply);
+    return xml_print(xml);
+}

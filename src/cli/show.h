@@ -11,6 +11,7 @@ typedef int show_fn(const struct order *order);
 show_fn envelope_xml; /* the message, or xml_done, and nothing else */
 show_fn generic_xml;  /* cliOp element; output xml_done, xml_failed or the message */
 show_fn changed_xml;  /* element{volume{name,id}} */
+show_fn derived_xml;  /* element, with the fields of the JSON view */
 /* show_volume.c */
 show_fn volume_info_show, volume_info_xml, volume_list_show, volume_list_xml;
 const char *volume_type_name(const json_t *volume), *volume_status_name(const json_t *volume);

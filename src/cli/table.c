@@ -8,6 +8,7 @@
 #include "cli/data/data.h"
 #include "cli/events.h"
 #include "cli/health/health.h"
+#include "cli/jobs.h"
 #include "cli/parse.h"
 #include "cli/placement/placement.h"
 #include "cli/quota/quota.h"
@@ -426,7 +427,8 @@ static const struct order_kind kinds[] = {
       .failed = "volume trash: failed$M",
       .show = trash_show,
       .json = trash_json,
-      .show_xml = trash_xml },
+      .show_xml = trash_xml,
+      .element = "volTrash" },
 
     /* --- bitrot and quota -------------------------------------------------------------------- */
     { .pattern = "volume bitrot <VOLNAME> scrub {pause|resume|status|ondemand}",
@@ -596,6 +598,17 @@ static const struct order_kind kinds[] = {
       .failed = "events: failed$M",
       .show = events_show },
     MONITORING_HELP("events"),
+    { .pattern = "jobs [<VOLNAME>]",
+      .list = HELP_MONITORING,
+      .flags = ORDER_XML_FAILS,
+      .help = "list the pool's background work, its progress and what it waits for",
+      .command = "jobs",
+      .parse = jobs_parse,
+      .failed = "jobs: failed$M",
+      .show = jobs_show,
+      .json = jobs_json,
+      .show_xml = derived_xml,
+      .element = "jobs" },
     MONITORING(webhook, "add", " <URL> [severity <LEVEL>] [ca <FILE>] [token <TOKEN>]",
                "post this server's events to a URL"),
     MONITORING_HELP("webhook"),
@@ -831,7 +844,7 @@ void help_general(void)
         { "volume bitrot help", "commands for bitrot detection" },
         { "volume quota help", "commands for directory quotas" },
         { "snapshot help", "commands for snapshots; see also snapshot schedule and repair" },
-        { "global help", "other commands; see also health and console help" },
+        { "global help", "other commands; see also health, jobs and console help" },
     };
 
     for (unsigned i = 0; i < ARRAY_SIZE(rows); i++)

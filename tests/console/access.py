@@ -16,7 +16,8 @@ import netns
 from schema import schema_errors
 
 PORT, TLS_PORT = 24080, 24443
-API = ["/api/pool", "/api/events", "/api/charts", "/api/volume?volume=v", "/api/files?volume=v"]
+API = ["/api/pool", "/api/events", "/api/charts", "/api/jobs", "/api/volume?volume=v",
+       "/api/files?volume=v"]
 
 
 def bearer(token):

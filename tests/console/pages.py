@@ -16,7 +16,7 @@ URL = "http://127.0.0.1:24080/"
 OPTION_VALUE = '"><script>window.broken=1</script><b id="injected">&amp;'
 FILE_NAME = '<img id="injected" src=x onerror="window.broken=1">&lt;.txt'
 PAGES = {"overview": "The pool is", "servers": "Servers", "volumes": "Volumes",
-         "volumes/vms": "vms", "clients": "Clients", "events": "Events"}
+         "volumes/vms": "vms", "clients": "Clients", "jobs": "Jobs", "events": "Events"}
 LIMIT_S = 400
 
 

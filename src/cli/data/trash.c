@@ -96,25 +96,7 @@ int trash_show(const struct order *order)
 
 int trash_xml(const struct order *order)
 {
-    struct xml *xml = xml_new(order->reply, NULL);
-    const json_t *entry;
-
-    xml_open(xml, "volTrash");
-    xml_number(xml, "count", number_of(order->reply, "count"));
-    xml_number(xml, "bytes", number_of(order->reply, "bytes"));
-    xml_number(xml, "failures", number_of(order->reply, "failures"));
-    xml_number(xml, "earlier", number_of(order->reply, "earlier"));
-    for (size_t i = 0; (entry = entry_at(order, i)); i++) {
-        xml_open(xml, "entry");
-        xml_text(xml, "path", "%s", command_text(entry, "path", ""));
-        xml_text(xml, "type", "%s", command_text(entry, "type", ""));
-        xml_number(xml, "time", number_of(entry, "time"));
-        xml_number(xml, "uid", number_of(entry, "uid"));
-        xml_number(xml, "bytes", number_of(entry, "size"));
-        xml_text(xml, "failure", "%s", command_text(entry, "failure", ""));
-        xml_close(xml);
-    }
-    return xml_print(xml) ?: number_of(order->reply, "failures") > 0;
+    return derived_xml(order) ?: number_of(order->reply, "failures") > 0;
 }
 
 static const struct view_field entry_json[] = {
@@ -128,10 +110,10 @@ static const struct view_field entry_json[] = {
 };
 
 const struct view_field trash_json[] = {
-    FIELD(COUNT, "count", "count"),
-    FIELD(COUNT, "bytes", "bytes"),
-    FIELD(COUNT, "failures", "failures"),
-    FIELD(COUNT, "earlier", "earlier"),
-    NESTED(LIST, "entries", "entries", entry_json),
+    FIELD(TALLY, "count", "count"),
+    FIELD(TALLY, "bytes", "bytes"),
+    FIELD(TALLY, "failures", "failures"),
+    FIELD(TALLY, "earlier", "earlier"),
+    ITEMS("entries", "entry", "entries", entry_json),
     { 0 },
 };

@@ -3,6 +3,7 @@
 
 #include <time.h>
 
+#include "cli/xml.h"
 #include "rpc/command.h"
 
 static json_t *time_of(time_t seconds)
@@ -90,4 +91,35 @@ json_t *view_apply(const struct view_field *fields, const json_t *object)
         if (json_object_set_new(view, field->name, field_of(field, object)) < 0)
             return NULL;
     return TAKE(view);
+}
+
+static void value_xml(struct xml *xml, const struct view_field *field, const json_t *value)
+{
+    const char *name = field->item ?: field->name;
+
+    if (json_is_array(value)) {
+        for (size_t i = 0; i < json_array_size(value); i++)
+            value_xml(xml, field, json_array_get(value, i));
+    } else if (field->fields) {
+        xml_open(xml, name);
+        view_xml(xml, field->fields, value);
+        xml_close(xml);
+    } else if (json_is_real(value)) {
+        xml_text(xml, name, "%.15g", json_real_value(value));
+    } else if (json_is_integer(value) || json_is_boolean(value)) {
+        xml_number(xml, name, json_is_true(value) ?: json_integer_value(value));
+    } else {
+        xml_text(xml, name, "%s", json_string_value(value) ?: "");
+    }
+}
+
+void view_xml(struct xml *xml, const struct view_field *fields, const json_t *object)
+{
+    for (const struct view_field *field = fields; field->name; field++) {
+        json_auto_t *value = field->fields || field->type == VIEW_TIME
+                                 ? json_incref(json_object_get(object, field->source))
+                                 : field_of(field, object);
+        if (!field->fields || json_is_array(value) || json_is_object(value))
+            value_xml(xml, field, value);
+    }
 }

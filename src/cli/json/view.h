@@ -32,6 +32,7 @@ struct view_field {
     const char *source; /* the key in the reply, or the index in an array as a digit */
     enum view_type type;
     const struct view_field *fields;
+    const char *item; /* for view_xml: the element of each item of a list */
     /* Takes the enclosing object. The result is owned; NULL: out of memory. */
     json_t *(*compute)(const json_t *object);
 };
@@ -44,6 +45,10 @@ struct view_field {
     {                                                                                              \
         .name = (key), .source = (from), .type = VIEW_##kind, .fields = (table)                    \
     }
+#define ITEMS(key, element, from, table)                                                           \
+    {                                                                                              \
+        .name = (key), .item = (element), .source = (from), .type = VIEW_LIST, .fields = (table)   \
+    }
 #define COMPUTED(key, function)                                                                    \
     {                                                                                              \
         .name = (key), .type = VIEW_COMPUTED, .compute = (function)                                \
@@ -52,6 +57,10 @@ struct view_field {
 /* The results are the caller's. NULL: out of memory. */
 json_t *view_apply(const struct view_field *fields, const json_t *object) nowait;
 json_t *view_list(const struct view_field *fields, const json_t *items) nowait;
+/* The same as XML elements, for commands that GlusterFS lacks. A list repeats its element, null is
+ * an empty one, a truth value is 0 or 1, and a time is in seconds since 1970. */
+struct xml;
+void view_xml(struct xml *xml, const struct view_field *fields, const json_t *object);
 
 /* volume.c */
 extern const struct view_field volume_changed_json[], volume_list_json[], volume_info_json[],

@@ -9,6 +9,7 @@
 #include "mgmt/events/command_events.h"
 #include "mgmt/events/events.h"
 #include "mgmt/health/health.h"
+#include "mgmt/jobs/jobs.h"
 #include "mgmt/maintenance/maintenance.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/quota/quota.h"
@@ -25,6 +26,7 @@
 HINTED(volume_info)
 HINTED(volume_get)
 HINTED(health_command)
+HINTED(jobs_command)
 HINTED(getspec)
 
 static json_t *conclude(struct glusterd *glusterd, const json_t *request, json_t *reply)
@@ -140,6 +142,7 @@ const struct command glusterd_commands[] = {
     { "pool-balance", pool_balance_noted, 0 },
     { "pool-manage", pool_manage_noted, 0 },
     { "pool-hold", pool_hold_noted, 0 },
+    { "jobs", jobs_command_hinted, COMMAND_READS },
     { "health", health_command_hinted, COMMAND_READS },
     { "uuid-get", uuid_get_noted, COMMAND_READS },
     { "uuid-reset", uuid_reset_noted, 0 },

@@ -19,6 +19,7 @@
 #include "mgmt/events/command_events.h"
 #include "mgmt/events/events.h"
 #include "mgmt/health/health.h"
+#include "mgmt/jobs/jobs.h"
 #include "mgmt/maintenance/maintenance.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/quota/quota.h"
@@ -43,6 +44,7 @@ const struct command server_commands[] = {
     { "geo-vouch", geo_vouch_here, 0 },
     { "journal-positions", journal_positions_here, 0 },
     { "geo-status", geo_status_here, COMMAND_READS },
+    { "jobs-survey", jobs_survey_here, COMMAND_READS },
     { "health-survey", health_survey_here, COMMAND_READS },
     { "events-note", command_event_here, COMMAND_READS },
     { "events-wake", events_wake_here, COMMAND_READS },

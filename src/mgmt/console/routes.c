@@ -9,6 +9,7 @@
 #include "mgmt/events/events.h"
 #include "mgmt/events/journal.h"
 #include "mgmt/events/monitor.h"
+#include "mgmt/jobs/jobs.h"
 #include "mgmt/quota/monitoring.h"
 #include "rpc/json_fields.h"
 
@@ -98,6 +99,27 @@ static json_t *quota_serve(const struct api_call *call)
     return quota_console_view(call->site->glusterd, call->volume);
 }
 
+/* A subject, or what a job waits for, can name a file, so both need the token. */
+static json_t *job_list_serve(const struct api_call *call)
+{
+    struct site *site = call->site;
+    FLOCK(&site->surveying);
+
+    if (!site->jobs || env_now_ns() - site->jobs_ns > REPORT_AGE_MAX_MS * NS_PER_MS) {
+        json_decref(TAKE(site->jobs));
+        site->jobs = jobs_report(site->glusterd, call->config, NULL);
+        site->jobs_ns = env_now_ns();
+    }
+    json_t *report = json_deep_copy(site->jobs);
+    if (call->level == ACCESS_FULL)
+        return report;
+    for_each_in(job, report, "jobs") {
+        field_put(job, "subject", NULL);
+        field_put(job, "waits-for", NULL);
+    }
+    return report;
+}
+
 static const struct route {
     const char *path;
     json_t *(*serve)(const struct api_call *call);
@@ -107,6 +129,7 @@ static const struct route {
     { "/api/pool", pool_serve, ACCESS_LOCAL, false },
     { "/api/events", events_serve, ACCESS_LOCAL, false },
     { "/api/charts", charts_serve, ACCESS_LOCAL, false },
+    { "/api/jobs", job_list_serve, ACCESS_LOCAL, false },
     { "/api/volume", volume_serve, ACCESS_LOCAL, true },
     { "/api/files", files_serve, ACCESS_FULL, true },
     { "/api/quota", quota_serve, ACCESS_FULL, true },
@@ -153,10 +176,13 @@ void site_init(struct site *site, struct glusterd *glusterd, struct charts *char
 {
     *site = (struct site){ .glusterd = glusterd, .charts = charts };
     fmutex_init(&site->listing);
+    fmutex_init(&site->surveying);
 }
 
 void site_fini(struct site *site)
 {
     fmutex_fini(&site->listing);
+    fmutex_fini(&site->surveying);
     json_decref(site->files);
+    json_decref(site->jobs);
 }

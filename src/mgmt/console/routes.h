@@ -14,6 +14,10 @@ struct site {
     struct fmutex listing; /* what follows: the latest list of files to heal */
     json_t *files;
     uint64_t files_ns;
+
+    struct fmutex surveying; /* what follows: the latest list of jobs */
+    json_t *jobs;
+    uint64_t jobs_ns;
 };
 
 /* The caller fills in `access`. */

@@ -22,7 +22,7 @@ const state = {
   events: [],
   /**
    * What only the current page needs.
-   * @type {Pick<View, 'charts' | 'options' | 'files' | 'limits'>}
+   * @type {Pick<View, 'charts' | 'options' | 'files' | 'limits' | 'jobs'>}
    */
   details: {},
   /** @type {number | null} */
@@ -106,13 +106,14 @@ async function detailsFor(pool) {
   const {volume: name, query} = state.route;
   const volume = pool.report.volumes.find(one => one.name === name);
   const hasCharts = volume || state.page === 'overview';
-  const [charts, info, heal, quota] = await Promise.all([
+  const [charts, info, heal, quota, jobs] = await Promise.all([
     hasCharts ? api.get('charts', {volume: name, range: query.get('range')}) : undefined,
     volume && api.get('volume', {volume: name}),
     volume?.heal?.pending && pool.hasToken ? api.get('files', {volume: name}) : undefined,
     volume?.quota?.directories && pool.hasToken ? api.get('quota', {volume: name}) : undefined,
+    state.page === 'jobs' ? api.get('jobs') : undefined,
   ]);
-  return {charts, options: info?.options, files: heal?.files, limits: quota?.limits};
+  return {charts, options: info?.options, files: heal?.files, limits: quota?.limits, jobs};
 }
 
 async function refresh() {

@@ -14,6 +14,7 @@ import {chartsCard} from './charts.js';
 import {disksCard} from './disks.js';
 import {element, h} from './dom.js';
 import * as format from './format.js';
+import {jobsPage} from './jobs.js';
 import {quotaCard} from './quota.js';
 import {
   badge,
@@ -307,5 +308,6 @@ export const PAGES = {
   servers,
   volumes,
   clients,
+  jobs: jobsPage,
   events
 };

@@ -137,6 +137,20 @@ interface HealFile {
   done?: number;
 }
 
+interface Job {
+  kind: string;
+  volume: string|null;
+  server: string|null;
+  subject: string|null;
+  state: string;
+  'waits-for': string|null;
+  percent: number|null;
+  unit: string|null;
+  done: number|null;
+  pending: number|null;
+  'seconds-left': number|null;
+}
+
 interface Route {
   page: string;
   volume: string|null;
@@ -153,6 +167,7 @@ interface View {
   options?: [string, string][];
   files?: HealFile[];
   limits?: QuotaLimit[];
+  jobs?: {jobs: Job[], incomplete: string[]};
   /** The point of the charts that the pointer or the arrow keys have chosen. */
   cursor: number|null;
 }

@@ -5,6 +5,7 @@
 
 #include "core/env.h"
 #include "fop/keys.h"
+#include "job/job.h"
 #include "xlators/features/quota/ledger.h"
 
 #define TICK_NS (5 * NS_PER_S)
@@ -162,11 +163,15 @@ static int recount_step(struct ledger *ledger, uint32_t *bucket)
  * Otherwise it would be subtracted from a total that never had the inode. */
 static int recount_run(struct ledger *ledger)
 {
-    int ret = names_complete(ledger);
+    static const struct job_type recount_job = { .name = "quota-recount" };
+    JOB job = { 0 };
 
+    job_begin(&job, &recount_job, &(struct job_target){ 0 });
+    int ret = names_complete(ledger);
     ledger->repairs = census_repairs(ledger->census);
     recount_begin(ledger);
     for (uint32_t bucket = 0; ret == 0 && bucket < CENSUS_BUCKETS;) {
+        job_progress(&job, bucket, CENSUS_BUCKETS);
         ret = ledger->is_stopping ? -ECANCELED : recount_step(ledger, &bucket);
         limits_publish(ledger);
     }

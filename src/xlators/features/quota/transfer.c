@@ -13,6 +13,7 @@
 
 #include "core/env.h"
 #include "core/map.h"
+#include "job/job.h"
 #include "xlators/features/quota/ledger.h"
 
 enum {
@@ -343,9 +344,25 @@ static bool transfer_requeue(struct ledger *ledger, struct transfer *transfer, b
     return false;
 }
 
+static void progress_show(struct ledger *ledger, struct job *job)
+{
+    static const struct job_type count_job = { "quota-count", .unit = "inodes" };
+    HOLD(&ledger->mutex);
+
+    if (!job_is_active(job))
+        job_begin(job, &count_job, &(struct job_target){ 0 });
+    job_progress(job, ledger->transferred, 0);
+}
+
 void transfers_run(struct ledger *ledger)
 {
-    for (struct walk walk = { .ledger = ledger }; (walk.transfer = transfer_await(ledger));)
-        if (!transfer_requeue(ledger, walk.transfer, walk_step(&walk) < 0))
-            transfer_free(walk.transfer);
+    JOB job = { 0 };
+
+    for (struct walk walk = { .ledger = ledger }; (walk.transfer = transfer_await(ledger));) {
+        progress_show(ledger, &job);
+        if (transfer_requeue(ledger, walk.transfer, walk_step(&walk) < 0))
+            continue;
+        transfer_free(walk.transfer);
+        job_end(&job);
+    }
 }
