@@ -75,6 +75,20 @@ static void the_oldest_record_makes_room(void)
     ranges_free(ranges);
 }
 
+static void a_blocked_file_outlasts_newer_records(void)
+{
+    struct ranges *ranges = ranges_new();
+    gfid_t gfid = { 0 };
+
+    for (uint32_t i = 0; i <= 2 * RANGES_FILES_MAX; i++) {
+        memcpy(&gfid, &i, sizeof(i));
+        ranges_add_locked(ranges, &gfid)->is_blocked = i == 0;
+    }
+    check_equal(ranges->count, RANGES_FILES_MAX);
+    check(ranges_find_locked(ranges, &gfid_null));
+    ranges_free(ranges);
+}
+
 /* --- a brick ---------------------------------------------------------------------------------- */
 
 /* Returns what range_record_get does. */
@@ -178,6 +192,7 @@ int main(void)
         FIBER_CASE(a_block_is_exact_and_never_coarser_than_64_kib, SIM_ONLY),
         FIBER_CASE(a_huge_file_has_a_bounded_map_that_loses_nothing, SIM_ONLY),
         FIBER_CASE(the_oldest_record_makes_room, SIM_ONLY),
+        FIBER_CASE(a_blocked_file_outlasts_newer_records, SIM_ONLY),
         FIBER_CASE(zeroing_and_cloning_are_recorded, REAL),
         FIBER_CASE(appending_emptying_and_deleting_end_the_record, REAL),
         FIBER_CASE(a_file_that_is_lent_for_writing_has_no_record, REAL),

@@ -31,6 +31,21 @@ void ranges_remove_locked(struct ranges *ranges, struct ranges_entry *entry)
     free(entry);
 }
 
+/* Blocked entries last until a full heal, even beyond the limit. They go to the end of the queue,
+ * so that the next search does not pass them again. */
+static void oldest_evict_locked(struct ranges *ranges)
+{
+    for (uint32_t left = ranges->count; left > 0; left--) {
+        struct ranges_entry *entry = TAILQ_FIRST(&ranges->by_age);
+        if (!entry->is_blocked) {
+            ranges_remove_locked(ranges, entry);
+            return;
+        }
+        TAILQ_REMOVE(&ranges->by_age, entry, age_link);
+        TAILQ_INSERT_TAIL(&ranges->by_age, entry, age_link);
+    }
+}
+
 struct ranges_entry *ranges_add_locked(struct ranges *ranges, const gfid_t *gfid)
 {
     struct ranges_entry *entry = calloc(1, sizeof(*entry));
@@ -38,8 +53,8 @@ struct ranges_entry *ranges_add_locked(struct ranges *ranges, const gfid_t *gfid
     assert(!ranges_find_locked(ranges, gfid));
     if (!entry)
         return NULL;
-    if (ranges->count == RANGES_FILES_MAX)
-        ranges_remove_locked(ranges, TAILQ_FIRST(&ranges->by_age));
+    if (ranges->count >= RANGES_FILES_MAX)
+        oldest_evict_locked(ranges);
     entry->gfid = *gfid;
     LIST_INSERT_HEAD(&ranges->buckets[bucket_of(gfid)], entry, bucket_link);
     TAILQ_INSERT_TAIL(&ranges->by_age, entry, age_link);
