@@ -167,7 +167,8 @@ static void sample(struct pacer *pacer, const struct pace *pace)
     pacer->rate_max = rate_max;
     pacer->load = load_of_locked(pacer, pace->owner->name, own_ns);
     for (unsigned i = 0; fan && i < fan->count; i++) {
-        const unsigned load = load_of_locked(pacer, bricks.list[i]->name, remote_busy_ns(&fan->leg[i]));
+        const unsigned load = load_of_locked(pacer, bricks.list[i]->name,
+                                             remote_busy_ns(&fan->leg[i]));
         pacer->load = MAX(pacer->load, load);
     }
     pacer->sampled_ns = env_now_ns();

@@ -107,7 +107,7 @@ static void value_xml(struct xml *xml, const struct view_field *field, const jso
     } else if (json_is_real(value)) {
         xml_text(xml, name, "%.15g", json_real_value(value));
     } else if (json_is_integer(value) || json_is_boolean(value)) {
-        xml_number(xml, name, json_is_true(value) ?: json_integer_value(value));
+        xml_number(xml, name, json_is_true(value) ? 1 : json_integer_value(value));
     } else {
         xml_text(xml, name, "%s", json_string_value(value) ?: "");
     }

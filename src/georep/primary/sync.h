@@ -108,7 +108,7 @@ struct sync {
     bool has_committed; /* a round has ended or held deletes; bookmarks do not count */
 
     enum sync_phase phase;
-    struct job crawl; /* the running comparison */
+    struct job crawl;        /* the running comparison */
     char why[FEED_WHY_SIZE]; /* some changes cannot be read; or "" */
     int64_t committed_s;
     uint64_t bookmarked_ns; /* when the bookmark was made or loaded */

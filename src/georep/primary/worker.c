@@ -93,10 +93,9 @@ static json_t *status(const json_t *request, void *arg)
 
 static void run(struct rpc_request *req)
 {
-    static const struct command commands[] = { { "ping", ping, 0 },
-                                               { "status", status, 0 },
-                                               { "jobs", jobs_serve, 0 },
-                                               { 0 } };
+    static const struct command commands[] = {
+        { "ping", ping, 0 }, { "status", status, 0 }, { "jobs", jobs_serve, 0 }, { 0 }
+    };
 
     command_serve(req, commands, rpc_server_arg(rpc_conn_server(req->conn)), false);
 }

@@ -298,9 +298,8 @@ static int chunks_pass(struct pass *pass)
 
     while (ret >= 0 && pass->next < pass->blocks) {
         ret = pass_step(pass);
-        if (pass->flags & PASS_IS_THROTTLED
-                ? !sweep_pace(pass->bitrot, pass->flags & PASS_VERIFIES)
-                : pass->bitrot->is_stopping)
+        if (pass->flags & PASS_IS_THROTTLED ? !sweep_pace(pass->bitrot, pass->flags & PASS_VERIFIES)
+                                            : pass->bitrot->is_stopping)
             return -ECANCELED;
     }
     ret = ret ?: pass->sign_error;

@@ -107,7 +107,7 @@ struct sweep {
     struct bitrot *bitrot;
     bool is_scrub;
     gfid_t last;
-    uint32_t first; /* bucket */
+    uint32_t first;  /* bucket */
     unsigned pruned; /* first bytes of gfids */
 };
 

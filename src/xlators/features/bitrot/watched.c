@@ -121,8 +121,9 @@ int watched_sync(struct bitrot *bitrot, struct inode *inode, struct watched *wat
 {
     if (watched->is_synced || watched->sums.kind == SUMS_NONE)
         return 0;
-    struct backing_call job = { .backing = {
-                           .home = &bitrot->home, .sums = &watched->sums, .gfid = inode->gfid } };
+    struct backing_call job = {
+        .backing = { .home = &bitrot->home, .sums = &watched->sums, .gfid = inode->gfid }
+    };
     FLOCK(&watched->syncing);
     if (!watched->is_synced)
         hop(pool_default(), sync_hop, &job);

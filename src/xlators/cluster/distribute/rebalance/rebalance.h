@@ -26,7 +26,7 @@ struct rebalance {
     int save_error;
     uint64_t work_total, work_done; /* of both passes, for the files that have been listed */
     uint64_t inodes;                /* of the local subvolumes, estimated; 0: unknown */
-    bool may_resume;      /* the file may have a cursor of the current round */
+    bool may_resume;                /* the file may have a cursor of the current round */
     bool is_resumed;
 
     /* of the current pass */

@@ -145,7 +145,7 @@ static bool pause_must_end(void *rebalance)
     return !rebalance_goes_on(rebalance);
 }
 
-static void job_pause(struct file_job *job)
+static void yield_to_applications(struct file_job *job)
 {
     const struct pace pace = { .owner = job->rebalance->dht->xl,
                                .sets = { job->migration.source->xl, job->migration.target->xl },
@@ -171,7 +171,7 @@ static int pace_copy(struct migration *migration, uint64_t bytes)
                         ? subvol_bricks_run(migration->target, &migration->call, FOP_FSYNC, &sync)
                         : 0;
     if (ret == 0)
-        job_pause(job);
+        yield_to_applications(job);
     return ret;
 }
 
@@ -220,7 +220,7 @@ static int move(struct file_job *job)
         rebalance->state.files++;
         rebalance->state.bytes += migration->stat.size;
         job->unpaced_bytes += PACER_ENTRY_BYTES;
-        job_pause(job);
+        yield_to_applications(job);
     }
     if (ret == -EMLINK)
         rebalance_note_links(rebalance, job->entry.parent, job->name);
