@@ -134,19 +134,19 @@ static int check_root_gfid(struct posix *posix)
 }
 
 /* --- .glusterfs ------------------------------------------------------------------------------- */
-static int open_dir(int dir, const char *name)
+static int open_dir(int dir, const char *name, int access)
 {
-    return env_openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+    return env_openat(dir, name, access | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
 }
 
-static int make_dir(int dir, const char *name, mode_t mode, int *ret_fd)
+static int make_dir_for(int access, int dir, const char *name, mode_t mode, int *ret_fd)
 {
-    int fd = open_dir(dir, name);
+    int fd = open_dir(dir, name, access);
     if (fd == -ENOENT) { /* the brick is new */
         int ret = env_mkdirat(dir, name, mode);
         if (ret < 0 && ret != -EEXIST)
             return ret;
-        fd = open_dir(dir, name);
+        fd = open_dir(dir, name, access);
     }
     if (fd < 0)
         return fd;
@@ -154,6 +154,12 @@ static int make_dir(int dir, const char *name, mode_t mode, int *ret_fd)
     return 0;
 }
 
+static int make_dir(int dir, const char *name, mode_t mode, int *ret_fd)
+{
+    return make_dir_for(O_RDONLY, dir, name, mode, ret_fd);
+}
+
+/* XFS reads ahead in each directory that is opened for reading, so the 256 folders are not. */
 static int open_handle_dirs(struct posix *posix)
 {
     struct stat st;
@@ -167,7 +173,7 @@ static int open_handle_dirs(struct posix *posix)
     posix->handle_ino = st.st_ino;
     for (int i = 0; i < 256 && ret == 0; i++) {
         snprintf(name, sizeof(name), "%02x", i);
-        ret = make_dir(posix->handle_fd, name, DIR_MODE_TOP, &posix->first_fd[i]);
+        ret = make_dir_for(O_PATH, posix->handle_fd, name, DIR_MODE_TOP, &posix->first_fd[i]);
     }
     if (ret == 0)
         ret = make_dir(posix->handle_fd, "landfill", DIR_MODE_LANDFILL, &posix->landfill_fd);
