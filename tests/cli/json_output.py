@@ -15,10 +15,11 @@ from healing import write
 
 NAME = "007"
 NOTE = '<b>"1e3"</b> \\ ü'
-# These need RDMA, XFS, a slow heal or a failing rebalance. Every other key must get a value.
+# These need RDMA, XFS, slow work or a failing rebalance. Every other key must get a value.
 NOT_PROVOKED = {"process.rdmaPort", "migrationNode.note", "progressBrick.active",
                 "progressBrick.secondsLeft", "progressBrick.bytesLeft", "disk.inodeBytes",
                 "snapshot.schedule",
+                *("job." + key for key in ("server", "percent", "done", "secondsLeft")),
                 *("activeHeal." + key for key in ("path", "gfid", "bytes", "bytesDone",
                                                   "secondsLeft"))}
 
@@ -228,6 +229,18 @@ def trash(test, cli, pool):
     test.equal((entry["path"], entry["failure"]), ("/12", "File exists"), "a refused restore")
 
 
+def jobs_without_a_server(test, cli, volume):
+    listing = cli.run("jobs", "jobs")
+    test.equal(listing["incomplete"][0], "Server s2 did not list its jobs.", "what may be missing")
+    cli.run("failure", "jobs none")
+    write(volume.dir + "/missed", b"1")
+    heal, = cli.until("jobs", "jobs " + NAME,
+                      lambda report: any(job["pending"] for job in report["jobs"]))["jobs"]
+    test.equal((heal["kind"], heal["state"], heal["waitsFor"]),
+               ("heal", "waiting", "brick " + volume.bricks[1].name), "a heal without its brick")
+    test.equal([field.tag for field in cli.xml("jobs " + NAME).find("jobs/job")], list(heal), "XML")
+
+
 def main(test):
     pool = cluster.Cluster(test, 2)
     cli = Session(test, pool[0])
@@ -244,6 +257,7 @@ def main(test):
     pool[1].kill()
     missing = cli.run("volumeStatus", f"volume status {NAME}")["volumes"][0]["unreachable"]
     test.equal({one["host"] for one in missing}, {"s2"}, "what an absent server hides")
+    jobs_without_a_server(test, cli, volume)
     distinct = {json.dumps(document): document for document in cli.documents}.values()
     test.equal(schema.schema_errors("gluster", *distinct), [], "the schema")
     keys = {f"{kind}.{key}" for kind, rule in cli.kinds.items()

@@ -40,11 +40,11 @@ def on_loopback(test, server):
     test.equal(schema_errors("console", off, started), [], "violations of the schema")
     test.equal(started["url"], f"http://127.0.0.1:{PORT}/", "the default address")
     test.check(is_closed(server, server.address, PORT), "it listens on loopback only")
-    test.equal(statuses(server, bearer(started["token"])), [200] * 5, "with the token")
+    test.equal(statuses(server, bearer(started["token"])), [200] * 6, "with the token")
     for headers in {}, bearer("0" * 40), {"Host": "localhost:8000"}, {"Host": "[::1]:8000"}:
-        test.equal(statuses(server, headers), [200] * 4 + [403], f"no file names with {headers}")
+        test.equal(statuses(server, headers), [200] * 5 + [403], f"no file names with {headers}")
     for host in "site.example", "127.0.0.1.example", "localhost.example:24080", "":
-        test.equal(statuses(server, {"Host": host}), [403] * 5, f"nothing for the host '{host}'")
+        test.equal(statuses(server, {"Host": host}), [403] * 6, f"nothing for the host '{host}'")
     for method in "POST", "PUT", "DELETE":
         test.equal(netns.fetch(server, PORT, "/api/pool", method=method)[0], 405, method)
     for path in "/../glusterd.info", "/api/volume", "/api/charts?volume=%ff", "/types.d.ts":
@@ -89,9 +89,9 @@ def over_tls(test, server, token):
     server.start()
     test.equal(monitoring.ask(server, "console", "status"), started, "it survives a crash")
     test.equal(status("/", {}), 200, "the page that asks for the token")
-    test.equal([status(path, bearer(token)) for path in API], [200] * 5, "with the token")
+    test.equal([status(path, bearer(token)) for path in API], [200] * 6, "with the token")
     for headers in {}, {"Host": "localhost"}, bearer(token[:-1]), bearer(token + "0"):
-        test.equal([status(path, headers) for path in API], [403] * 5, f"with {headers}")
+        test.equal([status(path, headers) for path in API], [403] * 6, f"with {headers}")
     return key
 
 

@@ -113,6 +113,8 @@ def markup_stays_text(test, page):
     page.await_text(section("Files to heal") + "td", "/" + FILE_NAME)
     page.await_text(section("Options") + "td", OPTION_VALUE)
     test.equal(page.texts("#injected"), [], "elements made from names")
+    go(page, "jobs")
+    page.await_text("tr", "heal", "vms", "Waiting", "brick s3:")
     go(page, "events")
     page.await_text(".event", OPTION_VALUE)
     test.equal(page.texts("#injected"), [], "elements made from events")

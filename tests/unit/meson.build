@@ -17,7 +17,7 @@ unit_tests = {
     'brick': [['block_estimates'], [brick, core]],
     'cli': [['names'], [cli_names]],
     'core': [['auto', 'fiber', 'sync', 'env', 'sim', 'buf', 'dict', 'log', 'option', 'poll',
-              'uuid'], [core]],
+              'small_file', 'uuid'], [core]],
     'debug': [['delay-gen', 'error-gen', 'io-stats', 'sink', 'trace'],
               [fixture, sample, xlators, graph, fop, rpc, core]],
     'disperse': [['code'], [xlators]],
@@ -30,6 +30,7 @@ unit_tests = {
     'georep': [['xattrs'], [georep]],
     'graph': [['change_clock', 'edit', 'fanout', 'graph', 'inode', 'layers', 'volfile'],
               [fixture, sample, xlators, graph, fop, rpc, core]],
+    'job': [['job'], [job]],
     'server': [['auth', 'fdtable', 'gids', 'serve', 'sessions', 'stages'],
                [fixture, sample, xlators, graph, fop, rpc, core]],
     'mgmt': [['log', 'pool'], [fake_store, mgmt, rpc, core]],
@@ -82,7 +83,8 @@ test('mgmt/crash', executable('unit-mgmt-crash', 'mgmt' / 'crash.c',
     suite: ['unit', 'mgmt', 'heavy'], timeout: 1200)
 
 # The management daemon's parts.
-foreach name : ['brick_process', 'handshake_request', 'health_events', 'planner', 'settings']
+foreach name : ['brick_process', 'handshake_request', 'health_events', 'planner', 'settings',
+                'verdicts']
     test('mgmt/' + name, executable('unit-mgmt-' + name, 'mgmt' / name + '.c',
             dependencies: [cmocka, mgmt]),
         suite: ['unit', 'mgmt'], timeout: 120)
