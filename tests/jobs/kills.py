@@ -226,6 +226,21 @@ def trash_expiry(story):
     restart_glusterd(story.pool[0])
 
 
+def space_comes_before_a_paced_expiry(story):
+    disk = placing.Disk(story.pool[0])
+    story.create("distribute 1", {"features.trash": "on", **slow("unlink", 200)},
+                 [cluster.Brick(story.pool[0], disk.dir + "/brick")])
+    story.fill(60)
+    story.test.run(["rm", "-r", story.mount.dir + "/d"])
+    story.command("set", "features.trash-max-age", "1")
+    story.watch("trash-expiry", lambda row: row and row["done"] > 0, "it begins")
+    story.test.run(["fallocate", "-l", "32M", disk.dir + "/ballast"])
+    story.watch("trash-expiry", lambda row: not row, "it ends its pass")
+    entries = disk.dir + "/brick/.trashcan/*/*/d/*"
+    story.test.check(glob.glob(entries), "before it is through")
+    story.watch("trash-expiry", lambda _: not glob.glob(entries), "the next pass does the rest")
+
+
 def geo_crawl(story):
     site = sites.Site(story.pool)
     far, = site.create("copy")
@@ -273,7 +288,7 @@ def plan(story):
 def main(test):
     pool = cluster.Cluster(test, 3)
     for case in (signing_and_scrub, snapshot, rebalance, remove_brick_and_commit, trash_restore,
-                 trash_expiry, geo_crawl, heal, plan):
+                 trash_expiry, space_comes_before_a_paced_expiry, geo_crawl, heal, plan):
         if test.args.only.takes(case.__name__):
             with test.step(case.__name__.replace("_", " "), limit=2 * LIMIT_S):
                 story = Story(pool, case.__name__)
