@@ -254,6 +254,7 @@ def main(test):
     migration(test, cli, pool)
     snapshots(test, cli, pool)
     trash(test, cli, pool)
+    cli.run("message", f"volume heal {NAME} enable")
     pool[1].kill()
     missing = cli.run("volumeStatus", f"volume status {NAME}")["volumes"][0]["unreachable"]
     test.equal({one["host"] for one in missing}, {"s2"}, "what an absent server hides")

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The replies on which a brick is given up. A key that is missing, or of another type, never means
- * "nothing found": the parsers then return -EBADMSG. -EREMOTE: the reply is a failure. The texts are
- * borrowed from the reply. */
+ * "nothing found": the parsers then return -EBADMSG. -EREMOTE: the reply is a failure. The texts
+ * are borrowed from the reply. */
 #pragma once
 
 #include <jansson.h>
