@@ -556,6 +556,10 @@ static void locks_client_silent(struct xlator *xl, struct client *client)
         return;
     lc->is_silent = true;
     locks->silent_clients++;
+    /* An NFS server's clients need time to reclaim their locks through the next one. */
+    for (struct held *held = TAILQ_FIRST(&lc->all); held; held = TAILQ_NEXT(held, in_client))
+        if (!held->wait)
+            proxied_orphan_locked(locks, held);
     client_yields_locked(locks, lc);
     postponed_settle_locked(locks);
 }
@@ -572,6 +576,7 @@ static void locks_client_back(struct xlator *xl, struct client *client)
         return;
     lc->is_silent = false;
     locks->silent_clients--;
+    proxied_restored_locked(locks, lc);
     journal_keep_locked(locks, lc);
     postponed_settle_locked(locks); /* who was about to take one of its locks waits for it now */
 }

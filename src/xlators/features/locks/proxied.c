@@ -6,9 +6,9 @@
  *           absence only refuses a reclaim. It is off the disk before the lock goes to another.
  * Locks:    locks->mutex over all of it.
  *
- * Locks that end without an unlock are orphaned: the record remembers what they spanned, which
- * after a restart of the brick is the whole file. A conflicting request waits for GRACE_MS, and
- * then revokes the record. */
+ * Locks that end without an unlock, or whose session is unresponsive, are orphaned: the record
+ * remembers what they spanned, which after a restart of the brick is the whole file. A conflicting
+ * request waits for GRACE_MS, and then revokes the record. */
 #include <errno.h>
 #include <stdlib.h>
 #include <xxhash.h>
@@ -141,14 +141,16 @@ static void make_room(struct proxied *proxied)
 
 /* --- what happens to locks -------------------------------------------------------------------- */
 
-/* Whether the owner holds all of it now, through any session but one. */
+/* Whether the owner holds all of it now, through any session. With `except`: through another
+ * one that responds. */
 static bool is_held(const struct held *want, const struct locks_client *except)
 {
     uint64_t next = want->start;
 
     for (const struct held *held = TAILQ_FIRST(&want->inode->granted); held;) {
         if (held->kind != want->kind || held->client == except ||
-            !lkowner_equal(&held->owner, &want->owner) || held->start > next || held->end < next ||
+            (except && held->client->is_silent) || !lkowner_equal(&held->owner, &want->owner) ||
+            held->start > next || held->end < next ||
             (want->type == RANGE_WRITE && held->type != RANGE_WRITE)) {
             held = TAILQ_NEXT(held, in_inode);
             continue;
