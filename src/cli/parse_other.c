@@ -34,6 +34,7 @@ enum order_next pool_help_parse(struct order *order)
 {
     (void)order;
     say("\ngluster pool commands\n=====================\n\n"
+        "pool add-address <IP>/<PREFIX> - add an address that follows a working NFS server\n"
         "pool add-disk <HOSTNAME>:<PATH> [zone <NAME>] [class <NAME>] - add a disk, for 'volume "
         "create ... auto'\n"
         "pool adopt [files|log] - show or resolve changes that were made in " GLUSTERD_DIR "\n"
@@ -46,6 +47,7 @@ enum order_next pool_help_parse(struct order *order)
         "pool list - show all servers of the pool\n"
         "pool manage <VOLNAME> {[size <SIZE>] [class <NAME>] [repair-after <DURATION>|off] | off} "
         "- let Mortar place and repair a volume's bricks\n"
+        "pool remove-address <IP> - give up such an address\n"
         "pool remove-disk <HOSTNAME>[:<PATH>] - forget disks that have no bricks\n"
         "pool rename <OLD-HOSTNAME>=<NEW-HOSTNAME>... - record new names or addresses of servers\n"
         "pool restart [status|cancel] - restart all bricks and daemons, one server at a time\n"

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
+#include "core/env_fence.h"
 #include "core/env_internal.h"
 
 #define LOOK_NS (50 * NS_PER_MS) /* whether somebody still wants the connection */
@@ -278,9 +279,20 @@ static int wait_connected(int fd, uint64_t until_ns, const _Atomic bool *is_give
     }
 }
 
+static _Atomic bool discards_unsent;
+
+void env_fence_connections(void)
+{
+    discards_unsent = true;
+}
+
 static int connect_inet(int fd, const struct env_address *address, uint64_t until_ns,
                         const _Atomic bool *is_given_up)
 {
+    static const struct linger discard = { .l_onoff = 1 };
+
+    if (discards_unsent && setsockopt(fd, SOL_SOCKET, SO_LINGER, &discard, sizeof(discard)) < 0)
+        return -errno;
     int error, ret = (int)env_call(connect(fd, (const void *)&address->sockaddr, address->bytes));
     if (ret != -EINPROGRESS)
         return ret;

@@ -21,6 +21,7 @@
 #include "graph/fop_call.h"
 #include "graph/graph.h"
 #include "rpc/command.h"
+#include "xlators/nfs/server/server.h"
 
 enum {
     LOGS_A_SECOND_MAX = 100,
@@ -362,6 +363,7 @@ static const struct command commands[] = {
     { "recall", recall, 0 },
     { "clear-locks", clear_locks, 0 },
     { "refresh", refresh, 0 },
+    { "floating-address", nfs_floating_command, 0 },
     { "terminate", terminate, 0 },
     { 0 },
 };

@@ -20,6 +20,7 @@
 #include "mgmt/daemon.h"
 #include "mgmt/data/georep/georep_broker.h"
 #include "mgmt/events/events.h"
+#include "mgmt/floating/floating.h"
 #include "mgmt/handshake.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/pool/peers.h"
@@ -290,6 +291,7 @@ static void config_changed(const struct config *before, const struct config *now
     AUTO(config) served = served_config(now);
     bricks_follow(glusterd->bricks, served);
     services_follow(glusterd->services, served);
+    floating_follow(glusterd, now);
     snapshots_wake();
     placement_wake();
     definitions_wake();
@@ -424,6 +426,7 @@ static void daemon_serve(struct daemon *daemon)
         AUTO(config) served = served_config(config);
         bricks_follow(glusterd->bricks, served);
         services_follow(glusterd->services, served);
+        floating_follow(glusterd, config);
         log_info("management", 0, "serving on port %u; %u volumes", glusterd->paths.listen_port,
                  config->volume_count);
     }
@@ -441,6 +444,7 @@ static void daemon_stop(struct daemon *daemon)
     struct rpc_server *servers[] = { daemon->local, daemon->remote };
 
     process_notify("STOPPING=1");
+    floating_stop();
     metrics_free(daemon->metrics);
     snapshots_end();
     console_stop(glusterd);

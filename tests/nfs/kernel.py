@@ -177,4 +177,5 @@ def scenario(test):
     nfs.check_clean_stop(test, pool[0], starts=9)
 
 
-nfs.main(scenario, __doc__)
+if __name__ == "__main__":
+    nfs.main(scenario, __doc__)

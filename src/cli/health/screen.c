@@ -210,6 +210,16 @@ static void bricks_print(const json_t *volume)
     grid_end(&grid);
 }
 
+static void addresses_print(const json_t *report)
+{
+    struct grid grid = grid_begin("FLOATING ADDRESS|STATE*|SERVER");
+
+    for_each_in(row, report, "addresses")
+        grid_row(&grid, (const char *[]){ field_text(row, "address"), field_text(row, "state"),
+                                          field_text(row, "server") });
+    grid_end(&grid);
+}
+
 static void snapshots_print(const json_t *volume)
 {
     struct grid grid = grid_begin("SNAPSHOT|STATE*|COPIES>|CAN LOSE");
@@ -305,6 +315,7 @@ void health_screen_print(const json_t *report, bool is_detailed)
     summary_print(report);
     servers_print(report);
     volumes_print(report);
+    addresses_print(report);
     placement_tables_print(json_object_get(report, "placement"));
     for_each_in(volume, report, "volumes") {
         if (is_detailed) {

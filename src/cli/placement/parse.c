@@ -27,6 +27,11 @@ enum order_next pool_remove_disk_parse(struct order *order)
     return word_take(order, "disk");
 }
 
+enum order_next pool_address_parse(struct order *order)
+{
+    return word_take(order, "address");
+}
+
 enum order_next pool_hold_parse(struct order *order)
 {
     return word_take(order, "duration");

@@ -10,6 +10,7 @@
 
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/floating/floating.h"
 
 /* In place: no double slash, none at the end. */
 static void path_tidy(char *path)
@@ -55,6 +56,8 @@ int brick_name_check(struct change *change, const char *host, const char *path)
     if (bytes > NAME_MAX || strlen(path) >= PATH_MAX)
         return refuse(change, "Volume file path for volume %s and brick path %s:%s is too long.",
                       change->name, host, path);
+    if (host_is_floating(change->glusterd, host))
+        return refuse(change, FLOATING_HOST_REFUSAL, host);
     gfid_t node;
     if (server_of_host(change->glusterd, host, &node) < 0)
         return refuse(change, "Host %s is not in 'Peer in Cluster' state", host);

@@ -8,6 +8,7 @@
 #include "mgmt/data/georep/georep.h"
 #include "mgmt/events/command_events.h"
 #include "mgmt/events/events.h"
+#include "mgmt/floating/floating.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/maintenance.h"
 #include "mgmt/placement/placement.h"
@@ -72,6 +73,8 @@ NOTED(pool_adopt)
 NOTED(pool_survive)
 NOTED(pool_rename)
 NOTED(pool_restart)
+NOTED(pool_add_address)
+NOTED(pool_remove_address)
 NOTED(pool_add_disk)
 NOTED(pool_remove_disk)
 NOTED(pool_balance)
@@ -134,6 +137,8 @@ const struct command glusterd_commands[] = {
     { "pool-rename", pool_rename_noted, 0 },
     { "pool-can-stop", pool_can_stop, COMMAND_READS },
     { "pool-restart", pool_restart_noted, 0 },
+    { "pool-add-address", pool_add_address_noted, 0 },
+    { "pool-remove-address", pool_remove_address_noted, 0 },
     { "pool-disks", pool_disks, COMMAND_READS },
     { "pool-add-disk", pool_add_disk_noted, 0 },
     { "pool-remove-disk", pool_remove_disk_noted, 0 },

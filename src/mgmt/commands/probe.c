@@ -7,6 +7,7 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/logins.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/floating/floating.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/snapshots/record.h"
@@ -201,6 +202,8 @@ json_t *peer_probe(const json_t *request, void *arg)
     const char *host = command_text(request, "host", "");
     struct probing probing = { .change = change_of(glusterd, request, NULL), .host = host };
 
+    if (host_is_floating(glusterd, host))
+        return command_error(-1, EINVAL, FLOATING_HOST_REFUSAL, host);
     if (host[0] && host_is_local(&glusterd->paths, host))
         return json_pack("{s:i, s:i, s:s}", "ret", 0, "errno", NOTE_LOCAL, "note",
                          "Probe on localhost not needed");

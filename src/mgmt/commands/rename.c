@@ -12,6 +12,7 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/older_servers.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/floating/floating.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/snapshots/record.h"
 #include "mgmt/store_text.h"
@@ -59,6 +60,8 @@ static int pair_check(struct change *change, const struct config *config, json_t
                       old);
     if (new_name_of(change->request, old) != new)
         return refuse(change, "%s is given twice", old);
+    if (host_is_floating(change->glusterd, new))
+        return refuse(change, FLOATING_HOST_REFUSAL, new);
     field_put(pair, "node", uuid_to_json(node));
     if (gfid_equal(node, &config->node))
         return host_is_local(&change->glusterd->paths, new)

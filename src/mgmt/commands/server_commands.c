@@ -18,6 +18,7 @@
 #include "mgmt/data/journal/journal.h"
 #include "mgmt/events/command_events.h"
 #include "mgmt/events/events.h"
+#include "mgmt/floating/floating.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/maintenance.h"
 #include "mgmt/placement/placement.h"
@@ -26,6 +27,8 @@
 #include "mgmt/snapshots/snapshots.h"
 
 const struct command server_commands[] = {
+    { "address-check", address_check_here, COMMAND_READS },
+    { "address-vote", address_vote_here, COMMAND_READS },
     { "brick-ask", brick_ask_here, COMMAND_READS },
     { "brick-cancel", brick_cancel_here, COMMAND_READS },
     { "brick-detail", brick_detail_here, COMMAND_READS },

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "mgmt/floating/floating.h"
 #include "mgmt/pool/peers.h"
 
 enum {
@@ -174,6 +175,8 @@ int server_of_host(struct glusterd *glusterd, const char *host, gfid_t *ret_node
     AUTO(config) config = pool_get(glusterd->pool);
     const struct member *member = members_find_name(&config->members, host);
 
+    if (!member && host_is_floating(glusterd, host))
+        return -ENOENT;
     if (!member && host_is_local(&glusterd->paths, host)) {
         *ret_node = config->node;
         return 0;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "mgmt/events/event.h"
+#include "mgmt/floating/floating.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/snapshots/record.h"
@@ -180,5 +181,6 @@ json_t *config_events(const struct config *before, const struct config *now)
             volume_compare(events, old, now->volumes[i]);
     }
     placement_events_add(events, before, now);
+    floating_events_add(events, before, now);
     return events;
 }

@@ -13,7 +13,7 @@
 static const struct finding_kind *const tables[] = {
     server_findings,     progress_findings,  volume_findings,   layout_findings,
     quota_findings,      data_findings,      snapshot_findings, file_system_findings,
-    delegation_findings, placement_findings, trash_findings
+    delegation_findings, placement_findings, trash_findings,    floating_findings
 };
 
 static const struct {
@@ -155,6 +155,12 @@ static void kind_check(const struct finding_kind *kind, struct finding at)
         volume_check(kind, at);
     }
     at.volume = NULL;
+    for_each_in(address, at.report, "addresses") {
+        at.address = address;
+        at.name = field_text(address, "address");
+        check(kind, SCOPE_ADDRESS, at);
+    }
+    at.address = NULL;
     for_each_in(disk, json_object_get(at.report, "placement"), "disks") {
         at.disk = disk;
         at.name = field_text(disk, "name");

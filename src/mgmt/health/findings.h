@@ -33,13 +33,14 @@ enum scope {
     SCOPE_SET,
     SCOPE_BRICK,
     SCOPE_DISK,
+    SCOPE_ADDRESS,
 };
 
 struct finding {
     const struct config *config;
     const json_t *report;
     /* The object and those that contain it; the others are NULL. */
-    const json_t *server, *daemon, *certificate, *volume, *set, *brick, *disk;
+    const json_t *server, *daemon, *certificate, *volume, *set, *brick, *disk, *address;
     const struct volume *configured;
     unsigned set_index;
     const char *name; /* of the server, volume or brick */
@@ -57,6 +58,7 @@ struct finding_kind {
 extern const struct finding_kind server_findings[], volume_findings[], layout_findings[];
 extern const struct finding_kind quota_findings[], data_findings[], progress_findings[];
 extern const struct finding_kind delegation_findings[], placement_findings[], trash_findings[];
+extern const struct finding_kind floating_findings[];
 
 /* Runs all tables, and sets the status of the report and of its volumes. */
 void findings_add(json_t *report, const struct config *config) nowait;

@@ -2,6 +2,7 @@
 /* Joins the servers' surveys into the health report. */
 #include "mgmt/commands/change.h"
 #include "mgmt/data/monitoring.h"
+#include "mgmt/floating/floating.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/health.h"
 #include "mgmt/health/report_volume.h"
@@ -89,6 +90,8 @@ json_t *health_gather(struct glusterd *glusterd, const struct config *config,
                                 (json_int_t)json_object_size(json_object_get(survey, "restart")),
                                 "servers", MAX(config->members.count, 1)));
     }
+    if (!only)
+        floating_report_add(report, config, surveys);
     if (field_count(report, "volumes") != (only ? 1 : config->volume_count) ||
         field_count(report, "servers") != json_object_size(surveys))
         json_decref(TAKE(report)); /* no memory: a report with holes would look too good */

@@ -10,6 +10,7 @@
 #include "mgmt/commands/fs_detail.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/floating/floating.h"
 #include "mgmt/health/certificates.h"
 #include "mgmt/health/file_system.h"
 #include "mgmt/health/health.h"
@@ -403,6 +404,7 @@ json_t *health_survey_here(const json_t *request, void *arg)
     }
     daemons_add(&survey, only, reply);
     field_put(reply, "certificates", certificates_list(config, only));
+    field_put(reply, "addresses", floating_survey());
     field_put(reply, "restart", restart_state_read(glusterd, config));
     field_put(reply, "state-free", state_free(glusterd->paths.work_dir));
     fgroup_wait(&survey.questions, NULL, NULL);

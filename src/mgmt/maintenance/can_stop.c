@@ -36,6 +36,11 @@ static void votes_judge(const struct config *config, const json_t *report, const
     if (2 * up <= voters)
         field_append(verdict, "notes",
                      json_string("The pool will take no configuration changes meanwhile."));
+    for_each_in(address, report, "addresses")
+        if (2 * up <= voters && field_is(address, "state", "up"))
+            field_append(verdict, 2 * staying > voters ? "obstacles" : "outages",
+                         json_sprintf("The floating address %s would lose its majority.",
+                                      field_text(address, "address")));
     for (unsigned i = 0; i < config->volume_count; i++) {
         const struct volume *volume = config->volumes[i];
         if (volume->status == VOLUME_STARTED && server_quorum_applies(volume) &&
@@ -53,8 +58,11 @@ static void nfs_note(const json_t *report, const json_t *stopped, json_t *verdic
             if (field_is(daemon, "kind", "nfs") &&
                 json_object_get(stopped, field_text(server, "name")))
                 field_append(verdict, "notes",
-                             json_sprintf("NFS clients of %s will wait until it is back.",
-                                          field_text(server, "name")));
+                             json_sprintf("NFS clients of %s will wait until it is back%s.",
+                                          field_text(server, "name"),
+                                          field_is_known(report, "addresses")
+                                              ? ", unless they use a floating address"
+                                              : ""));
 }
 
 json_t *pool_can_stop(const json_t *request, void *arg)

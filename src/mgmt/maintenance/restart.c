@@ -9,6 +9,7 @@
 #include "core/log.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/floating/floating.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/maintenance.h"
 #include "mgmt/maintenance/restart_state.h"
@@ -34,14 +35,12 @@ static json_t *daemons_check(struct glusterd *glusterd)
 }
 
 /* The bricks first, so that the new daemons find them. */
-json_t *restart_processes_here(const json_t *request, void *arg)
+static json_t *processes_restart(struct glusterd *glusterd)
 {
-    struct glusterd *glusterd = arg;
     AUTO(config) config = pool_get(glusterd->pool);
     const uint64_t until_ns = env_now_ns() + PROCESSES_LIMIT_S * NS_PER_S;
     char error[BRICKS_ERROR_SIZE] = "";
 
-    (void)request;
     log_info("management", 0, "restarting this server's bricks and daemons");
     for (unsigned i = 0; i < config->volume_count; i++) {
         bricks_restart(glusterd->bricks, config->volumes[i]);
@@ -57,6 +56,15 @@ json_t *restart_processes_here(const json_t *request, void *arg)
     for (unsigned i = 0; i < config->volume_count; i++)
         services_wait(glusterd->services, config->volumes[i], until_ns);
     return daemons_check(glusterd);
+}
+
+json_t *restart_processes_here(const json_t *request, void *arg)
+{
+    (void)request;
+    floating_hand_over();
+    json_t *reply = processes_restart(arg);
+    floating_resume();
+    return reply;
 }
 
 /* --- on the coordinator ----------------------------------------------------------------------- */

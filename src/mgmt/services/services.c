@@ -52,7 +52,7 @@ struct services {
 
 static bool service_covers(const struct service *service, const struct volume *volume)
 {
-    return !service->kind->is_per_volume || strcmp(service->volume, volume->name) == 0;
+    return !service->kind->is_per_volume || (volume && strcmp(service->volume, volume->name) == 0);
 }
 
 static struct service *service_find_locked(struct services *services, const char *kind,

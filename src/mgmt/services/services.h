@@ -57,7 +57,8 @@ void services_restart(struct services *services) nowait;
 /* {kind, volume, online, pid, error} for each service that this server should run. */
 json_t *services_list(struct services *services) nowait;
 /* Sends a request (borrowed) to the control socket, after waiting for a start that is under way.
- * {"command": "ask", "what": X} reaches the translators' `ask` hooks. -ENOTCONN: not running. */
+ * {"command": "ask", "what": X} reaches the translators' `ask` hooks. -ENOTCONN: not running.
+ * volume may be NULL for a kind that serves all volumes. */
 must_check int services_ask(struct services *services, const char *kind,
                             const struct volume *volume, const json_t *request, uint64_t until_ns,
                             json_t **ret_reply);

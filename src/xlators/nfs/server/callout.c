@@ -2,6 +2,8 @@
 #include "xlators/nfs/server/callout.h"
 
 #include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #include "core/env_udp.h"
 #include "rpc/cred.h"
@@ -9,6 +11,7 @@
 enum {
     PORTMAP_PROGRAM = 100000,
     PORTMAP_VERSION = 2,
+    RPCBIND_VERSION = 3,
     PORTMAP_PORT = 111,
     REPLY_WAIT_S = 2,
     MESSAGE_BYTES = 2048
@@ -95,10 +98,65 @@ int nfs_portmap(const char *host, enum portmap_procedure procedure, const portma
     return portmap_call(host, NULL, procedure, entry);
 }
 
+/* A universal address ends with the two bytes of its port: "::.8.1". 0: it has none. */
+static int universal_port(const nfs_text *address)
+{
+    char text[2 * INET6_ADDRSTRLEN];
+    int port = 0;
+
+    if (nfs_text_copy(address, text, sizeof(text)) < 0)
+        return 0;
+    for (int shift = 0; shift <= 8; shift += 8) {
+        char *dot = strrchr(text, '.');
+        if (!dot)
+            return 0;
+        port |= (uint8_t)strtoul(dot + 1, NULL, 10) << shift;
+        *dot = '\0';
+    }
+    return port;
+}
+
+int nfs_portmap_ipv6(const char *host, const char *source, enum portmap_procedure procedure,
+                     const portmap_entry *entry)
+{
+    const char *network = entry->protocol == IPPROTO_TCP ? "tcp6" : "udp6";
+    const bool is_lookup = procedure == PORTMAP_GETPORT;
+    char own[INET6_ADDRSTRLEN] = "";
+    nfs_text found = { 0 };
+    u_int is_done = 0;
+
+    if (!is_lookup)
+        snprintf(own, sizeof(own), "::.%u.%u", entry->port >> 8, entry->port & 0xff);
+    const rpcbind_entry args = {
+        .number = entry->number,
+        .vers = entry->vers,
+        .network = { OPAQUE(network, strlen(network)) },
+        .address = { OPAQUE(own, strlen(own)) },
+    };
+    const struct nfs_callout call = {
+        .host = host,
+        .source = source,
+        .program = PORTMAP_PROGRAM,
+        .version = RPCBIND_VERSION,
+        .procedure = procedure,
+        .args_codec = CODEC(rpcbind_entry),
+        .args = &args,
+        .result_codec = is_lookup ? CODEC(nfs_text) : CODEC(u_int),
+        .result = is_lookup ? (void *)&found : &is_done,
+    };
+    int ret = call_port(&call, PORTMAP_PORT);
+    if (ret == 0)
+        ret = is_lookup ? universal_port(&found) : is_done != 0;
+    xdr_free(CODEC(nfs_text), &found);
+    return ret;
+}
+
 int nfs_callout(const struct nfs_callout *call)
 {
     const portmap_entry entry = { call->program, call->version, IPPROTO_UDP, 0 };
-    int port = portmap_call(call->host, call->source, PORTMAP_GETPORT, &entry);
+    const bool is_ipv6 = strchr(call->host, ':') && !strchr(call->host, '.');
+    int port = (is_ipv6 ? nfs_portmap_ipv6 : portmap_call)(call->host, call->source,
+                                                           PORTMAP_GETPORT, &entry);
 
     if (port <= 0)
         return port < 0 ? port : -ECONNREFUSED;

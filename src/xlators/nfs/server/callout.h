@@ -30,3 +30,6 @@ must_check int nfs_callout(const struct nfs_callout *call);
 /* Returns the port of GETPORT, or whether SET or UNSET succeeded. */
 must_check int nfs_portmap(const char *host, enum portmap_procedure procedure,
                            const portmap_entry *entry);
+/* The same for a program's IPv6 port, which needs version 3 of the protocol. */
+must_check int nfs_portmap_ipv6(const char *host, const char *source,
+                                enum portmap_procedure procedure, const portmap_entry *entry);

@@ -7,6 +7,7 @@
 #include "core/env.h"
 #include "core/env_udp.h"
 #include "xlators/nfs/server/callout.h"
+#include "xlators/nfs/server/floating.h"
 
 enum {
     NSM_PROGRAM = 100024,
@@ -22,6 +23,8 @@ enum {
     ADDRESS_WAIT_S = 60, /* for a floating address to come up */
     NOTICE_VALID_S = 40, /* the address may move away and back unnoticed */
     RETRY_GAP_S = 10,    /* Linux retries after 5 s */
+    TAKEOVER_NOTICES = 8,
+    TAKEOVER_PAUSE_MS = 250,
     IDLE_S = 60,
     MONITOR_RETRY_S = 30
 };
@@ -364,6 +367,46 @@ int nfs_monitor_recall(struct nfs_monitor *monitor, const char *address, const c
     return ret;
 }
 
+struct takeover {
+    struct nfs_monitor *monitor;
+    char address[INET6_ADDRSTRLEN], local_address[INET6_ADDRSTRLEN];
+};
+
+static void takeover_run(void *arg)
+{
+    AUTO_FREE struct takeover *takeover = arg;
+    struct nfs_monitor *monitor = takeover->monitor;
+    struct nfs_host *host = nfs_monitor_watch(monitor, takeover->address, takeover->local_address);
+
+    if (!host)
+        return;
+    host->has_moved = false;
+    for (unsigned i = 0; i < TAKEOVER_NOTICES; i++) {
+        recall_start(host);
+        while (host->is_notifying)
+            env_sleep(TAKEOVER_PAUSE_MS * NS_PER_MS);
+        if (host->notified_ns || monitor->server->is_stopping)
+            break;
+    }
+    nfs_monitor_release(host);
+}
+
+int nfs_monitor_take_over(struct nfs_monitor *monitor, const char *address,
+                          const char *local_address)
+{
+    struct takeover *takeover = malloc(sizeof(*takeover));
+
+    if (!takeover)
+        return -ENOMEM;
+    takeover->monitor = monitor;
+    snprintf(takeover->address, sizeof(takeover->address), "%s", address);
+    snprintf(takeover->local_address, sizeof(takeover->local_address), "%s", local_address);
+    const int ret = fgroup_start(&monitor->server->fibers, "nfs-takeover", takeover_run, takeover);
+    if (ret < 0)
+        free(takeover);
+    return ret;
+}
+
 void nfs_monitor_note_reclaim(struct nfs_host *host)
 {
     if (host->notified_ns)
@@ -488,12 +531,14 @@ struct nfs_host *nfs_monitor_watch(struct nfs_monitor *monitor, const char *addr
 {
     FLOCK(&monitor->mutex);
     struct nfs_host *host = host_find_locked(monitor, address, local_address);
+    const bool is_floating = nfs_floating_note_client(local_address, address, true);
 
     if (!host) {
         host = host_add(monitor, address, local_address);
         if (!host)
             return NULL;
-        line_file_add(&monitor->file, host->line);
+        if (!is_floating) /* a restart must not wait for an address that has moved on */
+            line_file_add(&monitor->file, host->line);
     }
     host->users++;
     host->used_ns = env_now_ns();
@@ -532,6 +577,7 @@ void nfs_monitor_expire(struct nfs_monitor *monitor)
         if (is_last_of_client_locked(host)) /* a leftover causes only a needless callback */
             (void)statd_call(host, NSM_UNMONITOR);
         line_file_remove(&monitor->file, host->line, false);
+        nfs_floating_note_client(host->local_address, host->address, false);
         LIST_REMOVE(host, link);
         monitor->count--;
         free(host);

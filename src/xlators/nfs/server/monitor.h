@@ -30,6 +30,9 @@ void nfs_monitor_reclaim_end(struct nfs_monitor *monitor, const char *address) n
  * reclaimed all that it believes in. -EIO: it cannot be asked. */
 must_check int nfs_monitor_recall(struct nfs_monitor *monitor, const char *address,
                                   const char *local_address);
+/* This server has got a floating address: asks a client of it to reclaim, in the background. */
+must_check int nfs_monitor_take_over(struct nfs_monitor *monitor, const char *address,
+                                     const char *local_address);
 /* Files whose reclaim was refused while their claims could not be changed. The list is on disk. */
 void nfs_monitor_add_refusal(struct nfs_monitor *monitor, const char *address,
                              const char *local_address, const gfid_t *gfid);

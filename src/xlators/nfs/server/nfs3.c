@@ -6,6 +6,11 @@ enum {
     NFS3_JUKEBOX = 10008
 }; /* JUKEBOX: the client retries after a pause */
 
+enum {
+    RECLAIM_POLL_MS = 20,
+    RECLAIM_POLLS = 75
+};
+
 uint32_t nfs3_status(int ret)
 {
     static const uint16_t statuses[] = {
@@ -52,10 +57,16 @@ static int handler_call(struct nfs_request *req, const struct nfs_procedure *pro
         return ret;
     if ((procedure->flags & NFS_MODIFIES) && nfs_request_is_read_only(req))
         return -EROFS;
-    graph_enter(req->export->graph);
-    ret = procedure->handler(req);
-    graph_leave(req->export->graph);
-    return ret;
+    const bool is_io = req->procedure == NFS3_READ || req->procedure == NFS3_WRITE;
+    for (unsigned polls = 0;; polls++) {
+        graph_enter(req->export->graph);
+        ret = procedure->handler(req);
+        graph_leave(req->export->graph);
+        if (ret != -EAGAIN || !req->floating || !is_io || polls == RECLAIM_POLLS)
+            return ret;
+        /* The client is reclaiming its locks. After JUKEBOX, Linux would pause for 5 s. */
+        env_sleep(RECLAIM_POLL_MS * NS_PER_MS);
+    }
 }
 
 bool nfs3_run(struct nfs_request *req, const struct nfs_procedure *procedure)

@@ -135,3 +135,5 @@ struct nsm_watch {
 };
 struct nsm_monitor_args { nsm_watch watch; opaque token[16]; };
 struct portmap_entry { unsigned number; unsigned vers; unsigned protocol; unsigned port; };
+struct rpcbind_entry { unsigned number; unsigned vers; nfs_text network; nfs_text address;
+                       nfs_text owner; };

@@ -49,6 +49,7 @@ struct nfs_request {
     const struct env_address *peer;
     struct rpc_conn *conn;                /* NULL over UDP */
     char local_address[INET6_ADDRSTRLEN]; /* of NLM: which the client called; "": unknown */
+    struct nfs_address_lease *floating;   /* NULL: that is no floating address */
     const struct rpc_cred *cred;
     uint32_t xid, procedure;
     struct reader body;

@@ -35,6 +35,20 @@ static int registration_update(const struct registration *row, bool is_wanted)
     return ret >= 0 && row->has_udp ? request(PORTMAP_SET, row, IPPROTO_UDP) : ret;
 }
 
+/* SET succeeds if the same entry exists, and fails if another one does. */
+static int registration_update_ipv6(const struct registration *row, bool is_wanted)
+{
+    const portmap_entry entry = { row->program, row->version, IPPROTO_TCP, row->port };
+    int ret = is_wanted ? nfs_portmap_ipv6(LOCAL_HOST, NULL, PORTMAP_SET, &entry) : 0;
+
+    if (ret != 0)
+        return ret;
+    ret = nfs_portmap_ipv6(LOCAL_HOST, NULL, PORTMAP_UNSET, &entry);
+    if (ret < 0 || !is_wanted)
+        return ret;
+    return nfs_portmap_ipv6(LOCAL_HOST, NULL, PORTMAP_SET, &entry) ?: -EACCES;
+}
+
 static void report(const struct nfs_server *server, uint16_t port, int ret)
 {
     if (ret == 0) {
@@ -65,6 +79,8 @@ void nfs_rpcbind_update(struct nfs_server *server)
         return;
     for (unsigned i = 0; i < ARRAY_SIZE(rows) && ret >= 0; i++)
         ret = registration_update(&rows[i], is_wanted && rows[i].is_served);
+    for (unsigned i = 0; i < ARRAY_SIZE(rows) && ret >= 0 && server->serves_ipv6; i++)
+        ret = registration_update_ipv6(&rows[i], is_wanted && rows[i].is_served);
     ret = MIN(ret, 0);
     if (is_wanted && (!server->has_tried_rpcbind || ret != server->rpcbind_result))
         report(server, port, ret);

@@ -11,8 +11,10 @@
 
 #include <limits.h>
 
+#include "core/env_fence.h"
 #include "xlators/nfs/server/access/exports_file.h"
 #include "xlators/nfs/server/files.h"
+#include "xlators/nfs/server/floating.h"
 #include "xlators/nfs/server/locks.h"
 #include "xlators/nfs/server/reply_cache.h"
 #include "xlators/nfs/server/rpcbind.h"
@@ -98,6 +100,7 @@ static int server_init(struct xlator *xl)
     struct nfs_server *server = xl->state;
 
     server->xl = xl;
+    env_fence_connections();
     pthread_mutex_init(&server->mutex, NULL);
     fcond_init(&server->changed);
     TAILQ_INIT(&server->exports);
@@ -126,6 +129,7 @@ static int server_start(struct xlator *xl)
 
     nfs_rpcbind_update(server);
     nfs_monitor_announce(server->monitor);
+    nfs_floating_attach(server);
     ret = fgroup_start(&server->fibers, "nfs-housekeeping", housekeeping, server);
     return ret < 0 ? ret : fgroup_start(&server->fibers, "nfs-moves", moves_watch, server);
 }
@@ -133,6 +137,8 @@ static int server_start(struct xlator *xl)
 static void server_stop(struct xlator *xl)
 {
     struct nfs_server *server = xl->state;
+
+    nfs_floating_attach(NULL);
     {
         HOLD(&server->mutex);
         server->is_stopping = true;

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "graph/graph.h"
+#include "rpc/command.h"
 
 extern const struct xlator_type xlator_nfs_server;
 
@@ -23,3 +24,5 @@ must_check int nfs_server_export(struct xlator *xl, const struct volfile *volfil
 /* graph_edit for the server's graph, then nfs_server_export. */
 must_check int nfs_server_edit(struct xlator *xl, const struct volfile *volfile,
                                const struct graph_config *config);
+/* For the control socket; see floating.h. Unlike `ask`, it does not wait for an edit. */
+command_fn nfs_floating_command;

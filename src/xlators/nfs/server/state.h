@@ -37,6 +37,7 @@ struct nfs_server {
     struct fgroup fibers; /* background work, which the server awaits when it stops */
     struct fmutex rpcbind_mutex;
     bool has_tried_rpcbind;
+    _Atomic bool serves_ipv6;
     _Atomic int rpcbind_result; /* of the latest attempt, so that only changes are logged */
     _Atomic unsigned lock_waiters, reclaims;
     _Atomic bool is_stopping;

@@ -6,7 +6,9 @@
 #include "core/address.h"
 #include "core/env_udp.h"
 #include "rpc/server.h"
+#include "xlators/nfs/server/floating.h"
 #include "xlators/nfs/server/nfs3.h"
+#include "xlators/nfs/server/rpcbind.h"
 
 enum {
     PROCEDURES_MAX = 24,
@@ -18,6 +20,7 @@ enum {
     DATAGRAM_BYTES_MAX = 8192,
     DATAGRAMS_RUNNING_MAX = 64,
     KEEPALIVE_S = 120,
+    LISTED_CONNECTIONS_MAX = 4096,
 };
 
 static const struct nfs_program *const programs[] = { &nfs3_program, &nfsacl_program,
@@ -27,6 +30,12 @@ struct tcp_program {
     struct rpc_program rpc;
     const struct nfs_program *program;
     struct rpc_procedure procedures[PROCEDURES_MAX];
+};
+
+struct tcp_family {
+    _Atomic bool is_served;
+    uint16_t ports[PORTS_MAX]; /* that it listens on */
+    unsigned port_count;
 };
 
 struct udp_listener {
@@ -39,17 +48,22 @@ struct nfs_transport {
     struct nfs_server *server;
     struct rpc_server *rpc;
     struct tcp_program tcp[ARRAY_SIZE(programs)];
-    uint16_t ports[PORTS_MAX]; /* that TCP listens on */
-    unsigned port_count;
+    struct fmutex configuring;
+    struct tcp_family families[2]; /* IPv4, IPv6 */
     _Atomic uint16_t nfs_port;
     struct udp_listener mount_udp, nlm_udp;
     struct fgroup udp_fibers;
 };
 
-static int address_of(const struct nfs_server *server, uint16_t port,
+static bool prefers_ipv6(const struct nfs_server *server)
+{
+    return strcmp(server->address_family, "inet6") == 0;
+}
+
+static int address_of(const struct nfs_server *server, bool is_ipv6, uint16_t port,
                       struct env_address *ret_address)
 {
-    const char *any = strcmp(server->address_family, "inet6") == 0 ? "::" : "0.0.0.0";
+    const char *any = is_ipv6 ? "::" : "0.0.0.0";
     int count = env_resolve(server->bind_address ? server->bind_address : any, port, AF_UNSPEC,
                             ret_address, 1);
 
@@ -87,11 +101,16 @@ static void tcp_serve(struct rpc_request *rpc)
         nfs_transport_find_local_address(&req);
     if (rpc->procedure == NFS3_READ)
         rpc_reply_set_flow(rpc, flow_of(rpc->body));
+    if (!nfs_floating_enter(&req)) {
+        rpc_no_reply(rpc);
+        return;
+    }
     enum rpc_accept result = nfs_request_serve(&req, program);
     if (result != RPC_SUCCESS)
         rpc_reply_error(rpc, result);
     else
         rpc_reply_send(rpc, rpc->procedure == NFS3_READ ? req.data : NULL);
+    nfs_floating_leave(&req);
 }
 
 static uint32_t read_reply_size(struct reader body)
@@ -132,15 +151,19 @@ static int tcp_register(struct rpc_server *rpc, struct tcp_program *tcp,
     return rpc_server_register(rpc, &tcp->rpc);
 }
 
-static int tcp_listen(struct nfs_transport *transport, uint16_t port)
+static int tcp_listen_in(struct nfs_transport *transport, bool is_ipv6, uint16_t port)
 {
+    struct tcp_family *family = &transport->families[is_ipv6];
     struct env_address address;
 
-    for (unsigned i = 0; i < transport->port_count; i++)
-        if (transport->ports[i] == port)
+    if (!family->is_served)
+        return 0;
+    for (unsigned i = 0; i < family->port_count; i++)
+        if (family->ports[i] == port)
             return 0;
-    int ret = transport->port_count < PORTS_MAX ? address_of(transport->server, port, &address)
-                                                : -E2BIG;
+    int ret = family->port_count < PORTS_MAX
+                  ? address_of(transport->server, is_ipv6, port, &address)
+                  : -E2BIG;
     if (ret == 0)
         ret = rpc_server_listen(transport->rpc, &address);
     if (ret < 0) {
@@ -148,8 +171,42 @@ static int tcp_listen(struct nfs_transport *transport, uint16_t port)
                   "cannot listen on TCP port %u: is another NFS server running?", port);
         return ret;
     }
-    transport->ports[transport->port_count++] = port;
+    family->ports[family->port_count++] = port;
     return 0;
+}
+
+static int tcp_listen(struct nfs_transport *transport, uint16_t port)
+{
+    return tcp_listen_in(transport, false, port) ?: tcp_listen_in(transport, true, port);
+}
+
+struct connection_list {
+    const char *address;
+    json_t *rows;
+};
+
+static void connection_add(struct rpc_conn *conn, void *arg)
+{
+    struct connection_list *list = arg;
+    char own[INET6_ADDRSTRLEN], peer[INET6_ADDRSTRLEN];
+    struct env_address local;
+
+    if (json_array_size(list->rows) == LISTED_CONNECTIONS_MAX ||
+        rpc_conn_local_address(conn, &local) < 0)
+        return;
+    address_host(&local, own);
+    address_host(rpc_conn_address(conn), peer);
+    if (strcmp(own, list->address) == 0)
+        json_array_append_new(list->rows,
+                              json_pack("[isi]", address_port(&local), peer, rpc_conn_port(conn)));
+}
+
+json_t *nfs_transport_connections(struct nfs_transport *transport, const char *address)
+{
+    struct connection_list list = { address, json_array() };
+
+    rpc_server_each(transport->rpc, connection_add, &list);
+    return list.rows;
 }
 
 /* --- UDP -------------------------------------------------------------------------------------- */
@@ -194,7 +251,10 @@ static void udp_serve(void *arg)
     if (rpc_decode_call(&req.body, &header, &cred) < 0 || header.rpc_version != RPC_VERSION)
         return;
     address_host(&datagram->local, req.local_address);
+    if (!nfs_floating_enter(&req))
+        return;
     enum rpc_accept result = udp_run(&req, listener->program, &header);
+    nfs_floating_leave(&req);
     if (result != RPC_SUCCESS)
         w.used = 0;
     if (result == RPC_PROG_MISMATCH)
@@ -234,7 +294,7 @@ static int udp_listen(struct nfs_transport *transport, struct udp_listener *list
 
     if (listener->transport)
         return 0;
-    int ret = address_of(transport->server, port, &address);
+    int ret = address_of(transport->server, prefers_ipv6(transport->server), port, &address);
     int fd = ret < 0 ? ret : env_udp_listen(&address);
     if (fd < 0) {
         log_error(transport->server->xl, fd, "cannot listen on UDP port %u", port);
@@ -249,6 +309,7 @@ static int udp_listen(struct nfs_transport *transport, struct udp_listener *list
 int nfs_transport_reconfigure(struct nfs_transport *transport)
 {
     const struct nfs_server *server = transport->server;
+    FLOCK(&transport->configuring);
 
     rpc_server_set_outstanding(transport->rpc, (unsigned)server->outstanding_max);
     rpc_server_set_lanes(transport->rpc, (unsigned)server->lanes);
@@ -263,6 +324,19 @@ int nfs_transport_reconfigure(struct nfs_transport *transport)
         ret = tcp_listen(transport, NLM_PORT);
     if (ret == 0 && server->has_nlm)
         ret = udp_listen(transport, &transport->nlm_udp, &nlm_program, NLM_PORT);
+    return ret;
+}
+
+int nfs_transport_serve_family(struct nfs_transport *transport, bool is_ipv6)
+{
+    struct tcp_family *family = &transport->families[is_ipv6];
+
+    if (atomic_exchange(&family->is_served, true))
+        return 0;
+    const int ret = nfs_transport_reconfigure(transport);
+    family->is_served = ret == 0;
+    transport->server->serves_ipv6 = transport->families[true].is_served;
+    nfs_rpcbind_update(transport->server);
     return ret;
 }
 
@@ -285,6 +359,9 @@ int nfs_transport_start(struct nfs_server *server)
         return -ENOMEM;
 
     transport->server = server;
+    server->serves_ipv6 = prefers_ipv6(server);
+    transport->families[prefers_ipv6(server)].is_served = true;
+    fmutex_init(&transport->configuring);
     fgroup_init(&transport->udp_fibers, DATAGRAMS_RUNNING_MAX);
     int ret = rpc_server_new(&config, &transport->rpc);
     for (unsigned i = 0; i < ARRAY_SIZE(programs) && ret == 0; i++)
@@ -320,6 +397,7 @@ void nfs_transport_free(struct nfs_transport *transport)
         return;
     rpc_server_free(transport->rpc);
     fgroup_fini(&transport->udp_fibers);
+    fmutex_fini(&transport->configuring);
     free(transport);
 }
 
