@@ -116,7 +116,10 @@ def shadow_copies(test, reader):
         "map to guest = Bad User", "guest account = root", "load printers = no",
         "[data]", "path = /", "guest ok = yes", "kernel share modes = no",
         "glusterfs:volume = data", "glusterfs:volfile_server = server1",
-        blocks("samba.md", "Shadow copies", "ini")]))
+        blocks("samba.md", "Shadow copies", "ini"),
+        # What the page says of a share through libgfapi. integrations/samba_share.py has the other.
+        "vfs objects = shadow_copy2 glusterfs", "shadow:snapdir = /.snaps",
+        "shadow:mountpoint = /", "shadow:basedir = /"]))
     smbd = subprocess.Popen(["smbd", "-F", "--no-process-group", "-s", home + "/smb.conf"],
                             env={**os.environ, **volumes.environment()}, stdin=subprocess.DEVNULL,
                             start_new_session=True)

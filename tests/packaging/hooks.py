@@ -55,7 +55,7 @@ def share_follows_the_volume(test, pool, etc):
     pool.create("v")
     after("set v user.smb enable", "yes")
     test.check(config.read_text().startswith(SMB_CONF), "other shares are unchanged")
-    test.equal(parameter("vfs objects"), "glusterfs", "the share's module")
+    test.equal(parameter("vfs objects"), "fileid", "the share's module")
     config.write_text(config.read_text() + "   valid users = alice\n")
     for command, available in (("stop v", "no"), ("start v", "yes"), ("set v user.cifs off", "no"),
                                ("reset v user.cifs", "yes"), ("reset v user.smb", "no")):

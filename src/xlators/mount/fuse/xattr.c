@@ -120,8 +120,12 @@ static int brick_value_reply(struct request *req, uint32_t room, const char *nam
     if (ret < 0)
         return ret;
     struct xattr_value value;
-    return xattr_value_get(dict, name, &value) ? value_reply(req, room, value.data, value.bytes)
-                                               : -ENODATA;
+    if (!xattr_value_get(dict, name, &value))
+        return -ENODATA;
+    if (!has_prefix(name, "glusterfs.get_real_filename:"))
+        return value_reply(req, room, value.data, value.bytes);
+    AUTO_FREE char *text = strndup(value.data, value.bytes); /* Samba needs the NUL */
+    return text ? value_reply(req, room, text, strlen(text) + 1) : -ENOMEM;
 }
 
 int getxattr_run(struct request *req)
