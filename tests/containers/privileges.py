@@ -92,6 +92,27 @@ def idmapped_mount_stores_the_containers_ids(test, site):
     test.equal(site.can_be_mapped(plain), "EINVAL", "with idmap=off")
 
 
+def idmapped_mount_acts_as_a_local_disk(test, site):
+    if not callers.kernel_maps_fuse():
+        return test.skip("id-mapped mounts by default need Linux 6.13")
+
+    def act():
+        gone = os.open("gone", os.O_CREAT | os.O_RDWR, 0o600)
+        os.unlink("gone")
+        os.write(os.open("written", os.O_WRONLY), b"x")
+        os.ftruncate(os.open("cut", os.O_WRONLY), 1)
+        os.close(os.open("new", os.O_CREAT, 0o2755))
+        return [callers.outcome(read, f"/proc/self/fd/{gone}"),
+                *(os.stat(name).st_mode & stat.S_ISGID for name in ("written", "cut", "new"))]
+
+    for group, bit in (7, stat.S_ISGID), (8, 0):
+        view = site.container.idmapped(site.folder(
+            f"group{group}", "touch written cut; chown 5:7 . *; chmod 2666 *; chmod 2777 ."))
+        test.equal(Caller(6, 6, (group,), container=site.container).run(view, act),
+                   ["ok", bit, bit, bit], f"reopening, and set-group-ID for a member of {group}")
+        os.close(view)
+
+
 def only_an_access_acl_clears_set_group_id(test, site):
     data = site.folder("setgid", f"chown {USER.uid}:42 .; chmod 2755 .",
                        site.pool.mount("v", args=["--acl"]))
@@ -234,6 +255,7 @@ def story(test):
     for case in (container_root_manages_its_users_files,
                  backup_program_reads_but_does_not_write,
                  idmapped_mount_stores_the_containers_ids,
+                 idmapped_mount_acts_as_a_local_disk,
                  only_an_access_acl_clears_set_group_id,
                  overlayfs_serves_other_users,
                  outdated_cache_grants_nothing,

@@ -13,6 +13,7 @@
 #include "core/env.h"
 #include "core/guards.h"
 #include "graph/set_id.h"
+#include "xlators/mount/fuse/callers/caller_syscall.h"
 #include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/names/coherence.h"
@@ -350,9 +351,14 @@ static int mode_set(struct request *req, struct inode *inode, struct fd *fd, uin
 
 int privileges_drop(struct request *req, struct inode *inode, struct fd *fd, struct iatt *stat)
 {
-    if ((stat->mode & (S_ISGID | S_IXGRP)) == S_ISGID)
+    struct iatt mapped = { .mode = stat->mode, .gid = stat->gid };
+
+    if ((stat->mode & (S_ISGID | S_IXGRP)) == S_ISGID) {
         request_groups(req);
-    uint32_t mode = mode_without_privileges(stat, &req->call);
+        if (!is_in_group(&req->call, stat->gid))
+            mapped.gid = caller_mapped_group(req, stat);
+    }
+    uint32_t mode = mode_without_privileges(&mapped, &req->call);
     if (mode == stat->mode)
         return 0;
 

@@ -15,6 +15,7 @@
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/export.h"
+#include "xlators/mount/fuse/names/mount_points.h"
 #include "xlators/mount/fuse/names/moved.h"
 #include "xlators/mount/fuse/names/whiteout.h"
 #include "xlators/mount/fuse/replaced.h"
@@ -61,8 +62,10 @@ int entry_fill(struct request *req, const char *name, const struct iatt *stat,
     uint64_t nodeid = nodeid_get(req, inode);
     if (!nodeid)
         return -ENOMEM;
-    if (S_ISDIR(inode->type) && !req->way && name && strcmp(name, ".") != 0 &&
-        strcmp(name, "..") != 0)
+    const bool is_named = !req->way && name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
+    if (is_named)
+        state->name_key = mount_point_key(req, name);
+    if (is_named && S_ISDIR(inode->type))
         moved_note_parent(req->fuse, inode, request_inode(req));
 
     vouch_note_stat(req, inode, stat);
@@ -120,6 +123,8 @@ int lookup_run(struct request *req)
         replaced_miss(req);
     if (ret == -ENOENT && !req->way)
         return negative_reply(req, name);
+    if (ret == -ENOTCONN && !req->way)
+        return mount_point_confirm(req, name);
     /* Linux would not try the path again. It does when the request that follows gives ESTALE. */
     if (ret == -ESTALE && caller_creates_name(req, name))
         return -ENOENT;

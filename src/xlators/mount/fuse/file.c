@@ -175,7 +175,8 @@ static int open_answer(struct request *req)
                                : open_new(req, flags, &fd, &file);
     if ((ret == -ESTALE || ret == -ENOENT) && found) /* it was opened with other flags */
         ret = replaced_open_again(req, found->inode, flags, &fd);
-    if (ret == -ESTALE && !is_by_descriptor)
+    /* After EACCES, the mount may vouch for the caller and run this again. */
+    if (ret == (is_by_descriptor ? -EACCES : -ESTALE))
         replaced_note_refused(req, flags);
     if (ret == -EACCES && fuse_cannot_read(req->fuse, in->flags))
         ret = open_new(req, in->flags, &fd, &file);

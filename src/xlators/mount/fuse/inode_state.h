@@ -9,6 +9,7 @@ struct inode_state {
     struct kernel_size size;     /* of a regular file; it and the next belong to pages/ */
     struct pages *_Atomic pages; /* NULL until the first open */
     struct last_attributes last; /* see removed.h */
+    _Atomic uint64_t name_key;   /* see mount_points.h */
     _Atomic uint64_t parent_key; /* see moved.h; valid while the next is fuse->parents_epoch */
     _Atomic uint32_t parent_epoch;
     _Atomic bool was_locked;

@@ -21,6 +21,7 @@ xlator_sources += files(
     'mount.c',
     'names/coherence.c',
     'names/export.c',
+    'names/mount_points.c',
     'names/moved.c',
     'names/removed.c',
     'names/whiteout.c',

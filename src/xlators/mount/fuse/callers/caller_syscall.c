@@ -8,6 +8,8 @@
 #include <string.h>
 #include <sys/syscall.h>
 
+#include "xlators/mount/fuse/attr.h"
+
 #define ASLEEP_POLL_NS NS_PER_MS
 
 enum {
@@ -147,6 +149,40 @@ bool caller_creates_name(const struct request *req, const char *name)
         caller->text[end - 1] = '\0';
     const char *slash = strrchr(caller->text, '/');
     return strcmp(slash ? slash + 1 : caller->text, name) == 0;
+}
+
+struct caller_file {
+    const struct request *req;
+    int fd;
+    uint64_t ino;
+    uint32_t gid;
+};
+
+/* With AT_STATX_DONT_SYNC the kernel sends this mount no request. */
+static void group_read_hop(void *arg)
+{
+    struct caller_file *caller = arg;
+    const char *mount_point = caller->req->fuse->mountpoint;
+    struct statx file, root;
+    char path[64];
+
+    snprintf(path, sizeof(path), "/proc/%u/fd/%d", caller->req->in.pid, caller->fd);
+    if (env_statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_GID | STATX_INO, &file) == 0 &&
+        env_statx(AT_FDCWD, mount_point, AT_STATX_DONT_SYNC, 0, &root) == 0 &&
+        file.stx_dev_major == root.stx_dev_major && file.stx_dev_minor == root.stx_dev_minor &&
+        file.stx_ino == caller->ino)
+        caller->gid = file.stx_gid;
+}
+
+uint32_t caller_mapped_group(const struct request *req, const struct iatt *stat)
+{
+    unsigned long arguments[ARGUMENTS_READ] = { 0 };
+
+    if (!(req->fuse->flags & WIRE_INIT_ALLOW_IDMAP) || syscall_of(req, arguments) < 0)
+        return stat->gid;
+    struct caller_file caller = { req, (int)arguments[0], attr_ino(req->fuse, stat), stat->gid };
+    hop(pool_default(), group_read_hop, &caller);
+    return caller.gid;
 }
 
 enum caller_syscall caller_syscall(const struct request *req)

@@ -16,6 +16,9 @@ enum caller_syscall {
 enum caller_syscall caller_syscall(const struct request *req);
 /* Whether the call is mkdir, mknod, symlink or link, and its new path ends with this name. */
 bool caller_creates_name(const struct request *req, const char *name);
+/* The file's group in the host's IDs, as the caller's mount maps it. That is known if the call's
+ * first argument is a descriptor of the file; otherwise the result is stat->gid. */
+uint32_t caller_mapped_group(const struct request *req, const struct iatt *stat);
 /* Waits until a thread that a reply has woken sleeps again, or has had some CPU time. */
 void caller_await_progress(uint32_t pid);
 /* Whether it runs or waits for a CPU, as far as /proc shows. */

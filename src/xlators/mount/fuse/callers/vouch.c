@@ -296,12 +296,23 @@ enum vouching vouching_of_bricks(const struct fuse *fuse)
     return vouching_below(fuse_child(fuse));
 }
 
+/* A kernel that allows id mappings has cleared the bit already, unless the caller may set it. */
+static bool creates_set_gid(const struct request *req)
+{
+    const struct fuse_create_in *create = request_in(req);
+    const struct fuse_mknod_in *node = request_in(req);
+
+    return (req->fuse->flags & WIRE_INIT_ALLOW_IDMAP) &&
+           ((req->in.opcode == FUSE_CREATE && (create->mode & S_ISGID)) ||
+            (req->in.opcode == FUSE_MKNOD && (node->mode & S_ISGID)));
+}
+
 bool vouch_comes_first(const struct request *req)
 {
     const struct fuse_setattr_in *in = request_in(req);
 
     /* A brick silently clears set-group-ID for a caller outside the group. */
-    return req->call.uid == UID_UNKNOWN ||
+    return req->call.uid == UID_UNKNOWN || creates_set_gid(req) ||
            (req->in.opcode == FUSE_SETATTR && (in->valid & FATTR_MODE) && (in->mode & S_ISGID));
 }
 

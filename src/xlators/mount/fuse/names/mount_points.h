@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Names on which something else is mounted, as containers do with their configuration files.
+ *
+ * Linux detaches such a mount for good when a LOOKUP of its name fails. So while the name's bricks
+ * are unreachable, it is confirmed as the kernel knows it. The caller never sees that inode. */
+#pragma once
+
+#include "xlators/mount/fuse/request.h"
+
+/* For inode_state.name_key: identifies a name in the request's directory. */
+uint64_t mount_point_key(const struct request *req, const char *name) nowait;
+/* For a LOOKUP that has failed with -ENOTCONN. Replies, or returns that error. */
+int mount_point_confirm(struct request *req, const char *name);
