@@ -10,7 +10,9 @@
 #include "vhost/server.h"
 
 enum {
-    LOG_FOLD_S = 60
+    LOG_FOLD_S = 60,
+    START_LIMIT_S = 5,
+    RETRY_S = 2,
 };
 
 /* Going on with substitute pages would write them to the image. Exiting is safe at any point. */
@@ -64,20 +66,59 @@ static int connect_volume(const struct arguments *arguments, glfs_t **ret_fs)
     return ret;
 }
 
-static int serve(struct vhost_server *server, const struct arguments *arguments)
+static void *report_ready_later(void *arg)
 {
-    struct session_config *config = server->config;
-    int ret = image_check(&config->image, &config->blk.bytes);
+    env_sleep(START_LIMIT_S * NS_PER_S);
+    process_notify("READY=1");
+    return arg;
+}
+
+/* The thread must leave all signals to the server's descriptor. */
+static int limit_start_time(void)
+{
+    sigset_t all, before;
+    pthread_t thread;
+
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    const int error = pthread_create(&thread, NULL, report_ready_later, NULL);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return error ? -error : -pthread_detach(thread);
+}
+
+/* systemd holds libvirt back while any disk is starting, and of several disks that fail and restart
+ * one always is. So a service counts as started after a few seconds, and keeps trying. It fails only
+ * if it finds at once that the image is wrong. */
+static int await_image(const struct arguments *arguments, struct session_config *config)
+{
+    const bool is_service = env_variable("NOTIFY_SOCKET");
+    const uint64_t ready_ns = env_now_ns() + START_LIMIT_S * NS_PER_S;
+    int ret = is_service ? limit_start_time() : 0;
 
     if (ret < 0)
         return ret;
-    ret = server_open(server, arguments->socket);
+    process_notify("STATUS=Waiting for the volume and the image");
+    for (;; env_sleep(RETRY_S * NS_PER_S)) {
+        const int connected = connect_volume(arguments, &config->image.fs);
+        ret = connected ?: image_check(&config->image, &config->blk.bytes);
+        const bool is_outage = connected < 0 || ret == -ENOTCONN;
+        if (ret == 0 || !is_service || (!is_outage && env_now_ns() < ready_ns))
+            return ret;
+        if (config->image.fs)
+            glfs_fini(TAKE(config->image.fs));
+    }
+}
+
+static int serve(struct vhost_server *server, const struct arguments *arguments)
+{
+    const int ret = server_open(server, arguments->socket);
+
     if (ret < 0) {
         log_error("vhost", ret, "cannot listen on %s", arguments->socket);
         return ret;
     }
     log_info("vhost", 0, "serving %s on %s", arguments->path, arguments->socket);
-    process_notify("READY=1");
+    process_notify("READY=1\nSTATUS=Serving");
     server_run(server);
     unlink(arguments->socket);
     return 0;
@@ -101,7 +142,7 @@ int main(int argc, char **argv)
     process_prepare(program_invocation_short_name);
     process_reserve_files();
     signal(SIGBUS, on_bus_error);
-    const int ret = connect_volume(&arguments, &config.image.fs) ?: serve(&server, &arguments);
+    const int ret = await_image(&arguments, &config) ?: serve(&server, &arguments);
     if (config.image.fs)
         glfs_fini(config.image.fs);
     io_queue_fini(&server.io);
