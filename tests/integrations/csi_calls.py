@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """The CSI driver, over its socket and on a real pool: the specification's cases, then failures."""
+import concurrent.futures
 import errno
 import fcntl
 import os
@@ -167,6 +168,7 @@ def claim_is_shared_and_limited(test, site):
     test.await_true(lambda: 16 * MIB <= site.stats(key, other).usage[0].used < 18 * MIB,
                     "its usage")
     test.check(not site.stats(key, one).volume_condition.abnormal, "its condition")
+    test.equal(len(site.stats(key, one).usage), 1, "it does not report the bricks' inodes")
     site.detach(key, one, other, reader)
     site.twice("DeleteVolume", volume_id=key)
 
@@ -222,6 +224,26 @@ def pod_with_its_own_users_gets_an_idmapped_mount(test, site):
     test.equal([os.stat(target + name).st_uid for name in ("/db", "/db/f")], [999, 0], "owners")
     site.detach(key, target)
     site.call("DeleteVolume", volume_id=key)
+
+
+def calls_that_share_an_object_take_turns(test, site):
+    def at_once(call, requests):
+        with concurrent.futures.ThreadPoolExecutor(len(requests)) as threads:
+            results = list(threads.map(lambda fields: site.attempt(call, **fields), requests))
+        test.require({code for code, _ in results} == {Code.OK}, f"{call}: {results}")
+        return [result for _, result in results]
+
+    key = site.create("popular")
+    pods = [site.attach(key, pod=f"pod{number}") for number in range(6)]
+    at_once("NodeUnpublishVolume", [{"volume_id": key, "target_path": pod} for pod in pods])
+    site.detach(key, pods[0])
+    snapshot = site.call("CreateSnapshot", name="base", source_volume_id=key).snapshot.snapshot_id
+    copies = at_once("CreateVolume", [
+        {"name": name, "volume_capabilities": [ANY],
+         "volume_content_source": {"snapshot": {"snapshot_id": snapshot}}} for name in "ab"])
+    site.call("DeleteSnapshot", snapshot_id=snapshot)
+    for one in key, *(copy.volume.volume_id for copy in copies):
+        site.call("DeleteVolume", volume_id=one)
 
 
 def static_volume_is_never_deleted(test, site):
@@ -327,6 +349,7 @@ def story(test):
     for case in (bad_requests_change_nothing, names_stay_text, claim_is_shared_and_limited,
                  pod_with_its_own_users_gets_an_idmapped_mount,
                  snapshots_and_clones, static_volume_is_never_deleted, key_can_do_nothing_else,
+                 calls_that_share_an_object_take_turns,
                  pods_outlive_the_driver, one_server_is_down, all_servers_are_down):
         if test.args.only.takes(case.__name__):
             with test.step(case.__name__.replace("_", " "), limit=400):

@@ -164,10 +164,12 @@ class Controller:
                         or (record.source_volume, record.source_snapshot) != sources):
                     raise Error(Code.ALREADY_EXISTS,
                                 f"volume {key} exists with another capacity or source")
-            elif any(sources):
-                table, source = (claims, sources[0]) if sources[0] else (snapshots, sources[1])
-                with table.locked(source, shared=table is claims):
-                    record = self.new_claim(claims, request, table.require(source))
+            elif source := content.volume.volume_id:
+                with claims.locked(source, shared=True):
+                    record = self.new_claim(claims, request, claims.require(source))
+            elif source := content.snapshot.snapshot_id:
+                with self.pending.hold("snapshot " + source, waits=True), snapshots.locked(source):
+                    record = self.new_claim(claims, request, snapshots.require(source))
             else:
                 record = self.new_claim(claims, request, None)
         return csi.CreateVolumeResponse(volume=volume_of(key, record))

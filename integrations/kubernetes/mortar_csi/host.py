@@ -19,10 +19,10 @@ GLUSTERD_PORT = 24007
 CONNECT_LIMIT_S = 3
 COMMAND_LIMIT_S = 10
 MOUNT_LIMIT_S = 20
-# In a scope of its own, a client survives the driver's container, and at shutdown it ends before
-# the network.
+# In a scope of its own, a client survives the driver's container, and at shutdown it ends after
+# the pods and before the network.
 SCOPE = ["systemd-run", "--scope", "--quiet", "--collect", "--property=Before=remote-fs.target",
-         "--property=After=network.target"]
+         "--property=Before=kubepods.slice", "--property=After=network.target"]
 SERVER = re.compile(r"[a-zA-Z0-9:][\w.:-]*", re.ASCII)
 VOLUME = re.compile(r"\w[\w-]*", re.ASCII)
 

@@ -73,7 +73,8 @@ class Node:
         require(request, "volume_id", "target_path", "volume_capability")
         capability.check([request.volume_capability], Code.FAILED_PRECONDITION)
         mode = request.volume_capability.access_mode.mode
-        with self.pending.hold(request.volume_id):
+        with self.pending.hold(request.target_path), \
+                self.pending.hold(request.volume_id, waits=True):
             staged, target = self.staged(request), self.host.canonical(request.target_path)
             read_only = request.readonly or mode in capability.READ_ONLY or "ro" in staged.flags
             if mount := self.host.mount_at(target):
@@ -92,7 +93,8 @@ class Node:
     def node_unpublish_volume(
             self, request: csi.NodeUnpublishVolumeRequest) -> csi.NodeUnpublishVolumeResponse:
         require(request, "volume_id", "target_path")
-        with self.pending.hold(request.volume_id):
+        with self.pending.hold(request.target_path), \
+                self.pending.hold(request.volume_id, waits=True):
             target = self.host.canonical(request.target_path)
             self.unmount(request.volume_id, target)
             if not self.host.mount_at(target):
@@ -116,10 +118,12 @@ class Node:
             return csi.NodeGetVolumeStatsResponse(
                 volume_condition=csi.VolumeCondition(abnormal=True, message=str(error)))
         usage = csi.VolumeUsage
+        usages = [usage(unit=usage.BYTES, total=total, used=total - free, available=available)]
+        if not ID.fullmatch(request.volume_id):  # they are the bricks', and say nothing of a claim
+            usages.append(usage(unit=usage.INODES, total=inodes, used=inodes - free_inodes,
+                                available=free_inodes))
         return csi.NodeGetVolumeStatsResponse(
-            usage=[usage(unit=usage.BYTES, total=total, used=total - free, available=available),
-                   usage(unit=usage.INODES, total=inodes, used=inodes - free_inodes,
-                         available=free_inodes)],
+            usage=usages,
             volume_condition=csi.VolumeCondition(
                 abnormal=not available,
                 message="the volume responds" if available else "the volume is full"))

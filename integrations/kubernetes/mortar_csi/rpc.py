@@ -18,6 +18,7 @@ import csi_pb2 as csi
 
 Code = grpc.StatusCode
 CALLS_MAX = 32
+TURN_LIMIT_S = 20
 CODE_OF_ERRNO = {
     errno.ENOSPC: Code.RESOURCE_EXHAUSTED,
     errno.EDQUOT: Code.RESOURCE_EXHAUSTED,
@@ -40,18 +41,23 @@ class Pending:
 
     def __init__(self) -> None:
         self.keys: set[str] = set()
-        self.lock = threading.Lock()
+        self.changed = threading.Condition()
 
     @contextlib.contextmanager
-    def hold(self, key: str) -> Iterator[None]:
-        with self.lock:
-            if key in self.keys:
+    def hold(self, key: str, waits: bool = False) -> Iterator[None]:
+        """Calls that only share the object should wait: Kubernetes makes them in parallel, and
+        doubles its pause after each refusal."""
+        with self.changed:
+            if not self.changed.wait_for(lambda: key not in self.keys,
+                                         TURN_LIMIT_S if waits else 0):
                 raise Error(Code.ABORTED, f"another operation on {key} is in progress")
             self.keys.add(key)
         try:
             yield
         finally:
-            self.keys.remove(key)
+            with self.changed:
+                self.keys.remove(key)
+                self.changed.notify_all()
 
 
 def require(request: Any, *fields: str) -> None:
