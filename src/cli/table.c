@@ -8,6 +8,7 @@
 #include "cli/data/data.h"
 #include "cli/events.h"
 #include "cli/health/health.h"
+#include "cli/jobs.h"
 #include "cli/parse.h"
 #include "cli/placement/placement.h"
 #include "cli/quota/quota.h"
@@ -77,6 +78,10 @@ static const struct order_kind kinds[] = {
       .flags = ORDER_IS_LOCAL,
       .command = "pool-can-stop",
       .run = pool_can_stop_run },
+    { .pattern = "pool check-network [<VOLNAME>]",
+      .list = HELP_NONE,
+      .command = "pool-check-network",
+      .run = pool_check_network_run },
     { .pattern = "pool restart [status|cancel]",
       .list = HELP_NONE,
       .command = "pool-restart",
@@ -442,7 +447,8 @@ static const struct order_kind kinds[] = {
       .failed = "volume trash: failed$M",
       .show = trash_show,
       .json = trash_json,
-      .show_xml = trash_xml },
+      .show_xml = trash_xml,
+      .element = "volTrash" },
 
     /* --- bitrot and quota -------------------------------------------------------------------- */
     { .pattern = "volume bitrot <VOLNAME> scrub {pause|resume|status|ondemand}",
@@ -612,6 +618,17 @@ static const struct order_kind kinds[] = {
       .failed = "events: failed$M",
       .show = events_show },
     MONITORING_HELP("events"),
+    { .pattern = "jobs [<VOLNAME>]",
+      .list = HELP_MONITORING,
+      .flags = ORDER_XML_FAILS,
+      .help = "list the pool's background work, its progress and what it waits for",
+      .command = "jobs",
+      .parse = jobs_parse,
+      .failed = "jobs: failed$M",
+      .show = jobs_show,
+      .json = jobs_json,
+      .show_xml = derived_xml,
+      .element = "jobs" },
     MONITORING(webhook, "add", " <URL> [severity <LEVEL>] [ca <FILE>] [token <TOKEN>]",
                "post this server's events to a URL"),
     MONITORING_HELP("webhook"),
@@ -847,7 +864,7 @@ void help_general(void)
         { "volume bitrot help", "commands for bitrot detection" },
         { "volume quota help", "commands for directory quotas" },
         { "snapshot help", "commands for snapshots; see also snapshot schedule and repair" },
-        { "global help", "other commands; see also health and console help" },
+        { "global help", "other commands; see also health, jobs and console help" },
     };
 
     for (unsigned i = 0; i < ARRAY_SIZE(rows); i++)

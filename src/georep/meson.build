@@ -13,6 +13,7 @@ georep_lib = static_library('georep',
     'primary/sync_failback.c',
     'primary/sync_first.c',
     'primary/sync_names.c',
+    'primary/sync_pins.c',
     'primary/sync_records.c',
     'primary/sync_shards.c',
     'primary/sync_state.c',
@@ -26,5 +27,5 @@ georep_lib = static_library('georep',
     'secondary/agent_unsent.c',
     'secondary/keys.c',
     include_directories: src,
-    dependencies: journal)
-georep = declare_dependency(link_with: georep_lib, dependencies: journal)
+    dependencies: [job, journal])
+georep = declare_dependency(link_with: georep_lib, dependencies: [job, journal])

@@ -16,7 +16,7 @@ URL = "http://127.0.0.1:24080/"
 OPTION_VALUE = '"><script>window.broken=1</script><b id="injected">&amp;'
 FILE_NAME = '<img id="injected" src=x onerror="window.broken=1">&lt;.txt'
 PAGES = {"overview": "The pool is", "servers": "Servers", "volumes": "Volumes",
-         "volumes/vms": "vms", "clients": "Clients", "events": "Events"}
+         "volumes/vms": "vms", "clients": "Clients", "jobs": "Jobs", "events": "Events"}
 LIMIT_S = 400
 
 
@@ -113,6 +113,8 @@ def markup_stays_text(test, page):
     page.await_text(section("Files to heal") + "td", "/" + FILE_NAME)
     page.await_text(section("Options") + "td", OPTION_VALUE)
     test.equal(page.texts("#injected"), [], "elements made from names")
+    go(page, "jobs")
+    page.await_text("tr", "heal", "vms", "Waiting", "brick s3:")
     go(page, "events")
     page.await_text(".event", OPTION_VALUE)
     test.equal(page.texts("#injected"), [], "elements made from events")

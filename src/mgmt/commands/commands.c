@@ -10,9 +10,11 @@
 #include "mgmt/events/events.h"
 #include "mgmt/floating/floating.h"
 #include "mgmt/health/health.h"
+#include "mgmt/jobs/jobs.h"
 #include "mgmt/maintenance/maintenance.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/quota/quota.h"
+#include "mgmt/slow/slow.h"
 #include "mgmt/snapshots/snapshots.h"
 #include "mgmt/trash/trash.h"
 
@@ -26,6 +28,7 @@
 HINTED(volume_info)
 HINTED(volume_get)
 HINTED(health_command)
+HINTED(jobs_command)
 HINTED(getspec)
 
 static json_t *conclude(struct glusterd *glusterd, const json_t *request, json_t *reply)
@@ -136,6 +139,7 @@ const struct command glusterd_commands[] = {
     { "pool-survive", pool_survive_noted, 0 },
     { "pool-rename", pool_rename_noted, 0 },
     { "pool-can-stop", pool_can_stop, COMMAND_READS },
+    { "pool-check-network", pool_check_network, 0 },
     { "pool-restart", pool_restart_noted, 0 },
     { "pool-add-address", pool_add_address_noted, 0 },
     { "pool-remove-address", pool_remove_address_noted, 0 },
@@ -145,6 +149,7 @@ const struct command glusterd_commands[] = {
     { "pool-balance", pool_balance_noted, 0 },
     { "pool-manage", pool_manage_noted, 0 },
     { "pool-hold", pool_hold_noted, 0 },
+    { "jobs", jobs_command_hinted, COMMAND_READS },
     { "health", health_command_hinted, COMMAND_READS },
     { "uuid-get", uuid_get_noted, COMMAND_READS },
     { "uuid-reset", uuid_reset_noted, 0 },

@@ -20,10 +20,12 @@
 #include "mgmt/events/events.h"
 #include "mgmt/floating/floating.h"
 #include "mgmt/health/health.h"
+#include "mgmt/jobs/jobs.h"
 #include "mgmt/maintenance/maintenance.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/quota/quota.h"
 #include "mgmt/recovery/brick_record.h"
+#include "mgmt/slow/slow.h"
 #include "mgmt/snapshots/snapshots.h"
 
 const struct command server_commands[] = {
@@ -46,7 +48,9 @@ const struct command server_commands[] = {
     { "geo-vouch", geo_vouch_here, 0 },
     { "journal-positions", journal_positions_here, 0 },
     { "geo-status", geo_status_here, COMMAND_READS },
+    { "jobs-survey", jobs_survey_here, COMMAND_READS },
     { "health-survey", health_survey_here, COMMAND_READS },
+    { "path-measure", path_measure_here, COMMAND_READS },
     { "events-note", command_event_here, COMMAND_READS },
     { "events-wake", events_wake_here, COMMAND_READS },
     { "hooks-run", hooks_run_here, 0 },
