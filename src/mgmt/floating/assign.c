@@ -101,9 +101,7 @@ bool assign_is_due(const struct floating_address *address, const struct config *
 {
     if (config_is_alone(config))
         return !gfid_equal(&address->record.node, &config->node);
-    const unsigned leader = pool_status(address->glusterd->pool).leader;
-    if (!leader || leader > config->members.count ||
-        !gfid_equal(&config->members.list[leader - 1].node, &config->node))
+    if (!peers_is_leader(address->glusterd, config))
         return false;
     return env_now_ns() > address->heard_ns + SILENCE_MS * NS_PER_MS ||
            is_drained(config, &address->record.node);
