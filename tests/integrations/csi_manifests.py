@@ -21,14 +21,15 @@ ACCOUNT = "--as=system:serviceaccount:mortar-csi:controller"
 def kubectl(test, *words, **more):
     return test.run(["kubectl", "--server=https://127.0.0.1:6443", "--token=admin",
                      "--certificate-authority=certs/apiserver.crt", "--cache-dir=cache",
+                     "--tls-server-name=kubernetes",
                      "--kubeconfig=" + os.devnull, *words], cwd=test.scratch, **more)
 
 
-def start_cluster(test):
+def start_cluster(test, address="127.0.0.1"):
     test.run(["openssl", "genrsa", "-out", "accounts.key"], cwd=test.scratch)
     harness.write_text(test.scratch + "/tokens", "admin,admin,1,system:masters\n")
     for argv in ["etcd"], [
-            "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--bind-address=127.0.0.1",
+            "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--bind-address=" + address,
             "--advertise-address=" + harness.ADDRESS, "--cert-dir=certs", "--allow-privileged",
             "--token-auth-file=tokens", "--authorization-mode=RBAC",
             "--service-account-issuer=test", "--service-account-key-file=accounts.key",
@@ -40,7 +41,7 @@ def start_cluster(test):
         time.sleep(1)
         return kubectl(test, "get", "--raw=/readyz", ok=None).status == 0
 
-    test.await_true(is_ready, "the API server is ready")
+    test.await_true(is_ready, "the API server is ready", 400)
 
 
 def pods_are_admitted(test):

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Under systemd, with the packages: mounts of the CSI driver and the Proxmox VE plug-in survive
+"""Under systemd, with the packages: mounts of the CSI driver, Proxmox VE and Samba survive
 the end of every process in the caller's cgroup, as when a container or a service restarts."""
 import os
 import shutil
@@ -17,7 +17,8 @@ import systemd
 
 def write_and_read(test, node, path):
     test.equal(node.run("sh", "-ec", f"echo data >{path}/f; sync {path}/f; cat {path}/f; "
-                        f"findmnt -no FSTYPE {path}"), "data\nfuse.glusterfs\n", "the mount works")
+                        f"findmnt -no FSTYPE {path} | tail -n 1"),
+               "data\nfuse.glusterfs\n", "the mount works")
 
 
 def csi_driver(test, node):
@@ -48,6 +49,13 @@ def proxmox_plugin(test, node):
     write_and_read(test, node, "/mnt/pve/vms")
 
 
+def samba_share(test, node):
+    node.run("gluster", "volume", "create", "own", "s3:/srv/own", "force")
+    node.run("gluster", "volume", "start", "own")
+    node.run("systemd-run", "--wait", "/usr/libexec/glusterd-hooks/samba-mount", "start", "own")
+    write_and_read(test, node, "/run/gluster-samba/own")
+
+
 def story(test):
     if not shutil.which("systemd-nspawn"):
         test.skip("no systemd-nspawn")
@@ -59,7 +67,7 @@ def story(test):
         device = os.stat("/dev/fuse").st_rdev
         node.run("sh", "-c", f"[ -e /dev/fuse ] || mknod /dev/fuse c {os.major(device)} "
                  f"{os.minor(device)}")
-        for case in csi_driver, proxmox_plugin:
+        for case in csi_driver, proxmox_plugin, samba_share:
             with test.step(case.__name__.replace("_", " "), limit=400):
                 case(test, node)
         node.power_off()

@@ -14,6 +14,7 @@ import harness
 import selection
 
 CONFIG, TARGET = "/etc/samba/smb.conf", "/run/gluster-samba/data"
+CLIENT = ["smbclient", "//s1/gluster-data", "-U", "root%x"]
 SUITES = ("connect create read rw getinfo setinfo rename streams acls lock compound sharemode "
           "fileid timestamps ioctl delete-on-close-perms dir.find dir.one dir.fixed").split()
 WINDOWS_MODULES = "vfs objects = streams_xattr acl_xattr"
@@ -44,8 +45,7 @@ class Site:
         self.await_output("ls", "hello")
 
     def client(self, command):
-        return self.test.run(["smbclient", "//s1/gluster-data", "-U", "root%x", "-c", command],
-                             ok=None).text
+        return self.test.run([*CLIENT, "-c", command], ok=None).text
 
     def await_output(self, command, text):
         self.test.await_true(lambda: text in self.client(command),
@@ -62,6 +62,18 @@ def files_are_copied_on_the_server(test, site):
     test.equal(site.client("scopy hello " + "n" * 255), "", "a copy with the longest name")
     test.equal(os.getxattr(site.data, "glusterfs.get_real_filename:COPY"), b"copy\0",
                "the string that the module glusterfs_fuse expects")
+
+
+def file_ids_do_not_depend_on_the_mount(test, site):
+    """CTDB compares them between servers, whose mounts have different device numbers."""
+    def file_id():
+        text = test.run(CLIENT, input=b"open hello\n!smbstatus --json --locks\n").text
+        return re.search(r'"fileid": \{.*?\}', text, re.S)[0]
+
+    first, kept = file_id(), test.fresh_dir("kept")
+    site.server.run(["sh", "-ec", f"mount --bind {TARGET} {kept}; umount --lazy {TARGET}"])
+    test.equal(file_id(), first, "the ID on a second mount")
+    site.server.run(["umount", "--lazy", kept])
 
 
 def a_missing_mount_is_made_or_refuses_clients(test, site):
@@ -116,7 +128,7 @@ def story(test):
     site = Site(test)
     for case in (files_are_copied_on_the_server, a_missing_mount_is_made_or_refuses_clients,
                  smbtorture_passes_as_on_a_local_disk, snapshots_are_previous_versions,
-                 a_stopped_volume_is_unmounted):
+                 file_ids_do_not_depend_on_the_mount, a_stopped_volume_is_unmounted):
         if test.args.only.takes(case.__name__):
             with test.step(case.__name__, limit=3000):
                 case(test, site)

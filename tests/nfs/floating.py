@@ -171,6 +171,18 @@ def a_removed_address_is_gone(test, pool):
     test.check("addresses" not in report(pool[0]), "nor has the report")
 
 
+def an_address_waits_for_an_export(test, pool):
+    pool[0].gluster("volume", "stop", "v")
+    test.check("until NFS runs" in pool[0].gluster("pool", "add-address", "10.79.0.101/24"), "note")
+    test.equal(report(pool[0])["addresses"][-1]["state"], "stopped", "its state")
+    for server in pool.servers:
+        server.kill()
+    for server in pool.servers:
+        server.start()
+    test.await_true(lambda: pool[0].try_gluster("volume", "start", "v").status == 0, "it starts")
+    pool.holder("10.79.0.101")
+
+
 def story(test):
     pool = faults.Pool(test)
     for address in IPV4 + "/24", IPV6 + "/64":
@@ -180,7 +192,7 @@ def story(test):
                  a_cut_off_holder_never_writes_late, clients_follow_through_every_fault,
                  an_idle_client_keeps_a_contended_lock, a_minority_holds_nothing,
                  a_stopping_glusterd_hands_over, a_drained_server_hands_over,
-                 a_removed_address_is_gone):
+                 a_removed_address_is_gone, an_address_waits_for_an_export):
         if test.args.only.takes(case.__name__):
             with test.step(case.__name__, limit=4 * cluster.LIMIT_S):
                 pool.await_redundancy()

@@ -70,7 +70,7 @@ class Container:
         harness.write_text(system.path("etc/fstab"), "")
         shutil.copy("/etc/hosts", system.path("etc/hosts"))
 
-    def boot(self):
+    def boot(self, *options):
         def find_init():
             pids = pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children")
             self.init = next(iter(pids.read_text().split()), None)
@@ -82,7 +82,7 @@ class Container:
                 ["sh", "-ec", self.enter + 'exec "$@"', "sh", "systemd-nspawn", "--boot",
                  "--directory=" + self.system.root, "--machine=s3", "--register=no", "--keep-unit",
                  "--network-bridge=eth0", "--resolv-conf=off", "--link-journal=no",
-                 "--console=read-only", f"--bind={self.disk}:/disk", "--",
+                 "--console=read-only", f"--bind={self.disk}:/disk", *options, "--",
                  "--unit=test.target", "--show-status=true"],
                 stdin=subprocess.DEVNULL, stdout=console, stderr=console)
         self.test.require(harness.wait_for(lambda: self.process.poll() or find_init(), LIMIT_S)[0]
