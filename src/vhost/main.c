@@ -87,8 +87,8 @@ static int limit_start_time(void)
 }
 
 /* systemd holds libvirt back while any disk is starting, and of several disks that fail and restart
- * one always is. So a service counts as started after a few seconds, and keeps trying. It fails only
- * if it finds at once that the image is wrong. */
+ * one always is. So a service counts as started after a few seconds, and keeps trying. It fails
+ * only if it finds at once that the image is wrong. */
 static int await_image(const struct arguments *arguments, struct session_config *config)
 {
     const bool is_service = env_variable("NOTIFY_SOCKET");
