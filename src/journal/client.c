@@ -14,6 +14,7 @@ enum {
     BRICKS_WAIT_S = 10,
     BRICKS_POLL_MS = 2,
     ASK_LIMIT_S = 120,
+    AWAIT_LIMIT_S = 7 * 86400,
 };
 
 /* A closed idle connection would look like an outage. */
@@ -121,9 +122,9 @@ void volume_client_close(struct volume_client *client)
     free(TAKE(client->volfile));
 }
 
-json_t *glusterd_ask(const char *socket, json_t *request)
+static json_t *glusterd_call(const char *socket, json_t *request, unsigned limit_s)
 {
-    const uint64_t until_ns = env_now_ns() + ASK_LIMIT_S * NS_PER_S;
+    const uint64_t until_ns = env_now_ns() + limit_s * NS_PER_S;
     json_auto_t *taken = request;
     AUTO(rpc_client) client = NULL;
     struct env_address address;
@@ -135,6 +136,16 @@ json_t *glusterd_ask(const char *socket, json_t *request)
               ?: command_call(client, taken, until_ns, &reply);
     return ret < 0 ? command_error(-1, -ret, "glusterd does not answer: %s", strerror(-ret))
                    : reply;
+}
+
+json_t *glusterd_ask(const char *socket, json_t *request)
+{
+    return glusterd_call(socket, request, ASK_LIMIT_S);
+}
+
+json_t *glusterd_await(const char *socket, json_t *request)
+{
+    return glusterd_call(socket, request, AWAIT_LIMIT_S);
 }
 
 int fail_with(const char *format, ...)

@@ -30,5 +30,7 @@ void volume_client_close(struct volume_client *client);
 
 /* Sends a request (taken) to the glusterd at that socket. Returns its reply, or an error reply. */
 json_t *glusterd_ask(const char *socket, json_t *request);
+/* The same for a command whose time depends on the size of a volume. */
+json_t *glusterd_await(const char *socket, json_t *request);
 /* Prints a line on stderr, and returns 1 as the program's exit status. */
 int fail_with(const char *format, ...) printf_like(1, 2);

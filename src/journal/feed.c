@@ -384,6 +384,34 @@ void feed_skip(struct feed *feed)
     }
 }
 
+int feed_tell(struct graph *graph, char why[FEED_WHY_SIZE], json_t **ret_position)
+{
+    AUTO(feed) feed = NULL;
+    const int ret = feed_open(graph, NULL, &feed);
+
+    if (ret < 0)
+        return ret;
+    feed_skip(feed);
+    if (feed_judge(feed, why) != FEED_COMPLETE)
+        return -EHOSTDOWN;
+    *ret_position = feed_position(feed);
+    return *ret_position ? 0 : -ENOMEM;
+}
+
+/* A brick that was down then counts as down. */
+void feed_limit(struct feed *feed, const json_t *end)
+{
+    for (struct feed_brick *brick = feed->bricks; brick < feed->bricks + feed->count; brick++) {
+        const json_t *row = json_object_get(json_object_get(end, "bricks"), brick->name);
+        if (journal_cursor_parse(command_text(row, "cursor", NULL), &brick->end) < 0) {
+            brick->end = (struct journal_cursor){ 0 };
+            brick->error = brick->error ?: -ENOTCONN;
+        }
+        if (brick->is_lost)
+            brick->cursor = brick->end;
+    }
+}
+
 /* --- reading ---------------------------------------------------------------------------------- */
 
 struct reading {

@@ -71,6 +71,11 @@ must_check int feed_open_span(struct graph *graph, uint64_t from_ns, uint64_t to
 void feed_free(struct feed *feed) nowait;
 AUTO_DEFINE(feed, feed_free)
 
+/* The position of the journals' present ends; owned. -EHOSTDOWN: too few of them reply. */
+must_check int feed_tell(struct graph *graph, char why[FEED_WHY_SIZE], json_t **ret_position);
+/* Before reading: makes the feed end at a position from feed_tell that is not before its start. */
+void feed_limit(struct feed *feed, const json_t *end) nowait;
+
 /* A positive result pauses the reading of that brick soon. brick: an index. */
 typedef int feed_fn(void *arg, unsigned brick, const struct journal_record *record);
 /* Reads one brick after the other. It fails only if fn does. */
