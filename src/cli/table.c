@@ -195,7 +195,9 @@ static const struct order_kind kinds[] = {
                  " | config [[[\\!]<option>] [<value>]] \\\n | status [detail] \\\n"
                  " | delete [reset-sync-time]} ",
       .list = HELP_VOLUME,
-      .help = "replicate a volume to a remote site; there, `VOLNAME promote` makes it writable",
+      .help = "replicate a volume to a remote site. A session also has `verify`, and `switch` and "
+              "`failback [from HOST]`. A secondary has `VOLNAME points [keep DURATION]` and "
+              "`VOLNAME promote [POINT|current] [force]`",
       .command = "geo-replication",
       .flags = ORDER_XML_FAILS | ORDER_IS_LONG,
       .parse = geo_replication_parse,

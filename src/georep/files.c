@@ -9,6 +9,7 @@
 #include "fop/space_limits.h"
 #include "fop/standing.h"
 #include "fop/topology_wire.h"
+#include "georep/message.h"
 #include "graph/gate.h"
 #include "graph/graph.h"
 
@@ -95,6 +96,23 @@ int geo_file_xattrs(struct graph *graph, const gfid_t *gfid, const char *name,
     return ret == -ENODATA ? 0 : MIN(ret, 0);
 }
 
+int geo_file_xattrs_sum(struct graph *graph, const gfid_t *gfid, uint32_t flags, uint64_t *ret_sum)
+{
+    AUTO(dict) xattrs = NULL;
+    const struct dict_value *value;
+    const char *name;
+    const int ret = geo_file_xattrs(graph, gfid, NULL, &xattrs);
+
+    *ret_sum = 0;
+    for (uint32_t i = 0; (name = dict_at(xattrs, i, &value)); i++) {
+        const uint32_t bytes = value->data ? value->bytes : 0;
+        if (geo_xattr_is_copied(name, flags))
+            *ret_sum += geo_block_sum(value->data ?: "", bytes,
+                                      geo_block_sum(name, strlen(name), bytes));
+    }
+    return ret;
+}
+
 int geo_file_set_xattr(struct graph *graph, const gfid_t *gfid, const char *name, const void *value,
                        uint32_t bytes)
 {
@@ -118,9 +136,9 @@ uint64_t geo_used_bytes(const struct iatt *stat)
 }
 
 /* Its children are the sets, if it has several. */
-static const struct xlator *distributor_of(const struct graph *graph)
+static struct xlator *distributor_of(const struct graph *graph)
 {
-    const struct xlator *xl = graph->top;
+    struct xlator *xl = graph->top;
 
     while (xl->child_count > 0 && !xl->type->spreads_files)
         xl = xl->children[0];
@@ -149,17 +167,27 @@ uint64_t geo_volume_free(struct graph *graph)
     return bytes;
 }
 
-uint64_t geo_volume_room(struct graph *graph)
+static uint64_t room_of(struct graph *graph, bool counts_quota)
 {
     graph_enter(graph);
-    const struct xlator *xl = distributor_of(graph);
-    uint64_t room = bytes_until(graph->top, SPACE_TRASH_NONE_PERCENT);
+    struct xlator *xl = distributor_of(graph);
+    uint64_t room = bytes_until(counts_quota ? graph->top : xl, SPACE_TRASH_NONE_PERCENT);
     for (uint32_t i = 0; xl->child_count > 1 && i < xl->child_count; i++) {
         const uint64_t bytes = bytes_until(xl->children[i], SPACE_TRASH_NONE_PERCENT);
         room = MIN(room, bytes);
     }
     graph_leave(graph);
     return room;
+}
+
+uint64_t geo_sets_room(struct graph *graph)
+{
+    return room_of(graph, false);
+}
+
+uint64_t geo_volume_room(struct graph *graph)
+{
+    return room_of(graph, true);
 }
 
 static uint64_t epoch_find(struct graph *graph)

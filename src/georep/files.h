@@ -20,6 +20,9 @@ uint64_t geo_file_seek(struct fd *fd, struct graph *graph, uint64_t offset, enum
 /* name NULL: all of them. *ret_xattrs may be NULL if there are none. */
 must_check int geo_file_xattrs(struct graph *graph, const gfid_t *gfid, const char *name,
                                struct dict **ret_xattrs);
+/* Of those that are copied under these GEO_KEEPS_ flags, in any order. */
+must_check int geo_file_xattrs_sum(struct graph *graph, const gfid_t *gfid, uint32_t flags,
+                                   uint64_t *ret_sum);
 /* A NULL value removes it, if it is there. */
 must_check int geo_file_set_xattr(struct graph *graph, const gfid_t *gfid, const char *name,
                                   const void *value, uint32_t bytes);
@@ -27,7 +30,9 @@ must_check int geo_file_set_xattr(struct graph *graph, const gfid_t *gfid, const
 uint64_t geo_used_bytes(const struct iatt *stat) nowait;
 /* The volume's free bytes. UINT64_MAX: unknown. */
 uint64_t geo_volume_free(struct graph *graph);
-/* The bytes that can be written before any set, or a quota on the root, is nearly full. */
+/* The bytes that can be written before any set is nearly full. */
+uint64_t geo_sets_room(struct graph *graph);
+/* The same, but a quota on the root counts too. */
 uint64_t geo_volume_room(struct graph *graph);
 
 /* It rises when the volume's bricks change, and when a snapshot is restored. */

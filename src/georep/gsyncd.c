@@ -8,6 +8,7 @@
 #include "core/env.h"
 #include "core/paths.h"
 #include "core/process.h"
+#include "georep/points/tools.h"
 #include "georep/secondary/agent.h"
 #include "georep/secondary/keys.h"
 #include "journal/client.h"
@@ -52,6 +53,16 @@ static int64_t grant_ask(void *secondary)
     return command_number(reply, "ret", -1) < 0 ? -ENOTCONN : field_number(reply, "grant");
 }
 
+static json_t *point_ask(void *arg, const char *verb, json_t *fields)
+{
+    const struct secondary *secondary = arg;
+
+    return glusterd_await(secondary->client.socket,
+                          json_pack("{s:s, s:s, s:s, s:s, s:O}", "command", GEO_POINT_COMMAND,
+                                    "verb", verb, "volume", secondary->client.volume, "primary",
+                                    secondary->primary, "point", fields));
+}
+
 static struct promotion promotion_of(const json_t *reply)
 {
     const json_t *promotion = json_object_get(reply, "promotion");
@@ -94,6 +105,7 @@ static int agent_serve(struct secondary *secondary)
     secondary->agent.graph = secondary->client.graph;
     secondary->agent.link = &secondary->link;
     secondary->agent.grant = grant_ask;
+    secondary->agent.ask = point_ask;
     secondary->agent.promotion = promotion_of(reply);
     secondary->agent.grant_arg = secondary;
     agent_run(&secondary->agent);
@@ -103,6 +115,14 @@ static int agent_serve(struct secondary *secondary)
 static void agent_fiber(void *arg)
 {
     _exit(agent_serve(arg));
+}
+
+static void probe_fiber(void *arg)
+{
+    json_auto_t *reply = verb_ask(arg, GEO_POINT_COMMAND, "probe");
+
+    _exit(geo_succeeded(reply) ? puts(GEO_PROBED) < 0 || fflush(stdout) != 0
+                               : refusal_report(reply));
 }
 
 /* --- authorizing ------------------------------------------------------------------------------ */
@@ -226,20 +246,29 @@ static bool secondary_parse(struct secondary *secondary, int argc, char **argv)
     return true;
 }
 
-int gsyncd_main(int argc, char **argv)
+static void program_prepare(void)
+{
+    const struct log_config log = { .path = LOG_DIR "/gsyncd-agent.log",
+                                    .level = LOG_WARNING,
+                                    .to_syslog = geteuid() != 0 };
+
+    process_prepare("gsyncd");
+    umask(077);
+    log_fix_level(log_open(&log) < 0 ? LOG_NONE : log.level);
+}
+
+static int secondary_main(int argc, char **argv)
 {
     static struct secondary secondary;
     const char *verb = argc > 1 ? argv[1] : "", *wish = env_variable("SSH_ORIGINAL_COMMAND") ?: "";
     const bool authorizes = strcmp(verb, "authorize") == 0, serves = strcmp(verb, "agent") == 0;
     const bool revokes = strcmp(verb, "revoke") == 0 || (serves && strcmp(wish, GEO_REVOKE) == 0);
-    const bool adds_keys = serves && strcmp(wish, GEO_ADD_KEYS) == 0;
-    const struct log_config log = { .path = LOG_DIR "/gsyncd-agent.log",
-                                    .level = LOG_WARNING,
-                                    .to_syslog = geteuid() != 0 };
+    const bool adds_keys = strcmp(verb, "add-keys") == 0 ||
+                           (serves && strcmp(wish, GEO_ADD_KEYS) == 0);
+    void (*const serve)(void *) = strcmp(wish, GEO_PROBE) == 0 ? probe_fiber : agent_fiber;
 
-    if (*verb == '-')
-        return worker_main(argc, argv);
-    if (!secondary_parse(&secondary, argc, argv) || (!authorizes && !serves && !revokes))
+    if (!secondary_parse(&secondary, argc, argv) ||
+        (!authorizes && !serves && !revokes && !adds_keys))
         return fail_with("Usage: glusterfs gsyncd authorize VOLUME PRIMARY-ID [force] <KEYS\n"
                          "       glusterfs gsyncd revoke VOLUME PRIMARY-ID");
     if (revokes)
@@ -250,11 +279,18 @@ int gsyncd_main(int argc, char **argv)
         return keys_write(&secondary, secondary.keys) ?: puts(GEO_KEYS_ADDED) < 0;
     if (authorizes)
         process_end_within(ENDING_S);
-    process_prepare("gsyncd");
-    umask(077);
-    log_fix_level(log_open(&log) < 0 ? LOG_NONE : log.level);
-    if (env_init(NULL, 0) < 0 ||
-        lanes_run(authorizes ? authorize_fiber : agent_fiber, &secondary) < 0)
+    program_prepare();
+    if (env_init(NULL, 0) < 0 || lanes_run(authorizes ? authorize_fiber : serve, &secondary) < 0)
         return fail_with("gsyncd cannot start its event loop");
     return 1;
+}
+
+int gsyncd_main(int argc, char **argv)
+{
+    command_fn *tool = argc == 2 ? tool_find(argv[1]) : NULL;
+
+    if (!tool)
+        return argc > 1 && *argv[1] == '-' ? worker_main(argc, argv) : secondary_main(argc, argv);
+    program_prepare();
+    return tool_main(tool);
 }

@@ -32,6 +32,8 @@ enum geo_op {
     GEO_WRITE,
     GEO_BEGIN,
     GEO_FINISH,
+    GEO_POINT,
+    GEO_CHANGES,
     GEO_OPS_END,
 };
 
@@ -56,6 +58,7 @@ enum geo_flags {
         131072, /* SUMS and its reply: only the offset of the first 128 KiB with data */
     GEO_ONLY_STAGES = 262144,  /* PLACE: add no name, but create a missing inode in staging */
     GEO_WAS_PROMOTED = 524288, /* reply of HELLO: applications may have written there */
+    GEO_SUMS_XATTRS = 1048576, /* STAT by name and its reply: count is a sum of the xattrs */
 };
 
 struct geo_message {

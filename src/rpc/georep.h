@@ -16,6 +16,8 @@
 #define GEO_REVOKED "The session's keys are removed"
 #define GEO_ADD_KEYS GSYNCD_VERB " add-keys"
 #define GEO_KEYS_ADDED "The keys are added"
+#define GEO_PROBE GSYNCD_VERB " probe"
+#define GEO_PROBED "The volume can keep recovery points"
 /* Follows the path of glusterd's socket to give the one for unprivileged accounts. */
 #define GEO_BROKER_SUFFIX ".broker"
 
@@ -24,6 +26,24 @@
 #define GEO_URL_PARTS(session)                                                                     \
     geo_is_root(session) ? "" : geo_user(session), geo_is_root(session) ? "" : "@",                \
         field_text(session, "host"), field_text(session, "secondary")
+
+#define GEO_POINT_COMMAND "geo-point" /* of glusterd: docs/spec/mortar-recovery-points.md */
+#define GEO_AUTO_INTERVAL "auto"
+
+enum {
+    GEO_AUTO_INTERVAL_S = 300 /* its least */
+};
+
+static inline bool geo_succeeded(const json_t *reply)
+{
+    return command_number(reply, "ret", -1) == 0;
+}
+
+/* Whether a recovery point equals the primary's snapshot. */
+static inline bool geo_point_is_complete(const json_t *point)
+{
+    return point && field_number(point, "failures") == 0 && !command_truth(point, "holds-deletes");
+}
 
 /* These return new arrays of strings, or NULL without memory. */
 json_t *geo_words(const char *text);

@@ -11,6 +11,7 @@ import browser
 import cluster
 import harness
 import monitoring
+import power
 
 URL = "http://127.0.0.1:24080/"
 OPTION_VALUE = '"><script>window.broken=1</script><b id="injected">&amp;'
@@ -176,6 +177,13 @@ def bitrot_and_geo_replication(page, pool):
     page.await_text(section("Geo-replication") + "tr", "s2::copy", "Faulty", "Unknown")
 
 
+def recovery_points(page, pool):
+    pool.create("sent", bricks=[power.Disk(pool[0], 320).brick("b")])
+    pool[0].gluster("volume", "geo-replication", "sent", "s2::far", "create")
+    page.evaluate("location.hash = '#/volumes/sent'")
+    page.await_text(section("Recovery points") + "tr", "s2::far", "None yet", "5 min")
+
+
 def disks(page, pool):
     pool[0].gluster("pool", "add-disk", "s1:" + pool[0].dir, "zone", "rack1")
     go(page, "overview")
@@ -225,6 +233,7 @@ def story(test):
         snapshots_and_quota(test, page, pool)
     with test.step("bitrot and geo-replication", LIMIT_S):
         bitrot_and_geo_replication(page, pool)
+        recovery_points(page, pool)
     with test.step("disks", LIMIT_S):
         disks(page, pool)
     with test.step("TLS and the token", LIMIT_S):

@@ -27,7 +27,7 @@ unit_tests = {
                  [fixture, sample, xlators, graph, fop, rpc, core]],
     'fop': [['codec', 'name_hash', 'quota', 'xattr_rules'], [sample, graph, fop, rpc, core]],
     'fuse': [['packets', 'pages', 'tree'], [xlators, graph, fop, rpc, core]],
-    'georep': [['xattrs'], [georep]],
+    'georep': [['retention', 'xattrs'], [mgmt, georep]],
     'graph': [['change_clock', 'edit', 'fanout', 'graph', 'inode', 'layers', 'volfile'],
               [fixture, sample, xlators, graph, fop, rpc, core]],
     'server': [['auth', 'fdtable', 'gids', 'serve', 'sessions', 'stages'],

@@ -15,16 +15,22 @@ enum {
 
 static const struct verb {
     const char *name, *doing, *flags[4];
+    const char *option, *field; /* a word that takes a value, and its field of the request */
+    bool is_of_volume;          /* it names no session */
 } verbs[] = {
-    { "create", "Creating", { "push-pem", "no-verify", "force" } },
-    { "start", "Starting", { "force" } },
-    { "stop", "Stopping", { "force" } },
-    { "pause", "Pausing", { "force" } },
-    { "resume", "Resuming", { "force" } },
-    { "delete", "Deleting", { "reset-sync-time" } },
-    { "status", NULL, { "detail" } },
-    { "config", NULL, { 0 } },
-    { "promote", NULL, { "force" } },
+    { "create", "Creating", { "push-pem", "no-verify", "force" }, "ssh-port", .field = "port" },
+    { "start", "Starting", .flags = { "force" } },
+    { "stop", "Stopping", .flags = { "force" } },
+    { "pause", "Pausing", .flags = { "force" } },
+    { "resume", "Resuming", .flags = { "force" } },
+    { "delete", "Deleting", .flags = { "reset-sync-time" } },
+    { "status", NULL, .flags = { "detail" } },
+    { "config", NULL, .flags = { 0 } },
+    { "verify", NULL, .flags = { 0 } },
+    { "switch", .option = "from", .field = "from" },
+    { "failback", .option = "from", .field = "from" },
+    { "points", .option = "keep", .field = "keep", .is_of_volume = true },
+    { "promote", NULL, { "force" }, .field = "point", .is_of_volume = true },
 };
 
 /* --- arguments -------------------------------------------------------------------------------- */
@@ -82,8 +88,10 @@ static bool flags_take(struct order *order, const struct verb *verb, char **word
             flag++;
         if (*flag)
             order_set(order, *flag, json_true());
-        else if (verb == verbs && strcmp(*words, "ssh-port") == 0 && words[1])
-            order_set(order, "port", json_string(*++words));
+        else if (verb->option && strcmp(*words, verb->option) == 0 && words[1])
+            order_set(order, verb->field, json_string(*++words));
+        else if (verb->field && !verb->option && **words && !*order_text(order, verb->field))
+            order_set(order, verb->field, json_string(*words));
         else
             return false;
     }
@@ -100,8 +108,8 @@ enum order_next geo_replication_parse(struct order *order)
     if (!verb || (has_volume && !volume_take(order)) ||
         (has_secondary && !secondary_take(order, words[1])))
         return ORDER_USAGE;
-    if (strcmp(verb->name, "promote") == 0 ? !has_volume || has_secondary
-                                           : !has_secondary && strcmp(verb->name, "status") != 0)
+    if (verb->is_of_volume ? !has_volume || has_secondary
+                           : !has_secondary && strcmp(verb->name, "status") != 0)
         return ORDER_USAGE;
     words_take(order);
     order_set(order, "verb", json_string(verb->name));
@@ -176,6 +184,18 @@ static void table_print(const json_t *rows, size_t columns)
     }
 }
 
+static void points_print(const json_t *session)
+{
+    const json_t *points = json_object_get(session, "points");
+    const char *problem = field_text(json_object_get(session, "worker"), "point-problem");
+    char text[TIME_TEXT_SIZE];
+
+    complain("Newest complete recovery point of %s: %s", field_text(session, "name"),
+             time_text(field_number(points, "complete"), "none yet", text));
+    if (*problem)
+        complain("Note: it copies live files until it can make another: %s", problem);
+}
+
 static void notes_print(const json_t *session, bool is_detailed)
 {
     const json_t *worker = json_object_get(session, "worker");
@@ -183,6 +203,8 @@ static void notes_print(const json_t *session, bool is_detailed)
     const long long left_s = field_number(crawl, "left-s");
     const char *name = field_text(session, "name");
 
+    if (command_truth(session, "has-points"))
+        points_print(session);
     if (crawl && is_detailed)
         complain("First crawl of %s: %s so far; estimated time left: %s", name,
                  human_count(field_number(crawl, "names"), "name", "names").text,
@@ -200,6 +222,7 @@ static void notes_print(const json_t *session, bool is_detailed)
 static int status_show(const struct order *order)
 {
     const bool is_detailed = command_truth(order->request, "detail");
+    const bool is_secondary = field_is_known(order->reply, "report");
     const char *volume = order_text(order, "volume"), *host = order_text(order, "host");
     json_auto_t *rows = json_pack("[[ssssssss ssssssss]]", "PRIMARY NODE", "PRIMARY VOL",
                                   "PRIMARY BRICK", "SECONDARY USER", "SECONDARY", "SECONDARY NODE",
@@ -215,11 +238,11 @@ static int status_show(const struct order *order)
     else if (*host)
         say("No active geo-replication sessions between %s and " GEO_URL, volume,
             GEO_URL_PARTS(order->request));
-    else
+    else if (!is_secondary)
         say("No active geo-replication sessions%s%s", *volume ? " for " : "", volume);
     for_each_in(session, order->reply, "sessions")
         notes_print(session, is_detailed);
-    if (json_array_size(rows) > 1)
+    if (json_array_size(rows) > 1 || is_secondary)
         return 0;
     say("geo-replication command failed");
     return 1;
@@ -292,6 +315,8 @@ int geo_replication_show(const struct order *order)
     json_t *config = json_object_get(order->reply, "config");
     const char *key = order_text(order, "key"), *volume = order_text(order, "volume");
 
+    if (field_is_known(order->reply, "report"))
+        say("%s", field_text(order->reply, "report"));
     if (json_object_get(order->reply, "sessions"))
         return status_show(order);
     if (verb->doing)
@@ -299,7 +324,7 @@ int geo_replication_show(const struct order *order)
             volume, GEO_URL_PARTS(order->request));
     else if (strcmp(verb->name, "promote") == 0)
         say("Volume %s is writable, and no longer accepts geo-replication", volume);
-    else if (!config)
+    else if (!config && strcmp(verb->name, "config") == 0)
         say("geo-replication config updated successfully");
     else if (*key)
         say("%s", field_text(config, key));

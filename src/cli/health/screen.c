@@ -210,6 +210,15 @@ static void bricks_print(const json_t *volume)
     grid_end(&grid);
 }
 
+static void points_print(const json_t *volume)
+{
+    for_each_in(row, volume, "recovery-points")
+        if (field_is_known(row, "age"))
+            say("Recovery point of %s at %s: %s old", field_text(volume, "name"),
+                command_text(row, "secondary", "this site"),
+                human_seconds(field_number(row, "age")).text);
+}
+
 static void snapshots_print(const json_t *volume)
 {
     struct grid grid = grid_begin("SNAPSHOT|STATE*|COPIES>|CAN LOSE");
@@ -305,6 +314,8 @@ void health_screen_print(const json_t *report, bool is_detailed)
     summary_print(report);
     servers_print(report);
     volumes_print(report);
+    for_each_in(volume, report, "volumes")
+        points_print(volume);
     placement_tables_print(json_object_get(report, "placement"));
     for_each_in(volume, report, "volumes") {
         if (is_detailed) {

@@ -154,7 +154,9 @@ static void link_watch(void *arg)
     fgroup_init(&pings, 0);
     for (unsigned ms = 1; !runner->link.is_broken; ms += POLL_MS) {
         env_sleep(POLL_MS * NS_PER_MS);
-        if (runner->is_ending || env_now_ns() - runner->link.heard_ns > SILENCE_S * NS_PER_S)
+        if (runner->is_ending || env_now_ns() - runner->link.heard_ns > SILENCE_S * NS_PER_S ||
+            (ms % ROUND_MS < POLL_MS && runner->sync.frozen.before &&
+             points_lack_room(&runner->points)))
             ssh_kill(runner);
         else if (ms > PING_MS && fgroup_start(&pings, "ping", ping_send, &runner->link) == 0)
             ms = 0;
@@ -195,12 +197,16 @@ static int rounds_run(struct runner *runner)
     *runner->error = '\0'; /* the first round can be a long crawl */
     if (!sync->position)   /* the secondary may have lost what it had */
         runner->checkpoint_done_s = 0;
-    while (!runner->is_ending) {
+    runner->status = "Active";
+    int ret = points_connect(&runner->points);
+    while (ret >= 0 && !runner->is_ending) {
         const uint64_t began_ns = env_now_ns();
         const int64_t clean_s = sync->clean_s;
-        runner->status = "Active";
         sync->must_commit = runner->checkpoint_s && !runner->checkpoint_done_s;
-        int ret = runner->link.is_broken ? -ECONNRESET : sync_round(sync);
+        runner->points.wanted_s = sync->must_commit
+                                      ? MAX(runner->checkpoint_s, runner->checkpoint_seen_s)
+                                      : 0;
+        ret = runner->link.is_broken ? -ECONNRESET : points_step(&runner->points);
         if (sync->lacks_records)
             runner->checkpoint_done_s = 0;
         if (ret < 0)
@@ -214,7 +220,7 @@ static int rounds_run(struct runner *runner)
             pause_for(runner,
                       ROUND_MS - (unsigned)MIN((env_now_ns() - began_ns) / NS_PER_MS, ROUND_MS));
     }
-    return 0;
+    return MIN(ret, 0);
 }
 
 static void work(struct runner *runner)
@@ -238,6 +244,7 @@ static void work(struct runner *runner)
     fgroup_wait(&watcher, NULL, NULL);
     fgroup_fini(&watcher);
     ssh_close(runner);
+    points_make_room(&runner->points);
     if (ret != -EHOSTDOWN) /* that is the primary's trouble */
         host_skip(runner);
 }
@@ -342,6 +349,8 @@ int runner_start(struct runner *runner)
         .restored_epoch = field_number(runner->session, "epoch"),
     };
     sync_init(sync, NULL);
+    runner->points = (struct points){ sync, runner->volume, runner->socket,
+                                      .session = runner->session };
     fgroup_init(&runner->fibers, 0);
     return gfid_parse(field_text(runner->session, "primary"), &sync->volume)
                ?: fgroup_start(&runner->fibers, "session", runner_run, runner);
@@ -366,6 +375,7 @@ void runner_fini(struct runner *runner)
 {
     fgroup_wait(&runner->fibers, NULL, NULL);
     fgroup_fini(&runner->fibers);
+    points_fini(&runner->points);
     sync_fini(&runner->sync);
     json_decref(runner->session);
     json_decref(runner->hosts);
@@ -403,7 +413,7 @@ json_t *runner_state(struct runner *runner)
     const struct sync *sync = &runner->sync;
     const bool is_active = strcmp(runner->status, "Active") == 0;
 
-    return json_pack(
+    json_t *state = json_pack(
         "{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:o, s:b, s:I, s:o*, s:o*}", "status",
         runner->status, "reaches", host_of(runner), "error",
         is_active && !*runner->error ? sync->why : runner->error, "crawl", crawls[sync->phase],
@@ -414,4 +424,7 @@ json_t *runner_state(struct runner *runner)
         sync->holds_deletes, "checkpoint-done",
         (json_int_t)(runner->checkpoint_s && !sync->lacks_records ? runner->checkpoint_done_s : 0),
         "first-crawl", first_crawl_show(sync), "lacks-key", runner->lacks_key ? json_true() : NULL);
+    if (runner->points.is_live)
+        field_put(state, "point-problem", message_to_json("%s", runner->points.problem));
+    return state;
 }

@@ -3,7 +3,7 @@
  * works. Should two believe that they have it, the secondary's agent shuts out the earlier one. */
 #pragma once
 
-#include "georep/primary/sync.h"
+#include "georep/points/points.h"
 
 enum {
     RUNNER_ERROR_SIZE = FEED_WHY_SIZE
@@ -22,6 +22,7 @@ struct runner {
     char error[RUNNER_ERROR_SIZE];
     int64_t checkpoint_seen_s, checkpoint_done_s;
     struct sync sync;
+    struct points points;
     struct link link;
     pid_t ssh;     /* 0: there is none */
     json_t *hosts; /* of the secondary; the first is in use */

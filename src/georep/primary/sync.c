@@ -3,13 +3,16 @@
 
 #include "core/env.h"
 #include "core/log.h"
+#include "georep/files.h"
 #include "georep/secondary/agent.h"
+#include "rpc/command.h"
 
 enum {
     JOBS_MAX = 256,
     BYTES_MAX = 12 << 20,
     BACKLOG_REMOVALS_MAX = 1000000, /* that are kept for the next round */
     IDLE_COMMIT_S = 60,
+    OVERWRITE_PASSES = 4,
 };
 
 static void work_fini(void *work)
@@ -144,8 +147,11 @@ int sync_hold(struct sync *sync)
 
 static int round_prepare(struct sync *sync, struct feed *feed)
 {
-    int ret = sync->position ? records_read(sync, feed) : 0;
+    const struct frozen *frozen = &sync->frozen;
 
+    if (frozen->before)
+        feed_limit(feed, frozen->before);
+    int ret = sync->position ? records_read(sync, feed) : 0;
     if (ret < 0)
         return ret;
     sync->epoch = (uint64_t)feed->epoch;
@@ -157,6 +163,8 @@ static int round_prepare(struct sync *sync, struct feed *feed)
     if (may_read_stale(feed) && feed_judge(feed, sync->why) != FEED_COMPLETE)
         return -EHOSTDOWN;
     sync->phase = feed_has_more(feed) ? SYNC_BACKLOG : SYNC_CURRENT;
+    if (frozen->before && sync->phase == SYNC_CURRENT && !frozen->has_sent_overlap)
+        return records_read_all(sync, frozen->before, frozen->after);
     return 0;
 }
 
@@ -187,6 +195,8 @@ static int round_commit(struct sync *sync, const struct feed *feed, int64_t bega
     sync->is_catching_up = is_catching_up;
     sync->clean_s = clean_s;
     sync->synced_s = is_synced ? began_s : sync->synced_s;
+    sync->frozen.has_sent_overlap |= sync->phase == SYNC_CURRENT;
+    sync->frozen.is_sent = is_synced && sync->frozen.has_sent_overlap;
     if (sync->has_postponed)
         return 0;
     map_clear(&sync->deferred, NULL);
@@ -203,7 +213,7 @@ static void round_abandon(struct sync *sync, const json_t *saved_failures)
 
 int sync_round(struct sync *sync)
 {
-    const int64_t began_s = env_wallclock().tv_sec;
+    const int64_t began_s = sync->frozen.before ? sync->frozen.time_s : env_wallclock().tv_sec;
     json_auto_t *failures = sync_failures_save(sync);
     AUTO(feed) feed = NULL;
 
@@ -211,7 +221,7 @@ int sync_round(struct sync *sync)
     sync->has_worked = sync->has_walked = sync->lacks_space = false;
     sync->may_delete_unrecorded = sync->lacks_records = sync->may_be_ahead = false;
     sync->gap = GAP_NONE;
-    int ret = failures ? feed_open(sync->graph, sync->position, &feed) : -ENOMEM;
+    int ret = failures ? feed_open(sync->live, sync->position, &feed) : -ENOMEM;
     ret = ret ?: round_prepare(sync, feed);
     const bool compares = sync->phase == SYNC_COMPARING;
     if (ret == 0 && !sync->removals.position)
@@ -232,6 +242,46 @@ int sync_round(struct sync *sync)
         sync->phase = SYNC_BACKLOG;
     }
     return ret;
+}
+
+/* Removals are not deferred, so that they make room. */
+int sync_overwrite(struct sync *sync)
+{
+    assert(!sync->holds_deletes);
+    assert(!sync->settings.ignores_deletes);
+    sync->epoch = geo_volume_epoch(sync->live);
+    sync->overwrites = true;
+    pins_watch_begin(sync);
+    for (unsigned pass = 0; !sync->error && pass < OVERWRITE_PASSES; pass++) {
+        env_sleep(pass * NS_PER_S);
+        failures_retry(sync, true);
+        names_run(sync);
+        walk_run(sync);
+        sync->has_staged = true;
+        work_finish(sync);
+        if (sync->failures.count == 0)
+            break;
+    }
+    pins_watch_end(sync);
+    sync->overwrites = false;
+    round_clear(sync);
+    sync_failures_name(sync);
+    return sync->error;
+}
+
+int sync_rebase(struct sync *sync, json_t *position, int64_t time_s)
+{
+    sync->omitted = sync->settings.keeps;
+    const int ret = commit_send(sync, time_s, (uint64_t)command_number(position, "epoch", 0) + 1,
+                                NULL);
+    if (ret < 0)
+        return ret;
+    json_decref(sync->position);
+    sync->position = json_incref(position);
+    sync->position_sequence = sync->sequence;
+    sync->clean_s = sync->synced_s = time_s;
+    sync->is_catching_up = sync->has_walked;
+    return 0;
 }
 
 /* A promoted volume returns the position that it was given as a secondary. */
@@ -312,6 +362,7 @@ int sync_connect(struct sync *sync)
 
 void sync_init(struct sync *sync, const json_t *saved)
 {
+    sync->live = sync->graph;
     sync->failures = map_of(sizeof(struct failure));
     sync->names = map_of(sizeof(unsigned));
     sync->work = map_of(sizeof(struct work));
@@ -329,6 +380,8 @@ void sync_fini(struct sync *sync)
 {
     json_decref(TAKE(sync->position));
     json_decref(TAKE(sync->bookmark));
+    json_decref(TAKE(sync->snapshot));
+    round_clear(sync);
     map_clear(&sync->failures, NULL);
     map_clear(&sync->busy, NULL);
     map_clear(&sync->deferred, NULL);

@@ -94,16 +94,29 @@ struct pins {
     struct fgroup watcher;
 };
 
+/* A snapshot as the source of rounds. Its instant lies between two positions. The rounds read the
+ * records up to the second, but move the position only to the first. */
+struct frozen {
+    const json_t *before, *after; /* NULL: rounds read the live volume */
+    int64_t time_s;               /* it has every earlier change */
+    bool has_sent_overlap;        /* the records between the two */
+    bool is_sent;                 /* the secondary equals it, but for failures and held deletes */
+};
+
 struct sync {
     /* Given: */
-    struct graph *graph;
+    struct graph *graph; /* has the files: the primary, or for a time one of its snapshots */
     struct link *link;
     gfid_t volume;
     const char *name; /* of the session, for `gluster jobs`; may be NULL */
     struct sync_settings settings;
     void (*store)(struct sync *sync); /* stores sync_save in the middle of a round; may be NULL */
 
+    struct graph *live; /* has the journals: `graph` as it was at sync_init */
+    struct frozen frozen;
+
     /* What sync_save keeps. */
+    json_t *snapshot; /* the one that is on its way (points/source.h); or NULL */
     json_t *position;
     gfid_t lineage;
     uint64_t sequence;
@@ -150,6 +163,7 @@ struct sync {
     struct budget jobs, bytes;
     bool has_staged, has_walked, has_worked, needs_comparison, may_delete_unrecorded;
     bool defers_removals, has_postponed;
+    bool overwrites;    /* what only the secondary has is given up, so nothing is held */
     bool lacks_space;   /* a file did not fit on the secondary */
     bool lacks_records; /* it does not know what has changed, so blocks may be missing unnoticed */
     bool may_be_ahead;  /* the secondary may have changes that a rollback has undone */
@@ -167,6 +181,12 @@ json_t *sync_save(const struct sync *sync);
 must_check int sync_connect(struct sync *sync);
 /* Returns 1 if there is something to save. -ECONNRESET, -ESHUTDOWN: the link is of no more use. */
 must_check int sync_round(struct sync *sync);
+
+/* Makes the secondary equal where sync->names, sync->work and sync->walk point, and destroys what
+ * only it has there. Failures are tried again a few times, and then stay listed. */
+must_check int sync_overwrite(struct sync *sync);
+/* Commits that the secondary has every change up to that position and time. */
+must_check int sync_rebase(struct sync *sync, json_t *position, int64_t time_s);
 
 /* --- between its files ------------------------------------------------------------------------ */
 
@@ -224,6 +244,8 @@ struct work work_take(struct sync *sync, const gfid_t *gfid) nowait;
 void name_add(struct sync *sync, const struct tree_entry *entry, unsigned flags) nowait;
 /* Makes work of the failures that are due, or of all. */
 void failures_retry(struct sync *sync, bool takes_all) nowait;
+/* The next round tries them all. */
+void failures_hurry(struct sync *sync) nowait;
 bool has_failed_names(const struct sync *sync) nowait;
 
 /* sync_pins.c */
@@ -235,6 +257,9 @@ void pins_watch_end(struct sync *sync);
 
 /* sync_records.c */
 must_check int records_read(struct sync *sync, struct feed *feed);
+/* Reads all records from a position to another, or with NULL to the present. -ENODATA: some are
+ * lost, or there are too many. -EHOSTDOWN: some cannot be read now. */
+must_check int records_read_all(struct sync *sync, const json_t *from, const json_t *to);
 /* Turns the work for blocks into work for their sharded files. */
 void blocks_resolve(struct sync *sync);
 
@@ -311,8 +336,12 @@ must_check int image_judge(struct sync *sync, const struct iatt *stat, uint64_t 
 /* data: what is to replace that range; NULL for a hole. */
 must_check int erasure_check(struct sync *sync, struct fd *fd, struct extent range,
                              const uint8_t *data);
-/* 1: the primary has it. */
-must_check int block_exists(struct sync *sync, const gfid_t *file, uint64_t number);
+/* Advances *offset to the secondary's next data, or to the end. -EOPNOTSUPP: an older agent cannot
+ * tell. */
+must_check int secondary_data_find(struct sync *sync, const gfid_t *file, uint64_t *offset,
+                                   uint64_t end);
+/* 1: that volume has it. */
+must_check int block_exists(struct graph *graph, const gfid_t *file, uint64_t number);
 bool may_have_blocks(const struct sync *sync, const struct iatt *stat, uint64_t remote_size) nowait;
 
 /* sync_walk.c */

@@ -170,7 +170,7 @@ static int gap_find(struct sync *sync, const struct feed *feed)
         sync->gap = may_be_rolled_back(sync, feed) ? GAP_ROLLBACK : GAP_BEFORE;
     if (sync->position || !sync->clean_s)
         return 0;
-    const int ret = feed_open_span(sync->graph, (uint64_t)sync->clean_s * NS_PER_S, UINT64_MAX,
+    const int ret = feed_open_span(sync->live, (uint64_t)sync->clean_s * NS_PER_S, UINT64_MAX,
                                    &span);
     if (ret == 0 && feed_judge(span, why) == FEED_LOST)
         sync->gap = GAP_BEFORE;

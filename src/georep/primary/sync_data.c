@@ -91,6 +91,11 @@ static int range_send(struct copy *copy, uint64_t offset, const uint8_t *data, u
     if (bytes == 0)
         return 0;
     if (copy->only_compares) {
+        uint64_t found = offset;
+        if (!data &&
+            secondary_data_find(copy->sync, &copy->stat.gfid, &found, offset + bytes) == 0 &&
+            found >= offset + bytes)
+            return 0;
         copy->differs = true;
         return -ECANCELED;
     }
@@ -333,10 +338,7 @@ int file_differs(struct sync *sync, const struct iatt *stat)
 
     if (!fd)
         return -ENOMEM;
-    fgroup_init(&copy.chunks, CHUNKS_AT_ONCE);
-    data_copy(&copy, 0, stat->size, true);
-    fgroup_wait(&copy.chunks, NULL, NULL);
-    fgroup_fini(&copy.chunks);
+    extents_copy(&copy, &(struct extents){ .is_all = true });
     return copy.differs ? 1 : copy.error;
 }
 

@@ -58,8 +58,10 @@ static bool must_postpone(struct sync *sync, const struct feed *feed)
 
     if (feed_has_more(feed))
         return sync->deferred.count < DEFERRED_MAX / 2;
+    if (sync->frozen.before) /* nothing in a snapshot is later than the round */
+        return false;
     json_auto_t *position = feed_position(feed);
-    const int ret = position ? feed_open(sync->graph, position, &later) : -ENOMEM;
+    const int ret = position ? feed_open(sync->live, position, &later) : -ENOMEM;
     sync->error = ret ?: feed_read(later, late_record_note, &ahead);
     return ahead.misses_data && sync->deferred.count > 0 && sync->phase != SYNC_COMPARING &&
            sync->postponements++ < POSTPONEMENTS_MAX;

@@ -112,8 +112,8 @@ static int removals_read(struct sync *sync, bool goes_back)
     const uint64_t began_ns = env_now_ns();
     AUTO(feed) feed = NULL;
     char why[FEED_WHY_SIZE];
-    int ret = goes_back ? feed_open_span(sync->graph, from_ns, UINT64_MAX, &feed)
-                        : feed_open(sync->graph, removals->position, &feed);
+    int ret = goes_back ? feed_open_span(sync->live, from_ns, UINT64_MAX, &feed)
+                        : feed_open(sync->live, removals->position, &feed);
 
     ret = ret ?: feed_read(feed, removal_note, removals);
     const enum feed_verdict verdict = ret < 0 ? FEED_UNREACHABLE : feed_judge(feed, why);
@@ -176,8 +176,9 @@ static int absence_hold(struct sync *sync, const char *what, const gfid_t *gfid)
 /* Under ignore-deletes the record may be long gone, so only a loss of records raises a doubt. */
 int deletion_check(struct sync *sync, const gfid_t *gfid, bool is_replaced)
 {
+    if (sync->overwrites)
+        return 0;
     int ret = sync->holds_deletes ? 0 : failback_check_delete(sync, gfid);
-
     if (ret < 0 || (sync->settings.ignores_deletes && !(is_replaced && sync->gap)))
         return ret;
     ret = absence_judge(sync, key_of(gfid));
@@ -200,6 +201,6 @@ int block_removal_check(struct sync *sync, const gfid_t *file, uint64_t number)
     int ret = absence_judge(sync, sync->gap >= GAP_ROLLBACK ? 0 : block_key_of(file, number));
 
     if (ret > 0 && !sync->gap)
-        ret = block_exists(sync, file, number) > 0 ? 0 : 1;
+        ret = block_exists(sync->live, file, number) > 0 ? 0 : 1;
     return ret > 0 ? absence_hold(sync, "a block of gfid", file) : ret;
 }

@@ -14,7 +14,7 @@ static bool is_protected(const struct sync *sync)
     const bool is_released = settings->allows_deletes_s &&
                              settings->allows_deletes_s >= settings->created_s;
 
-    return (settings->was_promoted || sync->was_secondary_promoted) &&
+    return !sync->overwrites && (settings->was_promoted || sync->was_secondary_promoted) &&
            (sync->holds_deletes || (!is_released && !sync->clean_s));
 }
 

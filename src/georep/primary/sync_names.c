@@ -375,7 +375,7 @@ static int name_remove(struct sync *sync, const struct tree_entry *entry, unsign
     ret = deletion_check(sync, &remote.stat.gfid, false);
     if (ret < 0 || (!is_staged && (sync->settings.ignores_deletes || sync->holds_deletes)))
         return ret;
-    if (geo_volume_epoch(sync->graph) != sync->epoch) /* the next round sees what has been lost */
+    if (geo_volume_epoch(sync->live) != sync->epoch) /* the next round sees what has been lost */
         return -EAGAIN;
     if (!(flags & NAME_IS_IN_THE_WAY) && removal_defer(sync, entry, &remote.stat.gfid))
         return 1;

@@ -6,6 +6,7 @@
 
 enum {
     BATCH_MAX = 20000, /* names and inodes of a round, roughly */
+    UNBATCHED_MAX = 2000000,
     BATCH_EXTENTS_MAX = 500000,
     FRAGMENT_CHUNK_BYTES = 512, /* docs/spec/mortar-disperse.md */
 };
@@ -114,6 +115,31 @@ int records_read(struct sync *sync, struct feed *feed)
                                .doubts_moves = sync->is_catching_up || has_failed_names(sync) };
 
     return feed_read(feed, record_note, &reading);
+}
+
+static int unbatched_note(void *arg, unsigned brick, const struct journal_record *record)
+{
+    const struct sync *sync = ((struct reading *)arg)->sync;
+    const int ret = record_note(arg, brick, record);
+
+    return sync->names.count + sync->work.count > UNBATCHED_MAX ? -ENODATA : MIN(ret, 0);
+}
+
+int records_read_all(struct sync *sync, const json_t *from, const json_t *to)
+{
+    AUTO(feed) feed = NULL;
+    int ret = feed_open(sync->live, from, &feed);
+    struct reading reading = { .sync = sync,
+                               .feed = feed,
+                               .doubts_moves = sync->is_catching_up || has_failed_names(sync) };
+
+    if (ret == 0 && to)
+        feed_limit(feed, to);
+    ret = ret ?: feed_read(feed, unbatched_note, &reading);
+    if (ret < 0)
+        return ret;
+    const enum feed_verdict verdict = feed_judge(feed, sync->why);
+    return verdict == FEED_LOST ? -ENODATA : verdict == FEED_UNREACHABLE ? -EHOSTDOWN : 0;
 }
 
 /* A block that is gone has a record of its removal. One whose name cannot be read is left as it is:

@@ -12,24 +12,22 @@ enum {
 
 bool may_have_blocks(const struct sync *sync, const struct iatt *stat, uint64_t remote_size)
 {
-    return S_ISREG(stat->mode) && remote_size > SHARD_BLOCK_BYTES_MIN &&
+    return !sync->overwrites && S_ISREG(stat->mode) && remote_size > SHARD_BLOCK_BYTES_MIN &&
            tree_is_sharded(sync->graph);
 }
 
-int block_exists(struct sync *sync, const gfid_t *file, uint64_t number)
+int block_exists(struct graph *graph, const gfid_t *file, uint64_t number)
 {
     char name[NAME_MAX + 1], text[UUID_TEXT_SIZE];
     struct iatt stat;
     gfid_t dir;
 
     snprintf(name, sizeof(name), "%s.%" PRIu64, gfid_format(file, text), number);
-    const int ret = gfid_parse(SHARD_DIR_GFID, &dir) ?: tree_lookup(sync->graph, &dir, name, &stat);
+    const int ret = gfid_parse(SHARD_DIR_GFID, &dir) ?: tree_lookup(graph, &dir, name, &stat);
     return ret == -ENOENT ? 0 : ret ?: 1;
 }
 
-/* Advances *offset to the secondary's next data, or to the end. -EOPNOTSUPP: an older agent cannot
- * tell. */
-static int data_find(struct sync *sync, const gfid_t *file, uint64_t *offset, uint64_t end)
+int secondary_data_find(struct sync *sync, const gfid_t *file, uint64_t *offset, uint64_t end)
 {
     const struct geo_message request = {
         .flags = GEO_FINDS_DATA, .stat.gfid = *file, .offset = *offset, .count = end - *offset
@@ -49,10 +47,10 @@ static int range_check(struct sync *sync, const gfid_t *file, uint64_t block_byt
 {
     for (uint64_t at = range.start; at < range.end && !(*has_found && sync->holds_deletes);
          at += block_bytes - at % block_bytes) {
-        int ret = data_find(sync, file, &at, range.end);
+        int ret = secondary_data_find(sync, file, &at, range.end);
         if (ret < 0 || at >= range.end)
             return ret == -EOPNOTSUPP ? 0 : ret;
-        ret = at - at % block_bytes < size ? block_exists(sync, file, at / block_bytes) : 0;
+        ret = at - at % block_bytes < size ? block_exists(sync->graph, file, at / block_bytes) : 0;
         *has_found |= ret == 0;
         ret = ret ?: block_removal_check(sync, file, at / block_bytes);
         if (ret < 0)
@@ -78,7 +76,7 @@ static int lost_blocks_find(struct sync *sync, const struct iatt *stat, uint64_t
     AUTO(fd) fd = geo_file_of(sync->graph, &stat->gfid);
     uint64_t from = block_bytes; /* the first block is the file itself */
     for (uint64_t at = from; fd && ret == 0 && at < MIN(end, stat->size); at += block_bytes) {
-        ret = sync->error ?: block_exists(sync, &stat->gfid, at / block_bytes);
+        ret = sync->error ?: block_exists(sync->graph, &stat->gfid, at / block_bytes);
         if (ret == 0) { /* go on at the next block that has data */
             const uint64_t data = MIN(geo_file_seek(fd, sync->graph, at, SEEK_FOR_DATA, at), end);
             at = MAX(at, data - data % block_bytes - block_bytes);
@@ -150,7 +148,7 @@ static int zeros_check(struct sync *sync, const gfid_t *file, struct extent rang
              end < range.end &&
              is_zeros(data + (end - range.start), MIN(range.end - end, PAGE_BYTES));)
             end = MIN(end + PAGE_BYTES, range.end);
-        const int ret = at < end ? data_find(sync, file, &at, end) : 0;
+        const int ret = at < end ? secondary_data_find(sync, file, &at, end) : 0;
         if (ret < 0 || at < end)
             return ret < 0 && ret != -EOPNOTSUPP ? ret : -EPERM;
     }

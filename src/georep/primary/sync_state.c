@@ -68,10 +68,11 @@ json_t *sync_save(const struct sync *sync)
 {
     char lineage[UUID_TEXT_SIZE];
 
-    return json_pack("{s:O*, s:s, s:I, s:b, s:I, s:o, s:O*}", "position", sync->position, "lineage",
-                     gfid_format(&sync->lineage, lineage), "sequence", (json_int_t)sync->sequence,
-                     "catching-up", sync->is_catching_up, "synced", (json_int_t)sync->synced_s,
-                     "failures", sync_failures_save(sync), "bookmark", sync->bookmark);
+    return json_pack("{s:O*, s:s, s:I, s:b, s:I, s:o, s:O*, s:O*}", "position", sync->position,
+                     "lineage", gfid_format(&sync->lineage, lineage), "sequence",
+                     (json_int_t)sync->sequence, "catching-up", sync->is_catching_up, "synced",
+                     (json_int_t)sync->synced_s, "failures", sync_failures_save(sync), "bookmark",
+                     sync->bookmark, "snapshot", sync->snapshot);
 }
 
 void sync_load(struct sync *sync, const json_t *saved)
@@ -84,5 +85,6 @@ void sync_load(struct sync *sync, const json_t *saved)
     sync->is_catching_up = command_truth(saved, "catching-up");
     sync->synced_s = field_number(saved, "synced");
     sync->bookmark = json_incref(json_object_get(saved, "bookmark"));
+    sync->snapshot = json_incref(json_object_get(saved, "snapshot"));
     sync_failures_load(sync, json_object_get(saved, "failures"));
 }

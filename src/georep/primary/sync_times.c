@@ -51,7 +51,7 @@ int hidden_writes_find(struct sync *sync, bool has_other_bricks)
 
     if (!sync->clean_s || sync->doubts_data)
         return 0;
-    const int ret = feed_open_span(sync->graph, from_ns, UINT64_MAX, &feed)
+    const int ret = feed_open_span(sync->live, from_ns, UINT64_MAX, &feed)
                         ?: feed_read(feed, write_note, sync);
     if (ret < 0 || feed_judge(feed, why) == FEED_COMPLETE)
         return ret;

@@ -168,6 +168,15 @@ void failures_retry(struct sync *sync, bool takes_all)
     }
 }
 
+void failures_hurry(struct sync *sync)
+{
+    struct failure *failure;
+
+    map_each(&sync->failures, failure)
+        if (failure->error != -EOVERFLOW)
+            failure->due_ns = 0;
+}
+
 /* What is at or below such a name has not been looked at, and may be moved elsewhere. */
 bool has_failed_names(const struct sync *sync)
 {

@@ -81,9 +81,13 @@ static json_t *status(const json_t *request, void *arg)
     struct worker *worker = arg;
     json_t *answer = command_ok(), *states = json_object();
     struct runner *runner;
+    json_t *asked = json_object_get(request, "request");
+    const char *name = field_text(asked, "name");
 
-    (void)request;
     refresh(worker);
+    runner = map_get(&worker->runners, name, strlen(name));
+    if (runner && strcmp(runner->status, "Active") == 0)
+        field_put(answer, "answer", points_ask(&runner->points, asked));
     map_each(&worker->runners, runner)
         if (!runner->is_ending)
             field_put(states, map_key(&worker->runners, runner), runner_state(runner));

@@ -7,6 +7,7 @@
 #include "fop/keys.h"
 #include "fop/write_flags.h"
 #include "georep/files.h"
+#include "georep/points/undo.h"
 #include "graph/gate.h"
 
 enum {
@@ -136,9 +137,11 @@ static int permit_renew(struct agent *agent)
 {
     const uint64_t asked_ns = env_now_ns(), sequence = agent->mark.sequence;
     const int64_t grant = agent->grant(agent->grant_arg);
-    struct agent_mark mark;
-    int ret = grant < 0 ? (int)grant : agent_mark_load(agent->graph, &mark);
+    struct agent_mark mark = agent->mark;
+    int ret = (int)MIN(grant, 0);
 
+    if (ret == 0 && !agent->promotion_token)
+        ret = agent_mark_load(agent->graph, &mark);
     if (ret < 0)
         return ret;
     agent->is_fenced |= (uint64_t)grant != agent->mark.grant ||
@@ -183,7 +186,7 @@ int agent_set_xattr(struct agent *agent, const gfid_t *gfid, const char *name, c
     return permit_await(agent) ?: geo_file_set_xattr(agent->graph, gfid, name, value, bytes);
 }
 
-static int bricks_sync(struct agent *agent)
+int agent_sync_bricks(struct agent *agent)
 {
     AUTO(inode) root = inode_get(agent->graph->inodes, &gfid_root);
     AUTO(dict) xdata = dict_new();
@@ -249,7 +252,7 @@ static int position_write(struct agent *agent, const void *text, uint32_t length
                               bytes + POSITION_SPARE_BYTES);
     ret = ret ?: agent_set_xattr(agent, &gfid_root, POSITION_XATTR, value, bytes);
     if (ret == 0 && bytes > agent->position_room) /* the padding may not fit on every brick */
-        ret = bricks_sync(agent);
+        ret = agent_sync_bricks(agent);
     if (ret == 0)
         agent->position_room = MAX(agent->position_room, bytes);
     return ret;
@@ -328,7 +331,7 @@ static void unsent_find(struct agent *agent, const struct geo_message *hello, bo
               : position || was_copy ? agent_unsent_mark(agent, position, why)
                                      : -ENODATA;
 
-    ret = ret ?: bricks_sync(agent);
+    ret = ret ?: agent_sync_bricks(agent);
     if (ret == 0 && boots_of(agent->graph) != agent->boots)
         ret = -ERESTART;
     mark.flags |= is_empty ? GEO_HAS_NO_UNSENT : GEO_KNOWS_UNSENT;
@@ -413,7 +416,7 @@ static int serve_commit(struct agent *agent, const struct geo_message *in, struc
     FLOCK(&agent->marking);
     const uint64_t boots = agent->boots;
     struct lag lag = { 0 };
-    int ret = bricks_sync(agent) ?: permit_renew(agent);
+    int ret = agent_sync_bricks(agent) ?: permit_renew(agent);
 
     (void)out;
     ret = ret ?: lag_find(agent->graph, &agent->mark, &lag);
@@ -440,6 +443,11 @@ static int serve_commit(struct agent *agent, const struct geo_message *in, struc
     if (ret == 0 && in->bytes > 0)
         position_store(agent, in);
     return ret;
+}
+
+int agent_confirm(struct agent *agent)
+{
+    return permit_renew(agent) ?: boots_of(agent->graph) == agent->boots ? 0 : -ERESTART;
 }
 
 /* An idle session must not count as current while its secondary is gone. */
@@ -469,10 +477,11 @@ static bool is_private(const struct geo_message *in)
 static void request_serve(void *arg)
 {
     static agent_fn *const table[GEO_OPS_END] = {
-        [GEO_HELLO] = serve_hello,   [GEO_PING] = serve_ping,     [GEO_COMMIT] = serve_commit,
-        [GEO_STAT] = agent_stat,     [GEO_LIST] = agent_list,     [GEO_PLACE] = agent_place,
-        [GEO_REMOVE] = agent_remove, [GEO_SUMS] = agent_sums,     [GEO_WRITE] = agent_write,
-        [GEO_BEGIN] = agent_begin,   [GEO_FINISH] = agent_finish,
+        [GEO_HELLO] = serve_hello,     [GEO_PING] = serve_ping,     [GEO_COMMIT] = serve_commit,
+        [GEO_STAT] = agent_stat,       [GEO_LIST] = agent_list,     [GEO_PLACE] = agent_place,
+        [GEO_REMOVE] = agent_remove,   [GEO_SUMS] = agent_sums,     [GEO_WRITE] = agent_write,
+        [GEO_BEGIN] = agent_begin,     [GEO_FINISH] = agent_finish, [GEO_POINT] = agent_point,
+        [GEO_CHANGES] = agent_changes,
     };
     AUTO_FREE struct request *request = arg;
     struct agent *agent = request->agent;
@@ -504,6 +513,12 @@ static void agent_init(struct agent *agent)
     budget_init(&agent->bytes, BYTES_MAX);
     budget_init(&agent->reading, BYTES_MAX);
     agent->listings = map_of(sizeof(struct tree_listing));
+    if (!agent->promotion_token)
+        return;
+    agent->mark.grant = (uint64_t)agent->promotion_token;
+    agent->mark.epoch = geo_volume_epoch(agent->graph);
+    agent->boots = boots_of(agent->graph);
+    agent->is_fenced = permit_renew(agent) < 0;
 }
 
 void agent_run(struct agent *agent)
@@ -532,8 +547,9 @@ void agent_run(struct agent *agent)
     fgroup_wait(&requests, NULL, NULL);
     fgroup_wait(&keeper, NULL, NULL);
     agent_listings_free(agent);
+    changes_free(TAKE(agent->changes));
     struct lag lag;
-    if (agent->permit_until_ns && permit_renew(agent) == 0 &&
+    if (agent->permit_until_ns && !agent->promotion_token && permit_renew(agent) == 0 &&
         lag_find(agent->graph, &agent->mark, &lag) == 0 && !lag.is_behind) {
         agent->mark.owner = gfid_null;
         (void)!mark_store(agent, &agent->mark); /* the next agent then waits a little */

@@ -41,7 +41,11 @@ struct agent {
     /* Returns a number that changes when others may have written to the volume; 0 if it does not
      * accept geo-replication; or -errno. May wait. */
     int64_t (*grant)(void *arg);
-    void *grant_arg;
+    /* Sends glusterd a verb of GEO_POINT_COMMAND, and returns the reply. May be NULL. */
+    json_t *(*ask)(void *arg, const char *verb, json_t *fields);
+    void *grant_arg; /* for both */
+    /* If not 0, it serves a promotion while `grant` returns this, and needs no HELLO or mark. */
+    int64_t promotion_token;
     struct promotion promotion;
 
     struct agent_mark mark;
@@ -56,6 +60,7 @@ struct agent {
     struct frwlock moving;                     /* exclusive while a directory moves */
     struct frwlock directories[AGENT_STRIPES]; /* exclusive while one may be created */
     struct fmutex names[AGENT_STRIPES], inodes[AGENT_STRIPES], staging;
+    struct sync *changes; /* that CHANGES has yet to send; or NULL */
     struct map listings;
     uint64_t last_listing;
     struct budget bytes, reading;
@@ -80,6 +85,10 @@ typedef int agent_fn(struct agent *agent, const struct geo_message *in, struct g
 agent_fn agent_stat, agent_list, agent_place, agent_remove;  /* agent_names.c */
 agent_fn agent_sums, agent_write, agent_begin, agent_finish; /* agent_data.c */
 
+agent_fn agent_point, agent_changes; /* agent_points.c */
+/* Fails unless this agent has had the volume, and the bricks all their data, since the last COMMIT. */
+must_check int agent_confirm(struct agent *agent);
+must_check int agent_sync_bricks(struct agent *agent);
 /* tree_call, unless the permit has run out. */
 must_check int agent_change(struct agent *agent, enum fop op, const void *args);
 must_check int agent_set_xattr(struct agent *agent, const gfid_t *gfid, const char *name,

@@ -40,10 +40,20 @@ static int partial_note(struct agent *agent, struct geo_message *out)
     return ret;
 }
 
+static int name_stat(struct agent *agent, const struct geo_message *in, struct geo_message *out)
+{
+    const int ret = tree_lookup(agent->graph, &in->parent, in->name, &out->stat);
+
+    out->flags = in->flags & GEO_SUMS_XATTRS;
+    if (ret < 0 || !out->flags)
+        return ret;
+    return geo_file_xattrs_sum(agent->graph, &out->stat.gfid, in->flags, &out->count);
+}
+
 int agent_stat(struct agent *agent, const struct geo_message *in, struct geo_message *out)
 {
     if (in->name)
-        return tree_lookup(agent->graph, &in->parent, in->name, &out->stat);
+        return name_stat(agent, in, out);
     int ret = tree_stat(agent->graph, &in->stat.gfid, &out->stat);
     out->offset = (uint64_t)MAX(out->stat.ctime.sec, 0); /* for older workers */
     if (ret == 0 && agent->may_fail_back && S_ISREG(out->stat.mode))

@@ -126,6 +126,7 @@ const struct command glusterd_commands[] = {
     { "snapshot", snapshot_noted, 0 },
     { "geo-replication", geo_replication_noted, 0 },
     { "geo-settings", geo_settings, 0 },
+    { "geo-point", geo_point, 0 },
     { "geo-enroll", geo_enroll, 0 },
     { "peer-status", peer_status, COMMAND_READS },
     { "pool-list", peer_status, COMMAND_READS },

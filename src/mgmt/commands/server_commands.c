@@ -40,6 +40,8 @@ const struct command server_commands[] = {
     { "disk-survey", disk_survey_here, COMMAND_READS },
     { "geo-forget", geo_forget_here, 0 },
     { "geo-key", geo_key_here, 0 },
+    { "geo-probe", geo_probe_here, 0 },
+    { "points-supported", data_supported_here, COMMAND_READS },
     { "geo-revoke", geo_revoke_here, 0 },
     { "geo-vouch", geo_vouch_here, 0 },
     { "journal-positions", journal_positions_here, 0 },

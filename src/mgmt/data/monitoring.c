@@ -5,7 +5,7 @@
 
 #include "core/metrics.h"
 #include "mgmt/data/bitrot/bitrot.h"
-#include "mgmt/data/georep/georep.h"
+#include "mgmt/data/georep/points/points.h"
 #include "mgmt/data/journal/journal.h"
 #include "rpc/json_fields.h"
 
@@ -158,6 +158,18 @@ static void summaries_put(const struct question *question, json_t *row)
         field_put(row, "journal", journal_summary(question));
 }
 
+static void points_put(struct glusterd *glusterd, json_t *report)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+
+    for_each_in(row, report, "volumes") {
+        const struct volume *volume = config_volume(config, field_text(row, "name"));
+        json_auto_t *points = volume ? geo_points_summary(volume) : NULL;
+        if (json_array_size(points) > 0)
+            field_put(row, "recovery-points", TAKE(points));
+    }
+}
+
 void data_inquiry_finish(struct data_inquiry *inquiry, json_t *report)
 {
     const json_t *rows = json_object_get(report, "volumes");
@@ -169,6 +181,7 @@ void data_inquiry_finish(struct data_inquiry *inquiry, json_t *report)
         for (size_t at = 0; at < json_array_size(rows); at++)
             if (field_is(json_array_get(rows, at), "name", inquiry->questions[i].volume->name))
                 summaries_put(&inquiry->questions[i], json_array_get(rows, at));
+    points_put(inquiry->glusterd, report);
     inquiry_free(inquiry);
 }
 
@@ -251,5 +264,6 @@ void data_metrics_page(FILE *out, struct glusterd *glusterd, uint64_t until_ns)
         brick_metric_print(out, inquiry, &config->node, &brick_metrics[i]);
     for (size_t i = 0; i < ARRAY_SIZE(session_metrics); i++)
         session_metric_print(out, inquiry, &session_metrics[i]);
+    geo_points_metrics(out, config);
     inquiry_free(inquiry);
 }

@@ -76,6 +76,8 @@ static bool needs_event(const json_t *request, const json_t *reply)
                field_is_known(request, "value");
     if (strcmp(verb, "schedule") == 0)
         return *field_text(request, "name");
+    if (strcmp(verb, "points") == 0)
+        return field_is_known(request, "keep");
     if (strcmp(verb, "repair") == 0)
         return field_is(request, "action", "start") || field_is(request, "action", "stop");
     if (strcmp(verb, "scrub") == 0)

@@ -117,12 +117,12 @@ static void snapshots_compare(json_t *events, const struct volume *before, const
     const char *restored = option_set_get(&now->others, "restored_from_snap") ?: "";
 
     for_each_snapshot(record, new)
-        if (!has_snapshot(old, record->id))
+        if (!has_snapshot(old, record->id) && !snapshot_is_geo(record))
             ADD(events, "SNAPSHOT_CREATED", now->name, record->name,
                 "Snapshot %s of volume %s was taken.", record->name, now->name);
     for_each_snapshot(record, old) {
         const bool is_restored = strcmp(record->uuid, restored) == 0;
-        if (!has_snapshot(new, record->id))
+        if (!has_snapshot(new, record->id) && (is_restored || !snapshot_is_geo(record)))
             ADD(events, is_restored ? "SNAPSHOT_RESTORED" : "SNAPSHOT_DELETED", now->name,
                 record->name, "Snapshot %s of volume %s was %s.", record->name, now->name,
                 is_restored ? "restored" : "deleted");

@@ -11,9 +11,9 @@
 #include "rpc/json_fields.h"
 
 static const struct finding_kind *const tables[] = {
-    server_findings,     progress_findings,  volume_findings,   layout_findings,
-    quota_findings,      data_findings,      snapshot_findings, file_system_findings,
-    delegation_findings, placement_findings, trash_findings
+    server_findings,      progress_findings,   volume_findings,    layout_findings,
+    quota_findings,       data_findings,       point_findings,     snapshot_findings,
+    file_system_findings, delegation_findings, placement_findings, trash_findings
 };
 
 static const struct {

@@ -55,6 +55,7 @@ struct finding_kind {
 };
 
 extern const struct finding_kind server_findings[], volume_findings[], layout_findings[];
+extern const struct finding_kind point_findings[];
 extern const struct finding_kind quota_findings[], data_findings[], progress_findings[];
 extern const struct finding_kind delegation_findings[], placement_findings[], trash_findings[];
 

@@ -178,6 +178,8 @@ void snapshots_trim(struct glusterd *glusterd, const char *name, const char *sch
 
     assert(keep > 0);
     for_each_snapshot(record, records) {
+        if (snapshot_is_geo(record))
+            continue;
         if ((schedule && strcmp(record->schedule ?: "", schedule) != 0) || ++newer <= keep)
             continue;
         json_auto_t *request = json_pack("{s:s}", "name", record->name);

@@ -23,6 +23,7 @@ snapshot_sources = files(
     'repair' / 'space.c',
     'repair' / 'steps.c',
     'restore.c',
+    'retire.c',
     'schedule.c',
     'script.c',
     'served.c',

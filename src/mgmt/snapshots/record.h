@@ -14,6 +14,7 @@
 #include "rpc/json_fields.h"
 
 #define SNAPSHOT_STORE ".mortar-snapshots"
+#define SNAPSHOT_GEO_PREFIX "geo." /* of a `schedule`; no real one has a dot */
 
 enum {
     SNAPSHOT_ID_SIZE = 33, /* 32 hex digits, which also name the snapshot's own volume */
@@ -167,6 +168,12 @@ static inline const char *field(const json_t *object, const char *key)
 static inline enum answer answer_of(bool is_true)
 {
     return is_true ? ANSWER_YES : ANSWER_NO;
+}
+
+/* Geo-replication takes and deletes it. */
+static inline bool snapshot_is_geo(const struct snapshot *record)
+{
+    return strncmp(record->schedule ?: "", SNAPSHOT_GEO_PREFIX, strlen(SNAPSHOT_GEO_PREFIX)) == 0;
 }
 
 static inline bool snapshot_is_arbiter(const struct snapshot *record, size_t index)

@@ -20,5 +20,7 @@ must_check int step_fail(struct step *step, int ret, const char *message) nowait
 /* Mounts or unmounts the entry's device, if it has one. */
 must_check int step_mount(struct step *step, bool is_wanted);
 
+/* retire.c: before a copy is removed. -EAGAIN: its brick still runs. */
+step_fn step_retire;
 /* repair/steps.c */
 step_fn step_measure, step_check_space, step_make_blank, step_heal_state, step_share;

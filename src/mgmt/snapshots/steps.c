@@ -376,6 +376,8 @@ static int step_settle(struct step *step)
         return 0;
     if (is_in_use(step))
         return step_fail(step, -EBUSY, "a volume or another snapshot uses its copy");
+    if (step_retire(step) < 0)
+        return -EAGAIN;
     if (step->slot.record->is_aborted)
         (void)brick_ask(step, "cancel"); /* a brick that is down copies nothing */
     step->message[0] = '\0';

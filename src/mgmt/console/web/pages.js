@@ -214,6 +214,7 @@ function volumePage(view, volume) {
     snapshotsCard(volume),
     bitrotCard(volume),
     geoReplicationCard(volume),
+    recoveryPointsCard(volume),
     isStarted && card('Clients', clientTable([volume])),
     card('Options',
          table(['Option', 'Value'], options ?? [],
@@ -234,6 +235,18 @@ function bitrotCard({bitrot}) {
     format.count(bitrot.repaired)
   ];
   return card('Bitrot', table(['Last scrub', 'Damaged files', 'Repaired blocks'], [row], ''));
+}
+
+/** @param {Volume} volume */
+function recoveryPointsCard({'recovery-points': points}) {
+  if (!points) {
+    return null;
+  }
+  const rows = points.map(({secondary, age, interval}) => {
+    const newest = age === null ? 'None yet' : `${format.duration(age)} ago`;
+    return [secondary ? h('code', secondary) : 'This site', newest, format.duration(interval)];
+  });
+  return card('Recovery points', table(['Kept at', 'Newest', 'Interval'], rows, ''));
 }
 
 /** @param {Volume} volume */

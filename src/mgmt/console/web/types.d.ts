@@ -54,6 +54,7 @@ interface Volume {
   bitrot?: {damaged: number, repaired: number, scrubbing: boolean, 'scrubbed-at': number|null};
   'geo-replication'?:
       {secondary: string, state: string, 'synced-at': number|null, failures: number}[];
+  'recovery-points'?: {secondary: string|null, age: number|null, interval: number}[];
   snapshots?:
       {count: number, limit: number, recent: {name: string, time: number, active: boolean}[]};
   redundancy: number|null;

@@ -8,6 +8,7 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/recall.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/data/georep/points/points.h"
 #include "mgmt/data/journal/journal.h"
 #include "rpc/georep.h"
 #include "rpc/json_fields.h"
@@ -22,7 +23,7 @@ enum {
 
 struct errand {
     struct change change;
-    json_t *session, *note;
+    json_t *session, *note, *keys;
 };
 
 static bool is_verb(const struct change *change, const char *verb)
@@ -144,6 +145,29 @@ static int create_prepare(struct change *change)
                ?: journal_options_check(change);
 }
 
+/* `switch` and `failback` install the keys themselves. */
+static int reverse_set_up(struct errand *errand, const struct volume *volume, const json_t *reverse)
+{
+    field_put(errand->session, "id", json_string(field_text(reverse, "id")));
+    return geo_keys_gather(&errand->change, volume, errand->session, &errand->note, &errand->keys);
+}
+
+static int session_set_up(struct errand *errand, const struct volume *volume)
+{
+    struct change *change = &errand->change;
+    const json_t *reverse = json_object_get(change->request, "reverse");
+    json_auto_t *existing = session_find(volume, change->request);
+    const int ret = reverse ? reverse_set_up(errand, volume, reverse)
+                            : geo_keys_set_up(change, volume, errand->session, &errand->note);
+
+    if (ret < 0 || existing)
+        return ret;
+    json_object_update(json_object_get(errand->session, "config"),
+                       json_object_get(reverse, "config"));
+    geo_points_choose(change, volume, errand->session, &errand->note);
+    return 0;
+}
+
 /* The secondary is set up first, outside the change, because ssh may take long. So what would
  * keep the journal from being turned on is checked before that, too. */
 static int create(struct errand *errand)
@@ -156,7 +180,7 @@ static int create(struct errand *errand)
         return refuse_unknown_volume(change);
     return session_make(errand, volume) ?: data_support_check(change, "geo-replication")
                ?: (volume_has(volume, JOURNAL_OPTION) ? 0 : leases_recall(change, RECALL_WRITERS))
-               ?: geo_keys_set_up(change, volume, errand->session, &errand->note)
+               ?: session_set_up(errand, volume)
                ?: change_run(change, create_prepare);
 }
 
@@ -180,6 +204,9 @@ static int state_check(struct change *change, const json_t *session)
     if (is_verb(change, "start") && change->volume->status != VOLUME_STARTED)
         return refuse(change, "Volume %s needs to be started before geo-replication start",
                       change->name);
+    if ((is_verb(change, "start") || is_verb(change, "resume")) &&
+        geo_promotion_token(change->volume))
+        return refuse(change, GEO_PROMOTING_ADVICE, change->name);
     /* A secondary's files may be incomplete, and would overwrite whole copies further on. */
     if ((is_verb(change, "start") || is_verb(change, "resume")) && geo_primary_of(change->volume))
         return refuse(change,
@@ -217,7 +244,7 @@ static int config_change(struct errand *errand)
         errand->note = json_string("Note: `create push-pem force` gives them the session's keys");
     if ((strcmp(key, "ssh_command") == 0 || strcmp(key, "ssh_options") == 0) && !errand->note)
         errand->note = geo_ssh_warning(errand->session);
-    return 0;
+    return geo_points_configure(change, errand->session, key, &errand->note);
 }
 
 /* Applications can write to the secondary until it is authorized, which is later than `create`. */
@@ -310,12 +337,45 @@ static json_t *status_show(struct change *change)
     for (unsigned i = 0; i < config->volume_count; i++) {
         if (*change->name && strcmp(config->volumes[i]->name, change->name) != 0)
             continue;
+        if (*change->name && !*field_text(request, "host") && geo_primary_of(config->volumes[i]))
+            field_put(answer, "report", geo_secondary_report(change->glusterd, config->volumes[i]));
         json_auto_t *sessions = geo_status(change->glusterd, config->volumes[i],
                                            env_now_ns() + ASK_LIMIT_S * NS_PER_S);
         for (size_t at = 0; at < json_array_size(sessions); at++)
             if (!*field_text(request, "host") || is_meant(request, json_array_get(sessions, at)))
                 field_append(answer, "sessions", json_incref(json_array_get(sessions, at)));
     }
+    return answer;
+}
+
+static json_t *both_sites_command(struct change *change)
+{
+    AUTO(config) config = pool_get(change->glusterd->pool);
+    json_auto_t *session = session_find(config_volume(config, change->name), change->request);
+
+    if (!session)
+        return change_answer(change, refuse_unknown_session(change));
+    return is_verb(change, "verify") ? geo_verify(change, session) : geo_handover(change, session);
+}
+
+static json_t *session_command(struct errand *errand)
+{
+    struct change *change = &errand->change;
+    int ret = is_verb(change, "create") ? create(errand) : change_run(change, session_prepare);
+    if (ret == 0 && is_verb(change, "delete") && !is_imported(errand->session))
+        geo_keys_revoke(change, errand->session, &errand->note);
+    if (ret == 0)
+        workers_tell(errand);
+    if (ret == 0 && !field_is(errand->session, "state", "Started"))
+        (void)!geo_sources_delete(change, errand->session); /* the worker may have been first */
+    json_t *answer = change_answer(change, ret);
+    json_object_set(answer, "keys", errand->keys);
+    if (ret == 0 && errand->note)
+        field_put(answer, "notes", TAKE(errand->note));
+    if (ret == 0 && !is_verb(change, "create") && !is_verb(change, "start") &&
+        !is_verb(change, "resume"))
+        change_note_unreached(change, "If it is only cut off, it may run the session as before",
+                              answer);
     return answer;
 }
 
@@ -331,19 +391,11 @@ static json_t *errand_run(struct errand *errand)
         return config_show(change);
     if (is_verb(change, "check") || is_verb(change, "allow") || is_verb(change, "promote"))
         return geo_secondary_command(change);
-    int ret = is_verb(change, "create") ? create(errand) : change_run(change, session_prepare);
-    if (ret == 0 && is_verb(change, "delete") && !is_imported(errand->session))
-        geo_keys_revoke(change, errand->session, &errand->note);
-    if (ret == 0)
-        workers_tell(errand);
-    json_t *answer = change_answer(change, ret);
-    if (ret == 0 && errand->note)
-        field_put(answer, "notes", TAKE(errand->note));
-    if (ret == 0 && !is_verb(change, "create") && !is_verb(change, "start") &&
-        !is_verb(change, "resume"))
-        change_note_unreached(change, "If it is only cut off, it may run the session as before",
-                              answer);
-    return answer;
+    if (is_verb(change, "points"))
+        return geo_points_command(change);
+    if (is_verb(change, "verify") || is_verb(change, "switch") || is_verb(change, "failback"))
+        return both_sites_command(change);
+    return session_command(errand);
 }
 
 json_t *geo_replication(const json_t *request, void *arg)
@@ -354,5 +406,6 @@ json_t *geo_replication(const json_t *request, void *arg)
     change_fini(&errand.change);
     json_decref(errand.session);
     json_decref(errand.note);
+    json_decref(errand.keys);
     return answer;
 }

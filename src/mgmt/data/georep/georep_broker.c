@@ -7,13 +7,13 @@
 
 #include "core/process.h"
 #include "mgmt/commands/commands.h"
-#include "mgmt/data/georep/georep.h"
+#include "mgmt/data/georep/points/points.h"
 #include "mgmt/handshake.h"
 #include "rpc/georep.h"
 #include "rpc/json_fields.h"
 
 enum {
-    REQUEST_BYTES_MAX = 8 << 10,
+    REQUEST_BYTES_MAX = 64 << 10,
     PASSWD_BYTES = 16 << 10,
     STRANGER_S = 120,
     STRANGERS_MAX = 256,
@@ -86,6 +86,13 @@ static json_t *secondary_command(const json_t *request, void *conn)
     return geo_replication(request, rpc_server_arg(broker.server));
 }
 
+static json_t *point_command(const json_t *request, void *conn)
+{
+    if (!geo_broker_allows(conn, field_text(request, "volume")) || !geo_point_is_for_agent(request))
+        return refusal(request);
+    return geo_point(request, rpc_server_arg(broker.server));
+}
+
 static json_t *grant_tell(const json_t *request, void *conn)
 {
     if (!geo_broker_allows(conn, field_text(request, "volume")))
@@ -99,6 +106,7 @@ static void command_take(struct rpc_request *req)
 {
     static const struct command commands[] = { { "geo-replication", secondary_command, 0 },
                                                { "geo-settings", grant_tell, 0 },
+                                               { GEO_POINT_COMMAND, point_command, 0 },
                                                { 0 } };
 
     command_serve(req, commands, req->conn, false);

@@ -3,10 +3,8 @@
 #include "mgmt/data/georep/georep.h"
 
 #include <errno.h>
-#include <sys/mman.h>
+#include <fcntl.h>
 
-#include "core/child.h"
-#include "core/process.h"
 #include "mgmt/commands/servers.h"
 #include "rpc/georep.h"
 #include "rpc/json_fields.h"
@@ -15,48 +13,7 @@ enum {
     KEYS_LIMIT_S = 20,
     PUSH_LIMIT_S = 80,
     AGENT_LIMIT_S = 10,
-    OUTPUT_SIZE = 1024,
 };
-
-static void last_line_read(int fd, char line[OUTPUT_SIZE])
-{
-    ssize_t length = pread(fd, line, OUTPUT_SIZE - 1,
-                           MAX(lseek(fd, 0, SEEK_END) - OUTPUT_SIZE + 1, 0));
-
-    for (line[MAX(length, 0)] = '\0'; length > 0 && strchr("\r\n", line[length - 1]);)
-        line[--length] = '\0';
-    const char *last = strrchr(line, '\n');
-    if (last)
-        memmove(line, last + 1, strlen(last));
-    for (char *at = line; *at; at++)
-        *at = *at < ' ' || *at > '~' ? '?' : *at;
-}
-
-/* Returns the exit status, and the last line of the output, or after a failure of the errors. ssh
- * keeps no order between the two. */
-static int program_run(const json_t *words, const char *input, unsigned limit_s,
-                       char line[OUTPUT_SIZE])
-{
-    AUTO_FREE char **argv = geo_argv(words);
-    AUTO_FD in = memfd_create("input", MFD_CLOEXEC);
-    AUTO_FD out = memfd_create("output", MFD_CLOEXEC);
-    AUTO_FD errors = memfd_create("errors", MFD_CLOEXEC);
-    struct process_program program = {
-        .words = argv, .input = in, .output = out, .errors = errors, .leads_session = true
-    };
-    pid_t pid;
-
-    *line = '\0';
-    if (!argv || in < 0 || out < 0 || errors < 0 ||
-        pwrite(in, input, strlen(input), 0) != (ssize_t)strlen(input))
-        return -ENOMEM;
-    int ret = process_spawn(&program, &pid);
-    if (ret < 0)
-        return ret;
-    ret = child_await(pid, env_now_ns() + limit_s * NS_PER_S);
-    last_line_read(ret == 0 || lseek(errors, 0, SEEK_END) == 0 ? out : errors, line);
-    return ret;
-}
 
 /* The words follow env(1), so they may begin with variables. `ssh -G` only reads its options. */
 json_t *geo_ssh_warning(const json_t *session)
@@ -71,9 +28,9 @@ json_t *geo_ssh_warning(const json_t *session)
     json_auto_t *words = json_pack("[ssssss]", "/bin/sh", "-c", script, "sh",
                                    field_text(config, "ssh_command"),
                                    field_text(config, "ssh_options"));
-    char line[OUTPUT_SIZE];
+    char line[GEO_LINE_SIZE];
 
-    if (program_run(words, "", KEYS_LIMIT_S, line) <= 0)
+    if (geo_program_run(words, "", KEYS_LIMIT_S, line) <= 0)
         return NULL;
     return json_sprintf("Warning: this server cannot connect with these ssh settings: %s", line);
 }
@@ -111,7 +68,7 @@ static json_t *import_describe(struct glusterd *glusterd, const json_t *request,
 }
 
 /* Keeps a key that exists. The line gets its public half, or the error. */
-static bool key_make(const char *path, char line[OUTPUT_SIZE])
+static bool key_make(const char *path, char line[GEO_LINE_SIZE])
 {
     static const char script[] =
         "umask 077; mkdir -p \"${1%/*}\" && { [ -s \"$1\" ] || { rm -f \"$1\" && "
@@ -119,14 +76,14 @@ static bool key_make(const char *path, char line[OUTPUT_SIZE])
         "ssh-keygen -y -f \"$1\"";
     json_auto_t *words = json_pack("[sssss]", "/bin/sh", "-c", script, "sh", path);
 
-    snprintf(line, OUTPUT_SIZE, "no such session");
-    return words && program_run(words, "", KEYS_LIMIT_S, line) == 0;
+    snprintf(line, GEO_LINE_SIZE, "no such session");
+    return words && geo_program_run(words, "", KEYS_LIMIT_S, line) == 0;
 }
 
 json_t *geo_key_here(const json_t *request, void *arg)
 {
     AUTO_FREE char *path = file_of(arg, request, GEO_KEY_PREFIX, "");
-    char line[OUTPUT_SIZE];
+    char line[GEO_LINE_SIZE];
 
     if (!key_make(path, line))
         return command_error(-1, EIO, "ssh-keygen failed: %s", line);
@@ -146,10 +103,12 @@ static json_t *agent_ask(struct glusterd *glusterd, const json_t *request, const
                                    : NULL;
     json_auto_t *words = settings ? geo_ssh_words(settings, field_text(request, "at"), command)
                                   : NULL;
-    char line[OUTPUT_SIZE];
+    char line[GEO_LINE_SIZE];
 
-    if (program_run(words, field_text(request, "key"), AGENT_LIMIT_S, line) != 0 ||
-        strcmp(line, success) != 0)
+    const int status = geo_program_run(words, field_text(request, "key"), AGENT_LIMIT_S, line);
+    if (status == 0 && !*line)
+        return command_error(-1, EOPNOTSUPP, "it runs an earlier release");
+    if (status != 0 || strcmp(line, success) != 0)
         return command_error(-1, EIO, "%s", *line ? line : "ssh failed");
     return command_ok();
 }
@@ -157,6 +116,11 @@ static json_t *agent_ask(struct glusterd *glusterd, const json_t *request, const
 json_t *geo_revoke_here(const json_t *request, void *arg)
 {
     return agent_ask(arg, request, GEO_REVOKE, GEO_REVOKED);
+}
+
+json_t *geo_probe_here(const json_t *request, void *arg)
+{
+    return agent_ask(arg, request, GEO_PROBE, GEO_PROBED);
 }
 
 static bool key_exists(const char *path)
@@ -191,8 +155,8 @@ json_t *geo_forget_here(const json_t *request, void *arg)
 
 /* --- create ----------------------------------------------------------------------------------- */
 
-static int keys_gather(struct change *change, const struct volume *volume, json_t *session,
-                       json_t **note, json_t **ret_keys)
+int geo_keys_gather(struct change *change, const struct volume *volume, json_t *session,
+                    json_t **note, json_t **ret_keys)
 {
     const char *imports = field_is_known(session, "imported") ? field_text(session, "id") : NULL;
     json_auto_t *replies = servers_call(change->glusterd, volume,
@@ -223,16 +187,10 @@ static int keys_gather(struct change *change, const struct volume *volume, json_
 static int keys_push(struct change *change, json_t *session, const char *host, const char *command,
                      const char *keys)
 {
-    json_auto_t *config = geo_config(session);
-    json_auto_t *words = json_pack("[ssssss ssss sso]", "/usr/bin/env", "ssh", "-T",
-                                   "-oBatchMode=yes", "-oStrictHostKeyChecking=accept-new",
-                                   "-oConnectTimeout=20", "-p", field_text(config, "ssh_port"),
-                                   "-l", geo_user(session), "--", host,
-                                   json_sprintf("env PATH=\"$PATH\":/usr/sbin:/usr/local/sbin %s",
-                                                command));
-    char line[OUTPUT_SIZE];
+    json_auto_t *words = geo_login_words(session, geo_user(session), host, command);
+    char line[GEO_LINE_SIZE];
 
-    if (program_run(words, keys, PUSH_LIMIT_S, line) != 0 ||
+    if (geo_program_run(words, keys, PUSH_LIMIT_S, line) != 0 ||
         strncmp(line, GEO_AUTHORIZED, strlen(GEO_AUTHORIZED)) != 0)
         return refuse(change, "Unable to set up the secondary %s::%s: %s", host,
                       field_text(session, "secondary"), *line ? line : "ssh failed");
@@ -270,7 +228,7 @@ int geo_keys_set_up(struct change *change, const struct volume *volume, json_t *
 {
     const char *source = geo_primary_of(volume);
     json_auto_t *keys = NULL, *hosts = geo_hosts(session);
-    int ret = hosts ? keys_gather(change, volume, session, note, &keys) : -ENOMEM;
+    int ret = hosts ? geo_keys_gather(change, volume, session, note, &keys) : -ENOMEM;
 
     for (size_t i = 0; ret == 0 && i < json_array_size(hosts); i++) {
         const char *host = json_string_value(json_array_get(hosts, i));
@@ -320,7 +278,7 @@ json_t *geo_enroll(const json_t *request, void *arg)
 {
     AUTO_FREE char *path = file_of(arg, request, GEO_KEY_PREFIX, "");
     AUTO_FREE char *draft = file_of(arg, request, GEO_KEY_PREFIX, ".new");
-    char line[OUTPUT_SIZE] = "no such session";
+    char line[GEO_LINE_SIZE] = "no such session";
 
     if (key_exists(path))
         return command_ok();
@@ -332,17 +290,25 @@ json_t *geo_enroll(const json_t *request, void *arg)
     return ret < 0 ? command_error(-1, ENOKEY, "%s", strerror(-ret)) : command_ok();
 }
 
-/* --- delete ----------------------------------------------------------------------------------- */
+/* --- probe and delete ------------------------------------------------------------------------- */
 
 /* The oldest brick's server is the likeliest to have a key. */
-static const gfid_t *key_holder(const struct change *change)
+static const gfid_t *key_holder(struct glusterd *glusterd, const struct volume *volume)
 {
-    const struct volume *volume = change->volume;
-
     for (unsigned i = 0; i < volume->brick_count; i++)
-        if (server_is_connected(change->glusterd, &volume->bricks[i].node))
+        if (server_is_connected(glusterd, &volume->bricks[i].node))
             return &volume->bricks[i].node;
     return &volume->bricks[0].node;
+}
+
+json_t *geo_keys_probe(struct glusterd *glusterd, const struct volume *volume,
+                       const json_t *session)
+{
+    return server_call(glusterd, key_holder(glusterd, volume),
+                       json_pack("{s:s, s:s, s:O, s:s}", "command", "geo-probe", "volume",
+                                 volume->name, "session", session, "at",
+                                 field_text(session, "host")),
+                       env_now_ns() + KEYS_LIMIT_S * NS_PER_S);
 }
 
 void geo_keys_revoke(const struct change *change, const json_t *session, json_t **note)
@@ -351,7 +317,8 @@ void geo_keys_revoke(const struct change *change, const json_t *session, json_t 
 
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const char *host = json_string_value(json_array_get(hosts, i));
-        json_auto_t *reply = server_call(change->glusterd, key_holder(change),
+        json_auto_t *reply = server_call(change->glusterd,
+                                         key_holder(change->glusterd, change->volume),
                                          json_pack("{s:s, s:s, s:O, s:s}", "command", "geo-revoke",
                                                    "volume", change->name, "session", session, "at",
                                                    host),

@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "mgmt/commands/recall.h"
+#include "mgmt/data/georep/points/points.h"
 #include "mgmt/data/journal/journal.h"
 #include "rpc/json_fields.h"
 
@@ -20,6 +21,13 @@
 enum {
     AGENTS_END_MS = 4000 /* longer than their permit */
 };
+
+struct promoting {
+    struct change change;
+    struct promotion promotion;
+};
+
+#define promotion_in(change_) (&container_of(change_, struct promoting, change)->promotion)
 
 const char *geo_primary_of(const struct volume *volume)
 {
@@ -54,6 +62,11 @@ json_t *geo_promotion(const struct volume *volume)
                      option_set_get(&volume->others, FORMER_PRIMARY_LINE) != NULL);
 }
 
+const char *geo_former_primary(const struct volume *volume)
+{
+    return option_set_get(&volume->others, FORMER_PRIMARY_LINE);
+}
+
 /* A session whose keys were installed by hand does not know its secondary's id. */
 void geo_failback_note(struct volume *volume, const json_t *session)
 {
@@ -81,7 +94,9 @@ int geo_grant_drop(struct volume *volume)
     if (!geo_is_secondary(volume))
         return 0;
     const int ret = promotion_stamp(volume) ?: line_copy(volume, GRANT_LINE, FORMER_GRANT_LINE)
-        ?: line_copy(volume, PRIMARY_LINE, FORMER_PRIMARY_LINE);
+        ?: line_copy(volume, PRIMARY_LINE, FORMER_PRIMARY_LINE)
+ ?: geo_line_put(volume, GEO_BASE_LINE, json_pack("{s:s}", "primary", geo_former_primary(volume)));
+    option_set_drop(&volume->others, GEO_FEED_LINE);
     option_set_drop(&volume->others, GRANT_LINE);
     option_set_drop(&volume->others, PRIMARY_LINE);
     option_set_drop(&volume->others, OWN_ID_LINE);
@@ -97,6 +112,8 @@ static int fitness_check(struct change *change, const struct volume *volume)
         return refuse_unknown_volume(change);
     if (volume->status != VOLUME_STARTED)
         return refuse(change, "Volume %s is not started", change->name);
+    if (geo_promotion_token(volume))
+        return refuse(change, GEO_PROMOTING_ADVICE, change->name);
     if (gfid_parse(field_text(change->request, "primary"), &primary) < 0 ||
         gfid_equal(&primary, &volume->id))
         return refuse(change, "The primary must be another volume");
@@ -117,6 +134,8 @@ static int allow_prepare(struct change *change)
 
     if (ret < 0 || geo_grant(volume, primary))
         return ret;
+    option_set_drop(&volume->others, GEO_BASE_LINE);
+    option_set_drop(&volume->others, GEO_FEED_LINE);
     return data_support_check(change, "geo-replication") ?: leases_recall(change, RECALL_WRITERS)
                ?: generation_renew(volume, GRANT_LINE)
                ?: option_set_put(&volume->others, PRIMARY_LINE, primary)
@@ -133,7 +152,8 @@ static int fence_prepare(struct change *change)
     if (!volume_has(change->volume, READ_ONLY_OPTION) ||
         (!geo_primary_of(change->volume) && !geo_promoted_s(change->volume)))
         return refuse(change, "Volume %s is not a secondary", change->name);
-    const int ret = geo_grant_drop(change->volume);
+    const int ret = promotion_choose(change, promotion_in(change))
+                        ?: geo_grant_drop(change->volume);
     if (ret < 0 || command_truth(change->request, "force"))
         return ret;
     return data_support_check(change, "promotion without force")
@@ -145,7 +165,8 @@ static int open_prepare(struct change *change)
 {
     if (!change->volume || geo_primary_of(change->volume))
         return refuse(change, "Volume %s has changed meanwhile. Try again", change->name);
-    return volume_set_option(change->volume, READ_ONLY_OPTION, "off");
+    return promotion_finish(change, promotion_in(change))
+               ?: volume_set_option(change->volume, READ_ONLY_OPTION, "off");
 }
 
 /* The agents' last changes are before this time, and all changes of applications after it. */
@@ -165,17 +186,28 @@ static json_t *change_apply(struct change *change, change_fn *prepare)
     return change_answer(change, ret);
 }
 
-static json_t *promote(struct change *change)
+static json_t *promote(const struct change *change)
 {
     AUTO(config) config = pool_get(change->glusterd->pool);
-    const bool was_secondary = geo_primary_of(config_volume(config, change->name));
-    json_auto_t *fenced = change_apply(change, fence_prepare);
+    const struct volume *volume = config_volume(config, change->name);
+    const bool was_secondary = geo_primary_of(volume) || geo_promotion_token(volume);
+    struct promoting run = { .change = change_of(change->glusterd, change->request, NULL) };
 
-    if (command_number(fenced, "ret", -1) < 0)
-        return TAKE(fenced);
-    env_sleep(AGENTS_END_MS * NS_PER_MS);
-    CHANGE opening = change_of(change->glusterd, change->request, NULL);
-    return change_apply(&opening, was_secondary ? first_open_prepare : open_prepare);
+    promotion_inspect(&run.change, &run.promotion);
+    int ret = change_run(&run.change, fence_prepare);
+    if (ret == 0) {
+        change_await_bricks(&run.change);
+        env_sleep(AGENTS_END_MS * NS_PER_MS);
+        ret = promotion_revert(&run.change, &run.promotion);
+    }
+    json_t *reply = ret < 0 ? change_answer(&run.change, ret)
+                            : change_apply(&run.change,
+                                           was_secondary ? first_open_prepare : open_prepare);
+    if (geo_succeeded(reply))
+        json_object_set(reply, "report", run.promotion.report);
+    promotion_fini(&run.promotion);
+    change_fini(&run.change);
+    return reply;
 }
 
 json_t *geo_secondary_command(struct change *change)

@@ -7,6 +7,7 @@
 #include "core/nearest.h"
 #include "core/quantity.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/data/georep/points/points.h"
 #include "mgmt/data/journal/journal.h"
 #include "mgmt/topology.h"
 #include "rpc/georep.h"
@@ -92,6 +93,16 @@ json_t *geo_sessions(const struct volume *volume)
     return sessions;
 }
 
+json_t *geo_session_named(const struct volume *volume, const char *name)
+{
+    json_auto_t *sessions = geo_sessions(volume);
+
+    for (size_t i = 0; i < json_array_size(sessions); i++)
+        if (field_is(json_array_get(sessions, i), "name", name))
+            return json_incref(json_array_get(sessions, i));
+    return NULL;
+}
+
 bool geo_has_sessions(const struct volume *volume)
 {
     json_auto_t *sessions = geo_sessions(volume);
@@ -153,6 +164,7 @@ enum key_type {
     KEY_RATE, /* in KiB per second */
     KEY_TIME,
     KEY_DURATION, /* in seconds */
+    KEY_INTERVAL, /* a duration, or GEO_AUTO_INTERVAL */
     KEY_HOSTS,
     KEY_IGNORED,
 };
@@ -170,6 +182,7 @@ static const struct key {
     { "log_level", "INFO", KEY_IGNORED, 0, 0 },
     { "max_lag", "900", KEY_DURATION, 1, DURATION_S_MAX },
     { "other_hosts", "", KEY_HOSTS, 0, 0 },
+    { "point_interval", "0", KEY_INTERVAL, 0, DURATION_S_MAX },
     { "remote_gsyncd", "", KEY_IGNORED, 0, 0 },
     { "rsync_options", "", KEY_IGNORED, 0, 0 },
     { "special_sync_mode", "", KEY_IGNORED, 0, 0 },
@@ -285,6 +298,18 @@ int64_t geo_config_number(const json_t *session, const char *key)
     return strtoll(field_text(config, key), NULL, 10);
 }
 
+/* A secondary that keeps deleted files equals no snapshot. */
+int64_t geo_point_interval(const json_t *session)
+{
+    const json_t *config = json_object_get(session, "config");
+
+    if (field_is(config, "ignore_deletes", "true"))
+        return 0;
+    return field_is(config, "point_interval", GEO_AUTO_INTERVAL)
+               ? GEO_AUTO_INTERVAL_S
+               : geo_config_number(session, "point_interval");
+}
+
 static bool is_host_list(const char *text)
 {
     unsigned count = 2;
@@ -314,7 +339,7 @@ static int number_parse(const struct key *key, const char *text, int64_t *ret_nu
     *ret_number = env_wallclock().tv_sec;
     if (option_parse_int(text, ret_number) == 0)
         return 0;
-    if (key->type == KEY_DURATION)
+    if (key->type == KEY_DURATION || key->type == KEY_INTERVAL)
         return quantity_duration_in(text, NS_PER_S, (uint64_t *)ret_number);
     if (key->type == KEY_TIME)
         return strcasecmp(text, "now") == 0 ? 0 : quantity_date(text, ZONE_LOCAL, ret_number);
@@ -329,10 +354,12 @@ static json_t *value_of(const struct key *key, const char *text)
 
     if (key->type == KEY_HOSTS && !is_host_list(text))
         return NULL;
+    if (key->type == KEY_INTERVAL && strcmp(text, GEO_AUTO_INTERVAL) == 0)
+        return json_string(text);
     if (key->type == KEY_BOOL)
         return option_parse_bool(text, &is_on) < 0 ? NULL : json_string(is_on ? "true" : "false");
     if (key->type == KEY_NUMBER || key->type == KEY_RATE || key->type == KEY_TIME ||
-        key->type == KEY_DURATION)
+        key->type == KEY_DURATION || key->type == KEY_INTERVAL)
         return number_parse(key, text, &number) == 0 && number >= key->min && number <= key->max
                    ? json_sprintf("%lld", (long long)number)
                    : NULL;
@@ -355,6 +382,8 @@ json_t *geo_config_expected(const char *name)
         return json_string("`now`, or seconds since 1970, or " DATE_FORMS);
     case KEY_DURATION:
         return json_string(DURATION_FORMS ", from 1s to 365d");
+    case KEY_INTERVAL:
+        return json_string(GEO_AUTO_INTERVAL ", 0 for no recovery points, or " DURATION_FORMS);
     case KEY_RATE:
         return json_string("a number of KiB per second, or a size such as 512K or 10MB/s");
     case KEY_HOSTS:
@@ -396,7 +425,10 @@ json_t *geo_worker_settings(const struct paths *paths, const struct volume *volu
     json_t *settings = json_deep_copy(session), *config = geo_config(session);
 
     json_object_del(config, "checkpoint");
-    json_object_del(config, "max_lag");
+    json_object_del(settings, "points");
+    field_put(settings, "interval", json_integer(geo_point_interval(session)));
+    field_put(settings, "max-lag", json_integer(geo_config_number(session, "max_lag")));
+    json_object_set_new(settings, "base", geo_line_get(volume, GEO_BASE_LINE));
     field_put(settings, "config", config);
     field_put(settings, "key-file", json_string(key));
     field_put(settings, "state-file", json_string(state));
@@ -432,6 +464,7 @@ json_t *geo_settings(const json_t *request, void *arg)
     }
     field_put(answer, "sessions", started);
     field_put(answer, "promotion", geo_promotion(volume));
+    field_put(answer, "promotion-token", json_integer(geo_promotion_token(volume)));
     field_put(answer, "grant", json_integer(geo_grant(volume, field_text(request, "primary"))));
     return answer;
 }
@@ -442,6 +475,8 @@ int geo_options_check(struct change *change)
 {
     if (!change->volume)
         return 0;
+    if (!volume_has(change->volume, "features.read-only") && geo_promotion_token(change->volume))
+        return refuse(change, GEO_PROMOTING_ADVICE, change->name);
     if (!volume_has(change->volume, "features.read-only") && geo_grant_drop(change->volume) < 0)
         return -ENOMEM;
     return !volume_has(change->volume, JOURNAL_OPTION) && geo_has_sessions(change->volume)

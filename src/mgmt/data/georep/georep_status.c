@@ -15,7 +15,8 @@ json_t *geo_status_here(const json_t *request, void *arg)
     AUTO(config) config = pool_get(glusterd->pool);
     const struct volume *volume = config_volume(config, field_text(request, "volume"));
     const uint64_t until_ns = env_now_ns() + WORKER_LIMIT_S * NS_PER_S;
-    json_auto_t *question = json_pack("{s:s}", "command", "status");
+    json_auto_t *question = json_pack("{s:s, s:O*}", "command", "status", "request",
+                                      json_object_get(request, "request"));
     json_t *reply = NULL;
 
     if (volume)
@@ -50,6 +51,15 @@ static int rank_of(const json_t *state)
                                                           : state != NULL;
 }
 
+/* Nothing is sent between two points. */
+static int64_t lag_allowed(const json_t *session)
+{
+    const int64_t least_s = geo_point_interval(session);
+
+    return geo_config_number(session, "max_lag") +
+           (least_s ? command_number(json_object_get(session, "points"), "interval", least_s) : 0);
+}
+
 static void session_describe(json_t *session, const struct volume *volume, const json_t *replies)
 {
     json_auto_t *config = geo_config(session);
@@ -75,7 +85,8 @@ static void session_describe(json_t *session, const struct volume *volume, const
     field_put(session, "volume", json_string(volume->name));
     field_put(session, "checkpoint",
               json_integer(strtoll(field_text(config, "checkpoint"), NULL, 10)));
-    field_put(session, "max-lag", json_integer(geo_config_number(session, "max_lag")));
+    field_put(session, "max-lag", json_integer(lag_allowed(session)));
+    field_put(session, "has-points", json_boolean(geo_point_interval(session)));
     json_object_del(session, "config");
 }
 
@@ -92,4 +103,21 @@ json_t *geo_status(struct glusterd *glusterd, const struct volume *volume, uint6
     for (size_t i = 0; i < json_array_size(sessions); i++)
         session_describe(json_array_get(sessions, i), volume, replies);
     return sessions;
+}
+
+json_t *geo_worker_ask(struct glusterd *glusterd, const struct volume *volume, json_t *session,
+                       json_t *request)
+{
+    json_auto_t *replies = servers_call(glusterd, volume,
+                                        json_pack("{s:s, s:s, s:O*}", "command", "geo-status",
+                                                  "volume", volume->name, "request", request),
+                                        env_now_ns() + 2 * NS_PER_S * WORKER_LIMIT_S);
+    json_t *answer = NULL;
+
+    for (size_t i = 0; i < json_array_size(replies); i++)
+        if (field_is_known(json_array_get(replies, i), "answer"))
+            answer = json_object_get(json_array_get(replies, i), "answer");
+    session_describe(session, volume, replies);
+    return json_pack("{s:i, s:O*, s:O*}", "ret", 0, "worker", json_object_get(session, "worker"),
+                     "answer", answer);
 }

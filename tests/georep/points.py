@@ -1,0 +1,406 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Recovery points, verify, promote, switch and failback."""
+import concurrent.futures
+import os
+import pathlib
+import random
+import re
+import shutil
+import threading
+
+from twins import MIB, PAGE, mounted_twins, twin_sites
+from pairs import backups, clinics, harness, trees
+import cluster
+import power
+
+
+def fill(twin, choice):
+    trees.fill_named(str(twin.root), "tree", choice, 20, with_acls=True)
+    (twin.root / "image").write_bytes(choice.randbytes(9 * MIB))
+
+
+def poke(path, choice, count, size):
+    with path.open("r+b") as file:
+        for page in choice.sample(range(size // PAGE), count):
+            os.pwrite(file.fileno(), choice.randbytes(PAGE), page * PAGE)
+        os.fsync(file.fileno())
+
+
+def change(twin, choice):
+    image = twin.root / "image"
+    image.touch()
+    os.truncate(image, choice.randrange(16 * MIB))
+    poke(image, choice, 5, 20 * MIB)
+    trees.change(f"{twin.root}/tree", choice, 4)
+    backups.shuffle(str(twin.root), choice, 6)
+
+
+def check_tree(test, twin, expected, what):
+    test.equal(trees.differences(twin.tree(), expected), [], what)
+
+
+def check_refusal(test, result, text):
+    test.check(result.status != 0 and text in result.text, f"refused with '{text}': {result.text}")
+
+
+def is_writable(twin):
+    return harness.errno_of(os.utime, twin.root) == 0
+
+
+def begin_slow_point(test, near, choice):
+    near.session.command("pause")
+    near.session.command("config", "bandwidth-limit", "2MB")
+    change(near, choice)
+    (near.root / "large").write_bytes(choice.randbytes(20 * MIB))
+    near.session.command("resume")
+    test.await_true(lambda: near.sent_bytes() > 2 * MIB, "a point is on its way", pause_s=0.3)
+
+
+def a_promotion_undoes_the_unfinished_point(test, clinic):
+    choice = random.Random(test.seed)
+    with mounted_twins(clinic, "cut") as (near, far):
+        fill(near, choice)
+        near.session.start().checkpoint()
+        change(near, choice)
+        near.session.checkpoint()
+        expected, points = near.tree(), far.points()
+        near.session.checkpoint()
+        test.equal((far.points(), near.snapshots("sending")), (points, []), "no idle snapshots")
+        test.equal(list(pathlib.Path(near.server.logs).glob("bricks/*snapshots*")), [], "nor logs")
+        begin_slow_point(test, near, choice)
+        check_refusal(test, far.try_geo("promote", "yesterday"), "has no recovery point")
+        said = far.geo("promote")
+        test.check(points[-1] in said and " ago (complete)" in said, said)
+        check_tree(test, far, expected, "the promoted volume")
+        far.volume("set", "features.read-only", "on")
+        check_refusal(test, far.try_geo("promote", points[0]), "is not a secondary")
+        near.session.command("stop")
+        test.equal(near.snapshots("sending"), [], "a stopped session keeps no snapshot")
+
+
+def a_killed_worker_resumes_its_snapshot(test, clinic):
+    choice = random.Random(test.seed)
+    with mounted_twins(clinic, "resumed", ("disperse 3 redundancy 1", "distribute 2")) as twins:
+        near, far = twins
+        fill(near, choice)
+        near.session.start().checkpoint()
+        points = far.points()
+        begin_slow_point(test, near, choice)
+        expected = near.tree()
+        cluster.kill(near.server.pids("gsyncd"))
+        change(near, choice)
+        test.await_true(lambda: far.points()[-1] not in points, "the point arrives", 90, 0.5)
+        with far.opened(next(name for name in far.points() if name not in points)) as root:
+            test.equal(trees.differences(trees.snapshot(str(root)), expected), [],
+                       "it is of the instant before the kill")
+        near.session.checkpoint()
+        check_tree(test, far, near.tree(), "the next one has the rest")
+
+
+def the_snapshot_on_its_way_may_be_deleted_or_yield_its_space(test, clinic):
+    choice, filler = random.Random(test.seed), clinic.disks[0].dir + "/filler"
+    with mounted_twins(clinic, "gone") as (near, far):
+        fill(near, choice)
+        near.session.start().checkpoint()
+        begin_slow_point(test, near, choice)
+        near.server.gluster("snapshot", "delete", "volume", near.name)
+        near.session.checkpoint()
+        check_tree(test, far, near.tree(), "after its deletion")
+        begin_slow_point(test, near, choice)
+        test.require(os.path.ismount(near.disk.dir), "a disk of the test's own")
+        test.run(["fallocate", "-l", str(shutil.disk_usage(near.disk.dir).free - 60 * MIB), filler])
+        near.session.await_status("too full for a snapshot", "the status says so")
+        test.equal(near.snapshots("sending"), [], "it holds no space")
+        os.unlink(filler)
+        near.session.checkpoint()
+        check_tree(test, far, near.tree(), "with space again")
+
+
+def a_backlog_of_several_rounds_makes_one_point(test, clinic):
+    choice = random.Random(test.seed)
+    with mounted_twins(clinic, "long", ("distribute 4", "distribute 1")) as (near, far):
+        fill(near, choice)
+        near.session.start().checkpoint()
+        change(near, choice)
+        names = [near.root / (letter * 200) for letter in "ab"]
+        names[0].touch()
+        for turn in range(4000):
+            names[turn % 2].rename(names[1 - turn % 2])
+        change(near, choice)
+        before = far.points()
+        near.session.checkpoint()
+        test.equal(len(set(far.points()) - set(before)), 1, "new points")
+        check_tree(test, far, near.tree(), "the point")
+
+
+def an_interrupted_promotion_to_an_older_point_stays_read_only(test, clinic):
+    choice = random.Random(test.seed)
+    with mounted_twins(clinic, "older", ("distribute 1", "replica 3")) as (near, far):
+        fill(near, choice)
+        near.session.start().checkpoint()
+        expected, point = near.tree(), far.points()[-1]
+        change(near, choice)
+        shutil.rmtree(near.root / "tree")
+        near.session.checkpoint()
+        command = threading.Thread(target=far.try_geo, args=("promote", point))
+        command.start()
+        cluster.kill(test.await_true(lambda: far.server.pids("revert"), "the undoing begins"))
+        command.join()
+        test.check(not is_writable(far), "it is read-only")
+        check_refusal(test, far.server.try_gluster("volume", "set", far.name, "features.read-only",
+                                                   "off"), "unfinished")
+        with far.observed():
+            clinic.cure(clinic.see("GEOREP_PROMOTING", "degraded"))
+        check_tree(test, far, expected, "the deleted tree is back")
+        near.session.command("failback")
+        check_tree(test, near, expected, "also at the first site")
+
+
+def only_the_secondary_expires_points(test, clinic):
+    keys = clinic.site.add_account("geo", 4321)
+    clinic.site.server.glusterd.stop()
+    clinic.site.server.start(
+        args=["--xlator-option=management.mountbroker-geo-replication.geo=kept2"])
+    with mounted_twins(clinic, "kept") as (near, far):
+        near.session = clinic.site.session(near.name, far.name, "geo")
+        far.server.gluster("snapshot", "config", far.name, "snap-max-hard-limit", "1")
+        far.server.gluster("snapshot", "config", "auto-delete", "enable")
+        for version in "one", "two", "three":
+            (near.root / "file").write_text(version)
+            (near.session.start() if version == "one" else near.session).checkpoint()
+        far.server.gluster("snapshot", "config", "auto-delete", "disable")
+        test.check("restrict,command=" in pathlib.Path(keys).read_text("ascii"), "a forced command")
+        points = far.points()
+        (near.root / "file").unlink()
+        near.session.command("config", "point-interval", "0")
+        near.session.checkpoint()
+        for words in ["stop"], ["delete", "reset-sync-time"]:
+            near.session.command(*words)
+        test.equal((far.points(), len(points)), (points, 3), "nothing on the primary deletes them")
+        with far.opened(points[0]) as root:
+            test.equal((root / "file").read_text(), "one", "the oldest")
+        for wrong in "0s", "7", "121d", "long":
+            check_refusal(test, far.try_geo("points", "keep", wrong), "The retention must be")
+        far.geo("points", "keep", "1s")
+        test.equal(far.points(), points[-1:], "the newest never expires")
+        test.check("every change up to" in far.geo("promote"), "without points it stays as it is")
+        test.equal(os.listdir(far.root), [], "its files")
+
+
+def damage(brick):
+    """Behind the brick's back. Returns what verify must say."""
+    top = pathlib.Path(brick.dir, "d")
+    times = (top / "rotten").stat()
+    with (top / "rotten").open("r+b") as file:
+        file.write(b"rot")
+    os.utime(top / "rotten", ns=(times.st_atime_ns, times.st_mtime_ns))
+    brick.server.run(["find", brick.dir, "-inum", str((top / "lost").stat().st_ino), "-delete"])
+    (top / "mode").chmod(0o600)
+    os.setxattr(top / "xattr", "user.added", b"1")
+    return ["/d/lost: the secondary lacks it", "/d/mode: the owner or mode differs",
+            "/d/rotten: the data differs", "/d/xattr: the ACLs or xattrs differ"]
+
+
+def keep_writing(root, choice, is_over):
+    while not is_over.wait(0.05):
+        poke(root / "image", choice, 1, 40 * MIB)
+        (root / "draft").write_bytes(choice.randbytes(100))
+        (root / "draft").rename(root / f"saved{choice.randrange(5)}")
+
+
+def verify_names_and_repairs_each_difference(test, clinic):
+    choice, is_over = random.Random(test.seed), threading.Event()
+    with mounted_twins(clinic, "checked") as (near, far):
+        fill(near, choice)
+        (near.root / "d").mkdir()
+        for name in "rotten", "lost", "mode", "xattr", "good":
+            (near.root / "d" / name).write_bytes(choice.randbytes(1000))
+        check_refusal(test, near.session.attempt("verify"), "does not exist")
+        near.session.start()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            writer = pool.submit(keep_writing, near.root, choice, is_over)
+            try:
+                for interval in "auto", "0":
+                    near.session.command("config", "point-interval", interval)
+                    test.check("the sites are equal" in near.session.command("verify"), "at first")
+                    expected, result = damage(far.bricks[0]), near.session.attempt("verify")
+                    test.equal((result.status, sorted(re.findall(r"(?m)^/.*", result.text))),
+                               (1, expected), "the differences, while a program writes")
+            finally:
+                is_over.set()
+        writer.result()
+        near.session.checkpoint()
+        check_tree(test, far, near.tree(), "they were sent again")
+        near.session.command("pause")
+        check_refusal(test, near.session.attempt("verify"), "not running")
+
+
+def a_switch_loses_nothing(test, clinic):
+    choice = random.Random(test.seed)
+    with mounted_twins(clinic, "planned") as (near, far):
+        fill(near, choice)
+        near.session.start()
+        clinic.site.stop_listening(near.server)
+        check_refusal(test, near.session.attempt("switch"), "cannot replicate to")
+        test.equal((is_writable(near), is_writable(far)), (True, False), "nothing has changed")
+        clinic.site.listen(near.server)
+        for old, new in (near, far), (far, near):
+            change(old, choice)
+            expected, said = old.tree(), old.session.command("switch")
+            test.check(" ago (complete)" in said and "not sent" not in said, said)
+            check_tree(test, new, expected, "the new primary")
+            test.equal((is_writable(old), is_writable(new)), (False, True), "the roles")
+            change(new, choice)
+            old.session.command("switch")
+            check_tree(test, old, new.tree(), "a repeated command only sends a point")
+
+
+def a_failback_keeps_unsent_work_after_a_power_cut(test, clinic):
+    choice = random.Random(test.seed)
+    with mounted_twins(clinic, "back") as (near, far):
+        fill(near, choice)
+        near.session.start().checkpoint()
+        change(near, choice)
+        unsent = near.tree()
+        near.mounted.umount()
+        near.volume("stop", "force")
+        near.volume("start")
+        power.cut([near.disk])
+        far.geo("promote")
+        change(far, choice)
+        expected = far.tree()
+        power.restore([near.disk])
+        clinic.site.listen(near.server)
+        near.volume("start", "force")
+        command = threading.Thread(target=near.session.attempt, args=("failback",))
+        command.start()
+        test.await_true(lambda: near.snapshots("unsent"), "the failback has begun", 90, 0.3)
+        near.server.glusterd.kill9()
+        command.join()
+        near.server.start()
+        said = near.session.command("failback")
+        near.mount()
+        check_tree(test, near, expected, "the first site has the second's work")
+        test.equal((is_writable(near), is_writable(far)), (True, False), "the roles")
+        with near.opened(re.search(r"snapshot (back-unsent-\d+)", said)[1]) as root:
+            test.equal(trees.differences(trees.snapshot(str(root)), unsent), [], "its own")
+
+
+def bytes_read(twin):
+    return int(re.search(r"Data Read: (\d+)", twin.volume("profile", "info", "cumulative"))[1])
+
+
+def points_and_failbacks_send_what_has_changed(test, clinic):
+    choice, pages, constant = random.Random(test.seed), 50, 32 << 10
+    for size in 6, 60:
+        with mounted_twins(clinic, f"size{size}") as (near, far):
+            (near.root / "image").write_bytes(choice.randbytes(size * MIB))
+            for number in range(5 * size):
+                (near.root / str(number)).write_bytes(choice.randbytes(PAGE))
+            near.session.start().checkpoint()
+            for twin in near, far:
+                twin.volume("profile", "start")
+                twin.volume("profile", "info", "clear")
+            before = near.sent_bytes()
+            poke(near.root / "image", choice, pages, size * MIB)
+            near.session.checkpoint()
+            sent = [near.sent_bytes() - before]
+            far.geo("promote")
+            for twin in near, far:
+                poke(twin.root / "image", choice, pages // 2, size * MIB)
+            near.session.command("switch")
+            sent.append(far.sent_bytes())
+            read = [bytes_read(near), bytes_read(far)]
+            print(f"# {size} MiB, {pages * PAGE} bytes changed: sent {sent}, read {read}")
+            test.check(min(sent) > pages * PAGE // 2, "the meter works")
+            test.check(max(sent + read) <= 2 * pages * PAGE + constant, "a point and a failback")
+            check_tree(test, near, far.tree(), "the sites")
+
+
+def both_sites_warn_of_an_old_point(test, clinic):
+    with mounted_twins(clinic, "aged") as (near, far):
+        near.session.start()
+        check_refusal(test, near.session.attempt("config", "point-interval", "often"), "must be")
+        near.session.command("config", "!point-interval")
+        clinic.cure(clinic.see("GEOREP_NO_POINTS", None))
+        for key in "point-interval", "max-lag":
+            near.session.command("config", key, "2s")
+        near.session.checkpoint()
+        near.session.command("pause")
+        for twin in near, far:
+            with twin.observed():
+                clinic.see("GEOREP_POINT_OLD", "degraded", text=" old.")
+                test.check(f"Recovery point of {twin.name}" in clinic.screen(), "the screen")
+            test.check("ecovery point" in twin.geo("status"), "the status")
+            twin.server.glusterd.stop()
+            twin.server.start(args=["--metrics-port=9101"])
+            page = twin.server.run(["curl", "-s", "--noproxy", "*", "127.0.0.1:9101/metrics"]).text
+            test.check(re.search(r"(?m)^mortar_georep_point_seconds\S+ \d{10}$", page), "metrics")
+        near.session.command("config", "!max-lag")
+        near.session.command("resume")
+        for twin in near, far:
+            with twin.observed():
+                clinic.await_report(lambda report: report["status"] == "healthy", "a new point")
+
+
+def live_rounds_go_on_while_snapshots_are_refused(test, clinic):
+    with mounted_twins(clinic, "live", ("disperse 3 redundancy 1", "distribute 1")) as (near, far):
+        (near.root / "file").write_text("old")
+        near.session.start()
+        for key in "point-interval", "max-lag":
+            near.session.command("config", key, "1s")
+        near.session.checkpoint()
+        clinics.unplug_disk(near.bricks[0])
+        (near.root / "file").write_text("new")
+        for _ in range(3):
+            near.session.checkpoint()
+        near.session.await_status("copies live files", "the status says so")
+        check_refusal(test, far.try_geo("promote"), "`promote current`")
+        said = far.geo("promote", far.points()[-1])
+        with far.opened(re.search(r"snapshot (\S+)\.", said)[1]) as root:
+            test.equal([(top / "file").read_text() for top in (far.root, root)], ["old", "new"],
+                       "the point, and what had arrived later")
+        clinics.plug_disk(near.bricks[0])
+
+
+def a_failing_file_makes_points_incomplete(test, clinic):
+    with mounted_twins(clinic, "partly", ("distribute 1", "distribute 1"), {}) as (near, far):
+        near.session.start().checkpoint()
+        complete = far.points()[-1]
+        (near.root / ".shard").write_text("a reserved name")
+        check_refusal(test, near.session.attempt("switch"), "incomplete: 1 file not copied")
+        test.check(is_writable(near), "the primary goes on")
+        far.geo("points", "keep", "1s")
+        test.check(complete in far.geo("promote"), "the complete point is kept, and chosen")
+
+
+def a_session_without_snapshots_says_what_is_lost(test, clinic):
+    folder = clinic.site.server.dir + "/plain"
+    os.mkdir(folder)
+    test.run(["mount", "-t", "tmpfs", "plain", folder])
+    clinic.create("plain", "distribute 1", None, [clinic.disks[0].brick("plain")])
+    clinic.site.create("plain", bricks=[cluster.Brick(clinic.site.server, folder + "/b")])
+    session = clinic.site.session("plain", "plain")
+    said = session.command("create", "push-pem")
+    test.check("databases and images" in said and "cannot share blocks" in said, said)
+    test.equal(session.command("config", "point-interval"), "0\n", "its mode")
+    check_refusal(test, session.attempt("switch"), "needs recovery points")
+    session.command("delete")
+
+
+def story(test):
+    twin_sites(test).run_cases([
+        a_promotion_undoes_the_unfinished_point, a_killed_worker_resumes_its_snapshot,
+        the_snapshot_on_its_way_may_be_deleted_or_yield_its_space,
+        a_backlog_of_several_rounds_makes_one_point,
+        an_interrupted_promotion_to_an_older_point_stays_read_only,
+        verify_names_and_repairs_each_difference, a_switch_loses_nothing,
+        a_failback_keeps_unsent_work_after_a_power_cut, points_and_failbacks_send_what_has_changed,
+        both_sites_warn_of_an_old_point, live_rounds_go_on_while_snapshots_are_refused,
+        a_failing_file_makes_points_incomplete, only_the_secondary_expires_points,
+        a_session_without_snapshots_says_what_is_lost])
+
+
+if __name__ == "__main__":
+    harness.main(story, __doc__, clinics.add_arguments)

@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Which recovery points a secondary keeps. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "mgmt/data/georep/points/points.h"
+
+#define HOUR_S 3600LL
+#define DAY_S (24 * HOUR_S)
+#define START_S (20000 * DAY_S + 7)
+
+static void point_add(json_t *points, json_int_t now_s, int failures)
+{
+    json_array_append_new(points, json_pack("{s:I, s:i}", "taken", now_s, "failures", failures));
+    json_auto_t *all = json_copy(points);
+    for (size_t i = json_array_size(all); i-- > 0;)
+        if (geo_point_has_expired(all, i, now_s, 14 * DAY_S))
+            json_array_remove(points, i);
+}
+
+/* Of the newest point at that time; 0: it is gone. */
+static int64_t taken_before(const json_t *points, int64_t time_s)
+{
+    for (size_t i = json_array_size(points); i-- > 0;)
+        if (field_number(json_array_get(points, i), "taken") < time_s)
+            return field_number(json_array_get(points, i), "taken");
+    return 0;
+}
+
+static void each_day_and_hour_outlasts_a_flood(void **state)
+{
+    json_auto_t *points = json_array();
+    const int64_t end_s = START_S + 16 * DAY_S, step_s = 1200;
+
+    (void)state;
+    for (int64_t now_s = START_S; now_s < end_s + 1000; now_s += now_s < end_s ? step_s : 1)
+        point_add(points, now_s, 0);
+    for (int day = 0; day < 14; day++)
+        assert_int_equal(taken_before(points, end_s - day * DAY_S), end_s - day * DAY_S - step_s);
+    for (int hour = 0; hour < 24; hour++)
+        assert_int_equal(taken_before(points, end_s - hour * HOUR_S),
+                         end_s - hour * HOUR_S - step_s);
+    assert_int_equal(taken_before(points, end_s - 15 * DAY_S), 0);
+    assert_in_range(json_array_size(points), 14 + 23, 14 + 24 + 60);
+}
+
+static void a_point_ages_from_its_replacement_by_a_complete_one(void **state)
+{
+    json_auto_t *points = json_array();
+
+    (void)state;
+    for (int day = 0; day <= 44; day++)
+        point_add(points, START_S + day * DAY_S, day > 0 && day < 30);
+    assert_int_equal(taken_before(points, START_S + 20 * DAY_S), START_S);
+    point_add(points, START_S + 45 * DAY_S, 0);
+    assert_int_equal(taken_before(points, START_S + 20 * DAY_S), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_day_and_hour_outlasts_a_flood),
+        cmocka_unit_test(a_point_ages_from_its_replacement_by_a_complete_one),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
