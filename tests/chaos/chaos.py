@@ -16,6 +16,7 @@ import time
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
                  for folder in ("lib", "gfapi")]
 import administration
+import decay
 import discards
 import faults
 import harness
@@ -46,7 +47,8 @@ def await_bulk(round_, way):
 def disturb(round_, seconds):
     args = round_.test.args
     schedule = faults.Faults(round_)
-    administrator = administration.Administrator(round_, schedule, args.command)
+    administrator = (decay.Decay(round_) if "rotting" in round_.kind else
+                     administration.Administrator(round_, schedule, args.command))
     back_up_bricks(round_)
     administrator.start()
     try:
@@ -68,6 +70,7 @@ def play(round_, seconds, due):
         round_.settle()
         round_.survey()
         await_bulk(round_, "pulled")
+        decay.check(round_)
         round_.check_replicas()
         usage.check(round_)
         services.check(round_)

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Rounds whose kind ends with "services". A backup follows glusterfind: at the end it equals the
 volume, unless glusterfind says that records are lost. No fault makes bitrot detection report a
-block, and real rot is repaired. A secondary at another site becomes equal."""
+block, and real rot is repaired. A secondary at another site becomes equal, through recovery points
+while snapshots are possible, and `verify` agrees."""
 import glob
 import os
 import re
@@ -9,6 +10,8 @@ import stat
 
 import backup
 import cluster
+import decay
+import power
 import sites
 import trees
 
@@ -17,6 +20,7 @@ def begin(round_):
     if round_.kind.endswith("services"):
         for words in ["enable"], ["signing-time", "1"], ["scrub-throttle", "aggressive"]:
             round_.pool[0].gluster("volume", "bitrot", round_.volume, *words)
+        decay.begin(round_)
         round_.backup = backup.Backup(round_.pool[0], "chaos", round_.volume,
                                       round_.clients[0].mount.dir)
         if sites.is_possible():
@@ -25,9 +29,12 @@ def begin(round_):
 
 def begin_georep(round_):
     pool = round_.pool
-    pool.site = getattr(pool, "site", None) or sites.Site(pool, cluster.HOSTS_MAX - 1)
-    pool.site.create(round_.volume)
+    if not hasattr(pool, "site"):
+        pool.site = sites.Site(pool, cluster.HOSTS_MAX - 1)
+        pool.site.disk = power.Disk(pool.site.server, 4096)
+    pool.site.create(round_.volume, bricks=[pool.site.disk.brick(round_.volume)])
     round_.session = pool.site.session(round_.volume, round_.volume).start()
+    round_.session.command("config", "point-interval", "10s")
 
 
 def check_georep(round_):
@@ -40,8 +47,11 @@ def check_georep(round_):
         trees.snapshot(one.dir, with_gfid=False, without=backup.IGNORED)
         for one in (mount, round_.clients[-1].mount))), [], "the secondary")
     mount.umount()
+    round_.session.command("verify")
     round_.session.command("stop")
+    round_.pool.site.server.gluster("snapshot", "delete", "volume", round_.volume)
     round_.pool.site.server.gluster("volume", "stop", round_.volume)
+    round_.test.run(["rm", "-r", round_.pool.site.disk.brick(round_.volume).dir])
 
 
 def rot(brick):
@@ -60,17 +70,12 @@ def check_bitrot(round_):
     def status():
         return round_.command("bitrot", "scrub", "status")
 
-    def scrub():
-        round_.await_true(lambda: "(Idle)" in status(), lambda: "the scrub does not end")
-        round_.command("bitrot", "scrub", "ondemand")
-        round_.await_true(lambda: "(Idle)" in status(), lambda: "the scrub does not end")
-
-    scrub()
+    decay.scrub(round_)
     round_.test.check(not re.search("Error count: [^0]|Repaired", status()), status())
     round_.await_true(lambda: "Signing" not in status(), lambda: "the signing does not end")
     sets = [bricks for bricks in round_.layout().sets if len(bricks) > 1]
     rotten = sum(rot(bricks[round_.seed % 2]) for bricks in sets)
-    scrub()
+    decay.scrub(round_)
     round_.await_true(lambda: not re.search("Error count: [^0]", status()), status)
     round_.test.equal(sum(map(int, re.findall(r"Repaired[^:]*: (\d+)", status()))), rotten,
                       "repaired blocks")
@@ -81,7 +86,8 @@ def check_bitrot(round_):
 def check(round_):
     if not round_.kind.endswith("services"):
         return
-    check_bitrot(round_)
+    if "rotting" not in round_.kind:
+        check_bitrot(round_)
     if sites.is_possible():
         check_georep(round_)
     copy = round_.backup
