@@ -92,7 +92,10 @@ static int agent_serve(struct secondary *secondary)
     if (command_number(reply, "ret", -1) < 0)
         return refusal_report(reply);
     if (field_number(reply, "grant") == 0)
-        return fail_with("Volume %s is not a secondary of this volume", secondary->client.volume);
+        return fail_with("Volume %s is not a secondary of this volume%s", secondary->client.volume,
+                         field_is(json_object_get(reply, "promotion"), "from", secondary->primary)
+                             ? GEO_PROMOTED_SINCE
+                             : "");
     if (volume_client_open(&secondary->client, error) < 0)
         return fail_with("%s", error);
     if (fcntl(STDIN_FILENO, F_SETFL, O_NONBLOCK) < 0 ||

@@ -18,6 +18,8 @@
 #define GEO_KEYS_ADDED "The keys are added"
 #define GEO_PROBE GSYNCD_VERB " probe"
 #define GEO_PROBED "The volume can keep recovery points"
+/* Ends the agent's refusal of a former primary. */
+#define GEO_PROMOTED_SINCE ": it has been promoted"
 /* Follows the path of glusterd's socket to give the one for unprivileged accounts. */
 #define GEO_BROKER_SUFFIX ".broker"
 

@@ -75,8 +75,9 @@ def a_promotion_undoes_the_unfinished_point(test, clinic):
         check_tree(test, far, expected, "the promoted volume")
         far.volume("set", "features.read-only", "on")
         check_refusal(test, far.try_geo("promote", points[0]), "is not a secondary")
-        near.session.command("stop")
-        test.equal(near.snapshots("sending"), [], "a stopped session keeps no snapshot")
+        clinic.see("GEOREP_SUPERSEDED", "degraded")
+        test.await_true(lambda: not is_writable(near), "the old primary becomes read-only")
+        test.equal(near.snapshots("sending"), [], "and keeps no snapshot")
 
 
 def a_killed_worker_resumes_its_snapshot(test, clinic):
@@ -115,6 +116,9 @@ def the_snapshot_on_its_way_may_be_deleted_or_yield_its_space(test, clinic):
         os.unlink(filler)
         near.session.checkpoint()
         check_tree(test, far, near.tree(), "with space again")
+        begin_slow_point(test, near, choice)
+        near.session.command("stop")
+        test.equal(near.snapshots("sending"), [], "a stopped session keeps no snapshot")
 
 
 def a_backlog_of_several_rounds_makes_one_point(test, clinic):
@@ -306,6 +310,7 @@ def points_and_failbacks_send_what_has_changed(test, clinic):
             poke(near.root / "image", choice, pages, size * MIB)
             near.session.checkpoint()
             sent = [near.sent_bytes() - before]
+            near.session.command("stop")
             far.geo("promote")
             for twin in near, far:
                 poke(twin.root / "image", choice, pages // 2, size * MIB)

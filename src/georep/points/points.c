@@ -320,10 +320,16 @@ bool points_lack_room(const struct points *points)
     return points->sync->snapshot && geo_sets_room(points->sync->live) == 0;
 }
 
-void points_make_room(struct points *points)
+bool points_make_room(struct points *points)
 {
-    if (points_lack_room(points) && !source_delete(points))
-        log_warn("gsyncd", 0, "cannot delete the unsent snapshot: %s", points->problem);
+    return points_lack_room(points) && source_delete(points);
+}
+
+/* The next attempt to connect repeats it. */
+void points_yield(struct points *points)
+{
+    if (interval_of(points) && source_delete(points))
+        json_decref(primary_ask(points, "yield", json_object()));
 }
 
 void points_fini(struct points *points)

@@ -32,6 +32,8 @@ must_check int points_step(struct points *points);
 json_t *points_ask(struct points *points, json_t *request) nowait;
 /* Whether the primary needs the space of the snapshot that is on its way. */
 bool points_lack_room(const struct points *points);
-/* Without a link: deletes that snapshot if so. */
-void points_make_room(struct points *points);
+/* Without a link: deletes that snapshot if so, and returns whether it did. */
+bool points_make_room(struct points *points);
+/* The secondary has been promoted: makes a primary with points read-only. */
+void points_yield(struct points *points);
 void points_fini(struct points *points) nowait;

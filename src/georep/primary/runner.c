@@ -244,7 +244,10 @@ static void work(struct runner *runner)
     fgroup_wait(&watcher, NULL, NULL);
     fgroup_fini(&watcher);
     ssh_close(runner);
-    points_make_room(&runner->points);
+    if (points_make_room(&runner->points))
+        snprintf(runner->error, sizeof(runner->error), "The primary needed its snapshot's space");
+    else if (!runner->is_ending && strstr(runner->error, GEO_PROMOTED_SINCE))
+        points_yield(&runner->points);
     if (ret != -EHOSTDOWN) /* that is the primary's trouble */
         host_skip(runner);
 }

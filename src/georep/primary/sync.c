@@ -203,6 +203,16 @@ static int round_commit(struct sync *sync, const struct feed *feed, int64_t bega
     return saves;
 }
 
+/* If its snapshot has gone, the records are a far shorter list of work than the failures. */
+static int snapshot_check(struct sync *sync)
+{
+    if (!sync->frozen.before || sync->failures.count == 0 ||
+        tree_stat(sync->graph, &gfid_root, &(struct iatt){ 0 }) == 0)
+        return 0;
+    snprintf(sync->why, sizeof(sync->why), "The snapshot that was being sent cannot be read");
+    return -EHOSTDOWN;
+}
+
 /* After a failure the records come again, but the failures that a retry has cleared do not. */
 static void round_abandon(struct sync *sync, const json_t *saved_failures)
 {
@@ -228,7 +238,7 @@ int sync_round(struct sync *sync)
         sync->removals.position = feed_position(feed);
     if (ret == 0)
         round_run(sync, feed);
-    ret = ret ?: sync->error ?: round_commit(sync, feed, began_s);
+    ret = ret ?: sync->error ?: snapshot_check(sync) ?: round_commit(sync, feed, began_s);
     round_clear(sync);
     if (ret >= 0)
         sync_failures_name(sync);

@@ -102,6 +102,24 @@ static void points_off(struct finding *f)
     }
 }
 
+static void primary_superseded(struct finding *f)
+{
+    const bool is_closed = volume_has(f->configured, "features.read-only") &&
+                           !geo_primary_of(f->configured);
+    json_auto_t *sessions = is_closed ? geo_sessions(f->configured) : NULL;
+
+    for (size_t i = 0; i < json_array_size(sessions); i++) {
+        const json_t *session = json_array_get(sessions, i);
+        if (!command_truth(json_object_get(session, "points"), "yielded"))
+            continue;
+        finding_text(f, "Volume %s is read-only, because " GEO_URL " has been promoted.", f->name,
+                     GEO_URL_PARTS(session));
+        finding_fix(f, NULL, "gluster volume geo-replication %s " GEO_URL " switch", f->name,
+                    GEO_URL_PARTS(session));
+        return;
+    }
+}
+
 static void promotion_unfinished(struct finding *f)
 {
     if (!geo_promotion_token(f->configured))
@@ -115,6 +133,8 @@ const struct finding_kind point_findings[] = {
       "A failover would lose the changes since then. The status on the primary says why." },
     { "GEOREP_NO_POINTS", SEVERITY_NOTICE, SCOPE_VOLUME, points_off,
       GEO_LIVE_WARNING ". The interval 0 accepts that." },
+    { "GEOREP_SUPERSEDED", SEVERITY_WARNING, SCOPE_VOLUME, primary_superseded,
+      "That makes it the secondary. To go on here instead, turn features.read-only off." },
     { "GEOREP_PROMOTING", SEVERITY_WARNING, SCOPE_VOLUME, promotion_unfinished,
       "Run the command again unless `gluster jobs` lists it." },
     { 0 },

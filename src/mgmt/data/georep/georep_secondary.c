@@ -57,9 +57,9 @@ json_t *geo_promotion(const struct volume *volume)
 {
     if (!volume || !geo_promoted_s(volume))
         return NULL;
-    return json_pack("{s:I, s:I, s:b}", "time", (json_int_t)geo_promoted_s(volume), "grant",
+    return json_pack("{s:I, s:I, s:b, s:s*}", "time", (json_int_t)geo_promoted_s(volume), "grant",
                      (json_int_t)generation_get(volume, FORMER_GRANT_LINE), "awaits-failback",
-                     option_set_get(&volume->others, FORMER_PRIMARY_LINE) != NULL);
+                     geo_former_primary(volume) != NULL, "from", geo_former_primary(volume));
 }
 
 const char *geo_former_primary(const struct volume *volume)

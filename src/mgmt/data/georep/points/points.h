@@ -67,7 +67,7 @@ point_verb_fn point_probe, point_prepare, point_draft, point_seal, point_confirm
 /* The snapshot with a former primary's unsent changes; owned, or NULL. */
 struct snapshot *geo_unsent_snapshot(const struct config *config, const struct volume *volume)
     nowait;
-point_verb_fn source_take, source_serve, source_drop, point_note, point_ask;
+point_verb_fn source_take, source_serve, source_drop, point_note, point_ask, primary_yield;
 must_check int geo_sources_delete(struct change *change, const json_t *session);
 /* For a new session: turns points on, or notes why not. */
 void geo_points_choose(struct change *change, const struct volume *volume, json_t *session,

@@ -126,6 +126,30 @@ json_t *point_ask(struct change *change, const struct volume *volume)
                    : geo_worker_ask(change->glusterd, volume, session, request);
 }
 
+/* --- after a promotion ------------------------------------------------------------------------ */
+
+static int yield_prepare(struct change *change)
+{
+    json_auto_t *session = session_of(change, change->volume);
+
+    field_put(json_object_get(session, "points"), "yielded", json_true());
+    return session_check(change, session) ?: geo_session_store(change->volume, session)
+               ?: volume_set_option(change->volume, "features.read-only", "on");
+}
+
+/* Once after each point, so that the administrator can overrule it. */
+json_t *primary_yield(struct change *change, const struct volume *volume)
+{
+    json_auto_t *session = session_of(change, volume);
+    const json_t *points = json_object_get(session, "points");
+
+    if (!points || command_truth(points, "yielded"))
+        return command_ok();
+    log_warn("mgmt", 0, "volume %s becomes read-only: its secondary has been promoted",
+             volume->name);
+    return change_answer(change, change_run(change, yield_prepare));
+}
+
 /* --- settings --------------------------------------------------------------------------------- */
 
 static void points_begin(json_t *session)
