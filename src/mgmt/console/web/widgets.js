@@ -35,6 +35,7 @@ const TONES = {
   unfilled: 'warning',
   critical: 'critical',
   down: 'critical',
+  sidelined: 'warning',
   unresponsive: 'critical',
   unreachable: 'critical',
   rejected: 'critical',
