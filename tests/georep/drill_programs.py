@@ -66,9 +66,10 @@ PROGRAMS = {
 
 
 def command(root, code, seed=0):
-    """Its mounts and children end with it."""
-    return ["unshare", "--mount", "--ipc", "--pid", "--kill-child", "bash", "-ec", PRELUDE + code,
-            "bash", str(root), str(seed), max(glob.glob("/usr/lib/postgresql/*/bin"))]
+    """Its mounts and children end with it. It must not keep a disk mounted across a power cut."""
+    return ["unshare", "--mount", "--propagation=slave", "--ipc", "--pid", "--kill-child",
+            "bash", "-ec", PRELUDE + code, "bash", str(root), str(seed),
+            max(glob.glob("/usr/lib/postgresql/*/bin"))]
 
 
 def write_page(path, offset, data):
