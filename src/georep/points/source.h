@@ -13,7 +13,7 @@
  * NULL, with the reason in points->problem. */
 json_t *primary_ask(struct points *points, const char *verb, json_t *request);
 
-/* Resumes the earlier snapshot or takes one, and makes it the source of rounds. false: the reason is
+/* Resumes the snapshot or takes one, and makes it the source of rounds. false: the reason is
  * in points->problem. The client must be zeroed, and closed in either case. */
 must_check bool source_open(struct points *points, struct volume_client *client);
 void source_close(struct points *points, struct volume_client *client);

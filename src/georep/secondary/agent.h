@@ -86,7 +86,7 @@ agent_fn agent_stat, agent_list, agent_place, agent_remove;  /* agent_names.c */
 agent_fn agent_sums, agent_write, agent_begin, agent_finish; /* agent_data.c */
 
 agent_fn agent_point, agent_changes; /* agent_points.c */
-/* Fails unless this agent has had the volume, and the bricks all their data, since the last COMMIT. */
+/* Fails if another agent has taken over, or a brick's host has rebooted, since the last COMMIT. */
 must_check int agent_confirm(struct agent *agent);
 must_check int agent_sync_bricks(struct agent *agent);
 /* tree_call, unless the permit has run out. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The age of the newest point. It comes from the configuration, so both sites know it in every state
- * of the session. */
+/* The age of the newest point. It comes from the configuration, so both sites know it in every
+ * state of the session. */
 #include "mgmt/data/georep/points/points.h"
 
 #include "core/metrics.h"

@@ -126,7 +126,7 @@ command_fn geo_status_here;
 /* A new array with the state of each of the volume's sessions. The workers first catch up. */
 json_t *geo_status(struct glusterd *glusterd, const struct volume *volume, uint64_t until_ns);
 
-/* Passes a request to the active worker. Returns its state as "worker", and perhaps its "answer". */
+/* Passes a request to the active worker. Returns its state as "worker", and any "answer". */
 json_t *geo_worker_ask(struct glusterd *glusterd, const struct volume *volume, json_t *session,
                        json_t *request);
 /* The settings for `config`: also GlusterFS's keys that are set or `asked` for, and the log. */

@@ -243,11 +243,10 @@ json_t *geo_handover(struct change *change, const json_t *session)
     JOB job = { 0 };
 
     if (!geo_point_interval(session))
-        return change_answer(
-            change,
-            refuse(
-                change,
-                "This needs recovery points: set `config point-interval auto`, or fail over by hand"));
+        return change_answer(change,
+                             refuse(change,
+                                    "This needs recovery points: set `config point-interval auto`, "
+                                    "or fail over by hand"));
     if (job_claim(&job, &handover_job,
                   &(struct job_target){ change->glusterd, .volume = change->name }) < 0)
         return change_answer(change, refuse(change, "A switch or failback of volume %s is running",

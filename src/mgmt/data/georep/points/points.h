@@ -20,7 +20,8 @@
 
 #define GEO_PROMOTING_ADVICE "The promotion of volume %s is unfinished. Run `promote` again"
 #define GEO_LIVE_WARNING                                                                           \
-    "A disaster can leave databases and images on the secondary damaged, and it keeps no earlier versions"
+    "A disaster can leave databases and images on the secondary damaged, and it "                  \
+    "keeps no earlier versions"
 
 /* A verb of GEO_POINT_COMMAND. `volume` is the one that the request names. */
 typedef json_t *point_verb_fn(struct change *change, const struct volume *volume);
@@ -31,7 +32,7 @@ typedef json_t *point_verb_fn(struct change *change, const struct volume *volume
 json_t *geo_line_get(const struct volume *volume, const char *line) nowait;
 /* Takes the value. */
 must_check int geo_line_put(struct volume *volume, const char *line, json_t *value) nowait;
-/* The volume's points, oldest first, each with its snapshot's "name" and the time it was "taken". */
+/* The volume's points, oldest first, with each snapshot's "name" and the time it was "taken". */
 json_t *geo_points(const struct volume *volume) nowait;
 /* Of its present primary; owned, or NULL. */
 json_t *geo_point_newest(const struct volume *volume, bool must_be_complete) nowait;

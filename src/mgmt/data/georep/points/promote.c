@@ -148,13 +148,13 @@ static int default_choose(struct change *change, struct promotion *promotion)
     const int64_t time_s = field_number(promotion->point, "time");
     if (latest_s - time_s <= field_number(feed, "interval") + field_number(feed, "max-lag"))
         return 0;
-    return refuse(
-        change,
-        "The newest consistent data is of %s, but the volume has changes up to %s. Choose `promote %s`, or "
-        "`promote " AS_IT_IS
-        "` for the newer files, among which databases and images may be damaged",
-        geo_age_text(time_s).text, geo_age_text(latest_s).text,
-        field_text(promotion->point, "name"));
+    return refuse(change,
+                  "The newest consistent data is of %s, but the volume has changes up to %s. "
+                  "Choose `promote %s`, or "
+                  "`promote " AS_IT_IS
+                  "` for the newer files, among which databases and images may be damaged",
+                  geo_age_text(time_s).text, geo_age_text(latest_s).text,
+                  field_text(promotion->point, "name"));
 }
 
 /* Whether whole rounds have arrived that no point has. */

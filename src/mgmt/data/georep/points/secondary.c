@@ -44,7 +44,7 @@ static int feed_prepare(struct change *change)
 {
     json_auto_t *feed = geo_line_get(change->volume, GEO_FEED_LINE)
                             ?: json_pack("{s:I}", "since", (json_int_t)env_wallclock().tv_sec);
-    const int ret = grant_check(change, change->volume);
+    int ret = grant_check(change, change->volume);
 
     if (ret < 0)
         return ret;
@@ -54,7 +54,8 @@ static int feed_prepare(struct change *change)
     }
     field_put(feed, "interval", json_integer(seconds_of(change, "interval")));
     field_put(feed, "max-lag", json_integer(seconds_of(change, "max-lag")));
-    return geo_line_put(change->volume, GEO_FEED_LINE, TAKE(feed)) ?: volume_set_option(change->volume, JOURNAL_OPTION, "on") ?: journal_options_check(change);
+    ret = geo_line_put(change->volume, GEO_FEED_LINE, TAKE(feed));
+    return ret ?: volume_set_option(change->volume, JOURNAL_OPTION, "on") ?: journal_options_check(change);
 }
 
 json_t *point_prepare(struct change *change, const struct volume *volume)

@@ -12,8 +12,8 @@ static json_t *outcome_of(const json_t *answer)
         return json_sprintf("%s could not be sent again; see `status detail`.",
                             human_count(failures, "file", "files").text);
     if (command_truth(answer, "holds-deletes"))
-        return json_string(
-            "The primary's files were sent again. The secondary keeps the others until `config allow-deletes now`.");
+        return json_string("The primary's files were sent again. "
+                           "The secondary keeps the others until `config allow-deletes now`.");
     return json_string("The primary's files were sent again.");
 }
 
