@@ -33,8 +33,9 @@ def begin_georep(round_):
         pool.site = sites.Site(pool, cluster.HOSTS_MAX - 1)
         pool.site.disk = power.Disk(pool.site.server, 4096)
     pool.site.create(round_.volume, bricks=[pool.site.disk.brick(round_.volume)])
-    round_.session = pool.site.session(round_.volume, round_.volume).start()
-    round_.session.command("config", "point-interval", "10s")
+    round_.session = pool.site.session(round_.volume, round_.volume)
+    round_.session.has_points = True
+    round_.session.start().command("config", "point-interval", "10s")
 
 
 def check_georep(round_):

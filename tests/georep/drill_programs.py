@@ -11,7 +11,8 @@ from pairs import trees
 Program = collections.namedtuple("Program", "create write check")
 
 PRELUDE = """
-    mount --bind "$1" /mnt; mount -t tmpfs run /run; cd /mnt; RANDOM=$2; PATH=$3:$PATH
+    mount --bind "$1" /mnt; umount -l "${1%/*}"; mount -t tmpfs run /run
+    cd /mnt; RANDOM=$2; PATH=$3:$PATH
     export PGHOST=/run PGDATABASE=postgres PGUSER=nobody PGDATA=/mnt/pg HOME=/run
     unprivileged() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }
     pg_start() {

@@ -168,6 +168,7 @@ def only_the_secondary_expires_points(test, clinic):
         args=["--xlator-option=management.mountbroker-geo-replication.geo=kept2"])
     with mounted_twins(clinic, "kept") as (near, far):
         near.session = clinic.site.session(near.name, far.name, "geo")
+        near.session.has_points = True
         far.server.gluster("snapshot", "config", far.name, "snap-max-hard-limit", "1")
         far.server.gluster("snapshot", "config", "auto-delete", "enable")
         for version in "one", "two", "three":
@@ -387,6 +388,7 @@ def a_session_without_snapshots_says_what_is_lost(test, clinic):
     clinic.create("plain", "distribute 1", None, [clinic.disks[0].brick("plain")])
     clinic.site.create("plain", bricks=[cluster.Brick(clinic.site.server, folder + "/b")])
     session = clinic.site.session("plain", "plain")
+    session.has_points = True
     said = session.command("create", "push-pem")
     test.check("databases and images" in said and "cannot share blocks" in said, said)
     test.equal(session.command("config", "point-interval"), "0\n", "its mode")

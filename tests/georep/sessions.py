@@ -40,7 +40,7 @@ def commands_say_what_is_wrong(test, clinic):
     harness.write_text(pair.far + "/theirs", "x")
     pair.refused("create push-pem", "Volume c2 is not empty")
     os.unlink(pair.far + "/theirs")
-    test.equal(session.command("create", "push-pem"),
+    test.equal(session.command("create", "push-pem").split("Note: the session has no recovery")[0],
                "Creating geo-replication session between c & s4::c2 has been successful\n",
                "create")
     pair.refused("create push-pem", "is already created")

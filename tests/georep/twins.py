@@ -85,6 +85,7 @@ def make_twins(clinic, name, layouts=("distribute 1", "distribute 1"), options=b
                  for disk, suffix, layout in zip(clinic.disks, ("", "2"), layouts))
     for one, other in (near, far), (far, near):
         one.session = sites.Session(one.server, one.name, f"{other.server.name}::{other.name}")
+        one.session.has_points = True
     return near, far
 
 

@@ -130,11 +130,17 @@ class Site:
 
 
 class Session:
+    """It copies live files on any file system, unless `has_points` is set."""
+
     def __init__(self, server, primary, secondary):
+        self.has_points = False
         self.server, self.words = server, ("volume", "geo-replication", primary, secondary)
 
     def command(self, *words):
-        return self.server.gluster(*self.words, *words)
+        text = self.server.gluster(*self.words, *words)
+        if words[0] == "create" and not self.has_points and self.server.kind == "ours":
+            self.attempt("config", "point-interval", "0")  # earlier releases refuse it
+        return text
 
     def attempt(self, *words):
         return self.server.try_gluster(*self.words, *words)
