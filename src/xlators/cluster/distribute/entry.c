@@ -248,7 +248,7 @@ static int remove_twins(struct dht *dht, struct call *call, const struct dht_ent
     return ret;
 }
 
-/* On a read-only volume a lookup goes on without the recovery, and finds the marked file. */
+/* On a read-only volume a lookup goes on without the recovery. */
 static int find_recovered(struct dht *dht, struct call *call, struct dht_entry *entry)
 {
     int ret = find(dht, call, entry);
@@ -257,8 +257,10 @@ static int find_recovered(struct dht *dht, struct call *call, struct dht_entry *
         return ret;
     int recovered = dht_replace_recover(dht, call, entry);
     ret = find(dht, call, entry);
-    if (ret < 0 || recovered == 0 || (entry->only_looks && recovered == -EROFS))
+    if (ret < 0 || recovered == 0)
         return ret;
+    if (entry->only_looks && recovered == -EROFS)
+        return dht_replace_foresee(dht, call, entry);
     return recovered == -EAGAIN ? -EREMCHG : recovered;
 }
 

@@ -261,6 +261,29 @@ int dht_replace_recover(struct dht *dht, struct call *call, const struct dht_ent
     return ret < 0 ? ret : recover_guarded(dht, call, entry);
 }
 
+int dht_replace_foresee(struct dht *dht, struct call *call, struct dht_entry *entry)
+{
+    AUTO(dict) xdata = dht_lookup_request(entry->xdata);
+    const struct lookup_args args = { .parent = entry->parent,
+                                      .name = entry->name,
+                                      .xdata = xdata };
+    AUTO(fanout) fan = xdata ? fanout_all(dht->xl, call, FOP_LOOKUP, &args) : NULL;
+
+    if (!fan)
+        return -ENOMEM;
+    for (uint32_t i = 0; i < dht->count; i++)
+        if (fan->leg[i].ret < 0 && !dht_is_absent(fan->leg[i].ret))
+            return fan->leg[i].ret;
+    struct subvol *home = find_winner(dht, fan, entry);
+    if (home && home != entry->cached) {
+        lookup_reply_fini(&entry->found);
+        fanout_take(fan, home->index, &entry->found);
+        entry->cached = home;
+        entry->needs_repair = false;
+    }
+    return 0;
+}
+
 int dht_replace_resume(struct dht *dht, struct call *call, const struct dht_entry *to,
                        const gfid_t *winner, struct subvol *subvol, const gfid_t *loser)
 {

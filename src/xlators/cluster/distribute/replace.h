@@ -27,6 +27,8 @@ must_check int dht_replace_finish(struct call *call, const struct dht_entry *fro
 /* Finishes or cancels what a client has left of that locked name. */
 must_check int dht_replace_recover(struct dht *dht, struct call *call,
                                    const struct dht_entry *entry);
+/* Where that cannot be done, as in a snapshot: makes the entry lead to the file that would stay. */
+must_check int dht_replace_foresee(struct dht *dht, struct call *call, struct dht_entry *entry);
 /* Bricks that know no fences may carry out a rename after a lookup has removed the mark.
  * The name is locked again. `loser` is the replaced file, on `subvol`. */
 must_check int dht_replace_resume(struct dht *dht, struct call *call, const struct dht_entry *to,
