@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Recovery points, verify, promote, switch and failback."""
 import concurrent.futures
+import itertools
 import os
 import pathlib
 import random
@@ -241,6 +242,39 @@ def verify_names_and_repairs_each_difference(test, clinic):
         check_refusal(test, near.session.attempt("verify"), "not running")
 
 
+def keep_renaming(root, is_over):
+    """A file with the content of `count` always exists, and so does the directory's file."""
+    with (root / "count").open("r+b", buffering=0) as count:
+        for turn in itertools.takewhile(lambda _: not is_over.is_set(), itertools.count(1)):
+            (root / f"draft{turn}").write_bytes(b"%9d" % turn)
+            os.pwrite(count.fileno(), b"%9d" % turn, 0)
+            (root / f"draft{turn}").rename(root / "saved")
+            if turn % 2:
+                (root / f"dir{turn // 2}").rename(root / f"dir{turn // 2 + 1}")
+
+
+def a_point_in_the_middle_of_a_rename_has_the_file(test, clinic):
+    is_over = threading.Event()
+    with mounted_twins(clinic, "moved", ("distribute 3", "distribute 1"), {}) as (near, far):
+        (near.root / "dir0").mkdir()
+        for name in "count", "saved", "dir0/file":
+            (near.root / name).write_text("0")
+        near.session.start().checkpoint()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            writer = pool.submit(keep_renaming, near.root, is_over)
+            try:
+                for _ in range(test.number(12, 100)):
+                    near.session.command("verify")
+                    files = {path.name: path.read_text() for path in far.root.iterdir()
+                             if path.is_file()}
+                    test.check(files.pop("count") in files.values(), f"the saved file: {files}")
+                    test.equal(len(list(far.root.glob("dir*/file"))), 1, "the directory")
+                    test.check("incomplete" not in far.geo("points"), "the point is complete")
+            finally:
+                is_over.set()
+        writer.result()
+
+
 def a_switch_loses_nothing(test, clinic):
     choice = random.Random(test.seed)
     with mounted_twins(clinic, "planned") as (near, far):
@@ -400,7 +434,7 @@ def story(test):
     twin_sites(test).run_cases([
         a_promotion_undoes_the_unfinished_point, a_killed_worker_resumes_its_snapshot,
         the_snapshot_on_its_way_may_be_deleted_or_yield_its_space,
-        a_backlog_of_several_rounds_makes_one_point,
+        a_backlog_of_several_rounds_makes_one_point, a_point_in_the_middle_of_a_rename_has_the_file,
         an_interrupted_promotion_to_an_older_point_stays_read_only,
         verify_names_and_repairs_each_difference, a_switch_loses_nothing,
         a_failback_keeps_unsent_work_after_a_power_cut, points_and_failbacks_send_what_has_changed,

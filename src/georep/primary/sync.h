@@ -326,6 +326,8 @@ bool sync_claim(struct sync *sync, const void *key, size_t bytes);
 void sync_release(struct sync *sync, const void *key, size_t bytes);
 /* 1: the secondary's file, which has the same size, has other data. Changes nothing. */
 must_check int file_differs(struct sync *sync, const struct iatt *stat);
+/* A snapshot can have a file whose only name an unfinished rename has given to another. */
+bool inode_is_displaced(struct sync *sync, const struct iatt *stat);
 /* From the primary, or into a translator's own directory. Not a reason to delete it. */
 bool inode_is_gone(struct sync *sync, const gfid_t *gfid);
 

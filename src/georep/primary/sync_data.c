@@ -447,6 +447,19 @@ static bool directory_is_gone(struct sync *sync, const gfid_t *gfid)
     return ret == -ENOENT;
 }
 
+bool inode_is_displaced(struct sync *sync, const struct iatt *stat)
+{
+    TREE_NAMES names = { 0 };
+    struct iatt other;
+
+    if (!sync->frozen.before || S_ISDIR(stat->mode) || stat->nlink != 1 ||
+        tree_names(sync->graph, stat, &names) < 0 || names.count > 0)
+        return false;
+    AUTO_FREE char *path = tree_path(sync->graph, &stat->gfid);
+    return path && tree_resolve(sync->graph, path, &other) == 0 &&
+           !gfid_equal(&other.gfid, &stat->gfid);
+}
+
 bool inode_is_gone(struct sync *sync, const gfid_t *gfid)
 {
     TREE_NAMES names = { 0 };
@@ -458,7 +471,7 @@ bool inode_is_gone(struct sync *sync, const gfid_t *gfid)
     ret = tree_names(sync->graph, &stat, &names);
     if (ret < 0)
         return ret == -ENOENT;
-    bool is_gone = names.is_complete;
+    bool is_gone = names.is_complete || inode_is_displaced(sync, &stat);
     for (uint32_t i = 0; is_gone && i < names.count; i++)
         is_gone = directory_is_gone(sync, &names.list[i].parent);
     return is_gone;

@@ -81,7 +81,8 @@ int failback_stat(struct sync *sync, const gfid_t *gfid, struct iatt *ret_stat)
     TREE_NAMES names = { 0 };
     const int ret = tree_stat(sync->graph, gfid, ret_stat);
 
-    if (ret == 0 && tree_is_trashed(sync->graph, ret_stat) > 0)
+    if (ret == 0 &&
+        (tree_is_trashed(sync->graph, ret_stat) > 0 || inode_is_displaced(sync, ret_stat)))
         return -ENOENT;
     if (ret < 0 || !sync->settings.was_promoted || gfid_equal(gfid, &geo_staging) ||
         tree_names(sync->graph, ret_stat, &names) < 0 || !names.is_complete)

@@ -230,7 +230,7 @@ int names_place(struct sync *sync, const struct iatt *stat)
     }
     if (ret < 0 || is_placed)
         return MIN(ret, 0);
-    return waits ? -EALREADY : names.count ? -ENOENT : -ENODATA;
+    return waits ? -EALREADY : names.count || inode_is_displaced(sync, stat) ? -ENOENT : -ENODATA;
 }
 
 /* Whether a file that no record names needs a job, and how thorough. */

@@ -55,7 +55,8 @@ static int feed_prepare(struct change *change)
     field_put(feed, "interval", json_integer(seconds_of(change, "interval")));
     field_put(feed, "max-lag", json_integer(seconds_of(change, "max-lag")));
     ret = geo_line_put(change->volume, GEO_FEED_LINE, TAKE(feed));
-    return ret ?: volume_set_option(change->volume, JOURNAL_OPTION, "on") ?: journal_options_check(change);
+    ret = ret ?: volume_set_option(change->volume, JOURNAL_OPTION, "on");
+    return ret ?: journal_options_check(change);
 }
 
 json_t *point_prepare(struct change *change, const struct volume *volume)
