@@ -91,6 +91,11 @@ static int range_send(struct copy *copy, uint64_t offset, const uint8_t *data, u
     if (bytes == 0)
         return 0;
     if (copy->only_compares) {
+        uint64_t found = offset;
+        if (!data &&
+            secondary_data_find(copy->sync, &copy->stat.gfid, &found, offset + bytes) == 0 &&
+            found >= offset + bytes)
+            return 0;
         copy->differs = true;
         return -ECANCELED;
     }
@@ -333,10 +338,7 @@ int file_differs(struct sync *sync, const struct iatt *stat)
 
     if (!fd)
         return -ENOMEM;
-    fgroup_init(&copy.chunks, CHUNKS_AT_ONCE);
-    data_copy(&copy, 0, stat->size, true);
-    fgroup_wait(&copy.chunks, NULL, NULL);
-    fgroup_fini(&copy.chunks);
+    extents_copy(&copy, &(struct extents){ .is_all = true });
     return copy.differs ? 1 : copy.error;
 }
 
@@ -445,6 +447,19 @@ static bool directory_is_gone(struct sync *sync, const gfid_t *gfid)
     return ret == -ENOENT;
 }
 
+bool inode_is_displaced(struct sync *sync, const struct iatt *stat)
+{
+    TREE_NAMES names = { 0 };
+    struct iatt other;
+
+    if (!sync->frozen.before || S_ISDIR(stat->mode) || stat->nlink != 1 ||
+        tree_names(sync->graph, stat, &names) < 0 || names.count > 0)
+        return false;
+    AUTO_FREE char *path = tree_path(sync->graph, &stat->gfid);
+    return path && tree_resolve(sync->graph, path, &other) == 0 &&
+           !gfid_equal(&other.gfid, &stat->gfid);
+}
+
 bool inode_is_gone(struct sync *sync, const gfid_t *gfid)
 {
     TREE_NAMES names = { 0 };
@@ -456,7 +471,7 @@ bool inode_is_gone(struct sync *sync, const gfid_t *gfid)
     ret = tree_names(sync->graph, &stat, &names);
     if (ret < 0)
         return ret == -ENOENT;
-    bool is_gone = names.is_complete;
+    bool is_gone = names.is_complete || inode_is_displaced(sync, &stat);
     for (uint32_t i = 0; is_gone && i < names.count; i++)
         is_gone = directory_is_gone(sync, &names.list[i].parent);
     return is_gone;

@@ -230,7 +230,7 @@ int names_place(struct sync *sync, const struct iatt *stat)
     }
     if (ret < 0 || is_placed)
         return MIN(ret, 0);
-    return waits ? -EALREADY : names.count ? -ENOENT : -ENODATA;
+    return waits ? -EALREADY : names.count || inode_is_displaced(sync, stat) ? -ENOENT : -ENODATA;
 }
 
 /* Whether a file that no record names needs a job, and how thorough. */
@@ -375,7 +375,7 @@ static int name_remove(struct sync *sync, const struct tree_entry *entry, unsign
     ret = deletion_check(sync, &remote.stat.gfid, false);
     if (ret < 0 || (!is_staged && (sync->settings.ignores_deletes || sync->holds_deletes)))
         return ret;
-    if (geo_volume_epoch(sync->graph) != sync->epoch) /* the next round sees what has been lost */
+    if (geo_volume_epoch(sync->live) != sync->epoch) /* the next round sees what has been lost */
         return -EAGAIN;
     if (!(flags & NAME_IS_IN_THE_WAY) && removal_defer(sync, entry, &remote.stat.gfid))
         return 1;
