@@ -48,6 +48,7 @@ enum order_next pool_help_parse(struct order *order)
         "- let Mortar place and repair a volume's bricks\n"
         "pool remove-disk <HOSTNAME>[:<PATH>] - forget disks that have no bricks\n"
         "pool rename <OLD-HOSTNAME>=<NEW-HOSTNAME>... - record new names or addresses of servers\n"
+        "pool repair <HOSTNAME>[:<PATH>] - rebuild the dead bricks of a server or disk now\n"
         "pool restart [status|cancel] - restart all bricks and daemons, one server at a time\n"
         "pool survive without <HOSTNAME>... [force] - continue without a majority\n");
     return ORDER_OVER;

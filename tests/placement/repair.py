@@ -11,6 +11,7 @@ import clinic as clinics
 import cluster
 import harness
 import placing
+from monitoring import refused
 from placing import MIB, Disk
 
 ROUNDS_S = 8        # an idle round of the leader, and a repair-after of 1s
@@ -149,7 +150,23 @@ def a_brick_that_takes_writes_alone_is_not_replaced(test, clinic):
         disks[0].server.start()
 
 
-CASES = [a_failed_disk_is_rebuilt_where_it_fits, passing_outages_are_not_repaired,
+def a_disk_is_repaired_on_request(test, clinic):
+    here = clinic.here
+    with volume(clinic) as disks:
+        repair_after(clinic, "off")
+        refused(test, here, "pool repair " + disks[0].name, "has a dead brick")
+        refused(test, here, "pool repair s2:/none", "no disk")
+        disks[0].fail()
+        clinic.see("BRICK_DOWN", "degraded")
+        refused(test, here, "pool repair " + disks[0].name, "separate servers")
+        spare = Disk(disks[0].server).add()
+        here.gluster("pool", "repair", disks[0].name)
+        test.equal(placing.row_of(here, spare)["bricks"], 1, "bricks on the spare")
+        test.equal(placing.state(here)["managed"][0]["repairAfter"], None, "the setting")
+
+
+CASES = [a_disk_is_repaired_on_request,
+         a_failed_disk_is_rebuilt_where_it_fits, passing_outages_are_not_repaired,
          a_replaced_server_returns_harmlessly, a_brick_that_takes_writes_alone_is_not_replaced]
 
 if __name__ == "__main__":

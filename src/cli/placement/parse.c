@@ -22,7 +22,7 @@ static enum order_next word_take(struct order *order, const char *key)
     return ORDER_SEND;
 }
 
-enum order_next pool_remove_disk_parse(struct order *order)
+enum order_next pool_disk_parse(struct order *order)
 {
     return word_take(order, "disk");
 }

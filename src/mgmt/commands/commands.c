@@ -77,6 +77,7 @@ NOTED(pool_remove_disk)
 NOTED(pool_balance)
 NOTED(pool_manage)
 NOTED(pool_hold)
+NOTED(pool_repair)
 NOTED(uuid_get)
 NOTED(uuid_reset)
 NOTED(get_state)
@@ -140,6 +141,7 @@ const struct command glusterd_commands[] = {
     { "pool-balance", pool_balance_noted, 0 },
     { "pool-manage", pool_manage_noted, 0 },
     { "pool-hold", pool_hold_noted, 0 },
+    { "pool-repair", pool_repair_noted, 0 },
     { "health", health_command_hinted, COMMAND_READS },
     { "uuid-get", uuid_get_noted, COMMAND_READS },
     { "uuid-reset", uuid_reset_noted, 0 },

@@ -11,6 +11,7 @@
 #include "mgmt/commands/change.h"
 
 command_fn pool_add_disk, pool_remove_disk, pool_disks, pool_balance, pool_manage, pool_hold;
+command_fn pool_repair;
 /* Steps: see server_commands.c. */
 command_fn disk_claim_here, disk_survey_here, placement_supported_here;
 

@@ -8,14 +8,18 @@
 #include "fop/space_limits.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/history.h"
+#include "mgmt/commands/progress.h"
 #include "mgmt/commands/view.h"
 #include "mgmt/health/redundancy.h"
+#include "mgmt/placement/arguments.h"
 #include "mgmt/placement/leader.h"
+#include "mgmt/placement/placement.h"
 #include "mgmt/placement/proposal.h"
 #include "mgmt/placement/shares.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/snapshots/record.h"
 #include "mgmt/snapshots/snapshots.h"
+#include "mgmt/snapshots/steps.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 
@@ -28,15 +32,24 @@ struct repairs {
     const struct disk_survey *survey;
     const struct brick *first_dead;
     bool spans_zones, has_reset;
-    double incoming[DISKS_MAX]; /* bytes of the bricks that are being filled */
+    bool is_requested, has_failed; /* of `pool repair` */
+    double incoming[DISKS_MAX];    /* bytes of the bricks that are being filled */
 };
+
+static bool repair_is_possible(const struct volume *volume)
+{
+    struct placement_policy policy;
+
+    return volume->status == VOLUME_STARTED && heal_service_supports(volume) &&
+           policy_get(volume, &policy);
+}
 
 bool repair_is_enabled(const struct volume *volume)
 {
     struct placement_policy policy;
 
-    return volume->status == VOLUME_STARTED && heal_service_supports(volume) &&
-           policy_get(volume, &policy) && policy.repair_after_s > 0;
+    return repair_is_possible(volume) && policy_get(volume, &policy) &&
+           (policy.repair_after_s > 0 || policy.must_repair_snapshots);
 }
 
 static double brick_bytes(const struct disk_survey *survey, const struct volume *volume,
@@ -66,7 +79,22 @@ static void damage_assess(struct repairs *repairs, const struct volume *volume)
     }
 }
 
-static const char *suspension_find(const struct repairs *repairs, const struct volume *volume)
+/* Why the brick must not be replaced, even on request. */
+static const char *obstacle_find(const struct config *config, const struct volume *volume,
+                                 unsigned dead)
+{
+    const unsigned width = volume_set_size(volume), first = dead - dead % width;
+
+    if (brick_is_quorum_alone(volume, dead))
+        return "It can take writes alone, so it may have the only copy of some. Bring it back, "
+               "or use replace-brick if it is lost";
+    for (unsigned i = first; i < first + width; i++)
+        if (volume->bricks[i].is_out)
+            return "A reset-brick in its set is unfinished";
+    return heal_service_is_enabled(config, volume) ? NULL : "Self-heal is disabled";
+}
+
+static const char *suspension_find(const struct repairs *repairs)
 {
     if (repair_hold_get(repairs->survey->config) > 0)
         return "Repairs are suspended by 'gluster pool hold'";
@@ -76,8 +104,6 @@ static const char *suspension_find(const struct repairs *repairs, const struct v
         return "A reset-brick is unfinished";
     if (repairs->spans_zones)
         return "Bricks are down on more than one server or in more than one zone";
-    if (!heal_service_is_enabled(repairs->survey->config, volume))
-        return "Self-heal is disabled";
     return NULL;
 }
 
@@ -122,6 +148,7 @@ static const struct pool_disk *target_choose(const struct repairs *repairs,
 {
     const struct disk_survey *survey = repairs->survey;
     const double bytes = brick_bytes(survey, volume, dead);
+    const int limit = repairs->is_requested ? SPACE_PLAN_PERCENT : SPACE_REPAIR_PERCENT;
     const struct pool_disk *best = NULL;
     double least = 0;
 
@@ -143,9 +170,9 @@ static const struct pool_disk *target_choose(const struct repairs *repairs,
                                   "separate servers and zones. Add one");
     else if (bytes < 0)
         leader_wait_explain(wait, "No complete brick of its set reports its size");
-    else if (least * 100 > SPACE_REPAIR_PERCENT)
+    else if (least * 100 > limit)
         leader_wait_explain(wait, "Every suitable disk would be more than %d%% full. Add one",
-                            SPACE_REPAIR_PERCENT);
+                            limit);
     else
         return best;
     return NULL;
@@ -224,14 +251,11 @@ static void brick_repair(const struct repairs *repairs, const struct placement_p
     json_auto_t *name = brick_name_view(&volume->bricks[dead]);
     struct leader_wait *wait = name ? leader_wait_for(json_string_value(name)) : NULL;
     const uint64_t delay_s = delay_s_of(repairs->survey, policy, &volume->bricks[dead]);
-    const char *suspension = suspension_find(repairs, volume);
+    const char *suspension = suspension_find(repairs)
+                                 ?: obstacle_find(repairs->survey->config, volume, dead);
 
     if (!wait)
         return;
-    if (brick_is_quorum_alone(volume, dead))
-        suspension =
-            "It can take writes alone, so it may have the only copy of some. Bring it back, "
-            "or use replace-brick if it is lost";
     if (suspension) { /* the brick gets its full time afterwards */
         wait->since_ns = env_now_ns();
         leader_wait_explain(wait, "%s", suspension);
@@ -260,7 +284,7 @@ static void volume_repair(const struct repairs *repairs, const struct volume *vo
     for (unsigned i = 0; i < volume->brick_count; i++) {
         const enum brick_condition condition = survey_brick_condition(repairs->survey, volume, i);
         is_whole &= condition == CONDITION_WHOLE;
-        if (condition == CONDITION_DEAD)
+        if (condition == CONDITION_DEAD && policy.repair_after_s > 0)
             brick_repair(repairs, &policy, volume, i);
     }
     if (is_whole && policy.must_repair_snapshots)
@@ -276,4 +300,79 @@ void repair_round(struct glusterd *glusterd, const struct config *config)
         damage_assess(&repairs, config->volumes[i]);
     for (unsigned i = 0; survey && i < config->volume_count; i++)
         volume_repair(&repairs, config->volumes[i]);
+}
+
+/* --- `pool repair` ---------------------------------------------------------------------------- */
+
+static void brick_repair_now(struct change *change, struct repairs *repairs,
+                             const struct volume *volume, unsigned dead)
+{
+    json_auto_t *name = brick_name_view(&volume->bricks[dead]);
+    struct leader_wait wait = { .subject = (char *)(json_string_value(name) ?: "") };
+    const char *obstacle = obstacle_find(change->next, volume, dead);
+    const struct pool_disk *target = NULL;
+    struct placement_policy policy;
+
+    if (!obstacle && policy_get(volume, &policy))
+        target = target_choose(repairs, &policy, volume, dead, &wait);
+    if (target && snapshots_exist(volume))
+        reminder_set(change->glusterd, volume, true);
+    if (target)
+        brick_replace(change->glusterd, volume, target, &wait);
+    if (target && wait.failures == 0) {
+        repairs->incoming[target - repairs->survey->disks->all] += brick_bytes(repairs->survey,
+                                                                               volume, dead);
+        change_note(change, "Brick %s is being rebuilt on %s:%s.", wait.subject, target->host,
+                    target->path);
+    } else {
+        repairs->has_failed = true;
+        change_note(change, "Brick %s stays. %s.", wait.subject, obstacle ?: wait.reason ?: "");
+    }
+    free(wait.reason);
+}
+
+/* Each brick sees where the earlier ones of its set have gone. */
+static void volume_repair_now(struct change *change, struct repairs *repairs,
+                              const struct volume *surveyed, const bool *is_named)
+{
+    for (unsigned i = 0; i < surveyed->brick_count; i++) {
+        const int disk = survey_brick_disk(repairs->survey, &surveyed->bricks[i]);
+        if (disk < 0 || !is_named[disk] ||
+            survey_brick_condition(repairs->survey, surveyed, i) != CONDITION_DEAD ||
+            progress_note("Replacing brick %s", surveyed->bricks[i].path) < 0)
+            continue;
+        AUTO(config) now = pool_get(change->glusterd->pool);
+        const struct volume *volume = config_volume(now, surveyed->name);
+        const int dead = brick_at(volume, &surveyed->bricks[i].node, surveyed->bricks[i].path);
+        if (dead >= 0)
+            brick_repair_now(change, repairs, volume, (unsigned)dead);
+    }
+}
+
+static int disks_repair_now(struct change *change)
+{
+    const struct config *config = change->next;
+    AUTO(disk_survey)
+    survey = disk_survey_take(change->glusterd, config, SURVEY_BRICKS, SURVEY_LIMIT_MS);
+    struct repairs repairs = { change->glusterd, survey, .is_requested = true };
+    bool is_named[DISKS_MAX];
+    const int ret = survey ? argument_disks(change, survey->disks, is_named) : -ENOMEM;
+
+    if (ret != 0)
+        return ret;
+    for (unsigned i = 0; i < config->volume_count; i++)
+        damage_assess(&repairs, config->volumes[i]);
+    for (unsigned i = 0; i < config->volume_count; i++)
+        if (repair_is_possible(config->volumes[i]))
+            volume_repair_now(change, &repairs, config->volumes[i], is_named);
+    if (!change->notes)
+        return refuse(change, "No started, managed volume with redundancy has a dead brick there");
+    return repairs.has_failed ? refuse(change, "%s", json_string_value(change->notes)) : 0;
+}
+
+json_t *pool_repair(const json_t *request, void *arg)
+{
+    CHANGE change = change_of(arg, request, NULL);
+
+    return change_answer(&change, change_begin(&change) ?: disks_repair_now(&change));
 }
