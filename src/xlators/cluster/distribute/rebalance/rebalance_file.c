@@ -145,13 +145,14 @@ static bool pause_must_end(void *rebalance)
     return !rebalance_goes_on(rebalance);
 }
 
-static void job_pause(struct file_job *job)
+static void yield_to_applications(struct file_job *job)
 {
     const struct pace pace = { .owner = job->rebalance->dht->xl,
                                .sets = { job->migration.source->xl, job->migration.target->xl },
                                .bytes = job->unpaced_bytes,
                                .must_end = pause_must_end,
-                               .arg = job->rebalance };
+                               .arg = job->rebalance,
+                               .job = &job->rebalance->job };
 
     pacer_pause(&job->rebalance->pacer, &pace);
     job->unpaced_bytes = 0;
@@ -170,7 +171,7 @@ static int pace_copy(struct migration *migration, uint64_t bytes)
                         ? subvol_bricks_run(migration->target, &migration->call, FOP_FSYNC, &sync)
                         : 0;
     if (ret == 0)
-        job_pause(job);
+        yield_to_applications(job);
     return ret;
 }
 
@@ -219,7 +220,7 @@ static int move(struct file_job *job)
         rebalance->state.files++;
         rebalance->state.bytes += migration->stat.size;
         job->unpaced_bytes += PACER_ENTRY_BYTES;
-        job_pause(job);
+        yield_to_applications(job);
     }
     if (ret == -EMLINK)
         rebalance_note_links(rebalance, job->entry.parent, job->name);
