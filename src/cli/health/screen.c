@@ -66,6 +66,11 @@ static struct cell redundancy_cell(const json_t *object)
 
     if (!field_is_known(object, "redundancy") || count < 0)
         return cell("-");
+    const long long servers = command_number(object, "server-redundancy", count);
+    const long long disks = command_number(object, "disk-redundancy", count);
+    if (servers < count)
+        return cell("%s, %s", human_count(count, "brick", "bricks").text,
+                    disks == 0 ? "0 disks" : human_count(servers, "server", "servers").text);
     return cell("%s", count ? human_count(count, "brick", "bricks").text : "none");
 }
 

@@ -58,7 +58,7 @@ static void entry_hand_over(struct snapshot_entry *entry, const void *arg)
         entry->node = succession->to;
 }
 
-/* A new installation under a member's name takes over its bricks, and the snapshots beside them. */
+/* A new installation under a member's name takes over its bricks, disks and snapshots. */
 static int member_replace(struct config *next, struct member *member, const gfid_t *node)
 {
     for (unsigned i = 0; i < next->volume_count; i++) {
@@ -70,8 +70,9 @@ static int member_replace(struct config *next, struct member *member, const gfid
                 volume->bricks[j].node = *node;
     }
     const struct succession succession = { member->node, *node };
+    const int ret = pool_disks_hand_over(next, &succession.from, node);
     member->node = *node;
-    return snapshots_edit_entries(next, entry_hand_over, &succession);
+    return ret ?: snapshots_edit_entries(next, entry_hand_over, &succession);
 }
 
 /* member: the one with the server's UUID, else the one with its name, else NULL. The server gets

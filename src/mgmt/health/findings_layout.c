@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "mgmt/health/findings.h"
+#include "mgmt/placement/records.h"
 #include "rpc/json_fields.h"
 
 static void replica_2(struct finding *f)
@@ -46,6 +47,8 @@ static void sharing_report(struct finding *f, const char *names[2], const char *
 {
     AUTO_FREE char *brick = shell_word(names[1]);
 
+    if (volume_is_managed(f->configured)) /* it has COPIES_TOO_CLOSE */
+        return;
     if (f->configured->type == VOLUME_DISPERSE)
         finding_text(f,
                      "Set %u of volume %s has more bricks on the %s of %s than the %u it can lose.",

@@ -9,6 +9,7 @@
 #include "mgmt/health/redundancy.h"
 #include "mgmt/health/survey.h"
 #include "mgmt/placement/shares.h"
+#include "mgmt/placement/spread.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/snapshots/health.h"
 #include "mgmt/store_text.h"
@@ -285,6 +286,25 @@ static json_t *least_redundancy(const json_t *row)
     return json_incref(least);
 }
 
+static void spreads_report(const struct join *join, json_t *row)
+{
+    AUTO_FREE struct disk_list *disks = disk_list_load(join->config);
+    const struct brick *configured = join->volume->bricks;
+
+    if (!disks || !field_is_known(row, "redundancy"))
+        return;
+    for_each_in(set, row, "sets") {
+        struct spread spread = spread_empty(0);
+        for_each_in(brick, set, "bricks") {
+            if (field_is(brick, "state", "up") && command_truth(brick, "filled"))
+                spread_add(&spread, location_of_brick(disks, configured));
+            configured++;
+        }
+        spread_report(&spread, (int)field_number(set, "redundancy"), set);
+        spread_report(&spread, (int)field_number(set, "redundancy"), row);
+    }
+}
+
 static json_t *heal_sum(const json_t *row)
 {
     long long pending = 0, split = 0, left_s = -1;
@@ -423,6 +443,7 @@ void report_add_volume(json_t *report, const struct config *config, const struct
     for (unsigned first = 0; first < volume->brick_count; first += size)
         field_append(row, "sets", set_row(&join, first, size));
     field_put(row, "redundancy", least_redundancy(row));
+    spreads_report(&join, row);
     capacity_add(volume, row);
     if (volume->type != VOLUME_DISTRIBUTE)
         field_put(row, "heal", heal_sum(row));

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "mgmt/placement/spread.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 
@@ -75,6 +76,24 @@ static void balance_advised(struct finding *f)
     finding_fix(f, NULL, "gluster pool balance");
 }
 
+static void copies_too_close(struct finding *f)
+{
+    const struct volume *volume = f->configured;
+    AUTO_FREE struct disk_list *disks = volume_is_managed(volume) ? disk_list_load(f->config)
+                                                                  : NULL;
+
+    for (unsigned i = 0; disks && i < volume->brick_count; i++) {
+        const struct spread spread = spread_of_set(disks, volume, i);
+        if (spread_allows(&spread, location_of_brick(disks, &volume->bricks[i])))
+            continue;
+        finding_text(
+            f, "Brick %s:%s of volume %s shares its disk, server or zone with too much of its set.",
+            volume->bricks[i].host, volume->bricks[i].path, f->name);
+        finding_fix(f, NULL, "gluster pool balance");
+        return;
+    }
+}
+
 static void plan_waiting(struct finding *f)
 {
     const json_t *row = row_find(f, "managed", "volume");
@@ -96,6 +115,8 @@ const struct finding_kind placement_findings[] = {
     { "DISK_UNAVAILABLE", SEVERITY_WARNING, SCOPE_DISK, disk_unavailable,
       "Mount it again, or mount a new disk and add it with 'gluster pool add-disk'." },
     { "REPAIR_WAITING", SEVERITY_WARNING, SCOPE_BRICK, repair_waiting, NULL },
+    { "COPIES_TOO_CLOSE", SEVERITY_WARNING, SCOPE_VOLUME, copies_too_close,
+      "If that is refused, add a disk on another server or in another zone." },
     { "PLAN_WAITING", SEVERITY_NOTICE, SCOPE_VOLUME, plan_waiting,
       "It continues by itself when the cause is gone." },
     { "BALANCE_ADVISED", SEVERITY_NOTICE, SCOPE_VOLUME, balance_advised, NULL },

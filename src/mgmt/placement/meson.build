@@ -14,5 +14,6 @@ placement_sources = files(
     'repair.c',
     'report.c',
     'shares.c',
+    'spread.c',
     'survey.c',
 )

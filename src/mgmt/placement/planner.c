@@ -13,6 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/placement/spread.h"
+
 enum {
     RESOLUTION = 1 << 20, /* units in the largest disk */
     ROUNDING = 2,         /* units that keeping a set may cost */
@@ -110,14 +112,16 @@ static uint64_t shares_scale(const struct planner *planner)
 
 static bool set_is_valid(const struct plan_input *input, const struct plan_set *set)
 {
-    unsigned zones[DISKS_MAX] = { 0 };
-    bool is_taken[DISKS_MAX] = { false };
+    struct spread spread = { .zone_max = input->zone_max };
 
     for (unsigned i = 0; i < input->width; i++) {
         const struct plan_disk *disk = &input->disks[set->disks[i]];
-        if (!disk->is_usable || is_taken[set->disks[i]] || ++zones[disk->zone] > input->zone_max)
+        const struct location location = {
+            { [DOMAIN_DISK] = set->disks[i], [DOMAIN_ZONE] = disk->zone }
+        };
+        if (!disk->is_usable || !spread_allows(&spread, location))
             return false;
-        is_taken[set->disks[i]] = true;
+        spread_add(&spread, location);
     }
     return true;
 }

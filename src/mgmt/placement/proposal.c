@@ -7,6 +7,7 @@
 #include "fop/space_limits.h"
 #include "mgmt/commands/brick_list.h"
 #include "mgmt/placement/shares.h"
+#include "mgmt/placement/spread.h"
 #include "mgmt/snapshots/record.h"
 #include "rpc/human.h"
 
@@ -103,7 +104,7 @@ int proposal_make(struct change *change, const struct disk_survey *survey,
     proposal->fragments = volume->disperse - volume->redundancy ?: 1;
     input->width = volume_set_size(volume);
     input->arbiters = volume->arbiter;
-    input->zone_max = volume->redundancy ?: 1;
+    input->zone_max = spread_empty(volume->redundancy).zone_max;
     input->wanted = policy.size / proposal->fragments;
     disks_describe(survey, &policy, input);
     for (unsigned i = 0; policy.size && i < survey->config->volume_count; i++)

@@ -97,10 +97,37 @@ int pool_disks_drop_server(struct config *config, const gfid_t *node)
     return 0;
 }
 
+int pool_disks_hand_over(struct config *config, const gfid_t *from, const gfid_t *to)
+{
+    AUTO_FREE struct disk_list *disks = disk_list_load(config);
+    int ret = 0;
+
+    if (!disks)
+        return -ENOMEM;
+    for_each_disk(disk, disks) {
+        if (gfid_equal(&disk->node, from))
+            disk->node = *to;
+        ret = ret ?: pool_disk_put(config, disk);
+    }
+    return ret;
+}
+
 const char *pool_disk_directory(const struct pool_disk *disk, char text[DISK_DIRECTORY_SIZE])
 {
     snprintf(text, DISK_DIRECTORY_SIZE, "%s/mortar-%s", disk->path, disk->id);
     return text;
+}
+
+int pool_mount_point_length(const char *brick)
+{
+    const int length = (int)snapshot_store_offset(brick) - (int)strlen("/mortar-") -
+                       (DISK_ID_SIZE - 1);
+    char id[DISK_ID_SIZE] = "";
+
+    return length > 0 && sscanf(brick + length, "/mortar-%8[0-9a-f]", id) == 1 &&
+                   strlen(id) == DISK_ID_SIZE - 1
+               ? length
+               : -ENOENT;
 }
 
 int disk_list_locate(const struct disk_list *disks, const gfid_t *node, const char *path)
@@ -152,7 +179,7 @@ bool disk_list_has_snapshots(const struct disk_list *disks, unsigned disk,
     return false;
 }
 
-static const char *zone_of(const struct disk_list *disks, const gfid_t *node)
+const char *disk_list_zone(const struct disk_list *disks, const gfid_t *node)
 {
     for (unsigned i = 0; i < disks->count; i++)
         if (gfid_equal(&disks->all[i].node, node))
@@ -162,10 +189,10 @@ static const char *zone_of(const struct disk_list *disks, const gfid_t *node)
 
 bool disk_list_same_zone(const struct disk_list *disks, const gfid_t *a, const gfid_t *b)
 {
-    const char *zone = zone_of(disks, a);
+    const char *zone = disk_list_zone(disks, a);
 
     return gfid_equal(a, b) ||
-           (strcmp(zone, NO_LABEL) != 0 && strcmp(zone, zone_of(disks, b)) == 0);
+           (strcmp(zone, NO_LABEL) != 0 && strcasecmp(zone, disk_list_zone(disks, b)) == 0);
 }
 
 void placement_id_generate(char id[DISK_ID_SIZE])
@@ -195,6 +222,32 @@ bool policy_get(const struct volume *volume, struct placement_policy *ret_policy
     return true;
 }
 
+bool volume_is_managed(const struct volume *volume)
+{
+    struct placement_policy policy;
+
+    return policy_get(volume, &policy);
+}
+
+int policy_inherit(struct volume *clone, const struct volume *origin)
+{
+    struct placement_policy policy;
+
+    if (!policy_get(origin, &policy))
+        return 0;
+    for (struct brick *at = clone->bricks; at < clone->bricks + clone->brick_count; at++) {
+        const int length = pool_mount_point_length(at->path);
+        if (length < 0)
+            return 0;
+        if (!at->mount_dir && !(at->mount_dir = strdup(at->path + length)))
+            return -ENOMEM;
+    }
+    policy.size = 0;
+    policy.stage = PLAN_NONE;
+    policy.must_repair_snapshots = false;
+    return policy_put(clone, &policy);
+}
+
 int policy_put(struct volume *volume, const struct placement_policy *policy)
 {
     char line[LINE_SIZE];
@@ -207,7 +260,7 @@ int policy_put(struct volume *volume, const struct placement_policy *policy)
 bool policy_accepts(const struct placement_policy *policy, const struct pool_disk *disk)
 {
     return !disk->is_draining &&
-           (strcmp(policy->class, NO_LABEL) == 0 || strcmp(policy->class, disk->class) == 0);
+           (strcmp(policy->class, NO_LABEL) == 0 || strcasecmp(policy->class, disk->class) == 0);
 }
 
 enum plan_stage plan_stage_get(const struct volume *volume)

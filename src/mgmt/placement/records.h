@@ -63,10 +63,15 @@ bool pool_has_disks(const struct config *config) nowait;
 struct disk_list *disk_list_load(const struct config *config) nowait;
 must_check int pool_disk_put(struct config *config, const struct pool_disk *disk) nowait;
 void pool_disk_drop(struct config *config, const struct pool_disk *disk) nowait;
+/* To a reinstalled server, while `from` is still a member. */
+must_check int pool_disks_hand_over(struct config *config, const gfid_t *from, const gfid_t *to)
+    nowait;
 must_check int pool_disks_drop_server(struct config *config, const gfid_t *node) nowait;
 /* The parent of the bricks that Mortar creates. It is absent while the disk is not mounted. */
 const char *pool_disk_directory(const struct pool_disk *disk, char text[DISK_DIRECTORY_SIZE])
     nowait;
+/* For the path of a brick or a snapshot's copy in such a directory. Otherwise -ENOENT. */
+int pool_mount_point_length(const char *brick) nowait;
 /* The index of the disk that contains the path, or -ENOENT. */
 int disk_list_locate(const struct disk_list *disks, const gfid_t *node, const char *path) nowait;
 unsigned disk_list_bricks(const struct disk_list *disks, unsigned disk, const struct volume *volume)
@@ -76,11 +81,15 @@ const struct volume *disk_list_user(const struct disk_list *disks, unsigned disk
                                     const struct config *config) nowait;
 bool disk_list_has_snapshots(const struct disk_list *disks, unsigned disk,
                              const struct config *config) nowait;
+const char *disk_list_zone(const struct disk_list *disks, const gfid_t *node) nowait;
 bool disk_list_same_zone(const struct disk_list *disks, const gfid_t *a, const gfid_t *b) nowait;
 void placement_id_generate(char id[DISK_ID_SIZE]) nowait;
 
 /* false: the volume is not managed. */
 bool policy_get(const struct volume *volume, struct placement_policy *ret_policy) nowait;
+bool volume_is_managed(const struct volume *volume) nowait;
+/* A clone in the pool's own directories is managed like its origin, but is promised no size. */
+must_check int policy_inherit(struct volume *clone, const struct volume *origin) nowait;
 must_check int policy_put(struct volume *volume, const struct placement_policy *policy) nowait;
 bool policy_accepts(const struct placement_policy *policy, const struct pool_disk *disk) nowait;
 enum plan_stage plan_stage_get(const struct volume *volume) nowait;

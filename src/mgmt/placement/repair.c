@@ -16,6 +16,7 @@
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/proposal.h"
 #include "mgmt/placement/shares.h"
+#include "mgmt/placement/spread.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/snapshots/record.h"
 #include "mgmt/snapshots/snapshots.h"
@@ -122,22 +123,14 @@ static uint64_t delay_s_of(const struct disk_survey *survey, const struct placem
 static bool disk_suits_set(const struct disk_survey *survey, const struct volume *volume,
                            unsigned dead, unsigned index)
 {
-    const struct pool_disk *disk = &survey->disks->all[index];
-    const unsigned width = volume_set_size(volume), first = dead - dead % width;
+    const struct spread spread = spread_of_set(survey->disks, volume, dead);
     char directory[DISK_DIRECTORY_SIZE];
-    unsigned in_zone = 0;
 
     /* Not the file system on which it died. A new one at that path has another directory. */
-    if (strstr(volume->bricks[dead].path, pool_disk_directory(disk, directory)))
+    if (strstr(volume->bricks[dead].path,
+               pool_disk_directory(&survey->disks->all[index], directory)))
         return false;
-    for (unsigned i = first; i < first + width; i++) {
-        if (i == dead)
-            continue;
-        if (survey_brick_disk(survey, &volume->bricks[i]) == (int)index)
-            return false;
-        in_zone += disk_list_same_zone(survey->disks, &disk->node, &volume->bricks[i].node);
-    }
-    return in_zone < (volume->redundancy ?: 1);
+    return spread_allows(&spread, location_of_disk(survey->disks, index));
 }
 
 /* The disk that would be least full. NULL: the wait says why there is none. */

@@ -39,7 +39,7 @@ static int copies_check(struct activation *activation)
     struct change *change = &operation->change;
     const struct volume *volume = config_volume(change->next, operation->record->volume);
     json_auto_t *found = copies_survey(change->glusterd, volume, operation->record->id);
-    AUTO(inventory) inventory = inventory_take(volume, operation->record, found);
+    AUTO(inventory) inventory = inventory_take(change->next, volume, operation->record, found);
 
     if (!inventory)
         return -ENOMEM;

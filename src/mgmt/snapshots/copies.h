@@ -3,7 +3,7 @@
  * have been put back.
  *
  *     json_auto_t *found = copies_survey(glusterd, volume, NULL);
- *     AUTO(inventory) inventory = inventory_take(volume, record, found); */
+ *     AUTO(inventory) inventory = inventory_take(config, volume, record, found); */
 #pragma once
 
 #include "mgmt/glusterd.h"

@@ -15,6 +15,7 @@
 #include "mgmt/commands/recall.h"
 #include "mgmt/data/bitrot/bitrot.h"
 #include "mgmt/data/georep/georep.h"
+#include "mgmt/placement/records.h"
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/inventory.h"
 #include "mgmt/snapshots/marks.h"
@@ -59,7 +60,7 @@ static int entry_blank(struct change *change, struct snapshot *record,
                        const struct snapshot *source, size_t index, const json_t *reply)
 {
     const struct volume *volume = config_volume(change->next, record->volume);
-    AUTO(inventory) inventory = inventory_take(volume, source, NULL);
+    AUTO(inventory) inventory = inventory_take(change->next, volume, source, NULL);
     const bool is_unreachable = command_truth(reply, "unreachable");
 
     if (!inventory)
@@ -525,7 +526,7 @@ static int clone_fill(struct volume *clone, const struct volume *origin, struct 
             return -EINVAL;
         ret = volume_take_brick(clone, entry, true);
     }
-    return ret;
+    return ret ?: policy_inherit(clone, origin);
 }
 
 static int volume_prepare(struct change *change)

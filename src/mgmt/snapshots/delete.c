@@ -229,7 +229,7 @@ static bool has_enough_copies(struct change *change, const struct snapshot *reco
 {
     const struct volume *volume = config_volume(change->next, record->volume);
     json_auto_t *found = copies_survey(change->glusterd, volume, record->id);
-    AUTO(inventory) inventory = inventory_take(volume, record, found);
+    AUTO(inventory) inventory = inventory_take(change->next, volume, record, found);
 
     return inventory && inventory_spare(inventory, COPIES_LIKELY) >= 0;
 }

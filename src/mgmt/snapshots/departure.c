@@ -65,8 +65,8 @@ static bool is_endangered(struct inventory *inventory, const bool *is_leaving)
 }
 
 /* NULL: no snapshot needs the bricks. */
-static json_t *question_make(struct glusterd *glusterd, const struct volume *volume,
-                             const json_t *request)
+static json_t *question_make(struct glusterd *glusterd, const struct config *config,
+                             const struct volume *volume, const json_t *request)
 {
     AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_READY);
     json_auto_t *found = copies_survey(glusterd, volume, NULL);
@@ -77,7 +77,7 @@ static json_t *question_make(struct glusterd *glusterd, const struct volume *vol
     for_each_in(name, request, "bricks")
         leaver_mark(glusterd, volume, json_string_value(name), is_leaving);
     for_each_snapshot(record, records) {
-        AUTO(inventory) inventory = inventory_take(volume, record, found);
+        AUTO(inventory) inventory = inventory_take(config, volume, record, found);
         if (!inventory || is_endangered(inventory, is_leaving))
             json_array_append_new(names, json_string(record->name));
     }
@@ -133,7 +133,7 @@ static int review_prepare(struct change *change)
 
     review->degraded = 0;
     for (struct snapshot *record = records; record && ret == 0; record = record->next) {
-        AUTO(inventory) inventory = inventory_take(volume, record, found);
+        AUTO(inventory) inventory = inventory_take(change->next, volume, record, found);
         bool is_degraded = false;
         if (!inventory)
             return -ENOMEM;
@@ -178,7 +178,7 @@ json_t *snapshots_guard_departure(command_fn *command, const json_t *request,
     if (!volume || snapshot_count(volume) == 0 || !(drops_bricks(request) || is_reset(request)))
         return command(request, glusterd);
     json_t *reply = command_truth(request, "can-ask") && drops_bricks(request)
-                        ? question_make(glusterd, volume, request)
+                        ? question_make(glusterd, before, volume, request)
                         : NULL;
     reply = reply ?: command(request, glusterd);
     AUTO(config) after = pool_get(glusterd->pool);

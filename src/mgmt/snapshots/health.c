@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "mgmt/snapshots/health.h"
 
+#include "mgmt/placement/spread.h"
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/schedule.h"
@@ -51,23 +52,42 @@ static const char *state_of(const struct inventory *inventory)
     return is_stranded ? "stranded" : is_unknown ? "unknown" : "healthy";
 }
 
-static json_t *redundancy_rows(const struct volume *volume, struct snapshot *records,
-                               json_t *surveys)
+static void spreads_report(const struct disk_list *disks, const struct inventory *inventory,
+                           json_t *row)
+{
+    for (size_t first = 0; first < inventory->width; first += inventory->set) {
+        struct spread spread = spread_empty(0);
+        for (size_t i = first; i < first + inventory->set; i++) {
+            const struct snapshot_entry *entry = &inventory->record->entries[i];
+            if (inventory->copies[i].state == COPY_PRESENT &&
+                !snapshot_is_arbiter(inventory->record, i))
+                spread_add(&spread,
+                           location_of(disks, &entry->node, entry->path, (uint64_t)entry->fsid));
+        }
+        spread_report(&spread, inventory_set_spare(inventory, first, COPIES_CERTAIN), row);
+    }
+}
+
+static json_t *redundancy_rows(const struct config *config, const struct volume *volume,
+                               struct snapshot *records, json_t *surveys)
 {
     json_auto_t *found = copies_in(surveys, volume);
+    AUTO_FREE struct disk_list *disks = disk_list_load(config);
     json_t *rows = json_array();
 
     for_each_snapshot(record, records) {
-        AUTO(inventory) inventory = inventory_take(volume, record, found);
+        AUTO(inventory) inventory = inventory_take(config, volume, record, found);
         int present = 0;
-        if (!inventory)
+        if (!inventory || !disks)
             continue;
         for (size_t j = 0; j < inventory->width; j++)
             present += inventory->copies[j].state == COPY_PRESENT;
-        json_array_append_new(rows, json_pack("{s:s, s:s, s:i, s:i, s:i}", "name", record->name,
-                                              "state", state_of(inventory), "copies", present,
-                                              "bricks", (int)inventory->width, "redundancy",
-                                              inventory_spare(inventory, COPIES_CERTAIN)));
+        json_t *row = json_pack("{s:s, s:s, s:i, s:i, s:i}", "name", record->name, "state",
+                                state_of(inventory), "copies", present, "bricks",
+                                (int)inventory->width, "redundancy",
+                                inventory_spare(inventory, COPIES_CERTAIN));
+        spreads_report(disks, inventory, row);
+        json_array_append_new(rows, row);
     }
     return rows;
 }
@@ -86,7 +106,7 @@ json_t *snapshots_summary(const struct config *config, const struct volume *volu
     return json_pack("{s:I, s:I, s:O?, s:o, s:o}", "count", (json_int_t)count, "limit",
                      (json_int_t)limit_hard(config, volume), "latest",
                      json_object_get(json_array_get(recent, 0), "time"), "recent", recent, "all",
-                     redundancy_rows(volume, records, surveys));
+                     redundancy_rows(config, volume, records, surveys));
 }
 
 /* Reports the snapshots in that state, if there are any. */
@@ -117,7 +137,14 @@ static void copies_lost(struct finding *f)
 
 static void copies_missing(struct finding *f)
 {
-    if (state_report(f, "degraded", "have lost copies to disks that were replaced or removed") ||
+    bool has_loss = false;
+
+    for_each_in(row, json_object_get(f->volume, "snapshots"), "all")
+        has_loss |= field_is(row, "state", "degraded") &&
+                    field_number(row, "copies") < field_number(row, "bricks");
+    if (state_report(f, "degraded",
+                     has_loss ? "have lost copies to disks that were replaced or removed"
+                              : "have copies on disks that have left the volume") ||
         state_report(f, "repairing", "are being repaired"))
         finding_fix(f, NULL, "gluster snapshot repair volume %s", f->name);
 }

@@ -5,86 +5,6 @@
 
 #include "mgmt/snapshots/commands.h"
 
-/* --- homes ------------------------------------------------------------------------------------ */
-
-static bool is_taken(const struct inventory *inventory, const struct brick *brick)
-{
-    for (size_t i = 0; i < inventory->width; i++)
-        if (inventory->copies[i].home == brick)
-            return true;
-    return false;
-}
-
-static bool set_uses_server(const struct inventory *inventory, size_t index, const gfid_t *node)
-{
-    const struct copy *set = &inventory->copies[index - index % inventory->set];
-
-    for (size_t i = 0; i < inventory->set; i++)
-        if (set[i].home && gfid_equal(&set[i].home->node, node))
-            return true;
-    return false;
-}
-
-/* A brick that has joined since, if possible on a server that the set does not use. */
-static const struct brick *newcomer_find(const struct inventory *inventory, size_t index)
-{
-    const struct volume *volume = inventory->volume;
-    const struct brick *found = NULL;
-
-    for (unsigned i = 0; i < volume->brick_count; i++) {
-        const struct brick *brick = &volume->bricks[i];
-        const bool is_arbiter = volume->arbiter && (i + 1) % volume->replica == 0;
-        if ((is_arbiter && !snapshot_is_arbiter(inventory->record, index)) ||
-            brick->is_decommissioned || is_taken(inventory, brick))
-            continue;
-        if (!set_uses_server(inventory, index, &brick->node))
-            return brick;
-        found = found ?: brick;
-    }
-    return found;
-}
-
-/* The same brick, or else the one that has replaced it, or else a new one. */
-static void homes_assign(struct inventory *inventory)
-{
-    const struct volume *volume = inventory->volume;
-    struct copy *copies = inventory->copies;
-
-    for_each_entry(entry, inventory->record) {
-        const int same = brick_at(volume, &entry->node, entry->path);
-        copies[entry_index].home = same < 0 ? NULL : &volume->bricks[same];
-    }
-    for_each_entry(entry, inventory->record) {
-        const int successor = copies[entry_index].home ? -1 : brick_with_id(volume, entry);
-        if (successor >= 0 && !is_taken(inventory, &volume->bricks[successor]))
-            copies[entry_index].home = &volume->bricks[successor];
-    }
-    for (size_t i = 0; i < inventory->width; i++)
-        copies[i].home = copies[i].home ?: newcomer_find(inventory, i);
-}
-
-/* A brick that was restored from a device has another path on the same storage. */
-static bool is_beside(const struct snapshot_entry *entry, const struct brick *brick)
-{
-    if (!brick || !gfid_equal(&entry->node, &brick->node))
-        return false;
-    if (*entry->device)
-        return strcmp(entry->path, brick->path) == 0 || strstr(brick->path, "/snaps/");
-    const size_t bytes = snapshot_store_offset(brick->path);
-    return snapshot_store_offset(entry->path) == bytes &&
-           strncmp(entry->path, brick->path, bytes) == 0;
-}
-
-struct snapshot_entry inventory_entry_at_home(const struct inventory *inventory, size_t index,
-                                              struct snapshot *record, size_t number)
-{
-    assert(inventory->copies[index].home);
-    struct snapshot_entry entry = snapshot_entry_new(record, inventory->copies[index].home, number);
-
-    entry.id = inventory->record->entries[index].id;
-    return entry;
-}
-
 /* --- states ----------------------------------------------------------------------------------- */
 
 static enum copy_state state_of(const struct snapshot_entry *entry, const json_t *found,
@@ -103,22 +23,22 @@ static enum copy_state state_of(const struct snapshot_entry *entry, const json_t
                                            : COPY_UNKNOWN;
 }
 
-struct inventory *inventory_take(const struct volume *volume, const struct snapshot *record,
-                                 const json_t *found)
+struct inventory *inventory_take(const struct config *config, const struct volume *volume,
+                                 const struct snapshot *record, const json_t *found)
 {
     const size_t width = record->width;
-    struct inventory *inventory = calloc(1, sizeof(*inventory) + width * sizeof(struct copy));
+    AUTO(inventory) inventory = calloc(1, sizeof(*inventory) + width * sizeof(struct copy));
 
     if (!inventory)
         return NULL;
     *inventory = (struct inventory){ volume, record, width, (size_t)record->set };
-    homes_assign(inventory);
+    if (homes_assign(inventory, config) < 0)
+        return NULL;
     for_each_entry(entry, record) {
         struct copy *copy = &inventory->copies[entry_index];
-        copy->is_stranded = !is_beside(entry, copy->home);
         copy->state = state_of(entry, found, copy->is_stranded);
     }
-    return inventory;
+    return TAKE(inventory);
 }
 
 void inventory_note_losses(const struct inventory *inventory)

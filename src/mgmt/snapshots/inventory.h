@@ -21,13 +21,16 @@ struct inventory {
         enum copy_state state;
         const struct brick *home; /* the volume's brick beside which it belongs; may be NULL */
         bool is_stranded;         /* its disk has left the volume */
+        bool is_guest; /* a restore makes it a brick of its own, not in its home's place */
     } copies[];
 };
 
 /* found: from copies_survey, or NULL if only the homes matter. NULL: no memory. */
-struct inventory *inventory_take(const struct volume *volume, const struct snapshot *record,
-                                 const json_t *found) nowait;
+struct inventory *inventory_take(const struct config *config, const struct volume *volume,
+                                 const struct snapshot *record, const json_t *found) nowait;
 AUTO_DEFINE(inventory, free)
+/* Its first part, in homes.c. */
+must_check int homes_assign(struct inventory *inventory, const struct config *config) nowait;
 
 /* How many more copies the set of that entry can lose, whichever they are. -1: it has too few. */
 int inventory_set_spare(const struct inventory *inventory, size_t index, unsigned states) nowait;

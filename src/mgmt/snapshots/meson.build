@@ -10,6 +10,7 @@ snapshot_sources = files(
     'departure.c',
     'finish.c',
     'health.c',
+    'homes.c',
     'import.c',
     'inventory.c',
     'limits.c',

@@ -67,7 +67,8 @@ int quorum_check(struct change *change, const struct snapshot *record)
     const bool is_new = snapshot_is(record, SNAPSHOT_CREATING) && !*record->source;
     const bool is_dispersed = record->type == VOLUME_DISPERSE;
     AUTO(inventory)
-    inventory = inventory_take(config_volume(change->next, record->volume), record, NULL);
+    inventory = inventory_take(change->next, config_volume(change->next, record->volume), record,
+                               NULL);
 
     if (!inventory)
         return -ENOMEM;

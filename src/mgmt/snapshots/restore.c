@@ -125,7 +125,7 @@ static int plan_make(struct change *change, struct plan *plan)
 {
     json_auto_t *replies = steps_run(change->glusterd, plan->record, "check-copy", entry_has_copy,
                                      CHECK_LIMIT_S);
-    AUTO(inventory) inventory = inventory_take(plan->volume, plan->record, NULL);
+    AUTO(inventory) inventory = inventory_take(change->next, plan->volume, plan->record, NULL);
     int ret = replies && inventory && plan->targets ? 0 : -ENOMEM;
 
     stamps_note(plan, replies);

@@ -20,6 +20,7 @@
 #include "fop/fragments.h"
 #include "fop/keys.h"
 #include "mgmt/commands/undo.h"
+#include "mgmt/placement/records.h"
 #include "mgmt/snapshots/marks.h"
 #include "mgmt/snapshots/steps.h"
 #include "mgmt/snapshots/tree.h"
@@ -153,11 +154,29 @@ static uint64_t root_version_of(int root)
     return (be64toh(versions[0]) + be64toh(versions[1])) & INT64_MAX;
 }
 
-int slot_check_disk(struct slot *slot)
+/* On a disk of the pool, a copy needs no brick: the directory shows that the disk is mounted. */
+static int pool_directory_open(const struct slot *slot)
+{
+    const char *brick = slot->entry->path;
+    AUTO_FREE char *path = strndup(brick, snapshot_store_offset(brick));
+
+    return path && pool_mount_point_length(brick) > 0 ? folder_open(path) : -ENODEV;
+}
+
+static bool is_vacant(const struct slot *slot)
 {
     AUTO_FD brick = folder_open(slot->entry->path);
+    AUTO_FD directory = pool_directory_open(slot);
 
-    return has_label(brick, &slot->origin) ? env_fstatvfs(brick, &slot->space) : -ENODEV;
+    return brick == -ENOENT && directory >= 0;
+}
+
+int slot_check_disk(struct slot *slot)
+{
+    const bool is_guest = !slot->is_configured && is_vacant(slot);
+    AUTO_FD fd = is_guest ? pool_directory_open(slot) : folder_open(slot->entry->path);
+
+    return is_guest || has_label(fd, &slot->origin) ? env_fstatvfs(fd, &slot->space) : -ENODEV;
 }
 
 /* --- taking a copy ---------------------------------------------------------------------------- */
@@ -442,7 +461,8 @@ int slot_check_brick(struct slot *slot)
     struct standing standing = { 0 };
     int ret = brick_check(slot, brick);
 
-    if (ret == 0 && entry_uses(slot->entry, METHOD_BLANK) && !has_label(brick, &slot->origin))
+    if (ret == 0 && entry_uses(slot->entry, METHOD_BLANK) && !has_label(brick, &slot->origin) &&
+        !is_vacant(slot))
         return -ENODEV;
     if (ret == 0 && brick >= 0 && env_kind() != ENV_SIM)
         ret = mount_check(brick);
@@ -505,7 +525,8 @@ int slot_restore(struct slot *slot)
     assert(slot->entry->work == WORK_RESTORE);
     if (*slot->entry->device)
         return device_restore(slot);
-    if (is_blank && env_getxattr(slot->entry->path, BRICK_LABEL, NULL, 0, true) == -ENOENT)
+    if (is_blank && env_getxattr(slot->entry->path, BRICK_LABEL, NULL, 0, true) == -ENOENT &&
+        !is_vacant(slot))
         return -ENODEV; /* a slot on the bare mount point would hide those on the disk */
     AUTO_FD place = slot_open(slot, is_blank);
     int ret = folder_lock(place);
@@ -517,7 +538,7 @@ int slot_restore(struct slot *slot)
     if (ret == 0)
         ret = brick_check(slot, brick);
     if (ret == 0 && is_blank)
-        ret = brick < 0 ? -ENODEV : blank_make(slot, place, &slot->origin);
+        ret = brick < 0 && !is_vacant(slot) ? -ENODEV : blank_make(slot, place, &slot->origin);
     return ret ?: exchange(slot, place, brick);
 }
 

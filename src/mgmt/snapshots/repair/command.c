@@ -105,7 +105,7 @@ static json_t *plan_row(struct operation *operation, const struct snapshot *reco
     struct glusterd *glusterd = operation->change.glusterd;
     const struct volume *volume = config_volume(operation->change.next, record->volume);
     json_auto_t *found = copies_survey(glusterd, volume, record->id);
-    AUTO(inventory) inventory = inventory_take(volume, record, found);
+    AUTO(inventory) inventory = inventory_take(operation->change.next, volume, record, found);
 
     if (!inventory)
         return NULL;

@@ -194,11 +194,12 @@ static bool is_enough(const struct inventory *inventory, unsigned states)
     return inventory_spare(inventory, states) >= 0;
 }
 
-static int round_decide(struct round *round, const struct volume *volume)
+static int round_decide(struct round *round, const struct config *config,
+                        const struct volume *volume)
 {
     struct snapshot *record = round->operation.record;
     json_auto_t *found = copies_survey(round->operation.change.glusterd, volume, record->id);
-    AUTO(inventory) inventory = inventory_take(volume, record, found);
+    AUTO(inventory) inventory = inventory_take(config, volume, record, found);
 
     if (!inventory)
         return -ENOMEM;
@@ -262,7 +263,7 @@ static bool round_run(struct glusterd *glusterd, const char *name)
     struct round round = { operation_of(glusterd, NULL), before, discards };
 
     round.operation.record = discards ? snapshot_copy(before) : NULL;
-    const bool has_changed = round.operation.record && round_decide(&round, volume) == 0 &&
+    const bool has_changed = round.operation.record && round_decide(&round, config, volume) == 0 &&
                              !snapshot_equal(before, round.operation.record) &&
                              change_run(&round.operation.change, round_prepare) == 0;
     operation_fini(&round.operation);

@@ -37,7 +37,9 @@ static long long free_above(const struct statvfs *fs, unsigned percent)
 int step_check_space(struct step *step)
 {
     const long long bytes = MAX(step->slot.entry->bytes, 0);
-    const int ret = slot_run(slot_check_disk, &step->slot) ?: slot_run(slot_probe, &step->slot);
+    const int ret = slot_run(slot_check_disk, &step->slot)
+                        ?: step->slot.is_configured ? slot_run(slot_probe, &step->slot)
+                                                    : 0;
     const long long available = MAX(free_above(&step->slot.space, KEPT_FREE_PERCENT), 0);
 
     if (ret == -ENODEV)
