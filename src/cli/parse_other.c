@@ -39,6 +39,7 @@ enum order_next pool_help_parse(struct order *order)
         "pool adopt [files|log] - show or resolve changes that were made in " GLUSTERD_DIR "\n"
         "pool balance [plan|status|stop] - spread the managed volumes over the disks\n"
         "pool can-stop [<HOSTNAME>...] - say whether these servers, or this one, may stop now\n"
+        "pool clean - delete the former bricks that are not needed\n"
         "pool disks - show the disks and the managed volumes\n"
         "pool drain <HOSTNAME>[:<PATH>] [plan] - move all files off a server or disk\n"
         "pool help - show these commands\n"

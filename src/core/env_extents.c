@@ -36,6 +36,30 @@ int64_t env_allocated_bytes(int fd, uint64_t start, uint64_t end)
     return (int64_t)bytes;
 }
 
+int env_extents(int fd, uint64_t offset, struct env_extent *extents, unsigned most)
+{
+    AUTO_FREE struct fiemap *map = calloc(1, sizeof(*map) + most * sizeof(*map->fm_extents));
+
+    if (!map)
+        return -ENOMEM;
+    map->fm_start = offset;
+    map->fm_length = FIEMAP_MAX_OFFSET - offset;
+    map->fm_extent_count = most;
+    if (ioctl(fd, FS_IOC_FIEMAP, map) < 0)
+        return -errno;
+    for (unsigned i = 0; i < map->fm_mapped_extents; i++) {
+        const struct fiemap_extent *found = &map->fm_extents[i];
+        const uint64_t skipped = offset - MIN(offset, (uint64_t)found->fe_logical);
+        if (skipped >= found->fe_length)
+            return (int)i;
+        extents[i] = (struct env_extent){ found->fe_logical + skipped, found->fe_length - skipped,
+                                          found->fe_flags & FIEMAP_EXTENT_SHARED
+                                              ? found->fe_physical + skipped
+                                              : 0 };
+    }
+    return (int)map->fm_mapped_extents;
+}
+
 void env_prefetch(int fd, uint64_t offset, uint64_t bytes)
 {
     for (uint64_t done = 0; done < bytes; done += PREFETCH_BYTES) /* it is only advice */

@@ -7,6 +7,14 @@
 /* The bytes between two offsets that are written or reserved, also past the end of the file.
  * -EOPNOTSUPP: the file system does not tell. */
 must_check int64_t env_allocated_bytes(int fd, uint64_t start, uint64_t end);
+
+struct env_extent {
+    uint64_t offset, bytes;
+    uint64_t shared_at; /* its address on the disk, if another file has it too; otherwise 0 */
+};
+
+/* The first extents from that offset on, and their number. The errors are the same. */
+must_check int env_extents(int fd, uint64_t offset, struct env_extent *extents, unsigned most);
 /* Starts to read exactly these bytes into the page cache, so that a read of them finds no reason to
  * read ahead. */
 void env_prefetch(int fd, uint64_t offset, uint64_t bytes);

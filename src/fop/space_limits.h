@@ -7,15 +7,18 @@
 
 enum {
     SPACE_TRASH_OLD_PERCENT = 80,    /* the trash keeps only its last day */
+    SPACE_GROW_PERCENT = 80,         /* health asks for another disk, not counting the trash */
     SPACE_REPAIR_PERCENT = 85,       /* no repair fills a disk further, not counting the trash */
     SPACE_TRASH_RECENT_PERCENT = 88, /* the trash keeps only its newest deletions */
     /* The default of cluster.min-free-disk: new files and rebalance avoid the brick. */
     SPACE_LOW_PERCENT = 90,
     SPACE_PLAN_PERCENT = 95,       /* no balance or drain fills a disk further, likewise */
     SPACE_TRASH_NONE_PERCENT = 95, /* the trash keeps nothing; once it is empty, it is bypassed */
+    SPACE_NEW_BRICK_PERCENT = 98,  /* a plan adds no brick, and a snapshot's repair gives up */
     SPACE_RESERVE_PERCENT = 99,    /* the default of storage.reserve: writes fail */
 };
 
+static_assert(SPACE_GROW_PERCENT < SPACE_REPAIR_PERCENT, "the warning leaves room for a repair");
 static_assert(SPACE_TRASH_OLD_PERCENT < SPACE_REPAIR_PERCENT, "the trash yields to repairs");
 static_assert(SPACE_TRASH_RECENT_PERCENT < SPACE_LOW_PERCENT, "and to a rebalance");
 static_assert(SPACE_TRASH_NONE_PERCENT <= SPACE_PLAN_PERCENT, "and to plans");

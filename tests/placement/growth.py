@@ -123,8 +123,7 @@ def a_fourth_server_is_used_and_drained(test, clinic):
     here.gluster("pool", "drain", "s1")
     placing.await_plan(here)
     test.equal(placing.row_of(here, disks[0])["state"], "drained", "the first disk")
-    for _ in range(3):
-        clinic.run_fix(clinic.see("FORMER_BRICKS", "healthy", disks[0].name))
+    clinic.run_fix(clinic.see("FORMER_BRICKS", "healthy", disks[0].name))
     test.equal(placing.row_of(here, disks[0])["unused"], [], "former bricks")
     placing.check_files(here, "v", mount.dir, files, 3)
     clear(clinic, mount)

@@ -32,6 +32,11 @@ enum order_next pool_hold_parse(struct order *order)
     return word_take(order, "duration");
 }
 
+enum order_next pool_clean_parse(struct order *order)
+{
+    return order->count == 0 ? ORDER_SEND : ORDER_USAGE;
+}
+
 bool placement_words_take(struct order *order, unsigned first, unsigned end)
 {
     static const char *const keywords[] = { "size", "class", "repair-after", NULL };

@@ -4,7 +4,7 @@
 
 #include "cli/parse.h"
 
-parse_fn pool_add_disk_parse, pool_disk_parse, pool_manage_parse, pool_hold_parse;
+parse_fn pool_add_disk_parse, pool_disk_parse, pool_manage_parse, pool_hold_parse, pool_clean_parse;
 /* What follows `auto` in `volume create`, from the argument `first` to before `end`. */
 must_check bool placement_words_take(struct order *order, unsigned first, unsigned end);
 

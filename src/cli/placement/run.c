@@ -53,6 +53,30 @@ void placement_tables_print(const json_t *placement)
         say("\nRepairs are suspended for %s.", cell(placement, "hold-seconds", human_seconds).text);
 }
 
+static void space_print(const json_t *reply)
+{
+    struct grid grid = grid_begin("SPACE ON|VOLUME|FILES>|SNAPSHOTS>|TRASH>|FORMER BRICKS>|OTHER>");
+
+    for_each_in(disk, reply, "disks") {
+        const json_t *space = json_object_get(disk, "space");
+        for (size_t i = 0; json_is_object(space) && i < (field_count(space, "volumes") ?: 1); i++) {
+            const json_t *row = json_array_get(json_object_get(space, "volumes"), i);
+            grid_row(&grid,
+                     (const char *[]){ i ? "" : field_text(disk, "name"), field_text(row, "volume"),
+                                       cell(row, "files", human_bytes).text,
+                                       cell(row, "snapshots", human_bytes).text,
+                                       cell(row, "trash", human_bytes).text,
+                                       cell(i ? NULL : space, "former", human_bytes).text,
+                                       cell(i ? NULL : space, "other", human_bytes).text });
+        }
+    }
+    grid_end(&grid);
+    for_each_in(row, reply, "managed")
+        if (field_number(row, "hard-linked") > 0)
+            say("\nVolume %s has %s in files with hard links, which a balance does not move.",
+                field_text(row, "volume"), cell(row, "hard-linked", human_bytes).text);
+}
+
 static void waits_print(const json_t *reply, const char *list, const char *key)
 {
     for_each_in(row, reply, list) {
@@ -78,6 +102,7 @@ static int state_show(struct order *order, const char *command)
             human_count(field_count(reply, "disks"), "disk", "disks").text,
             is_running ? "A" : "No");
     placement_tables_print(reply);
+    space_print(reply);
     waits_print(reply, "managed", "volume");
     waits_print(reply, "repairs", "brick");
     return pool_outcome_show(order, reply, command);

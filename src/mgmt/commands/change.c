@@ -13,6 +13,7 @@
 #include "mgmt/commands/hooks.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/commands/topology_change.h"
+#include "mgmt/placement/placement.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/recovery/writer.h"
 #include "mgmt/services/heal_service.h"
@@ -170,6 +171,8 @@ static int change_try(struct change *change, change_fn *prepare, bool is_rehears
     if (ret == 0)
         ret = prepare(change);
     assert(!change->is_unlocked);
+    if (ret == 0)
+        ret = placement_follow(change);
     if (ret == 0)
         ret = topology_change_prepare(change);
     if (ret == 0 && !is_rehearsal)

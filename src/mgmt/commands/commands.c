@@ -80,6 +80,7 @@ NOTED(pool_balance)
 NOTED(pool_manage)
 NOTED(pool_hold)
 NOTED(pool_repair)
+NOTED(pool_clean)
 NOTED(uuid_get)
 NOTED(uuid_reset)
 NOTED(get_state)
@@ -143,6 +144,7 @@ const struct command glusterd_commands[] = {
     { "pool-balance", pool_balance_noted, 0 },
     { "pool-manage", pool_manage_noted, 0 },
     { "pool-hold", pool_hold_noted, 0 },
+    { "pool-clean", pool_clean_noted, 0 },
     { "pool-repair", pool_repair_noted, 0 },
     { "jobs", jobs_command_hinted, COMMAND_READS },
     { "health", health_command_hinted, COMMAND_READS },

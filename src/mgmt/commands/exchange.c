@@ -19,6 +19,7 @@
 #include "mgmt/commands/replica_member.h"
 #include "mgmt/commands/replica_standing.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/placement/placement.h"
 #include "mgmt/services/heal_service.h"
 
 enum {
@@ -59,6 +60,8 @@ static int brick_swap(struct change *change, unsigned index)
     ret = member_check_dispensable(change, ids, DEPARTURE_REPLACE);
     if (ret == 0 && volume->type == VOLUME_DISPERSE)
         ret = dispersed_check_leaving(change, index);
+    if (ret == 0)
+        ret = placement_confirm_repair(change, volume, index);
     if (ret == 0)
         ret = brick_list_append(change, volume, name);
     if (ret == 0)

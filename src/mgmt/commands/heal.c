@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "core/log.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/brick_name.h"
 #include "mgmt/commands/change.h"
@@ -15,6 +16,7 @@
 #include "mgmt/commands/servers.h"
 #include "mgmt/data/support.h"
 #include "mgmt/lost_blocks.h"
+#include "mgmt/placement/formers.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/services/heal_service.h"
 
@@ -241,6 +243,12 @@ static json_t *accept_run(const struct heal_command *command)
             "and self-heal rebuilds it. If the set needs it, first run 'gluster volume bitrot %s "
             "disable'",
             name, command->volume->name);
+    if (formers_forget(command->glusterd, command->volume) <
+        0) /* it must work without a majority */
+        log_warn(
+            "management", 0,
+            "former bricks of volume %s may have changes that it now gives up: look at them before 'gluster pool clean'",
+            command->volume->name);
     if (command->volume->type == VOLUME_DISPERSE)
         return copied_brick_accept(command->glusterd, command->volume,
                                    &command->volume->bricks[brick]);

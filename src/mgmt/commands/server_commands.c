@@ -37,6 +37,7 @@ const struct command server_commands[] = {
     { "change-settle", change_settle_here, 0 },
     { "data-supported", data_supported_here, COMMAND_READS },
     { "disk-claim", disk_claim_here, 0 },
+    { "disk-discard", disk_discard_here, 0 },
     { "disk-survey", disk_survey_here, COMMAND_READS },
     { "geo-forget", geo_forget_here, 0 },
     { "geo-key", geo_key_here, 0 },

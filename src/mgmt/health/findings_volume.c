@@ -7,6 +7,7 @@
 #include "mgmt/health/findings.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/lost_blocks.h"
+#include "mgmt/placement/records.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/volume_option.h"
 #include "rpc/human.h"
@@ -116,7 +117,8 @@ static void brick_down(struct finding *f)
     if (*error && f->configured->type == VOLUME_DISTRIBUTE)
         finding_advice(f, "Remove the cause first. No other brick has its files.");
     else if (*error && !set_lacks_source(f->set))
-        finding_advice(f, "Remove the cause first. For a lost disk, see 'volume reset-brick'.");
+        finding_advice(f, "Remove the cause first. For a lost disk, see '%s'.",
+                       volume_is_managed(f->configured) ? "pool repair" : "volume reset-brick");
 }
 
 static void brick_unresponsive(struct finding *f)
@@ -193,9 +195,13 @@ static void growth_advise(struct finding *f)
 {
     const unsigned count = volume_set_size(f->configured);
 
-    finding_fix(f, NULL, "gluster volume add-brick %s <%s> && gluster volume rebalance %s start",
-                f->configured->name, count > 1 ? "NEW-SET-OF-BRICKS" : "NEW-BRICK",
-                f->configured->name);
+    if (volume_is_managed(f->configured))
+        finding_fix(f, NULL, POOL_GROWTH_FIX);
+    else
+        finding_fix(f, NULL,
+                    "gluster volume add-brick %s <%s> && gluster volume rebalance %s start",
+                    f->configured->name, count > 1 ? "NEW-SET-OF-BRICKS" : "NEW-BRICK",
+                    f->configured->name);
 }
 
 static bool is_out_of_inodes(const struct finding *f)

@@ -5,6 +5,7 @@
 
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/data/support.h"
+#include "mgmt/placement/account.h"
 #include "mgmt/placement/arguments.h"
 #include "mgmt/placement/leader.h"
 #include "mgmt/placement/placement.h"
@@ -73,7 +74,7 @@ static void row_add(struct balance *balance, const struct volume *volume,
                  "has snapshots. They stay on their disks, and keep the space of files that move");
     if (volume_has(volume, "features.shard"))
         note_add(balance, volume, "is sharded, so it waits while a GlusterFS client is connected");
-    if (proposal->input.set_count == 1 && plan->set_count > 1)
+    if (proposal->input.set_count == 1 && staying > 1)
         note_add(balance, volume,
                  "gets a second set, and can then no longer hold overlayfs upper directories");
 }
@@ -90,6 +91,8 @@ static int volume_queue(struct balance *balance, const struct disk_survey *surve
     ret = plan_check_idle(change, volume) ?: disks_check_known(change, survey);
     if (ret < 0)
         return ret;
+    if (!is_drain(change) && account_linked(survey, volume) > 0)
+        note_add(balance, volume, "has files with hard links. A balance leaves them on their sets");
     row_add(balance, volume, proposal,
             proposal_forecast(proposal, survey, volume, &balance->forecast));
     struct volume *edited = config_edit_volume(change->next, volume->name);

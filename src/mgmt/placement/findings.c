@@ -4,6 +4,9 @@
 
 #include <stdlib.h>
 
+#include "fop/space_limits.h"
+#include "mgmt/placement/formers.h"
+#include "mgmt/placement/leader.h"
 #include "mgmt/placement/spread.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
@@ -15,6 +18,25 @@ static const json_t *row_find(const struct finding *f, const char *list, const c
         if (field_is(row, key, f->name))
             return row;
     return NULL;
+}
+
+/* Only its self-heal daemons can tell that a dead brick may be replaced. */
+static void start_advise(struct finding *f)
+{
+    const size_t length = strlen(f->name);
+
+    for_each_in(volume, f->report, "volumes")
+        for_each_in(set, volume, "sets")
+            for_each_in(brick, set, "bricks") {
+                const char *name = field_text(brick, "name");
+                if (!field_is(brick, "state", "stopped") || strncmp(name, f->name, length) != 0 ||
+                    name[length] != '/')
+                    continue;
+                finding_fix(f, NULL, "gluster volume start %s force", field_text(volume, "name"));
+                finding_advice(
+                    f,
+                    "Only started volumes are repaired. If the disk still works, mount it again instead.");
+            }
 }
 
 static void disk_unavailable(struct finding *f)
@@ -29,6 +51,8 @@ static void disk_unavailable(struct finding *f)
                             : "cannot be read, or is read-only");
     if (field_number(f->disk, "bricks") == 0)
         finding_fix(f, NULL, "gluster pool remove-disk %s", name);
+    else
+        start_advise(f);
 }
 
 static void disk_pinned(struct finding *f)
@@ -37,29 +61,78 @@ static void disk_pinned(struct finding *f)
         finding_text(f, "Disk %s has no bricks left, but snapshots still need it.", f->name);
 }
 
-static bool all_sets_are_whole(const struct finding *f)
+static long long removable_count(const struct finding *f)
 {
-    for_each_in(volume, f->report, "volumes")
-        for_each_in(set, volume, "sets")
-            for_each_in(brick, set, "bricks")
-                if (!field_is(volume, "state", "created") &&
-                    (!field_is(brick, "state", "up") || !command_truth(brick, "filled") ||
-                     field_number(brick, "pending") > 0))
-                    return false;
-    return command_truth(f->report, "quorum") && field_count(f->report, "incomplete") == 0 &&
-           field_count(f->report, "volumes") == f->config->volume_count;
+    long long count = 0;
+
+    for_each_in(former, f->disk, "unneeded")
+        count += former_is_removable(former, f->report);
+    return count;
 }
 
 static void former_bricks(struct finding *f)
 {
-    const char *first = json_string_value(json_array_get(json_object_get(f->disk, "unused"), 0));
-
-    if (!first || !all_sets_are_whole(f))
+    if (removable_count(f) == 0)
         return;
-    AUTO_FREE char *path = shell_word(first);
-    finding_text(f, "Disk %s has %s that no volume or snapshot uses.", f->name,
-                 human_count(field_count(f->disk, "unused"), "former brick", "former bricks").text);
-    finding_fix(f, field_text(f->disk, "server"), "rm -rf %s", path);
+    finding_text(f, "Disk %s has %s that no volume or snapshot needs.", f->name,
+                 human_count(removable_count(f), "former brick", "former bricks").text);
+    finding_fix(f, NULL, "gluster pool clean");
+}
+
+static void orphaned_bricks(struct finding *f)
+{
+    for_each_in(path, f->disk, "unused") {
+        bool is_unneeded = false;
+        for_each_in(former, f->disk, "unneeded")
+            is_unneeded |= json_equal(json_object_get(former, "path"), path);
+        if (is_unneeded)
+            continue;
+        finding_text(f, "Disk %s has %s of no volume, such as %s.", f->name,
+                     human_count(field_count(f->disk, "unused") - field_count(f->disk, "unneeded"),
+                                 "brick", "bricks")
+                         .text,
+                     json_string_value(path));
+        return;
+    }
+}
+
+static struct human space_sum(const json_t *space, const char *kind)
+{
+    long long bytes = field_number(space, kind);
+
+    for_each_in(row, space, "volumes")
+        bytes += field_number(row, kind);
+    return human_bytes(bytes);
+}
+
+static void disk_filling(struct finding *f)
+{
+    const json_t *space = json_object_get(f->disk, "space");
+    const double size = (double)field_number(f->disk, "size");
+
+    if (!field_is(f->disk, "state", "up") || field_number(f->disk, "bricks") == 0 ||
+        (double)field_number(f->disk, "kept") * 100 <= size * SPACE_GROW_PERCENT)
+        return;
+    finding_text(
+        f, "Disk %s is %.0f%% full. Beyond %d%%, its bricks are not repaired onto an equal disk.",
+        f->name, (double)field_number(f->disk, "used") * 100 / size, SPACE_REPAIR_PERCENT);
+    finding_fix(f, NULL, "%s", removable_count(f) > 0 ? "gluster pool clean" : POOL_GROWTH_FIX);
+    if (json_is_object(space))
+        finding_advice(
+            f, "Or free some: files take %s, snapshots %s, the trash %s and former bricks %s.",
+            space_sum(space, "files").text, space_sum(space, "snapshots").text,
+            space_sum(space, "trash").text, space_sum(space, "former").text);
+}
+
+static void balance_advise(struct finding *f)
+{
+    const json_t *placement = json_object_get(f->report, "placement");
+
+    if (field_is_known(placement, "balance-obstacle"))
+        finding_advice(f, "A balance does not fit now. %s.",
+                       field_text(placement, "balance-obstacle"));
+    else
+        finding_fix(f, NULL, "gluster pool balance");
 }
 
 static void balance_advised(struct finding *f)
@@ -73,7 +146,7 @@ static void balance_advised(struct finding *f)
                      f->name, human_bytes(field_number(row, "size-after-balance")).text);
     else
         return;
-    finding_fix(f, NULL, "gluster pool balance");
+    balance_advise(f);
 }
 
 static void copies_too_close(struct finding *f)
@@ -89,7 +162,7 @@ static void copies_too_close(struct finding *f)
         finding_text(
             f, "Brick %s:%s of volume %s shares its disk, server or zone with too much of its set.",
             volume->bricks[i].host, volume->bricks[i].path, f->name);
-        finding_fix(f, NULL, "gluster pool balance");
+        balance_advise(f);
         return;
     }
 }
@@ -106,9 +179,17 @@ static void plan_waiting(struct finding *f)
 static void repair_waiting(struct finding *f)
 {
     const json_t *row = row_find(f, "repairs", "brick");
+    const char *reason = field_text(row, "waiting");
 
-    if (row && !field_is(f->brick, "state", "up"))
-        finding_text(f, "Brick %s is not repaired yet. %s.", f->name, field_text(row, "waiting"));
+    if (!row || field_is(f->brick, "state", "up"))
+        return;
+    finding_text(f, "Brick %s is not repaired yet. %s.", f->name, reason);
+    if (strstr(reason, NEEDS_DISK))
+        finding_fix(f, NULL, "gluster pool add-disk <NEW-DISK>");
+    if (strstr(reason, WILL_REBUILD)) {
+        finding_fix(f, NULL, "gluster pool repair %s", field_text(f->brick, "server"));
+        finding_advice(f, "Do so only if it will not return: a replacement cannot be undone.");
+    }
 }
 
 const struct finding_kind placement_findings[] = {
@@ -117,13 +198,15 @@ const struct finding_kind placement_findings[] = {
     { "REPAIR_WAITING", SEVERITY_WARNING, SCOPE_BRICK, repair_waiting, NULL },
     { "COPIES_TOO_CLOSE", SEVERITY_WARNING, SCOPE_VOLUME, copies_too_close,
       "If that is refused, add a disk on another server or in another zone." },
+    { "DISK_FILLING", SEVERITY_WARNING, SCOPE_DISK, disk_filling, NULL },
     { "PLAN_WAITING", SEVERITY_NOTICE, SCOPE_VOLUME, plan_waiting,
       "It continues by itself when the cause is gone." },
     { "BALANCE_ADVISED", SEVERITY_NOTICE, SCOPE_VOLUME, balance_advised, NULL },
     { "DISK_PINNED", SEVERITY_NOTICE, SCOPE_DISK, disk_pinned,
       "Keep the disk until the snapshots from before the drain are deleted." },
-    { "FORMER_BRICKS", SEVERITY_NOTICE, SCOPE_DISK, former_bricks,
-      "Look first: the bricks of a deleted volume, and those that were removed by force, have "
+    { "FORMER_BRICKS", SEVERITY_NOTICE, SCOPE_DISK, former_bricks, NULL },
+    { "ORPHANED_BRICKS", SEVERITY_NOTICE, SCOPE_DISK, orphaned_bricks,
+      "Look before you delete them: the bricks of a deleted volume, and those that were removed by force, have "
       "files that exist nowhere else." },
     { 0 },
 };

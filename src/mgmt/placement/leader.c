@@ -7,6 +7,7 @@
 
 #include "core/log.h"
 #include "mgmt/alarm.h"
+#include "mgmt/placement/disk_worker.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/pool/peers.h"
@@ -135,19 +136,25 @@ static void leader_run(void *arg)
 
 int placement_start(struct glusterd *glusterd)
 {
+    int ret = disk_worker_start(glusterd);
+
     leader.is_started = true;
-    return alarm_start(&leader.alarm, "placement", leader_run, glusterd);
+    return alarm_start(&leader.alarm, "placement", leader_run, glusterd) ?: ret;
 }
 
 void placement_wake(void)
 {
-    if (leader.is_started)
-        alarm_ring(&leader.alarm);
+    if (!leader.is_started)
+        return;
+    alarm_ring(&leader.alarm);
+    disk_worker_wake();
 }
 
 void placement_stop(void)
 {
-    if (leader.is_started)
-        alarm_stop(&leader.alarm);
+    if (!leader.is_started)
+        return;
     leader.is_started = false;
+    alarm_stop(&leader.alarm);
+    disk_worker_stop();
 }

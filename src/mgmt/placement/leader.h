@@ -10,7 +10,7 @@ struct leader_wait {
     struct leader_wait *next;
     char *subject, *reason;
     uint64_t since_ns, retry_ns;
-    unsigned failures;
+    unsigned failures, failed_tasks;
     bool is_current;
 };
 
@@ -31,5 +31,8 @@ must_check int plan_stop(struct volume *volume) nowait;
 must_check int plan_check_idle(struct change *change, const struct volume *volume);
 
 /* repair.c */
+/* Health chooses its fix by these parts of a reason. */
+#define NEEDS_DISK "Add one"
+#define WILL_REBUILD "It will be rebuilt"
 bool repair_is_enabled(const struct volume *volume) nowait;
 void repair_round(struct glusterd *glusterd, const struct config *config);

@@ -1,10 +1,15 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 placement_sources = files(
+    'account.c',
     'arguments.c',
     'balance.c',
+    'clean.c',
     'disk_commands.c',
+    'disk_worker.c',
     'findings.c',
+    'formers.c',
     'leader.c',
+    'measure.c',
     'monitoring.c',
     'plan_steps.c',
     'planner.c',

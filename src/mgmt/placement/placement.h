@@ -11,12 +11,18 @@
 #include "mgmt/commands/change.h"
 
 command_fn pool_add_disk, pool_remove_disk, pool_disks, pool_balance, pool_manage, pool_hold;
-command_fn pool_repair;
+command_fn pool_repair, pool_clean;
 /* Steps: see server_commands.c. */
-command_fn disk_claim_here, disk_survey_here, placement_supported_here;
+command_fn disk_claim_here, disk_discard_here, disk_survey_here, placement_supported_here;
 
 /* `volume create ... auto`: appends the bricks to a volume that has its type. */
 must_check int placement_fill(struct change *change, struct volume *volume);
+
+/* Before every commit: keeps the records of change->volume true. */
+must_check int placement_follow(struct change *change) nowait;
+/* In replace-brick: refuses a repair whose reason has gone. */
+must_check int placement_confirm_repair(struct change *change, const struct volume *volume,
+                                        unsigned brick);
 
 /* The fiber that runs plans and repairs while this server leads the pool. */
 must_check int placement_start(struct glusterd *glusterd);

@@ -19,6 +19,10 @@
 #include "mgmt/snapshots/snapshots.h"
 #include "rpc/json_fields.h"
 
+enum {
+    FAILED_TASKS_MAX = 4 /* of a balance; a drain cannot do without any file */
+};
+
 struct plan_step {
     struct change change;
     uint64_t version; /* of the volume for which the step was chosen */
@@ -217,7 +221,8 @@ void plan_step_run(struct glusterd *glusterd, const struct volume *volume)
     if (!wait || env_now_ns() < wait->retry_ns || !bricks_are_up(glusterd, volume, wait))
         return;
     const int status = own_task_status(glusterd, volume);
-    free(TAKE(wait->reason));
+    if (wait->failed_tasks < FAILED_TASKS_MAX)
+        free(TAKE(wait->reason));
     if (status == REBALANCE_RUNNING)
         return;
     if (stage == PLAN_QUEUED) {
@@ -226,7 +231,8 @@ void plan_step_run(struct glusterd *glusterd, const struct volume *volume)
         step_commit(glusterd, volume, wait, stop_follow);
     } else if (status == REBALANCE_FAILED) {
         leader_wait_fail(wait, "Some files could not be moved. The rebalance log names them");
-        step_commit(glusterd, volume, wait, migration_requeue);
+        const bool ends = ++wait->failed_tasks >= FAILED_TASKS_MAX && stage == PLAN_REBALANCING;
+        step_commit(glusterd, volume, wait, ends ? plan_finish : migration_requeue);
     } else if (status == REBALANCE_COMPLETE && has_leaving_sets(volume)) {
         removal_commit(glusterd, volume, wait);
     } else if (status == REBALANCE_COMPLETE && stage == PLAN_REBALANCING) {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "mgmt/placement/arguments.h"
+#include "mgmt/placement/formers.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/proposal.h"
 
@@ -33,6 +34,16 @@ int placement_fill(struct change *change, struct volume *volume)
     survey = disk_survey_take(change->glusterd, change->next, SURVEY_DISKS, SURVEY_LIMIT_MS);
     ret = survey ? proposal_make(change, survey, volume, &proposal) : -ENOMEM;
     return ret ?: proposal_apply(change, proposal, survey, volume);
+}
+
+int placement_follow(struct change *change)
+{
+    if (!change->volume || config_volume(change->next, change->name) != change->volume ||
+        !pool_has_disks(change->next))
+        return 0;
+    AUTO(config) config = pool_get(change->glusterd->pool);
+    const struct volume *before = config_volume(config, change->name);
+    return before ? formers_follow(change, before) : 0;
 }
 
 static int manage_prepare(struct change *change)

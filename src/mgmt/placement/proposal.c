@@ -6,10 +6,15 @@
 
 #include "fop/space_limits.h"
 #include "mgmt/commands/brick_list.h"
+#include "mgmt/placement/account.h"
 #include "mgmt/placement/shares.h"
 #include "mgmt/placement/spread.h"
 #include "mgmt/snapshots/record.h"
 #include "rpc/human.h"
+
+enum {
+    EMPTY_BRICK_BYTES = 2 << 20 /* what its first start writes, with a margin */
+};
 
 /* --- the planner's input ---------------------------------------------------------------------- */
 
@@ -78,11 +83,11 @@ static int sets_describe(struct change *change, const struct disk_survey *survey
         if (disk < 0)
             return refuse_brick_off_disks(change, volume, &volume->bricks[i]);
         if (survey->status[disk].state != DISK_UP)
-            return refuse(change,
-                          "Disk %s:%s of volume %s is not available. Bring it back, or wait until "
-                          "its bricks are repaired",
-                          survey->disks->all[disk].host, survey->disks->all[disk].path,
-                          volume->name);
+            return refuse(
+                change,
+                "Disk %s:%s of volume %s is not available. Bring it back, or %suse 'gluster pool repair'",
+                survey->disks->all[disk].host, survey->disks->all[disk].path, volume->name,
+                volume->status == VOLUME_STARTED ? "" : "start the volume with force and ");
         set->disks[i % input->width] = (uint16_t)disk;
         if (brick_holds_data(volume, i))
             set->share = MIN(set->share ?: UINT64_MAX, survey_brick_weight(survey, volume, i));
@@ -137,17 +142,22 @@ uint64_t proposal_forecast(const struct placement_proposal *proposal,
     const struct plan_input *input = &proposal->input;
     const struct placement_plan *plan = &proposal->plan;
     const bool is_pinned = snapshots_exist(volume); /* a file that moves frees nothing */
-    double held[PLAN_SETS_MAX] = { 0 }, total = 0, evicted = 0, moved = 0;
+    double held[PLAN_SETS_MAX] = { 0 }, unshared[PLAN_SETS_MAX] = { 0 };
+    double total = 0, evicted = 0, moved = 0;
 
     for (unsigned i = 0; i < input->set_count; i++) {
-        held[i] = MAX(survey_set_bytes(survey, volume, i * input->width), 0.0);
+        const struct tree_size size = account_set(survey, volume, i * input->width);
+        held[i] = MAX(size.bytes - (plan->sets[i].share ? size.linked : 0), 0.0);
+        unshared[i] = is_pinned ? 0 : MIN(size.unshared, held[i]);
         total += held[i];
         evicted += plan->sets[i].share ? 0 : held[i];
     }
     for (unsigned i = 0; i < plan->set_count; i++) {
         const struct plan_set *set = &plan->sets[i];
         const double part = (double)set->share / (double)plan->after;
-        const double freed = is_pinned ? held[i] * part : held[i];
+        const double freed = unshared[i] + (held[i] - unshared[i]) * part;
+        for (unsigned row = 0; i >= input->set_count && row < input->width; row++)
+            forecast->new_bricks[set->disks[row]]++;
         moved += MAX(held[i] - total * part, 0.0);
         for (unsigned row = 0; row < input->width - input->arbiters; row++) {
             forecast->halfway[set->disks[row]] += set->share ? evicted * part : -freed;
@@ -164,13 +174,22 @@ int forecast_check(struct change *change, const struct disk_survey *survey,
         const struct disk_status *status = &survey->status[i];
         const double gain = MAX(forecast->halfway[i], forecast->end[i]);
         const double peak = (double)status->kept + gain;
+        /* A set whose bricks cannot start would make every directory fail. */
+        if (forecast->new_bricks[i] &&
+            status->used + (uint64_t)forecast->new_bricks[i] * EMPTY_BRICK_BYTES >
+                status->size / 100 * SPACE_NEW_BRICK_PERCENT)
+            return refuse(
+                change,
+                "Disk %s:%s would run out of space: it is too full to start a new brick. Delete some files or snapshots, or drain it onto a larger disk",
+                survey->disks->all[i].host, survey->disks->all[i].path);
         if (gain >= 1 && peak > (double)status->size * SPACE_PLAN_PERCENT / 100)
-            return refuse(change,
-                          "Disk %s:%s would run out of space: it would hold about %s of %s, and "
-                          "the limit is %d%%. Add a disk, or delete files or snapshots",
-                          survey->disks->all[i].host, survey->disks->all[i].path,
-                          human_bytes((long long)peak).text, human_bytes(status->size).text,
-                          SPACE_PLAN_PERCENT);
+            return refuse(
+                change,
+                "Disk %s:%s would run out of space: it would hold about %s of %s, and "
+                "the limit is %d%%. Files that share blocks with snapshots or copies need their full size once they move. Add a disk, or delete files or snapshots",
+                survey->disks->all[i].host, survey->disks->all[i].path,
+                human_bytes((long long)peak).text, human_bytes(status->size).text,
+                SPACE_PLAN_PERCENT);
     }
     return 0;
 }

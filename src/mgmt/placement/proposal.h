@@ -16,6 +16,7 @@ struct placement_proposal {
 struct space_forecast {
     double halfway[DISKS_MAX]; /* when the leaving sets are empty */
     double end[DISKS_MAX];
+    unsigned new_bricks[DISKS_MAX];
 };
 
 /* *ret_proposal is owned. */

@@ -10,6 +10,7 @@
 
 #define PLACEMENT_KEY "mortar-placement"
 #define NO_LABEL "-" /* in place of a zone or class */
+#define POOL_GROWTH_FIX "gluster pool add-disk <NEW-DISK> && gluster pool balance"
 
 enum {
     DISK_ID_SIZE = 9,

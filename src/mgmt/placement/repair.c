@@ -9,8 +9,10 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/history.h"
 #include "mgmt/commands/progress.h"
+#include "mgmt/commands/servers.h"
 #include "mgmt/commands/view.h"
 #include "mgmt/health/redundancy.h"
+#include "mgmt/placement/account.h"
 #include "mgmt/placement/arguments.h"
 #include "mgmt/placement/leader.h"
 #include "mgmt/placement/placement.h"
@@ -25,16 +27,17 @@
 #include "rpc/json_fields.h"
 
 enum {
-    FAILED_DISK_AFTER_S = 600
+    FAILED_DISK_AFTER_S = 600,
+    SERVER_DELAYS = 4, /* a server is more likely than a disk to return with its data */
 };
 
 struct repairs {
     struct glusterd *glusterd;
     const struct disk_survey *survey;
-    const struct brick *first_dead;
-    bool spans_zones, has_reset;
+    const struct brick *first_unreachable;
+    bool has_dead, spans_zones;
     bool is_requested, has_failed; /* of `pool repair` */
-    double incoming[DISKS_MAX];    /* bytes of the bricks that are being filled */
+    double incoming[DISKS_MAX];    /* what the bricks that are being filled still lack */
 };
 
 static bool repair_is_possible(const struct volume *volume)
@@ -56,7 +59,7 @@ bool repair_is_enabled(const struct volume *volume)
 static double brick_bytes(const struct disk_survey *survey, const struct volume *volume,
                           unsigned brick)
 {
-    return brick_holds_data(volume, brick) ? survey_set_bytes(survey, volume, brick) : 0;
+    return brick_holds_data(volume, brick) ? account_set(survey, volume, brick).bytes : 0;
 }
 
 /* --- whether ---------------------------------------------------------------------------------- */
@@ -69,14 +72,17 @@ static void damage_assess(struct repairs *repairs, const struct volume *volume)
         const struct brick *brick = &volume->bricks[i];
         const enum brick_condition condition = survey_brick_condition(survey, volume, i);
         const int disk = survey_brick_disk(survey, brick);
-        repairs->has_reset |= brick->is_out && disk >= 0;
+        repairs->has_dead |= condition == CONDITION_DEAD;
         if (condition == CONDITION_FILLING && disk >= 0)
-            repairs->incoming[disk] += MAX(brick_bytes(survey, volume, i), 0.0);
-        if (condition != CONDITION_DEAD)
+            repairs->incoming[disk] += MAX(
+                brick_bytes(survey, volume, i) -
+                    account_tree(survey, (unsigned)disk, brick->path).bytes,
+                0.0);
+        if (condition != CONDITION_DEAD || server_is_connected(repairs->glusterd, &brick->node))
             continue;
-        repairs->first_dead = repairs->first_dead ?: brick;
+        repairs->first_unreachable = repairs->first_unreachable ?: brick;
         repairs->spans_zones |= !disk_list_same_zone(survey->disks, &brick->node,
-                                                     &repairs->first_dead->node);
+                                                     &repairs->first_unreachable->node);
     }
 }
 
@@ -101,19 +107,19 @@ static const char *suspension_find(const struct repairs *repairs)
         return "Repairs are suspended by 'gluster pool hold'";
     if (repairs->survey->is_restarting)
         return "A rolling restart is unfinished";
-    if (repairs->has_reset)
-        return "A reset-brick is unfinished";
     if (repairs->spans_zones)
-        return "Bricks are down on more than one server or in more than one zone";
+        return "Servers are unreachable in more than one zone";
     return NULL;
 }
 
-static uint64_t delay_s_of(const struct disk_survey *survey, const struct placement_policy *policy,
+static uint64_t delay_s_of(const struct repairs *repairs, const struct placement_policy *policy,
                            const struct brick *brick)
 {
-    const int disk = survey_brick_disk(survey, brick);
+    const int disk = survey_brick_disk(repairs->survey, brick);
 
-    if (disk >= 0 && survey->status[disk].state == DISK_FAILED)
+    if (!server_is_connected(repairs->glusterd, &brick->node))
+        return SERVER_DELAYS * policy->repair_after_s;
+    if (disk >= 0 && repairs->survey->status[disk].state == DISK_FAILED)
         return MIN(policy->repair_after_s, (uint64_t)FAILED_DISK_AFTER_S);
     return policy->repair_after_s;
 }
@@ -126,8 +132,10 @@ static bool disk_suits_set(const struct disk_survey *survey, const struct volume
     const struct spread spread = spread_of_set(survey->disks, volume, dead);
     char directory[DISK_DIRECTORY_SIZE];
 
-    /* Not the file system on which it died. A new one at that path has another directory. */
-    if (strstr(volume->bricks[dead].path,
+    /* Not the file system on which it died. A new one at that path has neither directory. */
+    if ((survey_brick_disk(survey, &volume->bricks[dead]) == (int)index &&
+         json_object_get(survey->status[index].owners, volume->bricks[dead].path)) ||
+        strstr(volume->bricks[dead].path,
                pool_disk_directory(&survey->disks->all[index], directory)))
         return false;
     return spread_allows(&spread, location_of_disk(survey->disks, index));
@@ -160,11 +168,11 @@ static const struct pool_disk *target_choose(const struct repairs *repairs,
     }
     if (!best)
         leader_wait_explain(wait, "No other disk of the volume's class keeps the set's bricks on "
-                                  "separate servers and zones. Add one");
+                                  "separate servers and zones. " NEEDS_DISK);
     else if (bytes < 0)
         leader_wait_explain(wait, "No complete brick of its set reports its size");
     else if (least * 100 > limit)
-        leader_wait_explain(wait, "Every suitable disk would be more than %d%% full. Add one",
+        leader_wait_explain(wait, "Every suitable disk would be more than %d%% full. " NEEDS_DISK,
                             limit);
     else
         return best;
@@ -210,9 +218,26 @@ static void snapshots_queue(struct glusterd *glusterd, const struct volume *volu
 
 /* --- a round ---------------------------------------------------------------------------------- */
 
-static void brick_replace(struct glusterd *glusterd, const struct volume *volume,
+/* The checks of replace-brick can take long. */
+int placement_confirm_repair(struct change *change, const struct volume *volume, unsigned brick)
+{
+    if (!field_is_known(change->request, "repair"))
+        return 0;
+    if (field_is(change->request, "repair", "automatic") && repair_hold_get(change->next) > 0)
+        return refuse(change, "Repairs are suspended by 'gluster pool hold'");
+    AUTO(disk_survey)
+    survey = disk_survey_take(change->glusterd, change->next, SURVEY_CONDITIONS, SURVEY_LIMIT_MS);
+    if (!survey)
+        return -ENOMEM;
+    return survey_brick_condition(survey, volume, brick) == CONDITION_DEAD
+               ? 0
+               : refuse(change, "It has returned");
+}
+
+static void brick_replace(const struct repairs *repairs, const struct volume *volume,
                           const struct pool_disk *target, struct leader_wait *wait)
 {
+    struct glusterd *glusterd = repairs->glusterd;
     json_auto_t *name = proposal_brick_name(target, volume);
     json_auto_t *request = json_pack("{s:s, s:s, s:s, s:O, s:o}", "command", "volume-replace-brick",
                                      "volume", volume->name, "brick", wait->subject, "new-brick",
@@ -221,6 +246,7 @@ static void brick_replace(struct glusterd *glusterd, const struct volume *volume
                                                   volume->name, wait->subject,
                                                   json_string_value(name) ?: ""));
 
+    field_put(request, "repair", json_string(repairs->is_requested ? "requested" : "automatic"));
     log_info("placement", 0, "%s", field_text(request, "line"));
     leader_wait_explain(wait, "It is being replaced");
     json_auto_t *reply = history_note(glusterd, request,
@@ -243,7 +269,7 @@ static void brick_repair(const struct repairs *repairs, const struct placement_p
 {
     json_auto_t *name = brick_name_view(&volume->bricks[dead]);
     struct leader_wait *wait = name ? leader_wait_for(json_string_value(name)) : NULL;
-    const uint64_t delay_s = delay_s_of(repairs->survey, policy, &volume->bricks[dead]);
+    const uint64_t delay_s = delay_s_of(repairs, policy, &volume->bricks[dead]);
     const char *suspension = suspension_find(repairs)
                                  ?: obstacle_find(repairs->survey->config, volume, dead);
 
@@ -259,12 +285,12 @@ static void brick_repair(const struct repairs *repairs, const struct placement_p
     if (!target || env_now_ns() < wait->retry_ns || !survey_is_current(repairs))
         return;
     if (down_s < delay_s)
-        leader_wait_explain(wait, "It will be rebuilt on %s:%s in %s, unless it returns",
-                            target->host, target->path, human_seconds(delay_s - down_s).text);
+        leader_wait_explain(wait, WILL_REBUILD " on %s:%s in %s, unless it returns", target->host,
+                            target->path, human_seconds(delay_s - down_s).text);
     else if (snapshots_exist(volume) && !policy->must_repair_snapshots)
         reminder_set(repairs->glusterd, volume, true);
     else
-        brick_replace(repairs->glusterd, volume, target, wait);
+        brick_replace(repairs, volume, target, wait);
 }
 
 static void volume_repair(const struct repairs *repairs, const struct volume *volume)
@@ -284,15 +310,26 @@ static void volume_repair(const struct repairs *repairs, const struct volume *vo
         snapshots_queue(repairs->glusterd, volume);
 }
 
-void repair_round(struct glusterd *glusterd, const struct config *config)
+/* false: it has done nothing, because a brick is dead and the disks must be measured. */
+static bool round_run(struct glusterd *glusterd, const struct config *config,
+                      enum survey_scope scope)
 {
-    AUTO(disk_survey) survey = disk_survey_take(glusterd, config, SURVEY_BRICKS, SURVEY_LIMIT_MS);
+    AUTO(disk_survey) survey = disk_survey_take(glusterd, config, scope, SURVEY_LIMIT_MS);
     struct repairs repairs = { .glusterd = glusterd, .survey = survey };
 
     for (unsigned i = 0; survey && i < config->volume_count; i++)
         damage_assess(&repairs, config->volumes[i]);
+    if (repairs.has_dead && scope == SURVEY_CONDITIONS)
+        return false;
     for (unsigned i = 0; survey && i < config->volume_count; i++)
         volume_repair(&repairs, config->volumes[i]);
+    return true;
+}
+
+void repair_round(struct glusterd *glusterd, const struct config *config)
+{
+    if (!round_run(glusterd, config, SURVEY_CONDITIONS))
+        round_run(glusterd, config, SURVEY_BRICKS);
 }
 
 /* --- `pool repair` ---------------------------------------------------------------------------- */
@@ -311,7 +348,7 @@ static void brick_repair_now(struct change *change, struct repairs *repairs,
     if (target && snapshots_exist(volume))
         reminder_set(change->glusterd, volume, true);
     if (target)
-        brick_replace(change->glusterd, volume, target, &wait);
+        brick_replace(repairs, volume, target, &wait);
     if (target && wait.failures == 0) {
         repairs->incoming[target - repairs->survey->disks->all] += brick_bytes(repairs->survey,
                                                                                volume, dead);

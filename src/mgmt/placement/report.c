@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "mgmt/commands/view.h"
+#include "mgmt/placement/account.h"
+#include "mgmt/placement/formers.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/proposal.h"
 #include "mgmt/snapshots/record.h"
@@ -18,36 +20,35 @@ static json_t *number_if(bool is_known, uint64_t number)
     return is_known ? json_integer((json_int_t)number) : json_null();
 }
 
-/* By the last name, which is unique, so that a brick that is known by another path counts. */
-static bool is_same_brick(const char *path, const char *found)
+/* By the names below the mount point, so that a brick that is known by another path counts. */
+static bool path_is_used(const struct config *config, const char *path)
 {
-    return strstr(path, strrchr(found, '/') ?: found);
-}
+    const int length = pool_mount_point_length(path);
 
-static bool path_is_used(const struct config *config, struct snapshot *snapshots, const char *path)
-{
-    for (unsigned i = 0; i < config->volume_count; i++)
+    for (unsigned i = 0; length > 0 && i < config->volume_count; i++)
         for (unsigned j = 0; j < config->volumes[i]->brick_count; j++)
-            if (is_same_brick(config->volumes[i]->bricks[j].path, path))
-                return true;
-    for_each_snapshot(record, snapshots)
-        for_each_entry(entry, record)
-            if (is_same_brick(entry->path, path))
+            if (strstr(config->volumes[i]->bricks[j].path, path + length))
                 return true;
     return false;
 }
 
-static json_t *unused_list(const struct config *config, struct snapshot *snapshots,
-                           const json_t *found)
+/* A server that is behind or ahead of this one may be wrong about them. */
+static void formers_add(const struct disk_survey *survey, unsigned index, json_t *row)
 {
-    json_t *unused = json_array();
+    const struct disk_status *status = &survey->status[index];
+    json_auto_t *formers = json_pack("{s:o}", "all",
+                                     formers_list(survey->config, &survey->disks->all[index]));
 
-    for (size_t i = 0; i < json_array_size(found); i++) {
-        const char *path = json_string_value(json_array_get(found, i));
-        if (path && !path_is_used(config, snapshots, path))
-            json_array_append_new(unused, json_string(path));
+    for (size_t i = 0; status->index == survey->config->index && i < json_array_size(status->found);
+         i++) {
+        const char *path = json_string_value(json_array_get(status->found, i));
+        if (!path || path[0] != '/' || path_is_used(survey->config, path))
+            continue;
+        field_append(row, "unused", json_string(path));
+        for_each_in(former, formers, "all")
+            if (field_is(former, "path", path))
+                field_append(row, "unneeded", json_incref(former));
     }
-    return unused;
 }
 
 static const char *state_name(const struct disk_survey *survey, unsigned index, unsigned bricks)
@@ -61,8 +62,7 @@ static const char *state_name(const struct disk_survey *survey, unsigned index, 
     return disk_list_has_snapshots(survey->disks, index, survey->config) ? "pinned" : "drained";
 }
 
-/* Takes `unused`. */
-static json_t *disk_row(const struct disk_survey *survey, unsigned index, json_t *unused)
+static json_t *disk_row(const struct disk_survey *survey, unsigned index)
 {
     const struct pool_disk *disk = &survey->disks->all[index];
     const struct disk_status *status = &survey->status[index];
@@ -70,16 +70,22 @@ static json_t *disk_row(const struct disk_survey *survey, unsigned index, json_t
 
     for (unsigned i = 0; i < survey->config->volume_count; i++)
         bricks += disk_list_bricks(survey->disks, index, survey->config->volumes[i]);
-    return json_pack("{s:s++, s:s, s:s?, s:s?, s:s, s:o, s:o, s:i, s:o}", "name", disk->host, ":",
-                     disk->path, "server", disk->host, "zone", label_or_null(disk->zone), "class",
-                     label_or_null(disk->class), "state", state_name(survey, index, bricks), "size",
-                     number_if(status->state == DISK_UP, status->size), "used",
-                     number_if(status->state == DISK_UP, status->used), "bricks", bricks, "unused",
-                     unused);
+    json_t *row = json_pack("{s:s++, s:s, s:s?, s:s?, s:s, s:o, s:o, s:i, s:[], s:[], s:o, s:o?}",
+                            "name", disk->host, ":", disk->path, "server", disk->host, "zone",
+                            label_or_null(disk->zone), "class", label_or_null(disk->class), "state",
+                            state_name(survey, index, bricks), "size",
+                            number_if(status->state == DISK_UP, status->size), "used",
+                            number_if(status->state == DISK_UP, status->used), "bricks", bricks,
+                            "unused", "unneeded", "kept",
+                            number_if(status->state == DISK_UP, status->kept), "space",
+                            account_report(survey, index));
+    formers_add(survey, index, row);
+    return row;
 }
 
 /* null: `pool balance` would change nothing, or cannot plan now. */
-static json_t *size_after_balance(const struct disk_survey *survey, const struct volume *volume)
+static json_t *size_after_balance(const struct disk_survey *survey, const struct volume *volume,
+                                  struct space_forecast *forecast)
 {
     AUTO_FREE struct placement_proposal *proposal = NULL;
     CHANGE refusal = change_of(NULL, NULL, NULL);
@@ -87,11 +93,13 @@ static json_t *size_after_balance(const struct disk_survey *survey, const struct
     if (volume->status != VOLUME_STARTED || plan_stage_get(volume) >= PLAN_QUEUED ||
         proposal_make(&refusal, survey, volume, &proposal) < 0)
         return json_null();
+    if (proposal->plan.has_changes)
+        proposal_forecast(proposal, survey, volume, forecast);
     return number_if(proposal->plan.has_changes, proposal->plan.after * proposal->fragments);
 }
 
 static void volume_add(json_t *report, const struct disk_survey *survey,
-                       const struct volume *volume)
+                       const struct volume *volume, struct space_forecast *forecast)
 {
     static const char *const stages[] = { NULL,       "stopped",  "queued",
                                           "starting", "emptying", "rebalancing" };
@@ -102,13 +110,14 @@ static void volume_add(json_t *report, const struct disk_survey *survey,
     const json_t *notes = policy.stage >= PLAN_QUEUED ? survey->notes : NULL;
     field_append(
         report, "managed",
-        json_pack("{s:s, s:o, s:s?, s:o, s:s?, s:o, s:s?, s:o}", "volume", volume->name, "size",
-                  number_if(policy.size, policy.size), "class", label_or_null(policy.class),
+        json_pack("{s:s, s:o, s:s?, s:o, s:s?, s:o, s:s?, s:o, s:I}", "volume", volume->name,
+                  "size", number_if(policy.size, policy.size), "class", label_or_null(policy.class),
                   "repair-after", number_if(policy.repair_after_s, policy.repair_after_s), "plan",
                   stages[policy.stage], "percent",
                   number_if(policy.stage > PLAN_ADDED, survey_task_percent(survey, volume)),
                   "waiting", command_text(notes, volume->name, NULL), "size-after-balance",
-                  size_after_balance(survey, volume)));
+                  size_after_balance(survey, volume, forecast), "hard-linked",
+                  account_linked(survey, volume)));
     for (unsigned i = 0; survey->notes && i < volume->brick_count; i++) {
         json_auto_t *name = brick_name_view(&volume->bricks[i]);
         const char *reason = command_text(survey->notes, json_string_value(name) ?: "", NULL);
@@ -123,23 +132,21 @@ static json_t *report_make(struct glusterd *glusterd, const struct config *confi
                            unsigned limit_ms)
 {
     AUTO(disk_survey) survey = disk_survey_take(glusterd, config, SURVEY_DISKS, limit_ms);
-    AUTO(config) latest = pool_get(glusterd->pool);
-    AUTO(snapshot) snapshots = snapshots_all(latest, SNAPSHOT_ANY);
 
     if (!survey)
         return NULL;
     json_t *report = json_pack("{s:[], s:[], s:[], s:I}", "disks", "managed", "repairs",
                                "hold-seconds", (json_int_t)repair_hold_get(config));
-    for (unsigned i = 0; i < survey->disks->count; i++) {
-        /* A server that is ahead of this one may have bricks that look unused here. */
-        const json_t *found = survey->status[i].index == latest->index ? survey->status[i].found
-                                                                       : NULL;
-        field_append(report, "disks", disk_row(survey, i, unused_list(latest, snapshots, found)));
-    }
-    for (unsigned i = 0; i < config->volume_count; i++) {
-        volume_add(report, survey, config->volumes[i]);
+    for (unsigned i = 0; i < survey->disks->count; i++)
+        field_append(report, "disks", disk_row(survey, i));
+    AUTO_FREE struct space_forecast *forecast = calloc(1, sizeof(*forecast));
+    CHANGE refusal = change_of(NULL, NULL, NULL);
+    for (unsigned i = 0; forecast && i < config->volume_count; i++) {
+        volume_add(report, survey, config->volumes[i], forecast);
         fiber_yield();
     }
+    if (forecast && forecast_check(&refusal, survey, forecast) < 0)
+        field_put(report, "balance-obstacle", json_string(refusal.message));
     return report;
 }
 

@@ -7,51 +7,120 @@
 #include "mgmt/commands/fs_detail.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/maintenance/restart_state.h"
+#include "mgmt/placement/account.h"
+#include "mgmt/placement/formers.h"
 #include "mgmt/placement/leader.h"
+#include "mgmt/placement/measure.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/shares.h"
 #include "mgmt/services/heal_service.h"
+#include "mgmt/snapshots/record.h"
 #include "mgmt/store_dir.h"
 #include "mgmt/task.h"
 #include "mgmt/trash/trash.h"
 #include "rpc/json_fields.h"
 
 enum {
-    FOUND_MAX = 1024
+    FOUND_MAX = 1024,
+    MEASURE_WAIT_MS = 200, /* for all disks of a server; a plan waits longer */
 };
 
 /* --- on each server --------------------------------------------------------------------------- */
 
 struct listing {
     const char *directory;
-    json_t *found;
+    json_t *owners, *found;
+    bool is_in_store;
 };
 
 /* A directory that a command is still preparing has no gfid. */
+static void stray_note(const struct listing *listing, json_t *path)
+{
+    const char *text = json_string_value(path);
+
+    if (text && !json_object_get(listing->owners, text) &&
+        json_array_size(listing->found) < FOUND_MAX &&
+        env_getxattr(text, "trusted.gfid", NULL, 0, false) > 0)
+        json_array_append(listing->found, path);
+}
+
 static int brick_note(int dir, const char *name, bool is_directory, void *arg)
 {
     const struct listing *listing = arg;
-    AUTO_FD fd = is_directory ? dir_open(dir, name, 0) : -ENOTDIR;
+    json_auto_t *path = json_sprintf(listing->is_in_store ? "%s/" SNAPSHOT_STORE "/%s/brick"
+                                                          : "%s/%s",
+                                     listing->directory, name);
 
-    if (fd >= 0 && json_array_size(listing->found) < FOUND_MAX &&
-        env_fgetxattr(fd, "trusted.gfid", NULL, 0) > 0)
-        json_array_append_new(listing->found, json_sprintf("%s/%s", listing->directory, name));
+    (void)dir;
+    if (is_directory && name[0] != '.')
+        stray_note(listing, path);
     return 0;
 }
 
-static json_t *disk_examine(const json_t *directory)
+static int trees_list(struct listing *listing, int directory, const json_t *disk)
 {
-    json_auto_t *found = json_array();
-    struct listing listing = { json_string_value(directory), found };
+    AUTO_FD store = dir_open(directory, SNAPSHOT_STORE, 0);
+    json_t *owners = json_object_get(disk, "owners");
+    struct stat st;
+
+    for (void *at = json_object_iter(owners); at; at = json_object_iter_next(owners, at))
+        if (env_fstatat(AT_FDCWD, json_object_iter_key(at), &st, 0) != -ENOENT)
+            json_object_set(listing->owners, json_object_iter_key(at), json_object_iter_value(at));
+    for_each_in(former, disk, "formers")
+        if (!strstr(field_text(former, "path"), listing->directory))
+            stray_note(listing, json_object_get(former, "path"));
+    const int ret = dir_each(directory, brick_note, listing);
+    listing->is_in_store = true;
+    return ret < 0 || store < 0 ? ret : dir_each(store, brick_note, listing);
+}
+
+static json_t *disk_examine(const json_t *disk)
+{
+    json_auto_t *owners = json_object(), *found = json_array();
+    struct listing listing = { field_text(disk, "directory"), owners, found, false };
     AUTO_FD fd = dir_open(AT_FDCWD, listing.directory, 0);
     struct statvfs fs;
 
     if (fd < 0 || env_fstatvfs(fd, &fs) < 0 || (fs.f_flag & ST_RDONLY) ||
-        dir_each(fd, brick_note, &listing) < 0)
+        trees_list(&listing, fd, disk) < 0)
         return json_pack("{s:i}", "state", fd == -ENOENT ? DISK_MISSING : DISK_FAILED);
     const uint64_t size = fs.f_blocks * fs.f_frsize, used = size - fs.f_bfree * fs.f_frsize;
-    return json_pack("{s:i, s:I, s:I, s:I, s:O}", "state", DISK_UP, "size", (json_int_t)size,
-                     "used", (json_int_t)used, "fsid", (json_int_t)fs.f_fsid, "found", found);
+    return json_pack("{s:i, s:I, s:I, s:I, s:I, s:O, s:O}", "state", DISK_UP, "size",
+                     (json_int_t)size, "used", (json_int_t)used, "inodes",
+                     (json_int_t)(fs.f_files - fs.f_ffree), "fsid", (json_int_t)fs.f_fsid, "owners",
+                     owners, "strays", found);
+}
+
+static json_t *disk_look(const struct config *config, const struct disk_list *disks, unsigned index,
+                         uint64_t until_ns)
+{
+    char path[DISK_DIRECTORY_SIZE];
+    json_t *input = json_pack("{s:s, s:o, s:o}", "directory",
+                              pool_disk_directory(&disks->all[index], path), "owners",
+                              account_owners(config, disks, index), "formers",
+                              formers_list(config, &disks->all[index]));
+    json_auto_t *shared = fs_look(path, disk_examine, input, until_ns);
+
+    return json_copy(shared);
+}
+
+/* On a draining disk former bricks come first: their blocks have reached the new disk already. */
+static void measurement_add(const struct pool_disk *disk, json_t *row, bool is_for_plan,
+                            uint64_t until_ns)
+{
+    json_t *owners = json_object_get(row, "owners"), *strays = json_object_get(row, "strays");
+    json_t *trees = disk->is_draining ? json_copy(strays) : json_array();
+    json_auto_t *input = json_copy(row);
+    char path[DISK_DIRECTORY_SIZE];
+
+    for (void *at = json_object_iter(owners); at; at = json_object_iter_next(owners, at))
+        json_array_append_new(trees, json_string(json_object_iter_key(at)));
+    if (!disk->is_draining)
+        json_array_extend(trees, strays);
+    field_put(input, "trees", trees);
+    field_put(input, "directory", json_string(pool_disk_directory(disk, path)));
+    if (owners)
+        field_put(row, "measured", measurement_get(input, is_for_plan, until_ns));
 }
 
 /* A disk or daemon that hangs leaves time for the next ones. */
@@ -90,26 +159,28 @@ json_t *disk_survey_here(const json_t *request, void *arg)
     AUTO_FREE struct disk_list *disks = disk_list_load(config);
     json_auto_t *restart = restart_state_read(glusterd, config);
     json_auto_t *own = json_object(), *volumes = json_object();
-    char path[DISK_DIRECTORY_SIZE];
-    struct placement_policy policy;
+    const bool asks_healers = command_truth(request, "bricks");
 
     if (!disks)
         return NULL;
-    for_each_disk(disk, disks) {
-        pool_disk_directory(disk, path);
-        if (gfid_equal(&disk->node, &config->node))
-            field_put(own, disk->id,
-                      fs_look(path, disk_examine, json_string(path), halfway_to(until_ns)));
-    }
+    for (unsigned i = 0; i < disks->count; i++)
+        if (gfid_equal(&disks->all[i].node, &config->node))
+            field_put(own, disks->all[i].id, disk_look(config, disks, i, halfway_to(until_ns)));
+    const uint64_t measured_ns = MIN(halfway_to(until_ns),
+                                     asks_healers ? until_ns
+                                                  : env_now_ns() + MEASURE_WAIT_MS * NS_PER_MS);
+    for_each_disk(disk, disks)
+        if (command_truth(request, "measure") && field_is_known(own, disk->id))
+            measurement_add(disk, json_object_get(own, disk->id), asks_healers, measured_ns);
     for (unsigned i = 0; i < config->volume_count; i++)
-        if (policy_get(config->volumes[i], &policy))
+        if (volume_is_managed(config->volumes[i]))
             field_put(volumes, config->volumes[i]->name,
-                      volume_examine(glusterd, config, config->volumes[i],
-                                     command_truth(request, "bricks"), halfway_to(until_ns)));
+                      volume_examine(glusterd, config, config->volumes[i], asks_healers,
+                                     halfway_to(until_ns)));
     AUTO(config) latest = pool_get(glusterd->pool);
     return json_pack("{s:i, s:I, s:O, s:O, s:b, s:o*}", "ret", 0, "index",
-                     (json_int_t)latest->index, "disks", own, "volumes", volumes, "restarting",
-                     restart != NULL, "notes", leader_notes());
+                     latest->index == config->index ? (json_int_t)latest->index : 0, "disks", own,
+                     "volumes", volumes, "restarting", restart != NULL, "notes", leader_notes());
 }
 
 /* --- joined ----------------------------------------------------------------------------------- */
@@ -129,16 +200,9 @@ static void reply_read(struct disk_survey *survey, const json_t *reply)
                                                       .kept = MAX(field_number(row, "used"), 0),
                                                       .fsid = (uint64_t)field_number(row, "fsid"),
                                                       .index = field_number(reply, "index"),
-                                                      .found = json_object_get(row, "found") };
-    }
-}
-
-static void claims_add(struct disk_survey *survey, const struct volume *volume)
-{
-    for (unsigned i = 0; i < volume->brick_count; i++) {
-        const int disk = survey_brick_disk(survey, &volume->bricks[i]);
-        if (disk >= 0 && brick_holds_data(volume, i))
-            survey->status[disk].claims += (double)survey_brick_weight(survey, volume, i);
+                                                      .measured = json_object_get(row, "measured"),
+                                                      .owners = json_object_get(row, "owners"),
+                                                      .found = json_object_get(row, "strays") };
     }
 }
 
@@ -149,58 +213,25 @@ static const json_t *volume_row(const struct disk_survey *survey, size_t server,
                            volume->name);
 }
 
-/* The trash is taken to be spread like the volume. What snapshots may hold is not deducted. */
-static void trash_deduct(struct disk_survey *survey, const struct volume *volume)
-{
-    const unsigned fragments = volume->type == VOLUME_DISPERSE
-                                   ? volume->disperse - volume->redundancy
-                                   : 1;
-    double weights = 0, data_bricks = volume_set_size(volume) - volume->arbiter;
-    long long bytes = 0;
-
-    for (size_t i = 0; i < json_array_size(survey->replies); i++)
-        bytes = MAX(bytes,
-                    field_number(json_object_get(volume_row(survey, i, volume), "trash"), "bytes"));
-    if (bytes == 0 || trash_snapshot_time(volume))
-        return;
-    for (unsigned i = 0; i < volume->brick_count; i++)
-        weights += brick_holds_data(volume, i) ? (double)survey_brick_weight(survey, volume, i) : 0;
-    for (unsigned i = 0; i < volume->brick_count; i++) {
-        const int disk = survey_brick_disk(survey, &volume->bricks[i]);
-        if (disk < 0 || !brick_holds_data(volume, i) ||
-            survey_brick_condition(survey, volume, i) == CONDITION_FILLING)
-            continue;
-        const double part = MIN(data_bricks * (double)survey_brick_weight(survey, volume, i) /
-                                    weights,
-                                1.0);
-        uint64_t *kept = &survey->status[disk].kept;
-        *kept -= MIN(*kept, (uint64_t)((double)bytes * part / fragments));
-    }
-}
-
 struct disk_survey *disk_survey_take(struct glusterd *glusterd, const struct config *config,
                                      enum survey_scope scope, unsigned limit_ms)
 {
     AUTO(disk_survey) survey = calloc(1, sizeof(*survey));
-    struct placement_policy policy;
 
     if (!survey)
         return NULL;
     survey->config = config;
     survey->disks = disk_list_load(config);
     survey->replies = servers_call(glusterd, NULL,
-                                   json_pack("{s:s, s:b, s:i}", "command", "disk-survey", "bricks",
-                                             scope == SURVEY_BRICKS, "limit-ms", limit_ms * 3 / 4),
+                                   json_pack("{s:s, s:b, s:b, s:i}", "command", "disk-survey",
+                                             "measure", scope != SURVEY_CONDITIONS, "bricks",
+                                             scope != SURVEY_DISKS, "limit-ms", limit_ms * 3 / 4),
                                    env_now_ns() + limit_ms * NS_PER_MS);
     if (!survey->disks || !survey->replies)
         return NULL;
     for (size_t i = 0; i < json_array_size(survey->replies); i++)
         reply_read(survey, json_array_get(survey->replies, i));
-    for (unsigned i = 0; i < config->volume_count; i++)
-        if (policy_get(config->volumes[i], &policy) && config->volumes[i]->status != VOLUME_CREATED)
-            claims_add(survey, config->volumes[i]);
-    for (unsigned i = 0; i < config->volume_count; i++)
-        trash_deduct(survey, config->volumes[i]);
+    account_deduct_trash(survey);
     return TAKE(survey);
 }
 
@@ -247,25 +278,14 @@ uint64_t survey_brick_weight(const struct disk_survey *survey, const struct volu
     return survey->status[disk].size / disk_list_bricks(survey->disks, disk, volume) ?: 1;
 }
 
-/* A file system does not count by directory, so a disk's use is divided by the weights. The least
- * result has the least of other data in it. */
-double survey_set_bytes(const struct disk_survey *survey, const struct volume *volume,
-                        unsigned brick)
+long long survey_trash_bytes(const struct disk_survey *survey, const struct volume *volume)
 {
-    const unsigned width = volume_set_size(volume), first = brick - brick % width;
-    double least = -1;
+    long long bytes = 0;
 
-    for (unsigned i = first; i < first + width - volume->arbiter; i++) {
-        const int disk = survey_brick_disk(survey, &volume->bricks[i]);
-        const enum brick_condition condition = survey_brick_condition(survey, volume, i);
-        if (disk < 0 || survey->status[disk].state != DISK_UP || survey->status[disk].claims == 0 ||
-            condition == CONDITION_DEAD || condition == CONDITION_FILLING)
-            continue;
-        const double bytes = (double)survey->status[disk].kept / survey->status[disk].claims *
-                             (double)survey_brick_weight(survey, volume, i);
-        least = least < 0 ? bytes : MIN(least, bytes);
-    }
-    return least;
+    for (size_t i = 0; i < json_array_size(survey->replies); i++)
+        bytes = MAX(bytes,
+                    field_number(json_object_get(volume_row(survey, i, volume), "trash"), "bytes"));
+    return bytes;
 }
 
 int survey_task_percent(const struct disk_survey *survey, const struct volume *volume)

@@ -13,8 +13,9 @@ enum {
 };
 
 enum survey_scope {
-    SURVEY_DISKS,
-    SURVEY_BRICKS, /* also asks the self-heal daemons */
+    SURVEY_DISKS,      /* with their latest measurements */
+    SURVEY_CONDITIONS, /* asks the self-heal daemons instead */
+    SURVEY_BRICKS,     /* both, for a plan or a repair */
 };
 
 enum disk_state {
@@ -37,10 +38,11 @@ struct disk_survey {
     struct disk_status {
         enum disk_state state;
         uint64_t size, used, fsid;
-        uint64_t kept;       /* `used` without the trash, which expires as the disk fills */
-        double claims;       /* the sum of its bricks' weights, over the managed volumes */
-        const json_t *found; /* paths of the brick directories in Mortar's directory */
-        uint64_t index;      /* of its server's configuration after that listing */
+        uint64_t kept;          /* `used` without the trash, which expires as the disk fills */
+        const json_t *measured; /* see measure.h; may be NULL */
+        const json_t *owners;   /* see account_owners, for the directories that exist */
+        const json_t *found;    /* paths of the other brick directories */
+        uint64_t index;         /* of its server's configuration; 0: it changed meanwhile */
     } status[DISKS_MAX];
     bool is_restarting;  /* a rolling restart is unfinished */
     const json_t *notes; /* the leader's: see leader.h */
@@ -60,9 +62,7 @@ enum brick_condition survey_brick_condition(const struct disk_survey *survey,
 /* The brick's share, or else an even part of its disk. */
 uint64_t survey_brick_weight(const struct disk_survey *survey, const struct volume *volume,
                              unsigned brick) nowait;
-/* An estimate of the bytes on each data brick of that brick's set, without the trash. Negative:
- * there is none. */
-double survey_set_bytes(const struct disk_survey *survey, const struct volume *volume,
-                        unsigned brick) nowait;
+/* As its daemon has counted it. */
+long long survey_trash_bytes(const struct disk_survey *survey, const struct volume *volume) nowait;
 /* Of the volume's task, on its slowest server. */
 int survey_task_percent(const struct disk_survey *survey, const struct volume *volume) nowait;

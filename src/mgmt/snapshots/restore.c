@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "mgmt/data/bitrot/bitrot.h"
+#include "mgmt/placement/formers.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/placement/shares.h"
 #include "mgmt/snapshots/commands.h"
@@ -227,6 +228,7 @@ static int volume_restore(struct config *next, const struct plan *plan)
         ret = volume_take_brick(volume, entry, *entry->device)
                   ?: brick_lines_keep(volume, plan->volume, entry);
     }
+    ret = ret ?: formers_update(next, plan->volume, volume, true);
     return ret ?: option_set_put(&volume->others, "restored_from_snap", plan->record->uuid);
 }
 

@@ -172,7 +172,14 @@ interface View {
   cursor: number|null;
 }
 
+interface DiskSpace {
+  volumes: {volume: string, files: number, snapshots: number, trash: number}[];
+  former: number;
+  other: number;
+}
+
 interface PoolDisk {
+  space?: DiskSpace|null;
   name: string;
   state: string;
   zone: string|null;

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "fop/space_limits.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/snapshots/step.h"
@@ -13,8 +14,8 @@
 enum {
     MEASURE_LIMIT_S = 1,
     HEALER_LIMIT_S = 8,
-    KEPT_FREE_PERCENT = 5, /* for the volume itself */
-    GIVE_UP_PERCENT = 2,
+    KEPT_FREE_PERCENT = 100 - SPACE_PLAN_PERCENT, /* for the volume itself */
+    GIVE_UP_PERCENT = 100 - SPACE_NEW_BRICK_PERCENT,
 };
 
 int step_measure(struct step *step)

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What the brick directories on one of this server's disks take. It is measured in the background
+ * from a bounded sample of their files, and again when the disk's use has changed. */
+#pragma once
+
+#include <jansson.h>
+
+#include "core/auto.h"
+
+/* disk: "directory", "size", "used", "inodes", and "trees": paths. A block that several trees share
+ * counts for the first. Returns the latest result at until_ns (owned), or NULL:
+ *
+ *     used     of the disk, at that time
+ *     shares   whether the file system has reflinks
+ *     trees    {PATH: {bytes, unshared, linked, own}}; see struct tree_size
+ *
+ * is_for_plan: a disk that is measured quickly is measured now. */
+json_t *measurement_get(json_t *disk, bool is_for_plan, uint64_t until_ns);
+/* Blocks. */
+bool directory_has_reflinks(int directory);
