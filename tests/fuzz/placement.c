@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A stored line of a disk, policy or share is either ignored, or survives being written back. */
+/* A stored line, or a message of a move, is either ignored or survives being written back. */
 #include <stdlib.h>
 
+#include "mgmt/placement/move/move.h"
+#include "mgmt/placement/move/tree.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/placement/shares.h"
 
@@ -20,6 +22,20 @@ static void disk_check(const char *line)
     assert(disk_list_locate(again, &config->node, disks->all[0].path) == 0);
 }
 
+static void move_check(const char *line)
+{
+    AUTO(volume) volume = volume_new("v");
+    json_auto_t *json = json_loads(line, 0, NULL), *message = tree_message_decode(json);
+    json_auto_t *encoded = tree_message_encode(message), *decoded = tree_message_decode(encoded);
+    struct move move, again;
+
+    assert(!message || json_equal(message, decoded));
+    assert(option_set_put(&volume->others, PLACEMENT_KEY, "0 0 - 2 0") == 0);
+    assert(option_set_put(&volume->others, "mortar-move", line) == 0);
+    if (move_get(volume, &move) >= MOVE_COPYING && move_put(volume, &move) == 0)
+        assert(move_get(volume, &again) == move.stage && strcmp(again.to, move.to) == 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     AUTO_FREE char *line = strndup((const char *)data, size);
@@ -27,6 +43,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct placement_policy policy, again;
 
     disk_check(line);
+    move_check(line);
     volume_add_brick(volume, "host", "/disk/brick")->id = strdup("v-client-0");
     assert(option_set_put(&volume->others, "mortar-share-v-client-0", line) == 0);
     assert(brick_share_ppm(volume, 0) <= SHARE_WHOLE_PPM);

@@ -54,6 +54,8 @@ const struct command server_commands[] = {
     { "is-changing", is_changing_here, COMMAND_READS },
     { "is-directory", is_directory_here, COMMAND_READS },
     { "leases-inspect", leases_inspect_here, COMMAND_READS },
+    { "move-read", move_read_here, 0 },
+    { "move-state", move_state_here, 0 },
     { "nfs-refresh", nfs_refresh_here, 0 },
     { "heal-refresh", heal_refresh_here, 0 },
     { "nfs-statedump", nfs_statedump_here, COMMAND_READS },

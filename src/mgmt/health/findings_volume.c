@@ -7,6 +7,7 @@
 #include "mgmt/health/findings.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/lost_blocks.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/volume_option.h"
@@ -112,6 +113,13 @@ static void brick_down(struct finding *f)
 
     if (!field_is(f->brick, "state", "down"))
         return;
+    const int index = volume_find_brick(f->configured, f->name);
+    if (index >= 0 && move_is_closing(f->configured, f->configured->bricks[index].id,
+                                      field_text(f->brick, "path"))) {
+        finding_text(f, "Brick %s is offline for the last pass of its move.", f->name);
+        finding_advice(f, "It returns by itself, or at once with 'gluster pool balance stop'.");
+        return;
+    }
     finding_text(f, "Brick %s is down%s%s.", f->name, *error ? ": " : "", error);
     finding_fix(f, NULL, "gluster volume start %s force", f->configured->name);
     if (*error && f->configured->type == VOLUME_DISTRIBUTE)

@@ -8,6 +8,7 @@
 #include "mgmt/placement/account.h"
 #include "mgmt/placement/arguments.h"
 #include "mgmt/placement/leader.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/proposal.h"
 #include "mgmt/snapshots/record.h"
@@ -42,14 +43,6 @@ static int drain_mark(struct change *change)
     return ret;
 }
 
-static bool uses_draining_disk(const struct disk_list *disks, const struct volume *volume)
-{
-    for (unsigned i = 0; i < disks->count; i++)
-        if (disks->all[i].is_draining && disk_list_bricks(disks, i, volume) > 0)
-            return true;
-    return false;
-}
-
 static void note_add(struct balance *balance, const struct volume *volume, const char *text)
 {
     field_append(balance->reply, "notes", json_sprintf("Volume %s %s.", volume->name, text));
@@ -69,9 +62,13 @@ static void row_add(struct balance *balance, const struct volume *volume,
                            (json_int_t)plan->after * proposal->fragments, "bytes-to-move",
                            (json_int_t)moved, "sets-before", proposal->input.set_count,
                            "sets-after", staying));
-    if (snapshots_exist(volume))
+    if (proposal->moves_bricks) {
         note_add(balance, volume,
-                 "has snapshots. They stay on their disks, and keep the space of files that move");
+                 "moves only what is on the drained disks. Each brick restarts once");
+        return;
+    }
+    if (snapshots_exist(volume))
+        note_add(balance, volume, "has snapshots. They keep the space of files that move");
     if (volume_has(volume, "features.shard"))
         note_add(balance, volume, "is sharded, so it waits while a GlusterFS client is connected");
     if (proposal->input.set_count == 1 && staying > 1)
@@ -97,6 +94,22 @@ static int volume_queue(struct balance *balance, const struct disk_survey *surve
             proposal_forecast(proposal, survey, volume, &balance->forecast));
     struct volume *edited = config_edit_volume(change->next, volume->name);
     return edited ? plan_stage_put(edited, PLAN_QUEUED) : -ENOMEM;
+}
+
+/* For a volume whose bricks have left the draining disks already. */
+static int snapshots_queue(struct balance *balance, const struct disk_survey *survey,
+                           const struct volume *volume)
+{
+    struct config *next = balance->change.next;
+    struct move move;
+    AUTO(snapshot) record = move_choose_copy(survey, volume, &move);
+
+    if (!record)
+        return 0;
+    note_add(balance, volume, "has snapshots there, which move");
+    struct volume *edited = config_edit_volume(next, volume->name);
+    const int ret = edited ? plan_check_idle(&balance->change, volume) : -ENOMEM;
+    return ret ?: plan_stage_put(edited, PLAN_QUEUED) ?: move_reset(next, edited, MOVE_NEXT);
 }
 
 /* A brick may be on a disk through a symlink or a bind mount, and no plan would move it. */
@@ -135,8 +148,8 @@ static int volume_consider(struct balance *balance, const struct disk_survey *su
     const int ret = is_drain(change) ? strays_check(balance, survey, volume) : 0;
     if (ret < 0)
         return ret;
-    if (is_drain(change) ? !uses_draining_disk(survey->disks, volume) : !is_managed)
-        return 0;
+    if (is_drain(change) ? !disk_list_drains(survey->disks, volume) : !is_managed)
+        return is_managed ? snapshots_queue(balance, survey, volume) : 0;
     if (!is_managed)
         return refuse(change,
                       "Volume %s has bricks there, and is not managed. Move them, or use 'gluster "
@@ -180,7 +193,7 @@ static int stop_prepare(struct change *change)
         if (plan_stage_get(volume) < PLAN_QUEUED)
             continue;
         struct volume *edited = config_edit_volume(change->next, volume->name);
-        ret = edited ? plan_stop(edited) : -ENOMEM;
+        ret = edited ? plan_stop(change->next, edited) : -ENOMEM;
         has_any = true;
     }
     return has_any ? ret : refuse(change, "No plan is running");

@@ -8,6 +8,7 @@
 #include "job/job.h"
 #include "mgmt/alarm.h"
 #include "mgmt/commands/fs_detail.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/snapshots/tree.h"
 #include "mgmt/store_dir.h"
@@ -25,24 +26,68 @@ static bool has_prefix(const char *name, const char *prefix)
     return strncmp(name, prefix, strlen(prefix)) == 0;
 }
 
-static int entry_sweep(int dir, const char *name, bool is_directory, void *arg)
+/* The blocks from a disk serve all moves of a drain. */
+static bool is_finished_move(struct glusterd *glusterd, const char *id)
 {
-    const json_t *sweep = arg;
+    AUTO(config) config = pool_get(glusterd->pool);
+    AUTO_FREE struct disk_list *disks = disk_list_load(config);
+    struct move move;
 
-    if (!is_directory || !has_prefix(name, DISCARD_PREFIX))
-        return 0;
-    const int ret = tree_remove(dir, name, env_now_ns() + SLICE_S * NS_PER_S);
-    if (ret < 0 && ret != -EAGAIN)
-        log_warn("placement", ret, "cannot delete %s/%s", field_text(sweep, "directory"), name);
-    return ret == -EAGAIN ? ret : 0;
+    for (unsigned i = 0; i < config->volume_count; i++)
+        if (plan_stage_get(config->volumes[i]) >= PLAN_QUEUED &&
+            (!disks || disk_list_find(disks, id)))
+            return false;
+    return !move_find(config, &move) || strcmp(move.id, id) != 0;
 }
 
-static json_t *disk_sweep(const json_t *sweep)
+static int name_note(int dir, const char *name, bool is_directory, void *arg)
 {
-    AUTO_FD fd = dir_open(AT_FDCWD, field_text(sweep, "directory"), 0);
+    (void)dir;
+    if (is_directory && (has_prefix(name, DISCARD_PREFIX) || has_prefix(name, MOVE_PREFIX)))
+        field_append(arg, "names", json_string(name));
+    return 0;
+}
 
-    return json_pack("{s:b}", "done",
-                     fd < 0 || dir_each(fd, entry_sweep, (void *)sweep) != -EAGAIN);
+static json_t *names_list(const json_t *directory)
+{
+    AUTO_FD fd = dir_open(AT_FDCWD, json_string_value(directory), 0);
+    json_t *listing = json_pack("{s:[]}", "names");
+
+    if (fd >= 0)
+        (void)!dir_each(fd, name_note, listing); /* health reports such a disk */
+    return listing;
+}
+
+static json_t *slice_delete(const json_t *tree)
+{
+    const char *directory = field_text(tree, "directory"), *name = field_text(tree, "name");
+    AUTO_FD fd = dir_open(AT_FDCWD, directory, 0);
+    const int ret = fd < 0 ? fd : tree_remove(fd, name, env_now_ns() + SLICE_S * NS_PER_S);
+
+    if (ret < 0 && ret != -EAGAIN)
+        log_warn("placement", ret, "cannot delete %s/%s", directory, name);
+    return json_pack("{s:b}", "done", ret != -EAGAIN);
+}
+
+/* It lists first, so that the configuration knows every move that it finds. */
+static bool disk_sweep(struct glusterd *glusterd, const char *directory)
+{
+    const uint64_t until_ns = env_now_ns() + 2 * SLICE_S * NS_PER_S;
+    json_auto_t *listing = fs_look(directory, names_list, json_string(directory), until_ns);
+
+    for_each_in(item, listing, "names") {
+        const char *name = json_string_value(item);
+        if (has_prefix(name, MOVE_PREFIX) &&
+            !is_finished_move(glusterd, name + strlen(MOVE_PREFIX)))
+            continue;
+        json_auto_t *key = json_sprintf("%s/%s", directory, name);
+        json_auto_t *result = fs_look(json_string_value(key) ?: name, slice_delete,
+                                      json_pack("{s:s, s:s}", "directory", directory, "name", name),
+                                      until_ns);
+        if (!command_truth(result, "done"))
+            return true;
+    }
+    return !field_is_known(listing, "names");
 }
 
 /* Returns whether work is left. */
@@ -53,14 +98,9 @@ static bool disks_sweep(struct glusterd *glusterd)
     char path[DISK_DIRECTORY_SIZE];
     bool has_work = false;
 
-    for (unsigned i = 0; disks && i < disks->count; i++) {
-        if (!gfid_equal(&disks->all[i].node, &config->node))
-            continue;
-        json_t *sweep = json_pack("{s:s}", "directory", pool_disk_directory(&disks->all[i], path));
-        json_auto_t *result = fs_look(path, disk_sweep, sweep,
-                                      env_now_ns() + 2 * SLICE_S * NS_PER_S);
-        has_work |= !command_truth(result, "done");
-    }
+    for (unsigned i = 0; disks && i < disks->count; i++)
+        if (gfid_equal(&disks->all[i].node, &config->node))
+            has_work |= disk_sweep(glusterd, pool_disk_directory(&disks->all[i], path));
     return has_work;
 }
 

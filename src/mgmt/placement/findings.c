@@ -57,8 +57,12 @@ static void disk_unavailable(struct finding *f)
 
 static void disk_pinned(struct finding *f)
 {
-    if (field_is(f->disk, "state", "pinned"))
-        finding_text(f, "Disk %s has no bricks left, but snapshots still need it.", f->name);
+    AUTO_FREE char *name = shell_word(f->name);
+
+    if (!field_is(f->disk, "state", "pinned"))
+        return;
+    finding_text(f, "Disk %s has no bricks left, but snapshots still need it.", f->name);
+    finding_fix(f, NULL, "gluster pool drain %s", name);
 }
 
 static long long removable_count(const struct finding *f)
@@ -203,7 +207,7 @@ const struct finding_kind placement_findings[] = {
       "It continues by itself when the cause is gone." },
     { "BALANCE_ADVISED", SEVERITY_NOTICE, SCOPE_VOLUME, balance_advised, NULL },
     { "DISK_PINNED", SEVERITY_NOTICE, SCOPE_DISK, disk_pinned,
-      "Keep the disk until the snapshots from before the drain are deleted." },
+      "If their copies do not fit on the other disks, add one or delete snapshots." },
     { "FORMER_BRICKS", SEVERITY_NOTICE, SCOPE_DISK, former_bricks, NULL },
     { "ORPHANED_BRICKS", SEVERITY_NOTICE, SCOPE_DISK, orphaned_bricks,
       "Look before you delete them: the bricks of a deleted volume, and those that were removed by force, have "

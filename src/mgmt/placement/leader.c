@@ -8,6 +8,7 @@
 #include "core/log.h"
 #include "mgmt/alarm.h"
 #include "mgmt/placement/disk_worker.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/pool/peers.h"
@@ -138,6 +139,7 @@ int placement_start(struct glusterd *glusterd)
 {
     int ret = disk_worker_start(glusterd);
 
+    ret = receiver_start(glusterd) ?: ret;
     leader.is_started = true;
     return alarm_start(&leader.alarm, "placement", leader_run, glusterd) ?: ret;
 }
@@ -147,6 +149,7 @@ void placement_wake(void)
     if (!leader.is_started)
         return;
     alarm_ring(&leader.alarm);
+    receiver_wake();
     disk_worker_wake();
 }
 
@@ -156,5 +159,6 @@ void placement_stop(void)
         return;
     leader.is_started = false;
     alarm_stop(&leader.alarm);
+    receiver_stop();
     disk_worker_stop();
 }

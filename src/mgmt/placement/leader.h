@@ -26,7 +26,7 @@ json_t *leader_notes(void) nowait;
 
 /* plan_steps.c */
 void plan_step_run(struct glusterd *glusterd, const struct volume *volume);
-must_check int plan_stop(struct volume *volume) nowait;
+must_check int plan_stop(const struct config *config, struct volume *volume) nowait;
 /* Refuses unless the volume is started, and no files are being moved. */
 must_check int plan_check_idle(struct change *change, const struct volume *volume);
 

@@ -3,7 +3,8 @@
  *
  *     queued -> added -> removing -> (remove-brick commit) -> rebalancing -> none
  *
- * Files move only between whole sets, so their redundancy never falls. */
+ * Files move only between whole sets, so their redundancy never falls. Bricks and snapshots that
+ * move whole (move/move.h) do so while the plan is queued. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -11,11 +12,14 @@
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/rebalance.h"
+#include "mgmt/commands/replica_member.h"
 #include "mgmt/commands/replica_standing.h"
 #include "mgmt/commands/view.h"
 #include "mgmt/placement/leader.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/proposal.h"
 #include "mgmt/placement/shares.h"
+#include "mgmt/snapshots/record.h"
 #include "mgmt/snapshots/snapshots.h"
 #include "rpc/json_fields.h"
 
@@ -51,13 +55,13 @@ int plan_check_idle(struct change *change, const struct volume *volume)
                    : 0;
 }
 
-int plan_stop(struct volume *volume)
+int plan_stop(const struct config *config, struct volume *volume)
 {
     const bool owns_task = plan_stage_get(volume) > PLAN_ADDED;
 
     for (unsigned i = 0; owns_task && i < volume->brick_count; i++)
         volume->bricks[i].is_decommissioned = false;
-    const int ret = owns_task ? task_stop(volume) : 0;
+    const int ret = owns_task ? task_stop(volume) : move_reset(config, volume, MOVE_NONE);
     return ret ?: shares_settle(volume) ?: plan_stage_put(volume, PLAN_STOPPED);
 }
 
@@ -75,10 +79,13 @@ static int sets_add(struct change *change)
     if (!survey || !forecast)
         return -ENOMEM;
     int ret = plan_check_idle(change, volume) ?: disks_check_known(change, survey);
-    ret = ret ?: proposal_make(change, survey, volume, &proposal);
+    ret = ret ?: move_begin(change, survey);
+    if (ret <= 0)
+        return ret;
+    ret = proposal_make(change, survey, volume, &proposal);
     if (ret < 0)
         return ret;
-    proposal_forecast(proposal, survey, volume, forecast);
+    sets_forecast(proposal, survey, volume, forecast);
     task_clear(volume);
     ret = forecast_check(change, survey, forecast)
               ?: proposal_apply(change, proposal, survey, volume);
@@ -88,11 +95,16 @@ static int sets_add(struct change *change)
     return ret ?: plan_stage_put(volume, PLAN_ADDED);
 }
 
+/* The copies of snapshots follow last. */
 static int plan_finish(struct change *change)
 {
-    const int ret = task_check_no_removal(change);
+    AUTO_FREE struct disk_list *disks = disk_list_load(change->next);
+    struct volume *volume = change->volume;
+    const int ret = disks ? task_check_no_removal(change) ?: shares_settle(volume) : -ENOMEM;
 
-    return ret ?: shares_settle(change->volume) ?: plan_stage_put(change->volume, PLAN_NONE);
+    if (ret != 0 || !snapshots_exist(volume) || disk_list_drains(disks, volume))
+        return ret ?: plan_stage_put(volume, PLAN_NONE);
+    return plan_stage_put(volume, PLAN_QUEUED) ?: move_reset(change->next, volume, MOVE_NEXT);
 }
 
 /* Empties the leaving sets or, if there are none, rebalances. */
@@ -144,7 +156,7 @@ static int rebalance_conclude(struct change *change)
 
 static int stop_follow(struct change *change)
 {
-    return plan_stop(change->volume);
+    return plan_stop(change->next, change->volume);
 }
 
 static int step_prepare(struct change *change)
@@ -164,6 +176,10 @@ static void step_commit(struct glusterd *glusterd, const struct volume *volume,
     const int ret = change_run(&step.change, step_prepare);
     json_auto_t *reply = change_answer(&step.change, ret);
 
+    if (ret < 0 && ret != -EINPROGRESS)
+        members_stay(&step.change);
+    if (ret == 0 && plan_stage_get(volume) == PLAN_QUEUED)
+        wait->failures = 0;
     if (ret < 0 && ret != -EAGAIN)
         leader_wait_fail(wait, field_text(reply, "message"));
     change_fini(&step.change);
@@ -217,7 +233,13 @@ void plan_step_run(struct glusterd *glusterd, const struct volume *volume)
 {
     const enum plan_stage stage = plan_stage_get(volume);
     struct leader_wait *wait = leader_wait_for(volume->name);
+    change_fn *move_step;
 
+    if (wait && move_continue(glusterd, volume, wait, &move_step)) {
+        if (move_step)
+            step_commit(glusterd, volume, wait, move_step);
+        return;
+    }
     if (!wait || env_now_ns() < wait->retry_ns || !bricks_are_up(glusterd, volume, wait))
         return;
     const int status = own_task_status(glusterd, volume);

@@ -388,3 +388,8 @@ int planner_run(const struct plan_input *input, struct placement_plan *plan)
         plan_reset(&planner);
     return 0;
 }
+
+void planner_keep(const struct plan_input *input, struct placement_plan *plan)
+{
+    plan_reset(&(struct planner){ input, plan, input->width - input->arbiters, .unit = 1 });
+}

@@ -48,3 +48,5 @@ struct placement_plan {
 
 /* -EDOM: too few disks or zones for one set. -ENOSPC: less than `wanted`; plan->after would fit. */
 must_check int planner_run(const struct plan_input *input, struct placement_plan *plan) nowait;
+/* The plan that changes nothing. */
+void planner_keep(const struct plan_input *input, struct placement_plan *plan) nowait;

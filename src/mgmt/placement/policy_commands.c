@@ -5,6 +5,7 @@
 
 #include "mgmt/placement/arguments.h"
 #include "mgmt/placement/formers.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/proposal.h"
 
@@ -43,7 +44,7 @@ int placement_follow(struct change *change)
         return 0;
     AUTO(config) config = pool_get(change->glusterd->pool);
     const struct volume *before = config_volume(config, change->name);
-    return before ? formers_follow(change, before) : 0;
+    return before ? formers_follow(change, before) ?: move_follow(change->volume) : 0;
 }
 
 static int manage_prepare(struct change *change)

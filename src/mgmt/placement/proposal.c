@@ -7,6 +7,7 @@
 #include "fop/space_limits.h"
 #include "mgmt/commands/brick_list.h"
 #include "mgmt/placement/account.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/shares.h"
 #include "mgmt/placement/spread.h"
 #include "mgmt/snapshots/record.h"
@@ -135,9 +136,8 @@ int proposal_make(struct change *change, const struct disk_survey *survey,
 
 /* --- space ------------------------------------------------------------------------------------ */
 
-uint64_t proposal_forecast(const struct placement_proposal *proposal,
-                           const struct disk_survey *survey, const struct volume *volume,
-                           struct space_forecast *forecast)
+uint64_t sets_forecast(const struct placement_proposal *proposal, const struct disk_survey *survey,
+                       const struct volume *volume, struct space_forecast *forecast)
 {
     const struct plan_input *input = &proposal->input;
     const struct placement_plan *plan = &proposal->plan;
@@ -165,6 +165,21 @@ uint64_t proposal_forecast(const struct placement_proposal *proposal,
         }
     }
     return (uint64_t)moved * proposal->fragments;
+}
+
+uint64_t proposal_forecast(struct placement_proposal *proposal, const struct disk_survey *survey,
+                           const struct volume *volume, struct space_forecast *forecast)
+{
+    struct move first;
+    double moved = 0;
+
+    for (unsigned i = 0; i < survey->disks->count; i++)
+        moved -= forecast->end[i];
+    proposal->moves_bricks = moves_choose(survey, volume, forecast, proposal, &first);
+    for (unsigned i = 0; i < survey->disks->count; i++)
+        moved += forecast->end[i];
+    return proposal->moves_bricks ? (uint64_t)MAX(moved, 0.0)
+                                  : sets_forecast(proposal, survey, volume, forecast);
 }
 
 int forecast_check(struct change *change, const struct disk_survey *survey,

@@ -10,6 +10,7 @@ struct placement_proposal {
     struct plan_input input;
     struct placement_plan plan;
     unsigned fragments; /* a byte of a share holds this many bytes of files */
+    bool moves_bricks;  /* whole, so that the sets stay */
 };
 
 /* The bytes that each disk gains or loses, over all proposals. */
@@ -23,10 +24,12 @@ struct space_forecast {
 must_check int proposal_make(struct change *change, const struct disk_survey *survey,
                              const struct volume *volume, struct placement_proposal **ret_proposal)
     nowait;
-/* Adds to the forecast. Returns an estimate of the least that must move, in bytes of files. */
-uint64_t proposal_forecast(const struct placement_proposal *proposal,
-                           const struct disk_survey *survey, const struct volume *volume,
-                           struct space_forecast *forecast) nowait;
+/* Adds to the forecast, and turns the proposal into moves of whole bricks if those fit. Returns an estimate of the least that must move, in bytes of files. */
+uint64_t proposal_forecast(struct placement_proposal *proposal, const struct disk_survey *survey,
+                           const struct volume *volume, struct space_forecast *forecast) nowait;
+/* The same for the proposal as it is. */
+uint64_t sets_forecast(const struct placement_proposal *proposal, const struct disk_survey *survey,
+                       const struct volume *volume, struct space_forecast *forecast) nowait;
 must_check int forecast_check(struct change *change, const struct disk_survey *survey,
                               const struct space_forecast *forecast) nowait;
 /* Appends the new bricks and stores all shares. Touches no disk. */

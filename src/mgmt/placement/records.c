@@ -130,6 +130,14 @@ int pool_mount_point_length(const char *brick)
                : -ENOENT;
 }
 
+const struct pool_disk *disk_list_find(const struct disk_list *disks, const char *id)
+{
+    for (unsigned i = 0; i < disks->count; i++)
+        if (strcmp(disks->all[i].id, id) == 0)
+            return &disks->all[i];
+    return NULL;
+}
+
 int disk_list_locate(const struct disk_list *disks, const gfid_t *node, const char *path)
 {
     size_t longest = 0;
@@ -155,6 +163,14 @@ unsigned disk_list_bricks(const struct disk_list *disks, unsigned disk, const st
         count += gfid_equal(&at->node, &disks->all[disk].node) &&
                  disk_list_locate(disks, &at->node, at->path) == (int)disk;
     return count;
+}
+
+bool disk_list_drains(const struct disk_list *disks, const struct volume *volume)
+{
+    for (unsigned i = 0; i < disks->count; i++)
+        if (disks->all[i].is_draining && disk_list_bricks(disks, i, volume) > 0)
+            return true;
+    return false;
 }
 
 const struct volume *disk_list_user(const struct disk_list *disks, unsigned disk,

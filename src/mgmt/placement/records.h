@@ -73,10 +73,13 @@ const char *pool_disk_directory(const struct pool_disk *disk, char text[DISK_DIR
     nowait;
 /* For the path of a brick or a snapshot's copy in such a directory. Otherwise -ENOENT. */
 int pool_mount_point_length(const char *brick) nowait;
+/* NULL: none has that ID. */
+const struct pool_disk *disk_list_find(const struct disk_list *disks, const char *id) nowait;
 /* The index of the disk that contains the path, or -ENOENT. */
 int disk_list_locate(const struct disk_list *disks, const gfid_t *node, const char *path) nowait;
 unsigned disk_list_bricks(const struct disk_list *disks, unsigned disk, const struct volume *volume)
     nowait;
+bool disk_list_drains(const struct disk_list *disks, const struct volume *volume) nowait;
 /* The first volume with a brick there, or NULL. */
 const struct volume *disk_list_user(const struct disk_list *disks, unsigned disk,
                                     const struct config *config) nowait;

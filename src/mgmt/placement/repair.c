@@ -15,6 +15,7 @@
 #include "mgmt/placement/account.h"
 #include "mgmt/placement/arguments.h"
 #include "mgmt/placement/leader.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/proposal.h"
 #include "mgmt/placement/shares.h"
@@ -72,7 +73,7 @@ static void damage_assess(struct repairs *repairs, const struct volume *volume)
         const struct brick *brick = &volume->bricks[i];
         const enum brick_condition condition = survey_brick_condition(survey, volume, i);
         const int disk = survey_brick_disk(survey, brick);
-        repairs->has_dead |= condition == CONDITION_DEAD;
+        repairs->has_dead |= condition == CONDITION_DEAD && !brick->is_out;
         if (condition == CONDITION_FILLING && disk >= 0)
             repairs->incoming[disk] += MAX(
                 brick_bytes(survey, volume, i) -
@@ -303,10 +304,11 @@ static void volume_repair(const struct repairs *repairs, const struct volume *vo
     for (unsigned i = 0; i < volume->brick_count; i++) {
         const enum brick_condition condition = survey_brick_condition(repairs->survey, volume, i);
         is_whole &= condition == CONDITION_WHOLE;
-        if (condition == CONDITION_DEAD && policy.repair_after_s > 0)
+        if (condition == CONDITION_DEAD && policy.repair_after_s > 0 &&
+            !move_is_closing(volume, volume->bricks[i].id, volume->bricks[i].path))
             brick_repair(repairs, &policy, volume, i);
     }
-    if (is_whole && policy.must_repair_snapshots)
+    if (is_whole && policy.must_repair_snapshots && move_stage_get(volume) == MOVE_NONE)
         snapshots_queue(repairs->glusterd, volume);
 }
 

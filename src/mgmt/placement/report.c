@@ -5,6 +5,7 @@
 #include "mgmt/commands/view.h"
 #include "mgmt/placement/account.h"
 #include "mgmt/placement/formers.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/proposal.h"
 #include "mgmt/snapshots/record.h"
@@ -107,6 +108,8 @@ static void volume_add(json_t *report, const struct disk_survey *survey,
 
     if (!policy_get(volume, &policy))
         return;
+    if (move_stage_get(volume) >= MOVE_COPYING)
+        policy.stage = PLAN_REMOVING;
     const json_t *notes = policy.stage >= PLAN_QUEUED ? survey->notes : NULL;
     field_append(
         report, "managed",

@@ -11,6 +11,7 @@
 #include "mgmt/placement/formers.h"
 #include "mgmt/placement/leader.h"
 #include "mgmt/placement/measure.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/shares.h"
 #include "mgmt/services/heal_service.h"
@@ -146,6 +147,8 @@ static json_t *volume_examine(struct glusterd *glusterd, const struct config *co
         field_put(row, "percent",
                   json_integer(state.status == REBALANCE_COMPLETE ? 100 : state.percent));
     }
+    if (move_stage_get(volume) >= MOVE_COPYING)
+        field_put(row, "percent", json_integer(receiver_percent()));
     field_put(row, "trash", trash_state_ask(glusterd, volume, until_ns));
     return row;
 }
@@ -178,7 +181,7 @@ json_t *disk_survey_here(const json_t *request, void *arg)
                       volume_examine(glusterd, config, config->volumes[i], asks_healers,
                                      halfway_to(until_ns)));
     AUTO(config) latest = pool_get(glusterd->pool);
-    return json_pack("{s:i, s:I, s:O, s:O, s:b, s:o*}", "ret", 0, "index",
+    return json_pack("{s:i, s:b, s:I, s:O, s:O, s:b, s:o*}", "ret", 0, "moves", true, "index",
                      latest->index == config->index ? (json_int_t)latest->index : 0, "disks", own,
                      "volumes", volumes, "restarting", restart != NULL, "notes", leader_notes());
 }
@@ -187,6 +190,7 @@ json_t *disk_survey_here(const json_t *request, void *arg)
 
 static void reply_read(struct disk_survey *survey, const json_t *reply)
 {
+    survey->has_older_server |= field_is_known(reply, "disks") && !command_truth(reply, "moves");
     survey->is_restarting |= command_truth(reply, "restarting");
     survey->notes = json_object_get(reply, "notes") ?: survey->notes;
     for (unsigned i = 0; i < survey->disks->count; i++) {

@@ -10,6 +10,7 @@
 
 #include "mgmt/data/bitrot/bitrot.h"
 #include "mgmt/placement/formers.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/placement/shares.h"
 #include "mgmt/snapshots/commands.h"
@@ -213,6 +214,8 @@ static int volume_restore(struct config *next, const struct plan *plan)
     if (!volume)
         return -ENOMEM;
     assert(volume->status != VOLUME_STARTED);
+    if (move_reset(next, volume, MOVE_NONE) < 0)
+        return -ENOMEM;
     while (volume->brick_count > 0)
         volume_drop_brick(volume, volume->brick_count - 1);
     task_clear(volume);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "mgmt/data/bitrot/bitrot.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/store_text.h"
 
 #define ORIGIN_LINE "snapshot-origin"
@@ -187,7 +188,8 @@ struct volume *snapshot_volume(const struct config *config, const struct snapsho
         if (volume_take_brick(volume, entry, true) < 0)
             return NULL;
         volume->bricks[entry_index].is_out = !entry_has_copy(entry) || entry->is_lost ||
-                                             is_being_reset(origin, entry);
+                                             is_being_reset(origin, entry) ||
+                                             move_is_closing(origin, record->id, entry->copy);
     }
     if (volume->type == VOLUME_REPLICATE && quorum_waive(volume, record) < 0)
         return NULL;

@@ -1,0 +1,307 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The fiber that copies a move's directory to one of this server's disks.
+ *
+ * Promises: the copy gets its final name only when it equals the stopped source and is on the disk.
+ *           After that it is never touched here, whatever the configuration says.
+ * Keeps:    no position. After a restart, a pass compares everything and writes what differs. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "brick/layout.h"
+#include "brick/standing_file.h"
+#include "brick/undo_dir.h"
+#include "core/env_clone.h"
+#include "core/log.h"
+#include "fop/keys.h"
+#include "job/job.h"
+#include "mgmt/alarm.h"
+#include "mgmt/placement/disk_worker.h"
+#include "mgmt/placement/measure.h"
+#include "mgmt/placement/move/move.h"
+#include "mgmt/placement/move/tree.h"
+#include "mgmt/placement/placement.h"
+#include "mgmt/store_dir.h"
+#include "rpc/human.h"
+
+enum {
+    LIVE_PASSES_MAX = 3,
+    SHORT_PASS_S = 10, /* another would not shorten the last one */
+    CAUGHT_UP_S = 300, /* if the leader waits longer, the copy catches up again */
+    RETRY_MS = 200,
+    FAILURE_PAUSE_MS = 2000,
+    IDLE_S = 86400,
+};
+
+struct reception {
+    struct glusterd *glusterd;
+    struct move move;
+    uint64_t index; /* of the configuration that has it */
+    struct pool_disk source, target;
+    struct tree_copy copy;
+    struct job job;
+    unsigned passes, failures;
+    int error, percent;
+    uint64_t caught_up_until_ns, fsid;
+    bool is_published;
+    char sealed_for[DISK_ID_SIZE]; /* the outage, once it is published */
+
+    int (*work)(struct reception *); /* on a worker */
+    const json_t *reply;
+    int result;
+};
+
+static struct {
+    struct alarm alarm;
+    const struct reception *current;
+} receiver;
+
+/* --- on a worker ------------------------------------------------------------------------------ */
+
+#define SEAL_NAME "sealed" /* a symlink to the outage */
+
+static int folder_make(int directory, const char *id)
+{
+    char name[sizeof(MOVE_PREFIX) + DISK_ID_SIZE];
+
+    snprintf(name, sizeof(name), MOVE_PREFIX "%s", id);
+    return directory < 0 ? directory : tree_open(directory, name, O_DIRECTORY | O_CREAT);
+}
+
+static int copy_open(struct reception *reception)
+{
+    struct tree_copy *copy = &reception->copy;
+    char path[DISK_DIRECTORY_SIZE];
+    AUTO_FD directory = dir_open(AT_FDCWD, pool_disk_directory(&reception->target, path), 0);
+
+    copy->work = folder_make(directory, reception->move.id);
+    if (copy->work < 0 || !directory_has_reflinks(directory))
+        return MIN(copy->work, 0);
+    AUTO_FD common = folder_make(directory, reception->move.source);
+    copy->blocks = env_openat(common, "blocks", O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    copy->similar = *reception->move.home ? brick_dir_open(reception->move.home) : -ENOENT;
+    return 0;
+}
+
+/* Returns 1 if the copy has its final name. */
+static int publication_check(struct reception *reception)
+{
+    int ret = reception->copy.work < 0 ? copy_open(reception) : 0;
+    AUTO_FD root = ret ?: brick_dir_open(reception->move.to);
+    struct statvfs fs;
+
+    if (root < 0)
+        return ret ?: root == -ENOENT ? 0 : root;
+    ret = env_syncfs(root) ?: env_fstatvfs(root, &fs);
+    if (ret != 0)
+        return ret;
+    reception->fsid = fs.f_fsid;
+    (void)env_readlinkat(reception->copy.work, SEAL_NAME, reception->sealed_for,
+                         DISK_ID_SIZE - 1); /* without it, the move begins again */
+    return 1;
+}
+
+static int pass_begin(struct reception *reception)
+{
+    return tree_copy_begin(&reception->copy, reception->move.stage == MOVE_CLOSING);
+}
+
+static int reply_apply(struct reception *reception)
+{
+    return tree_copy_apply(&reception->copy, reception->reply);
+}
+
+/* A brick would otherwise take itself for a copy of unknown age. */
+static int identity_renew(int root)
+{
+    struct standing standing;
+    int ret = standing_load(root, &standing);
+
+    if (ret == 0 && env_faccessat(root, BRICK_OWN_DIR "/" STANDING_FILE, F_OK, 0) == 0)
+        ret = standing_store(root, &standing);
+    ret = ret ?: undo_dir_accept(root);
+    return ret == -EALREADY ? 0 : ret;
+}
+
+static int copy_publish(struct reception *reception)
+{
+    const int work = reception->copy.work;
+    const size_t top = strlen(reception->target.path);
+    const char *to = reception->move.to, *name = strrchr(to, '/');
+
+    assert(reception->copy.is_last && !tree_copy_request(&reception->copy));
+    if (strncmp(to, reception->target.path, top) != 0 || to[top] != '/')
+        return -EINVAL;
+    AUTO_FREE char *folder = strndup(to + top, (size_t)(name - to) - top);
+    AUTO_FD disk = folder ? env_openat(work, "../..", O_DIRECTORY | O_CLOEXEC, 0) : -ENOMEM;
+    AUTO_FD parent = disk < 0 ? disk : tree_open(disk, folder, O_DIRECTORY | O_CREAT);
+    AUTO_FD root = parent < 0 ? parent : tree_open(work, TREE_NAME, O_DIRECTORY);
+    int ret = root < 0 ? root : identity_renew(root);
+    (void)!env_unlinkat(work, SEAL_NAME, 0); /* the next call notices a failure */
+    ret = ret ?: env_symlinkat(reception->move.outage, work, SEAL_NAME) ?: env_syncfs(work);
+    return ret ?: env_renameat2(work, TREE_NAME, parent, name + 1, 0) ?: publication_check(reception);
+}
+
+static int copy_close(struct reception *reception)
+{
+    tree_copy_fini(&reception->copy);
+    return 0;
+}
+
+static void work_job(void *arg)
+{
+    struct reception *reception = arg;
+
+    reception->result = reception->work(reception);
+}
+
+static int work_run(struct reception *reception, int (*work)(struct reception *))
+{
+    reception->work = work;
+    hop(pool_default(), work_job, reception);
+    return reception->result;
+}
+
+/* --- passes ----------------------------------------------------------------------------------- */
+
+/* -ECANCELED: the move is over. -EAGAIN: its source has gone offline, or has returned. */
+static int move_reload(struct reception *reception)
+{
+    AUTO(config) config = pool_get(reception->glusterd->pool);
+    struct move now;
+
+    if (config->index == reception->index && !receiver.alarm.is_stopped)
+        return 0;
+    if (receiver.alarm.is_stopped || !move_find(config, &now) ||
+        strcmp(now.id, reception->move.id) != 0)
+        return -ECANCELED;
+    const bool is_same = strcmp(now.outage, reception->move.outage) == 0;
+    reception->move = now;
+    reception->index = config->index;
+    return is_same ? 0 : -EAGAIN;
+}
+
+/* Returns 1 if the copy is published. */
+static int pass_run(struct reception *reception)
+{
+    const uint64_t total = reception->move.bytes ?: 1;
+    int ret = work_run(reception, publication_check) ?: work_run(reception, pass_begin);
+
+    for (json_t *request; ret == 0 && (request = tree_copy_request(&reception->copy));) {
+        json_auto_t *reply = NULL;
+        ret = move_reload(reception)
+                  ?: move_read(reception->glusterd, &reception->source.node, &reception->move,
+                               request, &reply);
+        if (ret < 0)
+            return ret;
+        reception->error = 0;
+        reception->reply = reply;
+        ret = work_run(reception, reply_apply);
+        const uint64_t done = MIN(reception->copy.visited_bytes, total);
+        reception->percent = (int)(99.0 * (double)done / (double)total);
+        job_progress(&reception->job, done, total);
+    }
+    return ret != 0 || !reception->copy.is_last ? ret : work_run(reception, copy_publish);
+}
+
+/* Returns the milliseconds until the next turn. */
+static unsigned turn_run(struct reception *reception)
+{
+    const uint64_t start_ns = env_now_ns();
+
+    if (reception->is_published ||
+        (reception->move.stage == MOVE_COPYING && start_ns < reception->caught_up_until_ns)) {
+        job_wait(&reception->job, "the next step of the plan");
+        return FAILURE_PAUSE_MS;
+    }
+    job_resume(&reception->job);
+    reception->caught_up_until_ns = 0;
+    const int ret = pass_run(reception);
+    if (ret == -EAGAIN || ret == -ECANCELED)
+        return RETRY_MS;
+    if (ret < 0 && ret != reception->error)
+        log_warn("placement", ret, "cannot copy %s:%s", reception->source.host,
+                 reception->move.from);
+    reception->error = MIN(ret, 0);
+    reception->failures += ret < 0 && ret != -ENOTCONN;
+    reception->is_published = ret > 0;
+    if (ret > 0)
+        log_info("placement", 0, "copied %s:%s: %s were written, and the last pass took %llu ms",
+                 reception->source.host, reception->move.from,
+                 human_bytes((long long)reception->copy.written_bytes).text,
+                 (unsigned long long)((env_now_ns() - start_ns) / NS_PER_MS));
+    if (ret == 0 && (++reception->passes >= LIVE_PASSES_MAX ||
+                     env_now_ns() - start_ns < SHORT_PASS_S * NS_PER_S))
+        reception->caught_up_until_ns = env_now_ns() + CAUGHT_UP_S * NS_PER_S;
+    return ret < 0 ? FAILURE_PAUSE_MS : 0;
+}
+
+/* false: no move leads to this server. */
+static bool move_receive(struct glusterd *glusterd)
+{
+    static const struct job_type type = { .name = "move-brick", .unit = "bytes" };
+    struct reception reception = { glusterd, .copy = { .work = -1, .blocks = -1, .similar = -1 } };
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = move_find(config, &reception.move);
+    AUTO_FREE struct disk_list *disks = volume ? disk_list_load(config) : NULL;
+    const struct pool_disk *source = disks ? disk_list_find(disks, reception.move.source) : NULL;
+    const struct pool_disk *target = source ? disk_list_find(disks, reception.move.target) : NULL;
+
+    if (!target || !gfid_equal(&target->node, &config->node))
+        return false;
+    reception.source = *source;
+    reception.target = *target;
+    job_begin(&reception.job, &type,
+              &(struct job_target){ .volume = volume->name, .subject = reception.move.from });
+    receiver.current = &reception;
+    for (unsigned pause_ms = 0; alarm_wait(&receiver.alarm, env_now_ns() + pause_ms * NS_PER_MS) &&
+                                move_reload(&reception) != -ECANCELED;)
+        pause_ms = turn_run(&reception);
+    receiver.current = NULL;
+    job_end(&reception.job);
+    work_run(&reception, copy_close);
+    disk_worker_wake();
+    return true;
+}
+
+static void receiver_run(void *arg)
+{
+    for (unsigned pause_s = 0; alarm_wait(&receiver.alarm, env_now_ns() + pause_s * NS_PER_S);)
+        pause_s = move_receive(arg) ? 0 : IDLE_S;
+}
+
+/* --- for the others --------------------------------------------------------------------------- */
+
+json_t *move_state_here(const json_t *request, void *arg)
+{
+    const struct reception *reception = receiver.current;
+
+    (void)arg;
+    if (!reception || !field_is(request, "id", reception->move.id))
+        return command_ok();
+    if (reception->is_published)
+        return json_pack("{s:i, s:s, s:I}", "ret", 0, "sealed-for", reception->sealed_for, "fsid",
+                         (json_int_t)reception->fsid);
+    return json_pack("{s:i, s:b, s:i, s:s*}", "ret", 0, "caught-up",
+                     env_now_ns() < reception->caught_up_until_ns, "failures", reception->failures,
+                     "message", reception->error ? strerror(-reception->error) : NULL);
+}
+
+int receiver_percent(void)
+{
+    return receiver.current ? receiver.current->percent : 100;
+}
+
+int receiver_start(struct glusterd *glusterd)
+{
+    return alarm_start(&receiver.alarm, "move receiver", receiver_run, glusterd);
+}
+
+void receiver_wake(void)
+{
+    alarm_ring(&receiver.alarm);
+}
+
+void receiver_stop(void)
+{
+    alarm_stop(&receiver.alarm);
+}

@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The leader's commits for a move. */
+#include <errno.h>
+
+#include "core/log.h"
+#include "mgmt/commands/brick_steps.h"
+#include "mgmt/commands/dispersed_member.h"
+#include "mgmt/commands/replica_member.h"
+#include "mgmt/commands/servers.h"
+#include "mgmt/placement/formers.h"
+#include "mgmt/placement/move/move.h"
+#include "mgmt/placement/spread.h"
+#include "mgmt/snapshots/repair/repair.h"
+#include "mgmt/snapshots/slot.h"
+#include "mgmt/snapshots/snapshots.h"
+#include "mgmt/snapshots/steps.h"
+
+enum {
+    STATE_LIMIT_S = 5,
+    FAILURES_MAX = 3,
+};
+
+static struct snapshot_entry *entry_find(const struct snapshot *record, const struct move *move)
+{
+    for_each_entry(entry, record)
+        if (snapshot_is(record, SNAPSHOT_READY) && !record->repair.is_queued &&
+            entry_has_copy(entry) && strcmp(entry->copy, move->from) == 0)
+            return entry;
+    return NULL;
+}
+
+/* Commands and repairs may have changed its disks, its source or the rest of its set. */
+static bool is_wanted(const struct config *config, const struct disk_list *disks,
+                      const struct volume *volume, const struct move *move)
+{
+    const struct pool_disk *source = disk_list_find(disks, move->source),
+                           *target = disk_list_find(disks, move->target);
+    AUTO(snapshot) record = snapshot_get(config, move->owner);
+    const int brick = move_brick(volume, move);
+
+    if (!source || !target || !source->is_draining)
+        return false;
+    if (brick < 0)
+        return entry_find(record, move) && brick_at(volume, &target->node, move->home) >= 0;
+    const struct spread spread = spread_of_set(disks, volume, (unsigned)brick);
+    return gfid_equal(&volume->bricks[brick].node, &source->node) &&
+           spread_allows(&spread, location_of_disk(disks, (unsigned)(target - disks->all)));
+}
+
+static json_t *state_ask(struct glusterd *glusterd, const struct pool_disk *target,
+                         const struct move *move)
+{
+    return server_call(glusterd, &target->node,
+                       json_pack("{s:s, s:s}", "command", "move-state", "id", move->id),
+                       env_now_ns() + STATE_LIMIT_S * NS_PER_S);
+}
+
+static bool is_sealed(const json_t *state, const struct move *move)
+{
+    return move->stage == MOVE_CLOSING && *move->outage &&
+           field_is(state, "sealed-for", move->outage);
+}
+
+/* --- the commits ------------------------------------------------------------------------------ */
+
+static int plan_end(struct change *change)
+{
+    return move_reset(change->next, change->volume, MOVE_NONE)
+               ?: plan_stage_put(change->volume, PLAN_NONE);
+}
+
+int move_begin(struct change *change, const struct disk_survey *survey)
+{
+    AUTO_FREE struct space_forecast *forecast = calloc(1, sizeof(*forecast));
+    const enum move_stage stage = move_stage_get(change->volume);
+    struct move move;
+
+    if (!forecast || move_find(change->next, &move))
+        return forecast ? -EAGAIN : -ENOMEM;
+    if (stage != MOVE_FAILED && moves_choose(survey, change->volume, forecast, NULL, &move))
+        return move_put(change->volume, &move);
+    if (stage == MOVE_NONE || disk_list_drains(survey->disks, change->volume))
+        return move_reset(change->next, change->volume, MOVE_NONE) ?: 1;
+    AUTO(snapshot)
+    record = stage == MOVE_NEXT ? move_choose_copy(survey, change->volume, &move) : NULL;
+    if (!record)
+        return plan_end(change);
+    return move_put(TAKE(change->volume), &move) ?: snapshot_put(change->next, record);
+}
+
+static int restart_prepare(struct change *change)
+{
+    return move_reset(change->next, change->volume, MOVE_NEXT);
+}
+
+static int fail_prepare(struct change *change)
+{
+    return move_reset(change->next, change->volume, MOVE_FAILED);
+}
+
+/* The others must be able to serve everything alone, as for a replacement. */
+static int brick_close(struct change *change, unsigned brick)
+{
+    json_auto_t *ids = json_pack("[s]", change->volume->bricks[brick].id);
+    int ret = ids ? plan_check_idle(change, change->volume) : -ENOMEM;
+
+    ret = ret ?: member_check_dispensable(change, ids, DEPARTURE_REPLACE);
+    if (ret == 0 && change->volume->type == VOLUME_DISPERSE)
+        ret = dispersed_check_leaving(change, brick);
+    change->volume->bricks[brick].is_out = true;
+    return ret;
+}
+
+static int close_prepare(struct change *change)
+{
+    struct move move;
+
+    move_get(change->volume, &move);
+    const int brick = move_brick(change->volume, &move);
+    const int ret = snapshots_check_none_taken(change)
+                        ?: brick < 0 ? 0
+                                     : brick_close(change, (unsigned)brick);
+    move.stage = MOVE_CLOSING;
+    placement_id_generate(move.outage);
+    return ret ?: move_put(change->volume, &move);
+}
+
+static int reopen_prepare(struct change *change)
+{
+    struct move move;
+
+    move_get(change->volume, &move);
+    const int brick = move_brick(change->volume, &move);
+    if (brick >= 0)
+        change->volume->bricks[brick].is_out = false;
+    move.stage = MOVE_COPYING;
+    move.outage[0] = '\0';
+    return move_put(change->volume, &move);
+}
+
+static int brick_switch(struct volume *volume, const struct move *move,
+                        const struct pool_disk *target, uint64_t fsid)
+{
+    struct brick *brick = &volume->bricks[move_brick(volume, move)];
+
+    assert(brick->is_out);
+    free(brick->host);
+    free(brick->path);
+    free(brick->mount_dir);
+    *brick = (struct brick){ .host = strdup(target->host),
+                             .path = strdup(move->to),
+                             .node = target->node,
+                             .id = brick->id,
+                             .mount_dir = strdup(move->to + strlen(target->path)),
+                             .fsid = fsid,
+                             .is_decommissioned = brick->is_decommissioned };
+    for (unsigned i = volume->others.count;
+         i-- > 0;) { /* its stored lines describe the old place */
+        const char *key = volume->others.pairs[i].key;
+        if (strncmp(key, brick->id, strlen(brick->id)) == 0 && key[strlen(brick->id)] == '/')
+            option_set_drop(&volume->others, key);
+    }
+    return brick->host && brick->path && brick->mount_dir ? 0 : -ENOMEM;
+}
+
+static int copy_switch(struct change *change, const struct move *move,
+                       const struct pool_disk *target, uint64_t fsid)
+{
+    AUTO(snapshot) record = snapshot_get(change->next, move->owner);
+    AUTO(snapshot) discards = discards_new();
+    struct snapshot_entry *entry = entry_find(record, move);
+
+    if (!entry || !discards || plan_discard(discards, entry) < 0)
+        return -ENOMEM;
+    entry->host = target->host;
+    entry->node = target->node;
+    entry->path = move->entry;
+    entry->mount_dir = move->entry + strlen(target->path);
+    entry->copy = move->to;
+    entry->method = METHOD_FULL;
+    entry->fsid = (int64_t)fsid;
+    entry->is_lost = false;
+    change->volume = NULL; /* the next call replaces it */
+    return repair_put(change->next, record, discards);
+}
+
+static int switch_prepare(struct change *change)
+{
+    AUTO_FREE struct disk_list *disks = disk_list_load(change->next);
+    struct move move;
+
+    move_get(change->volume, &move);
+    if (!disks || !is_wanted(change->next, disks, change->volume, &move))
+        return -EAGAIN;
+    const struct pool_disk *target = disk_list_find(disks, move.target);
+    json_auto_t *state = state_ask(change->glusterd, target, &move);
+    const uint64_t fsid = (uint64_t)field_number(state, "fsid");
+    if (!is_sealed(state, &move))
+        return -EAGAIN;
+    move.stage = MOVE_NEXT;
+    const int ret = move_put(change->volume, &move);
+    if (*move.entry)
+        return ret ?: copy_switch(change, &move, target, fsid);
+    return ret ?: brick_switch(change->volume, &move, target, fsid) ?: former_put(change->volume, disk_list_find(disks, move.source), move.from);
+}
+
+/* --- choosing the step ------------------------------------------------------------------------ */
+
+/* A brick of its set that should run, and does not. */
+static const struct brick *absentee_find(struct glusterd *glusterd, const struct volume *volume,
+                                         const struct move *move)
+{
+    const int brick = move_brick(volume, move), width = (int)volume_set_size(volume);
+    json_auto_t *states = brick < 0 ? NULL : servers_brick_states(glusterd, volume);
+
+    for (int i = brick - brick % width; brick >= 0 && i / width == brick / width; i++)
+        if ((i != brick || move->stage != MOVE_CLOSING) &&
+            !command_truth(json_array_get(states, (size_t)i), "online"))
+            return &volume->bricks[i];
+    return NULL;
+}
+
+static change_fn *step_choose(struct glusterd *glusterd, const struct volume *volume,
+                              const struct move *move, const struct pool_disk *target,
+                              struct leader_wait *wait)
+{
+    json_auto_t *state = state_ask(glusterd, target, move);
+    const bool is_due = env_now_ns() >= wait->retry_ns;
+
+    if (field_is_known(state, "sealed-for"))
+        return is_sealed(state, move) ? switch_prepare : restart_prepare;
+    if (field_number(state, "failures") >= FAILURES_MAX) {
+        log_warn("placement", 0, "%s cannot move to %s:%s. That server's log has the reason",
+                 move->from, target->host, target->path);
+        return fail_prepare;
+    }
+    const struct brick *absentee = absentee_find(glusterd, volume, move);
+    if (is_due)
+        free(TAKE(wait->reason));
+    if (absentee)
+        leader_wait_explain(wait, "Brick %s:%s, or its glusterd, is not running", absentee->host,
+                            absentee->path);
+    else if (field_is_known(state, "message"))
+        leader_wait_explain(wait, "Cannot copy %s to %s:%s: %s", move->from, target->host,
+                            target->path, field_text(state, "message"));
+    else
+        return move->stage == MOVE_COPYING && is_due && command_truth(state, "caught-up")
+                   ? close_prepare
+                   : NULL;
+    return move->stage == MOVE_CLOSING ? reopen_prepare : NULL;
+}
+
+bool move_continue(struct glusterd *glusterd, const struct volume *volume, struct leader_wait *wait,
+                   change_fn **ret_step)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    AUTO_FREE struct disk_list *disks = disk_list_load(config);
+    struct move move;
+
+    *ret_step = NULL;
+    if (move_get(volume, &move) < MOVE_COPYING) {
+        const struct volume *other = plan_stage_get(volume) == PLAN_QUEUED
+                                         ? move_find(config, &move)
+                                         : NULL;
+        if (other)
+            leader_wait_explain(wait, "A brick or snapshot of volume %s is moving first",
+                                other->name);
+        return other;
+    }
+    if (disks)
+        *ret_step = is_wanted(config, disks, volume, &move)
+                        ? step_choose(glusterd, volume, &move, disk_list_find(disks, move.target),
+                                      wait)
+                        : restart_prepare;
+    return true;
+}
