@@ -25,6 +25,7 @@
 #include "mgmt/commands/option_targets.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/volgen.h"
+#include "rpc/human.h"
 
 enum {
     HINT_SIZE = 256,
@@ -191,6 +192,21 @@ static int warning_add(struct setting *setting, const char *key)
     return lines_add(&setting->notes, "Warning: ", text);
 }
 
+/* For periods that protect files: "30" may have been meant as days, and "6m" as months. */
+static int period_repeat(struct setting *setting, const struct volume_option *option)
+{
+    const struct volume *volume = setting->change.volume;
+    const char *value = volume ? volume_option(volume, option->key) : NULL;
+    char start[HINT_SIZE];
+    uint64_t seconds;
+
+    if (!value || (!strstr(option->key, "-period") && !strstr(option->key, "-max-age")) ||
+        option->unit_ns != NS_PER_S || quantity_duration_in(value, NS_PER_S, &seconds) < 0)
+        return 0;
+    snprintf(start, sizeof(start), "Note: %s is ", option->key);
+    return lines_add(&setting->notes, start, human_seconds((long long)seconds).text);
+}
+
 /* After all pairs are set, because one may enable another. */
 static int notes_make(struct setting *setting, const json_t *pairs)
 {
@@ -204,7 +220,7 @@ static int notes_make(struct setting *setting, const json_t *pairs)
         const struct volume_option *option = volume_option_find(key);
         const char *reason = volume_option_no_effect(setting->change.next, volume, key, text);
         if (option && !reason)
-            ret = warning_add(setting, option->key);
+            ret = warning_add(setting, option->key) ?: period_repeat(setting, option);
         if (!reason || (volume && !volume_option(volume, option->key)))
             continue; /* it acts, or was left out */
         snprintf(start, sizeof(start), "Note: %s has no effect in Mortar: ", option->key);

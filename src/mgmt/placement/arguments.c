@@ -4,10 +4,12 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "core/quantity.h"
 #include "mgmt/commands/brick_name.h"
 #include "mgmt/commands/older_servers.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/placement/placement.h"
+#include "rpc/human.h"
 #include "rpc/json_fields.h"
 
 enum {
@@ -29,36 +31,41 @@ int argument_label(struct change *change, const char *key, char label[DISK_LABEL
                       "The name of a %s has up to %d letters, digits, '-', '_' and '.', and begins "
                       "with a letter or digit",
                       key, DISK_LABEL_SIZE - 1);
-    snprintf(label, DISK_LABEL_SIZE, "%s", strcmp(text, "none") == 0 ? NO_LABEL : text);
+    snprintf(label, DISK_LABEL_SIZE, "%s", strcasecmp(text, "none") == 0 ? NO_LABEL : text);
     return 0;
 }
 
+/* The grammar of volfiles is tried too, because release 0.5 took it. */
 int argument_seconds(struct change *change, const char *key, uint64_t *seconds)
 {
     const char *text = command_text(change->request, key, NULL);
 
-    if (text && strcmp(text, "off") == 0)
-        *seconds = 0;
-    else if (text && (option_parse_time(text, seconds) < 0 || !*seconds || *seconds > SECONDS_MAX))
+    if (!text)
+        return 0;
+    *seconds = 0;
+    if (strcasecmp(text, "off") == 0)
+        return 0;
+    if ((quantity_duration_in(text, NS_PER_S, seconds) < 0 &&
+         option_parse_time(text, seconds) < 0) ||
+        !*seconds || *seconds > SECONDS_MAX)
         return refuse(change, "'%s' is not a duration from 1s to 365d, or 'off'", text);
+    change_note(change, "Note: %s is %s", key, human_seconds((long long)*seconds).text);
     return 0;
 }
 
 int argument_size(struct change *change, uint64_t *bytes)
 {
     const char *text = command_text(change->request, "size", NULL);
-    char suffixed[64];
 
     if (!text)
         return 0;
     *bytes = 0;
-    if (strcmp(text, "none") == 0)
+    if (strcasecmp(text, "none") == 0)
         return 0;
-    snprintf(suffixed, sizeof(suffixed), "%sB", text);
-    if (strlen(text) >= sizeof(suffixed) - 1 ||
-        (option_parse_size(text, bytes) < 0 && option_parse_size(suffixed, bytes) < 0) ||
+    if ((quantity_size(text, bytes) < 0 && option_parse_size(text, bytes) < 0) ||
         *bytes < SIZE_MIN_BYTES || *bytes > INT64_MAX)
         return refuse(change, "'%s' is not a size of at least 1M, such as 500G or 2T", text);
+    change_note(change, "Note: size is %s", human_bytes((long long)*bytes).text);
     return 0;
 }
 

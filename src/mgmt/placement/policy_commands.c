@@ -47,6 +47,18 @@ int placement_follow(struct change *change)
     return before ? formers_follow(change, before) ?: move_follow(change->volume) : 0;
 }
 
+/* A size that does not fit would make every later balance fail. */
+static int size_check(struct change *change, const struct volume *volume)
+{
+    AUTO_FREE struct placement_proposal *proposal = NULL;
+
+    if (strcasecmp(command_text(change->request, "size", "none"), "none") == 0)
+        return 0;
+    AUTO(disk_survey)
+    survey = disk_survey_take(change->glusterd, change->next, SURVEY_DISKS, SURVEY_LIMIT_MS);
+    return survey ? proposal_make(change, survey, volume, &proposal) : -ENOMEM;
+}
+
 static int manage_prepare(struct change *change)
 {
     AUTO_FREE struct disk_list *disks = disk_list_load(change->next);
@@ -63,7 +75,7 @@ static int manage_prepare(struct change *change)
     for (const struct brick *at = volume->bricks; at < volume->bricks + volume->brick_count; at++)
         if (disk_list_locate(disks, &at->node, at->path) < 0)
             return refuse_brick_off_disks(change, volume, at);
-    return policy_take(change, volume);
+    return policy_take(change, volume) ?: size_check(change, volume);
 }
 
 json_t *pool_manage(const json_t *request, void *arg)
