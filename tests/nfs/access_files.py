@@ -61,10 +61,17 @@ def entries_apply_to_every_request(test, site):
 
 def mistakes_change_nothing(test, site):
     for text, message in (("\n/v *(sec=krb5)", "line 2: unsupported option 'sec=krb5'"),
+                          ("/v 10.0.0.0/255.0.255.0", "line 1: no prefix length in"),
                           ("/v s2 (ro)", "line 1: no client before '(ro)'")):
         site.write("exports", text)
         test.check(message in nfs.server_log(site.server), message)
         test.equal(site.change(), 0, "the previous rules stay")
+        test.check(message in site.server.try_gluster("health", "--json").text, "health says so")
+    for text, expected in (("/v 0.0.0.0/255.255.255.0(rw)", nfs.ACCES),
+                           ("/v s2(ro) \\\r\n 0.0.0.0/0.0.0.0(rw)\r\n", 0)):
+        site.write("exports", text)
+        eventually(test, site.change, expected, repr(text))
+    test.check("EXPORTS_REJECTED" not in site.server.try_gluster("health").text, "it is accepted")
 
 
 def directories_confine_and_squash(test, site):

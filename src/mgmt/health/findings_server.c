@@ -140,6 +140,13 @@ static void clock_skew(struct finding *f)
     finding_fix(f, f->name, "timedatectl set-ntp true");
 }
 
+static void exports_rejected(struct finding *f)
+{
+    if (field_is_known(f->daemon, "exports-error"))
+        finding_text(f, "The NFS server on %s has rejected its exports or netgroups file: %s.",
+                     f->name, field_text(f->daemon, "exports-error"));
+}
+
 static void daemon_down(struct finding *f)
 {
     const char *kind = field_text(f->daemon, "kind");
@@ -216,6 +223,8 @@ const struct finding_kind server_findings[] = {
       "If servers are gone for good, see 'gluster pool survive'." },
     { "STATE_DISK_FULL", SEVERITY_WARNING, SCOPE_SERVER, state_full,
       "Free space there. Until then, that server cannot store changes or events." },
+    { "EXPORTS_REJECTED", SEVERITY_WARNING, SCOPE_DAEMON, exports_rejected,
+      "Correct the file. The earlier rules stay until a restart, and then no client is admitted." },
     { "DAEMON_DOWN", SEVERITY_WARNING, SCOPE_DAEMON, daemon_down, "Remove the cause first." },
     { "CLOCK_SKEW", SEVERITY_WARNING, SCOPE_SERVER, clock_skew,
       "File times and the choice of the latest copy in a split-brain depend on the clocks." },

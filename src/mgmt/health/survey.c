@@ -10,11 +10,13 @@
 #include "mgmt/commands/fs_detail.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/data/support.h"
 #include "mgmt/health/certificates.h"
 #include "mgmt/health/file_system.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/restart_state.h"
 #include "mgmt/services/heal_service.h"
+#include "mgmt/services/services.h"
 #include "mgmt/snapshots/copies.h"
 #include "mgmt/trash/trash.h"
 #include "rpc/json_fields.h"
@@ -112,7 +114,23 @@ static json_t *reason_of(json_t *complaint)
     return json_stringn(text, details ? (size_t)(details - text) : strlen(text));
 }
 
-static void daemons_add(const struct survey *survey, const char *only, json_t *reply)
+static void ask_exports(const struct question *question)
+{
+    const struct survey *survey = question->survey;
+    json_auto_t *request = json_pack("{s:s, s:s}", "command", "ask", "what", "exports-file"),
+                *reply = NULL;
+
+    for (unsigned i = 0; !reply && i < survey->config->volume_count; i++) {
+        const struct volume *volume = survey->config->volumes[i];
+        if (volume_has(volume, "nfs.exports-auth-enable") &&
+            services_ask(survey->glusterd->services, "nfs", volume, request, survey->until_ns,
+                         &reply) == 0)
+            field_put(question->result, "exports-error",
+                      json_incref(json_object_get(reply, "error")));
+    }
+}
+
+static void daemons_add(struct survey *survey, const char *only, json_t *reply)
 {
     json_auto_t *all = json_pack("{s:o}", "rows", services_list(survey->glusterd->services));
 
@@ -124,6 +142,8 @@ static void daemons_add(const struct survey *survey, const char *only, json_t *r
                   json_boolean(is_outdated(survey, field_number(daemon, "pid"))));
         field_put(daemon, "error", reason_of(json_incref(json_object_get(daemon, "error"))));
         field_append(reply, "daemons", json_incref(daemon));
+        if (field_is(daemon, "kind", "nfs"))
+            question_start(&(struct question){ .survey = survey, .result = daemon }, ask_exports);
     }
 }
 

@@ -275,4 +275,5 @@ const struct xlator_type xlator_nfs_server = {
     .before_options = server_before_options,
     .reconfigure = server_reconfigure,
     .dump = server_dump,
+    .ask = nfs_exports_file_ask,
 };

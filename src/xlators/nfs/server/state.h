@@ -42,7 +42,8 @@ struct nfs_server {
     _Atomic bool is_stopping;
     int graph_count;
     struct fmutex table_loading;
-    uint64_t table_sum; /* of the access files as they were last read */
+    char table_error[256]; /* why the access files are not used, or "" */
+    uint64_t table_sum;    /* of the access files as they were last read */
 
     pthread_mutex_t mutex; /* the exports, with their `rules` and `users` */
     struct fcond changed;

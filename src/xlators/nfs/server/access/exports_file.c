@@ -4,6 +4,8 @@
 #include <fcntl.h>
 #include <xxhash.h>
 
+#include "rpc/json_name.h"
+
 enum {
     FILE_BYTES_MAX = 16 << 20,
     DECISIONS_MAX = 16384,
@@ -51,6 +53,7 @@ static void load(void *arg)
         return;
     ret = ret ?: nfs_table_parse(exports, netgroups, error, &loading->table);
     server->table_sum = ret == -ENOMEM ? 0 : sum;
+    snprintf(server->table_error, sizeof(server->table_error), "%s", ret != 0 ? error : "");
     if (ret != 0)
         log_error(server->xl, ret, "the access files in %s are not used, so %s: %s",
                   server->work_dir,
@@ -71,6 +74,19 @@ void nfs_exports_file_refresh(struct nfs_server *server)
     HOLD(&server->mutex);
     nfs_table_unref(server->table);
     server->table = loading.table;
+}
+
+int nfs_exports_file_ask(struct xlator *xl, const char *what, const json_t *request, json_t *answer)
+{
+    struct nfs_server *server = xl->state;
+
+    (void)request;
+    if (strcmp(what, "exports-file") != 0)
+        return -EOPNOTSUPP;
+    FLOCK(&server->table_loading);
+    if (*server->table_error)
+        json_object_set_new(answer, "error", name_to_json(server->table_error));
+    return 0;
 }
 
 static struct nfs_table *table_get(struct nfs_server *server)

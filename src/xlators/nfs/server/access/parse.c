@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Parses the exports and netgroups files. An unknown option is an error, because it may have been
  * meant to restrict access. */
+#include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,8 +30,11 @@ static int refuse(const struct parser *parser, const char *what, const char *wor
 static char *line_next(struct parser *parser, char **rest)
 {
     parser->line++;
-    for (char *end = *rest; end && (end = strchr(end, '\n')) && end > *rest && end[-1] == '\\';) {
-        end[-1] = end[0] = ' ';
+    for (char *end = *rest; end && (end = strchr(end, '\n'));) {
+        char *last = end - (end > *rest && end[-1] == '\r');
+        if (last == *rest || last[-1] != '\\')
+            break;
+        last[-1] = end[0] = ' ';
         parser->line++;
     }
     return strsep(rest, "\n");
@@ -104,6 +108,18 @@ static int options_take(const struct parser *parser, char *list, struct nfs_term
     return 0;
 }
 
+/* Overwrites a dotted mask with its prefix length. Any other text stays. */
+static void mask_shorten(char *mask)
+{
+    struct in_addr address;
+
+    if (inet_pton(AF_INET, mask, &address) != 1)
+        return;
+    const uint32_t host_bits = ~ntohl(address.s_addr);
+    if ((host_bits & (host_bits + 1)) == 0)
+        snprintf(mask, sizeof("32"), "%d", __builtin_popcount(~host_bits));
+}
+
 /* "host (rw)" would open the export to everybody, so it is refused. */
 static int client_add(struct parser *parser, struct nfs_table_entry entry, char *word)
 {
@@ -115,7 +131,9 @@ static int client_add(struct parser *parser, struct nfs_table_entry entry, char 
     char *options = strsep(&word, ")");
     if (options && (!word || *word))
         return refuse(parser, "malformed options of", entry.client);
-    const char *mask = strchr(entry.client, '/');
+    char *mask = strchr(entry.client, '/');
+    if (mask && !strchr(entry.client, ':'))
+        mask_shorten(mask + 1);
     if (mask && (!mask[1] || mask[1 + strspn(mask + 1, "0123456789")]))
         return refuse(parser, "no prefix length in", entry.client);
     const int ret = options_take(parser, options, &entry.terms);
