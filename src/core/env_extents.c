@@ -53,9 +53,8 @@ int env_extents(int fd, uint64_t offset, struct env_extent *extents, unsigned mo
         if (skipped >= found->fe_length)
             return (int)i;
         extents[i] = (struct env_extent){ found->fe_logical + skipped, found->fe_length - skipped,
-                                          found->fe_flags & FIEMAP_EXTENT_SHARED
-                                              ? found->fe_physical + skipped
-                                              : 0 };
+                                          found->fe_physical ? found->fe_physical + skipped : 0,
+                                          (found->fe_flags & FIEMAP_EXTENT_SHARED) != 0 };
     }
     return (int)map->fm_mapped_extents;
 }

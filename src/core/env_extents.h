@@ -10,7 +10,8 @@ must_check int64_t env_allocated_bytes(int fd, uint64_t start, uint64_t end);
 
 struct env_extent {
     uint64_t offset, bytes;
-    uint64_t shared_at; /* its address on the disk, if another file has it too; otherwise 0 */
+    uint64_t address; /* on the disk; 0: it has none yet */
+    bool is_shared;
 };
 
 /* The first extents from that offset on, and their number. The errors are the same. */

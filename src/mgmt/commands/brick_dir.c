@@ -368,6 +368,8 @@ static int brick_check(struct checking *checking)
         return refuse(change, "Failed to find brick directory %s for volume %s. Reason : %s",
                       brick->path, change->name, strerror(-fd));
     int ret = brick_dir_label(fd, &label);
+    if (ret == -EIO && checking->is_forced)
+        return 0; /* likewise */
     if (ret == -ENODATA && checking->is_forced && is_disk_missing(fd, brick))
         return refuse(change,
                       "Brick directory %s has no volume id, and the brick's disk is not mounted: "

@@ -82,10 +82,9 @@ static uint64_t ranges_add(struct ranges *ranges, int dir, const char *name)
         count = env_extents(fd, offset, extents, EXTENTS_BATCH);
         for (const struct env_extent *at = extents; at < extents + MAX(count, 0); at++) {
             offset = at->offset + at->bytes;
-            if (!at->shared_at)
+            if (!at->is_shared)
                 continue;
-            ranges->all[ranges->count++] = (struct range){ at->shared_at,
-                                                           at->shared_at + at->bytes };
+            ranges->all[ranges->count++] = (struct range){ at->address, at->address + at->bytes };
             bytes += at->bytes;
         }
     }

@@ -82,8 +82,9 @@ static json_t *disk_examine(const json_t *disk)
     AUTO_FD fd = dir_open(AT_FDCWD, listing.directory, 0);
     struct statvfs fs;
 
-    if (fd < 0 || env_fstatvfs(fd, &fs) < 0 || (fs.f_flag & ST_RDONLY) ||
-        trees_list(&listing, fd, disk) < 0)
+    /* An ext4 that has shut down still lists cached directories. */
+    if (fd < 0 || env_fgetxattr(fd, "trusted.gfid", NULL, 0) == -EIO || env_fstatvfs(fd, &fs) < 0 ||
+        (fs.f_flag & ST_RDONLY) || trees_list(&listing, fd, disk) < 0)
         return json_pack("{s:i}", "state", fd == -ENOENT ? DISK_MISSING : DISK_FAILED);
     const uint64_t size = fs.f_blocks * fs.f_frsize, used = size - fs.f_bfree * fs.f_frsize;
     return json_pack("{s:i, s:I, s:I, s:I, s:I, s:O, s:O}", "state", DISK_UP, "size",

@@ -130,15 +130,16 @@ static int64_t piece_append(int fd, int64_t offset, int64_t end, json_t *items)
     bytes = MIN(bytes, is_allocated ? (int64_t)extent.bytes : (int64_t)extent.offset - offset);
     if (data == offset) {
         bytes = MIN(bytes, (int64_t)PIECE_BYTES_MAX);
-        if (extent.shared_at && bytes > PIECE_ALIGNMENT)
+        if (bytes > PIECE_ALIGNMENT) /* only whole blocks can be shared */
             bytes -= bytes % PIECE_ALIGNMENT;
         const int ret = piece_read(fd, (uint64_t)offset, (uint64_t)bytes, true, &sum);
         if (ret < 0)
             return ret;
     }
-    json_t *piece = json_pack("{s:I, s:I, s:b, s:I, s:o?}", "offset", (json_int_t)offset, "bytes",
-                              (json_int_t)bytes, "allocated", is_allocated, "shared-at",
-                              (json_int_t)(is_allocated ? extent.shared_at : 0), "sum", sum);
+    json_t *piece = json_pack("{s:I, s:I, s:b, s:b, s:I, s:o?}", "offset", (json_int_t)offset,
+                              "bytes", (json_int_t)bytes, "allocated", is_allocated, "shared",
+                              extent.is_shared, "address",
+                              (json_int_t)(is_allocated ? extent.address : 0), "sum", sum);
     return json_array_append_new(items, piece) < 0 ? -ENOMEM : bytes;
 }
 

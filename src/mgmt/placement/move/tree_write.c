@@ -112,7 +112,7 @@ static bool has_piece(int fd, uint64_t offset, const json_t *piece)
 /* Its place in the file of shared blocks. 0: it has none. */
 static uint64_t shared_offset(const struct tree_copy *copy, const json_t *piece)
 {
-    const uint64_t at = (uint64_t)field_number(piece, "shared-at");
+    const uint64_t at = (uint64_t)field_number(piece, "address");
 
     return copy->blocks >= 0 && (at | (uint64_t)field_number(piece, "bytes")) % PIECE_ALIGNMENT == 0
                ? at
@@ -143,7 +143,8 @@ int piece_reuse(const struct tree_copy *copy, int fd, const json_t *piece)
         return hole_write(fd, offset, bytes, command_truth(piece, "allocated"));
     if (has_piece(fd, offset, piece))
         return 0;
-    /* The old disk may have reused the address, so the checksum decides. */
+    /* It may have been shared with a copy that has moved. The old disk may also have reused the
+     * address, so the checksum decides. */
     return !shared || !has_piece(copy->blocks, shared, piece) ||
            env_copy_file_range(copy->blocks, shared, fd, offset, bytes) != (ssize_t)bytes;
 }
@@ -158,7 +159,7 @@ int piece_write(struct tree_copy *copy, int fd, const json_t *piece, const json_
         return -EBADMSG;
     const int ret = space_check(fd, bytes)
                         ?: file_write_at(fd, json_string_value(data), bytes, offset);
-    if (ret == 0 && shared) /* a failure costs only space */
+    if (ret == 0 && shared && command_truth(piece, "shared")) /* a failure costs only space */
         (void)env_copy_file_range(fd, offset, copy->blocks, shared, bytes);
     copy->written_bytes += bytes;
     return ret;
