@@ -27,9 +27,16 @@ class Disk(power.Disk):
         self.server.gluster("pool", "add-disk", self.name, *words)
         return self
 
+    def bytes_written(self):
+        self.test.run(["sync", "-f", self.dir])
+        device = os.stat(self.dir).st_dev
+        counters = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+        return 512 * int(counters.read_text().split()[6])
+
     def fail(self):
         """For good. Its bricks are killed, as their next health check would end them."""
-        bricks = list(pathlib.Path(self.dir).glob("mortar-*/*"))
+        bricks = [brick for pattern in ("mortar-*/*", "mortar-*/.mortar-snapshots/*/brick")
+                  for brick in pathlib.Path(self.dir).glob(pattern)]
         self.shut_down(False)
         cluster.kill([pid for brick in bricks for pid in self.server.pids(str(brick))])
 
@@ -46,6 +53,27 @@ def row_of(server, disk):
 def bricks(server, volume):
     info = ElementTree.fromstring(server.gluster("volume", "info", volume, "--xml"))
     return [brick.findtext("name") for brick in info.iter("brick")]
+
+
+def create(clinic, layout, servers=3, **more):
+    disks = [Disk(server, **more).add() for server in clinic.pool.servers[:servers]]
+    clinic.here.gluster("volume", "create", "v", *layout.split(), "auto")
+    clinic.here.gluster("volume", "start", "v")
+    return disks, clinic.pool.mount("v")
+
+
+def clear(clinic, mount):
+    clinic.delete("v", mount)
+    for row in state(clinic.here)["disks"]:
+        clinic.here.gluster("pool", "remove-disk", row["name"])
+
+
+def restore(server, snapshot, volume, mount):
+    mount.umount()
+    server.gluster("volume", "stop", volume)
+    server.gluster("snapshot", "restore", snapshot)
+    server.gluster("volume", "start", volume)
+    mount.mount()
 
 
 def await_plan(server, limit_s=LIMIT_S):

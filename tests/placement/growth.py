@@ -17,21 +17,8 @@ import harness
 import monitoring
 import placing
 from monitoring import refused
-from placing import MIB, Disk
+from placing import MIB, Disk, clear, create
 from schema import schema_errors
-
-
-def create(clinic, layout, servers=3, **more):
-    disks = [Disk(server, **more).add() for server in clinic.pool.servers[:servers]]
-    clinic.here.gluster("volume", "create", "v", *layout.split(), "auto")
-    clinic.here.gluster("volume", "start", "v")
-    return disks, clinic.pool.mount("v")
-
-
-def clear(clinic, mount):
-    clinic.delete("v", mount)
-    for row in placing.state(clinic.here)["disks"]:
-        clinic.here.gluster("pool", "remove-disk", row["name"])
 
 
 def size_of(mount):
@@ -178,6 +165,8 @@ def plans_survive_kills(test, clinic):
     Disk(clinic.pool[0]).add()
     Disk(clinic.pool[1]).add()
     Disk(clinic.pool[3]).add()
+    clinic.here.gluster("volume", "set", "v", "cluster.quorum-type", "fixed",
+                        "cluster.quorum-count", "2")       # so that no brick moves whole
     clinic.here.gluster("pool", "drain", "s3")
     kill_at_each_step(test, clinic.pool)
     clinic.await_report(lambda report: report["status"] == "healthy", "the pool recovers")
@@ -198,7 +187,7 @@ def arbiter_and_dispersed_volumes_grow(test, clinic):
         clear(clinic, mount)
 
 
-def a_plan_waits_stops_and_leaves_snapshots(test, clinic):
+def a_plan_waits_stops_and_moves_snapshots(test, clinic):
     here = clinic.here
     here.glusterd.stop()
     here.start(args=["--metrics-port=0.0.0.0:9713"])
@@ -218,20 +207,19 @@ def a_plan_waits_stops_and_leaves_snapshots(test, clinic):
     here.gluster("volume", "reset-brick", "v", old[1], old[1], "commit", "force")
     clinic.run_fix(clinic.see("BALANCE_ADVISED", "healthy", text="was stopped"))
     placing.await_plan(here)
-    clinic.see("DISK_PINNED", None, disks[0].name)
-    refused(test, here, "pool remove-disk s1", "snapshots")
+    here.gluster("pool", "remove-disk", "s1")
     placing.check_files(here, "v", mount.dir, files, 3)
     mount.umount()
     here.gluster("volume", "stop", "v")
     here.gluster("snapshot", "restore", "before")
     here.gluster("volume", "start", "v")
-    test.equal(placing.bricks(here, "v"), old, "the restored bricks")
+    test.equal([name[:2] for name in placing.bricks(here, "v")], ["s4", "s2", "s3"], "servers")
     placing.check_files(here, "v", mount.mount().dir, files, 3)
     clear(clinic, mount)
 
 
 CASES = [bad_requests_change_nothing, a_fourth_server_is_used_and_drained,
-         arbiter_and_dispersed_volumes_grow, a_plan_waits_stops_and_leaves_snapshots,
+         arbiter_and_dispersed_volumes_grow, a_plan_waits_stops_and_moves_snapshots,
          plans_survive_kills, df_shows_what_can_be_written, a_nearly_full_volume_grows]
 
 if __name__ == "__main__":

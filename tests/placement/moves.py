@@ -1,0 +1,214 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A drain moves whole bricks and their snapshots, and writes little more than they hold."""
+import concurrent.futures
+import json
+import os
+import pathlib
+import re
+import shutil
+import stat
+import sys
+import threading
+import time
+
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import clinic as clinics
+import harness
+import placing
+import power
+from placing import MIB, Disk, clear, create
+
+XFS = {"mib": 320, "kind": "xfs"}
+COPYING, CLOSING = 3, 4
+
+
+def drain(clinic, disk):
+    clinic.here.gluster("pool", "drain", disk.name)
+    placing.await_plan(clinic.here)
+    clinic.test.equal(placing.row_of(clinic.here, disk)["state"], "drained", "the old disk")
+
+
+def await_healthy(clinic):
+    clinic.await_report(lambda report: report["status"] == "healthy", "the pool is healthy")
+
+
+def an_exchange_at_80_percent_copies_one_disk(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3", **XFS)
+    usage = shutil.disk_usage(disks[0].dir)
+    files = placing.populate(mount.dir, int(0.75 * usage.total - usage.used) // (4 * MIB), 4 * MIB)
+    for number in range(8):
+        test.run(["cp", mount.dir + "/d0/f0", f"{mount.dir}/copy{number}"])
+        files[f"copy{number}"] = files["d0/f0"]
+    for name in "older", "newer":
+        here.gluster("snapshot", "create", name, "v", "no-timestamp")
+    here.gluster("snapshot", "activate", "newer")
+    now = {**files, **placing.populate(mount.dir, 5, 4 * MIB + 5)}
+    for index, server in (2, clinic.pool[2]), (1, clinic.pool[3]):
+        disks.append(Disk(server, **XFS).add())
+        before = sum(disk.bytes_written() for disk in disks)
+        held = shutil.disk_usage(disks[index].dir).used
+        test.check(held >= 0.8 * usage.total, f"the disk holds {held} of {usage.total}")
+        drain(clinic, disks[index])
+        written = sum(disk.bytes_written() for disk in disks) - before
+        test.check(written <= 1.3 * held, f"all disks wrote {written / held:.2f} times that")
+        placing.check_files(here, "v", mount.dir, now, 3)
+    here.gluster("pool", "clean")
+    test.await_true(lambda: shutil.disk_usage(disks[2].dir).used < usage.used + 4 * MIB
+                    and not list(pathlib.Path(disks[3].dir).glob("*/.move-*")), "space is freed")
+    placing.restore(here, "older", "v", mount)
+    placing.check_files(here, "v", mount.dir, files, 3)
+    here.gluster("snapshot", "delete", "newer")
+    clear(clinic, mount)
+
+
+def describe(brick):
+    """Every inode of the users, with everything but its number and its ctime."""
+    rows = {}
+    for folder, folders, names, fd in os.fwalk(brick):
+        folders[:] = [name for name in folders if not name.startswith(".glusterfs")]
+        for name in folders + names:
+            path = f"/proc/self/fd/{fd}/{name}"
+            status = os.lstat(path)
+            content = ((pathlib.Path(path).read_bytes(), round(status.st_blocks / 2048))
+                       if stat.S_ISREG(status.st_mode)
+                       else stat.S_ISLNK(status.st_mode) and os.readlink(path))
+            rows[folder[len(brick):], name] = (
+                status.st_mode, status.st_uid, status.st_nlink, status.st_rdev, status.st_mtime_ns,
+                content, {key: os.getxattr(path, key, follow_symlinks=False)
+                          for key in os.listxattr(path, follow_symlinks=False)
+                          if "SGI_ACL" not in key})
+    return rows
+
+
+def every_kind_of_inode_arrives(test, clinic):
+    disks, mount = create(clinic, "replica 3", **XFS)
+    mount.umount()
+    mount = clinic.pool.mount("v", args=["--acl"])
+    test.run(["bash", "-ec", r"""
+        echo a >$'\xff\n'; echo b >linked; ln linked link; ln -s /none symlink; mkfifo fifo
+        mknod device c 1 3; echo c >suid; chown 7:8 suid; chmod 4755 suid; touch -d 1960-01-01 old
+        truncate -s 9M sparse; echo d >>sparse; fallocate -l 4M reserved
+        mkdir acl many; touch acl/plain many/{1..300}; setfacl -m d:u:7:rw,u:8:r acl
+        setfattr -n user.binary -v 0x00ff00 linked; setfattr -n user.empty linked
+        for i in {1..20}; do name=$(printf %0250d $i); mkdir $name; cd $name; done; echo e >deep
+        """], cwd=mount.dir)
+    mount.umount()
+    old = placing.bricks(clinic.here, "v")
+    Disk(clinic.pool[3]).add()
+    drain(clinic, disks[2])
+    new = placing.bricks(clinic.here, "v")
+    test.equal(new[:2], old[:2], "the other bricks")
+    before, after = (describe(names[2].split(":")[1]) for names in (old, new))
+    test.equal([key for key in {*before, *after} if before.get(key) != after.get(key)], [],
+               f"those of {len(before)} names that differ on ext4")
+    await_healthy(clinic)
+    clear(clinic, mount.mount())
+
+
+def keep_changing(test, root, files, must_end):
+    while not must_end.wait(0.05):
+        old, new = test.random.choice(sorted(files)), f"d0/n{test.random.getrandbits(40)}"
+        data = os.urandom(5000)
+        with open(f"{root}/{old}", "r+b", buffering=0) as file:
+            file.write(data)
+            os.fsync(file.fileno())
+        os.rename(f"{root}/{old}", f"{root}/{new}")
+        files[new] = data + files.pop(old)[len(data):]
+
+
+def applications_keep_their_files_and_locks(test, clinic):
+    for layout, replicas in (("replica 3", 3), ("replica 3 arbiter 1", 2),
+                             ("disperse 3 redundancy 1", None)):
+        disks, mount = create(clinic, layout)
+        files, other = placing.populate(mount.dir, 30, MIB // 8), clinic.pool.mount("v")
+        lock, must_end = clinics.HeldLock(test, mount.dir, other.dir), threading.Event()
+        with concurrent.futures.ThreadPoolExecutor() as threads:
+            writer = threads.submit(keep_changing, test, mount.dir, files, must_end)
+            try:
+                for disk in disks:
+                    Disk(disk.server).add()
+                    drain(clinic, disk)
+            finally:
+                must_end.set()
+            writer.result()
+        lock.check_and_release()
+        await_healthy(clinic)
+        placing.check_files(clinic.here, "v", other.dir, files, replicas)
+        names = [sorted(path.name for path in pathlib.Path(brick[3:]).glob("d?/*"))
+                 for brick in placing.bricks(clinic.here, "v")]
+        test.check(names[::3] == names[1::3] == names[2::3], "a set's bricks have the same names")
+        other.umount()
+        clear(clinic, mount)
+
+
+def await_stage(test, server, stage):
+    def has_come():
+        line = re.search("mortar-move=(.*)", pathlib.Path(server.work, "vols/v/info").read_text())
+        return line and json.loads(line[1])["stage"] == stage
+
+    due = time.monotonic() + placing.LIMIT_S
+    while not has_come() and time.monotonic() < due:
+        time.sleep(0.005)
+    test.require(time.monotonic() < due, f"the move reaches stage {stage}")
+
+
+def a_move_survives_power_cuts_and_a_stop(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3")
+    files, old = placing.populate(mount.dir, 200, MIB // 8), placing.bricks(here, "v")
+    new = Disk(clinic.pool[3], **XFS).add()
+    here.gluster("pool", "drain", disks[2].name)
+    test.await_true(lambda: list(pathlib.Path(new.dir).glob("*/.move-*/tree/d0")), "it begins")
+    power.cut([new], [new])
+    clinic.see("PLAN_WAITING", None, text=new.name)
+    here.gluster("pool", "balance", "stop")
+    power.restore([new])
+    test.await_true(lambda: not list(pathlib.Path(new.dir).glob("*/.move-*")), "the part goes")
+    await_healthy(clinic)
+    here.gluster("pool", "drain", disks[2].name)
+    await_stage(test, here, CLOSING)
+    power.cut([new], [new])
+    await_stage(test, here, COPYING)
+    clinic.await_report(lambda report: report["volumes"][0]["redundancy"] == 1, "the brick returns")
+    files.update(placing.populate(mount.dir, 20, 100))
+    for name in sorted(files)[100:]:
+        os.unlink(f"{mount.dir}/{name}")
+        del files[name]
+    power.restore([new])
+    await_stage(test, here, CLOSING)
+    for server in clinic.pool.servers:
+        server.glusterd.kill9()
+    for server in clinic.pool.servers:
+        server.start()
+    placing.await_plan(here)
+    await_healthy(clinic)
+    *others, moved = placing.bricks(here, "v")
+    test.equal((others, moved[:2]), (old[:2], "s4"), "the bricks")
+    test.equal(len(list(pathlib.Path(moved[3:]).glob("d?/*"))), len(files), "names")
+    placing.check_files(here, "v", mount.dir, files, 3)
+    clear(clinic, mount)
+
+
+def a_brick_that_cannot_be_copied_is_emptied(test, clinic):
+    disks, mount = create(clinic, "replica 3")
+    files, old = placing.populate(mount.dir, 12, MIB // 8), placing.bricks(clinic.here, "v")
+    foreign = old[2].split(":")[1] + "/.glusterfs/foreign"
+    os.mkdir(foreign)
+    test.run(["mount", "-t", "tmpfs", "foreign", foreign])
+    Disk(clinic.pool[2]).add()
+    drain(clinic, disks[2])
+    test.equal(set(placing.bricks(clinic.here, "v")) & set(old), set(), "bricks of the old set")
+    placing.check_files(clinic.here, "v", mount.dir, files, 3)
+    test.run(["umount", foreign])
+    clear(clinic, mount)
+
+
+CASES = [every_kind_of_inode_arrives, an_exchange_at_80_percent_copies_one_disk,
+         applications_keep_their_files_and_locks, a_move_survives_power_cuts_and_a_stop,
+         a_brick_that_cannot_be_copied_is_emptied]
+
+if __name__ == "__main__":
+    harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,
+                 clinics.add_arguments)

@@ -1,0 +1,151 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Every disk's space is accounted for, and plans, repairs and snapshots go by it."""
+import os
+import pathlib
+import shutil
+import sys
+
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import clinic as clinics
+import harness
+import placing
+from monitoring import refused
+from placing import MIB, Disk, clear, create
+
+XFS = {"mib": 320, "kind": "xfs"}
+
+
+def await_space(clinic, disk, **mibs):
+    def found():
+        space = placing.row_of(clinic.here, disk)["space"] or {"volumes": []}
+        return {key: sum(row.get(key, 0) for row in [space, *space["volumes"]]) // MIB
+                for key in mibs}
+
+    clinic.test.await_true(lambda: found() == mibs, lambda: f"{found()} is {mibs}", 45, 0.5)
+
+
+def shared_blocks_count_once_and_plans_expand_them(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3", **XFS)
+    placing.populate(mount.dir, 2, 16 * MIB)
+    for number in range(30):
+        test.run(["cp", mount.dir + "/d0/f0", f"{mount.dir}/copy{number}"])
+    os.link(mount.dir + "/copy0", mount.dir + "/link")
+    await_space(clinic, disks[0], files=32, snapshots=0)
+    Disk(clinic.pool[3], **XFS).add()
+    refused(test, here, "pool balance", "would run out of space")
+    test.equal(clinic.see("BALANCE_ADVISED", "healthy")["fix"], None, "the advised command")
+    here.gluster("snapshot", "create", "s", "v", "no-timestamp")
+    os.unlink(mount.dir + "/d1/f1")
+    await_space(clinic, disks[0], files=16, snapshots=16)
+    test.equal(placing.state(here)["managed"][0]["hardLinked"] // MIB, 16, "MiB with hard links")
+    here.gluster("snapshot", "delete", "s")
+    clear(clinic, mount)
+
+
+def full_disks_get_no_new_bricks(test, clinic):
+    disks, mount = create(clinic, "replica 3")
+    placing.populate(mount.dir, int(0.85 * shutil.disk_usage(mount.dir).total) // MIB, MIB)
+    test.check("add-disk" in clinic.see("DISK_FILLING", "degraded")["fix"], "health asks for disks")
+    test.run(["dd", "if=/dev/zero", f"of={disks[0].dir}/foreign", "bs=64k"], ok=(1,))
+    Disk(clinic.pool[3]).add()
+    refused(test, clinic.here, "pool balance", "too full to start")
+    test.check("add-brick" not in clinic.screen(), "no advice adds bricks by hand")
+    shutil.rmtree(mount.dir + "/d0")
+    clear(clinic, mount)
+
+
+def repairs_know_each_volumes_size(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3")
+    placing.populate(mount.dir, 30, MIB)
+    here.gluster("volume", "create", "empty", "replica", "3", "auto", "repair-after", "1s")
+    here.gluster("pool", "manage", "v", "repair-after", "1s")
+    spare = Disk(clinic.pool[2], 32).add()
+    disks[2].fail()
+    clinic.see("REPAIR_WAITING", "degraded", text="85% full")
+    test.equal(clinic.see("DISK_UNAVAILABLE", None)["fix"], "gluster volume start empty force",
+               "the fix for a stopped volume")
+    here.try_gluster("volume", "start", "empty", "force")
+    test.await_true(lambda: placing.bricks(here, "empty")[2].startswith(spare.name), "one fits", 60)
+    test.check(placing.bricks(here, "v")[2].startswith(disks[2].name), "the other waits")
+    clinic.delete("empty")
+    clear(clinic, mount)
+
+
+def only_unneeded_bricks_are_cleaned(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3")
+    files, old = placing.populate(mount.dir, 4, MIB), placing.bricks(here, "v")[2]
+    here.gluster("volume", "create", "deleted", "replica", "3", "auto")
+    here.gluster("volume", "start", "deleted")
+    orphan = placing.bricks(here, "deleted")[2][3:]
+    clinic.delete("deleted")
+    here.gluster("volume", "replace-brick", "v", old, disks[0].name + "/close", "commit", "force")
+    clinic.see("COPIES_TOO_CLOSE", "degraded")
+    clinic.see("FORMER_BRICKS", None, disks[2].name)
+    test.check("1 brick, 0 disks" in clinic.screen(), "it can lose no disk")
+    here.gluster("volume", "stop", "v")
+    test.check("stays until" in here.gluster("pool", "clean"), "a stopped volume proves nothing")
+    here.gluster("volume", "start", "v")
+    clinic.cure(clinic.see("FORMER_BRICKS", None, disks[2].name))
+    test.equal(clinic.see("ORPHANED_BRICKS", None, disks[2].name)["fix"], None, "the fix")
+    test.await_true(lambda: list(map(str, pathlib.Path(orphan).parent.iterdir())) == [orphan],
+                    "only the deleted volume's brick is left")
+    placing.check_files(here, "v", mount.dir, files)
+    clear(clinic, mount)
+
+
+def snapshots_outlive_their_sets(test, clinic):
+    """A fixed quorum makes the drain empty whole sets, so fewer bricks than copies are left."""
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3", servers=4, **XFS)
+    here.gluster("volume", "set", "v", "cluster.quorum-type", "fixed", "cluster.quorum-count", "2")
+    files = placing.populate(mount.dir, 24, 5000)
+    for name in "repaired", "restored":
+        here.gluster("snapshot", "create", name, "v", "no-timestamp")
+    for slot in pathlib.Path(disks[3].dir).glob("*/.mortar-snapshots/*"):
+        shutil.rmtree(slot)
+    here.gluster("snapshot", "create", "moved", "v", "no-timestamp")
+    here.gluster("pool", "drain", "s4")
+    placing.await_plan(here)
+    test.equal(len(placing.bricks(here, "v")), 3, "bricks")
+    here.gluster("pool", "clean")
+    here.gluster("pool", "remove-disk", "s4")
+    here.gluster("snapshot", "repair", "repaired")
+    clinic.await_report(lambda report: {
+        row["name"]: (row["copies"], row["serverRedundancy"])
+        for row in report["volumes"][0]["snapshots"]["all"]
+    } == {"moved": (12, 2), "repaired": (12, 2), "restored": (9, 1)}, "the copies")
+    for name in "restored", "moved", "repaired":
+        placing.restore(here, name, "v", mount)
+        clinic.await_report(lambda report: report["volumes"][0].get("serverRedundancy") == 1,
+                            f"after restoring '{name}', the volume can lose a server")
+        placing.check_files(here, "v", mount.dir, files, 3)
+    clear(clinic, mount)
+
+
+def values_are_repeated_with_their_unit(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3")
+    for line, text in (("pool hold 8", "8 s"), ("pool hold 1h30m", "90 min"), ("pool hold OFF", ""),
+                       ("pool manage v repair-after 2H", "2 h"),
+                       ("pool manage v size 20MiB", "20"), ("pool manage v size 0.02G", "MiB"),
+                       ("volume set v features.trash on features.trash-max-age 30", "30 s")):
+        test.check(text in here.gluster(*line.split()), f"'{line}' says '{text}'")
+    refused(test, here, "pool manage v size 1t", "space for only")
+    disks[0].add("zone", "Rack1")
+    disks[1].add("zone", "rack1")
+    refused(test, here, "volume create w replica 3 auto", "needs 3 disks")
+    clinic.see("COPIES_TOO_CLOSE", "degraded")
+    clear(clinic, mount)
+
+
+CASES = [values_are_repeated_with_their_unit, shared_blocks_count_once_and_plans_expand_them,
+         full_disks_get_no_new_bricks, repairs_know_each_volumes_size,
+         only_unneeded_bricks_are_cleaned, snapshots_outlive_their_sets]
+
+if __name__ == "__main__":
+    harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,
+                 clinics.add_arguments)
