@@ -5,6 +5,7 @@ import os
 import pathlib
 import shutil
 import sys
+import time
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
@@ -13,6 +14,7 @@ import placing
 from monitoring import refused
 from placing import MIB, Disk, clear, create
 
+LEADER_ROUND_S = 5
 XFS = {"mib": 320, "kind": "xfs"}
 
 
@@ -126,6 +128,27 @@ def snapshots_outlive_their_sets(test, clinic):
     clear(clinic, mount)
 
 
+def a_trash_yields_to_another_volume(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3", **XFS)
+    here.gluster("volume", "set", "v", "features.trash", "on")
+    here.gluster("volume", "create", "images", "replica", "3", "auto")
+    here.gluster("volume", "start", "images")
+    images = clinic.pool.mount("images")
+    for number in range(16):
+        test.run(["fallocate", "-l", "10M", f"{mount.dir}/{number}"])
+        os.unlink(f"{mount.dir}/{number}")
+    await_space(clinic, disks[0], trash=160)
+    test.run(["fallocate", "-l", "1G", images.dir + "/vm"], ok=(1,))
+    time.sleep(LEADER_ROUND_S + 2)
+    await_space(clinic, disks[0], trash=160)
+    test.await_true(lambda: test.run(["fallocate", "-l", "120M", images.dir + "/vm"],
+                                     ok=None).status == 0, "a later attempt fits", 60, 2)
+    test.check("/15" in here.gluster("volume", "trash", "v", "list"), "the newest entries stay")
+    clinic.delete("images", images)
+    clear(clinic, mount)
+
+
 def values_are_repeated_with_their_unit(test, clinic):
     here = clinic.here
     disks, mount = create(clinic, "replica 3")
@@ -144,7 +167,8 @@ def values_are_repeated_with_their_unit(test, clinic):
 
 CASES = [values_are_repeated_with_their_unit, shared_blocks_count_once_and_plans_expand_them,
          full_disks_get_no_new_bricks, repairs_know_each_volumes_size,
-         only_unneeded_bricks_are_cleaned, snapshots_outlive_their_sets]
+         only_unneeded_bricks_are_cleaned, snapshots_outlive_their_sets,
+         a_trash_yields_to_another_volume]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

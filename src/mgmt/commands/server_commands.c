@@ -73,6 +73,7 @@ const struct command server_commands[] = {
     { "topology-supported", topology_supported_here, COMMAND_READS },
     { "traffic", traffic_here, COMMAND_READS },
     { "trash-supported", data_supported_here, COMMAND_READS },
+    { "trash-yield", trash_yield_here, 0 },
     { "volume-forget", volume_forget_here, 0 },
     { "service-status", service_status_here, COMMAND_READS },
     { "heal-ask", heal_ask_here, COMMAND_READS },

@@ -93,7 +93,9 @@ static int volume_queue(struct balance *balance, const struct disk_survey *surve
     row_add(balance, volume, proposal,
             proposal_forecast(proposal, survey, volume, &balance->forecast));
     struct volume *edited = config_edit_volume(change->next, volume->name);
-    return edited ? plan_stage_put(edited, PLAN_QUEUED) : -ENOMEM;
+    return edited
+               ? move_reset(change->next, edited, MOVE_NONE) ?: plan_stage_put(edited, PLAN_QUEUED)
+               : -ENOMEM;
 }
 
 /* For a volume whose bricks have left the draining disks already. */

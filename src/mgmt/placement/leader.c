@@ -124,6 +124,7 @@ static unsigned round_run(struct glusterd *glusterd)
     for (unsigned i = 0; i < config->volume_count && !leader.alarm.is_stopped; i++)
         if (plan_stage_get(config->volumes[i]) >= PLAN_QUEUED)
             plan_step_run(glusterd, config->volumes[i]);
+    shared_trash_round(glusterd, config);
     return leader.waits ? BUSY_ROUND_S : IDLE_ROUND_S;
 }
 

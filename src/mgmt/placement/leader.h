@@ -36,3 +36,6 @@ must_check int plan_check_idle(struct change *change, const struct volume *volum
 #define WILL_REBUILD "It will be rebuilt"
 bool repair_is_enabled(const struct volume *volume) nowait;
 void repair_round(struct glusterd *glusterd, const struct config *config);
+
+/* shared_trash.c */
+void shared_trash_round(struct glusterd *glusterd, const struct config *config);

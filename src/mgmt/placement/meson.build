@@ -27,6 +27,7 @@ placement_sources = files(
     'records.c',
     'repair.c',
     'report.c',
+    'shared_trash.c',
     'shares.c',
     'spread.c',
     'survey.c',

@@ -14,7 +14,7 @@ command_fn pool_add_disk, pool_remove_disk, pool_disks, pool_balance, pool_manag
 command_fn pool_repair, pool_clean;
 /* Steps: see server_commands.c. */
 command_fn disk_claim_here, disk_discard_here, disk_survey_here, placement_supported_here;
-command_fn move_read_here, move_state_here;
+command_fn move_read_here, move_state_here, trash_yield_here;
 
 /* `volume create ... auto`: appends the bricks to a volume that has its type. */
 must_check int placement_fill(struct change *change, struct volume *volume);

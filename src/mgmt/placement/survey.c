@@ -167,14 +167,14 @@ json_t *disk_survey_here(const json_t *request, void *arg)
 
     if (!disks)
         return NULL;
-    for (unsigned i = 0; i < disks->count; i++)
+    for (unsigned i = 0; !command_truth(request, "no-disks") && i < disks->count; i++)
         if (gfid_equal(&disks->all[i].node, &config->node))
             field_put(own, disks->all[i].id, disk_look(config, disks, i, halfway_to(until_ns)));
     const uint64_t measured_ns = MIN(halfway_to(until_ns),
                                      asks_healers ? until_ns
                                                   : env_now_ns() + MEASURE_WAIT_MS * NS_PER_MS);
     for_each_disk(disk, disks)
-        if (command_truth(request, "measure") && field_is_known(own, disk->id))
+        if (field_is_known(own, disk->id))
             measurement_add(disk, json_object_get(own, disk->id), asks_healers, measured_ns);
     for (unsigned i = 0; i < config->volume_count; i++)
         if (volume_is_managed(config->volumes[i]))
@@ -229,7 +229,7 @@ struct disk_survey *disk_survey_take(struct glusterd *glusterd, const struct con
     survey->disks = disk_list_load(config);
     survey->replies = servers_call(glusterd, NULL,
                                    json_pack("{s:s, s:b, s:b, s:i}", "command", "disk-survey",
-                                             "measure", scope != SURVEY_CONDITIONS, "bricks",
+                                             "no-disks", scope == SURVEY_CONDITIONS, "bricks",
                                              scope != SURVEY_DISKS, "limit-ms", limit_ms * 3 / 4),
                                    env_now_ns() + limit_ms * NS_PER_MS);
     if (!survey->disks || !survey->replies)

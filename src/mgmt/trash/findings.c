@@ -67,6 +67,6 @@ const struct finding_kind trash_findings[] = {
     { "TRASH_EXPIRES_EARLY", SEVERITY_NOTICE, SCOPE_VOLUME, trash_expires_early,
       "To keep them longer, add space or raise features.trash-max-size." },
     { "TRASH_LARGE", SEVERITY_NOTICE, SCOPE_VOLUME, trash_large,
-      "It shrinks as the disks fill, but not for one large allocation by another volume." },
+      "It shrinks as the disks fill. One large allocation by another volume can still fail." },
     { 0 },
 };

@@ -6,6 +6,7 @@
  *
  * The fuller the set, the fewer entries are spared: see `stages`. */
 #include "xlators/features/trash/reclaim.h"
+#include <jansson.h>
 
 #include "core/env.h"
 #include "fop/space_limits.h"
@@ -363,6 +364,21 @@ static int space_relieve(struct shortage like, const struct fsstat *stat)
     return MIN(ret, 0);
 }
 
+/* glusterd has checked that it would fit. */
+static int demand_assess(struct shortage *shortage, const json_t *demand, const struct fsstat *stat)
+{
+    const json_t *sets = json_object_get(demand, "sets");
+
+    space_take(shortage, stat);
+    for (size_t i = 0; i < json_array_size(sets); i++)
+        if (json_integer_value(json_array_get(sets, i)) == shortage->set)
+            shortage->needed = (int64_t)((double)shortage->size *
+                                         MIN(json_number_value(json_object_get(demand, "ppm")) /
+                                                 1e6,
+                                             1.0));
+    return 0;
+}
+
 /* Nothing is deleted for an allocation that would not fit into an empty trash's place either. */
 static int need_assess(struct shortage *shortage, const struct trash_need *need,
                        const struct fsstat *stat)
@@ -372,6 +388,8 @@ static int need_assess(struct shortage *shortage, const struct trash_need *need,
 
     if (!need || need->bytes > INT64_MAX)
         return 0;
+    if (need->demand)
+        return demand_assess(shortage, need->demand, stat);
     const int64_t bytes = shortage->set == QUOTA ? (int64_t)need->bytes
                                                  : trash_set_share(sweep->io, shortage->set,
                                                                    &need->file, need->bytes, 0);

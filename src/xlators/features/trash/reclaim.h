@@ -17,6 +17,8 @@ struct trash_reclaimer {
 struct trash_need { /* an allocation that has failed */
     gfid_t file;
     uint64_t bytes;
+    /* In their place, for another volume's: the sets on that disk, and the part of it in millionths. */
+    const struct json_t *demand;
 };
 
 void trash_reclaimer_init(struct trash_reclaimer *reclaimer, const struct trash_io *io) nowait;

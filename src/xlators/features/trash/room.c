@@ -127,7 +127,7 @@ static struct trash_need need_of(const struct trash_io *io, enum fop op, const u
     const uint64_t offset = op == FOP_FALLOCATE ? in->fallocate.offset : in->zerofill.offset;
     const uint64_t bytes = op == FOP_FALLOCATE ? in->fallocate.size : in->zerofill.size;
     const uint64_t held = stat.blocks * 512 - MIN(stat.blocks * 512, offset);
-    return (struct trash_need){ stat.gfid, bytes - MIN(bytes, held) };
+    return (struct trash_need){ stat.gfid, bytes - MIN(bytes, held), NULL };
 }
 
 int trash_forward(struct xlator *xl, struct call *call, enum fop op, const void *args, void *reply)

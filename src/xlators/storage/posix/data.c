@@ -739,6 +739,12 @@ static int space_change(struct space *space)
     if ((ret == -ENOSPC || ret == -EDQUOT) && space->mode >= 0 &&
         !(space->mode & FALLOC_FL_PUNCH_HOLE))
         excess_release(space);
+    if (ret == -ENOSPC && space->mode >= 0 && !(space->mode & FALLOC_FL_PUNCH_HOLE)) {
+        const uint64_t held = space->ret_pre->blocks * 512;
+        space->posix->refused_ns = env_now_ns();
+        space->posix->refused_bytes = space->size -
+                                      MIN(space->size, held - MIN(held, space->offset));
+    }
     io_end(&space->io);
     return ret;
 }

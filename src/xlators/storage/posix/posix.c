@@ -486,13 +486,20 @@ static json_t *traits_report(const struct fs_traits *traits)
 static int posix_ask(struct xlator *xl, const char *what, const struct json_t *request,
                      struct json_t *answer)
 {
-    const struct posix *posix = xl->state;
+    struct posix *posix = xl->state;
 
     if (strcmp(what, "disk-state") == 0) {
         disk_watch_report(&posix->disk_watch, (uint64_t)posix->health_timeout_s, answer);
         json_object_set_new(answer, "traits", traits_report(&posix->traits));
         if (posix->is_down)
             json_object_set_new(answer, "failed", json_true());
+        return 0;
+    }
+    if (strcmp(what, "refused-allocation") == 0) { /* each is reported once */
+        const uint64_t bytes = atomic_exchange(&posix->refused_bytes, 0);
+        json_object_set_new(answer, "bytes", json_integer((json_int_t)bytes));
+        json_object_set_new(answer, "age-s",
+                            json_integer((env_now_ns() - posix->refused_ns) / NS_PER_S));
         return 0;
     }
     if (strcmp(what, "snapshot") == 0)

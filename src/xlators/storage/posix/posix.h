@@ -83,6 +83,7 @@ struct posix {
     struct timespec started;
     enum env_fs_kind fs_kind;
     struct fs_traits traits;
+    _Atomic uint64_t refused_bytes, refused_ns; /* of the latest allocation that did not fit */
     struct block_estimates *estimates;   /* NULL: st_blocks is always current */
     dev_t root_dev;
     ino_t root_ino, handle_ino;

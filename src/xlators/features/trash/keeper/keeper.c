@@ -93,7 +93,9 @@ static int space_maintain(struct trash_keeper *keeper)
         (void)!trash_note_write(&keeper->io, &trash_top, TRASH_SNAPSHOT_XATTR, snapshot_s);
         trash_reclaimer_resume(&keeper->reclaimer);
     }
-    ret = trash_reclaim(&keeper->reclaimer, NULL);
+    json_auto_t *demand = atomic_exchange(&keeper->demand, NULL);
+    ret = trash_reclaim(&keeper->reclaimer,
+                        demand ? &(struct trash_need){ .demand = demand } : NULL);
     HOLD(&keeper->mutex);
     keeper->state.early_s = notes.early_s;
     keeper->state.bypassed_s = notes.bypassed_s;
@@ -126,6 +128,7 @@ static void upkeep_run(void *arg)
             due_ns = 0;
         if (keeper->is_stopping || keeper->is_read_only || !is_leader(keeper)) {
             job_end(&keeper->expiry.job);
+            json_decref(atomic_exchange(&keeper->demand, NULL));
             HOLD(&keeper->mutex);
             keeper->state = (struct trash_state){ 0 };
             due_ns = 0;
@@ -174,6 +177,12 @@ static int keeper_ask(struct xlator *xl, const char *what, const json_t *request
 {
     if (strcmp(what, "trash-state") == 0)
         return state_report(xl->state, answer);
+    if (strcmp(what, "trash-yield") == 0) {
+        struct trash_keeper *keeper = xl->state;
+        json_decref(atomic_exchange(&keeper->demand, json_deep_copy(request)));
+        keeper_wake(keeper);
+        return 0;
+    }
     if (strcmp(what, "trash-start") == 0)
         return xl->told ? trash_job_start(xl->state, request, answer) : -EAGAIN;
     return strcmp(what, "trash-poll") == 0 ? trash_job_poll(xl->state, request, answer)
@@ -241,6 +250,7 @@ static void keeper_fini(struct xlator *xl)
     fgroup_fini(&keeper->fibers);
     map_clear(&keeper->jobs, trash_job_fini);
     pacer_fini(&keeper->pacer);
+    json_decref(keeper->demand);
     trash_reclaimer_fini(&keeper->reclaimer);
     free(keeper->own_bricks);
 }

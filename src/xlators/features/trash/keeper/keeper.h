@@ -41,6 +41,7 @@ struct trash_keeper {
     struct trash_io io;
     struct fgroup fibers;
     _Atomic bool is_stopping;
+    json_t *_Atomic demand;           /* for the next round; see struct trash_need */
     struct trash_reclaimer reclaimer; /* the upkeep's own, like the next two */
     struct trash_claim expiry;
     struct pacer pacer;
