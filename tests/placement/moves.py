@@ -107,6 +107,24 @@ def every_kind_of_inode_arrives(test, clinic):
     clear(clinic, mount.mount())
 
 
+def checksums_still_find_damage(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3")
+    here.gluster("volume", "bitrot", "v", "enable")
+    here.gluster("volume", "bitrot", "v", "signing-time", "1")
+    files, old = placing.populate(mount.dir, 1, MIB), placing.bricks(here, "v")[2]
+    mount.remount()
+    time.sleep(5)
+    with open(old[3:] + "/d0/f0", "r+b") as file:
+        file.write(b"rot")
+    Disk(clinic.pool[2]).add()
+    drain(clinic, disks[2])
+    moved = pathlib.Path(placing.bricks(here, "v")[2][3:], "d0/f0")
+    test.await_true(lambda: here.try_gluster("volume", "bitrot", "v", "scrub", "ondemand")
+                    and moved.read_bytes() == files["d0/f0"], "a scrub repairs it", 90, 2)
+    clear(clinic, mount)
+
+
 def keep_changing(test, root, files, must_end):
     while not must_end.wait(0.05):
         old, new = test.random.choice(sorted(files)), f"d0/n{test.random.getrandbits(40)}"
@@ -207,7 +225,7 @@ def a_brick_that_cannot_be_copied_is_emptied(test, clinic):
 
 CASES = [every_kind_of_inode_arrives, an_exchange_at_80_percent_copies_one_disk,
          applications_keep_their_files_and_locks, a_move_survives_power_cuts_and_a_stop,
-         a_brick_that_cannot_be_copied_is_emptied]
+         a_brick_that_cannot_be_copied_is_emptied, checksums_still_find_damage]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

@@ -8,6 +8,7 @@
 #include "mgmt/placement/move/move.h"
 #include "mgmt/placement/spread.h"
 #include "mgmt/snapshots/inventory.h"
+#include "mgmt/snapshots/served.h"
 
 static bool can_take_part(const struct disk_survey *survey, int disk)
 {
@@ -187,6 +188,10 @@ static bool copy_assign(const struct disk_survey *survey, const struct inventory
     snprintf(move->owner, sizeof(move->owner), "%s", record->id);
     snprintf(move->entry, sizeof(move->entry), "%s", moved.path);
     snprintf(move->home, sizeof(move->home), "%s", home->path);
+    if (!snapshot_is_served(record)) { /* one pass is enough */
+        move->stage = MOVE_CLOSING;
+        placement_id_generate(move->outage);
+    }
     return true;
 }
 

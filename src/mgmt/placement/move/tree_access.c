@@ -9,7 +9,7 @@
 #include "mgmt/placement/move/tree.h"
 
 enum {
-    MESSAGE_DEPTH_MAX = 8
+    MESSAGE_DEPTH_MAX = 16
 };
 
 bool tree_name_is_valid(const char *name)

@@ -141,7 +141,9 @@ static int entry_apply(struct tree_copy *copy, int dir, const json_t *listing, j
         return ret;
     if (S_ISDIR(st.st_mode))
         return task_push(copy, NULL,
-                         json_pack("{s:s, s:o}", "op", "list", "path", json_string_nocheck(path)));
+                         json_pack("{s:s, s:O*, s:o}", "op", "list", "listing",
+                                   json_object_get(entry, "listing"), "path",
+                                   json_string_nocheck(path)));
     if (!S_ISREG(st.st_mode) || data_is_current(copy, &st, entry))
         return attributes_write(dir, name, entry);
     return task_push(copy, listing, json_pack("{s:s, s:O}", "op", "finish", "entry", entry))
@@ -292,8 +294,10 @@ static int task_apply(struct tree_copy *copy, const json_t *task, const json_t *
 static int task_run(struct tree_copy *copy, const json_t *reply, int error)
 {
     json_auto_t *task = task_pop(copy);
-    const int ret = error ?: task_apply(copy, task, reply);
+    json_auto_t *attached = json_incref(json_object_get(task, "listing"));
 
+    json_object_del(task, "listing");
+    const int ret = error ?: task_apply(copy, task, attached ?: reply);
     if (copy->is_last || (ret != -ENOENT && ret != -ENOTDIR && ret != -ELOOP && ret != -ESTALE))
         return ret;
     while (is_about_data(task)) {
@@ -320,7 +324,8 @@ int tree_copy_apply(struct tree_copy *copy, const json_t *reply)
     if (!copy->began.source_s)
         time_note(copy, reply);
     int ret = task_run(copy, reply, error < 0 || error > UINT8_MAX ? -EBADMSG : -(int)error);
-    while (ret == 0 && field_is(tree_copy_request(copy), "op", "finish"))
+    while (ret == 0 && (field_is(tree_copy_request(copy), "op", "finish") ||
+                        field_is_known(tree_copy_request(copy), "listing")))
         ret = task_run(copy, NULL, 0);
     if (ret < 0 || tree_copy_request(copy))
         return ret;

@@ -10,8 +10,11 @@
 
 enum { /* of one reply */
     ENTRIES_MAX = 128,
-    XATTR_BYTES_MAX = 256 << 10,
+    LISTING_BYTES_MAX = 256 << 10,
     PIECES_MAX = 16,
+    AHEAD_BYTES_MAX = 256 << 10,
+    AHEAD_LEVELS = 2,
+    ENTRY_BYTES = 256,
 };
 
 /* --- directories ------------------------------------------------------------------------------ */
@@ -32,7 +35,7 @@ static const char *handle_find(int root, int fd, const struct stat *st, char tex
                : "";
 }
 
-/* Returns the bytes of its xattrs. */
+/* Returns about its bytes. */
 static int entry_append(int root, int dir, const char *name, json_t *list)
 {
     AUTO_FD fd = env_openat(dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC, 0);
@@ -69,10 +72,11 @@ static int entry_append(int root, int dir, const char *name, json_t *list)
     int ret = 0;
     for (size_t i = 0; i < ARRAY_SIZE(numbers); i++)
         ret |= json_object_set_new(entry, numbers[i].key, json_integer(numbers[i].value));
-    return json_array_append_new(list, entry) < 0 || ret ? -ENOMEM : bytes;
+    return json_array_append_new(list, entry) < 0 || ret ? -ENOMEM
+                                                         : bytes + (int)length + ENTRY_BYTES;
 }
 
-/* The last entry of the last part is ".". */
+/* The last entry of the last part is ".". Returns about its bytes. */
 static int directory_list(int root, int dir, const json_t *request, json_t *reply)
 {
     json_t *items = json_object_get(reply, "items");
@@ -87,10 +91,12 @@ static int directory_list(int root, int dir, const json_t *request, json_t *repl
         if (ret < 0 && ret != -ENOENT)
             return ret;
         bytes += MAX(ret, 0);
-        if (json_array_size(items) == ENTRIES_MAX || bytes > XATTR_BYTES_MAX)
-            return json_object_set_new(reply, "next", json_integer(entry->d_off)) < 0 ? -ENOMEM : 0;
+        if (json_array_size(items) == ENTRIES_MAX || bytes > LISTING_BYTES_MAX)
+            return json_object_set_new(reply, "next", json_integer(entry->d_off)) < 0 ? -ENOMEM
+                                                                                      : bytes;
     }
-    return reader.error ?: entry_append(root, dir, ".", items);
+    const int ret = reader.error ?: entry_append(root, dir, ".", items);
+    return ret < 0 ? ret : bytes + ret;
 }
 
 static int absent_list(int dir, const json_t *request, json_t *items)
@@ -182,11 +188,36 @@ static int request_serve(int root, const json_t *request, json_t *reply)
                : absent_list(dir, request, json_object_get(reply, "items"));
 }
 
+/* Most directories of a brick are small, so their listings travel with their parent's. */
+static void listings_attach(int root, const char *parent, json_t *reply, unsigned levels,
+                            int *budget)
+{
+    for_each_in(entry, reply, "items") {
+        AUTO_FREE char *path = NULL;
+        if (*budget <= 0 || !S_ISDIR(field_number(entry, "mode")) || field_is(entry, "name", ".") ||
+            asprintf(&path, "%s/%s", parent, field_text(entry, "name")) < 0)
+            continue;
+        json_auto_t *request = json_pack("{s:s, s:o}", "op", "list", "path",
+                                         json_string_nocheck(path));
+        json_auto_t *listing = json_pack("{s:[]}", "items");
+        const int bytes = request && listing ? request_serve(root, request, listing) : -ENOMEM;
+        if (bytes < 0)
+            continue;
+        *budget -= bytes;
+        if (levels > 1)
+            listings_attach(root, path, listing, levels - 1, budget);
+        json_object_set(entry, "listing", listing);
+    }
+}
+
 json_t *tree_read(int root, const json_t *request)
 {
     json_auto_t *reply = json_pack("{s:i, s:I, s:[]}", "error", 0, "time",
                                    (json_int_t)env_wallclock().tv_sec, "items");
     const int ret = reply ? request_serve(root, request, reply) : -ENOMEM;
 
+    if (ret >= 0 && field_is(request, "op", "list"))
+        listings_attach(root, field_text(request, "path"), reply, AHEAD_LEVELS,
+                        &(int){ AHEAD_BYTES_MAX });
     return ret < 0 ? json_pack("{s:i}", "error", -ret) : TAKE(reply);
 }
