@@ -22,6 +22,7 @@
 #include "mgmt/placement/spread.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/snapshots/record.h"
+#include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/snapshots.h"
 #include "mgmt/snapshots/steps.h"
 #include "rpc/human.h"
@@ -209,7 +210,9 @@ static void snapshots_queue(struct glusterd *glusterd, const struct volume *volu
     if (command_number(plan, "ret", -1) != 0 && snapshots_exist(volume))
         return;
     for_each_in(row, plan, "snapshots")
-        if (command_truth(row, "repairable"))
+        /* One that lacks space then records that, for health. */
+        if (command_truth(row, "repairable") ||
+            strstr(field_text(row, "problem"), REPAIR_LACKS_SPACE))
             field_append(request, "names", json_string(field_text(row, "name")));
     field_put(request, "action", json_string("start"));
     json_auto_t *reply = snapshot(request, glusterd);

@@ -135,6 +135,19 @@ static void copies_lost(struct finding *f)
     }
 }
 
+/* A rebuilt copy shares its blocks only when it is complete. */
+static void space_advise(struct finding *f)
+{
+    AUTO(snapshot) records = snapshots_of(f->configured, SNAPSHOT_READY);
+
+    for_each_snapshot(record, records)
+        if (strstr(record->repair_error ?: "", REPAIR_LACKS_SPACE))
+            finding_advice(
+                f,
+                "The latest repair lacked space. %s. First free some, move that brick to a larger disk, or delete the snapshot.",
+                record->repair_error);
+}
+
 static void copies_missing(struct finding *f)
 {
     bool has_loss = false;
@@ -147,6 +160,8 @@ static void copies_missing(struct finding *f)
                               : "have copies on disks that have left the volume") ||
         state_report(f, "repairing", "are being repaired"))
         finding_fix(f, NULL, "gluster snapshot repair volume %s", f->name);
+    if (f->row)
+        space_advise(f);
 }
 
 static void copies_partial(struct finding *f)

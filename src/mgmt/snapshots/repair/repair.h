@@ -7,6 +7,9 @@
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/inventory.h"
 
+/* Part of the error of a repair whose copy does not fit. */
+#define REPAIR_LACKS_SPACE "the copy needs"
+
 /* --- plan.c: decides, and edits the inventory's record; nothing waits --- */
 
 /* How many replicas each set must give up, because the volume has no bricks for them. */

@@ -7,6 +7,7 @@
 
 #include "fop/space_limits.h"
 #include "mgmt/services/heal_service.h"
+#include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/snapshots/step.h"
 #include "rpc/human.h"
@@ -53,7 +54,7 @@ int step_check_space(struct step *step)
     if (ret < 0 || bytes <= available)
         return ret;
     snprintf(step->message, sizeof(step->message),
-             "the copy needs %s, and its disk has %s besides the %d%% that stay free",
+             REPAIR_LACKS_SPACE " %s, and its disk has %s besides the %d%% that stay free",
              human_bytes(bytes).text, human_bytes(available).text, KEPT_FREE_PERCENT);
     return -ENOSPC;
 }
