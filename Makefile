@@ -82,9 +82,12 @@ soak: deps-soak
 	python3 tests/run.py soak --build $(BUILD) $(RUN_LIMITS)
 
 # CHAOS_SECONDS of faults with a new seed, which MORTAR_SEED overrides.
+CHAOS_SEEDS ?= 5
 chaos: deps-check
 	$(MAKE) build
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 tests/chaos/resizing.py
+	for seed in $$(seq $(CHAOS_SEEDS)); do MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_SEED=$$seed \
+	    python3 tests/chaos/administrator.py || exit; done
 	MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_ROUNDS=soak \
 	    python3 tests/chaos/chaos.py --seconds $(CHAOS_SECONDS)
 

@@ -85,7 +85,7 @@ def passing_outages_are_not_repaired(test, clinic):
         before = placing.bricks(here, "v")
         Disk(here).add()
         pool[3].kill()
-        clinic.see("REPAIR_WAITING", "degraded", text="unless it returns")
+        clinic.see("REPAIR_WAITING", "degraded", text="in 4 h, unless it returns")
         here.gluster("pool", "hold", "1h")
         repair_after(clinic, "1s")
         clinic.see("REPAIR_WAITING", "degraded", text="pool hold")
@@ -123,7 +123,7 @@ def a_replaced_server_returns_harmlessly(test, clinic):
             old = placing.bricks(clinic.here, "v")[2].split(":")[1]
             spare = Disk(clinic.here, 320, "xfs").add()
             clinic.here.gluster("snapshot", "create", "before", "v", "no-timestamp")
-            repair_after(clinic, "5s")
+            repair_after(clinic, "2s")
             clinic.pool.cut(disks[2].server)
             await_brick_on(clinic, spare)
             await_whole(clinic)
@@ -165,7 +165,24 @@ def a_disk_is_repaired_on_request(test, clinic):
         test.equal(placing.state(here)["managed"][0]["repairAfter"], None, "the setting")
 
 
-CASES = [a_disk_is_repaired_on_request,
+def each_set_is_repaired_by_itself(test, clinic):
+    """Beside a dead brick on another server and a forgotten reset-brick, and not onto the disk
+    that still lists an adopted brick."""
+    here = clinic.here
+    with volume(clinic) as disks:
+        adopted = clinic.create("own", "replica 3", bricks=[disk.brick("own") for disk in disks])
+        forgotten = placing.bricks(here, "v")[1]
+        here.gluster("volume", "reset-brick", "v", forgotten, "start")
+        here.gluster("pool", "manage", "own", "repair-after", "1s")
+        os.removexattr(adopted.bricks[0].dir, "trusted.glusterfs.volume-id")
+        adopted.bricks[0].kill()
+        clinic.see("REPAIR_WAITING", "degraded", text="separate servers")
+        await_brick_on(clinic, Disk(here).add(), "own")
+        here.gluster("volume", "reset-brick", "v", forgotten, forgotten, "commit", "force")
+        clinic.delete("own")
+
+
+CASES = [a_disk_is_repaired_on_request, each_set_is_repaired_by_itself,
          a_failed_disk_is_rebuilt_where_it_fits, passing_outages_are_not_repaired,
          a_replaced_server_returns_harmlessly, a_brick_that_takes_writes_alone_is_not_replaced]
 

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""What must hold after every step of administrator.py."""
+import collections
+import contextlib
+import os
+import random
+import shutil
+import time
+
+import clinic as clinics
+import harness
+import placing
+from placing import MIB
+
+SETTLE_S, REPEAT_FIX_S = 420, 15
+BLOCK = 1 << 16
+# Their fixes ask for a disk, or they follow from a finding that does.
+SHORT_OF_SPACE = {"DISK_FILLING", "SPACE_LOW", "BRICK_FULL", "INODES_LOW", "TRASH_BYPASSED"}
+
+
+def contents(seed, size):
+    return (random.Random(seed).randbytes(BLOCK - 1) * (size // BLOCK + 2))[:size]
+
+
+def check_files(test, volume):
+    """Also that ls and rm work."""
+    root = volume.mount.dir
+    found = {f"{folder}/{name}" for folder in volume.FOLDERS
+             for name in os.listdir(f"{root}/{folder}")}
+    test.equal(found ^ set(volume.files), set(), f"missing or surplus files of {volume.name}")
+    test.equal([name for name, file in volume.files.items()
+                if volume.path(name).read_bytes() != contents(*file)], [], "wrong files")
+    if volume.files:
+        volume.remove(min(volume.files, key=lambda name: volume.files[name][1]))
+
+
+def check_redundancy(test, report, row):
+    """Every layout here survives one server, as long as no server has two bricks of a set."""
+    for one in row["sets"]:
+        servers = collections.Counter(brick["server"] for brick in one["bricks"])
+        test.equal(max(servers.values()), 1, f"bricks of a set of {row['name']} on one server")
+    if report["status"] == "healthy":
+        test.equal((row["redundancy"], row["serverRedundancy"]), (1, 1), "what it can lose")
+    for snapshot in row["snapshots"]["all"]:
+        is_named = any(finding["code"].startswith("SNAPSHOT_") and finding["volume"] == row["name"]
+                       for finding in report["findings"])
+        test.check(snapshot["redundancy"] == snapshot["serverRedundancy"] >= 0
+                   and (snapshot["copies"] == snapshot["bricks"] or is_named),
+                   f"the snapshot's copies are apart, and complete or reported: {snapshot}")
+
+
+def check_df(site, volume, row):
+    """It promises no more than the disks have, and at least what the smallest one has."""
+    names = [brick["name"] for one in row["sets"] for brick in one["bricks"]
+             if brick["role"] == "data"]
+    usages = [shutil.disk_usage(disk.dir) for disk in site.disks
+              if any(name.startswith(disk.name + "/") for name in names)]
+    shown = shutil.disk_usage(volume.mount.dir)
+    site.test.check(0.6 * min(usage.total for usage in usages) <= shown.total
+                    <= sum(usage.total for usage in usages) / volume.overhead + MIB
+                    and shown.free <= sum(usage.free for usage in usages) / volume.overhead
+                    + 8 * MIB, f"df of {volume.name} is {shown} on {usages}")
+
+
+def unexplained(site):
+    """Disks whose account differs from what has been written to them since mkfs."""
+    rows = {row["name"]: row for row in placing.state(site.here)["disks"]}
+    return [rows[disk.name] for disk in site.disks if not rows[disk.name]["space"]
+            or abs(rows[disk.name]["space"]["other"] - disk.empty_bytes) > 0.06 * disk.size]
+
+
+def asks_for_space(finding):
+    return (finding["code"] in SHORT_OF_SPACE and "<NEW-DISK>" in finding["fix"]
+            or "lacked space" in (finding["advice"] or ""))
+
+
+def is_settled(report):
+    """Healthy, or in need of hardware."""
+    problems = [one for one in report["findings"] if one["severity"] != "notice"]
+    return (clinics.is_prompt(report) and not report["incomplete"]
+            and all(one["code"] in SHORT_OF_SPACE or asks_for_space(one) for one in problems)
+            and (not problems or any(map(asks_for_space, problems))))
+
+
+def follow_fixes(site):
+    """Runs the commands that health advises. A dead disk gets the new one that it asks for."""
+    due, tried = time.monotonic() + SETTLE_S, {}
+    while time.monotonic() < due:
+        report = site.clinic.report()
+        plans = [row for row in report.get("placement", {}).get("managed", [])
+                 if row["plan"] not in (None, "stopped")]
+        findings = [one for one in report.get("findings", []) if one["fix"] and (
+            one["severity"] != "notice" and one["code"] not in SHORT_OF_SPACE
+            or one["fix"] == "gluster pool clean")]
+        if plans and all("space" in (row["waiting"] or "") for row in plans):
+            site.try_command("pool balance stop")
+        if not plans and report["success"] and is_settled(report) and all(
+                asks_for_space(one) and one["fix"] in tried for one in findings):
+            return report
+        for finding in findings if not plans else []:
+            fix = finding["fix"]
+            if time.monotonic() < tried.get(fix, 0) or not fix.startswith("gluster"):
+                continue
+            if finding["code"] == "REPAIR_WAITING" and "<NEW-DISK>" in fix:
+                site.add_disk(site.server_named(finding["subject"].split(":")[0]), 640)
+            elif "<" not in fix:
+                site.note("fix: " + fix)
+                with contextlib.suppress(harness.Failed):       # health must then say more
+                    site.clinic.run_fix(finding)
+            tried[fix] = time.monotonic() + REPEAT_FIX_S
+        time.sleep(2 if plans else 1)
+    raise harness.Failed("the fixes lead nowhere:\n" + site.clinic.screen()
+                         + site.here.gluster("pool", "disks"))
+
+
+def check_all(site):
+    report = follow_fixes(site)
+    site.clinic.reports.append(report)
+    site.test.await_true(lambda: not unexplained(site),
+                         lambda: f"all space is accounted for: {unexplained(site)}", 60, 1)
+    for row in report["volumes"]:
+        check_redundancy(site.test, report, row)
+        check_df(site, site.volumes[row["name"]], row)
+    for volume in site.volumes.values():
+        check_files(site.test, volume)
