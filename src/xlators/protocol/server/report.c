@@ -8,6 +8,7 @@
 
 #include "job/pacer.h"
 #include "rpc/command.h"
+#include "rpc/conn_flows.h"
 #include "rpc/json_name.h"
 #include "rpc/rdma.h"
 #include "xlators/protocol/server/leases/lease_admin.h"
@@ -157,6 +158,9 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
                    ? -ENOMEM : 0;
     if (strcmp(what, TOPOLOGY_OPTION) == 0)
         return json_object_set_new(answer, what, json_integer(server->epochs.known)) ? -ENOMEM : 0;
+    if (strcmp(what, "link-wait-ms") == 0)
+        return json_object_set_new(answer, what, json_integer(conn_waited_ns() / NS_PER_MS))
+                   ? -ENOMEM : 0;
     if (strcmp(what, BUSY_TIME_REQUEST) == 0)
         return json_object_set_new(answer, what, json_integer(busy_time_total(&server->busy)))
                    ? -ENOMEM : 0;
