@@ -58,6 +58,25 @@ def full_disks_get_no_new_bricks(test, clinic):
     clear(clinic, mount)
 
 
+def a_plan_that_cannot_move_files_ends_or_says_so(test, clinic):
+    """ext4 has no room for these xattrs."""
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3", **XFS)
+    files = placing.populate(mount.dir, 12, 100)
+    for name in files:
+        os.setxattr(f"{mount.dir}/{name}", "user.large", bytes(20000))
+    for server in clinic.pool.servers[:3]:
+        Disk(server, 256).add()
+    here.gluster("pool", "balance")
+    placing.await_plan(here)
+    clinic.see("REBALANCE_FAILED", "degraded")
+    here.gluster("pool", "drain", disks[0].name)
+    clinic.see("PLAN_WAITING", None, text="could not be moved")
+    here.gluster("pool", "balance", "stop")
+    placing.check_files(here, "v", mount.dir, files, 3)
+    clear(clinic, mount)
+
+
 def repairs_know_each_volumes_size(test, clinic):
     here = clinic.here
     disks, mount = create(clinic, "replica 3")
@@ -168,7 +187,7 @@ def values_are_repeated_with_their_unit(test, clinic):
 CASES = [values_are_repeated_with_their_unit, shared_blocks_count_once_and_plans_expand_them,
          full_disks_get_no_new_bricks, repairs_know_each_volumes_size,
          only_unneeded_bricks_are_cleaned, snapshots_outlive_their_sets,
-         a_trash_yields_to_another_volume]
+         a_trash_yields_to_another_volume, a_plan_that_cannot_move_files_ends_or_says_so]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

@@ -25,6 +25,7 @@
 
 enum {
     LIVE_PASSES_MAX = 3,
+    FAILURES_MAX = 3,
     SHORT_PASS_S = 10, /* another would not shorten the last one */
     CAUGHT_UP_S = 300, /* if the leader waits longer, the copy catches up again */
     RETRY_MS = 200,
@@ -174,6 +175,10 @@ static int move_reload(struct reception *reception)
     if (receiver.alarm.is_stopped || !move_find(config, &now) ||
         strcmp(now.id, reception->move.id) != 0)
         return -ECANCELED;
+    AUTO_FREE struct disk_list *disks = disk_list_load(config);
+    const struct pool_disk *source = disks ? disk_list_find(disks, now.source) : NULL;
+    if (source) /* its server may have been reinstalled */
+        reception->source = *source;
     const bool is_same = strcmp(now.outage, reception->move.outage) == 0;
     reception->move = now;
     reception->index = config->index;
@@ -208,7 +213,7 @@ static unsigned turn_run(struct reception *reception)
 {
     const uint64_t start_ns = env_now_ns();
 
-    if (reception->is_published ||
+    if (reception->is_published || reception->failures >= FAILURES_MAX ||
         (reception->move.stage == MOVE_COPYING && start_ns < reception->caught_up_until_ns)) {
         job_wait(&reception->job, "the next step of the plan");
         return FAILURE_PAUSE_MS;
@@ -222,7 +227,7 @@ static unsigned turn_run(struct reception *reception)
         log_warn("placement", ret, "cannot copy %s:%s", reception->source.host,
                  reception->move.from);
     reception->error = MIN(ret, 0);
-    reception->failures += ret < 0 && ret != -ENOTCONN;
+    reception->failures += reception->copy.is_spoiled ? FAILURES_MAX : ret < 0 && ret != -ENOTCONN;
     reception->is_published = ret > 0;
     if (ret > 0)
         log_info("placement", 0, "copied %s:%s: %s were written, and the last pass took %llu ms",
@@ -281,9 +286,10 @@ json_t *move_state_here(const json_t *request, void *arg)
     if (reception->is_published)
         return json_pack("{s:i, s:s, s:I}", "ret", 0, "sealed-for", reception->sealed_for, "fsid",
                          (json_int_t)reception->fsid);
-    return json_pack("{s:i, s:b, s:i, s:s*}", "ret", 0, "caught-up",
-                     env_now_ns() < reception->caught_up_until_ns, "failures", reception->failures,
-                     "message", reception->error ? strerror(-reception->error) : NULL);
+    return json_pack("{s:i, s:b, s:b, s:s*}", "ret", 0, "caught-up",
+                     env_now_ns() < reception->caught_up_until_ns, "failed",
+                     reception->failures >= FAILURES_MAX, "message",
+                     reception->error ? strerror(-reception->error) : NULL);
 }
 
 int receiver_percent(void)

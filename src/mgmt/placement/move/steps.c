@@ -17,7 +17,7 @@
 
 enum {
     STATE_LIMIT_S = 5,
-    FAILURES_MAX = 3,
+    REFUSALS_MAX = 3, /* of the last commit, for which the brick is offline */
 };
 
 static struct snapshot_entry *entry_find(const struct snapshot *record, const struct move *move)
@@ -227,9 +227,11 @@ static change_fn *step_choose(struct glusterd *glusterd, const struct volume *vo
     json_auto_t *state = state_ask(glusterd, target, move);
     const bool is_due = env_now_ns() >= wait->retry_ns;
 
+    if (is_sealed(state, move) && wait->failures >= REFUSALS_MAX)
+        return fail_prepare;
     if (field_is_known(state, "sealed-for"))
         return is_sealed(state, move) ? switch_prepare : restart_prepare;
-    if (field_number(state, "failures") >= FAILURES_MAX) {
+    if (command_truth(state, "failed")) {
         log_warn("placement", 0, "%s cannot move to %s:%s. That server's log has the reason",
                  move->from, target->host, target->path);
         return fail_prepare;

@@ -24,6 +24,7 @@ struct tree_copy {
     int blocks;  /* a sparse file with shared blocks at their addresses on the old disk; or -1 */
     int similar; /* a brick on the new disk whose files may be equal; or -1 */
     uint64_t visited_bytes, written_bytes;
+    bool is_spoiled; /* the disk has lost a write, which no further pass would notice */
 
     bool is_last;  /* the source stands still, so nothing may vanish */
     json_t *tasks; /* a stack */

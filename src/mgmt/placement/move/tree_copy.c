@@ -330,7 +330,8 @@ int tree_copy_apply(struct tree_copy *copy, const json_t *reply)
     if (ret < 0 || tree_copy_request(copy))
         return ret;
     ret = tree_remove(copy->work, LINKS_NAME, UINT64_MAX) ?: env_syncfs(copy->work);
-    copy->complete = ret == 0 ? copy->began : (struct pass_time){ 0 };
+    copy->is_spoiled |= ret < 0;
+    copy->complete = copy->began;
     return ret;
 }
 
@@ -338,6 +339,7 @@ int tree_copy_begin(struct tree_copy *copy, bool is_last)
 {
     AUTO_FD root = tree_open(copy->work, TREE_NAME, O_DIRECTORY | O_CREAT);
 
+    assert(!copy->is_spoiled);
     json_decref(copy->tasks);
     copy->tasks = json_pack("[{s:s, s:s}]", "op", "list", "path", "");
     copy->is_last = is_last;
