@@ -46,6 +46,37 @@ def shared_blocks_count_once_and_plans_expand_them(test, clinic):
     clear(clinic, mount)
 
 
+def plant(test, brick, count):
+    for _ in range(count):
+        name = test.random.randbytes(16).hex()
+        handle = pathlib.Path(brick, ".glusterfs", name[:2], name[2:4], name)
+        handle.parent.mkdir(parents=True, exist_ok=True)
+        handle.write_bytes(bytes(8192))
+
+
+def samples_divide_many_files_fairly(test, clinic):
+    """A hundred other bricks make each sample as small as 1,500 files."""
+    disk = Disk(clinic.here, **XFS).add()
+    clinic.here.gluster("volume", "create", "v", "auto")
+    brick = pathlib.Path(placing.bricks(clinic.here, "v")[0][3:])
+    for number in range(100):
+        brick.with_name(str(number)).mkdir()
+        os.setxattr(brick.with_name(str(number)), "trusted.gfid", bytes(16))
+
+    def is_fair(count):
+        space = placing.row_of(clinic.here, disk)["space"] or {"former": 0}
+        return (space["former"] >= 0.9 * count * 8192
+                and 1.7 <= space["volumes"][0]["files"] / space["former"] <= 2.3)
+
+    for count in 500, 5000:
+        plant(test, brick, 2 * count)
+        plant(test, brick.with_name("0"), count)
+        clinics.restart_glusterd(clinic.here)
+        test.await_true(lambda count=count: is_fair(count), f"2 : 1 with {count} more", 45, 1)
+    clinic.here.gluster("volume", "delete", "v")
+    clinic.here.gluster("pool", "remove-disk", disk.name)
+
+
 def full_disks_get_no_new_bricks(test, clinic):
     disks, mount = create(clinic, "replica 3")
     placing.populate(mount.dir, int(0.85 * shutil.disk_usage(mount.dir).total) // MIB, MIB)
@@ -187,7 +218,8 @@ def values_are_repeated_with_their_unit(test, clinic):
 CASES = [values_are_repeated_with_their_unit, shared_blocks_count_once_and_plans_expand_them,
          full_disks_get_no_new_bricks, repairs_know_each_volumes_size,
          only_unneeded_bricks_are_cleaned, snapshots_outlive_their_sets,
-         a_trash_yields_to_another_volume, a_plan_that_cannot_move_files_ends_or_says_so]
+         a_trash_yields_to_another_volume, a_plan_that_cannot_move_files_ends_or_says_so,
+         samples_divide_many_files_fairly]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

@@ -23,6 +23,7 @@ enum {
     TREE_FILES_MIN = 500,
     RANGES_MAX = 1 << 20, /* further shared extents count for every tree that has them */
     EXTENTS_BATCH = 64,
+    OWN_DEPTH_MAX = 5,
     INODE_BYTES = 512,
     SECTOR_BYTES = 512,
     CHANGE_PARTS = 200, /* a change by one such part of the disk outdates a result */
@@ -115,12 +116,51 @@ static int handle_measure(int dir, const char *name, bool is_directory, void *ar
     return 0;
 }
 
+static bool is_bucket(const char *name)
+{
+    return strspn(name, "0123456789abcdef") == 2 && !name[2];
+}
+
+struct own_files {
+    uint64_t files_left, bytes;
+    unsigned depth;
+};
+
+/* What a brick keeps beside the handles, such as journals, checksums and the quarantine. */
+static int own_file_measure(int dir, const char *name, bool is_directory, void *arg)
+{
+    struct own_files *own = arg;
+    struct stat st;
+
+    if ((own->depth == 0 && is_bucket(name)) ||
+        env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+        return 0;
+    own->bytes += ((uint64_t)st.st_blocks * SECTOR_BYTES + INODE_BYTES) / (is_directory ? 1 : st.st_nlink ?: 1);
+    if (--own->files_left == 0)
+        return -E2BIG;
+    AUTO_FD below = is_directory && own->depth < OWN_DEPTH_MAX ? brick_folder_open(dir, name)
+                                                               : -ENOTDIR;
+    own->depth++;
+    const int ret = below < 0 ? 0 : dir_each(below, own_file_measure, own);
+    own->depth--;
+    return ret;
+}
+
+static uint64_t own_files_measure(int store, uint64_t files_max)
+{
+    struct own_files own = { .files_left = files_max };
+
+    if (store >= 0)
+        (void)!dir_each(store, own_file_measure, &own); /* the rest counts as other data */
+    return own.bytes;
+}
+
 static int bucket_note(int dir, const char *name, bool is_directory, void *arg)
 {
     bool *exists = arg;
 
     (void)dir;
-    if (is_directory && strspn(name, "0123456789abcdef") == 2 && !name[2])
+    if (is_directory && is_bucket(name))
         exists[strtoul(name, NULL, 16)] = true;
     return 0;
 }
@@ -166,7 +206,9 @@ static json_t *tree_measure(const char *path, struct sample sample)
                      (json_int_t)(factor * (double)sample.bytes), "unshared",
                      (json_int_t)(factor * (double)sample.unshared), "linked",
                      (json_int_t)(factor * (double)sample.linked), "own",
-                     (json_int_t)(factor * (double)own), "sampled", factor > 1);
+                     (json_int_t)(factor * (double)own) +
+                         (json_int_t)own_files_measure(store, sample.files_max),
+                     "sampled", factor > 1);
 }
 
 /* --- one disk --------------------------------------------------------------------------------- */

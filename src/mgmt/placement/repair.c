@@ -143,7 +143,7 @@ static bool disk_suits_set(const struct disk_survey *survey, const struct volume
     return spread_allows(&spread, location_of_disk(survey->disks, index));
 }
 
-/* The disk that would be least full. NULL: the wait says why there is none. */
+/* The disk with the most room below the limit. NULL: the wait says why there is none. */
 static const struct pool_disk *target_choose(const struct repairs *repairs,
                                              const struct placement_policy *policy,
                                              const struct volume *volume, unsigned dead,
@@ -153,7 +153,7 @@ static const struct pool_disk *target_choose(const struct repairs *repairs,
     const double bytes = brick_bytes(survey, volume, dead);
     const int limit = repairs->is_requested ? SPACE_PLAN_PERCENT : SPACE_REPAIR_PERCENT;
     const struct pool_disk *best = NULL;
-    double least = 0;
+    double most = 0;
 
     for (unsigned i = 0; i < survey->disks->count; i++) {
         const struct disk_status *status = &survey->status[i];
@@ -161,11 +161,11 @@ static const struct pool_disk *target_choose(const struct repairs *repairs,
             !policy_accepts(policy, &survey->disks->all[i]) ||
             !disk_suits_set(survey, volume, dead, i))
             continue;
-        const double fill = ((double)status->kept + repairs->incoming[i] + bytes) /
-                            (double)status->size;
-        if (!best || fill < least) {
+        const double room = (double)status->size * limit / 100 - (double)status->kept -
+                            repairs->incoming[i];
+        if (!best || room > most) {
             best = &survey->disks->all[i];
-            least = fill;
+            most = room;
         }
     }
     if (!best)
@@ -173,7 +173,7 @@ static const struct pool_disk *target_choose(const struct repairs *repairs,
                                   "separate servers and zones. " NEEDS_DISK);
     else if (bytes < 0)
         leader_wait_explain(wait, "No complete brick of its set reports its size");
-    else if (least * 100 > limit)
+    else if (bytes > most)
         leader_wait_explain(wait, "Every suitable disk would be more than %d%% full. " NEEDS_DISK,
                             limit);
     else
