@@ -245,10 +245,10 @@ static json_t *accept_run(const struct heal_command *command)
             name, command->volume->name);
     if (formers_forget(command->glusterd, command->volume) <
         0) /* it must work without a majority */
-        log_warn(
-            "management", 0,
-            "former bricks of volume %s may have changes that it now gives up: look at them before 'gluster pool clean'",
-            command->volume->name);
+        log_warn("management", 0,
+                 "former bricks of volume %s may have changes that it now gives up: look "
+                 "at them before 'gluster pool clean'",
+                 command->volume->name);
     if (command->volume->type == VOLUME_DISPERSE)
         return copied_brick_accept(command->glusterd, command->volume,
                                    &command->volume->bricks[brick]);

@@ -36,7 +36,8 @@ static void discard_lock(void *arg)
     struct discard *discard = arg;
     AUTO_FD root = brick_folder_open(AT_FDCWD, discard->path);
 
-    discard->ret = root < 0 ? root : env_flock(root, LOCK_EX | LOCK_NB) ?: brick_dir_label(root, &discard->label) ?: TAKE_FD(root);
+    discard->ret = root < 0 ? root : env_flock(root, LOCK_EX | LOCK_NB);
+    discard->ret = discard->ret ?: brick_dir_label(root, &discard->label) ?: TAKE_FD(root);
 }
 
 static void discard_rename(void *arg)
@@ -46,7 +47,9 @@ static void discard_rename(void *arg)
     char name[sizeof(DISCARD_PREFIX) + DISK_ID_SIZE];
 
     placement_id_generate(stpcpy(name, DISCARD_PREFIX));
-    discard->ret = directory < 0 ? directory : env_renameat2(AT_FDCWD, discard->path, directory, name, 0) ?: dir_sync(directory);
+    discard->ret = directory < 0 ? directory
+                                 : env_renameat2(AT_FDCWD, discard->path, directory, name, 0);
+    discard->ret = discard->ret ?: dir_sync(directory);
 }
 
 /* A directory with the label of another volume has been used again since. */

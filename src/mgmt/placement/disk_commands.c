@@ -214,10 +214,10 @@ static int remove_prepare(struct change *change)
         if (!is_named[i])
             continue;
         if (user)
-            return refuse(
-                change,
-                "Disk %s:%s has bricks of volume %s. Drain it first. If it has failed, start the volume and use 'gluster pool repair'",
-                disk->host, disk->path, user->name);
+            return refuse(change,
+                          "Disk %s:%s has bricks of volume %s. Drain it first. If it has failed, "
+                          "start the volume and use 'gluster pool repair'",
+                          disk->host, disk->path, user->name);
         if (disk_list_has_snapshots(disks, i, change->next))
             return refuse(change, "Disk %s:%s has copies of snapshots. Delete or repair them first",
                           disk->host, disk->path);

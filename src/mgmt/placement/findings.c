@@ -34,8 +34,8 @@ static void start_advise(struct finding *f)
                     continue;
                 finding_fix(f, NULL, "gluster volume start %s force", field_text(volume, "name"));
                 finding_advice(
-                    f,
-                    "Only started volumes are repaired. If the disk still works, mount it again instead.");
+                    f, "Only started volumes are repaired. If the disk still works, mount it "
+                       "again instead.");
             }
 }
 
@@ -210,7 +210,7 @@ const struct finding_kind placement_findings[] = {
       "If their copies do not fit on the other disks, add one or delete snapshots." },
     { "FORMER_BRICKS", SEVERITY_NOTICE, SCOPE_DISK, former_bricks, NULL },
     { "ORPHANED_BRICKS", SEVERITY_NOTICE, SCOPE_DISK, orphaned_bricks,
-      "Look before you delete them: the bricks of a deleted volume, and those that were removed by force, have "
-      "files that exist nowhere else." },
+      "Look before you delete them: the bricks of a deleted volume, and those that were removed "
+      "by force, have files that exist nowhere else." },
     { 0 },
 };

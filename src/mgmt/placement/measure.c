@@ -135,7 +135,8 @@ static int own_file_measure(int dir, const char *name, bool is_directory, void *
     if ((own->depth == 0 && is_bucket(name)) ||
         env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
         return 0;
-    own->bytes += ((uint64_t)st.st_blocks * SECTOR_BYTES + INODE_BYTES) / (is_directory ? 1 : st.st_nlink ?: 1);
+    const uint64_t names = is_directory || !st.st_nlink ? 1 : st.st_nlink;
+    own->bytes += ((uint64_t)st.st_blocks * SECTOR_BYTES + INODE_BYTES) / names;
     if (--own->files_left == 0)
         return -E2BIG;
     AUTO_FD below = is_directory && own->depth < OWN_DEPTH_MAX ? brick_folder_open(dir, name)

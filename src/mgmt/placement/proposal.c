@@ -84,11 +84,13 @@ static int sets_describe(struct change *change, const struct disk_survey *survey
         if (disk < 0)
             return refuse_brick_off_disks(change, volume, &volume->bricks[i]);
         if (survey->status[disk].state != DISK_UP)
-            return refuse(
-                change,
-                "Disk %s:%s of volume %s is not available. Bring it back, or %suse 'gluster pool repair'",
-                survey->disks->all[disk].host, survey->disks->all[disk].path, volume->name,
-                volume->status == VOLUME_STARTED ? "" : "start the volume with force and ");
+            return refuse(change,
+                          "Disk %s:%s of volume %s is not available. Bring it back, or %suse "
+                          "'gluster pool repair'",
+                          survey->disks->all[disk].host, survey->disks->all[disk].path,
+                          volume->name,
+                          volume->status == VOLUME_STARTED ? ""
+                                                           : "start the volume with force and ");
         set->disks[i % input->width] = (uint16_t)disk;
         if (brick_holds_data(volume, i))
             set->share = MIN(set->share ?: UINT64_MAX, survey_brick_weight(survey, volume, i));
@@ -193,18 +195,19 @@ int forecast_check(struct change *change, const struct disk_survey *survey,
         if (forecast->new_bricks[i] &&
             status->used + (uint64_t)forecast->new_bricks[i] * EMPTY_BRICK_BYTES >
                 status->size / 100 * SPACE_NEW_BRICK_PERCENT)
-            return refuse(
-                change,
-                "Disk %s:%s would run out of space: it is too full to start a new brick. Delete some files or snapshots, or drain it onto a larger disk",
-                survey->disks->all[i].host, survey->disks->all[i].path);
+            return refuse(change,
+                          "Disk %s:%s would run out of space: it is too full to start a new brick. "
+                          "Delete some files or snapshots, or drain it onto a larger disk",
+                          survey->disks->all[i].host, survey->disks->all[i].path);
         if (gain >= 1 && peak > (double)status->size * SPACE_PLAN_PERCENT / 100)
-            return refuse(
-                change,
-                "Disk %s:%s would run out of space: it would hold about %s of %s, and "
-                "the limit is %d%%. Files that share blocks with snapshots or copies need their full size once they move. Add a disk, or delete files or snapshots",
-                survey->disks->all[i].host, survey->disks->all[i].path,
-                human_bytes((long long)peak).text, human_bytes(status->size).text,
-                SPACE_PLAN_PERCENT);
+            return refuse(change,
+                          "Disk %s:%s would run out of space: it would hold about %s of %s, and "
+                          "the limit is %d%%. Files that share blocks with snapshots or copies need"
+                          " their full size once they move. Add a disk, or delete files or "
+                          "snapshots",
+                          survey->disks->all[i].host, survey->disks->all[i].path,
+                          human_bytes((long long)peak).text, human_bytes(status->size).text,
+                          SPACE_PLAN_PERCENT);
     }
     return 0;
 }

@@ -24,7 +24,8 @@ struct space_forecast {
 must_check int proposal_make(struct change *change, const struct disk_survey *survey,
                              const struct volume *volume, struct placement_proposal **ret_proposal)
     nowait;
-/* Adds to the forecast, and turns the proposal into moves of whole bricks if those fit. Returns an estimate of the least that must move, in bytes of files. */
+/* Adds to the forecast, and turns the proposal into moves of whole bricks if those fit. Returns an
+ * estimate of the least that must move, in bytes of files. */
 uint64_t proposal_forecast(struct placement_proposal *proposal, const struct disk_survey *survey,
                            const struct volume *volume, struct space_forecast *forecast) nowait;
 /* The same for the proposal as it is. */

@@ -144,7 +144,8 @@ static void space_advise(struct finding *f)
         if (strstr(record->repair_error ?: "", REPAIR_LACKS_SPACE))
             finding_advice(
                 f,
-                "The latest repair lacked space. %s. First free some, move that brick to a larger disk, or delete the snapshot.",
+                "The latest repair lacked space. %s. First free some, move that brick to "
+                "a larger disk, or delete the snapshot.",
                 record->repair_error);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Where a snapshot's copies belong now that the volume's bricks have changed. Restore, clone, repair
- * and drain all put a new copy beside its home, which is a present brick. */
+/* Where a snapshot's copies belong now that the volume's bricks have changed. Restore, clone,
+ * repair and drain all put a new copy beside its home, which is a present brick. */
 #include <errno.h>
 #include <xxhash.h>
 

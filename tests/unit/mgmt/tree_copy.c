@@ -101,7 +101,8 @@ static void malformed_replies_are_refused(void **state)
         "{}",
         "{\"error\": 0, \"items\": []}",
         "{\"error\": 0, \"next\": 1, \"items\": [{\"name\": \"../a\"}]}",
-        "{\"error\": 0, \"next\": 1, \"items\": [{\"name\": \"a\", \"links\": 2, \"handle\": \"b\"}]}",
+        "{\"error\": 0, \"next\": 1, \"items\": [{\"name\": \"a\", \"links\": 2, "
+        "\"handle\": \"b\"}]}",
     };
     struct scene *scene = *state;
 

@@ -5,7 +5,7 @@
  *
  * The new disk's server copies the directory while the brick serves. For the last pass the brick
  * is offline, as for a restart. It then returns at the new place with its ID and its vote, and
- * self-heal brings it what it has missed. Until that commit the old directory can return instead. */
+ * self-heal brings it what it has missed. Until then the old directory can return instead. */
 #pragma once
 
 #include "mgmt/placement/leader.h"

@@ -139,7 +139,8 @@ static int copy_publish(struct reception *reception)
     int ret = root < 0 ? root : identity_renew(root);
     (void)!env_unlinkat(work, SEAL_NAME, 0); /* the next call notices a failure */
     ret = ret ?: env_symlinkat(reception->move.outage, work, SEAL_NAME) ?: env_syncfs(work);
-    return ret ?: env_renameat2(work, TREE_NAME, parent, name + 1, 0) ?: publication_check(reception);
+    ret = ret ?: env_renameat2(work, TREE_NAME, parent, name + 1, 0);
+    return ret ?: publication_check(reception);
 }
 
 static int copy_close(struct reception *reception)

@@ -198,10 +198,11 @@ static int switch_prepare(struct change *change)
     if (!is_sealed(state, &move))
         return -EAGAIN;
     move.stage = MOVE_NEXT;
-    const int ret = move_put(change->volume, &move);
+    int ret = move_put(change->volume, &move);
     if (*move.entry)
         return ret ?: copy_switch(change, &move, target, fsid);
-    return ret ?: brick_switch(change->volume, &move, target, fsid) ?: former_put(change->volume, disk_list_find(disks, move.source), move.from);
+    ret = ret ?: brick_switch(change->volume, &move, target, fsid);
+    return ret ?: former_put(change->volume, disk_list_find(disks, move.source), move.from);
 }
 
 /* --- choosing the step ------------------------------------------------------------------------ */

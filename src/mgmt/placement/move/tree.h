@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Makes one brick directory equal to another, in passes. It keeps hard links, xattrs, holes,
  * reserved space and shared blocks, and writes only what differs. The copying side asks, and the
- * caller carries the messages (docs/spec/mortar-placement.md). Everything blocks: use it inside hop.
+ * caller carries the messages (docs/spec/mortar-placement.md). It blocks, so use it inside hop.
  *
  *     ret = tree_copy_begin(&copy, is_last);
  *     while (ret == 0 && (request = tree_copy_request(&copy)))

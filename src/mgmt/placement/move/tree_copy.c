@@ -290,7 +290,8 @@ static int task_apply(struct tree_copy *copy, const json_t *task, const json_t *
     return attributes_write(fd, field_text(entry, "name"), entry);
 }
 
-/* What has vanished or was replaced is left to the next pass. Such a file does not get its mtime. */
+/* What has vanished or was replaced is left to the next pass. Such a file does not get its
+ * mtime. */
 static int task_run(struct tree_copy *copy, const json_t *reply, int error)
 {
     json_auto_t *task = task_pop(copy);

@@ -17,7 +17,7 @@ struct trash_reclaimer {
 struct trash_need { /* an allocation that has failed */
     gfid_t file;
     uint64_t bytes;
-    /* In their place, for another volume's: the sets on that disk, and the part of it in millionths. */
+    /* Or another volume's: the "sets" on that disk, and the "ppm" of it that are needed. */
     const struct json_t *demand;
 };
 
