@@ -66,7 +66,8 @@ def mistakes_change_nothing(test, site):
         site.write("exports", text)
         test.check(message in nfs.server_log(site.server), message)
         test.equal(site.change(), 0, "the previous rules stay")
-        test.check(message in site.server.try_gluster("health", "--json").text, "health says so")
+        test.check("EXPORTS_REJECTED" in site.server.try_gluster("health", "--json").text,
+                   "health says so")
     for text, expected in (("/v 0.0.0.0/255.255.255.0(rw)", nfs.ACCES),
                            ("/v s2(ro) \\\r\n 0.0.0.0/0.0.0.0(rw)\r\n", 0)):
         site.write("exports", text)

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A drain moves whole bricks and their snapshots, and writes little more than they hold."""
 import concurrent.futures
+import fcntl
 import json
 import os
 import pathlib
@@ -17,6 +18,7 @@ import clinic as clinics
 import harness
 import placing
 import power
+from monitoring import refused
 from placing import MIB, Disk, clear, create
 
 XFS = {"mib": 320, "kind": "xfs"}
@@ -209,6 +211,27 @@ def a_move_survives_power_cuts_and_a_stop(test, clinic):
     clear(clinic, mount)
 
 
+def the_old_brick_returns_when_its_set_needs_it(test, clinic):
+    disks, mount = create(clinic, "replica 3")
+    files, old = placing.populate(mount.dir, 24, MIB // 8), placing.bricks(clinic.here, "v")[2]
+    Disk(clinic.pool[2]).add()
+    clinic.here.gluster("pool", "drain", disks[2].name)
+    lock = os.open(old[3:], os.O_RDONLY)
+    fcntl.flock(lock, fcntl.LOCK_EX)        # when the brick has ended; the last pass waits for it
+    clinic.see("BRICK_DOWN", "degraded", text="last pass")
+    files.update(placing.populate(mount.dir, 6, 5000))
+    clinic.pool[1].kill()
+    await_stage(test, clinic.here, COPYING)
+    os.close(lock)
+    test.await_true(lambda: not harness.errno_of(os.mkdir, mount.dir + "/new"), "a quorum", 60)
+    placing.check_files(clinic.here, "v", mount.dir, files)
+    clinic.pool[1].start()
+    placing.await_plan(clinic.here)
+    await_healthy(clinic)
+    placing.check_files(clinic.here, "v", mount.dir, files, 3)
+    clear(clinic, mount)
+
+
 def a_brick_that_cannot_be_copied_is_emptied(test, clinic):
     disks, mount = create(clinic, "replica 3")
     files, old = placing.populate(mount.dir, 12, MIB // 8), placing.bricks(clinic.here, "v")
@@ -223,9 +246,29 @@ def a_brick_that_cannot_be_copied_is_emptied(test, clinic):
     clear(clinic, mount)
 
 
+def snapshots_that_do_not_fit_pin_their_disk(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3", **XFS)
+    placing.populate(mount.dir, 5, 4 * MIB)
+    for name in "older", "newer":
+        here.gluster("snapshot", "create", name, "v", "no-timestamp")
+    Disk(clinic.pool[2]).add()      # without reflinks
+    here.gluster("pool", "drain", disks[2].name)
+    placing.await_plan(here)
+    finding = clinic.see("DISK_PINNED", None, disks[2].name)
+    refused(test, here, "pool remove-disk " + disks[2].name, "snapshots")
+    test.check("lost copies" not in clinic.screen(), "no copy is called lost")
+    here.gluster("snapshot", "delete", "newer")
+    clinic.cure(finding)
+    placing.await_plan(here)
+    here.gluster("snapshot", "delete", "older")
+    clear(clinic, mount)
+
+
 CASES = [every_kind_of_inode_arrives, an_exchange_at_80_percent_copies_one_disk,
          applications_keep_their_files_and_locks, a_move_survives_power_cuts_and_a_stop,
-         a_brick_that_cannot_be_copied_is_emptied, checksums_still_find_damage]
+         a_brick_that_cannot_be_copied_is_emptied, checksums_still_find_damage,
+         the_old_brick_returns_when_its_set_needs_it, snapshots_that_do_not_fit_pin_their_disk]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

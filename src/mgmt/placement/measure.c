@@ -27,9 +27,8 @@ enum {
     INODE_BYTES = 512,
     SECTOR_BYTES = 512,
     CHANGE_PARTS = 200, /* a change by one such part of the disk outdates a result */
-    QUICK_MS = 1000,
     PLAN_AGE_S = 10,
-    AGE_S = 600,
+    AGE_FACTOR = 10, /* a slow result is kept so many times as long as it took */
 };
 
 static struct {
@@ -275,11 +274,11 @@ static json_t *disk_measure(const json_t *disk)
         field_put(trees, json_string_value(path), tree_measure(json_string_value(path), sample));
     }
     samples_scale(trees, field_number(disk, "used"));
-    result_put(disk,
-               json_pack("{s:I, s:I, s:b, s:I, s:b, s:o}", "used", field_number(disk, "used"),
-                         "inodes", field_number(disk, "inodes"), "shares",
-                         directory_has_reflinks(directory), "end-ns", (json_int_t)env_now_ns(),
-                         "quick", env_now_ns() - start_ns < QUICK_MS * NS_PER_MS, "trees", trees));
+    result_put(disk, json_pack("{s:I, s:I, s:b, s:I, s:I, s:o}", "used", field_number(disk, "used"),
+                               "inodes", field_number(disk, "inodes"), "shares",
+                               directory_has_reflinks(directory), "end-ns",
+                               (json_int_t)env_now_ns(), "seconds",
+                               (json_int_t)((env_now_ns() - start_ns) / NS_PER_S), "trees", trees));
     return json_object();
 }
 
@@ -306,15 +305,15 @@ static bool is_due(const json_t *result, const json_t *disk, bool is_for_plan)
 
     if (!has_same_trees(result, disk))
         return true;
-    if (!command_truth(result, "quick"))
-        return has_changed && age_s >= AGE_S;
+    if (field_number(result, "seconds") > 0)
+        return has_changed && age_s >= AGE_FACTOR * (uint64_t)field_number(result, "seconds");
     return has_changed || (is_for_plan && age_s >= PLAN_AGE_S);
 }
 
 json_t *measurement_get(json_t *disk, bool is_for_plan, uint64_t until_ns)
 {
     json_auto_t *result = result_get(disk);
-    const bool waits = !result || is_for_plan || command_truth(result, "quick");
+    const bool waits = is_for_plan || field_number(result, "seconds") == 0;
 
     if (is_due(result, disk, is_for_plan))
         json_decref(fs_look(field_text(disk, "directory"), disk_measure, json_incref(disk),

@@ -20,6 +20,9 @@ static double tree_need(const struct disk_survey *survey, unsigned source, const
 {
     const struct tree_size size = account_tree(survey, source, path);
 
+    if (!json_is_object(survey->status[source].measured)) /* so far, only its total is known */
+        return (double)survey->status[source].used /
+               (double)(json_object_size(survey->status[source].owners) ?: 1);
     return command_truth(survey->status[target].measured, "shares") ? size.own : size.bytes;
 }
 
