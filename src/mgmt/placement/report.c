@@ -108,19 +108,22 @@ static void volume_add(json_t *report, const struct disk_survey *survey,
 
     if (!policy_get(volume, &policy))
         return;
-    if (move_stage_get(volume) >= MOVE_COPYING)
+    const int percent = survey_task_percent(survey, volume);
+    bool has_percent = policy.stage > PLAN_ADDED;
+    if (move_stage_get(volume) >= MOVE_COPYING) {
         policy.stage = PLAN_REMOVING;
+        has_percent = percent < 100; /* otherwise its receiver has not replied */
+    }
     const json_t *notes = policy.stage >= PLAN_QUEUED ? survey->notes : NULL;
-    field_append(
-        report, "managed",
-        json_pack("{s:s, s:o, s:s?, s:o, s:s?, s:o, s:s?, s:o, s:I}", "volume", volume->name,
-                  "size", number_if(policy.size, policy.size), "class", label_or_null(policy.class),
-                  "repair-after", number_if(policy.repair_after_s, policy.repair_after_s), "plan",
-                  stages[policy.stage], "percent",
-                  number_if(policy.stage > PLAN_ADDED, survey_task_percent(survey, volume)),
-                  "waiting", command_text(notes, volume->name, NULL), "size-after-balance",
-                  size_after_balance(survey, volume, forecast), "hard-linked",
-                  account_linked(survey, volume)));
+    field_append(report, "managed",
+                 json_pack("{s:s, s:o, s:s?, s:o, s:s?, s:o, s:s?, s:o, s:I}", "volume",
+                           volume->name, "size", number_if(policy.size, policy.size), "class",
+                           label_or_null(policy.class), "repair-after",
+                           number_if(policy.repair_after_s, policy.repair_after_s), "plan",
+                           stages[policy.stage], "percent", number_if(has_percent, percent),
+                           "waiting", command_text(notes, volume->name, NULL), "size-after-balance",
+                           size_after_balance(survey, volume, forecast), "hard-linked",
+                           account_linked(survey, volume)));
     for (unsigned i = 0; survey->notes && i < volume->brick_count; i++) {
         json_auto_t *name = brick_name_view(&volume->bricks[i]);
         const char *reason = command_text(survey->notes, json_string_value(name) ?: "", NULL);
