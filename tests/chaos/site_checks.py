@@ -2,6 +2,7 @@
 """What must hold after every step of administrator.py."""
 import collections
 import contextlib
+import functools
 import os
 import random
 import shutil
@@ -49,17 +50,17 @@ def check_redundancy(test, report, row):
                    f"the snapshot's copies are apart, and complete or reported: {snapshot}")
 
 
-def check_df(site, volume, row):
+def df_error(site, volume, row):
     """It promises no more than the disks have, and at least what the smallest one has."""
     names = [brick["name"] for one in row["sets"] for brick in one["bricks"]
              if brick["role"] == "data"]
     usages = [shutil.disk_usage(disk.dir) for disk in site.disks
               if any(name.startswith(disk.name + "/") for name in names)]
     shown = shutil.disk_usage(volume.mount.dir)
-    site.test.check(0.6 * min(usage.total for usage in usages) <= shown.total
-                    <= sum(usage.total for usage in usages) / volume.overhead + MIB
-                    and shown.free <= sum(usage.free for usage in usages) / volume.overhead
-                    + 8 * MIB, f"df of {volume.name} is {shown} on {usages}")
+    is_true = (0.6 * min(usage.total for usage in usages) <= shown.total
+               <= sum(usage.total for usage in usages) / volume.overhead + MIB
+               and shown.free <= sum(usage.free for usage in usages) / volume.overhead + 8 * MIB)
+    return None if is_true else f"{shown} on {usages}"
 
 
 def unexplained(site):
@@ -120,6 +121,9 @@ def check_all(site):
                          lambda: f"all space is accounted for: {unexplained(site)}", 60, 1)
     for row in report["volumes"]:
         check_redundancy(site.test, report, row)
-        check_df(site, site.volumes[row["name"]], row)
+        # A restarted brick keeps deleted files for 30 s, and counts them as free.
+        error = functools.partial(df_error, site, site.volumes[row["name"]], row)
+        site.test.await_true(lambda error=error: not error(),
+                             lambda error=error: f"df is true: {error()}", 60, 1)
     for volume in site.volumes.values():
         check_files(site.test, volume)
