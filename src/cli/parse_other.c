@@ -41,6 +41,7 @@ enum order_next pool_help_parse(struct order *order)
         "pool balance [plan|status|stop] - spread the managed volumes over the disks\n"
         "pool can-stop [<HOSTNAME>...] - say whether these servers, or this one, may stop now\n"
         "pool check-network [<VOLNAME>] - measure the links between the servers\n"
+        "pool clean - delete the former bricks that are not needed\n"
         "pool disks - show the disks and the managed volumes\n"
         "pool drain <HOSTNAME>[:<PATH>] [plan] - move all files off a server or disk\n"
         "pool help - show these commands\n"
@@ -51,6 +52,7 @@ enum order_next pool_help_parse(struct order *order)
         "pool remove-address <IP> - give up such an address\n"
         "pool remove-disk <HOSTNAME>[:<PATH>] - forget disks that have no bricks\n"
         "pool rename <OLD-HOSTNAME>=<NEW-HOSTNAME>... - record new names or addresses of servers\n"
+        "pool repair <HOSTNAME>[:<PATH>] - rebuild the dead bricks of a server or disk now\n"
         "pool restart [status|cancel] - restart all bricks and daemons, one server at a time\n"
         "pool survive without <HOSTNAME>... [force] - continue without a majority\n");
     return ORDER_OVER;

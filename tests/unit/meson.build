@@ -84,7 +84,7 @@ test('mgmt/crash', executable('unit-mgmt-crash', 'mgmt' / 'crash.c',
 
 # The management daemon's parts.
 foreach name : ['brick_process', 'handshake_request', 'health_events', 'planner', 'settings',
-                'verdicts']
+                'tree_copy', 'verdicts']
     test('mgmt/' + name, executable('unit-mgmt-' + name, 'mgmt' / name + '.c',
             dependencies: [cmocka, mgmt]),
         suite: ['unit', 'mgmt'], timeout: 120)

@@ -22,7 +22,7 @@ static enum order_next word_take(struct order *order, const char *key)
     return ORDER_SEND;
 }
 
-enum order_next pool_remove_disk_parse(struct order *order)
+enum order_next pool_disk_parse(struct order *order)
 {
     return word_take(order, "disk");
 }
@@ -35,6 +35,11 @@ enum order_next pool_address_parse(struct order *order)
 enum order_next pool_hold_parse(struct order *order)
 {
     return word_take(order, "duration");
+}
+
+enum order_next pool_clean_parse(struct order *order)
+{
+    return order->count == 0 ? ORDER_SEND : ORDER_USAGE;
 }
 
 bool placement_words_take(struct order *order, unsigned first, unsigned end)

@@ -7,6 +7,8 @@
 #include "mgmt/health/findings.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/lost_blocks.h"
+#include "mgmt/placement/move/move.h"
+#include "mgmt/placement/records.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/volume_option.h"
 #include "rpc/human.h"
@@ -111,12 +113,20 @@ static void brick_down(struct finding *f)
 
     if (!field_is(f->brick, "state", "down"))
         return;
+    const int index = volume_find_brick(f->configured, f->name);
+    if (index >= 0 && move_is_closing(f->configured, f->configured->bricks[index].id,
+                                      field_text(f->brick, "path"))) {
+        finding_text(f, "Brick %s is offline for the last pass of its move.", f->name);
+        finding_advice(f, "It returns by itself, or at once with 'gluster pool balance stop'.");
+        return;
+    }
     finding_text(f, "Brick %s is down%s%s.", f->name, *error ? ": " : "", error);
     finding_fix(f, NULL, "gluster volume start %s force", f->configured->name);
     if (*error && f->configured->type == VOLUME_DISTRIBUTE)
         finding_advice(f, "Remove the cause first. No other brick has its files.");
     else if (*error && !set_lacks_source(f->set))
-        finding_advice(f, "Remove the cause first. For a lost disk, see 'volume reset-brick'.");
+        finding_advice(f, "Remove the cause first. For a lost disk, see '%s'.",
+                       volume_is_managed(f->configured) ? "pool repair" : "volume reset-brick");
 }
 
 static void brick_unresponsive(struct finding *f)
@@ -193,9 +203,13 @@ static void growth_advise(struct finding *f)
 {
     const unsigned count = volume_set_size(f->configured);
 
-    finding_fix(f, NULL, "gluster volume add-brick %s <%s> && gluster volume rebalance %s start",
-                f->configured->name, count > 1 ? "NEW-SET-OF-BRICKS" : "NEW-BRICK",
-                f->configured->name);
+    if (volume_is_managed(f->configured))
+        finding_fix(f, NULL, POOL_GROWTH_FIX);
+    else
+        finding_fix(f, NULL,
+                    "gluster volume add-brick %s <%s> && gluster volume rebalance %s start",
+                    f->configured->name, count > 1 ? "NEW-SET-OF-BRICKS" : "NEW-BRICK",
+                    f->configured->name);
 }
 
 static bool is_out_of_inodes(const struct finding *f)

@@ -7,6 +7,8 @@
 
 #include "core/log.h"
 #include "mgmt/alarm.h"
+#include "mgmt/placement/disk_worker.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/pool/peers.h"
@@ -112,6 +114,7 @@ static unsigned round_run(struct glusterd *glusterd)
     for (unsigned i = 0; i < config->volume_count && !leader.alarm.is_stopped; i++)
         if (plan_stage_get(config->volumes[i]) >= PLAN_QUEUED)
             plan_step_run(glusterd, config->volumes[i]);
+    shared_trash_round(glusterd, config);
     return leader.waits ? BUSY_ROUND_S : IDLE_ROUND_S;
 }
 
@@ -125,19 +128,28 @@ static void leader_run(void *arg)
 
 int placement_start(struct glusterd *glusterd)
 {
+    int ret = disk_worker_start(glusterd);
+
+    ret = receiver_start(glusterd) ?: ret;
     leader.is_started = true;
-    return alarm_start(&leader.alarm, "placement", leader_run, glusterd);
+    return alarm_start(&leader.alarm, "placement", leader_run, glusterd) ?: ret;
 }
 
 void placement_wake(void)
 {
-    if (leader.is_started)
-        alarm_ring(&leader.alarm);
+    if (!leader.is_started)
+        return;
+    alarm_ring(&leader.alarm);
+    receiver_wake();
+    disk_worker_wake();
 }
 
 void placement_stop(void)
 {
-    if (leader.is_started)
-        alarm_stop(&leader.alarm);
+    if (!leader.is_started)
+        return;
     leader.is_started = false;
+    alarm_stop(&leader.alarm);
+    receiver_stop();
+    disk_worker_stop();
 }

@@ -8,41 +8,60 @@
 #include "fop/space_limits.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/history.h"
+#include "mgmt/commands/progress.h"
+#include "mgmt/commands/servers.h"
 #include "mgmt/commands/view.h"
 #include "mgmt/health/redundancy.h"
+#include "mgmt/placement/account.h"
+#include "mgmt/placement/arguments.h"
 #include "mgmt/placement/leader.h"
+#include "mgmt/placement/move/move.h"
+#include "mgmt/placement/placement.h"
 #include "mgmt/placement/proposal.h"
 #include "mgmt/placement/shares.h"
+#include "mgmt/placement/spread.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/snapshots/record.h"
+#include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/snapshots.h"
+#include "mgmt/snapshots/steps.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 
 enum {
-    FAILED_DISK_AFTER_S = 600
+    FAILED_DISK_AFTER_S = 600,
+    SERVER_DELAYS = 4, /* a server is more likely than a disk to return with its data */
 };
 
 struct repairs {
     struct glusterd *glusterd;
     const struct disk_survey *survey;
-    const struct brick *first_dead;
-    bool spans_zones, has_reset;
-    double incoming[DISKS_MAX]; /* bytes of the bricks that are being filled */
+    const struct brick *first_unreachable;
+    bool has_dead, spans_zones;
+    bool is_requested, has_failed; /* of `pool repair` */
+    double incoming[DISKS_MAX];    /* what the bricks that are being filled still lack */
 };
+
+static bool repair_is_possible(const struct volume *volume)
+{
+    struct placement_policy policy;
+
+    return volume->status == VOLUME_STARTED && heal_service_supports(volume) &&
+           policy_get(volume, &policy);
+}
 
 bool repair_is_enabled(const struct volume *volume)
 {
     struct placement_policy policy;
 
-    return volume->status == VOLUME_STARTED && heal_service_supports(volume) &&
-           policy_get(volume, &policy) && policy.repair_after_s > 0;
+    return repair_is_possible(volume) && policy_get(volume, &policy) &&
+           (policy.repair_after_s > 0 || policy.must_repair_snapshots);
 }
 
 static double brick_bytes(const struct disk_survey *survey, const struct volume *volume,
                           unsigned brick)
 {
-    return brick_holds_data(volume, brick) ? survey_set_bytes(survey, volume, brick) : 0;
+    return brick_holds_data(volume, brick) ? account_set(survey, volume, brick).bytes : 0;
 }
 
 /* --- whether ---------------------------------------------------------------------------------- */
@@ -55,38 +74,54 @@ static void damage_assess(struct repairs *repairs, const struct volume *volume)
         const struct brick *brick = &volume->bricks[i];
         const enum brick_condition condition = survey_brick_condition(survey, volume, i);
         const int disk = survey_brick_disk(survey, brick);
-        repairs->has_reset |= brick->is_out && disk >= 0;
+        repairs->has_dead |= condition == CONDITION_DEAD && !brick->is_out;
         if (condition == CONDITION_FILLING && disk >= 0)
-            repairs->incoming[disk] += MAX(brick_bytes(survey, volume, i), 0.0);
-        if (condition != CONDITION_DEAD)
+            repairs->incoming[disk] += MAX(
+                brick_bytes(survey, volume, i) -
+                    account_tree(survey, (unsigned)disk, brick->path).bytes,
+                0.0);
+        if (condition != CONDITION_DEAD || server_is_connected(repairs->glusterd, &brick->node))
             continue;
-        repairs->first_dead = repairs->first_dead ?: brick;
+        repairs->first_unreachable = repairs->first_unreachable ?: brick;
         repairs->spans_zones |= !disk_list_same_zone(survey->disks, &brick->node,
-                                                     &repairs->first_dead->node);
+                                                     &repairs->first_unreachable->node);
     }
 }
 
-static const char *suspension_find(const struct repairs *repairs, const struct volume *volume)
+/* Why the brick must not be replaced, even on request. */
+static const char *obstacle_find(const struct config *config, const struct volume *volume,
+                                 unsigned dead)
+{
+    const unsigned width = volume_set_size(volume), first = dead - dead % width;
+
+    if (brick_is_quorum_alone(volume, dead))
+        return "It can take writes alone, so it may have the only copy of some. Bring it back, "
+               "or use replace-brick if it is lost";
+    for (unsigned i = first; i < first + width; i++)
+        if (volume->bricks[i].is_out)
+            return "A reset-brick in its set is unfinished";
+    return heal_service_is_enabled(config, volume) ? NULL : "Self-heal is disabled";
+}
+
+static const char *suspension_find(const struct repairs *repairs)
 {
     if (repair_hold_get(repairs->survey->config) > 0)
         return "Repairs are suspended by 'gluster pool hold'";
     if (repairs->survey->is_restarting)
         return "A rolling restart is unfinished";
-    if (repairs->has_reset)
-        return "A reset-brick is unfinished";
     if (repairs->spans_zones)
-        return "Bricks are down on more than one server or in more than one zone";
-    if (!heal_service_is_enabled(repairs->survey->config, volume))
-        return "Self-heal is disabled";
+        return "Servers are unreachable in more than one zone";
     return NULL;
 }
 
-static uint64_t delay_s_of(const struct disk_survey *survey, const struct placement_policy *policy,
+static uint64_t delay_s_of(const struct repairs *repairs, const struct placement_policy *policy,
                            const struct brick *brick)
 {
-    const int disk = survey_brick_disk(survey, brick);
+    const int disk = survey_brick_disk(repairs->survey, brick);
 
-    if (disk >= 0 && survey->status[disk].state == DISK_FAILED)
+    if (!server_is_connected(repairs->glusterd, &brick->node))
+        return SERVER_DELAYS * policy->repair_after_s;
+    if (disk >= 0 && repairs->survey->status[disk].state == DISK_FAILED)
         return MIN(policy->repair_after_s, (uint64_t)FAILED_DISK_AFTER_S);
     return policy->repair_after_s;
 }
@@ -96,25 +131,19 @@ static uint64_t delay_s_of(const struct disk_survey *survey, const struct placem
 static bool disk_suits_set(const struct disk_survey *survey, const struct volume *volume,
                            unsigned dead, unsigned index)
 {
-    const struct pool_disk *disk = &survey->disks->all[index];
-    const unsigned width = volume_set_size(volume), first = dead - dead % width;
+    const struct spread spread = spread_of_set(survey->disks, volume, dead);
     char directory[DISK_DIRECTORY_SIZE];
-    unsigned in_zone = 0;
 
-    /* Not the file system on which it died. A new one at that path has another directory. */
-    if (strstr(volume->bricks[dead].path, pool_disk_directory(disk, directory)))
+    /* Not the file system on which it died. A new one at that path has neither directory. */
+    if ((survey_brick_disk(survey, &volume->bricks[dead]) == (int)index &&
+         json_object_get(survey->status[index].owners, volume->bricks[dead].path)) ||
+        strstr(volume->bricks[dead].path,
+               pool_disk_directory(&survey->disks->all[index], directory)))
         return false;
-    for (unsigned i = first; i < first + width; i++) {
-        if (i == dead)
-            continue;
-        if (survey_brick_disk(survey, &volume->bricks[i]) == (int)index)
-            return false;
-        in_zone += disk_list_same_zone(survey->disks, &disk->node, &volume->bricks[i].node);
-    }
-    return in_zone < (volume->redundancy ?: 1);
+    return spread_allows(&spread, location_of_disk(survey->disks, index));
 }
 
-/* The disk that would be least full. NULL: the wait says why there is none. */
+/* The disk with the most room below the limit. NULL: the wait says why there is none. */
 static const struct pool_disk *target_choose(const struct repairs *repairs,
                                              const struct placement_policy *policy,
                                              const struct volume *volume, unsigned dead,
@@ -122,8 +151,9 @@ static const struct pool_disk *target_choose(const struct repairs *repairs,
 {
     const struct disk_survey *survey = repairs->survey;
     const double bytes = brick_bytes(survey, volume, dead);
+    const int limit = repairs->is_requested ? SPACE_PLAN_PERCENT : SPACE_REPAIR_PERCENT;
     const struct pool_disk *best = NULL;
-    double least = 0;
+    double most = 0;
 
     for (unsigned i = 0; i < survey->disks->count; i++) {
         const struct disk_status *status = &survey->status[i];
@@ -131,21 +161,21 @@ static const struct pool_disk *target_choose(const struct repairs *repairs,
             !policy_accepts(policy, &survey->disks->all[i]) ||
             !disk_suits_set(survey, volume, dead, i))
             continue;
-        const double fill = ((double)status->kept + repairs->incoming[i] + bytes) /
-                            (double)status->size;
-        if (!best || fill < least) {
+        const double room = (double)status->size * limit / 100 - (double)status->kept -
+                            repairs->incoming[i];
+        if (!best || room > most) {
             best = &survey->disks->all[i];
-            least = fill;
+            most = room;
         }
     }
     if (!best)
         leader_wait_explain(wait, "No other disk of the volume's class keeps the set's bricks on "
-                                  "separate servers and zones. Add one");
+                                  "separate servers and zones. " NEEDS_DISK);
     else if (bytes < 0)
         leader_wait_explain(wait, "No complete brick of its set reports its size");
-    else if (least * 100 > SPACE_REPAIR_PERCENT)
-        leader_wait_explain(wait, "Every suitable disk would be more than %d%% full. Add one",
-                            SPACE_REPAIR_PERCENT);
+    else if (bytes > most)
+        leader_wait_explain(wait, "Every suitable disk would be more than %d%% full. " NEEDS_DISK,
+                            limit);
     else
         return best;
     return NULL;
@@ -180,7 +210,9 @@ static void snapshots_queue(struct glusterd *glusterd, const struct volume *volu
     if (command_number(plan, "ret", -1) != 0 && snapshots_exist(volume))
         return;
     for_each_in(row, plan, "snapshots")
-        if (command_truth(row, "repairable"))
+        /* One that lacks space then records that, for health. */
+        if (command_truth(row, "repairable") ||
+            strstr(field_text(row, "problem"), REPAIR_LACKS_SPACE))
             field_append(request, "names", json_string(field_text(row, "name")));
     field_put(request, "action", json_string("start"));
     json_auto_t *reply = snapshot(request, glusterd);
@@ -190,9 +222,26 @@ static void snapshots_queue(struct glusterd *glusterd, const struct volume *volu
 
 /* --- a round ---------------------------------------------------------------------------------- */
 
-static void brick_replace(struct glusterd *glusterd, const struct volume *volume,
+/* The checks of replace-brick can take long. */
+int placement_confirm_repair(struct change *change, const struct volume *volume, unsigned brick)
+{
+    if (!field_is_known(change->request, "repair"))
+        return 0;
+    if (field_is(change->request, "repair", "automatic") && repair_hold_get(change->next) > 0)
+        return refuse(change, "Repairs are suspended by 'gluster pool hold'");
+    AUTO(disk_survey)
+    survey = disk_survey_take(change->glusterd, change->next, SURVEY_CONDITIONS, SURVEY_LIMIT_MS);
+    if (!survey)
+        return -ENOMEM;
+    return survey_brick_condition(survey, volume, brick) == CONDITION_DEAD
+               ? 0
+               : refuse(change, "It has returned");
+}
+
+static void brick_replace(const struct repairs *repairs, const struct volume *volume,
                           const struct pool_disk *target, struct leader_wait *wait)
 {
+    struct glusterd *glusterd = repairs->glusterd;
     json_auto_t *name = proposal_brick_name(target, volume);
     json_auto_t *request = json_pack("{s:s, s:s, s:s, s:O, s:o}", "command", "volume-replace-brick",
                                      "volume", volume->name, "brick", wait->subject, "new-brick",
@@ -201,6 +250,7 @@ static void brick_replace(struct glusterd *glusterd, const struct volume *volume
                                                   volume->name, wait->subject,
                                                   json_string_value(name) ?: ""));
 
+    field_put(request, "repair", json_string(repairs->is_requested ? "requested" : "automatic"));
     log_info("placement", 0, "%s", field_text(request, "line"));
     leader_wait_explain(wait, "It is being replaced");
     json_auto_t *reply = history_note(glusterd, request,
@@ -223,15 +273,12 @@ static void brick_repair(const struct repairs *repairs, const struct placement_p
 {
     json_auto_t *name = brick_name_view(&volume->bricks[dead]);
     struct leader_wait *wait = name ? leader_wait_for(json_string_value(name)) : NULL;
-    const uint64_t delay_s = delay_s_of(repairs->survey, policy, &volume->bricks[dead]);
-    const char *suspension = suspension_find(repairs, volume);
+    const uint64_t delay_s = delay_s_of(repairs, policy, &volume->bricks[dead]);
+    const char *suspension = suspension_find(repairs)
+                                 ?: obstacle_find(repairs->survey->config, volume, dead);
 
     if (!wait)
         return;
-    if (brick_is_quorum_alone(volume, dead))
-        suspension =
-            "It can take writes alone, so it may have the only copy of some. Bring it back, "
-            "or use replace-brick if it is lost";
     if (suspension) { /* the brick gets its full time afterwards */
         wait->since_ns = env_now_ns();
         leader_wait_explain(wait, "%s", suspension);
@@ -242,12 +289,12 @@ static void brick_repair(const struct repairs *repairs, const struct placement_p
     if (!target || env_now_ns() < wait->retry_ns || !survey_is_current(repairs))
         return;
     if (down_s < delay_s)
-        leader_wait_explain(wait, "It will be rebuilt on %s:%s in %s, unless it returns",
-                            target->host, target->path, human_seconds(delay_s - down_s).text);
+        leader_wait_explain(wait, WILL_REBUILD " on %s:%s in %s, unless it returns", target->host,
+                            target->path, human_seconds(delay_s - down_s).text);
     else if (snapshots_exist(volume) && !policy->must_repair_snapshots)
         reminder_set(repairs->glusterd, volume, true);
     else
-        brick_replace(repairs->glusterd, volume, target, wait);
+        brick_replace(repairs, volume, target, wait);
 }
 
 static void volume_repair(const struct repairs *repairs, const struct volume *volume)
@@ -260,20 +307,107 @@ static void volume_repair(const struct repairs *repairs, const struct volume *vo
     for (unsigned i = 0; i < volume->brick_count; i++) {
         const enum brick_condition condition = survey_brick_condition(repairs->survey, volume, i);
         is_whole &= condition == CONDITION_WHOLE;
-        if (condition == CONDITION_DEAD)
+        if (condition == CONDITION_DEAD && policy.repair_after_s > 0 &&
+            !move_is_closing(volume, volume->bricks[i].id, volume->bricks[i].path))
             brick_repair(repairs, &policy, volume, i);
     }
-    if (is_whole && policy.must_repair_snapshots)
+    if (is_whole && policy.must_repair_snapshots && move_stage_get(volume) == MOVE_NONE)
         snapshots_queue(repairs->glusterd, volume);
 }
 
-void repair_round(struct glusterd *glusterd, const struct config *config)
+/* false: it has done nothing, because a brick is dead and the disks must be measured. */
+static bool round_run(struct glusterd *glusterd, const struct config *config,
+                      enum survey_scope scope)
 {
-    AUTO(disk_survey) survey = disk_survey_take(glusterd, config, SURVEY_BRICKS, SURVEY_LIMIT_MS);
+    AUTO(disk_survey) survey = disk_survey_take(glusterd, config, scope, SURVEY_LIMIT_MS);
     struct repairs repairs = { .glusterd = glusterd, .survey = survey };
 
     for (unsigned i = 0; survey && i < config->volume_count; i++)
         damage_assess(&repairs, config->volumes[i]);
+    if (repairs.has_dead && scope == SURVEY_CONDITIONS)
+        return false;
     for (unsigned i = 0; survey && i < config->volume_count; i++)
         volume_repair(&repairs, config->volumes[i]);
+    return true;
+}
+
+void repair_round(struct glusterd *glusterd, const struct config *config)
+{
+    if (!round_run(glusterd, config, SURVEY_CONDITIONS))
+        round_run(glusterd, config, SURVEY_BRICKS);
+}
+
+/* --- `pool repair` ---------------------------------------------------------------------------- */
+
+static void brick_repair_now(struct change *change, struct repairs *repairs,
+                             const struct volume *volume, unsigned dead)
+{
+    json_auto_t *name = brick_name_view(&volume->bricks[dead]);
+    struct leader_wait wait = { .subject = (char *)(json_string_value(name) ?: "") };
+    const char *obstacle = obstacle_find(change->next, volume, dead);
+    const struct pool_disk *target = NULL;
+    struct placement_policy policy;
+
+    if (!obstacle && policy_get(volume, &policy))
+        target = target_choose(repairs, &policy, volume, dead, &wait);
+    if (target && snapshots_exist(volume))
+        reminder_set(change->glusterd, volume, true);
+    if (target)
+        brick_replace(repairs, volume, target, &wait);
+    if (target && wait.failures == 0) {
+        repairs->incoming[target - repairs->survey->disks->all] += brick_bytes(repairs->survey,
+                                                                               volume, dead);
+        change_note(change, "Brick %s is being rebuilt on %s:%s.", wait.subject, target->host,
+                    target->path);
+    } else {
+        repairs->has_failed = true;
+        change_note(change, "Brick %s stays. %s.", wait.subject, obstacle ?: wait.reason ?: "");
+    }
+    free(wait.reason);
+}
+
+/* Each brick sees where the earlier ones of its set have gone. */
+static void volume_repair_now(struct change *change, struct repairs *repairs,
+                              const struct volume *surveyed, const bool *is_named)
+{
+    for (unsigned i = 0; i < surveyed->brick_count; i++) {
+        const int disk = survey_brick_disk(repairs->survey, &surveyed->bricks[i]);
+        if (disk < 0 || !is_named[disk] ||
+            survey_brick_condition(repairs->survey, surveyed, i) != CONDITION_DEAD ||
+            progress_note("Replacing brick %s", surveyed->bricks[i].path) < 0)
+            continue;
+        AUTO(config) now = pool_get(change->glusterd->pool);
+        const struct volume *volume = config_volume(now, surveyed->name);
+        const int dead = brick_at(volume, &surveyed->bricks[i].node, surveyed->bricks[i].path);
+        if (dead >= 0)
+            brick_repair_now(change, repairs, volume, (unsigned)dead);
+    }
+}
+
+static int disks_repair_now(struct change *change)
+{
+    const struct config *config = change->next;
+    AUTO(disk_survey)
+    survey = disk_survey_take(change->glusterd, config, SURVEY_BRICKS, SURVEY_LIMIT_MS);
+    struct repairs repairs = { change->glusterd, survey, .is_requested = true };
+    bool is_named[DISKS_MAX];
+    const int ret = survey ? argument_disks(change, survey->disks, is_named) : -ENOMEM;
+
+    if (ret != 0)
+        return ret;
+    for (unsigned i = 0; i < config->volume_count; i++)
+        damage_assess(&repairs, config->volumes[i]);
+    for (unsigned i = 0; i < config->volume_count; i++)
+        if (repair_is_possible(config->volumes[i]))
+            volume_repair_now(change, &repairs, config->volumes[i], is_named);
+    if (!change->notes)
+        return refuse(change, "No started, managed volume with redundancy has a dead brick there");
+    return repairs.has_failed ? refuse(change, "%s", json_string_value(change->notes)) : 0;
+}
+
+json_t *pool_repair(const json_t *request, void *arg)
+{
+    CHANGE change = change_of(arg, request, NULL);
+
+    return change_answer(&change, change_begin(&change) ?: disks_repair_now(&change));
 }

@@ -9,6 +9,8 @@
 #include <stdlib.h>
 
 #include "mgmt/data/bitrot/bitrot.h"
+#include "mgmt/placement/formers.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/placement/shares.h"
 #include "mgmt/snapshots/commands.h"
@@ -125,7 +127,7 @@ static int plan_make(struct change *change, struct plan *plan)
 {
     json_auto_t *replies = steps_run(change->glusterd, plan->record, "check-copy", entry_has_copy,
                                      CHECK_LIMIT_S);
-    AUTO(inventory) inventory = inventory_take(plan->volume, plan->record, NULL);
+    AUTO(inventory) inventory = inventory_take(change->next, plan->volume, plan->record, NULL);
     int ret = replies && inventory && plan->targets ? 0 : -ENOMEM;
 
     stamps_note(plan, replies);
@@ -212,6 +214,8 @@ static int volume_restore(struct config *next, const struct plan *plan)
     if (!volume)
         return -ENOMEM;
     assert(volume->status != VOLUME_STARTED);
+    if (move_reset(next, volume, MOVE_NONE) < 0)
+        return -ENOMEM;
     while (volume->brick_count > 0)
         volume_drop_brick(volume, volume->brick_count - 1);
     task_clear(volume);
@@ -227,6 +231,7 @@ static int volume_restore(struct config *next, const struct plan *plan)
         ret = volume_take_brick(volume, entry, *entry->device)
                   ?: brick_lines_keep(volume, plan->volume, entry);
     }
+    ret = ret ?: formers_update(next, plan->volume, volume, true);
     return ret ?: option_set_put(&volume->others, "restored_from_snap", plan->record->uuid);
 }
 

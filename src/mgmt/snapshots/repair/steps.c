@@ -5,7 +5,9 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "fop/space_limits.h"
 #include "mgmt/services/heal_service.h"
+#include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/snapshots/step.h"
 #include "rpc/human.h"
@@ -13,8 +15,8 @@
 enum {
     MEASURE_LIMIT_S = 1,
     HEALER_LIMIT_S = 8,
-    KEPT_FREE_PERCENT = 5, /* for the volume itself */
-    GIVE_UP_PERCENT = 2,
+    KEPT_FREE_PERCENT = 100 - SPACE_PLAN_PERCENT, /* for the volume itself */
+    GIVE_UP_PERCENT = 100 - SPACE_NEW_BRICK_PERCENT,
 };
 
 int step_measure(struct step *step)
@@ -37,7 +39,9 @@ static long long free_above(const struct statvfs *fs, unsigned percent)
 int step_check_space(struct step *step)
 {
     const long long bytes = MAX(step->slot.entry->bytes, 0);
-    const int ret = slot_run(slot_check_disk, &step->slot) ?: slot_run(slot_probe, &step->slot);
+    const int ret = slot_run(slot_check_disk, &step->slot)
+                        ?: step->slot.is_configured ? slot_run(slot_probe, &step->slot)
+                                                    : 0;
     const long long available = MAX(free_above(&step->slot.space, KEPT_FREE_PERCENT), 0);
 
     if (ret == -ENODEV)
@@ -50,7 +54,7 @@ int step_check_space(struct step *step)
     if (ret < 0 || bytes <= available)
         return ret;
     snprintf(step->message, sizeof(step->message),
-             "the copy needs %s, and its disk has %s besides the %d%% that stay free",
+             REPAIR_LACKS_SPACE " %s, and its disk has %s besides the %d%% that stay free",
              human_bytes(bytes).text, human_bytes(available).text, KEPT_FREE_PERCENT);
     return -ENOSPC;
 }

@@ -496,6 +496,13 @@ static int posix_ask(struct xlator *xl, const char *what, const struct json_t *r
             json_object_set_new(answer, "failed", json_true());
         return 0;
     }
+    if (strcmp(what, "refused-allocation") == 0) { /* each is reported once */
+        const uint64_t bytes = atomic_exchange(&posix->refused_bytes, 0);
+        json_object_set_new(answer, "bytes", json_integer((json_int_t)bytes));
+        json_object_set_new(answer, "age-s",
+                            json_integer((env_now_ns() - posix->refused_ns) / NS_PER_S));
+        return 0;
+    }
     if (strcmp(what, "snapshot") == 0)
         return capture_ask(xl->state, request, answer);
     if (strcmp(what, "watch-arrivals") == 0) {
