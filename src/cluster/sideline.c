@@ -8,6 +8,7 @@
 #include "graph/gate.h"
 
 #define NEEDED_NS (30 * NS_PER_S) /* glusterd reconsiders meanwhile */
+#define FULL_NS (3600 * NS_PER_S) /* a full disk stays full, and each try fails a create */
 #define LOCK_AGE_NS NS_PER_S      /* most locks are gone by then */
 #define LOCK_ROUND_NS (30 * NS_PER_S)
 
@@ -31,7 +32,7 @@ static bool choose(struct cluster *cluster)
     assert(bricks_count(wanted) <= 1);
     if (wanted && before && !suffice)
         sideline->needed_until_ns = env_now_ns() + NEEDED_NS;
-    if (env_now_ns() >= sideline->needed_until_ns)
+    if (!wanted || env_now_ns() >= sideline->needed_until_ns)
         sideline->needed_until_ns = 0;
     sideline->omitted = suffice && !sideline->needed_until_ns && !sideline->is_restoring ? wanted
                                                                                          : 0;
@@ -52,27 +53,35 @@ void sideline_update(struct cluster *cluster)
     healer_wake(cluster->heal);
 }
 
+static void use_for(struct cluster *cluster, uint64_t ns)
+{
+    {
+        HOLD(&cluster->mutex);
+        cluster->sideline.needed_until_ns = MAX(cluster->sideline.needed_until_ns,
+                                                env_now_ns() + ns);
+    }
+    sideline_update(cluster);
+}
+
 bool sideline_lift(struct cluster *cluster)
 {
     if (!cluster->sideline.omitted)
         return false;
-    {
-        HOLD(&cluster->mutex);
-        cluster->sideline.needed_until_ns = env_now_ns() + NEEDED_NS;
-    }
-    sideline_update(cluster);
+    use_for(cluster, NEEDED_NS);
     return true;
 }
 
 void sideline_check_legs(struct cluster *cluster, const struct fanout *fan)
 {
-    const brick_set omitted = cluster->sideline.omitted;
+    const brick_set wanted = cluster->sideline.wanted;
 
-    if (!omitted)
+    if (!wanted)
         return;
     const brick_set broken = legs_failed_with(fan, -EIO) | legs_failed_with(fan, -EUCLEAN);
     const brick_set closed = legs_failed_with(fan, -ENOSPC) | legs_failed_with(fan, -EROFS);
-    if ((broken & ~omitted) || ((closed & ~omitted) && legs_succeeded(fan)))
+    if ((closed & ~wanted) && legs_succeeded(fan))
+        use_for(cluster, FULL_NS);
+    else if (broken & ~wanted)
         sideline_lift(cluster);
 }
 

@@ -62,7 +62,8 @@ def a_limping_disk_is_sidelined_and_returns(test, clinic):
         clinic.see("DISK_SLOW", "degraded", bricks[0].name, "ms on its peers")
         report = await_states(clinic, "sidelined", "up", "up")
         test.timed(time.monotonic() - began < 60, "it is sidelined within a minute")
-        test.equal((report["status"], report["volumes"][0]["redundancy"]), ("degraded", 0), "health")
+        test.equal((report["status"], report["volumes"][0]["redundancy"]), ("degraded", 0),
+                   "health")
         test.equal(clinic.here.try_gluster("pool", "can-stop", "s2").status, 1, "can-stop")
         await_omitted(test, mount)
         healing.write(mount.dir + "/new", b"data")
@@ -88,7 +89,8 @@ def a_forced_brick_steps_in_for_a_failed_one(test, clinic):
     clinic.here.gluster("volume", "set", "v", "cluster.sideline", bricks[2].name)
     finding = clinic.see("BRICK_SIDELINED", "degraded", bricks[2].name, "by cluster.sideline")
     await_omitted(test, mount)
-    with steady.running(*(steady.commits(f"{mount.dir}/{name}") for name in ("old", "new"))) as done:
+    guests = [steady.commits(f"{mount.dir}/{name}") for name in ("old", "new")]
+    with steady.running(*guests) as done:
         test.await_true(lambda: b"now has the locks" in healing.read(mount.log),
                         "the sidelined brick gets the lock of the new file")
         clinics.unplug_disk(bricks[1])
@@ -99,6 +101,44 @@ def a_forced_brick_steps_in_for_a_failed_one(test, clinic):
         clinic.here.gluster("volume", "start", "v", "force")
     clinic.cure(finding)
     end(test, clinic, bricks, mount)
+
+
+def force(test, clinic, brick, mount):
+    clinic.here.gluster("volume", "set", "v", "cluster.sideline", brick.name)
+    await_omitted(test, mount)
+
+
+def a_second_brick_is_healed_meanwhile(test, clinic):
+    bricks, mount = begin(clinic)
+    healing.write(mount.dir + "/file", b"old")
+    force(test, clinic, bricks[2], mount)
+    clinics.unplug_disk(bricks[1])
+    healing.write(mount.dir + "/file", b"new")
+    time.sleep(35)      # until the heal daemons would leave the brick out again
+    clinics.plug_disk(bricks[1])
+    clinic.here.gluster("volume", "start", "v", "force")
+    test.await_true(lambda: healing.read(bricks[1].dir + "/file") == b"new", "it is healed")
+    clinic.cure(clinic.see("BRICK_SIDELINED", "degraded"))
+    end(test, clinic, bricks, mount)
+
+
+def a_rebalance_waits_for_the_brick(test, clinic):
+    bricks, mount = begin(clinic)
+    force(test, clinic, bricks[0], mount)
+    for number in range(30):
+        healing.write(f"{mount.dir}/{number}", b"data")
+    clinic.here.gluster("volume", "add-brick", "v", *(one.name + "-b" for one in bricks), "force")
+    clinic.here.gluster("volume", "rebalance", "v", "start")
+    clinic.cure(clinic.see("REBALANCE_WAITING", "degraded", text="waiting for a brick"))
+    clinic.await_report(lambda report: report["volumes"][0]["rebalance"]["state"] == "completed",
+                        "it completes")
+    test.check(clinic.report()["volumes"][0]["rebalance"]["files"] > 0, "files have moved")
+    clinic.pool[2].kill()
+    jobs = clinic.here.try_gluster("jobs").text
+    test.check("rebalance" not in jobs, "it is no job while a server is away: " + jobs)
+    clinic.pool[2].start()
+    clinic.await_healthy()
+    clinic.delete("v", mount)
 
 
 def a_dispersed_volume_only_warns(test, clinic):
@@ -160,6 +200,7 @@ def main(test):
         test.run(["mount", "-t", "tmpfs", "disk", server.dir])
     limping.prepare(clinic.pool, clinic.pool.servers)
     clinic.run_cases([a_forced_brick_steps_in_for_a_failed_one,
+                      a_second_brick_is_healed_meanwhile, a_rebalance_waits_for_the_brick,
                       a_limping_disk_is_sidelined_and_returns, a_dispersed_volume_only_warns,
                       equal_hard_disks_under_full_load_raise_no_alarm,
                       a_hard_disk_among_ssds_is_not_kept_out])

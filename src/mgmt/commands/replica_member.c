@@ -178,7 +178,8 @@ static int obstacle_refuse(struct change *change, const char *obstacle)
                       "files. Wait until 'gluster volume heal %s info' lists nothing.",
                       change->name);
     if (strcmp(obstacle, "absent") == 0)
-        return refuse(change, "A brick that would remain is not running. Start it first.");
+        return refuse(change, "A brick that would remain is not running. Start it first. If it is "
+                              "sidelined, set cluster.sideline to off.");
     return refuse(change,
                   "Too few bricks are running to show that the remaining ones have everything. "
                   "Start the others. If they are lost, 'gluster volume heal %s accept-brick BRICK' "
@@ -318,7 +319,8 @@ static int copies_check(struct copies_check *check, bool searches)
             return obstacle_refuse(change, verdict.obstacle);
         if (verdict.holds_quorum)
             return refuse(change, "Another brick of the replica set is down, so the set would lose "
-                                  "quorum without this one. Start or replace that brick first.");
+                                  "quorum without this one. Start or replace that brick first. If "
+                                  "it is sidelined, set cluster.sideline to off.");
         if (verdict.last_copies > 0)
             return refuse(change,
                           "The remaining bricks lack changes to %s, such as %s. Wait "

@@ -79,6 +79,15 @@ static void heal_stalled(struct finding *f)
     stall_advise(f, brick, stall);
 }
 
+static bool has_sidelined_brick(const json_t *volume)
+{
+    for_each_in(set, volume, "sets")
+        for_each_in(brick, set, "bricks")
+            if (field_is(brick, "state", "sidelined"))
+                return true;
+    return false;
+}
+
 static void rebalance_waiting(struct finding *f)
 {
     const json_t *task = json_object_get(f->volume, "rebalance");
@@ -88,7 +97,9 @@ static void rebalance_waiting(struct finding *f)
         (!strstr(note, "was not migrated") && !strstr(note, "waiting for")))
         return;
     finding_text(f, "The %s of volume %s is held up: %s.", field_text(task, "kind"), f->name, note);
-    if (strstr(note, "hard links")) {
+    if (has_sidelined_brick(f->volume)) {
+        finding_fix(f, NULL, "gluster volume set %s cluster.sideline off", f->name);
+    } else if (strstr(note, "hard links")) {
         finding_fix(f, NULL, "find <DISK> -xdev -samefile <FILE-ON-THE-BRICK>");
         finding_advice(f,
                        "If this lasts, run that on the leaving bricks' servers. Remove the links "

@@ -68,13 +68,24 @@ static void heals_add(json_t *report, const json_t *volume, bool is_enabled)
     }
 }
 
+/* Health counts a server that is away as still working, even long after the task. */
+static bool has_ended_where_known(const json_t *volume, const json_t *task)
+{
+    for_each_in(set, volume, "sets")
+        for_each_in(brick, set, "bricks")
+            if (!field_is_known(brick, "pid"))
+                return field_number(task, "percent") >= 99;
+    return false;
+}
+
 /* For daemons that are down, or of an earlier release. */
 static void task_add(json_t *report, const json_t *volume)
 {
     const json_t *task = json_object_get(volume, "rebalance");
     const char *kind = field_text(task, "kind"), *name = field_text(volume, "name");
 
-    if (field_is(task, "state", "running") && !is_listed(report, kind, name))
+    if (field_is(task, "state", "running") && !is_listed(report, kind, name) &&
+        !has_ended_where_known(volume, task))
         row_add(report, (struct job_report){ kind, name, .waits_for = "a report from its daemons",
                                              .done = (uint64_t)field_number(task, "percent"),
                                              .total = 100 });

@@ -4,6 +4,7 @@
 
 #include "core/log.h"
 #include "core/timeout.h"
+#include "fop/space_limits.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/placement/records.h"
@@ -43,13 +44,19 @@ static bool is_slow_for(const struct sideline_case *at, int seconds)
                           &peers_us);
 }
 
+static bool is_nearly_full(const json_t *brick)
+{
+    return field_number(brick, "free") <
+           field_number(brick, "size") / 100 * (100 - SPACE_NEW_BRICK_PERCENT);
+}
+
 /* The slow brick itself may be too slow to report. Blame on another brick is on a quorum. */
 static bool is_whole(const struct sideline_case *at)
 {
     for_each_in(brick, at->set, "bricks")
         if (!field_is(brick, "state", "up") || !command_truth(brick, "filled") ||
             !field_is_known(brick, "sync-us") ||
-            (brick != at->brick && !brick_has_heal_figures(brick)))
+            (brick != at->brick && (!brick_has_heal_figures(brick) || is_nearly_full(brick))))
             return false;
     return set_pending(at->set) == 0;
 }
@@ -62,7 +69,7 @@ static bool is_needed(const struct sideline_case *at)
             return true;
         if (brick == at->brick || !field_is_known(at->set, "available"))
             continue;
-        if (!field_is(brick, "state", "up") ||
+        if (!field_is(brick, "state", "up") || is_nearly_full(brick) ||
             (field_number(brick, "sync-slow-ms") > timeout_seconds(SLOW_S) * 1000LL &&
              field_number(brick, "sync-us") >= field_number(at->brick, "sync-us")))
             return true;

@@ -15,7 +15,7 @@ enum {
 
 static bool is_busy;
 
-/* The first brick has been slow for 31 s. `changes` is a JSON object for the brick with that index. */
+/* The first brick has been slow for 31 s. `changes` is JSON for the brick with that index. */
 static enum sideline_state decide(struct sideline_record record, unsigned index,
                                   const char *changes)
 {
@@ -37,9 +37,10 @@ static enum sideline_state decide(struct sideline_record record, unsigned index,
 static void only_a_whole_set_gives_up_a_lastingly_slow_brick(void **state)
 {
     static const char *const of_peer[] = {
-        "{\"sync-us\": 20001}",     "{\"sync-us\": null}", "{\"pending\": 1}",
-        "{\"pending\": null}",      "{\"filled\": false}", "{\"state\": \"down\"}",
-        "{\"state\": \"unknown\"}",
+        "{\"sync-us\": 20001}",     "{\"sync-us\": null}",
+        "{\"pending\": 1}",         "{\"pending\": null}",
+        "{\"filled\": false}",      "{\"state\": \"down\"}",
+        "{\"state\": \"unknown\"}", "{\"size\": 1000, \"free\": 19}",
     };
     const struct sideline_record none = { 0 };
 

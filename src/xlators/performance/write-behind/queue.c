@@ -574,7 +574,7 @@ static bool has_full_link(const struct graph *graph)
     return false;
 }
 
-/* A pushed write takes several hops and a second round trip, during which the link must not idle. */
+/* A pushed write takes several hops and a second round trip. The link must not idle meanwhile. */
 static bool has_room_locked(const struct write_behind *wb, const struct queue *queue)
 {
     if (queue->bytes <= wb->window_bytes && queue->count < QUEUE_CHUNKS_MAX)

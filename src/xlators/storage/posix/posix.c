@@ -489,7 +489,8 @@ static int posix_ask(struct xlator *xl, const char *what, const struct json_t *r
     struct posix *posix = xl->state;
 
     if (strcmp(what, "disk-state") == 0) {
-        sync_watch_report(&posix->sync_watch, json_is_true(json_object_get(request, "test")), answer);
+        sync_watch_report(&posix->sync_watch, json_is_true(json_object_get(request, "test")),
+                          answer);
         disk_watch_report(&posix->disk_watch, (uint64_t)posix->health_timeout_s, answer);
         json_object_set_new(answer, "traits", traits_report(&posix->traits));
         if (posix->is_down)

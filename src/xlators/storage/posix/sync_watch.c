@@ -70,7 +70,7 @@ void sync_watch_poll(struct posix *posix)
     /* The simulator's bricks share one process. */
     if (env_kind() == ENV_SIM || !is_due(watch) || atomic_exchange(&watch->is_testing, true))
         return;
-    if (posix_fiber_start(posix, "posix-sync-test", tests_run, posix) < 0)
+    if (posix_fiber_start(posix, "posix-sync-test", tests_run, posix) != 0)
         watch->is_testing = false;
 }
 

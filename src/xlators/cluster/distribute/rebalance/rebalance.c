@@ -8,6 +8,8 @@
 #include "graph/gate.h"
 
 #define NODE_XATTR "trusted.glusterfs.node-uuid"
+#define NODES_XATTR "trusted.glusterfs.list-node-uuids"
+#define NO_NODE "00000000-0000-0000-0000-000000000000"
 #define WAITING "waiting for " /* begins a note */
 #define TICK_NS (100 * NS_PER_MS)
 
@@ -108,6 +110,24 @@ void rebalance_report(struct rebalance *rebalance, struct inode *dir, const char
     log_warn(rebalance->dht->xl, 0, "%s", state->note);
 }
 
+/* Whether the set works without one of the bricks that have named their servers. Its list then
+ * lacks a server. A sidelined brick's directories are stale, so they must not be crawled. */
+static bool omits_brick(struct xlator *set, struct inode *root, const struct fanout *bricks)
+{
+    const struct getxattr_args args = { .inode = root, .name = NODES_XATTR };
+    struct getxattr_reply reply = { 0 };
+    struct call admin = dht_admin();
+
+    for (uint32_t i = 0; i < bricks->count; i++)
+        if (strstr(dict_get_str(bricks->leg[i].reply.getxattr.dict, NODE_XATTR) ?: NO_NODE,
+                   NO_NODE))
+            return false;
+    const bool omits = bricks->count >= 3 && fop_getxattr(set, &admin, &args, &reply) >= 0 &&
+                       strstr(dict_get_str(reply.dict, NODES_XATTR) ?: "", NO_NODE);
+    fop_reply_fini(FOP_GETXATTR, &reply);
+    return omits;
+}
+
 /* Finds the local subvolumes. Fails unless every brick replies. */
 static int survey(struct rebalance *rebalance, uint32_t *ret_local)
 {
@@ -121,7 +141,8 @@ static int survey(struct rebalance *rebalance, uint32_t *ret_local)
     for (uint32_t i = 0; i < dht->count; i++) {
         AUTO(fanout)
         fan = root ? subvol_bricks_call(dht->subvol[i], &admin, FOP_GETXATTR, &args) : NULL;
-        if (dht_first_error(fan) < 0 || !subvol_is_up(dht->subvol[i])) {
+        if (dht_first_error(fan) < 0 || !subvol_is_up(dht->subvol[i]) ||
+            omits_brick(dht->subvol[i]->xl, root, fan)) {
             if (dht->xl->told)
                 snprintf(rebalance->state.note, sizeof(rebalance->state.note),
                          WAITING "a brick of %s", dht->subvol[i]->xl->name);

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "cluster/sideline.h"
 #include "fop/bitrot.h"
 #include "fop/fragments.h"
 #include "fop/standing.h"
@@ -263,8 +264,19 @@ static int parking_unmark(struct heal *heal)
     return ret < 0 ? ret : 1;
 }
 
+static bool blames_connected_brick(const struct heal *heal)
+{
+    for (unsigned kind = 0; kind < MARK_KINDS; kind++)
+        if (heal_accused(&replica_job(heal)->marks[kind], heal->present) & heal->up)
+            return true;
+    return false;
+}
+
 int heal_run(struct heal *heal)
 {
+    /* A heal needs every brick, and a second one must not stay behind for a sidelined one. */
+    if (heal->settings.is_daemon && heal->cluster->sideline.omitted && blames_connected_brick(heal))
+        sideline_lift(heal->cluster);
     if (heal->up != heal->settings.all || !cluster_is_quorum(heal->cluster, heal->up))
         return -ENOTCONN;
     if (heal->present && heal->present != heal->up && heal_is_parking(heal))
