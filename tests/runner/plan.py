@@ -15,7 +15,10 @@ TIMED_S = 600           # of wall time, for the parts whose time bounds are asse
 # What one release spends on each group of variants.
 ROTATIONS = {
     "emulated": 480,
+    "features": 230,
     "guest": 100,
+    "integrations": 200,
+    "layouts": 110,
     "openzfs": 420,
     "posix": 320,
     "sanitized": 260,
