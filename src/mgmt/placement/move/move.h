@@ -50,9 +50,6 @@ const struct volume *move_find(const struct config *config, struct move *ret_mov
 int move_brick(const struct volume *volume, const struct move *move) nowait;
 /* Whether a move has taken the brick or copy with that ID and path offline. */
 bool move_is_closing(const struct volume *volume, const char *owner, const char *path) nowait;
-/* Gives up a move that is under way, and sets a stage before MOVE_COPYING. */
-must_check int move_reset(const struct config *config, struct volume *volume, enum move_stage stage)
-    nowait;
 /* Before any commit: a brick that somebody starts needs another last pass. */
 must_check int move_follow(struct volume *volume) nowait;
 
@@ -71,6 +68,9 @@ struct snapshot *move_choose_copy(const struct disk_survey *survey, const struct
 
 /* --- steps.c: on the leader --- */
 
+/* Gives up a move that is under way, and sets a stage before MOVE_COPYING. */
+must_check int move_reset(const struct config *config, struct volume *volume, enum move_stage stage)
+    nowait;
 /* For a queued plan. Returns 1 if it has nothing to move whole, and must change the sets. */
 must_check int move_begin(struct change *change, const struct disk_survey *survey);
 /* Whether the plan is busy with a move. *ret_step is then its next commit, or NULL. */

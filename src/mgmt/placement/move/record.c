@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "mgmt/placement/formers.h"
 #include "mgmt/placement/move/move.h"
 #include "rpc/json_fields.h"
 
@@ -85,22 +84,6 @@ bool move_is_closing(const struct volume *volume, const char *owner, const char 
 
     return move_get(volume, &move) == MOVE_CLOSING && strcmp(move.owner, owner ?: "") == 0 &&
            strcmp(move.from, path) == 0;
-}
-
-int move_reset(const struct config *config, struct volume *volume, enum move_stage stage)
-{
-    AUTO_FREE struct disk_list *disks = disk_list_load(config);
-    struct move move;
-
-    assert(stage < MOVE_COPYING);
-    if (!disks)
-        return -ENOMEM;
-    if (move_get(volume, &move) == MOVE_CLOSING && move_brick(volume, &move) >= 0)
-        volume->bricks[move_brick(volume, &move)].is_out = false;
-    const struct pool_disk *target = disk_list_find(disks, move.target);
-    move.stage = stage;
-    /* The copy may have its final name already. */
-    return move_put(volume, &move) ?: target ? former_put(volume, target, move.to) : 0;
 }
 
 int move_follow(struct volume *volume)

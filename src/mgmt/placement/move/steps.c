@@ -63,6 +63,22 @@ static bool is_sealed(const json_t *state, const struct move *move)
 
 /* --- the commits ------------------------------------------------------------------------------ */
 
+int move_reset(const struct config *config, struct volume *volume, enum move_stage stage)
+{
+    AUTO_FREE struct disk_list *disks = disk_list_load(config);
+    struct move move;
+
+    assert(stage < MOVE_COPYING);
+    if (!disks)
+        return -ENOMEM;
+    if (move_get(volume, &move) == MOVE_CLOSING && move_brick(volume, &move) >= 0)
+        volume->bricks[move_brick(volume, &move)].is_out = false;
+    const struct pool_disk *target = disk_list_find(disks, move.target);
+    move.stage = stage;
+    /* The copy may have its final name already. */
+    return move_put(volume, &move) ?: target ? former_put(volume, target, move.to) : 0;
+}
+
 static int plan_end(struct change *change)
 {
     return move_reset(change->next, change->volume, MOVE_NONE)
