@@ -3,6 +3,7 @@
 """Floating addresses follow a working NFS server, and never have two holders."""
 import json
 import os
+import re
 import select
 import socket
 import time
@@ -157,6 +158,17 @@ def a_stopping_glusterd_hands_over(test, pool):
     nfs.eventually(test, lambda: nfs.server_pid(old), pid, "its NFS server has kept running")
 
 
+def a_holder_that_reaches_no_bricks_hands_over(_test, pool):
+    old = pool.holder()
+    ports = set(re.findall(r"<port>(\d{5})<", old.gluster("volume", "status", "v", "--xml")))
+    for port in ports:
+        old.run(["ip", "rule", "add", "ipproto", "tcp", "dport", port, "blackhole"])
+    for address in IPV4, IPV6:
+        pool.holder(address, other_than=old)
+    for _ in ports:
+        old.run(["ip", "rule", "del", "blackhole"])
+
+
 def a_drained_server_hands_over(_test, pool):
     old = pool.holder()
     old.gluster("pool", "add-disk", f"{old.name}:{power.Disk(old).dir}")
@@ -191,6 +203,7 @@ def story(test):
                  health_names_the_holders, a_frozen_holder_never_writes_late,
                  a_cut_off_holder_never_writes_late, clients_follow_through_every_fault,
                  an_idle_client_keeps_a_contended_lock, a_minority_holds_nothing,
+                 a_holder_that_reaches_no_bricks_hands_over,
                  a_stopping_glusterd_hands_over, a_drained_server_hands_over,
                  a_removed_address_is_gone, an_address_waits_for_an_export):
         if test.args.only.takes(case.__name__):

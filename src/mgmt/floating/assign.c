@@ -13,6 +13,8 @@
 
 enum {
     SILENCE_MS = 2000,
+    UNSERVED_MS = 5000,
+    EXPORT_DOWN_RANK = 4 * FLOATING_ADDRESSES_MAX, /* outweighs all of rank_of */
     PROBE_MS = 500,
     PROBING_SURVEY_MS = 10000,
     COMMIT_TRIES = 2 * FLOATING_ADDRESSES_MAX, /* all of them may move at once */
@@ -24,17 +26,19 @@ json_t *address_check_here(const json_t *request, void *arg)
     AUTO(config) config = pool_get(glusterd->pool);
     struct env_interface interface;
     struct floating_record record;
+    json_auto_t *nfs = NULL;
 
     int ret = floating_record_parse(field_text(request, "address"), &record);
     if (ret < 0)
         return command_error(-1, EINVAL, "invalid address");
     ret = holder_check(glusterd, &record, command_truth(request, "probes") ? PROBE_MS : 0,
-                       &interface);
+                       &interface, &nfs);
     if (ret == 0 && !config_is_alone(config) && !peers_have_majority(glusterd->peers, config))
         ret = -ENOLINK;
     const struct floating_address *address = floating_find(record.name);
-    return json_pack("{s:i, s:i, s:b, s:b}", "ret", 0, "obstacle", -ret, "leaving",
-                     floating_is_leaving(), "holds", address && floating_is_held(address));
+    return json_pack("{s:i, s:i, s:b, s:b, s:I}", "ret", 0, "obstacle", -ret, "leaving",
+                     floating_is_leaving(), "holds", address && floating_is_held(address),
+                     "exports-down", field_number(nfs, "exports-down"));
 }
 
 json_t *assign_survey(struct glusterd *glusterd, const struct floating_record *record, bool probes)
@@ -87,7 +91,8 @@ bool assign_choose(const struct config *config, const json_t *survey,
         const gfid_t node = uuid_field(reply, "node");
         if (command_number(reply, "obstacle", EIO) != 0 || command_truth(reply, "leaving"))
             continue;
-        const unsigned rank = rank_of(config, record, &node);
+        const unsigned rank = rank_of(config, record, &node) +
+                              EXPORT_DOWN_RANK * (uint16_t)field_number(reply, "exports-down");
         if (rank < best_rank) {
             best_rank = rank;
             best = node;
@@ -97,10 +102,15 @@ bool assign_choose(const struct config *config, const json_t *survey,
     return best_rank != UINT_MAX;
 }
 
-bool assign_is_due(const struct floating_address *address, const struct config *config)
+bool assign_is_due(struct floating_address *address, const struct config *config)
 {
     if (config_is_alone(config))
         return !gfid_equal(&address->record.node, &config->node);
+    /* Another server may reach the bricks. */
+    if (floating_is_held(address) && env_now_ns() > address->served_ns + UNSERVED_MS * NS_PER_MS) {
+        address->served_ns = env_now_ns();
+        return true;
+    }
     if (!peers_is_leader(address->glusterd, config))
         return false;
     return env_now_ns() > address->heard_ns + SILENCE_MS * NS_PER_MS ||

@@ -52,7 +52,7 @@ static int nfs_ask(struct glusterd *glusterd, const struct floating_record *reco
 }
 
 int holder_check(struct glusterd *glusterd, const struct floating_record *record, unsigned probe_ms,
-                 struct env_interface *ret_interface)
+                 struct env_interface *ret_interface, json_t **ret_reply)
 {
     const struct floating_address *address = floating_find(record->name);
 
@@ -61,7 +61,7 @@ int holder_check(struct glusterd *glusterd, const struct floating_record *record
     int ret = env_ip_locate(&record->ip, record->prefix, ret_interface);
     if (ret == 0 && probe_ms)
         ret = env_ip_probe(&record->ip, ret_interface, probe_ms * NS_PER_MS);
-    return ret ?: nfs_ask(glusterd, record, "check", NULL, NULL);
+    return ret ?: nfs_ask(glusterd, record, "check", NULL, ret_reply);
 }
 
 /* --- clients ---------------------------------------------------------------------------------- */
@@ -139,7 +139,7 @@ static int lease_renew(struct floating_address *address)
     struct env_interface interface;
     json_auto_t *reply = NULL;
 
-    int ret = holder_check(address->glusterd, record, 0, &interface);
+    int ret = holder_check(address->glusterd, record, 0, &interface, NULL);
     if (ret < 0 || (!is_first && interface.index != address->interface.index))
         return ret ?: -ENETUNREACH;
     address->interface = interface;
@@ -159,6 +159,8 @@ static int lease_renew(struct floating_address *address)
         return ret;
     if (is_first)
         log_info("floating", 0, "this server now holds %s", record->name);
+    if (is_first || field_number(reply, "exports-down") == 0)
+        address->served_ns = env_now_ns();
     clients_follow(address, reply, is_first);
     return 0;
 }

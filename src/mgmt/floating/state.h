@@ -42,6 +42,7 @@ struct floating_address {
     uint64_t held_until_ns; /* 0: this process has not added the address */
     json_t *inherited;      /* the former holder's clients */
     unsigned announcements; /* still to be sent */
+    uint64_t served_ns;     /* when all exports were last up, or others were last compared */
     int error;              /* of the latest round */
 };
 
@@ -61,7 +62,7 @@ json_t *assign_survey(struct glusterd *glusterd, const struct floating_record *r
 /* Sets record->node to the best server in a survey. false: none can hold it. */
 bool assign_choose(const struct config *config, const json_t *survey,
                    struct floating_record *record) nowait;
-bool assign_is_due(const struct floating_address *address, const struct config *config) nowait;
+bool assign_is_due(struct floating_address *address, const struct config *config) nowait;
 /* Surveys, chooses and commits. */
 void assign_run(struct glusterd *glusterd, const struct floating_record *record);
 
@@ -74,9 +75,11 @@ void votes_return(struct floating_address *address);
 void votes_drain(void);
 
 /* --- holder.c --------------------------------------------------------------------------------- */
-/* Why this server cannot hold the address, or 0. probe_ms: how long other hosts get to claim it. */
+/* Why this server cannot hold the address, or 0. probe_ms: how long other hosts get to claim it.
+ * ret_reply, which may be NULL, gets the NFS server's reply. */
 must_check int holder_check(struct glusterd *glusterd, const struct floating_record *record,
-                            unsigned probe_ms, struct env_interface *ret_interface);
+                            unsigned probe_ms, struct env_interface *ret_interface,
+                            json_t **ret_reply);
 /* An error of holder_check or of a round, as a clause about the server. */
 const char *holder_explain(int error) nowait;
 /* Takes or renews the address, and gives it up when that has failed for too long. */

@@ -87,6 +87,8 @@ static void export_event(struct graph *graph, enum xlator_event event, void *dat
     struct nfs_export *export = graph->on_event_arg;
 
     (void)data;
+    if (event == EVENT_CHILD_UP || event == EVENT_CHILD_DOWN)
+        export->is_up = event == EVENT_CHILD_UP;
     if (event != EVENT_CHILD_UP)
         return;
     HOLD(&export->server->mutex);

@@ -21,6 +21,7 @@ struct nfs_export {
     struct nfs_locks *locks;
     _Atomic uint64_t verifier_base;    /* random at first; grows when a write may have been lost */
     _Atomic uint64_t connect_until_ns; /* requests wait so long for the first connection; then 0 */
+    _Atomic bool is_up;                /* it reaches enough bricks of some set */
 
     TAILQ_ENTRY(nfs_export) link; /* this and the rest: under the server's mutex */
     struct nfs_rules *rules;

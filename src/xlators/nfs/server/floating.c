@@ -5,6 +5,7 @@
 
 #include "core/env_fence.h"
 #include "rpc/json_fields.h"
+#include "xlators/nfs/server/exports.h"
 #include "xlators/nfs/server/monitor.h"
 #include "xlators/nfs/server/server.h"
 #include "xlators/nfs/server/transport.h"
@@ -149,11 +150,24 @@ static int clients_recall(struct nfs_server *server, const char *address, json_t
     return ret;
 }
 
+static unsigned exports_down(struct nfs_server *server)
+{
+    struct nfs_export *export;
+    unsigned count = 0;
+
+    for (unsigned i = 0; (export = nfs_export_at(server, i)); i++) {
+        count += !export->is_up;
+        nfs_export_unref(export);
+    }
+    return count;
+}
+
 static int command_run(struct nfs_server *server, const json_t *request, json_t *reply)
 {
     const char *address = field_text(request, "address");
     int ret = nfs_transport_serve_family(server->transport, strchr(address, ':'));
 
+    field_put(reply, "exports-down", json_integer(exports_down(server)));
     if (ret < 0 || field_is(request, "verb", "check"))
         return ret;
     if (field_is(request, "verb", "recall"))
