@@ -133,7 +133,27 @@ int heal_call(struct heal *heal, brick_set set, enum fop op, const void *args)
 
 /* --- locks ------------------------------------------------------------------------------------ */
 
-static int lock_request(const struct heal_lock *lock, brick_set set, enum lock_step step)
+static void lock_release(struct heal_lock *lock);
+
+/* A hung disk keeps the lock of a client that has long gone on without it. The other bricks must
+ * not stay locked meanwhile. */
+static int lock_call(struct heal_lock *lock, brick_set set, enum lock_step step, enum fop op,
+                     const void *args)
+{
+    struct heal *heal = lock->heal;
+
+    for_each_brick(i, set)
+        heal_start(heal, heal->fan, i, op, args);
+    if (step == STEP_WAIT && lock->held &&
+        fanout_wait_until(heal->fan, env_now_ns() + NS_PER_S) < 0)
+        lock_release(lock);
+    return heal_wait(heal, set);
+}
+
+#define lock_send(lock, set, step, op, name, ...)                                                  \
+    lock_call(lock, set, step, op, &(struct name##_args){ __VA_ARGS__ })
+
+static int lock_request(struct heal_lock *lock, brick_set set, enum lock_step step)
 {
     static const char *const suffixes[] = { "", ":self-heal", ":placement" };
     static const uint32_t name_commands[] = { ENTRY_CMD_TRY, ENTRY_CMD_WAIT, ENTRY_CMD_UNLOCK };
@@ -142,11 +162,11 @@ static int lock_request(const struct heal_lock *lock, brick_set set, enum lock_s
 
     snprintf(domain, sizeof(domain), "%s%s", heal->xl->name, suffixes[lock->domain]);
     if (lock->domain == DOMAIN_PLACEMENT) /* on the root, as the inode itself may be missing */
-        return heal_send(heal, set, FOP_ENTRYLK, entrylk, .inode = heal->healer->root,
+        return lock_send(lock, set, step, FOP_ENTRYLK, entrylk, .inode = heal->healer->root,
                          .cmd = name_commands[step], .type = RANGE_WRITE,
                          .name = gfid_format(&heal->inode->gfid, gfid), .domain = domain);
     if (lock->is_entry)
-        return heal_send(heal, set, FOP_ENTRYLK, entrylk, .inode = heal->inode,
+        return lock_send(lock, set, step, FOP_ENTRYLK, entrylk, .inode = heal->inode,
                          .cmd = name_commands[step], .type = RANGE_WRITE,
                          .name = lock->name ? lock->name : "", .domain = domain);
     const struct lock range = {
@@ -155,7 +175,7 @@ static int lock_request(const struct heal_lock *lock, brick_set set, enum lock_s
         .len = lock->length,
         .owner = heal->call.owner,
     };
-    return heal_send(heal, set, FOP_INODELK, inodelk, .inode = heal->inode,
+    return lock_send(lock, set, step, FOP_INODELK, inodelk, .inode = heal->inode,
                      .cmd = step == STEP_WAIT ? LOCK_CMD_WAIT : LOCK_CMD_TRY, .type = range.type,
                      .lock = range, .domain = domain);
 }
@@ -176,6 +196,19 @@ static void lock_release(struct heal_lock *lock)
     lock->held = 0;
 }
 
+/* In the order that clients use, to avoid deadlock. 1: it has given up the earlier ones. */
+static int locks_await(struct heal_lock *lock, brick_set set)
+{
+    lock_release(lock);
+    for_each_brick(i, set) {
+        const brick_set earlier = lock->held;
+        const int ret = lock_take(lock, BRICK_BIT(i), STEP_WAIT);
+        if (ret < 0 || !bricks_within(earlier, lock->held))
+            return ret < 0 ? ret : 1;
+    }
+    return 0;
+}
+
 static int lock_acquire(struct heal_lock *lock)
 {
     brick_set set = lock->heal->up;
@@ -189,12 +222,9 @@ static int lock_acquire(struct heal_lock *lock)
     int ret = lock_take(lock, set, STEP_TRY);
     if (ret != -EAGAIN)
         return ret;
-    lock_release(lock);
-    for_each_brick(i, set) { /* in the order that clients use, to avoid deadlock */
-        ret = lock_take(lock, BRICK_BIT(i), STEP_WAIT);
-        if (ret < 0)
-            break;
-    }
+    do
+        ret = locks_await(lock, set);
+    while (ret > 0);
     return ret;
 }
 

@@ -1,0 +1,42 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A guest that has gone on without a frozen disk is not stopped again by self-heal."""
+import os
+import sys
+import time
+
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import clinic as clinics
+import harness
+import healing
+import power
+import steady
+
+SWEEPS_S = 12
+
+
+def a_guest_goes_on_during_a_freeze(test, clinic):
+    disks = [power.Disk(server, 320) for server in clinic.pool.servers]
+    bricks = clinic.create("v", "replica 3", None, [disk.brick("b") for disk in disks]).bricks
+    clinic.await_healthy()
+    mount = clinic.pool.mount("v")
+    with steady.running(steady.commits(mount.dir + "/image")) as done:
+        test.await_true(lambda: done[0] > 5, "the guest runs")
+        test.require(os.path.ismount(disks[2].dir), "a disk of the test's own")
+        test.run(["fsfreeze", "-f", disks[2].dir])
+        try:
+            test.await_true(lambda: b"is far behind" in healing.read(mount.log), "it is left out")
+            time.sleep(SWEEPS_S)
+            wanted = done[0] + 20
+            test.await_true(lambda: done[0] > wanted, "the guest goes on")
+        finally:
+            test.run(["fsfreeze", "-u", disks[2].dir])
+    clinic.await_healthy()
+    test.equal({healing.read(brick.dir + "/image") for brick in bricks},
+               {healing.read(mount.dir + "/image")}, "the copies")
+    clinic.delete("v", mount)
+
+
+if __name__ == "__main__":
+    harness.main(lambda test: clinics.Clinic(test).run_cases([a_guest_goes_on_during_a_freeze]),
+                 __doc__, clinics.add_arguments)
