@@ -12,7 +12,7 @@
 #include "rpc/command.h"
 
 enum {
-    TALLIES_MAX = 64, /* commands of glusterd's table */
+    TALLIES_MAX = 96, /* commands of glusterd's table */
     TALLY_TIMES = 10, /* up to 1 ms, 4 ms, 16 ms, ..., 65.536 s, and longer */
 };
 
