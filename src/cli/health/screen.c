@@ -219,6 +219,16 @@ static void points_print(const json_t *volume)
                 human_seconds(field_number(row, "age")).text);
 }
 
+static void addresses_print(const json_t *report)
+{
+    struct grid grid = grid_begin("FLOATING ADDRESS|STATE*|SERVER");
+
+    for_each_in(row, report, "addresses")
+        grid_row(&grid, (const char *[]){ field_text(row, "address"), field_text(row, "state"),
+                                          field_text(row, "server") });
+    grid_end(&grid);
+}
+
 static void snapshots_print(const json_t *volume)
 {
     struct grid grid = grid_begin("SNAPSHOT|STATE*|COPIES>|CAN LOSE");
@@ -316,6 +326,7 @@ void health_screen_print(const json_t *report, bool is_detailed)
     volumes_print(report);
     for_each_in(volume, report, "volumes")
         points_print(volume);
+    addresses_print(report);
     placement_tables_print(json_object_get(report, "placement"));
     for_each_in(volume, report, "volumes") {
         if (is_detailed) {
