@@ -382,6 +382,15 @@ def both_sites_warn_of_an_old_point(test, clinic):
         for twin in near, far:
             with twin.observed():
                 clinic.await_report(lambda report: report["status"] == "healthy", "a new point")
+        near.session.command("config", "point-interval", "1h")
+        near.session.checkpoint()
+        far.server.gluster("snapshot", "delete", "volume", far.name)
+        test.await_true(far.points, "a deleted point is replaced", pause_s=1)
+        near.session.checkpoint()
+        near.session.command("pause")
+        far.server.gluster("snapshot", "delete", "volume", far.name)
+        with far.observed():
+            clinic.see("GEOREP_POINT_OLD", "degraded", text="has no complete")
 
 
 def live_rounds_go_on_while_snapshots_are_refused(test, clinic):

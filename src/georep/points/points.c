@@ -13,6 +13,7 @@
 enum {
     COST_FACTOR = 10, /* the automatic interval is so many times what the snapshots take */
     RETRY_S = 30,
+    CHECK_S = 10,
     REPAIR_ROUNDS = 2,
 };
 
@@ -281,6 +282,18 @@ static int live_step(struct points *points, json_t *answer)
     return ret;
 }
 
+/* The secondary's administrator may have deleted the newest point. */
+static int idle_step(struct points *points)
+{
+    if (env_now_ns() - points->checked_ns >= CHECK_S * NS_PER_S) {
+        json_auto_t *secondary = secondary_prepare(points);
+        points->checked_ns = env_now_ns();
+        if (secondary && !field_is(secondary, "newest", field_text(points->newest, "name")))
+            points->began_s = 0;
+    }
+    return link_call(points->sync->link, GEO_PING, &(struct geo_message){ 0 }, NULL);
+}
+
 int points_step(struct points *points)
 {
     json_auto_t *answer = json_pack("{s:I}", "id",
@@ -289,7 +302,7 @@ int points_step(struct points *points)
     if (!interval_of(points) || (points->is_live && !is_due(points)))
         return live_step(points, answer);
     if (!is_due(points))
-        return link_call(points->sync->link, GEO_PING, &(struct geo_message){ 0 }, NULL);
+        return idle_step(points);
     points->began_s = env_wallclock().tv_sec;
     points->began_ns = env_now_ns();
     const int ret = point_confirm(points, answer) ?: point_make(points, answer);

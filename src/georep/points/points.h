@@ -19,6 +19,7 @@ struct points {
     json_t *newest;              /* the point that the secondary still equals; or NULL */
     int64_t began_s;             /* of the latest attempt */
     uint64_t began_ns, cost_ns;  /* likewise; what the snapshots of the latest point took */
+    uint64_t checked_ns;         /* when the secondary was last asked whether it has the newest */
     bool is_live;                /* until the next attempt */
     char problem[FEED_WHY_SIZE]; /* why that attempt made no point; or "" */
 };

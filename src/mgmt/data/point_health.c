@@ -77,7 +77,7 @@ static void point_old(struct finding *f)
             finding_text(f, "The newest complete recovery point of volume %s at %s is %s old.",
                          f->name, where, human_seconds(field_number(row, "age")).text);
         else
-            finding_text(f, "Volume %s has no complete recovery point at %s yet.", f->name, where);
+            finding_text(f, "Volume %s has no complete recovery point at %s.", f->name, where);
         finding_fix(f, NULL, "gluster volume geo-replication %s status detail", f->name);
         return;
     }

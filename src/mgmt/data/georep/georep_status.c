@@ -86,7 +86,8 @@ static void session_describe(json_t *session, const struct volume *volume, const
     field_put(session, "checkpoint",
               json_integer(strtoll(field_text(config, "checkpoint"), NULL, 10)));
     field_put(session, "max-lag", json_integer(lag_allowed(session)));
-    field_put(session, "has-points", json_boolean(geo_point_interval(session)));
+    field_put(session, "has-points",
+              json_boolean(geo_point_interval(session) && !geo_primary_of(volume)));
     json_object_del(session, "config");
 }
 

@@ -78,7 +78,9 @@ json_t *point_prepare(struct change *change, const struct volume *volume)
     if (!is_prepared)
         change_await_bricks(change);
     geo_points_expire(change->glusterd, change->name);
-    return json_pack("{s:i, s:o}", "ret", 0, "id", uuid_to_json(&volume->id));
+    json_auto_t *newest = geo_point_newest(volume, false);
+    return json_pack("{s:i, s:o, s:s}", "ret", 0, "id", uuid_to_json(&volume->id), "newest",
+                     field_text(newest, "name"));
 }
 
 /* --- the point -------------------------------------------------------------------------------- */
@@ -117,14 +119,18 @@ static int point_store(struct change *change, const struct snapshot *record, jso
     return ret;
 }
 
-static int options_store(struct change *change)
+/* Without "since", a volume that loses its last complete point is reported at once. */
+static int feed_update(struct change *change)
 {
     json_auto_t *feed = geo_line_get(change->volume, GEO_FEED_LINE);
     json_t *options = json_object_get(fields_of(change), "options");
 
-    if (!feed || !json_is_object(options) || json_dumpb(options, NULL, 0, 0) > OPTIONS_BYTES_MAX)
+    if (!feed)
         return 0;
-    field_put(feed, "options", json_incref(options));
+    if (geo_point_is_complete(fields_of(change)))
+        json_object_del(feed, "since");
+    if (json_is_object(options) && json_dumpb(options, NULL, 0, 0) <= OPTIONS_BYTES_MAX)
+        field_put(feed, "options", json_incref(options));
     return geo_line_put(change->volume, GEO_FEED_LINE, TAKE(feed));
 }
 
@@ -147,7 +153,7 @@ static int seal_prepare(struct change *change)
                                    json_object_get(fields, "primary-position"),
                                    "secondary-position",
                                    json_object_get(fields, "secondary-position"));
-    return options_store(change) ?: point_store(change, record, point);
+    return feed_update(change) ?: point_store(change, record, point);
 }
 
 static int confirm_prepare(struct change *change)
