@@ -162,6 +162,31 @@ def an_interrupted_promotion_to_an_older_point_stays_read_only(test, clinic):
         check_tree(test, near, expected, "also at the first site")
 
 
+def a_secondary_that_the_session_has_filled_can_be_promoted(test, clinic):
+    choice, filler = random.Random(test.seed), clinic.disks[1].dir + "/filler"
+    with mounted_twins(clinic, "full") as (near, far):
+        for name in "deleted", "rewritten":
+            (near.root / name).write_bytes(choice.randbytes(50 * MIB))
+        near.session.start().checkpoint()
+        expected = near.tree()
+        test.require(os.path.ismount(far.disk.dir), "a disk of the test's own")
+        test.run(["fallocate", "-l", str(shutil.disk_usage(far.disk.dir).free - 30 * MIB), filler])
+        # Only a write that finds no space makes XFS give up what it has preallocated.
+        test.run(["sh", "-c", f"head -c 500M /dev/zero >>{filler}; truncate -s -25M {filler}"])
+        (near.root / "deleted").unlink()
+        (near.root / "rewritten").write_bytes(choice.randbytes(50 * MIB))
+        near.session.command("config", "checkpoint", "now")
+        near.session.await_status("No space left", "the secondary is full")
+        far.mounted.umount()
+        said = far.geo("promote", "force")
+        test.check("was restored" in said, said)
+        far.mount()
+        check_tree(test, far, expected, "the promoted volume")
+        os.unlink(filler)
+        near.session.command("switch")
+        check_tree(test, near, expected, "the first site follows")
+
+
 def only_the_secondary_expires_points(test, clinic):
     keys = clinic.site.add_account("geo", 4321)
     clinic.site.server.glusterd.stop()
@@ -449,6 +474,7 @@ def story(test):
         a_failback_keeps_unsent_work_after_a_power_cut, points_and_failbacks_send_what_has_changed,
         both_sites_warn_of_an_old_point, live_rounds_go_on_while_snapshots_are_refused,
         a_failing_file_makes_points_incomplete, only_the_secondary_expires_points,
+        a_secondary_that_the_session_has_filled_can_be_promoted,
         a_session_without_snapshots_says_what_is_lost])
 
 

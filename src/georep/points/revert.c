@@ -80,12 +80,15 @@ static int files_revert(struct revert *revert, const json_t *position)
     return ret ?: agent_sync_bricks(&revert->agent) ?: agent_confirm(&revert->agent);
 }
 
+/* Lack of space comes first, because glusterd has another way then. */
 static json_t *failure_report(const struct sync *sync)
 {
-    const struct failure *failure = map_next(&sync->failures, NULL);
-    const struct tree_entry *entry = map_key(&sync->failures, failure);
+    const struct failure *failure = map_next(&sync->failures, NULL), *other;
 
-    return json_pack("{s:i, s:o}", "ret", -1, "message",
+    map_each(&sync->failures, other)
+        failure = other->error == -ENOSPC ? other : failure;
+    const struct tree_entry *entry = map_key(&sync->failures, failure);
+    return json_pack("{s:i, s:i, s:o}", "ret", -1, "errno", -failure->error, "message",
                      message_to_json("%s%s%s: %s", failure->path,
                                      *entry->name && failure->path[1] ? "/" : "", entry->name,
                                      strerror(-failure->error)));

@@ -339,6 +339,8 @@ static json_t *status_show(struct change *change)
             continue;
         if (*change->name && !*field_text(request, "host") && geo_primary_of(config->volumes[i]))
             field_put(answer, "report", geo_secondary_report(change->glusterd, config->volumes[i]));
+        if (*change->name && geo_promotion_token(config->volumes[i]))
+            field_put(answer, "report", json_sprintf(GEO_PROMOTING_ADVICE, change->name));
         json_auto_t *sessions = geo_status(change->glusterd, config->volumes[i],
                                            env_now_ns() + ASK_LIMIT_S * NS_PER_S);
         for (size_t at = 0; at < json_array_size(sessions); at++)

@@ -2,14 +2,17 @@
 /* A promotion returns the volume to a recovery point. The commit that shuts out the session names
  * the point, and the volume stays read-only until some run of the command has got there. Each run
  * has a new token, which stops the `gsyncd revert` of an earlier one. */
-#include "mgmt/data/georep/points/points.h"
+#include "mgmt/data/georep/points/site.h"
 
 #include <errno.h>
 
 #include "job/job.h"
 #include "mgmt/commands/progress.h"
+#include "mgmt/snapshots/snapshots.h"
+#include "mgmt/topology.h"
 
 #define AS_IT_IS "current"
+#define TAKEN_OVER "Another `promote` of volume %s has taken over"
 
 enum {
     INSPECT_LIMIT_S = 15
@@ -167,11 +170,21 @@ static bool has_later_rounds(const struct change *change, const struct promotion
             field_number(promotion->mark, "synced") > field_number(newest, "time"));
 }
 
+/* A restore has used up the point that an earlier run was heading for. */
+static const char *name_wanted(const struct change *change, const json_t *earlier)
+{
+    const char *name = command_text(change->request, "point", field_text(earlier, "point"));
+    const bool is_restored = earlier && field_number(earlier, "restored") !=
+                                            volume_restored_epoch(change->volume);
+
+    return is_restored && field_is(earlier, "point", name) ? AS_IT_IS : name;
+}
+
 int promotion_choose(struct change *change, struct promotion *promotion)
 {
     struct volume *volume = change->volume;
     json_auto_t *earlier = geo_line_get(volume, GEO_PROMOTING_LINE);
-    const char *name = command_text(change->request, "point", field_text(earlier, "point"));
+    const char *name = name_wanted(change, earlier);
     const bool keeps = strcmp(name, AS_IT_IS) == 0;
 
     json_decref(TAKE(promotion->point));
@@ -183,7 +196,7 @@ int promotion_choose(struct change *change, struct promotion *promotion)
                             : default_choose(change, promotion);
     if (ret < 0)
         return ret;
-    if (promotion->point && volume->status != VOLUME_STARTED)
+    if ((promotion->point || earlier) && volume->status != VOLUME_STARTED)
         return refuse(change, "Volume %s is not started", change->name);
     point_report(&promotion->report, "Recovery point", promotion->point);
     if (!promotion->point)
@@ -195,7 +208,9 @@ int promotion_choose(struct change *change, struct promotion *promotion)
                                  ?: has_later_rounds(change, promotion) ? promotion->token
                                                                         : 0;
     return geo_line_put(volume, GEO_PROMOTING_LINE,
-                        json_pack("{s:I, s:s, s:I}", "token", (json_int_t)promotion->token, "point",
+                        json_pack("{s:I, s:I, s:s, s:I}", "restored",
+                                  (json_int_t)volume_restored_epoch(volume), "token",
+                                  (json_int_t)promotion->token, "point",
                                   command_text(promotion->point, "name", AS_IT_IS), "saves",
                                   saves));
 }
@@ -245,6 +260,32 @@ static json_t *revert_ask(struct change *change, const struct promotion *promoti
     return reply;
 }
 
+/* This needs no space, but it restarts the volume, and a failback then compares all files. */
+static int point_restore(struct change *change, struct promotion *promotion)
+{
+    AUTO(config) config = pool_get(change->glusterd->pool);
+    struct site site = { .change = change, .volume = change->name };
+    json_auto_t *request = json_pack("{s:s, s:s}", "verb", "restore", "name",
+                                     field_text(promotion->point, "name"));
+
+    if (geo_promotion_token(config_volume(config, change->name)) != promotion->token)
+        return refuse(change, TAKEN_OVER, change->name);
+    int ret = site_call(&site, "volume-stop", "", json_pack("{s:b}", "force", true), NULL);
+    if (ret < 0)
+        return ret;
+    json_auto_t *reply = snapshot(request, change->glusterd);
+    ret = site_call(&site, "volume-start", "", json_pack("{s:b}", "force", true), NULL);
+    if (!geo_succeeded(reply))
+        return refuse(
+            change,
+            "The volume is full, and the point cannot be restored: %s. " GEO_PROMOTING_ADVICE,
+            field_text(reply, "message"), change->name);
+    geo_note_add(&promotion->report,
+                 json_string(
+                     "The volume was full, so the point's snapshot was restored. Mount it again."));
+    return ret;
+}
+
 int promotion_revert(struct change *change, struct promotion *promotion)
 {
     const json_t *point = promotion->point;
@@ -259,6 +300,8 @@ int promotion_revert(struct change *change, struct promotion *promotion)
     if (ret < 0)
         return ret;
     json_auto_t *reply = revert_ask(change, promotion);
+    if (field_number(reply, "errno") == ENOSPC)
+        return point_restore(change, promotion);
     if (!geo_succeeded(reply))
         return refuse(change,
                       "Cannot return to %s: %s. " GEO_PROMOTING_ADVICE
@@ -279,7 +322,7 @@ int promotion_finish(struct change *change, const struct promotion *promotion)
     const int64_t token = geo_promotion_token(change->volume);
 
     if (token != promotion->token && (token || promotion->point))
-        return refuse(change, "Another `promote` of volume %s has taken over", change->name);
+        return refuse(change, TAKEN_OVER, change->name);
     option_set_drop(&change->volume->others, GEO_PROMOTING_LINE);
     return promotion->base
                ? geo_line_put(change->volume, GEO_BASE_LINE, json_incref(promotion->base))
