@@ -187,6 +187,25 @@ def a_secondary_that_the_session_has_filled_can_be_promoted(test, clinic):
         check_tree(test, near, expected, "the first site follows")
 
 
+def a_promoted_volume_can_be_restored_to_another_point(test, clinic):
+    with mounted_twins(clinic, "again") as (near, far):
+        (near.root / "file").write_text("good")
+        near.session.start().checkpoint()
+        expected, point = near.tree(), far.points()[-1]
+        (near.root / "file").write_text("evil")
+        near.session.checkpoint()
+        far.geo("promote")
+        check_refusal(test, far.try_geo("promote", point), "snapshot restore")
+        far.mounted.umount()
+        far.volume("stop")
+        far.server.gluster("snapshot", "restore", point)
+        far.volume("start")
+        far.mount()
+        near.session.command("switch")
+        for twin in far, near:
+            check_tree(test, twin, expected, "both sites have the earlier point")
+
+
 def only_the_secondary_expires_points(test, clinic):
     keys = clinic.site.add_account("geo", 4321)
     clinic.site.server.glusterd.stop()
@@ -475,6 +494,7 @@ def story(test):
         both_sites_warn_of_an_old_point, live_rounds_go_on_while_snapshots_are_refused,
         a_failing_file_makes_points_incomplete, only_the_secondary_expires_points,
         a_secondary_that_the_session_has_filled_can_be_promoted,
+        a_promoted_volume_can_be_restored_to_another_point,
         a_session_without_snapshots_says_what_is_lost])
 
 

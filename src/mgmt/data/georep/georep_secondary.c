@@ -149,6 +149,11 @@ static int fence_prepare(struct change *change)
 {
     if (!change->volume)
         return refuse_unknown_volume(change);
+    if (!volume_has(change->volume, READ_ONLY_OPTION) && geo_promoted_s(change->volume))
+        return refuse(change,
+                      "Volume %s is not a secondary: it has been promoted already. To give up "
+                      "its files for a recovery point, stop it and run `gluster snapshot restore`",
+                      change->name);
     if (!volume_has(change->volume, READ_ONLY_OPTION) ||
         (!geo_primary_of(change->volume) && !geo_promoted_s(change->volume)))
         return refuse(change, "Volume %s is not a secondary", change->name);
