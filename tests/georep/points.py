@@ -206,6 +206,17 @@ def a_promoted_volume_can_be_restored_to_another_point(test, clinic):
             check_tree(test, twin, expected, "both sites have the earlier point")
 
 
+def an_earlier_switch_lets_no_forced_session_overwrite_work(test, clinic):
+    with mounted_twins(clinic, "forced") as (near, far):
+        near.session.start().command("switch")
+        far.session.command("stop")
+        near.geo("promote")
+        (near.root / "work").write_text("new")
+        near.volume("set", "features.read-only", "on")
+        far.session.start("force").await_status("keeps files", "deletes are held")
+        test.equal((near.root / "work").read_text(), "new", "the promoted volume's file")
+
+
 def only_the_secondary_expires_points(test, clinic):
     keys = clinic.site.add_account("geo", 4321)
     clinic.site.server.glusterd.stop()
@@ -495,6 +506,7 @@ def story(test):
         a_failing_file_makes_points_incomplete, only_the_secondary_expires_points,
         a_secondary_that_the_session_has_filled_can_be_promoted,
         a_promoted_volume_can_be_restored_to_another_point,
+        an_earlier_switch_lets_no_forced_session_overwrite_work,
         a_session_without_snapshots_says_what_is_lost])
 
 

@@ -133,6 +133,13 @@ static int session_make(struct errand *errand, const struct volume *volume)
     return slot_find(change, volume, errand->session);
 }
 
+/* A promotion allows one failback. A later `create force` must not undo the other site's work. */
+static void base_expire(struct volume *volume, const json_t *session)
+{
+    if (!geo_former_primary(volume) && !field_is(session, "state", "Started"))
+        option_set_drop(&volume->others, GEO_BASE_LINE);
+}
+
 static int create_prepare(struct change *change)
 {
     json_t *session = container_of(change, struct errand, change)->session;
@@ -140,6 +147,7 @@ static int create_prepare(struct change *change)
 
     if (!change->volume || !field_is(session, "primary", gfid_format(&change->volume->id, id)))
         return refuse_unknown_volume(change);
+    base_expire(change->volume, session);
     return slot_find(change, change->volume, session) ?: geo_session_store(change->volume, session)
                ?: volume_set_option(change->volume, JOURNAL_OPTION, "on")
                ?: journal_options_check(change);
