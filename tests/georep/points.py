@@ -162,6 +162,61 @@ def an_interrupted_promotion_to_an_older_point_stays_read_only(test, clinic):
         check_tree(test, near, expected, "also at the first site")
 
 
+def a_secondary_that_the_session_has_filled_can_be_promoted(test, clinic):
+    choice, filler = random.Random(test.seed), clinic.disks[1].dir + "/filler"
+    with mounted_twins(clinic, "full") as (near, far):
+        for name in "deleted", "rewritten":
+            (near.root / name).write_bytes(choice.randbytes(50 * MIB))
+        near.session.start().checkpoint()
+        expected = near.tree()
+        test.require(os.path.ismount(far.disk.dir), "a disk of the test's own")
+        test.run(["fallocate", "-l", str(shutil.disk_usage(far.disk.dir).free - 30 * MIB), filler])
+        # Only a write that finds no space makes XFS give up what it has preallocated.
+        test.run(["sh", "-c", f"head -c 500M /dev/zero >>{filler}; truncate -s -25M {filler}"])
+        (near.root / "deleted").unlink()
+        (near.root / "rewritten").write_bytes(choice.randbytes(50 * MIB))
+        near.session.command("config", "checkpoint", "now")
+        near.session.await_status("No space left", "the secondary is full")
+        far.mounted.umount()
+        said = far.geo("promote", "force")
+        test.check("was restored" in said, said)
+        far.mount()
+        check_tree(test, far, expected, "the promoted volume")
+        os.unlink(filler)
+        near.session.command("switch")
+        check_tree(test, near, expected, "the first site follows")
+
+
+def a_promoted_volume_can_be_restored_to_another_point(test, clinic):
+    with mounted_twins(clinic, "again") as (near, far):
+        (near.root / "file").write_text("good")
+        near.session.start().checkpoint()
+        expected, point = near.tree(), far.points()[-1]
+        (near.root / "file").write_text("evil")
+        near.session.checkpoint()
+        far.geo("promote")
+        check_refusal(test, far.try_geo("promote", point), "snapshot restore")
+        far.mounted.umount()
+        far.volume("stop")
+        far.server.gluster("snapshot", "restore", point)
+        far.volume("start")
+        far.mount()
+        near.session.command("switch")
+        for twin in far, near:
+            check_tree(test, twin, expected, "both sites have the earlier point")
+
+
+def an_earlier_switch_lets_no_forced_session_overwrite_work(test, clinic):
+    with mounted_twins(clinic, "forced") as (near, far):
+        near.session.start().command("switch")
+        far.session.command("stop")
+        near.geo("promote")
+        (near.root / "work").write_text("new")
+        near.volume("set", "features.read-only", "on")
+        far.session.start("force").await_status("keeps files", "deletes are held")
+        test.equal((near.root / "work").read_text(), "new", "the promoted volume's file")
+
+
 def only_the_secondary_expires_points(test, clinic):
     keys = clinic.site.add_account("geo", 4321)
     clinic.site.server.glusterd.stop()
@@ -382,6 +437,15 @@ def both_sites_warn_of_an_old_point(test, clinic):
         for twin in near, far:
             with twin.observed():
                 clinic.await_report(lambda report: report["status"] == "healthy", "a new point")
+        near.session.command("config", "point-interval", "1h")
+        near.session.checkpoint()
+        far.server.gluster("snapshot", "delete", "volume", far.name)
+        test.await_true(far.points, "a deleted point is replaced", pause_s=1)
+        near.session.checkpoint()
+        near.session.command("pause")
+        far.server.gluster("snapshot", "delete", "volume", far.name)
+        with far.observed():
+            clinic.see("GEOREP_POINT_OLD", "degraded", text="has no complete")
 
 
 def live_rounds_go_on_while_snapshots_are_refused(test, clinic):
@@ -440,6 +504,9 @@ def story(test):
         a_failback_keeps_unsent_work_after_a_power_cut, points_and_failbacks_send_what_has_changed,
         both_sites_warn_of_an_old_point, live_rounds_go_on_while_snapshots_are_refused,
         a_failing_file_makes_points_incomplete, only_the_secondary_expires_points,
+        a_secondary_that_the_session_has_filled_can_be_promoted,
+        a_promoted_volume_can_be_restored_to_another_point,
+        an_earlier_switch_lets_no_forced_session_overwrite_work,
         a_session_without_snapshots_says_what_is_lost])
 
 

@@ -133,6 +133,13 @@ static int session_make(struct errand *errand, const struct volume *volume)
     return slot_find(change, volume, errand->session);
 }
 
+/* A promotion allows one failback. A later `create force` must not undo the other site's work. */
+static void base_expire(struct volume *volume, const json_t *session)
+{
+    if (!geo_former_primary(volume) && !field_is(session, "state", "Started"))
+        option_set_drop(&volume->others, GEO_BASE_LINE);
+}
+
 static int create_prepare(struct change *change)
 {
     json_t *session = container_of(change, struct errand, change)->session;
@@ -140,6 +147,7 @@ static int create_prepare(struct change *change)
 
     if (!change->volume || !field_is(session, "primary", gfid_format(&change->volume->id, id)))
         return refuse_unknown_volume(change);
+    base_expire(change->volume, session);
     return slot_find(change, change->volume, session) ?: geo_session_store(change->volume, session)
                ?: volume_set_option(change->volume, JOURNAL_OPTION, "on")
                ?: journal_options_check(change);
@@ -339,6 +347,8 @@ static json_t *status_show(struct change *change)
             continue;
         if (*change->name && !*field_text(request, "host") && geo_primary_of(config->volumes[i]))
             field_put(answer, "report", geo_secondary_report(change->glusterd, config->volumes[i]));
+        if (*change->name && geo_promotion_token(config->volumes[i]))
+            field_put(answer, "report", json_sprintf(GEO_PROMOTING_ADVICE, change->name));
         json_auto_t *sessions = geo_status(change->glusterd, config->volumes[i],
                                            env_now_ns() + ASK_LIMIT_S * NS_PER_S);
         for (size_t at = 0; at < json_array_size(sessions); at++)
