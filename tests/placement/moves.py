@@ -265,10 +265,30 @@ def snapshots_that_do_not_fit_pin_their_disk(test, clinic):
     clear(clinic, mount)
 
 
+def a_moved_clone_still_shares_with_its_origin(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3", **XFS)
+    placing.populate(mount.dir, 4, 4 * MIB)
+    for line in ("snapshot create s v no-timestamp", "snapshot activate s", "snapshot clone c s",
+                 "volume start c"):
+        here.gluster(*line.split())
+    new = Disk(clinic.pool[2], **XFS).add()
+    log = pathlib.Path(clinic.pool[2].glusterd.log)
+    starts = log.read_text().count(" started: pid")
+    drain(clinic, disks[2])
+    test.await_true(lambda: {row["volume"]: row["files"] // (4 * MIB) for row in placing.row_of(
+        here, new)["space"]["volumes"]} == {"v": 4, "c": 0}, "the blocks count for the origin", 60)
+    test.check(0 < log.read_text().count(" started: pid") - starts <= 3, "each restarts only once")
+    clinic.delete("c")
+    here.gluster("snapshot", "delete", "s")
+    clear(clinic, mount)
+
+
 CASES = [every_kind_of_inode_arrives, an_exchange_at_80_percent_copies_one_disk,
          applications_keep_their_files_and_locks, a_move_survives_power_cuts_and_a_stop,
          a_brick_that_cannot_be_copied_is_emptied, checksums_still_find_damage,
-         the_old_brick_returns_when_its_set_needs_it, snapshots_that_do_not_fit_pin_their_disk]
+         the_old_brick_returns_when_its_set_needs_it, snapshots_that_do_not_fit_pin_their_disk,
+         a_moved_clone_still_shares_with_its_origin]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

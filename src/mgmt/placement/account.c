@@ -3,6 +3,7 @@
 
 #include "mgmt/placement/shares.h"
 #include "mgmt/snapshots/record.h"
+#include "mgmt/snapshots/served.h"
 #include "mgmt/trash/trash.h"
 
 /* --- whose it is ------------------------------------------------------------------------------ */
@@ -21,13 +22,19 @@ static void owner_add(const struct owners *owners, const gfid_t *node, const cha
         field_put(owners->by_path, path, json_pack("{s:s, s:s}", "volume", volume, "kind", kind));
 }
 
+/* Only a clone parks entries under the ID of another volume. */
+static bool is_clone(const struct volume *volume)
+{
+    return volume_parking_id(volume, NULL);
+}
+
 static void bricks_add(const struct owners *owners, const struct config *config, bool of_clones)
 {
     for (unsigned i = 0; i < config->volume_count; i++) {
         const struct volume *volume = config->volumes[i];
         for (const struct brick *at = volume->bricks; at < volume->bricks + volume->brick_count;
              at++)
-            if ((strstr(at->path, "/" SNAPSHOT_STORE "/") != NULL) == of_clones)
+            if (is_clone(volume) == of_clones)
                 owner_add(owners, &at->node, at->path, volume->name, "files");
     }
 }

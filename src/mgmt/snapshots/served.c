@@ -151,7 +151,7 @@ static bool is_being_reset(const struct volume *origin, const struct snapshot_en
     for (unsigned i = 0; i < origin->brick_count; i++)
         if (origin->bricks[i].is_out && gfid_equal(&origin->bricks[i].node, &entry->node) &&
             strcmp(entry->path, origin->bricks[i].path) == 0)
-            return true;
+            return !move_is_closing(origin, origin->bricks[i].id, entry->path);
     return false;
 }
 
