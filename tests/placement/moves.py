@@ -284,11 +284,25 @@ def a_moved_clone_still_shares_with_its_origin(test, clinic):
     clear(clinic, mount)
 
 
+def another_disk_stands_in_for_a_failed_target(test, clinic):
+    disks, mount = create(clinic, "replica 3")
+    files, old = placing.populate(mount.dir, 24, MIB // 8), placing.bricks(clinic.here, "v")
+    first = Disk(clinic.pool[2]).add()
+    clinic.here.gluster("pool", "drain", disks[2].name)
+    await_stage(test, clinic.here, COPYING)
+    first.fail()
+    Disk(clinic.pool[2]).add()
+    placing.await_plan(clinic.here)
+    test.equal(placing.bricks(clinic.here, "v")[:2], old[:2], "the other bricks")
+    placing.check_files(clinic.here, "v", mount.dir, files, 3)
+    clear(clinic, mount)
+
+
 CASES = [every_kind_of_inode_arrives, an_exchange_at_80_percent_copies_one_disk,
          applications_keep_their_files_and_locks, a_move_survives_power_cuts_and_a_stop,
          a_brick_that_cannot_be_copied_is_emptied, checksums_still_find_damage,
          the_old_brick_returns_when_its_set_needs_it, snapshots_that_do_not_fit_pin_their_disk,
-         a_moved_clone_still_shares_with_its_origin]
+         a_moved_clone_still_shares_with_its_origin, another_disk_stands_in_for_a_failed_target]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

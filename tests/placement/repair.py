@@ -157,10 +157,10 @@ def a_disk_is_repaired_on_request(test, clinic):
         refused(test, here, "pool repair " + disks[0].name, "has a dead brick")
         refused(test, here, "pool repair s2:/none", "no disk")
         disks[0].fail()
-        clinic.see("BRICK_DOWN", "degraded")
+        finding = clinic.see("BRICK_DOWN", "degraded")
         refused(test, here, "pool repair " + disks[0].name, "separate servers")
         spare = Disk(disks[0].server).add()
-        here.gluster("pool", "repair", disks[0].name)
+        clinic.run_fix(finding)
         test.equal(placing.row_of(here, spare)["bricks"], 1, "bricks on the spare")
         test.equal(placing.state(here)["managed"][0]["repairAfter"], None, "the setting")
 

@@ -121,6 +121,12 @@ static void brick_down(struct finding *f)
         return;
     }
     finding_text(f, "Brick %s is down%s%s.", f->name, *error ? ": " : "", error);
+    AUTO_FREE char *disk = finding_failed_disk(f);
+    if (disk && volume_is_managed(f->configured) && command_truth(f->set, "available") &&
+        !set_lacks_source(f->set) && !brick_is_quorum_alone(f->configured, 0)) {
+        finding_fix(f, NULL, "gluster pool repair %s", disk);
+        return;
+    }
     finding_fix(f, NULL, "gluster volume start %s force", f->configured->name);
     if (*error && f->configured->type == VOLUME_DISTRIBUTE)
         finding_advice(f, "Remove the cause first. No other brick has its files.");

@@ -23,7 +23,7 @@ static void owner_add(const struct owners *owners, const gfid_t *node, const cha
 }
 
 /* Only a clone parks entries under the ID of another volume. */
-static bool is_clone(const struct volume *volume)
+bool volume_is_clone(const struct volume *volume)
 {
     return volume_parking_id(volume, NULL);
 }
@@ -34,7 +34,7 @@ static void bricks_add(const struct owners *owners, const struct config *config,
         const struct volume *volume = config->volumes[i];
         for (const struct brick *at = volume->bricks; at < volume->bricks + volume->brick_count;
              at++)
-            if (is_clone(volume) == of_clones)
+            if (volume_is_clone(volume) == of_clones)
                 owner_add(owners, &at->node, at->path, volume->name, "files");
     }
 }

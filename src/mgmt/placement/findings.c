@@ -180,6 +180,17 @@ static void plan_waiting(struct finding *f)
                      field_text(row, "waiting"));
 }
 
+char *finding_failed_disk(const struct finding *f)
+{
+    for_each_in(disk, json_object_get(f->report, "placement"), "disks") {
+        const char *name = field_text(disk, "name");
+        if (field_is(disk, "state", "failed") && strncmp(f->name, name, strlen(name)) == 0 &&
+            f->name[strlen(name)] == '/')
+            return shell_word(name);
+    }
+    return NULL;
+}
+
 static void repair_waiting(struct finding *f)
 {
     const json_t *row = row_find(f, "repairs", "brick");
@@ -191,7 +202,8 @@ static void repair_waiting(struct finding *f)
     if (strstr(reason, NEEDS_DISK))
         finding_fix(f, NULL, "gluster pool add-disk <NEW-DISK>");
     if (strstr(reason, WILL_REBUILD)) {
-        finding_fix(f, NULL, "gluster pool repair %s", field_text(f->brick, "server"));
+        AUTO_FREE char *disk = finding_failed_disk(f);
+        finding_fix(f, NULL, "gluster pool repair %s", disk ?: field_text(f->brick, "server"));
         finding_advice(f, "Do so only if it will not return: a replacement cannot be undone.");
     }
 }

@@ -326,8 +326,10 @@ static bool round_run(struct glusterd *glusterd, const struct config *config,
         damage_assess(&repairs, config->volumes[i]);
     if (repairs.has_dead && scope == SURVEY_CONDITIONS)
         return false;
-    for (unsigned i = 0; survey && i < config->volume_count; i++)
-        volume_repair(&repairs, config->volumes[i]);
+    for (int of_clones = 0; of_clones <= 1; of_clones++)
+        for (unsigned i = 0; survey && i < config->volume_count; i++)
+            if (volume_is_clone(config->volumes[i]) == of_clones)
+                volume_repair(&repairs, config->volumes[i]);
     return true;
 }
 
@@ -397,9 +399,11 @@ static int disks_repair_now(struct change *change)
         return ret;
     for (unsigned i = 0; i < config->volume_count; i++)
         damage_assess(&repairs, config->volumes[i]);
-    for (unsigned i = 0; i < config->volume_count; i++)
-        if (repair_is_possible(config->volumes[i]))
-            volume_repair_now(change, &repairs, config->volumes[i], is_named);
+    for (int of_clones = 0; of_clones <= 1; of_clones++)
+        for (unsigned i = 0; i < config->volume_count; i++)
+            if (repair_is_possible(config->volumes[i]) &&
+                volume_is_clone(config->volumes[i]) == of_clones)
+                volume_repair_now(change, &repairs, config->volumes[i], is_named);
     if (!change->notes)
         return refuse(change, "No started, managed volume with redundancy has a dead brick there");
     return repairs.has_failed ? refuse(change, "%s", json_string_value(change->notes)) : 0;

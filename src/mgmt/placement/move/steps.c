@@ -93,9 +93,17 @@ static int restart_prepare(struct change *change)
     return move_reset(change->next, change->volume, MOVE_NEXT);
 }
 
+/* If the new disk has failed, another one may still take it whole. */
 static int fail_prepare(struct change *change)
 {
-    return move_reset(change->next, change->volume, MOVE_FAILED);
+    AUTO(disk_survey)
+    survey = disk_survey_take(change->glusterd, change->next, SURVEY_DISKS, SURVEY_LIMIT_MS);
+    struct move move;
+
+    move_get(change->volume, &move);
+    const struct pool_disk *target = survey ? disk_list_find(survey->disks, move.target) : NULL;
+    const bool is_lost = target && survey->status[target - survey->disks->all].state != DISK_UP;
+    return move_reset(change->next, change->volume, is_lost ? MOVE_NEXT : MOVE_FAILED);
 }
 
 /* The others must be able to serve everything alone, as for a replacement. */
