@@ -273,6 +273,7 @@ def a_moved_clone_still_shares_with_its_origin(test, clinic):
                  "volume start c"):
         here.gluster(*line.split())
     new = Disk(clinic.pool[2], **XFS).add()
+    Disk(clinic.pool[2], 300, "xfs").add()      # emptier, once the origin has moved
     log = pathlib.Path(clinic.pool[2].glusterd.log)
     starts = log.read_text().count(" started: pid")
     drain(clinic, disks[2])

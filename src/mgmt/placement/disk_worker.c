@@ -35,6 +35,7 @@ static bool is_finished_move(struct glusterd *glusterd, const char *id)
 
     for (unsigned i = 0; i < config->volume_count; i++)
         if (plan_stage_get(config->volumes[i]) >= PLAN_QUEUED &&
+            move_stage_get(config->volumes[i]) != MOVE_FAILED &&
             (!disks || disk_list_find(disks, id)))
             return false;
     return !move_find(config, &move) || strcmp(move.id, id) != 0;

@@ -49,8 +49,21 @@ struct choice {
     const struct disk_survey *survey;
     struct placement_policy policy;
     struct snapshot *snapshots;
+    const struct volume *origin; /* of a clone, once it has moved */
     double gains[DISKS_MAX];
 };
+
+const struct volume *move_origin(const struct config *config, const struct volume *volume)
+{
+    const char *wanted = volume_parking_id(volume, NULL);
+    char id[UUID_TEXT_SIZE];
+
+    for (unsigned i = 0; wanted && i < config->volume_count; i++)
+        if (config->volumes[i] != volume &&
+            strcmp(gfid_format(&config->volumes[i]->id, id), wanted) == 0)
+            return config->volumes[i];
+    return NULL;
+}
 
 static bool can_spare_brick(const struct volume *volume)
 {
@@ -66,6 +79,8 @@ static double brick_need(const struct choice *choice, const struct brick *brick,
 {
     double bytes = tree_need(choice->survey, source, brick->path, target);
 
+    if (choice->origin && disk_list_bricks(choice->survey->disks, target, choice->origin) == 0)
+        bytes = MAX(bytes, account_tree(choice->survey, source, brick->path).bytes);
     for_each_snapshot(record, choice->snapshots)
         for_each_entry(entry, record)
             if (gfid_equal(&entry->node, &brick->node) && strcmp(entry->path, brick->path) == 0)
@@ -152,6 +167,8 @@ bool moves_choose(const struct disk_survey *survey, const struct volume *volume,
     struct choice choice = { .survey = survey, .snapshots = snapshots };
     if (!moved || !policy_get(volume, &choice.policy))
         return false;
+    const struct volume *origin = move_origin(survey->config, volume);
+    choice.origin = origin && !disk_list_drains(survey->disks, origin) ? origin : NULL;
     memcpy(choice.gains, forecast->end, sizeof(choice.gains));
     ret_first->stage = MOVE_NONE;
     for (unsigned i = 0; i < moved->brick_count; i++) {

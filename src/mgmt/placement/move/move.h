@@ -58,6 +58,8 @@ must_check int move_follow(struct volume *volume) nowait;
 
 /* --- choice.c --- */
 
+/* The volume with which a clone shares blocks, or NULL. It moves first. */
+const struct volume *move_origin(const struct config *config, const struct volume *volume) nowait;
 /* If other disks can take all the volume's bricks on draining disks whole: adds them to the
  * forecast, describes the first move, and returns true. The proposal, unless NULL, gets the
  * resulting sets. */

@@ -273,6 +273,10 @@ bool move_continue(struct glusterd *glusterd, const struct volume *volume, struc
         const struct volume *other = plan_stage_get(volume) == PLAN_QUEUED
                                          ? move_find(config, &move)
                                          : NULL;
+        const struct volume *origin = move_origin(config, volume);
+        if (!other && origin && disks && plan_stage_get(volume) == PLAN_QUEUED &&
+            plan_stage_get(origin) >= PLAN_QUEUED && disk_list_drains(disks, origin))
+            other = origin;
         if (other)
             leader_wait_explain(wait, "A brick or snapshot of volume %s is moving first",
                                 other->name);
