@@ -165,8 +165,6 @@ def plans_survive_kills(test, clinic):
     Disk(clinic.pool[0]).add()
     Disk(clinic.pool[1]).add()
     Disk(clinic.pool[3]).add()
-    clinic.here.gluster("volume", "set", "v", "cluster.quorum-type", "fixed",
-                        "cluster.quorum-count", "2")       # so that no brick moves whole
     clinic.here.gluster("pool", "drain", "s3")
     kill_at_each_step(test, clinic.pool)
     clinic.await_report(lambda report: report["status"] == "healthy", "the pool recovers")
@@ -207,6 +205,7 @@ def a_plan_waits_stops_and_moves_snapshots(test, clinic):
     here.gluster("volume", "reset-brick", "v", old[1], old[1], "commit", "force")
     clinic.run_fix(clinic.see("BALANCE_ADVISED", "healthy", text="was stopped"))
     placing.await_plan(here)
+    test.equal(set(placing.bricks(here, "v")) & set(old), set(), "by default no brick moves whole")
     here.gluster("pool", "remove-disk", "s1")
     placing.check_files(here, "v", mount.dir, files, 3)
     mount.umount()

@@ -19,10 +19,16 @@ import harness
 import placing
 import power
 from monitoring import refused
-from placing import MIB, Disk, clear, create
+from placing import MIB, Disk, clear
 
 XFS = {"mib": 320, "kind": "xfs"}
 COPYING, CLOSING = 3, 4
+
+
+def create(clinic, layout, **more):
+    made = placing.create(clinic, layout, **more)
+    clinic.here.gluster("volume", "set", "v", "cluster.drain-whole-bricks", "on")
+    return made
 
 
 def drain(clinic, disk):

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "fop/space_limits.h"
+#include "mgmt/data/support.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/placement/account.h"
 #include "mgmt/placement/move/move.h"
@@ -65,8 +66,11 @@ const struct volume *move_origin(const struct config *config, const struct volum
     return NULL;
 }
 
+/* The last pass costs redundancy, so the administrator must allow it. */
 static bool can_spare_brick(const struct volume *volume)
 {
+    if (!volume_has(volume, "cluster.drain-whole-bricks"))
+        return false;
     if (volume->type == VOLUME_DISPERSE)
         return set_bricks_needed(volume) < volume->disperse;
     return volume->replica >= 3 &&
