@@ -37,10 +37,13 @@ static const char *const of_glusterd[] = {
     "features.default-soft-limit", /* quota/commands.py */
     "features.alert-time",         /* quota/recovery.py */
     "server.statedump-path",       /* mgmt/options.py */
+    "cluster.drain-whole-bricks",  /* placement/moves.py */
 };
 
-static bool is_of_glusterd(const char *key)
+static bool is_of_glusterd(const struct volume *volume, const char *key)
 {
+    if (strcmp(key, "cluster.sideline") == 0) /* slow/disks.py */
+        return volume->type == VOLUME_REPLICATE;
     for (unsigned i = 0; i < ARRAY_SIZE(of_glusterd); i++)
         if (strcmp(of_glusterd[i], key) == 0)
             return true;
@@ -140,7 +143,7 @@ static bool value_check(struct scene *scene, const struct volume_option *option,
     assert_int_equal(option_set_put(set, option->key, value), 0);
     AUTO_FREE char *after = scene_describe(scene);
     const char *note = volume_option_no_effect(scene->config, volume, option->key, text);
-    bool acts = strcmp(before, after) != 0 || is_of_glusterd(option->key);
+    bool acts = strcmp(before, after) != 0 || is_of_glusterd(scene->volume, option->key);
     if (acts == (note != NULL)) {
         print_error("%s %s: it %s, and the note is: %s\n", option->key, value,
                     acts ? "acts" : "does not act", note ? note : "none");
