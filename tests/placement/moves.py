@@ -19,10 +19,16 @@ import harness
 import placing
 import power
 from monitoring import refused
-from placing import MIB, Disk, clear, create
+from placing import MIB, Disk, clear
 
 XFS = {"mib": 320, "kind": "xfs"}
 COPYING, CLOSING = 3, 4
+
+
+def create(clinic, layout, **more):
+    made = placing.create(clinic, layout, **more)
+    clinic.here.gluster("volume", "set", "v", "cluster.drain-whole-bricks", "on")
+    return made
 
 
 def drain(clinic, disk):
@@ -273,6 +279,7 @@ def a_moved_clone_still_shares_with_its_origin(test, clinic):
                  "volume start c"):
         here.gluster(*line.split())
     new = Disk(clinic.pool[2], **XFS).add()
+    Disk(clinic.pool[2], 300, "xfs").add()      # emptier, once the origin has moved
     log = pathlib.Path(clinic.pool[2].glusterd.log)
     starts = log.read_text().count(" started: pid")
     drain(clinic, disks[2])
