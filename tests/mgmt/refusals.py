@@ -57,6 +57,8 @@ def bounds(option):
 def good_values(option):
     if option.refused:                                      # {{..}}: said of each brick
         return [option.fallback] if option.fallback and "{{" not in option.fallback else []
+    if option.key == "cluster.sideline":                    # bricks: slow/disks.py
+        return ["auto", "off"]
     if option.key == "cluster.switch":                      # not with cluster.nufa
         return ["off"]
     if option.option == "!debug":
