@@ -18,7 +18,8 @@
 #include "rpc/human.h"
 
 enum {
-    DISCARD_LIMIT_S = 30
+    DISCARD_LIMIT_S = 30,
+    ENDING_S = 10, /* a removed brick serves its clients a little longer */
 };
 
 /* --- on the disk's server --------------------------------------------------------------------- */
@@ -81,6 +82,10 @@ json_t *disk_discard_here(const json_t *request, void *arg)
     struct discard discard = { .path = field_text(request, "path") };
 
     hop(pool_default(), discard_lock, &discard);
+    for (unsigned waited_s = 0; discard.ret == -EAGAIN && waited_s < ENDING_S; waited_s++) {
+        env_sleep(NS_PER_S);
+        hop(pool_default(), discard_lock, &discard);
+    }
     AUTO_FD lock = discard.ret;
     AUTO(config) config = pool_get(glusterd->pool);
     discard.ret = lock < 0 ? lock : discard_check(config, &discard);
