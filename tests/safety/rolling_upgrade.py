@@ -130,7 +130,7 @@ def main(test):
         test.skip(f"release {test.args.release} is not in this checkout's git history")
         return
     with test.step("the earlier release", limit=600), programs_from(release):
-        machines = rounds.Machines(test)
+        machines = rounds.Machines(test, can_limp=False)
         volumes = [Round(machines, kind, test.seed, PAUSE_S) for kind in KINDS[test.args.release]]
         for volume in volumes:
             volume.begin(["fuse", "gfapi"])

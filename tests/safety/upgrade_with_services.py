@@ -96,7 +96,7 @@ def check_quota(test, volume, old_limits):
 def upgrade_and_check(test, release, build):
     # Commands run on the first server, which is upgraded last.
     with programs_from(release):
-        machines = rounds.Machines(test)
+        machines = rounds.Machines(test, can_limp=False)
         rounds.VOLUMES[KIND] = rounds.VOLUMES["dispersed"]
         volume, pool = rounds.Round(machines, KIND, test.seed, PAUSE_S), machines.pool
         volume.begin(["fuse", "gfapi"])
