@@ -106,6 +106,8 @@ struct xlator_type {
     void (*wake)(struct xlator *xl, bool wait);
     bool (*push_ticket)(struct xlator *xl, gfid_t *ret_ticket);
     void (*push)(struct xlator *xl, struct push *push, unsigned first, unsigned count);
+    /* Whether it works without a connected child, whose files are therefore stale. Never waits. */
+    bool (*omits_child)(const struct xlator *xl);
     /* Whether all operations go straight to the only child. Asked whenever the shape changes. */
     bool (*passes_through)(const struct xlator *xl);
     /* An edit gave it other children. Never waits; no operation is under way. */

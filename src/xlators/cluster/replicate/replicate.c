@@ -249,6 +249,13 @@ static void replicate_quiesce(struct xlator *xl)
     bursts_drain(xl->state);
 }
 
+static bool replicate_omits_child(const struct xlator *xl)
+{
+    const struct cluster *cluster = &((const struct replicate *)xl->state)->cluster;
+
+    return cluster->sideline.wanted != 0;
+}
+
 /* With afr-pending-xattr, other children make the graph replace the whole translator. */
 static void replicate_resume(struct xlator *xl)
 {
@@ -319,6 +326,7 @@ const struct xlator_type xlator_cluster_replicate = {
     .reconfigure = replicate_reconfigure,
     .quiesce = replicate_quiesce,
     .resume = replicate_resume,
+    .omits_child = replicate_omits_child,
     .event = replicate_event,
     .forget = replicate_forget,
     .release = replicate_release,

@@ -8,8 +8,6 @@
 #include "graph/gate.h"
 
 #define NODE_XATTR "trusted.glusterfs.node-uuid"
-#define NODES_XATTR "trusted.glusterfs.list-node-uuids"
-#define NO_NODE "00000000-0000-0000-0000-000000000000"
 #define WAITING "waiting for " /* begins a note */
 #define TICK_NS (100 * NS_PER_MS)
 
@@ -110,22 +108,12 @@ void rebalance_report(struct rebalance *rebalance, struct inode *dir, const char
     log_warn(rebalance->dht->xl, 0, "%s", state->note);
 }
 
-/* Whether the set works without one of the bricks that have named their servers. Its list then
- * lacks a server. A sidelined brick's directories are stale, so they must not be crawled. */
-static bool omits_brick(struct xlator *set, struct inode *root, const struct fanout *bricks)
+/* A sidelined brick's directories are stale, so they must not be crawled. */
+static bool omits_brick(const struct subvol *subvol)
 {
-    const struct getxattr_args args = { .inode = root, .name = NODES_XATTR };
-    struct getxattr_reply reply = { 0 };
-    struct call admin = dht_admin();
+    const struct xlator *set = subvol_replicas(subvol);
 
-    for (uint32_t i = 0; i < bricks->count; i++)
-        if (strstr(dict_get_str(bricks->leg[i].reply.getxattr.dict, NODE_XATTR) ?: NO_NODE,
-                   NO_NODE))
-            return false;
-    const bool omits = bricks->count >= 3 && fop_getxattr(set, &admin, &args, &reply) >= 0 &&
-                       strstr(dict_get_str(reply.dict, NODES_XATTR) ?: "", NO_NODE);
-    fop_reply_fini(FOP_GETXATTR, &reply);
-    return omits;
+    return set && set->type->omits_child && set->type->omits_child(set);
 }
 
 /* Finds the local subvolumes. Fails unless every brick replies. */
@@ -142,7 +130,7 @@ static int survey(struct rebalance *rebalance, uint32_t *ret_local)
         AUTO(fanout)
         fan = root ? subvol_bricks_call(dht->subvol[i], &admin, FOP_GETXATTR, &args) : NULL;
         if (dht_first_error(fan) < 0 || !subvol_is_up(dht->subvol[i]) ||
-            omits_brick(dht->subvol[i]->xl, root, fan)) {
+            omits_brick(dht->subvol[i])) {
             if (dht->xl->told)
                 snprintf(rebalance->state.note, sizeof(rebalance->state.note),
                          WAITING "a brick of %s", dht->subvol[i]->xl->name);
