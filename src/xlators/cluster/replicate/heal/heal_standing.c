@@ -10,6 +10,9 @@
 
 /* More than the stamp of a brick that is away can rise in a lifetime. */
 #define ACCEPT_STEP (UINT64_C(1) << 44)
+/* A brick refuses changes for as long as it syncs that of another daemon. */
+#define ACCEPT_PATIENCE_NS (10 * NS_PER_S)
+#define ACCEPT_PAUSE_NS (50 * NS_PER_MS)
 
 static int store(struct standings *standings, unsigned brick, struct standing next)
 {
@@ -280,13 +283,12 @@ static int accept_once(struct replicate *rep, unsigned brick, bool needs_data, b
 
 int standings_accept(struct replicate *rep, unsigned brick, bool needs_data)
 {
-    enum {
-        ATTEMPTS = 5
-    };
+    const uint64_t until_ns = env_now_ns() + ACCEPT_PATIENCE_NS;
     bool has_begun = false;
-    int ret = -ESTALE;
+    int ret;
 
-    for (unsigned i = 0; i < ATTEMPTS && ret == -ESTALE; i++)
-        ret = accept_once(rep, brick, needs_data, &has_begun);
+    while ((ret = accept_once(rep, brick, needs_data, &has_begun)) == -ESTALE &&
+           env_now_ns() < until_ns)
+        env_sleep(ACCEPT_PAUSE_NS);
     return ret;
 }
