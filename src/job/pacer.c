@@ -79,12 +79,21 @@ bool pacer_may_hurry(struct pacer *pacer)
 
 /* --- what the bricks and the options say ------------------------------------------------------ */
 
-static uint64_t rate_of(const struct xlator *xl, const char *key, const char *fallback)
+static uint64_t rate_parse(const char *text)
 {
-    HOLD(&xl->graph->shown);
     uint64_t rate;
 
-    return option_parse_size(option_set_get(&xl->options, key) ?: fallback, &rate) == 0 ? rate : 0;
+    return option_parse_size(text, &rate) == 0 ? rate : 0;
+}
+
+static uint64_t rate_of(const struct pace *pace, const char *key, const char *fallback)
+{
+    const struct xlator *xl = pace->owner;
+
+    if (!xl)
+        return pace->rate ? pace->rate(pace->arg, key) : rate_parse(fallback);
+    HOLD(&xl->graph->shown);
+    return rate_parse(option_set_get(&xl->options, key) ?: fallback);
 }
 
 struct bricks {
@@ -103,12 +112,12 @@ static void bricks_add(struct bricks *bricks, struct xlator *xl)
         bricks->list[bricks->count++] = xl;
 }
 
-static struct fanout *bricks_ask(const struct graph *graph, const struct bricks *bricks)
+static struct fanout *bricks_ask(const struct bricks *bricks)
 {
     const struct call call = { .pid = PID_SELF_HEAL, .fail_fast = true };
-    AUTO(inode) root = inode_get(graph->inodes, &gfid_root);
+    AUTO(inode) root = inode_get(bricks->list[0]->graph->inodes, &gfid_root);
     const struct getxattr_args args = { .inode = root, .name = BUSY_TIME_KEY };
-    struct fanout *fan = root && bricks->count ? fanout_new(&call, bricks->count) : NULL;
+    struct fanout *fan = root ? fanout_new(&call, bricks->count) : NULL;
 
     for (unsigned i = 0; fan && i < fan->count; i++)
         fanout_start(fan, i, bricks->list[i], FOP_GETXATTR, &args);
@@ -127,9 +136,12 @@ static int64_t remote_busy_ns(const struct fanout_leg *leg)
                : total_ns;
 }
 
-static int64_t own_busy_ns(const struct graph *graph)
+static int64_t own_busy_ns(const struct pace *pace)
 {
-    struct xlator *server = graph->top;
+    if (!pace->is_in_brick)
+        return pace->busy_ns ? pace->busy_ns(pace->arg) : -1;
+    assert(pace->owner);
+    struct xlator *server = pace->owner->graph->top;
     json_auto_t *answer = json_object();
 
     if (!server->type->ask || server->type->ask(server, BUSY_TIME_REQUEST, NULL, answer) < 0)
@@ -154,18 +166,18 @@ static unsigned load_of_locked(struct pacer *pacer, const char *name, int64_t to
 
 static void sample(struct pacer *pacer, const struct pace *pace)
 {
-    const uint64_t rate_min = rate_of(pace->owner, PACER_RATE_MIN_OPTION, PACER_RATE_MIN_DEFAULT);
-    const uint64_t rate_max = rate_of(pace->owner, PACER_RATE_MAX_OPTION, "0");
+    const uint64_t rate_min = rate_of(pace, PACER_RATE_MIN_OPTION, PACER_RATE_MIN_DEFAULT);
+    const uint64_t rate_max = rate_of(pace, PACER_RATE_MAX_OPTION, "0");
     struct bricks bricks = { 0 };
 
     for (unsigned i = 0; i < PACER_SETS_MAX && pace->sets[i]; i++)
         bricks_add(&bricks, pace->sets[i]);
-    AUTO(fanout) fan = bricks_ask(pace->owner->graph, &bricks);
-    const int64_t own_ns = pace->is_in_brick ? own_busy_ns(pace->owner->graph) : -1;
+    AUTO(fanout) fan = bricks.count ? bricks_ask(&bricks) : NULL;
+    const int64_t own_ns = own_busy_ns(pace);
     HOLD(&pacer->mutex);
     pacer->rate_min = rate_min;
     pacer->rate_max = rate_max;
-    pacer->load = load_of_locked(pacer, pace->owner->name, own_ns);
+    pacer->load = load_of_locked(pacer, "(own)", own_ns);
     for (unsigned i = 0; fan && i < fan->count; i++) {
         const unsigned load = load_of_locked(pacer, bricks.list[i]->name,
                                              remote_busy_ns(&fan->leg[i]));
@@ -232,7 +244,7 @@ static void slice_judge(struct pacer *pacer, const struct pace *pace)
 /* A pause can be long, so it follows a change of the limit. */
 static uint64_t pause_left_ns(struct pacer *pacer, const struct pace *pace)
 {
-    const uint64_t rate_max = rate_of(pace->owner, PACER_RATE_MAX_OPTION, "0");
+    const uint64_t rate_max = rate_of(pace, PACER_RATE_MAX_OPTION, "0");
     const uint64_t now_ns = env_now_ns();
     HOLD(&pacer->mutex);
 
@@ -258,7 +270,7 @@ void pacer_pause(struct pacer *pacer, const struct pace *pace)
     if (pace->job)
         job_set_yielding(pace->job, pacer_is_yielding(pacer));
     for (uint64_t left_ns; (left_ns = pause_left_ns(pacer, pace)) > 0;) {
-        if (pace->must_end(pace->arg))
+        if (pace->must_end && pace->must_end(pace->arg))
             pause_end(pacer);
         else
             env_sleep(MIN(left_ns, POLL_NS));

@@ -16,7 +16,7 @@
 
 /* A brick measures its busy time for so long after each question. */
 #define BUSY_TIME_TERM_NS (10 * NS_PER_S)
-#define BUSY_TIME_REQUEST "busy-time" /* to protocol/server, from its own process */
+#define BUSY_TIME_REQUEST "busy-time" /* to protocol/server, from its own host */
 
 struct job;
 
@@ -45,15 +45,19 @@ struct pacer {
 
 /* A piece of work that has just ended. */
 struct pace {
-    const struct xlator *owner;          /* has the options */
+    const struct xlator *owner;          /* has the options; may be NULL */
     struct xlator *sets[PACER_SETS_MAX]; /* the bricks below them did the work; may be NULL */
     uint64_t bytes;
     bool is_urgent;              /* it keeps at least half of the time */
-    bool (*must_end)(void *arg); /* ends the pause */
+    bool (*must_end)(void *arg); /* ends the pause; may be NULL */
     void *arg;
     bool is_in_brick;       /* in place of sets: the load is that of the owner's own brick */
     unsigned share_percent; /* if not 0, it works this share of the time, whatever the load */
     struct job *job;        /* shows whether it yields; may be NULL */
+
+    /* Optional, without an owner: its options, and one brick's reply to BUSY_TIME_REQUEST or -1. */
+    uint64_t (*rate)(void *arg, const char *option);
+    int64_t (*busy_ns)(void *arg);
 };
 
 void pacer_init(struct pacer *pacer) nowait;
