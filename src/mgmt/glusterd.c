@@ -13,6 +13,7 @@
 #include "core/process.h"
 #include "mgmt/brick_process.h"
 #include "mgmt/commands/brick_pending.h"
+#include "mgmt/commands/hooks.h"
 #include "mgmt/commands/logins.h"
 #include "mgmt/commands/progress.h"
 #include "mgmt/commands/undo.h"
@@ -298,6 +299,7 @@ static void config_changed(const struct config *before, const struct config *now
     definitions_wake();
     watchers_tell(glusterd->watchers, before, now);
     events_config_changed(glusterd, before, now);
+    hooks_follow(glusterd, before, now);
 }
 
 static void peer_send(const gfid_t *node, json_t *message, void *arg)

@@ -34,6 +34,7 @@ def install(test, server):
     table = pathlib.Path(ROOT, "packaging/hooks/meson.build").read_text()
     for name, events in re.findall(r"'(\w+)': \[(.*)\]", table):
         for event in re.findall(r"'(.*?)'", events):
+            os.makedirs(f"{server.work}/hooks/1/{event}", exist_ok=True)
             os.symlink(os.path.realpath(f"{ROOT}/packaging/hooks/{name}"),
                        f"{server.work}/hooks/1/{event}/S30mortar-{name}")
     return pathlib.Path(f"/proc/{server.holder.pid}/root/etc")
@@ -103,10 +104,24 @@ def daemons_can_be_restarted_and_stopped(test, pool, _):
     test.equal(server.pids(), [], "processes left")
 
 
+def a_new_server_gets_shares_and_the_lock_volume(test, pool, _):
+    for command in "start lock", "set v user.smb enable":
+        pool[0].gluster("volume", *command.split())
+    server = pool.add_server()
+    config = install(test, server) / "samba/smb.conf"
+    pool.probe(server)
+    test.await_true(lambda: "[gluster-v]" in config.read_text(), "it has the share")
+    test.await_true(lambda: harness.is_mount_point(server.dir + "/m"), "and the lock volume")
+    test.equal(config.read_text().count("[gluster-"), 2, "shares")
+    pool[0].gluster("volume", "stop", "lock")
+    pool[0].gluster("peer", "detach", pool.servers.pop().name)
+
+
 def story(test):
     pool = cluster.Cluster(test, servers=1)
     etc = install(test, pool[0])
     for case in (share_follows_the_volume, lock_volume_is_mounted_while_it_runs,
+                 a_new_server_gets_shares_and_the_lock_volume,
                  daemons_can_be_restarted_and_stopped):
         with test.step(case.__name__, limit=600):
             case(test, pool, etc)

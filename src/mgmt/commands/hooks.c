@@ -214,6 +214,16 @@ static void after_start(const struct change *change)
     }
 }
 
+void hooks_follow(struct glusterd *glusterd, const struct config *before, const struct config *now)
+{
+    for (unsigned i = 0; i < now->volume_count; i++) {
+        const struct volume *volume = now->volumes[i];
+        const struct change join = { .glusterd = glusterd, .name = volume->name, .hook = "join" };
+        if (volume->status == VOLUME_STARTED && !config_volume(before, volume->name))
+            after_start(&join);
+    }
+}
+
 /* --- on every server -------------------------------------------------------------------------- */
 
 json_t *hooks_run_here(const json_t *request, void *arg)

@@ -7,6 +7,8 @@
 #include "rpc/command.h"
 
 struct change;
+struct config;
+struct glusterd;
 
 /* Whether there are any to be run before the change. */
 bool hooks_wait_before(const struct change *change);
@@ -14,3 +16,5 @@ void hooks_before(const struct change *change);
 /* Starts them and returns. */
 void hooks_after(const struct change *change);
 command_fn hooks_run_here;
+/* Starts this server's scripts of `join` for each volume that is new to it and already started. */
+void hooks_follow(struct glusterd *glusterd, const struct config *before, const struct config *now);
