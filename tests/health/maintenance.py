@@ -191,7 +191,8 @@ def a_single_server_restarts_too(test, clinic):
     server = clinic.here = clinic.pool.add_server()
     brick, = clinic.pool.new_bricks(1, [server])
     server.gluster("volume", "create", "alone", brick.name, "force")
-    for key, value in {**clinics.ANY_DISK, "nfs.disable": "off"}.items():
+    for key, value in {**clinics.ANY_DISK, "nfs.disable": "off",
+                       "nfs.register-with-portmap": "off"}.items():
         server.gluster("volume", "set", "alone", key, value)
     server.gluster("volume", "start", "alone")
     test.equal(clinic.await_healthy()["server"], server.name, "its name")

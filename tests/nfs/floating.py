@@ -31,6 +31,11 @@ def report(server):
     return json.loads(server.try_gluster("health", "--json").text)
 
 
+def await_status(test, pool, status):
+    test.await_true(lambda: report(pool[0])["status"] == status,
+                    lambda: f"it is {status}: {report(pool[0])['findings']}", pause_s=0.5)
+
+
 def bad_addresses_are_refused(test, pool):
     for message, addresses in {
             "is not an address": ["s1/24", "10.79.0.300/24", "10.79.0.7/33", "10.79.0.7/-1"],
@@ -158,15 +163,34 @@ def a_stopping_glusterd_hands_over(test, pool):
     nfs.eventually(test, lambda: nfs.server_pid(old), pid, "its NFS server has kept running")
 
 
-def a_holder_that_reaches_no_bricks_hands_over(_test, pool):
+def a_holder_that_reaches_no_bricks_hands_over(test, pool):
     old = pool.holder()
     ports = set(re.findall(r"<port>(\d{5})<", old.gluster("volume", "status", "v", "--xml")))
     for port in ports:
         old.run(["ip", "rule", "add", "ipproto", "tcp", "dport", port, "blackhole"])
     for address in IPV4, IPV6:
         pool.holder(address, other_than=old)
+    await_status(test, pool, "degraded")
+    test.check("NFS_CUT_OFF" in pool[0].try_gluster("health", "--json").text, "the finding")
+    test.equal(schema_errors("health", report(old)), [], "the schema")
     for _ in ports:
         old.run(["ip", "rule", "del", "blackhole"])
+    await_status(test, pool, "healthy")
+
+
+def a_holder_without_rpcbind_hands_over(test, pool):
+    old = pool.holder()
+    cluster.kill(old.pids("rpcbind"))
+    for address in IPV4, IPV6:
+        pool.holder(address, other_than=old)
+    test.run(["rpcinfo", "-T", "tcp", IPV4, "nfs", "3"])
+    await_status(test, pool, "degraded")
+    test.check("NFS_UNREGISTERED" in pool[0].try_gluster("health", "--json").text, "the finding")
+    for value, status in ("off", "healthy"), ("on", "degraded"):
+        old.gluster("volume", "set", "v", "nfs.register-with-portmap", value)
+        await_status(test, pool, status)
+    nfs.start_rpcbind(old)
+    await_status(test, pool, "healthy")
 
 
 def a_drained_server_hands_over(_test, pool):
@@ -203,7 +227,7 @@ def story(test):
                  health_names_the_holders, a_frozen_holder_never_writes_late,
                  a_cut_off_holder_never_writes_late, clients_follow_through_every_fault,
                  an_idle_client_keeps_a_contended_lock, a_minority_holds_nothing,
-                 a_holder_that_reaches_no_bricks_hands_over,
+                 a_holder_that_reaches_no_bricks_hands_over, a_holder_without_rpcbind_hands_over,
                  a_stopping_glusterd_hands_over, a_drained_server_hands_over,
                  a_removed_address_is_gone, an_address_waits_for_an_export):
         if test.args.only.takes(case.__name__):

@@ -14,7 +14,7 @@
 enum {
     SILENCE_MS = 2000,
     UNSERVED_MS = 5000,
-    EXPORT_DOWN_RANK = 4 * FLOATING_ADDRESSES_MAX, /* outweighs all of rank_of */
+    IMPAIRMENT_RANK = 4 * FLOATING_ADDRESSES_MAX, /* outweighs all of rank_of */
     PROBE_MS = 500,
     PROBING_SURVEY_MS = 10000,
     COMMIT_TRIES = 2 * FLOATING_ADDRESSES_MAX, /* all of them may move at once */
@@ -38,7 +38,7 @@ json_t *address_check_here(const json_t *request, void *arg)
     const struct floating_address *address = floating_find(record.name);
     return json_pack("{s:i, s:i, s:b, s:b, s:I}", "ret", 0, "obstacle", -ret, "leaving",
                      floating_is_leaving(), "holds", address && floating_is_held(address),
-                     "exports-down", field_number(nfs, "exports-down"));
+                     "impairment", field_number(nfs, "impairment"));
 }
 
 json_t *assign_survey(struct glusterd *glusterd, const struct floating_record *record, bool probes)
@@ -92,7 +92,7 @@ bool assign_choose(const struct config *config, const json_t *survey,
         if (command_number(reply, "obstacle", EIO) != 0 || command_truth(reply, "leaving"))
             continue;
         const unsigned rank = rank_of(config, record, &node) +
-                              EXPORT_DOWN_RANK * (uint16_t)field_number(reply, "exports-down");
+                              IMPAIRMENT_RANK * (uint16_t)field_number(reply, "impairment");
         if (rank < best_rank) {
             best_rank = rank;
             best = node;
@@ -106,7 +106,7 @@ bool assign_is_due(struct floating_address *address, const struct config *config
 {
     if (config_is_alone(config))
         return !gfid_equal(&address->record.node, &config->node);
-    /* Another server may reach the bricks. */
+    /* Another server may reach the bricks, or have rpcbind. */
     if (floating_is_held(address) && env_now_ns() > address->served_ns + UNSERVED_MS * NS_PER_MS) {
         address->served_ns = env_now_ns();
         return true;

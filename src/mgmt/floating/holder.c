@@ -159,7 +159,7 @@ static int lease_renew(struct floating_address *address)
         return ret;
     if (is_first)
         log_info("floating", 0, "this server now holds %s", record->name);
-    if (is_first || field_number(reply, "exports-down") == 0)
+    if (is_first || field_number(reply, "impairment") == 0)
         address->served_ns = env_now_ns();
     clients_follow(address, reply, is_first);
     return 0;

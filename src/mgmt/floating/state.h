@@ -42,7 +42,7 @@ struct floating_address {
     uint64_t held_until_ns; /* 0: this process has not added the address */
     json_t *inherited;      /* the former holder's clients */
     unsigned announcements; /* still to be sent */
-    uint64_t served_ns;     /* when all exports were last up, or others were last compared */
+    uint64_t served_ns;     /* when NFS was last unimpaired, or others were last compared */
     int error;              /* of the latest round */
 };
 

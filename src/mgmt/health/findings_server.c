@@ -8,6 +8,7 @@
 
 enum {
     CLOCK_SKEW_MAX_MS = 2000,
+    RECONNECT_MS = 10000, /* that clients get after a brick has started */
     STATE_FREE_MIN = 1 << 20,
     CERTIFICATE_WARNING_S = 30 * 24 * 3600
 };
@@ -147,6 +148,45 @@ static void exports_rejected(struct finding *f)
                      f->name, field_text(f->daemon, "exports-error"));
 }
 
+static void nfs_unregistered(struct finding *f)
+{
+    if (!command_truth(f->daemon, "unregistered"))
+        return;
+    finding_text(
+        f, "The NFS server on %s cannot register with rpcbind, so new mounts and locks fail there.",
+        f->name);
+    finding_fix(f, f->name, "systemctl restart rpcbind");
+}
+
+/* NULL: that brick is down, or has only just started. */
+static const json_t *serving_brick_find(const json_t *report, const char *name)
+{
+    for_each_in(volume, report, "volumes")
+        for_each_in(set, volume, "sets")
+            for_each_in(brick, set, "bricks")
+                if (field_is(brick, "name", name) && field_is(brick, "state", "up") &&
+                    field_number(brick, "uptime-ms") >= RECONNECT_MS)
+                    return brick;
+    return NULL;
+}
+
+static void nfs_cut_off(struct finding *f)
+{
+    const json_t *first = NULL;
+    unsigned count = 0;
+
+    for_each_in(name, f->daemon, "unreachable-bricks") {
+        const json_t *brick = serving_brick_find(f->report, json_string_value(name) ?: "");
+        first = first ?: brick;
+        count += brick != NULL;
+    }
+    if (first)
+        finding_text(f, "The NFS server on %s cannot reach %s%s %s on port %lld.", f->name,
+                     human_count(count, "running brick", "running bricks").text,
+                     count > 1 ? ", such as" : ":", field_text(first, "name"),
+                     field_number(first, "port"));
+}
+
 static void daemon_down(struct finding *f)
 {
     const char *kind = field_text(f->daemon, "kind");
@@ -225,6 +265,10 @@ const struct finding_kind server_findings[] = {
       "Free space there. Until then, that server cannot store changes or events." },
     { "EXPORTS_REJECTED", SEVERITY_WARNING, SCOPE_DAEMON, exports_rejected,
       "Correct the file. The earlier rules stay until a restart, and then no client is admitted." },
+    { "NFS_UNREGISTERED", SEVERITY_WARNING, SCOPE_DAEMON, nfs_unregistered,
+      "If all clients name the ports and use no locks, turn nfs.register-with-portmap off." },
+    { "NFS_CUT_OFF", SEVERITY_WARNING, SCOPE_DAEMON, nfs_cut_off,
+      "Its clients wait, or write fewer copies. Check the firewalls, and nfs.log on that server." },
     { "DAEMON_DOWN", SEVERITY_WARNING, SCOPE_DAEMON, daemon_down, "Remove the cause first." },
     { "CLOCK_SKEW", SEVERITY_WARNING, SCOPE_SERVER, clock_skew,
       "File times and the choice of the latest copy in a split-brain depend on the clocks." },

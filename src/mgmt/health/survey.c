@@ -133,6 +133,36 @@ static void ask_exports(const struct question *question)
     }
 }
 
+static void unreachable_add(json_t *daemon, const struct volume *volume, const json_t *ids)
+{
+    for (unsigned i = 0; json_object_size(ids) > 0 && i < volume->brick_count; i++) {
+        json_auto_t *id = heal_brick_id(volume, i);
+        if (id && command_truth(ids, json_string_value(id)))
+            field_append(daemon, "unreachable-bricks",
+                         message_to_json("%s:%s", volume->bricks[i].host, volume->bricks[i].path));
+    }
+}
+
+static void ask_nfs(const struct question *question)
+{
+    const struct survey *survey = question->survey;
+    json_auto_t *request = json_pack("{s:s, s:s}", "command", "ask", "what", "nfs-state");
+    json_auto_t *reply = NULL;
+
+    ask_exports(question);
+    if (!command_truth(question->result, "online") ||
+        services_ask(survey->glusterd->services, "nfs", NULL, request, survey->until_ns, &reply) <
+            0)
+        return;
+    field_put(question->result, "unregistered", json_boolean(command_truth(reply, "unregistered")));
+    field_put(question->result, "unreachable-bricks", json_array());
+    for (unsigned i = 0; i < survey->config->volume_count; i++) {
+        const struct volume *volume = survey->config->volumes[i];
+        unreachable_add(question->result, volume,
+                        json_object_get(json_object_get(reply, "unreachable"), volume->name));
+    }
+}
+
 static void daemons_add(struct survey *survey, const char *only, json_t *reply)
 {
     json_auto_t *all = json_pack("{s:o}", "rows", services_list(survey->glusterd->services));
@@ -146,7 +176,7 @@ static void daemons_add(struct survey *survey, const char *only, json_t *reply)
         field_put(daemon, "error", reason_of(json_incref(json_object_get(daemon, "error"))));
         field_append(reply, "daemons", json_incref(daemon));
         if (field_is(daemon, "kind", "nfs"))
-            question_start(&(struct question){ .survey = survey, .result = daemon }, ask_exports);
+            question_start(&(struct question){ .survey = survey, .result = daemon }, ask_nfs);
     }
 }
 

@@ -7,6 +7,7 @@
 #include "rpc/json_fields.h"
 #include "xlators/nfs/server/exports.h"
 #include "xlators/nfs/server/monitor.h"
+#include "xlators/nfs/server/rpcbind.h"
 #include "xlators/nfs/server/server.h"
 #include "xlators/nfs/server/transport.h"
 
@@ -150,7 +151,8 @@ static int clients_recall(struct nfs_server *server, const char *address, json_t
     return ret;
 }
 
-static unsigned exports_down(struct nfs_server *server)
+/* An export that is down stops its clients, and so outweighs rpcbind, which new mounts need. */
+static unsigned impairment_of(struct nfs_server *server)
 {
     struct nfs_export *export;
     unsigned count = 0;
@@ -159,7 +161,7 @@ static unsigned exports_down(struct nfs_server *server)
         count += !export->is_up;
         nfs_export_unref(export);
     }
-    return count;
+    return 2 * count + nfs_rpcbind_has_failed(server);
 }
 
 static int command_run(struct nfs_server *server, const json_t *request, json_t *reply)
@@ -167,7 +169,7 @@ static int command_run(struct nfs_server *server, const json_t *request, json_t 
     const char *address = field_text(request, "address");
     int ret = nfs_transport_serve_family(server->transport, strchr(address, ':'));
 
-    field_put(reply, "exports-down", json_integer(exports_down(server)));
+    field_put(reply, "impairment", json_integer(impairment_of(server)));
     if (ret < 0 || field_is(request, "verb", "check"))
         return ret;
     if (field_is(request, "verb", "recall"))

@@ -62,6 +62,11 @@ static void report(const struct nfs_server *server, uint16_t port, int ret)
              MOUNT_PORT);
 }
 
+bool nfs_rpcbind_has_failed(const struct nfs_server *server)
+{
+    return server->registers && server->rpcbind_result < 0;
+}
+
 void nfs_rpcbind_update(struct nfs_server *server)
 {
     FLOCK(&server->rpcbind_mutex);

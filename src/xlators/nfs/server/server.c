@@ -17,6 +17,7 @@
 #include "xlators/nfs/server/floating.h"
 #include "xlators/nfs/server/locks.h"
 #include "xlators/nfs/server/reply_cache.h"
+#include "xlators/nfs/server/report.h"
 #include "xlators/nfs/server/rpcbind.h"
 #include "xlators/nfs/server/transport.h"
 
@@ -281,5 +282,5 @@ const struct xlator_type xlator_nfs_server = {
     .before_options = server_before_options,
     .reconfigure = server_reconfigure,
     .dump = server_dump,
-    .ask = nfs_exports_file_ask,
+    .ask = nfs_report_ask,
 };

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/nfs/server/report.h"
+
+#include "graph/gate.h"
+#include "rpc/json_fields.h"
+#include "xlators/nfs/server/access/exports_file.h"
+#include "xlators/nfs/server/exports.h"
+#include "xlators/nfs/server/rpcbind.h"
+
+static json_t *unreachable_list(struct graph *graph)
+{
+    json_t *names = json_object();
+
+    graph_enter(graph);
+    for (uint32_t i = 0; i < graph->count; i++)
+        if (graph->xlators[i]->child_count == 0 && graph->xlators[i]->told == EVENT_CHILD_DOWN)
+            field_put(names, graph->xlators[i]->name, json_true());
+    graph_leave(graph);
+    return names;
+}
+
+int nfs_report_ask(struct xlator *xl, const char *what, const json_t *request, json_t *answer)
+{
+    struct nfs_server *server = xl->state;
+    struct nfs_export *export;
+
+    if (strcmp(what, "nfs-state") != 0)
+        return nfs_exports_file_ask(xl, what, request, answer);
+    json_t *unreachable = json_object();
+    for (unsigned i = 0; (export = nfs_export_at(server, i)); i++) {
+        field_put(unreachable, export->name, unreachable_list(export->graph));
+        nfs_export_unref(export);
+    }
+    field_put(answer, "unreachable", unreachable);
+    field_put(answer, "unregistered", json_boolean(nfs_rpcbind_has_failed(server)));
+    return 0;
+}
