@@ -383,6 +383,7 @@ void sync_init(struct sync *sync, const json_t *saved)
     fmutex_init(&sync->removals.reading);
     budget_init(&sync->jobs, JOBS_MAX);
     budget_init(&sync->bytes, BYTES_MAX);
+    pacer_init(&sync->pacer);
     sync_load(sync, saved);
 }
 
@@ -397,5 +398,6 @@ void sync_fini(struct sync *sync)
     map_clear(&sync->deferred, NULL);
     removals_clear(&sync->removals);
     fmutex_fini(&sync->removals.reading);
+    pacer_fini(&sync->pacer);
     pthread_mutex_destroy(&sync->busy_mutex);
 }

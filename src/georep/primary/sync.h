@@ -14,6 +14,7 @@
 
 #include "georep/link.h"
 #include "job/job.h"
+#include "job/pacer.h"
 #include "journal/feed.h"
 #include "journal/tree.h"
 
@@ -138,6 +139,7 @@ struct sync {
 
     enum sync_phase phase;
     struct job crawl;        /* the running comparison */
+    struct pacer pacer;      /* of that */
     char why[FEED_WHY_SIZE]; /* some changes cannot be read; or "" */
     int64_t committed_s;
     uint64_t bookmarked_ns; /* when the bookmark was made or loaded */
@@ -223,6 +225,8 @@ bool bookmark_is_due(const struct sync *sync) nowait;
 /* Count what a walk compares. */
 void crawl_count_name(struct sync *sync) nowait;
 void crawl_count_directory(struct sync *sync) nowait;
+/* During a comparison: yields to the primary's applications before so many bytes of work. */
+void crawl_pace(struct sync *sync, uint64_t bytes);
 /* {names, left-s}, or NULL outside the first crawl. */
 json_t *first_crawl_show(const struct sync *sync) nowait;
 

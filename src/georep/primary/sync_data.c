@@ -198,6 +198,7 @@ static void data_copy(struct copy *copy, uint64_t offset, uint64_t end, bool com
             return;
         }
         *chunk = (struct chunk){ copy, offset, bytes, compares && offset < copy->remote_size };
+        crawl_pace(copy->sync, bytes);
         budget_take(&copy->sync->bytes, bytes);
         if (copy->stat.size <= GEO_CHUNK_BYTES ||
             fgroup_start(&copy->chunks, "chunk", chunk_run, chunk) < 0)

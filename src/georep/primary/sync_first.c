@@ -5,6 +5,7 @@
 #include "core/env.h"
 #include "core/log.h"
 #include "georep/primary/sync.h"
+#include "graph/gate.h"
 #include "rpc/json_fields.h"
 
 /* As the mark's held_loss: its sequence is only that of a bookmark. */
@@ -95,6 +96,7 @@ void first_crawl_begin(struct sync *sync, const struct feed *feed)
         walk_push(sync, &gfid_root);
     }
     first->inodes = inodes_in_use(sync->graph);
+    pacer_restart(&sync->pacer);
     job_begin(&sync->crawl, &crawl_job, &(struct job_target){ .subject = sync->name });
     job_progress(&sync->crawl, first->names, first->inodes);
 }
@@ -110,6 +112,29 @@ void crawl_count_directory(struct sync *sync)
 {
     sync->first.directories++;
     job_count_step(&sync->crawl);
+}
+
+static bool pause_must_end(void *arg)
+{
+    const struct sync *sync = arg;
+
+    return sync->error || sync->link->is_broken || gate_is_shut(sync->live);
+}
+
+/* It is urgent, because the secondary falls behind meanwhile. A snapshot shares its disks with the
+ * live bricks, so their load counts. */
+void crawl_pace(struct sync *sync, uint64_t bytes)
+{
+    if (!job_is_active(&sync->crawl))
+        return;
+    graph_enter(sync->live);
+    pacer_pause(&sync->pacer, &(struct pace){ .sets = { sync->live->top },
+                                              .bytes = bytes,
+                                              .is_urgent = true,
+                                              .must_end = pause_must_end,
+                                              .arg = sync,
+                                              .job = &sync->crawl });
+    graph_leave(sync->live);
 }
 
 /* A bookmark has no place for doomed names. */

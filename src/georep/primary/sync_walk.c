@@ -91,6 +91,7 @@ static int primary_name_add(void *arg, const char *name, const struct iatt *stat
 
     (void)stat;
     crawl_count_name(comparison->jobs.sync);
+    crawl_pace(comparison->jobs.sync, PACER_ENTRY_BYTES);
     jobs_add(&comparison->jobs, &comparison->dir, name, NAME_IS_COMPARED);
     return comparison->jobs.sync->error;
 }

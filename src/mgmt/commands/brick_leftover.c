@@ -14,6 +14,7 @@
 #include "brick/own_files.h"
 #include "fop/migration.h"
 #include "job/job.h"
+#include "job/pacer.h"
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/rebalance.h"
 #include "mgmt/snapshots/steps.h"
@@ -22,6 +23,8 @@
 #define HANDLES "/.glusterfs/"
 #define POSITION_PATH BRICK_UNLINK_DIR "/" SEARCH_POSITION_FILE
 #define PART_NS (2 * NS_PER_S)
+#define SLICE_NS (50 * NS_PER_MS) /* between two calls of the pacer */
+#define SAMPLE_LIMIT_NS (250 * NS_PER_MS)
 
 enum {
     CLAIM_POLL_MS = 50,
@@ -30,12 +33,16 @@ enum {
 
 struct search {
     struct job job; /* one part of it */
-    const char *brick, *task;
+    struct glusterd *glusterd;
+    const char *volume, *brick, *task;
     int root, file;   /* no file: the position travels with the requests */
     json_t *basis;    /* for which a position in the file holds */
     json_t *position; /* "after": the last path below the brick; "passed", "total", "is-done" */
     json_int_t passed;
-    const char *path; /* that the walk has just checked */
+    const char *path;  /* that the walk has just checked */
+    FTS *tree;         /* NULL: this part's walk is over */
+    char *after;       /* where this part began */
+    uint64_t until_ns; /* when it ends; 0: it is still on its way there */
     char *found;
     int error;
 };
@@ -46,6 +53,7 @@ static void search_fini(struct search *search)
     close_auto(&search->file);
     json_decref(search->basis);
     json_decref(search->position);
+    free(search->after);
     free(search->found);
     job_end(&search->job);
 }
@@ -117,9 +125,9 @@ static const struct job_type search_job = { "remove-brick-commit", "names", .sav
                                             .save_steps = 64 };
 
 /* Two commands take turns, and each goes on from the other's position. */
-static int search_claim(struct search *search, struct glusterd *glusterd, const char *volume)
+static int search_claim(struct search *search)
 {
-    const struct job_target target = { glusterd, volume, search->brick };
+    const struct job_target target = { search->glusterd, search->volume, search->brick };
     const uint64_t until_ns = search->task ? env_now_ns() + PART_NS : UINT64_MAX;
     int ret;
 
@@ -128,18 +136,33 @@ static int search_claim(struct search *search, struct glusterd *glusterd, const 
     return ret;
 }
 
-static bool brick_watches(struct glusterd *glusterd, const json_t *request)
+/* Owned. NULL: no reply, or a refusal. */
+static json_t *brick_ask(const struct search *search, const char *what, uint64_t limit_ns)
 {
-    AUTO(config) config = pool_get(glusterd->pool);
-    const struct volume *volume = config_volume(config, field(request, "volume"));
-    const int index = brick_at(volume, &config->node, field(request, "path"));
-    json_auto_t *ask = json_pack("{s:s, s:s}", "command", "ask", "what", "watch-arrivals");
-    json_auto_t *reply = NULL;
+    AUTO(config) config = pool_get(search->glusterd->pool);
+    const struct volume *volume = config_volume(config, search->volume);
+    const int index = brick_at(volume, &config->node, search->brick);
+    json_auto_t *ask = json_pack("{s:s, s:s}", "command", "ask", "what", what), *reply = NULL;
 
-    return index >= 0 && ask &&
-           bricks_ask(glusterd->bricks, volume, (unsigned)index, ask,
-                      env_now_ns() + ASK_LIMIT_S * NS_PER_S, &reply) == 0 &&
-           command_number(reply, "ret", -1) == 0;
+    if (index < 0 || !ask ||
+        bricks_ask(search->glusterd->bricks, volume, (unsigned)index, ask, env_now_ns() + limit_ns,
+                   &reply) < 0)
+        return NULL;
+    return command_number(reply, "ret", -1) == 0 ? TAKE(reply) : NULL;
+}
+
+static bool brick_watches(const struct search *search)
+{
+    json_auto_t *reply = brick_ask(search, "watch-arrivals", ASK_LIMIT_S * NS_PER_S);
+
+    return reply != NULL;
+}
+
+static int64_t brick_busy_ns(void *search)
+{
+    json_auto_t *reply = brick_ask(search, BUSY_TIME_REQUEST, SAMPLE_LIMIT_NS);
+
+    return command_number(reply, BUSY_TIME_REQUEST, -1);
 }
 
 /* --- the walk --------------------------------------------------------------------------------- */
@@ -207,72 +230,104 @@ static void entry_check(struct search *search, FTS *tree, FTSENT *entry)
     }
 }
 
-/* A part's time begins at the position, so that it gets on however long the way there is. */
-static void tree_walk(struct search *search, FTS *tree, const char *after)
+/* A part's time begins at the position, so that it gets on however long the way there is.
+ * Returns whether the part has another slice. */
+static bool tree_walk(struct search *search, FTS *tree)
 {
     const uint64_t total = (uint64_t)command_number(search->position, "total", 0);
-    uint64_t until_ns = 0;
+    const uint64_t slice_until_ns = env_now_ns() + SLICE_NS;
 
     for (FTSENT *entry; errno = 0, (entry = fts_read(tree));) {
         const char *path = entry->fts_path + strlen(search->brick);
-        const int order = paths_compare(path, after);
+        const int order = paths_compare(path, search->after);
         if (order < 0 && entry->fts_info == FTS_D)
             fts_set(tree, entry, FTS_SKIP);
         if (order < 0 || entry->fts_info == FTS_DP)
             continue;
         entry_check(search, tree, entry);
         if (search->found || search->error)
-            return;
+            return false;
         search->passed += order > 0;
         job_progress(&search->job, (uint64_t)search->passed, total);
         if (order == 0 || !search->task || !name_is_utf8(path))
             continue;
-        until_ns = until_ns ?: env_now_ns() + PART_NS;
-        const bool must_pause = env_now_ns() >= until_ns;
+        search->until_ns = search->until_ns ?: env_now_ns() + PART_NS;
+        const bool must_pause = env_now_ns() >= search->until_ns;
         search->path = path;
         if (must_pause)
             job_save(&search->job);
         else
             job_step(&search->job);
         if (must_pause || search->error)
-            return;
+            return false;
+        if (env_now_ns() >= slice_until_ns)
+            return true;
     }
     search->error = errno;
     if (!search->error)
         position_save(search, "is-done", json_true());
+    return false;
 }
 
-static void search_run(void *arg)
+static void walk_begin(void *arg)
 {
     struct search *search = arg;
     AUTO_FREE char *brick = strdup(search->brick);
-    AUTO_FREE char *after = strdup(field(search->position, "after"));
-    struct stat st;
 
+    search->after = strdup(field(search->position, "after"));
     /* An empty mount point proves nothing. */
-    if (!brick || !after || getxattr(brick, "trusted.glusterfs.volume-id", NULL, 0) < 0) {
+    if (!brick || !search->after || getxattr(brick, "trusted.glusterfs.volume-id", NULL, 0) < 0) {
         search->error = errno;
         return;
     }
     search->passed = command_number(search->position, "passed", 0);
     if (command_truth(search->position, "is-done"))
         return;
-    FTS *tree = fts_open((char *[]){ brick, NULL },
-                         FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_NOSTAT, entries_compare);
-    if (!tree) {
+    search->tree = fts_open((char *[]){ brick, NULL },
+                            FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR | FTS_NOSTAT,
+                            entries_compare);
+    if (!search->tree)
         search->error = errno;
+}
+
+static void slice_run(void *arg)
+{
+    struct search *search = arg;
+    struct stat st;
+
+    if (tree_walk(search, search->tree))
         return;
-    }
-    tree_walk(search, tree, after);
-    fts_close(tree);
+    fts_close(TAKE(search->tree));
     if (search->file >= 0 && (env_fstat(search->file, &st) < 0 || st.st_nlink == 0))
         json_object_clear(search->position); /* a file has arrived */
+}
+
+/* It is urgent, because a command waits for it. */
+static void search_run(struct search *search)
+{
+    struct pace pace = {
+        .is_urgent = true, .arg = search, .job = &search->job, .busy_ns = brick_busy_ns
+    };
+    struct pacer pacer;
+
+    pacer_init(&pacer);
+    hop(pool_default(), walk_begin, search);
+    while (search->tree) {
+        const json_int_t before = search->passed;
+        hop(pool_default(), slice_run, search);
+        pace.bytes = (uint64_t)(search->passed - before) * PACER_ENTRY_BYTES;
+        if (search->tree)
+            pacer_pause(&pacer, &pace);
+    }
+    pacer_fini(&pacer);
 }
 
 /* A server of an earlier release names no task, and expects the answer in one part. */
 json_t *brick_leftover_here(const json_t *request, void *arg)
 {
     __attribute__((cleanup(search_fini))) struct search search = {
+        .glusterd = arg,
+        .volume = field(request, "volume"),
         .brick = field(request, "path"),
         .task = command_text(request, "task", NULL),
         .root = -1,
@@ -280,16 +335,16 @@ json_t *brick_leftover_here(const json_t *request, void *arg)
         .position = json_deep_copy(json_object_get(request, "position")),
     };
 
-    if (search_claim(&search, arg, field(request, "volume")) < 0)
+    if (search_claim(&search) < 0)
         return json_pack("{s:i, s:i, s:b, s:b}", "ret", 0, "passed", 0, "has-begun", false,
                          "unfinished", true);
     if (search.task && !search.position)
         hop(pool_default(), position_load, &search);
     const bool has_begun = !field_is_known(search.position, "passed");
-    if (has_begun && search.file >= 0 && !brick_watches(arg, request))
+    if (has_begun && search.file >= 0 && !brick_watches(&search))
         file_give_up(&search);
     search.position = search.position ?: json_object();
-    hop(pool_default(), search_run, &search);
+    search_run(&search);
     if (search.error)
         return command_error(-1, search.error, "%s", strerror(search.error));
     if (search.found)

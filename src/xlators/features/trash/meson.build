@@ -4,6 +4,7 @@ xlator_sources += files(
     'keeper/expiry.c',
     'keeper/job.c',
     'keeper/keeper.c',
+    'keeper/pace.c',
     'keeper/restore.c',
     'locks.c',
     'mirror.c',

@@ -49,7 +49,7 @@ static int total_report(struct busy_time *busy, struct getxattr_reply *out)
 static bool is_background(const struct client *client)
 {
     return strcmp(client->kind, "glustershd") == 0 || strcmp(client->kind, "rebalance") == 0 ||
-           strcmp(client->kind, "trash") == 0;
+           strcmp(client->kind, "trash") == 0 || strcmp(client->kind, "gsyncd") == 0;
 }
 
 /* An IPC may wait for an event. */

@@ -1,78 +1,18 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Deletes the oldest entries: by age, and above the size limit. */
 #include "core/env.h"
-#include "graph/gate.h"
 #include "xlators/features/trash/keeper/keeper.h"
-#include "xlators/features/trash/sets.h"
 
 /* It saves no position: what it has done has left the trash. */
 static const struct job_type expiry_job = { "trash-expiry", "entries", .lock = trash_claim_lock,
                                             .unlock = trash_claim_unlock };
-
-static bool pause_must_end(void *arg)
-{
-    const struct trash_keeper *keeper = arg;
-
-    return keeper->is_stopping || gate_is_shut(keeper->io.xl->graph);
-}
-
-static bool is_roomy(const struct fsstat *stat)
-{
-    const double free_share = 1 - TRASH_WATCH_PERCENT / 100.0;
-
-    return (double)stat->bavail >= free_share * (double)stat->blocks &&
-           (double)stat->ffree >= free_share * (double)stat->files;
-}
-
-/* The volume's own figures show a quota. */
-static bool has_plenty_of_space(const struct trash_io *io)
-{
-    struct fsstat stat;
-
-    for (uint32_t set = 0; set < trash_sets_count(io); set++)
-        if (trash_set_statfs(io, set, &stat) < 0 || !is_roomy(&stat))
-            return false;
-    return trash_statfs(io, &stat) == 0 && is_roomy(&stat);
-}
-
-struct pacing {
-    uint64_t checked_ns; /* 0: not yet */
-    bool is_on;
-};
-
-/* Only while space is plentiful, so that writers cannot outrun it. -ECANCELED: that has changed,
- * and the upkeep must look after the space first. */
-static int expiry_pace(struct trash_keeper *keeper, struct pacing *pacing)
-{
-    struct xlator *xl = keeper->io.xl;
-
-    if (!pacing->checked_ns || (pacing->is_on && env_now_ns() >= pacing->checked_ns + NS_PER_S)) {
-        const bool was_on = pacing->is_on;
-        pacing->is_on = has_plenty_of_space(&keeper->io);
-        pacing->checked_ns = env_now_ns();
-        if (was_on && !pacing->is_on)
-            return -ECANCELED;
-    }
-    if (!pacing->is_on)
-        return 0;
-    graph_enter(xl->graph);
-    pacer_pause(&keeper->pacer, &(struct pace){ .owner = xl,
-                                                .sets = { xl },
-                                                .bytes = PACER_ENTRY_BYTES,
-                                                .is_urgent = true,
-                                                .must_end = pause_must_end,
-                                                .arg = keeper,
-                                                .job = &keeper->expiry.job });
-    graph_leave(xl->graph);
-    return 0;
-}
 
 static int age_enforce(struct trash_keeper *keeper, int64_t age_s)
 {
     struct trash_sweep *sweep = &keeper->reclaimer.sweep;
     const int64_t until_s = sweep->now_s - age_s;
     const int64_t born_until_s = until_s - MIN(age_s, (int64_t)TRASH_BATCH_S);
-    struct pacing pacing = { 0 };
+    struct trash_pacing pacing = { .job = &keeper->expiry.job };
     int ret = 0;
 
     for (size_t i = 0; ret == 0 && i < sweep->count && sweep->folders[i].born_s < born_until_s;) {
@@ -82,7 +22,7 @@ static int age_enforce(struct trash_keeper *keeper, int64_t age_s)
             if (scan.entries[j].kind == TRASH_MIRROR || scan.entries[j].time.sec >= until_s)
                 continue;
             job_progress(&keeper->expiry.job, sweep->erased, 0);
-            ret = expiry_pace(keeper, &pacing) ?: trash_sweep_erase(sweep, &scan.entries[j]);
+            ret = trash_pace(keeper, &pacing) ?: trash_sweep_erase(sweep, &scan.entries[j]);
         }
         if (ret == 0)
             trash_scan_prune(&scan);

@@ -42,7 +42,7 @@ struct trash_keeper {
     struct fgroup fibers;
     _Atomic bool is_stopping;
     json_t *_Atomic demand;           /* for the next round; see struct trash_need */
-    struct trash_reclaimer reclaimer; /* the upkeep's own, like the next two */
+    struct trash_reclaimer reclaimer; /* the upkeep's own, like the next */
     struct trash_claim expiry;
     struct pacer pacer;
 
@@ -79,6 +79,16 @@ void trash_job_fini(void *job) nowait;
 bool trash_job_covers(const struct trash_job *job, const struct trash_entry *entry) nowait;
 /* Counts an entry as done, or reports its failure. */
 void trash_job_note(struct trash_job *job, const struct trash_entry *entry, int ret) nowait;
+
+/* pace.c */
+struct trash_pacing {
+    struct job *job;
+    uint64_t checked_ns; /* 0: not yet */
+    bool is_on;
+};
+/* Pauses only while space is plentiful, because the trash makes no room meanwhile. -ECANCELED: that
+ * has just changed, and later calls do not pause. */
+int trash_pace(struct trash_keeper *keeper, struct trash_pacing *pacing);
 
 /* restore.c */
 must_check int trash_restore(struct trash_job *job, const struct trash_scan *scan);

@@ -254,6 +254,7 @@ int trash_restore(struct trash_job *job, const struct trash_scan *scan)
 {
     struct restore restore = { job, &job->keeper->io, map_of(sizeof(struct directory)),
                                map_of(sizeof(struct iatt_time)) };
+    struct trash_pacing pacing = { .job = &job->claim.job };
     const char *previous = "";
     int ret = 0;
 
@@ -269,6 +270,7 @@ int trash_restore(struct trash_job *job, const struct trash_scan *scan)
             job->earlier++;
         else if (result < 0 || entry->kind != TRASH_DIRECTORY)
             trash_job_note(job, entry, result);
+        (void)trash_pace(job->keeper, &pacing); /* when space gets short, it hurries on */
         ret = result == -ENOTCONN ? result : trash_scan_step(scan);
     }
     for (struct directory *dir; ret == 0 && (dir = map_last(&restore.directories));) {
