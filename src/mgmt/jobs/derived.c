@@ -107,6 +107,23 @@ static void sessions_add(json_t *report, const json_t *volume)
     }
 }
 
+/* While bricks copy, their own rows stand for a new snapshot. */
+static void snapshots_add(json_t *report, const struct volume *volume)
+{
+    AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_ANY);
+    const bool is_copying = is_listed(report, "snapshot", volume->name);
+
+    for_each_snapshot(record, records) {
+        if (snapshot_is(record, SNAPSHOT_CREATING) && !is_copying)
+            row_add(report,
+                    (struct job_report){ "snapshot", volume->name, .subject = record->name });
+        if (snapshot_is(record, SNAPSHOT_READY) && record->repair.is_queued)
+            row_add(report, (struct job_report){
+                                "snapshot-repair", volume->name, .subject = record->name,
+                                .waits_for = record->repair.is_running ? NULL : "its turn" });
+    }
+}
+
 static void deletions_add(json_t *report, const struct volume *volume, const json_t *health)
 {
     AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_DELETING);
@@ -156,6 +173,7 @@ void jobs_derive(json_t *report, const struct config *config, const json_t *heal
             heals_add(report, row, heal_service_is_enabled(config, volume));
         task_add(report, row);
         sessions_add(report, row);
+        snapshots_add(report, volume);
         deletions_add(report, volume, health);
         plans_add(report, volume->name, json_object_get(health, "placement"));
     }
