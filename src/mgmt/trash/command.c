@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "mgmt/commands/progress.h"
+#include "mgmt/data/georep/georep.h"
 #include "mgmt/services/services.h"
 #include "mgmt/trash/trash.h"
 #include "rpc/json_fields.h"
@@ -115,6 +116,9 @@ json_t *volume_trash(const json_t *request, void *arg)
         return command_error(-1, EINVAL, "Volume %s has features.trash off", name);
     if (!successors || json_object_set_new(job, "limited", trash_limits_list(volume)) < 0)
         return NULL;
+    /* A secondary is read-only for the sake of its copy, and its trash is no part of that. */
+    field_put(job, "may-purge",
+              json_boolean(geo_primary_of(volume) && !volume_has(volume, "features.worm")));
     const int ret = job_run(glusterd, volume, job, successors, &reply);
     const int moved = trash_limits_move(glusterd, volume, successors);
     if (moved < 0)

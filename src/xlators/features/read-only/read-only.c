@@ -74,13 +74,14 @@ static bool op_changes(enum fop op, const void *args)
     }
 }
 
-/* An NFS server records its clients' locks as an internal caller, and geo-replication writes to its
- * secondary as one. But cluster/replicate marks files and aligns their times in nobody's name. */
+/* An NFS server records its clients' locks as an internal caller, and geo-replication and a purge
+ * of the trash change a secondary as one. But cluster/replicate marks files and aligns their times,
+ * and features/shard deletes blocks, in nobody's name. */
 static bool is_for_internal_change(const struct call *call, enum fop op)
 {
     if (call->pid != 0 || !call->client || !call->client->trusted)
         return false;
-    return strcmp(call->client->kind, "gsyncd") == 0 ||
+    return strcmp(call->client->kind, "gsyncd") == 0 || strcmp(call->client->kind, "trash") == 0 ||
            ((op == FOP_XATTROP || op == FOP_FXATTROP) && strcmp(call->client->kind, "nfs") == 0);
 }
 

@@ -158,7 +158,8 @@ static int job_prepare(struct trash_job *job, const json_t *request)
     job->since_s = within_s > 0 ? env_wallclock().tv_sec - within_s : INT64_MIN;
     if (!job->request || !job->rows || !job->successors)
         return -ENOMEM;
-    if (!is_verb(job, "list") && job->keeper->is_read_only)
+    const bool may_purge = json_is_true(json_object_get(request, "may-purge"));
+    if (job->keeper->is_read_only && !is_verb(job, "list") && !(is_verb(job, "purge") && may_purge))
         return -EROFS;
     const int ret = quarantine_path_parse(text_of(request, "path") ?: "", &job->path);
     return ret == 0 && destination ? quarantine_path_parse(destination, &job->destination) : ret;
