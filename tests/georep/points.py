@@ -14,6 +14,7 @@ from twins import MIB, PAGE, mounted_twins, twin_sites
 from pairs import backups, clinics, harness, trees
 import cluster
 import power
+from brake import Brake
 
 
 def fill(twin, choice):
@@ -74,6 +75,8 @@ def a_promotion_undoes_the_unfinished_point(test, clinic):
         said = far.geo("promote")
         test.check(points[-1] in said and " ago (complete)" in said, said)
         check_tree(test, far, expected, "the promoted volume")
+        with far.observed():
+            clinic.see("GEOREP_NO_COPY", "healthy")
         far.volume("set", "features.read-only", "on")
         check_refusal(test, far.try_geo("promote", points[0]), "is not a secondary")
         clinic.see("GEOREP_SUPERSEDED", "degraded")
@@ -350,6 +353,77 @@ def a_switch_loses_nothing(test, clinic):
             check_tree(test, old, new.tree(), "a repeated command only sends a point")
 
 
+def both_sites_name_an_interrupted_switch(test, clinic):
+    with mounted_twins(clinic, "halfway") as (near, far):
+        near.session.start().checkpoint()
+        for verb, old, new in ("switch", near, far), ("failback", far, near):
+            command = threading.Thread(target=near.session.attempt, args=(verb,))
+            command.start()
+            test.await_true(lambda: "is a secondary" not in new.try_geo("status").text,
+                            "the promotion begins", pause_s=0.5)
+            near.server.glusterd.kill9()
+            command.join()
+            near.server.start()
+            with new.observed():
+                clinic.see("GEOREP_SWITCHING" if new is far else "GEOREP_PROMOTING", "degraded")
+            with old.observed():
+                clinic.cure(clinic.see("GEOREP_SWITCHING", "degraded", text="is read-only"))
+            test.equal((is_writable(old), is_writable(new)), (False, True), "the roles")
+            for twin in near, far:
+                with twin.observed():
+                    clinic.await_healthy()
+
+
+def a_former_primary_purges_its_trash(test, clinic):
+    choice, options = random.Random(test.seed), {**backups.SHARDED, "features.trash": "on"}
+    with mounted_twins(clinic, "bin", ("replica 3", "distribute 1"), options) as (near, far):
+        def blocks():
+            return [len(list(pathlib.Path(one.dir).glob(".shard/*-*"))) for one in near.bricks]
+
+        fill(near, choice)
+        kept = blocks()
+        (near.root / "old").write_bytes(choice.randbytes(9 * MIB))
+        (near.root / "old").unlink()
+        near.session.start().checkpoint()
+        near.session.command("stop")
+        (near.root / "image").unlink()  # the switch takes it back from the trash
+        near.volume("set", "features.read-only", "on")
+        for words in ("purge", "/"), ("restore", "/old"):
+            check_refusal(test, near.server.try_gluster("volume", "trash", near.name, *words),
+                          "read-only")
+        far.geo("promote")
+        near.session.command("switch")
+        check_refusal(test, near.server.try_gluster("volume", "trash", near.name, *words),
+                      "read-only")
+        test.check(blocks() > kept, "the trash holds blocks")
+        near.volume("trash", "purge", "/")
+        test.await_true(lambda: blocks() == kept, "they are freed")
+        expected = far.tree()
+        near.session.command("failback")
+        check_tree(test, near, expected, "the files")
+
+
+def slow_snapshots_stretch_the_default_interval(test, clinic):
+    def await_interval(is_right, what):
+        for twin in near, far:
+            with twin.observed():
+                clinic.await_report(lambda report: is_right(
+                    report["volumes"][0]["recoveryPoints"][0]["interval"]), what)
+
+    with mounted_twins(clinic, "costly") as (near, far):
+        for number in range(20):
+            (near.root / str(number)).write_text("x")
+        near.session.start().checkpoint()
+        with Brake([f"{twin.bricks[0].dir}/{number}" for twin in (near, far)
+                    for number in range(20)], 0.9):
+            (near.root / "new").touch()
+            near.session.checkpoint()
+        await_interval(lambda seconds: seconds >= 360, "ten times what both snapshots took")
+        (near.root / "new").unlink()
+        near.session.checkpoint()
+        await_interval(lambda seconds: seconds == 300, "five minutes after a quick point")
+
+
 def a_failback_keeps_unsent_work_after_a_power_cut(test, clinic):
     choice = random.Random(test.seed)
     with mounted_twins(clinic, "back") as (near, far):
@@ -507,6 +581,8 @@ def story(test):
         a_secondary_that_the_session_has_filled_can_be_promoted,
         a_promoted_volume_can_be_restored_to_another_point,
         an_earlier_switch_lets_no_forced_session_overwrite_work,
+        both_sites_name_an_interrupted_switch, a_former_primary_purges_its_trash,
+        slow_snapshots_stretch_the_default_interval,
         a_session_without_snapshots_says_what_is_lost])
 
 

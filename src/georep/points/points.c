@@ -156,6 +156,14 @@ static int snapshot_send(struct sync *sync)
     }
 }
 
+/* Health takes the interval from this. */
+static void newest_note(struct points *points)
+{
+    json_decref(primary_ask(points, "note",
+                            json_pack("{s:O, s:I}", "point", points->newest, "interval",
+                                      (json_int_t)interval_of(points))));
+}
+
 /* verb: "keep" for a new point, or "confirm" if the newest still equals the primary. */
 static bool point_record(struct points *points, const char *verb, json_t *answer)
 {
@@ -174,9 +182,7 @@ static bool point_record(struct points *points, const char *verb, json_t *answer
         return false;
     *points->problem = '\0';
     field_put(answer, "point", json_incref(point));
-    json_decref(primary_ask(points, "note",
-                            json_pack("{s:O, s:I}", "point", point, "interval",
-                                      (json_int_t)interval_of(points))));
+    newest_note(points);
     return true;
 }
 
@@ -249,6 +255,8 @@ static int point_make(struct points *points, json_t *answer)
     if (!source_delete(points))
         return problem_raise(points);
     points->cost_ns += env_now_ns() - closed_ns;
+    if (ret > 0 && interval_of(points) > field_number(points->session, "interval"))
+        newest_note(points); /* only now is the whole cost known */
     return ret;
 }
 

@@ -3,7 +3,7 @@
 #include "mgmt/health/findings.h"
 
 #include "core/env.h"
-#include "mgmt/data/georep/georep.h"
+#include "mgmt/data/georep/points/points.h"
 #include "mgmt/services/heal_service.h"
 #include "rpc/command.h"
 #include "rpc/georep.h"
@@ -74,10 +74,13 @@ static bool is_left_idle(const json_t *session)
            env_wallclock().tv_sec - since_s > geo_config_number(session, "max_lag");
 }
 
-/* A secondary's own sessions cannot run. */
+/* A secondary's own sessions cannot run, and `start` does not finish a switch. */
 static void georep_stopped(struct finding *f)
 {
-    json_auto_t *sessions = geo_is_secondary(f->configured) ? NULL : geo_sessions(f->configured);
+    json_auto_t *switching = geo_switching_session(f->configured);
+    json_auto_t *sessions = switching || geo_is_secondary(f->configured)
+                                ? NULL
+                                : geo_sessions(f->configured);
 
     for (size_t i = 0; i < json_array_size(sessions); i++) {
         const json_t *session = json_array_get(sessions, i);

@@ -128,6 +128,50 @@ static void promotion_unfinished(struct finding *f)
     finding_fix(f, NULL, "gluster volume geo-replication %s promote", f->name);
 }
 
+/* The new primary has created a session to the former one, but not started it. */
+static json_t *unstarted_session(const struct volume *volume)
+{
+    json_auto_t *sessions = geo_former_primary(volume) ? geo_sessions(volume) : NULL;
+
+    for (size_t i = 0; i < json_array_size(sessions); i++) {
+        json_t *session = json_array_get(sessions, i);
+        if (command_truth(session, "unstarted") && geo_point_interval(session) &&
+            field_is(session, "id", geo_former_primary(volume)))
+            return json_incref(session);
+    }
+    return NULL;
+}
+
+json_t *geo_switching_session(const struct volume *volume)
+{
+    if (!volume_has(volume, "features.read-only"))
+        return unstarted_session(volume);
+    json_auto_t *line = geo_line_get(volume, GEO_SWITCHING_LINE);
+    return line ? geo_session_named(volume, field_text(line, "session")) : NULL;
+}
+
+static void switch_unfinished(struct finding *f)
+{
+    json_auto_t *session = geo_switching_session(f->configured);
+    const bool is_former = volume_has(f->configured, "features.read-only");
+
+    if (!session)
+        return;
+    finding_text(f, "Volume %s %s: a switch or failback with " GEO_URL " is unfinished.", f->name,
+                 is_former ? "is read-only" : "has no off-site copy", GEO_URL_PARTS(session));
+    finding_fix(f, NULL, "gluster volume geo-replication %s " GEO_URL " %s", f->name,
+                GEO_URL_PARTS(session), is_former ? "switch" : "failback");
+}
+
+static void copy_missing(struct finding *f)
+{
+    json_auto_t *switching = geo_switching_session(f->configured);
+
+    if (geo_former_primary(f->configured) && !volume_has(f->configured, "features.read-only") &&
+        !switching && !geo_has_started_session(f->configured))
+        finding_text(f, "Volume %s has been promoted, and has no off-site copy.", f->name);
+}
+
 const struct finding_kind point_findings[] = {
     { "GEOREP_POINT_OLD", SEVERITY_WARNING, SCOPE_VOLUME, point_old,
       "A failover would lose the changes since then. The status on the primary says why." },
@@ -137,5 +181,9 @@ const struct finding_kind point_findings[] = {
       "That makes it the secondary. To go on here instead, turn features.read-only off." },
     { "GEOREP_PROMOTING", SEVERITY_WARNING, SCOPE_VOLUME, promotion_unfinished,
       "Run the command again unless `gluster jobs` lists it." },
+    { "GEOREP_SWITCHING", SEVERITY_WARNING, SCOPE_VOLUME, switch_unfinished,
+      "Wait if `gluster jobs` lists it at either site. Repeating the original command works too." },
+    { "GEOREP_NO_COPY", SEVERITY_NOTICE, SCOPE_VOLUME, copy_missing,
+      "Run `switch` or `failback` at the former primary, or start a session to another site." },
     { 0 },
 };

@@ -91,6 +91,7 @@ static int line_copy(struct volume *volume, const char *from, const char *to)
 
 int geo_grant_drop(struct volume *volume)
 {
+    option_set_drop(&volume->others, GEO_SWITCHING_LINE);
     if (!geo_is_secondary(volume))
         return 0;
     const int ret = promotion_stamp(volume) ?: line_copy(volume, GRANT_LINE, FORMER_GRANT_LINE)

@@ -14,7 +14,7 @@ static const struct verb {
     { "drop", source_drop, false },     { "note", point_note, false },
     { "ask", point_ask, false },        { "role", site_role, false },
     { "trust", site_trust, false },     { "reach", site_reach, false },
-    { "yield", primary_yield, false },
+    { "yield", primary_yield, false },  { "switching", site_switching, false },
 };
 
 static const struct verb *verb_of(const json_t *request)

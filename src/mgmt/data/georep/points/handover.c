@@ -142,13 +142,21 @@ static int read_only_set(struct site *site, const char *value)
                      json_pack("{s:[[ss]]}", "pairs", "features.read-only", value), NULL);
 }
 
+static int switching_note(struct site *old, const struct site *new)
+{
+    return site_call(old, GEO_POINT_COMMAND, "switching",
+                     json_pack("{s:s}", "name", field_text(session_between(old, new), "name")),
+                     NULL);
+}
+
 /* The first point is sent while the primary is writable, so that the last one is short. */
 static int primary_close(struct handover *handover, struct site *old, struct site *new)
 {
     const bool was_writable = !command_truth(old->role, "is-read-only");
     int ret = session_prepare(handover, new, old) ?: session_command(old, new, "start");
 
-    ret = ret ?: session_flush(handover, old, new) ?: read_only_set(old, "on");
+    ret = ret ?: session_flush(handover, old, new) ?: switching_note(old, new);
+    ret = ret ?: read_only_set(old, "on");
     if (ret < 0)
         return ret;
     ret = session_flush(handover, old, new) ?: session_command(old, new, "stop");
@@ -173,7 +181,8 @@ static int primary_demote(struct handover *handover, struct site *old, struct si
         return refuse(handover->change,
                       "Volume %s is neither the secondary of volume %s, nor newly promoted from it",
                       new->volume, old->volume);
-    int ret = session_prepare(handover, new, old) ?: session_command(old, new, "stop");
+    int ret = session_prepare(handover, new, old) ?: switching_note(old, new);
+    ret = ret ?: session_command(old, new, "stop");
     ret = ret ?: session_command(new, old, "stop") ?: session_create(handover, new, old, NULL);
     return ret
                ?: site_call(old, "geo-replication", "allow",

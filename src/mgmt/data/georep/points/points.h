@@ -11,6 +11,7 @@
 /* Lines of a volume, in JSON. */
 #define GEO_FEED_LINE "mortar-geo-feed"           /* what a secondary knows of its session */
 #define GEO_PROMOTING_LINE "mortar-geo-promoting" /* it is being returned to a point */
+#define GEO_SWITCHING_LINE "mortar-geo-switching" /* a primary is becoming a secondary */
 #define GEO_BASE_LINE "mortar-geo-base"           /* from where a promoted volume fails back */
 
 /* In place of a snapshot's schedule. */
@@ -101,7 +102,7 @@ void promotion_fini(struct promotion *promotion) nowait;
 
 /* --- site.c, handover.c, verify.c ------------------------------------------------------------- */
 
-point_verb_fn site_role, site_trust, site_reach;
+point_verb_fn site_role, site_trust, site_reach, site_switching;
 /* `switch` and `failback` */
 json_t *geo_handover(struct change *change, const json_t *session);
 json_t *geo_verify(struct change *change, const json_t *session);
@@ -110,4 +111,6 @@ json_t *geo_verify(struct change *change, const json_t *session);
 
 /* A new array with a row for each session with points, and one if the volume receives points. */
 json_t *geo_points_summary(const struct volume *volume) nowait;
+/* The session to the other site of an unfinished switch or failback; owned, or NULL. */
+json_t *geo_switching_session(const struct volume *volume) nowait;
 void geo_points_metrics(FILE *out, const struct config *config) nowait;

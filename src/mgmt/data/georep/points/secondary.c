@@ -48,6 +48,7 @@ static int feed_prepare(struct change *change)
 
     if (ret < 0)
         return ret;
+    option_set_drop(&change->volume->others, GEO_SWITCHING_LINE);
     if (seconds_of(change, "interval") == 0) {
         option_set_drop(&change->volume->others, GEO_FEED_LINE);
         return 0;
@@ -63,7 +64,8 @@ json_t *point_prepare(struct change *change, const struct volume *volume)
 {
     json_auto_t *feed = geo_line_get(volume, GEO_FEED_LINE);
     const int64_t interval_s = seconds_of(change, "interval");
-    const bool is_prepared = field_number(feed, "interval") == interval_s &&
+    const bool is_prepared = !option_set_get(&volume->others, GEO_SWITCHING_LINE) &&
+                             field_number(feed, "interval") == interval_s &&
                              (!feed ||
                               (field_number(feed, "max-lag") == seconds_of(change, "max-lag") &&
                                volume_has(volume, JOURNAL_OPTION)));

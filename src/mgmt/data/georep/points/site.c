@@ -49,6 +49,21 @@ json_t *site_reach(struct change *change, const struct volume *volume)
                    : command_error(-1, ENOENT, "There is no such session");
 }
 
+static int switching_prepare(struct change *change)
+{
+    if (!change->volume)
+        return refuse_unknown_volume(change);
+    return geo_line_put(change->volume, GEO_SWITCHING_LINE,
+                        json_pack("{s:s}", "session", field_text(change->request, "name")));
+}
+
+/* Only health uses the line. It goes when the new primary connects, or the volume is writable. */
+json_t *site_switching(struct change *change, const struct volume *volume)
+{
+    (void)volume;
+    return change_answer(change, change_run(change, switching_prepare));
+}
+
 /* --- asking it -------------------------------------------------------------------------------- */
 
 static json_t *local_call(struct glusterd *glusterd, const json_t *request)
