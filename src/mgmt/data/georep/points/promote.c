@@ -180,6 +180,16 @@ static const char *name_wanted(const struct change *change, const json_t *earlie
     return is_restored && field_is(earlier, "point", name) ? AS_IT_IS : name;
 }
 
+/* An interrupted run leaves its point activated, and such a point would never expire. */
+static bool must_deactivate(const struct change *change, const json_t *point, const json_t *earlier)
+{
+    AUTO(snapshot) record = snapshot_named(change->next, field_text(point, "name"));
+
+    if (!record || record->active != ANSWER_YES)
+        return true;
+    return field_is(earlier, "point", record->name) && command_truth(earlier, "deactivates");
+}
+
 int promotion_choose(struct change *change, struct promotion *promotion)
 {
     struct volume *volume = change->volume;
@@ -208,11 +218,12 @@ int promotion_choose(struct change *change, struct promotion *promotion)
                                  ?: has_later_rounds(change, promotion) ? promotion->token
                                                                         : 0;
     return geo_line_put(volume, GEO_PROMOTING_LINE,
-                        json_pack("{s:I, s:I, s:s, s:I}", "restored",
+                        json_pack("{s:I, s:I, s:s, s:I, s:b}", "restored",
                                   (json_int_t)volume_restored_epoch(volume), "token",
                                   (json_int_t)promotion->token, "point",
-                                  command_text(promotion->point, "name", AS_IT_IS), "saves",
-                                  saves));
+                                  command_text(promotion->point, "name", AS_IT_IS), "saves", saves,
+                                  "deactivates",
+                                  must_deactivate(change, promotion->point, earlier)));
 }
 
 /* --- getting there ---------------------------------------------------------------------------- */
@@ -245,6 +256,7 @@ static json_t *revert_ask(struct change *change, const struct promotion *promoti
 {
     const char *name = field_text(promotion->point, "name");
     AUTO(snapshot) record = snapshot_named(change->next, name);
+    json_auto_t *line = geo_line_get(change->volume, GEO_PROMOTING_LINE);
     json_auto_t *activated = geo_snapshot_command(change->glusterd, "activate", name);
 
     if (!record || !geo_succeeded(activated))
@@ -255,7 +267,7 @@ static json_t *revert_ask(struct change *change, const struct promotion *promoti
                                        json_object_get(promotion->point, "secondary-position"),
                                        "token", (json_int_t)promotion->token),
                              0);
-    if (record->active != ANSWER_YES)
+    if (command_truth(line, "deactivates"))
         json_decref(geo_snapshot_command(change->glusterd, "deactivate", name));
     return reply;
 }
