@@ -20,6 +20,7 @@ fuzz_targets = {
     'dict': [rpc, core],
     'dict_legacy': [rpc, core],
     'distribute': [xlators],
+    'floating': [mgmt, graph, fop, rpc, core],
     'definition': [mgmt, graph, fop, rpc, core],
     'fop_args': [sample, graph, fop, rpc, core],
     'fop_reply': [sample, graph, fop, rpc, core],
