@@ -27,6 +27,8 @@ const char *heal_reason(int error)
         return "a brick has no space left";
     case EROFS:
         return "a brick is read-only";
+    case ETIME:
+        return "a brick's disk does not respond";
     case EREMOTEIO:
         return "a brick reports an I/O error";
     default:

@@ -630,6 +630,20 @@ static void note_lock(const struct serving *serving)
         sessions_watch_internal(session->server, session);
 }
 
+/* Clients go on without a brick whose disk hangs. A heal would hang on it too, and keep the file
+ * locked on the other bricks meanwhile. */
+static bool would_stall_heal(const struct serving *serving)
+{
+    const struct session *session = serving->session;
+    const bool takes_lock =
+        (serving->op == FOP_INODELK && serving->args.inodelk.type != RANGE_UNLOCK) ||
+        (serving->op == FOP_ENTRYLK && serving->args.entrylk.cmd != ENTRY_UNLOCK);
+
+    return takes_lock && strcmp(session->client->kind, "glustershd") == 0 &&
+           !client_is_glusterfs(session->client) &&
+           sessions_are_stuck(session->server, session->export_);
+}
+
 static void serve_lock(struct rpc_request *req)
 {
     struct locking *locking = malloc(sizeof(*locking));
@@ -645,6 +659,8 @@ static void serve_lock(struct rpc_request *req)
     }
     struct server *server = locking->serving.session->server->state;
     note_lock(&locking->serving);
+    if (ret >= 0 && would_stall_heal(&locking->serving))
+        ret = -ETIME;
     rpc_request_keep(req);
     later_begin(&locking->later, server->later, req, locking_end);
     locking->serving.call.later = &locking->later.call;

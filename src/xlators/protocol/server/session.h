@@ -101,6 +101,7 @@ struct session {
     enum { HEARD, UNHEARD, SILENT } silence; /* UNHEARD: those below are to be told */
     uint64_t yield_ns;             /* UNHEARD: not before this time */
     uint64_t due_ns;               /* away: when it ends */
+    uint64_t left_ns;              /* when its latest connection ended */
 };
 
 struct session *session_new(struct xlator *server, struct xlator *export_, struct client *client,

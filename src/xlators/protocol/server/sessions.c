@@ -13,6 +13,7 @@
 #include "xlators/protocol/server/session.h"
 
 #define KEEPER_TICK_NS (250 * NS_PER_MS) /* while there is something to look at */
+#define STUCK_NS NS_PER_S
 
 static struct sessions *sessions_of(const struct xlator *xl)
 {
@@ -131,6 +132,35 @@ void sessions_drain(struct xlator *xl, struct session *session)
     await_drained_locked(all, session);
 }
 
+/* When the first connection ended whose requests still run. UINT64_MAX: there is none. */
+static uint64_t abandoned_since_locked(const struct sessions *all, const struct xlator *export_)
+{
+    const struct session *session;
+    uint64_t since_ns = UINT64_MAX;
+
+    if (all->away)
+        TAILQ_FOREACH (session, &all->list, link)
+            if (session->is_away && session->export_ == export_ && session->has_internal_locks &&
+                session->refs > 1)
+                since_ns = MIN(since_ns, session->left_ns);
+    return since_ns;
+}
+
+bool sessions_are_stuck(struct xlator *xl, const struct xlator *export_)
+{
+    struct sessions *all = sessions_of(xl);
+    uint64_t since_ns;
+
+    HOLD(&all->mutex);
+    all->drains++;
+    while ((since_ns = abandoned_since_locked(all, export_)) != UINT64_MAX &&
+           env_now_ns() < since_ns + STUCK_NS)
+        (void)!fcond_wait_until(&all->changed, &all->mutex, "abandoned requests",
+                                since_ns + STUCK_NS);
+    all->drains--;
+    return since_ns != UINT64_MAX;
+}
+
 /* Of a session that the caller has claimed, and whose connection has drained. */
 static void release_internal_locks(struct sessions *all, struct session *session)
 {
@@ -221,6 +251,7 @@ void sessions_leave(struct xlator *xl, struct session *session)
     if (session->has_internal_locks) /* the shorter term does not apply to applications' locks */
         session->yield_ns = rpc_conn_heard_ns(session->conn) + SESSION_TERM_NS;
     rpc_conn_unref(TAKE(session->conn));
+    session->left_ns = env_now_ns();
     go_away_locked(all, session, is_cut_off);
 }
 

@@ -86,4 +86,7 @@ void sessions_watch(struct xlator *xl, struct session *session) nowait;
 void sessions_watch_internal(struct xlator *xl, struct session *session) nowait;
 /* If that client's locks have yielded and it is still away, its session ends without more delay. */
 void sessions_end_silent(struct xlator *xl, const struct client *client) nowait;
+/* Whether a request to that export still runs a second after its connection has ended. Waits for
+ * the rest of that second. */
+bool sessions_are_stuck(struct xlator *xl, const struct xlator *export_);
 unsigned sessions_away(struct xlator *xl) nowait;

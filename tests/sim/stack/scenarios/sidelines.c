@@ -155,9 +155,33 @@ static void the_only_current_copy_is_used(void)
     run_verify();
 }
 
+/* Only the first file has a request that hangs. Self-heal finds the second one unlocked. */
+static void self_heal_avoids_a_hung_disk(void)
+{
+    begin(replica_3);
+    disturbance_begin();
+    struct file *stuck = open_file(&first, make_file(ROOT, NAME_A, 0));
+    struct file *other = open_file(&first, make_file(ROOT, NAME_B, 0));
+    commit(stuck);
+    commit(other);
+    sleep_ms(5000);
+    watched_host = admin_server(world_seed % 3);
+    hang_until_ns = env_now_ns() + 60 * NS_PER_S;
+    before_serving = disk_hang;
+    commit(stuck);
+    for (unsigned i = 0; i < 4; i++, sleep_ms(7000)) {
+        commit(other);
+        commit(stuck);
+    }
+    demand(env_now_ns() < hang_until_ns, "commits while the disk hangs");
+    sleep_ms(40000);
+    run_verify();
+}
+
 const struct scenario sideline_scenarios[] = {
     { "sideline-idle", a_sidelined_brick_gets_no_work },
     { "sideline-second-failure", a_second_brick_may_fail_at_any_moment },
     { "sideline-only-copy", the_only_current_copy_is_used },
+    { "sideline-hung-disk", self_heal_avoids_a_hung_disk },
     { 0 },
 };

@@ -11,7 +11,7 @@
 /* More than the stamp of a brick that is away can rise in a lifetime. */
 #define ACCEPT_STEP (UINT64_C(1) << 44)
 /* A brick refuses changes for as long as it syncs that of another daemon. */
-#define ACCEPT_PATIENCE_NS (10 * NS_PER_S)
+#define ACCEPT_PATIENCE_NS (5 * NS_PER_S)
 #define ACCEPT_PAUSE_NS (50 * NS_PER_MS)
 
 static int store(struct standings *standings, unsigned brick, struct standing next)
