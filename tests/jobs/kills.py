@@ -32,6 +32,13 @@ def slow(operation, ms):
             "delay-gen.delay-percentage": "100", "delay-gen.delay-duration": str(1000 * ms)}
 
 
+def has_data(path):
+    try:
+        return os.path.getsize(path) > 0
+    except FileNotFoundError:
+        return False
+
+
 class Story:
     """A volume with numbered files. Its first brick is on s1, and s3 watches its jobs."""
 
@@ -57,8 +64,7 @@ class Story:
             harness.write_text(self.mount.dir + path, path)
 
     def stored(self, *roots):
-        return sum(any(os.path.exists(root + path) and os.path.getsize(root + path) > 0
-                       for root in roots) for path in self.paths)
+        return sum(any(has_data(root + path) for root in roots) for path in self.paths)
 
     def check_files(self, root):
         self.test.equal([path for path in self.paths
