@@ -387,6 +387,7 @@ def geo_points_and_failover(story):
     session.start().checkpoint()
     files, secondary = [far.dir + path for path in story.paths], (*session.words[:2], "twin")
     first = re.search(r"twin-point_\S+", site.server.gluster(*secondary, "points"))[0]
+    site.server.gluster("snapshot", "activate", first)  # or it could expire
 
     site.server.gluster("volume", "set", "twin", *sum(slow("opendir", 2000).items(), ()))
     command = story.spawn(pool[1], *session.words, "verify")
@@ -406,6 +407,7 @@ def geo_points_and_failover(story):
     story.test.equal({pathlib.Path(file).read_text() for file in files}, {"spoilt"}, "the point")
     session.command("stop")
 
+    site.server.gluster("snapshot", "deactivate", first)
     story.watcher = site.server
     with far_brake() as brake:
         command = story.spawn(site.server, *secondary, "promote", first)
