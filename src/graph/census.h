@@ -80,6 +80,8 @@ must_check int census_trim(struct census *census, struct inode *inode, uint64_t 
 must_check int census_change_begin(struct census *census, struct call *call, enum fop op,
                                    const void *args);
 void census_change_end(struct census *census) nowait;
+/* After a translator may have changed an inode or its checksums directly on the disk. */
+void census_note_change(struct census *census, const gfid_t *gfid, bool has_new_data) nowait;
 
 /* Whether the brick has a vote in its replica set, or is in none. */
 bool census_is_filled(struct census *census) nowait;

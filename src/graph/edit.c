@@ -309,15 +309,6 @@ static void begin_undo(const struct edit *edit)
 
 /* --- change ----------------------------------------------------------------------------------- */
 
-static void all_quiesce(const struct graph *graph)
-{
-    for (uint32_t i = graph->count; i > 0; i--) {
-        struct xlator *xl = graph->xlators[i - 1];
-        if (xl->type->quiesce)
-            xl->type->quiesce(xl);
-    }
-}
-
 static int leavers_detach(const struct graph *graph)
 {
     /* Operations that wait for this edit will be repeated at the top volume. */
@@ -377,7 +368,7 @@ static int change(struct edit *edit)
 
     if (ret < 0)
         return ret;
-    all_quiesce(edit->graph);
+    gate_quiesce(edit->graph);
     ret = leavers_detach(edit->graph);
     if (ret == 0)
         ret = lanes_halted(change_halted, edit);

@@ -214,6 +214,9 @@ int gate_shut(struct gate *gate)
     bool is_late = false;
 
     HOLD(&gate->mutex);
+    while (gate->is_shut)
+        if (fcond_wait_until(&gate->opened, &gate->mutex, "an edit or a pause", until_ns) < 0)
+            return -ETIMEDOUT;
     gate->is_shut = true;
     LIST_FOREACH(wait, &gate->waits, link)
         call_cancel_take_back(wait->cancel);
@@ -226,6 +229,15 @@ int gate_shut(struct gate *gate)
         is_late = fcond_wait_until(&gate->left, &gate->mutex, "operations to leave", until_ns) < 0;
     }
     return 0;
+}
+
+void gate_quiesce(const struct graph *graph)
+{
+    for (uint32_t i = graph->count; i > 0; i--) {
+        struct xlator *xl = graph->xlators[i - 1];
+        if (xl->type->quiesce)
+            xl->type->quiesce(xl);
+    }
 }
 
 void gate_open(struct gate *gate)

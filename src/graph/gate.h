@@ -54,6 +54,9 @@ bool gate_is_shut(const struct graph *graph) nowait;
 must_check int graph_call(struct graph *graph, struct xlator *const *xl, struct call *call,
                           enum fop op, const void *args, void *reply);
 
-/* For edits. Shut: nobody is inside. -ETIMEDOUT: some did not leave; it is open again. */
+/* For edits and pauses. Shut: nobody is inside. -ETIMEDOUT: some did not leave, and it is open
+ * again; or somebody else keeps it shut. */
 must_check int gate_shut(struct gate *gate);
+/* While it is shut: finishes the translators' background work. */
+void gate_quiesce(const struct graph *graph);
 void gate_open(struct gate *gate) nowait;

@@ -79,8 +79,12 @@ bool pacer_may_hurry(struct pacer *pacer)
 
 /* --- what the bricks and the options say ------------------------------------------------------ */
 
-static uint64_t rate_of(const struct xlator *xl, const char *key, const char *fallback)
+static uint64_t rate_of(const struct pace *pace, const char *key, const char *fallback)
 {
+    const struct xlator *xl = pace->owner;
+
+    if (!xl)
+        return pace->rate(pace->arg, key);
     HOLD(&xl->graph->shown);
     uint64_t rate;
 
@@ -154,18 +158,20 @@ static unsigned load_of_locked(struct pacer *pacer, const char *name, int64_t to
 
 static void sample(struct pacer *pacer, const struct pace *pace)
 {
-    const uint64_t rate_min = rate_of(pace->owner, PACER_RATE_MIN_OPTION, PACER_RATE_MIN_DEFAULT);
-    const uint64_t rate_max = rate_of(pace->owner, PACER_RATE_MAX_OPTION, "0");
+    const uint64_t rate_min = rate_of(pace, PACER_RATE_MIN_OPTION, PACER_RATE_MIN_DEFAULT);
+    const uint64_t rate_max = rate_of(pace, PACER_RATE_MAX_OPTION, "0");
     struct bricks bricks = { 0 };
 
     for (unsigned i = 0; i < PACER_SETS_MAX && pace->sets[i]; i++)
         bricks_add(&bricks, pace->sets[i]);
-    AUTO(fanout) fan = bricks_ask(pace->owner->graph, &bricks);
-    const int64_t own_ns = pace->is_in_brick ? own_busy_ns(pace->owner->graph) : -1;
+    AUTO(fanout) fan = pace->owner ? bricks_ask(pace->owner->graph, &bricks) : NULL;
+    const int64_t own_ns = !pace->owner        ? pace->busy_ns(pace->arg)
+                           : pace->is_in_brick ? own_busy_ns(pace->owner->graph)
+                                               : -1;
     HOLD(&pacer->mutex);
     pacer->rate_min = rate_min;
     pacer->rate_max = rate_max;
-    pacer->load = load_of_locked(pacer, pace->owner->name, own_ns);
+    pacer->load = load_of_locked(pacer, "own", own_ns);
     for (unsigned i = 0; fan && i < fan->count; i++) {
         const unsigned load = load_of_locked(pacer, bricks.list[i]->name,
                                              remote_busy_ns(&fan->leg[i]));
@@ -232,7 +238,7 @@ static void slice_judge(struct pacer *pacer, const struct pace *pace)
 /* A pause can be long, so it follows a change of the limit. */
 static uint64_t pause_left_ns(struct pacer *pacer, const struct pace *pace)
 {
-    const uint64_t rate_max = rate_of(pace->owner, PACER_RATE_MAX_OPTION, "0");
+    const uint64_t rate_max = rate_of(pace, PACER_RATE_MAX_OPTION, "0");
     const uint64_t now_ns = env_now_ns();
     HOLD(&pacer->mutex);
 

@@ -54,6 +54,10 @@ struct pace {
     bool is_in_brick;       /* in place of sets: the load is that of the owner's own brick */
     unsigned share_percent; /* if not 0, it works this share of the time, whatever the load */
     struct job *job;        /* shows whether it yields; may be NULL */
+
+    /* Without an owner: its options, and one brick's reply to BUSY_TIME_REQUEST or -1. */
+    uint64_t (*rate)(void *arg, const char *option);
+    int64_t (*busy_ns)(void *arg);
 };
 
 void pacer_init(struct pacer *pacer) nowait;

@@ -7,8 +7,10 @@
 #include <string.h>
 
 #include "fop/hash_rules.h"
+#include "fop/pause_wire.h"
 #include "mgmt/data/journal/journal.h"
 #include "mgmt/delegation.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/quota/limits.h"
 #include "mgmt/slow/sideline.h"
 #include "mgmt/snapshots/browse.h"
@@ -50,6 +52,8 @@ static void add_client(struct volgen *gen, const struct brick *brick, unsigned i
     volgen_put(gen, "remote-subvolume", "%s", brick->path);
     put_connection(gen, trusted);
     volgen_put_epoch(gen);
+    if (gen->is_mount && brick->is_out && move_is_closing(gen->volume, brick->id, brick->path))
+        volgen_put(gen, MOVING_OPTION, "on");
     if (volume_restored_epoch(gen->volume))
         volgen_put(gen, "restored-epoch", "%lld", (long long)volume_restored_epoch(gen->volume));
     if (volume_departed_s(gen->volume))

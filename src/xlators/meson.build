@@ -102,6 +102,7 @@ xlator_sources = files(
     'protocol/server/migration/commands.c',
     'protocol/server/migration/tracker.c',
     'protocol/server/rdma.c',
+    'protocol/server/pause.c',
     'protocol/server/report.c',
     'protocol/server/serve.c',
     'protocol/server/server.c',

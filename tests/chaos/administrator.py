@@ -108,7 +108,8 @@ def create(site, _):
             volume := site.start(name, LAYOUTS[layout], {})):
         for folder in volume.FOLDERS:
             volume.path(folder).mkdir()
-        site.try_command(f"volume set {name} cluster.drain-whole-bricks {site.test.seed % 2}")
+        if site.test.seed % 4 == 0:
+            site.try_command(f"volume set {name} cluster.drain-whole-bricks off")
         volume.has_trash = site.random.random() < 0.5 and site.try_command(
             f"volume set {name} features.trash on")
         volume.has_quota = (

@@ -2,6 +2,8 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A drain moves whole bricks and their snapshots, and writes little more than they hold."""
 import concurrent.futures
+import contextlib
+import errno
 import fcntl
 import json
 import os
@@ -19,16 +21,10 @@ import harness
 import placing
 import power
 from monitoring import refused
-from placing import MIB, Disk, clear
+from placing import MIB, Disk, clear, create
 
 XFS = {"mib": 320, "kind": "xfs"}
 COPYING, CLOSING = 3, 4
-
-
-def create(clinic, layout, **more):
-    made = placing.create(clinic, layout, **more)
-    clinic.here.gluster("volume", "set", "v", "cluster.drain-whole-bricks", "on")
-    return made
 
 
 def drain(clinic, disk):
@@ -149,16 +145,11 @@ def applications_keep_their_files_and_locks(test, clinic):
                              ("disperse 3 redundancy 1", None)):
         disks, mount = create(clinic, layout)
         files, other = placing.populate(mount.dir, 30, MIB // 8), clinic.pool.mount("v")
-        lock, must_end = clinics.HeldLock(test, mount.dir, other.dir), threading.Event()
-        with concurrent.futures.ThreadPoolExecutor() as threads:
-            writer = threads.submit(keep_changing, test, mount.dir, files, must_end)
-            try:
-                for disk in disks:
-                    Disk(disk.server).add()
-                    drain(clinic, disk)
-            finally:
-                must_end.set()
-            writer.result()
+        lock = clinics.HeldLock(test, mount.dir, other.dir)
+        with running(keep_changing, test, mount.dir, files):
+            for disk in disks:
+                Disk(disk.server).add()
+                drain(clinic, disk)
         lock.check_and_release()
         await_healthy(clinic)
         placing.check_files(clinic.here, "v", other.dir, files, replicas)
@@ -217,24 +208,156 @@ def a_move_survives_power_cuts_and_a_stop(test, clinic):
     clear(clinic, mount)
 
 
-def the_old_brick_returns_when_its_set_needs_it(test, clinic):
-    disks, mount = create(clinic, "replica 3")
-    files, old = placing.populate(mount.dir, 24, MIB // 8), placing.bricks(clinic.here, "v")[2]
-    Disk(clinic.pool[2]).add()
-    clinic.here.gluster("pool", "drain", disks[2].name)
-    lock = os.open(old[3:], os.O_RDONLY)
-    fcntl.flock(lock, fcntl.LOCK_EX)        # when the brick has ended; the last pass waits for it
-    clinic.see("BRICK_DOWN", "degraded", text="last pass")
-    files.update(placing.populate(mount.dir, 6, 5000))
-    clinic.pool[1].kill()
-    await_stage(test, clinic.here, COPYING)
+@contextlib.contextmanager
+def running(work, *args):
+    must_end = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        worker = threads.submit(work, *args, must_end)
+        try:
+            yield
+        finally:
+            must_end.set()
+        worker.result()
+
+
+def change_at_random(random, root, must_end):
+    def folder():
+        return f"{root}/d{random.randrange(5)}" + random.choice(("", "", "/sub"))
+
+    def file():
+        return f"{folder()}/f{random.randrange(9)}"
+
+    def write(path, flags=0):
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT | flags), "wb") as opened:
+            os.pwrite(opened.fileno(), random.randbytes(random.choice((9, 5000, 90000))),
+                      random.randrange(MIB // 2))
+
+    changes = [lambda: write(file()), lambda: write(root + "/image"),
+               lambda: write(file(), random.choice((os.O_TRUNC, os.O_APPEND))),
+               lambda: os.mkdir(folder()), lambda: os.rmdir(folder()),
+               lambda: os.rename(folder(), folder()), lambda: os.rename(file(), file()),
+               lambda: os.link(file(), file()), lambda: os.unlink(file()),
+               lambda: os.symlink("none", file() + "-link"),
+               lambda: os.truncate(file(), random.randrange(MIB // 2)),
+               lambda: os.setxattr(random.choice((file(), folder(), root)), "user.a",
+                                   random.randbytes(4)),
+               lambda: os.chmod(random.choice((file, folder))(), 0o700 + random.randrange(64))]
+    while not must_end.wait(0.002):
+        try:
+            random.choice(changes)()
+        except OSError as error:
+            if error.errno not in (errno.ENOENT, errno.EEXIST, errno.ENOTEMPTY, errno.EINVAL):
+                raise
+
+
+def check_replicas_are_equal(test, clinic):
+    """With self-heal off, a change that the moved brick has missed would still show."""
+    def shared(brick):
+        rows = {key: (*row[:3], row[5][0] if stat.S_ISREG(row[0]) else row[5],
+                      {name: value for name, value in row[6].items()
+                       if re.match(r"user|trusted\.(gfid|afr\.v)", name) and any(value)})
+                for key, row in describe(brick).items()}
+        return {**rows, **{path.name: not path.is_symlink() or os.readlink(path)
+                           for path in pathlib.Path(brick).glob(".glusterfs/??/??/*")}}
+
+    first, _, moved = (shared(name[3:]) for name in placing.bricks(clinic.here, "v"))
+    test.equal([key for key in {*first, *moved} if first.get(key) != moved.get(key)], [],
+               f"those of {len(first)} names and handles that differ")
+
+
+def no_change_misses_the_moving_brick(test, clinic):
+    disks, mount = create(clinic, "replica 3", **XFS)
+    placing.populate(mount.dir, 24, MIB // 2)
+    clinic.here.gluster("volume", "set", "v", "cluster.self-heal-daemon", "off",
+                        "cluster.background-rate-max", "4MB")
+    for server in clinic.pool[3], clinic.pool[2]:
+        disks.append(Disk(server, **XFS).add())
+        with running(change_at_random, test.random, mount.dir):
+            began = time.monotonic()
+            clinic.here.gluster("pool", "drain", disks[-2].name)
+            await_stage(test, clinic.here, CLOSING)
+            test.check(time.monotonic() - began > 2, "the copy keeps to the rate limit")
+        placing.await_plan(clinic.here)
+        mount.remount()
+        check_replicas_are_equal(test, clinic)
+    clear(clinic, mount)
+
+
+def the_last_pass_does_not_grow_with_the_brick(test, clinic):
+    disks, mount = create(clinic, "replica 3", **XFS)
+    for count in 100, 1000:
+        placing.populate(mount.dir, count, 10)
+        mount.remount()
+        disks.append(Disk(clinic.pool[2], **XFS).add())
+        drain(clinic, disks[-2])
+    *_, few, many = map(int, re.findall(r"last pass visited (\d+) names",
+                                        pathlib.Path(clinic.pool[2].glusterd.log).read_text()))
+    test.check(few < 100 and many < 100, f"it visits {few} names, and then {many}")
+    clear(clinic, mount)
+
+
+@contextlib.contextmanager
+def last_pass_held(clinic, disk):
+    """The lock is granted when the brick has ended, and the last pass waits for it."""
+    lock = os.open(placing.bricks(clinic.here, "v")[2][3:], os.O_RDONLY)
+    clinic.here.gluster("pool", "drain", disk.name)
+    fcntl.flock(lock, fcntl.LOCK_EX)
+    yield
     os.close(lock)
-    test.await_true(lambda: not harness.errno_of(os.mkdir, mount.dir + "/new"), "a quorum", 60)
-    placing.check_files(clinic.here, "v", mount.dir, files)
-    clinic.pool[1].start()
-    placing.await_plan(clinic.here)
-    await_healthy(clinic)
-    placing.check_files(clinic.here, "v", mount.dir, files, 3)
+
+
+def a_server_may_fail_during_the_last_pass(test, clinic):
+    for layout, replicas in ("replica 3", 3), ("disperse 3 redundancy 1", None):
+        disks, mount = create(clinic, layout)
+        files, other = placing.populate(mount.dir, 24, MIB // 8), clinic.pool.mount("v")
+        lock = clinics.HeldLock(test, mount.dir, other.dir)
+        new = Disk(clinic.pool[3]).add()
+        with running(keep_changing, test, mount.dir, files):
+            with last_pass_held(clinic, disks[2]):
+                clinic.pool[1].kill()
+            test.await_true(lambda new=new: placing.bricks(clinic.here, "v")[2].startswith(
+                new.name), "the move ends", 60, 0.5)
+            lock.check_and_release()
+        placing.check_files(clinic.here, "v", other.dir, files)
+        clinic.pool[1].start()
+        placing.await_plan(clinic.here)
+        await_healthy(clinic)
+        placing.check_files(clinic.here, "v", mount.dir, files, replicas)
+        other.umount()
+        clear(clinic, mount)
+
+
+def a_long_last_pass_is_given_up(test, clinic):
+    """A client that mounts meanwhile waits too."""
+    def mount_and_write(_):
+        other = clinic.pool.mount("v")
+        pathlib.Path(other.dir, "late").write_bytes(b"late")
+        other.umount()
+
+    disks, mount = create(clinic, "replica 3")
+    files = placing.populate(mount.dir, 24, MIB // 8)
+    clinic.here.gluster("volume", "set", "v", "cluster.self-heal-daemon", "off")
+    Disk(clinic.pool[2]).add()
+    with running(keep_changing, test, mount.dir, files), contextlib.ExitStack() as later:
+        with last_pass_held(clinic, disks[2]):
+            clinic.see("BRICK_DOWN", "degraded", text="last pass")
+            later.enter_context(running(mount_and_write))
+            await_stage(test, clinic.here, COPYING)
+        placing.await_plan(clinic.here)
+    mount.remount()
+    check_replicas_are_equal(test, clinic)
+    clear(clinic, mount)
+
+
+def a_client_that_cannot_pause_keeps_its_set_whole(test, clinic):
+    disks, mount = create(clinic, "replica 3")
+    files, old = placing.populate(mount.dir, 6, 5000), placing.bricks(clinic.here, "v")
+    foreign = clinic.pool.mount("v", kind="genuine")
+    placing.check_files(clinic.here, "v", foreign.dir, files)
+    Disk(clinic.pool[2]).add()
+    drain(clinic, disks[2])
+    test.equal(set(placing.bricks(clinic.here, "v")) & set(old), set(), "bricks of the old set")
+    foreign.umount()
     clear(clinic, mount)
 
 
@@ -308,7 +431,9 @@ def another_disk_stands_in_for_a_failed_target(test, clinic):
 CASES = [every_kind_of_inode_arrives, an_exchange_at_80_percent_copies_one_disk,
          applications_keep_their_files_and_locks, a_move_survives_power_cuts_and_a_stop,
          a_brick_that_cannot_be_copied_is_emptied, checksums_still_find_damage,
-         the_old_brick_returns_when_its_set_needs_it, snapshots_that_do_not_fit_pin_their_disk,
+         no_change_misses_the_moving_brick, the_last_pass_does_not_grow_with_the_brick,
+         a_server_may_fail_during_the_last_pass, a_long_last_pass_is_given_up,
+         a_client_that_cannot_pause_keeps_its_set_whole, snapshots_that_do_not_fit_pin_their_disk,
          a_moved_clone_still_shares_with_its_origin, another_disk_stands_in_for_a_failed_target]
 
 if __name__ == "__main__":

@@ -64,7 +64,7 @@ static void row_add(struct balance *balance, const struct volume *volume,
                            "sets-after", staying));
     if (proposal->moves_bricks) {
         note_add(balance, volume,
-                 "moves only what is on the drained disks. Each brick restarts once");
+                 "moves only what is on the drained disks. Clients pause briefly for each brick");
         return;
     }
     if (snapshots_exist(volume))

@@ -12,7 +12,6 @@
 #include "mgmt/commands/brick_steps.h"
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/rebalance.h"
-#include "mgmt/commands/replica_member.h"
 #include "mgmt/commands/replica_standing.h"
 #include "mgmt/commands/view.h"
 #include "mgmt/placement/leader.h"
@@ -177,7 +176,7 @@ static void step_commit(struct glusterd *glusterd, const struct volume *volume,
     json_auto_t *reply = change_answer(&step.change, ret);
 
     if (ret < 0 && ret != -EINPROGRESS)
-        members_stay(&step.change);
+        move_resume_clients(glusterd);
     if (ret == 0 && plan_stage_get(volume) == PLAN_QUEUED)
         wait->failures = 0;
     if (ret < 0 && ret != -EAGAIN)
@@ -229,6 +228,18 @@ static int own_task_status(struct glusterd *glusterd, const struct volume *volum
     return task.is_stopped ? REBALANCE_STOPPED : task_status(glusterd, volume);
 }
 
+/* Clients wait during a brick's last pass, so its end is not left to the next round. */
+static void last_pass_end(struct glusterd *glusterd, const char *name, struct leader_wait *wait)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = config_volume(config, name);
+    change_fn *step;
+
+    if (volume && move_stage_get(volume) == MOVE_CLOSING &&
+        move_continue(glusterd, volume, wait, &step) && step)
+        step_commit(glusterd, volume, wait, step);
+}
+
 void plan_step_run(struct glusterd *glusterd, const struct volume *volume)
 {
     const enum plan_stage stage = plan_stage_get(volume);
@@ -236,8 +247,10 @@ void plan_step_run(struct glusterd *glusterd, const struct volume *volume)
     change_fn *move_step;
 
     if (wait && move_continue(glusterd, volume, wait, &move_step)) {
-        if (move_step)
+        if (move_step) {
             step_commit(glusterd, volume, wait, move_step);
+            last_pass_end(glusterd, volume->name, wait);
+        }
         return;
     }
     if (!wait || env_now_ns() < wait->retry_ns || !bricks_are_up(glusterd, volume, wait))

@@ -61,7 +61,7 @@ static unsigned pass_run(struct scene *scene)
     unsigned requests = 0;
 
     scene->copy.written_bytes = 0;
-    assert_int_equal(tree_copy_begin(&scene->copy, true), 0);
+    assert_int_equal(tree_copy_begin(&scene->copy, true, 0), 0);
     for (; tree_copy_request(&scene->copy); requests++)
         assert_int_equal(exchange(scene), 0);
     return requests;
@@ -89,7 +89,7 @@ static void a_file_may_vanish_except_in_the_last_pass(void **state)
 
     for (int is_last = 0; is_last <= 1; is_last++) {
         file_put(scene, 1, "text");
-        assert_int_equal(tree_copy_begin(&scene->copy, is_last) ?: exchange(scene), 0);
+        assert_int_equal(tree_copy_begin(&scene->copy, is_last, 0) ?: exchange(scene), 0);
         assert_int_equal(unlinkat(scene->source, "1", 0), 0);
         assert_int_equal(exchange(scene), is_last ? -ENOENT : 0);
     }
@@ -108,7 +108,7 @@ static void malformed_replies_are_refused(void **state)
 
     for (size_t i = 0; i < ARRAY_SIZE(replies); i++) {
         json_auto_t *reply = json_loads(replies[i], 0, NULL);
-        assert_int_equal(tree_copy_begin(&scene->copy, false), 0);
+        assert_int_equal(tree_copy_begin(&scene->copy, false, 0), 0);
         assert_int_equal(tree_copy_apply(&scene->copy, reply), -EBADMSG);
     }
 }

@@ -11,6 +11,8 @@
 #include "mgmt/snapshots/inventory.h"
 #include "mgmt/snapshots/served.h"
 
+#define WHOLE_OPTION "cluster.drain-whole-bricks"
+
 static bool can_take_part(const struct disk_survey *survey, int disk)
 {
     return disk >= 0 && survey->status[disk].state == DISK_UP && survey->status[disk].size;
@@ -66,10 +68,10 @@ const struct volume *move_origin(const struct config *config, const struct volum
     return NULL;
 }
 
-/* The last pass costs redundancy, so the administrator must allow it. */
+/* The set must be able to go on if the brick does not return from its last pass. */
 static bool can_spare_brick(const struct volume *volume)
 {
-    if (!volume_has(volume, "cluster.drain-whole-bricks"))
+    if (volume_option(volume, WHOLE_OPTION) && !volume_has(volume, WHOLE_OPTION))
         return false;
     if (volume->type == VOLUME_DISPERSE)
         return set_bricks_needed(volume) < volume->disperse;

@@ -3,9 +3,9 @@
  *
  *     next -> copying -> closing -> next ...
  *
- * The new disk's server copies the directory while the brick serves. For the last pass the brick
- * is offline, as for a restart. It then returns at the new place with its ID and its vote, and
- * self-heal brings it what it has missed. Until then the old directory can return instead. */
+ * The new disk's server copies the directory while the brick serves, and then what has changed. For
+ * the last pass the clients pause and the brick stops, so it misses nothing. It returns at the new
+ * place with its ID and its vote. Until then the old directory can return instead. */
 #pragma once
 
 #include "mgmt/placement/leader.h"
@@ -78,12 +78,17 @@ must_check int move_begin(struct change *change, const struct disk_survey *surve
 /* Whether the plan is busy with a move. *ret_step is then its next commit, or NULL. */
 bool move_continue(struct glusterd *glusterd, const struct volume *volume, struct leader_wait *wait,
                    change_fn **ret_step);
+/* After a step has failed: the clients need not wait, unless the brick is offline. */
+void move_resume_clients(struct glusterd *glusterd);
 
 /* --- sender.c and receiver.c: on the disks' servers --- */
 
 /* A reply of tree_read, owned. -EAGAIN: the source still runs. -ENOTCONN: no reply. */
 must_check int move_read(struct glusterd *glusterd, const gfid_t *node, const struct move *move,
                          json_t *request, json_t **ret_reply);
+/* The moving brick's answer to `what` with these fields, which it takes. Owned; NULL: none. */
+json_t *move_ask_brick(struct glusterd *glusterd, const struct move *move, const char *what,
+                       json_t *fields);
 must_check int receiver_start(struct glusterd *glusterd);
 void receiver_wake(void) nowait;
 void receiver_stop(void);

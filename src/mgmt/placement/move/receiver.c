@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "brick/changed_paths.h"
 #include "brick/layout.h"
 #include "brick/standing_file.h"
 #include "brick/undo_dir.h"
@@ -14,6 +15,7 @@
 #include "core/log.h"
 #include "fop/keys.h"
 #include "job/job.h"
+#include "job/pacer.h"
 #include "mgmt/alarm.h"
 #include "mgmt/placement/disk_worker.h"
 #include "mgmt/placement/measure.h"
@@ -21,14 +23,16 @@
 #include "mgmt/placement/move/tree.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/store_dir.h"
+#include "mgmt/volume_option.h"
 #include "rpc/human.h"
 
 enum {
-    LIVE_PASSES_MAX = 3,
+    LONG_PASSES_MAX = 5, /* in a row, before the plan says that it waits */
     FAILURES_MAX = 3,
-    SHORT_PASS_S = 10, /* another would not shorten the last one */
-    CAUGHT_UP_S = 300, /* if the leader waits longer, the copy catches up again */
-    RETRY_MS = 200,
+    SHORT_PASS_S = 3,    /* clients can wait for another such pass */
+    CAUGHT_UP_MS = 2000, /* if the leader waits longer, the copy catches up again */
+    CLOSING_S = 15,      /* for the clients to pause, and for the commit */
+    RETRY_MS = 50,
     FAILURE_PAUSE_MS = 2000,
     IDLE_S = 86400,
 };
@@ -40,10 +44,13 @@ struct reception {
     struct pool_disk source, target;
     struct tree_copy copy;
     struct job job;
-    unsigned passes, failures;
+    struct pacer pacer;
+    const char *volume;
+    unsigned long_passes, failures;
     int error, percent;
-    uint64_t caught_up_until_ns, fsid;
-    bool is_published;
+    int64_t token; /* of the period in which the latest pass began, if that has succeeded; or 0 */
+    uint64_t rests_until_ns, fsid;
+    bool is_caught_up, is_published;
     char sealed_for[DISK_ID_SIZE]; /* the outage, once it is published */
 
     int (*work)(struct reception *); /* on a worker */
@@ -53,7 +60,7 @@ struct reception {
 
 static struct {
     struct alarm alarm;
-    const struct reception *current;
+    struct reception *current;
 } receiver;
 
 /* --- on a worker ------------------------------------------------------------------------------ */
@@ -103,7 +110,8 @@ static int publication_check(struct reception *reception)
 
 static int pass_begin(struct reception *reception)
 {
-    return tree_copy_begin(&reception->copy, reception->move.stage == MOVE_CLOSING);
+    return tree_copy_begin(&reception->copy, reception->move.stage == MOVE_CLOSING,
+                           reception->token);
 }
 
 static int reply_apply(struct reception *reception)
@@ -181,22 +189,93 @@ static int move_reload(struct reception *reception)
     if (source) /* its server may have been reinstalled */
         reception->source = *source;
     const bool is_same = strcmp(now.outage, reception->move.outage) == 0;
+    if (!is_same && now.stage == MOVE_COPYING) { /* the last pass was given up */
+        reception->failures += !reception->error;
+        reception->is_caught_up = false;
+        reception->token = 0;
+        reception->rests_until_ns = 0;
+    }
     reception->move = now;
     reception->index = config->index;
     return is_same ? 0 : -EAGAIN;
 }
 
+static uint64_t rate_get(void *arg, const char *option)
+{
+    const struct reception *reception = arg;
+    AUTO(config) config = pool_get(reception->glusterd->pool);
+    const struct volume *volume = config_volume(config, reception->volume);
+    const char *text = volume ? volume_option_value(config, volume, volume_option_find(option),
+                                                    &(bool){ false })
+                              : NULL;
+    uint64_t rate;
+
+    return text && option_parse_size(text, &rate) == 0 ? rate : 0;
+}
+
+static int64_t busy_time_ask(void *arg)
+{
+    const struct reception *reception = arg;
+    json_auto_t *reply = move_ask_brick(reception->glusterd, &reception->move, BUSY_TIME_REQUEST,
+                                        json_object());
+
+    return command_number(reply, BUSY_TIME_REQUEST, -1);
+}
+
+static bool must_reload(void *arg)
+{
+    const struct reception *reception = arg;
+    AUTO(config) config = pool_get(reception->glusterd->pool);
+
+    return receiver.alarm.is_stopped || config->index != reception->index;
+}
+
+/* A pass over the changes must outrun the applications, and a brick's last pass holds them up. */
+static void pace(struct reception *reception, uint64_t written_bytes)
+{
+    if (reception->copy.is_full && (!reception->copy.is_last || *reception->move.entry))
+        pacer_pause(&reception->pacer, &(struct pace){ .bytes = written_bytes ?: PACER_ENTRY_BYTES,
+                                                       .must_end = must_reload,
+                                                       .arg = reception,
+                                                       .job = &reception->job,
+                                                       .rate = rate_get,
+                                                       .busy_ns = busy_time_ask });
+}
+
+/* The brick lists its changes so far, and records the next ones unless the token is 0. */
+static bool period_begin(const struct reception *reception, int64_t token)
+{
+    json_auto_t *reply = move_ask_brick(reception->glusterd, &reception->move,
+                                        CHANGED_PATHS_REQUEST,
+                                        json_pack("{s:I}", "token", (json_int_t)token));
+
+    return command_number(reply, "ret", -1) == 0;
+}
+
+/* Waits while the source is stopping. */
+static int reply_fetch(struct reception *reception, json_t *request, json_t **ret_reply)
+{
+    for (;; env_sleep(RETRY_MS * NS_PER_MS)) {
+        int ret = move_reload(reception);
+        if (ret < 0)
+            return ret;
+        ret = move_read(reception->glusterd, &reception->source.node, &reception->move, request,
+                        ret_reply);
+        if (ret != -EAGAIN)
+            return ret;
+    }
+}
+
 /* Returns 1 if the copy is published. */
-static int pass_run(struct reception *reception)
+static int requests_run(struct reception *reception)
 {
     const uint64_t total = reception->move.bytes ?: 1;
     int ret = work_run(reception, publication_check) ?: work_run(reception, pass_begin);
 
     for (json_t *request; ret == 0 && (request = tree_copy_request(&reception->copy));) {
+        const uint64_t written_bytes = reception->copy.written_bytes;
         json_auto_t *reply = NULL;
-        ret = move_reload(reception)
-                  ?: move_read(reception->glusterd, &reception->source.node, &reception->move,
-                               request, &reply);
+        ret = reply_fetch(reception, request, &reply);
         if (ret < 0)
             return ret;
         reception->error = 0;
@@ -205,8 +284,25 @@ static int pass_run(struct reception *reception)
         const uint64_t done = MIN(reception->copy.visited_bytes, total);
         reception->percent = (int)(99.0 * (double)done / (double)total);
         job_progress(&reception->job, done, total);
+        pace(reception, reception->copy.written_bytes - written_bytes);
     }
     return ret != 0 || !reception->copy.is_last ? ret : work_run(reception, copy_publish);
+}
+
+/* A brick lists its last period when it stops. Each token serves one pass, because only a list
+ * that the stop has written is complete. */
+static int pass_run(struct reception *reception)
+{
+    int64_t next = 0;
+
+    if (reception->move.stage == MOVE_COPYING) {
+        env_random(&next, sizeof(next));
+        if (!period_begin(reception, next))
+            next = 0;
+    }
+    const int ret = requests_run(reception);
+    reception->token = ret == 0 ? next : 0;
+    return ret;
 }
 
 /* Returns the milliseconds until the next turn. */
@@ -215,12 +311,12 @@ static unsigned turn_run(struct reception *reception)
     const uint64_t start_ns = env_now_ns();
 
     if (reception->is_published || reception->failures >= FAILURES_MAX ||
-        (reception->move.stage == MOVE_COPYING && start_ns < reception->caught_up_until_ns)) {
+        (reception->move.stage == MOVE_COPYING && start_ns < reception->rests_until_ns)) {
         job_wait(&reception->job, "the next step of the plan");
         return FAILURE_PAUSE_MS;
     }
     job_resume(&reception->job);
-    reception->caught_up_until_ns = 0;
+    reception->is_caught_up = false;
     const int ret = pass_run(reception);
     if (ret == -EAGAIN || ret == -ECANCELED)
         return RETRY_MS;
@@ -231,13 +327,20 @@ static unsigned turn_run(struct reception *reception)
     reception->failures += reception->copy.is_spoiled ? FAILURES_MAX : ret < 0 && ret != -ENOTCONN;
     reception->is_published = ret > 0;
     if (ret > 0)
-        log_info("placement", 0, "copied %s:%s: %s were written, and the last pass took %llu ms",
+        log_info("placement", 0,
+                 "copied %s:%s: %s were written, and the last pass visited %llu names in %llu ms",
                  reception->source.host, reception->move.from,
                  human_bytes((long long)reception->copy.written_bytes).text,
+                 (unsigned long long)reception->copy.visited_names,
                  (unsigned long long)((env_now_ns() - start_ns) / NS_PER_MS));
-    if (ret == 0 && (++reception->passes >= LIVE_PASSES_MAX ||
-                     env_now_ns() - start_ns < SHORT_PASS_S * NS_PER_S))
-        reception->caught_up_until_ns = env_now_ns() + CAUGHT_UP_S * NS_PER_S;
+    /* Nobody waits for a snapshot's last pass. */
+    reception->is_caught_up = ret == 0 && (*reception->move.entry ||
+                                           env_now_ns() - start_ns < SHORT_PASS_S * NS_PER_S);
+    reception->long_passes = reception->is_caught_up ? 0 : reception->long_passes + (ret == 0);
+    if (reception->is_caught_up)
+        reception->rests_until_ns = *reception->move.entry
+                                        ? UINT64_MAX
+                                        : env_now_ns() + CAUGHT_UP_MS * NS_PER_MS;
     return ret < 0 ? FAILURE_PAUSE_MS : 0;
 }
 
@@ -256,6 +359,8 @@ static bool move_receive(struct glusterd *glusterd)
         return false;
     reception.source = *source;
     reception.target = *target;
+    reception.volume = volume->name;
+    pacer_init(&reception.pacer);
     job_begin(&reception.job, &type,
               &(struct job_target){ .volume = volume->name, .subject = reception.move.from });
     receiver.current = &reception;
@@ -264,6 +369,9 @@ static bool move_receive(struct glusterd *glusterd)
         pause_ms = turn_run(&reception);
     receiver.current = NULL;
     job_end(&reception.job);
+    pacer_fini(&reception.pacer);
+    if (!receiver.alarm.is_stopped)
+        period_begin(&reception, 0);
     work_run(&reception, copy_close);
     disk_worker_wake();
     return true;
@@ -279,7 +387,7 @@ static void receiver_run(void *arg)
 
 json_t *move_state_here(const json_t *request, void *arg)
 {
-    const struct reception *reception = receiver.current;
+    struct reception *reception = receiver.current;
 
     (void)arg;
     if (!reception || !field_is(request, "id", reception->move.id))
@@ -287,8 +395,12 @@ json_t *move_state_here(const json_t *request, void *arg)
     if (reception->is_published)
         return json_pack("{s:i, s:s, s:I}", "ret", 0, "sealed-for", reception->sealed_for, "fsid",
                          (json_int_t)reception->fsid);
-    return json_pack("{s:i, s:b, s:b, s:s*}", "ret", 0, "caught-up",
-                     env_now_ns() < reception->caught_up_until_ns, "failed",
+    /* The brick's last list would replace the one that a pass is reading. */
+    if (reception->is_caught_up && command_truth(request, "closes"))
+        reception->rests_until_ns = MAX(reception->rests_until_ns,
+                                        env_now_ns() + CLOSING_S * NS_PER_S);
+    return json_pack("{s:i, s:b, s:b, s:b, s:s*}", "ret", 0, "caught-up", reception->is_caught_up,
+                     "outrun", reception->long_passes >= LONG_PASSES_MAX, "failed",
                      reception->failures >= FAILURES_MAX, "message",
                      reception->error ? strerror(-reception->error) : NULL);
 }

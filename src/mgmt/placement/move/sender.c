@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/file.h>
 
+#include "mgmt/commands/ask.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/placement/move/move.h"
 #include "mgmt/placement/move/tree.h"
@@ -79,4 +80,23 @@ int move_read(struct glusterd *glusterd, const gfid_t *node, const struct move *
     json_auto_t *reply = server_call(glusterd, node, step, env_now_ns() + READ_LIMIT_S * NS_PER_S);
     *ret_reply = tree_message_decode(json_object_get(reply, "reply"));
     return -(uint8_t)command_number(reply, "error", ENOTCONN);
+}
+
+json_t *move_ask_brick(struct glusterd *glusterd, const struct move *move, const char *what,
+                       json_t *fields)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    json_auto_t *request = fields;
+
+    field_put(request, "command", json_string("ask"));
+    field_put(request, "what", json_string(what));
+    for (unsigned i = 0; i < config->volume_count; i++) {
+        const int brick = move_brick(config->volumes[i], move);
+        if (brick < 0)
+            continue;
+        json_auto_t *replies = bricks_ask_all(glusterd, config->volumes[i], brick, TAKE(request),
+                                              env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+        return json_incref(json_array_get(replies, (size_t)brick));
+    }
+    return NULL;
 }

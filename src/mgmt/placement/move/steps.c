@@ -3,9 +3,8 @@
 #include <errno.h>
 
 #include "core/log.h"
+#include "fop/pause_wire.h"
 #include "mgmt/commands/brick_steps.h"
-#include "mgmt/commands/dispersed_member.h"
-#include "mgmt/commands/replica_member.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/placement/formers.h"
 #include "mgmt/placement/move/move.h"
@@ -17,6 +16,8 @@
 
 enum {
     STATE_LIMIT_S = 5,
+    LAST_PASS_LIMIT_S = 10, /* of a brick, whose clients wait */
+    POLL_MS = 50,
     REFUSALS_MAX = 3, /* of the last commit, for which the brick is offline */
 };
 
@@ -48,10 +49,11 @@ static bool is_wanted(const struct config *config, const struct disk_list *disks
 }
 
 static json_t *state_ask(struct glusterd *glusterd, const struct pool_disk *target,
-                         const struct move *move)
+                         const struct move *move, bool closes)
 {
     return server_call(glusterd, &target->node,
-                       json_pack("{s:s, s:s}", "command", "move-state", "id", move->id),
+                       json_pack("{s:s, s:s, s:b}", "command", "move-state", "id", move->id,
+                                 "closes", closes),
                        env_now_ns() + STATE_LIMIT_S * NS_PER_S);
 }
 
@@ -59,6 +61,20 @@ static bool is_sealed(const json_t *state, const struct move *move)
 {
     return move->stage == MOVE_CLOSING && *move->outage &&
            field_is(state, "sealed-for", move->outage);
+}
+
+static json_t *clients_ask(struct glusterd *glusterd, const struct move *move, const char *verb)
+{
+    return move_ask_brick(glusterd, move, PAUSE_REQUEST, json_pack("{s:s}", "verb", verb));
+}
+
+void move_resume_clients(struct glusterd *glusterd)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    struct move move;
+
+    if (move_find(config, &move) && move.stage == MOVE_COPYING)
+        json_decref(clients_ask(glusterd, &move, "resume"));
 }
 
 /* --- the commits ------------------------------------------------------------------------------ */
@@ -122,17 +138,25 @@ static int fail_prepare(struct change *change)
     return move_reset(change->next, change->volume, is_lost ? MOVE_NEXT : MOVE_FAILED);
 }
 
-/* The others must be able to serve everything alone, as for a replacement. */
-static int brick_close(struct change *change, unsigned brick)
+static int brick_close(struct change *change, const struct move *move, unsigned brick)
 {
-    json_auto_t *ids = json_pack("[s]", change->volume->bricks[brick].id);
-    int ret = ids ? plan_check_idle(change, change->volume) : -ENOMEM;
+    AUTO_FREE struct disk_list *disks = disk_list_load(change->next);
+    const struct pool_disk *target = disks ? disk_list_find(disks, move->target) : NULL;
+    const int ret = target ? plan_check_idle(change, change->volume) : -EAGAIN;
 
-    ret = ret ?: member_check_dispensable(change, ids, DEPARTURE_REPLACE);
-    if (ret == 0 && change->volume->type == VOLUME_DISPERSE)
-        ret = dispersed_check_leaving(change, brick);
+    if (ret != 0)
+        return ret;
+    json_auto_t *state = state_ask(change->glusterd, target, move, true);
+    if (!command_truth(state, "caught-up"))
+        return -EAGAIN;
+    json_auto_t *reply = clients_ask(change->glusterd, move, "pause");
+    if (field_is_known(reply, "busy"))
+        return refuse(change, "Client %s does not pause for the move's last pass",
+                      field_text(reply, "busy"));
+    if (!command_truth(reply, "paused"))
+        return refuse(change, "Brick %s cannot pause its clients", move->from);
     change->volume->bricks[brick].is_out = true;
-    return ret;
+    return 0;
 }
 
 static int close_prepare(struct change *change)
@@ -143,7 +167,7 @@ static int close_prepare(struct change *change)
     const int brick = move_brick(change->volume, &move);
     const int ret = snapshots_check_none_taken(change)
                         ?: brick < 0 ? 0
-                                     : brick_close(change, (unsigned)brick);
+                                     : brick_close(change, &move, (unsigned)brick);
     move.stage = MOVE_CLOSING;
     placement_id_generate(move.outage);
     return ret ?: move_put(change->volume, &move);
@@ -217,7 +241,7 @@ static int switch_prepare(struct change *change)
     if (!disks || !is_wanted(change->next, disks, change->volume, &move))
         return -EAGAIN;
     const struct pool_disk *target = disk_list_find(disks, move.target);
-    json_auto_t *state = state_ask(change->glusterd, target, &move);
+    json_auto_t *state = state_ask(change->glusterd, target, &move, false);
     const uint64_t fsid = (uint64_t)field_number(state, "fsid");
     if (!is_sealed(state, &move))
         return -EAGAIN;
@@ -239,17 +263,43 @@ static const struct brick *absentee_find(struct glusterd *glusterd, const struct
     json_auto_t *states = brick < 0 ? NULL : servers_brick_states(glusterd, volume);
 
     for (int i = brick - brick % width; brick >= 0 && i / width == brick / width; i++)
-        if ((i != brick || move->stage != MOVE_CLOSING) &&
-            !command_truth(json_array_get(states, (size_t)i), "online"))
+        if (!command_truth(json_array_get(states, (size_t)i), "online"))
             return &volume->bricks[i];
     return NULL;
+}
+
+/* They would go on without the brick. */
+static bool has_older_clients(struct glusterd *glusterd, const struct move *move)
+{
+    json_auto_t *reply = clients_ask(glusterd, move, "check");
+
+    if (!field_is_known(reply, "older") && field_number(reply, "errno") != EOPNOTSUPP)
+        return false;
+    log_warn("placement", 0, "%s cannot move whole: %s runs GlusterFS or an earlier release",
+             move->from, command_text(reply, "older", "the brick"));
+    return true;
+}
+
+static json_t *last_pass_await(struct glusterd *glusterd, const struct pool_disk *target,
+                               const struct move *move)
+{
+    const uint64_t until_ns = env_now_ns() + LAST_PASS_LIMIT_S * NS_PER_S;
+
+    for (;; env_sleep(POLL_MS * NS_PER_MS)) {
+        json_auto_t *state = state_ask(glusterd, target, move, false);
+        if (field_is_known(state, "sealed-for") || field_is_known(state, "message") ||
+            env_now_ns() >= until_ns)
+            return TAKE(state);
+    }
 }
 
 static change_fn *step_choose(struct glusterd *glusterd, const struct volume *volume,
                               const struct move *move, const struct pool_disk *target,
                               struct leader_wait *wait)
 {
-    json_auto_t *state = state_ask(glusterd, target, move);
+    const bool clients_wait = move->stage == MOVE_CLOSING && !*move->entry;
+    json_auto_t *state = clients_wait ? last_pass_await(glusterd, target, move)
+                                      : state_ask(glusterd, target, move, false);
     const bool is_due = env_now_ns() >= wait->retry_ns;
 
     if (is_sealed(state, move) && wait->failures >= REFUSALS_MAX)
@@ -261,6 +311,13 @@ static change_fn *step_choose(struct glusterd *glusterd, const struct volume *vo
                  move->from, target->host, target->path);
         return fail_prepare;
     }
+    if (clients_wait) {
+        log_warn("placement", 0, "the last pass over %s has not ended: it serves again",
+                 move->from);
+        return reopen_prepare;
+    }
+    if (has_older_clients(glusterd, move))
+        return fail_prepare;
     const struct brick *absentee = absentee_find(glusterd, volume, move);
     if (is_due)
         free(TAKE(wait->reason));
@@ -270,6 +327,8 @@ static change_fn *step_choose(struct glusterd *glusterd, const struct volume *vo
     else if (field_is_known(state, "message"))
         leader_wait_explain(wait, "Cannot copy %s to %s:%s: %s", move->from, target->host,
                             target->path, field_text(state, "message"));
+    else if (command_truth(state, "outrun"))
+        leader_wait_explain(wait, "Brick %s changes faster than it can be copied", move->from);
     else
         return move->stage == MOVE_COPYING && is_due && command_truth(state, "caught-up")
                    ? close_prepare

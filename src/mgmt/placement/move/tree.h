@@ -3,7 +3,7 @@
  * reserved space and shared blocks, and writes only what differs. The copying side asks, and the
  * caller carries the messages (docs/spec/mortar-placement.md). It blocks, so use it inside hop.
  *
- *     ret = tree_copy_begin(&copy, is_last);
+ *     ret = tree_copy_begin(&copy, is_last, token);
  *     while (ret == 0 && (request = tree_copy_request(&copy)))
  *         ret = tree_copy_apply(&copy, tree_read(source, request));
  *
@@ -24,9 +24,11 @@ struct tree_copy {
     int blocks;  /* a sparse file with shared blocks at their addresses on the old disk; or -1 */
     int similar; /* a brick on the new disk whose files may be equal; or -1 */
     uint64_t visited_bytes, written_bytes;
-    bool is_spoiled; /* the disk has lost a write, which no further pass would notice */
+    uint64_t visited_names; /* in this pass */
+    bool is_spoiled;        /* the disk has lost a write, which no further pass would notice */
 
     bool is_last;  /* the source stands still, so nothing may vanish */
+    bool is_full;  /* the pass visits everything */
     json_t *tasks; /* a stack */
     struct pass_time {
         int64_t source_s; /* by the source's clock; 0: there is none */
@@ -38,7 +40,9 @@ struct tree_copy {
 
 /* --- tree_copy.c: names --- */
 
-must_check int tree_copy_begin(struct tree_copy *copy, bool is_last);
+/* token: of a period that began before the previous pass, which has ended without an error; or 0.
+ * If the source has the list of that period (brick/changed_paths.h), only that is visited. */
+must_check int tree_copy_begin(struct tree_copy *copy, bool is_last, int64_t token);
 /* Borrowed. NULL: the pass has ended, and the copy is on the disk. */
 json_t *tree_copy_request(const struct tree_copy *copy) nowait;
 /* After an error, begin another pass. */
@@ -63,6 +67,10 @@ must_check int piece_write(struct tree_copy *copy, int fd, const json_t *piece, 
 bool tree_name_is_valid(const char *name) nowait;
 /* Follows no symlink, at any depth. With O_CREAT it makes directories. "" is the root. */
 must_check int tree_open(int root, const char *path, int flags);
+/* The directory of the path's last name, which *ret_name points to. */
+must_check int tree_open_parent(int root, const char *path, int flags, const char **ret_name);
+/* Whether the error says that nothing has that path. */
+bool tree_is_absent(int error) nowait;
 /* -ESTALE: it is no regular file, and was not opened. */
 must_check int tree_open_file(int root, const char *path, int flags, struct stat *ret_stat);
 const char *tree_fd_path(int fd, char path[FD_PATH_SIZE]) nowait;

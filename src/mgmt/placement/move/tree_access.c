@@ -37,6 +37,22 @@ int tree_open(int root, const char *path, int flags)
     return fd;
 }
 
+int tree_open_parent(int root, const char *path, int flags, const char **ret_name)
+{
+    const char *slash = strrchr(path, '/');
+
+    *ret_name = slash ? slash + 1 : "";
+    if (!tree_name_is_valid(*ret_name))
+        return -EBADMSG;
+    AUTO_FREE char *folder = strndup(path, (size_t)(slash - path));
+    return folder ? tree_open(root, folder, O_DIRECTORY | flags) : -ENOMEM;
+}
+
+bool tree_is_absent(int error)
+{
+    return error == -ENOENT || error == -ENOTDIR || error == -ELOOP;
+}
+
 const char *tree_fd_path(int fd, char path[FD_PATH_SIZE])
 {
     snprintf(path, FD_PATH_SIZE, "/proc/self/fd/%d", fd);

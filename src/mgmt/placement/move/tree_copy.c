@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The copying side: a stack of tasks, of which all but "finish" are requests to the source.
+/* The copying side: a stack of tasks, of which all but "finish" and "change" are requests to the
+ * source. A task that has a "reply" has got it ahead.
  *
  *     list a directory -> its entries are made; "absent" finds those that must go
  *     map a file       -> "read" for each piece that differs; "finish" sets the attributes
+ *     "changes"        -> a "change" for each path that the brick has listed
  *
  * All names of an inode are links to one *primary* name, which is its handle if it has one. So a
  * rename at the source copies no data. */
@@ -10,9 +12,11 @@
 #include <limits.h>
 #include <stdlib.h>
 
+#include "brick/changed_paths.h"
 #include "brick/dir_reader.h"
 #include "brick/layout.h"
 #include "core/env_clone.h"
+#include "fop/keys.h"
 #include "mgmt/placement/move/tree.h"
 #include "mgmt/snapshots/tree.h"
 
@@ -114,18 +118,65 @@ static bool is_handle_path(const char *path, const char *handle)
     return strcmp(path + 1, own) == 0;
 }
 
+static bool is_unchanged(const struct tree_copy *copy, const json_t *entry)
+{
+    return field_number(entry, "ctime") < copy->complete.source_s - WRITE_DELAY_S;
+}
+
 static bool data_is_current(const struct tree_copy *copy, const struct stat *st,
                             const json_t *entry)
 {
     return st->st_size == field_number(entry, "size") &&
            (st->st_size == 0 ||
             (st->st_mtim.tv_sec == field_number(entry, "mtime") &&
-             st->st_mtim.tv_nsec == field_number(entry, "mtime-ns") &&
-             field_number(entry, "ctime") < copy->complete.source_s - WRITE_DELAY_S));
+             st->st_mtim.tv_nsec == field_number(entry, "mtime-ns") && is_unchanged(copy, entry)));
 }
 
+/* Among the brick's own files, a pass over the changes leaves out those that grow with the volume.
+ * The list covers the folders of handles and checksums, and GlusterFS's changelogs never change. */
+static bool own_is_skipped(const struct tree_copy *copy, const json_t *entry)
+{
+    const char *name = field_text(entry, "name");
+
+    return S_ISDIR(field_number(entry, "mode")) &&
+           ((strspn(name, "0123456789abcdef") == 2 && !name[2]) ||
+            strcmp(name, "changelogs") == 0 ||
+            (strcmp(name, QUARANTINE_DIR_NAME) == 0 && is_unchanged(copy, entry)));
+}
+
+static int map_push(struct tree_copy *copy, const char *path, const json_t *entry, long long offset,
+                    long long end, json_t *reply)
+{
+    const long long size = field_number(entry, "size");
+
+    if (offset < 0 || end < 0 || size < 0)
+        return -EBADMSG;
+    json_auto_t *empty = offset >= MIN(end, size) ? json_object() : NULL;
+    return task_push(copy, NULL,
+                     json_pack("{s:s, s:o, s:I, s:I, s:I, s:I, s:O*}", "op", "map", "path",
+                               json_string_nocheck(path), "inode", field_number(entry, "inode"),
+                               "size", size, "offset", offset, "end", MIN(end, size), "reply",
+                               empty ?: reply));
+}
+
+/* Whatever lies beyond the copy's end is new too. */
+static int range_push(struct tree_copy *copy, const char *path, const struct stat *st,
+                      const json_t *change, const json_t *entry)
+{
+    const long long offset = field_number(change, "offset"), end = field_number(change, "end");
+    const long long size = field_number(entry, "size");
+    const int ret = st->st_size >= size || (offset <= st->st_size && end >= size)
+                        ? 0
+                        : map_push(copy, path, entry, st->st_size, size, NULL);
+
+    return ret ?: map_push(copy, path, entry, offset, end, json_object_get(change, "map"));
+}
+
+/* listing: the task that has found the entry, with the path of its directory. */
 static int entry_apply(struct tree_copy *copy, int dir, const json_t *listing, json_t *entry)
 {
+    const int64_t kind = command_number(listing, "kind", PATH_TREE);
+    const bool is_own = command_truth(listing, "own");
     const char *name = field_text(entry, "name"), *handle = field_text(entry, "handle");
     const bool is_linked = !S_ISDIR(field_number(entry, "mode")) &&
                            field_number(entry, "links") > 1;
@@ -137,21 +188,23 @@ static int entry_apply(struct tree_copy *copy, int dir, const json_t *listing, j
         return -EBADMSG;
     const int ret = is_linked ? link_make(copy, dir, entry, &st)
                               : inode_make(dir, name, entry, &st);
-    if (ret != 0 || (is_linked && *handle && !is_handle_path(path, handle)))
+    if (ret != 0 || (is_own && own_is_skipped(copy, entry)))
         return ret;
-    if (S_ISDIR(st.st_mode))
+    copy->visited_names++;
+    if ((is_linked && *handle && !is_handle_path(path, handle)) ||
+        strcmp(path, "/" CHANGED_PATHS_FILE) == 0)
+        return 0;
+    if (S_ISDIR(st.st_mode) && kind == PATH_TREE)
         return task_push(copy, NULL,
-                         json_pack("{s:s, s:O*, s:o}", "op", "list", "listing",
-                                   json_object_get(entry, "listing"), "path",
-                                   json_string_nocheck(path)));
-    if (!S_ISREG(st.st_mode) || data_is_current(copy, &st, entry))
+                         json_pack("{s:s, s:O*, s:o, s:b}", "op", "list", "reply",
+                                   json_object_get(entry, "reply"), "path",
+                                   json_string_nocheck(path), "own",
+                                   is_own && strcmp(name, "landfill") != 0));
+    if (!S_ISREG(st.st_mode) || (kind != PATH_RANGE && data_is_current(copy, &st, entry)))
         return attributes_write(dir, name, entry);
     return task_push(copy, listing, json_pack("{s:s, s:O}", "op", "finish", "entry", entry))
-               ?: task_push(copy, NULL,
-                            json_pack("{s:s, s:o, s:I, s:I}", "op", "map", "path",
-                                      json_string_nocheck(path), "inode",
-                                      field_number(entry, "inode"), "size",
-                                      field_number(entry, "size")));
+               ?: kind == PATH_RANGE ? range_push(copy, path, &st, listing, entry)
+                                     : map_push(copy, path, entry, 0, INT64_MAX, NULL);
 }
 
 /* Asks about the copy's next names. */
@@ -213,6 +266,40 @@ static int listing_apply(struct tree_copy *copy, int dir, const json_t *task, co
     return ret ?: has_more ? 0 : -EBADMSG;
 }
 
+/* --- changed paths ---------------------------------------------------------------------------- */
+
+static int change_apply(struct tree_copy *copy, int root, json_t *task)
+{
+    const char *path = field_text(task, "path"), *name;
+    json_t *entry = json_object_get(task, "entry");
+    AUTO_FD dir = tree_open_parent(root, path, entry ? O_CREAT : 0, &name);
+
+    if (!entry)
+        return dir >= 0 ? name_remove(dir, name) : tree_is_absent(dir) ? 0 : dir;
+    if (dir < 0)
+        return dir;
+    json_t *folder = json_stringn_nocheck(path, (size_t)(name - 1 - path));
+    return json_object_set_new(task, "path", folder) < 0 ? -ENOMEM
+                                                         : entry_apply(copy, dir, task, entry);
+}
+
+/* After the last of them come the brick's own files and its root. */
+static int changes_apply(struct tree_copy *copy, const json_t *task, const json_t *reply)
+{
+    if (!field_is_known(reply, "next"))
+        return task_push(copy, NULL,
+                         json_pack("{s:s, s:s, s:O}", "op", "finish", "path", "", "entry",
+                                   json_array_get(json_object_get(reply, "items"), 0)))
+                   ?: task_push(copy, NULL,
+                                json_pack("{s:s, s:s, s:b}", "op", "list", "path", "/" BRICK_STORE,
+                                          "own", true));
+    int ret = task_push(copy, task, json_pack("{s:I}", "offset", field_number(reply, "next")));
+    for (size_t i = field_count(reply, "items"); ret == 0 && i-- > 0;)
+        ret = task_push(copy, json_array_get(json_object_get(reply, "items"), i),
+                        json_pack("{s:s}", "op", "change"));
+    return ret;
+}
+
 /* --- data ------------------------------------------------------------------------------------- */
 
 /* Only a clone of a whole file shares its last, partial block. */
@@ -235,18 +322,18 @@ static int file_prepare(const struct tree_copy *copy, int fd, const struct stat 
 
 static int map_apply(struct tree_copy *copy, int fd, const json_t *task, const json_t *reply)
 {
-    const long long size = field_number(task, "size");
+    const long long end = field_number(task, "end");
     long long offset = field_number(task, "offset");
     int ret = 0;
 
     for_each_in(piece, reply, "items") {
         const long long bytes = field_number(piece, "bytes");
-        if (field_number(piece, "offset") != offset || bytes <= 0 || bytes > size - offset)
+        if (field_number(piece, "offset") != offset || bytes <= 0 || bytes > end - offset)
             return -EBADMSG;
         offset += bytes;
         copy->visited_bytes += field_is_known(piece, "sum") ? (uint64_t)bytes : 0;
     }
-    if (offset < size)
+    if (offset < end)
         ret = task_push(copy, task, json_pack("{s:I}", "offset", offset));
     for (size_t i = field_count(reply, "items"); ret == 0 && i-- > 0;) {
         const json_t *piece = json_array_get(json_object_get(reply, "items"), i);
@@ -267,15 +354,27 @@ static bool is_about_data(const json_t *task)
     return field_is(task, "op", "map") || field_is(task, "op", "read");
 }
 
-static int task_apply(struct tree_copy *copy, const json_t *task, const json_t *reply)
+static int walk_push(struct tree_copy *copy)
+{
+    copy->is_full = true;
+    return task_push(copy, NULL, json_pack("{s:s, s:s}", "op", "list", "path", ""));
+}
+
+static int task_apply(struct tree_copy *copy, json_t *task, const json_t *reply)
 {
     AUTO_FD root = tree_open(copy->work, TREE_NAME, O_DIRECTORY);
+
+    if (root < 0)
+        return root;
+    if (field_is(task, "op", "changes"))
+        return changes_apply(copy, task, reply);
+    if (field_is(task, "op", "change"))
+        return change_apply(copy, root, task);
     const json_t *entry = json_object_get(task, "entry");
     const char *path = field_text(task, "path");
     struct stat st = { 0 };
-    AUTO_FD fd = root < 0              ? root
-                 : is_about_data(task) ? tree_open_file(root, path, O_RDWR, &st)
-                                       : tree_open(root, path, O_DIRECTORY);
+    AUTO_FD fd = is_about_data(task) ? tree_open_file(root, path, O_RDWR, &st)
+                                     : tree_open(root, path, O_DIRECTORY);
 
     if (fd < 0)
         return fd;
@@ -287,6 +386,8 @@ static int task_apply(struct tree_copy *copy, const json_t *task, const json_t *
         return file_prepare(copy, fd, &st, task) ?: map_apply(copy, fd, task, reply);
     if (field_is(task, "op", "read"))
         return piece_write(copy, fd, task, json_array_get(json_object_get(reply, "items"), 0));
+    if (!field_is(entry, "name", ".") && !tree_name_is_valid(field_text(entry, "name")))
+        return -EBADMSG;
     return attributes_write(fd, field_text(entry, "name"), entry);
 }
 
@@ -295,11 +396,13 @@ static int task_apply(struct tree_copy *copy, const json_t *task, const json_t *
 static int task_run(struct tree_copy *copy, const json_t *reply, int error)
 {
     json_auto_t *task = task_pop(copy);
-    json_auto_t *attached = json_incref(json_object_get(task, "listing"));
+    json_auto_t *attached = json_incref(json_object_get(task, "reply"));
 
-    json_object_del(task, "listing");
+    json_object_del(task, "reply");
+    if (error && field_is(task, "op", "changes"))
+        return error == -ENODATA ? walk_push(copy) : error;
     const int ret = error ?: task_apply(copy, task, attached ?: reply);
-    if (copy->is_last || (ret != -ENOENT && ret != -ENOTDIR && ret != -ELOOP && ret != -ESTALE))
+    if (copy->is_last || (!tree_is_absent(ret) && ret != -ESTALE))
         return ret;
     while (is_about_data(task)) {
         json_decref(task);
@@ -322,11 +425,12 @@ int tree_copy_apply(struct tree_copy *copy, const json_t *reply)
     const int64_t error = command_number(reply, "error", EBADMSG);
 
     assert(tree_copy_request(copy));
-    if (!copy->began.source_s)
+    if (!copy->began.source_s && error == 0)
         time_note(copy, reply);
     int ret = task_run(copy, reply, error < 0 || error > UINT8_MAX ? -EBADMSG : -(int)error);
     while (ret == 0 && (field_is(tree_copy_request(copy), "op", "finish") ||
-                        field_is_known(tree_copy_request(copy), "listing")))
+                        field_is(tree_copy_request(copy), "op", "change") ||
+                        field_is_known(tree_copy_request(copy), "reply")))
         ret = task_run(copy, NULL, 0);
     if (ret < 0 || tree_copy_request(copy))
         return ret;
@@ -336,18 +440,22 @@ int tree_copy_apply(struct tree_copy *copy, const json_t *reply)
     return ret;
 }
 
-int tree_copy_begin(struct tree_copy *copy, bool is_last)
+int tree_copy_begin(struct tree_copy *copy, bool is_last, int64_t token)
 {
     AUTO_FD root = tree_open(copy->work, TREE_NAME, O_DIRECTORY | O_CREAT);
 
     assert(!copy->is_spoiled);
     json_decref(copy->tasks);
-    copy->tasks = json_pack("[{s:s, s:s}]", "op", "list", "path", "");
+    copy->tasks = json_array();
     copy->is_last = is_last;
+    copy->is_full = false;
+    copy->visited_names = 0;
     copy->began = (struct pass_time){ 0 };
-    return !copy->tasks ? -ENOMEM
-           : root < 0   ? root
-                        : tree_remove(copy->work, LINKS_NAME, UINT64_MAX);
+    const int ret = root < 0 ? root : tree_remove(copy->work, LINKS_NAME, UINT64_MAX);
+    if (ret < 0 || !token)
+        return ret ?: walk_push(copy);
+    return task_push(copy, NULL,
+                     json_pack("{s:s, s:I}", "op", "changes", "token", (json_int_t)token));
 }
 
 void tree_copy_fini(struct tree_copy *copy)

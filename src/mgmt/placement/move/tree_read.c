@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The source's side of a copy. It changes nothing, and keeps nothing between requests. */
+#include <endian.h>
 #include <errno.h>
 #include <limits.h>
 
+#include "brick/changed_paths.h"
 #include "brick/dir_reader.h"
 #include "brick/layout.h"
+#include "brick/own_files.h"
 #include "core/env_extents.h"
 #include "mgmt/placement/move/tree.h"
 
@@ -15,6 +18,8 @@ enum { /* of one reply */
     AHEAD_BYTES_MAX = 256 << 10,
     AHEAD_LEVELS = 2,
     ENTRY_BYTES = 256,
+    AHEAD_RANGE_BYTES_MAX = 64 << 10,
+    RECORDS_BYTES = 2 * CHANGED_PATH_BYTES_MAX,
 };
 
 /* --- directories ------------------------------------------------------------------------------ */
@@ -122,14 +127,16 @@ static int absent_list(int dir, const json_t *request, json_t *items)
 static int64_t piece_append(int fd, int64_t offset, int64_t end, json_t *items)
 {
     const int64_t data = env_lseek(fd, offset, SEEK_DATA);
-    const int64_t change = data == offset   ? env_lseek(fd, offset, SEEK_HOLE)
-                           : data == -ENXIO ? end
-                                            : data;
+    int64_t change = data == offset   ? env_lseek(fd, offset, SEEK_HOLE)
+                     : data == -ENXIO ? end
+                                      : data;
     struct env_extent extent = { .offset = (uint64_t)end };
     json_t *sum = NULL;
 
-    if (change <= offset)
-        return change < 0 && change != -ENXIO ? change : -ESTALE;
+    if (change < 0 && change != -ENXIO)
+        return change;
+    if (change <= offset) /* the data has just been removed, and reads as zeros */
+        change = end;
     const bool is_allocated = env_extents(fd, (uint64_t)offset, &extent, 1) > 0 &&
                               extent.offset == (uint64_t)offset;
     int64_t bytes = MIN(change, end) - offset;
@@ -152,7 +159,7 @@ static int64_t piece_append(int fd, int64_t offset, int64_t end, json_t *items)
 static int file_serve(int root, const json_t *request, json_t *items)
 {
     int64_t offset = field_number(request, "offset");
-    const int64_t end = field_number(request, "size");
+    const int64_t end = field_number(request, "end");
     struct stat st;
     AUTO_FD fd = tree_open_file(root, field_text(request, "path"), O_RDONLY, &st);
     json_t *data = NULL;
@@ -173,10 +180,91 @@ static int file_serve(int root, const json_t *request, json_t *items)
     return 0;
 }
 
+/* --- changed paths ---------------------------------------------------------------------------- */
+
+/* A small range travels with its entry, as the reply to its "map". Returns its bytes. */
+static int range_attach(int root, json_t *item, const json_t *entry)
+{
+    const long long end = MIN(field_number(item, "end"), field_number(entry, "size"));
+    const long long bytes = end - field_number(item, "offset");
+
+    if (!S_ISREG(field_number(entry, "mode")) || bytes <= 0 || bytes > AHEAD_RANGE_BYTES_MAX)
+        return 0;
+    json_auto_t *request = json_copy(item), *map = json_pack("{s:[]}", "items");
+    field_put(request, "inode", json_integer(field_number(entry, "inode")));
+    field_put(request, "end", json_integer(end));
+    if (file_serve(root, request, json_object_get(map, "items")) < 0)
+        return 0;
+    field_put(request, "op", json_string("read"));
+    for_each_in(piece, map, "items") {
+        json_auto_t *data = json_pack("{s:[]}", "items");
+        if (field_is_known(piece, "sum") && json_object_update(request, piece) == 0 &&
+            file_serve(root, request, json_object_get(data, "items")) == 0)
+            json_object_set(piece, "reply", data);
+    }
+    json_object_set(item, "map", map);
+    return (int)bytes;
+}
+
+/* An item without an entry is gone. Returns about its bytes. */
+static int change_append(int root, const struct changed_path *record, json_t *items)
+{
+    json_auto_t *entries = json_array();
+    json_t *item = json_pack("{s:o, s:I, s:I, s:I}", "path", json_string_nocheck(record->path),
+                             "kind", (json_int_t)record->kind, "offset",
+                             (json_int_t)MIN(record->start, (uint64_t)INT64_MAX), "end",
+                             (json_int_t)MIN(record->end, (uint64_t)INT64_MAX));
+    const int own_bytes = ENTRY_BYTES + (int)strlen(record->path);
+    const char *name;
+
+    if (json_array_append_new(items, item) < 0)
+        return -ENOMEM;
+    AUTO_FD dir = tree_open_parent(root, record->path, 0, &name);
+    const int bytes = dir < 0 ? dir : entry_append(root, dir, name, entries);
+    if (bytes < 0)
+        return tree_is_absent(bytes) ? own_bytes : bytes;
+    if (json_object_set(item, "entry", json_array_get(entries, 0)) < 0)
+        return -ENOMEM;
+    return own_bytes + bytes + range_attach(root, item, json_array_get(entries, 0));
+}
+
+/* The last part has only the root's entry. -ENODATA: the brick has no list of that period. */
+static int changes_list(int root, const json_t *request, json_t *reply)
+{
+    AUTO_FD fd = tree_open(root, CHANGED_PATHS_FILE, O_RDONLY);
+    AUTO_FREE uint8_t *bytes = malloc(RECORDS_BYTES);
+    uint64_t token;
+    const uint64_t start = MAX((uint64_t)field_number(request, "offset"), sizeof(token));
+
+    if (fd < 0 || file_read_at(fd, &token, sizeof(token), 0) != sizeof(token) ||
+        (json_int_t)be64toh(token) != field_number(request, "token"))
+        return -ENODATA;
+    const ssize_t count = bytes ? file_read_at(fd, bytes, RECORDS_BYTES, start) : -ENOMEM;
+    if (count <= 0)
+        return (int)count ?: entry_append(root, root, ".", json_object_get(reply, "items"));
+    struct reader r = reader_of(bytes, (size_t)count);
+    struct changed_path record;
+    uint64_t next = start;
+    for (int used = 0; used < LISTING_BYTES_MAX && changed_path_read(&r, &record) == 0;) {
+        const int ret = change_append(root, &record, json_object_get(reply, "items"));
+        if (ret < 0)
+            return ret;
+        used += ret;
+        next = start + (uint64_t)count - reader_left(&r);
+    }
+    if (next == start)
+        return -ENODATA;
+    return json_object_set_new(reply, "next", json_integer((json_int_t)next)) < 0 ? -ENOMEM : 0;
+}
+
+/* --- requests --------------------------------------------------------------------------------- */
+
 static int request_serve(int root, const json_t *request, json_t *reply)
 {
     struct stat own, top;
 
+    if (field_is(request, "op", "changes"))
+        return changes_list(root, request, reply);
     if (field_is(request, "op", "map") || field_is(request, "op", "read"))
         return file_serve(root, request, json_object_get(reply, "items"));
     AUTO_FD dir = tree_open(root, field_text(request, "path"), O_DIRECTORY | O_NOATIME);
@@ -206,7 +294,7 @@ static void listings_attach(int root, const char *parent, json_t *reply, unsigne
         *budget -= bytes;
         if (levels > 1)
             listings_attach(root, path, listing, levels - 1, budget);
-        json_object_set(entry, "listing", listing);
+        json_object_set(entry, "reply", listing);
     }
 }
 
@@ -216,7 +304,7 @@ json_t *tree_read(int root, const json_t *request)
                                    (json_int_t)env_wallclock().tv_sec, "items");
     const int ret = reply ? request_serve(root, request, reply) : -ENOMEM;
 
-    if (ret >= 0 && field_is(request, "op", "list"))
+    if (ret >= 0 && field_is(request, "op", "list") && !command_truth(request, "own"))
         listings_attach(root, field_text(request, "path"), reply, AHEAD_LEVELS,
                         &(int){ AHEAD_BYTES_MAX });
     return ret < 0 ? json_pack("{s:i}", "error", -ret) : TAKE(reply);

@@ -133,7 +133,7 @@ must_check int damage_list(struct bitrot *bitrot, unsigned blocks_each, struct w
 must_check int slots_clear_from(struct backing *backing, uint64_t first);
 /* Lets fn write to the file, and syncs it. Its times and capabilities stay. Blocks. */
 typedef int mend_fn(int fd, const struct backing *backing, const void *arg);
-must_check int backing_mend(const struct backing *backing, mend_fn *fn, const void *arg);
+must_check int backing_mend(struct backing *backing, mend_fn *fn, const void *arg);
 /* Serves BITROT_RESTORE_SIZE. */
 must_check int damage_restore_size(struct bitrot *bitrot, const struct dict *request,
                                    struct ipc_reply *out);

@@ -71,7 +71,7 @@ static int block_write(int fd, const struct backing *backing, const void *arg)
                ?: (repair->cuts ? env_ftruncate(fd, end) : 0);
 }
 
-int backing_mend(const struct backing *backing, mend_fn *fn, const void *arg)
+int backing_mend(struct backing *backing, mend_fn *fn, const void *arg)
 {
     const struct timespec times[2] = { backing->st.st_atim, backing->st.st_mtim };
     char capability[CAPABILITY_BYTES_MAX];
@@ -80,6 +80,7 @@ int backing_mend(const struct backing *backing, mend_fn *fn, const void *arg)
     AUTO_FD fd = handle_open(backing->home, &backing->gfid, O_WRONLY);
     int ret = fd < 0 ? fd : fn(fd, backing, arg);
 
+    backing->was_written = true;
     if (kept > 0)
         ret = env_fsetxattr(backing->fd, CAPABILITY_XATTR, capability, (size_t)kept, 0) ?: ret;
     return ret ?: env_utimensat(fd, "", times, AT_EMPTY_PATH) ?: env_fsync(fd, false);

@@ -154,6 +154,7 @@ int size_release(struct backing *backing, uint64_t cut_at)
                   : 0;
     if (ret == 0 && has_unmarked(sums) && (uint64_t)backing->st.st_size > marked_end) {
         assert(sums->size < marked_end);
+        backing->was_written = true;
         AUTO_FD fd = handle_open(backing->home, &backing->gfid, O_WRONLY);
         ret = fd < 0 ? fd : env_ftruncate(fd, marked_end) ?: env_fsync(fd, false);
     }

@@ -80,6 +80,7 @@ struct backing {
     bool was_reset;   /* a crash had voided its checksums */
     bool has_foreign; /* GlusterFS's xattrs */
     bool needs_sync;  /* slots have lost their checksums, which is not on disk yet */
+    bool was_written; /* its data or size has been repaired */
 };
 
 /* -ENOENT: there is no such regular file. Blocks. */

@@ -83,6 +83,7 @@ int watched_run_locked(struct bitrot *bitrot, struct inode *inode, struct watche
     };
 
     hop(pool_default(), job_hop, &job);
+    census_note_change(bitrot->census, &inode->gfid, job.backing.was_written);
     watched->has_foreign = job.backing.has_foreign;
     if (job.backing.needs_sync)
         watched->is_synced = false;

@@ -22,6 +22,7 @@
 
 #include "core/env.h"
 #include "core/uuid.h"
+#include "fop/pause_wire.h"
 #include "graph/dump.h"
 #include "xlators/protocol/client/cache/cache.h"
 #include "xlators/protocol/client/epoch.h"
@@ -222,6 +223,8 @@ static int client_start(struct xlator *xl)
     if (ret < 0) {
         remote->connector_runs = false;
         log_error(xl, ret, "cannot start connecting");
+    } else if (!xl->is_apart) { /* the edit that adds it needs the gate */
+        remote_pause_configure(remote, &xl->options);
     }
     return ret;
 }
@@ -240,7 +243,7 @@ static void client_stop(struct xlator *xl)
     rpc_client_end(remote->rpc); /* with an attempt or a handshake that is under way */
     {
         HOLD(&remote->mutex);
-        while (remote->connector_runs)
+        while (remote->connector_runs || remote->pause.is_running)
             fcond_wait(&remote->changed, &remote->mutex, "connector's end");
     }
     bulk_channel_stop(&remote->bulk.channel);
@@ -330,6 +333,7 @@ static int client_reconfigure(struct xlator *xl, const struct option_set *set)
     }
     remote_epoch_note_restore(remote, set);
     remote_epoch_take(remote, set);
+    remote_pause_configure(remote, set);
     return 0;
 }
 
@@ -486,6 +490,8 @@ static const struct option client_options[] = {
     OPTION_INT(struct remote, first_epoch, TOPOLOGY_OPTION, .fallback = "0", .max = INT32_MAX,
                .flags = OPTION_BY_HOOK,
                .help = "Counts changes of the volume's bricks. The brick refuses a lower number."),
+    OPTION_BOOL(struct remote, is_moving, MOVING_OPTION, .fallback = "off", .flags = OPTION_BY_HOOK,
+                .help = "Operations pause until it is off again, for at most 25 s."),
     OPTION_INT(struct remote, restored_epoch, "restored-epoch", .fallback = "0", .max = INT32_MAX,
                .flags = OPTION_BY_HOOK,
                .help = "The epoch at the latest restore. Files opened before it fail with EBADFD."),

@@ -26,6 +26,7 @@
 #include "fop/cache_lease.h"
 #include "fop/caller.h"
 #include "fop/keys.h"
+#include "fop/pause_wire.h"
 #include "fop/standing.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/cache/cache.h"
@@ -732,6 +733,8 @@ void remote_callback(struct rpc_client *rpc, const struct rpc_header *header, st
         cache_callback(remote->cache, header->procedure, body);
     if (header->program == TOPOLOGY_PROGRAM && header->procedure == TOPOLOGY_NOTICE)
         remote_epoch_ends(remote, body);
+    if (header->program == TOPOLOGY_PROGRAM && header->procedure == TOPOLOGY_PAUSE)
+        remote_pause_request(remote, body);
     if (header->program != RPC_CALLBACK_PROGRAM)
         return;
     if (header->procedure == CALLBACK_CHILD_UP || header->procedure == CALLBACK_CHILD_DOWN)

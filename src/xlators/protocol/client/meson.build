@@ -22,6 +22,7 @@ xlator_sources += files(
     'left_lock.c',
     'locks.c',
     'names.c',
+    'pause.c',
     'rdma.c',
     'remote_fd.c',
     'same_host.c',

@@ -12,6 +12,7 @@
 #include "rpc/client.h"
 #include "rpc/mgmt.h"
 #include "xlators/protocol/client/bulk.h"
+#include "xlators/protocol/client/pause.h"
 
 enum { FOP_PROGRAM = 1298437, FOP_VERSION = 400, FD_ANONYMOUS = -2, FD_NONE = -1 };
 enum { LK_GETLK = 0, LK_SETLK = 1, LK_SETLKW = 2, LK_RESLKW = 4 };
@@ -109,6 +110,7 @@ struct remote {
     int64_t remote_port, keepalive_s, keepalive_interval_s, keepalive_count, user_timeout_s;
     int64_t event_threads, first_epoch, restored_epoch, departed_s, renewed_epoch;
     int64_t same_bricks_epoch;
+    bool is_moving;
     _Atomic int64_t idle_timeout_s;
     uint64_t frame_timeout_ns, ping_timeout_ns, transport_timeout_ns;
     _Atomic bool filter_o_direct, send_gids, strict_locks;
@@ -162,6 +164,7 @@ struct remote {
     uint32_t numbers_generation;      /* the brick keeps the files that have numbers of it */
     int64_t epoch, announced_epoch;   /* epoch.h: of the graph, and as the brick has it */
     bool takes_epoch;                 /* the brick understands announcements */
+    struct remote_pause pause;
     bool is_stopping, connector_runs;
     bool child_is_down;               /* the brick said so (CHILD_DOWN callback) */
     uint32_t handshakes, life;        /* life: the handshake with which our session began */

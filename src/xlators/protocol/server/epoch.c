@@ -11,6 +11,8 @@
 #include "core/guards.h"
 #include "fop/keys.h"
 #include "fop/lock_commands.h"
+#include "fop/pause_wire.h"
+#include "xlators/protocol/server/pause.h"
 #include "xlators/protocol/server/session.h"
 
 #define QUIET_NS (2 * NS_PER_S)        /* with no change: an older client is between operations */
@@ -265,6 +267,7 @@ static void serve_announce(struct rpc_request *req)
 /* Inline, so that it takes effect before the requests that follow it. */
 static const struct rpc_procedure procedures[] = {
     [TOPOLOGY_ANNOUNCE] = { "ANNOUNCE", serve_announce, .flags = RPC_INLINE | RPC_GIVES_BACK },
+    [TOPOLOGY_PAUSED] = { "PAUSED", serve_paused, .flags = RPC_INLINE | RPC_GIVES_BACK },
 };
 
 const struct rpc_program server_topology_program = {

@@ -24,6 +24,7 @@ struct session_epoch {
     _Atomic uint32_t changes;    /* that are running */
     uint64_t noticed_ns;         /* when it was last sent a NOTICE; 0: not in this epoch */
     _Atomic uint64_t changed_ns; /* of the latest change while a newer epoch was known */
+    _Atomic uint64_t pause_sent, pause_confirmed; /* IDs; see pause.h */
 };
 
 /* At the start, and when the options have changed. */

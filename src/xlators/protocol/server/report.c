@@ -6,12 +6,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/pause_wire.h"
 #include "job/pacer.h"
 #include "rpc/command.h"
 #include "rpc/conn_flows.h"
 #include "rpc/json_name.h"
 #include "rpc/rdma.h"
 #include "xlators/protocol/server/leases/lease_admin.h"
+#include "xlators/protocol/server/pause.h"
 #include "xlators/protocol/server/session.h"
 
 enum { FDS_MAX = 100000 }; /* that are told one by one */
@@ -149,6 +151,8 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
         dir_holders_add_failure(&server->delegation, answer);
     if (strcmp(what, "recall") == 0)
         return lease_admin_recall(xl, request, answer);
+    if (strcmp(what, PAUSE_REQUEST) == 0)
+        return pause_ask(server, request, answer);
     if (strcmp(what, "reset-caches") == 0) {
         cache_holders_reset(xl);
         return 0;

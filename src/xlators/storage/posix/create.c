@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <sys/sysmacros.h>
 
+#include "fop/range_map.h"
 #include "xlators/storage/posix/claim.h"
 #include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/entry.h"
@@ -681,6 +682,7 @@ static int revive_unlinked(struct posix *posix, const gfid_t *gfid, const char *
     struct node *node = inode ? node_find(posix, inode) : NULL;
     char name[UUID_TEXT_SIZE];
 
+    changed_inode_note(posix, gfid, 0, RANGE_END);
     gfid_format(gfid, name);
     if (node && node->opens > 0)
         return env_renameat2(posix->unlink_fd, name, handle_dir_fd(posix, gfid), path, 0);

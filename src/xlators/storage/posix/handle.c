@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "fop/range_map.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/ranges/ranges.h"
 #include "xlators/storage/posix/unlinked.h"
@@ -265,6 +266,7 @@ int handle_link_file(struct posix *posix, const gfid_t *gfid, const struct objec
     char path[HANDLE_PATH_SIZE];
     struct stat theirs, ours;
 
+    changed_inode_note(posix, gfid, 0, RANGE_END);
     int ret = link_in_second_dir(posix, gfid, object);
     if (ret != -EEXIST)
         return ret;
@@ -293,6 +295,7 @@ int handle_unlink(struct posix *posix, const gfid_t *gfid)
     ranges_forget(posix, gfid);
     handle_path(gfid, path);
     int ret = env_unlinkat(handle_dir_fd(posix, gfid), path, 0);
+    changed_inode_note(posix, gfid, 0, RANGE_END); /* another file may get the gfid */
     return ret == -ENOENT ? 0 : ret;
 }
 
@@ -712,7 +715,7 @@ int locate(struct posix *posix, struct inode *inode, struct located *ret_located
     int ret = locate_now(posix, inode, ret_located);
     if (ret != -ESTALE)
         return ret;
-    struct stripes held = inodes_lock(posix, &inode->gfid, NULL);
+    struct stripes held = inode_lock_to_read(posix, &inode->gfid);
     stripes_unlock(&held);
     return locate_now(posix, inode, ret_located);
 }

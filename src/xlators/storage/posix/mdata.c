@@ -183,13 +183,15 @@ static bool is_outdated(struct node *node, uint8_t bytes[MDATA_BYTES])
     return is_other;
 }
 
-static int store_at(const struct object *object, struct node *node, uint8_t bytes[MDATA_BYTES])
+static int store_at(struct posix *posix, const struct object *object, struct node *node,
+                    uint8_t bytes[MDATA_BYTES])
 {
     int ret;
 
     do
         ret = object_setxattr(object, XATTR_MDATA, bytes, MDATA_BYTES, 0);
     while (ret == 0 && is_outdated(node, bytes));
+    changed_inode_note(posix, &node->inode->gfid, 0, 0);
     return ret;
 }
 
@@ -202,7 +204,7 @@ static int store_at_handle(struct posix *posix, struct node *node, uint8_t bytes
         return -ENOENT;
     handle_path(&node->inode->gfid, path);
     const struct object handle = object_at(handle_dir_fd(posix, &node->inode->gfid), path);
-    return store_at(&handle, node, bytes);
+    return store_at(posix, &handle, node, bytes);
 }
 
 static int store_one(struct posix *posix, struct node *node)
@@ -224,7 +226,7 @@ static int store_one(struct posix *posix, struct node *node)
         return ret;
     if (locate_now(posix, node->inode, &located) < 0)
         return 0; /* deleted meanwhile */
-    ret = store_at(&located.object, node, bytes);
+    ret = store_at(posix, &located.object, node, bytes);
     return ret == -ENOENT ? 0 : ret;
 }
 

@@ -8,6 +8,7 @@ xlator_sources += files(
     'census/census.c',
     'census/census_totals.c',
     'census/census_walk.c',
+    'changed_paths.c',
     'claim.c',
     'compat/hooks.c',
     'compat/older_writers.c',

@@ -36,6 +36,7 @@
 #include <stdlib.h>
 #include <sys/utsname.h>
 
+#include "brick/changed_paths.h"
 #include "graph/footprint.h"
 #include "xlators/storage/posix/brick.h"
 #include "xlators/storage/posix/fdstate.h"
@@ -106,18 +107,34 @@ static struct stripes lock_both(pthread_mutex_t *table, unsigned one, unsigned t
 struct stripes names_lock(struct posix *posix, const gfid_t *parent, const char *name)
 {
     unsigned stripe = stripe_of(parent, name);
-    return lock_both(posix->name_lock, stripe, stripe);
+    struct stripes held = lock_both(posix->name_lock, stripe, stripe);
+    changed_name_note(posix, parent, name);
+    return held;
 }
 
 struct stripes names_lock2(struct posix *posix, const gfid_t *parent1, const char *name1,
                            const gfid_t *parent2, const char *name2)
 {
-    return lock_both(posix->name_lock, stripe_of(parent1, name1), stripe_of(parent2, name2));
+    struct stripes held = lock_both(posix->name_lock, stripe_of(parent1, name1),
+                                    stripe_of(parent2, name2));
+    changed_name_note(posix, parent1, name1);
+    changed_name_note(posix, parent2, name2);
+    return held;
 }
 
 struct stripes inodes_lock(struct posix *posix, const gfid_t *one, const gfid_t *two)
 {
-    return lock_both(posix->inode_lock, stripe_of(one, NULL), stripe_of(two ? two : one, NULL));
+    struct stripes held = lock_both(posix->inode_lock, stripe_of(one, NULL),
+                                    stripe_of(two ? two : one, NULL));
+    changed_inode_note(posix, one, 0, 0);
+    if (two)
+        changed_inode_note(posix, two, 0, 0);
+    return held;
+}
+
+struct stripes inode_lock_to_read(struct posix *posix, const gfid_t *gfid)
+{
+    return lock_both(posix->inode_lock, stripe_of(gfid, NULL), stripe_of(gfid, NULL));
 }
 
 void stripes_unlock(struct stripes *stripes)
@@ -196,6 +213,7 @@ static void prepare(struct posix *posix, struct xlator *xl)
     TAILQ_INIT(&posix->dirty);
     fcond_init(&posix->wake);
     capture_init(posix);
+    pthread_mutex_init(&posix->changed_paths.mutex, NULL);
     set_separator(posix, posix->separator_option);
     if (posix->hostname)
         snprintf(posix->host, sizeof(posix->host), "%s", posix->hostname);
@@ -307,6 +325,7 @@ static void posix_stop(struct xlator *xl)
     hop(pool_default(), save_ranges_hop, posix);
     capture_stop(posix);
     nodes_drop(posix);
+    changed_paths_stop(posix);
 }
 
 static void posix_fini(struct xlator *xl)
@@ -506,6 +525,10 @@ static int posix_ask(struct xlator *xl, const char *what, const struct json_t *r
     }
     if (strcmp(what, "snapshot") == 0)
         return capture_ask(xl->state, request, answer);
+    if (strcmp(what, CHANGED_PATHS_REQUEST) == 0) {
+        changed_paths_ask(posix, request);
+        return 0;
+    }
     if (strcmp(what, "watch-arrivals") == 0) {
         arrivals_watch(xl->state);
         return 0;
@@ -533,6 +556,7 @@ static bool may_change(enum fop op, const void *args)
         ret = ret ?: arrivals_note(xl->state, FOP_##OP, in) ?: brick_##op(xl, call, in, out);      \
         ret = arrivals_note(xl->state, FOP_##OP, in) ?: ret;                                       \
         capture_note(xl->state, call, FOP_##OP, in, ret);                                          \
+        changed_operation_note(xl->state, FOP_##OP, in);                                           \
         capture_leave(xl->state);                                                                  \
         return ret;                                                                                \
     }

@@ -14,6 +14,7 @@
 #include "core/sync.h"
 #include "fop/standing.h"
 #include "graph/xlator.h"
+#include "xlators/storage/posix/changed_paths.h"
 #include "xlators/storage/posix/compat/older_writers.h"
 #include "xlators/storage/posix/disk_watch.h"
 #include "xlators/storage/posix/sync_watch.h"
@@ -90,6 +91,7 @@ struct posix {
     ino_t root_ino, handle_ino;
     struct appends *appends;             /* appends.c */
     struct capture capture;
+    struct changed_paths changed_paths;
     _Atomic uint64_t searches_begun, searches_voided; /* migration/arrivals.c */
     struct quarantine *quarantine;       /* quarantine.c */
     struct ranges *ranges;               /* ranges/ */
@@ -220,6 +222,8 @@ struct stripes names_lock(struct posix *posix, const gfid_t *parent, const char 
 struct stripes names_lock2(struct posix *posix, const gfid_t *parent1, const char *name1,
                            const gfid_t *parent2, const char *name2);
 struct stripes inodes_lock(struct posix *posix, const gfid_t *one, const gfid_t *two /* or NULL */);
+/* For a caller that changes nothing on the disk. */
+struct stripes inode_lock_to_read(struct posix *posix, const gfid_t *gfid);
 void stripes_unlock(struct stripes *stripes);
 #define STRIPES_HELD __attribute__((cleanup(stripes_unlock), unused)) struct stripes
 

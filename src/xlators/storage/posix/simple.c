@@ -2,6 +2,7 @@
 /* Operations that are made of others, or that no client needs: PUT, ICREATE, NAMELINK. */
 #include <errno.h>
 
+#include "fop/range_map.h"
 #include "graph/fop_call.h"
 #include "xlators/storage/posix/posix.h"
 #include "xlators/storage/posix/ranges/ranges.h"
@@ -57,7 +58,9 @@ int brick_put(struct xlator *xl, struct call *call, const struct put_args *in,
     out->xdata = TAKE(reply.xdata);
     if (ret == 0)
         ret = put_bytes(xl, call, fd, in, out);
-    return ret < 0 ? ret : put_xattrs(xl, call, fd, in);
+    ret = ret < 0 ? ret : put_xattrs(xl, call, fd, in);
+    changed_inode_note(xl->state, &reply.stat.gfid, 0, RANGE_END);
+    return ret;
 }
 
 /* Half a creation each: no client sends them, and the whole ones are atomic here. */

@@ -207,7 +207,7 @@ void unlinked_stay(struct posix *posix)
 /* --- while it runs ---------------------------------------------------------------------------- */
 void opens_add(struct posix *posix, struct node *node)
 {
-    STRIPES_HELD held = inodes_lock(posix, &node->inode->gfid, NULL);
+    STRIPES_HELD held = inode_lock_to_read(posix, &node->inode->gfid);
 
     node->opens++;
 }

@@ -11,6 +11,7 @@
 #include "fop/fragments.h"
 #include "fop/migration.h"
 #include "fop/quota.h"
+#include "fop/range_map.h"
 #include "fop/shard_names.h"
 #include "graph/fop_call.h"
 #include "xlators/storage/posix/fdstate.h"
@@ -305,7 +306,7 @@ static int record_read(struct posix *posix, const gfid_t *gfid, struct census_re
         return directory_blames_read(&object, record);
     }
     handle_path(gfid, path);
-    STRIPES_HELD held = inodes_lock(posix, gfid, NULL);
+    STRIPES_HELD held = inode_lock_to_read(posix, gfid);
     int ret = object_stat(&object, &st);
     if (ret == -ENOENT) {
         object = object_at(posix->unlink_fd, gfid_format(gfid, path));
@@ -566,6 +567,13 @@ int census_set_xattr(struct census *census, const gfid_t *dir, const char *name,
                      size_t bytes)
 {
     struct job job = { .work = xattr_work, .gfid = dir, .name = name, .in = value, .bytes = bytes };
+    const int ret = job_run(census, &job);
 
-    return job_run(census, &job);
+    census_note_change(census, dir, false);
+    return ret;
+}
+
+void census_note_change(struct census *census, const gfid_t *gfid, bool has_new_data)
+{
+    changed_inode_note(census_posix(census), gfid, 0, has_new_data ? RANGE_END : 0);
 }

@@ -7,22 +7,17 @@
 #include "graph/fop_call.h"
 #include "xlators/storage/posix/ranges/table.h"
 
-struct change {
-    const struct inode *inode; /* NULL: no bytes change */
-    uint64_t start, end;       /* RANGE_END: it may cut the file off at `start` */
-};
-
-static struct change span(const struct fd *fd, uint64_t offset, uint64_t bytes)
+static struct data_change span(const struct fd *fd, uint64_t offset, uint64_t bytes)
 {
-    return (struct change){ fd ? fd->inode : NULL, offset,
-                            offset + MIN(bytes, RANGE_END - offset) };
+    return (struct data_change){ fd ? fd->inode : NULL, offset,
+                                 offset + MIN(bytes, RANGE_END - offset) };
 }
 
 /* An operation that is not listed, or an append, counts as a change of everything. */
-static struct change change_of(enum fop op, const void *args)
+struct data_change data_change_of(enum fop op, const void *args)
 {
     const union fop_args *in = args;
-    struct change all = { fop_subject(op, args), 0, RANGE_END };
+    struct data_change all = { fop_subject(op, args), 0, RANGE_END };
 
     switch (op) {
     case FOP_WRITEV:
@@ -30,11 +25,11 @@ static struct change change_of(enum fop op, const void *args)
             return all;
         return span(in->writev.fd, in->writev.offset, in->writev.payload.bytes);
     case FOP_TRUNCATE:
-        return (struct change){ in->truncate.inode, in->truncate.offset, RANGE_END };
+        return (struct data_change){ in->truncate.inode, in->truncate.offset, RANGE_END };
     case FOP_FTRUNCATE:
         return span(in->ftruncate.fd, in->ftruncate.offset, RANGE_END);
     case FOP_FALLOCATE: /* it adds zeros at most, as self-heal does when it extends a copy */
-        return in->fallocate.flags & ~FALLOC_FL_KEEP_SIZE ? all : (struct change){ 0 };
+        return in->fallocate.flags & ~FALLOC_FL_KEEP_SIZE ? all : (struct data_change){ 0 };
     case FOP_DISCARD:
         return span(in->discard.fd, in->discard.offset, in->discard.size);
     case FOP_ZEROFILL:
@@ -43,9 +38,9 @@ static struct change change_of(enum fop op, const void *args)
         return span(in->copy_file_range.out, in->copy_file_range.out_offset,
                     in->copy_file_range.size);
     case FOP_OPEN:
-        return in->open.flags & O_TRUNC ? all : (struct change){ 0 };
+        return in->open.flags & O_TRUNC ? all : (struct data_change){ 0 };
     default:
-        return fop_info[op].modifies == MODIFIES_DATA ? all : (struct change){ 0 };
+        return fop_info[op].modifies == MODIFIES_DATA ? all : (struct data_change){ 0 };
     }
 }
 
@@ -55,7 +50,7 @@ void ranges_note(struct posix *posix, enum fop op, const void *args)
 
     if (ranges->count == 0)
         return;
-    const struct change change = change_of(op, args);
+    const struct data_change change = data_change_of(op, args);
     if (!change.inode)
         return;
     HOLD(&ranges->mutex);

@@ -20,6 +20,12 @@ void ranges_forget(struct posix *posix, const gfid_t *gfid) nowait;
 
 /* --- changes.c -------------------------------------------------------------------------------- */
 
+struct data_change {
+    const struct inode *inode; /* NULL: no bytes change */
+    uint64_t start, end;       /* RANGE_END: it may cut the file off at `start` */
+};
+
+struct data_change data_change_of(enum fop op, const void *args) nowait;
 /* Before any operation that may change something. */
 void ranges_note(struct posix *posix, enum fop op, const void *args) nowait;
 /* Carries out RANGES_CUT_KEY if an FSYNC has it. size: before this call. */

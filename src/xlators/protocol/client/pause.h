@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* While its brick moves, a client keeps its gate shut, so that the brick misses no change. The
+ * pause ends when the client has reached the brick again, at either place, or after a limit. */
+#pragma once
+
+#include "core/option.h"
+#include "rpc/xdr.h"
+
+struct remote;
+
+/* Under remote.mutex. */
+struct remote_pause {
+    bool is_running;
+    bool is_configured;  /* the volfile says that the brick is moving */
+    uint32_t generation; /* the connection that is about to end; or 0 */
+    uint64_t unconfirmed_id, until_ns;
+};
+
+/* The brick's PAUSE. */
+void remote_pause_request(struct remote *remote, struct reader *body) nowait;
+/* A client that was not connected then learns of the move from its volfile. */
+void remote_pause_configure(struct remote *remote, const struct option_set *set) nowait;
