@@ -51,6 +51,8 @@ static void add_storage(struct volgen *gen, const struct brick *brick, unsigned 
     const unsigned share_ppm = brick_share_ppm(gen->volume, index);
     if (share_ppm)
         volgen_put(gen, "share-ppm", "%u", share_ppm);
+    if (brick_line(gen->volume, index, BRICK_SHARE_WITH))
+        volgen_put(gen, "share-with", "%s", brick_line(gen->volume, index, BRICK_SHARE_WITH));
     if (!volgen_is_on(gen, "features.acl"))
         volgen_put(gen, "skip-permissions", "on"); /* GlusterFS ignores it */
     volgen_debug(gen, "posix");

@@ -178,6 +178,25 @@ def snapshots_outlive_their_sets(test, clinic):
     clear(clinic, mount)
 
 
+def snapshots_are_rebuilt_on_full_disks(test, clinic):
+    here = clinic.here
+    for layout, size in ("replica 3", 4 * MIB + 5), ("disperse 3 redundancy 1", 8 * MIB + 5):
+        disks, mount = create(clinic, layout, **XFS)
+        usage = shutil.disk_usage(disks[0].dir)
+        files = placing.populate(mount.dir, int(0.72 * usage.total - usage.used) // (4 * MIB), size)
+        here.gluster("snapshot", "create", "s", "v", "no-timestamp")
+        placing.populate(mount.dir, 2, size)
+        Disk(clinic.pool[2], **XFS).add()
+        disks[2].fail()
+        clinic.run_fix(clinic.see("REPAIR_WAITING", None, text="will be rebuilt"))
+        test.await_true(lambda: clinic.report()["volumes"][0]["snapshots"]["all"][0]["state"]
+                        == "healthy", clinic.screen, placing.LIMIT_S, 1)
+        placing.restore(here, "s", "v", mount)
+        disks[1].fail()
+        placing.check_files(here, "v", mount.dir, files)
+        clear(clinic, mount)
+
+
 def a_trash_yields_to_another_volume(test, clinic):
     here = clinic.here
     disks, mount = create(clinic, "replica 3", **XFS)
@@ -219,7 +238,7 @@ CASES = [values_are_repeated_with_their_unit, shared_blocks_count_once_and_plans
          full_disks_get_no_new_bricks, repairs_know_each_volumes_size,
          only_unneeded_bricks_are_cleaned, snapshots_outlive_their_sets,
          a_trash_yields_to_another_volume, a_plan_that_cannot_move_files_ends_or_says_so,
-         samples_divide_many_files_fairly]
+         samples_divide_many_files_fairly, snapshots_are_rebuilt_on_full_disks]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

@@ -50,6 +50,7 @@ void leader_wait_explain(struct leader_wait *wait, const char *format, ...)
 {
     va_list args;
 
+    wait->cause = WAIT_OTHER;
     free(wait->reason);
     va_start(args, format);
     const int length = vasprintf(&wait->reason, format, args);
@@ -78,6 +79,15 @@ json_t *leader_notes(void)
         if (wait->reason)
             json_object_set_new(notes, wait->subject, json_string(wait->reason));
     return notes;
+}
+
+json_t *leader_causes(void)
+{
+    json_t *causes = leader.waits ? json_object() : NULL;
+
+    for (const struct leader_wait *wait = leader.waits; wait; wait = wait->next)
+        json_object_set_new(causes, wait->subject, json_integer(wait->cause));
+    return causes;
 }
 
 static void waits_expire(void)

@@ -5,10 +5,18 @@
 
 #include "mgmt/commands/change.h"
 
+/* Health chooses its fix by these. They are sent between servers. */
+enum wait_cause {
+    WAIT_OTHER,
+    WAIT_FOR_DISK,
+    WAIT_FOR_DELAY, /* of repair-after */
+};
+
 /* Something that the leader waits for: a volume's plan, or the repair of one of its bricks. */
 struct leader_wait {
     struct leader_wait *next;
     char *subject, *reason;
+    enum wait_cause cause; /* each new reason resets it */
     uint64_t since_ns, retry_ns;
     unsigned failures, failed_tasks;
     bool is_current;
@@ -23,6 +31,8 @@ void leader_wait_explain(struct leader_wait *wait, const char *format, ...) prin
 void leader_wait_fail(struct leader_wait *wait, const char *reason);
 /* {SUBJECT: REASON}, owned. NULL: there are none. */
 json_t *leader_notes(void) nowait;
+/* Likewise {SUBJECT: CAUSE}. */
+json_t *leader_causes(void) nowait;
 
 /* plan_steps.c */
 void plan_step_run(struct glusterd *glusterd, const struct volume *volume);
@@ -31,9 +41,6 @@ must_check int plan_stop(const struct config *config, struct volume *volume) now
 must_check int plan_check_idle(struct change *change, const struct volume *volume);
 
 /* repair.c */
-/* Health chooses its fix by these parts of a reason. */
-#define NEEDS_DISK "Add one"
-#define WILL_REBUILD "It will be rebuilt"
 bool repair_is_enabled(const struct volume *volume) nowait;
 void repair_round(struct glusterd *glusterd, const struct config *config);
 

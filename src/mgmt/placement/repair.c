@@ -22,7 +22,6 @@
 #include "mgmt/placement/spread.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/snapshots/record.h"
-#include "mgmt/snapshots/repair/repair.h"
 #include "mgmt/snapshots/snapshots.h"
 #include "mgmt/snapshots/steps.h"
 #include "rpc/human.h"
@@ -170,14 +169,15 @@ static const struct pool_disk *target_choose(const struct repairs *repairs,
     }
     if (!best)
         leader_wait_explain(wait, "No other disk of the volume's class keeps the set's bricks on "
-                                  "separate servers and zones. " NEEDS_DISK);
+                                  "separate servers and zones. Add one");
     else if (bytes < 0)
         leader_wait_explain(wait, "No complete brick of its set reports its size");
     else if (bytes > most)
-        leader_wait_explain(wait, "Every suitable disk would be more than %d%% full. " NEEDS_DISK,
+        leader_wait_explain(wait, "Every suitable disk would be more than %d%% full. Add one",
                             limit);
     else
         return best;
+    wait->cause = best && bytes < 0 ? WAIT_OTHER : WAIT_FOR_DISK;
     return NULL;
 }
 
@@ -211,8 +211,7 @@ static void snapshots_queue(struct glusterd *glusterd, const struct volume *volu
         return;
     for_each_in(row, plan, "snapshots")
         /* One that lacks space then records that, for health. */
-        if (command_truth(row, "repairable") ||
-            strstr(field_text(row, "problem"), REPAIR_LACKS_SPACE))
+        if (command_truth(row, "repairable") || command_truth(row, "lacks-space"))
             field_append(request, "names", json_string(field_text(row, "name")));
     field_put(request, "action", json_string("start"));
     json_auto_t *reply = snapshot(request, glusterd);
@@ -288,10 +287,13 @@ static void brick_repair(const struct repairs *repairs, const struct placement_p
     const uint64_t down_s = (env_now_ns() - wait->since_ns) / NS_PER_S;
     if (!target || env_now_ns() < wait->retry_ns || !survey_is_current(repairs))
         return;
-    if (down_s < delay_s)
-        leader_wait_explain(wait, WILL_REBUILD " on %s:%s in %s, unless it returns", target->host,
-                            target->path, human_seconds(delay_s - down_s).text);
-    else if (snapshots_exist(volume) && !policy->must_repair_snapshots)
+    if (down_s < delay_s) {
+        leader_wait_explain(wait, "It will be rebuilt on %s:%s in %s, unless it returns",
+                            target->host, target->path, human_seconds(delay_s - down_s).text);
+        wait->cause = WAIT_FOR_DELAY;
+        return;
+    }
+    if (snapshots_exist(volume) && !policy->must_repair_snapshots)
         reminder_set(repairs->glusterd, volume, true);
     else
         brick_replace(repairs, volume, target, wait);

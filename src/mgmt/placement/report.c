@@ -129,8 +129,9 @@ static void volume_add(json_t *report, const struct disk_survey *survey,
         const char *reason = command_text(survey->notes, json_string_value(name) ?: "", NULL);
         if (reason)
             field_append(report, "repairs",
-                         json_pack("{s:s, s:O, s:s}", "volume", volume->name, "brick", name,
-                                   "waiting", reason));
+                         json_pack("{s:s, s:O, s:s, s:I}", "volume", volume->name, "brick", name,
+                                   "waiting", reason, "cause",
+                                   field_number(survey->causes, json_string_value(name) ?: "")));
     }
 }
 

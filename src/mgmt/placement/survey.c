@@ -182,9 +182,10 @@ json_t *disk_survey_here(const json_t *request, void *arg)
                       volume_examine(glusterd, config, config->volumes[i], asks_healers,
                                      halfway_to(until_ns)));
     AUTO(config) latest = pool_get(glusterd->pool);
-    return json_pack("{s:i, s:b, s:I, s:O, s:O, s:b, s:o*}", "ret", 0, "moves", true, "index",
+    return json_pack("{s:i, s:b, s:I, s:O, s:O, s:b, s:o*, s:o*}", "ret", 0, "moves", true, "index",
                      latest->index == config->index ? (json_int_t)latest->index : 0, "disks", own,
-                     "volumes", volumes, "restarting", restart != NULL, "notes", leader_notes());
+                     "volumes", volumes, "restarting", restart != NULL, "notes", leader_notes(),
+                     "causes", leader_causes());
 }
 
 /* --- joined ----------------------------------------------------------------------------------- */
@@ -194,6 +195,7 @@ static void reply_read(struct disk_survey *survey, const json_t *reply)
     survey->has_older_server |= field_is_known(reply, "disks") && !command_truth(reply, "moves");
     survey->is_restarting |= command_truth(reply, "restarting");
     survey->notes = json_object_get(reply, "notes") ?: survey->notes;
+    survey->causes = json_object_get(reply, "causes") ?: survey->causes;
     for (unsigned i = 0; i < survey->disks->count; i++) {
         const json_t *row = json_object_get(json_object_get(reply, "disks"),
                                             survey->disks->all[i].id);

@@ -135,13 +135,12 @@ static void copies_lost(struct finding *f)
     }
 }
 
-/* A rebuilt copy shares its blocks only when it is complete. */
 static void space_advise(struct finding *f)
 {
     AUTO(snapshot) records = snapshots_of(f->configured, SNAPSHOT_READY);
 
     for_each_snapshot(record, records)
-        if (strstr(record->repair_error ?: "", REPAIR_LACKS_SPACE))
+        if (record->repair_error && record->lacked_space)
             finding_advice(
                 f,
                 "The latest repair lacked space. %s. First free some, move that brick to "

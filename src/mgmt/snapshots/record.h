@@ -60,6 +60,7 @@ struct snapshot_entry {
     enum copy_work work;
     bool is_lost;
     int64_t bytes;                 /* expected by a repair, or NUMBER_ABSENT */
+    int64_t shared_bytes;          /* the part of them that the volume has too, or NUMBER_ABSENT */
     struct snapshot_entry *former; /* the one that it replaces; the record frees it */
     const json_t *stored;
     /* Not stored: what its server has found in the copy. See entry_note_findings. */
@@ -71,6 +72,7 @@ struct snapshot {
     const char *id, *uuid, *name, *volume, *shard, *source, *owner;
     const char *basis; /* once the instant is fixed: what must stay the same until it is ready */
     const char *description, *schedule, *bitrot, *part_of, *repair_error; /* optional */
+    bool lacked_space; /* that is why the repair failed */
     enum snapshot_state state;
     enum answer active; /* none before the first activation */
     enum answer forced;

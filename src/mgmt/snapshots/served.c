@@ -185,7 +185,9 @@ struct volume *snapshot_volume(const struct config *config, const struct snapsho
     volume->id = snapshot_volume_id(record);
     volume->status = snapshot_is_served(record) ? VOLUME_STARTED : VOLUME_STOPPED;
     for_each_entry(entry, record) {
-        if (volume_take_brick(volume, entry, true) < 0)
+        if (volume_take_brick(volume, entry, true) < 0 ||
+            (entry->stage == STAGE_FILLING &&
+             brick_line_put(volume, entry, BRICK_SHARE_WITH, entry->path) < 0))
             return NULL;
         volume->bricks[entry_index].is_out = !entry_has_copy(entry) || entry->is_lost ||
                                              is_being_reset(origin, entry) ||

@@ -7,6 +7,7 @@
 
 /* Lines of a brick whose file system glusterd mounts. GlusterFS writes the first too. */
 #define BRICK_DEVICE "device_path"
+#define BRICK_SHARE_WITH "share-with" /* of a copy that is being rebuilt: the brick beside it */
 #define BRICK_METHOD "mortar-method"
 
 /* The results are references of the caller's. NULL: there is none, or no memory. */

@@ -364,8 +364,16 @@ int slot_measure(struct slot *slot)
 int slot_measure_contents(struct slot *slot)
 {
     AUTO_FD root = folder_open(slot->entry->copy);
+    AUTO_FD brick = env_kind() == ENV_SIM ? -ENOENT : folder_open(slot->entry->path);
 
-    return root < 0 ? root : space_measure(root, slot->until_ns, &slot->size);
+    return root < 0 ? root : space_measure(root, brick, slot->until_ns, &slot->size);
+}
+
+int slot_measure_brick(struct slot *slot)
+{
+    AUTO_FD root = folder_open(slot->entry->path);
+
+    return root < 0 ? root : space_measure(root, -ENOENT, slot->until_ns, &slot->size);
 }
 
 int slot_make_blank(struct slot *slot)

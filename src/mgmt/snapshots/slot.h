@@ -53,7 +53,7 @@ slot_fn slot_seal;
 /* -ENODATA: not yet. */
 slot_fn slot_check_sealed;
 slot_fn slot_measure;
-slot_fn slot_measure_contents; /* sets `size` */
+slot_fn slot_measure_contents, slot_measure_brick; /* sets `size` */
 /* Sets `space`. -ENODEV: the entry's brick is not there. */
 slot_fn slot_check_disk;
 /* Makes an empty copy for self-heal to fill, unless it is there. */

@@ -81,7 +81,7 @@ static int targets_add(struct glusterd *glusterd, const struct inventory *invent
         if (!plan_rebuilds(inventory, i))
             continue;
         struct snapshot_entry entry = inventory_entry_at_home(inventory, i, targets, 0);
-        entry.bytes = repair_bytes(record, sizes, i);
+        repair_estimate(record, sizes, i, &entry);
         if (snapshot_entry_put(targets, i, &entry, NULL) < 0)
             return -ENOMEM;
     }
@@ -94,8 +94,10 @@ static int targets_add(struct glusterd *glusterd, const struct inventory *invent
                                    "bytes", (json_int_t)entry->bytes, "free",
                                    field_number(reply, "free")));
         else if (is_target(entry))
-            json_object_update_new(row, json_pack("{s:b, s:o}", "repairable", false, "problem",
-                                                  brick_problem(entry, field(reply, "message"))));
+            json_object_update_new(row,
+                                   json_pack("{s:b, s:b, s:o}", "repairable", false, "lacks-space",
+                                             field_number(reply, "errno") == ENOSPC, "problem",
+                                             brick_problem(entry, field(reply, "message"))));
     }
     return 0;
 }
@@ -176,6 +178,7 @@ static int start_prepare(struct change *change)
         record->repair.is_queued = true;
         record->repair.is_forced |= command_truth(request, "force");
         record->repair_error = NULL;
+        record->lacked_space = false;
         ret = snapshot_put(change->next, record);
     }
     return ret;

@@ -177,7 +177,7 @@ int plan_complete(const struct inventory *inventory, struct snapshot *discards)
         if (entry->stage == STAGE_FILLING)
             entry->stage = STAGE_UNSHARED;
         entry->whole = ANSWER_YES;
-        entry->bytes = NUMBER_ABSENT;
+        entry->bytes = entry->shared_bytes = NUMBER_ABSENT;
     }
     return 0;
 }

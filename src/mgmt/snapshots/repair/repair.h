@@ -7,9 +7,6 @@
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/inventory.h"
 
-/* Part of the error of a repair whose copy does not fit. */
-#define REPAIR_LACKS_SPACE "the copy needs"
-
 /* --- plan.c: decides, and edits the inventory's record; nothing waits --- */
 
 /* How many replicas each set must give up, because the volume has no bricks for them. */
@@ -41,8 +38,9 @@ must_check int repair_put(struct config *next, const struct snapshot *record,
                           struct snapshot *discards) nowait;
 /* Before a delete or restore: has the copies removed that were being replaced. */
 must_check int repair_forget(struct config *next, struct snapshot *record) nowait;
-/* What the copy of that entry needs, from the replies to the step "measure". */
-long long repair_bytes(const struct snapshot *record, const json_t *sizes, size_t index) nowait;
+/* Gives the new entry for that index its sizes, from the replies to the step "measure". */
+void repair_estimate(const struct snapshot *record, const json_t *sizes, size_t index,
+                     struct snapshot_entry *entry) nowait;
 
 /* --- command.c --- */
 command_fn snapshot_repair;

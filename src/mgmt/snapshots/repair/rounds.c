@@ -69,15 +69,19 @@ int repair_forget(struct config *next, struct snapshot *record)
     return discards_put(next, record, discards);
 }
 
-long long repair_bytes(const struct snapshot *record, const json_t *sizes, size_t index)
+void repair_estimate(const struct snapshot *record, const json_t *sizes, size_t index,
+                     struct snapshot_entry *entry)
 {
     const size_t set = (size_t)record->set, first = index - index % set;
-    const char *key = snapshot_is_arbiter(record, index) ? "inode-bytes" : "bytes";
-    long long bytes = 0;
+    const bool is_arbiter = snapshot_is_arbiter(record, index);
 
-    for (size_t i = first; i < first + set; i++)
-        bytes = MAX(bytes, field_number(json_array_get(sizes, i), key));
-    return bytes;
+    entry->bytes = entry->shared_bytes = 0;
+    for (size_t i = first; i < first + set; i++) {
+        const json_t *size = json_array_get(sizes, i);
+        entry->bytes = MAX(entry->bytes, field_number(size, is_arbiter ? "inode-bytes" : "bytes"));
+        if (!is_arbiter)
+            entry->shared_bytes = MAX(entry->shared_bytes, field_number(size, "shared-bytes"));
+    }
 }
 
 /* --- one round -------------------------------------------------------------------------------- */
@@ -98,6 +102,7 @@ static int give_up(struct round *round, json_t *reason)
 
 static int give_up_at(struct round *round, const struct snapshot_entry *entry, const json_t *reply)
 {
+    round->operation.record->lacked_space = field_number(reply, "errno") == ENOSPC;
     return give_up(round, json_sprintf("Brick %s:%s: %s", entry->host, entry->path,
                                        field(reply, "message")));
 }
@@ -126,7 +131,7 @@ static int sizes_note(struct round *round)
 
     for_each_entry(entry, round->operation.record)
         if (is_unmade(entry) && entry->bytes == NUMBER_ABSENT)
-            entry->bytes = repair_bytes(round->before, sizes, entry_index);
+            repair_estimate(round->before, sizes, entry_index, entry);
     return 0;
 }
 

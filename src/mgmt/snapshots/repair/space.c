@@ -9,6 +9,7 @@
 #include "brick/layout.h"
 #include "core/env.h"
 #include "core/env_clone.h"
+#include "core/env_extents.h"
 #include "core/uuid.h"
 #include "fop/keys.h"
 #include "mgmt/store_dir.h"
@@ -18,6 +19,8 @@ enum {
     INODE_BYTES = 1024,
     SECTOR_BYTES = 512,
     RANGE_BYTES = 1 << 20,
+    PROBES_MAX = 16,  /* ranges of a file */
+    EXTENTS_MAX = 32, /* of a range */
 };
 
 static int bucket_open(int root, uint32_t bucket)
@@ -35,25 +38,77 @@ static bool is_hex_pair(const char *name)
     return strspn(name, "0123456789abcdef") == 2 && !name[2];
 }
 
-/* --- measuring -------------------------------------------------------------------------------- */
-
-static int handle_measure(int dir, const char *name, bool is_directory, void *arg)
+/* A handle may also be a FIFO or a device, which must not be opened. */
+static int file_open(int dir, const char *name, uint64_t *ret_size)
 {
-    struct copy_size *size = arg;
     struct stat st;
 
-    if (!is_directory && env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0) {
-        size->bytes += (uint64_t)st.st_blocks * SECTOR_BYTES + INODE_BYTES;
-        size->inode_bytes += INODE_BYTES;
-    }
-    return 0;
+    if (dir < 0 || env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISREG(st.st_mode))
+        return -ENOENT;
+    *ret_size = (uint64_t)st.st_size;
+    return env_openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NOATIME | O_NONBLOCK | O_CLOEXEC, 0);
 }
+
+/* --- measuring -------------------------------------------------------------------------------- */
 
 struct sample {
     struct copy_size size;
     uint64_t until_ns, seen, measured; /* buckets */
+    int brick;
     bool is_below_top;
 };
+
+static bool range_is_shared(int own, int other, uint64_t offset)
+{
+    const uint64_t end = offset + RANGE_BYTES;
+    struct env_extent ours, theirs;
+
+    for (unsigned i = 0; i < EXTENTS_MAX && offset < end; i++) {
+        if (env_extents(own, offset, &ours, 1) <= 0 || ours.offset >= end)
+            return i > 0;
+        if (!ours.is_shared || env_extents(other, offset, &theirs, 1) <= 0 ||
+            ours.offset != theirs.offset || ours.address != theirs.address)
+            return false;
+        offset = ours.offset + MIN(ours.bytes, theirs.bytes);
+    }
+    return true;
+}
+
+/* Only whole ranges count, because a rebuilt copy shares no smaller ones. */
+static double shared_part(int brick, int dir, const char *name)
+{
+    char path[BRICK_HANDLE_PATH_SIZE];
+    unsigned probes = 0, shared = 0;
+    uint64_t size = 0;
+
+    if (strlen(name) != UUID_TEXT_SIZE - 1)
+        return 0;
+    brick_handle_path(name, path);
+    AUTO_FD other = file_open(brick, path, &size);
+    AUTO_FD own = other < 0 ? other : file_open(dir, name, &size);
+    for (uint64_t at = 0; own >= 0 && at < size; probes++) {
+        const int64_t data = env_lseek(own, (int64_t)at, SEEK_DATA);
+        if (data < 0)
+            break;
+        shared += range_is_shared(own, other, (uint64_t)(data - data % RANGE_BYTES));
+        at = (uint64_t)data + MAX(size / PROBES_MAX, (uint64_t)RANGE_BYTES);
+    }
+    return (double)shared / MAX(probes, 1U);
+}
+
+static int handle_measure(int dir, const char *name, bool is_directory, void *arg)
+{
+    struct sample *sample = arg;
+    struct stat st;
+
+    if (is_directory || env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+        return 0;
+    const uint64_t bytes = (uint64_t)st.st_blocks * SECTOR_BYTES;
+    sample->size.bytes += bytes + INODE_BYTES;
+    sample->size.inode_bytes += INODE_BYTES;
+    sample->size.shared_bytes += (uint64_t)((double)bytes * shared_part(sample->brick, dir, name));
+    return 0;
+}
 
 static int level_measure(int dir, const char *name, bool is_directory, void *arg)
 {
@@ -69,7 +124,7 @@ static int level_measure(int dir, const char *name, bool is_directory, void *arg
         return below;
     sample->measured += sample->is_below_top;
     if (sample->is_below_top)
-        return dir_each(below, handle_measure, &sample->size);
+        return dir_each(below, handle_measure, sample);
     sample->is_below_top = true;
     const int ret = dir_each(below, level_measure, sample);
     sample->is_below_top = false;
@@ -77,14 +132,15 @@ static int level_measure(int dir, const char *name, bool is_directory, void *arg
 }
 
 /* gfids are random, so any buckets are a fair sample. */
-int space_measure(int root, uint64_t until_ns, struct copy_size *ret_size)
+int space_measure(int root, int brick, uint64_t until_ns, struct copy_size *ret_size)
 {
-    struct sample sample = { .until_ns = until_ns };
+    struct sample sample = { .until_ns = until_ns, .brick = brick };
     AUTO_FD store = brick_folder_open(root, BRICK_STORE);
     const int ret = store < 0 ? store : dir_each(store, level_measure, &sample);
     const double factor = (double)sample.seen / (double)MAX(sample.measured, 1);
 
     ret_size->bytes = (uint64_t)((double)sample.size.bytes * factor);
+    ret_size->shared_bytes = (uint64_t)((double)sample.size.shared_bytes * factor);
     ret_size->inode_bytes = (uint64_t)((double)sample.size.inode_bytes * factor);
     return ret;
 }
@@ -102,17 +158,6 @@ struct sharing {
     const int *others;
     size_t count;
 };
-
-/* A handle may also be a FIFO or a device, which must not be opened. */
-static int file_open(int dir, const char *name, uint64_t *ret_size)
-{
-    struct stat st;
-
-    if (dir < 0 || env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISREG(st.st_mode))
-        return -ENOENT;
-    *ret_size = (uint64_t)st.st_size;
-    return env_openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NOATIME | O_NONBLOCK | O_CLOEXEC, 0);
-}
 
 static int file_share(struct sharing *sharing, int dir, const char *name)
 {

@@ -27,6 +27,7 @@ int step_measure(struct step *step)
     ret = ret ?: slot_run(slot_measure_contents, &step->slot);
     field_put(step->reply, "bytes", json_integer((json_int_t)step->slot.size.bytes));
     field_put(step->reply, "inode-bytes", json_integer((json_int_t)step->slot.size.inode_bytes));
+    field_put(step->reply, "shared-bytes", json_integer((json_int_t)step->slot.size.shared_bytes));
     return ret;
 }
 
@@ -36,9 +37,20 @@ static long long free_above(const struct statvfs *fs, unsigned percent)
            (long long)fs->f_frsize;
 }
 
+/* The brick beside it may not be filled yet. */
+static long long sharable_bytes(struct step *step)
+{
+    struct slot *slot = &step->slot;
+
+    slot->until_ns = env_now_ns() + MEASURE_LIMIT_S * NS_PER_S;
+    if (slot->entry->shared_bytes <= 0 || !slot->method || strcmp(slot->method, METHOD_FULL) == 0 ||
+        slot_run(slot_measure_brick, slot) < 0)
+        return 0;
+    return MIN(slot->entry->shared_bytes, (int64_t)(slot->size.bytes - slot->size.inode_bytes));
+}
+
 int step_check_space(struct step *step)
 {
-    const long long bytes = MAX(step->slot.entry->bytes, 0);
     const int ret = slot_run(slot_check_disk, &step->slot)
                         ?: step->slot.is_configured ? slot_run(slot_probe, &step->slot)
                                                     : 0;
@@ -50,11 +62,12 @@ int step_check_space(struct step *step)
         return step_fail(step, ret,
                          "it is the top directory of its file system, so there is no place "
                          "for a copy beside it. Move it to a subdirectory with replace-brick");
+    const long long bytes = MAX(step->slot.entry->bytes - sharable_bytes(step), 0);
     field_put(step->reply, "free", json_integer(available));
     if (ret < 0 || bytes <= available)
         return ret;
     snprintf(step->message, sizeof(step->message),
-             REPAIR_LACKS_SPACE " %s, and its disk has %s besides the %d%% that stay free",
+             "the copy needs %s, and its disk has %s besides the %d%% that stay free",
              human_bytes(bytes).text, human_bytes(available).text, KEPT_FREE_PERCENT);
     return -ENOSPC;
 }

@@ -53,6 +53,7 @@ xlator_sources += files(
     'snapshot/capture_inode.c',
     'snapshot/capture_log.c',
     'snapshot/capture_sums.c',
+    'snapshot/sharing.c',
     'standing.c',
     'sync_all.c',
     'unlinked.c',

@@ -48,6 +48,7 @@
 #include "xlators/storage/posix/quarantine/quarantine.h"
 #include "xlators/storage/posix/ranges/ranges.h"
 #include "xlators/storage/posix/snapshot/capture.h"
+#include "xlators/storage/posix/snapshot/sharing.h"
 #include "xlators/storage/posix/unlinked.h"
 
 enum { STOP_WAIT_S = 15 };
@@ -465,6 +466,9 @@ static const struct option posix_options[] = {
     OPTION_INT(struct posix, share_ppm, "share-ppm", .fallback = "0", .min = 0, .max = 1000000,
                .flags = OPTION_LIVE,
                .help = "Millionths of the file system that STATFS reports; 0: an even part."),
+    OPTION_PATH(struct posix, share_with, "share-with", .flags = OPTION_BY_HOOK,
+                .help = "A brick on this file system whose equal blocks writes share. "
+                        "It is read at the start."),
     OPTION_INT(struct posix, force_create_mode, "force-create-mode", .fallback = "0000", .min = 0,
                .max = 0777, .flags = OPTION_LIVE, .help = "Mode bits that new files always get."),
     OPTION_INT(struct posix, force_directory_mode, "force-directory-mode", .fallback = "0000",
@@ -557,6 +561,8 @@ static bool may_change(enum fop op, const void *args)
         ret = arrivals_note(xl->state, FOP_##OP, in) ?: ret;                                       \
         capture_note(xl->state, call, FOP_##OP, in, ret);                                          \
         changed_operation_note(xl->state, FOP_##OP, in);                                           \
+        if (FOP_##OP == FOP_WRITEV && ret >= 0 && ((struct posix *)xl->state)->share_with)         \
+            sharing_follow_write(xl->state, (const void *)in);                                     \
         capture_leave(xl->state);                                                                  \
         return ret;                                                                                \
     }

@@ -60,6 +60,7 @@ struct capture { /* capture.c */
 struct posix {
     /* options */
     char *directory, *hostname, *volume_id, *glusterd_uuid, *batch_fsync_mode, *separator_option;
+    char *share_with;
     _Atomic bool export_statfs, gfid2path, update_link_count_parent, disable_landfill_purge;
     _Atomic bool node_uuid_pathinfo, fips_rchecksum, ctime, skip_permissions;
     bool mandate_attribute, o_direct;
