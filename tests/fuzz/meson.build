@@ -26,6 +26,7 @@ fuzz_targets = {
     'handshake_request': [mgmt],
     'lease_message': [fop, core],
     'monitoring': [mgmt, rpc, core],
+    'move_reply': [mgmt, graph, fop, rpc, core],
     'peer': [mgmt, rpc, core],
     'placement': [mgmt, graph, fop, rpc, core],
     'nfs': [nfs],

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Every disk's space is accounted for, and plans, repairs and snapshots go by it."""
+import errno
 import os
 import pathlib
 import shutil
@@ -149,6 +150,53 @@ def only_unneeded_bricks_are_cleaned(test, clinic):
     clear(clinic, mount)
 
 
+def a_reused_former_brick_is_an_orphan(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3")
+    old = placing.bricks(here, "v")[2]
+    Disk(clinic.pool[2]).add()
+    here.gluster("pool", "drain", disks[2].name)
+    clinic.see("FORMER_BRICKS", None, disks[2].name)
+    here.gluster("volume", "create", "rescue", old, "force")
+    here.gluster("volume", "delete", "rescue")
+    clinic.see("ORPHANED_BRICKS", None, disks[2].name)
+    test.check("pool clean" not in clinic.screen(), "nothing advises deleting it")
+    clear(clinic, mount)
+
+
+def a_repair_ends_a_stopped_drain(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3")
+    here.gluster("volume", "set", "v", "cluster.background-rate-max", "64KB")
+    Disk(clinic.pool[2]).add()
+    here.gluster("pool", "drain", disks[2].name)
+    here.gluster("pool", "balance", "stop")
+    finding = clinic.see("BALANCE_ADVISED", None, text="was stopped")
+    disks[2].fail()
+    clinic.run_fix(clinic.see("REPAIR_WAITING", None, text="will be rebuilt"))
+    clinic.await_gone(finding)
+    test.equal(placing.state(here)["managed"][0]["plan"], None, "the plan")
+    clear(clinic, mount)
+
+
+def a_snapshot_hides_the_trash(test, clinic):
+    here = clinic.here
+    _, mount = create(clinic, "replica 3", **XFS)
+    here.gluster("volume", "set", "v", "features.trash", "on")
+    mount.remount()
+    placing.populate(mount.dir, 2, 100)
+    shutil.rmtree(mount.dir + "/d1")
+    here.gluster("snapshot", "create", "s", "v", "no-timestamp")
+    here.gluster("snapshot", "activate", "s")
+    shown = clinic.pool.mount("/snaps/s/v")
+    test.equal(os.listdir(shown.dir), ["d0"], "the snapshot's names")
+    test.check(os.listdir(shown.dir + "/.trashcan"), "its trash can be read by name")
+    test.equal(harness.errno_of(os.unlink, shown.dir + "/d0/f0"), errno.EROFS, "a removal")
+    shown.umount()
+    here.gluster("snapshot", "delete", "s")
+    clear(clinic, mount)
+
+
 def snapshots_outlive_their_sets(test, clinic):
     """A fixed quorum makes the drain empty whole sets, so fewer bricks than copies are left."""
     here = clinic.here
@@ -238,7 +286,9 @@ CASES = [values_are_repeated_with_their_unit, shared_blocks_count_once_and_plans
          full_disks_get_no_new_bricks, repairs_know_each_volumes_size,
          only_unneeded_bricks_are_cleaned, snapshots_outlive_their_sets,
          a_trash_yields_to_another_volume, a_plan_that_cannot_move_files_ends_or_says_so,
-         samples_divide_many_files_fairly, snapshots_are_rebuilt_on_full_disks]
+         samples_divide_many_files_fairly, snapshots_are_rebuilt_on_full_disks,
+         a_reused_former_brick_is_an_orphan, a_repair_ends_a_stopped_drain,
+         a_snapshot_hides_the_trash]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

@@ -95,6 +95,30 @@ int formers_follow(struct change *change, const struct volume *before)
                           is_replaced || (is_removal && field_is(request, "verb", "commit")));
 }
 
+int formers_note_reuse(struct config *next, const struct volume *user)
+{
+    AUTO_FREE struct disk_list *disks = disk_list_load(next);
+    char key[KEY_SIZE];
+
+    for (unsigned i = 0; disks && i < user->brick_count; i++) {
+        const struct brick *brick = &user->bricks[i];
+        const int disk = disk_list_locate(disks, &brick->node, brick->path);
+        if (disk < 0)
+            continue;
+        former_key(&disks->all[disk], brick->path, key);
+        for (unsigned j = 0; j < next->volume_count; j++) {
+            AUTO(volume) other = volume_ref(next->volumes[j]);
+            if (other == user || !option_set_get(&other->others, key))
+                continue;
+            struct volume *edited = config_edit_volume(next, other->name);
+            if (!edited)
+                return -ENOMEM;
+            option_set_drop(&edited->others, key);
+        }
+    }
+    return disks ? 0 : -ENOMEM;
+}
+
 static int forget_prepare(struct change *change)
 {
     if (change->volume)

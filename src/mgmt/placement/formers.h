@@ -22,3 +22,5 @@ must_check int formers_forget(struct glusterd *glusterd, const struct volume *vo
 json_t *formers_list(const struct config *config, const struct pool_disk *disk) nowait;
 /* Whether such a row may go now: by the health report, its volume has all its redundancy. */
 bool former_is_removable(const json_t *former, const json_t *report) nowait;
+/* Another volume's former brick that this one uses may get files that exist nowhere else. */
+must_check int formers_note_reuse(struct config *next, const struct volume *user) nowait;

@@ -60,7 +60,8 @@ int plan_stop(const struct config *config, struct volume *volume)
 
     for (unsigned i = 0; owns_task && i < volume->brick_count; i++)
         volume->bricks[i].is_decommissioned = false;
-    const int ret = owns_task ? task_stop(volume) : move_reset(config, volume, MOVE_NONE);
+    const enum move_stage left = move_stage_get(volume) == MOVE_NONE ? MOVE_NONE : MOVE_NEXT;
+    const int ret = owns_task ? task_stop(volume) : move_reset(config, volume, left);
     return ret ?: shares_settle(volume) ?: plan_stage_put(volume, PLAN_STOPPED);
 }
 

@@ -39,9 +39,13 @@ int placement_fill(struct change *change, struct volume *volume)
 
 int placement_follow(struct change *change)
 {
-    if (!change->volume || config_volume(change->next, change->name) != change->volume ||
-        !pool_has_disks(change->next))
+    const struct volume *after = config_volume(change->next, change->name);
+
+    if (!after || !pool_has_disks(change->next))
         return 0;
+    const int ret = formers_note_reuse(change->next, after);
+    if (ret < 0 || after != change->volume)
+        return ret;
     AUTO(config) config = pool_get(change->glusterd->pool);
     const struct volume *before = config_volume(config, change->name);
     return before ? formers_follow(change, before) ?: move_follow(change->volume) : 0;

@@ -99,6 +99,12 @@ static json_t *size_after_balance(const struct disk_survey *survey, const struct
     return number_if(proposal->plan.has_changes, proposal->plan.after * proposal->fragments);
 }
 
+/* Whether its stopped plan may have left files on the wrong sets. */
+static bool may_have_strays(const struct volume *volume)
+{
+    return volume->brick_count > volume_set_size(volume) && !move_was_stopped(volume);
+}
+
 static void volume_add(json_t *report, const struct disk_survey *survey,
                        const struct volume *volume, struct space_forecast *forecast)
 {
@@ -114,6 +120,10 @@ static void volume_add(json_t *report, const struct disk_survey *survey,
         policy.stage = PLAN_REMOVING;
         has_percent = percent < 100; /* otherwise its receiver has not replied */
     }
+    json_t *size_after = size_after_balance(survey, volume, forecast);
+    if (policy.stage == PLAN_STOPPED && json_is_null(size_after) && !may_have_strays(volume) &&
+        !disk_list_drains(survey->disks, volume))
+        policy.stage = PLAN_NONE; /* a repair has done the rest */
     const json_t *notes = policy.stage >= PLAN_QUEUED ? survey->notes : NULL;
     field_append(report, "managed",
                  json_pack("{s:s, s:o, s:s?, s:o, s:s?, s:o, s:s?, s:o, s:I}", "volume",
@@ -122,8 +132,7 @@ static void volume_add(json_t *report, const struct disk_survey *survey,
                            number_if(policy.repair_after_s, policy.repair_after_s), "plan",
                            stages[policy.stage], "percent", number_if(has_percent, percent),
                            "waiting", command_text(notes, volume->name, NULL), "size-after-balance",
-                           size_after_balance(survey, volume, forecast), "hard-linked",
-                           account_linked(survey, volume)));
+                           size_after, "hard-linked", account_linked(survey, volume)));
     for (unsigned i = 0; survey->notes && i < volume->brick_count; i++) {
         json_auto_t *name = brick_name_view(&volume->bricks[i]);
         const char *reason = command_text(survey->notes, json_string_value(name) ?: "", NULL);

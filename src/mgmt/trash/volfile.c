@@ -48,7 +48,7 @@ void trash_volgen_client(struct volgen *gen, bool is_trusted)
         "server.anonuid",
     };
 
-    if (!trash_is_on(gen->volume))
+    if (!volume_has(gen->volume, "features.trash")) /* in a snapshot, it only hides the trash */
         return;
     volgen_layer(gen, "features/trash-client", "trash");
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)

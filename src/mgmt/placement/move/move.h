@@ -43,6 +43,8 @@ struct move {
 /* Returns the stage. */
 enum move_stage move_get(const struct volume *volume, struct move *ret_move) nowait;
 enum move_stage move_stage_get(const struct volume *volume) nowait;
+/* Whether the plan was stopped while it moved whole bricks or copies. */
+bool move_was_stopped(const struct volume *volume) nowait;
 must_check int move_put(struct volume *volume, const struct move *move) nowait;
 /* The volume whose move is under way, or NULL. */
 const struct volume *move_find(const struct config *config, struct move *ret_move) nowait;

@@ -45,6 +45,11 @@ enum move_stage move_stage_get(const struct volume *volume)
     return move_get(volume, &move);
 }
 
+bool move_was_stopped(const struct volume *volume)
+{
+    return plan_stage_get(volume) == PLAN_STOPPED && option_set_get(&volume->others, MOVE_KEY);
+}
+
 int move_put(struct volume *volume, const struct move *move)
 {
     json_auto_t *json = json_pack("{s:i, s:I}", "stage", move->stage, "bytes",
