@@ -43,6 +43,8 @@ static bool since_take(struct order *order)
     } else if (option_parse_time(text, &age_s) < 0 &&
                quantity_duration_in(text, NS_PER_S, &age_s) < 0) {
         return false;
+    } else {
+        order_repeat_seconds(order, "since", age_s);
     }
     order_set(order, "age-s", json_integer((json_int_t)age_s));
     return true;

@@ -10,8 +10,10 @@
 #include "cli/server.h"
 #include "cli/table.h"
 #include "cli/xml.h"
+#include "core/env.h"
 #include "core/process.h"
 #include "rpc/command.h"
+#include "rpc/human.h"
 
 enum {
     LONG_TIMEOUT_S = 600
@@ -143,6 +145,29 @@ static int absence_show(const struct order *order, int status)
     return printed == 0 && !(order->kind->flags & ORDER_XML_FAILS) ? 0 : status;
 }
 
+void order_repeat_size(struct order *order, const char *name, uint64_t bytes)
+{
+    json_object_set_new(order->quantities, name, json_string(human_bytes((long long)bytes).text));
+}
+
+void order_repeat_seconds(struct order *order, const char *name, uint64_t seconds)
+{
+    json_object_set_new(order->quantities, name,
+                        json_string(human_duration(seconds * NS_PER_S).text));
+}
+
+/* Only for people: what programs read stays as GlusterFS has it. */
+static void quantities_show(const struct order *order)
+{
+    json_t *all = order->quantities;
+
+    if (order->cli->is_xml || order->cli->is_json)
+        return;
+    for (void *at = json_object_iter(all); at; at = json_object_iter_next(all, at))
+        complain("Note: %s is %s", json_object_iter_key(at),
+                 json_string_value(json_object_iter_value(at)) ?: "");
+}
+
 static int reply_show(const struct order *order)
 {
     const struct order_kind *kind = order->kind;
@@ -214,6 +239,7 @@ static int order_send(struct order *order)
     if (ret < 0)
         return silence_show(order, ret);
     order->reply = reply;
+    json_object_update(order->quantities, json_object_get(reply, "quantities"));
     if (order->cli->is_json)
         cli_json_set_reply(order->kind->json, order->request, reply);
     int status = reply_show(order);
@@ -236,6 +262,7 @@ static int order_go(struct order *order)
     case ORDER_FAILED:
         return STATUS_FAILED;
     case ORDER_OVER:
+        json_object_clear(order->quantities);
         return 0;
     }
     return STATUS_FAILED;
@@ -265,7 +292,11 @@ static int order_dispatch(const struct cli *cli, char **words, unsigned count)
     order.request = json_object();
     order_set(&order, "command", json_string(order.kind->command ? order.kind->command : ""));
     order_set(&order, "line", line);
+    order.quantities = json_object();
     int status = order_go(&order);
+    if (status == 0)
+        quantities_show(&order);
+    json_decref(order.quantities);
     json_decref(order.request);
     return status;
 }

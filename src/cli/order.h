@@ -48,6 +48,7 @@ struct order {
     unsigned count;
     const char *doing; /* "$d" of the kind's lines; static */
     json_t *request;
+    json_t *quantities;  /* {NAME: TEXT}, to be repeated; a reply may add more */
     const json_t *reply; /* when it is shown */
 };
 
@@ -77,6 +78,9 @@ int order_run(const struct cli *cli, char **words, unsigned count);
 
 /* For parsers. The value is taken over. */
 void order_set(struct order *order, const char *key, json_t *value);
+/* For parsers: a success repeats the value with its unit. */
+void order_repeat_size(struct order *order, const char *name, uint64_t bytes);
+void order_repeat_seconds(struct order *order, const char *name, uint64_t seconds);
 /* The request's field, for whoever shows the answer. */
 const char *order_text(const struct order *order, const char *key);
 /* The volume that the request names, or else the reply. */

@@ -218,6 +218,8 @@ static enum order_next top_pair_take(struct order *order, const char *key, const
         return WRONG("block size should be " SIZE_FORMS);
     if (ret < 0 || number == 0)
         return WRONG("%s should be an integer greater than zero", is_size ? "block size" : "count");
+    if (is_size)
+        order_repeat_size(order, key, number);
     *(is_size ? &sizes->block_size : &sizes->blocks) = number;
     return ORDER_SEND;
 }

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/env.h"
+
 enum {
     MINUTE_S = 60,
     HOUR_S = 60 * MINUTE_S,
@@ -37,6 +39,29 @@ struct human human_seconds(long long seconds)
     snprintf(human.text, sizeof(human.text), "%.0f %s",
              (double)seconds / (double)units[unit].seconds, units[unit].name);
     return human;
+}
+
+struct human human_duration(unsigned long long ns)
+{
+    static const struct {
+        unsigned long long ns;
+        const char *one, *many;
+    } units[] = {
+        { DAY_S * NS_PER_S, "day", "days" },
+        { HOUR_S * NS_PER_S, "h", "h" },
+        { MINUTE_S * NS_PER_S, "min", "min" },
+        { NS_PER_S, "s", "s" },
+        { NS_PER_MS, "ms", "ms" },
+        { NS_PER_US, "us", "us" },
+        { 1, "ns", "ns" },
+    };
+    unsigned unit = 0;
+
+    if (ns == 0)
+        return human_seconds(0);
+    while (ns % units[unit].ns != 0)
+        unit++;
+    return human_count((long long)(ns / units[unit].ns), units[unit].one, units[unit].many);
 }
 
 struct human human_count(long long count, const char *one, const char *many)

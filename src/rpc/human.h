@@ -12,6 +12,8 @@ struct human {
 struct human human_bytes(long long bytes) nowait;
 /* "40 s", "12 min", "3 h", "9 days" */
 struct human human_seconds(long long seconds) nowait;
+/* Without rounding: "150 s", "90 min", "1 day" */
+struct human human_duration(unsigned long long ns) nowait;
 /* "1 entry", "1,312 entries" */
 struct human human_count(long long count, const char *one, const char *many) nowait;
 /* "40 Mbit/s", "9.4 Gbit/s" */

@@ -118,8 +118,8 @@ class Server(Host):
                         limit=LIMIT_S)
 
     def gluster(self, *words):
-        """Returns the output of a command that must succeed."""
-        return self.try_gluster(*words, ok=(0,)).text
+        """Returns the output of a command that must succeed, without the values that it repeats."""
+        return harness.REPEATED_VALUE.sub("", self.try_gluster(*words, ok=(0,)).text)
 
     def pids(self, argument=None):
         """The server's processes, or those that have this argument (a brick's path, say)."""

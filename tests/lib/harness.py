@@ -58,6 +58,8 @@ PRIVATE_DIRS = ["/var/lib/glusterd", "/var/log/glusterfs"]
 GENUINE_DIR = "/usr/sbin"
 KINDS = ["ours", "genuine"]
 PR_SET_CHILD_SUBREAPER = 36
+# How `gluster` repeats a size or a duration.
+REPEATED_VALUE = re.compile(r"(?m)^Note: \S+ is [\d.,]+ ?[\w/%]+\n")
 
 
 class Failed(Exception):

@@ -272,8 +272,16 @@ def values_are_repeated_with_their_unit(test, clinic):
     for line, text in (("pool hold 8", "8 s"), ("pool hold 1h30m", "90 min"), ("pool hold OFF", ""),
                        ("pool manage v repair-after 2H", "2 h"),
                        ("pool manage v size 20MiB", "20"), ("pool manage v size 0.02G", "MiB"),
-                       ("volume set v features.trash on features.trash-max-age 30", "30 s")):
-        test.check(text in here.gluster(*line.split()), f"'{line}' says '{text}'")
+                       ("volume set v features.trash on features.trash-max-age 30", "30 s"),
+                       ("volume set v network.ping-timeout 150", "is 150 s"),
+                       ("volume set v cluster.min-free-disk 10", "is 10%"),
+                       ("volume set v cluster.background-rate-max 1.5G", "is 1.5 GiB"),
+                       ("volume trash v list within 6m", "is 6 min"), ("events since 1d", "1 day"),
+                       ("volume quota v enable", ""), ("volume quota v alert-time 2w", "14 days"),
+                       ("volume quota v limit-usage / 500", "is 500 B"),
+                       ("volume top v read-perf bs 4k count 1", "is 4.0 KiB"),
+                       ("volume bitrot v enable", ""), ("volume bitrot v signing-time 90", "90 s")):
+        test.check(text in here.try_gluster(*line.split(), ok=(0,)).text, f"'{line}' says '{text}'")
     refused(test, here, "pool manage v size 1t", "space for only")
     disks[0].add("zone", "Rack1")
     disks[1].add("zone", "rack1")

@@ -64,6 +64,8 @@ static enum order_next value_take(struct order *order, const char *verb)
     if (number_parse(order->args[2], &number) < 0 && is_time &&
         quantity_duration_in(order->args[2], NS_PER_S, &number) < 0)
         return WRONG("'%s' is not " DURATION_FORMS, order->args[2]);
+    if (is_time)
+        order_repeat_seconds(order, verb, number);
     if (number > 0) {
         order_set(order, "value", json_sprintf("%llu", (unsigned long long)number));
         return ORDER_SEND;

@@ -32,6 +32,7 @@ enum order_next volume_trash_parse(struct order *order)
     if (count >= 4 && strcmp(order->args[count - 2], "within") == 0) {
         if (quantity_duration_in(order->args[count - 1], NS_PER_S, &within_s) < 0 || !within_s)
             return WRONG("'%s' is not " DURATION_FORMS, order->args[count - 1]);
+        order_repeat_seconds(order, "within", within_s);
         count -= 2;
     }
     if (count > (verb == RESTORE ? 4u : 3u))

@@ -51,6 +51,8 @@ static enum order_next limit_take(struct order *order, bool is_usage)
                                 "9223372036854775807)"
                               : "Please enter an integer value in the range 1 - "
                                 "9223372036854775807");
+    if (is_usage)
+        order_repeat_size(order, "limit-usage", limit);
     order_set(order, "limit", json_integer((json_int_t)limit));
     return order->count == 5 ? percent_take(order, order->args[4]) : ORDER_SEND;
 }
@@ -75,6 +77,7 @@ static enum order_next arguments_take(struct order *order, const char *verb)
     if (option_parse_time(value, &seconds) < 0 &&
         quantity_duration_in(value, NS_PER_S, &seconds) < 0)
         return WRONG("Invalid argument %s. Please enter " DURATION_FORMS, value);
+    order_repeat_seconds(order, verb, seconds);
     return ORDER_SEND;
 }
 

@@ -247,6 +247,7 @@ static enum order_next schedule_parse(struct order *order)
             return WRONG("'at' needs a time of day such as 02:30, which is UTC, or 02:30+01:00");
         order_set(order, "at-s", json_integer(at_s));
     }
+    order_repeat_seconds(order, "interval", every_ns / NS_PER_S);
     order_set(order, "every-s", json_integer((json_int_t)(every_ns / NS_PER_S)));
     order_set(order, "keep", json_integer((json_int_t)keep));
     return ORDER_SEND;

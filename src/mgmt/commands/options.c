@@ -26,6 +26,7 @@
 #include "mgmt/placement/records.h"
 #include "mgmt/volgen.h"
 #include "rpc/human.h"
+#include "rpc/json_fields.h"
 
 enum {
     HINT_SIZE = 256,
@@ -192,19 +193,42 @@ static int warning_add(struct setting *setting, const char *key)
     return lines_add(&setting->notes, "Warning: ", text);
 }
 
-/* For periods that protect files: "30" may have been meant as days, and "6m" as months. */
-static int period_repeat(struct setting *setting, const struct volume_option *option)
+/* The size or duration with its unit. NULL: it is neither. */
+static json_t *quantity_describe(const struct volume_option *option, const char *text)
 {
-    const struct volume *volume = setting->change.volume;
-    const char *value = volume ? volume_option(volume, option->key) : NULL;
-    char start[HINT_SIZE];
-    uint64_t seconds;
+    struct option_amount amount;
+    uint64_t value;
+    int64_t count;
 
-    if (!value || (!strstr(option->key, "-period") && !strstr(option->key, "-max-age")) ||
-        option->unit_ns != NS_PER_S || quantity_duration_in(value, NS_PER_S, &seconds) < 0)
-        return 0;
-    snprintf(start, sizeof(start), "Note: %s is ", option->key);
-    return lines_add(&setting->notes, start, human_seconds((long long)seconds).text);
+    if (option->type->type == OPT_SIZE && option_parse_size(text, &value) == 0)
+        return json_string(human_bytes((long long)MIN(value, (uint64_t)INT64_MAX)).text);
+    if (option->type->type == OPT_PERCENT_OR_SIZE && option_parse_amount(text, &amount) == 0)
+        return amount.is_percent ? json_sprintf("%g%%", amount.percent)
+                                 : json_string(human_bytes((long long)amount.bytes).text);
+    if ((option->type->type == OPT_TIME && option_parse_time_ns(text, &value) == 0) ||
+        (option->unit_ns && option_parse_int(text, &count) == 0 &&
+         !__builtin_mul_overflow(count, option->unit_ns, &value)))
+        return json_string(human_duration(value).text);
+    return NULL;
+}
+
+/* "30" may have been meant as days, and "6m" as months. */
+static json_t *quantities_repeat(const struct change *change)
+{
+    char reason[VOLUME_OPTION_REASON_SIZE];
+    json_t *quantities = json_object();
+
+    for_each_in(pair, change->request, "pairs") {
+        const struct volume_option *option =
+            volume_option_find(json_string_value(json_array_get(pair, 0)) ?: "");
+        if (!option || volume_option_no_effect(change->next, change->volume, option->key, reason))
+            continue;
+        const char *text = change->volume ? volume_option(change->volume, option->key)
+                                          : option_set_get(&change->next->options, option->key);
+        if (text)
+            json_object_set_new(quantities, option->key, quantity_describe(option, text));
+    }
+    return quantities;
 }
 
 /* After all pairs are set, because one may enable another. */
@@ -220,7 +244,7 @@ static int notes_make(struct setting *setting, const json_t *pairs)
         const struct volume_option *option = volume_option_find(key);
         const char *reason = volume_option_no_effect(setting->change.next, volume, key, text);
         if (option && !reason)
-            ret = warning_add(setting, option->key) ?: period_repeat(setting, option);
+            ret = warning_add(setting, option->key);
         if (!reason || (volume && !volume_option(volume, option->key)))
             continue; /* it acts, or was left out */
         snprintf(start, sizeof(start), "Note: %s has no effect in Mortar: ", option->key);
@@ -279,6 +303,8 @@ json_t *volume_set(const json_t *request, void *arg)
     json_t *reply = change_answer(&setting.change, ret);
     if (ret == 0 && setting.left_out)
         json_object_set_new(reply, "message", json_string(setting.left_out));
+    if (ret == 0)
+        json_object_set_new(reply, "quantities", quantities_repeat(&setting.change));
     if (ret == 0 && setting.notes)
         json_object_set_new(reply, "notes", json_string(setting.notes));
     if (ret == 0)

@@ -49,7 +49,7 @@ int argument_seconds(struct change *change, const char *key, uint64_t *seconds)
          option_parse_time(text, seconds) < 0) ||
         !*seconds || *seconds > SECONDS_MAX)
         return refuse(change, "'%s' is not a duration from 1s to 365d, or 'off'", text);
-    change_note(change, "Note: %s is %s", key, human_seconds((long long)*seconds).text);
+    change_note(change, "Note: %s is %s", key, human_duration(*seconds * NS_PER_S).text);
     return 0;
 }
 

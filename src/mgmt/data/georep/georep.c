@@ -380,6 +380,9 @@ static json_t *session_command(struct errand *errand)
         (void)!geo_sources_delete(change, errand->session); /* the worker may have been first */
     json_t *answer = change_answer(change, ret);
     json_object_set(answer, "keys", errand->keys);
+    json_object_set_new(answer, "quantities",
+                        geo_config_quantity(field_text(change->request, "key"),
+                                            field_text(change->request, "value")));
     if (ret == 0 && errand->note)
         field_put(answer, "notes", TAKE(errand->note));
     if (ret == 0 && !is_verb(change, "create") && !is_verb(change, "start") &&

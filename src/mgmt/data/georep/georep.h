@@ -45,6 +45,8 @@ int64_t geo_point_interval(const json_t *session) nowait;
 must_check int geo_config_set(json_t *session, const char *key, const char *value) nowait;
 /* What the key's values look like, for a message. */
 json_t *geo_config_expected(const char *key) nowait;
+/* {KEY: the value with its unit}. NULL: it is no size or duration. */
+json_t *geo_config_quantity(const char *key, const char *text) nowait;
 /* What a worker needs of a session. */
 json_t *geo_worker_settings(const struct paths *paths, const struct volume *volume,
                             const json_t *session) nowait;

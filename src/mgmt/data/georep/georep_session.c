@@ -11,6 +11,7 @@
 #include "mgmt/data/journal/journal.h"
 #include "mgmt/topology.h"
 #include "rpc/georep.h"
+#include "rpc/human.h"
 #include "rpc/json_fields.h"
 
 #define LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
@@ -392,6 +393,20 @@ json_t *geo_config_expected(const char *name)
         return json_sprintf("%d to %d printable ASCII characters", key ? (int)key->min : 0,
                             VALUE_LENGTH_MAX);
     }
+}
+
+json_t *geo_config_quantity(const char *name, const char *text)
+{
+    const struct key *key = key_find(name);
+    int64_t number;
+
+    if (!key || number_parse(key, text, &number) < 0 || number < key->min || number > key->max)
+        return NULL;
+    if (key->type == KEY_RATE)
+        return json_pack("{s:s+}", name, human_bytes(number * 1024).text, "/s");
+    if (key->type == KEY_DURATION || key->type == KEY_INTERVAL)
+        return json_pack("{s:s}", name, human_duration((uint64_t)number * NS_PER_S).text);
+    return NULL;
 }
 
 int geo_config_set(json_t *session, const char *name, const char *text)

@@ -103,7 +103,7 @@ json_t *geo_points_command(struct change *change)
     json_t *report = json_sprintf(
         "Volume %s has %s, and keeps them for %s.", volume->name,
         human_count((long long)json_array_size(points), "recovery point", "recovery points").text,
-        human_seconds(geo_retention_s(volume)).text);
+        human_duration((uint64_t)geo_retention_s(volume) * NS_PER_S).text);
     for (size_t i = 0; i < json_array_size(points); i++) {
         const json_t *point = json_array_get(points, i);
         geo_note_add(&report, json_sprintf("%s  %-37s  %s", field_text(point, "name"),
