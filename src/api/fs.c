@@ -10,6 +10,7 @@
 #include "api/api.h"
 #include "api/place.h"
 #include "fop/name_hash.h"
+#include "graph/gate.h"
 #include "graph/statedump.h"
 #include "graph/upcall.h"
 
@@ -492,6 +493,7 @@ static int graph_make(struct volume *volume)
     volume->graph->on_event_arg = volume;
     volume->graph->topology.refresh = graph_outdated;
     volume->graph->topology.refresh_arg = volume;
+    gate_set_starting(volume->graph->gate, true);
     ret = graph_init(volume->graph);
     return ret < 0 ? ret : graph_start(volume->graph);
 }
@@ -601,8 +603,10 @@ static void volume_start(void *arg)
         start->ret = bricks_wait(volume);
     if (start->ret == 0)
         start->ret = ways_make(volume);
-    if (start->ret == 0)
+    if (start->ret == 0) {
+        gate_set_starting(volume->graph->gate, false);
         return follow_begin(&volume->follow);
+    }
     volume_stop(volume);
     volume_clear(volume);
     free(TAKE(volume->text));

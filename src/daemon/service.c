@@ -15,6 +15,7 @@
 #include "daemon/metrics.h"
 #include "daemon/source.h"
 #include "fop/warm.h"
+#include "graph/gate.h"
 #include "graph/registry.h"
 #include "graph/statedump.h"
 #include "rpc/mgmt.h"
@@ -213,6 +214,7 @@ static int graph_make(struct service *service, struct volfile *volfile)
     service->graph->on_event_arg = service;
     service->graph->topology.refresh = graph_outdated;
     service->graph->topology.refresh_arg = service;
+    gate_set_starting(service->graph->gate, true);
     service->graph->command_line = service->args->command_line;
     if (!service->args->mount_point)
         service->graph->client_kind = service->args->process_name;
@@ -625,6 +627,7 @@ void service_main(void *arg)
     start_announce(service);
     if (ret == 0) {
         service->status = 0;
+        gate_set_starting(service->graph->gate, false);
         follow_begin(&service->follow);
         if (process_ready())
             stop_wait(service);

@@ -24,6 +24,7 @@ struct gate {
     pthread_mutex_t mutex __attribute__((aligned(64))); /* over what follows */
     struct fcond opened, left; /* left: by somebody, while it is shut */
     LIST_HEAD(, gate_wait) waits;
+    bool is_starting;
 };
 
 int gate_new(struct gate **ret_gate)
@@ -214,7 +215,7 @@ int gate_shut(struct gate *gate)
     bool is_late = false;
 
     HOLD(&gate->mutex);
-    while (gate->is_shut)
+    while (gate->is_shut || gate->is_starting)
         if (fcond_wait_until(&gate->opened, &gate->mutex, "an edit or a pause", until_ns) < 0)
             return -ETIMEDOUT;
     gate->is_shut = true;
@@ -229,6 +230,13 @@ int gate_shut(struct gate *gate)
         is_late = fcond_wait_until(&gate->left, &gate->mutex, "operations to leave", until_ns) < 0;
     }
     return 0;
+}
+
+void gate_set_starting(struct gate *gate, bool is_starting)
+{
+    HOLD(&gate->mutex);
+    gate->is_starting = is_starting;
+    fcond_wake_all(&gate->opened);
 }
 
 void gate_quiesce(const struct graph *graph)

@@ -57,6 +57,8 @@ must_check int graph_call(struct graph *graph, struct xlator *const *xl, struct 
 /* For edits and pauses. Shut: nobody is inside. -ETIMEDOUT: some did not leave, and it is open
  * again; or somebody else keeps it shut. */
 must_check int gate_shut(struct gate *gate);
+/* It is not shut before its client follows the volfile, because no pause could end until then. */
+void gate_set_starting(struct gate *gate, bool is_starting) nowait;
 /* While it is shut: finishes the translators' background work. */
 void gate_quiesce(const struct graph *graph);
 void gate_open(struct gate *gate) nowait;

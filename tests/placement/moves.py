@@ -5,12 +5,16 @@ import concurrent.futures
 import contextlib
 import errno
 import fcntl
+import functools
+import glob
+import itertools
 import json
 import os
 import pathlib
 import re
 import shutil
 import stat
+import subprocess
 import sys
 import threading
 import time
@@ -67,11 +71,11 @@ def an_exchange_at_80_percent_copies_one_disk(test, clinic):
     clear(clinic, mount)
 
 
-def describe(brick):
-    """Every inode of the users, with everything but its number and its ctime."""
+def describe(brick, hidden=".glusterfs"):
+    """Every inode, with everything but its number and its ctime."""
     rows = {}
     for folder, folders, names, fd in os.fwalk(brick):
-        folders[:] = [name for name in folders if not name.startswith(".glusterfs")]
+        folders[:] = [name for name in folders if not name.startswith(hidden)]
         for name in folders + names:
             path = f"/proc/self/fd/{fd}/{name}"
             status = os.lstat(path)
@@ -146,11 +150,15 @@ def applications_keep_their_files_and_locks(test, clinic):
         disks, mount = create(clinic, layout)
         files, other = placing.populate(mount.dir, 30, MIB // 8), clinic.pool.mount("v")
         lock = clinics.HeldLock(test, mount.dir, other.dir)
+        waiter = subprocess.Popen([sys.executable, "-c", "import fcntl, sys; fcntl.lockf("
+                                   "open(sys.argv[1], 'r+'), fcntl.LOCK_EX)", lock.other])
         with running(keep_changing, test, mount.dir, files):
             for disk in disks:
                 Disk(disk.server).add()
                 drain(clinic, disk)
+        test.equal(waiter.poll(), None, "the status of a program that waits for the lock")
         lock.check_and_release()
+        test.equal(waiter.wait(60), 0, "its status afterwards")
         await_healthy(clinic)
         placing.check_files(clinic.here, "v", other.dir, files, replicas)
         names = [sorted(path.name for path in pathlib.Path(brick[3:]).glob("d?/*"))
@@ -232,7 +240,22 @@ def change_at_random(random, root, must_end):
             os.pwrite(opened.fileno(), random.randbytes(random.choice((9, 5000, 90000))),
                       random.randrange(MIB // 2))
 
-    changes = [lambda: write(file()), lambda: write(root + "/image"),
+    def run(*words):
+        subprocess.run(words, stderr=subprocess.DEVNULL, check=False)
+
+    def copy_range(path):
+        with open(root + "/large", "rb") as source, open(path, "r+b") as target:
+            os.copy_file_range(source.fileno(), target.fileno(), 4 * MIB, 0,
+                               4096 * random.randrange(64))
+
+    pathlib.Path(root, "large").write_bytes(random.randbytes(4 * MIB))
+    changes = [lambda: random.random() < 0.1 and copy_range(root + "/image"),
+               lambda: run("fallocate", random.choice(("-p", "-z", "-x")), "-l", "70k", "-o",
+                           str(random.randrange(MIB // 2)), file()),
+               lambda: run("dd", "if=/dev/urandom", f"of={root}/image", "bs=4k", "count=2",
+                           "oflag=direct", "conv=notrunc", f"seek={random.randrange(2000)}"),
+               lambda: os.utime(file(), (5, 5)), lambda: os.removexattr(file(), "user.a"),
+               lambda: write(file()), lambda: write(root + "/image"),
                lambda: write(file(), random.choice((os.O_TRUNC, os.O_APPEND))),
                lambda: os.mkdir(folder()), lambda: os.rmdir(folder()),
                lambda: os.rename(folder(), folder()), lambda: os.rename(file(), file()),
@@ -246,7 +269,8 @@ def change_at_random(random, root, must_end):
         try:
             random.choice(changes)()
         except OSError as error:
-            if error.errno not in (errno.ENOENT, errno.EEXIST, errno.ENOTEMPTY, errno.EINVAL):
+            if error.errno not in (errno.ENOENT, errno.EEXIST, errno.ENOTEMPTY, errno.EINVAL,
+                                   errno.ENODATA):
                 raise
 
 
@@ -270,17 +294,60 @@ def no_change_misses_the_moving_brick(test, clinic):
     placing.populate(mount.dir, 24, MIB // 2)
     clinic.here.gluster("volume", "set", "v", "cluster.self-heal-daemon", "off",
                         "cluster.background-rate-max", "4MB")
-    for server in clinic.pool[3], clinic.pool[2]:
-        disks.append(Disk(server, **XFS).add())
-        with running(change_at_random, test.random, mount.dir):
-            began = time.monotonic()
-            clinic.here.gluster("pool", "drain", disks[-2].name)
-            await_stage(test, clinic.here, CLOSING)
-            test.check(time.monotonic() - began > 2, "the copy keeps to the rate limit")
-        placing.await_plan(clinic.here)
-        mount.remount()
-        check_replicas_are_equal(test, clinic)
+    Disk(clinic.pool[3], **XFS).add()
+    with running(change_at_random, test.random, mount.dir):
+        began = time.monotonic()
+        clinic.here.gluster("pool", "drain", disks[2].name)
+        await_stage(test, clinic.here, CLOSING)
+        test.check(time.monotonic() - began > 2, "the copy keeps to the rate limit")
+    placing.await_plan(clinic.here)
+    mount.remount()
+    check_replicas_are_equal(test, clinic)
     clear(clinic, mount)
+
+
+def describe_all(brick):
+    """Also Mortar's own files, except for what names the inodes or is written for the new place."""
+    rows = {}
+    for (folder, name), row in describe(brick, ()).items():
+        mode, uid, links, _, mtime, content, xattrs = row
+        if anchor := xattrs.get("trusted.bit-rot.mortar"):
+            xattrs["trusted.bit-rot.mortar"] = anchor[:8] + anchor[16:]
+        is_own = f"{folder}/{name}".startswith("/.glusterfs")
+        if not re.fullmatch(r"standing|home|history|definition.*|mortar-served.changes|..", name
+                            ) or not is_own:
+            rows[folder, name] = (mode, uid, xattrs, content[0] if stat.S_ISREG(mode) else content,
+                                  is_own and stat.S_ISDIR(mode) or (links, mtime))
+    return rows
+
+
+def the_copy_equals_the_stopped_brick(test, clinic):
+    """A lock on the copy keeps the new brick from starting."""
+    here = clinic.here
+    for layout, features in itertools.product(("replica 3", "disperse 3 redundancy 1"), (
+            ["bitrot v enable", "bitrot v signing-time 1"],
+            ["set v features.shard on features.shard-block-size 4MB features.trash on",
+             "quota v enable", "quota v limit-usage / 1GB"])):
+        disks, mount = create(clinic, layout, **XFS)
+        for line in "set v cluster.background-rate-max 4MB", *features:
+            here.gluster("volume", *line.split())
+        mount.remount()
+        placing.populate(mount.dir, 24, MIB // 2)
+        old, new = placing.bricks(here, "v")[2][3:], Disk(clinic.pool[2], **XFS).add()
+        with running(change_at_random, test.random, mount.dir):
+            here.gluster("pool", "drain", disks[2].name)
+            copies = functools.partial(glob.glob, new.dir + "/*/.move-*/tree")
+            test.await_true(copies, "it begins", 60)
+            lock = os.open(copies()[0], os.O_RDONLY)
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            test.await_true(lambda copies=copies: not copies(), "it ends", placing.LIMIT_S)
+            before, after = describe_all(old), describe_all(os.readlink(f"/proc/self/fd/{lock}"))
+            os.close(lock)
+            here.gluster("volume", "start", "v", "force")
+        test.equal([key for key in {*before, *after} if before.get(key) != after.get(key)], [],
+                   f"those of {len(before)} names that differ on {layout} with {features}")
+        placing.await_plan(here)
+        clear(clinic, mount)
 
 
 def the_last_pass_does_not_grow_with_the_brick(test, clinic):
@@ -432,6 +499,7 @@ CASES = [every_kind_of_inode_arrives, an_exchange_at_80_percent_copies_one_disk,
          applications_keep_their_files_and_locks, a_move_survives_power_cuts_and_a_stop,
          a_brick_that_cannot_be_copied_is_emptied, checksums_still_find_damage,
          no_change_misses_the_moving_brick, the_last_pass_does_not_grow_with_the_brick,
+         the_copy_equals_the_stopped_brick,
          a_server_may_fail_during_the_last_pass, a_long_last_pass_is_given_up,
          a_client_that_cannot_pause_keeps_its_set_whole, snapshots_that_do_not_fit_pin_their_disk,
          a_moved_clone_still_shares_with_its_origin, another_disk_stands_in_for_a_failed_target]

@@ -18,7 +18,8 @@ enum {
     STATE_LIMIT_S = 5,
     LAST_PASS_LIMIT_S = 10, /* of a brick, whose clients wait */
     POLL_MS = 50,
-    REFUSALS_MAX = 3, /* of the last commit, for which the brick is offline */
+    BUSY_DOUBLINGS = 6, /* the next pause comes after a minute, and then after up to four */
+    REFUSALS_MAX = 3,   /* of the last commit, for which the brick is offline */
 };
 
 static struct snapshot_entry *entry_find(const struct snapshot *record, const struct move *move)
@@ -150,9 +151,13 @@ static int brick_close(struct change *change, const struct move *move, unsigned 
     if (!command_truth(state, "caught-up"))
         return -EAGAIN;
     json_auto_t *reply = clients_ask(change->glusterd, move, "pause");
-    if (field_is_known(reply, "busy"))
+    if (field_is_known(reply, "busy")) { /* the others have waited in vain */
+        struct leader_wait *wait = leader_wait_for(change->name);
+        if (wait)
+            wait->failures = MAX(wait->failures, (unsigned)BUSY_DOUBLINGS);
         return refuse(change, "Client %s does not pause for the move's last pass",
                       field_text(reply, "busy"));
+    }
     if (!command_truth(reply, "paused"))
         return refuse(change, "Brick %s cannot pause its clients", move->from);
     change->volume->bricks[brick].is_out = true;

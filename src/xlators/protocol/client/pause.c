@@ -61,9 +61,11 @@ static void pause_run(void *arg)
     uint64_t refresh_ns = env_now_ns() + REFRESH_NS;
 
     log_info(remote->xl, 0, "the brick is moving: operations pause");
-    for (bool is_shut = false; pause_continues(remote, is_shut); env_sleep(POLL_NS)) {
+    for (bool is_shut = false; pause_continues(remote, is_shut);) {
         is_shut = is_shut || gate_shut(graph->gate) == 0;
-        const uint64_t id = is_shut ? unconfirmed_take(remote) : 0;
+        if (!is_shut)
+            continue;
+        const uint64_t id = unconfirmed_take(remote);
         if (id)
             pause_confirm(remote, id);
         idle_wake(remote->xl, false);
@@ -71,6 +73,7 @@ static void pause_run(void *arg)
             graph->topology.refresh(graph->topology.refresh_arg);
             refresh_ns = env_now_ns() + REFRESH_NS;
         }
+        env_sleep(POLL_NS);
     }
 }
 
