@@ -20,7 +20,8 @@ from schema import schema_errors
 # With the bytes on disks for one byte of a file.
 LAYOUTS = {"replica 3": 3, "replica 3 arbiter 1": 2, "disperse 3 redundancy 1": 1.5}
 VOLUMES_MAX, SNAPSHOTS_MAX, DISKS_MAX = 2, 2, 6
-QUOTA_MIB = 4
+DISK_MIB, QUOTA_MIB = 72, 2
+SHARED_MIN = 4 * MIB    # smaller copies pass through the client, and share no blocks
 STEP_LIMIT_S = 900
 LACKS_HARDWARE = re.compile(r"space|needs 3 disks|\bfull\b")
 
@@ -62,7 +63,7 @@ class Site:
         self.here, self.servers = self.clinic.here, self.clinic.pool.servers
         self.disks, self.volumes, self.numbers = [], {}, itertools.count()
         for server in self.servers[:3]:
-            self.add_disk(server, 300)
+            self.add_disk(server, 1)
 
     def note(self, text):
         print("#", text.replace(self.clinic.pool.dir, ""), flush=True)
@@ -70,8 +71,9 @@ class Site:
     def server_named(self, name):
         return next(server for server in self.servers if server.name == name)
 
-    def add_disk(self, server, mib=None):
-        disk = placing.Disk(server, mib or self.random.choice((300, 300, 400)), "xfs").add()
+    def add_disk(self, server, scale=None):
+        scale = scale or self.random.choice((1, 1, 1.4))
+        disk = placing.Disk(server, int(scale * DISK_MIB), "xfs").add()
         disk.size, disk.empty_bytes, _ = shutil.disk_usage(disk.dir)
         self.note(f"new disk {disk.name} of {disk.size // MIB} MiB")
         self.disks.append(disk)
@@ -128,9 +130,14 @@ def reflink(source, target):
 
 def write(site, volume):
     for _ in range(20):
-        site.add_file(volume, site.random.choice((0, 100, 5000, 200000, 2 * MIB + 1)))
+        site.add_file(volume, site.random.choice((0, 100, 5000, 200000, MIB // 2 + 1)))
     names = sorted(name for name in volume.files if not name.startswith("limited"))
-    for name in site.random.sample(names, min(len(names), 6)):
+    chosen = site.random.sample(names, min(len(names), 6))
+    if not any(size >= SHARED_MIN for _, size in volume.files.values()) and volume.add(
+            large := site.fresh("a/f"), (next(site.numbers), SHARED_MIN)):
+        volume.add(site.fresh("b/c"), volume.files[large],
+                   lambda path: reflink(volume.path(large), path))
+    for name in chosen:
         copy = site.random.choice((os.link, reflink))
         volume.add(site.fresh("b/c"), volume.files[name],
                    lambda path, copy=copy, name=name: copy(volume.path(name), path))
@@ -145,7 +152,7 @@ def fill(site, volume):
     site.note(f"to {goal:.0%}")
     for _ in range(80):
         if (any(shutil.disk_usage(disk.dir).used > goal * disk.size for disk in site.disks)
-                or not site.add_file(volume, 4 * MIB)):
+                or not site.add_file(volume, 3 * MIB // 2)):
             break
     return True
 

@@ -4,7 +4,9 @@ import collections
 import contextlib
 import functools
 import os
+import pathlib
 import random
+import re
 import shutil
 import time
 
@@ -13,14 +15,19 @@ import harness
 import placing
 from placing import MIB
 
-SETTLE_S, REPEAT_FIX_S = 420, 15
+SETTLE_S, REPEAT_FIX_S, PLAN_POLL_S = 420, 15, 10
 BLOCK = 1 << 16
 # Their fixes ask for a disk, or they follow from a finding that does.
 SHORT_OF_SPACE = {"DISK_FILLING", "SPACE_LOW", "BRICK_FULL", "INODES_LOW", "TRASH_BYPASSED"}
 
 
+@functools.cache
+def pattern(seed):
+    return random.Random(seed).randbytes(BLOCK - 1)
+
+
 def contents(seed, size):
-    return (random.Random(seed).randbytes(BLOCK - 1) * (size // BLOCK + 2))[:size]
+    return (pattern(seed) * (size // BLOCK + 2))[:size]
 
 
 def check_files(test, volume):
@@ -59,13 +66,13 @@ def df_error(site, volume, row):
     shown = shutil.disk_usage(volume.mount.dir)
     is_true = (0.6 * min(usage.total for usage in usages) <= shown.total
                <= sum(usage.total for usage in usages) / volume.overhead + MIB
-               and shown.free <= sum(usage.free for usage in usages) / volume.overhead + 8 * MIB)
+               and shown.free <= sum(usage.free for usage in usages) / volume.overhead + 3 * MIB)
     return None if is_true else f"{shown} on {usages}"
 
 
-def unexplained(site):
+def unexplained(site, state=None):
     """Disks whose account differs from what has been written to them since mkfs."""
-    rows = {row["name"]: row for row in placing.state(site.here)["disks"]}
+    rows = {row["name"]: row for row in (state or placing.state(site.here))["disks"]}
     return [rows[disk.name] for disk in site.disks if not rows[disk.name]["space"]
             or abs(rows[disk.name]["space"]["other"] - disk.empty_bytes) > 0.06 * disk.size]
 
@@ -76,11 +83,23 @@ def asks_for_space(finding):
 
 
 def is_settled(report):
-    """Healthy, or in need of hardware."""
-    problems = [one for one in report["findings"] if one["severity"] != "notice"]
+    """Healthy, or in need of hardware. TRASH_BYPASSED tells of the past hour, and has no cure."""
+    problems = [one for one in report["findings"]
+                if one["severity"] != "notice" and one["code"] != "TRASH_BYPASSED"]
     return (clinics.is_prompt(report) and not report["incomplete"]
             and all(one["code"] in SHORT_OF_SPACE or asks_for_space(one) for one in problems)
             and (not problems or any(map(asks_for_space, problems))))
+
+
+def await_plans(site):
+    """A health report costs far more than a look at the stored stages."""
+    def is_running():
+        return any(re.search(r"(?m)^mortar-placement=(\S+ ){3}[2-5]", path.read_text())
+                   for path in pathlib.Path(site.here.work).glob("vols/*/info"))
+
+    due = time.monotonic() + PLAN_POLL_S
+    while is_running() and time.monotonic() < due:
+        time.sleep(0.3)
 
 
 def follow_fixes(site):
@@ -103,13 +122,14 @@ def follow_fixes(site):
             if time.monotonic() < tried.get(fix, 0) or not fix.startswith("gluster"):
                 continue
             if finding["code"] == "REPAIR_WAITING" and "<NEW-DISK>" in fix:
-                site.add_disk(site.server_named(finding["subject"].split(":")[0]), 640)
+                site.add_disk(site.server_named(finding["subject"].split(":")[0]), 2.4)
             elif "<" not in fix:
                 site.note("fix: " + fix)
                 with contextlib.suppress(harness.Failed):       # health must then say more
                     site.clinic.run_fix(finding)
             tried[fix] = time.monotonic() + REPEAT_FIX_S
-        time.sleep(2 if plans else 1)
+        time.sleep(1.5)
+        await_plans(site)
     raise harness.Failed("the fixes lead nowhere:\n" + site.clinic.screen()
                          + site.here.gluster("pool", "disks"))
 
@@ -117,8 +137,9 @@ def follow_fixes(site):
 def check_all(site):
     report = follow_fixes(site)
     site.clinic.reports.append(report)
-    site.test.await_true(lambda: not unexplained(site),
-                         lambda: f"all space is accounted for: {unexplained(site)}", 60, 1)
+    if unexplained(site, report["placement"]):
+        site.test.await_true(lambda: not unexplained(site),
+                             lambda: f"all space is accounted for: {unexplained(site)}", 60, 1)
     for row in report["volumes"]:
         check_redundancy(site.test, report, row)
         # A restarted brick keeps deleted files for 30 s, and counts them as free.

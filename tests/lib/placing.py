@@ -10,6 +10,7 @@ import power
 
 MIB = 1 << 20
 LIMIT_S = 180
+XFS_MIN_MIB = 300
 
 
 class Disk(power.Disk):
@@ -18,7 +19,7 @@ class Disk(power.Disk):
         memory = self.test.fresh_dir("fs")
         self.dir, self.image = f"{server.dir}/{os.path.basename(memory)}", memory + "/image"
         self.name = f"{server.name}:{self.dir}"
-        flags = "-m 0 -b 4096 -I 512" if kind == "ext4" else ""
+        flags = "-m 0 -b 4096 -I 512" if kind == "ext4" else "--unsupported" * (mib < XFS_MIN_MIB)
         self.test.run(["sh", "-ec", f"""mount -t tmpfs image {memory}; mkdir {self.dir}
                        truncate -s {mib}M {self.image}; mkfs.{kind} -q {flags} {self.image}"""])
         self.mount()
