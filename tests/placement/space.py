@@ -277,7 +277,7 @@ def values_are_repeated_with_their_unit(test, clinic):
                        ("volume set v cluster.min-free-disk 10", "is 10%"),
                        ("volume set v cluster.background-rate-max 1.5G", "is 1.5 GiB"),
                        ("volume trash v list within 6m", "is 6 min"), ("events since 1d", "1 day"),
-                       ("volume quota v enable", ""), ("volume quota v alert-time 2w", "14 days"),
+                       ("volume quota v enable", ""), ("volume quota v alert-time 1w", "7 days"),
                        ("volume quota v limit-usage / 500", "is 500 B"),
                        ("volume top v read-perf bs 4k count 1", "is 4.0 KiB"),
                        ("volume bitrot v enable", ""), ("volume bitrot v signing-time 90", "90 s")):

@@ -199,9 +199,9 @@ static void repair_waiting(struct finding *f)
     if (!row || field_is(f->brick, "state", "up"))
         return;
     finding_text(f, "Brick %s is not repaired yet. %s.", f->name, reason);
-    if (field_number(row, "cause") == WAIT_FOR_DISK)
+    if (field_is(row, "cause", WAIT_FOR_DISK))
         finding_fix(f, NULL, "gluster pool add-disk <NEW-DISK>");
-    if (field_number(row, "cause") == WAIT_FOR_DELAY) {
+    if (field_is(row, "cause", WAIT_FOR_DELAY)) {
         AUTO_FREE char *disk = finding_failed_disk(f);
         finding_fix(f, NULL, "gluster pool repair %s", disk ?: field_text(f->brick, "server"));
         finding_advice(f, "Do so only if it will not return: a replacement cannot be undone.");

@@ -50,7 +50,7 @@ void leader_wait_explain(struct leader_wait *wait, const char *format, ...)
 {
     va_list args;
 
-    wait->cause = WAIT_OTHER;
+    wait->cause = NULL;
     free(wait->reason);
     va_start(args, format);
     const int length = vasprintf(&wait->reason, format, args);
@@ -86,7 +86,8 @@ json_t *leader_causes(void)
     json_t *causes = leader.waits ? json_object() : NULL;
 
     for (const struct leader_wait *wait = leader.waits; wait; wait = wait->next)
-        json_object_set_new(causes, wait->subject, json_integer(wait->cause));
+        if (wait->cause)
+            json_object_set_new(causes, wait->subject, json_string(wait->cause));
     return causes;
 }
 

@@ -5,18 +5,15 @@
 
 #include "mgmt/commands/change.h"
 
-/* Health chooses its fix by these. They are sent between servers. */
-enum wait_cause {
-    WAIT_OTHER,
-    WAIT_FOR_DISK,
-    WAIT_FOR_DELAY, /* of repair-after */
-};
+/* Causes of a wait, by which health chooses its fix. */
+#define WAIT_FOR_DISK "needs-disk"
+#define WAIT_FOR_DELAY "repair-after"
 
 /* Something that the leader waits for: a volume's plan, or the repair of one of its bricks. */
 struct leader_wait {
     struct leader_wait *next;
     char *subject, *reason;
-    enum wait_cause cause; /* each new reason resets it */
+    const char *cause; /* or NULL; each new reason resets it */
     uint64_t since_ns, retry_ns;
     unsigned failures, failed_tasks;
     bool is_current;

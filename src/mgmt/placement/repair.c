@@ -177,7 +177,7 @@ static const struct pool_disk *target_choose(const struct repairs *repairs,
                             limit);
     else
         return best;
-    wait->cause = best && bytes < 0 ? WAIT_OTHER : WAIT_FOR_DISK;
+    wait->cause = best && bytes < 0 ? NULL : WAIT_FOR_DISK;
     return NULL;
 }
 

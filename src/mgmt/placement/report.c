@@ -138,9 +138,10 @@ static void volume_add(json_t *report, const struct disk_survey *survey,
         const char *reason = command_text(survey->notes, json_string_value(name) ?: "", NULL);
         if (reason)
             field_append(report, "repairs",
-                         json_pack("{s:s, s:O, s:s, s:I}", "volume", volume->name, "brick", name,
+                         json_pack("{s:s, s:O, s:s, s:s*}", "volume", volume->name, "brick", name,
                                    "waiting", reason, "cause",
-                                   field_number(survey->causes, json_string_value(name) ?: "")));
+                                   command_text(survey->causes, json_string_value(name) ?: "",
+                                                NULL)));
     }
 }
 
