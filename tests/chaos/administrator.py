@@ -237,7 +237,7 @@ def drain(site, _):
 
 def fail(site, _):
     if any(row["redundancy"] < 1 for volume in site.clinic.report()["volumes"]
-           for row in volume["snapshots"]["all"]):
+           for row in [volume, *volume["snapshots"]["all"]]):
         return False
     disk = site.random.choice(site.disks)
     site.note(disk.name)
@@ -277,6 +277,7 @@ def take_step(site, steps):
 
 
 def main(test):
+    os.environ["MORTAR_MONITOR_INTERVAL"] = "120"   # else all servers report after every change
     site = Site(test)
     named = [[globals()[name]] for name in ["create", *test.args.first]]
     for number in range(1 + max(test.args.steps, len(test.args.first))):

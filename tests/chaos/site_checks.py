@@ -79,7 +79,9 @@ def unexplained(site, state=None):
 
 def asks_for_space(finding):
     return (finding["code"] in SHORT_OF_SPACE and "<NEW-DISK>" in finding["fix"]
-            or "lacked space" in (finding["advice"] or ""))
+            or "lacked space" in (finding["advice"] or "")
+            or finding["code"].startswith("HEAL_")
+            and "no space left" in f"{finding['text']} {finding['advice']}")
 
 
 def is_settled(report):
@@ -123,6 +125,7 @@ def follow_fixes(site):
                 continue
             if finding["code"] == "REPAIR_WAITING" and "<NEW-DISK>" in fix:
                 site.add_disk(site.server_named(finding["subject"].split(":")[0]), 2.4)
+                tried.clear()       # the repair that was refused can run now
             elif "<" not in fix:
                 site.note("fix: " + fix)
                 with contextlib.suppress(harness.Failed):       # health must then say more

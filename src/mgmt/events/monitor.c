@@ -36,6 +36,7 @@ struct monitor {
     struct glusterd *glusterd;
     struct alarm alarm;
     uint64_t first_ns, due_ns; /* of the first report that counts, and of the next */
+    uint64_t interval_min_ns;  /* for tests that use no events */
     uint64_t peers_digest, bricks_digest;
     uint64_t wakes, wakes_reported; /* the second as it was when the report was begun */
 
@@ -53,7 +54,7 @@ static uint64_t interval_ns(const struct monitor *monitor, uint64_t base_ms)
 
     for (unsigned i = 0; i < config->volume_count; i++)
         bricks += config->volumes[i]->brick_count;
-    return base_ms * NS_PER_MS *
+    return MAX(base_ms * NS_PER_MS, monitor->interval_min_ns) *
            (1 + MAX(config->members.count / SERVERS_PER_STEP, bricks / BRICKS_PER_STEP));
 }
 
@@ -229,6 +230,8 @@ int monitor_new(struct glusterd *glusterd, struct monitor **ret_monitor)
         return -ENOMEM;
     monitor->glusterd = glusterd;
     monitor->first_ns = monitor->due_ns = env_now_ns() + FIRST_REPORT_S * NS_PER_S;
+    (void)!option_parse_time_ns(env_variable("MORTAR_MONITOR_INTERVAL") ?: "0",
+                                &monitor->interval_min_ns);
     fmutex_init(&monitor->reporting);
     int ret = local_file_read(glusterd->paths.work_dir, EVENTS_DIR, STATE_FILE, &monitor->saved);
     if (ret < 0 && ret != -ENOENT)
