@@ -15,7 +15,8 @@
 #define MOVE_PREFIX ".move-"
 
 enum {
-    MOVE_TEXT_SIZE = 1024
+    MOVE_TEXT_SIZE = 1024,
+    SHORT_PASS_S = 3, /* clients can wait for another such pass */
 };
 
 enum move_stage {

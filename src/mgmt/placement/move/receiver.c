@@ -29,7 +29,6 @@
 enum {
     LONG_PASSES_MAX = 5, /* in a row, before the plan says that it waits */
     FAILURES_MAX = 3,
-    SHORT_PASS_S = 3,    /* clients can wait for another such pass */
     CAUGHT_UP_MS = 2000, /* if the leader waits longer, the copy catches up again */
     CLOSING_S = 15,      /* for the clients to pause, and for the commit */
     RETRY_MS = 50,
@@ -50,7 +49,8 @@ struct reception {
     int error, percent;
     int64_t token; /* of the period in which the latest pass began, if that has succeeded; or 0 */
     uint64_t rests_until_ns, fsid;
-    bool is_caught_up, is_published;
+    bool is_caught_up; /* the latest pass was short */
+    bool is_in_pass, is_published;
     char sealed_for[DISK_ID_SIZE]; /* the outage, once it is published */
 
     int (*work)(struct reception *); /* on a worker */
@@ -311,13 +311,16 @@ static unsigned turn_run(struct reception *reception)
     const uint64_t start_ns = env_now_ns();
 
     if (reception->is_published || reception->failures >= FAILURES_MAX ||
-        (reception->move.stage == MOVE_COPYING && start_ns < reception->rests_until_ns)) {
+        (reception->move.stage == MOVE_COPYING && reception->is_caught_up &&
+         start_ns < reception->rests_until_ns)) {
         job_wait(&reception->job, "the next step of the plan");
         return FAILURE_PAUSE_MS;
     }
     job_resume(&reception->job);
-    reception->is_caught_up = false;
+    reception->is_caught_up &= reception->move.stage == MOVE_COPYING;
+    reception->is_in_pass = true;
     const int ret = pass_run(reception);
+    reception->is_in_pass = false;
     if (ret == -EAGAIN || ret == -ECANCELED)
         return RETRY_MS;
     if (ret < 0 && ret != reception->error)
@@ -337,10 +340,15 @@ static unsigned turn_run(struct reception *reception)
     reception->is_caught_up = ret == 0 && (*reception->move.entry ||
                                            env_now_ns() - start_ns < SHORT_PASS_S * NS_PER_S);
     reception->long_passes = reception->is_caught_up ? 0 : reception->long_passes + (ret == 0);
-    if (reception->is_caught_up)
-        reception->rests_until_ns = *reception->move.entry
-                                        ? UINT64_MAX
-                                        : env_now_ns() + CAUGHT_UP_MS * NS_PER_MS;
+    if (ret == 0 && !reception->is_caught_up)
+        log_info("placement", 0, "a pass over %s:%s visited %llu names in %llu ms",
+                 reception->source.host, reception->move.from,
+                 (unsigned long long)reception->copy.visited_names,
+                 (unsigned long long)((env_now_ns() - start_ns) / NS_PER_MS));
+    reception->rests_until_ns = *reception->move.entry
+                                    ? UINT64_MAX
+                                    : MAX(reception->rests_until_ns,
+                                          env_now_ns() + CAUGHT_UP_MS * NS_PER_MS);
     return ret < 0 ? FAILURE_PAUSE_MS : 0;
 }
 
@@ -399,8 +407,9 @@ json_t *move_state_here(const json_t *request, void *arg)
     if (reception->is_caught_up && command_truth(request, "closes"))
         reception->rests_until_ns = MAX(reception->rests_until_ns,
                                         env_now_ns() + CLOSING_S * NS_PER_S);
-    return json_pack("{s:i, s:b, s:b, s:b, s:s*}", "ret", 0, "caught-up", reception->is_caught_up,
-                     "outrun", reception->long_passes >= LONG_PASSES_MAX, "failed",
+    return json_pack("{s:i, s:b, s:b, s:b, s:b, s:s*}", "ret", 0, "in-pass", reception->is_in_pass,
+                     "caught-up", reception->is_caught_up, "outrun",
+                     reception->long_passes >= LONG_PASSES_MAX, "failed",
                      reception->failures >= FAILURES_MAX, "message",
                      reception->error ? strerror(-reception->error) : NULL);
 }

@@ -139,6 +139,20 @@ static int fail_prepare(struct change *change)
     return move_reset(change->next, change->volume, is_lost ? MOVE_NEXT : MOVE_FAILED);
 }
 
+/* Returns whether it has caught up, and now waits for the last pass. */
+static bool receiver_hold(struct glusterd *glusterd, const struct pool_disk *target,
+                          const struct move *move)
+{
+    const uint64_t until_ns = env_now_ns() + SHORT_PASS_S * NS_PER_S;
+
+    for (; env_now_ns() < until_ns; env_sleep(POLL_MS * NS_PER_MS)) {
+        json_auto_t *state = state_ask(glusterd, target, move, true);
+        if (!command_truth(state, "in-pass"))
+            return command_truth(state, "caught-up");
+    }
+    return false;
+}
+
 static int brick_close(struct change *change, const struct move *move, unsigned brick)
 {
     AUTO_FREE struct disk_list *disks = disk_list_load(change->next);
@@ -147,8 +161,7 @@ static int brick_close(struct change *change, const struct move *move, unsigned 
 
     if (ret != 0)
         return ret;
-    json_auto_t *state = state_ask(change->glusterd, target, move, true);
-    if (!command_truth(state, "caught-up"))
+    if (!receiver_hold(change->glusterd, target, move))
         return -EAGAIN;
     json_auto_t *reply = clients_ask(change->glusterd, move, "pause");
     if (field_is_known(reply, "busy")) { /* the others have waited in vain */

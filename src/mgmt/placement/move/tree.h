@@ -65,6 +65,8 @@ must_check int piece_write(struct tree_copy *copy, int fd, const json_t *piece, 
 /* --- tree_access.c: what both sides use --- */
 
 bool tree_name_is_valid(const char *name) nowait;
+/* Of the brick's own directories, those that grow with the volume. */
+bool tree_name_is_bulky(const char *name) nowait;
 /* Follows no symlink, at any depth. With O_CREAT it makes directories. "" is the root. */
 must_check int tree_open(int root, const char *path, int flags);
 /* The directory of the path's last name, which *ret_name points to. */

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "brick/own_files.h"
+#include "fop/keys.h"
 #include "mgmt/placement/move/tree.h"
 
 enum {
@@ -15,6 +16,12 @@ enum {
 bool tree_name_is_valid(const char *name)
 {
     return *name && !strchr(name, '/') && strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
+}
+
+bool tree_name_is_bulky(const char *name)
+{
+    return (strspn(name, "0123456789abcdef") == 2 && !name[2]) || strcmp(name, "changelogs") == 0 ||
+           strcmp(name, QUARANTINE_DIR_NAME) == 0;
 }
 
 int tree_open(int root, const char *path, int flags)

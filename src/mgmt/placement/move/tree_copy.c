@@ -138,10 +138,8 @@ static bool own_is_skipped(const struct tree_copy *copy, const json_t *entry)
 {
     const char *name = field_text(entry, "name");
 
-    return S_ISDIR(field_number(entry, "mode")) &&
-           ((strspn(name, "0123456789abcdef") == 2 && !name[2]) ||
-            strcmp(name, "changelogs") == 0 ||
-            (strcmp(name, QUARANTINE_DIR_NAME) == 0 && is_unchanged(copy, entry)));
+    return S_ISDIR(field_number(entry, "mode")) && tree_name_is_bulky(name) &&
+           (strcmp(name, QUARANTINE_DIR_NAME) != 0 || is_unchanged(copy, entry));
 }
 
 static int map_push(struct tree_copy *copy, const char *path, const json_t *entry, long long offset,
@@ -169,7 +167,7 @@ static int range_push(struct tree_copy *copy, const char *path, const struct sta
                         ? 0
                         : map_push(copy, path, entry, st->st_size, size, NULL);
 
-    return ret ?: map_push(copy, path, entry, offset, end, json_object_get(change, "map"));
+    return ret ?: map_push(copy, path, entry, offset, end, json_object_get(entry, "map"));
 }
 
 /* listing: the task that has found the entry, with the path of its directory. */
@@ -203,8 +201,9 @@ static int entry_apply(struct tree_copy *copy, int dir, const json_t *listing, j
     if (!S_ISREG(st.st_mode) || (kind != PATH_RANGE && data_is_current(copy, &st, entry)))
         return attributes_write(dir, name, entry);
     return task_push(copy, listing, json_pack("{s:s, s:O}", "op", "finish", "entry", entry))
-               ?: kind == PATH_RANGE ? range_push(copy, path, &st, listing, entry)
-                                     : map_push(copy, path, entry, 0, INT64_MAX, NULL);
+               ?: kind == PATH_RANGE
+                  ? range_push(copy, path, &st, listing, entry)
+                  : map_push(copy, path, entry, 0, INT64_MAX, json_object_get(entry, "map"));
 }
 
 /* Asks about the copy's next names. */

@@ -183,7 +183,7 @@ static int file_serve(int root, const json_t *request, json_t *items)
 /* --- changed paths ---------------------------------------------------------------------------- */
 
 /* A small range travels with its entry, as the reply to its "map". Returns its bytes. */
-static int range_attach(int root, json_t *item, const json_t *entry)
+static int range_attach(int root, json_t *item, json_t *entry)
 {
     const long long end = MIN(field_number(item, "end"), field_number(entry, "size"));
     const long long bytes = end - field_number(item, "offset");
@@ -202,7 +202,7 @@ static int range_attach(int root, json_t *item, const json_t *entry)
             file_serve(root, request, json_object_get(data, "items")) == 0)
             json_object_set(piece, "reply", data);
     }
-    json_object_set(item, "map", map);
+    json_object_set(entry, "map", map);
     return (int)bytes;
 }
 
@@ -276,24 +276,32 @@ static int request_serve(int root, const json_t *request, json_t *reply)
                : absent_list(dir, request, json_object_get(reply, "items"));
 }
 
-/* Most directories of a brick are small, so their listings travel with their parent's. */
-static void listings_attach(int root, const char *parent, json_t *reply, unsigned levels,
+/* Most directories of a brick are small, so their listings travel with their parent's. So do the
+ * small files among its own, which clients wait for in the last pass. */
+static void listings_attach(int root, const json_t *parent, json_t *reply, unsigned levels,
                             int *budget)
 {
+    const bool is_own = command_truth(parent, "own");
+
     for_each_in(entry, reply, "items") {
+        const char *name = field_text(entry, "name");
         AUTO_FREE char *path = NULL;
-        if (*budget <= 0 || !S_ISDIR(field_number(entry, "mode")) || field_is(entry, "name", ".") ||
-            asprintf(&path, "%s/%s", parent, field_text(entry, "name")) < 0)
+        if (*budget <= 0 || strcmp(name, ".") == 0 || (is_own && tree_name_is_bulky(name)) ||
+            asprintf(&path, "%s/%s", field_text(parent, "path"), name) < 0)
             continue;
-        json_auto_t *request = json_pack("{s:s, s:o}", "op", "list", "path",
-                                         json_string_nocheck(path));
+        json_auto_t *request = json_pack("{s:s, s:o, s:b, s:I}", "op", "list", "path",
+                                         json_string_nocheck(path), "own", is_own, "end",
+                                         (json_int_t)INT64_MAX);
+        if (is_own)
+            *budget -= range_attach(root, request, entry);
+        if (levels == 0 || !S_ISDIR(field_number(entry, "mode")))
+            continue;
         json_auto_t *listing = json_pack("{s:[]}", "items");
         const int bytes = request && listing ? request_serve(root, request, listing) : -ENOMEM;
         if (bytes < 0)
             continue;
         *budget -= bytes;
-        if (levels > 1)
-            listings_attach(root, path, listing, levels - 1, budget);
+        listings_attach(root, request, listing, levels - 1, budget);
         json_object_set(entry, "reply", listing);
     }
 }
@@ -304,8 +312,7 @@ json_t *tree_read(int root, const json_t *request)
                                    (json_int_t)env_wallclock().tv_sec, "items");
     const int ret = reply ? request_serve(root, request, reply) : -ENOMEM;
 
-    if (ret >= 0 && field_is(request, "op", "list") && !command_truth(request, "own"))
-        listings_attach(root, field_text(request, "path"), reply, AHEAD_LEVELS,
-                        &(int){ AHEAD_BYTES_MAX });
+    if (ret >= 0 && field_is(request, "op", "list"))
+        listings_attach(root, request, reply, AHEAD_LEVELS, &(int){ AHEAD_BYTES_MAX });
     return ret < 0 ? json_pack("{s:i}", "error", -ret) : TAKE(reply);
 }
