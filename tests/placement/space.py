@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Every disk's space is accounted for, and plans, repairs and snapshots go by it."""
+import errno
 import os
 import pathlib
 import shutil
@@ -149,6 +150,53 @@ def only_unneeded_bricks_are_cleaned(test, clinic):
     clear(clinic, mount)
 
 
+def a_reused_former_brick_is_an_orphan(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3")
+    old = placing.bricks(here, "v")[2]
+    Disk(clinic.pool[2]).add()
+    here.gluster("pool", "drain", disks[2].name)
+    clinic.see("FORMER_BRICKS", None, disks[2].name)
+    here.gluster("volume", "create", "rescue", old, "force")
+    here.gluster("volume", "delete", "rescue")
+    clinic.see("ORPHANED_BRICKS", None, disks[2].name)
+    test.check("pool clean" not in clinic.screen(), "nothing advises deleting it")
+    clear(clinic, mount)
+
+
+def a_repair_ends_a_stopped_drain(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3")
+    here.gluster("volume", "set", "v", "cluster.background-rate-max", "64KB")
+    Disk(clinic.pool[2]).add()
+    here.gluster("pool", "drain", disks[2].name)
+    here.gluster("pool", "balance", "stop")
+    finding = clinic.see("BALANCE_ADVISED", None, text="was stopped")
+    disks[2].fail()
+    clinic.run_fix(clinic.see("REPAIR_WAITING", None, text="will be rebuilt"))
+    clinic.await_gone(finding)
+    test.equal(placing.state(here)["managed"][0]["plan"], None, "the plan")
+    clear(clinic, mount)
+
+
+def a_snapshot_hides_the_trash(test, clinic):
+    here = clinic.here
+    _, mount = create(clinic, "replica 3", **XFS)
+    here.gluster("volume", "set", "v", "features.trash", "on")
+    mount.remount()
+    placing.populate(mount.dir, 2, 100)
+    shutil.rmtree(mount.dir + "/d1")
+    here.gluster("snapshot", "create", "s", "v", "no-timestamp")
+    here.gluster("snapshot", "activate", "s")
+    shown = clinic.pool.mount("/snaps/s/v")
+    test.equal(os.listdir(shown.dir), ["d0"], "the snapshot's names")
+    test.check(os.listdir(shown.dir + "/.trashcan"), "its trash can be read by name")
+    test.equal(harness.errno_of(os.unlink, shown.dir + "/d0/f0"), errno.EROFS, "a removal")
+    shown.umount()
+    here.gluster("snapshot", "delete", "s")
+    clear(clinic, mount)
+
+
 def snapshots_outlive_their_sets(test, clinic):
     """A fixed quorum makes the drain empty whole sets, so fewer bricks than copies are left."""
     here = clinic.here
@@ -178,6 +226,25 @@ def snapshots_outlive_their_sets(test, clinic):
     clear(clinic, mount)
 
 
+def snapshots_are_rebuilt_on_full_disks(test, clinic):
+    here = clinic.here
+    for layout, size in ("replica 3", 4 * MIB + 5), ("disperse 3 redundancy 1", 8 * MIB + 5):
+        disks, mount = create(clinic, layout, **XFS)
+        usage = shutil.disk_usage(disks[0].dir)
+        files = placing.populate(mount.dir, int(0.72 * usage.total - usage.used) // (4 * MIB), size)
+        here.gluster("snapshot", "create", "s", "v", "no-timestamp")
+        placing.populate(mount.dir, 2, size)
+        Disk(clinic.pool[2], **XFS).add()
+        disks[2].fail()
+        clinic.run_fix(clinic.see("REPAIR_WAITING", None, text="will be rebuilt"))
+        test.await_true(lambda: clinic.report()["volumes"][0]["snapshots"]["all"][0]["state"]
+                        == "healthy", clinic.screen, placing.LIMIT_S, 1)
+        placing.restore(here, "s", "v", mount)
+        disks[1].fail()
+        placing.check_files(here, "v", mount.dir, files)
+        clear(clinic, mount)
+
+
 def a_trash_yields_to_another_volume(test, clinic):
     here = clinic.here
     disks, mount = create(clinic, "replica 3", **XFS)
@@ -205,8 +272,16 @@ def values_are_repeated_with_their_unit(test, clinic):
     for line, text in (("pool hold 8", "8 s"), ("pool hold 1h30m", "90 min"), ("pool hold OFF", ""),
                        ("pool manage v repair-after 2H", "2 h"),
                        ("pool manage v size 20MiB", "20"), ("pool manage v size 0.02G", "MiB"),
-                       ("volume set v features.trash on features.trash-max-age 30", "30 s")):
-        test.check(text in here.gluster(*line.split()), f"'{line}' says '{text}'")
+                       ("volume set v features.trash on features.trash-max-age 30", "30 s"),
+                       ("volume set v network.ping-timeout 150", "is 150 s"),
+                       ("volume set v cluster.min-free-disk 10", "is 10%"),
+                       ("volume set v cluster.background-rate-max 1.5G", "is 1.5 GiB"),
+                       ("volume trash v list within 6m", "is 6 min"), ("events since 1d", "1 day"),
+                       ("volume quota v enable", ""), ("volume quota v alert-time 1w", "7 days"),
+                       ("volume quota v limit-usage / 500", "is 500 B"),
+                       ("volume top v read-perf bs 4k count 1", "is 4.0 KiB"),
+                       ("volume bitrot v enable", ""), ("volume bitrot v signing-time 90", "90 s")):
+        test.check(text in here.try_gluster(*line.split(), ok=(0,)).text, f"'{line}' says '{text}'")
     refused(test, here, "pool manage v size 1t", "space for only")
     disks[0].add("zone", "Rack1")
     disks[1].add("zone", "rack1")
@@ -219,7 +294,9 @@ CASES = [values_are_repeated_with_their_unit, shared_blocks_count_once_and_plans
          full_disks_get_no_new_bricks, repairs_know_each_volumes_size,
          only_unneeded_bricks_are_cleaned, snapshots_outlive_their_sets,
          a_trash_yields_to_another_volume, a_plan_that_cannot_move_files_ends_or_says_so,
-         samples_divide_many_files_fairly]
+         samples_divide_many_files_fairly, snapshots_are_rebuilt_on_full_disks,
+         a_reused_former_brick_is_an_orphan, a_repair_ends_a_stopped_drain,
+         a_snapshot_hides_the_trash]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

@@ -3,9 +3,9 @@
  *
  *     next -> copying -> closing -> next ...
  *
- * The new disk's server copies the directory while the brick serves. For the last pass the brick
- * is offline, as for a restart. It then returns at the new place with its ID and its vote, and
- * self-heal brings it what it has missed. Until then the old directory can return instead. */
+ * The new disk's server copies the directory while the brick serves, and then what has changed. For
+ * the last pass the clients pause and the brick stops, so it misses nothing. It returns at the new
+ * place with its ID and its vote. Until then the old directory can return instead. */
 #pragma once
 
 #include "mgmt/placement/leader.h"
@@ -15,7 +15,8 @@
 #define MOVE_PREFIX ".move-"
 
 enum {
-    MOVE_TEXT_SIZE = 1024
+    MOVE_TEXT_SIZE = 1024,
+    SHORT_PASS_S = 3, /* clients can wait for another such pass */
 };
 
 enum move_stage {
@@ -43,6 +44,8 @@ struct move {
 /* Returns the stage. */
 enum move_stage move_get(const struct volume *volume, struct move *ret_move) nowait;
 enum move_stage move_stage_get(const struct volume *volume) nowait;
+/* Whether the plan was stopped while it moved whole bricks or copies. */
+bool move_was_stopped(const struct volume *volume) nowait;
 must_check int move_put(struct volume *volume, const struct move *move) nowait;
 /* The volume whose move is under way, or NULL. */
 const struct volume *move_find(const struct config *config, struct move *ret_move) nowait;
@@ -78,12 +81,17 @@ must_check int move_begin(struct change *change, const struct disk_survey *surve
 /* Whether the plan is busy with a move. *ret_step is then its next commit, or NULL. */
 bool move_continue(struct glusterd *glusterd, const struct volume *volume, struct leader_wait *wait,
                    change_fn **ret_step);
+/* After a step has failed: the clients need not wait, unless the brick is offline. */
+void move_resume_clients(struct glusterd *glusterd);
 
 /* --- sender.c and receiver.c: on the disks' servers --- */
 
 /* A reply of tree_read, owned. -EAGAIN: the source still runs. -ENOTCONN: no reply. */
 must_check int move_read(struct glusterd *glusterd, const gfid_t *node, const struct move *move,
                          json_t *request, json_t **ret_reply);
+/* The moving brick's answer to `what` with these fields, which it takes. Owned; NULL: none. */
+json_t *move_ask_brick(struct glusterd *glusterd, const struct move *move, const char *what,
+                       json_t *fields);
 must_check int receiver_start(struct glusterd *glusterd);
 void receiver_wake(void) nowait;
 void receiver_stop(void);

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "brick/own_files.h"
+#include "fop/keys.h"
 #include "mgmt/placement/move/tree.h"
 
 enum {
@@ -15,6 +16,12 @@ enum {
 bool tree_name_is_valid(const char *name)
 {
     return *name && !strchr(name, '/') && strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
+}
+
+bool tree_name_is_bulky(const char *name)
+{
+    return (strspn(name, "0123456789abcdef") == 2 && !name[2]) || strcmp(name, "changelogs") == 0 ||
+           strcmp(name, QUARANTINE_DIR_NAME) == 0;
 }
 
 int tree_open(int root, const char *path, int flags)
@@ -35,6 +42,22 @@ int tree_open(int root, const char *path, int flags)
                         (rest ? O_DIRECTORY : flags & ~O_CREAT) | O_NOFOLLOW | O_CLOEXEC, 0);
     }
     return fd;
+}
+
+int tree_open_parent(int root, const char *path, int flags, const char **ret_name)
+{
+    const char *slash = strrchr(path, '/');
+
+    *ret_name = slash ? slash + 1 : "";
+    if (!tree_name_is_valid(*ret_name))
+        return -EBADMSG;
+    AUTO_FREE char *folder = strndup(path, (size_t)(slash - path));
+    return folder ? tree_open(root, folder, O_DIRECTORY | flags) : -ENOMEM;
+}
+
+bool tree_is_absent(int error)
+{
+    return error == -ENOENT || error == -ENOTDIR || error == -ELOOP;
 }
 
 const char *tree_fd_path(int fd, char path[FD_PATH_SIZE])
