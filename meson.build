@@ -52,7 +52,8 @@ src = include_directories('src')
 
 # One static library a folder; a folder knows the ones before it. Each has its list of files.
 foreach folder : ['core', 'rpc', 'fop', 'brick', 'graph', 'job', 'cluster', 'xlators', 'volume',
-                  'api', 'nbd', 'vhost', 'restore', 'journal', 'find', 'georep', 'daemon', 'mgmt', 'cli']
+                  'api', 'nbd', 'vhost', 'restore', 'journal', 'find', 'georep', 'daemon', 'mgmt', 'cli',
+                  'join']
     if fs.exists('src' / folder / 'meson.build')
         subdir('src' / folder)
     endif

@@ -17,4 +17,4 @@ install_symlink('gluster-bench', install_dir: get_option('bindir'),
 
 # Without what only tests need: a newcomer waits for it.
 alias_target('demo', glusterfs, glusterfsd_beside, glusterd, gluster, gfapi_lib, fio_preload,
-    nfs_preload, gluster_restore_beside, glusterfind)
+    nfs_preload, gluster_restore_beside, glusterfind, gluster_join)

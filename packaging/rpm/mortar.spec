@@ -166,6 +166,8 @@ exit 0
 %{_sbindir}/glusterfsd
 %{_sbindir}/mount.*glusterfs
 %{_sbindir}/umount.fuse.glusterfs
+%{_sbindir}/gluster-join
+%{_mandir}/man8/gluster-join.8*
 %{_bindir}/gluster-vhost-user-blk
 %{_unitdir}/gluster-vhost-user-blk@.service
 %{_mandir}/man1/gluster-bench.1*

@@ -38,6 +38,7 @@ enum help_list {
     HELP_GLOBAL,
     HELP_SYSTEM,
     HELP_MONITORING,
+    HELP_CLIENT,
     HELP_NONE
 };
 

@@ -54,6 +54,8 @@ enum order_next pool_help_parse(struct order *order)
         "pool rename <OLD-HOSTNAME>=<NEW-HOSTNAME>... - record new names or addresses of servers\n"
         "pool repair <HOSTNAME>[:<PATH>] - rebuild the dead bricks of a server or disk now\n"
         "pool restart [status|cancel] - restart all bricks and daemons, one server at a time\n"
+        "pool secure [status|enforce [force]|relax|off|reset] - admit only clients with a key; see "
+        "client help\n"
         "pool survive without <HOSTNAME>... [force] - continue without a majority\n");
     return ORDER_OVER;
 }

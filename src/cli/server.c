@@ -8,6 +8,7 @@
 #include "core/env.h"
 #include "rpc/command_watch.h"
 #include "rpc/mgmt.h"
+#include "rpc/secure/identity.h"
 
 enum {
     CONNECT_LIMIT_S = 20, /* a host that is silent */
@@ -40,6 +41,11 @@ static int server_connect(const struct cli *cli, struct rpc_client *client)
     struct env_address addresses[ADDRESSES_MAX];
     AUTO(tls_config) tls = NULL;
 
+    AUTO(identity_dir) identities = cli->host ? identities_list() : NULL;
+    struct glusterd_dial dial = { cli->host, GLUSTERD_PORT, cli->family, RPC_BIND_ANY,
+                                  .limit_ns = CONNECT_LIMIT_S * NS_PER_S };
+    if (identities)
+        return identity_connect(client, &dial);
     int ret = cli->host ? tls_management_config(&tls) : 0;
     if (ret < 0)
         return ret;

@@ -12,6 +12,7 @@
 #include "cli/parse.h"
 #include "cli/placement/placement.h"
 #include "cli/quota/quota.h"
+#include "cli/secure.h"
 #include "cli/show.h"
 #include "cli/snapshot/snapshot.h"
 #include "core/nearest.h"
@@ -86,6 +87,16 @@ static const struct order_kind kinds[] = {
       .list = HELP_NONE,
       .command = "pool-restart",
       .run = pool_restart_run },
+    { .pattern = "pool secure [status|enforce [force]|relax|off|reset]",
+      .list = HELP_NONE,
+      .flags = ORDER_IN_FULL | ORDER_XML_FAILS,
+      .command = "pool-secure",
+      .parse = pool_secure_parse,
+      .failed = "pool secure: failed$M",
+      .show = pool_secure_show,
+      .show_xml = derived_xml,
+      .element = "poolSecure",
+      .json = pool_secure_json },
     { .pattern = "pool add-address <IP>/<PREFIX>",
       .list = HELP_NONE,
       .flags = ORDER_IN_FULL,
@@ -612,6 +623,56 @@ static const struct order_kind kinds[] = {
       .help = "export volumes with NFS-Ganesha (not in this version)",
       .parse = nfs_ganesha_parse },
 
+    /* --- clients of a secured pool ----------------------------------------------------------- */
+    { .pattern = "client add <NAME> <VOLNAME>[:<DIRECTORY>] [read-only] [root-squash] "
+                 "[valid <DURATION>]",
+      .list = HELP_CLIENT,
+      .flags = ORDER_IN_FULL | ORDER_XML_FAILS,
+      .help = "let a client use a volume, and print a new client's token",
+      .command = "client-add",
+      .parse = client_add_parse,
+      .failed = "client add: failed$M",
+      .show = client_token_show,
+      .show_xml = derived_xml,
+      .element = "clientToken",
+      .json = client_token_json },
+    { .pattern = "client help",
+      .list = HELP_CLIENT,
+      .flags = ORDER_IN_FULL | ORDER_IS_LOCAL,
+      .help = "show these commands",
+      .parse = help_list_parse },
+    { .pattern = "client list",
+      .list = HELP_CLIENT,
+      .flags = ORDER_IN_FULL | ORDER_XML_FAILS,
+      .help = "show the clients of a secured pool",
+      .command = "client-list",
+      .parse = nothing_parse,
+      .failed = "client list: failed$M",
+      .show = client_list_show,
+      .show_xml = derived_xml,
+      .element = "clientList",
+      .json = client_list_json },
+    { .pattern = "client remove <NAME> [<VOLNAME>[:<DIRECTORY>]]",
+      .list = HELP_CLIENT,
+      .flags = ORDER_IN_FULL | ORDER_XML_FAILS,
+      .help = "end a client's access",
+      .command = "client-remove",
+      .parse = client_remove_parse,
+      .failed = "client remove: failed$M",
+      .done = "client remove: success",
+      .show_xml = peer_note_xml },
+    { .pattern = "client token <NAME> [valid <DURATION>]",
+      .list = HELP_CLIENT,
+      .flags = ORDER_IN_FULL | ORDER_XML_FAILS,
+      .help = "print a new token, with which the client replaces its key",
+      .command = "client-token",
+      .parse = client_token_parse,
+      .failed = "client token: failed$M",
+      .show = client_token_show,
+      .show_xml = derived_xml,
+      .element = "clientToken",
+      .json = client_token_json },
+
 #define MONITORING(noun, verb, arguments, text)                                                    \
     {                                                                                              \
         .pattern = #noun " " verb arguments, .list = HELP_MONITORING, .help = text,                \
@@ -877,7 +938,7 @@ void help_general(void)
     static const struct {
         const char *line, *help;
     } rows[] = {
-        { "peer help", "commands for the servers of the pool; see also pool help" },
+        { "peer help", "commands for the servers of the pool; see also pool help and client help" },
         { "volume help", "commands for volumes; see also volume trash" },
         { "volume bitrot help", "commands for bitrot detection" },
         { "volume quota help", "commands for directory quotas" },
@@ -900,6 +961,7 @@ void help_print(enum help_list list)
         [HELP_SNAPSHOT] = "gluster snapshot commands\n=========================",
         [HELP_GLOBAL] = "gluster global commands\n========================",
         [HELP_MONITORING] = "gluster monitoring commands\n===========================",
+        [HELP_CLIENT] = "gluster client commands\n=======================",
         [HELP_NONE] = NULL,
     };
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "core/env_link.h"
 
+#include <errno.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
 
@@ -25,6 +26,14 @@ void env_link_limit_unsent(int fd, uint32_t bytes)
         sim_limit_unsent(fd, bytes);
     else /* without it, streams only take longer turns */
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
+}
+
+int env_link_peek(int fd)
+{
+    uint8_t byte;
+    const ssize_t ret = recv(fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT);
+
+    return ret > 0 ? byte : ret == 0 ? -ENOTCONN : -errno;
 }
 
 struct env_link_state env_link_state(int fd)

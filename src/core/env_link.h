@@ -16,6 +16,9 @@ must_check int env_link_connect(const struct env_address *address, const struct 
                                 uint64_t until_ns, const _Atomic bool *is_given_up,
                                 uint32_t segment_bytes);
 
+/* The next byte that has arrived, which stays unread. -EAGAIN; -ENOTCONN: the peer has closed. */
+must_check int env_link_peek(int fd) nowait;
+
 struct env_link_state {
     uint32_t packet_bytes; /* the largest that the connection sends, with its IP header */
     uint32_t retransmissions;

@@ -26,6 +26,7 @@
 #include "mgmt/pool/peers.h"
 #include "mgmt/quota/quota.h"
 #include "mgmt/recovery/writer.h"
+#include "mgmt/secure/secure.h"
 #include "mgmt/slow/slow.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/snapshots/snapshots.h"
@@ -72,8 +73,10 @@ static void serve_remote_command(struct rpc_request *req)
 {
     struct glusterd *glusterd = rpc_server_arg(rpc_conn_server(req->conn));
     struct daemon *daemon = container_of(glusterd, struct daemon, glusterd);
-    FLOCK(&daemon->remote_turns[rpc_conn_port(req->conn) % REMOTE_TURNS]);
 
+    if (secure_intercept(glusterd, req))
+        return;
+    FLOCK(&daemon->remote_turns[rpc_conn_port(req->conn) % REMOTE_TURNS]);
     if (rpc_conn_is_open(req->conn))
         command_answer(req, glusterd, true);
     else
@@ -199,6 +202,8 @@ static int remote_listen(struct daemon *daemon)
         ret = tls_management_config(&tls);
     if (ret == 0)
         rpc_server_set_tls(daemon->remote, tls);
+    if (ret == 0)
+        ret = secure_start(&daemon->glusterd, daemon->remote);
     int count = ret < 0 ? ret : addresses_find(daemon->settings, addresses);
 
     if (count < 0)
@@ -288,6 +293,7 @@ static void config_changed(const struct config *before, const struct config *now
     if (!glusterd->bricks || !glusterd->watchers) /* read from the disk: nobody is served yet */
         return;
     peers_follow(glusterd->peers, now);
+    secure_follow(now);
     server_quorum_update(glusterd, now);
     AUTO(config) served = served_config(now);
     bricks_follow(glusterd->bricks, served);
@@ -448,6 +454,7 @@ static void daemon_stop(struct daemon *daemon)
 
     process_notify("STOPPING=1");
     floating_stop();
+    secure_stop();
     metrics_free(daemon->metrics);
     snapshots_end();
     console_stop(glusterd);

@@ -11,16 +11,19 @@
 #include <sys/queue.h>
 #include <xxhash.h>
 
+#include "core/address.h"
 #include "core/log.h"
 #include "mgmt/data/georep/georep_broker.h"
 #include "mgmt/delegation.h"
 #include "mgmt/handshake_request.h"
+#include "mgmt/secure/secure.h"
 #include "mgmt/snapshots/browse.h"
 #include "mgmt/snapshots/served.h"
 #include "mgmt/store.h"
 #include "mgmt/trash/trash.h"
 #include "mgmt/volgen.h"
 #include "rpc/dict_wire.h"
+#include "rpc/flood.h"
 #include "rpc/mgmt.h"
 
 enum { LOW_PORTS_END = 1024, BACKUP_SERVERS_MAX = 16 };
@@ -106,6 +109,21 @@ void watcher_admit(struct watchers *watchers, struct rpc_conn *conn)
     (void)watcher_of_locked(watchers, conn); /* without it, the connection ends as a stranger's */
 }
 
+void watchers_close_keyless(struct watchers *watchers, const struct env_address *host)
+{
+    char wanted[INET6_ADDRSTRLEN], text[INET6_ADDRSTRLEN];
+    struct watcher *watcher;
+    FLOCK(&watchers->mutex);
+
+    address_host(host, wanted);
+    TAILQ_FOREACH(watcher, &watchers->list, link) {
+        address_host(rpc_conn_address(watcher->conn), text);
+        if (watcher->key && !watcher->is_trusted && !rpc_conn_key(watcher->conn) &&
+            strcmp(text, wanted) == 0)
+            rpc_conn_close(watcher->conn);
+    }
+}
+
 /* --- who is told ------------------------------------------------------------------------------ */
 
 static void watcher_fetched_locked(struct watchers *watchers, struct rpc_conn *conn,
@@ -142,6 +160,8 @@ static bool is_concerned(const char *key, const struct config *before, const str
     if (strncmp(key, "gluster/", 8) == 0 || !before ||
         before->options_version != now->options_version || before->op_version != now->op_version)
         return true;
+    if (secure_state(now) != POOL_OPEN && !members_equal(&before->members, &now->members))
+        return true;
     for (unsigned i = 0; i < now->volume_count; i++)
         if ((strstr(key, now->volumes[i]->name) || snapshots_exist(now->volumes[i])) &&
             config_volume(before, now->volumes[i]->name) != now->volumes[i])
@@ -154,15 +174,24 @@ static uint64_t hash_of(const char *text)
     return XXH64(text, strlen(text), 0);
 }
 
+static int text_make(struct rpc_conn *conn, const struct config *config, const char *key,
+                     bool is_trusted, char **ret_text)
+{
+    struct glusterd *glusterd = rpc_server_arg(rpc_conn_server(conn));
+
+    return secure_volgen(glusterd, config, key, is_trusted, rpc_conn_key(conn), ret_text);
+}
+
 /* All who have the file that first has. */
 static void same_file_tell(struct watcher *first, const struct config *now)
 {
     AUTO_FREE char *text = NULL;
     struct watcher *watcher = first;
-    int ret = volgen_by_id(now, first->key, first->is_trusted, &text);
+    int ret = text_make(first->conn, now, first->key, first->is_trusted, &text);
 
     for (; watcher; watcher = TAILQ_NEXT(watcher, link)) {
         if (!watcher->key || watcher->is_trusted != first->is_trusted ||
+            strcmp(rpc_conn_key(watcher->conn) ?: "", rpc_conn_key(first->conn) ?: "") != 0 ||
             strcmp(watcher->key, first->key) != 0)
             continue;
         watcher->is_seen = true;
@@ -177,11 +206,18 @@ void watchers_tell(struct watchers *watchers, const struct config *before, const
     FLOCK(&watchers->mutex);
 
     TAILQ_FOREACH(watcher, &watchers->list, link)
+        if (before && before->options_version != now->options_version && watcher->key &&
+            !watcher->is_trusted && secure_refusal(watchers->glusterd, watcher->conn, NULL))
+            rpc_conn_close(watcher->conn); /* it comes back with a key, if it has one */
+    TAILQ_FOREACH(watcher, &watchers->list, link)
         watcher->is_seen = !watcher->has_many &&
                            (!watcher->key || !is_concerned(watcher->key, before, now));
     TAILQ_FOREACH(watcher, &watchers->list, link)
-        if (!watcher->is_seen && watcher->key)
+        if (!watcher->is_seen && watcher->key) {
             same_file_tell(watcher, now);
+            if (rpc_conn_key(watcher->conn)) /* each client has a text of its own */
+                fiber_yield();
+        }
 }
 
 /* --- GETSPEC ---------------------------------------------------------------------------------- */
@@ -234,7 +270,7 @@ static bool is_able(const struct config *config, const struct getspec_request *i
 /* The pool's own clients get its password. They are root's, as we are: another user of this server
  * is a stranger, unless it is the volume's account for geo-replication. Where the kernel does not
  * tell who it is, a low port does. */
-static bool is_own_client(const struct glusterd *glusterd, struct rpc_conn *conn, const char *key)
+bool is_own_client(const struct glusterd *glusterd, struct rpc_conn *conn, const char *key)
 {
     const bool asks_locally = rpc_conn_address(conn)->sockaddr.ss_family == AF_UNIX &&
                               strncmp(key, OWN_CLIENT_PREFIX, strlen(OWN_CLIENT_PREFIX)) == 0;
@@ -261,6 +297,13 @@ static void serve_getspec(struct rpc_request *req)
         rpc_reply_error(req, RPC_GARBAGE_ARGS);
         return;
     }
+    const char *refusal = secure_refusal(glusterd, req->conn, in.key);
+    if (refusal) {
+        if (flood_admits(rpc_conn_peer(req->conn)))
+            log_warn("management", 0, "refusing %s: %s", rpc_conn_peer(req->conn), refusal);
+        getspec_answer(req, -EACCES, NULL, NULL);
+        return;
+    }
     char key[GETSPEC_KEY_MAX + sizeof(DELEGATING_SUFFIX)];
     snprintf(key, sizeof(key), "%s%s", in.key,
              in.trashes   ? TRASHING_SUFFIX :
@@ -268,7 +311,8 @@ static void serve_getspec(struct rpc_request *req)
     bool is_trusted = is_own_client(glusterd, req->conn, in.key);
     FLOCK(&watchers->mutex);
     AUTO(config) config = pool_get(glusterd->pool);
-    int ret = is_able(config, &in) ? volgen_by_id(config, key, is_trusted, &text) : -ENOTSUP;
+    int ret = is_able(config, &in) ? text_make(req->conn, config, key, is_trusted, &text)
+                                   : -ENOTSUP;
     if (ret == 0)
         watcher_fetched_locked(watchers, req->conn, key, is_trusted, hash_of(text));
     else
@@ -315,8 +359,10 @@ static void serve_volume_info(struct rpc_request *req)
         rpc_reply_error(req, RPC_GARBAGE_ARGS);
         return;
     }
-    int ret = dict ? volume_id_put(rpc_server_arg(rpc_conn_server(req->conn)), name, dict)
-                   : -ENOMEM;
+    struct glusterd *glusterd = rpc_server_arg(rpc_conn_server(req->conn));
+    int ret = secure_refusal(glusterd, req->conn, name) ? -EACCES : 0;
+    if (ret == 0)
+        ret = dict ? volume_id_put(glusterd, name, dict) : -ENOMEM;
     info_answer(req, ret, ret < 0 ? NULL : dict);
 }
 

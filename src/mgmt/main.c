@@ -2,6 +2,7 @@
 /* glusterd: manages the volumes of this server (spec/cli.md 18).
  *
  *     command line, glusterd.vol -> log -> background -> pid file -> lanes: the daemon -> status */
+#include <limits.h>
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +11,7 @@
 #include "core/env.h"
 #include "core/process.h"
 #include "mgmt/daemon.h"
+#include "rpc/secure/identity.h"
 
 enum {
     HEAP_KEPT = 64 << 10,
@@ -25,6 +27,16 @@ static void heap_prepare(void)
     mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
 }
 
+/* So that the processes of a glusterd with another working directory find its identity. */
+static int identities_announce(const char *work_dir)
+{
+    char directory[PATH_MAX];
+
+    snprintf(directory, sizeof(directory), "%s/identities", work_dir);
+    return strcmp(directory, IDENTITIES_DEFAULT) == 0 ? unsetenv(IDENTITIES_VARIABLE)
+                                                      : setenv(IDENTITIES_VARIABLE, directory, 1);
+}
+
 int main(int argc, char **argv)
 {
     static struct settings settings;
@@ -37,6 +49,8 @@ int main(int argc, char **argv)
         fprintf(stderr, "%s: %s\n", settings.name, error);
         return 1;
     }
+    if (identities_announce(settings.paths.work_dir) < 0)
+        return 1;
     if (process_log_open(&settings.log, settings.name, settings.command_line) < 0)
         return 1;
     process_prepare(settings.name);

@@ -4,6 +4,7 @@
 #include "core/log.h"
 #include "mgmt/handshake.h"
 #include "mgmt/handshake_request.h"
+#include "mgmt/secure/secure.h"
 #include "rpc/mgmt.h"
 
 /* For a brick that is just being started: clients that are told "unknown" ask again after 3 s. */
@@ -19,10 +20,12 @@ static void serve_port(struct rpc_request *req)
         rpc_reply_error(req, RPC_GARBAGE_ARGS);
         return;
     }
-    int ret = bricks_port_wait(glusterd->bricks, brick, env_now_ns() + START_PATIENCE_NS, &port);
+    int ret = secure_refusal(glusterd, req->conn, NULL) ? -EACCES : 0;
+    if (ret == 0)
+        ret = bricks_port_wait(glusterd->bricks, brick, env_now_ns() + START_PATIENCE_NS, &port);
     struct writer *w = rpc_reply_begin(req);
     writer_u32(w, ret < 0 ? (uint32_t)-1 : 0);
-    writer_u32(w, 0);
+    writer_u32(w, ret == -EACCES ? EACCES : 0);
     writer_u32(w, 0);
     writer_u32(w, port);
     rpc_reply_send(req, NULL);

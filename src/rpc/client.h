@@ -69,6 +69,7 @@ must_check int rpc_client_switch(struct rpc_client *client, int fd);
 must_check int rpc_client_switch_transport(struct rpc_client *client, struct transport transport);
 /* Of connections from now on. NULL, as at first: they do not speak TLS. */
 void rpc_client_set_tls(struct rpc_client *client, struct tls_config *config) nowait;
+struct tls_config *rpc_client_tls(struct rpc_client *client) nowait; /* a reference to it */
 /* tls_peer_name of the present connection, or "". */
 void rpc_client_tls_name(struct rpc_client *client, char name[TLS_NAME_SIZE]) nowait;
 /* What was wrong with the latest connection beyond its ending, or "": a certificate, TLS that only

@@ -123,7 +123,7 @@ static void link_uninstall(struct rpc_client *client, struct link *link)
     fcond_wake_all(&link->watch);
 }
 
-static struct tls_config *client_tls(struct rpc_client *client)
+struct tls_config *rpc_client_tls(struct rpc_client *client)
 {
     HOLD(&client->mutex);
     return tls_config_ref(client->tls);
@@ -132,7 +132,7 @@ static struct tls_config *client_tls(struct rpc_client *client)
 /* The link is known already, so that rpc_client_disconnect ends it. */
 static int link_secure(struct rpc_client *client, struct link *link)
 {
-    AUTO(tls_config) config = client_tls(client);
+    AUTO(tls_config) config = rpc_client_tls(client);
     char why[TLS_WHY_SIZE];
     int ret = config ? conn_secure(&link->conn, config, TLS_CLIENT, why) : 0;
     if (ret == 0)
@@ -177,7 +177,7 @@ static int link_open(struct rpc_client *client, struct transport transport,
 static int connect_link(struct rpc_client *client, const struct env_address *address,
                         enum rpc_bind bind, uint64_t until_ns)
 {
-    AUTO(tls_config) tls = client_tls(client);
+    AUTO(tls_config) tls = rpc_client_tls(client);
     const uint64_t began_ns = env_now_ns();
     const uint64_t left_ns = until_ns ? MAX(until_ns, began_ns) - began_ns : CONNECT_DEFAULT_NS;
     const struct echo_target target = { *address, tls, &client->is_ending, left_ns };

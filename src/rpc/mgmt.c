@@ -18,7 +18,7 @@ int rpc_connect_host(struct rpc_client *client, const char *host, uint16_t port,
                      enum rpc_bind bind, uint64_t until_ns)
 {
     struct env_address addresses[ADDRESSES_MAX];
-    int ret, count = 1;
+    int ret, count = 1, refusal = 0;
     if (host[0] == '/')
         ret = env_address_unix(host, &addresses[0]);
     else
@@ -33,9 +33,11 @@ int rpc_connect_host(struct rpc_client *client, const char *host, uint16_t port,
         ret = rpc_client_connect(client, &addresses[i], bind,
                                  until_ns ? MIN(until_ns, slice_ns) : slice_ns);
         if (ret == 0 || ret == -EISCONN || ret == -ECANCELED)
-            break;
+            return ret;
+        if (ret == -EPROTO || ret == -EKEYREJECTED) /* it says more than a dead address does */
+            refusal = ret;
     }
-    return ret;
+    return refusal ?: ret;
 }
 
 /* --- DUMP ------------------------------------------------------------------------------------- */
@@ -263,7 +265,7 @@ int glusterd_port_of_brick(struct rpc_client *client, const char *brick, uint64_
     if (ret < 0)
         return ret;
     if (result < 0 || port == 0 || port > UINT16_MAX)
-        return -ENOENT;
+        return result == -EACCES ? result : -ENOENT;
     *ret_port = (uint16_t)port;
     return 0;
 }

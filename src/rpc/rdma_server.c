@@ -41,7 +41,7 @@ static enum rdma_status status_of(int ret)
 static int check_no_tls(struct rpc_server *server)
 {
     HOLD(&server->mutex);
-    return server->tls ? -EKEYREJECTED : 0;
+    return server->tls && !tls_config_is_pool(server->tls) ? -EKEYREJECTED : 0;
 }
 
 static void reject(struct rpc_server *server, struct env_rdma *rdma, const struct env_address *peer,

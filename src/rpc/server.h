@@ -169,6 +169,10 @@ must_check int rpc_conn_local_address(struct rpc_conn *conn, struct env_address 
 uint16_t rpc_conn_port(const struct rpc_conn *conn) nowait; /* of the peer; 0: a unix socket */
 /* The name in the peer's certificate ("": it has none); NULL: the connection is without TLS. */
 const char *rpc_conn_tls_name(const struct rpc_conn *conn) nowait;
+/* In a secured pool there is no such name, but the fingerprint of the peer's key, or NULL. */
+const char *rpc_conn_key(const struct rpc_conn *conn) nowait;
+/* For a connection whose peer has proved its key on another one. The first key stays. */
+void rpc_conn_set_key(struct rpc_conn *conn, const char *key) nowait;
 /* The process at the other end of a unix socket. */
 must_check int rpc_conn_creds(struct rpc_conn *conn, struct env_creds *ret_creds) nowait;
 /* The user at the other end, of either kind of socket, when it is on this host (core/env_owner.h).
@@ -188,7 +192,7 @@ bool rpc_conn_take_full(struct rpc_conn *conn) nowait;
  * take turns, and any request but one of this program ends it. role is the caller's, and not 0. */
 void rpc_conn_dedicate(struct rpc_request *req, unsigned role) nowait;
 unsigned rpc_conn_role(const struct rpc_conn *conn) nowait; /* 0: it is not dedicated */
-/* Whether both come from one address, with the same name in their certificates or without TLS. */
+/* Whether both come from one address, with the same key or certificate name, or without TLS. */
 bool rpc_conn_is_same_peer(const struct rpc_conn *a, const struct rpc_conn *b) nowait;
 /* Ends it soon; disconnected follows. */
 void rpc_conn_close(struct rpc_conn *conn) nowait;

@@ -4,6 +4,7 @@
 
 #include <netinet/in.h>
 #include <stdatomic.h>
+#include <stdio.h>
 
 #include "core/address.h"
 #include "core/env_owner.h"
@@ -90,7 +91,20 @@ uint16_t rpc_conn_port(const struct rpc_conn *conn)
 
 const char *rpc_conn_tls_name(const struct rpc_conn *conn)
 {
-    return conn->conn.tls ? tls_peer_name(conn->conn.tls) : NULL;
+    return conn->conn.tls && !conn->has_key ? tls_peer_name(conn->conn.tls) : NULL;
+}
+
+const char *rpc_conn_key(const struct rpc_conn *conn)
+{
+    return conn->has_key ? conn->key : NULL;
+}
+
+void rpc_conn_set_key(struct rpc_conn *conn, const char *key)
+{
+    if (conn->has_key)
+        return;
+    snprintf(conn->key, sizeof(conn->key), "%s", key);
+    conn->has_key = true;
 }
 
 bool rpc_conn_was_named(const struct rpc_conn *conn)
@@ -277,6 +291,8 @@ static int conn_shake_hands(struct rpc_conn *conn)
     int ret = config ? conn_secure(&conn->conn, config, TLS_SERVER, why) : 0;
     if (ret < 0 && ret != -ENOTCONN && conn_is_open(&conn->conn)) /* else somebody has said why */
         conn_log(error, conn, 0, "no TLS connection with %s: %s", conn->conn.peer, why);
+    if (conn->conn.tls && tls_config_is_pool(config))
+        rpc_conn_set_key(conn, tls_peer_name(conn->conn.tls));
     return ret;
 }
 
@@ -311,7 +327,8 @@ static bool same_host(const struct env_address *a, const struct env_address *b)
 
 bool rpc_conn_is_same_peer(const struct rpc_conn *a, const struct rpc_conn *b)
 {
-    const char *name = rpc_conn_tls_name(a), *other = rpc_conn_tls_name(b);
+    const char *name = rpc_conn_key(a) ?: rpc_conn_tls_name(a);
+    const char *other = rpc_conn_key(b) ?: rpc_conn_tls_name(b);
 
     return same_host(&a->address, &b->address) &&
            (name && other ? strcmp(name, other) == 0 : name == other);

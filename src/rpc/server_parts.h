@@ -30,6 +30,8 @@ struct rpc_conn {
     unsigned role;
     struct env_address address;
     uint16_t port;
+    char key[TLS_FINGERPRINT_SIZE]; /* fixed once has_key is set */
+    _Atomic bool has_key;
     _Atomic uint32_t callback_xid;
     _Atomic uint64_t callback_bytes; /* of memory, until they are sent */
     unsigned live, running, blocking;

@@ -18,6 +18,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "core/env_link.h"
 #include "core/fiber.h"
 #include "core/log.h"
 
@@ -39,6 +40,7 @@ enum {
     PATH_BYTES = TLS_PATH_SIZE,
     SUBJECT_BYTES = 200,
 };
+#define POOL_CIPHERS "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
 #define DIRECTORY "/etc/ssl"
 #define OTHER_DIRECTORY "/usr/lib/ssl" /* where Debian's packages look */
 #define ACCESS_FILE "/var/lib/glusterd/secure-access"
@@ -48,7 +50,7 @@ struct tls_config {
     char *own_cert, *private_key, *ca_list; /* NULL: where hosts keep them */
     char *crl_path, *ciphers, *dh_param, *curves;
     int depth;
-    bool is_pinned;
+    bool is_pinned, is_pool;
 };
 
 struct flow {
@@ -133,6 +135,30 @@ int tls_config_new_pinned(const char *path, struct tls_config **ret_config)
     config->is_pinned = true;
     *ret_config = TAKE(config);
     return 0;
+}
+
+struct tls_config *tls_config_new_pool(const char *certificate, const char *key,
+                                       const char *authority)
+{
+    AUTO(tls_config) config = NULL;
+
+    if (tls_config_new(&(struct option_set){ 0 }, &config) < 0 ||
+        text_copy(certificate, &config->own_cert) < 0 || text_copy(key, &config->private_key) < 0 ||
+        text_copy(authority, &config->ca_list) < 0)
+        return NULL;
+    config->is_pool = true;
+    config->is_pinned = !authority;
+    return TAKE(config);
+}
+
+bool tls_config_is_pool(const struct tls_config *config)
+{
+    return config && config->is_pool;
+}
+
+static bool accepts_any_key(const struct tls *tls)
+{
+    return tls->config->is_pinned || (tls->config->is_pool && tls->role == TLS_SERVER);
 }
 
 bool tls_fingerprint(const X509 *certificate, char text[TLS_FINGERPRINT_SIZE])
@@ -309,7 +335,7 @@ static int certificate_refused(int is_good, X509_STORE_CTX *store)
     SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls *tls = SSL_get_app_data(ssl);
     char subject[SUBJECT_BYTES];
-    if (is_good || tls->config->is_pinned)
+    if (is_good || accepts_any_key(tls))
         return 1;
     int error = X509_STORE_CTX_get_error(store);
     subject_format(X509_STORE_CTX_get_current_cert(store), subject);
@@ -395,6 +421,8 @@ static int keys_load(struct tls *tls, SSL_CTX *context)
         return file_unusable(tls, "our private key", tls->private_key);
     if (config->is_pinned)
         return SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1 ? 0 : -EINVAL;
+    if (accepts_any_key(tls))
+        return 0;
     if (SSL_CTX_load_verify_file(context, tls->ca_list) != 1)
         return file_unusable(tls, "the CA list", tls->ca_list);
     if (!config->crl_path)
@@ -434,6 +462,10 @@ static int rules_set(struct tls *tls, SSL_CTX *context)
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
                        certificate_refused);
     SSL_CTX_set_verify_depth(context, config->depth);
+    if (config->is_pool) {
+        X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_NO_CHECK_TIME);
+        SSL_CTX_set_ciphersuites(context, POOL_CIPHERS);
+    }
     if (config->ciphers && SSL_CTX_set_cipher_list(context, config->ciphers) != 1)
         return explain(tls, -EINVAL, "ssl.cipher-list %s names no known cipher", config->ciphers);
     if (config->curves && SSL_CTX_set1_groups_list(context, config->curves) != 1)
@@ -544,7 +576,7 @@ static void step_job(void *arg)
         return;
     int ret = SSL_do_handshake(tls->ssl);
     if (ret == 1) {
-        if (tls->config->is_pinned)
+        if (accepts_any_key(tls))
             tls_fingerprint(SSL_get0_peer_certificate(tls->ssl), tls->peer_name);
         else
             note_peer(tls);
@@ -649,11 +681,23 @@ static void peer_listens(struct tls *tls)
     }
 }
 
+/* Leaves the peer's first byte in the socket. */
+static bool is_plain_peer(int fd)
+{
+    int first = -EAGAIN;
+
+    while (first == -EAGAIN && env_poll(fd, POLLIN, 0) >= 0) /* the reaper ends a silent one */
+        first = env_link_peek(fd);
+    return first != HELLO;
+}
+
 int tls_open(struct tls_config *config, int fd, enum tls_role role, char why[TLS_WHY_SIZE],
              struct tls **ret_tls)
 {
-    pthread_once(&once, prepare);
     why[0] = '\0';
+    if (config->is_pool && role == TLS_SERVER && is_plain_peer(fd))
+        return 0;
+    pthread_once(&once, prepare);
     struct tls *tls = calloc(1, sizeof(*tls));
     if (!tls)
         return -ENOMEM;

@@ -28,6 +28,12 @@ must_check int tls_config_new(const struct option_set *options, struct tls_confi
 /* Certificate and key are in one file, and there is no authority: any peer that holds the key of
  * its certificate passes. Its name is its fingerprint, which the caller must check. */
 must_check int tls_config_new_pinned(const char *path, struct tls_config **ret_config) nowait;
+/* For a secured pool. A client checks the server's certificate against the authority (NULL: not
+ * at all), but no dates. A server accepts any key, as above, and also peers without TLS.
+ * NULL: no memory. */
+struct tls_config *tls_config_new_pool(const char *certificate, const char *key,
+                                       const char *authority) nowait;
+bool tls_config_is_pool(const struct tls_config *config) nowait; /* NULL is fine */
 /* SHA-256 of the public key, in hex. */
 struct x509_st;
 bool tls_fingerprint(const struct x509_st *certificate, char text[TLS_FINGERPRINT_SIZE]) nowait;
@@ -54,7 +60,8 @@ must_check int tls_management_config(struct tls_config **ret_config);
 struct tls;
 enum tls_role { TLS_CLIENT, TLS_SERVER };
 /* -EKEYREJECTED: one end does not accept the other; -EPROTO: the peer speaks something else;
- * -ETIMEDOUT, -ECONNRESET, ... The descriptor stays the caller's and outlives the result. */
+ * -ETIMEDOUT, -ECONNRESET, ... The descriptor stays the caller's and outlives the result.
+ * *ret_tls stays as it is for a peer without TLS that the configuration accepts. */
 must_check int tls_open(struct tls_config *config, int fd, enum tls_role role,
                         char why[TLS_WHY_SIZE], struct tls **ret_tls);
 void tls_free(struct tls *tls) nowait; /* NULL is fine */

@@ -14,6 +14,7 @@
 #include "core/process.h"
 #include "rpc/command.h"
 #include "rpc/mgmt.h"
+#include "rpc/secure/identity.h"
 #include "rpc/server.h"
 
 enum { CONNECT_LIMIT_S = 10, ANSWER_LIMIT_S = 30 };
@@ -32,6 +33,7 @@ struct manager {
     struct volfile_server *servers; /* the caller's, then those that servers have named */
     unsigned server_count;
     struct rpc_client *client;
+    struct glusterd_dial dial;
     unsigned server;          /* the one connected to, or tried last */
     bool is_serving;          /* registered: again after a reconnect */
     _Atomic bool is_fetching, is_fetched; /* the first volume file */
@@ -86,15 +88,11 @@ static void servers_learn(struct manager *manager, const char *text)
 static int server_connect(struct manager *manager, unsigned index)
 {
     const struct volfile_server *server = &manager->servers[index];
-    AUTO(tls_config) tls = NULL;
-    int ret = server->host[0] == '/' ? 0 : tls_management_config(&tls);
 
     manager->server = index;
-    if (ret < 0)
-        return ret;
-    rpc_client_set_tls(manager->client, tls);
-    return rpc_connect_host(manager->client, server->host, server->port, AF_UNSPEC, RPC_BIND_LOW,
-                            due_ns(CONNECT_LIMIT_S));
+    manager->dial.host = server->host;
+    manager->dial.port = server->port;
+    return identity_connect(manager->client, &manager->dial);
 }
 
 static int signin(struct manager *manager)
@@ -163,6 +161,9 @@ int manager_new(const struct manager_config *config, struct manager **ret_manage
         return -ENOMEM;
 
     manager->config = *config;
+    manager->dial = (struct glusterd_dial){ .family = AF_UNSPEC, .bind = RPC_BIND_LOW,
+                                            .limit_ns = CONNECT_LIMIT_S * NS_PER_S,
+                                            .is_own_host = !config->is_client };
     manager->servers = calloc(SERVERS_MAX + 1, sizeof(*manager->servers));
     tls_management_set(config->secure_mgmt);
     struct rpc_client_config rpc = { .name = config->name, .arg = manager,
@@ -221,6 +222,8 @@ static int ask(struct manager *manager, char **ret_text)
 
     if (ret == 0)
         servers_learn(manager, servers);
+    if (ret == 0 && manager->dial.has_identity)
+        identity_renew(manager->client, manager->dial.authority);
     return ret;
 }
 
@@ -251,7 +254,7 @@ static int fetch_from(struct manager *manager, unsigned index, char **ret_text, 
         ret = ask(manager, ret_text);
         *ret_is_there = ret != -ENOTCONN && ret != -ETIMEDOUT;
         manager->was_answered |= *ret_is_there;
-        if (ret == -ENOENT && manager->config.is_client)
+        if ((ret == -ENOENT || ret == -EACCES) && manager->config.is_client)
             hint_fetch(manager);
     }
     manager->is_fetched = ret == 0;
@@ -259,6 +262,9 @@ static int fetch_from(struct manager *manager, unsigned index, char **ret_text, 
     if (ret < 0)
         rpc_client_disconnect_wait(manager->client);
     rpc_client_why(manager->client, why);
+    if (manager->dial.is_impostor)
+        snprintf(manager->hint, sizeof(manager->hint), IMPOSTOR_ADVICE " %.100s",
+                 manager->servers[index].host);
     if (ret < 0 && why[0]) {
         *ret_is_there = true;
         log_error(manager->config.name, 0, "glusterd on %s cannot be used: %s",

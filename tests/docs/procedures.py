@@ -136,6 +136,17 @@ def shadow_copies(test, reader):
     smbd.wait()
 
 
+def clients(test, reader):
+    reader.run("gluster pool secure off\ngluster client remove client1")
+    reader.follow("secure-pool.md", "Secure the pool", "Add a client")
+    test.await_true(lambda: "shut out" not in reader.pool[0].try_gluster("health").text, "keys")
+    reader.follow("secure-pool.md", "Enforce keys")
+    HELLO.write_text("secured\n")
+    test.run(["umount", str(DATA)])
+    reader.follow("secure-pool.md", "Remove a client")
+    test.check("has been removed" in test.run(["mount", str(DATA)], ok=None).text, "the refusal")
+
+
 def main(test):
     if any(path.startswith(("/mnt/", "/srv/"))
            for path in (str(ROOT), harness.build_dir(), test.fresh_dir("any"))):
@@ -144,10 +155,9 @@ def main(test):
     reader = Reader(test)
     for procedure in (first_volume, replace_disk, replace_server_with_same_name, recover_volume,
                       grow_and_shrink, back_up_and_restore, replace_server_with_other_name,
-                      snapshots, shadow_copies):
+                      snapshots, shadow_copies, clients):
         with test.step(procedure.__name__, LIMIT_S):
             procedure(test, reader)
-    test.run(["umount", str(DATA)])
 
 
 if __name__ == "__main__":

@@ -7,7 +7,8 @@ Comments in a block tell the reader, and so this module, what to do:
     COMMAND  # says "TEXT"
     COMMAND  # until it says "TEXT"     or "until it no longer says"
 
-Only /dev/sdX is replaced, by a loop device. Questions are answered with yes.
+Only /dev/sdX is replaced, by a loop device, and TOKEN, by the latest one that was printed.
+Questions are answered with yes.
 """
 import os
 import pathlib
@@ -31,14 +32,15 @@ def blocks(page, heading=None, language="sh"):
 
 class Reader:
     def __init__(self, test):
-        self.test, self.hosts, self.disks = test, {}, {}
+        self.test, self.hosts, self.disks, self.token = test, {}, {}, ""
         # The hosts are in private network namespaces, so they can have the guide's addresses.
         cluster.NETWORK = "192.0.2."
         self.pool = cluster.Cluster(test, servers=0)
         self.client = self.hosts["the client"] = self.pool.client
         self.overlay(self.client, "/usr/sbin")
         test.run(["install", f"{ROOT}/scripts/mount.glusterfs", cluster.program("ours", "gluster"),
-                  cluster.program("ours", "glusterfs"), "/usr/sbin"])
+                  cluster.program("ours", "glusterfs"), cluster.program("ours", "gluster-join"),
+                  "/usr/sbin"])
         for number in range(1, 5):
             self.hosts[f"server{number}"] = self.pool.add_server()
         names = pathlib.Path("/etc/hosts").read_text()
@@ -69,10 +71,13 @@ class Reader:
             self.disks[host] = self.new_disk()
         if "/dev/sdX" in line:
             line = line.replace("/dev/sdX", self.disks[host])
+        line = line.replace("TOKEN", self.token)
         expected = EXPECTATION.search(line)
 
         def is_as_described(ok):
             result = host.run(["bash", "-ec", line], ok=ok, input=b"y\n", limit=cluster.LIMIT_S)
+            if line.startswith("gluster client add"):
+                self.token = result.text.split()[-1]
             # The status of `gluster health` is its verdict, and other findings may remain.
             may_remain = expected and expected[2] and result.text.startswith("DEGRADED:")
             return (result.status == 0 or may_remain) and (

@@ -38,6 +38,7 @@ fuzz_targets = {
     'rdma_frame': [rpc, core],
     'retention': [xlators, graph, fop, rpc, core],
     'rpc_record': [graph, fop, rpc, core],
+    'secure': [mgmt, graph, fop, rpc, core],
     'shard_layout': [xlators, graph, fop, rpc, core],
     'sideline': [mgmt, graph, fop, rpc, core],
     'snapshot_record': [mgmt, graph, fop, rpc, core],

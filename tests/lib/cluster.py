@@ -11,8 +11,11 @@
 Each server has its own network, mount and UTS namespaces, so its daemons use their default paths
 and ports, and GlusterFS can take Mortar's place (`start("genuine")`). The test process is the
 client host. Mounts below `pool.dir` are visible on every host.
+
+With MORTAR_SECURE=1, `create` secures the pool and admits its hosts, with nogroup, to the volume.
 """
 import contextlib
+import json
 import os
 import re
 import select
@@ -25,7 +28,8 @@ NETWORK = "10.79.0."
 UNUSED_MAC = "02:00:00:00:00:99"
 HOSTS_MAX = 64
 LIMIT_S = 120
-PROGRAM_DIRS = {"glusterd": "mgmt", "gluster": "cli", "glusterfs": "daemon", "glusterfind": "find"}
+PROGRAM_DIRS = {"glusterd": "mgmt", "gluster": "cli", "glusterfs": "daemon", "glusterfind": "find",
+                "gluster-join": "join"}
 
 
 def program(kind, name):
@@ -54,6 +58,11 @@ def kill(pids):
         for handle in handles:
             if not select.select([handle], [], [], LIMIT_S)[0]:
                 raise harness.Failed("a process survived SIGKILL")
+
+
+def invite(server, name, *access):
+    """Returns the client's token, or None if it has joined."""
+    return json.loads(server.gluster("client", "add", name, *access, "--json"))["token"]
 
 
 def unmount_disk(test, path):
@@ -245,8 +254,17 @@ class Cluster:
         self[0].gluster("volume", "create", name, *words, *(one.name for one in bricks), "force")
         for key, value in (options or {}).items():
             self[0].gluster("volume", "set", name, key, value)
+        if os.environ.get("MORTAR_SECURE"):
+            self.admit_all(name)
         self[0].gluster("volume", "start", name)
         return Volume(name, bricks)
+
+    def admit_all(self, volume):
+        self[0].gluster("pool", "secure")
+        self[0].gluster("pool", "secure", "enforce")
+        for host in self.client, *self.servers:
+            if token := invite(self[0], host.name, volume):
+                host.run([program("ours", "gluster-join"), "--group=nogroup", self[0].name, token])
 
     def mount(self, volume, kind="ours", on=None, args=()):
         return Mount(self, volume, kind, on or self.client, args).mount()

@@ -51,6 +51,7 @@ KNOWS = {
     "daemon": ("core", "rpc", "fop", "graph", "job", "xlators", "volume", "journal", "georep"),
     "mgmt": ("core", "rpc", "fop", "graph", "job", "brick"),
     "cli": ("core", "rpc"),
+    "join": ("core", "rpc"),
 }
 KNOWS_RPC = ("protocol", "nfs")             # translators that speak to the network themselves
 

@@ -34,6 +34,7 @@ spec:
           volumeMounts:
             - {name: socket, mountPath: /csi}
             - {name: credential, mountPath: /credential, readOnly: true}
+            - {name: identities, mountPath: /var/lib/glusterd/identities, readOnly: true}
         - name: provisioner
           image: csi-provisioner
           securityContext: {seLinuxOptions: {type: spc_t}}  # to reach the driver's socket
@@ -57,3 +58,5 @@ spec:
           emptyDir: {}
         - name: credential
           secret: {secretName: credential, defaultMode: 256}  # 0400
+        - name: identities  # the node's key, if the pool is secured
+          hostPath: {path: /var/lib/glusterd/identities, type: DirectoryOrCreate}

@@ -14,6 +14,7 @@
 #include "mgmt/maintenance/maintenance.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/quota/quota.h"
+#include "mgmt/secure/secure.h"
 #include "mgmt/slow/slow.h"
 #include "mgmt/snapshots/snapshots.h"
 #include "mgmt/trash/trash.h"
@@ -76,6 +77,10 @@ NOTED(pool_adopt)
 NOTED(pool_survive)
 NOTED(pool_rename)
 NOTED(pool_restart)
+NOTED(pool_secure)
+NOTED(client_add)
+NOTED(client_token)
+NOTED(client_remove)
 NOTED(pool_add_address)
 NOTED(pool_remove_address)
 NOTED(pool_add_disk)
@@ -144,6 +149,11 @@ const struct command glusterd_commands[] = {
     { "pool-can-stop", pool_can_stop, COMMAND_READS },
     { "pool-check-network", pool_check_network, 0 },
     { "pool-restart", pool_restart_noted, 0 },
+    { "pool-secure", pool_secure_noted, 0 },
+    { "client-add", client_add_noted, 0 },
+    { "client-token", client_token_noted, 0 },
+    { "client-remove", client_remove_noted, 0 },
+    { "client-list", client_list, 0 },
     { "pool-add-address", pool_add_address_noted, 0 },
     { "pool-remove-address", pool_remove_address_noted, 0 },
     { "pool-disks", pool_disks, COMMAND_READS },

@@ -24,6 +24,7 @@
 #include "mgmt/commands/new_options.h"
 #include "mgmt/commands/option_targets.h"
 #include "mgmt/placement/records.h"
+#include "mgmt/secure/secure.h"
 #include "mgmt/volgen.h"
 #include "rpc/human.h"
 
@@ -250,7 +251,7 @@ static int set_prepare(struct change *change)
             return ret;
         asks_for_tls |= is_about_tls(json_string_value(json_array_get(pair, 0)));
     }
-    int ret = files_check(change);
+    int ret = files_check(change) ?: secure_volume_check(change, change->volume);
     if (ret == 0)
         ret = browse_check(change) ?: new_options_check(change) ?: trash_options_check(change);
     if (ret == 0)

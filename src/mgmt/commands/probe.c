@@ -10,6 +10,7 @@
 #include "mgmt/floating/floating.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/pool/peers.h"
+#include "mgmt/secure/secure.h"
 #include "mgmt/snapshots/record.h"
 #include "mgmt/snapshots/snapshots.h"
 
@@ -87,6 +88,10 @@ static int member_admit(struct probing *probing, struct member *member)
                                   !gfid_equal(&hello->epoch.pool,
                                               &change->next->members.epoch.pool);
 
+    if (secure_state(change->next) != POOL_OPEN && !hello->can_secure)
+        return refuse(change,
+                      "%s runs an earlier version of Mortar, which cannot join a secured pool",
+                      probing->host);
     if (hello->is_unused && !hello->is_joinable)
         return refuse(change,
                       "%s accepts a probe only from a port below 1024 and, with "
@@ -214,6 +219,8 @@ json_t *peer_probe(const json_t *request, void *arg)
     ret = change_run(&probing.change, probe_prepare);
     if (ret == 0 && !probing.was_known)
         ret = join_await(&probing);
+    if (ret == 0 && secure_state(probing.change.next) != POOL_OPEN)
+        secure_await_bricks(&probing.change, NULL);
     json_t *reply = ret == 0 && probing.was_known ? already_known(glusterd, host)
                                                   : change_answer(&probing.change, ret);
     change_fini(&probing.change);
@@ -254,6 +261,9 @@ static int detach_prepare(struct change *change)
     detaching->was_connected = server_is_connected(change->glusterd, &detaching->node);
     self->is_suspended = false; /* the pool keeps a voter */
     members_remove(&next->members, &detaching->node);
+    if (secure_state(next) != POOL_OPEN)
+        change_note(change, "Its key is withdrawn. If it is in the wrong hands, also replace the "
+                            "pool's authority, whose key it had.");
     return logins_revoke(next);
 }
 

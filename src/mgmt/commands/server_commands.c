@@ -25,6 +25,7 @@
 #include "mgmt/placement/placement.h"
 #include "mgmt/quota/quota.h"
 #include "mgmt/recovery/brick_record.h"
+#include "mgmt/secure/secure.h"
 #include "mgmt/slow/slow.h"
 #include "mgmt/snapshots/snapshots.h"
 
@@ -74,6 +75,7 @@ const struct command server_commands[] = {
     { "restart-coordinate", restart_coordinate_here, 0 },
     { "restart-processes", restart_processes_here, 0 },
     { "retention-supported", data_supported_here, COMMAND_READS },
+    { "secure-check", secure_check_here, 0 },
     { "snapshot-copies", snapshot_copies_here, COMMAND_READS },
     { "snapshot-running", snapshot_running_here, COMMAND_READS },
     { "snapshot-step", snapshot_step_here, 0 },

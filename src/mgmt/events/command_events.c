@@ -38,6 +38,7 @@ static const struct {
     { "geo-replication", { "status", "check" } },
     { "peer-detach", { 0 } },
     { "pool-restart", { "status" } },
+    { "pool-secure", { "status" } },
     { "uuid-get", { 0 } },
     { "get-state", { 0 } },
 };

@@ -15,7 +15,7 @@ static const struct finding_kind *const tables[] = {
     server_findings,      slow_findings,       progress_findings,  volume_findings,
     layout_findings,      quota_findings,      data_findings,      snapshot_findings,
     file_system_findings, delegation_findings, placement_findings, trash_findings,
-    floating_findings,    point_findings
+    floating_findings,    point_findings,      secure_findings
 };
 
 static const struct {

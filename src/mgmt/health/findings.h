@@ -59,7 +59,7 @@ extern const struct finding_kind server_findings[], volume_findings[], layout_fi
 extern const struct finding_kind point_findings[];
 extern const struct finding_kind quota_findings[], data_findings[], progress_findings[];
 extern const struct finding_kind delegation_findings[], placement_findings[], trash_findings[];
-extern const struct finding_kind floating_findings[];
+extern const struct finding_kind floating_findings[], secure_findings[];
 
 /* Runs all tables, and sets the status of the report and of its volumes. */
 void findings_add(json_t *report, const struct config *config) nowait;

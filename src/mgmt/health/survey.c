@@ -16,6 +16,7 @@
 #include "mgmt/health/file_system.h"
 #include "mgmt/health/health.h"
 #include "mgmt/maintenance/restart_state.h"
+#include "mgmt/secure/secure.h"
 #include "mgmt/services/heal_service.h"
 #include "mgmt/services/services.h"
 #include "mgmt/slow/sideline.h"
@@ -161,6 +162,8 @@ void survey_add_client(json_t *table, const char *key, const json_t *client)
         json_object_set_new(table, key, json_deep_copy(client));
     for (unsigned i = 0; row && i < ARRAY_SIZE(sums); i++)
         field_add(row, sums[i], field_number(client, sums[i]));
+    if (row && command_truth(client, "keyless"))
+        field_put(row, "keyless", json_true());
 }
 
 /* The brick counts bytes from its own side: what it has read, the client has written. */
@@ -179,6 +182,8 @@ static void connection_add(json_t *table, const json_t *connection)
 
     snprintf(key, sizeof(key), "%s %s %lld", field_text(client, "address"),
              field_text(client, "kind"), pid);
+    if (command_truth(connection, "keyless"))
+        field_put(client, "keyless", json_true());
     survey_add_client(table, key, client);
 }
 
@@ -429,6 +434,8 @@ json_t *health_survey_here(const json_t *request, void *arg)
     daemons_add(&survey, only, reply);
     field_put(reply, "certificates", certificates_list(config, only));
     field_put(reply, "addresses", floating_survey());
+    if (secure_identity_error())
+        field_put(reply, "identity-error", json_string(strerror(-secure_identity_error())));
     field_put(reply, "restart", restart_state_read(glusterd, config));
     field_put(reply, "link", link_watch_report());
     field_put(reply, "state-free", state_free(glusterd->paths.work_dir));

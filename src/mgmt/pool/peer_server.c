@@ -63,6 +63,7 @@ static json_t *serve_hello(struct peers *peers, struct rpc_conn *conn, const jso
         .accepts_us = is_member(peers, rpc_conn_tls_name(conn)),
         .is_unused = is_unused(config),
         .is_joinable = is_joinable,
+        .can_secure = true,
     };
 
     snprintf(hello.key, sizeof(hello.key), "%s", pool_key(pool));

@@ -29,6 +29,7 @@ struct peer_hello {
     bool lists_us, accepts_us;       /* it has a member with our UUID, with our key */
     bool is_unused;                  /* it has no peers and no volumes */
     bool is_joinable;                /* and would join us */
+    bool can_secure;                 /* its release has secured pools */
     char our_name[MEMBER_NAME_SIZE]; /* by which it can reach us; only for a probe */
 };
 

@@ -160,7 +160,9 @@ static int volfile_decode(const char *value, struct volfile **ret_volfile)
 
 static int connection_options_copy(const struct xlator *xl, struct volfile *volfile)
 {
-    static const char *const keys[] = { "username", "password", "subdir-mount" };
+    static const char *const keys[] = { "username", "password", "subdir-mount",
+                                        "transport.socket.ssl-authority",
+                                        "transport.socket.ssl-enabled" };
     int ret = 0;
 
     while (xl->child_count > 0)

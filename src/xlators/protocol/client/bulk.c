@@ -37,7 +37,8 @@ static int channel_connect(struct bulk_channel *channel, uint64_t until_ns)
             return -ENOTCONN;
         join.ticket = remote->bulk.ticket;
         bind = remote->target.bind == RPC_BIND_LOW ? RPC_BIND_LOW : RPC_BIND_ANY;
-        rpc_client_set_tls(channel->rpc, remote->target.tls);
+        AUTO(tls_config) tls = rpc_client_tls(remote->rpc);
+        rpc_client_set_tls(channel->rpc, tls);
     }
     const int ret = rpc_client_connect(channel->rpc, &address, bind, until_ns);
     return ret ?: bulk_join(channel, &join, until_ns);

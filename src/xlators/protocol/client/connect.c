@@ -34,6 +34,7 @@
 #include "xlators/protocol/client/idle.h"
 #include "xlators/protocol/client/rdma.h"
 #include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/secure.h"
 
 enum { SETVOLUME = 1, SET_LK_VER = 4, SETVOLUME_REPLY_MAX = 64 << 10, ERRNO_MAX = 1023 };
 enum { ADDRESS_TEXT = 256 };
@@ -439,6 +440,8 @@ static int connect_first(struct remote *remote, const struct remote_target *targ
     AUTO(tls_config) management = NULL;
     if (target->port || target->path)
         return connect_to(remote, target, target->port, target->tls, until_ns, programs);
+    if (remote->has_key)
+        return connect_to(remote, target, GLUSTERD_PORT, target->tls, until_ns, programs);
     int ret = tls_management_config(&management);
     return ret < 0 ? ret : connect_to(remote, target, GLUSTERD_PORT, management, until_ns,
                                       programs);
@@ -456,7 +459,10 @@ static int go_to_brick(struct remote *remote, const struct remote_target *target
         log_error(remote->xl, 0,
                   "glusterd on %s reports that brick %s is not running: trying again",
                   target_host(target), target->subvolume);
-    if (ret == -ENOENT)
+    if (ret == -EACCES && remote->last_failure != ret)
+        log_error(remote->xl, 0, "glusterd on %s refuses this client, which has not joined its "
+                  "secured pool or has been removed: trying again", target_host(target));
+    if (ret == -ENOENT || ret == -EACCES)
         remote->last_failure = ret;
     return ret < 0 ? ret : connect_to(remote, target, port, target->tls, until_ns, programs);
 }
@@ -562,6 +568,8 @@ static void serve(struct remote *remote, uint32_t generation)
             hold_begin(&remote->mutex);
         } else if (is_down) {
             ret = fcond_wait_until(&remote->changed, &remote->mutex, "brick's disk", until_ns);
+        } else if (remote_key_is_pending_locked(remote)) {
+            ret = remote_key_watch_locked(remote);
         } else {
             ret = idle_watch_locked(remote);
         }
@@ -575,7 +583,8 @@ static void serve(struct remote *remote, uint32_t generation)
 static void report_fault(struct remote *remote, const struct remote_target *target,
                                const char *why)
 {
-    bool is_first = remote->handshakes == 0;
+    /* With a key, one server that is ending or out of date does not fail the mount. */
+    bool is_first = remote->handshakes == 0 && !remote->has_key;
     log_error(remote->xl, 0, "cannot use %s for brick %s: %s%s",
               rpc_client_peer(remote->rpc), target->subvolume, why,
               is_first ? "" : "; trying again");
@@ -610,6 +619,7 @@ static int attempt(struct remote *remote, uint32_t *ret_generation)
     remote_unhold(remote);
     if (ret < 0)
         return ret;
+    remote_key_choose(remote, &target);
     ret = handshake(remote, &target, ret_generation);
     if (ret < 0)
         report_failure(remote, &target, ret);

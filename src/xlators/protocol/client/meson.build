@@ -25,6 +25,7 @@ xlator_sources += files(
     'rdma.c',
     'remote_fd.c',
     'same_host.c',
+    'secure.c',
     'unsynced.c',
     'upcall.c',
 )

@@ -135,6 +135,8 @@ struct remote {
     uint64_t rdma_retry_ns;           /* after a timeout, none tries it before. The connector's */
     bool skips_rdma;                  /* the next connection does not try it. The connector's */
     int rdma_failure;                 /* the latest that was logged. Likewise */
+    bool has_key, is_plain;           /* of the connection (secure.h). The connector's */
+    uint64_t key_look_ns;
     _Atomic bool is_watched_closely;
     _Atomic uint32_t bounded_generation; /* expiry.c */
     _Atomic bool is_idle, was_used;   /* idle.h */

@@ -64,7 +64,11 @@ int same_host_switch(struct remote *remote, const struct rpc_peer_programs *prog
         log_info(remote->xl, stream, "cannot use the brick's unix socket: staying on TCP");
         return 0;
     }
+    AUTO(tls_config) tls = rpc_client_tls(remote->rpc);
+    if (remote->has_key) /* the ticket carries it */
+        rpc_client_set_tls(remote->rpc, NULL);
     int ret = rpc_client_switch(remote->rpc, stream);
+    rpc_client_set_tls(remote->rpc, tls);
     if (ret == 0)
         ret = lease_channel_start(TAKE_FD(channel), remote, rpc_client_generation(remote->rpc));
     remote->is_same_host = ret == 0;

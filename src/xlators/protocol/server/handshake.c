@@ -15,6 +15,7 @@
 #include "rpc/flood.h"
 #include "xlators/protocol/server/auth.h"
 #include "xlators/protocol/server/describe.h"
+#include "xlators/protocol/server/secure/confinement.h"
 #include "xlators/protocol/server/session.h"
 
 enum { SETVOLUME_BYTES_MAX = 1 << 20, SPEC_BYTES_MAX = 1 << 20 };
@@ -27,6 +28,7 @@ struct handshake { /* one SETVOLUME */
     struct session *session; /* made or claimed, not yet the connection's */
     bool is_resumed;         /* the client finds in it what it left */
     uint32_t rules;          /* before they were looked at */
+    struct rights rights;
 };
 
 /* Keys by which a client that can come back says so; a genuine brick passes over them. The answer
@@ -93,6 +95,19 @@ static int authenticate(struct handshake *shake, const char *brick, bool *ret_tr
                       request.tls_name ? " for certificate name " : "",
                       request.tls_name ? request.tls_name : "");
     return 0;
+}
+
+/* Comes first, so that strangers learn nothing about the brick. */
+static int check_key(struct handshake *shake)
+{
+    struct server *server = shake->xl->state;
+    const char *refusal = keyring_admit(&server->keyring, shake->req->conn,
+                                        dict_get_str(shake->in, "subdir-mount") ?: "/",
+                                        &shake->rights);
+
+    if (rights_are_restricted(&shake->rights)) /* no login lifts them */
+        dict_remove(shake->in, "password");
+    return refusal ? refuse(shake, -EACCES, "Authentication failed: %s", refusal) : 0;
 }
 
 /* The directory that a subdirectory mount takes for its root. */
@@ -220,6 +235,10 @@ static int make_session(struct handshake *shake, struct xlator *export_, const c
     client->trusted = trusted;
     note_client(shake, client);
     shake->session->rules = shake->rules;
+    shake->session->rights = shake->rights;
+    if (shake->rights.is_confined &&
+        (!subdir || !(shake->session->confinement = confinement_new())))
+        return subdir ? -ENOMEM : -EACCES;
     if (subdir) {
         shake->session->subdir_path = strdup(dict_get_str(shake->in, "subdir-mount"));
         if (!shake->session->subdir_path)
@@ -278,6 +297,9 @@ static int find_former(struct handshake *shake)
         session->client->trusted = fresh->client->trusted;
         session->client->can.follow_topology = fresh->client->can.follow_topology;
         session->rules = fresh->rules;
+        session->rights = fresh->rights;
+        free(session->confinement);
+        session->confinement = TAKE(fresh->confinement);
         struct session_login former = session->login;
         session->login = fresh->login;
         fresh->login = former;
@@ -299,7 +321,7 @@ static int find_former(struct handshake *shake)
         ret = cache_holders_announce(session, shake->out);
     if (ret == 0)
         ret = dict_set_str(shake->out, VOUCHING_KEY,
-                           server_honours_vouching(server) ? "honoured" : "ignored");
+                           session_honours_vouching(session) ? "honoured" : "ignored");
     return ret < 0 ? ret : dict_set_str(shake->out, SESSION_KEY,
                                         shake->is_resumed ? "resumed" : "new");
 }
@@ -333,6 +355,8 @@ static int shake_hands(struct handshake *shake)
     if (!fops || strcmp(fops, FOPS_PROGRAM_TEXT) != 0)
         return refuse(shake, -EINVAL, "version mismatch: client(%s) - client-mgmt(none)",
                       fops ? fops : "none");
+    if (check_key(shake) < 0)
+        return -EACCES;
     struct xlator *export_ = server_export(shake->xl, brick);
     if (!export_)
         return refuse(shake, -ENOENT, "Brick not found");
@@ -433,6 +457,14 @@ static void serve_setvolume(struct rpc_request *req)
         ret = dict_decode_legacy(bytes, count, &shake.in);
     if (ret < 0) {
         rpc_reply_error(req, RPC_GARBAGE_ARGS);
+        return;
+    }
+    const char *directory = dict_get_str(shake.in, POOL_CHECK_KEY);
+    if (directory) {
+        struct keyring *keyring = &((struct server *)shake.xl->state)->keyring;
+        ret = keyring_admit(keyring, req->conn, directory, &shake.rights) ? -EACCES : 0;
+        reply_result(req, ret, NULL);
+        dict_unref(shake.in);
         return;
     }
     shake.out = dict_new();

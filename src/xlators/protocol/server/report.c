@@ -54,7 +54,10 @@ static void client_add(struct rpc_conn *conn, void *arg)
     rpc_conn_counts(conn, &received, &sent);
     bulk_inbox_count(&((struct server *)session->server->state)->bulk.store, &session->ticket,
                      &received, &sent);
-    report_add(arg, json_pack("{s:s, s:I, s:I, s:i, s:s, s:b, s:s, s:I}",
+    const struct keyring *keyring = &((struct server *)session->server->state)->keyring;
+    const bool is_keyless = keyring->rules.state >= POOL_PERMISSIVE && !rpc_conn_key(conn);
+    report_add(arg, json_pack("{s:o*, s:s, s:I, s:I, s:i, s:s, s:b, s:s, s:I}",
+                              "keyless", is_keyless ? json_true() : NULL,
                               "hostname", rpc_conn_peer(conn),
                               "read", (json_int_t)received, "written", (json_int_t)sent,
                               "op-version", session->client->op_version, "kind",
@@ -158,6 +161,9 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
                    ? -ENOMEM : 0;
     if (strcmp(what, TOPOLOGY_OPTION) == 0)
         return json_object_set_new(answer, what, json_integer(server->epochs.known)) ? -ENOMEM : 0;
+    if (strcmp(what, POOL_STATE_OPTION) == 0)
+        return json_object_set_new(answer, what, json_integer(server->keyring.rules.state))
+                   ? -ENOMEM : 0;
     if (strcmp(what, "link-wait-ms") == 0)
         return json_object_set_new(answer, what, json_integer(conn_waited_ns() / NS_PER_MS))
                    ? -ENOMEM : 0;

@@ -16,6 +16,8 @@
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/server/auth.h"
 #include "xlators/protocol/server/internal_work.h"
+#include "xlators/protocol/server/secure/confinement.h"
+#include "xlators/protocol/server/secure/rights.h"
 #include "xlators/protocol/server/session.h"
 #include "xlators/protocol/server/trash_guard.h"
 
@@ -313,6 +315,8 @@ static void map_reply(struct serving *serving)
 
     if (!session->subdir)
         return;
+    if (session->confinement)
+        confinement_note_reply(session, serving->op, &serving->args, &serving->reply);
     if (serving->op == FOP_READDIRP && is_subdir(session, serving->args.readdirp.fd->inode))
         hide_parent(&serving->reply.readdirp.entries);
     fop_reply_each_iatt(serving->op, &serving->reply, show_as_root, session);
@@ -413,6 +417,24 @@ static int rights_renew(struct serving *serving, struct rpc_request *req)
     return 0;
 }
 
+/* For a client of a secured pool. Its numbered descriptors were checked when it opened them. */
+static int check_grant(struct serving *serving)
+{
+    struct session *session = serving->session;
+    const enum fop op = serving->op;
+    int ret = rights_check(&session->rights, op, &serving->args);
+
+    if (!session->confinement)
+        return ret;
+    for (uint32_t i = 0; i < serving->refs.gfids && ret == 0; i++)
+        if (serving->inodes[i])
+            ret = confinement_check_inode(session, serving->inodes[i], op, &serving->args);
+    for (uint32_t i = 0; i < serving->refs.fds && ret == 0; i++)
+        if (serving->fds[i]->anonymous)
+            ret = confinement_check_inode(session, serving->fds[i]->inode, op, &serving->args);
+    return ret ?: confinement_check_request(session, op, &serving->args);
+}
+
 /* The wire has it among the extra data. */
 static void take_lease_id(struct serving *serving)
 {
@@ -464,6 +486,8 @@ static bool serving_init(struct serving *serving, struct rpc_request *req, int *
     *ret_result = resolve(serving);
     if (*ret_result == 0)
         *ret_result = rights_renew(serving, req);
+    if (*ret_result == 0 && session->rights.is_client)
+        *ret_result = check_grant(serving);
     if (*ret_result == 0 && is_squashed && req->cred.uid == 0 &&
         internal_work_keeps_shards(serving->op, &serving->args))
         serving->call.uid = serving->call.gid = 0;

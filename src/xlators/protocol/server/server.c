@@ -23,6 +23,7 @@
 #include "fop/hash_rules.h"
 #include "rpc/flood.h"
 #include "rpc/rdma.h"
+#include "rpc/secure/identity.h"
 #include "xlators/protocol/server/auth.h"
 #include "xlators/protocol/server/leases/lease_admin.h"
 #include "xlators/protocol/server/leases/same_host.h"
@@ -201,6 +202,8 @@ int server_tls_config(const struct option_set *set, struct tls_config **ret_conf
     bool is_on = false;
     int ret = text ? option_parse_bool(text, &is_on) : 0;
 
+    if (option_set_get(set, POOL_STATE_OPTION))
+        return (*ret_config = identity_tls_of_server()) ? 0 : -ENOMEM;
     return ret == 0 && is_on ? tls_config_new(set, ret_config) : ret;
 }
 
@@ -212,7 +215,7 @@ static int tls_take(struct xlator *xl, const struct option_set *set)
 
     if (ret == 0)
         rpc_server_set_tls(server->rpc, config);
-    return ret;
+    return ret ?: keyring_configure(xl, set);
 }
 
 static int server_init(struct xlator *xl)
@@ -221,6 +224,7 @@ static int server_init(struct xlator *xl)
     int ret = check_transport(xl);
 
     later_lanes_init(server->later);
+    keyring_init(&server->keyring);
     if (ret < 0)
         return ret;
     sessions_init(&server->kept);
@@ -344,6 +348,7 @@ static void server_fini(struct xlator *xl)
     cache_holders_fini(&server->cache);
     dir_holders_fini(&server->delegation);
     gids_cache_fini(&server->gids);
+    keyring_fini(&server->keyring);
 }
 
 static int server_reconfigure(struct xlator *xl, const struct option_set *set)
@@ -522,6 +527,9 @@ static const struct option server_options[] = {
     OPTION_GLOB(OPT_ANY, "auth.login.*.password", .help = "A user's password."),
     OPTION_GLOB(OPT_ANY, "auth.login.*.ssl-allow",
                 .help = "Names in certificates of clients that may use a brick."),
+    { .name = POOL_STATE_OPTION, .type = OPT_STR, .flags = OPTION_BY_HOOK,
+      .help = "In a secured pool: off, permissive or enforced." },
+    OPTION_GLOB(OPT_ANY, POOL_KEY_PREFIX "*", .help = "What the holder of that key may do."),
     OPTION_INT(struct server, bulk.relay.port, "relay-port", .fallback = "0", .max = 65535,
                .flags = OPTION_LIVE, .help = "The port of the set's bricks. 0: ask glusterd."),
     OPTION_GLOB(OPT_ANY, "relay.*",

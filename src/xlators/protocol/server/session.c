@@ -73,6 +73,7 @@ void session_unref(struct session *session)
     answers_fini(&session->answers);
     inode_unref(session->subdir);
     free(session->subdir_path);
+    free(session->confinement);
     free(session->login.user);
     free(session->login.password);
     free(session->brick);
@@ -89,10 +90,17 @@ void session_end(struct session *session)
 }
 
 /* --- on whose behalf -------------------------------------------------------------------------- */
+bool session_squashes(const struct session *session)
+{
+    const struct server *server = session->server->state;
+
+    return server->root_squash || server->all_squash || session->rights.squashes_root;
+}
+
 static bool is_squashed(const struct server *server, const struct session *session,
                         const struct call *call)
 {
-    if (!server->root_squash && !server->all_squash)
+    if (!session_squashes(session))
         return false;
     switch (call->pid) { /* spec/wire.md 1.5: internal callers that know the volume's password */
     case PID_GSYNCD: case PID_REBALANCE: case PID_NO_ROOT_SQUASH: case PID_QUOTA_MOUNT:
@@ -130,9 +138,11 @@ static void login_recheck(struct session *session)
     session->client->trusted = is_valid;
 }
 
-bool server_honours_vouching(const struct server *server)
+bool session_honours_vouching(const struct session *session)
 {
-    return !server->root_squash && !server->all_squash && !server->manage_gids;
+    const struct server *server = session->server->state;
+
+    return !session_squashes(session) && !server->manage_gids;
 }
 
 bool session_call(struct session *session, const struct rpc_request *req, struct call *call)
@@ -145,12 +155,12 @@ bool session_call(struct session *session, const struct rpc_request *req, struct
         .client = session->client, .pid = cred->pid, .uid = cred->uid, .gid = cred->gid,
         .group_count = cred->group_count, .groups = cred->groups,
         .times = cred->flags & ~(uint32_t)VOUCHED_ALL,
-        .vouched = server_honours_vouching(server) ? cred->flags & VOUCHED_ALL : 0,
+        .vouched = session_honours_vouching(session) ? cred->flags & VOUCHED_ALL : 0,
         .ctime_sec = cred->ctime_sec, .ctime_nsec = cred->ctime_nsec, .unique = req->xid,
         .owner = { .bytes = cred->lk_owner_bytes },
     };
     memcpy(call->owner.data, cred->lk_owner, cred->lk_owner_bytes);
-    if ((server->root_squash || server->all_squash) && !session->client->trusted)
+    if (session_squashes(session) && !session->client->trusted)
         call->pid &= INT32_MAX; /* an internal caller's lets in whoever he says that he is */
     internal_work_identify(call);
     bool squashed = is_squashed(server, session, call);

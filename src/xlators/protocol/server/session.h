@@ -18,6 +18,7 @@
 #include "xlators/protocol/server/later.h"
 #include "xlators/protocol/server/leases/cache_holders.h"
 #include "xlators/protocol/server/migration/tracker.h"
+#include "xlators/protocol/server/secure/keyring.h"
 #include "xlators/protocol/server/sessions.h"
 #include "xlators/protocol/server/stages.h"
 #include "xlators/protocol/server/standing.h"
@@ -38,6 +39,7 @@ struct server {
     struct rpc_server *rpc;
     struct rpc_rdma_service *rdma; /* NULL: the transport-type does not include it */
     struct sessions kept;
+    struct keyring keyring;
     struct gids_cache gids;        /* of this host's users, with manage-gids */
     struct xlator nowhere;         /* what an export becomes that the graph has no more */
     _Atomic bool child_is_up;
@@ -72,6 +74,8 @@ struct session {
     char *subdir_path;             /* as it asked for it, or NULL */
     _Atomic uint32_t rules;        /* server->rules by which it was accepted */
     struct session_placement *placement; /* of a GlusterFS client, or NULL */
+    struct rights rights;          /* of its latest connection */
+    struct confinement *confinement; /* with rights.is_confined, or NULL */
     struct routes routes;
     struct block_cuts cuts;
     struct fdtable fds;
@@ -97,7 +101,7 @@ struct session {
     LIST_ENTRY(session) of_server;
     TAILQ_ENTRY(session) link;
     struct rpc_conn *conn;         /* NULL: it is away */
-    bool is_claimed, is_away;
+    bool is_claimed, is_away, is_evicted;
     enum { HEARD, UNHEARD, SILENT } silence; /* UNHEARD: those below are to be told */
     uint64_t yield_ns;             /* UNHEARD: not before this time */
     uint64_t due_ns;               /* away: when it ends */
@@ -131,7 +135,8 @@ stage_fn reply_cache_stage;
 extern const struct rpc_program server_handshake_program; /* handshake.c */
 
 /* false: its options decide who a caller is, whatever the client's kernel has permitted. */
-bool server_honours_vouching(const struct server *server) nowait;
+bool session_honours_vouching(const struct session *session) nowait;
+bool session_squashes(const struct session *session) nowait; /* root, or everybody */
 /* Fills call from the request's credential. true: it was squashed, as the options say, and is in no
  * groups. */
 bool session_call(struct session *session, const struct rpc_request *req, struct call *call) nowait;

@@ -194,7 +194,7 @@ void sessions_settle(struct xlator *xl, struct session *session, struct rpc_conn
     session->conn = rpc_conn_ref(conn);
     session->client->is_away = false;
     all->away -= session->is_away;
-    session->is_away = false;
+    session->is_away = session->is_evicted = false;
     session->silence = HEARD;
     fcond_wake_all(&all->changed);
 }
@@ -255,6 +255,17 @@ void sessions_end_silent(struct xlator *xl, const struct client *client)
     fcond_wake_all(&all->changed);
 }
 
+void sessions_evict(struct xlator *xl, bool (*matches)(const struct session *))
+{
+    struct sessions *all = sessions_of(xl);
+    struct session *session;
+
+    HOLD(&all->mutex);
+    TAILQ_FOREACH (session, &all->list, link)
+        session->is_evicted = !session->is_claimed && matches(session);
+    fcond_wake_all(&all->changed);
+}
+
 /* --- the keeper ------------------------------------------------------------------------------- */
 enum task { NOTHING, CLOSE, RELEASE, TELL, END };
 
@@ -279,6 +290,7 @@ static enum task task_locked(const struct sessions *all, const struct session *s
     if (session->refs > 1)
         return NOTHING; /* what it had in flight ends first */
     if (now >= session->due_ns || all->away > SESSIONS_AWAY_MAX || all->is_stopping ||
+        session->is_evicted ||
         session->server->graph->is_ending || /* then nobody takes its locks */
         session->client->gone) /* its brick is not exported any more */
         return END;

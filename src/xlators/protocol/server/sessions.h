@@ -86,4 +86,6 @@ void sessions_watch(struct xlator *xl, struct session *session) nowait;
 void sessions_watch_internal(struct xlator *xl, struct session *session) nowait;
 /* If that client's locks have yielded and it is still away, its session ends without more delay. */
 void sessions_end_silent(struct xlator *xl, const struct client *client) nowait;
+/* The sessions that match end with their connections, and do not wait for another. */
+void sessions_evict(struct xlator *xl, bool (*matches)(const struct session *)) nowait;
 unsigned sessions_away(struct xlator *xl) nowait;

@@ -39,7 +39,11 @@ static int brick_authenticate(const struct rpc_request *req, const struct bulk_j
         .allow_insecure = ((const struct server *)xl->state)->allow_insecure,
     };
     bool is_trusted = false;
+    struct rights rights;
 
+    if (keyring_admit(&((struct server *)xl->state)->keyring, req->conn, "/", &rights) ||
+        rights.is_client)
+        return -EACCES;
     return auth_decide(xl, &request, &is_trusted) == AUTH_ACCEPT && is_trusted ? 0 : -EACCES;
 }
 

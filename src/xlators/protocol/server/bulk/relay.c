@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "rpc/mgmt.h"
+#include "rpc/secure/identity.h"
 #include "xlators/protocol/server/session.h"
 
 enum {
@@ -45,9 +46,11 @@ static int host_connect(struct relay_peer *peer, const char *host, uint16_t port
 /* Returns the port, or -errno. */
 static int port_find(struct relay_peer *peer, const char *host, const char *path, uint64_t until_ns)
 {
-    AUTO(tls_config) tls = NULL;
+    const struct server *server = peer->xl->state;
+    const bool is_secured = server->keyring.rules.state >= POOL_PERMISSIVE;
+    AUTO(tls_config) tls = is_secured ? identity_tls_of_server() : NULL;
     uint16_t port = 0;
-    int ret = tls_management_config(&tls);
+    int ret = is_secured ? 0 : tls_management_config(&tls);
 
     if (ret == 0)
         ret = host_connect(peer, host, GLUSTERD_PORT, tls, until_ns);
@@ -71,6 +74,8 @@ static int connect_with(struct relay_peer *peer, const struct option_set *option
         return -ENOENT;
     const int port = (int)server->bulk.relay.port ?: port_find(peer, host, path, until_ns);
     int ret = port < 0 ? port : server_tls_config(options, &tls);
+    if (server->keyring.rules.state == POOL_OFF)
+        tls_config_unref(TAKE(tls));
     if (ret == 0)
         ret = host_connect(peer, host, (uint16_t)port, tls, until_ns);
     const struct bulk_join join = { .brick = path, .user = user, .password = password };

@@ -81,7 +81,7 @@ static uint32_t flags_of(const struct session *session)
 
     if (!server->cache_lease || !root)
         return 0;
-    if (server->root_squash || server->all_squash)
+    if (session_squashes(session))
         flags |= CACHE_SQUASHES;
     for (struct xlator *xl = session->export_;; xl = first_child(xl)) {
         if (must_see_reads(xl, root))

@@ -44,6 +44,8 @@ static unsigned allowed_by_server(const struct server *server, const struct sess
     /* On a descriptor the kernel checks the holder's real identity, not the squashed one. */
     if (!server->direct_lease || server->root_squash || server->all_squash)
         return 0;
+    if (rights_are_restricted(&session->rights))
+        return 0;
     /* After a change of the access rules, the client's next request authorises it again. */
     if (server->dynamic_auth && session->rules != server->rules)
         return 0;
@@ -75,6 +77,9 @@ static unsigned rights_to_grant(const struct holder *holder, const struct fd *fd
     if (!(wanted & BYPASS_PINNED))
         return wanted & opened & allowed;
     if (holder->creds.uid != 0) /* passthrough needs CAP_SYS_ADMIN anyway */
+        return 0;
+    const struct session *session = rpc_conn_user(holder->conn);
+    if (session && session->rights.is_client) /* its removal must end its access */
         return 0;
     /* The brick cannot prevent such a mapping, so it has to keep track of it. */
     if ((wanted & RIGHT_MAPPED) && lease_table_count(&pinned) > 0)

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "core/env_local.h"
@@ -23,6 +24,7 @@ enum {
 struct ticket {
     gfid_t secret, proof;
     struct env_address peer;
+    char key[TLS_FINGERPRINT_SIZE]; /* in a secured pool, or "" */
     uint64_t until_ns;
 };
 
@@ -55,6 +57,7 @@ static void ticket_issue(struct same_host *same_host, const struct rpc_conn *con
     struct ticket ticket = { .peer = *rpc_conn_address(conn),
                              .until_ns = env_now_ns() + TICKET_LIFETIME_NS };
 
+    snprintf(ticket.key, sizeof(ticket.key), "%s", rpc_conn_key(conn) ?: "");
     env_random(&ticket.secret, sizeof(ticket.secret));
     env_random(&ticket.proof, sizeof(ticket.proof));
     writer_gfid(reply, &same_host->socket_id);
@@ -166,6 +169,8 @@ static int send_welcome(struct channel *channel, const struct ticket *ticket)
         return ret;
     AUTO_FD clients_end = pair[1];
     channel->conn = rpc_server_adopt(server->rpc, pair[0], &ticket->peer);
+    if (channel->conn && ticket->key[0])
+        rpc_conn_set_key(channel->conn, ticket->key);
     return channel->conn ? lease_message_send(channel->socket, &welcome, clients_end) : -EUSERS;
 }
 

@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Uses this host's key for a secured pool, and moves a live connection to TLS and back.
+ * Only the connector calls these. */
+#pragma once
+
+#include "xlators/protocol/client/remote.h"
+
+/* Before an attempt: gives the copy of the target this host's key, if it needs and has one. */
+void remote_key_choose(struct remote *remote, struct remote_target *target);
+/* Whether the volfile asks for another kind of connection than the present one. */
+bool remote_key_is_pending_locked(const struct remote *remote) nowait;
+/* Waits a little. -EAGAIN: the other kind works now, so the connection should end. */
+must_check int remote_key_watch_locked(struct remote *remote);

@@ -1,0 +1,159 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Writers see no error while a pool is secured, loses servers, ages and is opened again.
+The cases follow each other."""
+import contextlib
+import glob
+import os
+import pathlib
+
+import support
+from support import JOIN, Client, Session, cluster
+import pools
+import steady
+
+VOLUMES = {"v": "replica 3", "e": "disperse 3 redundancy 1"}
+
+
+def prepare(test):
+    pool = cluster.Cluster(test)
+    pool.bricks = {name: pool.create(name, kind).bricks for name, kind in VOLUMES.items()}
+    client = Client(pool, "web1")
+    return pool, client, [client.mount(name) for name in VOLUMES]
+
+
+@contextlib.contextmanager
+def writing(test, mounts):
+    paths = [f"{mount.dir}/{os.path.basename(mount.dir)}" for mount in mounts]
+    with steady.running(*(steady.commits(path) for path in paths),
+                        *(steady.copies(path + ".copy", 1, 0.2) for path in paths)) as done:
+        test.await_true(lambda: done[0] > 20, "the writers have begun")
+        yield
+        before = done[0]
+        test.await_true(lambda: done[0] > before + 40, "the writers go on")
+
+
+def years_ahead(years):
+    library, = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
+    return ["env", "LD_PRELOAD=" + library, f"FAKETIME={years:+}y", "DONT_FAKE_MONOTONIC=1",
+            "NO_FAKE_STAT=1"]
+
+
+def securing(test, pool, client, mounts):
+    local = pool.mount("v", on=pool[1])
+    with writing(test, [*mounts, local]):
+        pool[0].gluster("volume", "set", "v", "nfs.disable", "off")
+        pool[2].glusterd.stop()
+        pools.refused(pool[0], "pool secure", "s3 does not respond")
+        pool[2].start()
+        pools.await_whole(pool.servers)
+        test.check("NFS is not covered" in pool[0].gluster("pool", "secure"), "the note")
+        codes = {"KEYS_NOT_ENFORCED", "CLIENT_WITHOUT_KEY", "NFS_NOT_SECURED"}
+        test.equal(support.findings(pool[1]) & codes, codes, "the findings")
+        pools.refused(pool[0], "pool secure enforce", f"{client.address} (fuse, pid {mounts[0].pid}")
+        client.join("v")
+        pools.refused(pool[0], "pool secure enforce", "volume e")
+        pool[1].gluster("client", "add", "web1", "e")
+        test.await_true(lambda: pool[0].try_gluster("pool", "secure", "enforce").status == 0, "all")
+        test.equal(support.findings(pool[1]) & codes, {"NFS_NOT_SECURED"}, "the findings")
+        pool[0].gluster("volume", "set", "v", "nfs.disable", "on")
+    local.umount()
+    support.await_healthy(pool[0])
+
+
+def each_server_is_lost_while_a_client_is_removed(test, pool, _client, mounts):
+    """One of them leads when its turn comes, because only a loss moves the lead."""
+    with writing(test, mounts):
+        for index, server in enumerate(pool.servers):
+            gone, new, other = Client(pool, "gone", "v"), Client(pool, "new"), pool[index - 1]
+            server.power_off()
+            test.await_true(lambda other=other: other.try_gluster(
+                "volume", "set", "v", "user.up", other.name).status == 0, "a leader")
+            other.gluster("client", "remove", "gone")
+            new.run([JOIN, other.name, cluster.invite(other, f"new{index}", "v")])
+            server.start()
+            support.await_healthy(other)
+            gone.cannot_mount("has been removed", server=server.name)
+            for client, answer in (gone, "key has no access"), (new, "Success"):
+                test.check(answer in Session(client, pool.bricks["v"][index]).answer, answer)
+
+
+def expired_certificates_work_and_are_renewed(test, pool, client, mounts):
+    def is_valid(path):
+        return test.run(["openssl", "x509", "-checkend", "0", "-in", str(path)], ok=None).status == 0
+
+    server, prefix = pool[0], pool[0].prefix
+    own = pathlib.Path(server.work, "identities/server/glusterfs.pem")
+    with writing(test, mounts):
+        server.glusterd.stop()
+        own.unlink()
+        server.prefix = prefix + years_ahead(-3)
+        server.start()
+        server.prefix = prefix
+        pools.await_whole(pool.servers)
+        client.run([JOIN, "s1", server.gluster("client", "token", "web1").split()[-1]])
+        test.check(not is_valid(own) and not is_valid(client.file("pem")), "both have expired")
+        client.mount().umount()
+        test.await_true(lambda: "HEAL_PENDING" not in support.findings(pool[1]), "healed")
+        server.kill()
+        server.start()
+        client.mount().umount()
+        test.check(is_valid(own) and is_valid(client.file("pem")), "both are renewed")
+        support.await_healthy(pool[1])
+
+
+def servers_are_added_reinstalled_and_detached(test, pool, _client, mounts):
+    with writing(test, mounts):
+        new, former = pool.add_server(), Client(pool, "former")
+        pool.probe(new)
+        pool.mount("v", on=new).umount()
+        test.run(["cp", "-a", new.work + "/identities/server", former.identities])
+        test.check("Success" in Session(former, pool.bricks["v"][1]).answer, "a member's key")
+        pool[0].gluster("peer", "detach", pool.servers.pop().name)
+        test.check("no access" in Session(former, pool.bricks["v"][1]).answer, "a former member's")
+        test.equal(test.run(["grep", "-rl", "authority-key", new.work], ok=None).text, "",
+                   "files in which the detached server keeps the authority")
+        support.await_healthy(pool[0])
+        pools.reinstall(pool[2])
+        pool.probe(pool[2])
+        support.await_healthy(pool[0])
+
+
+def the_way_back(test, pool, _client, mounts):
+    stranger = Client(pool, "stranger")
+    with writing(test, mounts):
+        pool[0].gluster("pool", "secure", "relax")
+        stranger.mount().umount()
+        pool[0].gluster("pool", "secure", "off")
+        test.check(mounts[0].has_logged("reconnecting without TLS"), "mounts leave TLS")
+        pool[0].gluster("pool", "secure")
+        test.await_true(lambda: pool[0].try_gluster("pool", "secure", "enforce").status == 0, "all")
+        stranger.cannot_mount("has no key")
+    support.await_healthy(pool[0])
+
+
+def the_authority_is_lost(test, pool, client, mounts):
+    pathlib.Path(mounts[0].dir, "kept").write_text("kept")
+    for mount in mounts:
+        mount.umount()
+    pool.restart_as("ours")
+    pool[0].gluster("pool", "secure")
+    pool[0].gluster("volume", "recover", pool.bricks["v"][0].name)
+    pool[0].gluster("volume", "start", "v")
+    client.cannot_mount("join it again")
+    client.join("v")
+    mount = client.mount()
+    test.equal(pathlib.Path(mount.dir, "kept").read_text(), "kept", "the file")
+    with writing(test, [mount]):
+        pool[0].gluster("pool", "secure", "off")
+        pool[0].gluster("pool", "secure", "reset")
+        client.cannot_mount("gluster-join --leave s1")
+        client.run([JOIN, "--leave", "s1"])
+        client.mount().umount()
+    test.equal(os.listdir(pool[1].work + "/identities"), [], "a server's identities")
+
+
+support.main(__doc__, prepare, [
+    securing, each_server_is_lost_while_a_client_is_removed,
+    expired_certificates_work_and_are_renewed, servers_are_added_reinstalled_and_detached,
+    the_way_back, the_authority_is_lost])
