@@ -409,12 +409,18 @@ void tls_file_find(const char *path, const char *extension, char ret_path[PATH_B
         memcpy(ret_path, other, PATH_BYTES);
 }
 
-static int keys_load(struct tls *tls, SSL_CTX *context)
+static void files_find(struct tls *tls)
 {
     const struct tls_config *config = tls->config;
     tls_file_find(config->own_cert, "pem", tls->own_cert);
     tls_file_find(config->private_key, "key", tls->private_key);
     tls_file_find(config->ca_list, "ca", tls->ca_list);
+}
+
+static int keys_load(struct tls *tls, SSL_CTX *context)
+{
+    const struct tls_config *config = tls->config;
+    files_find(tls);
     if (SSL_CTX_use_certificate_chain_file(context, tls->own_cert) != 1)
         return file_unusable(tls, "our certificate", tls->own_cert);
     if (SSL_CTX_use_PrivateKey_file(context, tls->private_key, SSL_FILETYPE_PEM) != 1)
@@ -485,11 +491,46 @@ static int context_make(struct tls *tls, SSL_CTX **ret_context)
     return ret;
 }
 
+/* Making a context costs more than a handshake, and in a secured pool every connection has one. So
+ * the latest of each role is kept while its files stay the same. */
+static int pool_context_get(struct tls *tls, SSL_CTX **ret_context)
+{
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    static struct kept {
+        SSL_CTX *context;
+        uint64_t stamps[3][3];
+    } all[TLS_SERVER + 1];
+    const char *const paths[] = { tls->own_cert, tls->private_key, tls->ca_list };
+    struct kept *kept = &all[tls->role], now = { 0 };
+    struct stat st;
+
+    files_find(tls);
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
+        if (env_fstatat(AT_FDCWD, paths[i], &st, 0) < 0)
+            return context_make(tls, ret_context);
+        now.stamps[i][0] = st.st_dev;
+        now.stamps[i][1] = st.st_ino;
+        now.stamps[i][2] = (uint64_t)st.st_ctim.tv_sec * NS_PER_S + (uint64_t)st.st_ctim.tv_nsec;
+    }
+    HOLD(&mutex);
+    if (!kept->context || memcmp(kept->stamps, now.stamps, sizeof(now.stamps)) != 0) {
+        const int ret = context_make(tls, ret_context);
+        if (ret < 0)
+            return ret;
+        SSL_CTX_free(kept->context);
+        now.context = *ret_context;
+        *kept = now;
+    }
+    *ret_context = SSL_CTX_up_ref(kept->context) ? kept->context : NULL;
+    return *ret_context ? 0 : -ENOMEM;
+}
+
 static int ssl_make(struct tls *tls)
 {
     SSL_CTX *context;
     BIO *bio = memory_method ? BIO_new(memory_method) : NULL;
-    int ret = context_make(tls, &context);
+    int ret = tls->config->is_pool && !tls->config->is_pinned ? pool_context_get(tls, &context)
+                                                              : context_make(tls, &context);
     if (ret == 0 && (!bio || !(tls->ssl = SSL_new(context))))
         ret = -ENOMEM;
     SSL_CTX_free(context);
