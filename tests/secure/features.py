@@ -44,7 +44,7 @@ def restricted_clients_through_heal_and_rebalance(test, pool):
             for copy in {"whole", label}:
                 test.run(["diff", "-r", TREE, f"{reader.dir}/{copy}"], limit=300)
             test.equal(harness.errno_of(os.unlink, reader.dir + "/f"), errno.EROFS, "unlink")
-            test.equal(harness.errno_of(healing.write, reader.dir + "/f", b"x"), errno.EROFS, "open")
+            test.equal(harness.errno_of(open, reader.dir + "/f", "r+b"), errno.EROFS, "open")
 
         work("whole")
         pool[2].kill()
@@ -145,6 +145,19 @@ def geo_replication_between_secured_pools(test, pool):
         session.command("stop")
 
 
+def a_killed_join_can_be_repeated(test, pool):
+    new_volume(pool, "k", "distribute 1")
+    for number in range(8):
+        client = Client(pool, f"killed{number}")
+        argv = [JOIN, "s2", cluster.invite(pool[0], client.name, "k")]
+        client.run(["timeout", "--foreground", "-sKILL", str(0.01 * 2 ** number), *argv], ok=None)
+        if not client.file("key").is_file():
+            client.run(argv)
+        mount = client.mount("k")
+        test.equal(healing.read(mount.dir + "/home/f"), b"text", "the file")
+        mount.umount()
+
+
 def libgfapi_has_the_same_rights(test, pool):
     new_volume(pool, "a")
     api = glfs.Api(harness.build_dir() + "/src/api/libgfapi.so.0")
@@ -164,4 +177,4 @@ support.main(__doc__, prepare, [
     restricted_clients_through_heal_and_rebalance, quota_limits_a_confined_client,
     snapshots_have_their_volumes_grants, payloads_are_relayed, glusterfs_uses_exported_files,
     a_squashed_client_has_a_trash, geo_replication_between_secured_pools,
-    libgfapi_has_the_same_rights])
+    a_killed_join_can_be_repeated, libgfapi_has_the_same_rights])

@@ -140,7 +140,8 @@ def gfids_outside_the_directory(test, pool, brick, top):
     for path, expected in ("a/deep", 0), ("ab", errno.EACCES):
         file, parent = gfid_of(brick, path + "/f"), gfid_of(brick, path)
         for procedure, body in (
-                (STAT, file), (OPEN, file + bytes(4)), (OPENDIR, parent), (LOOKUP, file + bytes(24)),
+                (STAT, file), (OPEN, file + bytes(4)), (OPENDIR, parent),
+                (LOOKUP, file + bytes(24)),
                 (LOOKUP, bytes(16) + parent + bytes(4) + management.opaque(b"f")),
                 (READ, file + struct.pack(">qQII", -2, 0, 9, 0)),
                 (LINK, file + ROOT_GFID + management.opaque(file.hex().encode()))):
@@ -242,6 +243,9 @@ def bad_commands_change_nothing(test, pool, _brick, _top):
     test.equal(schema.schema_errors("gluster", *(
         json.loads(pool[0].gluster(*words.split(), "--json"))
         for words in ("client list", "client token kept", "pool secure status"))), [], "the JSON")
+    for words in "client list", "client token kept", "pool secure status", "client remove kept":
+        test.run(["xmllint", "--noout", "--relaxng", f"{support.TESTS}/../docs/gluster.rng", "-"],
+                 input=pool[0].gluster(*words.split(), "--xml").encode())
 
 
 def secrets_appear_nowhere(test, pool, _brick, top):

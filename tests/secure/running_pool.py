@@ -50,7 +50,7 @@ def securing(test, pool, client, mounts):
         test.check("NFS is not covered" in pool[0].gluster("pool", "secure"), "the note")
         codes = {"KEYS_NOT_ENFORCED", "CLIENT_WITHOUT_KEY", "NFS_NOT_SECURED"}
         test.equal(support.findings(pool[1]) & codes, codes, "the findings")
-        pools.refused(pool[0], "pool secure enforce", f"{client.address} (fuse, pid {mounts[0].pid}")
+        pools.refused(pool[0], "pool secure enforce", f"{client.address} (pid {mounts[0].pid}")
         client.join("v")
         pools.refused(pool[0], "pool secure enforce", "volume e")
         pool[1].gluster("client", "add", "web1", "e")
@@ -80,7 +80,7 @@ def each_server_is_lost_while_a_client_is_removed(test, pool, _client, mounts):
 
 def expired_certificates_work_and_are_renewed(test, pool, client, mounts):
     def is_valid(path):
-        return test.run(["openssl", "x509", "-checkend", "0", "-in", str(path)], ok=None).status == 0
+        return not test.run(["openssl", "x509", "-checkend", "0", "-in", str(path)], ok=None).status
 
     server, prefix = pool[0], pool[0].prefix
     own = pathlib.Path(server.work, "identities/server/glusterfs.pem")

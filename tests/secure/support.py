@@ -2,7 +2,6 @@
 """Clients of a secured pool. Each has its own directory of identities on the client host."""
 import glob
 import json
-import os
 import pathlib
 import ssl
 import struct

@@ -91,9 +91,8 @@ static json_t *keyless_describe(struct glusterd *glusterd)
         const json_t *reply = json_array_get(replies, i);
         for_each_in(client, reply, "clients") {
             const char *peer = field_text(client, "hostname"), *port = strrchr(peer, ':');
-            json_auto_t *line = json_sprintf("\n  %.*s (%s, pid %lld, volume %s)",
+            json_auto_t *line = json_sprintf("\n  %.*s (pid %lld, volume %s)",
                                              (int)(port ? port - peer : 0), peer,
-                                             field_text(client, "kind"),
                                              field_number(client, "pid"),
                                              field_text(reply, "volume"));
             const char *earlier = json_string_value(lines) ?: "";
@@ -187,6 +186,11 @@ static int start_prepare(struct change *change)
 
     if (secure_state(change->next) > POOL_OFF)
         return 0;
+    for (unsigned i = 0; i < change->next->volume_count; i++)
+        if (change->next->volumes[i]->transport != TRANSPORT_TCP)
+            change_note(change,
+                        "Warning: RDMA has no TLS. Clients of volume %s that have a key use TCP.",
+                        change->next->volumes[i]->name);
     return readiness_check(change) ?: state_change(change, POOL_OFF, next);
 }
 
