@@ -18,6 +18,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "core/env_link.h"
 #include "core/fiber.h"
 #include "core/log.h"
 
@@ -39,6 +40,7 @@ enum {
     PATH_BYTES = TLS_PATH_SIZE,
     SUBJECT_BYTES = 200,
 };
+#define POOL_CIPHERS "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
 #define DIRECTORY "/etc/ssl"
 #define OTHER_DIRECTORY "/usr/lib/ssl" /* where Debian's packages look */
 #define ACCESS_FILE "/var/lib/glusterd/secure-access"
@@ -48,7 +50,7 @@ struct tls_config {
     char *own_cert, *private_key, *ca_list; /* NULL: where hosts keep them */
     char *crl_path, *ciphers, *dh_param, *curves;
     int depth;
-    bool is_pinned;
+    bool is_pinned, is_pool;
 };
 
 struct flow {
@@ -133,6 +135,30 @@ int tls_config_new_pinned(const char *path, struct tls_config **ret_config)
     config->is_pinned = true;
     *ret_config = TAKE(config);
     return 0;
+}
+
+struct tls_config *tls_config_new_pool(const char *certificate, const char *key,
+                                       const char *authority)
+{
+    AUTO(tls_config) config = NULL;
+
+    if (tls_config_new(&(struct option_set){ 0 }, &config) < 0 ||
+        text_copy(certificate, &config->own_cert) < 0 || text_copy(key, &config->private_key) < 0 ||
+        text_copy(authority, &config->ca_list) < 0)
+        return NULL;
+    config->is_pool = true;
+    config->is_pinned = !authority;
+    return TAKE(config);
+}
+
+bool tls_config_is_pool(const struct tls_config *config)
+{
+    return config && config->is_pool;
+}
+
+static bool accepts_any_key(const struct tls *tls)
+{
+    return tls->config->is_pinned || (tls->config->is_pool && tls->role == TLS_SERVER);
 }
 
 bool tls_fingerprint(const X509 *certificate, char text[TLS_FINGERPRINT_SIZE])
@@ -309,7 +335,7 @@ static int certificate_refused(int is_good, X509_STORE_CTX *store)
     SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls *tls = SSL_get_app_data(ssl);
     char subject[SUBJECT_BYTES];
-    if (is_good || tls->config->is_pinned)
+    if (is_good || accepts_any_key(tls))
         return 1;
     int error = X509_STORE_CTX_get_error(store);
     subject_format(X509_STORE_CTX_get_current_cert(store), subject);
@@ -383,18 +409,26 @@ void tls_file_find(const char *path, const char *extension, char ret_path[PATH_B
         memcpy(ret_path, other, PATH_BYTES);
 }
 
-static int keys_load(struct tls *tls, SSL_CTX *context)
+static void files_find(struct tls *tls)
 {
     const struct tls_config *config = tls->config;
     tls_file_find(config->own_cert, "pem", tls->own_cert);
     tls_file_find(config->private_key, "key", tls->private_key);
     tls_file_find(config->ca_list, "ca", tls->ca_list);
+}
+
+static int keys_load(struct tls *tls, SSL_CTX *context)
+{
+    const struct tls_config *config = tls->config;
+    files_find(tls);
     if (SSL_CTX_use_certificate_chain_file(context, tls->own_cert) != 1)
         return file_unusable(tls, "our certificate", tls->own_cert);
     if (SSL_CTX_use_PrivateKey_file(context, tls->private_key, SSL_FILETYPE_PEM) != 1)
         return file_unusable(tls, "our private key", tls->private_key);
     if (config->is_pinned)
         return SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1 ? 0 : -EINVAL;
+    if (accepts_any_key(tls))
+        return 0;
     if (SSL_CTX_load_verify_file(context, tls->ca_list) != 1)
         return file_unusable(tls, "the CA list", tls->ca_list);
     if (!config->crl_path)
@@ -434,6 +468,10 @@ static int rules_set(struct tls *tls, SSL_CTX *context)
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT,
                        certificate_refused);
     SSL_CTX_set_verify_depth(context, config->depth);
+    if (config->is_pool) {
+        X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_NO_CHECK_TIME);
+        SSL_CTX_set_ciphersuites(context, POOL_CIPHERS);
+    }
     if (config->ciphers && SSL_CTX_set_cipher_list(context, config->ciphers) != 1)
         return explain(tls, -EINVAL, "ssl.cipher-list %s names no known cipher", config->ciphers);
     if (config->curves && SSL_CTX_set1_groups_list(context, config->curves) != 1)
@@ -453,11 +491,46 @@ static int context_make(struct tls *tls, SSL_CTX **ret_context)
     return ret;
 }
 
+/* Making a context costs more than a handshake, and in a secured pool every connection has one. So
+ * the latest of each role is kept while its files stay the same. */
+static int pool_context_get(struct tls *tls, SSL_CTX **ret_context)
+{
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    static struct kept {
+        SSL_CTX *context;
+        uint64_t stamps[3][3];
+    } all[TLS_SERVER + 1];
+    const char *const paths[] = { tls->own_cert, tls->private_key, tls->ca_list };
+    struct kept *kept = &all[tls->role], now = { 0 };
+    struct stat st;
+
+    files_find(tls);
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
+        if (env_fstatat(AT_FDCWD, paths[i], &st, 0) < 0)
+            return context_make(tls, ret_context);
+        now.stamps[i][0] = st.st_dev;
+        now.stamps[i][1] = st.st_ino;
+        now.stamps[i][2] = (uint64_t)st.st_ctim.tv_sec * NS_PER_S + (uint64_t)st.st_ctim.tv_nsec;
+    }
+    HOLD(&mutex);
+    if (!kept->context || memcmp(kept->stamps, now.stamps, sizeof(now.stamps)) != 0) {
+        const int ret = context_make(tls, ret_context);
+        if (ret < 0)
+            return ret;
+        SSL_CTX_free(kept->context);
+        now.context = *ret_context;
+        *kept = now;
+    }
+    *ret_context = SSL_CTX_up_ref(kept->context) ? kept->context : NULL;
+    return *ret_context ? 0 : -ENOMEM;
+}
+
 static int ssl_make(struct tls *tls)
 {
     SSL_CTX *context;
     BIO *bio = memory_method ? BIO_new(memory_method) : NULL;
-    int ret = context_make(tls, &context);
+    int ret = tls->config->is_pool && !tls->config->is_pinned ? pool_context_get(tls, &context)
+                                                              : context_make(tls, &context);
     if (ret == 0 && (!bio || !(tls->ssl = SSL_new(context))))
         ret = -ENOMEM;
     SSL_CTX_free(context);
@@ -544,7 +617,7 @@ static void step_job(void *arg)
         return;
     int ret = SSL_do_handshake(tls->ssl);
     if (ret == 1) {
-        if (tls->config->is_pinned)
+        if (accepts_any_key(tls))
             tls_fingerprint(SSL_get0_peer_certificate(tls->ssl), tls->peer_name);
         else
             note_peer(tls);
@@ -649,11 +722,23 @@ static void peer_listens(struct tls *tls)
     }
 }
 
+/* Leaves the peer's first byte in the socket. */
+static bool is_plain_peer(int fd)
+{
+    int first = -EAGAIN;
+
+    while (first == -EAGAIN && env_poll(fd, POLLIN, 0) >= 0) /* the reaper ends a silent one */
+        first = env_link_peek(fd);
+    return first != HELLO;
+}
+
 int tls_open(struct tls_config *config, int fd, enum tls_role role, char why[TLS_WHY_SIZE],
              struct tls **ret_tls)
 {
-    pthread_once(&once, prepare);
     why[0] = '\0';
+    if (config->is_pool && role == TLS_SERVER && is_plain_peer(fd))
+        return 0;
+    pthread_once(&once, prepare);
     struct tls *tls = calloc(1, sizeof(*tls));
     if (!tls)
         return -ENOMEM;

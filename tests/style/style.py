@@ -51,6 +51,7 @@ KNOWS = {
     "daemon": ("core", "rpc", "fop", "graph", "job", "xlators", "volume", "journal", "georep"),
     "mgmt": ("core", "rpc", "fop", "graph", "job", "brick"),
     "cli": ("core", "rpc"),
+    "join": ("core", "rpc"),
 }
 KNOWS_RPC = ("protocol", "nfs")             # translators that speak to the network themselves
 
@@ -69,6 +70,8 @@ OUTSIDE_DOOR = re.compile(r"src/core/env[a-z_]*\.[ch]$")
 # (path, call): why it may.
 OUTSIDE_ALLOWED = {
     ("src/core/pool.c", "clock_gettime"): "how long an idle worker thread stays; no fiber waits",
+    ("src/mgmt/main.c", "setenv"): "for the children, before there is a thread",
+    ("src/mgmt/main.c", "unsetenv"): "likewise",
 }
 
 # A brick's translator names no system call and no libc function that is one in disguise.
