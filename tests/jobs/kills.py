@@ -428,7 +428,7 @@ def geo_points_and_failover(story):
         story.test.check("is running" in session.attempt("failback").text, "a rival is refused")
         restart_glusterd(pool[0])
         story.test.equal(command.wait(), 1, "the interrupted command fails")
-    session.command("failback")
+    story.test.equal(story.spawn(pool[0], *session.words, "failback").wait(), 0, "the third run")
     story.check_files(story.mount.dir)
     session.command("stop")
 
