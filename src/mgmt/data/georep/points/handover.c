@@ -101,6 +101,7 @@ static int session_prepare(struct handover *handover, struct site *from, struct 
                       from->volume, to->volume);
     if (exists && session_reach(from, to) == 0)
         return 0;
+    free(TAKE(handover->change->message)); /* new keys may fix that */
     const int ret = session_create(handover, from, to, &created)
                         ?: site_call(to, GEO_POINT_COMMAND, "trust",
                                      json_pack("{s:s, s:s}", "primary", id_of(from), "keys",
