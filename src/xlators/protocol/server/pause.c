@@ -10,10 +10,11 @@
 #define CONFIRM_LIMIT_NS (5 * NS_PER_S)
 #define POLL_NS (10 * NS_PER_MS)
 
-/* Self-heal acknowledges nothing to an application, and must go on answering glusterd. */
+/* Self-heal acknowledges nothing to an application, and must go on answering glusterd. Only the sessions of Mortar's clients know their connection. */
 static bool must_pause(const struct session *session)
 {
-    return session->conn && strcmp(session->client->kind, "glustershd") != 0;
+    return (session->conn || client_is_glusterfs(session->client)) &&
+           strcmp(session->client->kind, "glustershd") != 0;
 }
 
 static json_t *older_find(struct server *server)
@@ -41,7 +42,7 @@ static bool clients_notify(struct server *server, uint64_t id, json_t *answer)
     {
         if (!must_pause(session))
             continue;
-        if (session->epoch.pause_sent != id &&
+        if (session->conn && session->epoch.pause_sent != id &&
             rpc_callback(session->conn, TOPOLOGY_PROGRAM, TOPOLOGY_VERSION, TOPOLOGY_PAUSE, &wire,
                          sizeof(wire)) >= 0)
             session->epoch.pause_sent = id;
