@@ -73,6 +73,7 @@ def sample(test, path, seen):
     if case.get("is_cut"):
         stdout = stdout[:len(wanted)]
     test.equal(stdout, wanted, name)
+    stderr = re.sub(r"Note: bs is .*\n", "", stderr)    # GlusterFS repeats no value
     test.equal(stderr, case.get("stderr", ""), name + ", stderr")
     test.equal(status, case["status"], name + ", status")
     for key, value in case.get("request", {}).items():
