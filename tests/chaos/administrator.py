@@ -108,8 +108,14 @@ def create(site, _):
         return False
     if site.try_command(f"volume create {name} {layout} auto") and (
             volume := site.start(name, LAYOUTS[layout], {})):
-        for folder in volume.FOLDERS:
-            volume.path(folder).mkdir()
+        try:
+            for folder in volume.FOLDERS:
+                volume.path(folder).mkdir()
+        except OSError as error:
+            if error.errno != errno.ENOSPC or all(
+                    shutil.disk_usage(disk.dir).used < 0.95 * disk.size for disk in site.disks):
+                raise
+            return destroy(site, volume)
         if site.test.seed % 4 == 0:
             site.try_command(f"volume set {name} cluster.drain-whole-bricks off")
         volume.has_trash = site.random.random() < 0.5 and site.try_command(
