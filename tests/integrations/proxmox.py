@@ -133,7 +133,8 @@ def story(test):
         parallel_activations_mount_once(test, other)
         nodes_share_images(test, one, other)
         Storage(test, path=one.path, volume="w").fails("activate_storage", "instead of volume w")
-        Storage(test, path=nodes + "/w", volume="w").fails("activate_storage", "No such file")
+        Storage(test, path=nodes + "/w", volume="w").fails(
+            "activate_storage", "no access" if os.environ.get("MORTAR_SECURE") else "No such file")
         other.call("deactivate_storage")
         unmounted_directory_takes_no_files(test, other)
     with test.step("the client hangs, then dies", limit=300):
