@@ -10,7 +10,8 @@
 #define CONFIRM_LIMIT_NS (5 * NS_PER_S)
 #define POLL_NS (10 * NS_PER_MS)
 
-/* Self-heal acknowledges nothing to an application, and must go on answering glusterd. Only the sessions of Mortar's clients know their connection. */
+/* Self-heal acknowledges nothing to an application, and must go on answering glusterd. Only the
+ * sessions of Mortar's clients know their connection. */
 static bool must_pause(const struct session *session)
 {
     return (session->conn || client_is_glusterfs(session->client)) &&
