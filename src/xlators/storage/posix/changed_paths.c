@@ -4,13 +4,13 @@
 #include "xlators/storage/posix/changed_paths.h"
 
 #include <errno.h>
+#include <jansson.h>
 #include <stdlib.h>
 
 #include "brick/changed_paths.h"
 #include "brick/sums_format.h"
 #include "fop/range_map.h"
 #include "graph/footprint.h"
-#include "rpc/json_fields.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/ranges/ranges.h"
 
@@ -294,7 +294,7 @@ static void period_end(struct posix *posix, uint64_t next_token)
 
 void changed_paths_ask(struct posix *posix, const json_t *request)
 {
-    const uint64_t token = (uint64_t)field_number(request, "token");
+    const uint64_t token = (uint64_t)json_integer_value(json_object_get(request, "token"));
 
     if (!token) { /* the move is over, so nobody needs the list */
         HOLD(&posix->changed_paths.mutex);
