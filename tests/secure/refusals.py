@@ -266,8 +266,25 @@ def secrets_appear_nowhere(test, pool, _brick, top):
     test.equal(found.text, "", "files with a secret")
 
 
+def health_names_what_is_not_secured(test, pool, _brick, _top):
+    here, identities = pool[0], "/var/lib/glusterd/identities"    # in the server's namespace
+    os.unlink(here.work + "/identities/server/glusterfs.pem")
+    here.run(["mount", "--bind", "-o", "ro", identities, identities])
+    here.gluster("pool", "secure", "relax")
+    support.see("IDENTITY_NOT_STORED", here)
+    here.run(["umount", identities])
+    here.gluster("volume", "set", "v", "nfs.disable", "off")
+    test.await_true(lambda: "IDENTITY_NOT_STORED" not in support.findings(here), "it is stored")
+    support.see("NFS_NOT_SECURED", here)
+    support.see("KEYS_NOT_ENFORCED", here)
+    mount = Client(pool, "keyless").mount()
+    support.see("CLIENT_WITHOUT_KEY", here)
+    mount.umount()
+
+
 support.main(__doc__, prepare, [
     a_host_without_a_key, a_client_of_another_pool, tokens_work_once_and_expire, another_volume,
     a_removed_client_loses_its_locks, gfids_outside_the_directory,
     files_without_recorded_names_are_inside, a_read_only_key, a_client_is_no_server,
-    a_client_cannot_pose_as_a_server, bad_commands_change_nothing, secrets_appear_nowhere])
+    a_client_cannot_pose_as_a_server, bad_commands_change_nothing, secrets_appear_nowhere,
+    health_names_what_is_not_secured])

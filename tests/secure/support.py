@@ -104,6 +104,10 @@ def findings(server):
     return {finding["code"] for finding in report["findings"]}
 
 
+def see(code, server):
+    server.test.await_true(lambda: code in findings(server), "health reports " + code, pause_s=0.3)
+
+
 def await_healthy(server):
     server.test.await_true(lambda: server.try_gluster("health").status == 0, "HEALTHY", pause_s=0.5)
 
