@@ -241,6 +241,19 @@ def jobs_without_a_server(test, cli, volume):
     test.equal([field.tag for field in cli.xml("jobs " + NAME).find("jobs/job")], list(heal), "XML")
 
 
+def a_secured_pool(test, cli, pool):
+    cli.server = cluster.Server(pool, 9, "ours").start()
+    test.equal(cli.run("poolSecure", "pool secure")["state"], "enforced", "an empty pool's state")
+    cli.server.gluster("volume", "create", NAME, f"s9:{cli.server.dir}/b", "force")
+    token = cli.run("clientToken", f"client add 12 {NAME}:/1e3 read-only")["token"]
+    cli.run("clientList", "client list")
+    test.run([cluster.program("ours", "gluster-join"), "--directory", test.fresh_dir("key"), "s9",
+              token])
+    client, = cli.run("clientList", "client list")["clients"]
+    test.equal((client["name"], client["state"], client["grants"]), ("12", "joined", [
+        {"volume": NAME, "directory": "/1e3", "readOnly": True, "rootSquash": False}]), "a client")
+
+
 def main(test):
     pool = cluster.Cluster(test, 2)
     cli = Session(test, pool[0])
@@ -259,6 +272,7 @@ def main(test):
     missing = cli.run("volumeStatus", f"volume status {NAME}")["volumes"][0]["unreachable"]
     test.equal({one["host"] for one in missing}, {"s2"}, "what an absent server hides")
     jobs_without_a_server(test, cli, volume)
+    a_secured_pool(test, cli, pool)
     distinct = {json.dumps(document): document for document in cli.documents}.values()
     test.equal(schema.schema_errors("gluster", *distinct), [], "the schema")
     keys = {f"{kind}.{key}" for kind, rule in cli.kinds.items()
