@@ -32,12 +32,12 @@ static uint64_t skewed_now_ns(void)
 static void slow_job_run(void *arg)
 {
     const struct slow_job *job = arg;
+    const uint64_t before_ns = job_skew_ns;
 
-    job_skew_ns = 0;
     is_in_job = true;
     job->fn(job->arg);
     is_in_job = false;
-    slow_jobs += job_skew_ns > 0;
+    slow_jobs += job_skew_ns > before_ns;
 }
 
 static void slow_hop(struct pool *pool, hop_fn *fn, void *arg)
