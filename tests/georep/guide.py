@@ -17,7 +17,7 @@ HELLO = pathlib.Path("/mnt/data/hello.txt")
 
 class SiteReader(reader.Reader):
     def __init__(self, test):  # pylint: disable=super-init-not-called
-        self.test, self.point = test, EXAMPLE_POINT
+        self.test, self.point, self.token = test, EXAMPLE_POINT, ""
         self.overlay(test, "/usr/sbin")
         test.run(["install", f"{reader.ROOT}/scripts/mount.glusterfs",
                   *(cluster.program("ours", name) for name in ("gluster", "glusterfs")),
