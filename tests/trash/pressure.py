@@ -206,7 +206,13 @@ def a_restarted_brick_causes_no_bypass(test, clinic):
 
 def a_restarted_brick_gives_its_space_at_once(test, clinic):
     with volume(clinic) as (v, _):
-        paths = discard(v.dir, "old", 40)
+        paths = [f"/old{number:04}" for number in range(40)]
+        for path in paths:
+            healing.write(v.dir + path, b"x" * MIB)
+        for part in paths[:32], paths[32:]:
+            time.sleep(2.5)     # the brick stores other times only once a second
+            for path in part:
+                os.unlink(v.dir + path)
         v.bricks[0].kill()
         v.shell("dd if=/dev/zero of=new bs=1M count=20 conv=fsync; fallocate -l 10M image")
         kept = {"/" + os.path.basename(path)

@@ -788,6 +788,9 @@ static int move_stats(struct move *move, struct rename_reply *out)
     if (!move->old.node)
         return 0;
     mdata_touch(move->posix, move->old.node, move->call, move->in->xdata, TIMES_CTIME);
+    /* This ctime orders the trash: after a crash, its newest entries would pass for the oldest. */
+    if (trash_is_inner(move->new.parent_gfid))
+        mdata_store(move->posix, move->old.node);
     node_changed(move->old.node);
     return stat_iatt(move->posix, move->old.node, &moved, &out->stat);
 }
