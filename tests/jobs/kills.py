@@ -536,7 +536,7 @@ def main(test):
                 case(story)
                 story.end()
     if all(test.args.only.takes(case.__name__) for case in cases):
-        with test.step("every kind was killed"):
+        with test.step("every kind was killed", limit=LIMIT_S):
             check_all_were_killed(test)
 
 
