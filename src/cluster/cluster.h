@@ -260,6 +260,8 @@ brick_set legs_failed_with(const struct fanout *fan, int error) nowait;
 brick_set legs_absent(const struct fanout *fan) nowait;
 /* The most frequent error among these legs other than -ENOTCONN, or else -ENOTCONN. */
 int legs_error(const struct fanout *fan, brick_set among) nowait;
+/* Of STATFS legs, one of which has succeeded: the least free space, with the smallest size. */
+int legs_take_space(struct fanout *fan, struct statfs_reply *out) nowait;
 /* A brick's error, if the operation is one that no quorum can decide against it. Otherwise 0. */
 int legs_veto(const struct fanout *fan, enum fop op, const void *args) nowait;
 /* Whether another brick could do better. After -ENOTCONN the whole operation is tried again. */

@@ -301,6 +301,25 @@ int legs_veto(const struct fanout *fan, enum fop op, const void *args)
     return 0;
 }
 
+int legs_take_space(struct fanout *fan, struct statfs_reply *out)
+{
+    uint64_t free_bytes = UINT64_MAX, size_bytes = UINT64_MAX;
+    unsigned fullest = bricks_first(legs_succeeded(fan));
+
+    for_each_brick(i, legs_succeeded(fan)) {
+        const struct fsstat *own = &fan->leg[i].reply.statfs.statfs;
+        size_bytes = MIN(size_bytes, own->blocks * own->frsize);
+        if (own->bavail * own->frsize < free_bytes) {
+            free_bytes = own->bavail * own->frsize;
+            fullest = i;
+        }
+    }
+    const int ret = fanout_take(fan, fullest, out);
+    out->statfs.blocks = size_bytes / (out->statfs.frsize ?: 1);
+    out->statfs.bfree = MIN(out->statfs.bfree, out->statfs.blocks);
+    return ret;
+}
+
 int legs_error(const struct fanout *fan, brick_set among)
 {
     unsigned most = 0;

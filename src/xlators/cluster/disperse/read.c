@@ -209,26 +209,16 @@ int disperse_open(struct disperse *disperse, struct call *call, enum fop op, con
     return ret;
 }
 
-/* The fullest brick limits the set. */
 int disperse_statfs(struct disperse *disperse, struct call *call, enum fop op, const void *args,
                     void *reply)
 {
     const struct cluster_view view = view_connected(&disperse->cluster, call);
     AUTO(fanout) fan = view_fanout(&view, view.members, op, args);
     struct fsstat *sum = &((struct statfs_reply *)reply)->statfs;
-    uint64_t least = UINT64_MAX;
-    unsigned fullest = 0;
 
     if (!legs_succeeded(fan))
         return legs_error(fan, disperse->cluster.all);
-    for_each_brick(i, legs_succeeded(fan)) {
-        const struct fsstat *own = &fan->leg[i].reply.statfs.statfs;
-        if (own->bavail * own->frsize <= least) {
-            least = own->bavail * own->frsize;
-            fullest = i;
-        }
-    }
-    const int ret = fanout_take(fan, fullest, reply);
+    const int ret = legs_take_space(fan, reply);
     sum->blocks *= disperse->data_count;
     sum->bfree *= disperse->data_count;
     sum->bavail *= disperse->data_count;

@@ -118,26 +118,11 @@ int replicate_open(struct replicate *rep, struct call *call, enum fop op, const 
     return ret >= 0 && truncates ? truncate_opened(rep, call, &in) : ret;
 }
 
-static uint64_t available_bytes(const struct fanout *fan, unsigned child)
-{
-    const struct fsstat *stat = &fan->leg[child].reply.statfs.statfs;
-
-    return stat->bavail * stat->frsize;
-}
-
-/* The fullest data brick limits the set. */
 int replicate_statfs(struct replicate *rep, struct call *call, enum fop op, const void *args,
                      void *reply)
 {
     struct cluster_view view = view_connected(&rep->cluster, call);
     AUTO(fanout) fan = view_fanout(&view, view.members & rep->cluster.data_bricks, op, args);
-    brick_set done = legs_succeeded(fan);
 
-    if (!done)
-        return legs_error(fan, rep->cluster.all);
-    unsigned fullest = bricks_first(done);
-    for_each_brick(i, done)
-        if (available_bytes(fan, i) < available_bytes(fan, fullest))
-            fullest = i;
-    return fanout_take(fan, fullest, reply);
+    return legs_succeeded(fan) ? legs_take_space(fan, reply) : legs_error(fan, rep->cluster.all);
 }
