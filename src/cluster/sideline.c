@@ -8,7 +8,7 @@
 #include "graph/gate.h"
 
 #define NEEDED_NS (30 * NS_PER_S) /* glusterd reconsiders meanwhile */
-#define FULL_NS (3600 * NS_PER_S) /* a full disk stays full, and each try fails a create */
+#define FULL_NS (3600 * NS_PER_S) /* a full disk stays full */
 #define LOCK_AGE_NS NS_PER_S      /* most locks are gone by then */
 #define LOCK_ROUND_NS (30 * NS_PER_S)
 

@@ -4,6 +4,7 @@
 
 The periods of 10 to 60 s are shortened to 8 s, except with MORTAR_TIMED=1."""
 import os
+import shutil
 import sys
 import time
 
@@ -12,6 +13,7 @@ import clinic as clinics
 import harness
 import healing
 import limping
+import power
 import steady
 
 IS_TIMED = os.environ.get("MORTAR_TIMED") == "1"
@@ -108,6 +110,26 @@ def force(test, clinic, brick, mount):
     await_omitted(test, mount)
 
 
+def a_forced_brick_steps_in_for_a_full_one(test, clinic):
+    disks = [power.Disk(server, mib) for server, mib in zip(clinic.pool.servers, (320, 640, 320))]
+    bricks = clinic.create("v", "replica 3", None, [disk.brick("b") for disk in disks]).bricks
+    clinic.await_healthy()
+    mount = clinic.pool.mount("v")
+    force(test, clinic, bricks[2], mount)
+    test.require(os.path.ismount(disks[1].dir), "a disk of the test's own")
+    filler = disks[1].dir + "/filler"
+    test.run(["fallocate", "-l", str(shutil.disk_usage(disks[1].dir).free - 2_000_000), filler])
+    time.sleep(6)       # until the brick has looked at its reserve
+    shown = shutil.disk_usage(mount.dir)
+    test.equal((shown.total, shown.free), (shutil.disk_usage(disks[0].dir).total, 0),
+               "df, with the smallest size and the least free space")
+    healing.write(mount.dir + "/file", b"new")
+    test.equal(healing.read(bricks[2].dir + "/file"), b"new", "the sidelined copy")
+    os.unlink(filler)
+    clinic.cure(clinic.see("BRICK_SIDELINED", "degraded"))
+    end(test, clinic, bricks, mount)
+
+
 def a_second_brick_is_healed_meanwhile(test, clinic):
     bricks, mount = begin(clinic)
     healing.write(mount.dir + "/file", b"old")
@@ -200,7 +222,8 @@ def main(test):
         test.run(["mount", "-t", "tmpfs", "disk", server.dir])
     limping.prepare(clinic.pool, clinic.pool.servers)
     clinic.run_cases([a_forced_brick_steps_in_for_a_failed_one,
-                      a_second_brick_is_healed_meanwhile, a_rebalance_waits_for_the_brick,
+                      a_forced_brick_steps_in_for_a_full_one,
+        a_second_brick_is_healed_meanwhile, a_rebalance_waits_for_the_brick,
                       a_limping_disk_is_sidelined_and_returns, a_dispersed_volume_only_warns,
                       equal_hard_disks_under_full_load_raise_no_alarm,
                       a_hard_disk_among_ssds_is_not_kept_out])

@@ -3,6 +3,7 @@
  * one directory at the same time and all bricks agree on the winner of a race. */
 #include <fcntl.h>
 
+#include "cluster/sideline.h"
 #include "cluster/victim.h"
 #include "fop/fop_codec.h"
 #include "fop/name_hash.h"
@@ -62,6 +63,14 @@ static int find_victim(struct replicate *rep, struct call *call, enum fop op,
     return ret == -ENOENT && op == FOP_RENAME ? 0 : MIN(ret, 0);
 }
 
+static void claim_names(struct txn *txn, const struct entries *entries)
+{
+    for (unsigned i = 0; i < entries->count; i++) {
+        uint64_t hash = name_hash(entries->name[i]);
+        txn_claim(txn, entries->parent[i], MARK_ENTRY, hash, hash + 1);
+    }
+}
+
 static int begin(struct txn *txn, struct call *call, enum fop op, const struct entries *entries,
                  struct inode **victim)
 {
@@ -75,10 +84,7 @@ static int begin(struct txn *txn, struct call *call, enum fop op, const struct e
     if (*victim)
         txn_claim(txn, *victim, MARK_ENTRY, 0, UINT64_MAX);
     txn->victim = *victim == entries->parent[0] ? NULL : *victim;
-    for (unsigned i = 0; i < entries->count; i++) {
-        uint64_t hash = name_hash(entries->name[i]);
-        txn_claim(txn, entries->parent[i], MARK_ENTRY, hash, hash + 1);
-    }
+    claim_names(txn, entries);
     return txn_begin(txn, call);
 }
 
@@ -297,6 +303,44 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
     return ret;
 }
 
+/* Whether every brick has that inode under the name, or nothing for NULL. */
+static bool name_leads_to(const struct txn *txn, struct inode *parent, const char *name,
+                          const struct iatt *wanted)
+{
+    const struct cluster_view view = internal_view(txn);
+    const struct lookup_args in = { .parent = parent, .name = name };
+    AUTO(fanout) fan = view_fanout(&view, view.members, FOP_LOOKUP, &in);
+
+    for_each_brick(i, wanted ? legs_succeeded(fan) : 0)
+        if (!gfid_equal(&fan->leg[i].reply.lookup.stat.gfid, &wanted->gfid))
+            return false;
+    return (wanted ? legs_succeeded(fan) : legs_failed_with(fan, -ENOENT)) == view.members;
+}
+
+/* A second brick has failed in the middle of the operation, which cannot be repeated. The sidelined
+ * brick gets its names as from self-heal. Others may have changed them meanwhile, so the operation
+ * succeeds only if a quorum then shows its result: `stat` under the last name, and no other. */
+static int finish_on_spare(struct replicate *rep, const struct call *call,
+                           const struct entries *entries, const struct iatt *stat)
+{
+    struct txn txn = { .rep = rep };
+
+    sideline_lift(&rep->cluster);
+    claim_names(&txn, entries);
+    if (txn_begin(&txn, call) < 0)
+        return -ENOTCONN;
+    bool is_done = true;
+    for (unsigned i = entries->count; is_done && i-- > 0; stat = NULL)
+        is_done = align_name(&txn, entries->parent[i], entries->name[i]) == 0 &&
+                  name_leads_to(&txn, entries->parent[i], entries->name[i], stat);
+    for (unsigned i = 0; i < txn.count; i++)
+        claim_burst(&txn.claim[i])->changes++;
+    if (is_done)
+        view_await_cache_leases(&txn.view, txn.view.members);
+    txn_end(&txn);
+    return is_done ? 0 : -ENOTCONN;
+}
+
 int replicate_entry(struct replicate *rep, struct call *call, enum fop op, const void *args,
                     void *reply)
 {
@@ -314,6 +358,11 @@ int replicate_entry(struct replicate *rep, struct call *call, enum fop op, const
         return ret;
     ret = run_entry(&txn, &entries, op, args, reply);
     txn_end(&txn);
+    if (txn.needs_spare) {
+        const struct iatt *stat = fop_reply_stat(op, reply);
+        txn.sizes_differ = stat && S_ISREG(stat->mode);
+        ret = finish_on_spare(rep, call, &entries, stat);
+    }
     if (ret >= 0 && txn.sizes_differ && !creates_inode(op))
         (void)!replicate_restat(rep, fop_reply_stat(op, reply)); /* the change itself is done */
     return ret;

@@ -303,6 +303,21 @@ static int excuse_stale(struct txn *txn, const struct fanout *fan, brick_set jud
     return result;
 }
 
+/* A brick that stays would undo a removal that it has missed, but not a creation. */
+static bool needs_spare(const struct txn *txn, const struct fanout *fan, brick_set judges,
+                        enum fop op)
+{
+    brick_set faulty = legs_failed_with(fan, -ENOTCONN);
+
+    if (creates_name(op))
+        faulty |= legs_failed_with(fan, -ENOSPC) | legs_failed_with(fan, -EROFS) |
+                  legs_failed_with(fan, -EIO);
+    else if (op != FOP_UNLINK && op != FOP_RMDIR && op != FOP_RENAME)
+        return false;
+    return txn->view.spare && (txn->applied & judges & txn->view.essential) &&
+           bricks_within(txn->view.members, txn->applied | faulty);
+}
+
 /* After a short write: a brick that wrote more has bytes that the caller will hear were refused. */
 static void revoke_surplus(struct txn *txn, const struct fanout *fan, brick_set set, int result)
 {
@@ -358,6 +373,12 @@ static int apply(struct txn *txn, enum fop op, const void *args, void *reply)
     int result = best_result(txn, fan, &survivors);
     if (result < 0)
         result = excuse_stale(txn, fan, judges, op, &survivors);
+    txn->needs_spare = result < 0 && needs_spare(txn, fan, judges, op);
+    if (txn->needs_spare) {
+        retire_bursts(txn, true);
+        fanout_take(fan, bricks_first(txn->applied & judges & txn->view.essential), reply);
+        return -ENOTCONN;
+    }
     if (result < 0)
         return fail(txn, fan, judges, op, reply);
 

@@ -33,6 +33,7 @@ struct txn {
     brick_set to_revoke; /* where a refused operation has changed a copy */
     brick_set applied;   /* where the operation succeeded, even if the transaction failed */
     brick_set ahead;     /* sources that have applied it while another one had a bad block there */
+    bool needs_spare;    /* it failed, but see txn_run */
 };
 
 void txn_claim(struct txn *txn, struct inode *inode, enum mark_kind kind, uint64_t start,
@@ -42,7 +43,9 @@ must_check int txn_begin(struct txn *txn, const struct call *call);
 /* Continues with these bricks only, and blames the others. */
 must_check int txn_settle(struct txn *txn, brick_set survivors);
 /* Succeeds if a quorum that includes a source has applied the operation and blamed the rest.
- * -ENOTCONN: quorum was lost. That and an I/O error leave the outcome open. */
+ * -ENOTCONN: quorum was lost. That and an I/O error leave the outcome open.
+ * With needs_spare, a source has changed a name and `reply` is its reply. The caller may complete
+ * the quorum with the sidelined brick. */
 must_check int txn_run(struct txn *txn, enum fop op, const void *args, void *reply);
 /* Takes back what a refused operation did on some bricks, by demoting them. txn_run does this
  * itself, except for operations that create a name, which the caller may be able to remove. */

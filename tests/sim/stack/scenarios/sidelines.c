@@ -178,9 +178,56 @@ static void self_heal_avoids_a_hung_disk(void)
     run_verify();
 }
 
+static enum fop fatal_op;
+
+static void disk_hang_at_name(const struct call *call, enum fop op, const void *args)
+{
+    (void)call;
+    (void)args;
+    if (sim_self() != watched_host || op != fatal_op)
+        return;
+    requests++;
+    network_cut(FIRST_CLIENT, watched_host);
+    sleep_ms(chance(2) ? 0 : 8000);
+}
+
+/* Afterwards the brick that applied the change loses its power. */
+static void a_change_of_names_outlasts_a_second_failure(void)
+{
+    static const enum fop ops[] = { FOP_CREATE, FOP_LINK, FOP_RENAME, FOP_UNLINK, FOP_MKDIR };
+    const unsigned slow = chance(3), failing = (slow + 1 + chance(2)) % 3;
+
+    begin(replica_3);
+    disturbance_begin();
+    const unsigned dir = make_directory(ROOT), file = make_file(dir, NAME_A, 0);
+    demand(admin_sideline(slow), "sideline");
+    sleep_ms(5000);
+    watched_host = admin_server(failing);
+    fatal_op = ops[world_seed % ARRAY_SIZE(ops)];
+    requests = 0;
+    before_serving = disk_hang_at_name;
+    must(fatal_op == FOP_LINK     ? name_link(&first, file, dir, NAME_B)
+         : fatal_op == FOP_RENAME ? name_rename(&first, dir, NAME_A, chance(2) ? dir : ROOT, NAME_B)
+         : fatal_op == FOP_UNLINK
+             ? name_remove(&first, dir, NAME_A)
+             : name_create(&first, dir, fatal_op == FOP_MKDIR ? NAME_P : NAME_B, NULL),
+         "change");
+    at_least(requests, 1, "requests that met the failure");
+    before_serving = NULL;
+    must(directory_sync(&first, dir), "sync");
+    must(directory_sync(&first, ROOT), "sync");
+    fault_crash(admin_server(3 - slow - failing), true);
+    network_mend(FIRST_CLIENT, watched_host);
+    sleep_ms(10000);
+    boot_brick(3 - slow - failing);
+    admin_end_sideline();
+    run_verify();
+}
+
 const struct scenario sideline_scenarios[] = {
     { "sideline-idle", a_sidelined_brick_gets_no_work },
     { "sideline-second-failure", a_second_brick_may_fail_at_any_moment },
+    { "sideline-names", a_change_of_names_outlasts_a_second_failure },
     { "sideline-only-copy", the_only_current_copy_is_used },
     { "sideline-hung-disk", self_heal_avoids_a_hung_disk },
     { 0 },
