@@ -80,7 +80,7 @@ def unexplained(site, state=None):
 def asks_for_space(finding):
     return (finding["code"] in SHORT_OF_SPACE and "<NEW-DISK>" in finding["fix"]
             or "lacked space" in (finding["advice"] or "")
-            or finding["code"].startswith("HEAL_")
+            or finding["code"].startswith(("HEAL_", "BRICK_UNFILLED"))
             and "no space left" in f"{finding['text']} {finding['advice']}")
 
 

@@ -5,6 +5,7 @@ import contextlib
 import os
 import signal
 import sys
+import time
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
@@ -240,6 +241,20 @@ def a_glusterfs_client_is_outdated(test, clinic):
     clinic.delete("mixed", *remounted)
 
 
+def a_client_does_not_reach_a_brick(test, clinic):
+    brick = clinic.create("apart", "replica 3").bricks[2]
+    clinic.await_healthy()
+    clinic.pool.cut(clinic.pool.client, [brick.server])
+    mount = clinic.pool.mount("apart")
+    time.sleep(25)      # a brick's clients have 30 s to connect
+    clinic.see("CLIENT_LACKS_BRICK", "degraded", brick.name, "1 client is",
+               provoke=lambda: write(mount.dir + "/file", b"two copies") and None)
+    clinic.pool.reconnect()
+    clinic.await_healthy()
+    test.equal(read(brick.dir + "/file"), b"two copies", "the third copy")
+    clinic.delete("apart", mount)
+
+
 def a_frozen_brick_is_replaced(test, clinic):
     brick = clinic.create("frozen", "replica 3").bricks[1]
     clinic.await_healthy()
@@ -258,7 +273,7 @@ def main(test):
         two_replicas_split_and_get_an_arbiter,
         a_copied_brick_waits_for_a_decision, replicas_share_a_disk_or_a_server, space_runs_out,
         inodes_run_out, a_rebalance_fails, a_glusterfs_client_is_outdated,
-        a_frozen_brick_is_replaced])
+        a_frozen_brick_is_replaced, a_client_does_not_reach_a_brick])
 
 
 if __name__ == "__main__":

@@ -178,6 +178,12 @@ static void brick_unfilled(struct finding *f)
     else
         finding_text(f, "Brick %s has no vote until it is filled.", f->name);
     heal_advise(f);
+    for_each_in(brick, f->set, "bricks")
+        if (field_is_known(brick, "heal-error"))
+            finding_advice(f,
+                           "Self-heal has failed for some entries (%s). Keep the other bricks of "
+                           "its set running.",
+                           field_text(brick, "heal-error"));
 }
 
 static void blocks_lost(struct finding *f)
@@ -413,6 +419,28 @@ static void quarantine_used(struct finding *f)
 
 /* --- clients ---------------------------------------------------------------------------------- */
 
+/* The counts also differ while a client mounts or leaves, but that leaves nothing to heal. */
+static void client_lacks_brick(struct finding *f)
+{
+    long long absent = 0;
+
+    if (!field_is_known(f->brick, "clients") || !brick_is_established(f->brick) ||
+        clients_may_idle(f->configured))
+        return;
+    for_each_in(other, f->set, "bricks")
+        if (field_number(other, "pending") > field_number(f->brick, "pending"))
+            absent = MAX(absent,
+                         field_number(other, "clients") - field_number(f->brick, "clients"));
+    if (absent == 0)
+        return;
+    finding_text(f, "%s not connected to brick %s, so changes have one copy fewer.",
+                 human_count(absent, "client is", "clients are").text, f->name);
+    finding_advice(f,
+                   "Clients must resolve that server's name, and reach its ports 24007 and %lld. "
+                   "'gluster volume status %s clients' lists each brick's clients.",
+                   field_number(f->brick, "port"), f->configured->name);
+}
+
 static void sharded_glusterfs_client(struct finding *f)
 {
     char names[200] = "";
@@ -476,6 +504,7 @@ const struct finding_kind volume_findings[] = {
       "Self-heal fills it. Keep the other bricks of its set running until then." },
     { "THIN_ARBITER_DOWN", SEVERITY_WARNING, SCOPE_SET, thin_arbiter_down,
       "Start its process. Until then, the volume stops if one of its bricks fails." },
+    { "CLIENT_LACKS_BRICK", SEVERITY_WARNING, SCOPE_BRICK, client_lacks_brick, NULL },
     { "HEAL_DISABLED", SEVERITY_WARNING, SCOPE_VOLUME, heal_disabled, NULL },
     { "HEAL_PENDING", SEVERITY_WARNING, SCOPE_VOLUME, heal_pending,
       "While self-heal is enabled, it does this by itself." },

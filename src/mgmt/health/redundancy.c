@@ -6,6 +6,8 @@
 
 #include "rpc/json_fields.h"
 
+#define RECONNECT_LIMIT_MS 30000
+
 struct votes {
     unsigned voters;  /* up and filled */
     unsigned copies;  /* those that hold data */
@@ -118,4 +120,16 @@ int set_redundancy(const struct volume *volume, const json_t *set, enum assumpti
         votes.has_first = false;
     }
     return MIN(redundancy, most);
+}
+
+bool brick_is_established(const json_t *brick)
+{
+    return field_number(brick, "uptime-ms") > RECONNECT_LIMIT_MS;
+}
+
+bool clients_may_idle(const struct volume *volume)
+{
+    const char *timeout = volume_option(volume, "network.idle-timeout");
+
+    return timeout && strcmp(timeout, "0") != 0 && volume->brick_count > volume_set_size(volume);
 }

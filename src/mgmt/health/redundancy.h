@@ -25,3 +25,7 @@ bool set_lacks_source(const json_t *set) nowait;
 bool brick_has_heal_figures(const json_t *brick) nowait;
 /* Of a dispersed volume: the bricks that a set needs to take changes. */
 unsigned set_bricks_needed(const struct volume *volume) nowait;
+/* Whether the brick has run for long enough that its clients have reconnected. */
+bool brick_is_established(const json_t *brick) nowait;
+/* With an idle timeout, clients of several sets close connections that they do not use. */
+bool clients_may_idle(const struct volume *volume) nowait;

@@ -9,10 +9,6 @@
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 
-enum {
-    RECONNECT_LIMIT_MS = 30000
-};
-
 struct judge {
     const json_t *stopped;
     const struct volume *volume;
@@ -51,15 +47,10 @@ static bool is_affected(const struct judge *judge, const json_t *set)
     return !judge->stopped;
 }
 
-/* A client that has not returned to a restarted brick would lose its quorum with the next one.
- * With an idle timeout, clients of several sets also close connections that they do not use, so
- * there it is a matter of waiting long enough. */
+/* A client that has not returned to a restarted brick would lose its quorum with the next one. */
 static void clients_judge(struct judge *judge, const json_t *set, const json_t *brick)
 {
-    const char *idle_timeout = volume_option(judge->volume, "network.idle-timeout");
-    const bool may_be_idle = idle_timeout && strcmp(idle_timeout, "0") != 0 &&
-                             judge->volume->brick_count > volume_set_size(judge->volume) &&
-                             field_number(brick, "uptime-ms") > RECONNECT_LIMIT_MS;
+    const bool may_be_idle = clients_may_idle(judge->volume) && brick_is_established(brick);
     long long most = 0;
 
     for_each_in(other, set, "bricks")
