@@ -495,11 +495,44 @@ def another_disk_stands_in_for_a_failed_target(test, clinic):
     clear(clinic, mount)
 
 
+def a_snapshot_waits_for_the_moving_brick(test, clinic):
+    disks, mount = create(clinic, "disperse 3 redundancy 1", **XFS)
+    placing.populate(mount.dir, 6, 5000)
+    Disk(clinic.pool[3], **XFS).add()
+    with contextlib.ExitStack() as later, last_pass_held(clinic, disks[2]):
+        later.enter_context(running(
+            lambda _: clinic.here.gluster("snapshot", "create", "s", "v", "no-timestamp")))
+        time.sleep(2)
+    placing.await_plan(clinic.here)
+    await_healthy(clinic)
+    test.check("SNAPSHOT_PARTIAL" not in clinic.screen(), "the snapshot has all its copies")
+    clinic.here.gluster("snapshot", "delete", "s")
+    clear(clinic, mount)
+
+
+def a_briefly_full_target_still_takes_the_brick(test, clinic):
+    disks, mount = create(clinic, "replica 3")
+    files, old = placing.populate(mount.dir, 24, MIB // 2), placing.bricks(clinic.here, "v")
+    clinic.here.gluster("volume", "set", "v", "cluster.background-rate-max", "2MB")
+    new = Disk(clinic.pool[2], **XFS).add()
+    clinic.here.gluster("pool", "drain", disks[2].name)
+    await_stage(test, clinic.here, COPYING)
+    test.require(os.path.ismount(new.dir), "a disk of the test's own")
+    test.run(["fallocate", "-l", str(shutil.disk_usage(new.dir).free - 4 * MIB), new.dir + "/fill"])
+    clinic.see("PLAN_WAITING", None, text="run out of space")
+    os.unlink(new.dir + "/fill")
+    placing.await_plan(clinic.here)
+    test.equal(placing.bricks(clinic.here, "v")[:2], old[:2], "the other bricks")
+    placing.check_files(clinic.here, "v", mount.dir, files, 3)
+    clear(clinic, mount)
+
+
 CASES = [every_kind_of_inode_arrives, an_exchange_at_80_percent_copies_one_disk,
          applications_keep_their_files_and_locks, a_move_survives_power_cuts_and_a_stop,
          a_brick_that_cannot_be_copied_is_emptied, checksums_still_find_damage,
          no_change_misses_the_moving_brick, the_last_pass_does_not_grow_with_the_brick,
-         the_copy_equals_the_stopped_brick,
+         the_copy_equals_the_stopped_brick, a_snapshot_waits_for_the_moving_brick,
+         a_briefly_full_target_still_takes_the_brick,
          a_server_may_fail_during_the_last_pass, a_long_last_pass_is_given_up,
          a_client_that_cannot_pause_keeps_its_set_whole, snapshots_that_do_not_fit_pin_their_disk,
          a_moved_clone_still_shares_with_its_origin, another_disk_stands_in_for_a_failed_target]

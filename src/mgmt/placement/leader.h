@@ -15,7 +15,7 @@ struct leader_wait {
     char *subject, *reason;
     const char *cause; /* or NULL; each new reason resets it */
     uint64_t since_ns, retry_ns;
-    unsigned failures, failed_tasks;
+    unsigned failures, failed_tasks, full_targets;
     bool is_current;
 };
 

@@ -15,6 +15,7 @@
 #include "mgmt/commands/recall.h"
 #include "mgmt/data/bitrot/bitrot.h"
 #include "mgmt/data/georep/georep.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/inventory.h"
@@ -29,6 +30,7 @@ enum {
     HOLD_LIMIT_S = 15,
     SYNC_LIMIT_S = 300,
     CLEANUP_LIMIT_S = 30,
+    MOVE_LIMIT_S = 25,
     ATTEMPTS_MAX = 8, /* of a snapshot whose replicas differ by a rename */
     PAUSE_STEP_MS = 40,
     BASIS_SIZE = 64,
@@ -42,6 +44,7 @@ struct creation {
     char name[SNAPSHOT_NAME_MAX + 1];
     char basis[BASIS_SIZE];
     int64_t pause_us;
+    uint64_t awaits_move_until_ns;
     bool may_repeat, must_repeat;
 };
 
@@ -118,6 +121,18 @@ static json_t *bricks_probe(struct glusterd *glusterd, const struct snapshot *re
     return TAKE(replies);
 }
 
+/* A moving brick is offline for a few seconds, and the snapshot would lack its copy. */
+static bool awaits_move(struct creation *creation, const struct volume *volume,
+                        const json_t *replies)
+{
+    if (!creation->awaits_move_until_ns && move_stage_get(volume) >= MOVE_NEXT)
+        creation->awaits_move_until_ns = env_now_ns() + MOVE_LIMIT_S * NS_PER_S;
+    for (size_t i = 0; i < json_array_size(replies); i++)
+        if (is_down(json_array_get(replies, i)))
+            return env_now_ns() < creation->awaits_move_until_ns;
+    return false;
+}
+
 /* original: the snapshot that is being cloned and served as `source`, or NULL. */
 static int record_begin(struct creation *creation, const struct volume *source,
                         const struct snapshot *original)
@@ -141,6 +156,8 @@ static int record_begin(struct creation *creation, const struct volume *source,
     }
     int ret = steps_check_support(change);
     json_auto_t *replies = ret < 0 ? NULL : bricks_probe(change->glusterd, record);
+    if (!original && awaits_move(creation, source, replies))
+        return -ESTALE;
     for (size_t i = 0; i < record->width && ret == 0; i++)
         ret = replies ? entry_fill(change, record, replies, i) : -ENOMEM;
     ret = ret ?: quorum_check(change, record) ?: quorum_narrow(change, record);

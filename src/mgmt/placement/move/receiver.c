@@ -407,10 +407,10 @@ json_t *move_state_here(const json_t *request, void *arg)
     if (reception->is_caught_up && command_truth(request, "closes"))
         reception->rests_until_ns = MAX(reception->rests_until_ns,
                                         env_now_ns() + CLOSING_S * NS_PER_S);
-    return json_pack("{s:i, s:b, s:b, s:b, s:b, s:s*}", "ret", 0, "in-pass", reception->is_in_pass,
-                     "caught-up", reception->is_caught_up, "outrun",
-                     reception->long_passes >= LONG_PASSES_MAX, "failed",
-                     reception->failures >= FAILURES_MAX, "message",
+    return json_pack("{s:i, s:b, s:b, s:b, s:b, s:b, s:s*}", "ret", 0, "full",
+                     reception->error == -ENOSPC, "in-pass", reception->is_in_pass, "caught-up",
+                     reception->is_caught_up, "outrun", reception->long_passes >= LONG_PASSES_MAX,
+                     "failed", reception->failures >= FAILURES_MAX, "message",
                      reception->error ? strerror(-reception->error) : NULL);
 }
 

@@ -18,8 +18,9 @@ enum {
     STATE_LIMIT_S = 5,
     LAST_PASS_LIMIT_S = 10, /* of a brick, whose clients wait */
     POLL_MS = 50,
-    BUSY_DOUBLINGS = 6, /* the next pause comes after a minute, and then after up to four */
-    REFUSALS_MAX = 3,   /* of the last commit, for which the brick is offline */
+    BUSY_DOUBLINGS = 6,   /* the next pause comes after a minute, and then after up to four */
+    REFUSALS_MAX = 3,     /* of the last commit, for which the brick is offline */
+    FULL_TARGETS_MAX = 2, /* the forecast may be wrong, rather than the disk briefly full */
 };
 
 static struct snapshot_entry *entry_find(const struct snapshot *record, const struct move *move)
@@ -327,7 +328,9 @@ static change_fn *step_choose(struct glusterd *glusterd, const struct volume *vo
     if (command_truth(state, "failed")) {
         log_warn("placement", 0, "%s cannot move to %s:%s. That server's log has the reason",
                  move->from, target->host, target->path);
-        return fail_prepare;
+        return command_truth(state, "full") && wait->full_targets++ < FULL_TARGETS_MAX
+                   ? restart_prepare
+                   : fail_prepare;
     }
     if (clients_wait) {
         log_warn("placement", 0, "the last pass over %s has not ended: it serves again",
