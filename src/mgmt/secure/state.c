@@ -5,6 +5,7 @@
 #include "mgmt/commands/ask.h"
 #include "mgmt/commands/older_servers.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/data/support.h"
 #include "mgmt/secure/records.h"
 #include "mgmt/services/nfs_service.h"
 #include "mgmt/snapshots/served.h"
@@ -16,23 +17,16 @@ enum {
     NAMED_MAX = 20,
 };
 
-static bool is_on(const struct volume *volume, const char *key)
-{
-    bool value = false;
-
-    return option_parse_bool(volume_option(volume, key) ?: "off", &value) == 0 && value;
-}
-
 int secure_volume_check(struct change *change, const struct volume *volume)
 {
     if (!volume || secure_state(change->next) == POOL_OPEN)
         return 0;
-    if (is_on(volume, "server.ssl") || is_on(volume, "client.ssl"))
+    if (volume_has(volume, "server.ssl") || volume_has(volume, "client.ssl"))
         return refuse(change,
                       "Volume %s cannot use your own certificates (server.ssl, client.ssl) "
                       "together with the pool's ('gluster pool secure')",
                       volume->name);
-    if (!is_on(volume, "features.shard") && !is_on(volume, "features.trash"))
+    if (!volume_has(volume, "features.shard") && !volume_has(volume, "features.trash"))
         return 0;
     for_each_client(client, change->next) {
         const char *list = client_grants(change->next, client.name, volume);
@@ -43,7 +37,7 @@ int secure_volume_check(struct change *change, const struct volume *volume)
                               "features.%s on, which stores files outside it. Give it the whole "
                               "volume, or one of its own",
                               client.name, volume->name,
-                              is_on(volume, "features.shard") ? "shard" : "trash");
+                              volume_has(volume, "features.shard") ? "shard" : "trash");
     }
     return 0;
 }
