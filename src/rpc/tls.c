@@ -784,10 +784,17 @@ const char *tls_why(const struct tls *tls)
 
 /* --- sending ---------------------------------------------------------------------------------- */
 
+/* Clearing visits every slot of the queue, even if it is empty. */
+static void errors_clear(void)
+{
+    if (ERR_peek_error())
+        ERR_clear_error();
+}
+
 static int encrypt(struct tls *tls, const void *data, size_t bytes)
 {
     size_t written;
-    ERR_clear_error();
+    errors_clear();
     if (SSL_write_ex(tls->ssl, data, bytes, &written) != 1)
         return -EPROTO; /* the reader has ended the session, or there is no memory */
     assert(written == bytes);
@@ -845,15 +852,18 @@ int tls_flush(struct tls *tls)
 ssize_t tls_recv(struct tls *tls, void *buffer, size_t bytes)
 {
     for (;;) {
-        size_t got;
-        ERR_clear_error();
-        if (SSL_read_ex(tls->ssl, buffer, bytes, &got) == 1)
-            return (ssize_t)got;
-        int error = SSL_get_error(tls->ssl, 0);
-        if (error == SSL_ERROR_ZERO_RETURN)
-            return 0;
-        if (error != SSL_ERROR_WANT_READ)
-            return explain_ssl(tls);
+        if (tls->in.start < tls->in.end || SSL_has_pending(tls->ssl) ||
+            SSL_get_shutdown(tls->ssl)) {
+            size_t got;
+            errors_clear();
+            if (SSL_read_ex(tls->ssl, buffer, bytes, &got) == 1)
+                return (ssize_t)got;
+            int error = SSL_get_error(tls->ssl, 0);
+            if (error == SSL_ERROR_ZERO_RETURN)
+                return 0;
+            if (error != SSL_ERROR_WANT_READ)
+                return explain_ssl(tls);
+        }
         int ret = flow_receive(tls);
         if (ret <= 0)
             return ret;
