@@ -127,13 +127,24 @@ int heal_demote(struct heal *heal, const brick_set losers[MARK_KINDS])
     return heal_mark(heal, (const struct heal_marks *[]){ &delta[0], &delta[1], &delta[2] });
 }
 
+static int parts_unmark(struct heal *heal, struct heal_marks part[2][MARK_KINDS],
+                        struct dict *xdata)
+{
+    int ret = 0;
+
+    for (unsigned i = 0; i < 2 && ret == 0; i++)
+        ret = delta_send(heal,
+                         (const struct heal_marks *[]){ &part[i][0], &part[i][1], &part[i][2] },
+                         UINT32_MAX, 0, xdata);
+    return ret;
+}
+
 /* A thin arbiter may not know of the blame on a demoted copy. If that blame outlived the demotion,
  * the copy could serve alone and blame its source in turn. */
 static int unmark_in_order(struct heal *heal, const struct heal_marks *const seen[MARK_KINDS],
                            struct dict *xdata)
 {
     struct heal_marks part[2][MARK_KINDS] = { 0 };
-    int ret = 0;
 
     for (unsigned type = 0; type < MARK_KINDS; type++) {
         if (!seen[type])
@@ -141,11 +152,32 @@ static int unmark_in_order(struct heal *heal, const struct heal_marks *const see
         memcpy(part[0][type].pending, seen[type]->pending, sizeof(seen[type]->pending));
         memcpy(part[1][type].dirty, seen[type]->dirty, sizeof(seen[type]->dirty));
     }
-    for (unsigned i = 0; i < ARRAY_SIZE(part) && ret == 0; i++)
-        ret = delta_send(heal,
-                         (const struct heal_marks *[]){ &part[i][0], &part[i][1], &part[i][2] },
-                         UINT32_MAX, 0, xdata);
-    return ret;
+    return parts_unmark(heal, part, xdata);
+}
+
+/* If only this brick kept its marks, it would pass for the sole holder of the inode (marks.c), and
+ * the others' next change would look like a split-brain. So its marks go first. */
+static int unmark_accuser_first(struct heal *heal, const struct heal_marks *const seen[MARK_KINDS],
+                                unsigned accuser, struct dict *xdata)
+{
+    struct heal_marks part[2][MARK_KINDS] = { 0 };
+
+    for (unsigned type = 0; type < MARK_KINDS; type++)
+        for_each_brick(i, seen[type] ? heal->settings.all : 0) {
+            struct heal_marks *marks = &part[i != accuser][type];
+            memcpy(marks->pending[i], seen[type]->pending[i], sizeof(marks->pending[i]));
+            marks->dirty[i] = seen[type]->dirty[i];
+        }
+    return parts_unmark(heal, part, xdata);
+}
+
+static bool accuses_all_others(const struct heal *heal, const struct heal_marks *marks,
+                               unsigned brick)
+{
+    for_each_brick(i, heal->settings.all & ~BRICK_BIT(brick))
+        if (!marks || !marks->pending[brick][i])
+            return false;
+    return heal->settings.count > 2;
 }
 
 /* Durable too: an accusation that came back after a power loss could meet a newer one in the
@@ -159,6 +191,9 @@ int heal_unmark(struct heal *heal, const struct heal_marks *const seen[MARK_KIND
         return -ENOMEM;
     if (replica_job(heal)->has_thin_arbiter)
         return unmark_in_order(heal, seen, xdata);
+    for_each_brick(i, heal->present)
+        if (accuses_all_others(heal, seen[MARK_DATA], i))
+            return unmark_accuser_first(heal, seen, i, xdata);
     return delta_send(heal, seen, UINT32_MAX, 0, xdata);
 }
 
