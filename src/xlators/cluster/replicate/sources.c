@@ -257,8 +257,11 @@ static brick_set without_missed(struct replicate *rep, struct replica_inode *sta
 {
     const struct iatt *stat = stat_of(fan, bricks_first(marks->known));
     const bool may_lack_blame = stat->nlink == 0 && marks->known != rep->cluster.all;
-    const brick_set behind = behind_of(rep, fan, marks, readable);
+    brick_set behind = behind_of(rep, fan, marks, readable);
 
+    /* Copies also differ while a write is under way, and no heal would ever clear that. */
+    if (may_lack_blame)
+        behind &= ~marks_sources(rep, marks, MARK_DATA);
     HOLD(&rep->cluster.mutex);
     if (stamp.ns > state->missed_ns)
         state->missed &= ~(may_lack_blame ? healed_since(fan, readable, state->missed_ctime_ns)

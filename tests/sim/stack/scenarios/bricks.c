@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Scenarios with bricks that join, leave, fail or fall behind. */
+#include "../trace.h"
 #include "../trees.h"
 #include "cluster/cluster.h"
+#include "fop/fop_codec.h"
 #include "steps.h"
 
 static void empty_bricks_do_not_outvote_the_full_one(void)
@@ -357,10 +359,95 @@ static void a_deferred_change_does_not_hold_up_the_new_graph(void)
     run_verify();
 }
 
+static bool has_healed, has_crashed;
+
+static void source_crash(void *unused)
+{
+    (void)unused;
+    crash_brick(0);
+    has_crashed = true;
+}
+
+static int crash_source_at_unmark(struct xlator *xl, struct call *call, enum fop op,
+                                  const void *args, void *reply)
+{
+    has_healed |= call->pid == PID_SELF_HEAL && op == FOP_FSYNC;
+    if (!has_healed || op != FOP_XATTROP || sim_self() != admin_server(0) ||
+        gfid_is_root(&fop_subject(op, args)->gfid))
+        return request_serve(xl, call, op, args, reply);
+    request_hook = NULL;
+    run_later(0, source_crash, NULL);
+    sleep_ms(100);
+    return -ENOTCONN;
+}
+
+/* After a power cut, the first brick alone blames both others for data and metadata. */
+static void an_interrupted_heal_of_two_sinks_is_no_split_brain(void)
+{
+    begin_without_heal(replica_3);
+    disturbance_begin();
+    const unsigned object = make_file(ROOT, NAME_A, 0);
+    for (unsigned brick = 0; brick < 3; brick++)
+        fault_crash(admin_server(brick), true);
+    for (unsigned brick = 0; brick < 3; brick++)
+        server_boot(admin_server(brick));
+    sleep_ms(8000);
+    struct file *file = open_file(&second, object);
+    write_and_sync(file);
+    const struct setattr_args mode = { .inode = file->fd->inode,
+                                       .stat.mode = 0644,
+                                       .valid = VALID_MODE };
+    must(app_run(&second, FOP_SETATTR, &mode), "chmod");
+    sleep_ms(3000);
+    request_hook = crash_source_at_unmark;
+    server_boot(HEALER);
+    sleep_ms(15000);
+    demand(has_crashed, "the crash during the heal");
+    write_and_sync(file);
+    boot_brick(0);
+    run_verify();
+}
+
+static bool is_written;
+
+static void cells_write(void *file)
+{
+    for (unsigned round = 0; round < 40; round++) {
+        must(file_truncate(file, 0), "truncate");
+        must(file_write(file, 1), "write");
+        must(file_sync(file), "sync");
+    }
+    is_written = true;
+}
+
+/* The two copies that are left differ whenever a stat overtakes a write. */
+static void a_deleted_file_stays_readable_on_two_bricks(void)
+{
+    begin(replica_3);
+    disturbance_begin();
+    struct file *file = open_file(&first, make_file(ROOT, NAME_A, 0));
+    must(name_remove(&first, ROOT, NAME_A), "unlink");
+    sleep_ms(3000);
+    network_cut(FIRST_CLIENT, admin_server(2));
+    crash_brick(2);
+    boot_brick(2);
+    sleep_ms(45000); /* the brick drops a deleted file that nobody has reopened */
+    network_mend(FIRST_CLIENT, admin_server(2));
+    sleep_ms(10000);
+    run_later(0, cells_write, file);
+    for (; !is_written; env_sleep(chance(200) * NS_PER_MS / 1000))
+        must(app_run(&first, FOP_FSTAT, &(struct fstat_args){ .fd = file->fd }), "stat");
+    must(file_read(file, 1), "read");
+    must(file_close(file), "close");
+    run_verify();
+}
+
 const struct scenario brick_scenarios[] = {
     { "superseded-volfile", an_edit_of_the_graph_does_not_wait_for_the_next_one },
     { "queue-before-new-graph", a_deferred_change_does_not_hold_up_the_new_graph },
     { "one-to-three-outage", empty_bricks_do_not_outvote_the_full_one },
+    { "two-sinks-interrupted", an_interrupted_heal_of_two_sinks_is_no_split_brain },
+    { "deleted-file-on-two-bricks", a_deleted_file_stays_readable_on_two_bricks },
     { "fsync-after-failover", fsync_covers_what_a_dead_client_wrote },
     { "cut-client-rebalance", a_client_that_missed_a_rebalance_loses_nothing },
     { "restored-brick", a_restored_brick_is_no_source },
