@@ -140,7 +140,7 @@ static bool compare_copies(const struct set *set, const char *path)
             what = "gfid";
         else if ((first.stat.st_mode != other.stat.st_mode && !first.is_sealed &&
                   !other.is_sealed) ||
-                 first.stat.st_uid != other.stat.st_uid)
+                 (first.stat.st_uid != other.stat.st_uid && !first.is_link))
             what = "mode or owner";
         else if (memcmp(first.marks, other.marks, sizeof(first.marks)) != 0)
             what = "version";

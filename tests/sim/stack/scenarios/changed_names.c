@@ -203,6 +203,8 @@ static int change_only_sink(struct xlator *xl, struct call *call, enum fop op, c
     if (!is_change(call, op))
         return request_serve(xl, call, op, args, reply);
     const int ret = runs_on(SINK) ? request_serve(xl, call, op, args, reply) : -ENOTCONN;
+    if (ret == -FOP_DECLINED) /* the server calls again after it has recalled a lease */
+        return ret;
     if (runs_on(SINK))
         run_later(0, kill_first_client, NULL);
     sleep_ms(100);
@@ -212,15 +214,16 @@ static int change_only_sink(struct xlator *xl, struct call *call, enum fop op, c
 /* The client dies before the others get the change. */
 static void reach_only_sink(request_fn *hook)
 {
+    folder_add(dir, "single"); /* a dispersed brick refuses the first try to remove a hard link */
     folders_rest();
     folder_hook = hook;
     const bool removes = chance(2);
-    const int ret = removes ? folder_try_remove(&first, dir, "old-1", false)
+    const int ret = removes ? folder_try_remove(&first, dir, "single", false)
                             : folder_try_add(&first, dir, "stray", false);
     sleep_ms(200);
     folder_hook = NULL;
     if (ret == 0 ||
-        (access(folder_disk_path(dir, SINK, removes ? "old-1" : "stray"), F_OK) < 0) != removes)
+        (access(folder_disk_path(dir, SINK, removes ? "single" : "stray"), F_OK) < 0) != removes)
         wrong("the change has not reached the sink alone");
 }
 
