@@ -4,6 +4,7 @@
 
 #define PAUSE_REQUEST "pause-clients"   /* from glusterd to protocol/server */
 #define MOVING_OPTION "brick-is-moving" /* of protocol/client */
+#define PAUSE_RECONNECTING UINT64_MAX   /* in PAUSED: the client closes, and will be back */
 
 /* Procedures of TOPOLOGY_PROGRAM. Each has the pause's ID as its argument. */
 enum {

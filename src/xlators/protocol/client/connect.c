@@ -570,7 +570,7 @@ static void serve(struct remote *remote, uint32_t generation)
         } else if (is_down) {
             ret = fcond_wait_until(&remote->changed, &remote->mutex, "brick's disk", until_ns);
         } else if (remote_key_is_pending_locked(remote)) {
-            ret = remote_key_watch_locked(remote);
+            remote_key_watch_locked(remote);
         } else {
             ret = idle_watch_locked(remote);
         }

@@ -7,6 +7,7 @@
 
 #define PAUSE_MAX_NS (25 * NS_PER_S) /* guests give up a disk request after 30 s */
 #define REFRESH_NS (2 * NS_PER_S)
+#define RECONNECT_NS (8 * NS_PER_S) /* the brick keeps the locks for as long */
 #define POLL_NS (20 * NS_PER_MS)
 
 /* After false, the fiber must not touch `remote`. */
@@ -26,7 +27,7 @@ static bool pause_continues(struct remote *remote, bool is_shut)
              remote->generation ? "" : " without the brick");
     if (is_shut)
         gate_open(graph->gate);
-    pause->is_running = false;
+    pause->is_running = pause->must_reconnect = false;
     fcond_wake_all(&remote->changed);
     return false;
 }
@@ -41,17 +42,41 @@ static uint64_t unconfirmed_take(struct remote *remote)
 }
 
 /* Buffered writes and open bursts end first, while the brick is still there. */
-static void pause_confirm(struct remote *remote, uint64_t id)
+static int pause_confirm(struct remote *remote, uint64_t id)
 {
     const struct rpc_cred cred = { .flavor = RPC_AUTH_V3 };
+    AUTO(rpc_call) call = NULL;
 
     gate_quiesce(remote->xl->graph);
-    struct rpc_call *call = rpc_call_new(remote->rpc, TOPOLOGY_PROGRAM, TOPOLOGY_VERSION,
-                                         TOPOLOGY_PAUSED, &cred);
+    call = rpc_call_new(remote->rpc, TOPOLOGY_PROGRAM, TOPOLOGY_VERSION, TOPOLOGY_PAUSED, &cred);
     if (!call)
-        return;
+        return -ENOMEM;
+    call->until_ns = env_now_ns() + RECONNECT_NS;
     writer_u64(rpc_call_writer(call), id);
-    (void)!rpc_call_send(call); /* otherwise the brick gives up */
+    return rpc_call_run(call);
+}
+
+static bool must_reconnect(struct remote *remote)
+{
+    HOLD(&remote->mutex);
+
+    return remote->pause.must_reconnect;
+}
+
+static void reconnect(struct remote *remote)
+{
+    const int ret = pause_confirm(remote, PAUSE_RECONNECTING);
+    HOLD(&remote->mutex);
+
+    if (!remote->pause.must_reconnect) /* the brick has begun to move */
+        return;
+    remote->pause.must_reconnect = false;
+    remote->pause.until_ns = 0;
+    if (ret < 0 || rpc_client_generation(remote->rpc) != remote->pause.generation)
+        return;
+    remote->pause.until_ns = env_now_ns() + RECONNECT_NS;
+    remote->is_plain = false; /* the next attempt uses the key, if the volfile asks for one */
+    rpc_client_disconnect(remote->rpc);
 }
 
 static void pause_run(void *arg)
@@ -60,14 +85,17 @@ static void pause_run(void *arg)
     const struct graph *graph = remote->xl->graph;
     uint64_t refresh_ns = env_now_ns() + REFRESH_NS;
 
-    log_info(remote->xl, 0, "the brick is moving: operations pause");
+    log_info(remote->xl, 0, "%s: operations pause",
+             must_reconnect(remote) ? "the connection changes" : "the brick is moving");
     for (bool is_shut = false; pause_continues(remote, is_shut);) {
         is_shut = is_shut || gate_shut(graph->gate) == 0;
         if (!is_shut)
             continue;
         const uint64_t id = unconfirmed_take(remote);
         if (id)
-            pause_confirm(remote, id);
+            (void)pause_confirm(remote, id); /* otherwise the brick gives up */
+        else if (must_reconnect(remote))
+            reconnect(remote);
         idle_wake(remote->xl, false);
         if (env_now_ns() >= refresh_ns && graph->topology.refresh) { /* its server may be gone */
             graph->topology.refresh(graph->topology.refresh_arg);
@@ -80,8 +108,18 @@ static void pause_run(void *arg)
 static void pause_begin_locked(struct remote *remote)
 {
     remote->pause.until_ns = env_now_ns() + PAUSE_MAX_NS;
+    remote->pause.must_reconnect = false;
     if (!remote->pause.is_running && !remote->is_stopping && remote->xl->graph->gate)
         remote->pause.is_running = fiber_start("pause", pause_run, remote) == 0;
+}
+
+void remote_pause_reconnect_locked(struct remote *remote)
+{
+    if (remote->pause.is_running || remote->pause.is_configured)
+        return;
+    remote->pause.generation = remote->generation;
+    pause_begin_locked(remote);
+    remote->pause.must_reconnect = remote->pause.is_running;
 }
 
 void remote_pause_request(struct remote *remote, struct reader *body)
@@ -107,6 +145,6 @@ void remote_pause_configure(struct remote *remote, const struct option_set *set)
         return;
     remote->pause.is_configured = is_on;
     remote->pause.generation = 0; /* the move may be given up before the brick has stopped */
-    if (is_on && !remote->pause.is_running)
+    if (is_on && (!remote->pause.is_running || remote->pause.must_reconnect))
         pause_begin_locked(remote);
 }

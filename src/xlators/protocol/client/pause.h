@@ -11,6 +11,7 @@ struct remote;
 /* Under remote.mutex. */
 struct remote_pause {
     bool is_running;
+    bool must_reconnect; /* once the gate is shut */
     bool is_configured;  /* the volfile says that the brick is moving */
     uint32_t generation; /* the connection that is about to end; or 0 */
     uint64_t unconfirmed_id, until_ns;
@@ -20,3 +21,5 @@ struct remote_pause {
 void remote_pause_request(struct remote *remote, struct reader *body) nowait;
 /* A client that was not connected then learns of the move from its volfile. */
 void remote_pause_configure(struct remote *remote, const struct option_set *set) nowait;
+/* Ends the connection when no operation is under way, and pauses until there is a new one. */
+void remote_pause_reconnect_locked(struct remote *remote) nowait;

@@ -85,14 +85,16 @@ static int probe(struct remote *remote, const struct remote_target *target)
     return ret ?: dial(client, target, port, until_ns) ?: brick_ask(client, target, until_ns);
 }
 
-int remote_key_watch_locked(struct remote *remote)
+void remote_key_watch_locked(struct remote *remote)
 {
     pthread_mutex_t *mutex = &remote->mutex;
     struct remote_target target = { 0 };
 
+    if (remote->pause.is_running)
+        remote->key_look_ns = env_now_ns() + LOOK_S * NS_PER_S;
     if (env_now_ns() < remote->key_look_ns) { /* woken or late, the caller looks again */
         (void)!fcond_wait_until(&remote->changed, mutex, "a key", remote->key_look_ns);
-        return 0;
+        return;
     }
     int ret = remote_target_copy(&target, &remote->target);
     hold_end(&mutex);
@@ -100,9 +102,9 @@ int remote_key_watch_locked(struct remote *remote)
     remote_target_fini(&target);
     if (ret == 0)
         log_info(remote->xl, 0, "reconnecting %s TLS", remote->has_key ? "without" : "with");
-    remote->is_plain &= ret < 0;
     hold_begin(&remote->mutex);
     remote->key_look_ns = env_now_ns() +
                           (ret && ret != -ENOKEY ? PROBE_PAUSE_S : LOOK_S) * NS_PER_S;
-    return ret == 0 ? -EAGAIN : 0;
+    if (ret == 0)
+        remote_pause_reconnect_locked(remote);
 }

@@ -9,5 +9,5 @@
 void remote_key_choose(struct remote *remote, struct remote_target *target);
 /* Whether the volfile asks for another kind of connection than the present one. */
 bool remote_key_is_pending_locked(const struct remote *remote) nowait;
-/* Waits a little. -EAGAIN: the other kind works now, so the connection should end. */
-must_check int remote_key_watch_locked(struct remote *remote);
+/* Waits a little, and begins the change once the other kind works. */
+void remote_key_watch_locked(struct remote *remote);

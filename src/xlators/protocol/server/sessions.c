@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/guards.h"
+#include "fop/pause_wire.h"
 #include "xlators/protocol/server/leases/lease_grant.h"
 #include "xlators/protocol/server/session.h"
 
@@ -247,8 +248,11 @@ void sessions_leave(struct xlator *xl, struct session *session)
 {
     struct sessions *all = sessions_of(xl);
     HOLD(&all->mutex);
-    bool is_cut_off = was_cut_off(session);
-    if (session->has_internal_locks) /* the shorter term does not apply to applications' locks */
+    const bool returns = atomic_compare_exchange_strong(&session->epoch.pause_confirmed,
+                                                        &(uint64_t){ PAUSE_RECONNECTING }, 0);
+    bool is_cut_off = returns || was_cut_off(session);
+    /* The shorter term does not apply to applications' locks. */
+    if (session->has_internal_locks || returns)
         session->yield_ns = rpc_conn_heard_ns(session->conn) + SESSION_TERM_NS;
     rpc_conn_unref(TAKE(session->conn));
     session->left_ns = env_now_ns();
