@@ -2,10 +2,12 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Writers see no error while a pool is secured, loses servers, ages and is opened again.
 The cases follow each other."""
+import concurrent.futures
 import contextlib
 import glob
 import os
 import pathlib
+import threading
 
 import support
 from support import JOIN, Client, Session, cluster
@@ -54,6 +56,8 @@ def securing(test, pool, client, mounts):
         client.join("v")
         pools.refused(pool[0], "pool secure enforce", "volume e")
         pool[1].gluster("client", "add", "web1", "e")
+        test.check("still has all" in pool[1].gluster("client", "add", "web1", "e:/d"), "a warning")
+        pool[1].gluster("client", "remove", "web1", "e:/d")
         test.await_true(lambda: pool[0].try_gluster("pool", "secure", "enforce").status == 0, "all")
         test.equal(support.findings(pool[1]) & codes, {"NFS_NOT_SECURED"}, "the findings")
         pool[0].gluster("volume", "set", "v", "nfs.disable", "on")
@@ -132,6 +136,36 @@ def the_way_back(test, pool, _client, mounts):
     support.await_healthy(pool[0])
 
 
+def append_and_rename(path, must_end):
+    """Neither can be repeated after a lost connection. Returns what the file must contain."""
+    lines = []
+    with open(path, "ab", buffering=0) as file:
+        while not must_end.is_set():
+            lines.append(b"%d\n" % len(lines))
+            file.write(lines[-1])
+            os.rename(path, path + ".away")
+            os.rename(path + ".away", path)
+    return b"".join(lines)
+
+
+def appends_and_renames_outlast_each_switch(test, pool, _client, mounts):
+    def switches():
+        return min(pathlib.Path(one.log).read_text().count("the pause has ended") for one in mounts)
+
+    must_end, paths = threading.Event(), [mount.dir + "/appended" for mount in mounts]
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        writers = [threads.submit(append_and_rename, path, must_end) for path in paths]
+        try:
+            for words in [["off"], []] * 3:
+                wanted = switches() + 3
+                pool[0].gluster("pool", "secure", *words)
+                test.await_true(lambda wanted=wanted: switches() >= wanted, "all have switched")
+        finally:
+            must_end.set()
+    for path, writer in zip(paths, writers):
+        test.check(pathlib.Path(path).read_bytes() == writer.result(), "each line is there once")
+
+
 def the_authority_is_lost(test, pool, client, mounts):
     pathlib.Path(mounts[0].dir, "kept").write_text("kept")
     for mount in mounts:
@@ -156,4 +190,4 @@ def the_authority_is_lost(test, pool, client, mounts):
 support.main(__doc__, prepare, [
     securing, each_server_is_lost_while_a_client_is_removed,
     expired_certificates_work_and_are_renewed, servers_are_added_reinstalled_and_detached,
-    the_way_back, the_authority_is_lost])
+    the_way_back, appends_and_renames_outlast_each_switch, the_authority_is_lost])

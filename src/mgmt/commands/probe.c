@@ -262,7 +262,8 @@ static int detach_prepare(struct change *change)
     self->is_suspended = false; /* the pool keeps a voter */
     members_remove(&next->members, &detaching->node);
     if (secure_state(next) != POOL_OPEN)
-        change_note(change, "Its key is withdrawn. If it is in the wrong hands, also replace the "
+        change_note(change, "Its key is withdrawn, so its own mounts now need 'gluster-join'. "
+                            "If it is in the wrong hands, also replace the "
                             "pool's authority, whose key it had.");
     return logins_revoke(next);
 }

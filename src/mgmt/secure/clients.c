@@ -104,6 +104,19 @@ static int grants_replace(struct editing *editing, const char *directory, const 
     return client_grants_put(change->next, editing->name, change->volume, next) ?: dropped;
 }
 
+static void whole_volume_warn(struct editing *editing)
+{
+    struct change *change = &editing->change;
+    const char *list = client_grants(change->next, editing->name, change->volume);
+
+    for (struct grant grant; grant_next(&list, &grant);)
+        if (strcmp(grant.directory, "/") == 0)
+            change_note(change,
+                        "Warning: %s still has all of volume %s. To end that, run 'gluster client "
+                        "remove %s %s:/'.",
+                        editing->name, change->name, editing->name, change->name);
+}
+
 static int add_prepare(struct change *change)
 {
     struct editing *editing = container_of(change, struct editing, change);
@@ -115,8 +128,12 @@ static int add_prepare(struct change *change)
     int ret = grant_read(change, &grant);
     if (ret == 0 && !client_by_name(change->next, editing->name, &editing->client))
         ret = client_begin(editing);
-    if (ret == 0 && !editing->client.key[0] && editing->client.token_end_s < env_wallclock().tv_sec)
+    if (ret == 0 && !editing->client.key[0] &&
+        (editing->client.token_end_s < env_wallclock().tv_sec ||
+         field_is_known(change->request, "valid")))
         ret = token_issue(editing);
+    if (ret == 0 && strcmp(grant.directory, "/") != 0)
+        whole_volume_warn(editing);
     ret = ret ?: grants_replace(editing, grant.directory, &grant);
     return ret < 0 ? ret : secure_volume_check(change, change->volume);
 }

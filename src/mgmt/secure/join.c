@@ -28,10 +28,12 @@ static int token_check(struct joining *joining, const struct config *config)
         if ((client_by_key(config, joining->former, &other) ||
              client_by_key(config, joining->key, &other)) &&
             strcmp(other.name, client->name) != 0)
-            return refuse(change,
-                          "This host has already joined as %s. Give that client more volumes with "
-                          "'gluster client add %s', or remove it first",
-                          other.name, other.name);
+            return refuse(
+                change,
+                "This host has already joined as %s. Give that client more volumes with "
+                "'gluster client add %s', or remove it first. On a copy of that host, run "
+                "'gluster-join --leave SERVER' instead",
+                other.name, other.name);
         return 0;
     }
     return refuse(change, "The token has been used or withdrawn, or is mistyped. 'gluster client "

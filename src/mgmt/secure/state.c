@@ -191,8 +191,10 @@ static int start_prepare(struct change *change)
 static int enforce_prepare(struct change *change)
 {
     const uint64_t until_ns = env_now_ns() + SWITCH_WAIT_S * NS_PER_S;
-    const int ret = state_change(change, POOL_PERMISSIVE, POOL_ENFORCED);
+    int ret = state_change(change, POOL_PERMISSIVE, POOL_ENFORCED);
 
+    if (ret == 0 && !command_truth(change->request, "force")) /* or it would miss their clients */
+        ret = servers_confirm_feature(change, "secure-check", "enforcing without force");
     while (ret == 0 && !command_truth(change->request, "force")) {
         json_auto_t *keyless = keyless_describe(change->glusterd);
         if (!keyless)
