@@ -7,15 +7,16 @@
 #include "xlators/nfs/server/exports.h"
 #include "xlators/nfs/server/rpcbind.h"
 
+/* It must not wait at the gate: that would hold up the volfile that ends a pause. */
 static json_t *unreachable_list(struct graph *graph)
 {
     json_t *names = json_object();
 
-    graph_enter(graph);
+    if (gate_is_shut(graph))
+        return names;
     for (uint32_t i = 0; i < graph->count; i++)
         if (graph->xlators[i]->child_count == 0 && graph->xlators[i]->told == EVENT_CHILD_DOWN)
             field_put(names, graph->xlators[i]->name, json_true());
-    graph_leave(graph);
     return names;
 }
 
