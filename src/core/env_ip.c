@@ -90,6 +90,9 @@ int env_ip_locate(const struct env_ip *ip, unsigned prefix, struct env_interface
     if (getifaddrs(&list) < 0)
         return -errno;
     for (const struct ifaddrs *one = list; one && ret < 0; one = one->ifa_next) {
+        const uint8_t *own = bytes_of(one->ifa_addr, ip);
+        if (ip->family == AF_INET && own && memcmp(own, ip->bytes, ip->size) == 0)
+            break; /* it has become the primary address, which has cost the network its route */
         if (!is_on_network(one, ip, prefix))
             continue;
         ret_interface->index = (int)if_nametoindex(one->ifa_name);

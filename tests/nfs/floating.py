@@ -193,6 +193,15 @@ def a_holder_without_rpcbind_hands_over(test, pool):
     await_status(test, pool, "healthy")
 
 
+def a_restarted_interface_keeps_its_route(test, pool):
+    old = pool.holder()
+    device = old.run(["ip", "-o", "address", "show", "to", old.address]).text.split()[1]
+    old.run(["sh", "-ec", f"echo 1 >/proc/sys/net/ipv4/conf/{device}/promote_secondaries; "
+             f"for verb in del add; do ip address $verb {old.address}/24 dev {device}; done"])
+    test.await_true(lambda: "src " + old.address in old.run(["ip", "route"]).text, "its route")
+    await_status(test, pool, "healthy")
+
+
 def a_drained_server_hands_over(_test, pool):
     old = pool.holder()
     old.gluster("pool", "add-disk", f"{old.name}:{power.Disk(old).dir}")
@@ -228,6 +237,7 @@ def story(test):
                  a_cut_off_holder_never_writes_late, clients_follow_through_every_fault,
                  an_idle_client_keeps_a_contended_lock, a_minority_holds_nothing,
                  a_holder_that_reaches_no_bricks_hands_over, a_holder_without_rpcbind_hands_over,
+                 a_restarted_interface_keeps_its_route,
                  a_stopping_glusterd_hands_over, a_drained_server_hands_over,
                  a_removed_address_is_gone, an_address_waits_for_an_export):
         if test.args.only.takes(case.__name__):
