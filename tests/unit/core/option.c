@@ -125,7 +125,7 @@ static void values_are_judged_with_the_known_texts(void **state)
         { "host", "fe80::1%eth0", "" },
         { "host", "1.2.3.300", "option host 1.2.3.300: Can not parse 1.2.3.300 address" },
         { "host", "a b", "option host a b: Can not parse a b address" },
-        { "hosts", "a,10.1.2.0/24,192.168.*,::1,*", "" },
+        { "hosts", "a,10.1.2.0/24,192.168.*,::1,fd78::/64,*", "" },
         { "hosts", "!10.0.0.1,*", "" },
         { "hosts", "a,,b", "" },
         { "hosts", "/d(10.1.1.1|h),/e(*)", "" },
