@@ -4,7 +4,8 @@ hooks_dir = get_option('prefix') / get_option('libexecdir') / 'glusterd-hooks'
 install_data('samba-mount', install_dir: hooks_dir, install_mode: 'rwxr-xr-x')
 foreach name, events : {
     'ctdb': ['start/post', 'stop/pre', 'join/post'],
-    'samba': ['start/post', 'stop/post', 'set/post', 'reset/post', 'delete/post', 'join/post'],
+    'samba': ['start/post', 'stop/post', 'set/post', 'reset/post', 'delete/post', 'join/post',
+              'share/post'],
 }
     install_data(name, install_dir: hooks_dir, install_mode: 'rwxr-xr-x')
     foreach event : events

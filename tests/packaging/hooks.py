@@ -32,7 +32,7 @@ def install(test, server):
     server.run(["mount", "-t", "overlay", "etc", "-o",
                 f"lowerdir=/etc,upperdir={etc},workdir={work}", "/etc"])
     table = pathlib.Path(ROOT, "packaging/hooks/meson.build").read_text()
-    for name, events in re.findall(r"'(\w+)': \[(.*)\]", table):
+    for name, events in re.findall(r"'(\w+)': \[([^]]*)\]", table):
         for event in re.findall(r"'(.*?)'", events):
             os.makedirs(f"{server.work}/hooks/1/{event}", exist_ok=True)
             os.symlink(os.path.realpath(f"{ROOT}/packaging/hooks/{name}"),
@@ -114,7 +114,17 @@ def a_new_server_gets_shares_and_the_lock_volume(test, pool, _):
     test.await_true(lambda: harness.is_mount_point(server.dir + "/m"), "and the lock volume")
     test.equal(config.read_text().count("[gluster-"), 2, "shares")
     pool[0].gluster("volume", "stop", "lock")
-    pool[0].gluster("peer", "detach", pool.servers.pop().name)
+    pool.probe(pool.add_server())
+    server.glusterd.stop()
+    test.await_true(lambda: not pool[0].try_gluster("volume", "reset", "v", "user.smb").status,
+                    "the others take a change")
+    server.start()
+    test.await_true(lambda: "available = no" in config.read_text(), "it follows after an absence")
+    pool[0].gluster("volume", "set", "v", "user.smb", "on")
+    test.await_true(lambda: "available = yes" in config.read_text(), "the share is back")
+    while len(pool.servers) > 1:
+        pool[0].gluster("peer", "detach", pool.servers.pop().name, "force")
+    test.await_true(lambda: "available = no" in config.read_text(), "a detached server closes it")
 
 
 def story(test):

@@ -214,6 +214,20 @@ static void after_start(const struct change *change)
     }
 }
 
+/* Either volume may be NULL. */
+static bool share_differs(const struct volume *old, const struct volume *new)
+{
+    static const char *const keys[] = { "user.smb", "user.cifs" };
+
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        const char *was = old && old->status == VOLUME_STARTED ? volume_option(old, keys[i]) : NULL;
+        const char *is = new && new->status == VOLUME_STARTED ? volume_option(new, keys[i]) : NULL;
+        if (strcmp(was ?: "", is ?: "") != 0)
+            return true;
+    }
+    return false;
+}
+
 void hooks_follow(struct glusterd *glusterd, const struct config *before, const struct config *now)
 {
     for (unsigned i = 0; i < now->volume_count; i++) {
@@ -221,6 +235,12 @@ void hooks_follow(struct glusterd *glusterd, const struct config *before, const 
         const struct change join = { .glusterd = glusterd, .name = volume->name, .hook = "join" };
         if (volume->status == VOLUME_STARTED && !config_volume(before, volume->name))
             after_start(&join);
+    }
+    for (unsigned i = 0; i < before->volume_count; i++) {
+        const struct volume *old = before->volumes[i];
+        const struct change share = { .glusterd = glusterd, .name = old->name, .hook = "share" };
+        if (share_differs(old, config_volume(now, old->name)))
+            after_start(&share);
     }
 }
 

@@ -16,5 +16,6 @@ void hooks_before(const struct change *change);
 /* Starts them and returns. */
 void hooks_after(const struct change *change);
 command_fn hooks_run_here;
-/* Starts this server's scripts of `join` for each volume that is new to it and already started. */
+/* Starts this server's scripts of `join` for each volume that is new to it and already started,
+ * and those of `share` for each whose Samba share must change. */
 void hooks_follow(struct glusterd *glusterd, const struct config *before, const struct config *now);
