@@ -139,7 +139,7 @@ class Drills:
         self.clinic.pool.reconnect()
         old.session.command("switch")
         old.server.gluster("snapshot", "delete", *old.snapshots("unsent"))
-        old.geo("points", "keep", "1s")
+        old.geo("points", "keep", "1s", "force")
         self.test.await_true(lambda: is_settled(old), "the old primary settles", LIMIT_S, 1)
         self.primary, self.secondary = new, old
 

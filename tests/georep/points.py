@@ -246,7 +246,8 @@ def only_the_secondary_expires_points(test, clinic):
             test.equal((root / "file").read_text(), "one", "the oldest")
         for wrong in "0s", "7", "121d", "long":
             check_refusal(test, far.try_geo("points", "keep", wrong), "The retention must be")
-        far.geo("points", "keep", "1s")
+        check_refusal(test, far.try_geo("points", "keep", "1m"), "add `force`")
+        far.geo("points", "keep", "1s", "force")
         test.equal(far.points(), points[-1:], "the newest never expires")
         test.check("every change up to" in far.geo("promote"), "without points it stays as it is")
         test.equal(os.listdir(far.root), [], "its files")
@@ -351,6 +352,26 @@ def a_switch_loses_nothing(test, clinic):
             change(new, choice)
             old.session.command("switch")
             check_tree(test, old, new.tree(), "a repeated command only sends a point")
+
+
+def a_site_that_is_catching_up_can_be_promoted(test, clinic):
+    choice = random.Random(test.seed)
+    with mounted_twins(clinic, "behind") as (near, far):
+        fill(near, choice)
+        near.session.start().checkpoint()
+        expected = near.tree()
+        far.geo("promote")
+        with (far.root / "image").open("r+b") as file:
+            file.write(choice.randbytes(9 * MIB))
+        near.session.command("config", "bandwidth-limit", "300KB")
+        command = threading.Thread(target=near.session.attempt, args=("switch",))
+        command.start()
+        test.await_true(lambda: trees.differences(near.tree(), expected), "a part arrives", 90, 1)
+        far.session.command("stop")
+        command.join()
+        near.geo("promote")
+        check_tree(test, near, expected, "its files from before the switch")
+        clinic.see("GEOREP_NO_COPY", "healthy")
 
 
 def both_sites_name_an_interrupted_switch(test, clinic):
@@ -549,7 +570,7 @@ def a_failing_file_makes_points_incomplete(test, clinic):
         (near.root / ".shard").write_text("a reserved name")
         check_refusal(test, near.session.attempt("switch"), "incomplete: 1 file not copied")
         test.check(is_writable(near), "the primary goes on")
-        far.geo("points", "keep", "1s")
+        far.geo("points", "keep", "1s", "force")
         test.check(complete in far.geo("promote"), "the complete point is kept, and chosen")
 
 
@@ -582,7 +603,7 @@ def story(test):
         a_promoted_volume_can_be_restored_to_another_point,
         an_earlier_switch_lets_no_forced_session_overwrite_work,
         both_sites_name_an_interrupted_switch, a_former_primary_purges_its_trash,
-        slow_snapshots_stretch_the_default_interval,
+        slow_snapshots_stretch_the_default_interval, a_site_that_is_catching_up_can_be_promoted,
         a_session_without_snapshots_says_what_is_lost])
 
 

@@ -29,7 +29,7 @@ static const struct verb {
     { "verify", NULL, .flags = { 0 } },
     { "switch", .option = "from", .field = "from" },
     { "failback", .option = "from", .field = "from" },
-    { "points", .option = "keep", .field = "keep", .is_of_volume = true },
+    { "points", NULL, { "force" }, .option = "keep", .field = "keep", .is_of_volume = true },
     { "promote", NULL, { "force" }, .field = "point", .is_of_volume = true },
 };
 

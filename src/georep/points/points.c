@@ -66,8 +66,9 @@ static json_t *secondary_prepare(struct points *points)
 }
 
 /* The secondary is the volume from which this one was promoted. Once a snapshot has its unsent
- * changes, they are undone, and the session goes on from the point that both had. */
-static int failback_begin(struct points *points, const json_t *base)
+ * changes, they are undone, and the session goes on from the point that both had. Its own files
+ * become its first point, in case this site is lost before the next one. */
+static int failback_begin(struct points *points, const json_t *base, bool has_point)
 {
     struct sync *sync = points->sync;
     json_t *common = json_object_get(base, "secondary-position");
@@ -83,6 +84,12 @@ static int failback_begin(struct points *points, const json_t *base)
         return ret;
     json_auto_t *saved = ret > 0 ? secondary_ask(points, "save", json_object()) : NULL;
     if (ret > 0 && !saved)
+        return problem_raise(points);
+    json_auto_t *kept = has_point
+                            ? NULL
+                            : secondary_ask(points, "keep",
+                                            json_pack("{s:I}", "time", field_number(base, "time")));
+    if (!has_point && !kept)
         return problem_raise(points);
     const bool compares = sync->phase == SYNC_COMPARING;
     ret = sync_overwrite(sync)
@@ -110,8 +117,9 @@ int points_connect(struct points *points)
         return 0;
     if (!secondary)
         return problem_raise(points);
-    return field_is(secondary, "id", field_text(base, "primary")) ? failback_begin(points, base)
-                                                                  : 0;
+    return field_is(secondary, "id", field_text(base, "primary"))
+               ? failback_begin(points, base, *field_text(secondary, "newest"))
+               : 0;
 }
 
 /* --- one point -------------------------------------------------------------------------------- */

@@ -86,7 +86,7 @@ static void georep_stopped(struct finding *f)
         const json_t *session = json_array_get(sessions, i);
         const bool is_paused = field_is(session, "state", "Paused");
         const char *verb = is_paused ? "resume" : "start";
-        if (!is_left_idle(session))
+        if (!is_left_idle(session) || geo_session_is_dormant(f->configured, session))
             continue;
         finding_text(f, "Changes of volume %s do not reach " GEO_URL ": the session is %s.",
                      f->name, GEO_URL_PARTS(session), is_paused ? "paused" : "stopped");

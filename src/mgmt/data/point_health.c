@@ -43,7 +43,8 @@ json_t *geo_points_summary(const struct volume *volume)
     if (feed)
         json_array_append_new(rows, row_of(NULL, field_number(newest, "time"), feed));
     for (size_t i = 0; i < json_array_size(sessions); i++)
-        if (geo_point_interval(json_array_get(sessions, i)))
+        if (geo_point_interval(json_array_get(sessions, i)) &&
+            !geo_session_is_dormant(volume, json_array_get(sessions, i)))
             json_array_append_new(rows, session_row(json_array_get(sessions, i)));
     return rows;
 }

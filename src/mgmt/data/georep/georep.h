@@ -68,6 +68,8 @@ int64_t geo_promoted_s(const struct volume *volume) nowait;
 json_t *geo_promotion(const struct volume *volume) nowait;
 /* The id of the volume from which it was promoted, until a failback starts; or NULL. */
 const char *geo_former_primary(const struct volume *volume) nowait;
+/* Whether it is left from an earlier failback, and cannot run before the next `switch`. */
+bool geo_session_is_dormant(const struct volume *volume, const json_t *session) nowait;
 /* For a session that starts. */
 void geo_failback_note(struct volume *volume, const json_t *session) nowait;
 must_check int geo_grant_drop(struct volume *volume) nowait;

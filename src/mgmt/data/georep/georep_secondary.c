@@ -76,6 +76,12 @@ void geo_failback_note(struct volume *volume, const json_t *session)
         option_set_drop(&volume->others, FORMER_PRIMARY_LINE);
 }
 
+bool geo_session_is_dormant(const struct volume *volume, const json_t *session)
+{
+    return geo_former_primary(volume) && field_is(session, "id", geo_former_primary(volume)) &&
+           field_is(session, "state", "Stopped") && !command_truth(session, "unstarted");
+}
+
 static int promotion_stamp(struct volume *volume)
 {
     char now[24];
@@ -94,9 +100,12 @@ int geo_grant_drop(struct volume *volume)
     option_set_drop(&volume->others, GEO_SWITCHING_LINE);
     if (!geo_is_secondary(volume))
         return 0;
-    const int ret = promotion_stamp(volume) ?: line_copy(volume, GRANT_LINE, FORMER_GRANT_LINE)
-        ?: line_copy(volume, PRIMARY_LINE, FORMER_PRIMARY_LINE)
- ?: geo_line_put(volume, GEO_BASE_LINE, json_pack("{s:s}", "primary", geo_former_primary(volume)));
+    int ret = promotion_stamp(volume) ?: line_copy(volume, GRANT_LINE, FORMER_GRANT_LINE);
+    ret = ret ?: line_copy(volume, PRIMARY_LINE, FORMER_PRIMARY_LINE);
+    if (ret == 0)
+        ret = geo_line_put(volume, GEO_BASE_LINE,
+                           json_pack("{s:s, s:I}", "primary", geo_former_primary(volume), "time",
+                                     (json_int_t)geo_promoted_s(volume)));
     option_set_drop(&volume->others, GEO_FEED_LINE);
     option_set_drop(&volume->others, GRANT_LINE);
     option_set_drop(&volume->others, PRIMARY_LINE);

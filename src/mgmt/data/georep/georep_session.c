@@ -492,6 +492,13 @@ int geo_options_check(struct change *change)
         return 0;
     if (!volume_has(change->volume, "features.read-only") && geo_promotion_token(change->volume))
         return refuse(change, GEO_PROMOTING_ADVICE, change->name);
+    if (!volume_has(change->volume, "features.read-only") &&
+        option_set_get(&change->volume->others, GEO_FEED_LINE))
+        change_note(change,
+                    "Warning: unlike `promote`, this keeps files that have arrived only in part. "
+                    "For consistent data, stop the volume and restore one of the snapshots that "
+                    "`gluster volume geo-replication %s points` lists.",
+                    change->name);
     if (!volume_has(change->volume, "features.read-only") && geo_grant_drop(change->volume) < 0)
         return -ENOMEM;
     return !volume_has(change->volume, JOURNAL_OPTION) && geo_has_sessions(change->volume)

@@ -15,7 +15,7 @@ struct handover {
     struct change *change;
     const json_t *session; /* from here to there */
     struct site here, there;
-    json_t *report;
+    json_t *login, *report;
 };
 
 static const char *id_of(const struct site *site)
@@ -208,16 +208,35 @@ static int primary_move(struct handover *handover, struct site *old, struct site
     return ret;
 }
 
+/* Logs in to the first of the session's hosts that answers. */
+static int remote_site_open(struct handover *handover)
+{
+    json_auto_t *hosts = geo_hosts(handover->session);
+    int ret = -ENOMEM;
+
+    for (size_t i = 0; ret < 0 && i < json_array_size(hosts); i++) {
+        free(TAKE(handover->change->message));
+        json_decref(handover->login);
+        handover->login = geo_login_words(handover->session, "root",
+                                          json_string_value(json_array_get(hosts, i)),
+                                          "glusterfs " GSYNCD_VERB " relay");
+        handover->there.login = handover->login;
+        ret = handover->login ? site_refresh(&handover->there) : -ENOMEM;
+    }
+    return ret;
+}
+
 static int handover_run(struct handover *handover)
 {
     struct site *here = &handover->here, *there = &handover->there;
     const bool returns = field_is(handover->change->request, "verb", "failback");
-    int ret = site_refresh(here) ?: site_refresh(there);
+    int ret = site_refresh(here) ?: remote_site_open(handover);
 
     if (ret == 0 && (!returns || is_promoted_from(there, here) || is_secondary_of(here, there)))
         ret = primary_move(handover, here, there);
     if (ret == 0 && returns)
         ret = primary_move(handover, there, here);
+    here->host = command_text(session_between(there, here), "host", here->host);
     if (ret == 0)
         geo_note_add(&handover->report,
                      json_sprintf("Volume %s on %s is the primary, and %s on %s its secondary.",
@@ -241,14 +260,13 @@ json_t *geo_handover(struct change *change, const json_t *session)
 {
     AUTO(config) config = pool_get(change->glusterd->pool);
     const char *host = field_text(session, "host");
-    json_auto_t *login = geo_login_words(session, "root", host, "glusterfs " GSYNCD_VERB " relay");
     struct handover handover = {
         .change = change,
         .session = session,
         .here = { change, change->name,
                   .host = command_text(change->request, "from",
                                        own_host(config, config_volume(config, change->name))) },
-        .there = { change, field_text(session, "secondary"), host, .login = login },
+        .there = { change, field_text(session, "secondary"), host },
     };
     JOB job = { 0 };
 
@@ -261,8 +279,9 @@ json_t *geo_handover(struct change *change, const json_t *session)
                   &(struct job_target){ change->glusterd, .volume = change->name }) < 0)
         return change_answer(change, refuse(change, "A switch or failback of volume %s is running",
                                             change->name));
-    const int ret = login ? handover_run(&handover) : -ENOMEM;
+    const int ret = handover_run(&handover);
     json_auto_t *report = handover.report;
+    json_decref(handover.login);
     json_decref(handover.here.role);
     json_decref(handover.there.role);
     if (ret == 0)

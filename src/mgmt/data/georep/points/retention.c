@@ -84,6 +84,11 @@ static int retention_prepare(struct change *change)
         ns > NS_PER_S * DAY_S * RETENTION_DAYS_MAX)
         return refuse(change, "The retention must be " DURATION_FORMS ", up to %dd",
                       RETENTION_DAYS_MAX);
+    if (ns < NS_PER_S * DAY_S && !command_truth(change->request, "force")) /* 1m is no month */
+        return refuse(
+            change,
+            "That deletes the points that are older than %s. For less than a day, add `force`",
+            human_duration(ns).text);
     snprintf(text, sizeof(text), "%llu", (unsigned long long)(ns / NS_PER_S));
     return option_set_put(&change->volume->others, RETENTION_LINE, text);
 }
