@@ -202,6 +202,18 @@ def a_restarted_interface_keeps_its_route(test, pool):
     await_status(test, pool, "healthy")
 
 
+def health_names_a_server_that_also_has_the_address(test, pool):
+    pool[0].gluster("pool", "add-address", "10.79.0.102/24")
+    other = pool[pool.servers.index(pool.holder("10.79.0.102")) - 1]
+    other.run(["ip", "address", "add", "10.79.0.102/32", "dev", "lo"])
+    test.await_true(lambda: "ADDRESS_CONFLICT" in pool[0].try_gluster("health", "--json").text,
+                    "the finding")
+    test.check("ADDRESS_CONFLICT" in other.try_gluster("health", "--json").text, "there too")
+    other.run(["ip", "address", "del", "10.79.0.102/32", "dev", "lo"])
+    await_status(test, pool, "healthy")
+    pool[0].gluster("pool", "remove-address", "10.79.0.102")
+
+
 def a_drained_server_hands_over(_test, pool):
     old = pool.holder()
     old.gluster("pool", "add-disk", f"{old.name}:{power.Disk(old).dir}")
@@ -238,6 +250,7 @@ def story(test):
                  an_idle_client_keeps_a_contended_lock, a_minority_holds_nothing,
                  a_holder_that_reaches_no_bricks_hands_over, a_holder_without_rpcbind_hands_over,
                  a_restarted_interface_keeps_its_route,
+                 health_names_a_server_that_also_has_the_address,
                  a_stopping_glusterd_hands_over, a_drained_server_hands_over,
                  a_removed_address_is_gone, an_address_waits_for_an_export):
         if test.args.only.takes(case.__name__):

@@ -146,7 +146,8 @@ json_t *floating_survey(void)
 
     for_each_running(address)
         field_put(survey, address->record.name,
-                  json_pack("{s:b, s:s}", "holds", floating_is_held(address), "problem",
-                            holder_explain(address->error ?: -ENOLINK)));
+                  json_pack("{s:b, s:b, s:s}", "holds", floating_is_held(address), "conflicts",
+                            !address->held_until_ns && env_ip_is_local(&address->record.ip),
+                            "problem", holder_explain(address->error ?: -ENOLINK)));
     return survey;
 }

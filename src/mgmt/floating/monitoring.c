@@ -33,6 +33,10 @@ static json_t *row_of(const struct config *config, json_t *surveys,
         const json_t *survey = json_object_iter_value(at);
         if (command_truth(part_of(survey, record), "holds"))
             field_put(row, "server", json_string(field_text(survey, "name")));
+        if (command_truth(part_of(survey, record), "conflicts"))
+            field_put(row, "problem",
+                      json_sprintf("%s has it as an address of its own",
+                                   field_text(survey, "name")));
     }
     if (field_is_known(row, "server"))
         field_put(row, "state", json_string("up"));
@@ -63,11 +67,21 @@ void floating_report_add(json_t *report, const struct config *config, json_t *su
 static void address_down(struct finding *f)
 {
     if (field_is(f->address, "state", "down"))
-        finding_text(f, "No server holds the floating address %s. %s.", f->name,
+        finding_text(f, "No %sserver holds the floating address %s. %s.",
+                     command_truth(f->report, "quorum") ? "" : "reachable ", f->name,
                      field_text(f->address, "problem"));
 }
 
+static void address_conflict(struct finding *f)
+{
+    if (field_is(f->address, "state", "up") && field_is_known(f->address, "problem"))
+        finding_text(f, "%s holds the floating address %s, but %s.",
+                     field_text(f->address, "server"), f->name, field_text(f->address, "problem"));
+}
+
 const struct finding_kind floating_findings[] = {
+    { "ADDRESS_CONFLICT", SEVERITY_CRITICAL, SCOPE_ADDRESS, address_conflict,
+      "Remove it there, or from the pool with 'gluster pool remove-address'." },
     { "ADDRESS_DOWN", SEVERITY_CRITICAL, SCOPE_ADDRESS, address_down,
       "Its NFS clients wait. A move takes a few seconds, and needs a majority of the servers." },
     { 0 },
