@@ -54,6 +54,7 @@ def share_follows_the_volume(test, pool, etc):
 
     pool.create("manual")
     pool.create("v")
+    test.check("neither on" in server.gluster("volume", "set", "v", "user.smb", "enabel"), "a typo")
     after("set v user.smb enable", "yes")
     test.check(config.read_text().startswith(SMB_CONF), "other shares are unchanged")
     test.equal(parameter("vfs objects"), "fileid", "the share's module")
