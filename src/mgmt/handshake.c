@@ -206,6 +206,10 @@ void watchers_tell(struct watchers *watchers, const struct config *before, const
     FLOCK(&watchers->mutex);
 
     TAILQ_FOREACH(watcher, &watchers->list, link)
+        if (before && before->members.count > now->members.count && now->volume_count == 0 &&
+            watcher->key)
+            rpc_conn_close(watcher->conn); /* this server has left, so it must ask another */
+    TAILQ_FOREACH(watcher, &watchers->list, link)
         if (before && before->options_version != now->options_version && watcher->key &&
             !watcher->is_trusted && secure_refusal(watchers->glusterd, watcher->conn, NULL))
             rpc_conn_close(watcher->conn); /* it comes back with a key, if it has one */

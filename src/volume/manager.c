@@ -39,6 +39,7 @@ struct manager {
     _Atomic bool is_fetching, is_fetched; /* the first volume file */
     _Atomic bool is_ending, was_answered;
     _Atomic uint64_t first_doubt_ns, last_doubt_ns;
+    unsigned misses; /* servers in a row that did not know the volume */
     char hint[HINT_SIZE];     /* why a server did not have the first volume file */
 };
 
@@ -335,8 +336,13 @@ int manager_fetch(struct manager *manager, char **ret_text, size_t *ret_bytes, c
         snprintf(error, error_size, "failed to fetch volume file '%.200s' from %.200s: %s%s%s",
                  manager->config.volfile_id, manager_server(manager), reason(ret),
                  manager->hint[0] ? ". Hint: " : "", manager->hint);
+        /* That server may have left the pool, so each of the others is tried once. */
+        if (ret == -ENOENT && manager->is_fetched && manager->config.is_client &&
+            ++manager->misses < manager->server_count)
+            rpc_client_disconnect(manager->client);
         return ret;
     }
+    manager->misses = 0;
     manager->hint[0] = '\0';
     *ret_bytes = strlen(*ret_text);
     return 0;

@@ -11,6 +11,7 @@ import threading
 
 import support
 from support import JOIN, Client, Session, cluster
+import harness
 import pools
 import steady
 
@@ -88,32 +89,42 @@ def expired_certificates_work_and_are_renewed(test, pool, client, mounts):
 
     server, prefix = pool[0], pool[0].prefix
     own = pathlib.Path(server.work, "identities/server/glusterfs.pem")
+    server.glusterd.stop()
+    own.unlink()
+    server.prefix = prefix + years_ahead(-3)
+    server.start()
+    server.prefix = prefix
+    pools.await_whole(pool.servers)
+    client.run([JOIN, "s1", server.gluster("client", "token", "web1").split()[-1]])
+    idle = Client(pool, "idle", "v")    # a running mount may renew its certificate at once
+    test.check(not is_valid(own) and not is_valid(idle.file("pem")), "both have expired")
+    for mount in mounts:    # a new key ends the old one's connections
+        test.await_true(lambda mount=mount: not harness.errno_of(os.utime, mount.dir), "it is back")
+    support.await_healthy(pool[1])
     with writing(test, mounts):
-        server.glusterd.stop()
-        own.unlink()
-        server.prefix = prefix + years_ahead(-3)
-        server.start()
-        server.prefix = prefix
-        pools.await_whole(pool.servers)
-        client.run([JOIN, "s1", server.gluster("client", "token", "web1").split()[-1]])
-        test.check(not is_valid(own) and not is_valid(client.file("pem")), "both have expired")
-        client.mount().umount()
+        idle.mount().umount()
         test.await_true(lambda: "HEAL_PENDING" not in support.findings(pool[1]), "healed")
         server.kill()
         server.start()
-        client.mount().umount()
-        test.check(is_valid(own) and is_valid(client.file("pem")), "both are renewed")
+        idle.mount().umount()
+        test.check(is_valid(own) and is_valid(idle.file("pem")), "both are renewed")
         support.await_healthy(pool[1])
 
 
-def servers_are_added_reinstalled_and_detached(test, pool, _client, mounts):
+def servers_are_added_reinstalled_and_detached(test, pool, client, mounts):
     with writing(test, mounts):
         new, former = pool.add_server(), Client(pool, "former")
         pool.probe(new)
         pool.mount("v", on=new).umount()
         test.run(["cp", "-a", new.work + "/identities/server", former.identities])
         test.check("Success" in Session(former, pool.bricks["v"][1]).answer, "a member's key")
+        pool.servers.reverse()      # a mount asks the first
+        through = client.mount()
+        pool.servers.reverse()
         pool[0].gluster("peer", "detach", pool.servers.pop().name)
+        pool[0].gluster("volume", "set", "v", "network.ping-timeout", "41")
+        test.check(through.has_logged("ping-timeout becomes 41"), "its clients ask another server")
+        through.umount()
         test.check("no access" in Session(former, pool.bricks["v"][1]).answer, "a former member's")
         test.equal(test.run(["grep", "-rl", "authority-key", new.work], ok=None).text, "",
                    "files in which the detached server keeps the authority")
