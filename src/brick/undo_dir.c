@@ -61,6 +61,14 @@ int undo_dir_accept(int root)
     return ret != -EXDEV ? ret : env_unlinkat(dir, UNDO_HOME_NAME, 0) ?: env_fsync(dir, false);
 }
 
+int undo_dir_rehome(int root)
+{
+    AUTO_FD dir = undo_dir_open(root);
+    const int ret = dir < 0 ? dir : undo_home_check(dir, &(struct undo_home){ 0 });
+
+    return ret == -EXDEV ? undo_home_store(dir) : ret == -ENODATA || ret == -ENOENT ? 0 : ret;
+}
+
 int undo_dir_seal(int root)
 {
     AUTO_FD dir = undo_dir_open(root);

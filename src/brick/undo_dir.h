@@ -21,5 +21,7 @@ must_check int undo_home_store(int dir);
 
 /* Lets a copy start, and has self-heal check all its files. -EALREADY: it is no copy. */
 must_check int undo_dir_accept(int root);
+/* Lets an exact copy of the stopped brick take its place, without that check. */
+must_check int undo_dir_rehome(int root);
 /* Lets a snapshot start, and keeps the changes that were complete when it was taken. */
 must_check int undo_dir_seal(int root);

@@ -127,8 +127,7 @@ static int identity_renew(int root)
 
     if (ret == 0 && env_faccessat(root, BRICK_OWN_DIR "/" STANDING_FILE, F_OK, 0) == 0)
         ret = standing_store(root, &standing);
-    ret = ret ?: undo_dir_accept(root);
-    return ret == -EALREADY ? 0 : ret;
+    return ret ?: undo_dir_rehome(root);
 }
 
 static int copy_publish(struct reception *reception)
