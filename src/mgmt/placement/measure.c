@@ -28,6 +28,8 @@ enum {
     SECTOR_BYTES = 512,
     CHANGE_PARTS = 200, /* a change by one such part of the disk outdates a result */
     PLAN_AGE_S = 10,
+    DRIFT_AGE_S = 30,
+    SLOW_DRIFT_AGE_S = 3600,
     AGE_FACTOR = 10, /* a slow result is kept so many times as long as it took */
 };
 
@@ -304,6 +306,9 @@ static bool is_due(const json_t *result, const json_t *disk, bool is_for_plan)
                              inodes > field_number(disk, "inodes") / CHANGE_PARTS;
 
     if (!has_same_trees(result, disk))
+        return true;
+    /* Deleting a large file that a snapshot keeps frees only its inode. */
+    if (inodes > 0 && age_s >= (field_number(result, "seconds") ? SLOW_DRIFT_AGE_S : DRIFT_AGE_S))
         return true;
     if (field_number(result, "seconds") > 0)
         return has_changed && age_s >= AGE_FACTOR * (uint64_t)field_number(result, "seconds");
