@@ -261,7 +261,8 @@ static bool is_ipv6_prefix(const char *text)
     char address[INET6_ADDRSTRLEN], bits[4], more;
 
     return sscanf(text, "%45[^/]/%3[0-9]%c", address, bits, &more) == 2 &&
-           strtol(bits, NULL, 10) <= 128 && inet_pton(AF_INET6, address, &(struct in6_addr){ 0 }) == 1;
+           strtol(bits, NULL, 10) <= 128 &&
+           inet_pton(AF_INET6, address, &(struct in6_addr){ 0 }) == 1;
 }
 
 static bool is_wildcard(const char *text)
@@ -273,7 +274,8 @@ static bool is_list_entry(const char *text)
 {
     if (*text == '!')
         text++;
-    return option_is_address(text) || is_ipv4_prefix(text) || is_ipv6_prefix(text) || is_wildcard(text);
+    return option_is_address(text) || is_ipv4_prefix(text) || is_ipv6_prefix(text) ||
+           is_wildcard(text);
 }
 
 /* Calls check on every piece of text between separators (empty ones are skipped, as ever). */

@@ -223,7 +223,7 @@ def main(test):
     limping.prepare(clinic.pool, clinic.pool.servers)
     clinic.run_cases([a_forced_brick_steps_in_for_a_failed_one,
                       a_forced_brick_steps_in_for_a_full_one,
-        a_second_brick_is_healed_meanwhile, a_rebalance_waits_for_the_brick,
+                      a_second_brick_is_healed_meanwhile, a_rebalance_waits_for_the_brick,
                       a_limping_disk_is_sidelined_and_returns, a_dispersed_volume_only_warns,
                       equal_hard_disks_under_full_load_raise_no_alarm,
                       a_hard_disk_among_ssds_is_not_kept_out])
