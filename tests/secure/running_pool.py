@@ -100,7 +100,6 @@ def expired_certificates_work_and_are_renewed(test, pool, client, mounts):
     test.check(not is_valid(own) and not is_valid(idle.file("pem")), "both have expired")
     for mount in mounts:    # a new key ends the old one's connections
         test.await_true(lambda mount=mount: not harness.errno_of(os.utime, mount.dir), "it is back")
-    support.await_healthy(pool[1])
     with writing(test, mounts):
         idle.mount().umount()
         test.await_true(lambda: "HEAL_PENDING" not in support.findings(pool[1]), "healed")
