@@ -323,6 +323,9 @@ def a_repair_is_interrupted(test, site):
 
 def a_copy_does_not_fit(test, site):
     with Volume(site, "replica 3") as volume:
+        live = site.mount("v")
+        os.unlink(live.dir + "/large")      # otherwise the copy shares its blocks, and fits
+        live.umount()
         volume.swap_disk(0)
         ballast, space = site.disks[0].dir + "/ballast", os.statvfs(site.disks[0].dir)
         test.run(["fallocate", "-l", str((space.f_bavail - space.f_blocks // 20) * space.f_frsize
