@@ -208,6 +208,12 @@ must_check int cluster_confirm_voters(struct cluster *cluster, brick_set set);
 must_check int cluster_await_quorum(struct cluster *cluster);
 /* After -ENOTCONN: pauses, and returns whether to try again. *until_ns starts as 0. */
 bool cluster_may_retry(struct cluster *cluster, uint64_t *until_ns);
+struct cluster_retry {
+    uint64_t until_ns, resumed_ns;
+};
+/* The same for a whole request. One that waits for a lock can meet any number of outages. */
+bool cluster_may_repeat(struct cluster *cluster, enum fop op, const void *args,
+                        struct cluster_retry *retry);
 /* After an outage bricks reconnect one by one, and only a connected one shows whether it has kept
  * unsynced changes. Waits a short time for these. */
 void cluster_await_bricks(const struct cluster *cluster, brick_set bricks);

@@ -3,6 +3,7 @@
 #include "cluster/relock.h"
 #include "cluster/sideline.h"
 #include "core/guards.h"
+#include "fop/lock_commands.h"
 
 #define RETRY_PAUSE_NS (100 * NS_PER_MS)
 #define RETRY_MIN_NS (2 * NS_PER_S)
@@ -116,6 +117,17 @@ bool cluster_may_retry(struct cluster *cluster, uint64_t *until_ns)
     else
         return false;
     return cluster_await_quorum(cluster) == 0;
+}
+
+bool cluster_may_repeat(struct cluster *cluster, enum fop op, const void *args,
+                        struct cluster_retry *retry)
+{
+    if (op == FOP_LK && ((const struct lk_args *)args)->cmd == LOCK_CMD_WAIT &&
+        env_now_ns() - retry->resumed_ns > NS_PER_S)
+        retry->until_ns = 0; /* it has waited on a brick since, so this is a new outage */
+    const bool may_retry = cluster_may_retry(cluster, &retry->until_ns);
+    retry->resumed_ns = env_now_ns();
+    return may_retry;
 }
 
 void cluster_await_bricks(const struct cluster *cluster, brick_set bricks)

@@ -129,12 +129,12 @@ static int replicate_any(struct xlator *xl, struct call *call, enum fop op, cons
 
     if (!handlers[op])
         return -EOPNOTSUPP;
-    for (uint64_t until_ns = 0;;) {
+    for (struct cluster_retry retry = { 0 };;) {
         xlator_wake_children(xl);
         standings_update(&rep->cluster);
         int ret = handlers[op](rep, call, op, args, reply);
         if (ret != -ENOTCONN || fop_info[op].modifies != MODIFIES_NOTHING ||
-            !cluster_may_retry(&rep->cluster, &until_ns))
+            !cluster_may_repeat(&rep->cluster, op, args, &retry))
             return ret;
         fop_reply_fini(op, reply);
     }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Scenarios with locks that are lost or must reach new bricks. */
+#include "fop/lock_commands.h"
 #include "steps.h"
 
 static void a_lost_lock_writes_nothing(void)
@@ -155,6 +156,40 @@ static void a_lock_lost_before_a_migration_stays_lost(void)
     run_verify();
 }
 
+static bool has_waited;
+
+static void lock_await(void *arg)
+{
+    struct file *file = arg;
+    const struct lk_args args = { .fd = file->fd,
+                                  .cmd = LOCK_CMD_WAIT,
+                                  .type = RANGE_WRITE,
+                                  .lock = { .type = RANGE_WRITE, .owner = file->app->call.owner } };
+
+    must(app_run(file->app, FOP_LK, &args), "wait for the lock");
+    has_waited = true;
+}
+
+static void a_waiter_outlasts_rolling_restarts(void)
+{
+    begin(world_seed % 2 ? replica_3 : (struct shape){ 1, 3, 0, 1 });
+    unsigned object = make_file(ROOT, NAME_A, 0);
+    struct file *holder = open_file(&first, object);
+    must(file_lock(holder), "lock");
+    run_later(0, lock_await, open_file(&second, object));
+    for (unsigned restart = 0; restart < 6; restart++) {
+        sleep_ms(20000);
+        crash_brick(restart % 3);
+        boot_brick(restart % 3);
+    }
+    sleep_ms(20000);
+    demand(!has_waited, "keeping the waiter out");
+    must(file_unlock(holder), "unlock");
+    sleep_ms(40000);
+    demand(has_waited, "granting the lock");
+    run_verify();
+}
+
 const struct scenario lock_scenarios[] = {
     { "lost-lock-writes", a_lost_lock_writes_nothing },
     { "one-to-three-locks", a_lock_survives_going_from_one_replica_to_three },
@@ -162,5 +197,6 @@ const struct scenario lock_scenarios[] = {
     { "lock-under-reduced-quorum", a_reduced_quorum_gives_no_lock_away_alone },
     { "lock-lost-before-replicas", a_lock_lost_before_more_replicas_stays_lost },
     { "lock-lost-before-migration", a_lock_lost_before_a_migration_stays_lost },
+    { "lock-waits-through-restarts", a_waiter_outlasts_rolling_restarts },
     { 0 },
 };
