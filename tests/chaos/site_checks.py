@@ -77,9 +77,13 @@ def unexplained(site, state=None):
             or abs(rows[disk.name]["space"]["other"] - disk.empty_bytes) > 0.06 * disk.size]
 
 
-def asks_for_space(finding):
+def asks_for_a_disk(finding):
     return (finding["code"] in SHORT_OF_SPACE and "<NEW-DISK>" in finding["fix"]
-            or "lacked space" in (finding["advice"] or "")
+            or "lacked space" in (finding["advice"] or ""))
+
+
+def asks_for_space(finding):
+    return (asks_for_a_disk(finding)
             or finding["code"].startswith(("HEAL_", "BRICK_UNFILLED"))
             and "no space left" in f"{finding['text']} {finding['advice']}")
 
@@ -90,7 +94,7 @@ def is_settled(report):
                 if one["severity"] != "notice" and one["code"] != "TRASH_BYPASSED"]
     return (clinics.is_prompt(report) and not report["incomplete"]
             and all(one["code"] in SHORT_OF_SPACE or asks_for_space(one) for one in problems)
-            and (not problems or any(map(asks_for_space, problems))))
+            and (not problems or any(map(asks_for_a_disk, problems))))
 
 
 def await_plans(site):

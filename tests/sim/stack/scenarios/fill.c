@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A new brick gets small files in batches. What that costs, and what may happen meanwhile. */
+#include <sys/xattr.h>
+
 #include "../compare.h"
 #include "bulk.h"
 #include "fop/fop_codec.h"
 #include "fop/keys.h"
+#include "image.h"
 
 enum {
     SINK = 2,
@@ -187,6 +190,54 @@ static void nor_does_the_death_of_the_daemon(void)
     fill_disturbed(healer_die, false);
 }
 
+/* --- beside a full brick ---------------------------------------------------------------------- */
+
+static int refuse_stale_writes(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                               void *reply)
+{
+    if (op == FOP_WRITEV && sim_self() == admin_server(STALE_BRICK))
+        return -ENOSPC;
+    return request_serve(xl, call, op, args, reply);
+}
+
+static uint8_t byte_on_disk(unsigned brick, off_t offset)
+{
+    const int fd = open(image_disk_path(brick), O_RDONLY);
+    uint8_t byte = 0;
+
+    demand(pread(fd, &byte, 1, offset) == 1 && close(fd) == 0, "reading a copy");
+    return byte;
+}
+
+static bool has_data_mark(unsigned brick, const char *name)
+{
+    uint32_t counters[3];
+
+    return getxattr(image_disk_path(brick), name, counters, sizeof(counters)) > 0 && counters[0];
+}
+
+static void a_full_brick_keeps_nothing_from_the_new_one(void)
+{
+    image_begin(replica_3, 2 * MIB);
+    image_hook = refuse_stale_writes;
+    image_write(PAGE, PAGE);
+    image_write(MIB + PAGE, PAGE);
+    image_sync();
+    image_rest();
+    server_boot(HEALER);
+    sink_replace();
+    sleep_ms(20000);
+    demand(byte_on_disk(SINK, MIB + PAGE) == byte_on_disk(0, MIB + PAGE), "filling the new brick");
+    demand(byte_on_disk(STALE_BRICK, PAGE) != byte_on_disk(0, PAGE), "leaving the full one stale");
+    demand(has_data_mark(SINK, "trusted.afr.v-client-1") &&
+               has_data_mark(0, "trusted.afr.v-client-1"),
+           "blaming the full brick");
+    demand(!has_data_mark(SINK, "trusted.afr.dirty") && !has_data_mark(0, "trusted.afr.v-client-2"),
+           "making the new copy a source");
+    image_hook = NULL;
+    image_heal();
+}
+
 const struct scenario fill_scenarios[] = {
     { "fill-cost", a_small_file_takes_few_requests_and_no_sync_of_its_own },
     { "fill-cost-dispersed", a_small_fragment_takes_few_requests_and_no_sync_of_its_own },
@@ -194,5 +245,6 @@ const struct scenario fill_scenarios[] = {
     { "fill-write-cut-off", also_from_a_client_that_cannot_reach_it },
     { "fill-power-cut", a_power_cut_at_any_step_leaves_no_file_unfilled },
     { "fill-daemon-dies", nor_does_the_death_of_the_daemon },
+    { "fill-beside-full", a_full_brick_keeps_nothing_from_the_new_one },
     { 0 },
 };

@@ -144,7 +144,7 @@ static int data_step(struct heal *heal, struct heal_verdict *data, struct heal_l
 {
     if (has_damaged_size(heal))
         return -EREMOTEIO;
-    int ret = heal_decide(heal, MARK_DATA, data);
+    int ret = heal_decide(heal, MARK_DATA, data) ?: heal_omit_full(heal, data);
 
     if (ret == 0)
         ret = sinks_accuse(heal, data);
@@ -195,7 +195,7 @@ static int times_converge(struct heal *heal)
     return heal_times(heal, latest, others);
 }
 
-static int contents_commit(struct heal *heal, const struct heal_verdict *data,
+static int contents_commit(struct heal *heal, struct heal_verdict *data,
                            const struct heal_verdict *metadata)
 {
     brick_set sinks = data->sinks | metadata->sinks;
@@ -212,13 +212,15 @@ static int contents_commit(struct heal *heal, const struct heal_verdict *data,
     if (ret == 0 && data->sinks)
         nameless_note_healed(heal, data);
     if (ret == 0)
+        ret = heal_blame_omitted(heal, data);
+    if (ret == 0)
         ret = heal_unmark(heal,
                           (const struct heal_marks *[]){ &data->marks, &metadata->marks, NULL });
     return ret < 0 ? ret : 1;
 }
 
 /* Data and metadata, with one sync and one update of the changelog for both. */
-static int contents_heal(struct heal *heal)
+static int contents_heal_once(struct heal *heal)
 {
     HEAL_LOCK healer = { .heal = heal, .domain = DOMAIN_HEALER };
     struct heal_lock attributes = heal_lock_of(heal, MARK_METADATA);
@@ -245,6 +247,16 @@ static int contents_heal(struct heal *heal)
     if (ret == 0)
         ret = contents_commit(heal, &data, &metadata);
     return decided < 0 ? decided : ret;
+}
+
+static int contents_heal(struct heal *heal)
+{
+    const int ret = contents_heal_once(heal);
+
+    if (ret == -ENOSPC && replica_job(heal)->full)
+        (void)contents_heal_once(heal); /* for the other sinks; the file stays pending */
+    replica_job(heal)->full = 0;
+    return ret;
 }
 
 /* A client marks the parking directory when it moves a directory out of it, or when distribute

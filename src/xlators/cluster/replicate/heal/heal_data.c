@@ -172,12 +172,16 @@ static int extent_write(const struct copy *copy, uint64_t offset, char *data, ui
     struct writev_args args = { .fd = heal->fd, .offset = offset };
 
     payload_add_borrowed(&args.payload, data, bytes);
-    int ret = heal_call(heal, copy->sinks, FOP_WRITEV, &args);
-    if (ret < 0)
+    const int ret = heal_call(heal, copy->sinks, FOP_WRITEV, &args);
+    brick_set failed = 0;
+    if (ret < 0 && ret != -ENOSPC)
         return ret;
     for_each_brick(sink, copy->sinks)
-        if (heal->fan->leg[sink].ret != (int)bytes)
-            return -ENOSPC;
+        failed |= heal->fan->leg[sink].ret != (int)bytes ? BRICK_BIT(sink) : 0;
+    if (failed != copy->sinks)
+        replica_job(heal)->full |= failed;
+    if (failed)
+        return -ENOSPC;
     count_add(&heal->healer->progress[heal->origin].bytes, bytes);
     return 0;
 }
@@ -420,7 +424,8 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
         .verdict = verdict,
         .source = verdict->source,
         .sinks = verdict->sinks & ~replica_job(heal)->arbiter,
-        .spares = heal->cluster->data_bricks & ~verdict->sinks & ~BRICK_BIT(verdict->source),
+        .spares = heal->cluster->data_bricks & ~verdict->sinks & ~verdict->omitted &
+                  ~BRICK_BIT(verdict->source),
         .size = stat->size,
         .read_bytes = stat->size > LARGE_FILE ? BUF_BYTES_MAX : SMALL_FILE,
         .is_sparse = stat->blocks * 512 < stat->size,

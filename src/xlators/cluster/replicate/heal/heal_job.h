@@ -26,6 +26,7 @@ struct heal_verdict {
     brick_set sinks;
     brick_set outranked;     /* sinks that are sources too, but not preferred ones */
     brick_set equals;        /* of dirty data: as good as the source, which they can outvote */
+    brick_set omitted;       /* stale copies that are no sinks, because they are full */
     struct heal_marks marks; /* on which it rests, and which a finished heal subtracts */
 };
 
@@ -43,6 +44,7 @@ struct replica_heal {
     bool skips_names;
     brick_set fills; /* of a name's heal: bricks on which it is part of their filling */
     bool is_dirty;   /* of heal_name, which reads no marks: the directory is dirty */
+    brick_set full;  /* sinks that have lacked space for data which other sinks have taken */
 
     /* The results of heal_inspect. */
     struct marks changelog;
@@ -111,6 +113,13 @@ must_check int heal_find_ranges(struct heal *heal, const struct heal_verdict *ve
  * the lock, unless the file is small. */
 must_check int heal_data(struct heal *heal, const struct heal_verdict *verdict,
                          struct heal_lock *whole);
+
+/* --- heal_omission.c -------------------------------------------------------------------------- */
+
+/* Takes the full bricks out of the sinks. -ENOSPC: no heal is possible without them. */
+must_check int heal_omit_full(const struct heal *heal, struct heal_verdict *data) nowait;
+/* Has all other bricks blame the omitted ones, and takes the marks on those out of the verdict. */
+must_check int heal_blame_omitted(struct heal *heal, struct heal_verdict *data);
 
 /* --- heal_entry.c, heal_name.c ---------------------------------------------------------------- */
 

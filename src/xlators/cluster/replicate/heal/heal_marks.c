@@ -175,7 +175,7 @@ static bool accuses_all_others(const struct heal *heal, const struct heal_marks 
                                unsigned brick)
 {
     for_each_brick(i, heal->settings.all & ~BRICK_BIT(brick))
-        if (!marks || !marks->pending[brick][i])
+        if (!marks || !(marks->pending[brick][i] || (replica_job(heal)->full & BRICK_BIT(i))))
             return false;
     return heal->settings.count > 2;
 }
