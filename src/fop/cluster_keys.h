@@ -25,7 +25,7 @@ enum {
 };
 
 /* LOOKUP by gfid: also find a file that is open but has no name. Replicas report it as missing only
- * if all of them lack it, unless the request also has QUORUM_SUFFICES_KEY. */
+ * if all of them lack it, unless the request also has QUORUM_SUFFICES_KEY or DISCARDED_KEY. */
 #define UNLINKED_KEY "unlinked-lookup"
 
 /* The directory in a brick's root in which self-heal parks inodes, followed by the volume's id. */

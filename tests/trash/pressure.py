@@ -246,16 +246,20 @@ def an_open_entry_is_passed_over(test, clinic):
         test.check("/open" in v.paths(), "it stays")
 
 
-def sharded_entries_stay_while_a_brick_is_down(test, clinic):
+def sharded_entries_make_room_while_a_brick_is_down(test, clinic):
     sharded = {"features.shard": "on", "features.shard-block-size": "4MB"}
-    with volume(clinic, "replica 3", sharded) as (v, disks):
-        paths = discard(v.dir, "f", 3, 10 * MIB)
-        v.command("reset-brick", v.bricks[2].name, "start")
-        fill(disks[0], 97)
-        time.sleep(ROUNDS_S)
-        test.equal(v.paths(), paths, "their blocks could not be freed")
-        v.command("start", "force")
-        test.await_true(lambda: percent_used(disks[0]) < 95, "then they expire", pause_s=0.5)
+    for layout, mib in ("replica 3", 10), ("disperse 3 redundancy 1", 20):
+        with volume(clinic, layout, sharded) as (v, disks):
+            paths = discard(v.dir, "f", 3, mib * MIB)
+            v.command("reset-brick", v.bricks[2].name, "start")
+            fill(disks[0], 97)
+            v.shell(f"dd if=/dev/zero of=new bs=1M count={mib} conv=fsync; : >new")
+            test.check(paths[0] not in v.paths(), "the oldest entry has made room")
+            v.command("start", "force")
+            test.await_true(lambda v=v: len({len(os.listdir(brick.dir + "/.shard"))
+                                             for brick in v.bricks}) == 1,
+                            "the returned brick drops the blocks too", pause_s=0.5)
+            test.check(paths[0] not in v.paths(), "the entry does not come back")
 
 
 def an_allocation_gets_room_under_the_roots_quota_only(test, clinic):
@@ -387,7 +391,7 @@ CASES = [steady_writers_find_room_and_keep_the_newest, every_layout_makes_room,
          sets_on_one_disk_lose_the_older_entries_first, a_restarted_brick_causes_no_bypass,
          a_restarted_brick_gives_its_space_at_once, a_creation_that_some_bricks_refuse_gets_room,
          an_allocation_gets_room_under_the_roots_quota_only, an_open_entry_is_passed_over,
-         sharded_entries_stay_while_a_brick_is_down,
+         sharded_entries_make_room_while_a_brick_is_down,
          a_bypass_is_reported_afterwards, what_a_snapshot_holds_stays,
          expiry_stops_when_it_frees_nothing, expiry_yields_to_another_servers_restore,
          a_slow_clock_expires_nothing_after_a_restart, a_directory_returns_with_its_quota,

@@ -263,7 +263,9 @@ static int stat_once(struct disperse *disperse, struct call *call, enum fop op, 
     const brick_set holders = legs_succeeded(inquiry.fan), lacking = legs_absent(inquiry.fan);
     /* features/shard deletes a file's blocks if it is missing, so every brick must agree. */
     const bool is_strict = dict_get(xdata, UNLINKED_KEY) && !dict_get(xdata, QUORUM_SUFFICES_KEY);
-    if (is_strict && lacking != all && !is_decodable(disperse, holders))
+    const bool is_discarded = !holders && dict_get(xdata, DISCARDED_KEY) &&
+                              is_decodable(disperse, lacking);
+    if (is_strict && lacking != all && !is_discarded && !is_decodable(disperse, holders))
         return -EAGAIN;
     if (is_decodable(disperse, lacking))
         return absence_error(inquiry.fan, all);

@@ -30,8 +30,10 @@ static int best_copy(const struct dht *dht, const struct fanout *fan)
 }
 
 /* The second round finds a file that moved between two replies or needed recovery, and waits for
- * subvolumes that are reconnecting. is_strict: every replica must agree that it is gone. */
-static int search(struct dht *dht, struct inode *inode, bool is_strict, struct subvol **ret_subvol)
+ * subvolumes that are reconnecting. strict: NULL, or the xdata of a lookup for which the replicas
+ * must agree that it is gone. */
+static int search(struct dht *dht, struct inode *inode, const struct dict *strict,
+                  struct subvol **ret_subvol)
 {
     AUTO(dict) xdata = dht_lookup_request(NULL);
     const struct lookup_args args = { .inode = inode, .name = "", .xdata = xdata };
@@ -40,7 +42,8 @@ static int search(struct dht *dht, struct inode *inode, bool is_strict, struct s
     int best = -ESTALE;
 
     if (!xdata || dict_set_int(xdata, UNLINKED_KEY, 1) < 0 ||
-        (!is_strict && dict_set_int(xdata, QUORUM_SUFFICES_KEY, 1) < 0))
+        (!strict && dict_set_int(xdata, QUORUM_SUFFICES_KEY, 1) < 0) ||
+        (dict_get(strict, DISCARDED_KEY) && dict_set_int(xdata, DISCARDED_KEY, 1) < 0))
         return -ENOMEM;
     for (unsigned round = 0; round < MIN(rounds, (unsigned)DHT_TRIES_MAX); round++) {
         AUTO(fanout)
@@ -66,17 +69,18 @@ static int search(struct dht *dht, struct inode *inode, bool is_strict, struct s
     return best;
 }
 
-static int locate(struct dht *dht, struct inode *inode, bool is_strict, struct subvol **ret_subvol)
+static int locate(struct dht *dht, struct inode *inode, const struct dict *strict,
+                  struct subvol **ret_subvol)
 {
     *ret_subvol = dht_cached_subvol(dht, inode);
     if (*ret_subvol || S_ISDIR(inode->type) || gfid_is_root(&inode->gfid))
         return 0;
-    return search(dht, inode, is_strict, ret_subvol);
+    return search(dht, inode, strict, ret_subvol);
 }
 
 int dht_locate(struct dht *dht, struct inode *inode, struct subvol **ret_subvol)
 {
-    return locate(dht, inode, false, ret_subvol);
+    return locate(dht, inode, NULL, ret_subvol);
 }
 
 static uint32_t mode_before(enum fop op, const void *reply)
@@ -120,7 +124,7 @@ static int mirror(struct dht *dht, struct subvol *source, enum fop op, const voi
     if (ret >= 0)
         target = dht_subvol_named(dht, dict_get_str(linkto.dict, LINKTO_XATTR));
     else if (dht_is_absent(ret))
-        ret = search(dht, get.inode, false, &target);
+        ret = search(dht, get.inode, NULL, &target);
     if (!target || target == source)
         return ret == -ENODATA ? 0 : ret;
     fop_reply_each_iatt(op, reply, hide_copy_bits, NULL);
@@ -149,10 +153,11 @@ int dht_inode_call(struct dht *dht, struct call *call, enum fop op, const void *
 {
     struct inode *inode = fop_subject(op, args);
     struct subvol *subvol = NULL, *now = NULL;
-    const bool is_strict = op == FOP_LOOKUP && dict_get(*fop_args_xdata(op, args), UNLINKED_KEY);
+    const struct dict *xdata = op == FOP_LOOKUP ? *fop_args_xdata(op, args) : NULL;
+    const struct dict *strict = dict_get(xdata, UNLINKED_KEY) ? xdata : NULL;
     unsigned stayed = 0;
 
-    int ret = inode ? locate(dht, inode, is_strict, &subvol) : -EINVAL;
+    int ret = inode ? locate(dht, inode, strict, &subvol) : -EINVAL;
     if (ret < 0)
         return ret == -ESTALE && op == FOP_LOOKUP ? -ENOENT : ret;
     if (!subvol)
@@ -165,17 +170,17 @@ int dht_inode_call(struct dht *dht, struct call *call, enum fop op, const void *
         /* Every attempt to migrate the file dismisses those who wait for a lock. */
         if (op == FOP_LK && result == -ESTALE && env_now_ns() - start_ns > LOCK_WAIT_NS)
             tries = stayed = 0;
-        ret = search(dht, inode, is_strict, &now);
+        ret = search(dht, inode, strict, &now);
         if (ret < 0)
             return ret == -ESTALE && result < 0 ? result : ret;
         if (!now || (now == subvol && (result >= 0 || ++stayed > 2)))
-            return is_strict && result < 0 ? -EAGAIN : result;
+            return strict && result < 0 ? -EAGAIN : result;
         if (subvol_replicas(now))
             dht_recover(dht, now, &inode->gfid); /* only some replicas may be sealed */
         count_add(&dht->relocations, now != subvol);
         fop_reply_fini(op, reply);
     }
-    return is_strict ? -EAGAIN : -ESTALE; /* it has been found, so it must not pass for deleted */
+    return strict ? -EAGAIN : -ESTALE; /* it has been found, so it must not pass for deleted */
 }
 
 /* --- COPY_FILE_RANGE --- */

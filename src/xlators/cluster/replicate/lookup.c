@@ -46,9 +46,13 @@ int replicate_stat(struct replicate *rep, struct call *call, enum fop op, const 
 
     brick_set holders = legs_succeeded(fan), lacking = legs_absent(fan);
     struct inode *inode = fop_subject(op, args);
-    /* features/shard deletes a file's blocks on this answer, so every brick must agree. */
+    /* features/shard deletes a file's blocks on this answer, so every brick must agree. Those that
+     * are away need not for a discarded file, unless they could have gone on by themselves. */
+    const bool is_discarded = !holders && dict_get(xdata, DISCARDED_KEY) &&
+                              replicate_has_one_history(rep) &&
+                              cluster_is_enough(&rep->cluster, lacking & ~rep->cluster.unfilled);
     if (dict_get(xdata, UNLINKED_KEY) && !dict_get(xdata, QUORUM_SUFFICES_KEY) &&
-        lacking != rep->cluster.all) {
+        lacking != rep->cluster.all && !is_discarded) {
         stamp.epoch = 0; /* not for reads: it may be a leftover on a stale brick */
         return holders ? sources_take_reply(rep, fan, holders, stamp, reply) : -EAGAIN;
     }

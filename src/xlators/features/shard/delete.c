@@ -9,6 +9,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/fop_codec.h"
+#include "fop/keys.h"
 #include "fop/path_xattrs.h"
 #include "fop/write_flags.h"
 #include "graph/subdir.h"
@@ -63,7 +65,8 @@ static int find_gfid(struct shard_op *op, const gfid_t *gfid, struct found *ret_
     AUTO(inode) inode = inode_get(op->xl->graph->inodes, gfid);
     AUTO(dict) xdata = shard_layout_request(NULL);
 
-    if (!inode || !xdata || dict_set_uint(xdata, "unlinked-lookup", 1) < 0)
+    if (!inode || !xdata || dict_set_uint(xdata, "unlinked-lookup", 1) < 0 ||
+        (op->has_discarded && dict_set_int(xdata, DISCARDED_KEY, 1) < 0))
         return -ENOMEM;
     return find(op, &(struct lookup_args){ .inode = inode, .name = "", .xdata = xdata }, ret_found);
 }
@@ -208,28 +211,6 @@ static int mark_if_last(struct shard_op *op, const gfid_t *gfid)
     return ret;
 }
 
-int shard_drop_name(struct shard_op *op, struct inode *parent, const char *name, enum fop fop,
-                    const void *args, void *reply)
-{
-    struct found victim;
-    int ret = find_name(op, parent, name, &victim);
-
-    if (ret == -ENOTCONN || ret == -ENOMEM || ret == -FOP_OUTDATED)
-        return ret;
-    if (ret < 0 || !victim.layout.block_size || victim.layout.size < victim.layout.block_size)
-        return shard_forward(op, fop, args, reply);
-    int locked = marker_lock(op, &victim.gfid, ENTRYLK_LOCK);
-    int marked = locked < 0 ? locked : mark_if_last(op, &victim.gfid);
-    ret = marked == -ENOTCONN || marked == -FOP_OUTDATED ? marked
-                                                         : shard_forward(op, fop, args, reply);
-    if (locked >= 0)
-        marker_unlock(op, &victim.gfid);
-    if (ret >= 0 && marked < 0)
-        delete_unmarked(op, &victim);
-    shard_worker_wake(&op->shard->deleter);
-    return ret;
-}
-
 /* A replica that missed the unlink still has the file by gfid, but its name is not found. */
 static bool is_reachable(struct shard_op *op, const gfid_t *gfid)
 {
@@ -264,6 +245,33 @@ static int marker_settle(struct shard_op *op, const char *name, const gfid_t *gf
         return ret == -ENOENT ? 0 : ret; /* another client has finished it */
     ret = blocks_delete(op, gfid, &marker.layout);
     return ret < 0 ? ret : marker_remove(op, name);
+}
+
+int shard_drop_name(struct shard_op *op, struct inode *parent, const char *name, enum fop fop,
+                    const void *args, void *reply)
+{
+    char marker[UUID_TEXT_SIZE];
+    struct found victim;
+    int ret = find_name(op, parent, name, &victim);
+
+    if (ret == -ENOTCONN || ret == -ENOMEM || ret == -FOP_OUTDATED)
+        return ret;
+    if (ret < 0 || !victim.layout.block_size || victim.layout.size < victim.layout.block_size)
+        return shard_forward(op, fop, args, reply);
+    int locked = marker_lock(op, &victim.gfid, ENTRYLK_LOCK);
+    int marked = locked < 0 ? locked : mark_if_last(op, &victim.gfid);
+    ret = marked == -ENOTCONN || marked == -FOP_OUTDATED ? marked
+                                                         : shard_forward(op, fop, args, reply);
+    if (ret >= 0 && dict_get(*fop_args_xdata(fop, args), DISCARDED_KEY))
+        op->has_discarded = shard_check_gone(op, &victim.gfid) == -EAGAIN;
+    if (op->has_discarded && marked >= 0) /* the deleter would wait for a brick that is away */
+        (void)marker_settle(op, gfid_format(&victim.gfid, marker), &victim.gfid);
+    if (locked >= 0)
+        marker_unlock(op, &victim.gfid);
+    if (ret >= 0 && marked < 0)
+        delete_unmarked(op, &victim);
+    shard_worker_wake(&op->shard->deleter);
+    return ret;
 }
 
 static int marker_process(struct shard_op *op, const char *name, const gfid_t *gfid, uint32_t cmd)

@@ -114,7 +114,8 @@ struct shard_op {
     unsigned misses;            /* blocks in a row that it has not found */
     struct call_expiry *expiry; /* while it sends a fenced write */
     bool is_background;
-    bool warms; /* it writes to an open image */
+    bool warms;         /* it writes to an open image */
+    bool has_discarded; /* it has removed a name with DISCARDED_KEY while a brick is away */
 };
 
 /* A fiber that exists only while it has work. */

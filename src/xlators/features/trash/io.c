@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/features/trash/io.h"
 
+#include "fop/keys.h"
 #include "graph/gate.h"
 
 int trash_call(const struct trash_io *io, enum fop op, const void *args, void *reply)
@@ -137,8 +138,11 @@ int trash_erase(const struct trash_io *io, const gfid_t *dir, const char *name, 
     if (is_dir)
         return trash_call(io, FOP_RMDIR, &(struct rmdir_args){ .parent = parent, .name = name },
                           NULL);
-    return trash_call(io, FOP_UNLINK, &(struct unlink_args){ .parent = parent, .name = name },
-                      NULL);
+    AUTO(dict) xdata = dict_new();
+    const struct unlink_args in = { .parent = parent, .name = name, .xdata = xdata };
+    if (!xdata || dict_set_int(xdata, DISCARDED_KEY, 1) < 0)
+        return -ENOMEM;
+    return trash_call(io, FOP_UNLINK, &in, NULL);
 }
 
 int trash_statfs(const struct trash_io *io, struct fsstat *ret_stat)

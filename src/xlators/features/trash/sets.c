@@ -152,7 +152,7 @@ int64_t trash_set_share(const struct trash_io *io, uint32_t set, const gfid_t *f
     return -ENOENT;
 }
 
-/* features/shard frees a file's blocks only when every brick confirms that it is gone. */
+/* features/shard frees a file's blocks only when enough bricks confirm that it is gone. */
 static bool can_confirm_deletions(const struct trash_io *io)
 {
     gfid_t absent;
@@ -162,7 +162,8 @@ static bool can_confirm_deletions(const struct trash_io *io)
     AUTO(dict) xdata = dict_new();
     const struct lookup_args in = { .inode = inode, .name = "", .xdata = xdata };
     struct lookup_reply out = { 0 };
-    if (!inode || !xdata || dict_set_uint(xdata, UNLINKED_KEY, 1) < 0)
+    if (!inode || !xdata || dict_set_uint(xdata, UNLINKED_KEY, 1) < 0 ||
+        dict_set_int(xdata, DISCARDED_KEY, 1) < 0)
         return false;
     const int ret = trash_set_call(io, TRASH_ALL_SETS, FOP_LOOKUP, &in, &out);
     lookup_reply_fini(&out);
