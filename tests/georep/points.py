@@ -218,6 +218,20 @@ def an_earlier_switch_lets_no_forced_session_overwrite_work(test, clinic):
         near.volume("set", "features.read-only", "on")
         far.session.start("force").await_status("keeps files", "deletes are held")
         test.equal((near.root / "work").read_text(), "new", "the promoted volume's file")
+        said = near.geo("promote")
+        test.check("(complete)" in said, "it returns to the earlier complete point: " + said)
+        with near.opened(near.snapshots("undone")[-1]) as kept:
+            test.equal((kept / "work").read_text(), "new", "the file in the snapshot")
+
+
+def a_checkpoint_stays_complete_after_a_pause(test, clinic):
+    with mounted_twins(clinic, "paused") as (near, _far):
+        near.session.start().checkpoint()
+        near.session.command("pause")
+        near.session.command("config", "bandwidth-limit", "16")
+        (near.root / "slow").write_bytes(random.Random(test.seed).randbytes(8 * MIB))
+        near.session.command("resume")
+        near.session.await_status(" Yes ", "the checkpoint is still complete")
 
 
 def only_the_secondary_expires_points(test, clinic):
@@ -602,6 +616,7 @@ def story(test):
         a_secondary_that_the_session_has_filled_can_be_promoted,
         a_promoted_volume_can_be_restored_to_another_point,
         an_earlier_switch_lets_no_forced_session_overwrite_work,
+        a_checkpoint_stays_complete_after_a_pause,
         both_sites_name_an_interrupted_switch, a_former_primary_purges_its_trash,
         slow_snapshots_stretch_the_default_interval, a_site_that_is_catching_up_can_be_promoted,
         a_session_without_snapshots_says_what_is_lost])

@@ -72,6 +72,10 @@ static void state_store(struct sync *sync)
     json_auto_t *value = sync_save(sync);
     struct state_file file = { field_text(runner->session, "state-file"), value, 0 };
 
+    if (value && runner->checkpoint_s && runner->checkpoint_done_s) {
+        field_put(value, "checkpoint", json_integer(runner->checkpoint_s));
+        field_put(value, "checkpoint-done", json_integer(runner->checkpoint_done_s));
+    }
     hop(pool_default(), store_job, &file);
     if (file.ret < 0)
         log_warn("gsyncd", file.ret, "cannot write %s", file.path);
@@ -211,11 +215,12 @@ static int rounds_run(struct runner *runner)
             runner->checkpoint_done_s = 0;
         if (ret < 0)
             return ret;
-        if (ret > 0)
-            state_store(sync);
-        if (!runner->checkpoint_done_s && sync->clean_s != clean_s &&
-            sync->clean_s > MAX(runner->checkpoint_s, runner->checkpoint_seen_s))
+        const bool completes = !runner->checkpoint_done_s && sync->clean_s != clean_s &&
+                               sync->clean_s > MAX(runner->checkpoint_s, runner->checkpoint_seen_s);
+        if (completes)
             runner->checkpoint_done_s = env_wallclock().tv_sec;
+        if (ret > 0 || completes)
+            state_store(sync);
         if (sync->phase == SYNC_CURRENT)
             pause_for(runner,
                       ROUND_MS - (unsigned)MIN((env_now_ns() - began_ns) / NS_PER_MS, ROUND_MS));
@@ -307,6 +312,8 @@ static void runner_run(void *arg)
 
     hop(pool_default(), load_job, &file);
     sync_load(&runner->sync, file.value);
+    if (field_number(file.value, "checkpoint") == runner->checkpoint_s)
+        runner->checkpoint_done_s = field_number(file.value, "checkpoint-done");
     json_decref(file.value);
     runner->sync.bookmarked_ns = env_now_ns();
     key_await(runner);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "core/version.h"
+#include "mgmt/data/georep/georep.h"
 #include "mgmt/data/support.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/redundancy.h"
@@ -222,6 +223,11 @@ static void growth_advise(struct finding *f)
                     "gluster volume add-brick %s <%s> && gluster volume rebalance %s start",
                     f->configured->name, count > 1 ? "NEW-SET-OF-BRICKS" : "NEW-BRICK",
                     f->configured->name);
+    if (geo_primary_of(f->configured))
+        finding_advice(f,
+                       "Or enlarge the file system, or keep fewer recovery points: "
+                       "'gluster volume geo-replication %s points keep <DURATION>'.",
+                       f->configured->name);
 }
 
 static bool is_out_of_inodes(const struct finding *f)

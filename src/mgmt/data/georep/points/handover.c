@@ -192,7 +192,8 @@ static int primary_demote(struct handover *handover, struct site *old, struct si
 
 static int primary_move(struct handover *handover, struct site *old, struct site *new)
 {
-    int ret = is_secondary_of(new, old) ? primary_close(handover, old, new) : 0;
+    const bool is_planned = is_secondary_of(new, old);
+    int ret = is_planned ? primary_close(handover, old, new) : 0;
 
     if (ret == 0 && (is_secondary_of(new, old) ||
                      (is_promoted_from(new, old) && command_truth(new->role, "is-promoting"))))
@@ -202,9 +203,11 @@ static int primary_move(struct handover *handover, struct site *old, struct site
     ret = ret ?: session_command(new, old, "start") ?: session_flush(handover, new, old);
     ret = ret ?: site_refresh(old) ?: site_refresh(new);
     if (ret == 0 && field_is_known(old->role, "unsent"))
-        geo_note_add(&handover->report,
-                     json_sprintf("What volume %s had not sent is in its snapshot %s.", old->volume,
-                                  field_text(old->role, "unsent")));
+        geo_note_add(
+            &handover->report,
+            json_sprintf(is_planned ? "Volume %s as it was before the switch is in its snapshot %s."
+                                    : "What volume %s had not sent is in its snapshot %s.",
+                         old->volume, field_text(old->role, "unsent")));
     return ret;
 }
 

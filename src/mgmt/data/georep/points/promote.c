@@ -142,12 +142,14 @@ static int default_choose(struct change *change, struct promotion *promotion)
 {
     json_auto_t *feed = geo_line_get(change->volume, GEO_FEED_LINE);
     json_auto_t *newest = geo_point_newest(change->volume, false);
-    const int64_t latest_s = MAX(field_number(newest, "time"),
-                                 field_number(promotion->mark, "synced"));
+    const int64_t latest_s = newest ? MAX(field_number(newest, "time"),
+                                          field_number(promotion->mark, "synced"))
+                                    : env_wallclock().tv_sec;
 
-    if (!feed || !newest)
+    if (feed)
+        promotion->point = geo_point_newest(change->volume, true) ?: json_incref(newest);
+    if (!promotion->point)
         return 0;
-    promotion->point = geo_point_newest(change->volume, true) ?: json_incref(newest);
     const int64_t time_s = field_number(promotion->point, "time");
     if (latest_s - time_s <= field_number(feed, "interval") + field_number(feed, "max-lag"))
         return 0;

@@ -45,16 +45,18 @@ json_t *geo_points(const struct volume *volume)
     return points;
 }
 
-/* A restore has chosen the volume's contents, so earlier points do not count. */
+/* A restore has chosen the volume's contents, so earlier points do not count. A session cannot go
+ * on from a point of an earlier grant, but a promotion can return to it. */
 json_t *geo_point_newest(const struct volume *volume, bool must_be_complete)
 {
     json_auto_t *points = geo_points(volume);
 
     for (size_t i = json_array_size(points); i-- > 0;) {
         json_t *point = json_array_get(points, i);
-        if (field_number(point, "grant") == geo_grant(volume, field_text(point, "primary")) &&
-            field_number(point, "restored") == volume_restored_epoch(volume) &&
-            (!must_be_complete || geo_point_is_complete(point)))
+        const int64_t grant = geo_grant(volume, field_text(point, "primary"));
+        if (grant && field_number(point, "restored") == volume_restored_epoch(volume) &&
+            (must_be_complete ? geo_point_is_complete(point)
+                              : field_number(point, "grant") == grant))
             return json_incref(point);
     }
     return NULL;
