@@ -242,10 +242,10 @@ bool option_is_address(const char *text)
 }
 
 /* a.b.c.d/n */
-static bool is_ipv4_prefix(const char *text)
+static bool is_prefix(const char *text)
 {
     char address[ADDRESS_BYTES_MAX], *end;
-    struct in_addr ignored;
+    struct in6_addr ignored;
     const char *slash = strchr(text, '/');
 
     if (!slash || slash - text >= (ptrdiff_t)sizeof(address) || !isdigit((unsigned char)slash[1]))
@@ -253,16 +253,8 @@ static bool is_ipv4_prefix(const char *text)
     memcpy(address, text, (size_t)(slash - text));
     address[slash - text] = '\0';
     long bits = strtol(slash + 1, &end, 10);
-    return *end == '\0' && bits <= 32 && inet_pton(AF_INET, address, &ignored) == 1;
-}
-
-static bool is_ipv6_prefix(const char *text)
-{
-    char address[INET6_ADDRSTRLEN], bits[4], more;
-
-    return sscanf(text, "%45[^/]/%3[0-9]%c", address, bits, &more) == 2 &&
-           strtol(bits, NULL, 10) <= 128 &&
-           inet_pton(AF_INET6, address, &(struct in6_addr){ 0 }) == 1;
+    return *end == '\0' && ((bits <= 32 && inet_pton(AF_INET, address, &ignored) == 1) ||
+                            (bits <= 128 && inet_pton(AF_INET6, address, &ignored) == 1));
 }
 
 static bool is_wildcard(const char *text)
@@ -274,8 +266,7 @@ static bool is_list_entry(const char *text)
 {
     if (*text == '!')
         text++;
-    return option_is_address(text) || is_ipv4_prefix(text) || is_ipv6_prefix(text) ||
-           is_wildcard(text);
+    return option_is_address(text) || is_prefix(text) || is_wildcard(text);
 }
 
 /* Calls check on every piece of text between separators (empty ones are skipped, as ever). */
