@@ -13,6 +13,7 @@ sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import clinic as clinics
 import cluster
 import harness
+import state_disk
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "replicate"))
 import thin_arbiter
@@ -96,21 +97,11 @@ def a_server_loses_its_key(test, clinic):
 
 def the_state_disk_fills(test, clinic):
     server = clinic.pool[2]
-    server.glusterd.stop()
-    server.run(["mount", "--make-private", STATE])
-    server.run(["mount", "-t", "tmpfs", "-o", "size=8m", "none", STATE])
-    server.run(["cp", "-a", server.work + "/.", STATE])
-    server.start()
     server.gluster("console", "start")
-    server.run(["dd", "if=/dev/zero", f"of={STATE}/filler", "bs=64k", "count=200"], ok=None)
-    finding = clinic.see("STATE_DISK_FULL", "degraded", "s3")
-    server.gluster("console", "stop")
-    clinic.cure(finding, instead=(f"df {STATE}", "s3",
-                                  lambda: server.run(["rm", STATE + "/filler"])))
-    server.glusterd.stop()
-    server.run(["cp", "-a", STATE + "/.", server.work])
-    server.run(["umount", "--lazy", STATE])
-    server.start()
+    with state_disk.full(server) as filler:
+        finding = clinic.see("STATE_DISK_FULL", "degraded", "s3")
+        server.gluster("console", "stop")
+        clinic.cure(finding, instead=(f"df {STATE}", "s3", lambda: server.run(["rm", filler])))
     clinic.await_healthy()
 
 

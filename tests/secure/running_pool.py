@@ -13,6 +13,7 @@ import support
 from support import JOIN, Client, Session, cluster
 import harness
 import pools
+import state_disk
 import steady
 
 VOLUMES = {"v": "replica 3", "e": "disperse 3 redundancy 1"}
@@ -81,6 +82,18 @@ def each_server_is_lost_while_a_client_is_removed(test, pool, _client, mounts):
             gone.cannot_mount("has been removed", server=server.name)
             for client, answer in (gone, "key has no access"), (new, "Success"):
                 test.check(answer in Session(client, pool.bricks["v"][index]).answer, answer)
+
+
+def a_server_with_a_full_disk_refuses_a_removed_client(test, pool, _client, _mounts):
+    gone, server = Client(pool, "evicted", "v"), pool[2]
+    with state_disk.full(server):
+        for number in range(8):     # uses up the log's last block
+            pool[0].try_gluster("volume", "set", "v", "user.filler", str(number) * 900)
+        said = pool[0].gluster("client", "remove", "evicted")
+        test.check("s3 refuses the client" in said, said)
+        test.await_true(lambda: "key has no access" in Session(gone, pool.bricks["v"][2]).answer,
+                        "its brick refuses it, once it has found the restarted glusterd", pause_s=1)
+    support.await_healthy(pool[0])
 
 
 def expired_certificates_work_and_are_renewed(test, pool, client, mounts):
@@ -199,5 +212,6 @@ def the_authority_is_lost(test, pool, client, mounts):
 
 support.main(__doc__, prepare, [
     securing, each_server_is_lost_while_a_client_is_removed,
+    a_server_with_a_full_disk_refuses_a_removed_client,
     expired_certificates_work_and_are_renewed, servers_are_added_reinstalled_and_detached,
     the_way_back, appends_and_renames_outlast_each_switch, the_authority_is_lost])

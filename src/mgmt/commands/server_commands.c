@@ -75,6 +75,7 @@ const struct command server_commands[] = {
     { "restart-coordinate", restart_coordinate_here, 0 },
     { "restart-processes", restart_processes_here, 0 },
     { "retention-supported", data_supported_here, COMMAND_READS },
+    { "client-suspend", client_suspend_here, COMMAND_READS },
     { "secure-check", secure_check_here, 0 },
     { "snapshot-copies", snapshot_copies_here, COMMAND_READS },
     { "snapshot-running", snapshot_running_here, COMMAND_READS },

@@ -13,6 +13,7 @@
 #include "mgmt/data/support.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/recovery/search.h"
+#include "mgmt/secure/secure.h"
 #include "mgmt/snapshots/record.h"
 #include "mgmt/store_text.h"
 #include "mgmt/task.h"
@@ -250,6 +251,9 @@ static int volume_rebuild(const struct brick_search *search)
     volume->version++;
     volume->status = VOLUME_STOPPED;
     management_end(change, volume);
+    if (secure_state(change->next) != POOL_ENFORCED)
+        change_note(change, "This pool admits clients without a key. If the volume was secured, "
+                            "run 'gluster pool secure' before you start it.");
     int ret = names_check(change, volume) ?: bricks_take(search, volume);
     ret = ret ?: volume_login_create(volume) ?: sessions_stop(change, volume);
     ret = ret ?: rebalance_stop(volume) ?: config_put_volume(change->next, volume_ref(volume));

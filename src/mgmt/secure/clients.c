@@ -181,6 +181,8 @@ static json_t *edit(struct glusterd *glusterd, const json_t *request, change_fn 
         field_put(reply, "token", json_string(editing.token));
         field_put(reply, "expires", json_integer(editing.client.token_end_s));
     } else if (ret == 0 && editing.client.key[0]) {
+        if (prepare == remove_prepare)
+            client_suspend(change, editing.client.key, reply);
         secure_await_bricks(change, change->volume);
         change_note_unreached(change, "Bricks that still run there keep the client's old rights",
                               reply);

@@ -40,3 +40,10 @@ must_check int secure_volume_check(struct change *change, const struct volume *v
 void secure_await_bricks(const struct change *change, const struct volume *volume);
 /* key: the caller's. */
 json_t *client_join(struct glusterd *glusterd, const json_t *request, const char *key);
+
+/* --- suspensions.c ---------------------------------------------------------------------------- */
+command_fn client_suspend_here;
+/* After a removal: tells the servers that have not stored it, and notes them in the answer. */
+void client_suspend(const struct change *change, const char *key, json_t *answer);
+bool client_is_suspended(const struct config *config, const char *key, const struct volume *volume)
+    nowait;

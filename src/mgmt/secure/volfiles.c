@@ -54,7 +54,7 @@ static int server_edit(const struct edit *edit, struct option_set *options)
     if (edit->state == POOL_OFF)
         return ret;
     for_each_client(client, config)
-        if (ret == 0 && edit->volume)
+        if (ret == 0 && edit->volume && !client_is_suspended(config, client.key, edit->volume))
             ret = key_put(options, client.key, client_grants(config, client.name, edit->volume));
     for (unsigned i = 0; i < config->members.count && ret == 0; i++)
         ret = key_put(options, config->members.list[i].key, POOL_KEY_SERVER);
