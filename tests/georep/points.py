@@ -600,6 +600,7 @@ def a_session_without_snapshots_says_what_is_lost(test, clinic):
     test.check("databases and images" in said and "cannot share blocks" in said, said)
     test.equal(session.command("config", "point-interval"), "0\n", "its mode")
     check_refusal(test, session.attempt("switch"), "needs recovery points")
+    check_refusal(test, session.attempt("promote"), "at the secondary's site")
     session.command("delete")
 
 

@@ -108,9 +108,13 @@ enum order_next geo_replication_parse(struct order *order)
     if (!verb || (has_volume && !volume_take(order)) ||
         (has_secondary && !secondary_take(order, words[1])))
         return ORDER_USAGE;
-    if (verb->is_of_volume ? !has_volume || has_secondary
-                           : !has_secondary && strcmp(verb->name, "status") != 0)
-        return ORDER_USAGE;
+    if (verb->is_of_volume && (!has_volume || has_secondary))
+        return WRONG("Run `volume geo-replication VOLNAME %s` at the secondary's site", verb->name);
+    if (!verb->is_of_volume && !has_secondary && strcmp(verb->name, "status") != 0)
+        return verb->doing || strcmp(verb->name, "config") == 0
+                   ? ORDER_USAGE
+                   : WRONG("Name the session: `volume geo-replication VOLNAME HOST::SECONDARY %s`",
+                           verb->name);
     words_take(order);
     order_set(order, "verb", json_string(verb->name));
     words += has_volume + has_secondary + 1;
