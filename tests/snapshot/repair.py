@@ -331,6 +331,7 @@ def a_copy_does_not_fit(test, site):
         test.run(["fallocate", "-l", str((space.f_bavail - space.f_blocks // 20) * space.f_frsize
                                          - LARGE // 2), ballast])
         site.refuses("snapshot repair s", "the copy needs")
+        test.check("lacked space" in site.here.try_gluster("health").text, "health says why")
         test.equal(slots_of(volume.bricks[0]), [], "copies")
         os.unlink(ballast)
 

@@ -200,12 +200,26 @@ static int end_show(const struct order *order, const json_t *plan, const json_t 
     return outcome_show(order, error ?: last);
 }
 
+/* Otherwise health would go on advising this command alone. */
+static void shortage_record(struct order *order, const json_t *plan)
+{
+    order_set(order, "postponed", json_array());
+    for_each_in(row, plan, "snapshots")
+        if (command_truth(row, "lacks-space"))
+            field_append(order->request, "postponed", json_incref(row));
+    if (field_count(order->request, "postponed") > 0)
+        json_decref(repair_ask(order, "postpone"));
+    json_object_del(order->request, "postponed");
+}
+
 /* Only the request that starts it carries the line for the command history. */
 static int repair_run(struct order *order, json_t *line, bool is_dry)
 {
     json_auto_t *plan = repair_ask(order, "plan");
 
     order_set(order, "names", plan_print(plan));
+    if (!is_dry)
+        shortage_record(order, plan);
     if (field_count(order->request, "names") == 0 && !(is_dry && problem_find(plan)))
         return end_show(order, plan, plan, "nothing needs repair");
     if (is_dry)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The requests of `gluster snapshot repair`: "plan" and "status" only look, "start" queues the
- * snapshots for the leader, and "stop" takes them off the queue. */
+ * snapshots for the leader, and "stop" takes them off the queue. "postpone" records for health
+ * which ones a plan has found no space for. */
 #include <errno.h>
 
 #include "mgmt/commands/older_servers.h"
@@ -184,6 +185,21 @@ static int start_prepare(struct change *change)
     return ret;
 }
 
+static int postpone_prepare(struct change *change)
+{
+    int ret = 0;
+
+    for_each_in(row, operation_in(change)->request, "postponed") {
+        AUTO(snapshot) record = snapshot_named(change->next, field_text(row, "name"));
+        if (!record || record->repair.is_queued || ret < 0)
+            continue;
+        record->repair_error = field_text(row, "problem");
+        record->lacked_space = true;
+        ret = snapshot_put(change->next, record);
+    }
+    return ret;
+}
+
 static int stop_prepare(struct change *change)
 {
     struct operation *operation = operation_in(change);
@@ -212,6 +228,8 @@ json_t *snapshot_repair(const json_t *request, void *arg)
 
     if (field_is(request, "action", "start")) {
         ret = change_run(&operation.change, start_prepare);
+    } else if (field_is(request, "action", "postpone")) {
+        ret = change_run(&operation.change, postpone_prepare);
     } else if (field_is(request, "action", "stop")) {
         ret = change_run(&operation.change, stop_prepare);
     } else {
