@@ -87,8 +87,8 @@ class Root:
                           limit=300)
 
     def add_program(self, path):
-        """With the libraries that it names."""
-        shutil.copy(path, self.dir + "/bin")
+        """With the libraries that it names. Debug information would fill a small machine."""
+        self.test.run(["strip", "-g", "-o", self.dir + "/bin/" + os.path.basename(path), path])
         libraries = self.test.run(["ldd", path]).text
         for word in filter(lambda word: word.startswith("/"), libraries.split()):
             os.makedirs(self.dir + os.path.dirname(word), exist_ok=True)
