@@ -291,6 +291,17 @@ static bool splits_rename(const struct snapshot *record, const json_t *held)
     return false;
 }
 
+/* The bricks reply one after another, so a late one may know of a stamp that an early one did not
+ * have yet. If the loss is real, the next attempt does without that brick. */
+static int vote_miss(struct creation *creation, const struct snapshot_entry *entry)
+{
+    creation->must_repeat = creation->may_repeat;
+    return creation->must_repeat
+               ? -EAGAIN
+               : refuse(&creation->operation.change, "Brick %s:%s has lost its vote meanwhile",
+                        entry->host, entry->path);
+}
+
 /* All bricks are held before the first is released, so the copies are of one instant. */
 static int capture(struct creation *creation)
 {
@@ -304,8 +315,7 @@ static int capture(struct creation *creation)
     for (size_t i = 0; i < record->width && ret == 0; i++) {
         const struct snapshot_entry *entry = snapshot_entry(record, i);
         if (entry_is_captured(entry) && !quorum_has_vote(record, held, i))
-            ret = refuse(&operation->change, "Brick %s:%s has lost its vote meanwhile", entry->host,
-                         entry->path);
+            ret = vote_miss(creation, entry);
         creation->pause_us = MAX(creation->pause_us,
                                  command_number(json_array_get(released, i), "pause-us", 0));
     }
