@@ -64,8 +64,9 @@ def disks_move_to_other_servers(test, pool):
     moved = {"s1": "s3", "s2": pool[0].address, "s3": "s2"}
     for name, bricks in volumes.items():
         expected = [moved[old[:2]] + old[2:] for old in names(bricks)]
-        reply = json.loads(pool.run(f"--json volume recover {expected[1]}"))
-        test.equal(reply["name"], name, "the name")
+        note, reply = pool.run(f"--json volume recover {expected[1]}").split("\n", 1)
+        test.check("admits clients without a key" in note, "the note on standard error: " + note)
+        test.equal(json.loads(reply)["name"], name, "the name")
         test.equal(pool.brick_names(name), expected, "the bricks")
         pool.run(f"volume start {name}")
         pool.check(name, files(name))
