@@ -20,6 +20,9 @@ add_project_arguments(cc.get_supported_arguments(
 if get_option('optimization') == '0'
     add_project_arguments('-DCHECK_NOWAIT', language: 'c')
 endif
+if get_option('optimization') == 'g' # GCC then fails on xxhash's forced inlining
+    add_project_arguments('-DXXH_NO_INLINE_HINTS=1', language: 'c')
+endif
 if get_option('fuzz')
     add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
