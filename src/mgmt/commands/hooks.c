@@ -17,6 +17,7 @@
 #include "core/process.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/commands/servers.h"
+#include "mgmt/commands/shares.h"
 
 enum {
     HOOK_WORDS_MAX = 8,      /* besides the options that were set */
@@ -214,39 +215,6 @@ static void after_start(const struct change *change)
     }
 }
 
-static const char *const share_keys[] = { "user.smb", "user.cifs" };
-
-void hooks_share_warn(struct change *change)
-{
-    for (size_t i = 0; change->volume && i < ARRAY_SIZE(share_keys); i++) {
-        const char *value = volume_option(change->volume, share_keys[i]);
-        bool is_on = false;
-        if (value && option_parse_bool(value, &is_on) < 0)
-            change_note(change, "Warning: %s is '%s', which is neither on nor off.",
-                        share_keys[i], value);
-        for (unsigned j = 0; is_on && j < change->next->volume_count; j++) {
-            const char *other = change->next->volumes[j]->name;
-            if (strcasecmp(other, change->name) == 0 && strcmp(other, change->name) != 0)
-                change_note(change,
-                            "Warning: Samba ignores letter case, so share only one of %s and %s.",
-                            change->name, other);
-        }
-    }
-}
-
-/* Either volume may be NULL. */
-static bool share_differs(const struct volume *old, const struct volume *new)
-{
-    for (size_t i = 0; i < ARRAY_SIZE(share_keys); i++) {
-        const char *key = share_keys[i];
-        const char *was = old && old->status == VOLUME_STARTED ? volume_option(old, key) : NULL;
-        const char *is = new && new->status == VOLUME_STARTED ? volume_option(new, key) : NULL;
-        if (strcmp(was ?: "", is ?: "") != 0)
-            return true;
-    }
-    return false;
-}
-
 void hooks_follow(struct glusterd *glusterd, const struct config *before, const struct config *now)
 {
     for (unsigned i = 0; i < now->volume_count; i++) {
@@ -258,7 +226,7 @@ void hooks_follow(struct glusterd *glusterd, const struct config *before, const 
     for (unsigned i = 0; i < before->volume_count; i++) {
         const struct volume *old = before->volumes[i];
         const struct change share = { .glusterd = glusterd, .name = old->name, .hook = "share" };
-        if (share_differs(old, config_volume(now, old->name)))
+        if (samba_share_differs(old, config_volume(now, old->name)))
             after_start(&share);
     }
 }

@@ -19,5 +19,3 @@ command_fn hooks_run_here;
 /* Starts this server's scripts of `join` for each volume that is new to it and already started,
  * and those of `share` for each whose Samba share must change. */
 void hooks_follow(struct glusterd *glusterd, const struct config *before, const struct config *now);
-/* Notes a value or a name with which the volume's Samba share would not work. */
-void hooks_share_warn(struct change *change) nowait;

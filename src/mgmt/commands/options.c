@@ -2,8 +2,8 @@
 /* volume-set, volume-reset, volume-get, volume-options (spec/cli.md 7, volfile.md 7). What a key
  * means and which values it takes, the table of volume_option.h says. All pairs of a `volume set`
  * are set, or none. */
-#include "mgmt/commands/hooks.h"
 #include "mgmt/commands/recall.h"
+#include "mgmt/commands/shares.h"
 #include "mgmt/data/georep/georep.h"
 #include "mgmt/data/journal/journal.h"
 #include "mgmt/quota/limits.h"
@@ -287,7 +287,7 @@ static int set_prepare(struct change *change)
     if (ret == 0)
         ret = journal_options_check(change) ?: geo_options_check(change);
     if (ret == 0)
-        hooks_share_warn(change);
+        samba_share_warn(change);
     return ret < 0 ? ret : leases_recall_for_options(change);
 }
 
