@@ -638,13 +638,15 @@ void rpc_table_fail_locked(struct rpc_client *client, const struct link *link)
     }
 }
 
-/* Whether this end has given up on a silent peer. */
+/* Whether this end has given up on a silent peer, or the peer has closed without seeing a ping. */
 static bool has_stalled(struct conn *conn)
 {
+    const struct link *link = link_of(conn);
     const int reason = conn_reason(conn);
     const uint64_t received_ns = conn->received_ns;
 
-    return (reason == -ECANCELED || reason == -ETIMEDOUT) &&
+    HOLD(&link->client->mutex);
+    return (reason == -ECANCELED || reason == -ETIMEDOUT || link->ping_in_flight) &&
            env_now_ns() >= received_ns + LINK_STALL_NS;
 }
 

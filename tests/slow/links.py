@@ -2,10 +2,12 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Health names the server whose link is slow, loses packets or drops large ones, and no other."""
 import contextlib
+import glob
 import json
 import os
 import sys
 import time
+from unittest import mock
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
@@ -113,6 +115,24 @@ def a_wrong_mtu_costs_one_pause(test, clinic):
     clinic.delete("v", mount, later)
 
 
+def a_wrong_mtu_is_found_when_the_brick_closes_first(test, clinic):
+    """A slow clock makes the mount wait longer than the brick, as a busy host does."""
+    for host in clinic.hosts:
+        shaping.set_mtu(host, 9000, 9000)
+    library, = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
+    client = clinic.hosts[0]
+    with mock.patch.object(client, "prefix", [*client.prefix, "env", "LD_PRELOAD=" + library,
+                                              "FAKETIME=+0 x0.7", "NO_FAKE_STAT=1"]):
+        mount = begin(clinic, options=shaping.tls_options(test))
+    shaping.set_mtu(clinic.pool[2], 9000, 1500)
+    with steady.running(steady.copies(mount.dir + "/file", 1, 0.5)):
+        test.await_true(lambda: b"large packets" in healing.read(mount.log), "it is found", 40, 1)
+    test.equal(healing.read(mount.log).count(b"disconnected from"), 1, "lost connections")
+    shaping.set_mtu(clinic.pool[2], 9000, 9000)
+    clinic.await_healthy()
+    clinic.delete("v", mount)
+
+
 def main(test):
     clinics.LIMIT_S, clinics.POLL_S = 150, 1
     clinic = clinics.Clinic(test)
@@ -120,7 +140,8 @@ def main(test):
     shaping.use_cubic(clinic.hosts)
     clinic.run_cases([check_network_measures_members_only, a_slow_link_is_named,
                       a_lossy_link_is_named, full_links_and_a_bad_client_raise_no_alarm,
-                      a_wrong_mtu_costs_one_pause])
+                      a_wrong_mtu_costs_one_pause,
+                      a_wrong_mtu_is_found_when_the_brick_closes_first])
 
 
 if __name__ == "__main__":
