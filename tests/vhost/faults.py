@@ -28,9 +28,9 @@ def remote_guest(image, *options, **more):
     return served, served.guest(**more)
 
 
-def write_blocks(test, guest):
+def write_blocks(test, guest, offsets=OFFSETS):
     data = RANDOM.randbytes(PAGE)
-    test.equal({guest.write(at, data) for at in OFFSETS}, {OK}, "a write to each block")
+    test.equal({guest.write(at, data) for at in offsets}, {OK}, "a write to each block")
     return data
 
 
@@ -79,32 +79,43 @@ def a_migration_flushes(test, image):
     survives_a_power_cut(test, image, served, data)
 
 
-def lose_writes(test, image, disks):
+def cut_after_writes(test, image, disks, offsets=OFFSETS):
     served, guest = remote_guest(image)
     guest.flush()
-    data = write_blocks(test, guest)
+    data = write_blocks(test, guest, offsets)
     served.kill9()
     power.cut(disks)
     restore_power(image, disks)
     served.start()
-    return guest.reconnect(), data
+    return served, guest.reconnect(), data
+
+
+def lose_writes(test, image):
+    """With direct I/O only a write to a hole can be lost, and only until the brick's journal is
+    committed. On a busy host that can happen before the cut, so there are further holes."""
+    for shift in range(0, 8 * PAGE, 2 * PAGE):
+        offsets = [at + shift for at in OFFSETS]
+        served, guest, data = cut_after_writes(test, image, DISKS, offsets)
+        if any(guest.read(at, PAGE) != data for at in offsets):
+            return guest
+        guest.close()
+        served.stop()
+    raise harness.Failed("no power cut has lost unflushed data")
 
 
 def a_loss_between_two_processes_fails_one_flush(test, image):
-    guest, data = lose_writes(test, image, DISKS)
-    test.check(any(guest.read(at, PAGE) != data for at in OFFSETS), "unflushed data is lost")
+    guest = lose_writes(test, image)
     test.equal([guest.flush(), guest.flush()], [IOERR, OK], "two flushes")
 
 
 def a_loss_follows_a_migration(test, image):
-    guest, _ = lose_writes(test, image, DISKS)
-    guest.read(0, PAGE)
+    guest = lose_writes(test, image)
     guest.migrate(image.serve().socket).close()
     test.equal([guest.flush(), guest.flush()], [IOERR, OK], "two flushes")
 
 
 def the_reboot_of_one_replica_is_no_loss(test, image):
-    guest, data = lose_writes(test, image, DISKS[:1])
+    _, guest, data = cut_after_writes(test, image, DISKS[:1])
     test.equal(guest.flush(), OK, "the flush")
     test.check(all(guest.read(at, PAGE) == data for at in OFFSETS), "the data")
 
