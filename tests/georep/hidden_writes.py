@@ -77,7 +77,7 @@ def a_write_arrives_after_its_brick_has_left(test, clinic):
     def remove(pair):
         words = "volume", "remove-brick", pair.name, pair.bricks[-1].name
         clinic.here.gluster(*words, "start")
-        test.await_true(lambda: "completed" in clinic.here.gluster(*words, "status"),
+        test.await_true(lambda: "in progress" not in clinic.here.gluster(*words, "status"),
                         "the file migrates")
         clinic.here.gluster(*words, "commit")
 

@@ -328,7 +328,8 @@ def writers_survive_rebalance(test, scene):
         gluster("add-brick", "v", *(brick.name for brick in bricks), "force")
         scene.volume.bricks += bricks
         gluster("rebalance", "v", "start", "force")
-        scene.wait(lambda: "completed" in gluster("rebalance", "v", "status"), "rebalance ends")
+        scene.wait(lambda: "in progress" not in gluster("rebalance", "v", "status"), "it ends")
+    test.check("completed" in gluster("rebalance", "v", "status"), "the rebalance is complete")
     test.check(glob.glob(bricks[0].dir + "/.shard/*"), "the new bricks hold blocks")
 
 
