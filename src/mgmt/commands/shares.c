@@ -12,8 +12,8 @@ void samba_share_warn(struct change *change)
         const char *value = volume_option(change->volume, share_keys[i]);
         bool is_on = false;
         if (value && option_parse_bool(value, &is_on) < 0)
-            change_note(change, "Warning: %s is '%s', which is neither on nor off.",
-                        share_keys[i], value);
+            change_note(change, "Warning: %s is '%s', which is neither on nor off.", share_keys[i],
+                        value);
         for (unsigned j = 0; is_on && j < change->next->volume_count; j++) {
             const char *other = change->next->volumes[j]->name;
             if (strcasecmp(other, change->name) == 0 && strcmp(other, change->name) != 0)
@@ -24,12 +24,12 @@ void samba_share_warn(struct change *change)
     }
 }
 
-bool samba_share_differs(const struct volume *old, const struct volume *new)
+bool samba_share_differs(const struct volume *old, const struct volume *now)
 {
     for (size_t i = 0; i < ARRAY_SIZE(share_keys); i++) {
         const char *key = share_keys[i];
         const char *was = old && old->status == VOLUME_STARTED ? volume_option(old, key) : NULL;
-        const char *is = new && new->status == VOLUME_STARTED ? volume_option(new, key) : NULL;
+        const char *is = now && now->status == VOLUME_STARTED ? volume_option(now, key) : NULL;
         if (strcmp(was ?: "", is ?: "") != 0)
             return true;
     }

@@ -7,4 +7,4 @@
 /* Notes a value or a name with which the volume's share would not work. */
 void samba_share_warn(struct change *change) nowait;
 /* Either volume may be NULL. */
-bool samba_share_differs(const struct volume *old, const struct volume *new) nowait;
+bool samba_share_differs(const struct volume *old, const struct volume *now) nowait;
