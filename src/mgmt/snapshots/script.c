@@ -60,7 +60,10 @@ int script_run(const struct paths *paths, const char *method, const char *verb, 
         ret = status > 0 ? -EIO : status;
         output_read(fd, output);
     }
-    if (ret < 0 && !output[0])
+    if (ret == -ETIMEDOUT && !output[0])
+        snprintf(output, SCRIPT_OUTPUT_SIZE, "the script '%.100s %s' did not end within %d s",
+                 method, verb, LIMIT_S);
+    else if (ret < 0 && !output[0])
         snprintf(output, SCRIPT_OUTPUT_SIZE, "the script '%.100s %s' failed: %s", method, verb,
                  strerror(-ret));
     return ret;
