@@ -51,12 +51,14 @@ def main(test):
         return SIGNATURE in os.listxattr(path) and os.getxattr(path, SIGNATURE)[0] == 1
 
     def write_until_signed(mount, name):
-        """GlusterFS's signer can miss a file that is closed while it starts."""
+        """GlusterFS's signer can miss a file that is written while it starts, and then never signs
+        that inode."""
         for _ in range(6):
             rot.write(f"{mount.dir}/{name}", b"x" * 300000)
             if harness.wait_for(lambda: is_signed(name), 15)[0]:
-                break
-        test.require(is_signed(name), f"GlusterFS signs {name}")
+                return
+            os.unlink(f"{mount.dir}/{name}")
+        raise harness.Failed(f"GlusterFS does not sign {name}")
 
     def change_unsigned(byte, added):
         replace_with("genuine").umount()
