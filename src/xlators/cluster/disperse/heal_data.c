@@ -259,11 +259,13 @@ static int copy_pieces(struct heal *heal, struct disperse_burst *burst, brick_se
     return skip_hole(burst, at);
 }
 
-static int times_copy(const struct heal *heal, unsigned source, brick_set sinks)
+/* With the burst's bricks: the source may have connected after the heal began. */
+static int times_copy(const struct disperse_burst *burst, brick_set sinks)
 {
+    const unsigned source = bricks_first(burst->current);
     AUTO(heal) job = NULL;
 
-    int ret = heal_fork(heal, &heal->inode->gfid, &job);
+    int ret = heal_new_in_view(&burst->view, &burst->base.inode->gfid, &job);
     if (ret < 0)
         return ret;
     job->up &= BRICK_BIT(source);
@@ -274,11 +276,10 @@ static int times_copy(const struct heal *heal, unsigned source, brick_set sinks)
 static int finish(struct heal *heal, struct disperse_burst *burst, brick_set sinks)
 {
     const uint64_t steps[PARTS] = { 0 - VERSION_HEALING };
-    const unsigned source = bricks_first(burst->current);
 
     int ret = repair_metadata(burst);
     if (ret >= 0)
-        ret = times_copy(heal, source, sinks);
+        ret = times_copy(burst, sinks);
     if (ret == 0)
         ret = heal_send(heal, sinks, FOP_FSYNC, fsync, .fd = heal->fd);
     if (ret < 0)

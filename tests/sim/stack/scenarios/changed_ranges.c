@@ -126,6 +126,8 @@ static void every_kind_of_change_is_recorded(void)
     for (unsigned round = 0; round < 3; round++) {
         const unsigned brick = chance(brick_count());
         random_changes(chance(8));
+        if (image_is_dispersed()) /* or a power cut can undo a burst whose record has ended */
+            image_write(OTHER, PAGE);
         fault_crash(admin_server(brick), chance(2));
         image_write(MISSED, PAGE); /* a change that fails beside a lost brick stays unfinished */
         random_changes(chance(4));
@@ -260,6 +262,27 @@ static void writes_go_on_during_the_heal(void)
     interruption = write_beside_heal;
     image_expect_partial(4 * COST_MAX);
     assert(!interruption && !is_interrupting);
+}
+
+/* Holds the healer's first lock until it has reached the first brick too. */
+static int connect_first_brick(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                               void *reply)
+{
+    if (call->pid == PID_SELF_HEAL && op == FOP_INODELK) {
+        image_hook = NULL;
+        network_mend(HEALER, admin_server(0));
+        env_sleep(3 * NS_PER_S);
+    }
+    return request_serve(xl, call, op, args, reply);
+}
+
+static void a_source_connects_after_the_heal_has_begun(void)
+{
+    image_begin(dispersed, SIZE);
+    miss_one_write();
+    network_cut(HEALER, admin_server(0));
+    image_hook = connect_first_brick;
+    image_expect_partial(COST_MAX);
 }
 
 static void miss_another_write(void)
@@ -571,6 +594,7 @@ const struct scenario changed_range_scenarios[] = {
     { "range-lone-write", a_write_reaches_only_a_brick_that_stays_up },
     { "range-early-write", an_early_write_reaches_only_the_sink },
     { "range-writes-beside", writes_go_on_during_the_heal },
+    { "range-late-source", a_source_connects_after_the_heal_has_begun },
     { "range-second-outage", a_second_outage_strikes_during_the_heal },
     { "range-rot", rot_is_looked_for_if_bricks_keep_checksums },
     { "range-source-crash", a_source_crashes },
