@@ -26,16 +26,20 @@ def every_request_reaches_the_mount(test, volume):
     test.require("transport=io_uring" in mount.statedump(), "the mount uses io_uring")
     brick, = volume.server.pids(volume.bricks[0].dir)
 
-    def look_up(number):
+    def look_up(name):
         os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])
-        return (mount.path / str(number)).exists()
+        return (mount.path / str(name)).exists()
 
-    with concurrent.futures.ThreadPoolExecutor(WAITERS) as threads:
+    def have_arrived():
+        """Linux hands over what it has queued only when a request ends. This one needs no brick."""
+        threads.submit(look_up, ".meta/missing").result(20)
+        return workers.counter(mount, "requests_running") >= WAITERS
+
+    with concurrent.futures.ThreadPoolExecutor(WAITERS + 1) as threads:
         os.kill(brick, signal.SIGSTOP)
         try:
             found = threads.map(look_up, range(WAITERS))
-            test.await_true(lambda: workers.counter(mount, "requests_running") >= WAITERS,
-                            "all lookups have arrived", 20)
+            test.await_true(have_arrived, "all lookups have arrived", 20)
         finally:
             os.kill(brick, signal.SIGCONT)
         test.check(not any(found), "they end when the brick continues")
