@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """With FUSE over io_uring, waiting requests never use up the entries of their CPU's queue."""
 import concurrent.futures
+import itertools
 import os
 import signal
 
@@ -25,24 +26,28 @@ def every_request_reaches_the_mount(test, volume):
         harness.write_text(URING, before)
     test.require("transport=io_uring" in mount.statedump(), "the mount uses io_uring")
     brick, = volume.server.pids(volume.bricks[0].dir)
+    meta, numbers = os.open(mount.path / ".meta", os.O_PATH), itertools.count()
 
-    def look_up(name):
+    def look_up(name, dir_fd=None):
         os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])
-        return (mount.path / str(name)).exists()
+        return os.access(name, os.F_OK, dir_fd=dir_fd)
 
     def have_arrived():
-        """Linux hands over what it has queued only when a request ends. This one needs no brick."""
-        threads.submit(look_up, ".meta/missing").result(20)
-        return workers.counter(mount, "requests_running") >= WAITERS
+        """Linux hands over what it has queued only when a request ends. These need no brick, and
+        may be queued themselves."""
+        probe = threads.submit(look_up, str(next(numbers)), meta)
+        return (concurrent.futures.wait([probe], 1).done
+                and workers.counter(mount, "requests_running") >= WAITERS)
 
-    with concurrent.futures.ThreadPoolExecutor(WAITERS + 1) as threads:
+    with concurrent.futures.ThreadPoolExecutor(2 * WAITERS) as threads:
         os.kill(brick, signal.SIGSTOP)
         try:
-            found = threads.map(look_up, range(WAITERS))
+            found = threads.map(look_up, [mount.path / str(number) for number in range(WAITERS)])
             test.await_true(have_arrived, "all lookups have arrived", 20)
         finally:
             os.kill(brick, signal.SIGCONT)
         test.check(not any(found), "they end when the brick continues")
+    os.close(meta)
 
 
 workers.main([every_request_reaches_the_mount], __doc__)
