@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A failback keeps what the first site never sent."""
 import contextlib
-import glob
 import os
 import pathlib
 import re
@@ -13,6 +12,7 @@ import pairs
 from pairs import Pair
 import backups
 import clinic as clinics
+import clocks
 import harness
 import sites
 
@@ -160,14 +160,8 @@ def a_failback_keeps_writes_until_its_start(test, clinic):
 
 
 def with_clock(host, offset, start):
-    library, = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
-    prefix = host.prefix
-    host.prefix = [*prefix, "env", "LD_PRELOAD=" + library, "FAKETIME=" + offset,
-                   "DONT_FAKE_MONOTONIC=1", "NO_FAKE_STAT=1"]
-    try:
+    with clocks.wrong(host, offset):
         return start()
-    finally:
-        host.prefix = prefix
 
 
 def a_failback_trusts_no_other_clock(test, clinic):

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Each finding about servers is caused, seen, and cleared by the command it advises."""
-import glob
 import json
 import os
 import re
@@ -11,6 +10,7 @@ import sys
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
+import clocks
 import cluster
 import harness
 import state_disk
@@ -119,13 +119,9 @@ def a_daemon_cannot_start(test, clinic):
 
 def a_clock_is_wrong(test, clinic):
     server = clinic.pool[1]
-    library, = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
-    prefix = server.prefix
     server.glusterd.stop()
-    server.prefix = [*prefix, "env", "LD_PRELOAD=" + library, "FAKETIME=+300",
-                     "DONT_FAKE_MONOTONIC=1", "NO_FAKE_STAT=1"]
-    server.start()
-    server.prefix = prefix
+    with clocks.wrong(server, "+300"):
+        server.start()
     finding = clinic.see("CLOCK_SKEW", "degraded", "s2", "5 min ahead")
     clinic.here = server
     clinic.see("CLOCK_SKEW", "degraded", "s2")

@@ -4,13 +4,13 @@
 The cases follow each other."""
 import concurrent.futures
 import contextlib
-import glob
 import os
 import pathlib
 import threading
 
 import support
 from support import JOIN, Client, Session, cluster
+import clocks
 import harness
 import pools
 import state_disk
@@ -38,9 +38,7 @@ def writing(test, mounts):
 
 
 def years_ahead(years):
-    library, = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
-    return ["env", "LD_PRELOAD=" + library, f"FAKETIME={years:+}y", "DONT_FAKE_MONOTONIC=1",
-            "NO_FAKE_STAT=1"]
+    return clocks.prefix(f"{years:+}y")
 
 
 def securing(test, pool, client, mounts):

@@ -2,15 +2,14 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Health names the server whose link is slow, loses packets or drops large ones, and no other."""
 import contextlib
-import glob
 import json
 import os
 import sys
 import time
-from unittest import mock
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
+import clocks
 import harness
 import healing
 import shaping
@@ -119,10 +118,7 @@ def a_wrong_mtu_is_found_when_the_brick_closes_first(test, clinic):
     """A slow clock makes the mount wait longer than the brick, as a busy host does."""
     for host in clinic.hosts:
         shaping.set_mtu(host, 9000, 9000)
-    library, = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
-    client = clinic.hosts[0]
-    with mock.patch.object(client, "prefix", [*client.prefix, "env", "LD_PRELOAD=" + library,
-                                              "FAKETIME=+0 x0.7", "NO_FAKE_STAT=1"]):
+    with clocks.wrong(clinic.hosts[0], "+0 x0.7", monotonic=True):
         mount = begin(clinic, options=shaping.tls_options(test))
     shaping.set_mtu(clinic.pool[2], 9000, 1500)
     with steady.running(steady.copies(mount.dir + "/file", 1, 0.5)):

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """The trash gives its space to writers and repairs, and deletes nothing in vain or too early."""
 import contextlib
-import glob
 import os
 import signal
 import threading
@@ -10,6 +9,7 @@ import time
 
 import bins
 import clinic as clinics
+import clocks
 import cluster
 import harness
 import healing
@@ -332,12 +332,8 @@ def expiry_yields_to_another_servers_restore(test, clinic):
 
 def a_slow_clock_expires_nothing_after_a_restart(test, clinic):
     with volume(clinic) as (v, _):
-        host, prefix = clinic.pool.client, clinic.pool.client.prefix
-        library, = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
-        host.prefix = [*prefix, "env", "LD_PRELOAD=" + library, "FAKETIME=-8d",
-                       "DONT_FAKE_MONOTONIC=1", "NO_FAKE_STAT=1"]
-        first, second = v.mount("ours"), v.mount("ours")
-        host.prefix = prefix
+        with clocks.wrong(clinic.pool.client, "-8d"):
+            first, second = v.mount("ours"), v.mount("ours")
         paths = discard(first, "seen", 1)
         time.sleep(ROUNDS_S)
         paths += discard(second, "unseen", 1)
