@@ -236,6 +236,7 @@ int pool_log_open(const char *dir, const struct pool_machine *machine, struct po
 {
     struct pool_log *log = calloc(1, sizeof(*log));
 
+    assert(machine->append_bytes_max > 0);
     error[0] = '\0';
     if (log)
         log->machine = *machine;

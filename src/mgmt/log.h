@@ -34,11 +34,16 @@ struct pool_machine {
     void (*send)(unsigned server, json_t *message, void *arg);
     bool (*is_connected)(unsigned server, void *arg);
     void *arg;
+    size_t append_bytes_max; /* of the entries in one message, unless the first one is larger */
 };
 
 enum {
     POOL_LOG_ERROR_SIZE = 512,
     POOL_LOG_ENTRIES_MAX = 128, /* then a snapshot takes their place */
+    POOL_LOG_BYTES_MAX = 32 << 20,      /* likewise */
+    POOL_LOG_APPEND_BYTES = 1 << 20,    /* the usual append_bytes_max */
+    POOL_LOG_SMALL_PART = 16,           /* a message above that part of it may be slow or lost */
+    POOL_LOG_SMALL_BYTES = POOL_LOG_APPEND_BYTES / POOL_LOG_SMALL_PART,
 };
 
 /* Creates dir if needed. machine is copied. -EBUSY: another process has it. -EBADMSG: damaged. */

@@ -50,6 +50,20 @@ static void as_members(const json_t *json)
     members_fini(&again);
 }
 
+/* An array of parts, from two senders in turn. */
+static void as_parts(const json_t *json)
+{
+    struct transfers transfers = { 0 };
+
+    for (size_t i = 0; i < json_array_size(json); i++) {
+        const json_t *part = json_array_get(json, i);
+        json_auto_t *request = NULL;
+        int ret = transfer_receive(&transfers, i % 2 ? "odd" : "even", part, &request);
+        assert((request != NULL) == (ret == 0 && command_truth(part, "last")));
+    }
+    transfer_discard(&transfers, NULL);
+}
+
 static int one_input(const uint8_t *data, size_t size)
 {
     AUTO_FREE char *text = strndup(size ? (const char *)data : "", size);
@@ -65,6 +79,7 @@ static int one_input(const uint8_t *data, size_t size)
     as_log_message(json);
     as_log_record(json);
     as_members(json);
+    as_parts(json);
     if (peer_hello_of_json(json, &hello) == 0)
         assert(!gfid_is_null(&hello.node) && hello.log.error <= 0);
     if (pool_export_read(json, &config) == 0)

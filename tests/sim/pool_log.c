@@ -40,6 +40,7 @@ static struct {
     struct server servers[SERVERS_MAX + 1];
     unsigned count, changes, hashes[CHANGES_MAX];
     unsigned loss_percent, epoch_percent;
+    size_t append_bytes_max;
 } world;
 
 static unsigned pick(unsigned count)
@@ -176,6 +177,7 @@ static void server_run(void *arg)
     struct server *server = arg;
     const struct pool_machine machine = {
         on_apply, on_snapshot, on_restore, on_import, on_group, on_send, on_is_connected, server,
+        world.append_bytes_max,
     };
     char error[POOL_LOG_ERROR_SIZE];
     struct pool_log *log;
@@ -249,6 +251,7 @@ static void scenario(void *arg)
     world.count = 2 + pick(SERVERS_MAX - 1);
     world.loss_percent = pick(2) * 10;
     world.epoch_percent = pick(2) * 3;
+    world.append_bytes_max = pick(2) ? POOL_LOG_APPEND_BYTES : 1 + pick(100);
     for (unsigned i = 1; i <= world.count; i++)
         server_create(i);
     for (unsigned round = 0; round <= FAULTS; round++) {

@@ -108,9 +108,25 @@ static void program_outdated(struct finding *f)
     finding_fix(f, NULL, "gluster pool restart");
 }
 
+static bool is_state_full(const json_t *server)
+{
+    return command_number(server, "state-free", STATE_FREE_MIN) < STATE_FREE_MIN;
+}
+
+static void server_behind(struct finding *f)
+{
+    const long long changes = field_number(f->server, "changes-behind");
+
+    if (changes == 0 || is_state_full(f->server))
+        return;
+    finding_text(f, "Server %s is connected, but lacks %s of the configuration.", f->name,
+                 human_count(changes, "change", "changes").text);
+    finding_fix(f, f->name, "tail /var/log/glusterfs/glusterd.log");
+}
+
 static void state_full(struct finding *f)
 {
-    if (command_number(f->server, "state-free", STATE_FREE_MIN) >= STATE_FREE_MIN)
+    if (!is_state_full(f->server))
         return;
     finding_text(f, "glusterd's working directory on %s is full or read-only.", f->name);
     finding_fix(f, f->name, "df /var/lib/glusterd");
@@ -262,7 +278,9 @@ const struct finding_kind server_findings[] = {
     { "POOL_NO_QUORUM", SEVERITY_WARNING, SCOPE_POOL, pool_no_quorum,
       "If servers are gone for good, see 'gluster pool survive'." },
     { "STATE_DISK_FULL", SEVERITY_WARNING, SCOPE_SERVER, state_full,
-      "Free space there. Until then, that server cannot store changes or events." },
+      "Free space there. Until then, that server may fail to store changes and events." },
+    { "SERVER_BEHIND", SEVERITY_WARNING, SCOPE_SERVER, server_behind,
+      "Check its disk, and TCP port 24008 in both directions. It then catches up by itself." },
     { "EXPORTS_REJECTED", SEVERITY_WARNING, SCOPE_DAEMON, exports_rejected,
       "Correct the file. The earlier rules stay until a restart, and then no client is admitted." },
     { "NFS_UNREGISTERED", SEVERITY_WARNING, SCOPE_DAEMON, nfs_unregistered,

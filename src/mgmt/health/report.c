@@ -37,6 +37,7 @@ static json_t *server_row(const json_t *report, const char *uuid, const json_t *
                             "certificates", list_in(survey, "certificates"));
 
     field_put(row, "state-free", json_incref(json_object_get(survey, "state-free")));
+    field_put(row, "changes-behind", json_integer(field_number(survey, "changes-behind")));
     if (field_is_known(survey, "identity-error"))
         field_put(row, "identity-error", json_string(field_text(survey, "identity-error")));
     field_put(row, "link", json_incref(json_object_get(survey, "link")));

@@ -420,10 +420,10 @@ static void state_space_job(void *arg)
     if (fd < 0 || env_fstatvfs(fd, &fs) < 0 || fs.f_blocks == 0)
         return;
     const bool is_closed = (fs.f_flag & ST_RDONLY) || (fs.f_files > 0 && fs.f_ffree == 0);
-    space->bytes = json_integer(is_closed ? 0 : (json_int_t)(fs.f_bfree * fs.f_frsize));
+    space->bytes = json_integer(is_closed ? 0 : (json_int_t)(fs.f_bavail * fs.f_frsize));
 }
 
-/* The bytes that glusterd can still write to its working directory. NULL: unknown. */
+/* The free bytes in glusterd's working directory, as df shows them. NULL: unknown. */
 static json_t *state_free(const char *work_dir)
 {
     struct state_space space = { work_dir, NULL };

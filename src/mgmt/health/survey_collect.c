@@ -115,6 +115,8 @@ static void visit_run(void *arg)
         visit->survey = survey_of_earlier(visit, until_ns);
     }
     field_put(visit->survey, "state", json_string(server_state(visit)));
+    field_put(visit->survey, "changes-behind",
+              json_integer((json_int_t)peers_lag(visit->glusterd->peers, &visit->node)));
     field_put(visit->survey, "name", health_server_name(visit->config, &visit->node));
 }
 

@@ -115,12 +115,58 @@ json_t *engine_snapshot_message(struct pool_log *log)
     return json;
 }
 
+static size_t entry_bytes(const struct log_state *state, uint64_t index)
+{
+    const json_t *entry = json_array_get(state->entries, index - state->base - 1);
+
+    return json_string_length(json_array_get(entry, 1));
+}
+
+/* Sends the first `count` entries. libraft sends the others when the follower turns out to lack
+ * them. The follower may have stale entries after these, which must not count as committed. */
+static void append_send_first(struct pool_log *log, struct raft_message message, unsigned count)
+{
+    struct raft_append_entries *append = &message.append_entries;
+
+    if (count < append->n_entries)
+        append->leader_commit = MIN(append->leader_commit, append->prev_log_index + count);
+    append->n_entries = count;
+    engine_send(log, (unsigned)message.server_id, log_message_encode(&message, &log->file.state));
+}
+
+/* A large message can take longer than the election timeout, so a heartbeat goes with it. The
+ * reply to that makes libraft send again, so heartbeats keep their pace. */
+static void append_send(struct pool_log *log, const struct raft_message *message)
+{
+    const struct raft_append_entries *append = &message->append_entries;
+    const size_t bytes_max = log->machine.append_bytes_max;
+    uint64_t *heartbeat_ns = &log->heartbeat_ns[message->server_id];
+    unsigned count = 0;
+    size_t bytes = 0;
+
+    for (; count < append->n_entries; count++) {
+        const size_t next = entry_bytes(&log->file.state, append->prev_log_index + count + 1);
+        if (count > 0 && bytes + next > bytes_max)
+            break;
+        bytes += next;
+    }
+    if (2 * bytes > bytes_max / POOL_LOG_SMALL_PART &&
+        env_now_ns() >= *heartbeat_ns + LOG_HEARTBEAT_MS * NS_PER_MS) {
+        *heartbeat_ns = env_now_ns();
+        append_send_first(log, *message, 0);
+    }
+    append_send_first(log, *message, count);
+}
+
 static void message_send(struct pool_log *log, const struct raft_message *message)
 {
-    engine_send(log, (unsigned)message->server_id,
-                message->type == RAFT_INSTALL_SNAPSHOT
-                    ? engine_snapshot_message(log)
-                    : log_message_encode(message, &log->file.state));
+    if (message->type == RAFT_APPEND_ENTRIES)
+        append_send(log, message);
+    else
+        engine_send(log, (unsigned)message->server_id,
+                    message->type == RAFT_INSTALL_SNAPSHOT
+                        ? engine_snapshot_message(log)
+                        : log_message_encode(message, &log->file.state));
 }
 
 /* An extra heartbeat, so that followers need not wait for the next one to apply a change. */
@@ -244,8 +290,11 @@ static int file_compact(struct pool_log *log)
 static void compact_if_due(struct pool_log *log)
 {
     const struct log_state *state = &log->file.state;
+    size_t bytes = 0;
 
-    if (log->applied - state->base < POOL_LOG_ENTRIES_MAX ||
+    for (uint64_t index = state->base + 1; index <= log->applied; index++)
+        bytes += entry_bytes(state, index);
+    if ((log->applied - state->base < POOL_LOG_ENTRIES_MAX && bytes < POOL_LOG_BYTES_MAX) ||
         log->applied > raft_commit_index(&log->raft))
         return;
     int ret = file_compact(log);

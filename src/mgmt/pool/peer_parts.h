@@ -3,12 +3,13 @@
  * between waits; the mutex serves the condition. */
 #pragma once
 
+#include "mgmt/pool/peer_transfer.h"
 #include "mgmt/pool/peers.h"
 
 enum {
     PEER_CALL_LIMIT_S = 10,
     PEER_DIFFERENCE_SIZE = 640,
-    PEER_MESSAGE_BYTES_MAX = 16 << 20
+    PEER_MESSAGE_BYTES_MAX = 8 << 20 /* less than a connection takes as a reply */
 };
 
 struct peers {
@@ -17,6 +18,7 @@ struct peers {
     struct rpc_server *server;
     bool (*upkeep)(struct glusterd *);
     LIST_HEAD(, peer_link) links;
+    struct transfers transfers; /* from other servers */
     struct fgroup fibers;
     pthread_mutex_t mutex;
     struct fcond changed;

@@ -64,6 +64,7 @@ static json_t *serve_hello(struct peers *peers, struct rpc_conn *conn, const jso
         .is_unused = is_unused(config),
         .is_joinable = is_joinable,
         .can_secure = true,
+        .takes_parts = true,
     };
 
     snprintf(hello.key, sizeof(hello.key), "%s", pool_key(pool));
@@ -107,6 +108,26 @@ static json_t *dispatch(struct peers *peers, struct rpc_request *req, const json
     return server_serve(peers->glusterd, request);
 }
 
+static json_t *part_serve(struct peers *peers, struct rpc_request *req, const json_t *part)
+{
+    const char *key = rpc_conn_tls_name(req->conn);
+    json_auto_t *request = NULL;
+
+    if (!is_member(peers, key) && !may_invite(peers, req->conn))
+        return command_error(-1, EPERM, "The caller is not a member of this pool");
+    int ret = transfer_receive(&peers->transfers, key, part, &request);
+    if (ret < 0)
+        return command_error(-1, -ret, "%s", strerror(-ret));
+    return request ? dispatch(peers, req, request) : command_ok();
+}
+
+static void on_disconnected(struct rpc_conn *conn)
+{
+    struct peers *peers = rpc_server_arg(rpc_conn_server(conn));
+
+    transfer_discard(&peers->transfers, rpc_conn_tls_name(conn) ?: "");
+}
+
 static void serve(struct rpc_request *req)
 {
     json_auto_t *request = NULL;
@@ -118,7 +139,9 @@ static void serve(struct rpc_request *req)
         rpc_reply_error(req, RPC_GARBAGE_ARGS);
         return;
     }
-    json_auto_t *reply = dispatch(rpc_server_arg(rpc_conn_server(req->conn)), req, request);
+    struct peers *peers = rpc_server_arg(rpc_conn_server(req->conn));
+    const bool is_part = strcmp(command_text(request, "command", ""), "part") == 0;
+    json_auto_t *reply = is_part ? part_serve(peers, req, request) : dispatch(peers, req, request);
     AUTO_FREE char *text = json_dumps(reply, JSON_COMPACT);
     if (!text || strlen(text) > PEER_MESSAGE_BYTES_MAX) {
         rpc_reply_error(req, RPC_SYSTEM_ERR);
@@ -148,6 +171,7 @@ int peer_server_new(struct peers *peers)
         .strangers_max = STRANGERS_MAX,
         .memory_max = MEMORY_MAX,
         .tcp = { .keepalive_s = 10, .interval_s = 2, .count = 5 },
+        .disconnected = on_disconnected,
     };
 
     int ret = rpc_server_new(&config, &peers->server);

@@ -14,7 +14,13 @@ enum {
     ROUND_MS = 1000,
     REFRESH_LIMIT_S = 5,
     REDIRECT_S = 180,
+    LAG_S = 10,
     SENT_UNANSWERED_MAX = 64
+};
+
+/* Since then, one side of a link has lacked the change `index`, which the other side has. */
+struct lag {
+    uint64_t index, since_ns;
 };
 
 struct peer_link {
@@ -28,6 +34,9 @@ struct peer_link {
     uint64_t round_began_ns; /* of the latest round that has ended */
     bool is_unresponsive;    /* that round got no reply, not even a refusal */
     bool is_due, is_ending;
+    bool is_transferring;  /* a large request is on its way */
+    json_t *large_message; /* of the log, if that is the request */
+    struct lag their_lag, our_lag;
     char redirect[MEMBER_NAME_SIZE]; /* tried before the member's names, until: */
     uint64_t redirect_until_ns;
 };
@@ -128,6 +137,28 @@ static bool link_greet(struct peer_link *link)
     return is_authentic(config, link) && peer_epoch_reconcile(link->peers, &link->hello);
 }
 
+static void lag_update(struct lag *lag, uint64_t has, uint64_t wanted)
+{
+    if (has >= lag->index || has >= wanted)
+        *lag = (struct lag){ wanted, env_now_ns() };
+}
+
+static bool lag_has_lasted(const struct lag *lag, uint64_t has)
+{
+    return has < lag->index && env_now_ns() - lag->since_ns > LAG_S * NS_PER_S;
+}
+
+static void link_compare(struct peer_link *link, const struct config *config)
+{
+    if (!peer_is_usable(link->state) || link->hello.epoch.number == 0 ||
+        !gfid_equal(&link->hello.epoch.lineage, &config->members.epoch.lineage)) {
+        link->their_lag = link->our_lag = (struct lag){ 0 };
+        return;
+    }
+    lag_update(&link->their_lag, link->hello.index, config->index);
+    lag_update(&link->our_lag, config->index, link->hello.index);
+}
+
 static void link_round(struct peer_link *link)
 {
     static const char *const texts[] = {
@@ -147,6 +178,7 @@ static void link_round(struct peer_link *link)
     link->round_began_ns = began_ns;
     peers_wake(link->peers);
     AUTO(config) config = pool_get(link->peers->glusterd->pool);
+    link_compare(link, config);
     if (!link->peers->is_ending)
         server_quorum_update(link->peers->glusterd, config);
     const struct member *member = members_find(&config->members, &link->node);
@@ -209,6 +241,55 @@ enum peer_state peers_state(struct peers *peers, const gfid_t *node, struct peer
     return link->state;
 }
 
+uint64_t peers_lag(struct peers *peers, const gfid_t *node)
+{
+    if (!peers)
+        return 0;
+    AUTO(config) config = pool_get(peers->glusterd->pool);
+    const bool is_self = gfid_equal(node, &config->node);
+    uint64_t changes = 0;
+
+    for (struct peer_link *link = LIST_FIRST(&peers->links); link; link = LIST_NEXT(link, entry)) {
+        const uint64_t theirs = link->hello.index, ours = config->index;
+        if (is_self && theirs > ours && lag_has_lasted(&link->our_lag, ours))
+            changes = MAX(changes, theirs - ours);
+        if (gfid_equal(node, &link->node) && ours > theirs &&
+            lag_has_lasted(&link->their_lag, theirs))
+            changes = ours - theirs;
+    }
+    return changes;
+}
+
+static void call_end(struct peer_link *link)
+{
+    if (--link->calls == 0 && link->is_ending)
+        peers_wake(link->peers);
+}
+
+/* The caller has set is_transferring. */
+static int link_transfer(struct peer_link *link, const json_t *request, uint64_t until_ns,
+                         json_t **ret_reply)
+{
+    assert(link->is_transferring);
+    int ret = link->hello.takes_parts ? transfer_send(link->client, request, until_ns, ret_reply)
+                                      : command_call(link->client, request, until_ns, ret_reply);
+    link->is_transferring = false;
+    peers_wake(link->peers);
+    return ret;
+}
+
+static int link_call(struct peer_link *link, const json_t *request, uint64_t until_ns,
+                     json_t **ret_reply)
+{
+    if (transfer_estimate(request) <= TRANSFER_PART_BYTES)
+        return command_call(link->client, request, until_ns, ret_reply);
+    while (link->is_transferring)
+        if (!peers_wait(link->peers, until_ns == COMMAND_NO_LIMIT ? 0 : until_ns))
+            return -ETIMEDOUT;
+    link->is_transferring = true;
+    return link_transfer(link, request, until_ns, ret_reply);
+}
+
 int peers_call(struct peers *peers, const gfid_t *node, const json_t *request, uint64_t until_ns,
                json_t **ret_reply)
 {
@@ -216,10 +297,35 @@ int peers_call(struct peers *peers, const gfid_t *node, const json_t *request, u
         return -ENOTCONN;
     struct peer_link *link = link_find(peers, node);
     link->calls++;
-    int ret = command_call(link->client, request, until_ns, ret_reply);
-    if (--link->calls == 0 && link->is_ending)
-        peers_wake(peers);
+    int ret = link_call(link, request, until_ns, ret_reply);
+    call_end(link);
     return ret;
+}
+
+static void large_message_run(void *arg)
+{
+    struct peer_link *link = arg;
+    json_auto_t *request = TAKE(link->large_message);
+    json_auto_t *reply = NULL;
+
+    /* The log repeats what is lost. */
+    (void)link_transfer(link, request, env_now_ns() + PEER_CALL_LIMIT_S * NS_PER_S, &reply);
+    call_end(link);
+}
+
+/* The log repeats a message four times a second, which a slow link could not carry. */
+static void large_message_send(struct peer_link *link, json_t *request)
+{
+    if (link->is_transferring)
+        return;
+    link->is_transferring = true;
+    link->large_message = json_incref(request);
+    link->calls++;
+    if (fgroup_start(&link->peers->fibers, "large log message", large_message_run, link) < 0) {
+        json_decref(TAKE(link->large_message));
+        link->is_transferring = false;
+        call_end(link);
+    }
 }
 
 void peers_send(struct peers *peers, const gfid_t *node, json_t *message)
@@ -234,6 +340,10 @@ void peers_send(struct peers *peers, const gfid_t *node, json_t *message)
     if (stats.outstanding > link->calls + SENT_UNANSWERED_MAX) /* its disk hangs */
         return;
     json_auto_t *request = json_pack("{s:s, s:O}", "command", "log", "message", message);
+    if (transfer_estimate(request) > POOL_LOG_SMALL_BYTES) {
+        large_message_send(link, request);
+        return;
+    }
     AUTO_FREE char *text = json_dumps(request, JSON_COMPACT);
     AUTO(rpc_call)
     call = rpc_call_new(link->client, COMMAND_PROGRAM, COMMAND_VERSION, COMMAND_RUN, &cred);
@@ -386,6 +496,7 @@ void peers_free(struct peers *peers)
     if (!peers)
         return;
     rpc_server_free(peers->server);
+    transfer_discard(&peers->transfers, NULL);
     tls_config_unref(peers->tls);
     fgroup_fini(&peers->fibers);
     pthread_mutex_destroy(&peers->mutex);

@@ -30,6 +30,7 @@ struct peer_hello {
     bool is_unused;                  /* it has no peers and no volumes */
     bool is_joinable;                /* and would join us */
     bool can_secure;                 /* its release has secured pools */
+    bool takes_parts;                /* and requests in parts */
     char our_name[MEMBER_NAME_SIZE]; /* by which it can reach us; only for a probe */
 };
 
@@ -55,6 +56,9 @@ static inline bool peer_is_usable(enum peer_state state)
 {
     return state >= PEER_JOINING;
 }
+/* By how many changes that server, which may be this one, has lagged behind a connected member for
+ * several seconds. Usually 0. */
+uint64_t peers_lag(struct peers *peers, const gfid_t *node) nowait;
 /* Greets the peers again and waits for the results, for a few seconds at most. */
 void peers_refresh(struct peers *peers);
 /* For a few minutes, that peer is looked for at `host` first. */
@@ -62,7 +66,8 @@ void peers_redirect(struct peers *peers, const gfid_t *node, const char *host) n
 /* -ENOTCONN: the peer is not usable. */
 must_check int peers_call(struct peers *peers, const gfid_t *node, const json_t *request,
                           uint64_t until_ns, json_t **ret_reply);
-/* A message of the log. It is dropped if the peer is not usable. */
+/* A message of the log. It is dropped if the peer is not usable, or if it is large and another
+ * large one is on its way. */
 void peers_send(struct peers *peers, const gfid_t *node, json_t *message) nowait;
 /* Greets any server, member or not. -EPROTONOSUPPORT: it runs GlusterFS. */
 must_check int peers_visit(struct peers *peers, const char *host, struct peer_hello *ret_hello);

@@ -70,13 +70,19 @@ bool files_hold(struct pool *pool, const struct config *logged)
     return holds;
 }
 
+/* ext4 counts up to 4096 blocks as free that it refuses even to root. */
+static uint64_t blocks_for_root(const struct statvfs *fs)
+{
+    return MAX(fs->f_bavail, fs->f_bfree - MIN(fs->f_bfree, (fsblkcnt_t)4096));
+}
+
 /* A full disk is told before anything is written. Counters in memory: this does not wait. */
 int files_check_space(const struct pool *pool)
 {
     struct statvfs room;
     int ret = env_fstatvfs(pool->dir_fd, &room);
 
-    if (ret == 0 && (room.f_bfree * room.f_frsize < ROOM_BYTES ||
+    if (ret == 0 && (blocks_for_root(&room) * room.f_frsize < ROOM_BYTES ||
                      (room.f_files > 0 && room.f_ffree < ROOM_FILES)))
         return -ENOSPC;
     return ret;

@@ -53,7 +53,7 @@ static void alone(struct log_group *ret_group, void *arg)
 static int try_begin(struct sum *sum, struct pool_log **ret_log)
 {
     const struct pool_machine machine = { sum_apply, sum_snapshot, sum_restore, .group = alone,
-                                          .arg = sum };
+                                          .arg = sum, .append_bytes_max = POOL_LOG_APPEND_BYTES };
     char path[PATH_MAX], error[POOL_LOG_ERROR_SIZE];
 
     *sum = (struct sum){ 0 };
