@@ -164,6 +164,27 @@ def a_reused_former_brick_is_an_orphan(test, clinic):
     clear(clinic, mount)
 
 
+def a_brick_inside_a_former_one_is_kept(test, clinic):
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3")
+    old = placing.bricks(here, "v")[2]
+    Disk(clinic.pool[2]).add()
+    here.gluster("pool", "drain", disks[2].name)
+    clinic.see("FORMER_BRICKS", None, disks[2].name)
+    alias = clinic.pool[2].dir + "/alias"
+    os.symlink(old[3:], alias)
+    here.gluster("volume", "create", "aliased", f"s3:{alias}/aliased", "force")
+    test.check("it is in use" in here.gluster("pool", "clean"), "a brick behind a symlink counts")
+    here.gluster("volume", "create", "nested", old + "/nested", "force")
+    here.gluster("pool", "clean")
+    test.check({"aliased", "nested"} <= set(os.listdir(old[3:])), "both bricks are there")
+    test.check("pool clean" not in clinic.screen(), "nothing advises deleting them")
+    refused(test, here, f"volume create lost {disks[2].name}/.discard-1 force", "deletes by itself")
+    for name in "aliased", "nested":
+        here.gluster("volume", "delete", name)
+    clear(clinic, mount)
+
+
 def a_repair_ends_a_stopped_drain(test, clinic):
     here = clinic.here
     disks, mount = create(clinic, "replica 3")
@@ -296,7 +317,7 @@ CASES = [values_are_repeated_with_their_unit, shared_blocks_count_once_and_plans
          a_trash_yields_to_another_volume, a_plan_that_cannot_move_files_ends_or_says_so,
          samples_divide_many_files_fairly, snapshots_are_rebuilt_on_full_disks,
          a_reused_former_brick_is_an_orphan, a_repair_ends_a_stopped_drain,
-         a_snapshot_hides_the_trash]
+         a_snapshot_hides_the_trash, a_brick_inside_a_former_one_is_kept]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

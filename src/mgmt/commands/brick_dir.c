@@ -12,6 +12,8 @@
 #include "mgmt/commands/brick_pending.h"
 #include "mgmt/commands/change.h"
 #include "mgmt/data/journal/journal.h"
+#include "mgmt/placement/disk_worker.h"
+#include "mgmt/placement/move/move.h"
 #include "mgmt/snapshots/snapshots.h"
 
 enum {
@@ -38,7 +40,7 @@ static char *path_resolve(const char *path)
                : whole;
 }
 
-static bool path_holds(const char *outer, const char *inner)
+bool path_holds(const char *outer, const char *inner)
 {
     size_t bytes = strcmp(outer, "/") == 0 ? 0 : strlen(outer);
     return strncmp(inner, outer, bytes) == 0 && (inner[bytes] == '/' || inner[bytes] == '\0');
@@ -69,6 +71,13 @@ static bool path_is_taken(const struct config *config, const char *real)
     return false;
 }
 
+bool brick_dir_is_taken(const struct config *config, const char *path)
+{
+    AUTO_FREE char *real = path_resolve(path);
+
+    return !real || path_is_taken(config, real);
+}
+
 /* --- a new brick: each step returns 0, or refuses --------------------------------------------- */
 
 struct making {
@@ -89,6 +98,9 @@ static int step_place(struct making *making)
         return refuse(making->change,
                       "Brick: %s:%s not available. Brick may be containing or be contained by an "
                       "existing brick.",
+                      brick->host, brick->path);
+    if (strstr(real, "/" DISCARD_PREFIX) || strstr(real, "/" MOVE_PREFIX))
+        return refuse(making->change, "Brick %s:%s is in a directory that Mortar deletes by itself",
                       brick->host, brick->path);
     return snapshots_check_brick(making->change, brick, real);
 }

@@ -7,6 +7,7 @@
 
 #include "brick/contents.h"
 #include "core/log.h"
+#include "mgmt/commands/brick_dir.h"
 #include "mgmt/commands/servers.h"
 #include "mgmt/health/health.h"
 #include "mgmt/placement/account.h"
@@ -28,6 +29,7 @@ struct discard {
     const char *path;
     char directory[DISK_DIRECTORY_SIZE];
     gfid_t label;
+    const struct config *config;
     int ret;
 };
 
@@ -47,6 +49,10 @@ static void discard_rename(void *arg)
     AUTO_FD directory = dir_open(AT_FDCWD, discard->directory, 0);
     char name[sizeof(DISCARD_PREFIX) + DISK_ID_SIZE];
 
+    if (brick_dir_is_taken(discard->config, discard->path)) {
+        discard->ret = -EBUSY;
+        return;
+    }
     placement_id_generate(stpcpy(name, DISCARD_PREFIX));
     discard->ret = directory < 0 ? directory
                                  : env_renameat2(AT_FDCWD, discard->path, directory, name, 0);
@@ -64,8 +70,11 @@ static int discard_check(const struct config *config, struct discard *discard)
         return disk;
     json_auto_t *owners = account_owners(config, disks, (unsigned)disk);
     json_auto_t *formers = json_pack("{s:o}", "all", formers_list(config, &disks->all[disk]));
-    if (!owners || json_object_get(owners, discard->path))
-        return -EBUSY;
+    if (!owners)
+        return -ENOMEM;
+    for (void *at = json_object_iter(owners); at; at = json_object_iter_next(owners, at))
+        if (path_holds(discard->path, json_object_iter_key(at)))
+            return -EBUSY;
     pool_disk_directory(&disks->all[disk], discard->directory);
     for_each_in(former, formers, "all")
         if (field_is(former, "path", discard->path) &&
@@ -88,6 +97,7 @@ json_t *disk_discard_here(const json_t *request, void *arg)
     }
     AUTO_FD lock = discard.ret;
     AUTO(config) config = pool_get(glusterd->pool);
+    discard.config = config;
     discard.ret = lock < 0 ? lock : discard_check(config, &discard);
     if (discard.ret == 0)
         hop(pool_default(), discard_rename, &discard);

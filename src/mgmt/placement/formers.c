@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "mgmt/commands/brick_dir.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/snapshots/steps.h"
 
@@ -95,28 +96,38 @@ int formers_follow(struct change *change, const struct volume *before)
                           is_replaced || (is_removal && field_is(request, "verb", "commit")));
 }
 
+/* Forgets the volume's former bricks that are, contain or lie in that path. */
+static int overlaps_drop(struct config *next, unsigned index, const struct pool_disk *disk,
+                         const char *path)
+{
+    AUTO(volume) volume = volume_ref(next->volumes[index]);
+
+    for (unsigned i = volume->others.count; i-- > 0;) {
+        const struct option_pair *line = &volume->others.pairs[i];
+        if (!is_on_disk(line, disk) ||
+            (!path_holds(line->value, path) && !path_holds(path, line->value)))
+            continue;
+        struct volume *edited = config_edit_volume(next, volume->name);
+        if (!edited)
+            return -ENOMEM;
+        option_set_drop(&edited->others, line->key);
+    }
+    return 0;
+}
+
 int formers_note_reuse(struct config *next, const struct volume *user)
 {
     AUTO_FREE struct disk_list *disks = disk_list_load(next);
-    char key[KEY_SIZE];
+    int ret = disks ? 0 : -ENOMEM;
 
-    for (unsigned i = 0; disks && i < user->brick_count; i++) {
+    for (unsigned i = 0; ret == 0 && i < user->brick_count; i++) {
         const struct brick *brick = &user->bricks[i];
         const int disk = disk_list_locate(disks, &brick->node, brick->path);
-        if (disk < 0)
-            continue;
-        former_key(&disks->all[disk], brick->path, key);
-        for (unsigned j = 0; j < next->volume_count; j++) {
-            AUTO(volume) other = volume_ref(next->volumes[j]);
-            if (other == user || !option_set_get(&other->others, key))
-                continue;
-            struct volume *edited = config_edit_volume(next, other->name);
-            if (!edited)
-                return -ENOMEM;
-            option_set_drop(&edited->others, key);
-        }
+        for (unsigned j = 0; ret == 0 && disk >= 0 && j < next->volume_count; j++)
+            if (next->volumes[j] != user)
+                ret = overlaps_drop(next, j, &disks->all[disk], brick->path);
     }
-    return disks ? 0 : -ENOMEM;
+    return ret;
 }
 
 static int forget_prepare(struct change *change)
