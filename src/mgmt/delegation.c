@@ -2,6 +2,7 @@
 #include "mgmt/delegation.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "core/option.h"
 #include "mgmt/snapshots/served.h"
@@ -43,6 +44,15 @@ const char *delegation_obstacle(const struct volume *volume)
             return modes[i].key;
     }
     return is_set_to(volume, "features.ctime", false) ? "features.ctime" : NULL;
+}
+
+const char *delegation_warning(const struct volume *volume, const char *key)
+{
+    if (!volume || strcmp(key, DELEGATION_OPTION) != 0 || !is_set_to(volume, key, true))
+        return NULL;
+    return "with directory delegation, a client that crashes or is cut off loses files that were "
+           "already closed, even after mv has deleted the originals. During a cut, two mounts can "
+           "both create one file with O_EXCL.";
 }
 
 bool delegation_is_on(const struct volume *volume)

@@ -10,4 +10,6 @@
 
 /* The option that keeps DELEGATION_OPTION from taking effect, or NULL. */
 const char *delegation_obstacle(const struct volume *volume) nowait;
+/* What to tell a user who has just set that option. NULL: nothing. */
+const char *delegation_warning(const struct volume *volume, const char *key) nowait;
 bool delegation_is_on(const struct volume *volume) nowait;

@@ -112,6 +112,9 @@ def the_option_is_off_by_default(test, site):
     test.check("delegation" not in read(site.own.dir + "/.meta/graphs/active/volfile"),
                "the mount's graph is unchanged")
     test.run(["grep", "-r", "-e", "option.*-delegation", site.here.work + "/vols"], ok=(1,))
+    for value, warns in ("on", True), ("off", False):
+        said = site.here.gluster("volume", "set", "v", OPTION, value)
+        test.equal("Warning: " in said and "already closed" in said, warns, f"{value}: {said}")
 
 
 def copies_await_few_operations(test, site):

@@ -24,6 +24,7 @@
 #include "mgmt/commands/commands.h"
 #include "mgmt/commands/new_options.h"
 #include "mgmt/commands/option_targets.h"
+#include "mgmt/delegation.h"
 #include "mgmt/placement/records.h"
 #include "mgmt/secure/secure.h"
 #include "mgmt/volgen.h"
@@ -188,7 +189,8 @@ static bool is_about_tls(const char *key)
 static int warning_add(struct setting *setting, const char *key)
 {
     json_auto_t *warning = option_target_warning(&setting->change, key);
-    const char *text = json_string_value(warning);
+    const char *text = json_string_value(warning)
+                           ?: delegation_warning(setting->change.volume, key);
 
     if (!text || strstr(setting->notes ?: "", text))
         return 0;
