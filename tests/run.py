@@ -13,7 +13,7 @@ import signal
 import sys
 import time
 
-from runner import jobs, parts, plan, record, results, schedule
+from runner import changes, jobs, parts, plan, record, results, schedule
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
@@ -72,7 +72,7 @@ def run_fixed(args):
 
 def release_plan(everything, kept):
     """A part that has failed belongs to the release, even if its seed had left it out."""
-    planned = plan.release(everything, kept.seed)
+    planned = plan.release(everything, kept.seed, changes.changed_areas(ROOT, everything))
     added = kept.names_of_failed() - {part.name for part in planned}
     return planned + [plan.timed(part) for part in everything if part.name in added]
 
@@ -102,7 +102,8 @@ def run_release(args):
 
 def show_release(args, everything, kept):
     if args.list:
-        planned = plan.release(everything, args.seed or kept.seed or 1)
+        planned = plan.release(everything, args.seed or kept.seed or 1,
+                               changes.changed_areas(ROOT, everything))
         return list_parts(plan.in_order(named_for_release(args, everything, planned)
                                         if args.only else planned))
     if kept.seed is None:

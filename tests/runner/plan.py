@@ -81,10 +81,14 @@ def with_time_bounds(parts, seed):
             if part in share or not (part.timed and part.alone)]
 
 
-def release(parts, seed):
-    """Consecutive seeds take consecutive shares, and so reach every part."""
+def release(parts, seed, changed=()):
+    """Consecutive seeds take consecutive shares, and so reach every part. The parts of the changed
+    areas run whatever the seed, and beyond the budget."""
     due = [part for choices in rotation_shares(parts) for part in choices[seed % len(choices)]]
-    return with_time_bounds([part for part in parts if not part.rotation or part in due], seed)
+    chosen = with_time_bounds([part for part in parts if not part.rotation or part in due], seed)
+    names = {part.name for part in chosen}
+    return chosen + [timed(part) for part in parts
+                     if part.area in changed and part.name not in names]
 
 
 def check_cost(parts):

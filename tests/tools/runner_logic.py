@@ -13,7 +13,7 @@ import unittest
 TESTS = pathlib.Path(__file__).resolve().parents[1]
 sys.path[1:1] = [str(TESTS), str(TESTS / "style")]
 import passed
-from runner import parts, plan, record, results
+from runner import changes, parts, plan, record, results
 from runner.results import FAILED, GLUSTERFS, PASSED
 
 # Other distributions, GlusterFS against itself, benchmarks, and a million files.
@@ -127,6 +127,33 @@ class Rotation(unittest.TestCase):
                 part("marked", 1, first=True)]
         self.assertEqual([one.name for one in plan.in_order(some)],
                          ["marked", "long", "short", "lone"])
+
+
+class ChangedAreas(Case):
+    def areas(self, path):
+        return changes.areas_of(path, {one.area for one in parts.load("release")})
+
+    def test_their_parts_run_with_every_seed(self):
+        everything = parts.load("release")
+        wanted = {one.name for one in everything if one.area in ("georep", "jobs", "links")}
+        for seed in range(8):
+            chosen = names(plan.release(everything, seed, {"georep", "jobs", "links"}))
+            self.assertEqual((wanted - set(chosen), len(chosen)), (set(), len(set(chosen))))
+
+    def test_a_path_has_the_areas_that_it_names(self):
+        self.assertEqual(self.areas("src/mgmt/data/georep/points/handover.c"), {"mgmt", "georep"})
+        self.assertEqual(self.areas("src/job/job.c"), {"jobs"})
+        self.assertEqual(self.areas("tests/parts/quota.toml"), {"quota"})
+
+    def test_every_source_has_an_area(self):
+        known = {one.area for one in parts.load("release")}
+        self.assertEqual({area for value in changes.ALIASES.values() for area in value.split()}
+                         - known, set())
+        self.assertEqual([path for path in pathlib.Path("src").glob("*/**/*.c")
+                          if not changes.areas_of(path, known)], [])
+
+    def test_without_history_all_have_changed(self):
+        self.assertEqual(changes.changed_areas(self.dir, [part("a/x"), part("b/y")]), {"a", "b"})
 
 
 class Resuming(Case):
