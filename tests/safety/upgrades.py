@@ -15,6 +15,7 @@ PROGRAMS = {
     "0.3": ["snapshot/upgrade.py", "safety/upgrade_with_services.py"],
     "0.4": ["safety/heals_pending.py --other 0.4", "safety/rolling_upgrade.py --release 0.4"],
     "0.5": ["safety/rolling_upgrade.py --release 0.5", "links/full_links.py --only previous"],
+    "0.6": ["safety/rolling_upgrade.py --release 0.6"],
 }
 
 
