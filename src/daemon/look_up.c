@@ -69,10 +69,13 @@ static int path_look_up(struct graph *graph, const char *path)
 {
     const uint64_t until_ns = env_now_ns() + SUBVOLUMES_WAIT_NS;
     struct iatt stat;
+    gfid_t gfid;
 
     while (!tree_reach_stamp(graph) && env_now_ns() < until_ns)
         env_sleep(POLL_NS);
-    return tree_stat(graph, &gfid_root, &stat) ?: tree_resolve(graph, path, &stat);
+    return tree_stat(graph, &gfid_root, &stat)
+               ?: gfid_parse(path, &gfid) == 0 ? tree_stat(graph, &gfid, &stat)
+                                               : tree_resolve(graph, path, &stat);
 }
 
 static void look_up_fiber(void *arg)

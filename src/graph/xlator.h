@@ -207,6 +207,15 @@ void xlator_client_silent(struct xlator *xl, struct client *client);
 void xlator_client_back(struct xlator *xl, struct client *client);
 void xlator_client_reclaimed(struct xlator *xl, struct client *client);
 
+/* The directory of a subdirectory mount (graph/subdir.h). */
+struct subdir_binding {
+    _Atomic bool is_decided;
+    gfid_t gfid;    /* the one with the most votes */
+    unsigned votes; /* for it */
+    gfid_t other;   /* the latest other one, and: */
+    unsigned other_votes;
+};
+
 struct graph {
     struct xlator **xlators;           /* in volfile order: children before parents */
     uint32_t count;
@@ -225,6 +234,7 @@ struct graph {
     _Atomic uint32_t brick_reboots;    /* seen so far: with each, data that was read may be lost */
     _Atomic uint32_t cache_epoch;      /* advanced by options that invalidate client caches */
     struct topology topology;
+    struct subdir_binding subdir;      /* under `shown` until it is decided */
     const char *command_line;          /* of the process, to be shown; or NULL */
     const char *client_kind;           /* what bricks are told that we are; NULL: a mount */
     bool copies_volume;                /* it must fail rather than use a possibly stale replica */

@@ -92,6 +92,7 @@ xlator_sources = files(
     'protocol/server/fdtable.c',
     'protocol/server/handshake.c',
     'protocol/server/internal_work.c',
+    'protocol/server/subdir_root.c',
     'protocol/server/later.c',
     'protocol/server/leases/cache_grant.c',
     'protocol/server/leases/cache_holders.c',

@@ -4,9 +4,12 @@
 #include <endian.h>
 #include <stdlib.h>
 
+#include "fop/keys.h"
 #include "graph/subdir.h"
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
+
+#define BRICK_REPAIR_PAUSE_NS (5 * NS_PER_S)
 
 enum {
     OWNER_AND_MODE = VALID_MODE | VALID_UID | VALID_GID
@@ -76,24 +79,30 @@ static bool attributes_differ(const struct dir_view *view, uint32_t index)
            (pending_changes(view) != 0 && layout_count(view->layout, RANGE_UNKNOWN) == 0);
 }
 
-static void repair_attributes(struct dht *dht, struct dir_view *view)
+/* Returns false if it may not change them. */
+static bool repair_attributes(struct dht *dht, struct dir_view *view)
 {
     LOCKSET locks = lockset_init(dht);
-    bool is_needed = false, is_done = true;
+    bool is_needed = false, is_done = true, is_permitted = true;
 
     for (uint32_t i = 0; i < dht->count; i++)
         is_needed |= attributes_differ(view, i);
     if (!is_needed)
-        return;
+        return true;
     lockset_add_attributes(&locks, dht->subvol[view->best], view->inode);
     if (lockset_take(&locks) < 0 || dht_dir_read(dht, view->inode, view) < 0)
-        return;
-    for (uint32_t i = 0; i < dht->count; i++)
-        if (attributes_differ(view, i))
-            is_done &= dht_dir_copy_attributes(dht, view, dht->subvol[i], false) >= 0;
+        return true;
+    for (uint32_t i = 0; i < dht->count; i++) {
+        const int ret = attributes_differ(view, i)
+                            ? dht_dir_copy_attributes(dht, view, dht->subvol[i], false)
+                            : 0;
+        is_done &= ret >= 0;
+        is_permitted &= ret != -EPERM && ret != -EACCES;
+    }
     if (is_done && pending_changes(view) != 0 && layout_count(view->layout, RANGE_UNKNOWN) == 0)
         dht_dir_add_pending(dht->subvol[view->best], view->inode,
                             (int32_t)(0u - (uint32_t)pending_changes(view)));
+    return is_permitted;
 }
 
 /* A rename that is turned back may have replaced a directory that other subvolumes still have. */
@@ -374,6 +383,45 @@ static void repair_path(struct dht *dht, const struct dir_view *view)
     }
 }
 
+/* To one brick directly: its set would lock the directory, or take the brick for a slow one. */
+static int brick_repair_request(struct subvol *subvol, struct inode *dir)
+{
+    const struct xlator *set = subvol_replicas(subvol);
+    AUTO(dict) xdata = dict_new();
+    const struct access_args args = { .inode = dir, .xdata = xdata };
+    int ret = -ENOTCONN;
+
+    if (!xdata || dict_set_int(xdata, REPAIR_DIRECTORY_KEY, 1) < 0 ||
+        dict_set_int(xdata, UNSQUASHED_KEY, 1) < 0)
+        return -ENOMEM;
+    for (uint32_t i = 0; i < (set ? set->child_count : 1) && ret == -ENOTCONN; i++) {
+        struct call admin = dht_admin();
+        admin.fail_fast = true;
+        ret = dht_run(set ? set->children[i] : subvol->xl, &admin, FOP_ACCESS, &args);
+    }
+    return ret;
+}
+
+/* A client whose root is squashed can repair little, so a brick runs a client for it. That takes a
+ * process, so after a failure only directories without a usable layout are tried at once. */
+static int repair_through_brick(struct dht *dht, struct call *call, const struct lookup_args *in,
+                                struct dir_view *view)
+{
+    AUTO(inode) dir = inode_ref(view->inode);
+
+    if (layout_is_complete(view->layout) && env_now_ns() < dht->brick_repair_ns)
+        return 0;
+    if (brick_repair_request(dht->subvol[view->best], dir) != -EACCES)
+        return 0; /* this client is not squashed */
+    int ret = dht_dir_view(dht, call, in, &dir->gfid, view);
+    bool has_failed = needs_repair(view->layout);
+    for (uint32_t i = 0; i < dht->count; i++)
+        has_failed |= attributes_differ(view, i);
+    if (ret == 0 && has_failed)
+        dht->brick_repair_ns = env_now_ns() + BRICK_REPAIR_PAUSE_NS;
+    return ret;
+}
+
 int dht_dir_repair(struct dht *dht, struct call *call, const struct lookup_args *in,
                    struct dir_view *view)
 {
@@ -396,6 +444,7 @@ int dht_dir_repair(struct dht *dht, struct call *call, const struct lookup_args 
     if (ret < 0)
         return ret;
     repair_layout(dht, view);
-    repair_attributes(dht, view);
-    return 0;
+    if (repair_attributes(dht, view) && !needs_repair(view->layout))
+        return 0;
+    return dht->is_frozen ? 0 : repair_through_brick(dht, call, in, view);
 }

@@ -58,6 +58,7 @@ struct dht {
     _Atomic uint32_t commit_hash;
     _Atomic bool knows_commit_hash;
     _Atomic uint64_t lock_owners;
+    _Atomic uint64_t brick_repair_ns; /* until then, see repair_through_brick */
     _Atomic uint64_t lookups, broadcasts, relocations;
     struct rebalance *rebalance; /* NULL in ordinary clients */
     struct fgroup background;

@@ -28,6 +28,7 @@
 #include "fop/keys.h"
 #include "fop/pause_wire.h"
 #include "fop/standing.h"
+#include "graph/subdir.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/cache/cache.h"
 #include "xlators/protocol/client/epoch.h"
@@ -145,6 +146,8 @@ static int setvolume_dict(struct remote *remote, const struct remote_target *tar
         { VERSION_KEY, MORTAR_VERSION }, { BULK_TICKET_KEY, "1" },
     };
     const char *kind = remote->xl->graph->client_kind;
+    const gfid_t *subdir = subdir_bound(remote->xl->graph);
+    char text[UUID_TEXT_SIZE];
     AUTO(dict) dict = dict_copy(target->options);
     if (!dict)
         return -ENOMEM;
@@ -159,6 +162,8 @@ static int setvolume_dict(struct remote *remote, const struct remote_target *tar
         ret = dict_set_str(dict, "remote-subvolume", target->subvolume);
     if (ret == 0 && remote->volume_id)
         ret = dict_set_str(dict, "volume-id", remote->volume_id);
+    if (ret == 0 && subdir)
+        ret = dict_set_str(dict, SUBDIR_GFID_KEY, gfid_format(subdir, text));
     if (ret == 0)
         *ret_dict = TAKE(dict);
     return ret;
@@ -340,6 +345,16 @@ static void set_child_state(struct remote *remote, bool is_down)
     fcond_wake_all(&remote->changed);
 }
 
+/* Bricks of hand-written volfiles have no volume ID, and may each serve another directory. */
+static bool has_other_subdir(struct remote *remote, const struct dict *answer)
+{
+    const char *text = dict_get_str(answer, SUBDIR_GFID_KEY);
+    gfid_t gfid;
+
+    return text && dict_get(answer, "volume-id") && gfid_parse(text, &gfid) == 0 &&
+           !subdir_bind(remote->xl->graph, &gfid);
+}
+
 static int setvolume(struct remote *remote, const struct remote_target *target, uint64_t until_ns,
                      uint32_t generation, bool *ret_is_kept)
 {
@@ -365,6 +380,8 @@ static int setvolume(struct remote *remote, const struct remote_target *target, 
         refused_by_brick(remote, target, result, dict_get_str(answer, "ERROR"));
         return result;
     }
+    if (has_other_subdir(remote, answer))
+        return -ESTALE; /* the next attempt names the right one */
     const char *child_up = dict_get_str(answer, "child_up");
     if (child_up && strcmp(child_up, "0") == 0)
         set_child_state(remote, true);

@@ -10,13 +10,13 @@
 #include "core/version.h"
 #include "fop/keys.h"
 #include "graph/gate.h"
-#include "graph/subdir.h"
 #include "rpc/dict_wire.h"
 #include "rpc/flood.h"
 #include "xlators/protocol/server/auth.h"
 #include "xlators/protocol/server/describe.h"
 #include "xlators/protocol/server/secure/confinement.h"
 #include "xlators/protocol/server/session.h"
+#include "xlators/protocol/server/subdir_root.h"
 
 enum { SETVOLUME_BYTES_MAX = 1 << 20, SPEC_BYTES_MAX = 1 << 20 };
 #define FOPS_PROGRAM_TEXT "1298437"
@@ -29,6 +29,7 @@ struct handshake { /* one SETVOLUME */
     bool is_resumed;         /* the client finds in it what it left */
     uint32_t rules;          /* before they were looked at */
     struct rights rights;
+    gfid_t bound;            /* the subdirectory that the client has on other bricks, or null */
 };
 
 /* Keys by which a client that can come back says so; a genuine brick passes over them. The answer
@@ -110,50 +111,48 @@ static int check_key(struct handshake *shake)
     return refusal ? refuse(shake, -EACCES, "Authentication failed: %s", refusal) : 0;
 }
 
-/* The directory that a subdirectory mount takes for its root. */
-static int walk_subdir(struct xlator *export_, const char *path, struct inode **ret_inode)
+/* A mount keeps the directory that it has bound. Once that is renamed, the client needs the right
+ * to mount its new path too, because it could name any gfid. */
+static int follow_subdir(struct handshake *shake, struct xlator *export_, const char *brick,
+                         bool *ret_trusted)
 {
-    struct call call = {};
-    AUTO(inode) at = inode_get(export_->graph->inodes, &gfid_root);
-    AUTO_FREE char *copy = strdup(path);
-    char *rest = copy, *word;
+    const char *subdir = dict_get_str(shake->in, "subdir-mount");
+    const char *bound = dict_get_str(shake->in, SUBDIR_GFID_KEY);
+    AUTO_FREE char *path = NULL;
 
-    if (!at || !copy)
-        return -ENOMEM;
-    while ((word = strsep(&rest, "/")) != NULL) {
-        struct lookup_reply reply = {};
-        if (*word == '\0')
-            continue;
-        if (strcmp(word, ".") == 0 || strcmp(word, "..") == 0)
-            return -ENOENT;
-        int ret = fop_lookup(export_, &call, &(struct lookup_args){ .parent = at, .name = word },
-                             &reply);
-        struct inode *next = NULL;
-        if (ret >= 0 && !S_ISDIR(reply.stat.mode))
-            ret = -ENOTDIR;
-        if (ret >= 0)
-            next = inode_get(export_->graph->inodes, &reply.stat.gfid);
-        lookup_reply_fini(&reply);
-        if (ret < 0 || !next)
-            return ret < 0 ? ret : -ENOMEM;
-        inode_unref(at);
-        at = next;
-    }
-    *ret_inode = gfid_is_root(&at->gfid) ? NULL : TAKE(at);
-    return 0;
+    if (!subdir || !bound)
+        return 0;
+    if (gfid_parse(bound, &shake->bound) < 0)
+        return refuse(shake, -EINVAL, "the mounted directory's gfid is malformed");
+    int ret = subdir_root_trace(export_, subdir, &shake->bound, &path);
+    if (ret < 0)
+        return refuse(shake, ret, "the directory that was mounted as \"%s\" is not found. If it "
+                                  "was deleted, mount again", subdir);
+    if (!path)
+        return 0;
+    ret = dict_set_str(shake->in, "subdir-mount", path);
+    if (ret == 0 && (check_key(shake) < 0 || authenticate(shake, brick, ret_trusted) < 0))
+        return refuse(shake, -ESTALE, "the mounted directory has been renamed to a path that this "
+                                      "client may not use: mount again");
+    return ret;
 }
 
 static int bind_subdir(struct handshake *shake, struct xlator *export_, struct inode **ret_inode)
 {
     const char *subdir = dict_get_str(shake->in, "subdir-mount");
-    int ret = subdir ? walk_subdir(export_, subdir, ret_inode) : 0;
+    AUTO(inode) dir = NULL;
+    char text[UUID_TEXT_SIZE];
 
-    if (ret == -ENOENT && subdir_fetch(subdir) == 0)
-        ret = walk_subdir(export_, subdir, ret_inode);
+    int ret = subdir ? subdir_root_find(export_, subdir, &dir) : 0;
     if (ret < 0)
         return refuse(shake, ret == -ENOTDIR ? -ENOENT : ret,
                       "subdirectory for mount \"%s\" is not found", subdir);
-    return 0;
+    if (!gfid_is_null(&shake->bound) && (!dir || !gfid_equal(&dir->gfid, &shake->bound)))
+        return refuse(shake, -EAGAIN, "the mounted directory is being renamed");
+    ret = dir ? dict_set_str(shake->out, SUBDIR_GFID_KEY, gfid_format(&dir->gfid, text)) : 0;
+    if (ret == 0)
+        *ret_inode = TAKE(dir);
+    return ret;
 }
 
 /* The brick looks at its own root, so that one that cannot serve says so now. */
@@ -365,6 +364,8 @@ static int shake_hands(struct handshake *shake)
     int ret = check_volume_id(shake, export_);
     if (ret == 0)
         ret = authenticate(shake, brick, &trusted);
+    if (ret == 0)
+        ret = follow_subdir(shake, export_, brick, &trusted);
     if (ret == 0 && standing_admit(export_, shake->in) < 0)
         ret = refuse(shake, -EAGAIN, "the brick serves this version once self-heal has filled it");
     if (ret == 0)

@@ -3,8 +3,10 @@
 
 #include <string.h>
 
+#include "fop/keys.h"
 #include "fop/migration.h"
 #include "fop/shard_names.h"
+#include "graph/subdir.h"
 
 enum {
     DIR_MODE_MAX = 0755 /* as GlusterFS creates them */
@@ -15,6 +17,14 @@ void internal_work_identify(struct call *call)
 {
     if (call->pid == 0 && call->client->trusted && strcmp(call->client->kind, "rebalance") == 0)
         call->pid = PID_NO_ROOT_SQUASH;
+}
+
+void internal_work_repair(const struct access_args *in)
+{
+    char text[UUID_TEXT_SIZE];
+
+    if (dict_get(in->xdata, REPAIR_DIRECTORY_KEY)) /* the caller reads the result itself */
+        (void)!subdir_fetch(gfid_format(&in->inode->gfid, text));
 }
 
 static bool is_shard_dir(const struct inode *inode)

@@ -491,6 +491,9 @@ static bool serving_init(struct serving *serving, struct rpc_request *req, int *
     if (*ret_result == 0 && is_squashed && req->cred.uid == 0 &&
         internal_work_keeps_shards(serving->op, &serving->args))
         serving->call.uid = serving->call.gid = 0;
+    if (*ret_result == 0 && is_squashed && serving->op == FOP_ACCESS &&
+        !session->rights.is_read_only)
+        internal_work_repair(&serving->args.access);
     if (*ret_result == 0 && is_squashed && serving->call.uid != 0 && serving->op == FOP_ACCESS &&
         dict_get(serving->args.access.xdata, UNSQUASHED_KEY))
         *ret_result = -EACCES;
