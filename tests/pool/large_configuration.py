@@ -15,9 +15,9 @@ VALUE = "ä\"x" * 1000  # of several bytes, and escaped: parts may be cut anywhe
 
 
 def grow(server, kibibytes):
-    for first in range(len(pools.options(server)), kibibytes // 4, 175):
+    for first in range(len(pools.options(server)), kibibytes // 4, 100):
         pairs = [(f"user.text-{number}", VALUE)
-                 for number in range(first, min(first + 175, kibibytes // 4))]
+                 for number in range(first, min(first + 100, kibibytes // 4))]
         server.gluster("volume", "set", "v", *(word for pair in pairs for word in pair))
 
 
@@ -75,10 +75,11 @@ def a_state_disk_hangs_and_fills(test, clinic):
     test.run(["fsfreeze", "--freeze", disk])
     try:
         clinic.here.gluster("volume", "set", "all", "cluster.server-quorum-ratio", "60")
-        finding = clinic.see("SERVER_BEHIND", "degraded", "s3", "lacks 1 change")
+        test.await_true(lambda: clinic.report()["findings"], "a finding", pause_s=0.5)
+        test.check("SERVER_BEHIND" in clinic.here.try_gluster("health", "--json").text, "its code")
+        test.check("s3 is connected, but lacks 1 change" in clinic.screen(), "it names the server")
     finally:
         test.run(["fsfreeze", "--unfreeze", disk])
-    clinic.cure(finding, instead=("tail /var/log/glusterfs/glusterd.log", "s3", lambda: None))
     clinic.await_healthy()
     for size in "1M", "1k":
         test.run(["dd", "if=/dev/zero", f"of={disk}/filler", "bs=" + size, "oflag=append",

@@ -26,10 +26,11 @@ def prepare(test):
 
 def shop(pool, name):
     volume = pool.create(name, "replica 3")
-    top = pathlib.Path(pool.mount(name, on=pool[0]).dir)
+    mount = pool.mount(name, on=pool[0])
+    top = pathlib.Path(mount.dir)
     for directory in "shop", "shop.new", "secret":
         (top / directory).mkdir()
-    return volume.bricks, top
+    return volume.bricks, top, mount
 
 
 def release(top):
@@ -48,7 +49,7 @@ def await_logged(test, mount, text, count=1):
 
 
 def a_mount_stays_with_its_renamed_directory(test, pool):
-    bricks, top = shop(pool, "r")
+    bricks, top, _ = shop(pool, "r")
     whole = Client(pool, "whole", "r").mount("r", "/shop")
     confined = Client(pool, "confined", "r:/shop").mount("r", "/shop")
     release(top)
@@ -67,7 +68,7 @@ def a_mount_stays_with_its_renamed_directory(test, pool):
 
 
 def a_gfid_opens_no_other_directory(test, pool):
-    bricks, _ = shop(pool, "g")
+    bricks, _, _ = shop(pool, "g")
     client = Client(pool, "curious", "g:/shop")
     for name, answer in ("shop", "Success"), ("secret", "may not use"), ("", "not found"):
         gfid = os.getxattr(f"{bricks[0].dir}/{name}", "trusted.gfid").hex()
@@ -79,13 +80,13 @@ def a_gfid_opens_no_other_directory(test, pool):
 
 
 def a_brick_that_missed_the_rename_is_outvoted(test, pool):
-    bricks, top = shop(pool, "s")
+    bricks, top, whole = shop(pool, "s")
     (top / "shop.new/version").write_text("new")
     client = Client(pool, "late", "s")
     pool[0].gluster("volume", "heal", "s", "disable")
     clinic.unplug_disk(bricks[0])
     release(top)
-    test.run(["umount", str(top)])
+    whole.umount()
     clinic.plug_disk(bricks[0])
     pool[0].gluster("volume", "start", "s", "force")
     for number in range(4):
