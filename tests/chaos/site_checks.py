@@ -88,10 +88,15 @@ def asks_for_space(finding):
             and "no space left" in f"{finding['text']} {finding['advice']}")
 
 
-def is_settled(report):
-    """Healthy, or in need of hardware. TRASH_BYPASSED tells of the past hour, and has no cure."""
+def is_wrong_clock(site, finding):
+    return (finding["code"] == "CLOCK_SKEW" and site.wrong_clock
+            and finding["subject"] == site.wrong_clock.name)
+
+
+def is_settled(site, report):
+    """Healthy, or in need of hardware. The wrong clock stays until a step corrects it."""
     problems = [one for one in report["findings"]
-                if one["severity"] != "notice" and one["code"] != "TRASH_BYPASSED"]
+                if one["severity"] != "notice" and not is_wrong_clock(site, one)]
     return (clinics.is_prompt(report) and not report["incomplete"]
             and all(one["code"] in SHORT_OF_SPACE or asks_for_space(one) for one in problems)
             and (not problems or any(map(asks_for_a_disk, problems))))
@@ -117,10 +122,11 @@ def follow_fixes(site):
                  if row["plan"] not in (None, "stopped")]
         findings = [one for one in report.get("findings", []) if one["fix"] and (
             one["severity"] != "notice" and one["code"] not in SHORT_OF_SPACE
-            or one["fix"] == "gluster pool clean")]
+            and not is_wrong_clock(site, one) or one["fix"] == "gluster pool clean")]
         if plans and all("space" in (row["waiting"] or "") for row in plans):
             site.try_command("pool balance stop")
-        if not plans and report["success"] and is_settled(report) and all(
+            site.stopped_plans += 1
+        if not plans and report["success"] and is_settled(site, report) and all(
                 asks_for_space(one) and one["fix"] in tried for one in findings):
             return report
         for finding in findings if not plans else []:

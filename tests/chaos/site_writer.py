@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""An application that works on every volume of administrator.py while its steps run. It takes turns
+on the volume's own mount and on that of a client of another kind."""
+import contextlib
+import errno
+import fcntl
+import os
+import pathlib
+import threading
+import traceback
+
+FOLDER = "live"
+NOBODY = 65534
+TURN_PAUSE_S, NAMES_EVERY = 0.25, 7
+NO_SPACE = (errno.ENOSPC, errno.EDQUOT)
+CLIENTS = ("squashed", "subdirectory", "glusterfs")
+
+
+class Work:
+    """`possible` has the values that the counter may have. It is empty after a restore."""
+
+    def __init__(self, pool, volume, client):
+        self.client, self.lock = client, threading.Lock()
+        self.turns, self.possible, self.is_paused = 0, set(), False
+        self.own = volume.path(FOLDER)
+        self.mount = pool.mount(volume.name, "genuine" if client == "glusterfs" else "ours",
+                                args=["--subdir-mount=/" + FOLDER] * (client == "subdirectory"))
+        self.other = pathlib.Path(self.mount.dir, "" if client == "subdirectory" else FOLDER)
+
+    @staticmethod
+    def prepare(volume):
+        volume.path(FOLDER).mkdir()
+        volume.path(FOLDER + "/counter").write_text(f"{0:08}")
+        for name in FOLDER, FOLDER + "/counter":
+            os.chown(volume.path(name), NOBODY, NOBODY)
+
+    def pause(self):
+        with self.lock:
+            self.is_paused = True
+        self.mount.umount()
+
+    def resume(self):
+        self.mount.mount()
+        self.possible, self.is_paused = set(), False
+
+    def count(self, folder):
+        with open(folder / "counter", "r+b", buffering=0) as file:
+            fcntl.lockf(file, fcntl.LOCK_EX)
+            value = int(file.read())
+            assert not self.possible or value in self.possible, f"{value} in {self.possible}"
+            self.possible = {value, value + 1}
+            os.pwrite(file.fileno(), b"%08d" % (value + 1), 0)
+            os.fsync(file.fileno())
+            self.possible = {value + 1}
+
+    def use_names(self):
+        """Through the other client. What a lack of space has left behind stays."""
+        name = os.urandom(4).hex()
+        new, renamed = self.other / name, self.other / (name + ".done")
+        new.mkdir()
+        (new / "file").write_text(name)
+        new.rename(renamed)
+        assert (self.own / renamed.name / "file").read_text() == name, "the other mount's file"
+        (renamed / "file").unlink()
+        renamed.rmdir()
+
+    def turn(self):
+        self.turns += 1
+        try:
+            self.count(self.other if self.turns % 2 else self.own)
+            if self.turns % NAMES_EVERY == 1:
+                self.use_names()
+        except OSError as error:
+            if error.errno not in NO_SPACE:
+                raise
+
+
+@contextlib.contextmanager
+def running(site):
+    """Every volume gets at least two turns. Only a lack of space may make one fail."""
+    must_stop, failures = threading.Event(), []
+
+    def turns():
+        for volume in list(site.volumes.values()):
+            if not (work := volume.work):
+                continue
+            with work.lock:
+                try:
+                    if not work.is_paused:
+                        work.turn()
+                except (OSError, AssertionError, ValueError):
+                    failures.append(f"{volume.name}, {work.client}: {traceback.format_exc()}")
+
+    def run():
+        while not must_stop.wait(TURN_PAUSE_S) and not failures:
+            turns()
+        turns()
+        turns()
+
+    thread = threading.Thread(target=run, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        must_stop.set()
+    thread.join()
+    site.test.equal(failures, [], "the running application's failures")
