@@ -104,4 +104,4 @@ def running(site):
     finally:
         must_stop.set()
     thread.join()
-    site.test.equal(failures, [], "the running application's failures")
+    site.test.check(not failures, "the running application has no error\n" + "".join(failures))
