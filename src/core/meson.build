@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 core_lib = static_library('core',
     'address.c',
+    'age.c',
     'buf.c',
     'child.c',
     'dict.c',

@@ -7,6 +7,7 @@ else
     fuzz_main = declare_dependency(link_with: static_library('replay', '../tools/fuzz_replay.c'))
 endif
 fuzz_targets = {
+    'age_log': [core],
     'block_numbers': [fop, rpc, core],
     'bulk': [xlators, graph, fop, rpc, core],
     'cache_lease': [fop, rpc, core],

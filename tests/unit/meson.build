@@ -17,7 +17,7 @@ unit_tests = {
     'brick': [['block_estimates'], [brick, core]],
     'cli': [['names'], [cli_names]],
     'core': [['auto', 'fiber', 'sync', 'env', 'sim', 'buf', 'dict', 'log', 'option', 'poll',
-              'small_file', 'uuid'], [core]],
+              'age', 'small_file', 'uuid'], [core]],
     'debug': [['delay-gen', 'error-gen', 'io-stats', 'sink', 'trace'],
               [fixture, sample, xlators, graph, fop, rpc, core]],
     'disperse': [['code'], [xlators]],
@@ -84,7 +84,7 @@ test('mgmt/crash', executable('unit-mgmt-crash', 'mgmt' / 'crash.c',
 
 # The management daemon's parts.
 foreach name : ['brick_process', 'handshake_request', 'health_events', 'planner', 'settings',
-                'tree_copy', 'verdicts']
+                'periods', 'tree_copy', 'verdicts']
     test('mgmt/' + name, executable('unit-mgmt-' + name, 'mgmt' / name + '.c',
             dependencies: [cmocka, mgmt]),
         suite: ['unit', 'mgmt'], timeout: 120)

@@ -15,6 +15,7 @@ snapshot_sources = files(
     'inventory.c',
     'limits.c',
     'marks.c',
+    'periods.c',
     'quorum.c',
     'record.c',
     'record_format.c',
