@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What `gluster health` says about snapshots."""
+import re
 import time
 
 import support  # noqa: F401 (it extends sys.path)
 import clinic as clinics
+import clocks
 import harness
 import power
 
@@ -31,6 +33,24 @@ def a_schedule_waits_for_its_time_of_day(test, clinic):
     test.check(time.time() >= due, "and not before its time")
 
 
+def a_schedule_outlasts_a_wrong_clock(test, clinic):
+    def names():
+        return re.findall(r"v-often\S+", clinic.here.gluster("snapshot", "list", "v"))
+
+    def restart(offset):
+        for server in clinic.pool.servers:
+            with clocks.wrong(server, offset):
+                clinics.restart_glusterd(server)
+
+    clinic.here.gluster("snapshot", "schedule", "v", "often", "every", "2s", "keep", "2")
+    restart("+30d")
+    today = time.strftime("v-often_GMT-%Y.%m.%d-%H.%M.%S", time.gmtime(time.time() + 86400))
+    test.await_true(lambda: max(names(), default="") > today, "a snapshot from the future")
+    restart("+0")
+    test.await_true(lambda: max(names()) < today, "new ones replace it", pause_s=0.5)
+    clinic.here.gluster("snapshot", "schedule", "v", "often", "off")
+
+
 def a_server_is_down(_, clinic):
     clinic.pool[2].kill()
     clinic.here.gluster("snapshot", "delete", "b")
@@ -41,5 +61,6 @@ def a_server_is_down(_, clinic):
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
-        a_full_volume, a_schedule_waits_for_its_time_of_day, a_server_is_down]),
+        a_full_volume, a_schedule_waits_for_its_time_of_day, a_schedule_outlasts_a_wrong_clock,
+        a_server_is_down]),
         __doc__, clinics.add_arguments)

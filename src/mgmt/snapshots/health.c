@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "mgmt/snapshots/health.h"
 
+#include "core/age.h"
 #include "mgmt/placement/spread.h"
 #include "mgmt/snapshots/commands.h"
 #include "mgmt/snapshots/repair/repair.h"
@@ -183,7 +184,7 @@ static void schedule_overdue(struct finding *f)
     for (size_t i = 0; f->configured->status == VOLUME_STARTED && i < json_array_size(schedules);
          i++) {
         const json_t *schedule = json_array_get(schedules, i);
-        const int64_t age_s = env_wallclock().tv_sec - command_number(schedule, "last", 0);
+        const int64_t age_s = age_distance(field_number(schedule, "last"), env_wallclock().tv_sec);
         if (age_s <= 2 * command_number(schedule, "every-s", 0) + LATE_S)
             continue;
         finding_text(f, "Schedule %s of volume %s has missed a snapshot.", field(schedule, "name"),
@@ -221,7 +222,7 @@ static void cleanup_pending(struct finding *f)
     AUTO(snapshot) records = snapshots_of(f->configured, SNAPSHOT_DELETING);
 
     for_each_snapshot(record, records) {
-        const bool is_late = env_wallclock().tv_sec - record->since > CLEANUP_S;
+        const bool is_late = age_distance(record->since, env_wallclock().tv_sec) > CLEANUP_S;
         for_each_entry(entry, record) {
             if (entry->work == WORK_DONE || !(is_late || is_unreachable(f, entry)))
                 continue;

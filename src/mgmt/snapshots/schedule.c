@@ -9,6 +9,7 @@
 
 #include "core/log.h"
 #include "mgmt/snapshots/commands.h"
+#include "mgmt/snapshots/periods.h"
 
 #define LINE_PREFIX "mortar-schedule-"
 
@@ -21,26 +22,36 @@ enum {
     RETRY_S = 60,
 };
 
-static json_t *schedule_view(const struct volume *volume, const char *name, const char *text)
+/* The caller frees *ret_times, to which the result points. Without memory it has no snapshots. */
+static struct periods periods_of(const struct volume *volume, const char *name, const json_t *line,
+                                 int64_t **ret_times)
 {
     AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_READY);
+    int64_t *times = calloc(snapshots_length(records) + 1, sizeof(*times));
+    struct periods periods = { command_number(line, "every-s", 1), field_number(line, "at-s"),
+                               field_number(line, "since"), .taken_s = times };
+
+    for_each_snapshot(record, records)
+        if (times && strcmp(record->schedule ?: "", name) == 0)
+            times[periods.count++] = record->time;
+    *ret_times = times;
+    return periods;
+}
+
+static json_t *schedule_view(const struct volume *volume, const char *name, const char *text)
+{
     json_auto_t *line = NULL;
-    int64_t count = 0;
+    AUTO_FREE int64_t *times = NULL;
 
     if (command_parse(text, strlen(text), &line) < 0 || command_number(line, "every-s", 0) < 1 ||
         command_number(line, "keep", 0) < 1)
         return NULL;
     field_put(line, "at-s", json_integer(field_number(line, "at-s") % DAY_S));
-    int64_t last = command_number(line, "since", 0);
-    for_each_snapshot(record, records) {
-        if (strcmp(record->schedule ?: "", name) != 0)
-            continue;
-        count++;
-        last = MAX(last, record->time);
-    }
+    const struct periods periods = periods_of(volume, name, line, &times);
     json_object_update_new(line,
                            json_pack("{s:s, s:s, s:I, s:I}", "volume", volume->name, "name", name,
-                                     "count", (json_int_t)count, "last", (json_int_t)last));
+                                     "count", (json_int_t)periods.count, "last",
+                                     (json_int_t)periods_last(&periods, env_wallclock().tv_sec)));
     return TAKE(line);
 }
 
@@ -167,18 +178,38 @@ json_t *snapshot_schedule(const json_t *request, void *arg)
 
 static json_t *attempts; /* by snapshot name: when it failed last. Only the upkeep fiber uses it. */
 
+static bool is_due(const struct volume *volume, const json_t *schedule)
+{
+    AUTO_FREE int64_t *times = NULL;
+    const struct periods periods = periods_of(volume, field(schedule, "name"), schedule, &times);
+
+    return times && periods_is_due(&periods, env_wallclock().tv_sec);
+}
+
+static void schedule_trim(struct glusterd *glusterd, const json_t *schedule, size_t keep)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = config_volume(config, field(schedule, "volume"));
+    const char *name = field(schedule, "name");
+    AUTO_FREE int64_t *times = NULL;
+
+    if (!volume)
+        return;
+    const struct periods periods = periods_of(volume, name, schedule, &times);
+    if (times)
+        snapshots_trim(glusterd, volume->name, name, periods_kept(&periods, keep));
+}
+
 static void schedule_run(struct glusterd *glusterd, const json_t *schedule)
 {
     const int64_t every_s = command_number(schedule, "every-s", 1);
-    const int64_t at_s = field_number(schedule, "at-s");
     const int64_t now_s = env_wallclock().tv_sec;
     const char *volume = field(schedule, "volume"), *name = field(schedule, "name");
     json_auto_t *request = json_pack("{s:s++, s:s, s:s}", "name", volume, "-", name, "volume",
                                      volume, "schedule", name);
     const int64_t failed_s = command_number(attempts, field(request, "name"), 0);
 
-    if ((now_s - at_s) / every_s <= (command_number(schedule, "last", 0) - at_s) / every_s ||
-        (now_s >= failed_s && now_s - failed_s < MIN(every_s, RETRY_S)))
+    if (now_s >= failed_s && now_s - failed_s < MIN(every_s, RETRY_S))
         return;
     const size_t keep = (size_t)command_number(schedule, "keep", 1);
     if (command_number(schedule, "count", 0) >= (int64_t)keep)
@@ -186,7 +217,7 @@ static void schedule_run(struct glusterd *glusterd, const json_t *schedule)
     json_auto_t *reply = snapshot_create(request, glusterd);
     if (step_succeeded(reply)) {
         json_object_del(attempts, field(request, "name"));
-        snapshots_trim(glusterd, volume, name, keep);
+        schedule_trim(glusterd, schedule, keep);
         return;
     }
     log_warn("snapshot", 0, "schedule %s of volume %s has failed, and will try again: %s", name,
@@ -205,7 +236,7 @@ bool schedules_run(struct glusterd *glusterd)
         json_auto_t *schedules = schedules_of(volume);
         exist |= json_array_size(schedules) > 0;
         for (size_t j = 0; j < json_array_size(schedules) && !snapshots_are_ending(); j++)
-            if (volume->status == VOLUME_STARTED)
+            if (volume->status == VOLUME_STARTED && is_due(volume, json_array_get(schedules, j)))
                 schedule_run(glusterd, json_array_get(schedules, j));
     }
     return exist;
