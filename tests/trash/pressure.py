@@ -342,6 +342,41 @@ def a_slow_clock_expires_nothing_after_a_restart(test, clinic):
         test.equal(v.paths(), paths, "today's deletions")
 
 
+def restart_with_clock(v, offset):
+    """The keeper of the first brick's server is the one that expires."""
+    with clocks.wrong(v.pool[0], offset):
+        clinics.restart_glusterd(v.pool[0])
+    restart_keeper(v)
+
+
+def a_wrong_clock_neither_expires_nor_keeps_entries(test, clinic):
+    with volume(clinic) as (v, _):
+        paths = []
+        for number, offset in enumerate(["+30d", "-30d", "+0"]):
+            paths += discard(v.mount("ours"), f"f{number}", 1)
+            time.sleep(ROUNDS_S)
+            restart_with_clock(v, offset)
+            time.sleep(ROUNDS_S)
+            test.equal(v.paths(), paths, f"the trash at {offset}")
+        v.command("set", "features.trash-max-age", "5s")
+        test.await_true(lambda: not v.paths(), "all of them expire", pause_s=0.5)
+
+
+def a_batch_from_the_future_makes_no_other_look_old(test, clinic):
+    with volume(clinic) as (v, (disk,)):
+        restart_with_clock(v, "+30d")
+        older = discard(v.dir, "a", 1)
+        time.sleep(ROUNDS_S)
+        restart_with_clock(v, "+0")
+        newer = discard(v.mount("ours"), "b", 1)
+        time.sleep(ROUNDS_S)
+        fill(disk, 84)
+        time.sleep(ROUNDS_S)
+        test.equal(v.paths(), older + newer, "the last day's entries at 84%")
+        fill(disk, 98)
+        test.await_true(lambda: not v.paths(), "they give way at 98%", pause_s=0.5)
+
+
 def a_directory_returns_with_its_quota(test, clinic):
     with volume(clinic) as (v, _):
         v.shell("mkdir -p home/ann; echo x >home/ann/f")
@@ -391,6 +426,8 @@ CASES = [steady_writers_find_room_and_keep_the_newest, every_layout_makes_room,
          a_bypass_is_reported_afterwards, what_a_snapshot_holds_stays,
          expiry_stops_when_it_frees_nothing, expiry_yields_to_another_servers_restore,
          a_slow_clock_expires_nothing_after_a_restart, a_directory_returns_with_its_quota,
+         a_wrong_clock_neither_expires_nor_keeps_entries,
+         a_batch_from_the_future_makes_no_other_look_old,
          a_large_trash_is_reported, a_repair_counts_the_trash_as_free]
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 /* Findings about the trash. */
 #include "mgmt/health/findings.h"
 
+#include "core/age.h"
 #include "fop/space_limits.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
@@ -17,7 +18,8 @@ static const json_t *trash_of(const struct finding *f)
 
 static bool is_recent(const struct finding *f, const char *event)
 {
-    return field_number(f->report, "time") - field_number(trash_of(f), event) < REPORTED_S;
+    return age_distance(field_number(trash_of(f), event), field_number(f->report, "time")) <
+           REPORTED_S;
 }
 
 static void trash_bypassed(struct finding *f)

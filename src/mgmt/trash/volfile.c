@@ -26,7 +26,7 @@ int64_t trash_snapshot_time(const struct volume *volume)
     for_each_snapshot(record, all)
         for_each_entry(entry, record)
             if (entry_has_copy(entry) && strcmp(entry->method, METHOD_FULL) != 0)
-                time_s = MAX(time_s, record->time);
+                time_s = record->time; /* the last is the newest, whatever its clock said */
     return time_s;
 }
 

@@ -6,3 +6,7 @@ foreach name : ['arbiters', 'indices', 'landfill', 'notices', 'restores', 'shard
             dependencies: [cmocka, xlators]),
         suite: ['unit', 'brick'], timeout: 300)
 endforeach
+test('brick/clocks', executable('unit-brick-clocks', 'clocks.c', link_with: brick_stack,
+        link_args: '-Wl,--wrap=env_wallclock,--wrap=boot_id_get,--wrap=env_syncfs',
+        dependencies: [cmocka, xlators]),
+    suite: ['unit', 'brick'], timeout: 300)

@@ -286,6 +286,7 @@ must_check int file_pass(struct bitrot *bitrot, const gfid_t *gfid, unsigned fla
 /* --- scrubber.c ------------------------------------------------------------------------------- */
 
 /* Both block. */
+void progress_doubt_locked(struct progress *progress) nowait;
 must_check int progress_open(struct bitrot *bitrot);
 void progress_close(struct bitrot *bitrot);
 /* Begins a scrub unless one is running, and saves that. */

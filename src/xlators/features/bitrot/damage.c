@@ -37,7 +37,7 @@ void damage_note(struct bitrot *bitrot, const gfid_t *gfid)
     if (ret == 0 && unfiled)
         map_remove(&bitrot->unfiled, unfiled);
     if (ret < 0)
-        bitrot->progress.doubted_s = wallclock_ns() / NS_PER_S;
+        progress_doubt_locked(&bitrot->progress);
     gfid_t *added = ret < 0 && bitrot->unfiled.count < UNFILED_MAX
                         ? map_put(&bitrot->unfiled, gfid, sizeof(*gfid))
                         : NULL;
@@ -74,7 +74,7 @@ static void unrecorded_note(struct bitrot *bitrot, const gfid_t *gfid, uint64_t 
 
     if (noted)
         *noted = block;
-    bitrot->progress.doubted_s = wallclock_ns() / NS_PER_S;
+    progress_doubt_locked(&bitrot->progress);
 }
 
 /* --- judging ---------------------------------------------------------------------------------- */

@@ -7,6 +7,7 @@
 
 #include "brick/continuity.h"
 #include "brick/own_files.h"
+#include "core/age.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {
@@ -22,6 +23,12 @@ static_assert(sizeof(struct progress) == 104, "as on disk");
 static uint64_t now_s(void)
 {
     return wallclock_ns() / NS_PER_S;
+}
+
+/* A clock that was set back must not date a doubt before the scrub that it concerns. */
+void progress_doubt_locked(struct progress *progress)
+{
+    progress->doubted_s = MAX(now_s(), progress->began_s);
 }
 
 /* --- the progress file ------------------------------------------------------------------------ */
@@ -126,7 +133,7 @@ static void progress_note(struct bitrot *bitrot, const gfid_t *gfid, int ret)
     bitrot->progress.scrubbed += ret == 0;
     bitrot->progress.skipped += ret != 0 && ret != -ENOENT;
     if (ret < 0 && ret != -ENOENT)
-        bitrot->progress.doubted_s = now_s();
+        progress_doubt_locked(&bitrot->progress);
 }
 
 struct unreadable {
@@ -278,6 +285,8 @@ static void scrub_begin_locked(struct progress *progress)
         return;
     progress->is_scrubbing = true;
     progress->began_s = now_s();
+    if (progress->doubted_s > progress->began_s) /* the clock has been set back */
+        progress->doubted_s = progress->began_s - 1;
     progress->scrubbed = progress->skipped = 0;
     progress->last = gfid_null;
 }
@@ -300,8 +309,9 @@ static bool sweep_await(struct bitrot *bitrot, uint64_t not_before_ns, struct sw
 
     while (!bitrot->is_stopping) {
         const uint64_t due_s = progress->began_s + (uint64_t)bitrot->period_s;
+        const bool is_due = now_s() >= due_s || progress->began_s > now_s() + AGE_SKEW_S;
         const bool may_run = bitrot->is_inserted && env_now_ns() >= not_before_ns;
-        if (may_run && !bitrot->is_paused && now_s() >= due_s)
+        if (may_run && !bitrot->is_paused && is_due)
             scrub_begin_locked(progress);
         const bool scrubs = progress->is_scrubbing && !bitrot->is_paused;
         if (may_run && (scrubs || bitrot->needs_scan)) {
@@ -343,7 +353,7 @@ bool scrub_is_fresh(struct bitrot *bitrot)
     const struct progress *progress = &bitrot->progress;
     HOLD(&bitrot->mutex);
 
-    return now_s() < progress->ended_s + FRESH_S &&
+    return age_distance((int64_t)progress->ended_s, (int64_t)now_s()) < FRESH_S &&
            progress->doubted_s < progress->ended_s - progress->duration_s;
 }
 

@@ -29,10 +29,12 @@ static struct trash_batch batch_get(struct trash *trash)
     struct trash_batch *batch = &trash->batch;
     HOLD(&trash->mutex);
 
-    if (now_s < batch->began_s || now_s >= batch->began_s + span_s)
+    if (now_s < batch->began_s || now_s >= batch->began_s + span_s ||
+        env_now_ns() - trash->batch_began_ns >= (uint64_t)span_s * NS_PER_S)
         batch->id = 0;
     while (batch->id == 0) {
         batch->began_s = now_s;
+        trash->batch_began_ns = env_now_ns();
         env_random(&batch->id, sizeof(batch->id));
     }
     return *batch;

@@ -29,6 +29,7 @@ int trash_notes_read(const struct trash_io *io, struct trash_notes *ret_notes)
         .bypassed_s = note_of(xattrs, TRASH_BYPASSED_XATTR),
         .change = note_of(xattrs, TRASH_CHANGE_XATTR),
     };
+    (void)!age_log_parse(dict_get_str(xattrs, TRASH_AGE_LOG_XATTR), &ret_notes->ages);
     return ret;
 }
 
@@ -42,18 +43,32 @@ int trash_note_read(const struct trash_io *io, const gfid_t *dir, const char *ke
     return ret == -ENODATA ? 0 : ret;
 }
 
-int trash_note_write(const struct trash_io *io, const gfid_t *dir, const char *key, int64_t value)
+static int xattr_write(const struct trash_io *io, const gfid_t *dir, const char *key,
+                       const void *value, size_t bytes)
 {
     assert(trash_owns(dir));
     AUTO(inode) inode = trash_inode(io, dir);
     AUTO(dict) xattrs = dict_new();
     const struct setxattr_args in = { .inode = inode, .dict = xattrs };
-    const uint64_t word = htobe64((uint64_t)value);
 
     if (!inode || !xattrs)
         return -ENOMEM;
-    return dict_set_bytes(xattrs, key, &word, sizeof(word))
-               ?: trash_call(io, FOP_SETXATTR, &in, NULL);
+    return dict_set_bytes(xattrs, key, value, bytes) ?: trash_call(io, FOP_SETXATTR, &in, NULL);
+}
+
+int trash_note_write(const struct trash_io *io, const gfid_t *dir, const char *key, int64_t value)
+{
+    const uint64_t word = htobe64((uint64_t)value);
+
+    return xattr_write(io, dir, key, &word, sizeof(word));
+}
+
+int trash_ages_write(const struct trash_io *io, const struct age_log *ages)
+{
+    char text[AGE_TEXT_SIZE];
+
+    age_log_format(ages, text);
+    return xattr_write(io, &trash_top, TRASH_AGE_LOG_XATTR, text, strlen(text) + 1);
 }
 
 void trash_note_event(const struct trash_io *io, const char *key)

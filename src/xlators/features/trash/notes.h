@@ -3,10 +3,12 @@
  * fop/keys.def explains each. One that is absent reads as 0. */
 #pragma once
 
+#include "core/age.h"
 #include "xlators/features/trash/io.h"
 
 struct trash_notes { /* of the top */
     int64_t listed_s, snapshot_s, early_s, bypassed_s, change;
+    struct age_log ages; /* empty if there is none */
 };
 
 must_check int trash_notes_read(const struct trash_io *io, struct trash_notes *ret_notes);
@@ -14,6 +16,7 @@ must_check int trash_note_read(const struct trash_io *io, const gfid_t *dir, con
                                int64_t *ret_value);
 must_check int trash_note_write(const struct trash_io *io, const gfid_t *dir, const char *key,
                                 int64_t value);
+must_check int trash_ages_write(const struct trash_io *io, const struct age_log *ages);
 /* Stores the present time on the top. It serves only reports, so a failure is ignored. */
 void trash_note_event(const struct trash_io *io, const char *key);
 /* Entries have left the trash, so the sizes that others remember are too large. */

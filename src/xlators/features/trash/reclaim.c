@@ -226,7 +226,7 @@ static int64_t gain_of(const struct shortage *shortage, const struct trash_entry
     int64_t bytes = (int64_t)entry->used_bytes;
 
     if (shortage->set != QUOTA) {
-        if (snapshot_s && (entry->time.sec < snapshot_s ||
+        if (snapshot_s && (entry->time.sec < shortage->sweep->held_s ||
                            (entry->written.sec < snapshot_s && !shortage->stage->tries_shared)))
             return -ENOENT;
         if (bytes == 0 && !shortage->of_inodes && (!shortage->takes_all || snapshot_s))
@@ -268,7 +268,7 @@ static size_t held_count(const struct shortage *shortage)
     size_t count = 0;
 
     while (shortage->set != QUOTA && count < sweep->count &&
-           sweep->folders[count].born_s + TRASH_BATCH_S < sweep->notes.snapshot_s)
+           sweep->folders[count].born_s + TRASH_BATCH_S < sweep->held_s)
         count++;
     return count;
 }

@@ -8,7 +8,7 @@ struct trash_folder { /* a batch's directory */
     gfid_t bin, gfid;
     struct trash_batch batch;
     uint32_t uid;
-    int64_t born_s; /* batch.began_s; a sweep corrects it for a wrong clock */
+    int64_t born_s; /* batch.began_s; a sweep corrects it for wrong clocks and downtime */
 };
 
 enum trash_kind {

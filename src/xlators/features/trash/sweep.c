@@ -4,6 +4,8 @@
 #include "core/env.h"
 #include "xlators/features/trash/locks.h"
 
+#define LATEST_S ((int64_t)1 << 40) /* so that a shift cannot overflow */
+
 enum {
     LISTED_STORE_S = 600
 };
@@ -29,7 +31,42 @@ void trash_sweep_fini(struct trash_sweep *sweep)
 
 /* --- when the batches began ------------------------------------------------------------------- */
 
-/* A new batch began between the previous listing and this one, whatever its name says. */
+/* Without a log, the last listing of an earlier release is the best clock, or else the names. */
+static int64_t trusted_time(const struct trash_sweep *sweep)
+{
+    const int64_t named_s = sweep->count ? sweep->folders[sweep->count - 1].born_s : sweep->now_s;
+
+    return sweep->notes.listed_s ?: MIN(named_s, sweep->now_s);
+}
+
+/* Each keeper goes on with the log of the previous one. A full disk must not end the sweep. */
+static int ages_advance(struct trash_sweep *sweep)
+{
+    gfid_t boot;
+    const int ret = boot_id_get(&boot);
+
+    if (ret < 0)
+        return ret;
+    const struct age_reading now = age_read(&boot);
+    if (!sweep->has_unsaved_ages)
+        sweep->ages = sweep->notes.ages;
+    if (sweep->ages.count == 0)
+        age_log_begin(&sweep->ages, trusted_time(sweep), &now);
+    age_log_advance(&sweep->ages, &now);
+    sweep->now_s = now.wall_s;
+    sweep->has_unsaved_ages = age_log_is_unsaved(&sweep->ages) &&
+                              trash_ages_write(sweep->io, &sweep->ages) < 0;
+    return 0;
+}
+
+/* A new batch counts from when the keeper finds it, whatever its name says. */
+static int64_t born_guess(const struct trash_sweep *sweep, const struct trash_folder *folder)
+{
+    if (!sweep->io->is_background)
+        return MAX(folder->batch.began_s, sweep->notes.listed_s);
+    return sweep->notes.listed_s ? sweep->now_s : MIN(folder->batch.began_s, sweep->now_s);
+}
+
 static int batch_date(const struct trash_sweep *sweep, const struct trash_folder *folder,
                       struct known_batch *known)
 {
@@ -39,15 +76,21 @@ static int batch_date(const struct trash_sweep *sweep, const struct trash_folder
 
     if (ret < 0 && !trash_is_gone(ret) && ret != -EIO)
         return ret;
-    const int64_t listed_s = MAX(sweep->listed_s, sweep->notes.listed_s);
-    const int64_t named_s = MAX(folder->batch.began_s, listed_s);
-    const int64_t latest_s = io->is_background ? sweep->now_s : INT64_MAX; /* a server's clock */
-    known->born_s = stored_s ?: known->born_s ?: MIN(named_s, latest_s);
+    known->born_s = stored_s ?: known->born_s ?: born_guess(sweep, folder);
     known->is_stored = stored_s != 0;
-    if (!stored_s && io->is_background)
+    if (!stored_s && io->is_background && !sweep->has_unsaved_ages)
         known->is_stored = trash_note_write(io, &folder->gfid, TRASH_BORN_XATTR, known->born_s) ==
                            0;
     return 0;
+}
+
+/* A snapshot from the future does not tell which entries it has. */
+static int64_t held_time(const struct trash_sweep *sweep)
+{
+    const int64_t snapshot_s = sweep->notes.snapshot_s;
+    const int64_t held_s = snapshot_s ? age_correct(&sweep->ages, snapshot_s) : 0;
+
+    return held_s > sweep->now_s + AGE_SKEW_S ? 0 : held_s;
 }
 
 static int batches_update(struct trash_sweep *sweep, bool has_changed)
@@ -60,7 +103,7 @@ static int batches_update(struct trash_sweep *sweep, bool has_changed)
         const int ret = known->is_stored ? 0 : batch_date(sweep, folder, known);
         if (ret < 0)
             return ret;
-        folder->born_s = known->born_s;
+        folder->born_s = age_correct(&sweep->ages, known->born_s);
         known->is_final &= !has_changed;
         known->is_listed = true;
     }
@@ -84,10 +127,14 @@ int trash_sweep_begin(struct trash_sweep *sweep)
     sweep->now_s = env_wallclock().tv_sec;
     int ret = trash_folders_list(io, &sweep->folders, &sweep->count);
     ret = ret ?: trash_notes_read(io, &sweep->notes);
+    if (!io->is_background)
+        sweep->ages = sweep->notes.ages;
+    else if (ret == 0)
+        ret = ages_advance(sweep);
     ret = ret ?: batches_update(sweep, sweep->notes.change != change);
+    sweep->held_s = held_time(sweep);
     if (ret < 0 || !io->is_background)
         return ret;
-    sweep->listed_s = sweep->now_s;
     if (llabs(sweep->now_s - sweep->notes.listed_s) >= LISTED_STORE_S) /* or the next one does */
         (void)!trash_note_write(io, &trash_top, TRASH_LISTED_XATTR, sweep->now_s);
     return 0;
@@ -116,11 +163,18 @@ int trash_sweep_read(struct trash_sweep *sweep, size_t *index, int64_t until_s,
         const int ret = trash_scan_folder(scan, folder);
         if (ret < 0)
             return ret;
-        known_at(sweep, *index)->is_final = false;
+        struct known_batch *known = known_at(sweep, *index);
+        known->is_final = false;
         /* Less is no proof of a wrong clock: a batch's directory may be made late in its hour. */
-        const int64_t lag_s = folder->born_s - folder->batch.began_s;
-        for (size_t i = first; llabs(lag_s) > TRASH_BATCH_S && i < scan->count; i++)
-            scan->entries[i].time.sec += lag_s;
+        const bool is_misnamed = llabs(known->born_s - folder->batch.began_s) > TRASH_BATCH_S;
+        const int64_t shift_s = folder->born_s -
+                                (is_misnamed ? folder->batch.began_s : known->born_s);
+        for (size_t i = first; i < scan->count; i++) {
+            int64_t *time_s = &scan->entries[i].time.sec;
+            *time_s = MIN(*time_s, LATEST_S) + shift_s;
+            if (*time_s > sweep->now_s + TRASH_BATCH_S) /* a wrong clock has changed it since */
+                *time_s = folder->born_s + TRASH_BATCH_S;
+        }
     }
     if (scan->entries)
         qsort(scan->entries, scan->count, sizeof(*scan->entries), time_compare);
@@ -141,7 +195,7 @@ int trash_sweep_measure(struct trash_sweep *sweep, bool is_exact, uint64_t enoug
             known->bytes = 0;
             for (size_t j = 0; j < scan.count; j++)
                 known->bytes += scan.entries[j].used_bytes;
-            known->is_final = sweep->now_s > known->born_s + TRASH_BATCH_S;
+            known->is_final = sweep->now_s > sweep->folders[i].born_s + TRASH_BATCH_S;
         }
         *ret_bytes += known->bytes;
     }

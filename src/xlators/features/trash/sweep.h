@@ -14,12 +14,14 @@ struct trash_sweep {
     const struct trash_io *io;
     const _Atomic bool *is_read_only; /* or NULL */
     struct map batches;               /* what it remembers of each, by gfid */
-    int64_t listed_s;                 /* when the keeper last listed them; 0: see the notes */
+    struct age_log ages;              /* the stored one, which the keeper advances */
+    bool has_unsaved_ages;            /* so the stored one is out of date */
     uint64_t permitted_until_ns;      /* no restore begins before */
     uint64_t erased;                  /* entries, since the last report */
 
     /* As of trash_sweep_begin: */
     int64_t now_s;
+    int64_t held_s; /* what was deleted before this corrected time is in a snapshot; or 0 */
     struct trash_notes notes;
     struct trash_folder *folders; /* the oldest first */
     size_t count;
@@ -27,10 +29,10 @@ struct trash_sweep {
 
 void trash_sweep_init(struct trash_sweep *sweep, const struct trash_io *io) nowait;
 void trash_sweep_fini(struct trash_sweep *sweep) nowait;
-/* Lists the batches. The keeper also stores when each new one began. */
+/* Lists the batches. The keeper also stores when each new one began, and counts time. */
 must_check int trash_sweep_begin(struct trash_sweep *sweep);
 /* Reads the batches from *index on that began before until_s, and advances *index. The entries are
- * sorted by their times, which are corrected for the clients' clocks. */
+ * sorted by their times, which are corrected like those of the batches. */
 must_check int trash_sweep_read(struct trash_sweep *sweep, size_t *index, int64_t until_s,
                                 struct trash_scan *scan);
 /* Stops at `enough`. Unless is_exact, a batch that no client fills any more is read only once. */

@@ -38,6 +38,7 @@ struct trash {
     char dir_name[NAME_MAX + 1];
     char *excluded;
     struct trash_batch batch; /* id 0: none */
+    uint64_t batch_began_ns;
     struct trash_series series[TRASH_SERIES_MAX];
 };
 

@@ -2,13 +2,15 @@
 /* The retention of single files, in GlusterFS's xattrs (docs/translators/features-worm.md).
  *
  * A brick stores a state only within a creation or a SETATTR, which all replicas receive. That an
- * idle file is committed, and that a retention has ended, follows from replicated times. */
+ * idle file is committed, and that a retention has ended, follows from replicated times. Each
+ * brick also counts the period itself, so that its own clock cannot end it. */
 #include <errno.h>
 #include <inttypes.h>
 
 #include "core/env.h"
 #include "fop/fop_codec.h"
 #include "fop/keys.h"
+#include "graph/brick_age.h"
 #include "xlators/features/worm/worm.h"
 
 enum {
@@ -26,6 +28,12 @@ int64_t retention_now(const struct call *call)
     const uint64_t skew_s = MAX(own_s, call->ctime_sec) - MIN(own_s, call->ctime_sec);
 
     return (int64_t)(call->ctime_sec && skew_s <= SKEW_S_MAX ? call->ctime_sec : own_s);
+}
+
+bool retention_holds(const struct worm_request *request, const struct protection *protection)
+{
+    return protection->is_committed &&
+           request->now_s < MAX(protection->until_s, protection->counted_s);
 }
 
 bool retention_owns_xattr(const char *name)
@@ -73,6 +81,41 @@ static int terms_put(struct dict *xattrs, const char *name, struct retention_ter
     return dict_set_str(xattrs, name, text);
 }
 
+static int64_t start_of(const struct protection *protection)
+{
+    return time_add(protection->until_s, -protection->terms.period_s);
+}
+
+/* No write can have left an mtime after the ctime, and only a wrong clock one far in the future. */
+static int64_t written_at(const struct worm_request *request, const struct protection *protection)
+{
+    const struct iatt *stat = &protection->stat;
+    const int64_t latest_s = time_add(request->now_s + SKEW_S_MAX, protection->terms.auto_commit_s);
+
+    return stat->mtime.sec > time_add(stat->ctime.sec, SKEW_S_MAX) ||
+                   brick_age_correct(request->xl, stat->mtime.sec) > latest_s
+               ? 0
+               : stat->mtime.sec;
+}
+
+/* Either clock commits the file, and only both release it. */
+static void idleness_derive(const struct worm_request *request, int64_t start_s,
+                            struct protection *protection)
+{
+    const struct retention_terms *terms = &protection->terms;
+    const int64_t used_s = MAX(start_s, written_at(request, protection));
+    const int64_t commit_s = time_add(used_s, terms->auto_commit_s);
+    const int64_t counted_s = time_add(brick_age_correct(request->xl, used_s),
+                                       terms->auto_commit_s);
+
+    protection->is_committed = terms->auto_commit_s > 0 &&
+                               request->now_s > MIN(commit_s, counted_s);
+    if (!protection->is_committed)
+        return;
+    protection->until_s = time_add(commit_s, terms->period_s);
+    protection->counted_s = time_add(counted_s, terms->period_s);
+}
+
 void retention_derive(const struct worm_request *request, const struct dict *xattrs,
                       struct protection *protection)
 {
@@ -83,23 +126,19 @@ void retention_derive(const struct worm_request *request, const struct dict *xat
     if (dict_get(xattrs, WORM_STATE_XATTR)) {
         const bool is_valid = terms_parse(dict_get_str(xattrs, WORM_STATE_XATTR), terms);
         protection->is_committed = true;
-        if (!is_valid || (terms->flags & STATE_RETAINED))
-            protection->until_s = protection->stat.atime.sec;
+        if (is_valid && !(terms->flags & STATE_RETAINED))
+            return;
+        protection->until_s = protection->stat.atime.sec;
+        if (terms->period_s > 0)
+            protection->counted_s = time_add(brick_age_correct(request->xl, start_of(protection)),
+                                             terms->period_s);
         return;
     }
     if (dict_get_int(xattrs, WORM_START_XATTR, &start_s) < 0)
         return;
     terms_parse(dict_get_str(xattrs, WORM_TERMS_XATTR), terms);
     protection->has_start = true;
-    /* No write can have left an mtime that lies after the ctime. */
-    const struct iatt *stat = &protection->stat;
-    const int64_t written_s = stat->mtime.sec > time_add(stat->ctime.sec, SKEW_S_MAX)
-                                  ? 0
-                                  : stat->mtime.sec;
-    const int64_t commit_s = time_add(MAX(start_s, written_s), terms->auto_commit_s);
-    protection->is_committed = terms->auto_commit_s > 0 && request->now_s > commit_s;
-    if (protection->is_committed)
-        protection->until_s = time_add(commit_s, terms->period_s);
+    idleness_derive(request, start_s, protection);
 }
 
 static int start_put(struct dict *xattrs, int64_t start_s)
@@ -195,14 +234,17 @@ int retention_setattr(const struct worm_request *request, struct inode *inode,
         return ret >= 0 && restarts ? idleness_restart(request, inode) : ret;
     }
 
-    const bool is_retained = protection->is_committed && request->now_s < protection->until_s;
+    const bool is_retained = retention_holds(request, protection);
     struct retention_terms terms = is_retained ? protection->terms : terms_of_volume(request->worm);
     if (!sets_date)
         to->atime = (struct iatt_time){ .sec = is_retained
                                                    ? protection->until_s
                                                    : time_add(request->now_s, terms.period_s) };
+    /* An extension keeps its start, which the present clock might put too early. */
+    const bool extends = is_retained && to->atime.sec >= protection->until_s;
+    const int64_t from_s = MAX(extends ? start_of(protection) : request->now_s, 0);
     if (sets_date)
-        terms.period_s = MAX(to->atime.sec, request->now_s) - request->now_s;
+        terms.period_s = MAX(to->atime.sec, from_s) - from_s;
     *valid |= VALID_ATIME;
     const int ret = worm_forward(request, &args);
     return ret < 0 ? ret : state_store(request, inode, terms);

@@ -29,7 +29,7 @@ static int verdict(const struct worm_request *request, const struct protection *
         return -EPERM;
     if (!protection->is_committed || change == CHANGE_TRASHED)
         return 0;
-    const bool is_released = request->worm->is_deletable && request->now_s >= protection->until_s;
+    const bool is_released = request->worm->is_deletable && !retention_holds(request, protection);
     return change == CHANGE_DELETE && is_released ? 0 : -EROFS;
 }
 

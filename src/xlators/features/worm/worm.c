@@ -14,6 +14,7 @@
 
 #include "fop/fop_codec.h"
 #include "fop/keys.h"
+#include "graph/brick_age.h"
 #include "graph/bypass.h"
 
 static bool writes(uint32_t flags)
@@ -160,6 +161,8 @@ static int worm_reconfigure(struct xlator *xl, const struct option_set *set)
 
     worm->is_enterprise = strcmp(option_set_get(set, "retention-mode") ?: "", "enterprise") == 0;
     worm->generation++;
+    if (worm->file_level)
+        brick_age_keep(xl);
     return 0;
 }
 

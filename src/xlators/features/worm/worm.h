@@ -37,7 +37,8 @@ struct protection { /* of one inode; all zero: none */
     bool is_immutable, is_append_only;
     bool is_sharded, is_fragment, is_linkto;
     bool is_committed; /* it never changes again */
-    int64_t until_s;   /* and cannot be removed before then */
+    int64_t until_s;   /* and cannot be removed before this date, */
+    int64_t counted_s; /* nor before this one, when the brick has counted the whole period */
     bool has_start;    /* it is committed when idle */
     struct retention_terms terms;
 };
@@ -65,6 +66,8 @@ must_check int flags_check(struct inode *inode, const struct protection *protect
 
 /* retention.c */
 int64_t retention_now(const struct call *call) nowait;
+bool retention_holds(const struct worm_request *request, const struct protection *protection)
+    nowait;
 bool retention_owns_xattr(const char *name) nowait;
 /* Fills in the retention of a file whose `stat` is set. */
 void retention_derive(const struct worm_request *request, const struct dict *xattrs,

@@ -293,6 +293,9 @@ int brick_attach(struct posix *posix)
     }
     const struct brick_evidence evidence = brick_evidence_gather(posix->root_fd);
     posix->mount_id = brick_mount_id(posix->mortar_fd);
+    ret = ageing_load(posix);
+    if (ret < 0)
+        return ret;
     older_writers_load(posix, &evidence);
     ret = brick_standing_load(posix);
     if (ret == 0)

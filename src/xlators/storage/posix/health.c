@@ -56,6 +56,7 @@ static void reserve_hop(void *arg)
     quarantine_trim(arg, 0);
     reserve_check(arg);
     appends_rest(arg);
+    ageing_save(arg);
 }
 
 static void reserve_fiber(void *arg)

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 xlator_sources += files(
     'ancestry.c',
+    'ageing.c',
     'appends.c',
     'attr.c',
     'block_search.c',

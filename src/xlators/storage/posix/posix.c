@@ -276,6 +276,7 @@ static void close_brick_hop(void *arg)
 {
     mdata_store_all(arg);
     unlinked_stop(arg);
+    ageing_stop(arg);
 }
 
 static void save_ranges_hop(void *posix)

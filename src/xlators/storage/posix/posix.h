@@ -14,6 +14,7 @@
 #include "core/sync.h"
 #include "fop/standing.h"
 #include "graph/xlator.h"
+#include "xlators/storage/posix/ageing.h"
 #include "xlators/storage/posix/changed_paths.h"
 #include "xlators/storage/posix/compat/older_writers.h"
 #include "xlators/storage/posix/disk_watch.h"
@@ -127,6 +128,7 @@ struct posix {
     uint64_t mount_id;
     bool is_storing_standing, has_raised_stamp;
     struct sync_all sync_all;
+    struct ageing ageing;
     struct older_writers older_writers;
 
     /* fibers of its own (health.c, mdata.c) */

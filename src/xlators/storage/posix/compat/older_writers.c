@@ -8,6 +8,7 @@
 #include "fop/keys.h"
 #include "fop/older_writers.h"
 #include "fop/shard_names.h"
+#include "graph/brick_age.h"
 #include "xlators/storage/posix/compat/size_guard.h"
 
 #define REFRESH_NS (3600 * NS_PER_S)
@@ -29,6 +30,7 @@ static void time_store(void *arg)
     if (ret < 0 && ret != -EROFS)
         log_warn(posix->xl, ret, "cannot record on %s that an older client writes to it",
                  posix->root_path);
+    brick_age_keep(posix->xl);
     posix->older_writers.known_until_ns = env_now_ns() + MEMORY_NS;
 }
 
@@ -44,7 +46,8 @@ void older_writers_load(struct posix *posix, const struct brick_evidence *eviden
     if (env_fgetxattr(posix->mortar_fd, OLDER_WRITER_XATTR, &seconds, sizeof(seconds)) !=
         sizeof(seconds))
         return;
-    const uint64_t age_s = now_s - MIN(now_s, be64toh(seconds));
+    const int64_t written_s = brick_age_correct(posix->xl, (int64_t)be64toh(seconds));
+    const uint64_t age_s = now_s - MIN(now_s, (uint64_t)MAX(written_s, 0));
     if (age_s < MEMORY_NS / NS_PER_S)
         posix->older_writers.known_until_ns = env_now_ns() + MEMORY_NS - age_s * NS_PER_S;
 }

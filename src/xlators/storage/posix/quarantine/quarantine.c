@@ -12,6 +12,7 @@
 #include "brick/sums_format.h"
 #include "core/env_fs.h"
 #include "fop/keys.h"
+#include "graph/brick_age.h"
 #include "xlators/storage/posix/snapshot/capture_inode.h"
 
 enum {
@@ -67,7 +68,13 @@ static void entry_append(struct quarantine *quarantine, struct quarantine_entry 
     TAILQ_INSERT_TAIL(&quarantine->entries, entry, link);
     quarantine->count++;
     quarantine->bytes += entry->bytes;
-    quarantine->last_id = MAX(quarantine->last_id, entry->name.id);
+    quarantine->last_id = entry->name.id;
+}
+
+/* When it was kept, corrected for downtime and steps of the clock. */
+static int64_t kept_s(struct posix *posix, const struct quarantine_entry *entry)
+{
+    return brick_age_correct(posix->xl, (int64_t)(entry->name.id / NS_PER_S));
 }
 
 /* --- reading the directory -------------------------------------------------------------------- */
@@ -88,28 +95,34 @@ static int entry_load(struct posix *posix, const char *text)
     return 0;
 }
 
-static int by_age(const void *a, const void *b)
-{
-    uint64_t first = (*(struct quarantine_entry *const *)a)->name.id;
-    uint64_t second = (*(struct quarantine_entry *const *)b)->name.id;
+struct dated_entry {
+    struct quarantine_entry *entry;
+    int64_t kept_s;
+};
 
-    return (first > second) - (first < second);
+static int by_age(const void *left, const void *right)
+{
+    const struct dated_entry *a = left, *b = right;
+    const uint64_t first = a->entry->name.id, second = b->entry->name.id;
+
+    return (a->kept_s > b->kept_s) - (a->kept_s < b->kept_s) ?: (first > second) - (first < second);
 }
 
-static int index_sort(struct quarantine *quarantine)
+static int index_sort(struct posix *posix)
 {
-    AUTO_FREE struct quarantine_entry **all = calloc(quarantine->count + 1, sizeof(*all));
+    struct quarantine *quarantine = posix->quarantine;
+    AUTO_FREE struct dated_entry *all = calloc(quarantine->count + 1, sizeof(*all));
     struct quarantine_entry *entry;
     size_t count = 0;
 
     if (!all)
         return -ENOMEM;
     TAILQ_FOREACH(entry, &quarantine->entries, link)
-    all[count++] = entry;
+    all[count++] = (struct dated_entry){ entry, kept_s(posix, entry) };
     qsort(all, count, sizeof(*all), by_age);
     TAILQ_INIT(&quarantine->entries);
     for (size_t i = 0; i < count; i++)
-        TAILQ_INSERT_TAIL(&quarantine->entries, all[i], link);
+        TAILQ_INSERT_TAIL(&quarantine->entries, all[i].entry, link);
     return 0;
 }
 
@@ -125,7 +138,7 @@ static int index_load(struct posix *posix)
     for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));)
         if (entry_load(posix, entry->d_name) < 0)
             return -ENOMEM;
-    return reader.error ?: index_sort(posix->quarantine);
+    return reader.error ?: index_sort(posix);
 }
 
 static void index_ensure(struct posix *posix)
@@ -203,15 +216,15 @@ void quarantine_drop_locked(struct quarantine *quarantine, struct quarantine_ent
 static bool trim_locked(struct posix *posix, uint64_t wanted_bytes)
 {
     struct quarantine *quarantine = posix->quarantine;
-    uint64_t now_ns = wallclock_ns(), count = quarantine->count;
-    uint64_t age_max_ns = (uint64_t)posix->quarantine_s * NS_PER_S;
+    const int64_t now_s = env_wallclock().tv_sec;
+    const uint64_t count = quarantine->count;
     struct quarantine_entry *oldest;
     struct space space;
 
     if (count == 0 || space_read(posix, &space) < 0)
         return false;
     while ((oldest = TAILQ_FIRST(&quarantine->entries))) {
-        bool is_expired = now_ns > oldest->name.id && now_ns - oldest->name.id > age_max_ns;
+        bool is_expired = now_s - kept_s(posix, oldest) > posix->quarantine_s;
         if (!is_expired && quarantine->bytes <= space.limit_bytes &&
             quarantine->count <= ENTRIES_MAX && space.spare_bytes >= (int64_t)wanted_bytes &&
             space.spare_inodes >= 0)
@@ -289,6 +302,14 @@ static int directory_make(struct posix *posix)
     return quarantine->dir >= 0 ? 0 : -EIO;
 }
 
+/* An ID is also a stamp, so it follows a clock that is set back. */
+static uint64_t id_next(const struct quarantine *quarantine)
+{
+    const uint64_t now_ns = wallclock_ns(), last_id = quarantine->last_id;
+
+    return now_ns <= last_id && last_id - now_ns < NS_PER_S ? last_id + 1 : now_ns;
+}
+
 int quarantine_add(struct posix *posix, int dir, const char *name, enum quarantine_reason reason,
                    const struct stat *st, const struct stat *original)
 {
@@ -300,8 +321,10 @@ int quarantine_add(struct posix *posix, int dir, const char *name, enum quaranti
         return ret;
 
     assert(!S_ISDIR(st->st_mode));
+    brick_age_keep(posix->xl);
+    ageing_save(posix);
     *entry = (struct quarantine_entry){
-        .name = { .id = MAX(wallclock_ns(), quarantine->last_id + 1), .reason = reason },
+        .name = { .id = id_next(quarantine), .reason = reason },
         .bytes = bytes_of(st),
     };
     quarantine_name_format(&entry->name, text);

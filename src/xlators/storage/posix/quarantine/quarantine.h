@@ -18,7 +18,7 @@ struct quarantine_entry {
     TAILQ_ENTRY(quarantine_entry) link;
 };
 
-/* Its mutex comes after all other locks of workers. */
+/* Its mutex comes after all other locks of workers, except those of ageing.h. */
 struct quarantine {
     pthread_mutex_t mutex;
     bool is_loaded;
