@@ -11,6 +11,7 @@
 enum {
     STATE_MAGIC = 0x4d4a5431, /* "MJT1" */
     STATE_BYTES = 64,
+    STATE_INODE_OFFSET = 8,
     STATE_THEIRS_OFFSET = 16,
     STATE_LASTING_BYTES = 32, /* the rest differs after a reboot */
 };
@@ -82,6 +83,20 @@ uint64_t continuity_foreign_stay(int root, int dir)
 int continuity_begin(int root, int dir)
 {
     return state_write(root, dir, false);
+}
+
+int continuity_rehome(int root, int dir)
+{
+    uint8_t stored[STATE_BYTES], state[STATE_BYTES];
+    struct writer w = writer_into(state, sizeof(state));
+    AUTO_FD fd = env_openat(dir, CONTINUITY_FILE, O_RDONLY | O_NOFOLLOW | O_CLOEXEC, 0);
+    const ssize_t bytes = fd < 0 ? fd : file_read_at(fd, stored, sizeof(stored), 0);
+    const int ret = bytes < 0 ? (int)bytes : state_encode(root, dir, fd, true, &w);
+
+    if (ret < 0 || bytes != sizeof(stored))
+        return ret < 0 && ret != -ENOENT ? ret : -ESTALE;
+    memcpy(stored + STATE_INODE_OFFSET, state + STATE_INODE_OFFSET, sizeof(uint64_t));
+    return memcmp(stored, state, STATE_LASTING_BYTES) == 0 ? state_write(root, dir, true) : -ESTALE;
 }
 
 int continuity_end(int root, int dir)

@@ -21,5 +21,8 @@ enum continuity continuity_check(int root, int dir);
 uint64_t continuity_foreign_stay(int root, int dir);
 /* Before the first write. */
 must_check int continuity_begin(int root, int dir);
+/* For a complete copy of a stopped brick, before that is synced. -ESTALE: its source did not stop
+ * with continuity_end. */
+must_check int continuity_rehome(int root, int dir);
 /* After the last write. It syncs the file system. */
 must_check int continuity_end(int root, int dir);

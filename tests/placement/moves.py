@@ -20,6 +20,7 @@ import threading
 import time
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import backup
 import clinic as clinics
 import harness
 import placing
@@ -68,6 +69,21 @@ def an_exchange_at_80_percent_copies_one_disk(test, clinic):
     placing.restore(here, "older", "v", mount)
     placing.check_files(here, "v", mount.dir, files, 3)
     here.gluster("snapshot", "delete", "newer")
+    clear(clinic, mount)
+
+
+def moved_bricks_keep_their_journals(test, clinic):
+    here, listing = clinic.here, pathlib.Path(clinic.pool.dir, "changes")
+    disks, mount = create(clinic, "replica 3", **XFS)
+    pathlib.Path(mount.dir, "same").touch()
+    backup.glusterfind(here, "create", "nightly", "v")
+    pathlib.Path(mount.dir, "new").write_text("x", "ascii")
+    for index in 1, 2:
+        Disk(clinic.pool[index], **XFS).add()
+        drain(clinic, disks[index])
+    backup.glusterfind(here, "pre", "nightly", "v", str(listing))
+    test.equal(listing.read_text("ascii").split(), ["NEW", "new"], "the list")
+    backup.glusterfind(here, "delete", "nightly", "v")
     clear(clinic, mount)
 
 
@@ -535,7 +551,8 @@ CASES = [every_kind_of_inode_arrives, an_exchange_at_80_percent_copies_one_disk,
          a_briefly_full_target_still_takes_the_brick,
          a_server_may_fail_during_the_last_pass, a_long_last_pass_is_given_up,
          a_client_that_cannot_pause_keeps_its_set_whole, snapshots_that_do_not_fit_pin_their_disk,
-         a_moved_clone_still_shares_with_its_origin, another_disk_stands_in_for_a_failed_target]
+         a_moved_clone_still_shares_with_its_origin, another_disk_stands_in_for_a_failed_target,
+         moved_bricks_keep_their_journals]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

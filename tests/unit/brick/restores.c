@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "brick/continuity.h"
+#include "brick/journal_dir.h"
 #include "brick/own_files.h"
 #include "brick/standing_file.h"
 #include "brick/undo_dir.h"
@@ -34,6 +35,12 @@ static const struct event {
 } events[] = {
     { "restarted", "true", 0 },
     { "replaced by a copy", "mv b old && mv copy b",
+      LOSES_VOTE | UNDO_IS_COPY | NO_CONTINUITY | JOURNAL_RESTARTS | GEO_COMPARES },
+    { "moved", "mv b old && mv copy b", LOSES_VOTE | UNDO_IS_COPY | NO_CONTINUITY | GEO_COMPARES },
+    { "moved after a crash",
+      "mv b old && mv copy b && "
+      "dd if=/dev/zero of=$(echo b/.glusterfs/mortar/journal.*/state) bs=4 seek=1 count=1 "
+      "conv=notrunc status=none",
       LOSES_VOTE | UNDO_IS_COPY | NO_CONTINUITY | JOURNAL_RESTARTS | GEO_COMPARES },
     { "overwritten in place", "cp -a --no-preserve=links copy/. b",
       JOURNAL_RESTARTS | GEO_COMPARES },
@@ -149,6 +156,9 @@ static unsigned verdicts_after(const struct event *event)
     env_sleep(20 * NS_PER_MS); /* file times advance in ticks */
     run_in(dir, "cp -a b copy");
     run_in(dir, event->command);
+    AUTO_FD root = dir_open(AT_FDCWD, stack.path);
+    if (strstr(event->name, "moved"))
+        check_equal(journal_dir_rehome(root), 0);
     const unsigned verdicts = second_run(&stack, since);
     run_in(dir, "rm -rf b copy old");
     check_equal(rmdir(dir), 0);

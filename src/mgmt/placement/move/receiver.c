@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "brick/changed_paths.h"
+#include "brick/journal_dir.h"
 #include "brick/layout.h"
 #include "brick/standing_file.h"
 #include "brick/undo_dir.h"
@@ -119,14 +120,17 @@ static int reply_apply(struct reception *reception)
     return tree_copy_apply(&reception->copy, reception->reply);
 }
 
-/* A brick would otherwise take itself for a copy of unknown age. */
-static int identity_renew(int root)
+/* A brick would otherwise take itself for a copy of unknown age. A snapshot's journal is just
+ * that, and must not go on after a restore. */
+static int identity_renew(int root, bool is_snapshot)
 {
     struct standing standing;
     int ret = standing_load(root, &standing);
 
     if (ret == 0 && env_faccessat(root, BRICK_OWN_DIR "/" STANDING_FILE, F_OK, 0) == 0)
         ret = standing_store(root, &standing);
+    if (ret == 0 && !is_snapshot)
+        ret = journal_dir_rehome(root);
     return ret ?: undo_dir_rehome(root);
 }
 
@@ -143,7 +147,7 @@ static int copy_publish(struct reception *reception)
     AUTO_FD disk = folder ? env_openat(work, "../..", O_DIRECTORY | O_CLOEXEC, 0) : -ENOMEM;
     AUTO_FD parent = disk < 0 ? disk : tree_open(disk, folder, O_DIRECTORY | O_CREAT);
     AUTO_FD root = parent < 0 ? parent : tree_open(work, TREE_NAME, O_DIRECTORY);
-    int ret = root < 0 ? root : identity_renew(root);
+    int ret = root < 0 ? root : identity_renew(root, *reception->move.entry);
     (void)!env_unlinkat(work, SEAL_NAME, 0); /* the next call notices a failure */
     ret = ret ?: env_symlinkat(reception->move.outage, work, SEAL_NAME) ?: env_syncfs(work);
     ret = ret ?: env_renameat2(work, TREE_NAME, parent, name + 1, 0);
