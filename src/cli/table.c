@@ -243,7 +243,8 @@ static const struct order_kind kinds[] = {
                  " | delete [reset-sync-time]} ",
       .list = HELP_VOLUME,
       .help = "replicate a volume to a remote site. A session also has `verify`, and `switch` and "
-              "`failback [from HOST]`. A secondary has `VOLNAME points [keep DURATION]` and "
+              "`failback [from HOST] [force]`. A secondary has "
+              "`VOLNAME points [keep DURATION]` and "
               "`VOLNAME promote [POINT|current] [force]`",
       .command = "geo-replication",
       .flags = ORDER_XML_FAILS | ORDER_IS_LONG,

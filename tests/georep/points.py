@@ -9,9 +9,11 @@ import random
 import re
 import shutil
 import threading
+import time
 
 from twins import MIB, PAGE, mounted_twins, twin_sites
 from pairs import backups, clinics, harness, trees
+import clocks
 import cluster
 import power
 from brake import Brake
@@ -490,6 +492,83 @@ def a_failback_keeps_unsent_work_after_a_power_cut(test, clinic):
             test.equal(trees.differences(trees.snapshot(str(root)), unsent), [], "its own")
 
 
+def a_failback_after_a_test_needs_force(test, clinic):
+    with mounted_twins(clinic, "trial") as (near, far):
+        (near.root / "ledger").write_text("monday")
+        near.session.start().checkpoint()
+        near.session.command("stop")
+        (near.root / "ledger").write_text("tuesday")
+        far.geo("promote")
+        (far.root / "ledger").write_text("test")
+        check_refusal(test, near.session.attempt("failback"), "has newer changes")
+        (near.root / "order").write_text("new")
+        near.volume("set", "features.read-only", "on")
+        for verb in "failback", "switch":
+            check_refusal(test, near.session.attempt(verb), "has newer changes")
+        test.equal(((near.root / "ledger").read_text(), is_writable(far)), ("tuesday", True),
+                   "production's file, and the other site")
+        expected = far.tree()
+        said = near.session.command("failback", "force")
+        check_tree(test, near, expected, "the first site after `force`")
+        with near.opened(re.search(r"snapshot (trial-unsent-\d+)", said)[1]) as root:
+            test.equal((root / "order").read_text(), "new", "production's file in the snapshot")
+
+
+def a_failback_to_an_unchanged_site_needs_no_force(test, clinic):
+    with mounted_twins(clinic, "calm") as (near, far):
+        (near.root / "ledger").write_text("monday")
+        near.session.start().checkpoint()
+        near.session.command("stop")
+        far.geo("promote")
+        (far.root / "ledger").write_text("tuesday")
+        near.session.command("failback")
+        test.equal((near.root / "ledger").read_text(), "tuesday", "the second site's work")
+
+
+def options_change_no_role_at_the_other_site(test, clinic):
+    with mounted_twins(clinic, "reset", ("distribute 1",) * 2, {}) as (near, far):
+        near.session.start().checkpoint()
+        for words in (), ("force",):
+            said = far.volume("reset", *words)
+            test.check("Not reset: features.read-only" in said
+                       and "Not reset: changelog.changelog" in said, said)
+        check_refusal(test, far.server.try_gluster("volume", "reset", far.name,
+                                                   "features.read-only"), "role")
+        (near.root / "file").write_text("new")
+        near.session.checkpoint()
+        test.equal((is_writable(near), is_writable(far)), (True, False), "the roles")
+        far.volume("set", "features.read-only", "off")
+        near.session.await_status("is not a secondary", "the session is shut out")
+        time.sleep(3)
+        said = near.session.command("status")
+        test.check(is_writable(near) and "promoted" not in said, "the primary goes on: " + said)
+        far.volume("set", "features.read-only", "on")
+        far.geo("promote")
+        test.await_true(lambda: not is_writable(near), "it yields to `promote`", 90, 0.5)
+        check_refusal(test, near.server.try_gluster("volume", "reset", near.name,
+                                                    "features.read-only"), "role")
+
+
+def a_wrong_clock_expires_no_point(test, clinic):
+    with mounted_twins(clinic, "clock") as (near, far):
+        near.session.start()
+        for number in range(3):
+            (near.root / "ledger").write_text(str(number))
+            near.session.checkpoint()
+        points = far.points()[-3:]
+        with clocks.wrong(far.server, "+30d"):
+            clinics.restart_glusterd(far.server)
+        far.geo("points", "keep", "14d")
+        test.equal(far.points()[-3:], points, "the points")
+        (near.root / "ledger").write_text("ahead")
+        near.session.checkpoint()
+        clinics.restart_glusterd(far.server)
+        (near.root / "ledger").write_text("corrected")
+        near.session.checkpoint()
+        test.await_true(lambda: len(far.geo("points", "keep", "2s", "force").splitlines()) == 2,
+                        "a point from the future expires too", pause_s=1)
+
+
 def bytes_read(twin):
     return int(re.search(r"Data Read: (\d+)", twin.volume("profile", "info", "cumulative"))[1])
 
@@ -620,7 +699,9 @@ def story(test):
         a_checkpoint_stays_complete_after_a_pause,
         both_sites_name_an_interrupted_switch, a_former_primary_purges_its_trash,
         slow_snapshots_stretch_the_default_interval, a_site_that_is_catching_up_can_be_promoted,
-        a_session_without_snapshots_says_what_is_lost])
+        a_session_without_snapshots_says_what_is_lost, a_failback_after_a_test_needs_force,
+        a_failback_to_an_unchanged_site_needs_no_force, options_change_no_role_at_the_other_site,
+        a_wrong_clock_expires_no_point])
 
 
 if __name__ == "__main__":

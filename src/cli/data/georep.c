@@ -27,8 +27,8 @@ static const struct verb {
     { "status", NULL, .flags = { "detail" } },
     { "config", NULL, .flags = { 0 } },
     { "verify", NULL, .flags = { 0 } },
-    { "switch", .option = "from", .field = "from" },
-    { "failback", .option = "from", .field = "from" },
+    { "switch", NULL, { "force" }, .option = "from", .field = "from" },
+    { "failback", NULL, { "force" }, .option = "from", .field = "from" },
     { "points", NULL, { "force" }, .option = "keep", .field = "keep", .is_of_volume = true },
     { "promote", NULL, { "force" }, .field = "point", .is_of_volume = true },
 };

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "georep/points/points.h"
 
+#include "core/age.h"
 #include "core/env.h"
 #include "core/log.h"
 #include "georep/files.h"
@@ -279,7 +280,7 @@ static bool is_due(const struct points *points)
 
     return !points->began_s || is_asked(points) ||
            (is_wanted && points->began_s <= points->wanted_s) ||
-           llabs(env_wallclock().tv_sec - points->began_s) >= pause_s;
+           age_distance(points->began_s, env_wallclock().tv_sec) >= pause_s;
 }
 
 static int live_step(struct points *points, json_t *answer)

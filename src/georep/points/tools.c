@@ -46,7 +46,8 @@ command_fn *tool_find(const char *name)
 {
     static const struct command tools[] = { { "inspect", inspect_run, 0 },
                                             { "relay", relay_run, 0 },
-                                            { "revert", revert_run, 0 } };
+                                            { "revert", revert_run, 0 },
+                                            { "unsent", unsent_run, 0 } };
 
     for (size_t i = 0; i < ARRAY_SIZE(tools); i++)
         if (strcmp(tools[i].name, name) == 0)

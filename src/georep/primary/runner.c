@@ -206,6 +206,8 @@ static int rounds_run(struct runner *runner)
     while (ret >= 0 && !runner->is_ending) {
         const uint64_t began_ns = env_now_ns();
         const int64_t clean_s = sync->clean_s;
+        /* A clock that is set back must not put the checkpoint off. */
+        runner->checkpoint_seen_s = MIN(runner->checkpoint_seen_s, env_wallclock().tv_sec);
         sync->must_commit = runner->checkpoint_s && !runner->checkpoint_done_s;
         runner->points.wanted_s = sync->must_commit
                                       ? MAX(runner->checkpoint_s, runner->checkpoint_seen_s)

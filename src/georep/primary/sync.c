@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "georep/primary/sync.h"
 
+#include "core/age.h"
 #include "core/env.h"
 #include "core/log.h"
 #include "georep/files.h"
@@ -179,7 +180,7 @@ static int round_commit(struct sync *sync, const struct feed *feed, int64_t bega
     const bool saves = sync->has_worked || sync->released_s != sync->settings.allows_deletes_s ||
                        is_catching_up != sync->is_catching_up ||
                        !json_equal(position, sync->position) ||
-                       began_s - sync->committed_s >= IDLE_COMMIT_S ||
+                       age_distance(sync->committed_s, began_s) >= IDLE_COMMIT_S ||
                        (sync->must_commit && clean_s != sync->clean_s);
     const uint64_t primary_epoch = is_complete ? sync->epoch + 1 : sync->primary_epoch;
     sync->omitted = sync->settings.keeps | (sync->phase == SYNC_COMPARING ? 0 : sync->omitted);

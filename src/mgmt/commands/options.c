@@ -354,6 +354,11 @@ static bool is_needed(const struct change *change, const char *key,
                  "%s is not reset: use 'gluster volume set %s %s off'", key, change->name, key);
         return true;
     }
+    if (change->volume && geo_needs_option(change->volume, key)) {
+        snprintf(error, VOLUME_OPTION_ERROR_SIZE,
+                 "%s belongs to the volume's role in geo-replication", key);
+        return true;
+    }
     for (unsigned i = 0; i < ARRAY_SIZE(rows); i++)
         if (change->volume && strcmp(rows[i].key, key) == 0)
             return volume_option_check(change->next, change->volume, key, rows[i].value, error) < 0;

@@ -2,6 +2,7 @@
 /* Findings about the change journal, bitrot detection and geo-replication. */
 #include "mgmt/health/findings.h"
 
+#include "core/age.h"
 #include "core/env.h"
 #include "mgmt/data/georep/points/points.h"
 #include "mgmt/services/heal_service.h"
@@ -53,7 +54,7 @@ static void georep_behind(struct finding *f)
 {
     for_each_in(session, f->volume, "geo-replication") {
         const long long synced_s = field_number(session, "synced-at");
-        const long long lag_s = env_wallclock().tv_sec - synced_s;
+        const long long lag_s = age_distance(synced_s, env_wallclock().tv_sec);
         if (field_is(session, "state", "Active") && synced_s &&
             lag_s > field_number(session, "max-lag")) {
             finding_text(f, "%s is %s behind volume %s.", field_text(session, "secondary"),
@@ -71,7 +72,7 @@ static bool is_left_idle(const json_t *session)
     const long long since_s = field_number(session, is_new ? "created" : "halted");
 
     return !field_is(session, "state", "Started") && !field_is_known(session, "imported") &&
-           env_wallclock().tv_sec - since_s > geo_config_number(session, "max_lag");
+           age_distance(since_s, env_wallclock().tv_sec) > geo_config_number(session, "max_lag");
 }
 
 /* A secondary's own sessions cannot run, and `start` does not finish a switch. */

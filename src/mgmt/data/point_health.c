@@ -3,14 +3,15 @@
  * state of the session. */
 #include "mgmt/data/georep/points/points.h"
 
+#include "core/age.h"
 #include "core/metrics.h"
 #include "mgmt/health/findings.h"
 
 /* feed: {since, interval, max-lag}. Takes `secondary`. */
 static json_t *row_of(json_t *secondary, int64_t complete_s, const json_t *feed)
 {
-    const int64_t age_s = MAX(env_wallclock().tv_sec - (complete_s ?: field_number(feed, "since")),
-                              0);
+    const int64_t age_s = age_distance(complete_s ?: field_number(feed, "since"),
+                                       env_wallclock().tv_sec);
 
     return json_pack("{s:o?, s:o?, s:o?, s:I, s:b}", "secondary", secondary, "time",
                      complete_s ? json_integer(complete_s) : NULL, "age",
@@ -74,7 +75,12 @@ static void point_old(struct finding *f)
         const char *where = command_text(row, "secondary", "this site");
         if (!command_truth(row, "overdue"))
             continue;
-        if (field_is_known(row, "time"))
+        if (field_number(row, "time") > field_number(f->report, "time"))
+            finding_text(f,
+                         "The newest complete recovery point of volume %s at %s is dated %s ahead "
+                         "of this server's clock.",
+                         f->name, where, human_seconds(field_number(row, "age")).text);
+        else if (field_is_known(row, "time"))
             finding_text(f, "The newest complete recovery point of volume %s at %s is %s old.",
                          f->name, where, human_seconds(field_number(row, "age")).text);
         else

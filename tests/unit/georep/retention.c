@@ -13,12 +13,21 @@
 #define DAY_S (24 * HOUR_S)
 #define START_S (20000 * DAY_S + 7)
 
-static void point_add(json_t *points, json_int_t now_s, int failures)
+static struct age_log ages;
+static int64_t error_s; /* of the secondary's clock */
+
+static void point_add(json_t *points, json_int_t true_s, int failures)
 {
+    const json_int_t now_s = true_s + error_s;
+    const struct age_reading now = { .wall_s = now_s, .steady_s = true_s - START_S };
+
+    if (json_array_size(points) == 0)
+        age_log_begin(&ages, now_s, &now);
+    age_log_advance(&ages, &now);
     json_array_append_new(points, json_pack("{s:I, s:i}", "taken", now_s, "failures", failures));
     json_auto_t *all = json_copy(points);
     for (size_t i = json_array_size(all); i-- > 0;)
-        if (geo_point_has_expired(all, i, now_s, 14 * DAY_S))
+        if (geo_point_has_expired(all, i, &ages, now_s, 14 * DAY_S))
             json_array_remove(points, i);
 }
 
@@ -60,11 +69,25 @@ static void a_point_ages_from_its_replacement_by_a_complete_one(void **state)
     assert_int_equal(taken_before(points, START_S + 20 * DAY_S), 0);
 }
 
+static void a_wrong_clock_neither_expires_nor_keeps_points(void **state)
+{
+    (void)state;
+    for (int64_t wrong_s = -30 * DAY_S; wrong_s <= 30 * DAY_S; wrong_s += 60 * DAY_S) {
+        json_auto_t *points = json_array();
+        for (int day = 0; day < 40; day++) {
+            error_s = day == 10 ? wrong_s : 0;
+            point_add(points, START_S + day * DAY_S, 0);
+            assert_int_equal(json_array_size(points), MIN(day + 1, 16));
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_day_and_hour_outlasts_a_flood),
         cmocka_unit_test(a_point_ages_from_its_replacement_by_a_complete_one),
+        cmocka_unit_test(a_wrong_clock_neither_expires_nor_keeps_points),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -55,6 +55,8 @@ command_fn geo_settings;
 command_fn geo_point; /* points/command.c */
 /* In prepare functions. */
 must_check int geo_options_check(struct change *change);
+/* Whether the volume's role depends on that option, so that `volume reset` must leave it. */
+bool geo_needs_option(const struct volume *volume, const char *key) nowait;
 must_check int geo_stop_check(struct change *change);
 
 /* --- georep_secondary.c ----------------------------------------------------------------------- */

@@ -16,6 +16,7 @@
 #define PROMOTED_LINE "mortar-geo-promoted"
 #define FORMER_GRANT_LINE "mortar-geo-former-grant"
 #define FORMER_PRIMARY_LINE "mortar-geo-former-primary" /* until a failback to it starts */
+#define OPENED_LINE "mortar-geo-opened"                 /* by `volume set`, not by `promote` */
 #define READ_ONLY_OPTION "features.read-only"
 
 enum {
@@ -57,9 +58,12 @@ json_t *geo_promotion(const struct volume *volume)
 {
     if (!volume || !geo_promoted_s(volume))
         return NULL;
+    /* "from" makes that primary read-only. */
+    const bool was_opened = option_set_get(&volume->others, OPENED_LINE);
     return json_pack("{s:I, s:I, s:b, s:s*}", "time", (json_int_t)geo_promoted_s(volume), "grant",
                      (json_int_t)generation_get(volume, FORMER_GRANT_LINE), "awaits-failback",
-                     geo_former_primary(volume) != NULL, "from", geo_former_primary(volume));
+                     geo_former_primary(volume) != NULL, "from",
+                     was_opened ? NULL : geo_former_primary(volume));
 }
 
 const char *geo_former_primary(const struct volume *volume)
@@ -106,11 +110,36 @@ int geo_grant_drop(struct volume *volume)
         ret = geo_line_put(volume, GEO_BASE_LINE,
                            json_pack("{s:s, s:I}", "primary", geo_former_primary(volume), "time",
                                      (json_int_t)geo_promoted_s(volume)));
+    option_set_drop(&volume->others, OPENED_LINE);
+    if (ret == 0 && !volume_has(volume, READ_ONLY_OPTION))
+        ret = option_set_put(&volume->others, OPENED_LINE, "1");
     option_set_drop(&volume->others, GEO_FEED_LINE);
     option_set_drop(&volume->others, GRANT_LINE);
     option_set_drop(&volume->others, PRIMARY_LINE);
     option_set_drop(&volume->others, OWN_ID_LINE);
     return ret;
+}
+
+static bool has_yielded(const struct volume *volume)
+{
+    json_auto_t *sessions = geo_sessions(volume);
+
+    for (size_t i = 0; i < json_array_size(sessions); i++)
+        if (command_truth(json_object_get(json_array_get(sessions, i), "points"), "yielded"))
+            return true;
+    return false;
+}
+
+/* Promotions and failbacks read the journal. */
+bool geo_needs_option(const struct volume *volume, const char *key)
+{
+    const bool is_closed = geo_is_secondary(volume) || geo_promotion_token(volume);
+
+    if (strcmp(key, JOURNAL_OPTION) == 0)
+        return volume_has(volume, key) && (is_closed || geo_former_primary(volume));
+    return strcmp(key, READ_ONLY_OPTION) == 0 && volume_has(volume, key) &&
+           (is_closed || option_set_get(&volume->others, GEO_SWITCHING_LINE) ||
+            has_yielded(volume));
 }
 
 static int fitness_check(struct change *change, const struct volume *volume)
@@ -180,6 +209,7 @@ static int open_prepare(struct change *change)
 {
     if (!change->volume || geo_primary_of(change->volume))
         return refuse(change, "Volume %s has changed meanwhile. Try again", change->name);
+    option_set_drop(&change->volume->others, OPENED_LINE);
     return promotion_finish(change, promotion_in(change))
                ?: volume_set_option(change->volume, READ_ONLY_OPTION, "off");
 }

@@ -15,6 +15,7 @@ static const struct verb {
     { "ask", point_ask, false },        { "role", site_role, false },
     { "trust", site_trust, false },     { "reach", site_reach, false },
     { "yield", primary_yield, false },  { "switching", site_switching, false },
+    { "unsent", site_unsent, false },
 };
 
 static const struct verb *verb_of(const json_t *request)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* `switch` makes the other site the primary, and `failback` this one.
- * Promises: neither makes a second volume writable. Each step follows from the volumes' present
- *           roles, so an interrupted command can be run again. */
+ * Promises: neither makes a second volume writable, nor replaces without `force` what a site has
+ *           written beside the promoted one. Each step follows from the volumes' present roles, so
+ *           an interrupted command can be run again. */
 #include "mgmt/data/georep/points/site.h"
 
 #include <errno.h>
@@ -176,13 +177,53 @@ static int secondary_promote(struct handover *handover, struct site *site)
     return ret ?: site_refresh(site);
 }
 
+/* After a disaster, the changes from before the promotion are those that it has cut off. A site
+ * that has stopped its session was alive, so there all changes count that it has not sent. */
+static json_t *newer_work_query(const struct site *old, const struct site *new)
+{
+    const json_t *session = session_between(old, new);
+    const json_t *promotion = json_object_get(new->role, "promotion");
+    const bool was_alive = !field_is(session, "state", "Started") &&
+                           !command_truth(old->role, "is-read-only") &&
+                           !command_truth(old->role, "is-switching");
+
+    if (!was_alive && command_number(promotion, "age", -1) >= 0)
+        return json_pack("{s:I}", "within", field_number(promotion, "age"));
+    return json_pack("{s:O*, s:I}", "position", json_object_get(promotion, "position"), "since",
+                     field_number(json_object_get(session, "points"), "complete") + 1);
+}
+
+/* A power cut costs the journals, so a disaster's site may lack records. */
+static int newer_work_check(struct handover *handover, struct site *old, const struct site *new)
+{
+    const bool can_tell = field_is_known(old->role, "is-switching"); /* since release 0.7 */
+    json_auto_t *reply = NULL;
+
+    if (command_truth(handover->change->request, "force") || !can_tell ||
+        (command_truth(old->role, "is-switching") && command_truth(old->role, "is-read-only")))
+        return 0;
+    json_auto_t *query = newer_work_query(old, new);
+    const bool needs_records = !field_is_known(query, "within");
+    const int ret = site_call(old, GEO_POINT_COMMAND, "unsent", TAKE(query), &reply);
+    const bool has_changed = command_truth(reply, "has-changed");
+    if (ret < 0 || (!has_changed && !(needs_records && command_truth(reply, "lacks-records"))))
+        return ret;
+    return refuse(handover->change,
+                  "Volume %s %s newer changes, which the files of the promoted volume %s would "
+                  "replace. To do that, and keep the changes only in a snapshot, add `force`. To "
+                  "keep them and give up those of %s, as after a test, turn its features.read-only "
+                  "on and create the session again with `force`",
+                  old->volume, has_changed ? "has" : "may have", new->volume, new->volume);
+}
+
 static int primary_demote(struct handover *handover, struct site *old, struct site *new)
 {
     if (!is_promoted_from(new, old) || field_is_known(old->role, "primary"))
         return refuse(handover->change,
                       "Volume %s is neither the secondary of volume %s, nor newly promoted from it",
                       new->volume, old->volume);
-    int ret = session_prepare(handover, new, old) ?: switching_note(old, new);
+    int ret = newer_work_check(handover, old, new) ?: session_prepare(handover, new, old);
+    ret = ret ?: switching_note(old, new);
     ret = ret ?: session_command(old, new, "stop");
     ret = ret ?: session_command(new, old, "stop") ?: session_create(handover, new, old, NULL);
     return ret
@@ -199,7 +240,7 @@ static int primary_move(struct handover *handover, struct site *old, struct site
                      (is_promoted_from(new, old) && command_truth(new->role, "is-promoting"))))
         ret = secondary_promote(handover, new);
     if (ret == 0 && !is_secondary_of(old, new))
-        ret = primary_demote(handover, old, new);
+        ret = site_refresh(old) ?: primary_demote(handover, old, new);
     ret = ret ?: session_command(new, old, "start") ?: session_flush(handover, new, old);
     ret = ret ?: site_refresh(old) ?: site_refresh(new);
     if (ret == 0 && field_is_known(old->role, "unsent"))

@@ -3,6 +3,7 @@
  * secondary whose record has the object "point". */
 #pragma once
 
+#include "core/age.h"
 #include "mgmt/data/georep/georep.h"
 #include "mgmt/snapshots/record.h"
 #include "rpc/georep.h"
@@ -50,15 +51,19 @@ json_t *geo_snapshot_take(struct glusterd *glusterd, const char *volume, const c
                           const char *kind);
 /* Runs `snapshot VERB NAME force`. */
 json_t *geo_snapshot_command(struct glusterd *glusterd, const char *verb, const char *name);
+/* Runs `gsyncd VERB` on this server, and returns its reply. Takes the request. */
+json_t *geo_tool_ask(struct glusterd *glusterd, const char *verb, json_t *request,
+                     unsigned limit_s);
 /* Takes the reply of another command, and refuses with its message if it has failed. */
 must_check int geo_reply_check(struct change *change, json_t *reply) nowait;
 
 /* --- retention.c ------------------------------------------------------------------------------ */
 
 int64_t geo_retention_s(const struct volume *volume) nowait;
-/* points: as from geo_points. */
-bool geo_point_has_expired(const json_t *points, size_t index, int64_t now_s, int64_t retention_s)
-    nowait;
+/* points: as from geo_points. ages: advanced to now_s. */
+bool geo_point_has_expired(const json_t *points, size_t index, const struct age_log *ages,
+                           int64_t now_s, int64_t retention_s) nowait;
+/* Also counts the points' time, so it comes before each new one. */
 void geo_points_expire(struct glusterd *glusterd, const char *volume);
 /* `points [keep DURATION]` */
 json_t *geo_points_command(struct change *change);
@@ -102,7 +107,7 @@ void promotion_fini(struct promotion *promotion) nowait;
 
 /* --- site.c, handover.c, verify.c ------------------------------------------------------------- */
 
-point_verb_fn site_role, site_trust, site_reach, site_switching;
+point_verb_fn site_role, site_trust, site_reach, site_switching, site_unsent;
 /* `switch` and `failback` */
 json_t *geo_handover(struct change *change, const json_t *session);
 json_t *geo_verify(struct change *change, const json_t *session);

@@ -27,23 +27,13 @@ int64_t geo_promotion_token(const struct volume *volume)
     return field_number(line, "token");
 }
 
-/* Takes the request. */
-static json_t *tool_ask(struct glusterd *glusterd, const char *verb, json_t *request,
-                        unsigned limit_s)
-{
-    json_auto_t *words = geo_tool_words(&glusterd->paths, verb), *taken = request;
-
-    field_put(taken, "socket", json_string(glusterd->paths.socket));
-    return geo_program_ask(words, taken, limit_s);
-}
-
 /* NULL: nothing is known about what the present session has sent. */
 static json_t *mark_read(struct glusterd *glusterd, const struct volume *volume)
 {
     if (!geo_primary_of(volume) || volume->status != VOLUME_STARTED)
         return NULL;
-    json_auto_t *mark = tool_ask(glusterd, "inspect", json_pack("{s:s}", "volume", volume->name),
-                                 INSPECT_LIMIT_S);
+    json_auto_t *mark = geo_tool_ask(glusterd, "inspect",
+                                     json_pack("{s:s}", "volume", volume->name), INSPECT_LIMIT_S);
     return field_number(mark, "grant") == geo_grant(volume, geo_primary_of(volume)) ? TAKE(mark)
                                                                                     : NULL;
 }
@@ -263,12 +253,12 @@ static json_t *revert_ask(struct change *change, const struct promotion *promoti
 
     if (!record || !geo_succeeded(activated))
         return record ? TAKE(activated) : NULL;
-    json_t *reply = tool_ask(change->glusterd, "revert",
-                             json_pack("{s:s, s:s, s:O*, s:I}", "volume", change->name, "snapshot",
-                                       record->id, "position",
-                                       json_object_get(promotion->point, "secondary-position"),
-                                       "token", (json_int_t)promotion->token),
-                             0);
+    json_t *reply = geo_tool_ask(change->glusterd, "revert",
+                                 json_pack("{s:s, s:s, s:O*, s:I}", "volume", change->name,
+                                           "snapshot", record->id, "position",
+                                           json_object_get(promotion->point, "secondary-position"),
+                                           "token", (json_int_t)promotion->token),
+                                 0);
     if (command_truth(line, "deactivates"))
         json_decref(geo_snapshot_command(change->glusterd, "deactivate", name));
     return reply;

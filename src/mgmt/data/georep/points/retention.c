@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The secondary keeps the point that was its newest at each full minute for an hour, at each full
- * hour for a day, and at each midnight (UTC) until the retention ends. Only its own clock and
- * setting count, so a primary cannot push old points out, however many it sends. */
+ * hour for a day, and at each midnight (UTC) until the retention ends. Only its own running time
+ * and setting count, so neither a primary nor a wrong clock can push old points out. */
 #include "mgmt/data/georep/points/points.h"
 
 #include <errno.h>
@@ -10,6 +10,7 @@
 #include "mgmt/snapshots/commands.h"
 
 #define RETENTION_LINE "mortar-geo-retention"
+#define AGE_LOG_LINE "mortar-geo-age-log"
 
 enum {
     MINUTE_S = 60,
@@ -36,10 +37,11 @@ static int64_t replaced_s(const json_t *points, size_t index)
     return 0;
 }
 
-bool geo_point_has_expired(const json_t *points, size_t index, int64_t now_s, int64_t retention_s)
+bool geo_point_has_expired(const json_t *points, size_t index, const struct age_log *ages,
+                           int64_t now_s, int64_t retention_s)
 {
     const int64_t from_s = field_number(json_array_get(points, index), "taken");
-    const int64_t until_s = replaced_s(points, index), age_s = now_s - until_s;
+    const int64_t until_s = replaced_s(points, index), age_s = now_s - age_correct(ages, until_s);
     const int64_t step_s = age_s < HOUR_S ? MINUTE_S : age_s < DAY_S ? HOUR_S : DAY_S;
 
     if (!until_s)
@@ -57,15 +59,61 @@ static bool is_spared(const struct config *config, const struct volume *volume, 
            (record->active == ANSWER_YES && !limit_is_enabled(config, ACTIVATE_ON_CREATE));
 }
 
+/* A first log believes the times of the points that exist. */
+static int ages_read(const struct volume *volume, struct age_log *ret_ages, int64_t *ret_now_s)
+{
+    gfid_t boot;
+    const int ret = boot_id_get(&boot);
+
+    if (ret < 0)
+        return ret;
+    const struct age_reading now = age_read(&boot);
+    if (age_log_parse(option_set_get(&volume->others, AGE_LOG_LINE), ret_ages) < 0) {
+        json_auto_t *points = geo_points(volume);
+        const json_t *newest = json_array_get(points, json_array_size(points) - 1);
+        age_log_begin(ret_ages, command_number(newest, "taken", now.wall_s), &now);
+    }
+    age_log_advance(ret_ages, &now);
+    *ret_now_s = now.wall_s;
+    return 0;
+}
+
+static int ages_prepare(struct change *change)
+{
+    char text[AGE_TEXT_SIZE];
+    struct age_log ages;
+    int64_t now_s;
+    const int ret = change->volume ? ages_read(change->volume, &ages, &now_s)
+                                   : refuse_unknown_volume(change);
+
+    if (ret < 0)
+        return ret;
+    age_log_format(&ages, text);
+    return option_set_put(&change->volume->others, AGE_LOG_LINE, text);
+}
+
+static int ages_save(struct glusterd *glusterd, const char *name)
+{
+    json_auto_t *request = json_pack("{s:s}", "volume", name);
+    CHANGE change = change_of(glusterd, request, NULL);
+
+    return change_run(&change, ages_prepare);
+}
+
 void geo_points_expire(struct glusterd *glusterd, const char *name)
 {
     AUTO(config) config = pool_get(glusterd->pool);
     const struct volume *volume = config_volume(config, name);
     json_auto_t *points = geo_points(volume);
+    struct age_log ages;
+    int64_t now_s;
 
+    if (json_array_size(points) == 0 || ages_read(volume, &ages, &now_s) < 0 ||
+        (age_log_is_unsaved(&ages) && ages_save(glusterd, name) < 0))
+        return;
     for (size_t i = 0; i < json_array_size(points); i++) {
         const char *point = field_text(json_array_get(points, i), "name");
-        if (!geo_point_has_expired(points, i, env_wallclock().tv_sec, geo_retention_s(volume)) ||
+        if (!geo_point_has_expired(points, i, &ages, now_s, geo_retention_s(volume)) ||
             is_spared(config, volume, point))
             continue;
         assert(i + 1 < json_array_size(points));

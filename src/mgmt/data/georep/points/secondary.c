@@ -102,8 +102,10 @@ json_t *point_draft(struct change *change, const struct volume *volume)
         if (ret == 0 && is_draft(record))
             ret = geo_reply_check(change,
                                   geo_snapshot_command(change->glusterd, "delete", record->name));
-    return ret < 0 ? change_answer(change, ret)
-                   : geo_snapshot_take(change->glusterd, change->name, "point", GEO_KIND_POINT);
+    if (ret < 0)
+        return change_answer(change, ret);
+    geo_points_expire(change->glusterd, change->name);
+    return geo_snapshot_take(change->glusterd, change->name, "point", GEO_KIND_POINT);
 }
 
 static int point_store(struct change *change, const struct snapshot *record, json_t *point)

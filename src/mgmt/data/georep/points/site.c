@@ -11,21 +11,43 @@ enum {
     POLL_MS = 700,
     FAULTY_LIMIT_S = 45,
     KEYS_LIMIT_S = 20,
+    UNSENT_LIMIT_S = 90,
 };
 
 /* --- what a site answers ---------------------------------------------------------------------- */
+
+/* The sites' clocks may differ, so they exchange ages, not times. */
+static json_t *promotion_describe(const struct volume *volume)
+{
+    json_auto_t *base = geo_line_get(volume, GEO_BASE_LINE);
+
+    return json_pack("{s:I, s:O*}", "age",
+                     (json_int_t)(env_wallclock().tv_sec - geo_promoted_s(volume)), "position",
+                     json_object_get(base, "primary-position"));
+}
 
 json_t *site_role(struct change *change, const struct volume *volume)
 {
     AUTO(config) config = pool_get(change->glusterd->pool);
     AUTO(snapshot) unsent = geo_unsent_snapshot(config, volume);
 
-    return json_pack("{s:i, s:o, s:s*, s:s*, s:b, s:b, s:s*, s:o}", "ret", 0, "id",
+    return json_pack("{s:i, s:o, s:s*, s:s*, s:b, s:b, s:b, s:s*, s:o*, s:o}", "ret", 0, "id",
                      uuid_to_json(&volume->id), "primary", geo_primary_of(volume), "former-primary",
                      geo_former_primary(volume), "is-read-only",
                      volume_has(volume, "features.read-only"), "is-promoting",
-                     geo_promotion_token(volume) != 0, "unsent", unsent ? unsent->name : NULL,
-                     "sessions", geo_sessions(volume));
+                     geo_promotion_token(volume) != 0, "is-switching",
+                     option_set_get(&volume->others, GEO_SWITCHING_LINE) != NULL, "unsent",
+                     unsent ? unsent->name : NULL, "promotion",
+                     geo_former_primary(volume) ? promotion_describe(volume) : NULL, "sessions",
+                     geo_sessions(volume));
+}
+
+json_t *site_unsent(struct change *change, const struct volume *volume)
+{
+    if (volume->status != VOLUME_STARTED)
+        return command_error(-1, EINVAL, "Volume %s is not started", volume->name);
+    return geo_tool_ask(change->glusterd, "unsent", json_deep_copy(change->request),
+                        UNSENT_LIMIT_S);
 }
 
 /* The keys give no access until the volume is a secondary. */

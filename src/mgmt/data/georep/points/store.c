@@ -151,6 +151,14 @@ json_t *geo_snapshot_command(struct glusterd *glusterd, const char *verb, const 
     return snapshot(request, glusterd);
 }
 
+json_t *geo_tool_ask(struct glusterd *glusterd, const char *verb, json_t *request, unsigned limit_s)
+{
+    json_auto_t *words = geo_tool_words(&glusterd->paths, verb), *taken = request;
+
+    field_put(taken, "socket", json_string(glusterd->paths.socket));
+    return geo_program_ask(words, taken, limit_s);
+}
+
 int geo_reply_check(struct change *change, json_t *reply)
 {
     json_auto_t *taken = reply;
