@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A failback keeps what the first site never sent."""
 import contextlib
+import glob
 import os
 import pathlib
 import re

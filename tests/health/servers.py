@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Each finding about servers is caused, seen, and cleared by the command it advises."""
+import glob
 import json
 import os
 import re

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """The trash gives its space to writers and repairs, and deletes nothing in vain or too early."""
 import contextlib
+import glob
 import os
 import signal
 import threading
