@@ -42,12 +42,13 @@ def a_schedule_outlasts_a_wrong_clock(test, clinic):
             with clocks.wrong(server, offset):
                 clinics.restart_glusterd(server)
 
+    clinic.here.gluster("snapshot", "config", "v", "snap-max-hard-limit", "8")
     clinic.here.gluster("snapshot", "schedule", "v", "often", "every", "2s", "keep", "2")
     restart("+30d")
-    today = time.strftime("v-often_GMT-%Y.%m.%d-%H.%M.%S", time.gmtime(time.time() + 86400))
-    test.await_true(lambda: max(names(), default="") > today, "a snapshot from the future")
+    tomorrow = time.strftime("v-often_GMT-%Y.%m.%d-%H.%M.%S", time.gmtime(time.time() + 86400))
+    test.await_true(lambda: max(names(), default="") > tomorrow, "a snapshot from the future")
     restart("+0")
-    test.await_true(lambda: max(names()) < today, "new ones replace it", pause_s=0.5)
+    test.await_true(lambda: max(names()) < tomorrow, "new ones replace it", pause_s=0.5)
     clinic.here.gluster("snapshot", "schedule", "v", "often", "off")
 
 
