@@ -120,7 +120,13 @@ struct cluster_ops {
 struct sideline {
     _Atomic brick_set wanted, omitted; /* one brick at most */
     _Atomic bool is_restoring;
-    uint64_t needed_until_ns, locks_due_ns, locks_rest_until_ns; /* under cluster.mutex */
+    /* Under cluster.mutex: */
+    uint64_t needed_until_ns, locks_due_ns, locks_rest_until_ns;
+    struct sideline_consent {
+        brick_set brick;
+        uint32_t connection; /* on which it has agreed to be omitted, or is to be asked; 0: none */
+    } given, sought;
+    uint64_t ask_ns; /* not before this time */
 };
 
 struct cluster {

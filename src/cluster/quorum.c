@@ -179,7 +179,7 @@ static void announce(void *arg)
     ret = fgroup_start(&helpers, "relock", relock_run, cluster);
     if (ret < 0)
         log_error(cluster->xl, ret, "bricks that return will not get the locks of open files");
-    if (standings) /* without it, a sidelined brick that was needed once stays in use */
+    if (standings) /* without it, a sidelined brick stays in use */
         (void)!fgroup_start(&helpers, "sideline", sideline_watch, cluster);
     if (cluster->ops->watch) /* without it, operations do its work */
         (void)!fgroup_start(&helpers, "watch", cluster->ops->watch, cluster);

@@ -12,4 +12,5 @@ struct abilities {
     _Atomic bool follow_topology; /* it repeats a request after -FOP_OUTDATED */
     bool reserve_quota;           /* it reserves space before it writes */
     bool finish_truncate;         /* it notices an unfinished truncate of a sharded file */
+    bool notice_blame; /* it stops reading a connected brick that another client blames */
 };

@@ -128,8 +128,8 @@ static void put_replicate(struct volgen *gen, unsigned first)
     if (gen->config->op_version >= OP_VERSION_REPLICATE_ID)
         volgen_put(gen, "volume-id", "%s", volume_parking_id(volume, id));
     const int sidelined = sideline_choice(volume, first);
-    if (sidelined >= 0)
-        volgen_put(gen, "sidelined-index", "%u", (unsigned)sidelined - first);
+    if (sidelined >= 0) /* release 0.6 knows only the alias, and would not ask the brick first */
+        volgen_put(gen, "sidelined-brick", "%u", (unsigned)sidelined - first);
     if (volume->arbiter > 0)
         volgen_put(gen, "arbiter-count", "%u", volume->arbiter);
     if (volume->thin_arbiter > 0)

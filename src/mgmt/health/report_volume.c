@@ -216,7 +216,15 @@ static bool is_in_doubt(const struct join *join, unsigned first, const json_t *s
     return json_is_object(thin_arbiter) && !field_is_known(thin_arbiter, "connected");
 }
 
-/* Clients use a sidelined brick unless all bricks of its set are up and filled. */
+static bool has_older_clients(const struct join *join, unsigned index)
+{
+    const struct brick *brick = &join->volume->bricks[index];
+    const json_t *part = part_in(join, survey_of(join->surveys, &brick->node));
+
+    return field_number(get_below(part, "bricks", brick->path, "watch"), "older-clients") > 0;
+}
+
+/* Clients omit a sidelined brick only if it agrees, and all bricks of its set are up and filled. */
 static void sideline_mark(const struct join *join, unsigned first, const json_t *set)
 {
     const int choice = sideline_choice(join->volume, first);
@@ -224,8 +232,9 @@ static void sideline_mark(const struct join *join, unsigned first, const json_t 
     for_each_in(brick, set, "bricks")
         if (choice < 0 || !field_is(brick, "state", "up") || !command_truth(brick, "filled"))
             return;
-    field_put(json_array_get(json_object_get(set, "bricks"), (unsigned)choice - first), "state",
-              json_string("sidelined"));
+    if (!has_older_clients(join, (unsigned)choice))
+        field_put(json_array_get(json_object_get(set, "bricks"), (unsigned)choice - first), "state",
+                  json_string("sidelined"));
 }
 
 static json_t *set_row(const struct join *join, unsigned first, unsigned size)

@@ -1,11 +1,17 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Findings about slow disks and links. */
+#include <stdlib.h>
+#include <string.h>
+
 #include "core/timeout.h"
 #include "mgmt/events/health_events.h"
+#include "mgmt/placement/records.h"
 #include "mgmt/slow/sideline.h"
 #include "mgmt/slow/slow.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
+
+#define OLDER_CLIENTS "clients of GlusterFS or of Mortar before 0.6"
 
 enum {
     CHECK_SLOW_MS = 200,
@@ -59,22 +65,50 @@ static void disk_slow(struct finding *f)
     else
         return;
     finding_fix(f, field_text(f->brick, "server"), "dmesg --level=err,warn");
-    finding_advice(f, "%sLook for errors and for other users of the disk, or replace it.",
-                   field_is(f->brick, "state", "up") ? "Writes wait for it. " : "");
+    const bool is_used = field_is(f->brick, "state", "up");
+    const bool is_held = is_used && sideline_is_allowed(f->configured) &&
+                         sideline_has_older_clients(f->volume);
+    finding_advice(f, "%s%sLook for errors and for other users of the disk, or replace it.",
+                   is_used ? "Writes wait for it. " : "",
+                   is_held ? "It is not sidelined while " OLDER_CLIENTS " are connected. " : "");
+}
+
+static void replacement_advise(struct finding *f)
+{
+    const int length = volume_is_managed(f->configured) ? pool_mount_point_length(f->name) : 0;
+    AUTO_FREE char *name = strndup(f->name, length > 0 ? (size_t)length : strlen(f->name));
+    AUTO_FREE char *word = name ? shell_word(name) : NULL;
+
+    if (word && length > 0)
+        finding_fix(f, NULL, "gluster pool drain %s", word);
+    else if (word)
+        finding_fix(f, NULL, "gluster volume replace-brick %s %s <NEW-BRICK> commit force",
+                    f->configured->name, word);
+    finding_advice(f, "Do so if the disk stays slow. Once it has stayed fast, the brick returns by "
+                      "itself.");
 }
 
 static void brick_sidelined(struct finding *f)
 {
-    if (!field_is(f->brick, "state", "sidelined"))
+    const int brick = volume_find_brick(f->configured, f->name);
+    const bool is_forced = brick >= 0 && sideline_is_allowed(f->configured) &&
+                           sideline_is_forced(f->configured, (unsigned)brick);
+
+    if (field_is(f->brick, "state", "sidelined"))
+        finding_text(f, "Brick %s is sidelined %s, so changes have one copy fewer.", f->name,
+                     is_forced ? "by " SIDELINE_OPTION : "because its disk was slow");
+    else if (is_forced && field_is(f->brick, "state", "up") &&
+             sideline_has_older_clients(f->volume))
+        finding_text(f,
+                     "Brick %s is named by " SIDELINE_OPTION
+                     ", but stays in use while " OLDER_CLIENTS " are connected.",
+                     f->name);
+    else
         return;
-    const bool is_forced = sideline_is_forced(f->configured,
-                                              (unsigned)volume_find_brick(f->configured, f->name));
-    finding_text(f, "Brick %s is sidelined %s, so changes have one copy fewer.", f->name,
-                 is_forced ? "by " SIDELINE_OPTION : "because its disk was slow");
-    finding_fix(f, NULL, "gluster volume set %s " SIDELINE_OPTION " %s", f->configured->name,
-                is_forced ? "auto" : "off");
-    if (!is_forced)
-        finding_advice(f, "Without that, it returns by itself once its disk has stayed fast.");
+    if (is_forced)
+        finding_fix(f, NULL, "gluster volume set %s " SIDELINE_OPTION " auto", f->configured->name);
+    else
+        replacement_advise(f);
 }
 
 /* --- links ------------------------------------------------------------------------------------ */

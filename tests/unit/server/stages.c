@@ -43,6 +43,8 @@ static void mortar_passes_only_what_it_needs(void **state)
     assert_string_equal(
         route(&mortar, FOP_WRITEV),
         "reply-cache epoch standing compound cache-grant foreign-readers migration");
+    assert_string_equal(route(&mortar, FOP_XATTROP),
+                        "reply-cache epoch standing compound cache-grant blame-notice migration");
     assert_string_equal(route(&mortar, FOP_RENAME),
                         "reply-cache epoch standing cache-grant open-retries migration");
 }
@@ -91,6 +93,10 @@ static void abilities_follow_the_handshake(void **state)
     assert_int_equal(dict_set_str(handshake, "mortar.version", "0.3"), 0);
     client_describe(&client, handshake);
     assert_true(client.can.reserve_quota && client.can.finish_truncate);
+    assert_false(client.can.notice_blame);
+    assert_int_equal(dict_set_str(handshake, "mortar.version", "0.10"), 0);
+    client_describe(&client, handshake);
+    assert_true(client.can.notice_blame);
 }
 
 static void graphs_of_one_glusterfs_process_are_recognized(void **state)

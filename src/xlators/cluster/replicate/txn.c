@@ -4,6 +4,7 @@
 #include <fcntl.h>
 
 #include "cluster/held_locks.h"
+#include "cluster/sideline.h"
 #include "fop/fop_codec.h"
 #include "fop/write_flags.h"
 #include "xlators/cluster/replicate/operations.h"
@@ -90,7 +91,11 @@ static int join_bursts(struct txn *txn, const struct call *call)
         txn->view.essential &= burst->sources;
         txn->view.spare |= burst->view.spare;
     }
-    return txn_settle(txn, locked);
+    ret = txn_settle(txn, locked);
+    if (ret < 0 || !txn->view.spare || sideline_has_consent(&txn->rep->cluster, txn->view.spare))
+        return ret;
+    retire_bursts(txn, false);
+    return -ENOTCONN;
 }
 
 static bool restore_inodes(struct txn *txn)

@@ -24,6 +24,8 @@ void client_describe(struct client *client, const struct dict *handshake)
     client->can.follow_topology = dict_get(handshake, TOPOLOGY_KEY) != NULL;
     client->can.reserve_quota = names_release;
     client->can.finish_truncate = names_release;
+    client->can.notice_blame = names_release &&
+                               strverscmp(dict_get_str(handshake, VERSION_KEY), "0.6") >= 0;
     if (client_is_glusterfs(client)) {
         const char *end = strstr(uid, GRAPH_NUMBER) ?: strstr(uid, CONNECTION_COUNT);
         client->glusterfs_process = hash_up_to(uid, end);

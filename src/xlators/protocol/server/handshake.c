@@ -14,6 +14,7 @@
 #include "rpc/dict_wire.h"
 #include "rpc/flood.h"
 #include "xlators/protocol/server/auth.h"
+#include "xlators/protocol/server/compat/omission.h"
 #include "xlators/protocol/server/describe.h"
 #include "xlators/protocol/server/secure/confinement.h"
 #include "xlators/protocol/server/session.h"
@@ -477,6 +478,8 @@ static void serve_setvolume(struct rpc_request *req)
         ret = -ENOTCONN; /* the client went while we looked; its end has passed */
     if (ret == 0 && rpc_conn_user(req->conn)) /* another handshake was faster while we looked */
         ret = refuse(&shake, -EINVAL, "this connection has already completed a handshake");
+    if (ret == 0 && omission_admit(shake.session) < 0)
+        ret = refuse(&shake, -EAGAIN, "the brick does not serve this version while it is sidelined");
     if (ret == 0)
         begin_serving(&shake);
     graph_leave(shake.xl->graph);

@@ -12,6 +12,7 @@
 #include "rpc/conn_flows.h"
 #include "rpc/json_name.h"
 #include "rpc/rdma.h"
+#include "xlators/protocol/server/compat/omission.h"
 #include "xlators/protocol/server/leases/lease_admin.h"
 #include "xlators/protocol/server/pause.h"
 #include "xlators/protocol/server/session.h"
@@ -150,8 +151,10 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
     /* storage/posix answers these two. */
     if (strcmp(what, "snapshot") == 0)
         dir_holders_follow_snapshot(&server->delegation, command_text(request, "verb", ""));
-    if (strcmp(what, "disk-state") == 0)
+    if (strcmp(what, "disk-state") == 0) {
         dir_holders_add_failure(&server->delegation, answer);
+        omission_report(server, answer);
+    }
     if (strcmp(what, "recall") == 0)
         return lease_admin_recall(xl, request, answer);
     if (strcmp(what, PAUSE_REQUEST) == 0)

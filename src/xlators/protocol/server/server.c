@@ -25,6 +25,7 @@
 #include "rpc/rdma.h"
 #include "rpc/secure/identity.h"
 #include "xlators/protocol/server/auth.h"
+#include "xlators/protocol/server/compat/omission.h"
 #include "xlators/protocol/server/leases/lease_admin.h"
 #include "xlators/protocol/server/leases/same_host.h"
 #include "xlators/protocol/server/rdma.h"
@@ -53,6 +54,7 @@ static void disconnected(struct rpc_conn *conn)
     cache_holder_disconnect(session);
     later_take_back(((struct server *)xl->state)->later, conn);
     session->client->is_away = true;
+    omission_leave(session);
     if (session->client->can.resume) {
         sessions_leave(xl, session);
         return;

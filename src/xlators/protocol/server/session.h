@@ -49,6 +49,7 @@ struct server {
     struct tidings tidings;
     struct trackers trackers;
     _Atomic uint32_t glusterfs_sessions; /* until the last request of each has ended */
+    _Atomic int32_t omissions;           /* compat/omission.c */
     struct placement placement;
     struct open_retries open_retries;
     struct epochs epochs;
@@ -87,6 +88,7 @@ struct session {
         bool is_revoked;           /* it was valid once */
     } login;
     struct cache_holder *cache;    /* of its connection, or NULL; under server->cache.mutex */
+    _Atomic int32_t omission_side; /* what its connection adds to server->omissions */
     _Atomic bool is_local;         /* it has had a lease channel */
     char version[16];              /* of Mortar, as it said at first; or "" */
     _Atomic int32_t local_pid;     /* of the process at its other end */

@@ -3,6 +3,7 @@
 
 #include "graph/gate.h"
 #include "xlators/protocol/server/compat/append_flag.h"
+#include "xlators/protocol/server/compat/blame_notice.h"
 #include "xlators/protocol/server/compat/foreign_readers.h"
 #include "xlators/protocol/server/compat/switch_wait.h"
 #include "xlators/protocol/server/compound.h"
@@ -52,6 +53,8 @@ static const struct stage_row {
         .glusterfs = OP(LOOKUP) },
     [STAGE_FOREIGN_READERS] = { "foreign-readers", foreign_readers_stage,
         .mortar = DATA_CHANGES },
+    [STAGE_BLAME_NOTICE] = { "blame-notice", blame_notice_stage,
+        .mortar = OP(XATTROP) | OP(FXATTROP) },
     [STAGE_OPEN_RETRIES] = { "open-retries", open_retries_stage,
         .any = OP(UNLINK) | OP(RENAME), .glusterfs = OP(LOOKUP) | OP(OPEN) | OP(CREATE) },
     [STAGE_MIGRATION] = { "migration", migration_stage,

@@ -5,6 +5,7 @@
 
 #include "core/env.h"
 #include "graph/gate.h"
+#include "xlators/protocol/server/compat/omission.h"
 #include "xlators/protocol/server/session.h"
 
 /* Every heal daemon of the set asks, and the stamp need not rise for each. */
@@ -108,6 +109,8 @@ int standing_stage(struct session *session, struct call *call, enum fop op, cons
     struct stamp_clock *clock = &((struct server *)session->server->state)->stamp;
     const struct ipc_args *ipc = args;
 
+    if (op == FOP_IPC && ipc->op == STANDING_GET && dict_get(ipc->xdata, OMIT_KEY))
+        return omission_serve(session, ipc, reply);
     if (op == FOP_IPC && (ipc->op == STANDING_GET || ipc->op == STANDING_SET))
         return serve_command(session, call, ipc, reply);
     if (op == FOP_IPC && ipc->op == STANDING_REST)

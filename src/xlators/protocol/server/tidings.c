@@ -8,6 +8,7 @@
 #include "core/guards.h"
 #include "fop/codec_parts.h"
 #include "graph/upcall.h"
+#include "rpc/dict_wire.h"
 #include "xlators/protocol/server/session.h"
 
 enum { CALLBACK_INVALIDATION = 5, CALLBACK_RECALL = 8, TIDINGS_MAX = 10000 };
@@ -60,7 +61,7 @@ static void recall_write(struct writer *body, const struct upcall *upcall)
     writer_u32(body, 0); /* no extra data */
 }
 
-void tidings_write_change(struct writer *body, const struct upcall *upcall)
+static void change_write(struct writer *body, const struct upcall *upcall)
 {
     char text[UUID_TEXT_SIZE];
 
@@ -72,7 +73,19 @@ void tidings_write_change(struct writer *body, const struct upcall *upcall)
     old_iatt_write(body, &upcall->stat);
     old_iatt_write(body, &upcall->parent);
     old_iatt_write(body, &upcall->old_parent);
+}
+
+void tidings_write_change(struct writer *body, const struct upcall *upcall)
+{
+    change_write(body, upcall);
     writer_u32(body, 0); /* no extended attributes */
+}
+
+void tidings_write_xattrs(struct writer *body, const struct upcall *upcall,
+                          const struct dict *xattrs)
+{
+    change_write(body, upcall);
+    dict_encode_legacy(body, xattrs);
 }
 
 static void contention_write(struct writer *body, const struct upcall *upcall)

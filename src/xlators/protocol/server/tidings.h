@@ -8,6 +8,7 @@
 
 #include "core/sync.h"
 
+struct dict;
 struct rpc_conn;
 struct upcall;
 struct writer;
@@ -31,5 +32,8 @@ void tidings_init(struct tidings *tidings) nowait;
 void tidings_add(struct xlator *server, const struct upcall *upcall);
 /* The body of CACHE_INVALIDATION (spec/wire.md 7). */
 void tidings_write_change(struct writer *body, const struct upcall *upcall) nowait;
+/* The same, with the xattrs that have changed. */
+void tidings_write_xattrs(struct writer *body, const struct upcall *upcall,
+                          const struct dict *xattrs) nowait;
 /* Waits for the one that is on its way, and drops the others. */
 void tidings_stop(struct tidings *tidings);
