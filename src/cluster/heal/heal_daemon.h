@@ -64,6 +64,7 @@ struct heal_request {
 struct heal_ops {
     size_t job_bytes;      /* of its struct that begins with struct heal */
     bool lists_lost_locks; /* a burst whose lock is missing on a brick counts as pending */
+    bool heals_partially;  /* among a majority of the bricks */
     bool heals_nameless;   /* deleted files that are still open */
     /* With heals_nameless: called instead of a heal if some bricks lack such a file. */
     int (*abandon_nameless)(struct heal *heal);

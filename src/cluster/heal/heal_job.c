@@ -209,6 +209,21 @@ static int locks_await(struct heal_lock *lock, brick_set set)
     return 0;
 }
 
+/* Every healer, GlusterFS's too, begins with the first brick that it reaches, so that one of them
+ * wins. Healers that reach different bricks meet on a majority. */
+static int healer_lock_take(struct heal_lock *lock)
+{
+    const struct heal *heal = lock->heal;
+    const brick_set first = BRICK_BIT(bricks_first(heal->up));
+    brick_set others = 0;
+
+    for_each_brick(i, heal->healer->ops->heals_partially ? heal->up & ~first : 0)
+        if (heal->settings.count > 2 && 2 * bricks_count(first | others) <= heal->settings.count)
+            others |= BRICK_BIT(i);
+    const int ret = lock_take(lock, first, STEP_TRY);
+    return ret < 0 || !others ? ret : lock_take(lock, others, STEP_TRY);
+}
+
 static int lock_acquire(struct heal_lock *lock)
 {
     brick_set set = lock->heal->up;
@@ -216,9 +231,8 @@ static int lock_acquire(struct heal_lock *lock)
     assert(lock->held == 0);
     if (set == 0)
         return -ENOTCONN;
-    /* Every healer, GlusterFS's too, needs this lock on the first brick, so that one is enough. */
     if (lock->domain == DOMAIN_HEALER)
-        return lock_take(lock, BRICK_BIT(bricks_first(set)), STEP_TRY);
+        return healer_lock_take(lock);
     int ret = lock_take(lock, set, STEP_TRY);
     if (ret != -EAGAIN)
         return ret;
@@ -418,7 +432,7 @@ int heal_inspect_all(struct heal *heal)
 {
     int ret = heal_inspect(heal, NULL);
 
-    if (ret == 0 && heal->up != heal->settings.all)
+    if (ret == 0 && heal->up != heal->settings.all && !heal->is_partial)
         return -ENOTCONN;
     return ret == 0 && heal->present != heal->up ? -ENOENT : ret;
 }

@@ -41,6 +41,7 @@ struct heal {
     unsigned origin; /* the brick whose progress figures count this work */
     bool is_full;    /* compare all names of a directory, whatever its changelog says */
     bool is_sample;  /* with is_full: of a clean directory, only the first names of each brick */
+    bool is_partial; /* it heals the connected bricks although others are away */
 
     struct fanout *fan; /* the replies to heal_send */
 
@@ -114,11 +115,15 @@ must_check int heal_inspect(struct heal *heal, const char *name);
 /* After an inspection that has found the inode nowhere. If it is a deleted file that is open on
  * every connected brick, the job opens it too, and its inspections find it from now on. */
 must_check int heal_inspect_nameless(struct heal *heal);
-/* The inode must be on every brick: -ENOTCONN, -ENOENT. */
+/* The inode must be on every brick, or with is_partial on all that are up: -ENOTCONN, -ENOENT. */
 must_check int heal_inspect_all(struct heal *heal);
 static inline const struct iatt *heal_stat(const struct heal *heal, unsigned brick)
 {
     return &heal->lookups->leg[brick].reply.lookup.stat;
+}
+static inline const struct iatt *heal_first_stat(const struct heal *heal)
+{
+    return heal_stat(heal, bricks_first(heal->present));
 }
 static inline const struct dict *heal_xattrs(const struct heal *heal, unsigned brick)
 {

@@ -215,6 +215,7 @@ int main(int argc, char **argv)
         run_named(link_share_scenarios, "link-shares", name, first, count);
         run_named(link_fault_scenarios, "link-faults", name, first, count);
         run_named(sideline_scenarios, "sidelines", name, first, count);
+        run_named(partial_heal_scenarios, "partial-heals", name, first, count);
     }
     world_close();
     printf("%u passed, %u failed\n", runs - failures, failures);

@@ -237,21 +237,35 @@ static bool has_sole_holder(const struct replicate *rep, const struct marks *mar
     return false;
 }
 
-brick_set marks_sources(const struct replicate *rep, const struct marks *marks, enum mark_kind kind)
+static brick_set candidates_of(const struct replicate *rep, const struct marks *marks,
+                               enum mark_kind kind)
 {
-    brick_set candidates = marks->known & marks_storing(rep, kind) & ~marks_demoted(marks, kind);
-    brick_set sources = candidates & ~marks_blamed(marks, kind);
+    return marks->known & marks_storing(rep, kind) & ~marks_demoted(marks, kind);
+}
 
-    if (sources || rep->cluster.count < 3 || rep->quorum_type != QUORUM_AUTO ||
-        has_sole_holder(rep, marks, kind))
-        return sources;
-    /* Blame that cannot have reached a quorum belongs to a change that was never acknowledged. */
+/* Blame that cannot be on a quorum belongs to a change that was never acknowledged, or has been
+ * left behind by a heal without its brick. */
+brick_set marks_unrefuted(const struct replicate *rep, const struct marks *marks,
+                          enum mark_kind kind)
+{
     const brick_set silent = (rep->cluster.all & ~marks->known) |
                              rep->cluster.unfilled; /* or it has forgotten */
-    for_each_brick(i, candidates)
+    brick_set sources = 0;
+
+    if (rep->cluster.count < 3 || rep->quorum_type != QUORUM_AUTO)
+        return 0;
+    for_each_brick(i, candidates_of(rep, marks, kind))
         if (!cluster_is_enough(&rep->cluster, accusers_of(marks, i, kind) | silent))
             sources |= BRICK_BIT(i);
     return sources;
+}
+
+brick_set marks_sources(const struct replicate *rep, const struct marks *marks, enum mark_kind kind)
+{
+    const brick_set sources = candidates_of(rep, marks, kind) & ~marks_blamed(marks, kind);
+
+    return sources || has_sole_holder(rep, marks, kind) ? sources
+                                                        : marks_unrefuted(rep, marks, kind);
 }
 
 struct cluster_lock replica_lock_of(const struct replicate *rep, struct inode *inode,

@@ -15,6 +15,7 @@ xlator_sources += files(
     'heal/heal_marks.c',
     'heal/heal_name.c',
     'heal/heal_omission.c',
+    'heal/heal_partial.c',
     'heal/heal_orphan.c',
     'heal/heal_policy.c',
     'heal/heal_prepare.c',

@@ -156,6 +156,9 @@ brick_set marks_unclean(const struct marks *marks, enum mark_kind kind) nowait;
  * the good copy is on a brick that is not known. */
 brick_set marks_sources(const struct replicate *rep, const struct marks *marks, enum mark_kind kind)
     nowait;
+/* Its last resort: the known copies that are not demoted, and that no quorum can have blamed. */
+brick_set marks_unrefuted(const struct replicate *rep, const struct marks *marks,
+                          enum mark_kind kind) nowait;
 /* The sources that readers, writers and self-heal all prefer. Never empty if sources is not. */
 brick_set marks_preferred(const struct replicate *rep, const struct marks *marks,
                           enum mark_kind kind, brick_set sources) nowait;

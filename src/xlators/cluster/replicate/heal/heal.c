@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Self-heal of one inode: lock, choose a source, copy, sync, clear the changelog.
- * Promises: marks are cleared only with every brick connected and the copy on disk, and only the
- *           marks that were there at the start. A heal may be interrupted at any point.
+ * Promises: marks are cleared only with the copy on disk, only those that were there at the start,
+ *           and none against a brick that is away. A heal may be interrupted at any point.
  *           A split-brain is left untouched unless a policy or an administrator picks a side.
  * Keeps:    nothing between heals. heal_daemon.c has the state of the crawls.
  * Locks:    see heal_job.h. */
@@ -67,7 +67,7 @@ static int policy_apply(struct heal *heal)
     int winner = heal_favorite(heal, replica_job(heal)->policy, heal->present);
     int ret = winner >= 0 ? heal_keep_losers(heal, (unsigned)winner) : 0;
 
-    if (winner >= 0 && ret == 0 && S_ISREG(heal_stat(heal, 0)->mode) &&
+    if (winner >= 0 && ret == 0 && S_ISREG(heal_first_stat(heal)->mode) &&
         !heal_sources(heal, MARK_DATA))
         ret = split_brain_resolve(heal, MARK_DATA, (unsigned)winner);
     if (winner >= 0 && ret == 0 && !heal_sources(heal, MARK_METADATA))
@@ -157,7 +157,7 @@ static int data_step(struct heal *heal, struct heal_verdict *data, struct heal_l
 
 static int inode_sync(struct heal *heal, brick_set set)
 {
-    uint32_t mode = heal_stat(heal, 0)->mode;
+    uint32_t mode = heal_first_stat(heal)->mode;
 
     if (S_ISREG(mode))
         return heal_send(heal, set, FOP_FSYNC, fsync, .fd = heal->fd);
@@ -196,7 +196,7 @@ static int times_converge(struct heal *heal)
 }
 
 static int contents_commit(struct heal *heal, struct heal_verdict *data,
-                           const struct heal_verdict *metadata)
+                           struct heal_verdict *metadata)
 {
     brick_set sinks = data->sinks | metadata->sinks;
     unsigned source = data->sinks ? data->source : metadata->source;
@@ -205,7 +205,8 @@ static int contents_commit(struct heal *heal, struct heal_verdict *data,
     if (!sinks && heal_is_clean(&data->marks) && heal_is_clean(&metadata->marks))
         return 0;
     int ret = heal_times(heal, source, sinks & ~BRICK_BIT(source));
-    if (ret == 0 && is_dirty && !sinks && S_ISREG(heal_stat(heal, 0)->mode) && !heal_is_split(heal))
+    if (ret == 0 && is_dirty && !sinks && S_ISREG(heal_first_stat(heal)->mode) &&
+        !heal_is_split(heal))
         ret = times_converge(heal);
     if (ret == 0)
         ret = inode_sync(heal, is_dirty ? heal->present : sinks);
@@ -213,6 +214,9 @@ static int contents_commit(struct heal *heal, struct heal_verdict *data,
         nameless_note_healed(heal, data);
     if (ret == 0)
         ret = heal_blame_omitted(heal, data);
+    if (ret == 0)
+        ret = heal_blame_absent(heal,
+                                (struct heal_marks *[]){ &data->marks, &metadata->marks, NULL });
     if (ret == 0)
         ret = heal_unmark(heal,
                           (const struct heal_marks *[]){ &data->marks, &metadata->marks, NULL });
@@ -236,13 +240,14 @@ static int contents_heal_once(struct heal *heal)
         ret = policy_apply(heal);
     if (ret < 0)
         return ret;
-    if (S_ISREG(heal_stat(heal, 0)->mode))
-        ret = data_step(heal, &data, &whole);
-    else if (!S_ISDIR(heal_stat(heal, 0)->mode))
+    if (S_ISREG(heal_first_stat(heal)->mode))
+        ret = heal_has_work(heal, MARK_DATA) ? data_step(heal, &data, &whole) : 0;
+    else if (!S_ISDIR(heal_first_stat(heal)->mode) && !heal->is_partial)
         data.marks = replica_job(heal)->marks[MARK_DATA]; /* there is nothing to copy */
     if (ret < 0)
         return ret;
-    int decided = heal_decide(heal, MARK_METADATA, &metadata);
+    int decided = heal_has_work(heal, MARK_METADATA) ? heal_decide(heal, MARK_METADATA, &metadata)
+                                                     : 0;
     ret = heal_metadata(heal, metadata.source, metadata.sinks);
     if (ret == 0)
         ret = contents_commit(heal, &data, &metadata);
@@ -286,16 +291,18 @@ static bool blames_connected_brick(const struct heal *heal)
 
 int heal_run(struct heal *heal)
 {
-    /* A heal needs every brick, and a second one must not stay behind for a sidelined one. */
-    if (heal->settings.is_daemon && heal->cluster->sideline.omitted && blames_connected_brick(heal))
-        sideline_lift(heal->cluster);
-    if (heal->up != heal->settings.all || !cluster_is_quorum(heal->cluster, heal->up))
+    /* A second brick must not stay behind for a sidelined one, which may be its only source. */
+    if (heal->settings.is_daemon && heal->cluster->sideline.omitted &&
+        blames_connected_brick(heal) && sideline_lift(heal->cluster))
+        return -ENOTCONN;
+    if (!cluster_is_quorum(heal->cluster, heal->up) ||
+        (heal->up != heal->settings.all && (heal_is_parking(heal) || heal_begin_partial(heal) < 0)))
         return -ENOTCONN;
     if (heal->present && heal->present != heal->up && heal_is_parking(heal))
         return parking_unmark(heal);
     if (heal->present != heal->up)
         return -ENOENT;
-    uint32_t type = heal_stat(heal, 0)->mode & S_IFMT;
+    uint32_t type = heal_first_stat(heal)->mode & S_IFMT;
     for_each_brick(i, heal->present)
         if ((heal_stat(heal, i)->mode & S_IFMT) != type)
             return -EIO;

@@ -424,7 +424,7 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
         .verdict = verdict,
         .source = verdict->source,
         .sinks = verdict->sinks & ~replica_job(heal)->arbiter,
-        .spares = heal->cluster->data_bricks & ~verdict->sinks & ~verdict->omitted &
+        .spares = heal->cluster->data_bricks & heal->up & ~verdict->sinks & ~verdict->omitted &
                   ~BRICK_BIT(verdict->source),
         .size = stat->size,
         .read_bytes = stat->size > LARGE_FILE ? BUF_BYTES_MAX : SMALL_FILE,

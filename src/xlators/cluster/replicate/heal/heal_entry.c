@@ -101,9 +101,10 @@ static void tasks_run(struct name_task *tasks, unsigned count, fiber_fn *run)
 
 static int directory_lock(struct heal_lock *lock)
 {
-    int ret = heal_lock(lock);
+    const int ret = heal_lock(lock) ?: heal_inspect_all(lock->heal);
 
-    return ret < 0 ? ret : heal_inspect_all(lock->heal);
+    /* Names are merged only when no absent brick can be their source. */
+    return ret == 0 && !heal_has_work(lock->heal, MARK_ENTRY) ? -ENOTCONN : ret;
 }
 
 static int batch_heal(struct merge *merge, struct name_task *tasks, unsigned count,
@@ -210,7 +211,7 @@ static int names_heal(struct merge *merge)
     merge->seen = calloc(SEEN_SLOTS, sizeof(*merge->seen));
     if (!merge->seen)
         return -ENOMEM;
-    for_each_brick(i, dir->up)
+    for_each_brick(i, dir->is_partial ? 0 : dir->up) /* the absent bricks still need them */
         merge->recorded |= records_open(dir, i, &merge->records[i]) == 0 ? BRICK_BIT(i) : 0;
     const enum heal_scope scope = records_suffice(merge) ? SCOPE_RECORDED : reason_for_all(dir);
     if (!merge->is_sample)
@@ -245,7 +246,7 @@ static int changed_names_read(struct heal *dir, struct map *names)
                                    .type = XATTROP_ADD,
                                    .zeros = zeros };
 
-    assert(dir->present == dir->settings.all);
+    assert(dir->present == (dir->is_partial ? dir->up : dir->settings.all));
     if (!search.asked || reason_for_all(dir) == SCOPE_REQUESTED ||
         reason_for_all(dir) == SCOPE_NEW_COPY || !bricks_within(dir->up, dir->mortar))
         return 0;
@@ -284,7 +285,7 @@ int heal_end_records(struct heal *dir, brick_set bricks)
                      .op = XATTROP_ADD, .dict = zeros, .xdata = xdata);
 }
 
-static int entries_commit(struct heal *dir, const struct heal_marks *const seen[MARK_KINDS])
+static int entries_commit(struct heal *dir, struct heal_marks *data, struct heal_marks *entry)
 {
     HEAL_LOCK lock = { .heal = dir, .is_entry = true };
     int ret = directory_lock(&lock);
@@ -297,7 +298,9 @@ static int entries_commit(struct heal *dir, const struct heal_marks *const seen[
     ret = heal_times(dir, source, dir->up & ~BRICK_BIT(source));
     if (ret == 0)
         ret = heal_send(dir, dir->up, FOP_FSYNCDIR, fsyncdir, .fd = dir->fd);
-    return ret < 0 ? ret : heal_unmark(dir, seen);
+    if (ret == 0)
+        ret = heal_blame_absent(dir, (struct heal_marks *[]){ data, NULL, entry });
+    return ret < 0 ? ret : heal_unmark(dir, (const struct heal_marks *[]){ data, NULL, entry });
 }
 
 int heal_schedule_merge(struct heal *dir)
@@ -325,7 +328,7 @@ int heal_entries(struct heal *dir)
     HEAL_LOCK whole = { .heal = dir, .is_entry = true };
     NAME_SET changed = name_set_empty();
 
-    if (!marked_bricks(dir) && !dir->is_full)
+    if ((!marked_bricks(dir) && !dir->is_full) || !heal_has_work(dir, MARK_ENTRY))
         return 0;
     int ret = heal_lock(&healer) ?: directory_lock(&whole) ?: changed_names_read(dir, &changed);
     heal_unlock(&whole);
@@ -335,14 +338,14 @@ int heal_entries(struct heal *dir)
     if (dir->is_sample && !was_marked)
         return sample_heal(dir);
 
-    const struct heal_marks data = replica_job(dir)->marks[MARK_DATA],
-                            entry = replica_job(dir)->marks[MARK_ENTRY];
+    struct heal_marks data = replica_job(dir)->marks[MARK_DATA],
+                      entry = replica_job(dir)->marks[MARK_ENTRY];
     ret = is_recorded ? changed_names_heal(&merge, &changed) : names_heal(&merge);
     if (ret == 0 && is_recorded && dir->is_full)
         ret = sample_heal(dir); /* a mark that it adds stays */
     if (ret < 0 || (!was_marked && !merge.has_changed))
         return ret;
-    ret = entries_commit(dir, (const struct heal_marks *[]){ &data, NULL, &entry });
+    ret = entries_commit(dir, &data, &entry);
     return ret < 0 ? ret : 1;
 }
 

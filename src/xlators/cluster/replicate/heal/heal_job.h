@@ -121,6 +121,18 @@ must_check int heal_omit_full(const struct heal *heal, struct heal_verdict *data
 /* Has all other bricks blame the omitted ones, and takes the marks on those out of the verdict. */
 must_check int heal_blame_omitted(struct heal *heal, struct heal_verdict *data);
 
+/* --- heal_partial.c --------------------------------------------------------------------------- */
+
+/* Makes an inspected job partial. -ENOTCONN: nothing can be healed without the absent bricks. */
+must_check int heal_begin_partial(struct heal *heal) nowait;
+/* In a partial job: whether one connected brick is behind another in that kind. Otherwise true. */
+bool heal_has_work(const struct heal *heal, enum mark_kind kind) nowait;
+/* Before a partial job clears the marks that it has seen (NULL: none of that kind). Blames the
+ * absent bricks if they may differ from the healed copies, and takes what stays out of `seen`. */
+must_check int heal_blame_absent(struct heal *heal, struct heal_marks *const seen[MARK_KINDS]);
+/* Whether all bricks but one have had a heal without that one, whose blame is then outdated. */
+bool heal_has_bypassed_accuser(const struct heal *heal) nowait;
+
 /* --- heal_entry.c, heal_name.c ---------------------------------------------------------------- */
 
 /* Each returns 1 if it changed something. */

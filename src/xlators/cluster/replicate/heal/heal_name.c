@@ -253,6 +253,8 @@ int heal_one_name(struct heal *dir, const char *name)
         ret = heal_inspect(dir, NULL);
     if (ret < 0 || dir->present != dir->up)
         return ret < 0 ? ret : -ENOENT;
+    if (dir->up != dir->settings.all && !heal_sources(dir, MARK_ENTRY))
+        return -ENOTCONN;
     int healed = heal_locked_name(dir, name, heal_name_sources(dir));
     if (healed > 0)
         ret = heal_send(dir, dir->up, FOP_FSYNCDIR, fsyncdir, .fd = dir->fd);

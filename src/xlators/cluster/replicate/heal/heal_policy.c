@@ -116,6 +116,7 @@ static int abandon_nameless(struct heal *heal)
 const struct heal_ops replicate_heal_ops = {
     .job_bytes = sizeof(struct replica_heal),
     .heals_nameless = true,
+    .heals_partially = true,
     .abandon_nameless = abandon_nameless,
     .job_init = heal_settings_init,
     .request_marks = request_marks,

@@ -29,7 +29,7 @@ static brick_set accusers_of(const struct heal *heal, const struct heal_marks *m
 static enum heal_scope scope_by_marks(const struct heal *heal, const struct heal_verdict *verdict)
 {
     const struct heal_marks *marks = &verdict->marks;
-    const brick_set data = heal->cluster->data_bricks;
+    const brick_set data = heal->cluster->data_bricks & heal->up;
     const brick_set accused = heal_accused(marks, heal->present);
 
     if (heal->cluster->unfilled)
@@ -57,7 +57,7 @@ static enum heal_scope scope_by_marks(const struct heal *heal, const struct heal
 /* Adds the records to `changed`. -EIO: a disk has failed to write the file. */
 static int records_gather(struct heal *heal, struct range_map *changed, struct evidence *evidence)
 {
-    const brick_set data = heal->cluster->data_bricks;
+    const brick_set data = heal->cluster->data_bricks & heal->up;
 
     if (heal_ask_ranges(heal, data, RANGES_GET) < 0)
         return -ENODATA;
@@ -82,7 +82,7 @@ static int records_gather(struct heal *heal, struct range_map *changed, struct e
 static bool has_older_copy(const struct heal *heal, const struct evidence *evidence,
                            brick_set dirty)
 {
-    for_each_brick(i, heal->cluster->data_bricks) {
+    for_each_brick(i, heal->cluster->data_bricks & heal->up) {
         const struct iatt *stat = heal_stat(heal, i);
         const bool may_have_lost_times = dirty & BRICK_BIT(i);
         if (stat->size < evidence->floor ||
@@ -108,7 +108,8 @@ static enum heal_scope scope_by_records(struct heal *heal, const struct heal_ver
         return SCOPE_NO_RECORD;
     /* A sink may have lost its record only if the others have finished all their bursts. Then it
      * has no change of its own, except for one that came with its mark. */
-    if (lost && ((dirty & ~lost) || (lost & ~heal_accused(marks, BRICK_BIT(verdict->source)))))
+    if (lost && (heal->is_partial || (dirty & ~lost) ||
+                 (lost & ~heal_accused(marks, BRICK_BIT(verdict->source)))))
         return SCOPE_UNFINISHED;
     if (lost)
         range_map_add(changed, 0, EARLY_WRITE_FILE_BYTES_MAX, RANGE_SLOTS_MAX);

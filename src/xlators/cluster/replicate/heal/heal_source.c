@@ -41,6 +41,8 @@ brick_set heal_sources(const struct heal *heal, enum mark_kind type)
     brick_set sources = marks_sources(replicate_of(heal->cluster), &replica_job(heal)->changelog,
                                       type);
 
+    if (!sources && heal_has_bypassed_accuser(heal))
+        sources = marks_unrefuted(replicate_of(heal->cluster), &replica_job(heal)->changelog, type);
     if (sources || type == MARK_ENTRY || heal->present != heal->settings.all ||
         !is_same_everywhere(heal, type) || (type == MARK_DATA && is_lost_with_a_disk(heal)))
         return sources;
@@ -170,7 +172,7 @@ int heal_decide(const struct heal *heal, enum mark_kind type, struct heal_verdic
     const struct heal_marks *marks = &replica_job(heal)->marks[type];
     brick_set sources = heal_sources(heal, type);
 
-    assert(heal->present == heal->settings.all);
+    assert(heal->present == (heal->is_partial ? heal->up : heal->settings.all));
     if (!sources)
         return -EIO;
     const brick_set preferred = preferred_of(heal, type, sources);

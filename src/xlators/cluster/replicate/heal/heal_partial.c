@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A heal among a majority, while other bricks are away. It leaves the marks that a synced change
+ * by that majority would leave, except that its sinks are no longer blamed. The absent bricks may
+ * still blame them, but are too few for that to count once no other source remains (marks.c). */
+#include <endian.h>
+#include <errno.h>
+
+#include "fop/standing.h"
+#include "xlators/cluster/replicate/heal/heal_job.h"
+
+static brick_set absent_of(const struct heal *heal)
+{
+    return heal->settings.all & ~heal->up;
+}
+
+static bool has_sources(const struct heal *heal, enum mark_kind kind)
+{
+    const uint32_t mode = heal_first_stat(heal)->mode;
+    const bool applies = kind == MARK_METADATA ||
+                         (kind == MARK_DATA ? S_ISREG(mode) : S_ISDIR(mode));
+
+    return applies && heal_sources(heal, kind);
+}
+
+bool heal_has_work(const struct heal *heal, enum mark_kind kind)
+{
+    const struct replica_heal *job = replica_job(heal);
+
+    if (!heal->is_partial)
+        return true;
+    return has_sources(heal, kind) && (heal->up & (heal_accused(&job->marks[kind], heal->present) |
+                                                   marks_demoted(&job->changelog, kind)));
+}
+
+int heal_begin_partial(struct heal *heal)
+{
+    const struct replicate *rep = replicate_of(heal->cluster);
+
+    if (!heal->settings.is_daemon || rep->quorum_type != QUORUM_AUTO || rep->thin_arbiter_brick ||
+        2 * bricks_count(heal->up) <= heal->settings.count ||
+        bricks_count(heal->up & heal->cluster->data_bricks) < 2 ||
+        (heal->up & (heal->cluster->unfilled | ~heal->mortar)) || !heal->present)
+        return -ENOTCONN;
+    heal->is_partial = true;
+    for (unsigned kind = 0; kind < MARK_KINDS; kind++)
+        if (heal_has_work(heal, kind))
+            return 0;
+    return -ENOTCONN;
+}
+
+/* --- marks ------------------------------------------------------------------------------------ */
+
+static brick_set noted_on(const struct heal *heal, unsigned brick)
+{
+    const struct dict_value *stored = dict_get(heal_xattrs(heal, brick), HEALED_WITHOUT_XATTR);
+    uint32_t value = 0;
+
+    if (stored && stored->data && stored->bytes == sizeof(value))
+        memcpy(&value, stored->data, sizeof(value));
+    return be32toh(value);
+}
+
+static int absence_note(struct heal *heal, brick_set sinks)
+{
+    int ret = 0;
+
+    for_each_brick(i, sinks) {
+        const uint32_t value = htobe32(noted_on(heal, i) | absent_of(heal));
+        if (ret < 0 || bricks_within(absent_of(heal), noted_on(heal, i)))
+            continue;
+        AUTO(dict) xattrs = dict_new();
+        ret = xattrs ? dict_set_bytes(xattrs, HEALED_WITHOUT_XATTR, &value, sizeof(value))
+                     : -ENOMEM;
+        ret = ret
+                  ?: heal_send(heal, BRICK_BIT(i), FOP_SETXATTR, setxattr, .inode = heal->inode,
+                               .dict = xattrs);
+    }
+    return ret;
+}
+
+bool heal_has_bypassed_accuser(const struct heal *heal)
+{
+    for_each_brick(accuser, heal->present) {
+        brick_set healed = BRICK_BIT(accuser);
+        for_each_brick(i, heal->present)
+            healed |= noted_on(heal, i) & BRICK_BIT(accuser) ? BRICK_BIT(i) : 0;
+        if (healed == heal->settings.all)
+            return true;
+    }
+    return false;
+}
+
+/* An absent brick may differ if a burst was left unfinished. Otherwise it stays a source, unless it
+ * is blamed: then the healed copies must say so too. A directory's data count has the same role as
+ * its entry count here. */
+static void blame_derive(const struct heal *heal, struct heal_marks *const seen[MARK_KINDS],
+                         struct heal_marks blame[MARK_KINDS])
+{
+    for (unsigned kind = 0; kind < MARK_KINDS; kind++) {
+        const bool is_listing = kind == MARK_DATA && seen[MARK_ENTRY];
+        const struct heal_marks *marks = seen[is_listing ? MARK_ENTRY : kind];
+        if (!marks)
+            continue;
+        const bool is_dirty = heal_dirty(marks) || heal_dirty(seen[kind]);
+        const brick_set stale = heal_accused(marks, heal->present) |
+                                heal_accused(seen[kind], heal->present);
+        for_each_brick(i, heal->present)
+            for_each_brick(absent, absent_of(heal))
+                blame[kind].pending[i][absent] = is_dirty || ((stale & BRICK_BIT(absent)) &&
+                                                              !seen[kind]->pending[i][absent]);
+    }
+}
+
+/* A writer that has lost its quorum takes a source's dirty mark as proof that its unsynced changes
+ * are still there (unsynced.c). So that mark stays, unless a reboot may have lost them. The healed
+ * copies get one too, or the next burst would demote them. */
+static void dirty_keep(const struct heal *heal, struct heal_marks *seen, struct heal_marks *added)
+{
+    brick_set intact = 0;
+
+    for_each_brick(i, heal->present & ~heal_accused(seen, heal->present)) {
+        if (seen->dirty[i] >= DIRTY_DEMOTED || !seen->dirty[i])
+            continue;
+        if (seen->dirty[i] & DIRTY_INTERRUPTED)
+            return;
+        intact |= BRICK_BIT(i);
+    }
+    for_each_brick(i, intact)
+        seen->dirty[i] = 0;
+    for_each_brick(i, intact ? heal->present & ~intact : 0)
+        added->dirty[i] = 1;
+}
+
+int heal_blame_absent(struct heal *heal, struct heal_marks *const seen[MARK_KINDS])
+{
+    struct heal_marks blame[MARK_KINDS] = { 0 };
+    brick_set sinks = 0;
+
+    if (!heal->is_partial)
+        return 0;
+    assert(heal->present == heal->up && 2 * bricks_count(heal->up) > heal->settings.count);
+    blame_derive(heal, seen, blame);
+    for (unsigned kind = 0; kind < MARK_KINDS; kind++) {
+        if (!seen[kind])
+            continue;
+        sinks |= heal_accused(seen[kind], heal->present) & heal->up;
+        dirty_keep(heal, seen[kind], &blame[kind]);
+        for_each_brick(i, heal->present)
+            for_each_brick(absent, absent_of(heal))
+                seen[kind]->pending[i][absent] = 0;
+    }
+    /* The new blame ends the bricks' records of changed ranges and names, which do not cover it. */
+    return absence_note(heal, sinks)
+               ?: heal_mark(heal, (const struct heal_marks *[]){ &blame[0], &blame[1], &blame[2] });
+}
