@@ -52,7 +52,8 @@ int replicate_stat(struct replicate *rep, struct call *call, enum fop op, const 
                               replicate_has_one_history(rep) &&
                               cluster_is_enough(&rep->cluster, lacking & ~rep->cluster.unfilled);
     if (dict_get(xdata, UNLINKED_KEY) && !dict_get(xdata, QUORUM_SUFFICES_KEY) &&
-        lacking != rep->cluster.all && !is_discarded) {
+        lacking != rep->cluster.all && !is_discarded &&
+        !(lacking == view.members && leftover_is_gone(&view, op, &in))) {
         stamp.epoch = 0; /* not for reads: it may be a leftover on a stale brick */
         return holders ? sources_take_reply(rep, fan, holders, stamp, reply) : -EAGAIN;
     }

@@ -27,6 +27,7 @@ xlator_sources += files(
     'heal/heal_source.c',
     'heal/heal_standing.c',
     'heal/heal_thin_arbiter.c',
+    'leftover.c',
     'lookup.c',
     'marks.c',
     'names.c',

@@ -88,6 +88,10 @@ must_check int names_check_partial(struct replicate *rep, struct inode *inode);
 /* Of these replies to LOOKUP, the one with the latest ctime. */
 unsigned names_newest(const struct fanout *fan, brick_set holders) nowait;
 
+/* leftover.c. For a lookup by gfid that has found nothing on any member: whether the view's
+ * sidelined brick lacks the file too, or has only a copy that self-heal will remove. */
+bool leftover_is_gone(const struct cluster_view *others, enum fop op, const void *args);
+
 /* stale_links.c. Before a name goes: tells the copies that have further links which have none. */
 void stale_links_note_removal(const struct cluster_view *view, struct inode *parent,
                               const char *name);

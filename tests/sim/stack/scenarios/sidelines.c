@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A sidelined brick gets no work, and steps in whenever the others do not suffice. */
+#include <glob.h>
+
 #include "streams.h"
 
 enum moment {
@@ -224,11 +226,99 @@ static void a_change_of_names_outlasts_a_second_failure(void)
     run_verify();
 }
 
+static size_t blocks_on(unsigned brick)
+{
+    char pattern[600];
+    glob_t found = { 0 };
+
+    snprintf(pattern, sizeof(pattern), "%s/.shard/*", disk_path(admin_server(brick)));
+    const size_t count = glob(pattern, 0, NULL, &found) == 0 ? found.gl_pathc : 0;
+    globfree(&found);
+    return count;
+}
+
+/* By seed: the file is older than the sidelining, it is open, and its directory goes too. */
+static void a_deleted_image_frees_its_blocks(void)
+{
+    const unsigned slow = chance(3), other = (slow + 1) % 3;
+
+    plugins_enable("shard");
+    begin(chance(2) ? replica_3 : (struct shape){ 2, 3, 0, 0 });
+    if (world_seed & 1)
+        demand(admin_sideline(slow), "sideline");
+    sleep_ms(3000);
+    const unsigned dir = make_directory(ROOT), object = make_file(dir, NAME_A, 3);
+    struct file *file = world_seed & 2 ? open_file(&second, object) : NULL;
+    demand(admin_sideline(slow), "sideline");
+    sleep_ms(5000);
+    must(name_remove(&first, dir, NAME_A), "remove");
+    if (world_seed & 4)
+        must(name_remove(&first, ROOT, NAME_P), "remove the directory");
+    sleep_ms(3000);
+    if (file)
+        must(file_read(file, 3), "read");
+    file_close(file);
+    sleep_ms(90000);
+    at_most(blocks_on(other) + (admin_set_count() > 1 ? blocks_on(3) : 0), 0, "blocks");
+    at_least(dumped(&first.client->program, "sidelined-bricks"), 1, "sidelined bricks");
+    admin_end_sideline();
+    run_verify();
+}
+
+static int unlink_lose(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                       void *reply)
+{
+    if (op != FOP_UNLINK || sim_self() != watched_host)
+        return request_serve(xl, call, op, args, reply);
+    requests++;
+    sleep_ms(2000);
+    return -EIO;
+}
+
+static void image_remove(void *unused)
+{
+    (void)unused;
+    name_remove(&first, ROOT, NAME_A);
+}
+
+/* The client dies before it can blame the brick that has kept the name. */
+static void an_image_that_self_heal_may_restore_keeps_its_blocks(void)
+{
+    const unsigned slow = world_seed % 3;
+
+    plugins_enable("shard");
+    begin_without_heal(replica_3);
+    make_file(ROOT, NAME_A, 3);
+    sleep_ms(5000);
+    watched_host = admin_server(slow);
+    request_hook = unlink_lose;
+    run_later(0, image_remove, NULL);
+    while (!requests)
+        sleep_ms(100);
+    sleep_ms(100);
+    fault_crash(FIRST_CLIENT, false);
+    fault_crash(FIRST_CLIENT + 1, false);
+    demand(admin_sideline(slow), "sideline");
+    sleep_ms(10000);
+    request_hook = NULL;
+    client_mount(&clients[0]);
+    client_await_bricks(&clients[0]);
+    sleep_ms(3000);
+    name_lookup(&first, ROOT, NAME_B); /* the mount's first operation starts its deleter */
+    sleep_ms(10000);
+    at_least(blocks_on((slow + 1) % 3), 1, "blocks");
+    admin_end_sideline();
+    server_boot(HEALER);
+    run_verify();
+}
+
 const struct scenario sideline_scenarios[] = {
     { "sideline-idle", a_sidelined_brick_gets_no_work },
     { "sideline-second-failure", a_second_brick_may_fail_at_any_moment },
     { "sideline-names", a_change_of_names_outlasts_a_second_failure },
     { "sideline-only-copy", the_only_current_copy_is_used },
     { "sideline-hung-disk", self_heal_avoids_a_hung_disk },
+    { "sideline-deleted-image", a_deleted_image_frees_its_blocks },
+    { "sideline-half-deleted-image", an_image_that_self_heal_may_restore_keeps_its_blocks },
     { 0 },
 };
