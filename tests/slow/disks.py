@@ -13,6 +13,7 @@ import clinic as clinics
 import harness
 import healing
 import limping
+import placing
 import power
 import steady
 
@@ -75,11 +76,43 @@ def a_limping_disk_is_sidelined_and_returns(test, clinic):
         await_states(clinic, "up", "up", "up")
         clinic.await_healthy()
         limping.delay(bricks[0].server, 200)
-        clinic.cure(clinic.see("BRICK_SIDELINED", "degraded", bricks[0].name))
+        finding = clinic.see("BRICK_SIDELINED", "degraded", bricks[0].name)
+        new, = clinic.pool.new_bricks(1, [bricks[0].server])
+        clinic.cure(finding, new.name)
+        limping.delay(new.server, 0)
     test.equal(decisions(clinic, bricks[0]), 2, "decisions")
     events = clinic.here.gluster("events", "--json")
     test.check("DISK_SLOW" in events and "BRICK_SIDELINED" in events, "events: " + events)
-    end(test, clinic, bricks, mount)
+    end(test, clinic, [new, *bricks[1:]], mount)
+
+
+def a_disk_that_stays_sidelined_is_drained(test, clinic):
+    here = clinic.here
+    disks, mount = placing.create(clinic, "replica 3")
+    slow = disks[2]
+    before = placing.bricks(here, "v")
+    name, = (brick for brick in before if brick.startswith(slow.name + "/"))
+    files = placing.populate(mount.dir, 6, 1000)
+    with steady.running(steady.commits(mount.dir + "/image")):
+        limping.delay(slow.server, 200)
+        finding = clinic.see("BRICK_SIDELINED", "degraded", name)
+        test.equal(finding["fix"], "gluster pool drain " + slow.name, "the advised command")
+        clinic.see("REPAIR_WAITING", "degraded", name, "separate servers")
+        spare = placing.Disk(slow.server).add()
+        clinic.see("REPAIR_WAITING", "degraded", name, "will be drained in")
+        here.gluster("pool", "hold", "1h")
+        here.gluster("pool", "manage", "v", "repair-after", "1s")
+        clinic.see("REPAIR_WAITING", "degraded", name, "pool hold")
+        test.equal(placing.bricks(here, "v"), before, "the bricks during a hold")
+        here.gluster("pool", "hold", "off")
+        test.await_true(lambda: placing.row_of(here, spare)["bricks"] == 1,
+                        lambda: "it is drained: " + here.gluster("pool", "disks"), clinics.LIMIT_S, 1)
+        limping.delay(slow.server, 0)
+    placing.await_plan(here)
+    clinic.await_report(lambda r: r["volumes"][0]["redundancy"] == 1, "the set is whole")
+    for path, data in files.items():
+        test.equal(healing.read(f"{mount.dir}/{path}"), data, path)
+    placing.clear(clinic, mount)
 
 
 def a_forced_brick_steps_in_for_a_failed_one(test, clinic):
@@ -224,7 +257,8 @@ def main(test):
     clinic.run_cases([a_forced_brick_steps_in_for_a_failed_one,
                       a_forced_brick_steps_in_for_a_full_one,
                       a_second_brick_is_healed_meanwhile, a_rebalance_waits_for_the_brick,
-                      a_limping_disk_is_sidelined_and_returns, a_dispersed_volume_only_warns,
+                      a_limping_disk_is_sidelined_and_returns,
+                      a_disk_that_stays_sidelined_is_drained, a_dispersed_volume_only_warns,
                       equal_hard_disks_under_full_load_raise_no_alarm,
                       a_hard_disk_among_ssds_is_not_kept_out])
 

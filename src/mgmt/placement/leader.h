@@ -9,6 +9,9 @@
 #define WAIT_FOR_DISK "needs-disk"
 #define WAIT_FOR_DELAY "repair-after"
 
+/* Follows a brick's name in the subject of a wait. If the brick dies, its time starts again. */
+#define SLOW_DISK_SUBJECT " (slow)"
+
 /* Something that the leader waits for: a volume's plan, or the repair of one of its bricks. */
 struct leader_wait {
     struct leader_wait *next;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Replaces bricks that stay dead. replace-brick makes its own checks that no data depends on the
- * old brick, whose directory is left as it is. */
+ * old brick, whose directory is left as it is. Drains the disk of a brick that stays sidelined. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -21,6 +21,7 @@
 #include "mgmt/placement/shares.h"
 #include "mgmt/placement/spread.h"
 #include "mgmt/services/heal_service.h"
+#include "mgmt/slow/sideline.h"
 #include "mgmt/snapshots/record.h"
 #include "mgmt/snapshots/snapshots.h"
 #include "mgmt/snapshots/steps.h"
@@ -36,7 +37,7 @@ struct repairs {
     struct glusterd *glusterd;
     const struct disk_survey *survey;
     const struct brick *first_unreachable;
-    bool has_dead, spans_zones;
+    bool has_work, spans_zones;
     bool is_requested, has_failed; /* of `pool repair` */
     double incoming[DISKS_MAX];    /* what the bricks that are being filled still lack */
 };
@@ -65,6 +66,16 @@ static double brick_bytes(const struct disk_survey *survey, const struct volume 
 
 /* --- whether ---------------------------------------------------------------------------------- */
 
+/* An administrator who sidelines a brick may have other reasons than its disk. */
+static bool has_slow_disk(const struct disk_survey *survey, const struct volume *volume,
+                          unsigned brick)
+{
+    const int disk = survey_brick_disk(survey, &volume->bricks[brick]);
+
+    return sideline_choice(volume, brick) == (int)brick && !sideline_is_forced(volume, brick) &&
+           disk >= 0 && !survey->disks->all[disk].is_draining;
+}
+
 static void damage_assess(struct repairs *repairs, const struct volume *volume)
 {
     const struct disk_survey *survey = repairs->survey;
@@ -73,7 +84,8 @@ static void damage_assess(struct repairs *repairs, const struct volume *volume)
         const struct brick *brick = &volume->bricks[i];
         const enum brick_condition condition = survey_brick_condition(survey, volume, i);
         const int disk = survey_brick_disk(survey, brick);
-        repairs->has_dead |= condition == CONDITION_DEAD && !brick->is_out;
+        repairs->has_work |= (condition == CONDITION_DEAD && !brick->is_out) ||
+                             has_slow_disk(survey, volume, i);
         if (condition == CONDITION_FILLING && disk >= 0)
             repairs->incoming[disk] += MAX(
                 brick_bytes(survey, volume, i) -
@@ -299,6 +311,54 @@ static void brick_repair(const struct repairs *repairs, const struct placement_p
         brick_replace(repairs, volume, target, wait);
 }
 
+static void disk_drain(struct glusterd *glusterd, const struct pool_disk *disk,
+                       struct leader_wait *wait)
+{
+    json_auto_t *request = json_pack("{s:s, s:s, s:o, s:o}", "command", "pool-balance", "verb",
+                                     "start", "disk", json_sprintf("%s:%s", disk->host, disk->path),
+                                     "line",
+                                     json_sprintf("automatic repair: pool drain %s:%s", disk->host,
+                                                  disk->path));
+
+    if (!field_is_known(request, "disk")) /* without one, it would balance the whole pool */
+        return;
+    log_info("placement", 0, "%s", field_text(request, "line"));
+    leader_wait_explain(wait, "Its disk is being drained");
+    json_auto_t *reply = history_note(glusterd, request, pool_balance(request, glusterd));
+    if (command_number(reply, "ret", -1) != 0)
+        leader_wait_fail(wait, field_text(reply, "message"));
+}
+
+/* Only if another disk can take the brick's place, since a drain may otherwise shrink the volume. */
+static void slow_disk_repair(const struct repairs *repairs, const struct placement_policy *policy,
+                             const struct volume *volume, unsigned slow)
+{
+    const struct disk_survey *survey = repairs->survey;
+    json_auto_t *name = json_sprintf("%s:%s" SLOW_DISK_SUBJECT, volume->bricks[slow].host,
+                                     volume->bricks[slow].path);
+    struct leader_wait *wait = name ? leader_wait_for(json_string_value(name)) : NULL;
+    const char *suspension = suspension_find(repairs)
+                                 ?: obstacle_find(survey->config, volume, slow);
+
+    if (!wait)
+        return;
+    if (suspension) {
+        wait->since_ns = env_now_ns();
+        leader_wait_explain(wait, "%s", suspension);
+        return;
+    }
+    const uint64_t slow_s = (env_now_ns() - wait->since_ns) / NS_PER_S;
+    if (env_now_ns() < wait->retry_ns || !target_choose(repairs, policy, volume, slow, wait) ||
+        !survey_is_current(repairs))
+        return;
+    if (slow_s < policy->repair_after_s)
+        leader_wait_explain(wait, "Its disk will be drained in %s, unless it becomes fast again",
+                            human_seconds(policy->repair_after_s - slow_s).text);
+    else
+        disk_drain(repairs->glusterd,
+                   &survey->disks->all[survey_brick_disk(survey, &volume->bricks[slow])], wait);
+}
+
 static void volume_repair(const struct repairs *repairs, const struct volume *volume)
 {
     struct placement_policy policy;
@@ -312,12 +372,14 @@ static void volume_repair(const struct repairs *repairs, const struct volume *vo
         if (condition == CONDITION_DEAD && policy.repair_after_s > 0 &&
             !move_is_closing(volume, volume->bricks[i].id, volume->bricks[i].path))
             brick_repair(repairs, &policy, volume, i);
+        else if (policy.repair_after_s > 0 && has_slow_disk(repairs->survey, volume, i))
+            slow_disk_repair(repairs, &policy, volume, i);
     }
     if (is_whole && policy.must_repair_snapshots && move_stage_get(volume) == MOVE_NONE)
         snapshots_queue(repairs->glusterd, volume);
 }
 
-/* false: it has done nothing, because a brick is dead and the disks must be measured. */
+/* false: it has done nothing, because a brick needs repair and the disks must be measured. */
 static bool round_run(struct glusterd *glusterd, const struct config *config,
                       enum survey_scope scope)
 {
@@ -326,7 +388,7 @@ static bool round_run(struct glusterd *glusterd, const struct config *config,
 
     for (unsigned i = 0; survey && i < config->volume_count; i++)
         damage_assess(&repairs, config->volumes[i]);
-    if (repairs.has_dead && scope == SURVEY_CONDITIONS)
+    if (repairs.has_work && scope == SURVEY_CONDITIONS)
         return false;
     for (int of_clones = 0; of_clones <= 1; of_clones++)
         for (unsigned i = 0; survey && i < config->volume_count; i++)

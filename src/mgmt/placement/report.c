@@ -5,6 +5,7 @@
 #include "mgmt/commands/view.h"
 #include "mgmt/placement/account.h"
 #include "mgmt/placement/formers.h"
+#include "mgmt/placement/leader.h"
 #include "mgmt/placement/move/move.h"
 #include "mgmt/placement/placement.h"
 #include "mgmt/placement/proposal.h"
@@ -135,13 +136,16 @@ static void volume_add(json_t *report, const struct disk_survey *survey,
                            size_after, "hard-linked", account_linked(survey, volume)));
     for (unsigned i = 0; survey->notes && i < volume->brick_count; i++) {
         json_auto_t *name = brick_name_view(&volume->bricks[i]);
-        const char *reason = command_text(survey->notes, json_string_value(name) ?: "", NULL);
+        json_auto_t *slow = json_sprintf("%s" SLOW_DISK_SUBJECT, json_string_value(name) ?: "");
+        const char *subject = json_string_value(name) ?: "";
+        if (!field_is_known(survey->notes, subject))
+            subject = json_string_value(slow) ?: "";
+        const char *reason = command_text(survey->notes, subject, NULL);
         if (reason)
             field_append(report, "repairs",
                          json_pack("{s:s, s:O, s:s, s:s*}", "volume", volume->name, "brick", name,
                                    "waiting", reason, "cause",
-                                   command_text(survey->causes, json_string_value(name) ?: "",
-                                                NULL)));
+                                   command_text(survey->causes, subject, NULL)));
     }
 }
 
