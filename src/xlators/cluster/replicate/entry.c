@@ -13,8 +13,9 @@
 #include "xlators/cluster/replicate/txn.h"
 
 enum {
-    RACE_ATTEMPTS = 8
-}; /* against other clients that keep removing the file behind a name */
+    RACE_ATTEMPTS = 8, /* against other clients that keep removing the file behind a name */
+    LINK_ATTEMPTS = 3,
+};
 
 #define NEW_FILE_NS (100 * NS_PER_MS) /* later, another client may have written to it */
 
@@ -295,10 +296,16 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
     if (ret >= 0 && creates_inode(op))
         note_created(txn, fop_reply_stat(op, reply));
     /* After a lost connection others may have found the name and be using it. */
-    if (ret < 0 && txn->applied && (creates_inode(op) || op == FOP_LINK) &&
-        !cluster_is_quorum(&txn->rep->cluster, txn->applied) && ret != -ENOTCONN &&
-        view_alive(&txn->view) == txn->view.members)
+    if (txn->is_contested || (ret < 0 && txn->applied && (creates_inode(op) || op == FOP_LINK) &&
+                              !cluster_is_quorum(&txn->rep->cluster, txn->applied) &&
+                              ret != -ENOTCONN && view_alive(&txn->view) == txn->view.members))
         undo_creation(txn, op, entries);
+    if (txn->is_contested && txn->to_revoke) { /* the link stays on some brick */
+        claim_burst(&txn->claim[0])->may_differ = true;
+        burst_retire(txn->claim[0].burst);
+        txn->is_contested = false;
+        ret = -ENOTCONN;
+    }
     txn_revoke(txn);
     return ret;
 }
@@ -341,23 +348,38 @@ static int finish_on_spare(struct replicate *rep, const struct call *call,
     return is_done ? 0 : -ENOTCONN;
 }
 
+/* Following a contested file's path waits for its removal, or else restores the missing copies. */
+static int transact(struct txn *txn, struct call *call, const struct entries *entries, enum fop op,
+                    const void *args, void *reply)
+{
+    AUTO(inode) victim = NULL;
+
+    for (unsigned attempt = 1;; attempt++) {
+        txn->may_retract = attempt < LINK_ATTEMPTS;
+        txn->is_contested = false;
+        int ret = begin_with_victim(txn, call, op, entries, &victim);
+        if (ret < 0)
+            return ret;
+        ret = run_entry(txn, entries, op, args, reply);
+        txn_end(txn);
+        if (!txn->is_contested)
+            return ret;
+        names_restore(txn->rep, ((const struct link_args *)args)->inode);
+    }
+}
+
 int replicate_entry(struct replicate *rep, struct call *call, enum fop op, const void *args,
                     void *reply)
 {
     const struct entries entries = entries_of(op, args);
     struct txn txn = { .rep = rep };
-    AUTO(inode) victim = NULL;
 
     for (unsigned i = 0; i < entries.count; i++)
         if (names_is_private(call, entries.parent[i], entries.name[i]))
             return -EPERM;
     if (creates_inode(op) && !dict_get(*fop_args_xdata(op, args), "gfid-req"))
         return -EPERM; /* the bricks would not agree on a gfid */
-    int ret = begin_with_victim(&txn, call, op, &entries, &victim);
-    if (ret < 0)
-        return ret;
-    ret = run_entry(&txn, &entries, op, args, reply);
-    txn_end(&txn);
+    int ret = transact(&txn, call, &entries, op, args, reply);
     if (txn.needs_spare) {
         const struct iatt *stat = fop_reply_stat(op, reply);
         txn.sizes_differ = stat && S_ISREG(stat->mode);

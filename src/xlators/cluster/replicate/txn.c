@@ -323,6 +323,23 @@ static bool needs_spare(const struct txn *txn, const struct fanout *fan, brick_s
            bricks_within(txn->view.members, txn->applied | faulty);
 }
 
+/* A LINK locks only its new name, so the removal of the file's last name can overtake it on some
+ * bricks. Those that lack the file because they are behind are blamed for it. */
+static bool is_contested(const struct txn *txn, const struct fanout *fan, enum fop op,
+                         const void *args)
+{
+    const brick_set lacking = legs_absent(fan);
+    struct marks marks;
+
+    if (op != FOP_LINK || !txn->may_retract || !txn->applied || !lacking ||
+        (txn->applied | lacking) != txn->view.members || (lacking & txn->rep->cluster.unfilled))
+        return false;
+    return marks_add(&claim_burst(&txn->claim[0])->view, txn->applied,
+                     ((const struct link_args *)args)->inode, &(struct mark_delta){ 0 },
+                     &marks) == 0 &&
+           !(marks_blamed(&marks, MARK_METADATA) & lacking);
+}
+
 /* After a short write: a brick that wrote more has bytes that the caller will hear were refused. */
 static void revoke_surplus(struct txn *txn, const struct fanout *fan, brick_set set, int result)
 {
@@ -375,6 +392,12 @@ static int apply(struct txn *txn, enum fop op, const void *args, void *reply)
     txn->applied = legs_succeeded(fan);
     if (damaged_of(txn, fan) & txn->view.essential)
         txn->ahead |= txn->applied & txn->view.essential & storing_bricks(txn);
+    txn->is_contested = is_contested(txn, fan, op, args);
+    if (txn->is_contested) {
+        claim_burst(&txn->claim[0])->changes++;
+        txn->to_revoke = txn->applied;
+        return -ESTALE;
+    }
     int result = best_result(txn, fan, &survivors);
     if (result < 0)
         result = excuse_stale(txn, fan, judges, op, &survivors);

@@ -22,6 +22,7 @@ struct txn {
     unsigned count;
     struct inode *victim;     /* a claimed directory that the operation removes, or NULL */
     bool is_stable;           /* the operation leaves nothing to sync */
+    bool may_retract;         /* the caller removes a contested link, and tries again */
     struct cluster_view view; /* the caller's identity on the bursts' connections */
     /* Of a CREATE that opens its file's bursts. txn_run leaves them. */
     struct claim created, created_metadata;
@@ -34,6 +35,7 @@ struct txn {
     brick_set applied;   /* where the operation succeeded, even if the transaction failed */
     brick_set ahead;     /* sources that have applied it while another one had a bad block there */
     bool needs_spare;    /* it failed, but see txn_run */
+    bool is_contested;   /* a LINK has failed because only some bricks still had its file */
 };
 
 void txn_claim(struct txn *txn, struct inode *inode, enum mark_kind kind, uint64_t start,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Scenarios with changes of names that are interrupted or race. */
+#include "../compare.h"
 #include "../georep.h"
 #include "../trace.h"
 #include "fop/keys.h"
@@ -353,6 +354,51 @@ static void times_from_before_a_change_are_not_aligned(void)
     run_verify();
 }
 
+static unsigned late_bricks, links_arrived; /* a bit for each brick, and a count */
+static bool is_last_name_gone;
+
+static void link_delay(const struct call *call, enum fop op, const void *args)
+{
+    (void)call;
+    (void)args;
+    links_arrived += op == FOP_LINK;
+    for (unsigned brick = 0; op == FOP_LINK && brick < 3; brick++)
+        while ((late_bricks >> brick & 1) && sim_self() == admin_server(brick) &&
+               !is_last_name_gone)
+            sleep_ms(1);
+}
+
+static void last_name_remove(void *dir)
+{
+    while (links_arrived < 3)
+        sleep_ms(1);
+    sleep_ms(50);
+    must(world_seed / 6 % 2
+             ? name_rename(&second, *(unsigned *)dir, NAME_B, *(unsigned *)dir, NAME_A)
+             : name_remove(&second, *(unsigned *)dir, NAME_A),
+         "remove the last name");
+    is_last_name_gone = true;
+}
+
+/* The trash links a file that a rename is about to replace, while other clients replace it too. */
+static void a_link_beside_the_last_unlink_leaves_nothing_to_heal(void)
+{
+    begin_without_heal(replica_3);
+    unsigned dir = make_directory(ROOT);
+    const unsigned file = make_file(dir, NAME_A, 0);
+    make_file(dir, NAME_B, 0);
+    sleep_ms(3000);
+    late_bricks = 1 + world_seed % 6;
+    before_serving = link_delay;
+    run_later(0, last_name_remove, &dir);
+    name_link(&first, file, ROOT, NAME_C);
+    demand(is_last_name_gone, "the race");
+    sleep_ms(5000);
+    replicas_compare();
+    server_boot(HEALER);
+    run_verify();
+}
+
 const struct scenario name_scenarios[] = {
     { "failed-rmdir", a_failed_rmdir_removes_nothing },
     { "rename-power-cut", renamed_files_survive_a_power_cut },
@@ -372,6 +418,7 @@ const struct scenario name_scenarios[] = {
     { "restored-from-arbiter", a_file_that_is_restored_from_the_arbiter_does_not_split },
     { "rename-from-removed", a_repeated_rename_is_recognized_without_its_old_directory },
     { "staging-retry", the_staging_directory_goes_after_a_retry },
+    { "link-beside-unlink", a_link_beside_the_last_unlink_leaves_nothing_to_heal },
     { "first-times", times_from_before_a_change_are_not_aligned },
     { 0 },
 };
