@@ -119,23 +119,57 @@ static void random_changes(unsigned count)
         random_change();
 }
 
-/* Also on 2+1, and with two sinks. */
+static uint64_t version_on_disk(unsigned brick)
+{
+    uint64_t versions[2] = { 0 };
+
+    (void)!getxattr(image_disk_path(brick), FRAGMENT_VERSION_XATTR, versions, sizeof(versions));
+    return versions[0];
+}
+
+/* Returns whether a fragment has fallen back to an earlier version. */
+static bool crash_loses_version(unsigned brick, bool is_power_loss)
+{
+    const uint64_t before = version_on_disk(brick);
+
+    fault_crash(admin_server(brick), is_power_loss);
+    return version_on_disk(brick) != before;
+}
+
+/* Also on 2+1, and with two sinks. No record may reach back to a version that a power cut has
+ * restored, and the heal is then a full one. */
 static void every_kind_of_change_is_recorded(void)
 {
     image_begin(world_seed % 4 == 0 ? (struct shape){ 1, 3, 0, 1 } : either_shape(), SIZE);
     for (unsigned round = 0; round < 3; round++) {
         const unsigned brick = chance(brick_count());
         random_changes(chance(8));
-        if (image_is_dispersed()) /* or a power cut can undo a burst whose record has ended */
-            image_write(OTHER, PAGE);
-        fault_crash(admin_server(brick), chance(2));
+        bool is_older = crash_loses_version(brick, chance(2));
         image_write(MISSED, PAGE); /* a change that fails beside a lost brick stays unfinished */
         random_changes(chance(4));
         if (brick_count() == 6 && chance(2))
-            fault_crash(admin_server((brick + 1) % 6), chance(2));
+            is_older |= crash_loses_version((brick + 1) % 6, chance(2));
         random_changes(16);
+        image_heal();
+        if (image_heals(NULL) == 0 && !(is_older && image_heals("no-record") > 0))
+            wrong("there was no partial heal");
+        fault_crash(HEALER, false);
+    }
+}
+
+static void a_power_cut_undoes_the_end_of_a_burst(void)
+{
+    image_begin(dispersed, SIZE);
+    for (unsigned attempt = 0; attempt < 20; attempt++) {
+        image_write(OTHER, PAGE);
+        image_rest();
+        const bool is_older = crash_loses_version(STALE_BRICK, true);
+        image_write(MISSED, PAGE);
+        if (is_older)
+            return image_expect_full("no-record");
         image_expect_partial(UINT64_MAX);
     }
+    wrong("no power cut has restored an earlier version");
 }
 
 static void a_sink_loses_unsynced_writes(void)
@@ -591,6 +625,7 @@ const struct scenario changed_range_scenarios[] = {
     { "range-unsynced", a_sink_loses_unsynced_writes },
     { "range-restart", a_clean_restart_keeps_the_record },
     { "range-endless-burst", a_burst_that_never_ends_keeps_a_short_record },
+    { "range-lost-version", a_power_cut_undoes_the_end_of_a_burst },
     { "range-lone-write", a_write_reaches_only_a_brick_that_stays_up },
     { "range-early-write", an_early_write_reaches_only_the_sink },
     { "range-writes-beside", writes_go_on_during_the_heal },
