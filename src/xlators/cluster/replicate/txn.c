@@ -4,6 +4,7 @@
 #include <fcntl.h>
 
 #include "cluster/held_locks.h"
+#include "cluster/sideline.h"
 #include "fop/fop_codec.h"
 #include "fop/write_flags.h"
 #include "xlators/cluster/replicate/operations.h"
@@ -90,7 +91,11 @@ static int join_bursts(struct txn *txn, const struct call *call)
         txn->view.essential &= burst->sources;
         txn->view.spare |= burst->view.spare;
     }
-    return txn_settle(txn, locked);
+    ret = txn_settle(txn, locked);
+    if (ret < 0 || !txn->view.spare || sideline_has_consent(&txn->rep->cluster, txn->view.spare))
+        return ret;
+    retire_bursts(txn, false);
+    return -ENOTCONN;
 }
 
 static bool restore_inodes(struct txn *txn)
@@ -318,6 +323,23 @@ static bool needs_spare(const struct txn *txn, const struct fanout *fan, brick_s
            bricks_within(txn->view.members, txn->applied | faulty);
 }
 
+/* A LINK locks only its new name, so the removal of the file's last name can overtake it on some
+ * bricks. Those that lack the file because they are behind are blamed for it. */
+static bool is_contested(const struct txn *txn, const struct fanout *fan, enum fop op,
+                         const void *args)
+{
+    const brick_set lacking = legs_absent(fan);
+    struct marks marks;
+
+    if (op != FOP_LINK || !txn->may_retract || !txn->applied || !lacking ||
+        (txn->applied | lacking) != txn->view.members || (lacking & txn->rep->cluster.unfilled))
+        return false;
+    return marks_add(&claim_burst(&txn->claim[0])->view, txn->applied,
+                     ((const struct link_args *)args)->inode, &(struct mark_delta){ 0 },
+                     &marks) == 0 &&
+           !(marks_blamed(&marks, MARK_METADATA) & lacking);
+}
+
 /* After a short write: a brick that wrote more has bytes that the caller will hear were refused. */
 static void revoke_surplus(struct txn *txn, const struct fanout *fan, brick_set set, int result)
 {
@@ -370,6 +392,12 @@ static int apply(struct txn *txn, enum fop op, const void *args, void *reply)
     txn->applied = legs_succeeded(fan);
     if (damaged_of(txn, fan) & txn->view.essential)
         txn->ahead |= txn->applied & txn->view.essential & storing_bricks(txn);
+    txn->is_contested = is_contested(txn, fan, op, args);
+    if (txn->is_contested) {
+        claim_burst(&txn->claim[0])->changes++;
+        txn->to_revoke = txn->applied;
+        return -ESTALE;
+    }
     int result = best_result(txn, fan, &survivors);
     if (result < 0)
         result = excuse_stale(txn, fan, judges, op, &survivors);
