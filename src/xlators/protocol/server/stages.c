@@ -41,7 +41,7 @@ static const struct stage_row {
     [STAGE_STANDING] = { "standing", standing_stage,
         .any = CHANGES | OP(IPC) },
     [STAGE_COMPOUND] = { "compound", compound_stage,
-        .any = OP(XATTROP) | OP(CREATE) | OP(WRITEV) | OP(SETATTR) | OP(FSETATTR) },
+        .any = OP(XATTROP) | OP(CREATE) | OP(MKNOD) | OP(WRITEV) | OP(SETATTR) | OP(FSETATTR) },
     /* Before the cache and migration, which must see the data that it writes back. */
     [STAGE_BLOCK_CUTS] = { "block-cuts", block_cuts_stage,
         .glusterfs = EVERYTHING },
