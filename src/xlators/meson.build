@@ -83,6 +83,7 @@ xlator_sources = files(
     'protocol/server/compat/open_retries.c',
     'protocol/server/compat/placement.c',
     'protocol/server/compat/switch_wait.c',
+    'protocol/server/batch.c',
     'protocol/server/compound.c',
     'protocol/server/delegation/holders.c',
     'protocol/server/delegation/stage.c',

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/batch.h"
 #include "fop/call_mark.h"
 #include "fop/compound.h"
 #include "fop/fop_codec.h"
@@ -87,6 +88,19 @@ static void run(enum fop op, struct dict *xdata)
     fop_reply_fini(op, &reply);
 }
 
+static void as_batch(const struct dict *xdata)
+{
+    static const struct batch_write sent[2] = { { 0, 512 }, { 4096, 512 } };
+    struct batch_write writes[BATCH_WRITES_MAX];
+    struct batch_result results[2];
+    const int count = batch_writes_get(xdata, writes);
+
+    for (int i = 0; i < count; i++)
+        assert(writes[i].bytes > 0 && writes[i].offset + writes[i].bytes <= INT64_MAX);
+    if (batch_results_get(xdata, sent, 2, results) == 0)
+        assert(results[0].ret <= 512 && results[1].ret <= 512);
+}
+
 static int one_input(const uint8_t *data, size_t size)
 {
     static const enum fop requests[] = { FOP_XATTROP, FOP_WRITEV, FOP_CREATE, FOP_SETATTR };
@@ -102,6 +116,7 @@ static int one_input(const uint8_t *data, size_t size)
     brick.failures = data[1];
     if (dict_decode(&reader, &xdata) != 0)
         return 0;
+    as_batch(xdata);
     run(requests[data[0] % ARRAY_SIZE(requests)], xdata);
     memset(&brick, 0, sizeof(brick));
     brick.failures = data[1];

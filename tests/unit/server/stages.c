@@ -42,7 +42,9 @@ static void mortar_passes_only_what_it_needs(void **state)
                         "lease-recall reply-cache epoch standing compound cache-grant migration");
     assert_string_equal(
         route(&mortar, FOP_WRITEV),
-        "reply-cache epoch standing compound cache-grant foreign-readers migration");
+        "reply-cache epoch standing compound cache-grant batch foreign-readers migration");
+    assert_string_equal(route(&mortar, FOP_MKNOD),
+                        "reply-cache epoch standing compound cache-grant migration");
     assert_string_equal(route(&mortar, FOP_RENAME),
                         "reply-cache epoch standing cache-grant open-retries migration");
 }

@@ -91,6 +91,7 @@ struct replica_burst {
     struct range_cuts cuts;
 
     /* Under cluster.mutex. */
+    struct write_batch *batch; /* that further writes may join (batch.c), or NULL */
     struct burst_times times[REPLICAS_MAX];
     uint64_t being_synced; /* `changes` when the latest shared sync began */
 };

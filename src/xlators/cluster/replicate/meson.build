@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 xlator_sources += files(
     'bad_blocks.c',
+    'batch.c',
     'blame.c',
     'choice.c',
     'clone.c',

@@ -51,6 +51,8 @@ struct replicate {
     _Atomic uint32_t has_two_locks[REPLICAS_MAX]; /* by child: one that can take two locks */
     _Atomic uint32_t can_suspend[REPLICAS_MAX];   /* by child: one of COMPOUND_LEVEL_SUSPEND */
     _Atomic uint32_t can_warm[REPLICAS_MAX];      /* by child: one of COMPOUND_LEVEL_WARM */
+    _Atomic uint32_t can_batch[REPLICAS_MAX];     /* by child: one of COMPOUND_LEVEL_BATCH */
+    _Atomic uint64_t batches, batched_writes;
     _Atomic uint32_t choice_minutes;              /* choice.c; 0: the default */
     /* standing.c */
     struct fmutex reading;

@@ -6,6 +6,7 @@
 #include "cluster/held_locks.h"
 #include "fop/fop_codec.h"
 #include "fop/write_flags.h"
+#include "xlators/cluster/replicate/batch.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/times.h"
 
@@ -277,6 +278,8 @@ static struct fanout *dispatch(struct txn *txn, brick_set judges, enum fop op, c
     if ((txn->claim[0].kind == MARK_DATA && op != FOP_TRUNCATE && !txn->rep->has_checksums) ||
         op == FOP_FSYNC || op == FOP_FSYNCDIR || op == FOP_XATTROP || op == FOP_FXATTROP)
         judges = members;
+    if (op == FOP_WRITEV && judges == members)
+        return batch_fanout(claim_burst(&txn->claim[0]), &txn->view, args);
     struct fanout *fan = view_fanout(&txn->view, judges, op, args);
     if (judges != members && (legs_succeeded(fan) & (judges & storing_bricks(txn) ?: judges)))
         view_fanout_more(&txn->view, fan, members & ~judges, op, args);

@@ -2,6 +2,7 @@
 #include "xlators/protocol/server/compound.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "fop/call_mark.h"
@@ -72,7 +73,7 @@ static int acknowledge(struct dict **xdata)
 {
     if (!*xdata)
         *xdata = dict_new();
-    return *xdata ? dict_set_int(*xdata, COMPOUND_DONE_KEY, COMPOUND_LEVEL_WARM) : -ENOMEM;
+    return *xdata ? dict_set_int(*xdata, COMPOUND_DONE_KEY, COMPOUND_LEVEL_BATCH) : -ENOMEM;
 }
 
 /* The client does not expect to hold the lock unless it sees the acknowledgement. */
@@ -355,5 +356,22 @@ static int pass_on(struct session *session, struct call *call, enum fop op, cons
 int compound_stage(struct session *session, struct call *call, enum fop op, const void *args,
                    void *reply)
 {
-    return compound_call(pass_on, session, call, op, args, reply);
+    struct server *server = session->server->state;
+    const int ret = compound_call(pass_on, session, call, op, args, reply);
+    const struct dict *xdata = *fop_reply_xdata(op, reply);
+
+    if (xdata && dict_get(xdata, COMPOUND_DONE_KEY))
+        count_add(&server->compounds[op], 1);
+    return ret;
+}
+
+void compounds_dump(const struct server *server, struct dump *dump)
+{
+    char key[64];
+
+    for (enum fop op = 0; op < FOP_COUNT; op++) {
+        snprintf(key, sizeof(key), "compounds.%s", fop_info[op].title);
+        if (server->compounds[op])
+            dump_value(dump, key, "%lu", (unsigned long)server->compounds[op]);
+    }
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/batch.h"
 #include "fop/compressed.h"
 #include "fop/first_try.h"
 #include "fop/fop_codec.h"
@@ -193,6 +194,8 @@ static int check_data(const struct serving *serving)
                      serving->session->client->address);
             return -EOPNOTSUPP;
         }
+        if (args->writev.offset == BATCH_OFFSET && !client_is_glusterfs(serving->session->client))
+            return 0; /* its stage checks each write */
         return check_range(args->writev.offset, args->writev.payload.bytes);
     case FOP_FALLOCATE:
         return check_range(args->fallocate.offset, args->fallocate.size);

@@ -25,6 +25,7 @@
 #include "rpc/rdma.h"
 #include "rpc/secure/identity.h"
 #include "xlators/protocol/server/auth.h"
+#include "xlators/protocol/server/compound.h"
 #include "xlators/protocol/server/leases/lease_admin.h"
 #include "xlators/protocol/server/leases/same_host.h"
 #include "xlators/protocol/server/rdma.h"
@@ -385,6 +386,7 @@ static void server_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "request-memory-limit", "%lu", (unsigned long)stats.memory_max);
     dump_value(dump, "sessions-so-far", "%lu", (unsigned long)server->sessions);
     dump_value(dump, "sessions-resumed", "%lu", (unsigned long)server->resumed);
+    compounds_dump(server, dump);
     dump_value(dump, "sessions-away", "%u", sessions_away(xl));
     dump_value(dump, "requests-so-far", "%lu", (unsigned long)server->requests);
     dump_value(dump, TOPOLOGY_OPTION, "%lld", (long long)server->epochs.active);

@@ -61,6 +61,7 @@ struct server {
     _Atomic unsigned suspended_rights; /* enum bypass: not granted for a while after a recall */
     _Atomic uint64_t suspended_until_ns;
     _Atomic uint64_t sessions, resumed, requests;
+    _Atomic uint64_t compounds[FOP_COUNT]; /* that have run all their steps */
 };
 
 /* A client's state from its handshake on. It ends with its connection, after the last request; or,

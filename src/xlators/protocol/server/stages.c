@@ -2,6 +2,7 @@
 #include "xlators/protocol/server/stages.h"
 
 #include "graph/gate.h"
+#include "xlators/protocol/server/batch.h"
 #include "xlators/protocol/server/compat/append_flag.h"
 #include "xlators/protocol/server/compat/foreign_readers.h"
 #include "xlators/protocol/server/compat/switch_wait.h"
@@ -48,6 +49,9 @@ static const struct stage_row {
     /* Before migration, so that a freeze does not wait for a recall. */
     [STAGE_CACHE_GRANT] = { "cache-grant", cache_grant_stage,
         .any = CHANGES | OP(OPEN) | OP(IPC) | OP(LOOKUP) | OP(STAT) | OP(FSTAT) | OP(READDIRP) },
+    /* After the cache, which recalls once for all, and before the stages that look at ranges. */
+    [STAGE_BATCH] = { "batch", batch_stage,
+        .mortar = OP(WRITEV) },
     [STAGE_SWITCH_WAIT] = { "switch-wait", switch_wait_stage,
         .glusterfs = OP(LOOKUP) },
     [STAGE_FOREIGN_READERS] = { "foreign-readers", foreign_readers_stage,

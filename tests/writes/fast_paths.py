@@ -1,0 +1,104 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Each kind of compound request and batches of writes are used by a real mount on real bricks."""
+import glob
+import os
+import pathlib
+import re
+import sys
+
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import cluster
+import harness
+import healing
+import placing
+
+MIB = 1 << 20
+IMAGES = {"features.shard": "on", "features.shard-block-size": "4MB",
+          "performance.strict-o-direct": "on"}
+
+
+def counter(text, key):
+    return sum(map(int, re.findall(rf"^{re.escape(key)}=(\d+)$", text, re.M)))
+
+
+def compounds(test, volume, kind):
+    server = volume.bricks[0].server
+    pattern = server.run_dir + "/gluster/*.dump.*[0-9]"
+    for path in glob.glob(pattern):
+        os.unlink(path)
+    server.gluster("volume", "statedump", volume.name)
+    path, = test.await_true(lambda: glob.glob(pattern), "a statedump")
+    return counter(pathlib.Path(path).read_text(errors="replace"), "compounds." + kind)
+
+
+def small_files_take_their_locks_along(test, pool):
+    volume = healing.Replicas(pool, "files", "replica 3")
+    paths = [f"{volume.dir}/f{number}" for number in range(10)]
+    for kind, change in (("CREATE", lambda path: harness.write_text(path, "new")),
+                         ("SETATTR", lambda path: os.chmod(path, 0o600)),
+                         ("WRITE", lambda path: healing.write(path, b"old", 0))):
+        for path in paths:
+            change(path)
+        volume.await_healed()
+        test.check(compounds(test, volume, kind) >= len(paths), f"each {kind} carries its lock")
+    test.check(compounds(test, volume, "XATTROP") >= len(paths), "marks go with their unlocks")
+    volume.stop()
+
+
+def a_new_block_is_created_locked(test, pool):
+    volume = healing.Replicas(pool, "thin", "replica 3", IMAGES)
+    with open(volume.dir + "/image", "wb", 0) as image:
+        image.truncate(400 * MIB)
+        for block in range(1, 21):
+            os.pwrite(image.fileno(), b"first", block * 4 * MIB)
+    test.equal(compounds(test, volume, "MKNOD"), 20, "blocks that were created with their lock")
+    volume.stop()
+
+
+def overwrite(test, volume, depth, ok=(0,)):
+    """Each block is written once and verified."""
+    return test.run(["fio", "--name=guest", f"--filename={volume.dir}/image", "--size=6m",
+                     "--rw=randwrite", "--bsrange=1k-16k", f"--iodepth={depth}", "--direct=1",
+                     "--ioengine=libaio", "--verify=crc32c", "--verify_state_save=0",
+                     "--fallocate=truncate", "--end_fsync=1"], ok=ok, limit=300)
+
+
+def small_writes_share_requests(test, pool):
+    for name, layout in ("images", "replica 3"), ("arbiter", "replica 3 arbiter 1"):
+        volume = healing.Replicas(pool, name, layout, IMAGES)
+        overwrite(test, volume, 1)
+        test.equal(counter(volume.mounts[0].statedump(), "batches"), 0, "lone writes go alone")
+        overwrite(test, volume, 32)
+        dump = volume.mounts[0].statedump()
+        test.check(counter(dump, "batched-writes") >= 2 * counter(dump, "batches") > 0, "batches")
+        test.equal(counter(dump, "blames"), 0, "bricks that have missed a write")
+        volume.check_healed()
+        volume.stop()
+
+
+def a_full_brick_fails_only_its_share(test, pool):
+    disk = placing.Disk(pool[2], 16)
+    bricks = [*pool.new_bricks(2), cluster.Brick(pool[2], disk.dir + "/brick")]
+    volume = healing.Replicas(pool, "full", "replica 3", IMAGES, bricks=bricks)
+    with open(disk.dir + "/filler", "wb") as filler:
+        free = os.statvfs(disk.dir)
+        os.posix_fallocate(filler.fileno(), 0, free.f_bavail * free.f_frsize - 3 * MIB)
+    overwrite(test, volume, 32)
+    dump = volume.mounts[0].statedump()
+    test.check(counter(dump, "batches") > 0 and counter(dump, "blames") > 0, "it is blamed")
+    os.unlink(disk.dir + "/filler")
+    volume.command("heal")
+    volume.check_healed()
+
+
+def main(test):
+    pool = cluster.Cluster(test)
+    for case in (small_files_take_their_locks_along, a_new_block_is_created_locked,
+                 small_writes_share_requests, a_full_brick_fails_only_its_share):
+        with test.step(case.__name__.replace("_", " "), 600):
+            case(test, pool)
+
+
+if __name__ == "__main__":
+    harness.main(main, __doc__)
