@@ -140,7 +140,7 @@ static int open_file(struct guest *guest, const struct spot *spot, const struct 
 static int create_file(struct guest *guest, const struct spot *spot, struct opening *opening,
                        struct fd *fd)
 {
-    AUTO(dict) xdata = gfid_request();
+    AUTO(dict) xdata = gfid_request_for_creation();
     if (!xdata)
         return -ENOMEM;
     const struct create_args args = {

@@ -59,7 +59,7 @@ long name_create(struct guest *guest, const struct spot *spot, void *arg)
 
     if (spot->inode)
         return -EEXIST;
-    AUTO(dict) xdata = gfid_request();
+    AUTO(dict) xdata = gfid_request_for_creation();
     if (!xdata)
         return -ENOMEM;
     if (birth->op == FOP_MKDIR)

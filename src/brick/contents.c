@@ -22,7 +22,8 @@ enum {
     DENTS_BYTES = 4096,
     HANDLE_FOLDERS = 256,
     SAMPLE_FILES = 1024,        /* that each start looks at */
-    SAMPLE_FOLDERS = 4,         /* of HANDLE_FOLDERS, for an estimate */
+    SAMPLE_USED = 256,          /* directories with handles, for an estimate */
+    SAMPLE_VISITED = 1024,      /* and all that it may read */
     SAMPLE_DIRECTORY_COST = 32, /* in files; this also bounds the recursion */
 };
 
@@ -200,19 +201,23 @@ static uint64_t names_count(int parent, const char *path)
     return count;
 }
 
-/* Gfids are random, apart from a few in the first folder. */
+/* Apart from a few in the first folder, handles fall into random directories, but up to 64 at once.
+ * So the sample is measured in directories, and a small brick is counted in full. */
 uint64_t brick_estimate_inodes(int root)
 {
     char path[sizeof(BRICK_STORE "/00")];
     uint64_t count = 0;
-    unsigned folders = 0;
+    unsigned folders = 0, used = 0, visited = 0;
 
-    while (folders < SAMPLE_FOLDERS && count < SAMPLE_FILES) {
-        snprintf(path, sizeof(path), BRICK_STORE "/%02x", ++folders);
+    while (folders < HANDLE_FOLDERS - 1 && used < SAMPLE_USED && visited < SAMPLE_VISITED) {
+        snprintf(path, sizeof(path), BRICK_STORE "/%02x", (uint8_t)++folders);
         AUTO_FD dir = brick_folder_open(root, path);
         struct dir_reader reader = { .fd = dir };
-        for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));)
-            count += names_count(dir, entry->d_name);
+        for (const struct dirent64 *entry; (entry = dir_reader_next(&reader)); visited++) {
+            const uint64_t handles = names_count(dir, entry->d_name);
+            count += handles;
+            used += handles > 0;
+        }
     }
     return count * HANDLE_FOLDERS / folders;
 }

@@ -378,15 +378,38 @@ const gfid_t *inode_gfid(const struct inode *inode)
     return &inode->gfid;
 }
 
+static struct dict *gfid_request_of(const gfid_t *gfid)
+{
+    AUTO(dict) dict = dict_new();
+
+    if (!dict || dict_set_gfid(dict, "gfid-req", gfid) < 0)
+        return NULL;
+    return TAKE(dict);
+}
+
 struct dict *gfid_request(void)
 {
     gfid_t gfid;
-    AUTO(dict) dict = dict_new();
 
     gfid_generate(&gfid);
-    if (!dict || dict_set_gfid(dict, "gfid-req", &gfid) < 0)
-        return NULL;
-    return TAKE(dict);
+    return gfid_request_of(&gfid);
+}
+
+struct dict *gfid_request_for_creation(void)
+{
+    enum { NEIGHBOURS = 64 };
+    static _Atomic unsigned created;
+    static _Atomic uint16_t prefix;
+    uint16_t own;
+    gfid_t gfid;
+
+    gfid_generate(&gfid);
+    memcpy(&own, &gfid, sizeof(own));
+    if (created++ % NEIGHBOURS == 0)
+        prefix = own;
+    own = prefix;
+    memcpy(&gfid, &own, sizeof(own));
+    return gfid_request_of(&gfid);
 }
 
 /* --- open files ------------------------------------------------------------------------------ */

@@ -82,6 +82,9 @@ AUTO_DEFINE(inode, inode_unref)
 /* xdata by which a new inode gets a fresh gfid, also one that a brick finds without any; the
  * caller's. NULL: no memory. */
 struct dict *gfid_request(void) nowait;
+/* The same for an application's new file. Successive ones share their first two bytes, which choose
+ * the handle's directory on a brick, so that they do not each cost a seek. */
+struct dict *gfid_request_for_creation(void) nowait;
 uint64_t inode_table_count(struct inode_table *table) nowait;
 /* Calls fn on every inode, referenced meanwhile. Others run in between. */
 void inode_table_each(struct inode_table *table, void (*fn)(struct inode *inode, void *arg),

@@ -68,7 +68,7 @@ static bool is_directory(const struct heal *heal)
 
 static void inode_visit(struct walk *walk, struct heal *heal, int inspected)
 {
-    struct fmutex *lock = &walk->directory_locks[heal->inode->gfid.bytes[0] % PARALLEL_DIRECTORIES];
+    struct fmutex *lock = &walk->directory_locks[heal->inode->gfid.bytes[2] % PARALLEL_DIRECTORIES];
     bool is_limited = is_directory(heal);
 
     heal->origin = walk->crawl->brick;

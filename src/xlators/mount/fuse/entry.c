@@ -182,7 +182,7 @@ int mknod_run(struct request *req)
     if (ret < 0)
         return ret;
 
-    AUTO(dict) xdata = gfid_request();
+    AUTO(dict) xdata = gfid_request_for_creation();
     if (!xdata)
         return -ENOMEM;
     unsigned major = (in->rdev >> 8) & 0xfff,
@@ -208,7 +208,7 @@ int mkdir_run(struct request *req)
     if (ret < 0)
         return ret;
 
-    AUTO(dict) xdata = gfid_request();
+    AUTO(dict) xdata = gfid_request_for_creation();
     if (!xdata)
         return -ENOMEM;
     struct mkdir_args args = { .parent = request_inode(req),
@@ -233,7 +233,7 @@ int symlink_run(struct request *req)
     if (!target)
         return -EINVAL;
 
-    AUTO(dict) xdata = gfid_request();
+    AUTO(dict) xdata = gfid_request_for_creation();
     if (!xdata)
         return -ENOMEM;
     struct symlink_args args = {
@@ -271,7 +271,7 @@ static int create_reply_send(struct request *req, const char *name, const struct
 static int create_file(struct request *req, const char *name, struct fd *fd, struct iatt *ret_stat)
 {
     const struct fuse_create_in *in = request_in(req);
-    AUTO(dict) xdata = gfid_request();
+    AUTO(dict) xdata = gfid_request_for_creation();
     if (!xdata)
         return -ENOMEM;
     struct create_args args = { .parent = request_inode(req),

@@ -26,7 +26,7 @@ static void made(struct creation *new, const struct iatt *stat, const struct iat
 static int create_with(struct nfs_request *req, make_fn *make, uint32_t type,
                        const nfs_set_attr *attr)
 {
-    AUTO(dict) xdata = gfid_request();
+    AUTO(dict) xdata = gfid_request_for_creation();
     uint32_t private_mode = type == S_IFDIR ? S_IRWXU : S_IRUSR | S_IWUSR;
     struct creation new = {
         .attr = *attr,

@@ -186,6 +186,26 @@ static bool name_has_changed(const struct posix *posix, const struct object *obj
     return object_gfid(object, &gfid) < 0 || !gfid_equal(&gfid, &seen->gfid);
 }
 
+/* A copy that was made inside the brick has the recorded names of its original. So if a file's only
+ * one is this entry, its second link is its handle, and the seek to that can be saved. */
+static bool is_only_name(const struct reading *reading, const struct object *object,
+                         const struct stat *st)
+{
+    char names[1024], own[GFID2PATH_NAME_SIZE], value[GFID2PATH_VALUE_SIZE];
+    unsigned recorded = 0;
+    bool has_own = false;
+
+    if (!reading->posix->gfid2path || S_ISDIR(st->st_mode) || st->st_nlink != 2)
+        return false;
+    const ssize_t bytes = object_listxattr(object, names, sizeof(names));
+    gfid2path_format(reading->gfid, object->path, own, value);
+    for (ssize_t at = 0; at < bytes; at += (ssize_t)strlen(names + at) + 1) {
+        recorded += strncmp(names + at, XATTR_GFID2PATH, strlen(XATTR_GFID2PATH)) == 0;
+        has_own |= strcmp(names + at, own) == 0;
+    }
+    return has_own && recorded == 1;
+}
+
 static int tell(const struct reading *reading, const struct object *object,
                 const struct seen *seen, struct dirent_entry *entry)
 {
@@ -196,7 +216,8 @@ static int tell(const struct reading *reading, const struct object *object,
     if (!S_ISDIR(seen->st.st_mode) && seen->st.st_nlink == 1)
         return 0; /* no handle: the client's look-up makes it */
     struct claim claim = { .st = &seen->st, .parent = reading->gfid, .name = object->path };
-    if (!claim_is_good(posix, node, &seen->gfid, &claim))
+    if ((node || !is_only_name(reading, object, &seen->st)) &&
+        !claim_is_good(posix, node, &seen->gfid, &claim))
         return 0; /* likewise, or a copy made by hand: the look-up gives it a gfid of its own */
     iatt_from_stat(entry->stat, &seen->st, &seen->gfid);
     block_estimates_apply(posix->estimates, entry->stat);
