@@ -9,7 +9,7 @@ import shutil
 import signal
 import sys
 
-from . import report, runner, suites
+from . import limits, report, runner, suites
 from .suites import Settings, Suite
 from .target import BenchError, Target, scratch
 
@@ -40,6 +40,8 @@ def parse_args() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="gluster-bench", description="Measures a volume through "
                                      "FUSE, libgfapi and NFS, and compares it with a local disk.")
     parser.add_argument("mount", help="a directory on the mounted volume")
+    parser.add_argument("--limits", action="store_true",
+                        help="only stream one file, and name what limits that")
     parser.add_argument("--local", metavar="DIR", help="a local directory, outside any brick")
     parser.add_argument("--other", metavar="DIR",
                         help="the same directory on a second mount, for the suite cluster")
@@ -123,13 +125,27 @@ def measure(args: argparse.Namespace, helpers: str) -> bool:
     return not any(table.errors for table in tables)
 
 
+def find_limits(args: argparse.Namespace, helpers: str) -> bool:
+    if (args.local or args.other or args.nfs or args.libnfs or args.suite or args.output
+            or args.buffered):
+        raise BenchError("--limits goes only with --quick, --size and --seconds")
+    settings = settings_of(args, Settings())
+    if not shutil.which("fio"):
+        raise BenchError("--limits needs fio: install that package")
+    check_directory(args.mount, settings.size_mib)
+    with scratch("fuse", args.mount, helpers) as target:
+        limits.mount_point(target.directory)
+        print(limits.report(target, settings))
+    return True
+
+
 def main(helpers: str) -> int:
     args = parse_args()
     os.environ["PATH"] = os.environ.get("PATH", os.defpath) + ":/usr/sbin"      # for bonnie++
     for number in signal.SIGTERM, signal.SIGHUP:
         signal.signal(number, signal.default_int_handler)
     try:
-        return 0 if measure(args, helpers) else 1
+        return 0 if (find_limits if args.limits else measure)(args, helpers) else 1
     except (BenchError, OSError) as error:
         print(f"gluster-bench: {error}", file=sys.stderr)
         return 1
