@@ -2,6 +2,7 @@
 #include "xlators/protocol/server/stages.h"
 
 #include "graph/gate.h"
+#include "xlators/protocol/server/batch.h"
 #include "xlators/protocol/server/compat/append_flag.h"
 #include "xlators/protocol/server/compat/blame_notice.h"
 #include "xlators/protocol/server/compat/foreign_readers.h"
@@ -42,13 +43,16 @@ static const struct stage_row {
     [STAGE_STANDING] = { "standing", standing_stage,
         .any = CHANGES | OP(IPC) },
     [STAGE_COMPOUND] = { "compound", compound_stage,
-        .any = OP(XATTROP) | OP(CREATE) | OP(WRITEV) | OP(SETATTR) | OP(FSETATTR) },
+        .any = OP(XATTROP) | OP(CREATE) | OP(MKNOD) | OP(WRITEV) | OP(SETATTR) | OP(FSETATTR) },
     /* Before the cache and migration, which must see the data that it writes back. */
     [STAGE_BLOCK_CUTS] = { "block-cuts", block_cuts_stage,
         .glusterfs = EVERYTHING },
     /* Before migration, so that a freeze does not wait for a recall. */
     [STAGE_CACHE_GRANT] = { "cache-grant", cache_grant_stage,
         .any = CHANGES | OP(OPEN) | OP(IPC) | OP(LOOKUP) | OP(STAT) | OP(FSTAT) | OP(READDIRP) },
+    /* After the cache, which recalls once for all, and before the stages that look at ranges. */
+    [STAGE_BATCH] = { "batch", batch_stage,
+        .mortar = OP(WRITEV) },
     [STAGE_SWITCH_WAIT] = { "switch-wait", switch_wait_stage,
         .glusterfs = OP(LOOKUP) },
     [STAGE_FOREIGN_READERS] = { "foreign-readers", foreign_readers_stage,
