@@ -122,7 +122,8 @@ bool sideline_has_consent(struct cluster *cluster, brick_set brick)
 {
     HOLD(&cluster->mutex);
 
-    return cluster->sideline.given.brick == brick;
+    return cluster->sideline.given.brick == brick &&
+           consent_equal(cluster->sideline.given, consent_of(cluster, brick));
 }
 
 /* -EOPNOTSUPP: the brick has an earlier release, and cannot keep older clients away. */

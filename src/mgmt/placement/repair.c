@@ -329,7 +329,7 @@ static void disk_drain(struct glusterd *glusterd, const struct pool_disk *disk,
         leader_wait_fail(wait, field_text(reply, "message"));
 }
 
-/* Only if another disk can take the brick's place, since a drain may otherwise shrink the volume. */
+/* Only if another disk can take the brick's place, since a drain may shrink the volume. */
 static void slow_disk_repair(const struct repairs *repairs, const struct placement_policy *policy,
                              const struct volume *volume, unsigned slow)
 {

@@ -9,7 +9,7 @@
 #include "xlators/cluster/replicate/heal/heal_job.h"
 #include "xlators/cluster/replicate/operations.h"
 
-/* 1: the bricks in use all blame the spare for that directory's names. -ENOENT: they all lack it. */
+/* 1: the others all blame the spare for that directory's names. -ENOENT: they all lack it. */
 static int directory_blames(const struct heal *file, const gfid_t *gfid, brick_set spare)
 {
     AUTO(heal) dir = NULL;

@@ -479,7 +479,7 @@ static void serve_setvolume(struct rpc_request *req)
     if (ret == 0 && rpc_conn_user(req->conn)) /* another handshake was faster while we looked */
         ret = refuse(&shake, -EINVAL, "this connection has already completed a handshake");
     if (ret == 0 && omission_admit(shake.session) < 0)
-        ret = refuse(&shake, -EAGAIN, "the brick does not serve this version while it is sidelined");
+        ret = refuse(&shake, -EAGAIN, "the brick is sidelined, so it does not serve this version");
     if (ret == 0)
         begin_serving(&shake);
     graph_leave(shake.xl->graph);
