@@ -112,29 +112,63 @@ static void nothing_is_healed_without_a_source(void)
     run_verify();
 }
 
-/* Brick 0 sees each of the others miss a change, and is away for both heals. It then looks like the
- * only holder of the directory's names, but has missed the last change. */
+/* Brick 0 sees that brick miss a change, and is away for its heal. */
+static void heal_behind_first_brick(unsigned stale, void (*change)(unsigned round))
+{
+    sleep_ms(5000);
+    crash_brick(stale);
+    boot_brick(0);
+    change(stale);
+    sleep_ms(5000);
+    crash_brick(0);
+    boot_brick(stale);
+    server_boot(HEALER);
+    sleep_ms(HEAL_MS);
+    fault_crash(HEALER, false);
+}
+
+static unsigned subject;
+
+static void file_change(unsigned round)
+{
+    struct file *file = open_file(&first, subject);
+
+    must(file_write(file, round), "write");
+    must(file_write(file, OWNER), "chown");
+    must(file_sync(file), "sync");
+    file_close(file);
+}
+
+/* Brick 0 then looks like the only holder of the file, but has missed the last change. */
 static void outdated_blame_on_both_others_is_no_split_brain(void)
 {
     begin_without_heal(replica_3);
-    const unsigned dir = make_directory(ROOT);
-    for (unsigned stale = 1; stale < 3; stale++) {
-        sleep_ms(5000);
-        crash_brick(stale);
-        if (stale == 2)
-            boot_brick(0);
-        make_file(dir, NAME_A + stale, 0);
-        sleep_ms(5000);
-        crash_brick(0);
-        boot_brick(stale);
-        server_boot(HEALER);
-        sleep_ms(HEAL_MS);
-        expect_equal(1, 2, "p");
-        fault_crash(HEALER, false);
-    }
-    must(name_remove(&first, dir, NAME_B), "remove");
-    must(directory_sync(&first, dir), "sync");
+    subject = make_file(ROOT, NAME_A, 0);
+    heal_behind_first_brick(1, file_change);
+    heal_behind_first_brick(2, file_change);
+    expect_equal(1, 2, "a");
+    file_change(0);
     boot_brick(0);
+    server_boot(HEALER);
+    run_verify();
+}
+
+static void name_add(unsigned round)
+{
+    name_create(&first, subject, NAME_A + round, NULL); /* the second may find no source */
+}
+
+static void outdated_blame_brings_no_deleted_name_back(void)
+{
+    begin_without_heal(replica_3);
+    subject = make_directory(ROOT);
+    make_file(subject, NAME_A, 0);
+    heal_behind_first_brick(1, name_add);
+    heal_behind_first_brick(2, name_add);
+    must(name_remove(&first, subject, NAME_A), "remove");
+    must(directory_sync(&first, subject), "sync");
+    boot_brick(0);
+    demand(name_lookup(&second, subject, NAME_A) == -ENOENT, "a lookup");
     server_boot(HEALER);
     run_verify();
 }
@@ -164,6 +198,7 @@ const struct scenario partial_heal_scenarios[] = {
     { "heal-beside-dead-brick", two_bricks_heal_each_other_while_a_third_is_dead },
     { "heal-without-source", nothing_is_healed_without_a_source },
     { "heal-outdated-blame", outdated_blame_on_both_others_is_no_split_brain },
+    { "heal-outdated-names", outdated_blame_brings_no_deleted_name_back },
     { "heal-ranges-of-majority", a_heal_without_the_third_brick_reads_only_what_has_changed },
     { 0 },
 };

@@ -91,19 +91,19 @@ bool heal_has_bypassed_accuser(const struct heal *heal)
 }
 
 /* An absent brick may differ if a burst was left unfinished. Otherwise it stays a source, unless it
- * is blamed: then the healed copies must say so too. A directory's data count has the same role as
- * its entry count here. */
+ * is blamed: then the healed copies must say so too. For names it is always blamed, lest it come to
+ * blame all others alone, whereupon clients would merge its deleted names back. A directory's data
+ * count goes with its entry count. */
 static void blame_derive(const struct heal *heal, struct heal_marks *const seen[MARK_KINDS],
                          struct heal_marks blame[MARK_KINDS])
 {
+    const struct heal_marks *names = seen[MARK_ENTRY];
+
     for (unsigned kind = 0; kind < MARK_KINDS; kind++) {
-        const bool is_listing = kind == MARK_DATA && seen[MARK_ENTRY];
-        const struct heal_marks *marks = seen[is_listing ? MARK_ENTRY : kind];
-        if (!marks)
+        if (!seen[kind])
             continue;
-        const bool is_dirty = heal_dirty(marks) || heal_dirty(seen[kind]);
-        const brick_set stale = heal_accused(marks, heal->present) |
-                                heal_accused(seen[kind], heal->present);
+        const bool is_dirty = heal_dirty(seen[kind]) || (names && heal_dirty(names));
+        const brick_set stale = names ? absent_of(heal) : heal_accused(seen[kind], heal->present);
         for_each_brick(i, heal->present)
             for_each_brick(absent, absent_of(heal))
                 blame[kind].pending[i][absent] = is_dirty || ((stale & BRICK_BIT(absent)) &&
