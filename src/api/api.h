@@ -103,7 +103,9 @@ struct file {                        /* what a glfs_fd_t stands for */
     struct lkowner owner;
     _Atomic unsigned changes;        /* asynchronous ones that are under way */
     _Atomic bool is_settling;        /* somebody waits until there are none */
-    struct fcond settled;            /* with mutex */
+    struct fcond settled;            /* with mutex, as the next two */
+    TAILQ_HEAD(, job) delayable;     /* see async.c */
+    uint64_t async_count;
     _Atomic bool is_dirty, has_locks; /* since the latest flush */
     _Atomic bool has_large_sectors;  /* its disk refuses O_DIRECT of less than 4096 bytes */
     struct listing *listing;         /* of a directory */

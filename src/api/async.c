@@ -12,6 +12,7 @@
 #include "api/leased.h"
 #include "api/place.h"
 #include "api/ring.h"
+#include "core/offload.h"
 #include "graph/gate.h"
 
 /* Earlier versions of the functions have this kind of callback. */
@@ -33,8 +34,13 @@ struct job {
     struct held_lease *lease; /* while it is in the ring */
     struct lease_query query;
     struct ring_job ring_job;
+    TAILQ_ENTRY(job) link;    /* see order_enter, as the next two */
+    uint64_t number;
+    bool is_delayable;
     struct iovec iov[];       /* a copy: the program's may be on its stack */
 };
+
+static _Atomic unsigned jobs_in_graph;
 
 /* A read that reached the end says so by ENOENT beside its count. */
 static int errno_of(const struct job *job)
@@ -70,15 +76,91 @@ static void job_end(struct job *job)
     callback_push(&job->callback);
 }
 
-static void job_run(void *arg)
+static void job_do(struct job *job)
 {
-    struct job *job = arg;
     struct graph *graph = job->file->volume->graph;
 
     graph_enter(graph);
     job->ret = deed_do(job->file, &job->call, &job->deed);
     graph_leave(graph);
+}
+
+static void job_run(void *arg)
+{
+    job_do(arg);
+    job_end(arg);
+}
+
+/* A write that changes threads could be overtaken by a sync or truncation that was started after
+ * it. So the file lists such writes, oldest first, and those calls wait for the earlier ones. */
+static void order_enter(struct job *job, bool is_delayable)
+{
+    struct file *file = job->file;
+
+    job->is_delayable = is_delayable;
+    if (!is_delayable && job->deed.iov_count > 0)
+        return;
+    HOLD(&file->mutex);
+    job->number = ++file->async_count;
+    if (is_delayable)
+        TAILQ_INSERT_TAIL(&file->delayable, job, link);
+}
+
+static void order_wait(const struct job *job)
+{
+    struct file *file = job->file;
+
+    HOLD(&file->mutex);
+    while (!TAILQ_EMPTY(&file->delayable) && TAILQ_FIRST(&file->delayable)->number < job->number)
+        fcond_wait(&file->settled, &file->mutex, "glfs: earlier writes");
+}
+
+static void order_leave(struct job *job)
+{
+    struct file *file = job->file;
+
+    if (!job->is_delayable)
+        return;
+    HOLD(&file->mutex);
+    TAILQ_REMOVE(&file->delayable, job, link);
+    fcond_wake_all(&file->settled);
+}
+
+static void job_run_in_order(void *arg)
+{
+    struct job *job = arg;
+
+    if (job->deed.iov_count == 0)
+        order_wait(job);
+    job_do(job);
+    order_leave(job);
+    jobs_in_graph--;
     job_end(job);
+}
+
+static bool may_offload_copy(const struct job *job)
+{
+    uint64_t bytes = 0;
+
+    for (int i = 0; i < job->deed.iov_count; i++)
+        bytes += job->iov[i].iov_len;
+    return bytes >= OFFLOAD_BYTES_MIN;
+}
+
+/* Appends keep the order in which they were started. */
+static int job_start_in_graph(struct job *job)
+{
+    const bool may_move = job->deed.iov_count > 0 && !(job->file->fd->flags & O_APPEND);
+    const unsigned count = ++jobs_in_graph;
+    struct lane *lane = may_move ? offload_choose_lane(count) : lane_get(0);
+
+    order_enter(job, job->deed.op == FOP_WRITEV && (lane != lane_get(0) || may_offload_copy(job)));
+    const int ret = fiber_start_on(lane, "glfs async", job_run_in_order, job);
+    if (ret < 0) {
+        order_leave(job);
+        jobs_in_graph--;
+    }
+    return ret;
 }
 
 static void job_complete_leased(struct ring_job *ring_job, struct ring_batch *batch)
@@ -145,7 +227,7 @@ static int job_start(struct guest *guest, const struct deed *deed, struct reply 
     place_enter_again(job->file->handle);
     if (deed->op != FOP_READV)
         file_change_begin(job->file);
-    int ret = job_start_leased(job) ? 0 : fiber_start_on(lane_get(0), "glfs async", job_run, job);
+    int ret = job_start_leased(job) ? 0 : job_start_in_graph(job);
     if (ret < 0) {
         if (deed->op != FOP_READV)
             file_change_end(job->file);

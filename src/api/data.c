@@ -8,6 +8,7 @@
 #include <linux/falloc.h>
 #include <string.h>
 
+#include "core/offload.h"
 #include "fop/open_flags.h"
 #include "fop/write_flags.h"
 #include "graph/fanout.h"
@@ -89,11 +90,18 @@ static bool borrow(struct cursor *cursor, uint32_t bytes, struct payload *payloa
     return true;
 }
 
-static int copy_in(struct cursor *cursor, uint32_t bytes, struct payload *payload)
-{
-    int ret = payload_alloc(payload, bytes);
+struct copy_job {
+    struct cursor *cursor;
+    const struct payload *payload;
+};
 
-    for (uint32_t i = 0; i < payload->segs && ret == 0; i++) {
+static void copy_in_job(void *arg)
+{
+    const struct copy_job *job = arg;
+    const struct payload *payload = job->payload;
+    struct cursor *cursor = job->cursor;
+
+    for (uint32_t i = 0; i < payload->segs; i++) {
         char *to = payload->iov[i].iov_base;
         for (size_t left = payload->iov[i].iov_len; left > 0;) {
             struct iovec piece = cursor_take(cursor, left);
@@ -102,7 +110,25 @@ static int copy_in(struct cursor *cursor, uint32_t bytes, struct payload *payloa
             left -= piece.iov_len;
         }
     }
+}
+
+/* Appends keep the order in which they were started. */
+static int copy_in(const struct file *file, struct cursor *cursor, uint32_t bytes,
+                   struct payload *payload)
+{
+    struct copy_job job = { cursor, payload };
+    const int ret = payload_alloc(payload, bytes);
+
+    if (ret == 0)
+        offload(OFFLOAD_COPY, file->fd->flags & O_APPEND ? 0 : bytes, copy_in_job, &job);
     return ret;
+}
+
+static void copy_out_job(void *arg)
+{
+    const struct copy_job *job = arg;
+
+    copy_out(job->cursor, job->payload);
 }
 
 /* --- reading and writing ---------------------------------------------------------------------- */
@@ -117,7 +143,7 @@ static void put_in_place(struct cursor *cursor, const struct payload *landing,
     if (has_landed)
         cursor_pass(cursor, payload->bytes);
     else
-        copy_out(cursor, payload);
+        offload(OFFLOAD_COPY, payload->bytes, copy_out_job, &(struct copy_job){ cursor, payload });
 }
 
 /* Programs do not learn how large the sectors of the brick's disk are: guests ask for 512 bytes
@@ -219,7 +245,8 @@ static long write_chunk(struct file *file, struct call *call, struct deed *deed,
 
     if (is_copied) {
         copy_begin(file->volume, bytes);
-        ret = copy_in(&ahead, bytes, &args.payload); /* copy: it may change, or has many pieces */
+        /* copy: it may change, or has many pieces */
+        ret = copy_in(file, &ahead, bytes, &args.payload);
     }
     if (ret == 0)
         ret = fop_writev(file->top, call, &args, &out);

@@ -85,6 +85,7 @@ int file_new(struct guest *guest, struct fd *fd, struct way *way, glfs_fd_t **re
                                .listing = fd->is_dir ? listing_new() : NULL };
         pthread_mutex_init(&file->mutex, NULL);
         fcond_init(&file->settled);
+        TAILQ_INIT(&file->delayable);
         if (!fd->is_dir || file->listing)
             ret = file_enlist(guest->volume, file);
         if (ret < 0)

@@ -2,6 +2,7 @@
 #include "api/io_queue.h"
 
 #include "core/env_events.h"
+#include "core/offload.h"
 #include "graph/gate.h"
 
 #define DRAIN_PAUSE_NS NS_PER_MS
@@ -63,7 +64,8 @@ static void touch_memory(const struct deed *deed)
 static void start_in_graph(struct io_job *job)
 {
     touch_memory(&job->deed);
-    const int ret = fiber_start_on(lane_get(0), "glfs queue", job_run, job);
+    struct lane *lane = job->deed.iov ? offload_choose_lane(job->queue->in_flight) : lane_get(0);
+    const int ret = fiber_start_on(lane, "glfs queue", job_run, job);
     if (ret < 0)
         job_finish(job, ret);
 }

@@ -82,3 +82,8 @@ ssize_t env_recv_with_fds(int socket, void *data, size_t bytes, struct env_passe
     }
     return ret >= 0 && (message.msg_flags & MSG_CTRUNC) ? -EBADMSG : ret;
 }
+
+ssize_t env_readv_ready(int fd, const struct iovec *iov, int count)
+{
+    return env_call(readv(fd, iov, count));
+}

@@ -30,3 +30,6 @@ void env_eventfd_signal(int fd) nowait; /* ignores a negative fd */
 
 /* Like env_recv_ready, and appends the descriptors that arrive. -EBADMSG: there are too many. */
 ssize_t env_recv_with_fds(int socket, void *data, size_t bytes, struct env_passed_fds *passed);
+
+/* As env_readv on an O_NONBLOCK descriptor, but -EAGAIN where that would wait. */
+ssize_t env_readv_ready(int fd, const struct iovec *iov, int count) nowait;

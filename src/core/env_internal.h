@@ -184,6 +184,8 @@ void lane_timers_drop(struct lane *lane) nowait; /* none of them will run */
 
 /* pool.c: hop on real threads */
 void pool_hop(struct pool *pool, hop_fn *fn, void *arg);
+/* false: the pool has no thread and cannot start one, so the job has not run. */
+must_check bool pool_try_hop(struct pool *pool, hop_fn *fn, void *arg);
 
 /* CPU time of the calling thread. It is not simulated. */
 uint64_t env_thread_cpu_ns(void) nowait;

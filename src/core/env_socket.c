@@ -16,15 +16,29 @@
 #include "core/env_fence.h"
 #include "core/env_internal.h"
 #include "core/env_link.h"
+#include "core/offload.h"
 
 #define LOOK_NS (50 * NS_PER_MS) /* whether somebody still wants the connection */
+#define STOP_CHECK_NS (250 * NS_PER_MS)
 enum {
     QUESTION_ADDRESSES_MAX = 16,
     QUESTIONS_MAX = 64, /* at once; whoever else asks waits for his answer */
 };
 
+/* The end of the lanes waits for their workers, so a silent peer must not keep one for ever. */
+static int stream_thread_wait_fd(int fd, short events)
+{
+    int ret = -ETIMEDOUT;
+
+    while (ret == -ETIMEDOUT && !lanes_are_stopping())
+        ret = env_direct_wait_fd(fd, events, env_now_ns() + STOP_CHECK_NS);
+    return lanes_are_stopping() ? -ECANCELED : ret;
+}
+
 static int wait_fd(int fd, short events, uint64_t until_ns)
 {
+    if (!until_ns && offload_is_stream_thread())
+        return stream_thread_wait_fd(fd, events);
     return fiber_self() ? env_ops->wait_fd(fd, events, until_ns)
                         : env_direct_wait_fd(fd, events, until_ns);
 }
@@ -334,7 +348,7 @@ int env_link_connect(const struct env_address *address, const struct env_address
 /* A thread may wait in the call itself, where env_let_block was called. */
 static int wait_flag(void)
 {
-    return fiber_self() ? MSG_DONTWAIT : 0;
+    return fiber_self() || offload_is_stream_thread() ? MSG_DONTWAIT : 0;
 }
 
 void env_let_block(int fd)

@@ -16,6 +16,7 @@
 #include "core/env_internal.h"
 #include "core/env_uring_wait.h"
 #include "core/log.h"
+#include "core/offload.h"
 
 /* newer than liburing 2.3's headers may be */
 #ifndef IORING_SETUP_COOP_TASKRUN
@@ -350,17 +351,25 @@ static void write_job(void *arg)
     job->ret = env_direct_writev_file(job->fd, job->iov, job->count, job->offset, job->rwf_flags);
 }
 
-/* Out of the page cache, or -EAGAIN. A miss says that the next few will probably miss as well. */
-static ssize_t uring_read_cached(struct uring *uring, const struct file_job *job)
+static void read_cached_job(void *arg)
+{
+    struct file_job *job = arg;
+    job->ret = env_call(preadv2(job->fd, job->iov, job->count, (off_t)job->offset, RWF_NOWAIT));
+}
+
+/* Out of the page cache, or -EAGAIN. A miss says that the next few will probably miss as well.
+ * The ring would copy a large read on the lane's own thread. */
+static ssize_t uring_read_cached(struct uring *uring, struct file_job *job)
 {
     uint64_t bytes = env_iov_bytes(job->iov, job->count);
-    if (bytes > ENV_INLINE_READ_MAX)
+    if (bytes > ENV_INLINE_READ_MAX && !offload_is_due(bytes))
         return -EAGAIN;
     if (uring->reads_missed > 0) {
         uring->reads_missed--;
         return -EAGAIN;
     }
-    ssize_t ret = env_call(preadv2(job->fd, job->iov, job->count, (off_t)job->offset, RWF_NOWAIT));
+    offload(OFFLOAD_FILE_READ, bytes, read_cached_job, job);
+    ssize_t ret = job->ret;
     if (ret == (ssize_t)bytes || ret == 0)
         return ret; /* all of it, or the end of the file */
     if (ret > 0 || ret == -EOPNOTSUPP)

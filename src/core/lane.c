@@ -20,6 +20,8 @@ enum {
     ALTSTACK_BYTES = 16 * 1024,
     LANES_DEFAULT_MAX = 4,
     LOAD_PERIOD_MS = 100,
+    BUSY_PERCENT = 75,
+    RELIEVED_PERCENT = 25,
 };
 
 static struct lane
@@ -221,6 +223,7 @@ static void lane_measure_load(struct lane *lane, uint64_t now_ns)
     uint64_t cpu_ns = env_thread_cpu_ns();
     uint64_t busy_ns = MAX(cpu_ns - lane->load_cpu_ns, lane->fibers_ns);
     lane->load_percent = (unsigned)(100 * MIN(busy_ns, period_ns) / period_ns);
+    lane->is_busy = lane->load_percent >= (lane->is_busy ? RELIEVED_PERCENT : BUSY_PERCENT);
     lane->load_at_ns = now_ns;
     lane->load_cpu_ns = cpu_ns;
     lane->fibers_ns = 0;
@@ -232,6 +235,16 @@ unsigned lane_load(const struct lane *lane)
                    lane->load_at_ns + 2 * LOAD_PERIOD_MS * NS_PER_MS < env_ops->now_ns();
 
     return is_idle ? 0 : lane->load_percent;
+}
+
+bool lane_is_busy(const struct lane *lane)
+{
+    return lane->is_busy && lane_load(lane) > 0;
+}
+
+bool lanes_are_stopping(void)
+{
+    return is_stopping;
 }
 
 static void lane_loop(struct lane *lane)

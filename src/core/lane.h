@@ -115,6 +115,7 @@ struct lane {
     _Atomic uint64_t away_count, turns, switches;
     _Atomic uint64_t load_at_ns; /* when load_percent was measured */
     _Atomic unsigned load_percent;
+    _Atomic bool is_busy; /* see lane_is_busy */
     uint64_t load_cpu_ns, fibers_ns; /* the thread's CPU time then; time in fibers since then */
     void *altstack; /* of its thread, for signals */
     void *asan_stack;
@@ -161,6 +162,9 @@ bool stack_is_guard(const struct fiber *fiber, const void *address) nowait;
 /* lane.c */
 void lane_ready(struct lane *lane, struct fiber *fiber) nowait; /* this lane's thread only */
 void lane_post(struct lane *lane, struct fiber *fiber) nowait;  /* any thread */
+/* From a load of 75% until it is below 25%: giving work away must not end that at once. */
+bool lane_is_busy(const struct lane *lane) nowait;
+bool lanes_are_stopping(void) nowait;
 /* A simulated host was killed: its fibers but the running one, and its timers, are no more. */
 void lane_forget(struct lane *lane, unsigned char host) nowait;
 void lane_timers_forget(struct lane *lane, unsigned char host) nowait;

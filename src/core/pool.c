@@ -139,33 +139,47 @@ static void *pool_worker(void *arg)
     return NULL;
 }
 
-static void pool_grow_locked(struct pool *pool)
+static int pool_grow_locked(struct pool *pool)
 {
     pthread_t thread;
     int ret = lane_thread_create(&thread, pool->name, LANE_THREAD_STACK_BYTES, pool_worker, pool);
     if (ret == 0) {
         pthread_detach(thread);
         pool->threads++;
-    } else if (pool->threads == 0) {
-        log_critical("core", ret, "cannot start the first worker thread of pool %s", pool->name);
-        abort();
     }
+    return ret;
 }
 
-void pool_hop(struct pool *pool, hop_fn *fn, void *arg)
+static int pool_run(struct pool *pool, hop_fn *fn, void *arg)
 {
     struct job job = { .fn = fn, .arg = arg, .fiber = fiber_self() };
     struct rest *rest;
     {
         HOLD(&pool->mutex);
-        STAILQ_INSERT_TAIL(&pool->jobs, &job, next);
         rest = pool_choose_locked(pool);
-        if (!rest && pool->threads < pool->threads_max)
-            pool_grow_locked(pool);
+        const int ret = !rest && pool->threads < pool->threads_max ? pool_grow_locked(pool) : 0;
+        if (pool->threads == 0)
+            return ret;
+        STAILQ_INSERT_TAIL(&pool->jobs, &job, next);
     }
     if (rest) /* outside the mutex: the worker often preempts us, and would block on it at once */
         sem_post(&rest->call);
     fiber_wait("worker");
+    return 0;
+}
+
+void pool_hop(struct pool *pool, hop_fn *fn, void *arg)
+{
+    const int ret = pool_run(pool, fn, arg);
+    if (ret < 0) {
+        log_critical("core", ret, "cannot start the first worker thread of pool %s", pool->name);
+        abort();
+    }
+}
+
+bool pool_try_hop(struct pool *pool, hop_fn *fn, void *arg)
+{
+    return pool_run(pool, fn, arg) == 0;
 }
 
 void hop(struct pool *pool, hop_fn *fn, void *arg)

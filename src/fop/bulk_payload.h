@@ -38,5 +38,6 @@ enum bulk_mode bulk_mode_of(const char *text) nowait; /* NULL: BULK_AUTO */
 
 /* Unique in this process. */
 uint64_t payload_number_next(void) nowait;
-struct payload_label payload_label_of(const struct payload *payload, uint64_t number) nowait;
-bool payload_matches(const struct payload *payload, const struct payload_label *label) nowait;
+/* These two may wait for a worker. */
+struct payload_label payload_label_of(const struct payload *payload, uint64_t number);
+bool payload_matches(const struct payload *payload, const struct payload_label *label);

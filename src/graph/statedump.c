@@ -10,6 +10,7 @@
 
 #include "core/buf.h"
 #include "core/env.h"
+#include "core/offload.h"
 #include "core/paths.h"
 #include "core/process.h"
 #include "graph/dump.h"
@@ -56,6 +57,11 @@ static void dump_calls(struct dump *dump)
     dump_section(dump, "lanes");
     dump_value(dump, "count", "%u", lanes_count());
     dump_value(dump, "env", "%s", env_name());
+    dump_section(dump, "offload");
+    for (enum offload_kind kind = 0; kind < OFFLOAD_KINDS; kind++)
+        dump_value(dump, offload_kind_name(kind), "%llu",
+                   (unsigned long long)offload_job_count(kind));
+    dump_value(dump, "requests", "%llu", (unsigned long long)offload_request_count());
     dump_section(dump, "fibers");
     dump_value(dump, "count", "%llu", (unsigned long long)fiber_count());
 }

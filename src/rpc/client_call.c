@@ -19,6 +19,7 @@
 
 #include <stdio.h>
 
+#include "core/offload.h"
 #include "rpc/slab.h"
 
 enum {
@@ -27,6 +28,7 @@ enum {
 };
 
 static struct slab calls = SLAB_OF(struct call);
+static struct offload_transfers transfers;
 
 /* --- calls ------------------------------------------------------------------------------------ */
 
@@ -356,6 +358,8 @@ static bool may_read(const struct call *call, struct link *link)
 /* Sends the entered call and waits for its end. */
 static int call_exchange(struct call *call, struct link *link)
 {
+    const uint32_t bytes = MAX(call->message.payload.bytes, call->pub.bulk_max);
+    offload_transfer_begin(&transfers, bytes);
     call_ref(call); /* the message's */
     int ret = call->is_guest ? conn_send_here(&link->conn, &call->message)
                              : conn_send(&link->conn, &call->message);
@@ -364,6 +368,7 @@ static int call_exchange(struct call *call, struct link *link)
     else
         ret = ret < 0 ? call_give_up(call, ret) : call_wait(call);
     wait_sent(call, link);
+    offload_transfer_end(&transfers, bytes);
     return ret;
 }
 

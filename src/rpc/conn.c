@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "rpc/conn_flows.h"
+#include "rpc/conn_offload.h"
 #include "rpc/flood.h"
 
 #define LAST_FRAGMENT 0x80000000u
@@ -147,6 +148,23 @@ static void finish_batch(struct conn_message *batch)
     }
 }
 
+struct transfer {
+    struct conn *conn;
+    const struct iovec *iov;
+    int count;
+    const bool *is_bulk;              /* of a send, as the next */
+    const struct conn_message *batch;
+    ssize_t ret;
+};
+
+static void send_job(void *arg)
+{
+    struct transfer *job = arg;
+    const struct transport *transport = &job->conn->transport;
+    job->ret = job->conn->tls ? send_encrypted(job->conn, job->batch)
+                              : transport->ops->send(transport, job->iov, job->is_bulk, job->count);
+}
+
 static void send_batch(struct conn *conn, struct conn_message *batch)
 {
     struct iovec iov[CONN_SEND_IOVS_MAX];
@@ -154,8 +172,9 @@ static void send_batch(struct conn *conn, struct conn_message *batch)
     int count;
     uint64_t cost, bytes = gather(batch, iov, is_bulk, &count, &cost);
     const uint64_t began_ns = conn_wait_begin(conn, bytes);
-    ssize_t ret = conn->tls ? send_encrypted(conn, batch)
-                            : conn->transport.ops->send(&conn->transport, iov, is_bulk, count);
+    struct transfer job = { conn, iov, count, is_bulk, batch, 0 };
+    conn_run_send(conn, bytes, count, send_job, &job);
+    const ssize_t ret = job.ret;
     conn_wait_end(began_ns);
     if (ret < 0) {
         conn_end(conn, (int)ret);
@@ -350,16 +369,37 @@ uint64_t conn_queue_bytes(struct conn *conn)
 
 /* --- receiving -------------------------------------------------------------------------------- */
 
-static ssize_t stream_read(struct conn *conn, void *buffer, size_t bytes)
+static void read_job(void *arg)
 {
-    return conn->tls ? tls_recv(conn->tls, buffer, bytes)
-                     : conn->transport.ops->recv(&conn->transport, buffer, bytes);
+    struct transfer *job = arg;
+    const struct conn *conn = job->conn;
+    const struct iovec to = *job->iov;
+    job->ret = conn->tls ? tls_recv(conn->tls, to.iov_base, to.iov_len)
+                         : conn->transport.ops->recv(&conn->transport, to.iov_base, to.iov_len);
 }
 
-static ssize_t stream_read_all(struct conn *conn, const struct iovec *iov, int count)
+static ssize_t stream_read(struct conn *conn, void *buffer, size_t bytes)
 {
-    return conn->tls ? tls_recv_all(conn->tls, iov, count)
-                     : conn->transport.ops->recv_all(&conn->transport, iov, count);
+    struct transfer job = { .conn = conn, .iov = &(struct iovec){ buffer, bytes } };
+    conn_run_receive(conn, 0, read_job, &job);
+    return job.ret;
+}
+
+static void read_all_job(void *arg)
+{
+    struct transfer *job = arg;
+    const struct conn *conn = job->conn;
+    job->ret = conn->tls ? tls_recv_all(conn->tls, job->iov, job->count)
+                         : conn->transport.ops->recv_all(&conn->transport, job->iov, job->count);
+}
+
+/* The input has taken the payload's first bytes, which must not make it count as a smaller one. */
+static ssize_t stream_read_all(struct conn *conn, const struct iovec *iov, int count,
+                               uint64_t bytes)
+{
+    struct transfer job = { .conn = conn, .iov = iov, .count = count };
+    conn_run_receive(conn, bytes + CONN_INPUT_BYTES, read_all_job, &job);
+    return job.ret;
 }
 
 static uint32_t input_bytes(const struct conn *conn)
@@ -419,7 +459,7 @@ static int receive(struct conn *conn, struct iovec *iov, int count)
     }
     if (missing == 0)
         return 0;
-    ssize_t ret = stream_read_all(conn, iov, count);
+    ssize_t ret = stream_read_all(conn, iov, count, missing);
     if (ret > 0)
         note_received(conn, (uint64_t)ret);
     if (ret < 0)

@@ -83,6 +83,11 @@ struct conn_ops {
     void (*ended)(struct conn *conn);
 };
 
+struct conn_direction { /* conn_offload.h */
+    _Atomic bool is_offloaded; /* another thread is at a large transfer */
+    _Atomic uint64_t large_ns; /* when the latest one began */
+};
+
 struct conn {
     const struct conn_ops *ops;
     const struct log_source *log;
@@ -101,6 +106,7 @@ struct conn {
     bool is_readers;       /* the reader's own: it reads alone, and waits while it reads */
     _Atomic uint64_t received_ns, sent_ns; /* when the latest bytes came and went */
     _Atomic uint64_t received_bytes, sent_bytes;
+    struct conn_direction sending, receiving;
 
     pthread_mutex_t mutex; /* what follows */
     struct transport transport;

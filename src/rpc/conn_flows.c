@@ -2,6 +2,7 @@
 #include "rpc/conn_flows.h"
 
 #include "core/env_link.h"
+#include "rpc/conn_offload.h"
 
 enum {
     UNSENT_BYTES = 2 * CONN_TURN_BYTES,
@@ -36,20 +37,34 @@ struct conn_message **conn_fair_position_locked(struct conn *conn, struct conn_m
     return position;
 }
 
+struct sample {
+    int fd;
+    bool is_full;
+    struct env_transfer transfer;
+};
+
+static void sample_job(void *arg)
+{
+    struct sample *sample = arg;
+
+    sample->is_full = env_transfer(sample->fd, &sample->transfer) == 0 &&
+                      env_link_is_full(sample->fd);
+}
+
 /* A receiver that is not scheduled holds bytes back too, but then it takes all of them at once. So
  * they must keep waiting while others arrive. Samples slow down for slow links. */
 static bool stays_full(const struct conn *conn)
 {
-    const int fd = conn->transport.fd;
-    struct env_transfer transfer;
+    struct sample sample = { .fd = conn->transport.fd };
     uint64_t moved_bytes = 0;
 
     for (unsigned i = 0, advances = 0; i < SAMPLES_MAX && !conn->closing; i++) {
         env_sleep(SAMPLE_NS * (1 + i - advances));
-        if (env_transfer(fd, &transfer) < 0 || !env_link_is_full(fd))
+        conn_run_query(conn, sample_job, &sample);
+        if (!sample.is_full)
             return false;
-        advances += transfer.moved_bytes != moved_bytes;
-        moved_bytes = transfer.moved_bytes;
+        advances += sample.transfer.moved_bytes != moved_bytes;
+        moved_bytes = sample.transfer.moved_bytes;
         if (advances > ADVANCES)
             return true;
     }

@@ -9,6 +9,7 @@
 
 #include <stdatomic.h>
 
+#include "core/offload.h"
 #include "rpc/slab.h"
 
 enum {
@@ -42,12 +43,14 @@ struct request {
     bool has_place;        /* among those of its connection that run */
     _Atomic unsigned refs; /* the handler's and the reply's; the keeper's */
     uint64_t cost;         /* counted by the door */
+    uint32_t transfer_bytes; /* of its payload or its reply's */
     uint8_t *body_heap;
     struct conn_message reply;
     LIST_ENTRY(request) link; /* its handler runs, or it is kept */
     uint8_t body_room[BODY_ROOM];
 };
 static struct slab requests = SLAB_OF(struct request);
+static struct offload_transfers transfers = { .is_server = true };
 
 static struct request *request_of(struct rpc_request *req)
 {
@@ -92,6 +95,7 @@ static void request_unref(struct request *request)
     input_free(request);
     conn_message_fini(&request->reply);
     request_charge(request, 0);
+    offload_transfer_end(&transfers, request->transfer_bytes);
     if (request->gives_back)
         conn->giving_back--;
     slab_put(&requests, request);
@@ -194,7 +198,7 @@ static struct request *request_new(struct rpc_conn *conn)
     pub->body = reader_of(request->body_room, 0);
     request->next = NULL;
     request->procedure = NULL;
-    request->cost = 0;
+    request->cost = request->transfer_bytes = 0;
     request->gives_back = request->has_place = false;
     request->verdict = SERVE;
     request->reason = request->known_version = 0;
@@ -304,10 +308,12 @@ static int request_enter(struct request *request, struct reader begin, uint32_t 
     struct rpc_conn *conn = request->pub.conn;
     struct door *door = &conn->server->door;
     uint64_t cost = REQUEST_COST + buf_room(payload);
+    uint32_t reply = 0;
     if (body > BODY_ROOM)
         cost += (uint64_t)body * BODY_COST;
     if (request->procedure) {
-        cost += buf_room(reply_bytes_max(request, begin, body));
+        reply = reply_bytes_max(request, begin, body);
+        cost += buf_room(reply);
         request->gives_back = gives_back(request, begin);
     }
     if (door_is_crowded(door))
@@ -321,6 +327,8 @@ static int request_enter(struct request *request, struct reader begin, uint32_t 
             return ret;
     }
     request->cost = cost;
+    request->transfer_bytes = MAX(payload, reply);
+    offload_transfer_begin(&transfers, request->transfer_bytes);
     return 0;
 }
 

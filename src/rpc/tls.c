@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* OpenSSL reads from `in` and writes to `out`, which are memory: it never waits, so the fiber that
- * receives and the one that sends need no lock. Only the sender takes from `out`, so records leave
- * in the order in which they were made.
+/* OpenSSL reads from `in` and writes to `out`, which are memory: it never waits, so the mutex of
+ * `ssl` and `out` is held for one record at a time. Only the sender takes from `out`, so records
+ * leave in the order in which they were made.
  *
  *   socket -> in -> SSL_read  -> the record's place
  *   socket <- sending <- out <- SSL_write <- plain, or the payload's buffers
@@ -59,6 +59,7 @@ struct flow {
 };
 
 struct tls {
+    pthread_mutex_t mutex;
     SSL *ssl;
     struct tls_config *config;
     char own_cert[PATH_BYTES], private_key[PATH_BYTES], ca_list[PATH_BYTES];
@@ -67,6 +68,7 @@ struct tls {
     struct flow in, out, sending;
     uint8_t *plain;              /* small pieces, until they fill a record */
     uint32_t plain_bytes, turn_bytes;
+    bool has_pending;            /* OpenSSL may have more for the receiver */
     int result;                  /* of a step of the handshake: 1, 0: not yet, -errno */
     char peer_name[TLS_NAME_SIZE], why[TLS_WHY_SIZE];
 };
@@ -638,15 +640,23 @@ static int flow_receive(struct tls *tls)
     return (int)ret;
 }
 
+static bool flow_swap(struct tls *tls)
+{
+    HOLD(&tls->mutex);
+    const struct flow full = tls->out;
+    if (full.end == 0)
+        return false;
+    tls->out = tls->sending;
+    tls->sending = full;
+    return true;
+}
+
 /* What OpenSSL wrote. The reader may write more meanwhile, into the other buffer. */
 static int flow_send(struct tls *tls)
 {
-    struct flow full = tls->out;
-    if (full.end == 0)
+    if (!flow_swap(tls))
         return 0;
-    tls->out = tls->sending;
-    tls->sending = full;
-    struct iovec iov = { full.data, full.end };
+    struct iovec iov = { tls->sending.data, tls->sending.end };
     ssize_t ret = env_send(tls->fd, &iov, 1);
     tls->sending.end = 0;
     return ret < 0 ? (int)ret : 0;
@@ -743,6 +753,8 @@ int tls_open(struct tls_config *config, int fd, enum tls_role role, char why[TLS
     if (!tls)
         return -ENOMEM;
     tls->config = tls_config_ref(config);
+    pthread_mutex_init(&tls->mutex, NULL);
+    tls->has_pending = true;
     tls->fd = fd;
     tls->role = role;
     tls->in.data = malloc(IN_BYTES);
@@ -791,17 +803,32 @@ static void errors_clear(void)
         ERR_clear_error();
 }
 
-static int encrypt(struct tls *tls, const void *data, size_t bytes)
+/* A peer that keeps up would otherwise keep the lane. */
+static void lane_share(void)
+{
+    if (fiber_self())
+        fiber_yield();
+}
+
+/* Returns how many bytes wait to be sent. */
+static int record_write(struct tls *tls, const void *data, size_t bytes)
 {
     size_t written;
     errors_clear();
+    HOLD(&tls->mutex);
     if (SSL_write_ex(tls->ssl, data, bytes, &written) != 1)
         return -EPROTO; /* the reader has ended the session, or there is no memory */
     assert(written == bytes);
-    if (tls->out.end < OUT_BYTES)
-        return 0;
-    int ret = flow_send(tls);
-    fiber_yield(); /* a peer that takes all at once would keep the lane */
+    return (int)tls->out.end;
+}
+
+static int encrypt(struct tls *tls, const void *data, size_t bytes)
+{
+    int ret = record_write(tls, data, bytes);
+    if (ret < OUT_BYTES)
+        return MIN(ret, 0);
+    ret = flow_send(tls);
+    lane_share();
     return ret;
 }
 
@@ -849,28 +876,41 @@ int tls_flush(struct tls *tls)
 
 /* --- receiving -------------------------------------------------------------------------------- */
 
+bool tls_has_input(const struct tls *tls)
+{
+    return tls->in.start < tls->in.end || tls->has_pending;
+}
+
+/* -EAGAIN: OpenSSL needs more from the socket. */
+static ssize_t record_read(struct tls *tls, void *buffer, size_t bytes)
+{
+    size_t got;
+    errors_clear();
+    HOLD(&tls->mutex);
+    if (SSL_read_ex(tls->ssl, buffer, bytes, &got) == 1) {
+        tls->has_pending = SSL_has_pending(tls->ssl) || SSL_get_shutdown(tls->ssl);
+        return (ssize_t)got;
+    }
+    const int error = SSL_get_error(tls->ssl, 0);
+    tls->has_pending = error != SSL_ERROR_WANT_READ;
+    if (error == SSL_ERROR_WANT_READ)
+        return -EAGAIN;
+    return error == SSL_ERROR_ZERO_RETURN ? 0 : explain_ssl(tls);
+}
+
 ssize_t tls_recv(struct tls *tls, void *buffer, size_t bytes)
 {
     for (;;) {
-        if (tls->in.start < tls->in.end || SSL_has_pending(tls->ssl) ||
-            SSL_get_shutdown(tls->ssl)) {
-            size_t got;
-            errors_clear();
-            if (SSL_read_ex(tls->ssl, buffer, bytes, &got) == 1)
-                return (ssize_t)got;
-            int error = SSL_get_error(tls->ssl, 0);
-            if (error == SSL_ERROR_ZERO_RETURN)
-                return 0;
-            if (error != SSL_ERROR_WANT_READ)
-                return explain_ssl(tls);
-        }
+        const ssize_t got = tls_has_input(tls) ? record_read(tls, buffer, bytes) : -EAGAIN;
+        if (got != -EAGAIN)
+            return got;
         int ret = flow_receive(tls);
         if (ret <= 0)
             return ret;
         tls->turn_bytes += (uint32_t)ret;
         if (tls->turn_bytes >= TURN_BYTES) {
             tls->turn_bytes = 0;
-            fiber_yield();
+            lane_share();
         }
     }
 }

@@ -7,8 +7,7 @@
  *     bytes = tls_recv(tls, buffer, sizeof(buffer));        // as env_recv, and so on
  *
  * The handshake runs on workers, few at a time: it takes stack, and a stranger can ask for many.
- * What follows is cheap and runs on the connection's lane, by one fiber that receives and one that
- * sends. */
+ * After it, one caller receives and one sends at a time, each on any thread. */
 #pragma once
 
 #include <sys/types.h>
@@ -76,3 +75,5 @@ must_check int tls_flush(struct tls *tls);
  * after the handshake was over for us. */
 ssize_t tls_recv(struct tls *tls, void *buffer, size_t bytes);
 ssize_t tls_recv_all(struct tls *tls, const struct iovec *iov, int count);
+/* For the receiver: whether tls_recv has something to work on before it reads the socket. */
+bool tls_has_input(const struct tls *tls) nowait;

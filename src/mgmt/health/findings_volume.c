@@ -380,7 +380,9 @@ static void client_threads(struct finding *f)
     if (f->configured->type != VOLUME_REPLICATE || !volume_has(f->configured, "features.shard") ||
         !threads || strcmp(threads, "4") != 0) /* another number is the administrator's choice */
         return;
-    finding_text(f, "Clients of volume %s pass each write between threads, which adds latency.",
+    finding_text(f,
+                 "Clients of volume %s pass even lone small writes between threads, which adds "
+                 "latency. By default they use further threads only where that is faster.",
                  f->name);
     finding_fix(f, NULL, "gluster volume reset %s client.event-threads", f->name);
 }

@@ -70,7 +70,7 @@ struct disperse_burst {
     uint64_t sent, settled; /* the numbers that were given out, and acknowledged */
     uint64_t generation;    /* of the numbering: counts checkpoints */
     uint64_t first_sent_ns; /* when number 1 was given out */
-    uint64_t logged_bytes;
+    _Atomic uint64_t logged_bytes;
     unsigned in_flight;
     bool is_settling;
     struct fcond progress;

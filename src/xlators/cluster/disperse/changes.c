@@ -112,6 +112,7 @@ static struct fanout *send_change(struct disperse_burst *burst, const struct dat
     for_each_brick(i, polls ? legs_succeeded(fan) : 0)
         if (dict_get_int(fan->leg[i].reply.writev.xdata, LOCK_COUNT_REPLY, &count) == 0)
             burst_note_lock_count(&burst->base, count);
+    HOLD(&burst->base.cluster->mutex);
     burst->base.polls = change->op == FOP_WRITEV && !burst->base.is_contended;
     return fan;
 }

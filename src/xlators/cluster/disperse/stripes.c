@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/offload.h"
+
 void fragments_alloc(struct fragments *fragments, brick_set bricks, uint32_t bytes)
 {
     const uint32_t step = (bytes + BUF_BYTES_MIN - 1) / BUF_BYTES_MIN * BUF_BYTES_MIN;
@@ -32,6 +34,22 @@ void fragments_fini(struct fragments *fragments)
         buf_unref(TAKE(fragments->buf[i]));
 }
 
+struct encode_job {
+    const struct disperse *disperse;
+    brick_set bricks;
+    const uint8_t *data;
+    size_t stripes;
+    uint8_t *const *to;
+};
+
+static void encode_job(void *arg)
+{
+    const struct encode_job *job = arg;
+
+    code_encode(job->disperse->kernel, job->disperse->data_count, job->bricks, job->data,
+                job->stripes, job->to);
+}
+
 void fragments_encode(const struct disperse *disperse, struct fragments *fragments,
                       brick_set bricks, size_t first, const uint8_t *data, size_t stripes)
 {
@@ -40,7 +58,8 @@ void fragments_encode(const struct disperse *disperse, struct fragments *fragmen
     assert((first + stripes) * CHUNK_BYTES <= fragments->bytes);
     for_each_brick(i, bricks)
         to[i] = fragments->of[i] + first * CHUNK_BYTES;
-    code_encode(disperse->kernel, disperse->data_count, bricks, data, stripes, to);
+    offload(OFFLOAD_CODE, stripes * disperse->stripe_bytes, encode_job,
+            &(struct encode_job){ disperse, bricks, data, stripes, to });
 }
 
 void fragments_lend(const struct fragments *fragments, unsigned brick, struct payload *ret_payload)
@@ -141,6 +160,21 @@ static int gather(struct disperse_burst *burst, const struct cluster_view *view,
     return 0;
 }
 
+struct decode_job {
+    const struct code_kernel *kernel;
+    const struct code_inverse *inverse;
+    const uint8_t *const *from;
+    size_t stripes;
+    uint8_t *to;
+};
+
+static void decode_job(void *arg)
+{
+    const struct decode_job *job = arg;
+
+    code_decode(job->kernel, job->inverse, job->from, job->stripes, job->to);
+}
+
 /* Decodes in place wherever the payload has room for whole stripes. */
 static void decode(const struct disperse *disperse, const struct fanout *fan, brick_set bricks,
                    size_t skipped, const struct payload *to, size_t position, size_t end)
@@ -159,7 +193,8 @@ static void decode(const struct disperse *disperse, const struct fanout *fan, br
                       at / stripe_bytes * CHUNK_BYTES;
         if (at % stripe_bytes == 0 && bytes >= stripe_bytes) {
             bytes -= bytes % stripe_bytes;
-            code_decode(disperse->kernel, &inverse, from, bytes / stripe_bytes, out);
+            struct decode_job job = { disperse->kernel, &inverse, from, bytes / stripe_bytes, out };
+            offload(OFFLOAD_CODE, bytes, decode_job, &job);
         } else {
             bytes = MIN(bytes, stripe_bytes - at % stripe_bytes);
             code_decode(disperse->kernel, &inverse, from, 1, stripe);

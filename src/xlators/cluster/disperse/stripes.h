@@ -19,9 +19,9 @@ struct fragments {
 void fragments_alloc(struct fragments *fragments, brick_set bricks, uint32_t bytes);
 void fragments_fini(struct fragments *fragments) nowait;
 #define FRAGMENTS __attribute__((cleanup(fragments_fini))) struct fragments
-/* Encodes whole stripes into the fragments, from their stripe `first` on. */
+/* Encodes whole stripes into the fragments, from their stripe `first` on. May wait. */
 void fragments_encode(const struct disperse *disperse, struct fragments *fragments,
-                      brick_set bricks, size_t first, const uint8_t *data, size_t stripes) nowait;
+                      brick_set bricks, size_t first, const uint8_t *data, size_t stripes);
 /* Makes a brick's fragment the payload of a request. */
 void fragments_lend(const struct fragments *fragments, unsigned brick, struct payload *ret_payload)
     nowait;

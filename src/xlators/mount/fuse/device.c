@@ -2,8 +2,11 @@
 #include "xlators/mount/fuse/device.h"
 
 #include <errno.h>
+#include <poll.h>
 
 #include "core/env.h"
+#include "core/env_events.h"
+#include "core/offload.h"
 #include "xlators/mount/fuse/request.h"
 #include "xlators/mount/fuse/traffic.h"
 
@@ -14,13 +17,40 @@ enum {
 
 /* A WRITE's headers are 80 bytes: its data begins where the landing buffer does, on a page, and can
  * go to an O_DIRECT descriptor without a copy. */
-static ssize_t device_read(struct device *device)
+static ssize_t device_read(struct device *device, bool may_wait)
 {
     struct iovec iov[2] = {
         { .iov_base = device->head, .iov_len = sizeof(device->head) },
         { .iov_base = device->landing->data, .iov_len = FUSE_REQUEST_BYTES_MAX },
     };
-    return env_readv(device->fd, iov, 2);
+    return may_wait ? env_readv(device->fd, iov, 2) : env_readv_ready(device->fd, iov, 2);
+}
+
+struct read_job {
+    struct device *device;
+    ssize_t ret;
+};
+
+static void read_job(void *arg)
+{
+    struct read_job *job = arg;
+
+    job->ret = device_read(job->device, false);
+}
+
+/* Reading a request copies its data, and its size is known only afterwards. So a large WRITE
+ * predicts another. The lane does the waiting, because the next request may be far away. */
+static ssize_t device_read_after(struct device *device, ssize_t previous_bytes)
+{
+    struct read_job job = { device, 0 };
+
+    if (previous_bytes <= 0 || !offload_is_due((uint64_t)previous_bytes))
+        return device_read(device, true);
+    (void)!env_poll(device->fd, POLLIN, 0); /* a failure shows in the read */
+    if (!offload_is_due((uint64_t)previous_bytes))
+        return device_read(device, true);
+    offload_stream(OFFLOAD_FUSE_REQUEST, device, read_job, &job);
+    return job.ret;
 }
 
 /* The connection's end, by umount(8) or abort, and what we cannot go on from. */
@@ -86,10 +116,10 @@ static void device_end(struct device *device, ssize_t ret)
 static void device_run(void *arg)
 {
     struct device *device = arg;
-    ssize_t ret;
+    ssize_t ret = 0;
 
     for (unsigned turn = 1;; turn++) {
-        ret = device_read(device);
+        ret = device_read_after(device, ret);
         if (ret > 0)
             device_handle(device, (size_t)ret);
         else if (read_is_final(ret))

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "core/env.h"
+#include "core/offload.h"
 #include "fop/write_flags.h"
 #include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/inode_state.h"
@@ -211,6 +212,28 @@ int release_run(struct request *req)
     return request_reply(req, NULL, 0);
 }
 
+struct reply_job {
+    struct request *req;
+    const struct payload *data;
+    int ret;
+};
+
+static void reply_job(void *arg)
+{
+    struct reply_job *job = arg;
+
+    job->ret = request_reply_iov(job->req, job->data->iov, (int)job->data->segs);
+}
+
+/* A short reply tells the kernel where the file ends, so no other reply may overtake it. */
+static int reply_data(struct request *req, const struct payload *data, bool is_short)
+{
+    struct reply_job job = { req, data, 0 };
+
+    offload(OFFLOAD_FUSE_REPLY, is_short ? 0 : data->bytes, reply_job, &job);
+    return job.ret;
+}
+
 /* --- READ, WRITE ---------------------------------------------------------------------------------
  * The flags are those of now, which fcntl(F_SETFL) may have changed since the open. */
 int read_run(struct request *req)
@@ -235,7 +258,7 @@ int read_run(struct request *req)
     if (ret >= 0) {
         payload_truncate(&out.payload, MIN(out.payload.bytes, args.size));
         count_add(&req->fuse->bytes_read, out.payload.bytes);
-        ret = request_reply_iov(req, out.payload.iov, (int)out.payload.segs);
+        ret = reply_data(req, &out.payload, out.payload.bytes < args.size);
     }
     readv_reply_fini(&out);
     return ret;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "core/offload.h"
 #include "graph/gate.h"
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/callers/vouch.h"
@@ -737,12 +738,22 @@ static void request_run_inline(struct request *req)
     request_free(req);
 }
 
+/* With reader-thread-count, the readers have lanes of their own already. */
+static struct lane *lane_for(const struct request *req)
+{
+    const bool is_data = req->in.opcode == FUSE_READ || req->in.opcode == FUSE_WRITE;
+
+    if (!is_data || req->fuse->options.reader_threads > 1 || lane_index(lane_self()) != 0)
+        return lane_self();
+    return offload_choose_lane(req->fuse->running);
+}
+
 void request_start(struct request *req)
 {
     request_admit(req);
     if (req->operation->flags & OP_INLINE)
         request_run_inline(req);
-    else if (fiber_start(req->operation->name, request_fiber, req) < 0)
+    else if (fiber_start_on(lane_for(req), req->operation->name, request_fiber, req) < 0)
         (void)request_end(req, -ENOMEM);
 }
 
