@@ -283,7 +283,7 @@ def a_bypass_is_reported_afterwards(test, clinic):
         test.await_true(lambda: os.path.exists(v.dir + "/.trashcan"), "the trash is there")
         fill(disk, 97)
         v.shell("rm image")
-        clinic.see("TRASH_BYPASSED", "degraded", text="last hour")
+        clinic.see("TRASH_WAS_BYPASSED", None, text="last hour")
 
 
 def what_a_snapshot_holds_stays(test, clinic):

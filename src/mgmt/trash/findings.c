@@ -24,18 +24,24 @@ static bool is_recent(const struct finding *f, const char *event)
 
 static void trash_bypassed(struct finding *f)
 {
-    if (command_truth(trash_of(f), "full"))
-        finding_text(f,
-                     "The trash of volume %s cannot keep deleted files: "
-                     "a brick or the volume's quota is more than %d%% full.",
-                     f->name, SPACE_TRASH_NONE_PERCENT);
-    else if (is_recent(f, "bypassed"))
-        finding_text(f,
-                     "In the last hour, files of volume %s were deleted for good "
-                     "because its trash could not take them.",
-                     f->name);
-    else
+    if (!command_truth(trash_of(f), "full"))
         return;
+    finding_text(f,
+                 "The trash of volume %s cannot keep deleted files: "
+                 "a brick or the volume's quota is more than %d%% full.",
+                 f->name, SPACE_TRASH_NONE_PERCENT);
+    finding_fix(f, NULL, "gluster volume status %s detail", f->name);
+}
+
+/* Nothing can cure the past, so this is no warning. */
+static void trash_was_bypassed(struct finding *f)
+{
+    if (command_truth(trash_of(f), "full") || !is_recent(f, "bypassed"))
+        return;
+    finding_text(f,
+                 "In the last hour, files of volume %s were deleted for good "
+                 "because its trash could not take them.",
+                 f->name);
     finding_fix(f, NULL, "gluster volume status %s detail", f->name);
 }
 
@@ -65,7 +71,9 @@ static void trash_large(struct finding *f)
 
 const struct finding_kind trash_findings[] = {
     { "TRASH_BYPASSED", SEVERITY_WARNING, SCOPE_VOLUME, trash_bypassed,
-      "Delete files or snapshots, or add space. The clients' logs give the reason." },
+      "Delete files or snapshots, or add space." },
+    { "TRASH_WAS_BYPASSED", SEVERITY_NOTICE, SCOPE_VOLUME, trash_was_bypassed,
+      "The clients' logs give the reason." },
     { "TRASH_EXPIRES_EARLY", SEVERITY_NOTICE, SCOPE_VOLUME, trash_expires_early,
       "To keep them longer, add space or raise features.trash-max-size." },
     { "TRASH_LARGE", SEVERITY_NOTICE, SCOPE_VOLUME, trash_large,
