@@ -12,7 +12,9 @@
 
 enum {
     PAUSE_NS = 10 * NS_PER_MS,
-    READ_BATCH = 4, /* requests that are read before the first of them must get its turn */
+    /* So many requests, or bytes, are read before the first of them must get its turn. */
+    TURN_REQUESTS = 16,
+    TURN_BYTES = 1 << 20,
 };
 
 /* A WRITE's headers are 80 bytes: its data begins where the landing buffer does, on a page, and can
@@ -118,14 +120,17 @@ static void device_run(void *arg)
     struct device *device = arg;
     ssize_t ret = 0;
 
-    for (unsigned turn = 1;; turn++) {
+    for (size_t requests = 0, bytes = 0;;) {
         ret = device_read_after(device, ret);
         if (ret > 0)
             device_handle(device, (size_t)ret);
         else if (read_is_final(ret))
             break;
-        if (turn % READ_BATCH == 0)
+        bytes += (size_t)MAX(ret, 0);
+        if (++requests == TURN_REQUESTS || bytes >= TURN_BYTES) {
+            requests = bytes = 0;
             fiber_yield();
+        }
     }
     device_end(device, ret);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/protocol/client/bulk.h"
 
+#include "fop/batch.h"
 #include "fop/fragments.h"
 #include "fop/keys.h"
 #include "rpc/bulk/transfer.h"
@@ -229,6 +230,8 @@ int attempt_write(struct attempt *attempt, const struct writev_args *in)
     struct bulk_direction *writes = &remote->bulk.writes;
     int ret = -ENOMSG;
 
+    if (in->offset == BATCH_OFFSET) /* small writes, which must not wait behind large ones */
+        return attempt_send(attempt, in);
     if (!may_take_bulk(attempt, in->payload.bytes))
         return attempt->call->push ? write_beside_push(attempt, in) : attempt_send(attempt, in);
     writes_update(remote);
