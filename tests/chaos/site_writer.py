@@ -4,6 +4,7 @@ on the volume's own mount and on that of a client of another kind."""
 import contextlib
 import errno
 import fcntl
+import mmap
 import os
 import pathlib
 import threading
@@ -22,7 +23,7 @@ class Work:
     def __init__(self, pool, volume, client):
         self.client, self.lock = client, threading.Lock()
         self.turns, self.possible, self.is_paused = 0, set(), False
-        self.own = volume.path(FOLDER)
+        self.own, self.page = volume.path(FOLDER), mmap.mmap(-1, mmap.PAGESIZE)
         self.mount = pool.mount(volume.name, "genuine" if client == "glusterfs" else "ours",
                                 args=["--subdir-mount=/" + FOLDER] * (client == "subdirectory"))
         self.other = pathlib.Path(self.mount.dir, "" if client == "subdirectory" else FOLDER)
@@ -30,7 +31,7 @@ class Work:
     @staticmethod
     def prepare(volume):
         volume.path(FOLDER).mkdir()
-        volume.path(FOLDER + "/counter").write_text(f"{0:08}")
+        volume.path(FOLDER + "/counter").write_text("0" * mmap.PAGESIZE)
         for name in FOLDER, FOLDER + "/counter":
             os.chown(volume.path(name), NOBODY, NOBODY)
 
@@ -44,14 +45,20 @@ class Work:
         self.possible, self.is_paused = set(), False
 
     def count(self, folder):
-        with open(folder / "counter", "r+b", buffering=0) as file:
-            fcntl.lockf(file, fcntl.LOCK_EX)
-            value = int(file.read())
+        """Direct, because GlusterFS's client serves old data from its caches despite the lock."""
+        fd = os.open(folder / "counter", os.O_RDWR | os.O_DIRECT)
+        try:
+            fcntl.lockf(fd, fcntl.LOCK_EX)
+            os.preadv(fd, [self.page], 0)
+            value = int(self.page[:8])
             assert not self.possible or value in self.possible, f"{value} in {self.possible}"
             self.possible = {value, value + 1}
-            os.pwrite(file.fileno(), b"%08d" % (value + 1), 0)
-            os.fsync(file.fileno())
+            self.page[:8] = b"%08d" % (value + 1)
+            os.pwrite(fd, self.page, 0)
+            os.fsync(fd)
             self.possible = {value + 1}
+        finally:
+            os.close(fd)
 
     def use_names(self):
         """Through the other client. What a lack of space has left behind stays."""
