@@ -106,7 +106,8 @@ def a_disk_that_stays_sidelined_is_drained(test, clinic):
         test.equal(placing.bricks(here, "v"), before, "the bricks during a hold")
         here.gluster("pool", "hold", "off")
         test.await_true(lambda: placing.row_of(here, spare)["bricks"] == 1,
-                        lambda: "it is drained: " + here.gluster("pool", "disks"), clinics.LIMIT_S, 1)
+                        lambda: "it is drained: " + here.gluster("pool", "disks"),
+                        clinics.LIMIT_S, 1)
         limping.delay(slow.server, 0)
     placing.await_plan(here)
     clinic.await_report(lambda r: r["volumes"][0]["redundancy"] == 1, "the set is whole")
