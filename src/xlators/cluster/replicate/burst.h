@@ -83,8 +83,10 @@ struct replica_burst {
     _Atomic brick_set active;  /* have every change of this burst; shrinks under `blaming` */
     _Atomic brick_set blamed;  /* grows under `blaming` */
     _Atomic brick_set demoted; /* have marked themselves as no source; grows under `blaming` */
-    _Atomic bool may_differ;   /* a change failed halfway: the dirty mark stays for self-heal */
-    _Atomic bool is_ahead;     /* some bricks have an early write that has no result yet */
+    /* Its directory was removed with the mark. Distribute may put it back under the same gfid. */
+    _Atomic bool has_lost_mark;
+    _Atomic bool may_differ; /* a change failed halfway: the dirty mark stays for self-heal */
+    _Atomic bool is_ahead;   /* some bricks have an early write that has no result yet */
     _Atomic uint64_t changes, synced; /* how many changes need a sync, and how many had one */
     _Atomic uint64_t polled_ns;       /* when a write last asked whether others want the lock */
     _Atomic uint64_t append_offset;   /* the file's size if the latest change was an append, or 0 */

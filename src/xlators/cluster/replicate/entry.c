@@ -7,6 +7,7 @@
 #include "cluster/victim.h"
 #include "fop/fop_codec.h"
 #include "fop/name_hash.h"
+#include "fop/rename_flags.h"
 #include "xlators/cluster/replicate/compound.h"
 #include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
@@ -278,6 +279,15 @@ static int run_mknod(struct txn *txn, const struct mknod_args *in, struct mknod_
     return txn_run(txn, FOP_MKNOD, &args, out);
 }
 
+/* A rename may exchange its victim, or be one of a directory onto itself. */
+static bool has_removed_victim(enum fop op, const void *args, const void *reply,
+                               const struct inode *victim)
+{
+    return op == FOP_RMDIR ||
+           (!(rename_flags(args) & RENAME_EXCHANGE) &&
+            !gfid_equal(&((const struct rename_reply *)reply)->stat.gfid, &victim->gfid));
+}
+
 static int run_entry(struct txn *txn, const struct entries *entries, enum fop op, const void *args,
                      void *reply)
 {
@@ -293,6 +303,9 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
         ret = op == FOP_CREATE  ? run_create(txn, args, reply)
               : op == FOP_MKNOD ? run_mknod(txn, args, reply)
                                 : txn_run(txn, op, args, reply);
+    for (unsigned i = 0; ret >= 0 && i < txn->count; i++)
+        if (txn->claim[i].inode == txn->victim && has_removed_victim(op, args, reply, txn->victim))
+            claim_burst(&txn->claim[i])->has_lost_mark = true;
     if (ret >= 0 && creates_inode(op))
         note_created(txn, fop_reply_stat(op, reply));
     /* After a lost connection others may have found the name and be using it. */

@@ -109,7 +109,7 @@ void post_op_run(struct burst *base)
     } else {
         if (burst->kind == MARK_DATA)
             clear_with_metadata(burst);
-        post_op_unlock(burst, burst->marked, -1);
+        post_op_unlock(burst, burst->marked, burst->has_lost_mark ? 0 : -1);
     }
     fmutex_fini(&burst->blaming);
 }

@@ -100,6 +100,22 @@ void turn_discount(struct replica_burst *burst, struct marks *marks)
             burst->rep->can_suspend[i] = burst->view.link[i].connection;
 }
 
+/* The bricks that have fewer marks than bursts, because the directory was removed and put back. */
+static brick_set unmarked_of(const struct replica_burst *burst, const struct fanout *fan)
+{
+    brick_set unmarked = 0;
+
+    for_each_brick(i, burst->kind == MARK_ENTRY ? legs_succeeded(fan) : 0) {
+        struct marks marks = { 0 };
+        int64_t suspended = 0;
+        marks_parse(burst->rep, &marks, i, fan->leg[i].reply.xattrop.dict);
+        if (dict_get_int(fan->leg[i].reply.xattrop.xdata, SUSPENDED_COUNT_KEY, &suspended) == 0 &&
+            marks.dirty[i][MARK_ENTRY] <= suspended)
+            unmarked |= BRICK_BIT(i);
+    }
+    return unmarked;
+}
+
 int turn_resume(struct replica_burst *burst, struct marks *ret_marks)
 {
     AUTO(dict) xdata = request_of(SUSPEND_TOGGLE);
@@ -111,6 +127,14 @@ int turn_resume(struct replica_burst *burst, struct marks *ret_marks)
     turn.held = 0;
     const int ret = xdata ? view_lock_contended(&burst->view, &turn) : -ENOMEM;
     AUTO(fanout) fan = inspect(burst); /* it also drops the index entry of a deleted inode */
+    const brick_set unmarked = ret == 0 ? unmarked_of(burst, fan) : 0;
+    burst->has_lost_mark = false;
+    if (unmarked) {
+        fanout_free(marks_fanout(&burst->view, unmarked, burst->inode,
+                                 &(struct mark_delta){ .dirty[MARK_ENTRY] = 1 }));
+        fanout_free(fan);
+        fan = inspect(burst);
+    }
     if (legs_absent(fan) == burst->rep->cluster.all)
         return -ESTALE;
     if (ret < 0 || !cluster_is_quorum(&burst->rep->cluster, legs_succeeded(fan)))

@@ -73,6 +73,17 @@ int txn_settle(struct txn *txn, brick_set survivors)
     return ret;
 }
 
+static void mark_renew(struct replica_burst *burst)
+{
+    struct marks marks;
+
+    if (burst->has_lost_mark && atomic_exchange(&burst->has_lost_mark, false) &&
+        marks_add(&burst->view, burst->marked, burst->inode,
+                  &(struct mark_delta){ .dirty[MARK_ENTRY] = 1 }, &marks) < 0 &&
+        !marks.known)
+        burst->has_lost_mark = true;
+}
+
 static int join_bursts(struct txn *txn, const struct call *call)
 {
     int ret = cluster_await_quorum(&txn->rep->cluster);
@@ -86,7 +97,8 @@ static int join_bursts(struct txn *txn, const struct call *call)
     txn->view.essential = txn->rep->cluster.all;
     brick_set locked = txn->rep->cluster.all;
     for (unsigned i = 0; i < txn->count; i++) {
-        const struct replica_burst *burst = claim_burst(&txn->claim[i]);
+        struct replica_burst *burst = claim_burst(&txn->claim[i]);
+        mark_renew(burst);
         locked &= burst->active & view_alive(&burst->view);
         txn->view.essential &= burst->sources;
         txn->view.spare |= burst->view.spare;
@@ -225,6 +237,15 @@ static bool creates_name(enum fop op)
            op == FOP_LINK;
 }
 
+/* A brick also replies EIO if distribute's layout of the parent is outdated, and has done nothing. */
+static bool has_disk_error(const struct fanout *fan, enum fop op)
+{
+    for_each_brick(i, legs_failed_with(fan, -EIO))
+        if (!dict_get(*fop_reply_xdata(op, &fan->leg[i].reply), "glusterfs.preop.check.failed"))
+            return true;
+    return false;
+}
+
 /* If the operation may have changed a copy, dirty stays. If a source has refused it, the copies
  * that were changed or may have been lose to that source. Sources with a bad block lose to one that
  * was changed: its copy of the block no longer has their checksum, so it must not become stale. */
@@ -234,7 +255,8 @@ static int fail(struct txn *txn, struct fanout *fan, brick_set judges, enum fop 
     const brick_set refusing = refusing_of(txn, fan, op);
     const brick_set changed = txn->applied & storing_bricks(txn);
     int error = legs_error(fan, judges & ~txn->applied & ~lost ? judges : txn->rep->cluster.all);
-    bool is_partial = error == -EIO || (error == -ENOSPC && !is_refusal(op, error));
+    bool is_partial = (error == -EIO && has_disk_error(fan, op)) ||
+                      (error == -ENOSPC && !is_refusal(op, error));
 
     if (lost || is_partial || changed)
         retire_bursts(txn, true);

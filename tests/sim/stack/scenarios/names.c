@@ -399,6 +399,47 @@ static void a_link_beside_the_last_unlink_leaves_nothing_to_heal(void)
     run_verify();
 }
 
+static unsigned rmdirs_arrived;
+
+/* As if another client had just put a file into the directory on the second set that is asked. */
+static int later_rmdir_refuse(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                              void *reply)
+{
+    static unsigned refusing_set;
+    unsigned set = 0;
+
+    for (unsigned brick = 3; brick < 6; brick++)
+        set |= sim_self() == admin_server(brick);
+    if (op == FOP_RMDIR && rmdirs_arrived++ == 0)
+        refusing_set = !set;
+    if (op == FOP_RMDIR && set == refusing_set)
+        return -ENOTEMPTY;
+    return request_serve(xl, call, op, args, reply);
+}
+
+/* Distribute puts it back under its gfid, while bursts of both clients still count on their marks. */
+static void a_directory_that_is_put_back_leaves_nothing_to_heal(void)
+{
+    begin_without_heal((struct shape){ 2, 3, 0, 0 });
+    const unsigned dir = make_directory(ROOT);
+    const struct rmdir_args args = { .parent = app_inode(&first, ROOT),
+                                     .name = name_texts[NAME_P] };
+    sleep_ms(3000);
+    for (unsigned name = 0; world_seed % 2 && name < FILE_NAMES; name++) {
+        must(name_create(&second, dir, name, NULL), "create");
+        must(name_remove(&second, dir, name), "remove");
+    }
+    request_hook = later_rmdir_refuse;
+    demand(app_run(&first, FOP_RMDIR, &args) == -ENOTEMPTY, "refusing the rmdir");
+    request_hook = NULL;
+    for (unsigned name = 0; world_seed % 4 >= 2 && name < FILE_NAMES; name++)
+        must(name_create(chance(2) ? &first : &second, dir, name, NULL), "create");
+    sleep_ms(5000);
+    replicas_compare();
+    server_boot(HEALER);
+    run_verify();
+}
+
 const struct scenario name_scenarios[] = {
     { "failed-rmdir", a_failed_rmdir_removes_nothing },
     { "rename-power-cut", renamed_files_survive_a_power_cut },
@@ -419,6 +460,7 @@ const struct scenario name_scenarios[] = {
     { "rename-from-removed", a_repeated_rename_is_recognized_without_its_old_directory },
     { "staging-retry", the_staging_directory_goes_after_a_retry },
     { "link-beside-unlink", a_link_beside_the_last_unlink_leaves_nothing_to_heal },
+    { "directory-put-back", a_directory_that_is_put_back_leaves_nothing_to_heal },
     { "first-times", times_from_before_a_change_are_not_aligned },
     { 0 },
 };
