@@ -237,13 +237,35 @@ static bool creates_name(enum fop op)
            op == FOP_LINK;
 }
 
-/* A brick also replies EIO if distribute's layout of the parent is outdated, and has done nothing. */
-static bool has_disk_error(const struct fanout *fan, enum fop op)
+/* A brick also replies EIO if distribute's layout of the parent differs, and has done nothing. */
+static brick_set layout_refusing(const struct fanout *fan, enum fop op)
 {
+    brick_set refusing = 0;
+
     for_each_brick(i, legs_failed_with(fan, -EIO))
-        if (!dict_get(*fop_reply_xdata(op, &fan->leg[i].reply), "glusterfs.preop.check.failed"))
-            return true;
-    return false;
+        if (dict_get(*fop_reply_xdata(op, &fan->leg[i].reply), "glusterfs.preop.check.failed"))
+            refusing |= BRICK_BIT(i);
+    return refusing;
+}
+
+/* A change of the layout reaches the bricks at different times, so a quorum's check counts. */
+static void retry_unchecked(const struct txn *txn, struct fanout *fan, enum fop op,
+                            const void *args)
+{
+    const brick_set refusing = layout_refusing(fan, op);
+    union fop_args again;
+
+    if (!refusing || !is_viable(txn, legs_succeeded(fan)))
+        return;
+    AUTO(dict) xdata = dict_copy(*fop_args_xdata(op, args));
+    if (!xdata)
+        return;
+    dict_remove(xdata, "glusterfs.preop.parent.key");
+    memcpy(&again, args, fop_info[op].args_size);
+    *fop_args_xdata(op, &again) = xdata;
+    view_fanout_more(&txn->view, fan, refusing, op, &again);
+    for_each_brick(i, refusing)
+        fan->leg[i].args = args;
 }
 
 /* If the operation may have changed a copy, dirty stays. If a source has refused it, the copies
@@ -255,7 +277,7 @@ static int fail(struct txn *txn, struct fanout *fan, brick_set judges, enum fop 
     const brick_set refusing = refusing_of(txn, fan, op);
     const brick_set changed = txn->applied & storing_bricks(txn);
     int error = legs_error(fan, judges & ~txn->applied & ~lost ? judges : txn->rep->cluster.all);
-    bool is_partial = (error == -EIO && has_disk_error(fan, op)) ||
+    bool is_partial = (error == -EIO && layout_refusing(fan, op) != legs_failed_with(fan, -EIO)) ||
                       (error == -ENOSPC && !is_refusal(op, error));
 
     if (lost || is_partial || changed)
@@ -406,6 +428,7 @@ static int apply(struct txn *txn, enum fop op, const void *args, void *reply)
         claim_burst(&txn->claim[0])->is_ahead = false; /* judged below like any other write */
     else
         fan = dispatch(txn, judges, op, args);
+    retry_unchecked(txn, fan, op, args);
     if (claim_burst(&txn->created))
         pre_op_adopt(&txn->created, &txn->created_metadata, fan);
     if (!fan)

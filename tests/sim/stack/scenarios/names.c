@@ -3,6 +3,7 @@
 #include "../compare.h"
 #include "../georep.h"
 #include "../trace.h"
+#include "fop/fop_codec.h"
 #include "fop/keys.h"
 #include "steps.h"
 
@@ -440,6 +441,38 @@ static void a_directory_that_is_put_back_leaves_nothing_to_heal(void)
     run_verify();
 }
 
+static int layout_refuse_once(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                              void *reply)
+{
+    for (unsigned brick = 0; op == FOP_CREATE && brick < 6; brick++) {
+        if (sim_self() != admin_server(brick) || !(late_bricks >> brick % 3 & 1) ||
+            !dict_get(*fop_args_xdata(op, args), "glusterfs.preop.parent.key"))
+            continue;
+        struct dict **xdata = fop_reply_xdata(op, reply);
+        late_bricks &= ~(1u << brick % 3);
+        *xdata = dict_new();
+        must(dict_set_int(*xdata, "glusterfs.preop.check.failed", 1), "reply");
+        return -EIO;
+    }
+    return request_serve(xl, call, op, args, reply);
+}
+
+/* One brick or all bricks of the set have another layout at that moment. */
+static void a_create_beside_a_change_of_layout_leaves_nothing_to_heal(void)
+{
+    begin_without_heal((struct shape){ 2, 3, 0, 0 });
+    const unsigned dir = make_directory(ROOT);
+    sleep_ms(3000);
+    late_bricks = world_seed % 4 ? 1u << world_seed % 3 : 7;
+    request_hook = layout_refuse_once;
+    make_file(dir, NAME_A, 0);
+    demand(!late_bricks, "the race");
+    sleep_ms(5000);
+    replicas_compare();
+    server_boot(HEALER);
+    run_verify();
+}
+
 const struct scenario name_scenarios[] = {
     { "failed-rmdir", a_failed_rmdir_removes_nothing },
     { "rename-power-cut", renamed_files_survive_a_power_cut },
@@ -461,6 +494,7 @@ const struct scenario name_scenarios[] = {
     { "staging-retry", the_staging_directory_goes_after_a_retry },
     { "link-beside-unlink", a_link_beside_the_last_unlink_leaves_nothing_to_heal },
     { "directory-put-back", a_directory_that_is_put_back_leaves_nothing_to_heal },
+    { "create-beside-layout", a_create_beside_a_change_of_layout_leaves_nothing_to_heal },
     { "first-times", times_from_before_a_change_are_not_aligned },
     { 0 },
 };
