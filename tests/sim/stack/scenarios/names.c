@@ -418,7 +418,7 @@ static int later_rmdir_refuse(struct xlator *xl, struct call *call, enum fop op,
     return request_serve(xl, call, op, args, reply);
 }
 
-/* Distribute puts it back under its gfid, while bursts of both clients still count on their marks. */
+/* Distribute puts it back under its gfid, while both clients' bursts count on their marks. */
 static void a_directory_that_is_put_back_leaves_nothing_to_heal(void)
 {
     begin_without_heal((struct shape){ 2, 3, 0, 0 });
