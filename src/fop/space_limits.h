@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What happens as a disk fills, in percent used. Each use of space is preceded by a step at which
- * the trash gives way to it. docs/guide/trash.md has the same table for users. */
+ * the trash gives way to it. docs/reference/space.md has the table for users. */
 #pragma once
 
 #include <assert.h>
