@@ -2,10 +2,9 @@
 #include "fop/bulk_payload.h"
 
 #include <strings.h>
-#define XXH_INLINE_ALL /* the state is on the stack, so its layout must be this header's */
-#include <xxhash.h>
 
 #include "core/offload.h"
+#include "fop/checksum.h"
 
 const char *const bulk_modes[] = { "off", "auto", "always", NULL };
 
@@ -27,23 +26,20 @@ uint64_t payload_number_next(void)
 struct hash_job {
     const struct payload *payload;
     uint64_t checksum;
+    int ret;
 };
 
 static void hash_job(void *arg)
 {
     struct hash_job *job = arg;
-    const struct payload *payload = job->payload;
-    XXH3_state_t state;
 
-    XXH3_64bits_reset(&state);
-    for (uint32_t i = 0; i < payload->segs; i++)
-        XXH3_64bits_update(&state, payload->iov[i].iov_base, payload->iov[i].iov_len);
-    job->checksum = XXH3_64bits_digest(&state);
+    job->ret = checksum_of_payload(job->payload, &job->checksum);
 }
 
+/* Without memory the label matches nothing, so the payload takes the main connection. */
 struct payload_label payload_label_of(const struct payload *payload, uint64_t number)
 {
-    struct hash_job job = { payload, 0 };
+    struct hash_job job = { .payload = payload };
 
     offload(OFFLOAD_HASH, payload->bytes, hash_job, &job);
     return (struct payload_label){ number, payload->bytes, job.checksum };
@@ -51,6 +47,10 @@ struct payload_label payload_label_of(const struct payload *payload, uint64_t nu
 
 bool payload_matches(const struct payload *payload, const struct payload_label *label)
 {
-    return payload->bytes == label->bytes &&
-           payload_label_of(payload, label->number).checksum == label->checksum;
+    struct hash_job job = { .payload = payload };
+
+    if (payload->bytes != label->bytes)
+        return false;
+    offload(OFFLOAD_HASH, payload->bytes, hash_job, &job);
+    return job.ret == 0 && job.checksum == label->checksum;
 }

@@ -9,6 +9,7 @@
 
 #include "brick/own_files.h"
 #include "core/env.h"
+#include "fop/checksum.h"
 #include "fop/fragments.h"
 
 enum {
@@ -34,7 +35,7 @@ int undo_log_append(int fd, uint64_t *end, struct undo_record record, const stru
     if (kept && kept->bytes > 0) {
         iov[1] = joined ? (struct iovec){ joined, kept->bytes } : kept->iov[0];
         record.kept = kept->bytes;
-        record.kept_sum = XXH3_64bits(iov[1].iov_base, iov[1].iov_len);
+        record.kept_sum = checksum_of(iov[1].iov_base, iov[1].iov_len, 0);
     }
     memcpy(words, &record, sizeof(record));
     for (unsigned i = 0; i < FIELDS; i++)
@@ -144,7 +145,7 @@ int undo_log_read_kept(int fd, const struct undo_change *change, void *buffer)
 
     if (bytes < 0)
         return (int)bytes;
-    return (size_t)bytes == wanted && XXH3_64bits(buffer, wanted) == change->record.kept_sum
+    return (size_t)bytes == wanted && checksum_of(buffer, wanted, 0) == change->record.kept_sum
                ? 0
                : -EBADMSG;
 }

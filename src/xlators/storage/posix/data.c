@@ -11,6 +11,7 @@
 #include <zlib.h>
 
 #include "core/env_extents.h"
+#include "fop/checksum.h"
 #include "fop/cluster_keys.h"
 #include "fop/older_writers.h"
 #include "fop/open_flags.h"
@@ -950,8 +951,7 @@ static int block_sums(const struct dict *asked, const char *data, size_t bytes,
         return -ENOMEM;
     for (size_t at = 0; at < bytes; at += (size_t)block) {
         size_t part = MIN(bytes - at, (size_t)block);
-        XXH64_canonicalFromHash(&sums[count++],
-                                XXH3_64bits_withSeed(data + at, part, (uint64_t)seed));
+        XXH64_canonicalFromHash(&sums[count++], checksum_of(data + at, part, (uint64_t)seed));
     }
     return dict_set_bytes(*ret_xdata, BLOCK_SUMS_KEY, sums, count * sizeof(*sums));
 }
