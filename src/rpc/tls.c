@@ -839,10 +839,11 @@ static int plain_flush(struct tls *tls)
     return bytes ? encrypt(tls, tls->plain, bytes) : 0;
 }
 
-/* Records are full but for the last one: headers are small, and each record has its cost. */
+/* Small pieces share a record, because each has its cost. A large one begins a new record, or its
+ * first and last bytes would be copied to fill those of its neighbours. */
 static int send_piece(struct tls *tls, const uint8_t *data, size_t bytes)
 {
-    int ret = 0;
+    int ret = bytes >= RECORD_BYTES ? plain_flush(tls) : 0;
     while (bytes && ret == 0) {
         size_t part = MIN(bytes, (size_t)(RECORD_BYTES - tls->plain_bytes));
         if (part == RECORD_BYTES) {
