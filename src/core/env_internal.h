@@ -176,6 +176,21 @@ int env_socket_close(int fd);
 int env_socket_tcp_options(int fd, const struct env_tcp *options);
 int env_socket_peer_creds(int fd, struct env_creds *ret_creds);
 
+/* env_uring.c: a send whose memory the kernel keeps reading after the call */
+enum uring_report {
+    URING_NOT_SENT,
+    URING_NOT_COPIED,
+    URING_COPIED,
+};
+struct uring_zero_copy {
+    /* Called once, on the lane, when the kernel is done; perhaps before the call returns. */
+    void (*release)(struct uring_zero_copy *op, enum uring_report report);
+    struct uring_op *waiter;
+    bool has_sent;
+};
+/* Returns how many bytes the socket has accepted, or -errno. */
+int uring_send_zero_copy(struct uring_zero_copy *op, int fd, struct iovec *iov, int count);
+
 /* timer.c */
 uint64_t lane_timers_next(struct lane *lane) nowait; /* UINT64_MAX: none */
 void lane_timers_expire(struct lane *lane, uint64_t now_ns) nowait;

@@ -37,6 +37,11 @@
 #ifndef IORING_SETUP_SQE128
 #define IORING_SETUP_SQE128 (1U << 10)
 #endif
+#ifndef IORING_SEND_ZC_REPORT_USAGE
+#define IORING_SEND_ZC_REPORT_USAGE (1U << 3)
+#define IORING_NOTIF_USAGE_ZC_COPIED (1U << 31)
+#endif
+enum { ZERO_COPY_TAG = 1 }; /* in an entry's user data: it points to a struct uring_zero_copy */
 enum { OP_URING_CMD = 46, COMMAND_OFFSET = 48 }; /* of the command's data in a 128-byte entry */
 
 enum {
@@ -181,6 +186,30 @@ static void uring_lane_kick(struct lane *lane)
     assert(ret == sizeof(one));
 }
 
+static void op_complete(struct uring *uring, struct uring_op *op, int res)
+{
+    op->res = res;
+    op->is_done = true;
+    uring->in_flight--;
+    fiber_done(op->fiber);
+}
+
+/* The result comes first, and says whether a notification will follow. */
+static void zero_copy_complete(struct uring *uring, const struct io_uring_cqe *cqe)
+{
+    struct uring_zero_copy *op = (void *)((char *)io_uring_cqe_get_data(cqe) - ZERO_COPY_TAG);
+    const bool is_notification = cqe->flags & IORING_CQE_F_NOTIF;
+    assert(is_notification == !op->waiter);
+    if (!is_notification) {
+        op->has_sent = cqe->res > 0;
+        op_complete(uring, TAKE(op->waiter), cqe->res);
+    }
+    if (!is_notification && (cqe->flags & IORING_CQE_F_MORE))
+        return;
+    const bool is_copied = !is_notification || ((uint32_t)cqe->res & IORING_NOTIF_USAGE_ZC_COPIED);
+    op->release(op, !op->has_sent ? URING_NOT_SENT : is_copied ? URING_COPIED : URING_NOT_COPIED);
+}
+
 static void uring_complete(struct uring *uring, const struct io_uring_cqe *cqe)
 {
     void *data = io_uring_cqe_get_data(cqe);
@@ -190,11 +219,10 @@ static void uring_complete(struct uring *uring, const struct io_uring_cqe *cqe)
         uring->is_kick_armed = cqe->flags & IORING_CQE_F_MORE;
         return;
     }
-    struct uring_op *op = data;
-    op->res = cqe->res;
-    op->is_done = true;
-    uring->in_flight--;
-    fiber_done(op->fiber);
+    if ((uintptr_t)data & ZERO_COPY_TAG)
+        zero_copy_complete(uring, cqe);
+    else
+        op_complete(uring, data, cqe->res);
 }
 
 static void uring_reap(struct uring *uring)
@@ -522,6 +550,20 @@ static ssize_t uring_send(int fd, const struct iovec *iov, int count)
         }
     }
     return (ssize_t)sent;
+}
+
+int uring_send_zero_copy(struct uring_zero_copy *op, int fd, struct iovec *iov, int count)
+{
+    struct msghdr message = { .msg_iov = iov, .msg_iovlen = (size_t)count };
+    struct io_uring_sqe *sqe = uring_sqe(uring_self());
+    struct uring_op waiter;
+    io_uring_prep_sendmsg_zc(sqe, fd, &message, MSG_WAITALL | MSG_NOSIGNAL);
+    sqe->ioprio |= IORING_SEND_ZC_REPORT_USAGE;
+    uring_queue(uring_self(), sqe, &waiter);
+    op->waiter = &waiter;
+    io_uring_sqe_set_data(sqe, (char *)op + ZERO_COPY_TAG);
+    fiber_wait("send");
+    return waiter.res;
 }
 
 const struct env_ops env_uring = {

@@ -10,6 +10,7 @@
 
 #include "core/buf.h"
 #include "core/env.h"
+#include "core/env_zero_copy.h"
 #include "core/offload.h"
 #include "core/paths.h"
 #include "core/process.h"
@@ -62,6 +63,11 @@ static void dump_calls(struct dump *dump)
         dump_value(dump, offload_kind_name(kind), "%llu",
                    (unsigned long long)offload_job_count(kind));
     dump_value(dump, "requests", "%llu", (unsigned long long)offload_request_count());
+    const struct env_zero_copy_stats zero_copy = env_zero_copy_stats();
+    dump_section(dump, "zero-copy");
+    dump_value(dump, "sends", "%llu", (unsigned long long)zero_copy.sends);
+    dump_value(dump, "copied-sends", "%llu", (unsigned long long)zero_copy.copied_sends);
+    dump_value(dump, "held-bytes", "%llu", (unsigned long long)zero_copy.held_bytes);
     dump_section(dump, "fibers");
     dump_value(dump, "count", "%llu", (unsigned long long)fiber_count());
 }

@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include "core/env_zero_copy.h"
 #include "rpc/conn_flows.h"
 #include "rpc/conn_offload.h"
 #include "rpc/flood.h"
@@ -165,6 +166,27 @@ static void send_job(void *arg)
                               : transport->ops->send(transport, job->iov, job->is_bulk, job->count);
 }
 
+/* 0: it must be copied. */
+static ssize_t send_zero_copy(const struct transfer *job)
+{
+    struct conn *conn = job->conn;
+    struct buf *bufs[CONN_SEND_IOVS_MAX];
+    bool has_bulk = false;
+    int count = 0;
+    if (conn->tls || conn->transport.fd < 0)
+        return 0;
+    for (const struct conn_message *m = job->batch; m; m = m->next) {
+        has_bulk |= m->payload.bytes >= TRANSPORT_BULK_BYTES_MIN;
+        bufs[count++] = NULL;
+        for (uint32_t i = 0; i < m->payload.segs; i++)
+            bufs[count++] = m->payload.buf[i];
+    }
+    assert(count == job->count);
+    if (!has_bulk)
+        return 0;
+    return env_send_zero_copy(&conn->zero_copy, conn->transport.fd, job->iov, bufs, count);
+}
+
 static void send_batch(struct conn *conn, struct conn_message *batch)
 {
     struct iovec iov[CONN_SEND_IOVS_MAX];
@@ -173,7 +195,9 @@ static void send_batch(struct conn *conn, struct conn_message *batch)
     uint64_t cost, bytes = gather(batch, iov, is_bulk, &count, &cost);
     const uint64_t began_ns = conn_wait_begin(conn, bytes);
     struct transfer job = { conn, iov, count, is_bulk, batch, 0 };
-    conn_run_send(conn, bytes, count, send_job, &job);
+    job.ret = bytes >= TRANSPORT_BULK_BYTES_MIN ? send_zero_copy(&job) : 0;
+    if (job.ret == 0)
+        conn_run_send(conn, bytes, count, send_job, &job);
     const ssize_t ret = job.ret;
     conn_wait_end(began_ns);
     if (ret < 0) {
@@ -879,6 +903,7 @@ void conn_fini(struct conn *conn)
     drop_queue(conn); /* of one that did not start */
     close_descriptor(conn);
     tls_free(TAKE(conn->tls));
+    env_zero_copy_unref(TAKE(conn->zero_copy));
     pthread_mutex_destroy(&conn->mutex);
     free(TAKE(conn->input));
 }

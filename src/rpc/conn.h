@@ -107,6 +107,7 @@ struct conn {
     _Atomic uint64_t received_ns, sent_ns; /* when the latest bytes came and went */
     _Atomic uint64_t received_bytes, sent_bytes;
     struct conn_direction sending, receiving;
+    struct env_zero_copy *zero_copy; /* the sender's */
 
     pthread_mutex_t mutex; /* what follows */
     struct transport transport;

@@ -62,6 +62,9 @@ endforeach
 test('core/offload', executable('unit-core-offload', 'core' / 'offload.c',
         dependencies: [cmocka, core]),
     suite: ['unit', 'core'], timeout: 120)
+test('core/zero_copy', executable('unit-core-zero_copy', 'core' / 'zero_copy.c',
+        dependencies: [cmocka, core]),
+    suite: ['unit', 'core'], timeout: 120)
 test('server/open_retries', executable('unit-server-open_retries', 'server' / 'open_retries.c',
         link_args: '-Wl,--wrap=stage_next', dependencies: [cmocka, xlators]),
     suite: ['unit', 'server'], timeout: 120)
