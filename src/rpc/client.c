@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "rpc/client_parts.h"
+#include "rpc/conn_flows.h"
 
 enum { XID_FIRST = 2 };
 #define FRAME_TIMEOUT_DEFAULT_NS (1800 * NS_PER_S)
@@ -176,6 +177,12 @@ bool rpc_client_take_full(struct rpc_client *client)
 {
     HOLD(&client->mutex);
     return client->link && atomic_exchange(&client->link->conn.was_full, false);
+}
+
+bool rpc_client_is_fast(struct rpc_client *client)
+{
+    HOLD(&client->mutex);
+    return client->link && conn_is_fast(&client->link->conn);
 }
 
 uint64_t rpc_client_moved_bytes(struct rpc_client *client)

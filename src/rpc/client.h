@@ -109,6 +109,8 @@ const char *rpc_client_peer(struct rpc_client *client) nowait; /* of the latest 
 struct env_address rpc_client_address(struct rpc_client *client) nowait; /* likewise */
 /* Whether payloads have waited for the link since this was last called. */
 bool rpc_client_take_full(struct rpc_client *client) nowait;
+/* Whether a bulk connection has lately carried several Gbit/s. */
+bool rpc_client_is_fast(struct rpc_client *client) nowait;
 /* The bytes that have arrived at either end of the connection, also of unfinished records. */
 uint64_t rpc_client_moved_bytes(struct rpc_client *client) nowait;
 

@@ -89,7 +89,7 @@ static uint64_t queue_bytes_max(const struct conn *conn)
 static struct conn_message *take_batch_locked(struct conn *conn)
 {
     struct conn_message *first = conn->queue, *last = NULL;
-    const uint64_t bytes_max = conn->is_fair ? CONN_TURN_BYTES : CONN_SEND_BYTES_MAX;
+    const uint64_t bytes_max = conn->is_fair ? conn->turn_bytes : CONN_SEND_BYTES_MAX;
     uint64_t bytes = 0;
     unsigned iovs = 0;
     for (struct conn_message *m = first; m; last = m, m = m->next) {
@@ -211,6 +211,8 @@ static void send_batch(struct conn *conn, struct conn_message *batch)
     HOLD(&conn->mutex);
     if (ret >= 0 && conn->queue_bytes > queue_bytes_max(conn)) /* we do not listen, but it does */
         atomic_store_explicit(&conn->received_ns, env_now_ns(), memory_order_relaxed);
+    if (ret >= 0 && conn->is_fair)
+        conn_fair_note_sent_locked(conn, bytes);
     conn->queue_bytes -= cost;
     if (conn->queue_bytes <= queue_bytes_max(conn))
         fcond_wake_all(&conn->changed); /* the limit may have risen since they began to wait */

@@ -122,8 +122,10 @@ struct conn {
     struct conn_message *queue, **queue_last;
     uint64_t linger_until_ns; /* not 0: all that is queued may wait until then */
     uint64_t queue_bytes;  /* of memory, queued and in flight */
-    bool is_fair, is_probing; /* conn_flows.h, as the next two */
+    bool is_fair, is_probing; /* conn_flows.h, as the next five */
     uint64_t finish, probed_ns;
+    uint32_t turn_bytes;
+    uint64_t period_bytes, period_ns;
     struct fcond changed;  /* room in the queue, or closing, or the sender ended */
 };
 

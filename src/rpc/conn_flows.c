@@ -5,20 +5,53 @@
 #include "rpc/conn_offload.h"
 
 enum {
-    UNSENT_BYTES = 2 * CONN_TURN_BYTES,
+    TURN_BYTES_MIN = 128 << 10,
+    TURN_BYTES_MAX = 1 << 20,
+    UNSENT_TURNS = 2,
     PROBED_BYTES_MIN = 16 << 10,
     ADVANCES = 3,
     SAMPLES_MAX = 40,
 };
 #define SAMPLE_NS (600 * NS_PER_US)
 #define PROBE_INTERVAL_NS (20 * NS_PER_MS)
+#define TURN_NS (1500 * NS_PER_US) /* turns grow beyond the minimum from 1.4 Gbit/s */
+#define RATE_PERIOD_NS (100 * NS_PER_MS)
+
+static void turn_set_locked(struct conn *conn, uint32_t bytes)
+{
+    if (bytes != conn->turn_bytes && conn->transport.fd >= 0)
+        env_link_limit_unsent(conn->transport.fd, UNSENT_TURNS * bytes);
+    conn->turn_bytes = bytes;
+    conn->period_bytes = 0;
+    conn->period_ns = env_now_ns();
+}
 
 void conn_make_fair(struct conn *conn)
 {
     HOLD(&conn->mutex);
-    if (!conn->is_fair && conn->transport.fd >= 0)
-        env_link_limit_unsent(conn->transport.fd, UNSENT_BYTES);
+    if (!conn->is_fair)
+        turn_set_locked(conn, TURN_BYTES_MIN);
     conn->is_fair = true;
+}
+
+/* What was sent shows the least that the link can do, so a slow one never gets long turns. */
+void conn_fair_note_sent_locked(struct conn *conn, uint64_t bytes)
+{
+    const uint64_t elapsed_ns = env_now_ns() - conn->period_ns;
+    uint32_t turn_bytes = TURN_BYTES_MAX;
+
+    conn->period_bytes += bytes;
+    if (elapsed_ns < RATE_PERIOD_NS)
+        return;
+    while (turn_bytes > TURN_BYTES_MIN && turn_bytes > conn->period_bytes * TURN_NS / elapsed_ns)
+        turn_bytes /= 2;
+    turn_set_locked(conn, turn_bytes);
+}
+
+bool conn_is_fast(struct conn *conn)
+{
+    HOLD(&conn->mutex);
+    return conn->turn_bytes == TURN_BYTES_MAX;
 }
 
 /* Self-clocked fair queueing: the queue is sorted by the number of bytes that each flow will have

@@ -17,7 +17,7 @@ import shaping
 
 BULK, HANDSHAKE = (1297044066, 1), (14398633, 2)
 JOIN, PUSH, PULL, SETVOLUME = 1, 2, 3, 1
-SLICE, MIB = 128 << 10, 1 << 20
+SLICE, MIB, TAKES_WHOLE = 128 << 10, 1 << 20, 1
 NO_TICKET = (0, 0, 0, 0)
 OTHER_ADDRESS = cluster.NETWORK + "253"
 
@@ -39,7 +39,7 @@ class Client:
             for key, value in pairs.items()))
         text = re.search(rb"mortar.bulk-ticket\0([-0-9a-f]+)", reply.data)[1].decode()
         self.ticket = struct.unpack(">4I", uuid.UUID(text).bytes)
-        assert self.join(self.bulk, self.ticket) == 0
+        assert self.join(self.bulk, self.ticket) == TAKES_WHOLE
 
     def connect(self, source=""):
         return oncrpc.Connection(self.brick.server.address, self.port, user=None, source=source)
@@ -47,11 +47,11 @@ class Client:
     def join(self, connection, ticket, user="", password=""):
         return result_of(connection.call(BULK, JOIN, ticket, self.brick.dir, user, password))
 
-    def push(self, number, size=16, route=(), ticket=None, on=None):
+    def push(self, number, size=16, route=(), ticket=None, on=None, step=SLICE):
         """Sends the first slice."""
         on = on or self.bulk
         on.send(on.message(BULK, PUSH, ticket or self.ticket, 0, number, 0, 0, size, 0,
-                           oncrpc.pack(*route)) + bytes(min(size, SLICE)))
+                           oncrpc.pack(*route)) + bytes(min(size, step)))
         return result_of(on.receive())
 
     def pull(self, number, size=16, ticket=None, on=None):
@@ -83,7 +83,8 @@ def check_tickets(test, brick):
     peer = owner.connect()
     test.equal(owner.join(peer, NO_TICKET, login["username"], "wrong"), -errno.EACCES,
                "a brick's join with a wrong password")
-    test.equal(owner.join(peer, NO_TICKET, login["username"], login["password"]), 0, "its join")
+    test.equal(owner.join(peer, NO_TICKET, login["username"], login["password"]), TAKES_WHOLE,
+               "its join")
     test.equal(owner.pull(1, on=peer), -errno.EACCES, "a brick's pull")
     peer.send(peer.message(HANDSHAKE, SETVOLUME, b""))
     test.check(is_closed(peer), "a request of another program ends a bulk connection")
@@ -91,6 +92,9 @@ def check_tickets(test, brick):
     test.equal(owner.push(1), -errno.EEXIST, "a slice that would replace another")
     test.equal(owner.pull(1), 0, "the owner's pull")
     test.equal((owner.push(3, MIB), owner.pull(3, MIB)), (1, -errno.ENOMSG), "a partial payload")
+    test.equal((owner.push(4, MIB, step=MIB), owner.push(4, MIB), owner.pull(4, MIB) >= 0),
+               (1, -errno.EEXIST, True), "a whole payload, and a slice of it")
+    test.equal(owner.push(5, 2 * MIB, step=2 * MIB), -errno.EBADMSG, "too large a whole payload")
     owner.main.sock.close()
     test.check(is_closed(owner.bulk), "the bulk connection ends with the main one")
 

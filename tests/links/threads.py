@@ -85,10 +85,13 @@ def mount_and_bricks_offload_large_payloads(site):
 
 def encryption_and_hashes_are_offloaded(site):
     volume = site.pool.create("tls", "replica 3", shaping.tls_options(site.test) | frontends.BULK)
-    mount = site.pool.mount("tls", on=site.client)
+    with mock.patch.dict(os.environ, BUSY):
+        mount = site.pool.mount("tls", on=site.client)
     site.through_mount(mount, LARGE, TOTAL)
     for pid in mount.pid, brick_pid(volume):
         check_offloaded(site.test, pid, "sends", "receives", "hashes")
+    counts = shaping.bulk_counts(site.pool, "tls")
+    site.test.check(counts["whole-payloads"], f"busy bricks relay whole payloads: {counts}")
     mount.umount()
 
 

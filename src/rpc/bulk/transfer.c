@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "rpc/bulk/transfer.h"
 
+#include "core/offload.h"
+
+enum {
+    WHOLE_BYTES_MIN = 768 << 10 /* the receiver's buffer has 1 MiB */
+};
+
 static struct rpc_call *call_new(struct bulk_channel *channel, enum bulk_procedure procedure)
 {
     static const struct rpc_cred nobody = { .flavor = RPC_AUTH_NONE };
@@ -21,14 +27,16 @@ int bulk_join(struct bulk_channel *channel, const struct bulk_join *join, uint64
         return -ENOMEM;
     call->until_ns = until_ns;
     bulk_join_encode(rpc_call_writer(call), join);
-    return MIN(call_run(call), 0);
+    const int ret = call_run(call);
+    channel->takes_whole = ret == BULK_TAKES_WHOLE;
+    return MIN(ret, 0);
 }
 
 struct slice {
     struct bulk_channel *channel;
     const struct bulk_push *push;
     const struct payload *data;
-    uint32_t skip;
+    uint32_t skip, bytes;
     int result;
 };
 
@@ -42,7 +50,7 @@ static void slice_send(void *arg)
     if (!call)
         return;
     push.offset += slice->skip;
-    payload_slice(&data, slice->data, slice->skip, bulk_slice_bytes(push.name.bytes));
+    payload_slice(&data, slice->data, slice->skip, slice->bytes);
     bulk_push_encode(rpc_call_writer(call), &push);
     rpc_call_add_payload(call, &data);
     rpc_call_set_flow(call, push.name.flow);
@@ -50,26 +58,39 @@ static void slice_send(void *arg)
     count_add(&slice->channel->done_bytes, data.bytes);
 }
 
+/* Slices let the next hop begin early, but each is a request. Where the processor is the limit,
+ * and other payloads keep the hops busy, one request is better. */
+static bool goes_whole(struct bulk_channel *channel, const struct bulk_push *push, uint32_t bytes)
+{
+    return bytes == push->name.bytes && bytes >= WHOLE_BYTES_MIN && bytes <= BUF_BYTES_MAX &&
+           channel->takes_whole && channel->pushes >= push->hops &&
+           (offload_lane_is_busy() || rpc_client_is_fast(channel->rpc));
+}
+
 int bulk_push(struct bulk_channel *channel, const struct bulk_push *push,
               const struct payload *data)
 {
     struct slice slices[BULK_SLICES_MAX];
-    const uint32_t step = bulk_slice_bytes(push->name.bytes);
-    const unsigned count = (data->bytes + step - 1) / step;
     struct fgroup group;
     int ret = bulk_channel_begin(channel, push->hops);
 
-    assert(count > 0 && count <= BULK_SLICES_MAX);
     if (ret < 0)
         return ret;
+    const uint32_t step = goes_whole(channel, push, data->bytes)
+                              ? data->bytes
+                              : bulk_slice_bytes(push->name.bytes);
+    const unsigned count = (data->bytes + step - 1) / step;
+    assert(count > 0 && count <= BULK_SLICES_MAX);
+    channel->pushes++;
     fgroup_init(&group, 0);
     for (unsigned i = 0; i < count; i++) {
-        slices[i] = (struct slice){ channel, push, data, i * step, -ENOMEM };
+        slices[i] = (struct slice){ channel, push, data, i * step, step, -ENOMEM };
         if (count == 1 || fgroup_start(&group, "push", slice_send, &slices[i]) < 0)
             slice_send(&slices[i]);
     }
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
+    channel->pushes--;
     ret = (int)push->hops + 1;
     for (unsigned i = 0; i < count; i++)
         ret = MIN(ret, slices[i].result);

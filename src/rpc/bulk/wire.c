@@ -16,6 +16,11 @@ uint32_t bulk_slice_bytes(uint32_t payload_bytes)
     return payload_bytes <= BULK_SLICES_MAX * SLICE_BYTES ? SLICE_BYTES : BUF_BYTES_MAX;
 }
 
+uint32_t bulk_push_step(const struct bulk_push *push, uint32_t data_bytes)
+{
+    return data_bytes == push->name.bytes ? BUF_BYTES_MAX : bulk_slice_bytes(push->name.bytes);
+}
+
 void bulk_join_encode(struct writer *w, const struct bulk_join *join)
 {
     writer_gfid(w, &join->ticket);
@@ -72,7 +77,7 @@ int bulk_push_decode(struct reader *r, uint32_t slice_bytes, struct bulk_push *r
     if (reader_u32(r, &ret_push->offset) < 0 || reader_u32(r, &route_bytes) < 0 ||
         route_bytes % HOP_BYTES != 0 || route_bytes > BULK_ROUTE_MAX * HOP_BYTES)
         return -EBADMSG;
-    const uint32_t bytes = ret_push->name.bytes, step = bulk_slice_bytes(bytes);
+    const uint32_t bytes = ret_push->name.bytes, step = bulk_push_step(ret_push, slice_bytes);
     if (ret_push->offset >= bytes || ret_push->offset % step != 0 ||
         slice_bytes != MIN(step, bytes - ret_push->offset))
         return -EBADMSG;

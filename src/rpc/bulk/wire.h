@@ -18,6 +18,7 @@ enum bulk_procedure {
 
 enum {
     BULK_SLICES_MAX = 16,
+    BULK_TAKES_WHOLE = 1, /* a JOIN's result: one PUSH may carry a payload of up to 1 MiB */
     BULK_ROUTE_MAX = 7,
     BULK_SET_MAX = BULK_ROUTE_MAX + 1,
     /* Where the payloads of a PUSH and of a reply begin, as in struct rpc_procedure. */
@@ -55,13 +56,16 @@ struct bulk_push {
 /* The size of all slices of a payload but the last. */
 uint32_t bulk_slice_bytes(uint32_t payload_bytes) nowait;
 
+/* The size that a PUSH with so much data implies: it may have a payload of up to 1 MiB whole. */
+uint32_t bulk_push_step(const struct bulk_push *push, uint32_t data_bytes) nowait;
+
 /* Decoders return -EBADMSG or -E2BIG. Strings point into the input. */
 void bulk_join_encode(struct writer *w, const struct bulk_join *join) nowait;
 must_check int bulk_join_decode(struct reader *r, struct bulk_join *ret_join) nowait;
 void bulk_name_encode(struct writer *w, const struct bulk_name *name) nowait;
 must_check int bulk_name_decode(struct reader *r, struct bulk_name *ret_name) nowait;
 void bulk_push_encode(struct writer *w, const struct bulk_push *push) nowait;
-/* slice_bytes: of the data that came with it, which must be exactly one slice. */
+/* slice_bytes: of the data that came with it, which must be one slice or a whole payload. */
 must_check int bulk_push_decode(struct reader *r, uint32_t slice_bytes, struct bulk_push *ret_push)
     nowait;
 /* Every reply has -errno, or a result up to BULK_SET_MAX. */

@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "rpc/conn.h"
+#include "rpc/conn_flows.h"
 
 enum { SMALL = 8, LARGE = 100000, LOOK_US = 300000 };
 
@@ -144,7 +144,33 @@ static void a_lingering_message_goes_with_the_next_or_after_a_while(void)
     close(fds[1]);
 }
 
+static uint32_t turn_at(struct conn *conn, uint64_t mbit)
+{
+    for (int ms = 0; ms < 300; ms++) {
+        env_sleep(NS_PER_MS);
+        HOLD(&conn->mutex);
+        conn_fair_note_sent_locked(conn, mbit * 125);
+    }
+    return conn->turn_bytes;
+}
+
+static void turns_grow_and_shrink_with_the_rate(void)
+{
+    struct conn conn;
+
+    check_equal(conn_init(&conn, (struct transport){ .fd = -1 }, NULL, NULL, "test"), 0);
+    conn_make_fair(&conn);
+    check_equal(conn.turn_bytes, 128 << 10);
+    check_equal(turn_at(&conn, 1000), 128 << 10);
+    check_equal(turn_at(&conn, 2500), 256 << 10);
+    check_equal(turn_at(&conn, 10000), 1 << 20);
+    check_equal(turn_at(&conn, 100000), 1 << 20);
+    check_equal(turn_at(&conn, 200), 128 << 10);
+    conn_fini(&conn);
+}
+
 static const struct fiber_case cases[] = {
+    FIBER_CASE(turns_grow_and_shrink_with_the_rate, SIM_ONLY),
     FIBER_CASE(a_descriptor_is_not_closed_under_a_thread_that_reads, PLAIN_ONLY),
     FIBER_CASE(a_lingering_message_goes_with_the_next_or_after_a_while, PLAIN_ONLY),
 };

@@ -15,7 +15,7 @@ struct server_bulk {
     struct bulk_store store;
     struct relay relay;
     _Atomic uint64_t pushed_bytes, relayed_bytes, pulled_bytes; /* relayed: sent on from here */
-    _Atomic uint64_t missing_payloads;
+    _Atomic uint64_t missing_payloads, whole_payloads; /* whole: in one PUSH instead of slices */
 };
 
 extern const struct rpc_program server_bulk_program;

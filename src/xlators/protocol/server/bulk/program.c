@@ -61,7 +61,7 @@ static void serve_join(struct rpc_request *req)
                              : bulk_inbox_join(&bulk_of(req)->store, &join.ticket, req->conn);
     if (ret == 0)
         rpc_conn_dedicate(req, role);
-    reply(req, ret, NULL);
+    reply(req, ret ?: BULK_TAKES_WHOLE, NULL);
 }
 
 static void serve_push(struct rpc_request *req)
@@ -79,6 +79,7 @@ static void serve_push(struct rpc_request *req)
     if (ret < 0)
         return reply(req, ret, NULL);
     count_add(&bulk->pushed_bytes, req->payload.bytes);
+    count_add(&bulk->whole_payloads, req->payload.bytes > bulk_slice_bytes(push.name.bytes));
     if (push.hops > 0) {
         rpc_request_step_aside(req);
         further = relay_forward(&bulk->relay, &push, &req->payload);
@@ -113,6 +114,7 @@ void server_bulk_dump(struct server_bulk *bulk, struct dump *dump)
     dump_value(dump, "bulk-pushed-bytes", "%lu", (unsigned long)bulk->pushed_bytes);
     dump_value(dump, "bulk-relayed-bytes", "%lu", (unsigned long)bulk->relayed_bytes);
     dump_value(dump, "bulk-pulled-bytes", "%lu", (unsigned long)bulk->pulled_bytes);
+    dump_value(dump, "bulk-whole-payloads", "%lu", (unsigned long)bulk->whole_payloads);
     dump_value(dump, "bulk-missing-payloads", "%lu", (unsigned long)bulk->missing_payloads);
 }
 

@@ -175,8 +175,8 @@ void bulk_inbox_count(struct bulk_store *store, const gfid_t *ticket, uint64_t *
 int bulk_store_put_slice(struct bulk_store *store, const struct bulk_push *push,
                          const struct payload *data)
 {
-    const uint32_t bytes = push->name.bytes, step = bulk_slice_bytes(bytes);
-    const uint32_t index = push->offset / step;
+    const uint32_t bytes = push->name.bytes, step = bulk_push_step(push, data->bytes);
+    const uint32_t index = push->offset / step, segs = (bytes + step - 1) / step;
 
     assert(data->segs == 1 && index < BULK_SLICES_MAX);
     HOLD(&store->mutex);
@@ -188,10 +188,10 @@ int bulk_store_put_slice(struct bulk_store *store, const struct bulk_push *push,
         if (ret < 0)
             return ret;
         held->data.bytes = bytes;
-        held->data.segs = (bytes + step - 1) / step;
+        held->data.segs = segs;
         held->missing = (1u << held->data.segs) - 1;
     }
-    if (held->data.bytes != bytes || !(held->missing >> index & 1))
+    if (held->data.bytes != bytes || held->data.segs != segs || !(held->missing >> index & 1))
         return -EEXIST;
     held->missing &= ~(1u << index);
     held->data.iov[index] = data->iov[0];
