@@ -13,7 +13,6 @@ enum {
     STREAM_THREADS_MAX = 32,
     JOB_THREADS_MAX = 8,
     SPARE_PROCESSORS_MIN = 4,
-    DEEP_TRANSFERS = 7, /* more than two writes to three replicas, or one to 4+2 */
     REQUEST_LANES_MAX = 3,
     IN_FLIGHT_MIN = 8,
     REQUESTS_IN_A_ROW = 4, /* for one lane, so that they share its wake-up */
@@ -76,7 +75,7 @@ bool offload_lane_is_busy(void)
 static void note_overlap(const struct offload_transfers *transfers, unsigned count)
 {
     const struct lane *lane = lane_self();
-    const bool is_deep = count >= DEEP_TRANSFERS &&
+    const bool is_deep = count >= transfers->deep_count &&
                          (!transfers->is_server || (lane && lane_is_busy(lane)));
 
     if (is_deep || (count > 1 && offload_has_spare_processors()))

@@ -31,6 +31,7 @@ enum offload_kind {
  * transfers, and nothing is offloaded unless large ones have recently overlapped. */
 struct offload_transfers {
     _Atomic unsigned count;
+    unsigned deep_count; /* so many make a deep queue: more than a plain copy of a file has */
     bool is_server;
 };
 void offload_transfer_begin(struct offload_transfers *transfers, uint64_t bytes) nowait;

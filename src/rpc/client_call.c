@@ -28,7 +28,8 @@ enum {
 };
 
 static struct slab calls = SLAB_OF(struct call);
-static struct offload_transfers transfers;
+/* Deep: more than two writes to three replicas, or than one read from 4+2. */
+static struct offload_transfers writes = { .deep_count = 7 }, reads = { .deep_count = 5 };
 
 /* --- calls ------------------------------------------------------------------------------------ */
 
@@ -359,7 +360,8 @@ static bool may_read(const struct call *call, struct link *link)
 static int call_exchange(struct call *call, struct link *link)
 {
     const uint32_t bytes = MAX(call->message.payload.bytes, call->pub.bulk_max);
-    offload_transfer_begin(&transfers, bytes);
+    struct offload_transfers *transfers = call->pub.bulk_max ? &reads : &writes;
+    offload_transfer_begin(transfers, bytes);
     call_ref(call); /* the message's */
     int ret = call->is_guest ? conn_send_here(&link->conn, &call->message)
                              : conn_send(&link->conn, &call->message);
@@ -368,7 +370,7 @@ static int call_exchange(struct call *call, struct link *link)
     else
         ret = ret < 0 ? call_give_up(call, ret) : call_wait(call);
     wait_sent(call, link);
-    offload_transfer_end(&transfers, bytes);
+    offload_transfer_end(transfers, bytes);
     return ret;
 }
 

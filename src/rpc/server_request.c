@@ -50,7 +50,7 @@ struct request {
     uint8_t body_room[BODY_ROOM];
 };
 static struct slab requests = SLAB_OF(struct request);
-static struct offload_transfers transfers = { .is_server = true };
+static struct offload_transfers transfers = { .deep_count = 7, .is_server = true };
 
 static struct request *request_of(struct rpc_request *req)
 {

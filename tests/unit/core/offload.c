@@ -39,7 +39,7 @@ static pid_t thread_of_stream(const void *stream)
 /* It runs first, while nothing has overlapped in this process. */
 static void lone_transfer_stays_on_its_lane(void)
 {
-    struct offload_transfers transfers = { 0 };
+    struct offload_transfers transfers = { .deep_count = DEEP_QUEUE };
 
     offload_transfer_begin(&transfers, LARGE_BYTES);
     offload_transfer_begin(&transfers, SMALL_BYTES);
@@ -52,7 +52,7 @@ static void lone_transfer_stays_on_its_lane(void)
 
 static void only_large_work_leaves_while_transfers_overlap(void)
 {
-    struct offload_transfers transfers = { 0 };
+    struct offload_transfers transfers = { .deep_count = DEEP_QUEUE };
     const uint64_t jobs = offload_job_count(OFFLOAD_COPY);
     cpu_set_t ours;
     pid_t thread;
