@@ -7,7 +7,7 @@ REPO    ?= $(BUILD)/repo
 CHAOS_SECONDS ?= 3600
 
 .PHONY: all build docs deb repo rpm demo demo-cluster quick check release release-summary soak \
-    chaos bench bench-quick applications scale install clean
+    chaos bench bench-quick bench-ceiling applications scale install clean
 
 all: build
 
@@ -125,6 +125,13 @@ bench-quick: deps-demo
 	$(MAKE) $(BUILD)/build.ninja
 	ninja -C $(BUILD) demo bench/slow-syncs.so
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/quick.py "$(BASE)"
+
+# What the busiest thread would allow on fast hardware: as it runs here, then with busy lanes.
+bench-ceiling: deps-soak
+	$(MAKE) build
+	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/ceiling.py
+	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/ceiling.py --busy --system mortar \
+	    --only 'MiB|KiB'
 
 # The build may have been set up with another prefix.
 install: $(BUILD)/build.ninja

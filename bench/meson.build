@@ -3,6 +3,7 @@
 executable('read_depth', 'read_depth.c')
 executable('bare_server', 'bare_server.c', dependencies: [liburing])
 executable('bare_pair', 'bare_pair.c')
+executable('bare_replicas', 'bare_replicas.c')
 shared_module('slow-syncs', 'slow_syncs.c', name_prefix: '')
 
 bench_dir = get_option('libexecdir') / 'gluster-bench'

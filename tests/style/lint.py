@@ -108,7 +108,7 @@ def type_checks(files, build):
     driver = [path for path in files("py") if path.startswith(CSI + "/")]
     yield ["sh", "-ec", CSI_TYPES, "sh", os.path.join(build, "csi")], driver
     # The harness has no annotations, so calls into it are not checked.
-    yield (["env", "MYPYPATH=tests/lib", "mypy", "--strict", "--allow-untyped-calls",
+    yield (["env", "MYPYPATH=tests/lib:tests/vhost", "mypy", "--strict", "--allow-untyped-calls",
             "--no-warn-return-any", "--follow-imports=silent", "--scripts-are-modules",
             "--cache-dir=" + os.path.join(build, "mypy")],
            [path for path in files("py") if not path.startswith(("tests/", CSI))])
