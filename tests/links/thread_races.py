@@ -78,7 +78,8 @@ def main(test):
                 disturb(site, volumes, number)
         finally:
             is_over.set()
-        test.equal([one.exception() for one in running], [None] * len(loads), "the loads' errors")
+        for load in running:
+            test.check(not load.exception(), f"a load ends without an error: {load.exception()}")
     test.stop_all()
     for path in glob.glob(reports + "/*"):
         test.fail("a race\n" + Path(path).read_text(errors="replace")[:5000])
