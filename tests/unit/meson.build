@@ -25,7 +25,8 @@ unit_tests = {
     'features': [['access-control', 'barrier', 'index', 'io-threads', 'leases', 'locks', 'name_records',
                   'read-only', 'retention', 'upcall', 'utime', 'worm'],
                  [fixture, sample, xlators, graph, fop, rpc, core]],
-    'fop': [['codec', 'name_hash', 'quota', 'xattr_rules'], [sample, graph, fop, rpc, core]],
+    'fop': [['checksum', 'codec', 'name_hash', 'quota', 'xattr_rules'],
+            [sample, graph, fop, rpc, core]],
     'fuse': [['packets', 'pages', 'tree'], [xlators, graph, fop, rpc, core]],
     'georep': [['retention', 'xattrs'], [mgmt, georep]],
     'graph': [['change_clock', 'edit', 'fanout', 'graph', 'inode', 'layers', 'volfile'],
@@ -59,6 +60,9 @@ foreach folder, tests : unit_tests
 endforeach
 
 test('core/offload', executable('unit-core-offload', 'core' / 'offload.c',
+        dependencies: [cmocka, core]),
+    suite: ['unit', 'core'], timeout: 120)
+test('core/zero_copy', executable('unit-core-zero_copy', 'core' / 'zero_copy.c',
         dependencies: [cmocka, core]),
     suite: ['unit', 'core'], timeout: 120)
 test('server/open_retries', executable('unit-server-open_retries', 'server' / 'open_retries.c',
