@@ -11,6 +11,7 @@
 #include "graph/client.h"
 #include "graph/client_search.h"
 #include "graph/inode_lru.h"
+#include "graph/opener.h"
 #include "graph/xlator.h"
 
 /* --- slots ----------------------------------------------------------------------------------- */
@@ -413,11 +414,46 @@ struct dict *gfid_request_for_creation(void)
 }
 
 /* --- open files ------------------------------------------------------------------------------ */
+struct opener {
+    uint32_t uid, gid, group_count, groups[];
+};
+
+struct whole_fd {
+    struct fd pub;
+    struct opener *_Atomic opener;
+};
+
+void fd_note_opener(struct fd *fd, const struct call *call)
+{
+    struct whole_fd *whole = container_of(fd, struct whole_fd, pub);
+    const size_t group_bytes = call->group_count * sizeof(call->groups[0]);
+    struct opener *none = NULL;
+    struct opener *opener = call->uid && !whole->opener ? malloc(sizeof(*opener) + group_bytes)
+                                                        : NULL;
+    if (!opener)
+        return;
+    *opener = (struct opener){ call->uid, call->gid, call->group_count };
+    if (group_bytes)
+        memcpy(opener->groups, call->groups, group_bytes);
+    if (!atomic_compare_exchange_strong(&whole->opener, &none, opener))
+        free(opener);
+}
+
+struct call fd_opener(const struct fd *fd)
+{
+    const struct opener *opener = ((const struct whole_fd *)fd)->opener;
+    if (!opener)
+        return (struct call){ 0 };
+    return (struct call){ .uid = opener->uid, .gid = opener->gid, .groups = opener->groups,
+                          .group_count = opener->group_count };
+}
+
 static struct fd *fd_make(struct inode *inode, uint32_t flags, int32_t pid)
 {
-    struct fd *fd = calloc(1, sizeof(*fd));
-    if (!fd)
+    struct whole_fd *whole = calloc(1, sizeof(*whole));
+    if (!whole)
         return NULL;
+    struct fd *fd = &whole->pub;
     fd->inode = inode ? inode_ref(inode) : NULL;
     fd->refs = 1;
     fd->flags = flags;
@@ -497,7 +533,9 @@ void fd_unref(struct fd *fd)
     }
     slots_fini(&fd->slots);
     inode_unref(fd->inode);
-    free(fd);
+    struct whole_fd *whole = container_of(fd, struct whole_fd, pub);
+    free(whole->opener);
+    free(whole);
 }
 
 const gfid_t *fd_gfid(const struct fd *fd)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A mounted subdirectory is the same on all bricks, and a squashed client needs no root."""
+import concurrent.futures
 import os
 import pathlib
 
@@ -16,6 +17,26 @@ WORK = """for home in d*; do
     done
     mv $home/sub $home/new$0/away; mv $home/new$0/away $home/sub; rm -r $home/new$0
 done"""
+
+
+HOLDER = """import fcntl, os, sys, time
+files = [os.open(f"home/{number}", os.O_RDWR | os.O_CREAT, 0o600) for number in range(4)]
+for fd in files:
+    os.write(fd, b"before")
+    os.fsync(fd)
+    fcntl.lockf(fd, fcntl.LOCK_EX)
+os.mkdir("home/ready")
+while not os.path.exists("home/tried"):
+    time.sleep(0.2)
+for fd in files:
+    fcntl.lockf(fd, fcntl.LOCK_UN)
+while not os.path.exists("home/moved"):
+    time.sleep(0.2)
+for fd in files:
+    os.write(fd, b" after the move")
+    os.ftruncate(fd, 12)
+    os.fsync(fd)
+"""
 
 
 def prepare(test):
@@ -121,6 +142,41 @@ def a_squashed_client_works_while_a_volume_grows(test, pool):
         mount.umount()
 
 
+def a_squashed_clients_open_files_follow_a_move(test, pool):
+    """The attempt to copy the locks makes the client's own call the first on the new bricks."""
+    old = [brick.name for brick in pool.create("m", "replica 3").bricks]
+    whole = pool.mount("m", on=pool[0])
+    home = pathlib.Path(whole.dir, "home")
+    home.mkdir(mode=0o700)
+    os.chown(home, 1500, 1500)
+    mount = Client(pool, "m-web", "m", "root-squash").mount("m")
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        holder = threads.submit(test.run, [*USER, "/usr/bin/python3", "-c", HOLDER], cwd=mount.dir,
+                                limit=600)
+        try:
+            test.await_true(lambda: (home / "ready").exists() or holder.done(), "files are open")
+            added = [brick.name for brick in pool.new_bricks(3)]
+            pool[0].gluster("volume", "add-brick", "m", *added, "force")
+            removal = ["volume", "remove-brick", "m", *old]
+            pool[0].gluster(*removal, "start")
+            test.await_true(lambda: any("was not migrated" in log.read_text() for log in
+                                        pathlib.Path(test.scratch).glob("s*/logs/m-rebalance.log")),
+                            "a locked file stays")
+            (home / "tried").mkdir()
+            test.await_true(lambda: "in progress" not in pool[0].gluster(*removal, "status"),
+                            "the files have moved", limit_s=120, pause_s=0.5)
+            pool[0].gluster(*removal, "commit")
+        finally:
+            for name in "tried", "moved":
+                (home / name).mkdir(exist_ok=True)
+        holder.result()
+    test.equal([(home / str(number)).read_text() for number in range(4)], ["before after"] * 4,
+               "the files")
+    mount.umount()
+    whole.umount()
+
+
 support.main(__doc__, prepare, [
     a_mount_stays_with_its_renamed_directory, a_gfid_opens_no_other_directory,
-    a_brick_that_missed_the_rename_is_outvoted, a_squashed_client_works_while_a_volume_grows])
+    a_brick_that_missed_the_rename_is_outvoted, a_squashed_client_works_while_a_volume_grows,
+    a_squashed_clients_open_files_follow_a_move])

@@ -7,6 +7,7 @@
 
 #include "core/guards.h"
 #include "fop/cluster_keys.h"
+#include "graph/opener.h"
 #include "xlators/protocol/client/remote.h"
 
 enum {
@@ -65,7 +66,9 @@ static struct remote_fd *rfd_of(struct remote *remote, const struct call *call, 
     struct remote_fd *rfd = slot_get(&fd->slots, remote->xl);
     if (rfd)
         return rfd;
-    struct remote_fd *mine = rfd_new(call, fd, is_dir);
+    fd_note_opener(fd, call);
+    const struct call opener = fd_opener(fd); /* on a new brick, the first call may be our own */
+    struct remote_fd *mine = rfd_new(call->uid ? call : &opener, fd, is_dir);
     if (!mine)
         return NULL;
     unsynced_opened(remote, fd, mine);
