@@ -532,6 +532,8 @@ def options_change_no_role_at_the_other_site(test, clinic):
             said = far.volume("reset", *words)
             test.check("Not reset: features.read-only" in said
                        and "Not reset: changelog.changelog" in said, said)
+        said = near.volume("reset", "force")
+        test.check("Not reset: changelog.changelog" in said, "the primary's journal: " + said)
         check_refusal(test, far.server.try_gluster("volume", "reset", far.name,
                                                    "features.read-only"), "role")
         (near.root / "file").write_text("new")

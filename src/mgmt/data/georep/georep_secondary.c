@@ -136,7 +136,8 @@ bool geo_needs_option(const struct volume *volume, const char *key)
     const bool is_closed = geo_is_secondary(volume) || geo_promotion_token(volume);
 
     if (strcmp(key, JOURNAL_OPTION) == 0)
-        return volume_has(volume, key) && (is_closed || geo_former_primary(volume));
+        return volume_has(volume, key) &&
+               (is_closed || geo_former_primary(volume) || geo_has_sessions(volume));
     return strcmp(key, READ_ONLY_OPTION) == 0 && volume_has(volume, key) &&
            (is_closed || option_set_get(&volume->others, GEO_SWITCHING_LINE) ||
             has_yielded(volume));
