@@ -19,6 +19,7 @@ def scenario(test, site):
 
     bricks = site.pool.new_bricks(3, site.pool.servers[1:])
     site.pool.create("v", "replica 3", bricks=bricks)
+    site.pool[0].gluster("volume", "set", "v", "cluster.self-heal-daemon", "off")
     mount = site.mount()
     site.await_reach(mount, bricks)
     os.makedirs(mount + "/p/d")
@@ -30,6 +31,8 @@ def scenario(test, site):
     stop(2, returning=1)
     test.equal(harness.errno_of(os.rmdir, mount + "/p/d"), errno.ENOTEMPTY, "rmdir")
     bricks[2].server.start()
+    site.await_reach(mount, bricks)
+    site.pool[0].gluster("volume", "set", "v", "cluster.self-heal-daemon", "on")
     site.await_healed()
     site.await_true(lambda: not any(map(healing.unfinished, bricks)), "nothing is parked")
     test.equal([stage.contents(root + "/p/d/f") for root in (site.mount(),
