@@ -123,6 +123,7 @@ static bool is_bucket(const char *name)
 }
 
 struct own_files {
+    struct ranges *shared;
     uint64_t files_left, bytes;
     unsigned depth;
 };
@@ -137,7 +138,10 @@ static int own_file_measure(int dir, const char *name, bool is_directory, void *
         env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
         return 0;
     const uint64_t names = is_directory || !st.st_nlink ? 1 : st.st_nlink;
-    own->bytes += ((uint64_t)st.st_blocks * SECTOR_BYTES + INODE_BYTES) / names;
+    const uint64_t bytes = (uint64_t)st.st_blocks * SECTOR_BYTES + INODE_BYTES;
+    const bool may_share = own->shared && S_ISREG(st.st_mode) && st.st_blocks > 0 && names == 1;
+    const uint64_t shared = may_share ? ranges_add(own->shared, dir, name) : 0;
+    own->bytes += (bytes - MIN(bytes, shared)) / names;
     if (--own->files_left == 0)
         return -E2BIG;
     AUTO_FD below = is_directory && own->depth < OWN_DEPTH_MAX ? brick_folder_open(dir, name)
@@ -148,13 +152,15 @@ static int own_file_measure(int dir, const char *name, bool is_directory, void *
     return ret;
 }
 
-static uint64_t own_files_measure(int store, uint64_t files_max)
+/* A file in the quarantine can share its blocks with snapshots and clones. */
+static uint64_t own_files_measure(int store, const struct sample *sample)
 {
-    struct own_files own = { .files_left = files_max };
+    struct own_files own = { sample->shared, .files_left = sample->files_max };
+    const uint64_t earlier = own.shared ? ranges_merge(own.shared) : 0;
 
     if (store >= 0)
         (void)!dir_each(store, own_file_measure, &own); /* the rest counts as other data */
-    return own.bytes;
+    return own.bytes + (own.shared ? ranges_merge(own.shared) - earlier : 0);
 }
 
 static int bucket_note(int dir, const char *name, bool is_directory, void *arg)
@@ -176,8 +182,8 @@ static int bucket_open(struct sample *sample, int parent, unsigned number)
     return brick_folder_open(parent, name);
 }
 
-/* gfids are random, so the first buckets are a fair sample, and the same one in a brick and its
- * snapshots. Returns the factor from the sample to the whole. */
+/* gfids fall into random buckets, so the first buckets are a fair sample, and the same one in a
+ * brick and its snapshots. Returns the factor from the sample to the whole. */
 static double sample_take(struct sample *sample, int store)
 {
     for (unsigned high = 0; high < FAN_OUT; high++) {
@@ -209,7 +215,7 @@ static json_t *tree_measure(const char *path, struct sample sample)
                      (json_int_t)(factor * (double)sample.unshared), "linked",
                      (json_int_t)(factor * (double)sample.linked), "own",
                      (json_int_t)(factor * (double)own) +
-                         (json_int_t)own_files_measure(store, sample.files_max),
+                         (json_int_t)own_files_measure(store, &sample),
                      "sampled", factor > 1);
 }
 
