@@ -20,7 +20,8 @@ done"""
 
 
 HOLDER = """import fcntl, os, sys, time
-files = [os.open(f"home/{number}", os.O_RDWR | os.O_CREAT, 0o600) for number in range(4)]
+files = [os.open(f"home/{number}", os.O_RDWR | os.O_CREAT, mode)
+         for number, mode in enumerate((0o600, 0o600, 0o444, 0))]
 for fd in files:
     os.write(fd, b"before")
     os.fsync(fd)

@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "fop/keys.h"
 #include "fop/open_flags.h"
 #include "fop/rename_flags.h"
 #include "graph/fop_call.h"
@@ -250,10 +251,15 @@ static int control_rename(struct xlator *xl, struct call *call, const struct ren
 }
 
 /* --- contents -------------------------------------------------------------------------------- */
+/* A squashed client reopens a file as its user, and the mode may forbid what the descriptor allows.
+ * That gives the owner nothing which chmod would not. */
 static int control_open(struct xlator *xl, struct call *call, const struct open_args *in,
                         struct open_reply *out)
 {
     int ret = need(xl, call, in->inode, want_of(in->flags));
+    if (ret == -EACCES && dict_get(in->xdata, OPEN_AGAIN_KEY) &&
+        need_owner(xl, call, in->inode) == 0)
+        ret = 0;
     return ret < 0 ? ret : fop_open(first_child(xl), call, in, out);
 }
 
