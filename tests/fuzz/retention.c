@@ -9,7 +9,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const char *const names[] = { WORM_TERMS_XATTR, WORM_START_XATTR, WORM_STATE_XATTR };
     struct worm worm = { .retention_s = 120, .auto_commit_s = 180 };
-    const struct worm_request request = { .worm = &worm, .now_s = INT32_MAX };
+    static struct xlator no_brick;
+    const struct worm_request request = { .xl = &no_brick, .worm = &worm, .now_s = INT32_MAX };
     struct protection file = { 0 };
     AUTO(dict) xattrs = dict_new();
 
