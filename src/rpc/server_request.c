@@ -40,9 +40,9 @@ struct request {
     uint32_t reason;        /* enum rpc_accept or rpc_auth_stat, by verdict */
     uint32_t known_version; /* reported with RPC_PROG_MISMATCH */
     bool is_answered, is_begun, is_kept, gives_back, has_short_prefix;
-    bool has_place;        /* among those of its connection that run */
-    _Atomic unsigned refs; /* the handler's and the reply's; the keeper's */
-    uint64_t cost;         /* counted by the door */
+    bool has_place;          /* among those of its connection that run */
+    _Atomic unsigned refs;   /* the handler's and the reply's; the keeper's */
+    uint64_t cost;           /* counted by the door */
     uint32_t transfer_bytes; /* of its payload or its reply's */
     uint8_t *body_heap;
     struct conn_message reply;

@@ -176,8 +176,9 @@ static void server_run(void *arg)
 {
     struct server *server = arg;
     const struct pool_machine machine = {
-        on_apply, on_snapshot, on_restore, on_import, on_group, on_send, on_is_connected, server,
-        world.append_bytes_max,
+        on_apply,        on_snapshot, on_restore,
+        on_import,       on_group,    on_send,
+        on_is_connected, server,      world.append_bytes_max,
     };
     char error[POOL_LOG_ERROR_SIZE];
     struct pool_log *log;

@@ -27,7 +27,7 @@ struct pool_log {
     unsigned election_ms;
     struct log_sync {
         uint64_t ms, until_ns;
-    } own_sync, peer_sync; /* the slowest of late */
+    } own_sync, peer_sync;                  /* the slowest of late */
     uint64_t heartbeat_ns[MEMBERS_MAX + 1]; /* of the latest one beside a large message */
 
     struct fgroup ticker;

@@ -113,10 +113,10 @@ static int part_add(struct transfers *transfers, const char *sender, const json_
         return -EBADMSG;
     if (transfer->bytes + bytes > TRANSFER_BYTES_MAX)
         return -E2BIG;
-    char *grown = realloc(transfer->text, transfer->bytes + bytes);
+    char *grown = realloc(transfer->text, transfer->bytes + bytes + 1);
     if (!grown)
         return -ENOMEM;
-    memcpy(grown + transfer->bytes, text, bytes);
+    memcpy(grown + transfer->bytes, text, bytes + 1);
     transfer->text = grown;
     transfer->bytes += bytes;
     return command_truth(part, "last") ? command_parse(grown, transfer->bytes, ret_request) : 0;

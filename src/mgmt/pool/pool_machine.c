@@ -197,8 +197,8 @@ static bool on_is_connected(unsigned server, void *arg)
 int machine_open(struct pool *pool, char error[POOL_LOG_ERROR_SIZE])
 {
     const struct pool_machine machine = {
-        on_apply, on_snapshot, on_restore, on_import, on_group, on_send, on_is_connected, pool,
-        POOL_LOG_APPEND_BYTES,
+        on_apply, on_snapshot,           on_restore, on_import, on_group, on_send, on_is_connected,
+        pool,     POOL_LOG_APPEND_BYTES,
     };
 
     int ret = on_restore(NULL, pool);

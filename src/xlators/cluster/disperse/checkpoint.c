@@ -127,7 +127,8 @@ static void start_version(struct disperse_burst *burst, uint64_t version, uint64
     HOLD(&burst->base.cluster->mutex);
     burst->version[PART_CONTENTS] = version;
     burst->size = burst->next_size = burst->base_size = size;
-    burst->sent = burst->logged_bytes = 0;
+    burst->sent = 0;
+    burst->logged_bytes = 0;
     burst->has_shrunk = false;
     burst->generation++;
 }

@@ -215,9 +215,9 @@ struct fanout *batch_fanout(struct replica_burst *burst, const struct cluster_vi
 {
     if (!may_be_batched(burst, view, in))
         return view_fanout(view, view->members, FOP_WRITEV, in);
-    struct batch_member member = {
-        .view = view, .in = in, .fan = fanout_new(&view->call, view->cluster->count)
-    };
+    struct batch_member member = { .view = view,
+                                   .in = in,
+                                   .fan = fanout_new(&view->call, view->cluster->count) };
     struct write_batch own = { .count = 1, .bytes = in->payload.bytes, .members[0] = &member };
 
     if (!member.fan || batch_join(burst, &own))

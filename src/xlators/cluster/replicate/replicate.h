@@ -53,7 +53,7 @@ struct replicate {
     _Atomic uint32_t can_warm[REPLICAS_MAX];      /* by child: one of COMPOUND_LEVEL_WARM */
     _Atomic uint32_t can_batch[REPLICAS_MAX];     /* by child: one of COMPOUND_LEVEL_BATCH */
     _Atomic uint64_t batches, batched_writes;
-    _Atomic uint32_t choice_minutes;              /* choice.c; 0: the default */
+    _Atomic uint32_t choice_minutes; /* choice.c; 0: the default */
     /* standing.c */
     struct fmutex reading;
     _Atomic uint64_t readings;
