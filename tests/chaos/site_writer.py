@@ -14,6 +14,9 @@ FOLDER = "live"
 NOBODY = 65534
 TURN_PAUSE_S, NAMES_EVERY = 0.25, 7
 NO_SPACE = (errno.ENOSPC, errno.EDQUOT)
+# GlusterFS's client may report these errors, each only if its log of the step has the cause: it
+# cannot repeat a change after the bricks have changed, and calls a full dispersed brick EIO.
+GLUSTERFS_CAUSES = {errno.ENOTCONN: b"switched to graph", errno.EIO: b"errno=28"}
 CLIENTS = ("squashed", "subdirectory", "glusterfs")
 
 
@@ -23,6 +26,7 @@ class Work:
     def __init__(self, pool, volume, client):
         self.client, self.lock = client, threading.Lock()
         self.turns, self.possible, self.is_paused = 0, set(), False
+        self.doubtful, self.log_offset = [], 0
         self.own, self.page = volume.path(FOLDER), mmap.mmap(-1, mmap.PAGESIZE)
         self.mount = pool.mount(volume.name, "genuine" if client == "glusterfs" else "ours",
                                 args=["--subdir-mount=/" + FOLDER] * (client == "subdirectory"))
@@ -73,18 +77,30 @@ class Work:
 
     def turn(self):
         self.turns += 1
+        folder = self.other if self.turns % 2 else self.own
         try:
-            self.count(self.other if self.turns % 2 else self.own)
+            self.count(folder)
             if self.turns % NAMES_EVERY == 1:
+                folder = self.other
                 self.use_names()
         except OSError as error:
-            if error.errno not in NO_SPACE:
+            if self.client == "glusterfs" and folder is self.other and \
+                    error.errno in GLUSTERFS_CAUSES:
+                self.doubtful.append((error.errno, traceback.format_exc()))
+            elif error.errno not in NO_SPACE:
                 raise
+
+    def unexplained(self):
+        """The errors of GlusterFS's client since the last call that its log does not explain."""
+        log = pathlib.Path(self.mount.log).read_bytes()
+        news, self.log_offset = log[self.log_offset:], len(log)
+        doubtful, self.doubtful = self.doubtful, []
+        return [text for number, text in doubtful if GLUSTERFS_CAUSES[number] not in news]
 
 
 @contextlib.contextmanager
 def running(site):
-    """Every volume gets at least two turns. Only a lack of space may make one fail."""
+    """Every volume gets at least two turns. Only a lack of space may make one of ours fail."""
     must_stop, failures = threading.Event(), []
 
     def turns():
@@ -111,4 +127,6 @@ def running(site):
     finally:
         must_stop.set()
     thread.join()
+    for volume in site.volumes.values():
+        failures += volume.work.unexplained() if volume.work else []
     site.test.check(not failures, "the running application has no error\n" + "".join(failures))
