@@ -88,8 +88,9 @@ chaos: deps-check
 	MORTAR_BUILD=$(abspath $(BUILD)) python3 tests/chaos/resizing.py
 	for seed in $$(seq $(CHAOS_SEEDS)); do MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_SEED=$$seed \
 	    python3 tests/chaos/administrator.py || exit; done
-	MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_ROUNDS=soak \
-	    python3 tests/chaos/chaos.py --seconds $(CHAOS_SECONDS)
+	for threads in "" MORTAR_BUSY_LANES=1; do env $$threads MORTAR_BUILD=$(abspath $(BUILD)) \
+	    MORTAR_ROUNDS=soak python3 tests/chaos/chaos.py --seconds $$(($(CHAOS_SECONDS) / 2)) \
+	    || exit; done
 
 # What maintenance costs with SCALE_FILES files, and with a tenth of them. It needs an idle machine.
 SCALE_FILES ?= 1000000

@@ -25,12 +25,15 @@ import history
 import mapped
 import names
 import registers
+import streams
 
 WORKLOADS = [registers.Blocks, registers.Sizes, registers.Xattrs, registers.Replacements,
              registers.Locks, appends.Appends, names.Names, fillers.Fillers, mapped.Mappings,
              mapped.Databases, discards.Discards]
 if os.environ.get("MORTAR_ROUNDS") == "soak":
     WORKLOADS += [mapped.Mixed, copies.Copies]
+if streams.IS_ON:
+    WORKLOADS.append(streams.Streams)
 NUMBERS_MAX = 100       # of applications in one round
 RECOVERY_S = 60
 

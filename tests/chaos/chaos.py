@@ -20,10 +20,12 @@ import decay
 import discards
 import faults
 import harness
+import offloads
 import rounds
 import services
 import shaping
 import snapshots
+import streams
 import usage
 
 CLIENTS = ["fuse", "gfapi", "fuse", "nfs"]
@@ -42,6 +44,17 @@ def await_bulk(round_, way):
     if "bulk" in round_.kind:
         round_.await_true(lambda: shaping.bulk_counts(round_.pool, round_.volume)[way + "-bytes"],
                           lambda: f"no payload is {way}")
+
+
+def await_threads(round_):
+    """Like the counters above, these end with their process."""
+    def carried():
+        return set().union(*(offloads.kinds(client.mount.pid) for client in round_.clients
+                             if client.mount))
+
+    if streams.IS_ON:
+        round_.await_true(lambda: {"sends", "receives"} <= carried(),
+                          lambda: f"other threads of the mounts have carried only {carried()}")
 
 
 def disturb(round_, seconds):
@@ -63,6 +76,7 @@ def play(round_, seconds, due):
     try:
         round_.begin(CLIENTS)
         await_bulk(round_, "pushed" if rounds.is_dispersed(round_.kind) else "relayed")
+        await_threads(round_)
         discards.fill_disks(round_)
         disturb(round_, max(due - time.monotonic(), seconds / 2))
         round_.note("the faults are over")

@@ -7,9 +7,7 @@ import contextlib
 import glob
 import os
 import queue
-import re
 from pathlib import Path
-from types import SimpleNamespace
 from unittest import mock
 
 import frontends
@@ -18,6 +16,7 @@ from frontends import LARGE, MIB, SMALL
 import glfs  # isort: skip (frontends extends the path)
 import harness  # isort: skip
 import nfs  # isort: skip
+import offloads  # isort: skip
 import selection  # isort: skip
 import shaping  # isort: skip
 import volumes  # isort: skip
@@ -25,16 +24,8 @@ import volumes  # isort: skip
 TOTAL, BUSY = 32 * MIB, {"MORTAR_BUSY_LANES": "1"}
 
 
-def offloaded(pid):
-    """The counters of the statedump's section that are not 0."""
-    process = SimpleNamespace(pid=pid, name=f"process {pid}", signal=lambda n: os.kill(pid, n))
-    dump = harness.Daemon.statedump(process)
-    section = re.search(r"^\[offload\]\n((?:.+=\d+\n)+)", dump, re.M)
-    return {name for name, count in re.findall(r"(.+)=(\d+)", section[1]) if int(count)}
-
-
 def check_offloaded(test, pid, *kinds):
-    test.equal(set(kinds) - offloaded(pid), set(), "work that has stayed on the lane")
+    test.equal(set(kinds) - offloads.kinds(pid), set(), "work that has stayed on the lane")
 
 
 def brick_pid(volume):
@@ -65,7 +56,7 @@ def mount_and_bricks_offload_large_payloads(site):
     site.through_mount(mount, LARGE, TOTAL)
     check_offloaded(site.test, mount.pid, "fuse-requests", "sends", "receives", "fuse-replies")
     check_offloaded(site.test, brick_pid(volume), "receives")
-    sides = set().union(*(offloaded(brick.server.pids(brick.dir)[0])
+    sides = set().union(*(offloads.kinds(brick.server.pids(brick.dir)[0])
                           for brick in volume.bricks))
     site.test.check("sends" in sides, f"the brick that is read offloads its sends: {sides}")
     mount.umount()
@@ -75,7 +66,7 @@ def mount_and_bricks_offload_large_payloads(site):
     site.test.run(["dd", f"if={mount.dir}/mount-1", "of=/dev/null", "bs=512k", "iflag=direct"])
     site.test.run(["dd", "if=/dev/zero", f"of={mount.dir}/small", "bs=4k", "count=64",
                    "oflag=direct"])
-    site.test.equal(offloaded(mount.pid), set(), "what lone requests have offloaded")
+    site.test.equal(offloads.kinds(mount.pid), set(), "what lone requests have offloaded")
     site.test.equal(thread_names([mount.pid]) & {"stream", "bytes", "lane"}, set(), "their threads")
     mount.umount()
 
@@ -120,7 +111,7 @@ def small_requests_leave_a_busy_lane(site):
     with mock.patch.dict(os.environ, BUSY):
         mount = site.pool.mount("busy", on=site.client)
         daemon = site.serve_image(volume, mount)
-    site.test.equal(offloaded(mount.pid), set(), "what lone requests have offloaded")
+    site.test.equal(offloads.kinds(mount.pid), set(), "what lone requests have offloaded")
     site.through_mount(mount, SMALL, 2 * MIB)
     check_offloaded(site.test, mount.pid, "requests")
     site.test.check("lane" in threads_of_libgfapi(site, volume, SMALL, 8 * MIB, **BUSY),
