@@ -343,6 +343,20 @@ def a_slow_clock_expires_nothing_after_a_restart(test, clinic):
         test.equal(v.paths(), paths, "today's deletions")
 
 
+def a_wrong_clock_does_not_decide_which_version_returns(test, clinic):
+    with volume(clinic) as (v, _):
+        time.sleep(ROUNDS_S)
+        for offset in "+30d", "+0", "-30d":
+            with clocks.wrong(clinic.pool.client, offset):
+                top = v.mount("ours")
+            healing.write(top + "/document", offset.encode())
+            os.unlink(top + "/document")
+            time.sleep(ROUNDS_S)
+        v.command("trash", "restore", "/document")
+        test.await_true(lambda: os.path.exists(v.dir + "/document"), "it is restored")
+        test.equal(healing.read(v.dir + "/document"), b"-30d", "the version that was deleted last")
+
+
 def restart_with_clock(v, offset):
     """The keeper of the first brick's server is the one that expires."""
     with clocks.wrong(v.pool[0], offset):
@@ -429,6 +443,7 @@ CASES = [steady_writers_find_room_and_keep_the_newest, every_layout_makes_room,
          a_slow_clock_expires_nothing_after_a_restart, a_directory_returns_with_its_quota,
          a_wrong_clock_neither_expires_nor_keeps_entries,
          a_batch_from_the_future_makes_no_other_look_old,
+         a_wrong_clock_does_not_decide_which_version_returns,
          a_large_trash_is_reported, a_repair_counts_the_trash_as_free]
 
 if __name__ == "__main__":

@@ -4,6 +4,8 @@
 
 #include <fcntl.h>
 
+#include "core/env.h"
+#include "xlators/features/trash/notes.h"
 #include "xlators/features/trash/sets.h"
 
 enum {
@@ -253,11 +255,16 @@ int trash_scan_folder(struct trash_scan *scan, const struct trash_folder *folder
     return ret;
 }
 
+static struct iatt_time corrected_time(const struct trash_entry *entry)
+{
+    return (struct iatt_time){ entry->time.sec - entry->clock_error_s, entry->time.nsec };
+}
+
 static int entry_compare(const void *left, const void *right)
 {
     const struct trash_entry *a = left, *b = right;
 
-    return strcmp(a->path, b->path) ?: iatt_time_compare(b->time, a->time)
+    return strcmp(a->path, b->path) ?: iatt_time_compare(corrected_time(b), corrected_time(a))
                ?: (a->serial < b->serial) - (a->serial > b->serial);
 }
 
@@ -267,14 +274,51 @@ static void entries_sort(struct trash_scan *scan)
         qsort(scan->entries, scan->count, sizeof(*scan->entries), entry_compare);
 }
 
+/* By how much the clock of the batch's client was off, if that is certain. The keeper's own clock
+ * may have been wrong instead, which its log shows. */
+static int clock_error_of(const struct trash_io *io, const struct trash_notes *notes,
+                          const struct trash_folder *folder, int64_t *ret_s)
+{
+    const int64_t named_s = folder->batch.began_s, now_s = env_wallclock().tv_sec;
+    int64_t born_s;
+    const int ret = trash_note_read(io, &folder->gfid, TRASH_BORN_XATTR, &born_s);
+
+    if (ret < 0)
+        return trash_is_gone(ret) || ret == -EIO ? 0 : ret;
+    const bool is_unlisted = !born_s && notes->listed_s;
+    const int64_t counted_s = born_s ? age_correct(&notes->ages, born_s) : now_s;
+    if (is_unlisted ? named_s < notes->listed_s - TRASH_BATCH_S || named_s > now_s + TRASH_BATCH_S
+                    : born_s && llabs(born_s - named_s) > TRASH_BATCH_S &&
+                          llabs(counted_s - named_s) > TRASH_BATCH_S)
+        *ret_s = named_s - counted_s;
+    return 0;
+}
+
+static int scan_corrected(struct trash_scan *scan, const struct trash_notes *notes,
+                          const struct trash_folder *folder)
+{
+    const size_t first = scan->count;
+    int64_t error_s = 0;
+    int ret = trash_scan_folder(scan, folder);
+
+    if (ret == 0 && scan->count > first)
+        ret = clock_error_of(scan->io, notes, folder, &error_s);
+    for (size_t i = first; i < scan->count; i++)
+        scan->entries[i].clock_error_s = error_s;
+    return ret;
+}
+
 int trash_scan_all(struct trash_scan *scan)
 {
     AUTO_FREE struct trash_folder *folders = NULL;
+    struct trash_notes notes;
     size_t count;
     int ret = trash_folders_list(scan->io, &folders, &count);
 
+    if (ret == 0 && count > 0)
+        ret = trash_notes_read(scan->io, &notes);
     for (size_t i = 0; ret == 0 && i < count; i++)
-        ret = trash_scan_folder(scan, &folders[i]);
+        ret = scan_corrected(scan, &notes, &folders[i]);
     entries_sort(scan);
     return ret;
 }

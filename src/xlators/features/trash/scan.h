@@ -32,6 +32,7 @@ struct trash_entry {
     struct iatt_time latest;       /* the deletion was no later, even if `time` is too early */
     struct iatt_time born;         /* of a mirror */
     struct iatt_time written;
+    int64_t clock_error_s; /* of its client, as far as trash_scan_all can tell */
 };
 
 struct trash_scan {
