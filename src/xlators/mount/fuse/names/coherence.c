@@ -142,6 +142,14 @@ void coherence_note_change(const struct request *req)
         coherence->wary_until_ns = now_ns + WARY_NS;
 }
 
+/* The mount that waited meanwhile has not yet shown which other directories it changes. */
+static bool has_just_stalled(const struct fuse *fuse, uint64_t now_ns)
+{
+    const uint64_t end_ns = fuse->coherence.stall_end_ns;
+
+    return end_ns && now_ns < end_ns + CONTENDED_NS;
+}
+
 double coherence_name_timeout(const struct request *req, const char *name, uint32_t mode)
 {
     struct fuse *fuse = req->fuse;
@@ -159,7 +167,8 @@ double coherence_name_timeout(const struct request *req, const char *name, uint3
         timeout_s = MIN(options->entry_timeout, (double)CACHE_KERNEL_NS / NS_PER_S);
     }
     coherence_note_change(req);
-    const bool is_wary = !S_ISDIR(mode) && now_ns < fuse->coherence.wary_until_ns;
+    const bool is_wary = S_ISDIR(mode) ? has_just_stalled(fuse, now_ns)
+                                       : now_ns < fuse->coherence.wary_until_ns;
     if (follows_leases(timeout_s) && (is_wary || is_dir_contended(fuse, dir, now_ns)))
         return 0;
     /* Stored before `covered` reads the count of recalls, so one of the two sees the other. */
