@@ -2,7 +2,7 @@
 /* Locks and leases of applications and of translators above. One is granted when a quorum grants it
  * and no brick reports a conflict. Bricks are asked one by one in child order, so that the first
  * settles every race and clients cannot deadlock. A translator's lock is first tried on all, and an
- * application's lock that does not wait on all after the first. */
+ * application's lock that does not wait on all after the first, or on all if it is a downgrade. */
 #include <endian.h>
 
 #include "cluster/burst.h"
@@ -145,7 +145,7 @@ static int take(const struct cluster_view *view, enum fop op, const void *args, 
             continue;
         int ret = take_on(view, i, !*ret_granted, op, args, reply);
         if (ret >= 0 && i == 0)
-            *ret_granted = try_others(view, view->members & ~BRICK_BIT(0), op, args);
+            *ret_granted |= try_others(view, view->members & ~BRICK_BIT(0), op, args);
         if (ret >= 0)
             *ret_granted |= BRICK_BIT(i);
         else if (ret == -EAGAIN || ret == -EINTR || ret == -EDEADLK || ret == -EBUSY)
@@ -258,6 +258,22 @@ static void forget_write_locks(struct cluster_view view, brick_set missed,
         fanout_free(view_fanout(&view, writers, FOP_LK, unlock));
 }
 
+/* Nobody can compete for a range that the caller has locked for writing on every brick. */
+static bool is_downgrade(const struct cluster_view *view, const struct lk_args *in,
+                         const struct fanout *before)
+{
+    const uint64_t last = in->lock.len ? in->lock.start + in->lock.len - 1 : UINT64_MAX;
+    struct migration_lock own;
+
+    if (dict_get(in->xdata, FLOCK_KEY) || (view->members & ~legs_succeeded(before)))
+        return false;
+    for_each_brick(i, view->members)
+        if (!next_own(&view->call, held_locks_of(before, i), in->lock.start, &own) ||
+            !own.is_write || be64toh(own.start) > in->lock.start || be64toh(own.end) < last)
+            return false;
+    return true;
+}
+
 static int take_application_lock(struct cluster_view *view, const struct lk_args *in,
                                  const struct lk_args *unlock, struct lk_reply *out)
 {
@@ -271,6 +287,10 @@ static int take_application_lock(struct cluster_view *view, const struct lk_args
     lock_change_begin(&change, view, in->fd->inode, &in->lock);
     if (!change.state)
         return -ENOMEM;
+    if (is_downgrade(view, in, before)) {
+        granted = try_others(view, view->members, FOP_LK, in);
+        out->lock = in->lock;
+    }
     int ret = take(view, FOP_LK, in, out, &granted);
     view->call.cancel = NULL;
     if (ret == 0 && cluster->ops->confirm_lock)
