@@ -623,7 +623,7 @@ static struct burst *find_open_locked(struct cluster *cluster, const struct clai
     const struct cluster_inode *state = slot_get(&claim->inode->slots, cluster->xl);
     struct burst *burst = state ? state->burst[claim->kind] : NULL;
 
-    assert(!claim->burst && claim->start == claim->end); /* so nothing waits for it */
+    assert(!claim->burst);
     return admits_claims_locked(burst) ? burst : NULL;
 }
 
@@ -631,7 +631,19 @@ bool burst_join_unsynced(struct cluster *cluster, struct claim *claim)
 {
     HOLD(&cluster->mutex);
     struct burst *burst = find_open_locked(cluster, claim);
+    assert(claim->start == claim->end); /* so it need not wait for other claims */
     if (!burst || !needs_sync_locked(burst))
+        return false;
+    claim->burst = burst;
+    TAILQ_INSERT_TAIL(&burst->claims, claim, link);
+    return true;
+}
+
+bool burst_join_idle(struct cluster *cluster, struct claim *claim)
+{
+    HOLD(&cluster->mutex);
+    struct burst *burst = find_open_locked(cluster, claim);
+    if (!burst || burst->is_outdated || !TAILQ_EMPTY(&burst->claims))
         return false;
     claim->burst = burst;
     TAILQ_INSERT_TAIL(&burst->claims, claim, link);

@@ -110,6 +110,8 @@ void burst_adopt(struct claim *claim, bool is_locked);
 bool bursts_have_room(struct cluster *cluster) nowait;
 /* Joins the inode's burst only if it is open and needs a sync. */
 must_check bool burst_join_unsynced(struct cluster *cluster, struct claim *claim) nowait;
+/* Joins the inode's burst only if it is open and has no other claim. */
+must_check bool burst_join_idle(struct cluster *cluster, struct claim *claim) nowait;
 /* Retires the inode's burst if it is idle and needs no sync. It does not close before the claim has
  * left it. Returns whether there was one. */
 must_check bool burst_seize(struct cluster *cluster, struct claim *claim) nowait;

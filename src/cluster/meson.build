@@ -34,6 +34,7 @@ cluster_sources = files(
     'sideline.c',
     'standings.c',
     'trial.c',
+    'unanimous.c',
     'victim.c',
     'view.c',
 )

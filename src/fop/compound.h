@@ -13,6 +13,13 @@ enum {
     COMPOUND_LEVEL_BATCH = 5 /* it locks with an MKNOD, and takes batches of writes */
 };
 
+/* The values of SYNC_KEY in a WRITE. */
+enum sync_mode {
+    SYNC_NONE,
+    SYNC_FULL,
+    SYNC_DATA
+};
+
 /* The values of SUSPEND_KEY. */
 enum suspend_mode {
     SUSPEND_NONE,

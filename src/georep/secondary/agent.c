@@ -192,7 +192,7 @@ int agent_sync_bricks(struct agent *agent)
     AUTO(dict) xdata = dict_new();
     struct setattr_args in = { .inode = root, .valid = VALID_MODE, .xdata = xdata };
 
-    if (!root || !xdata || dict_set_int(xdata, SETATTR_SYNC_KEY, 1) < 0)
+    if (!root || !xdata || dict_set_int(xdata, SYNC_KEY, 1) < 0)
         return -ENOMEM;
     return tree_stat(agent->graph, &gfid_root, &in.stat)
                ?: MIN(agent_change(agent, FOP_SETATTR, &in), 0);

@@ -3,6 +3,7 @@
  * that are current for all of them. */
 #include <fcntl.h>
 
+#include "cluster/unanimous.h"
 #include "cluster/victim.h"
 #include "fop/fop_codec.h"
 #include "fop/migration.h"
@@ -294,6 +295,8 @@ static int judge(struct entry_txn *txn, struct fanout *fan, void *reply)
     if (settle(txn, done, true) < 0)
         return leave_open(txn, -ENOTCONN);
     view_await_cache_leases(&txn->view, done);
+    if (txn->op == FOP_CREATE)
+        (void)legs_keep_unanimous(&txn->disperse->cluster, fan, EXPECTS_WRITE_KEY);
     return fanout_take(fan, bricks_first(done), reply);
 }
 

@@ -7,7 +7,8 @@
 
 struct hints {
     struct subvol *_Atomic subvol;
-    struct layout *layout; /* under dht->mutex */
+    struct layout *layout; /* under dht->mutex, like the path */
+    char *path;
     struct lock_copies *_Atomic copies;
     _Atomic uint64_t locks_checked;
 };
@@ -67,6 +68,23 @@ void dht_cache_layout(struct dht *dht, struct inode *inode, struct layout *layou
     hints->layout = layout ? layout_ref(layout) : NULL;
 }
 
+char *dht_cached_path(struct dht *dht, struct inode *dir)
+{
+    const struct hints *hints = slot_get(&dir->slots, dht->xl);
+
+    HOLD(&dht->mutex);
+    return hints && hints->path ? strdup(hints->path) : NULL;
+}
+
+void dht_cache_path(struct dht *dht, struct inode *dir, const char *path)
+{
+    struct hints *hints = path ? hints_of(dht, dir) : NULL;
+
+    HOLD(&dht->mutex);
+    if (hints && !hints->path)
+        hints->path = strdup(path);
+}
+
 struct lock_copies *dht_lock_copies(struct dht *dht, struct inode *inode, bool create)
 {
     struct hints *hints = create ? hints_of(dht, inode) : slot_get(&inode->slots, dht->xl);
@@ -98,5 +116,6 @@ void dht_forget(struct xlator *xl, struct inode *inode, void *state)
     if (hints->copies)
         fmutex_fini(&hints->copies->mutex);
     free(hints->copies);
+    free(hints->path);
     free(hints);
 }

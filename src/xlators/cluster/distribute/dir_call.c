@@ -112,6 +112,7 @@ static int dir_change(struct dht *dht, struct call *call, enum fop op, const voi
                                  : change_others(dht, call, authority, op, args, reply);
     if (is_counted && is_consistent)
         dht_dir_add_pending(authority, dir, 1);
+    lockset_release_later(dht, &locks, call);
     return ret;
 }
 

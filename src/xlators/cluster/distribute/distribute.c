@@ -181,6 +181,7 @@ static int distribute_init(struct xlator *xl)
     dht->was_single = xl->child_count == 1 && !dht->is_active;
     pthread_mutex_init(&dht->mutex, NULL);
     fgroup_init(&dht->background, 0);
+    fgroup_init(&dht->unlocks, 0);
     dht_subvols_update(dht);
     return dht_configure(xl, &xl->options);
 }
@@ -195,11 +196,19 @@ static void distribute_resume(struct xlator *xl)
     dht_subvols_update(xl->state);
 }
 
+static void distribute_quiesce(struct xlator *xl)
+{
+    struct dht *dht = xl->state;
+
+    fgroup_wait(&dht->unlocks, NULL, NULL);
+}
+
 static void distribute_stop(struct xlator *xl)
 {
     struct dht *dht = xl->state;
 
     dht->is_stopping = true;
+    distribute_quiesce(xl);
     fgroup_wait(&dht->background, NULL, NULL);
 }
 
@@ -209,6 +218,8 @@ static void distribute_fini(struct xlator *xl)
 
     fgroup_wait(&dht->background, NULL, NULL);
     fgroup_fini(&dht->background);
+    distribute_quiesce(xl);
+    fgroup_fini(&dht->unlocks);
     dht_rebalance_free(dht->rebalance);
     dht_parked_free(dht);
     hash_rules_fini(&dht->rules);
@@ -244,6 +255,7 @@ const struct xlator_type xlator_cluster_distribute = {
     .init = distribute_init,
     .start = distribute_start,
     .stop = distribute_stop,
+    .quiesce = distribute_quiesce,
     .fini = distribute_fini,
     .reconfigure = dht_configure,
     .passes_through = distribute_passes_through,

@@ -30,11 +30,12 @@ enum {
 /* A child. The struct stays valid, with xl NULL, after the child has left the graph. */
 struct subvol {
     struct xlator *xl;
-    uint32_t index;              /* in dht->subvol, layouts and fan-outs */
-    _Atomic bool is_leaving;     /* remove-brick is emptying it */
-    _Atomic bool has_extensions; /* its bricks support fop/migration.h */
-    struct fsstat space;         /* under dht->mutex */
-    _Atomic uint64_t space_ns;   /* when that was read; 0: never */
+    uint32_t index;               /* in dht->subvol, layouts and fan-outs */
+    _Atomic bool is_leaving;      /* remove-brick is emptying it */
+    _Atomic bool has_extensions;  /* its bricks support fop/migration.h */
+    _Atomic uint64_t syncs_mkdir; /* dht_connections when all its bricks last synced with a MKDIR */
+    struct fsstat space;          /* under dht->mutex */
+    _Atomic uint64_t space_ns;    /* when that was read; 0: never */
 };
 
 /* Of a file whose locks this client has been asked to take on a second subvolume. */
@@ -61,7 +62,7 @@ struct dht {
     _Atomic uint64_t brick_repair_ns; /* until then, see repair_through_brick */
     _Atomic uint64_t lookups, broadcasts, relocations;
     struct rebalance *rebalance; /* NULL in ordinary clients */
-    struct fgroup background;
+    struct fgroup background, unlocks;
     _Atomic bool is_stopping;
 
     pthread_mutex_t mutex; /* what follows, and the cached layouts */
@@ -135,6 +136,9 @@ struct subvol *dht_cached_subvol(struct dht *dht, struct inode *inode) nowait; /
 struct layout *dht_cached_layout(struct dht *dht, struct inode *inode) nowait; /* owned, or NULL */
 void dht_cache_subvol(struct dht *dht, const struct iatt *stat, struct subvol *subvol) nowait;
 void dht_cache_layout(struct dht *dht, struct inode *inode, struct layout *layout) nowait;
+/* A directory's path when it was last known; to be freed, or NULL. */
+char *dht_cached_path(struct dht *dht, struct inode *dir) nowait;
+void dht_cache_path(struct dht *dht, struct inode *dir, const char *path) nowait;
 /* NULL: there are none, or no memory. They last as long as the inode. */
 struct lock_copies *dht_lock_copies(struct dht *dht, struct inode *inode, bool create) nowait;
 /* Where the file was when its locks were last checked; 0 at first. NULL: no memory. */

@@ -23,6 +23,7 @@ struct brick_lock {
     bool is_metadata; /* replicate's metadata lock, which a lock of the whole file leaves free */
     bool is_guard;    /* needless where the directory is missing */
     bool is_held;
+    char *own_name; /* a copy, once the set has outlived its operation */
     union {
         struct inodelk_args inodelk;
         struct entrylk_args entrylk;
@@ -226,4 +227,52 @@ void lockset_release(struct lockset *set)
     free(TAKE(set->locks));
     set->count = 0;
     set->error = 0;
+}
+
+static void release_run(void *arg)
+{
+    AUTO_FREE struct lockset *set = arg;
+
+    unlock_all(set);
+    for (uint32_t i = 0; i < set->count; i++) {
+        inode_unref(set->locks[i].inode);
+        free(set->locks[i].own_name);
+    }
+    free(set->locks);
+}
+
+static bool names_copy(struct lockset *set)
+{
+    bool is_copied = true;
+
+    for (uint32_t i = 0; i < set->count; i++) {
+        struct brick_lock *lock = &set->locks[i];
+        lock->own_name = lock->name ? strdup(lock->name) : NULL;
+        is_copied &= lock->own_name || !lock->name;
+    }
+    for (uint32_t i = 0; i < set->count; i++) {
+        if (is_copied)
+            set->locks[i].name = set->locks[i].own_name;
+        else
+            free(TAKE(set->locks[i].own_name));
+    }
+    return is_copied;
+}
+
+/* Daemons go on to take other locks, so they wait. */
+void lockset_release_later(struct dht *dht, struct lockset *set, const struct call *call)
+{
+    struct lockset *rest = set->count && call->pid >= 0 ? malloc(sizeof(*rest)) : NULL;
+
+    if (!rest || !names_copy(set)) {
+        free(rest);
+        lockset_release(set);
+        return;
+    }
+    for (uint32_t i = 0; i < set->count; i++)
+        inode_ref(set->locks[i].inode);
+    *rest = *set;
+    *set = (struct lockset){ .call = rest->call };
+    if (fgroup_start(&dht->unlocks, "unlock", release_run, rest) < 0)
+        release_run(rest);
 }

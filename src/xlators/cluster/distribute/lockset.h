@@ -42,5 +42,7 @@ must_check int lockset_take(struct lockset *set);
 must_check int lockset_try(struct lockset *set);
 /* Leaves the set empty and usable. */
 void lockset_release(struct lockset *set);
+/* The same without waiting for the replies, at the end of an application's operation. */
+void lockset_release_later(struct dht *dht, struct lockset *set, const struct call *call);
 
 #define LOCKSET __attribute__((cleanup(lockset_release))) struct lockset

@@ -7,14 +7,48 @@
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
 
-static int plan_layout(struct dht *dht, const struct dht_entry *entry, const gfid_t *gfid,
-                       struct layout *layout)
-{
-    AUTO_FREE char *parent = dht_dir_path(entry->hashed, entry->parent);
-    AUTO_FREE char *path = NULL;
+/* One attempt to make a directory. */
+struct making {
+    struct dht *dht;
+    struct call *call;
+    const struct mkdir_args *in;
+    struct mkdir_reply *out;
+    gfid_t gfid;
+    struct dht_entry entry;
+    struct lockset locks;
+    struct layout *layout;
+    char *path;
+};
 
-    if (parent && asprintf(&path, "%s/%s", parent[1] ? parent : "", entry->name) < 0)
-        path = NULL;
+static void making_fini(struct making *making)
+{
+    lockset_release(&making->locks);
+    dht_entry_fini(&making->entry);
+    layout_unref(making->layout);
+    free(making->path);
+}
+
+/* The path only chooses the subvolume with the first range, so one from before a rename will do. */
+static char *path_of(struct dht *dht, const struct dht_entry *entry)
+{
+    AUTO_FREE char *parent = dht_cached_path(dht, entry->parent)
+                                 ?: dht_dir_path(entry->hashed, entry->parent);
+    char *path;
+
+    dht_cache_path(dht, entry->parent, parent);
+    return parent && asprintf(&path, "%s/%s", parent[1] ? parent : "", entry->name) >= 0 ? path
+                                                                                         : NULL;
+}
+
+static int plan_layout(struct making *making)
+{
+    struct dht *dht = making->dht;
+    const struct dht_entry *entry = &making->entry;
+    struct layout *layout = making->layout = layout_new(dht->count);
+
+    if (!layout)
+        return -ENOMEM;
+    making->path = path_of(dht, entry);
     layout->generation = dht->generation;
     layout->authority = (int)entry->hashed->index;
     layout->is_settled = true;
@@ -23,7 +57,7 @@ static int plan_layout(struct dht *dht, const struct dht_entry *entry, const gfi
         layout->range[i] = (struct range){ .commit = dht->commit_hash,
                                            .state = is_up ? RANGE_SET : RANGE_UNKNOWN };
     }
-    return dht_layout_plan(dht, layout, path, gfid);
+    return dht_layout_plan(dht, layout, making->path, &making->gfid);
 }
 
 static struct dict *mkdir_request(const struct dict *xdata, const struct layout *layout,
@@ -83,44 +117,158 @@ static int find_renamed(struct xlator *xl, struct call *call, const gfid_t *gfid
     return dht_is_absent(ret) ? -EEXIST : MIN(ret, 0);
 }
 
-/* -EAGAIN: start over. -EALREADY: an earlier attempt has created it on the hashed subvolume. */
-static int mkdir_once(struct xlator *xl, struct call *call, const struct mkdir_args *in,
-                      struct mkdir_reply *out, bool *has_run)
+static bool may_sync_with_mkdir(const struct dht *dht, const struct subvol *subvol)
 {
-    struct dht *dht = xl->state;
-    DHT_ENTRY entry = { .parent = in->parent, .name = in->name };
-    LOCKSET locks = lockset_init(dht);
-    AUTO(layout) layout = layout_new(dht->count);
-    struct mkdir_args args = *in;
-    gfid_t gfid;
+    const struct xlator *replicas = subvol_replicas(subvol);
 
-    if (dict_get_gfid(in->xdata, DHT_GFID_KEY, &gfid) < 0)
-        return -EINVAL;
-    int ret = layout ? dht_entries_lock(dht, call, &locks, &entry, 1) : -ENOMEM;
-    if (ret == 0 && dht_entry_is_dir(&entry) && gfid_equal(&entry.found.stat.gfid, &gfid))
-        return -EALREADY;
-    if (ret == 0)
-        ret = entry.cached ? -EEXIST : plan_layout(dht, &entry, &gfid, layout);
-    if (ret < 0)
-        return ret;
-    AUTO(dict) xdata = args.xdata = mkdir_request(in->xdata, layout, entry.hashed->index);
-    uint64_t connections = dht_connections(entry.hashed);
-    ret = xdata ? fop_mkdir(entry.hashed->xl, call, &args, out) : -ENOMEM;
-    if (ret == -EEXIST)
-        return find_renamed(xl, call, &gfid, out);
-    *has_run |= ret >= 0;
-    if (ret >= 0 && dht->count > 1)
-        ret = dht_sync_dir(entry.hashed, in->parent, connections);
-    if (ret < 0)
-        return ret;
-    /* After a failure elsewhere the first use reads the layout and repairs the directory. */
-    bool is_complete = mkdir_others(dht, call, in, layout, &out->stat) == 0;
-    AUTO(inode) dir = inode_get(xl->graph->inodes, &gfid);
+    return dht->count > 1 && subvol->has_extensions &&
+           !(replicas && replicas->type->children_hold == CHILDREN_HOLD_FRAGMENTS);
+}
+
+/* Returns 1 if the name is on disk already. Without the name's lock, the bricks check the layout. */
+static int mkdir_hashed(struct making *making)
+{
+    const struct dht_entry *entry = &making->entry;
+    struct subvol *hashed = entry->hashed;
+    const uint64_t connections = dht_connections(hashed);
+    struct mkdir_args args = *making->in;
+    AUTO(dict) xdata = args.xdata = mkdir_request(args.xdata, making->layout, hashed->index);
+
+    if (!xdata ||
+        (may_sync_with_mkdir(making->dht, hashed) && dict_set_int(xdata, SYNC_KEY, 1) < 0) ||
+        (!entry->is_locked &&
+         range_put(xdata, PARENT_LAYOUT_KEY, &entry->layout->range[hashed->index]) < 0))
+        return -ENOMEM;
+    const int ret = fop_mkdir(hashed->xl, making->call, &args, making->out);
+    if (ret < 0 || !dict_get(making->out->xdata, SYNC_KEY))
+        return MIN(ret, 0);
+    hashed->syncs_mkdir = connections;
+    return 1;
+}
+
+/* After a failure elsewhere the first use reads the layout and repairs the directory. */
+static void mkdir_finish(struct making *making)
+{
+    struct dht *dht = making->dht;
+    const int ret = mkdir_others(dht, making->call, making->in, making->layout, &making->out->stat);
+    AUTO(inode) dir = inode_get(dht->xl->graph->inodes, &making->gfid);
+
     if (dir) {
         dir->type = S_IFDIR;
-        dht_cache_layout(dht, dir, is_complete ? layout : NULL);
+        dht_cache_layout(dht, dir, ret == 0 ? making->layout : NULL);
+        dht_cache_path(dht, dir, making->path);
     }
-    return ret;
+    lockset_release_later(dht, &making->locks, making->call);
+}
+
+/* -EAGAIN: start over. -EALREADY: an earlier attempt has created it on the hashed subvolume. */
+static int mkdir_locked(struct making *making, bool *has_run)
+{
+    struct dht_entry *entry = &making->entry;
+
+    int ret = dht_entries_lock(making->dht, making->call, &making->locks, entry, 1);
+    if (ret == 0 && dht_entry_is_dir(entry) && gfid_equal(&entry->found.stat.gfid, &making->gfid))
+        return -EALREADY;
+    if (ret == 0)
+        ret = entry->cached ? -EEXIST : plan_layout(making);
+    if (ret < 0)
+        return ret;
+    const uint64_t connections = dht_connections(entry->hashed);
+    ret = mkdir_hashed(making);
+    if (ret == -EEXIST)
+        return find_renamed(making->dht->xl, making->call, &making->gfid, making->out);
+    *has_run |= ret >= 0;
+    if (ret == 0 && making->dht->count > 1)
+        ret = dht_sync_dir(entry->hashed, entry->parent, connections);
+    if (ret >= 0)
+        mkdir_finish(making);
+    return MIN(ret, 0);
+}
+
+/* Bricks that have synced with a MKDIR also check the layout for it. */
+static bool may_begin_unlocked(struct making *making)
+{
+    struct dht *dht = making->dht;
+    struct dht_entry *entry = &making->entry;
+
+    return making->call->pid >= 0 && dht->lookup_optimize && dht_all_up(dht) &&
+           dht_entry_hash(dht, entry, false) == 0 && entry->hashed && entry->layout->is_settled &&
+           entry->hashed->syncs_mkdir == dht_connections(entry->hashed);
+}
+
+struct lock_leg {
+    struct lockset *locks;
+    int ret;
+};
+
+static void lock_leg_run(void *arg)
+{
+    struct lock_leg *leg = arg;
+
+    leg->ret = lockset_try(leg->locks);
+}
+
+/* 1: the name leads to the new directory. 0: to nothing, or to something else. */
+static int is_name_ours(const struct making *making)
+{
+    const struct lookup_args args = { .parent = making->in->parent, .name = making->in->name };
+    DHT_REPLY(lookup) found = { 0 };
+    struct call call = { .pid = making->call->pid }; /* no internal pid, so the cache answers */
+
+    const int ret = fop_lookup(making->entry.hashed->xl, &call, &args, &found);
+    if (ret < 0)
+        return dht_is_absent(ret) ? 0 : ret;
+    return gfid_equal(&found.stat.gfid, &making->gfid);
+}
+
+/* As for a file, the hashed subvolume arbitrates. The lock is requested beside that, and covers the
+ * other parts. Until then another client may complete the directory, or remove or rename it.
+ * -EAGAIN: go on with mkdir_locked. */
+static int mkdir_unlocked(struct making *making, bool *has_run)
+{
+    const uint64_t connections = dht_all_connections(making->dht);
+    struct lock_leg leg = { &making->locks, -EAGAIN };
+    struct fgroup group;
+
+    if (!may_begin_unlocked(making) || plan_layout(making) < 0)
+        return -EAGAIN;
+    lockset_add_name(&making->locks, making->entry.hashed, making->in->parent, making->in->name);
+    fgroup_init(&group, 0);
+    (void)!fgroup_start(&group, "name lock", lock_leg_run, &leg); /* else it is taken below */
+    const int ret = mkdir_hashed(making);
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    if (ret < 0)
+        return ret == -EEXIST || ret == -EIO || dht_is_absent(ret) ? -EAGAIN : ret;
+    *has_run = true;
+    const int is_ours = leg.ret < 0 && lockset_take(&making->locks) < 0 ? -EAGAIN
+                                                                        : is_name_ours(making);
+    if (is_ours < 0 || dht_all_connections(making->dht) != connections)
+        return -EAGAIN;
+    if (is_ours && ret == 0 &&
+        dht_sync_dir(making->entry.hashed, making->in->parent,
+                     dht_connections(making->entry.hashed)) < 0)
+        return -EAGAIN;
+    if (is_ours)
+        mkdir_finish(making);
+    return 0;
+}
+
+static int mkdir_once(struct xlator *xl, struct call *call, const struct mkdir_args *in,
+                      struct mkdir_reply *out, bool is_first, bool *has_run)
+{
+    __attribute__((cleanup(making_fini))) struct making making = {
+        .dht = xl->state,
+        .call = call,
+        .in = in,
+        .out = out,
+        .entry = { .parent = in->parent, .name = in->name },
+        .locks = lockset_init(xl->state),
+    };
+
+    if (dict_get_gfid(in->xdata, DHT_GFID_KEY, &making.gfid) < 0)
+        return -EINVAL;
+    return is_first ? mkdir_unlocked(&making, has_run) : mkdir_locked(&making, has_run);
 }
 
 int dht_mkdir(struct xlator *xl, struct call *call, const struct mkdir_args *in,
@@ -131,9 +279,9 @@ int dht_mkdir(struct xlator *xl, struct call *call, const struct mkdir_args *in,
     bool has_run = false;
     int ret = -EAGAIN;
 
-    for (unsigned tries = 0; tries < DHT_TRIES_MAX && ret == -EAGAIN; tries++) {
+    for (unsigned tries = 0; tries <= DHT_TRIES_MAX && ret == -EAGAIN; tries++) {
         mkdir_reply_fini(out);
-        ret = mkdir_once(xl, call, in, out, &has_run);
+        ret = mkdir_once(xl, call, in, out, tries == 0, &has_run);
     }
     /* What is in the way may be our own directory, whose gfid a power cut has taken. */
     if (ret == -EAGAIN || (has_run && (ret == -EEXIST || ret == -ENODATA)))

@@ -154,7 +154,10 @@ static int rename_file_and_settle(const struct renaming *renaming, struct lockse
             dht_replace_resume(dht, renaming->call, renaming->to, &winner, remote, &loser) < 0)
             return -ENOTCONN;
     }
-    return dht_entries_finish(dht, renaming->call, locks, renaming->from, 2, ret);
+    ret = dht_entries_finish(dht, renaming->call, locks, renaming->from, 2, ret);
+    if (ret >= 0)
+        lockset_release_later(dht, locks, renaming->call);
+    return ret;
 }
 
 /* In the reverse order, so that one of the names is found at all times. */

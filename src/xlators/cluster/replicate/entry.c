@@ -232,6 +232,7 @@ static int run_create(struct txn *txn, const struct create_args *in, struct crea
     struct create_args args = *in;
     gfid_t gfid;
 
+    txn->reply_key = EXPECTS_WRITE_KEY;
     if ((in->flags & O_ACCMODE) == O_RDONLY || txn->view.call.pid < 0 || !rep->cluster.eager_lock ||
         txn->view.members != rep->cluster.all || !compound_is_possible(&txn->view) ||
         dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0)
@@ -302,6 +303,7 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
     if (ret == 0)
         ret = op == FOP_CREATE  ? run_create(txn, args, reply)
               : op == FOP_MKNOD ? run_mknod(txn, args, reply)
+              : op == FOP_MKDIR ? follow_up_mkdir(txn, args, reply)
                                 : txn_run(txn, op, args, reply);
     for (unsigned i = 0; ret >= 0 && i < txn->count; i++)
         if (txn->claim[i].inode == txn->victim && has_removed_victim(op, args, reply, txn->victim))

@@ -8,6 +8,7 @@ xlator_sources += files(
     'compound.c',
     'early_setattr.c',
     'entry.c',
+    'follow_up.c',
     'heal/heal.c',
     'heal/heal_bitrot.c',
     'heal/heal_data.c',

@@ -34,12 +34,26 @@ bool burst_has_equal_copies(const struct replica_burst *burst)
            !burst->has_glusterfs_brick;
 }
 
+static bool is_cut_due(const struct replica_burst *burst)
+{
+    return env_now_ns() >= MAX(burst->cuts.cut_ns, burst->base.opened_ns) + CUT_INTERVAL_NS;
+}
+
+bool range_cuts_want_sync(struct replica_burst *burst)
+{
+    if (atomic_exchange(&burst->cuts.is_taken, true))
+        return false;
+    const bool is_wanted = burst->began_large && (burst->cuts.open || is_cut_due(burst));
+    burst->cuts.is_taken = false;
+    return is_wanted;
+}
+
 static bool cut_prepare(const struct replica_burst *burst, const struct dict *xdata,
                         struct cut_step *step)
 {
     struct ranges_cut cut = { .settled = burst->cuts.settled };
 
-    if (env_now_ns() < MAX(burst->cuts.cut_ns, burst->base.opened_ns) + CUT_INTERVAL_NS)
+    if (!is_cut_due(burst))
         return false;
     AUTO(dict) request = dict_copy(xdata);
     env_random(&cut.id, sizeof(cut.id));

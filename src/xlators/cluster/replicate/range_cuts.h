@@ -21,6 +21,9 @@ struct range_cuts {
 uint64_t range_cuts_enter(struct range_cuts *cuts) nowait;
 void range_cuts_leave(struct range_cuts *cuts, uint64_t era) nowait;
 
+/* Whether the next FSYNC of data has a step to take. */
+bool range_cuts_want_sync(struct replica_burst *burst) nowait;
+
 struct cut_step {
     bool is_taken;
     uint64_t id;        /* of a new cut; 0: the fsync may settle the open one */

@@ -69,6 +69,8 @@ static int run_sync(struct txn *txn, enum fop op, const void *args, void *reply)
 
     if (burst->kind != MARK_METADATA)
         ret = check_metadata(container_of(txn, struct sync, txn), burst, fop_subject_fd(op, args));
+    if (ret == 0 && burst->kind == MARK_DATA && dict_get(*fop_args_xdata(op, args), SYNC_KEY))
+        return 0; /* every brick has just synced after a write (follow_up.c) */
     if (ret == 0)
         ret = burst->kind == MARK_DATA ? run_with_cut(txn, args, reply)
                                        : txn_run(txn, op, args, reply);

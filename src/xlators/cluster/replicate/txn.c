@@ -5,6 +5,7 @@
 
 #include "cluster/held_locks.h"
 #include "cluster/sideline.h"
+#include "cluster/unanimous.h"
 #include "fop/fop_codec.h"
 #include "fop/write_flags.h"
 #include "xlators/cluster/replicate/batch.h"
@@ -93,7 +94,7 @@ static int join_bursts(struct txn *txn, const struct call *call)
         ret = burst_join(&txn->rep->cluster, &txn->claim[i]);
     if (ret < 0)
         return ret;
-    txn->applied = txn->to_revoke = 0;
+    txn->applied = txn->to_revoke = txn->with_key = 0;
     txn->view = view_connected(&txn->rep->cluster, call);
     txn->view.essential = txn->rep->cluster.all;
     brick_set locked = txn->rep->cluster.all;
@@ -262,6 +263,7 @@ static void retry_unchecked(const struct txn *txn, struct fanout *fan, enum fop 
     if (!xdata)
         return;
     dict_remove(xdata, "glusterfs.preop.parent.key");
+    dict_remove(xdata, PARENT_LAYOUT_KEY);
     memcpy(&again, args, fop_info[op].args_size);
     *fop_args_xdata(op, &again) = xdata;
     view_fanout_more(&txn->view, fan, refusing, op, &again);
@@ -438,6 +440,8 @@ static int apply(struct txn *txn, enum fop op, const void *args, void *reply)
         return -ENOMEM;
     retry_anonymously(txn, fan, op, args);
     txn->applied = legs_succeeded(fan);
+    if (txn->reply_key)
+        txn->with_key = legs_keep_unanimous(&txn->rep->cluster, fan, txn->reply_key);
     if (damaged_of(txn, fan) & txn->view.essential)
         txn->ahead |= txn->applied & txn->view.essential & storing_bricks(txn);
     txn->is_contested = is_contested(txn, fan, op, args);

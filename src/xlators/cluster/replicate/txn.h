@@ -27,8 +27,10 @@ struct txn {
     /* Of a CREATE that opens its file's bursts. txn_run leaves them. */
     struct claim created, created_metadata;
     struct early_change early; /* for claim[0]; txn_run uses its replies if there are any */
+    const char *reply_key;     /* or NULL; the reply keeps it only if every brick sends it */
 
     /* Results of txn_run. */
+    brick_set with_key;  /* have sent reply_key */
     bool sizes_differ;   /* the size in the reply may be that of a stale copy or of an arbiter */
     int64_t lock_count;  /* the most inodelks on any brick, if the request asked */
     brick_set to_revoke; /* where a refused operation has changed a copy */
@@ -62,5 +64,10 @@ must_check int txn_transact(struct txn *txn, const struct call *call, txn_body_f
 
 /* write.c: the body of a WRITE at a given offset. */
 must_check txn_body_fn txn_write;
+/* follow_up.c: txn_run for a request whose xdata may ask for a step after it. */
+must_check int follow_up_write(struct txn *txn, const struct writev_args *in,
+                               struct writev_reply *out);
+must_check int follow_up_mkdir(struct txn *txn, const struct mkdir_args *in,
+                               struct mkdir_reply *out);
 /* bad_blocks.c: after a change to a range has failed with -EIO, and has left bricks `ahead`. */
 void bad_blocks_rescue(const struct txn *failed, const struct call *call);

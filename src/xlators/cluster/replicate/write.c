@@ -39,7 +39,7 @@ int txn_write(struct txn *txn, enum fop op, const void *args, void *reply)
     if (poll)
         in.xdata = poll;
     burst->append_offset = 0;
-    int ret = txn_run(txn, op, &in, reply);
+    int ret = follow_up_write(txn, &in, reply);
     if (poll)
         burst_note_lock_count(&burst->base, txn->lock_count);
     if (txn->early.is_sent && ret == (int)in.payload.bytes)

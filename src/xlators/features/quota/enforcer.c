@@ -16,6 +16,7 @@ enum {
     COPY_BYTES_MIN = 4096,
     PREPAY_BYTES = 1 << 20, /* or so many writes of up to that size */
     PREPAY_WRITES = 4,
+    FIRST_WRITE_SPARE_BYTES = 256 << 10,
 };
 
 struct request {
@@ -251,6 +252,17 @@ static uint64_t creation_bytes(const struct request *request)
     return request->op == FOP_PUT ? request->args->put.payload.bytes + SECTOR_BYTES : 1;
 }
 
+/* Write-behind may hold a new file's first write only if this client's grant covers it. */
+static void offer_restrict(const struct claim *claim, struct dict *xdata)
+{
+    bool limits_bytes = false, is_tight = false;
+
+    scope_inspect(claim, &limits_bytes, &is_tight);
+    if (xdata && limits_bytes &&
+        (is_tight || grants_spare(claim->enforcer, claim->scope) < FIRST_WRITE_SPARE_BYTES))
+        dict_remove(xdata, EXPECTS_WRITE_KEY);
+}
+
 static int serve_creation(const struct request *request, struct inode *parent, const char *name)
 {
     CLAIM claim = claim_of(request);
@@ -267,6 +279,8 @@ static int serve_creation(const struct request *request, struct inode *parent, c
     if (ret >= 0 && request->op == FOP_CREATE && request->args->create.fd->inode &&
         fop_reply_stat(request->op, request->reply)->nlink == 1)
         scope_inherit(request->enforcer, request->args->create.fd->inode, parent);
+    if (ret >= 0 && request->op == FOP_CREATE)
+        offer_restrict(&claim, *fop_reply_xdata(request->op, request->reply));
     return ret;
 }
 

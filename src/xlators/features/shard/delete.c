@@ -157,7 +157,7 @@ static int removal_commit(struct shard_op *op, const gfid_t *gfid)
         .valid = VALID_ATIME,
         .xdata = xdata,
     };
-    ret = xdata ? dict_set_int(xdata, SETATTR_SYNC_KEY, 1) : -ENOMEM;
+    ret = xdata ? dict_set_int(xdata, SYNC_KEY, 1) : -ENOMEM;
     ret = ret ?: shard_call(op, FOP_SETATTR, &touch, NULL);
     if (ret >= 0)
         ret = shard_dir_sync(op, dir);

@@ -180,7 +180,7 @@ static int set_all_but_size(struct nfs_request *req, const nfs_set_attr *attr, s
         return 0;
     if (req->rules->syncs_metadata && !S_ISREG(stat->mode) && !S_ISDIR(stat->mode)) {
         in.xdata = xdata = dict_new();
-        if (!xdata || dict_set_int(xdata, SETATTR_SYNC_KEY, 1) < 0)
+        if (!xdata || dict_set_int(xdata, SYNC_KEY, 1) < 0)
             return -ENOMEM;
     }
     int ret = fop_setattr(nfs_top(req), &req->call, &in, &out);

@@ -234,7 +234,7 @@ void remote_fd_release(struct remote *remote, struct remote_fd *rfd);
 /* Opens those that have no number on a fresh connection. -ENOTCONN when it did not last. */
 must_check int remote_fds_reopen(struct remote *remote, uint32_t generation);
 /* The same for deferred opens only. The others have failed already, or are being sent. */
-must_check int remote_fds_open_deferred(struct remote *remote, uint32_t generation);
+must_check int remote_fds_open_deferred(struct remote *remote, uint32_t generation, bool with_dirs);
 /* The numbers that a brick is to keep for this new connection, as bits (server: fdtable_keep); to
  * free. -E2BIG: too many, it has to begin anew. */
 must_check int remote_fds_offer(struct remote *remote, uint32_t generation, uint8_t **ret_bits,

@@ -232,6 +232,10 @@ int remote_fd_number(struct remote *remote, const struct call *call, enum fop op
         return -ENOMEM;
     if (rfd_number(remote, rfd, generation, ret_number, &is_bad))
         return 0;
+    if (op == FOP_FSYNCDIR && remote_fd_is_deferred(remote, fd)) {
+        *ret_number = FD_ANONYMOUS;
+        return 0;
+    }
     return is_bad ? -EBADFD : number_anew(remote, call, op, rfd, generation, ret_number);
 }
 
@@ -407,8 +411,19 @@ static void reopen_leg(void *arg)
     free(reopen);
 }
 
+enum wanted {
+    ALL_FDS,
+    DEFERRED_FDS,
+    DEFERRED_FILES
+};
+
+static bool is_wanted(const struct remote_fd *rfd, enum wanted wanted)
+{
+    return wanted == ALL_FDS || (rfd->is_deferred && (wanted == DEFERRED_FDS || !rfd->is_dir));
+}
+
 /* References to all that are to be opened; *ret_list to free. */
-static int collect(struct remote *remote, uint32_t generation, bool only_deferred,
+static int collect(struct remote *remote, uint32_t generation, enum wanted wanted,
                    struct remote_fd ***ret_list, unsigned *ret_count)
 {
     struct remote_fd *rfd;
@@ -421,7 +436,7 @@ static int collect(struct remote *remote, uint32_t generation, bool only_deferre
         return -ENOMEM;
     count = 0;
     LIST_FOREACH(rfd, &remote->fds, link)
-        if (!rfd->is_bad && rfd->generation != generation && (rfd->is_deferred || !only_deferred)) {
+        if (!rfd->is_bad && rfd->generation != generation && is_wanted(rfd, wanted)) {
             rfd->refs++;
             list[count++] = rfd;
         }
@@ -442,12 +457,12 @@ static void reopen_start(struct remote *remote, struct fgroup *group, struct rem
     }
 }
 
-static int open_unnumbered(struct remote *remote, uint32_t generation, bool only_deferred)
+static int open_unnumbered(struct remote *remote, uint32_t generation, enum wanted wanted)
 {
     AUTO_FREE struct remote_fd **list = NULL;
     struct fgroup group;
     unsigned count = 0;
-    int ret = collect(remote, generation, only_deferred, &list, &count);
+    int ret = collect(remote, generation, wanted, &list, &count);
     if (ret < 0)
         return ret;
     fgroup_init(&group, REOPENS_AT_ONCE);
@@ -460,10 +475,10 @@ static int open_unnumbered(struct remote *remote, uint32_t generation, bool only
 
 int remote_fds_reopen(struct remote *remote, uint32_t generation)
 {
-    return open_unnumbered(remote, generation, false);
+    return open_unnumbered(remote, generation, ALL_FDS);
 }
 
-int remote_fds_open_deferred(struct remote *remote, uint32_t generation)
+int remote_fds_open_deferred(struct remote *remote, uint32_t generation, bool with_dirs)
 {
-    return open_unnumbered(remote, generation, true);
+    return open_unnumbered(remote, generation, with_dirs ? DEFERRED_FDS : DEFERRED_FILES);
 }

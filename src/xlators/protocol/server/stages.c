@@ -8,6 +8,7 @@
 #include "xlators/protocol/server/compat/foreign_readers.h"
 #include "xlators/protocol/server/compat/switch_wait.h"
 #include "xlators/protocol/server/compound.h"
+#include "xlators/protocol/server/follow_up.h"
 #include "xlators/protocol/server/leases/cache_grant.h"
 #include "xlators/protocol/server/leases/lease_grant.h"
 #include "xlators/protocol/server/session.h"
@@ -19,7 +20,7 @@
 #define EVERYTHING UINT64_MAX
 
 static_assert(FOP_COUNT + 2 <= 64, "a set of operations fits into one word");
-static_assert(STAGE_COUNT <= 16, "a route fits into struct routes");
+static_assert(STAGE_COUNT < 32, "a route fits into struct routes");
 
 static const struct stage_row {
     const char *name;
@@ -44,6 +45,8 @@ static const struct stage_row {
         .any = CHANGES | OP(IPC) },
     [STAGE_COMPOUND] = { "compound", compound_stage,
         .any = OP(XATTROP) | OP(CREATE) | OP(MKNOD) | OP(WRITEV) | OP(SETATTR) | OP(FSETATTR) },
+    [STAGE_FOLLOW_UP] = { "follow-up", follow_up_stage,
+        .mortar = OP(WRITEV) | OP(MKDIR) },
     /* Before the cache and migration, which must see the data that it writes back. */
     [STAGE_BLOCK_CUTS] = { "block-cuts", block_cuts_stage,
         .glusterfs = EVERYTHING },

@@ -21,6 +21,7 @@ enum stage {
     STAGE_EPOCH,
     STAGE_STANDING,
     STAGE_COMPOUND,
+    STAGE_FOLLOW_UP,
     STAGE_BLOCK_CUTS,
     STAGE_CACHE_GRANT,
     STAGE_BATCH,
@@ -35,7 +36,7 @@ enum stage {
 
 /* For each operation of one client, a bit for each stage that it passes. */
 struct routes {
-    uint16_t stages[FOP_COUNT];
+    uint32_t stages[FOP_COUNT];
 };
 
 typedef int stage_fn(struct session *session, struct call *call, enum fop op, const void *args,

@@ -194,7 +194,7 @@ static int setattr_work(struct posix *posix, struct call *call, const struct set
         .stat = &in->stat, .valid = in->valid, .xdata = in->xdata, .before = located.st,
     };
     ret = change_attributes(&change, &out->prestat, &out->poststat, &out->xdata);
-    if (ret < 0 || !dict_get(in->xdata, SETATTR_SYNC_KEY))
+    if (ret < 0 || !dict_get(in->xdata, SYNC_KEY))
         return ret;
     return geo_void_recheck(posix) ?: env_commit_metadata(posix->mortar_fd);
 }

@@ -24,6 +24,7 @@
 #include "xlators/storage/posix/entry.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
+#include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/ranges/ranges.h"
 #include "xlators/storage/posix/migration/migration.h"
@@ -85,11 +86,13 @@ static int check_layout(struct birth *birth, struct dict **ret_xdata)
     const struct dict_value *wanted = key ? dict_get(birth->xdata, key) : NULL;
     char stored[256];
 
-    if (!wanted || !wanted->data)
+    if (wanted && wanted->data) {
+        ssize_t ret = env_fgetxattr(birth->parent.dir->fd, key, stored, sizeof(stored));
+        if (ret == (ssize_t)wanted->bytes && memcmp(stored, wanted->data, wanted->bytes) == 0)
+            return 0;
+    } else if (parent_layout_check(birth->parent.dir->fd, birth->xdata) == 0) {
         return 0;
-    ssize_t ret = env_fgetxattr(birth->parent.dir->fd, key, stored, sizeof(stored));
-    if (ret == (ssize_t)wanted->bytes && memcmp(stored, wanted->data, wanted->bytes) == 0)
-        return 0;
+    }
     if (!*ret_xdata)
         *ret_xdata = dict_new();
     if (*ret_xdata)
@@ -604,6 +607,18 @@ static int name_is_taken(struct birth *birth)
     return ret < 0 ? ret : entry_clear(birth->posix, dir, birth->name, S_ISDIR(birth->mode));
 }
 
+static void offer_room(struct birth *birth, struct dict **xdata)
+{
+    const struct client *client = birth->call->client;
+
+    if (!client || client_is_glusterfs(client) || !reserve_is_far(birth->posix))
+        return;
+    if (!*xdata)
+        *xdata = dict_new();
+    if (*xdata)
+        best_effort(dict_set_int(*xdata, EXPECTS_WRITE_KEY, 1)); /* else it is sent at once */
+}
+
 static int create_new(struct birth *birth, const struct create_args *in, struct create_reply *out)
 {
     AUTO(inode) inode = NULL;
@@ -619,6 +634,8 @@ static int create_new(struct birth *birth, const struct create_args *in, struct 
     ret = open_file_bind(birth->posix, in->fd, node, TAKE_FD(birth->fd), in->flags);
     if (ret == 0) /* the file stays, with or without its mark */
         (void)xattrop_run_carried(birth->posix, birth->call, node, &birth->object);
+    if (ret == 0)
+        offer_room(birth, &out->xdata);
     return ret;
 }
 

@@ -329,7 +329,10 @@ static int read_dir(struct reading *reading, uint64_t offset)
     if (io.file)
         return read_listing(reading, listing_of(reading->posix, io.file), io.fd, offset);
     /* Anonymous fds share a descriptor, so each request needs a position of its own. */
-    AUTO_FD fd = env_openat(io.fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    const int flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
+    AUTO_FD fd = env_openat(io.fd, ".", flags | (reading->posix->ctime ? O_NOATIME : 0), 0);
+    if (fd == -EPERM)
+        fd = env_openat(io.fd, ".", flags, 0);
     if (fd < 0)
         return fd;
     struct listing *listing = listing_new();

@@ -195,10 +195,15 @@ static int open_for(struct posix *posix, struct fd *fd, struct inode *inode, int
     return ret;
 }
 
+/* With stored times only a client's stamp changes the access time, and reading ahead has none. */
 static void first_use_hop(void *arg)
 {
     struct first_use *frame = arg;
-    frame->fd = open_inode(frame->posix, frame->inode, frame->flags, &frame->node);
+    const int no_atime = frame->posix->ctime ? O_NOATIME : 0;
+
+    frame->fd = open_inode(frame->posix, frame->inode, frame->flags | no_atime, &frame->node);
+    if (frame->fd == -EPERM && no_atime)
+        frame->fd = open_inode(frame->posix, frame->inode, frame->flags, &frame->node);
     if (frame->fd >= 0)
         node_opened(frame->node, frame->fd, (uint32_t)frame->flags);
 }

@@ -24,22 +24,26 @@ static bool period_pause(struct posix *posix, uint64_t ns, const char *why)
 }
 
 /* --- the reserve (spec/disk.md 1.9) ----------------------------------------------------------- */
+#define AMPLE_BYTES (64 << 20)
+#define AMPLE_NS (50 * NS_PER_MS)
+
+static double reserve_bytes(struct posix *posix, const struct statvfs *vfs)
+{
+    HOLD(&posix->mutex);
+    return posix->reserve.is_percent
+               ? (double)vfs->f_blocks * (double)vfs->f_bsize * posix->reserve.percent / 100
+               : (double)posix->reserve.bytes;
+}
+
 void reserve_check(struct posix *posix)
 {
-    struct option_amount reserve;
     struct statvfs vfs;
 
-    {
-        HOLD(&posix->mutex);
-        reserve = posix->reserve;
-    }
     if (env_fstatvfs(posix->root_fd, &vfs) < 0)
         return;
     posix->is_short = vfs.f_bfree < vfs.f_blocks / 100 + 1;
     double free_bytes = (double)vfs.f_bfree * (double)vfs.f_bsize;
-    double kept = reserve.is_percent
-                      ? (double)vfs.f_blocks * (double)vfs.f_bsize * reserve.percent / 100
-                      : (double)reserve.bytes;
+    double kept = reserve_bytes(posix, &vfs);
     bool is_full = kept > 0 && free_bytes <= kept;
     if (is_full && !posix->is_full)
         log_warn(posix->xl, 0, "brick directory %s: free space is down to the reserve; new data is "
@@ -49,6 +53,22 @@ void reserve_check(struct posix *posix)
         log_info(posix->xl, 0, "brick directory %s: free space is above the reserve again",
                  posix->directory);
     posix->is_full = is_full;
+}
+
+bool reserve_is_far(struct posix *posix)
+{
+    const uint64_t now_ns = env_now_ns();
+    struct statvfs vfs;
+
+    if (posix->is_short || posix->is_full)
+        return false;
+    if (now_ns < posix->ample_until_ns)
+        return true;
+    if (env_fstatvfs(posix->root_fd, &vfs) < 0 ||
+        (double)vfs.f_bavail * (double)vfs.f_bsize < reserve_bytes(posix, &vfs) + AMPLE_BYTES)
+        return false;
+    posix->ample_until_ns = now_ns + AMPLE_NS;
+    return true;
 }
 
 static void reserve_hop(void *arg)

@@ -7,3 +7,5 @@
 must_check int health_start(struct posix *posix);
 /* Is the reserve reached? */
 void reserve_check(struct posix *posix) nowait;
+/* Whether there is ample space above the reserve. On a worker. */
+bool reserve_is_far(struct posix *posix);

@@ -140,6 +140,7 @@ struct posix {
     struct fcond wake;                   /* stopping changed, or all fibers are gone */
     _Atomic bool is_full, is_down;
     _Atomic bool is_short;               /* of room: writes may hear so, after a wait (data.c) */
+    _Atomic uint64_t ample_until_ns;     /* until then, small writes are expected to fit */
     struct disk_watch disk_watch;
     struct sync_watch sync_watch;
     bool is_read_only;                   /* as the latest health check found */

@@ -75,7 +75,7 @@ static int bricks_commit(struct dht *dht)
     const struct setattr_args args = { .inode = root, .xdata = xdata };
     const struct call admin = dht_admin();
 
-    int ret = root && xdata ? dict_set_int(xdata, SETATTR_SYNC_KEY, 1) : -ENOMEM;
+    int ret = root && xdata ? dict_set_int(xdata, SYNC_KEY, 1) : -ENOMEM;
     for (uint32_t i = 0; ret == 0 && i < dht->count; i++)
         ret = subvol_bricks_run(dht->subvol[i], &admin, FOP_SETATTR, &args);
     return ret;
