@@ -2,6 +2,7 @@
 #include "graph/cache_policy.h"
 
 #include <math.h>
+#include <stdatomic.h>
 #include <string.h>
 
 #include "core/env.h"
@@ -16,13 +17,17 @@ enum {
     UNREAD_PART = 4
 };
 
-struct cache_options {
-    _Atomic bool pass_through, is_lazy, trusts_recalls, reads_after_open;
-    _Atomic bool selinux, capability, ima, swift, samba, posix_acl;
-    _Atomic int64_t timeout_s;
-    _Atomic uint64_t timeout_ns, bytes, file_bytes_min, file_bytes_max;
-    char *xattr_list;
-};
+static _Atomic uint32_t fetches[CACHE_FETCH_KINDS];
+
+void cache_fetches_add(enum cache_fetch kind)
+{
+    atomic_fetch_add_explicit(&fetches[kind], 1, memory_order_relaxed);
+}
+
+uint32_t cache_fetches(enum cache_fetch kind)
+{
+    return atomic_load_explicit(&fetches[kind], memory_order_relaxed);
+}
 
 /* --- the policy ------------------------------------------------------------------------------- */
 
@@ -86,6 +91,15 @@ static void apply_open_behind(const struct xlator *xl, struct cache_policy *poli
                                 option_set_get(&xl->options, "read-after-open");
 }
 
+static bool spares_access_times(const struct xlator *xl)
+{
+    bool noatime = true;
+
+    return strcmp(xl->type->name, "features/utime") == 0 &&
+           option_parse_bool(option_set_get(&xl->options, "noatime") ?: "on", &noatime) == 0 &&
+           noatime;
+}
+
 static unsigned count_connections(const struct graph *graph)
 {
     unsigned count = 0;
@@ -113,8 +127,9 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
         const struct cache_options *options = xl->state;
         if (xl->type->children_hold == CHILDREN_HOLD_COPIES)
             ret_policy->reads_replicas = is_library;
+        ret_policy->spares_access_times |= spares_access_times(xl);
         has_fragments |= xl->type->children_hold == CHILDREN_HOLD_FRAGMENTS;
-        if (xl->type == &xlator_performance_md_cache && !options->pass_through)
+        if (xl->type->options == md_cache_options && !options->pass_through)
             apply_md_cache(xl, ret_policy);
         else if (xl->type == &xlator_performance_nl_cache && !options->pass_through)
             missing = options;
@@ -159,7 +174,7 @@ void cache_policy_of(const struct xlator *connection, struct cache_policy *ret_p
         .children_min = 1, .children_max = 1, __VA_ARGS__                                          \
     }
 
-static const struct option md_cache_options[] = {
+const struct option md_cache_options[] = {
     SWITCH("md-cache"),
     PREFETCH(selinux, "cache-selinux", "false"),
     PREFETCH(capability, "cache-capability-xattrs", "true"),
@@ -255,8 +270,6 @@ static const struct option readdir_ahead_options[] = {
 
 const struct xlator_type xlator_performance_readdir_ahead = CACHE_TYPE("performance/readdir-ahead",
                                                                        readdir_ahead_options);
-const struct xlator_type xlator_performance_md_cache = CACHE_TYPE(
-    "performance/md-cache", md_cache_options, .aliases = { "performance/stat-prefetch" });
 const struct xlator_type xlator_performance_nl_cache = CACHE_TYPE("performance/nl-cache",
                                                                   nl_cache_options);
 const struct xlator_type xlator_performance_quick_read = CACHE_TYPE("performance/quick-read",

@@ -112,6 +112,7 @@ static void follow_inode_locked(const struct change *change)
         cache_cover_attr_locked(change->req, node);
     if (!node)
         return;
+    cache_item_drop(&cache->store, node, KIND_XATTRS);
     if (is_xattrop) {
         follow_xattrop_locked(change, node);
         return;
@@ -210,6 +211,7 @@ static uint64_t keys_of_new_locked(const struct change *change)
     struct cache *cache = change->req->cache;
     const struct dict *request = *fop_args_xdata(change->op, change->args);
     uint64_t keys = cache_keys_with_prefix_locked(cache, LINKTO_XATTR) |
+                    cache_keys_with_prefix_locked(cache, REPLACE_XATTR) |
                     cache_keys_with_prefix_locked(cache, MIGRATION_XATTR);
 
     if (!dict_get(request, COMPOUND_LOCK_KEY) ||
@@ -297,7 +299,7 @@ static void begin_removal(const struct change *change)
                                         cache_node_get(&cache->store,
                                                        &change->footprint->parent[i]->gfid));
     }
-    cache_open_deferred(cache);
+    cache_open_deferred(cache, change->op != FOP_UNLINK);
 }
 
 /* The brick may still apply a request whose reply we have stopped waiting for. */

@@ -42,13 +42,16 @@ static bool is_cacheable(const struct cache *cache, const struct iatt *stat)
 
 /* --- deferred opens --------------------------------------------------------------------------- */
 
-void cache_open_deferred(struct cache *cache)
+void cache_open_deferred(struct cache *cache, bool with_dirs)
 {
     FLOCK(&cache->opening);
-    uint32_t generation = cache->remote->generation;
+    const uint32_t generation = cache->remote->generation;
 
-    if (generation && atomic_exchange(&cache->has_deferred, false))
-        (void)!remote_fds_open_deferred(cache->remote, generation); /* or after a reconnect */
+    if (!generation)
+        return;
+    const bool has_dirs = with_dirs && atomic_exchange(&cache->has_deferred[1], false);
+    if (atomic_exchange(&cache->has_deferred[0], false) || has_dirs) /* else after a reconnect */
+        (void)!remote_fds_open_deferred(cache->remote, generation, with_dirs);
 }
 
 static bool timer_wait(struct cache *cache)
@@ -68,7 +71,7 @@ static void timer_run(void *arg)
     struct cache *cache = arg;
 
     if (timer_wait(cache))
-        cache_open_deferred(cache);
+        cache_open_deferred(cache, true);
     cache_fiber_end(cache);
 }
 
@@ -89,7 +92,7 @@ static bool may_defer(const struct cache_request *req, const struct inode *inode
         return true;
     if (!cache->has_timer)
         cache->has_timer = cache_fiber_start_locked(cache, "deferred opens", timer_run, cache) == 0;
-    cache->has_deferred = true;
+    cache->has_deferred[is_dir] = true;
     cache->hits++;
     return cache->has_timer;
 }
@@ -267,8 +270,10 @@ static int fetch(struct cache_request *req, const struct readv_args *args, uint6
         HOLD(&cache->mutex);
         struct cache_node *node = cache_node_find(&cache->store, &inode->gfid);
         if (ret == (int)in.size && node && node->has_lease &&
-            cache_may_store_locked(req, cache_inode_lease(&inode->gfid)))
+            cache_may_store_locked(req, cache_inode_lease(&inode->gfid))) {
             store_pages_locked(cache, node, start, &out.payload);
+            cache_fetches_add(CACHE_FETCH_DATA);
+        }
         if (is_small(cache, size))
             earn_credit_locked(cache);
         cache->misses++;

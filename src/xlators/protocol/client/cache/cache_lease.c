@@ -158,7 +158,8 @@ bool cache_begin(struct cache *cache, struct call *call, struct cache_request *r
     uint32_t generation = cache->remote->generation;
 
     HOLD(&cache->mutex);
-    *ret_req = (struct cache_request){ cache, call, cache->clock.now, env_now_ns(), 0, false };
+    *ret_req = (struct cache_request){ cache, call, cache->clock.now, env_now_ns(),
+                                       .generation = 0 };
     if (!cache->generation)
         return false;
     bool is_usable = generation == cache->generation && !cache->is_suspended &&
@@ -298,7 +299,7 @@ static void recall_run(void *arg)
         struct cache_notice notice = { &job->recall.change[i], &pending };
         xlator_notify(job->cache->remote->xl, EVENT_CACHE_RECALL, &notice);
     }
-    cache_open_deferred(job->cache);
+    cache_open_deferred(job->cache, true);
     fgroup_wait(&pending, NULL, NULL);
     fgroup_fini(&pending);
     acknowledge(job);

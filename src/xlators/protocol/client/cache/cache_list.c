@@ -2,17 +2,10 @@
 /* Listings. Each entry is stored under the cookie that precedes it, so a request of any offset and
  * size can be served. The attributes come from the entries' own nodes. */
 #include "fop/migration.h"
-#include "fop/shard_names.h"
 #include "xlators/protocol/client/cache/cache_parts.h"
-
-#define MISS_GAP_MAX_NS (250 * NS_PER_MS) /* on average; rarer misses gain nothing by a prefetch */
-#define SLOW_PAGE_NS (250 * NS_PER_MS)    /* the brick has read its inodes from the disk */
 
 enum {
     ENTRY_WIRE_BYTES = 200, /* and its name */
-    MISSES_BEFORE_PREFETCH = 8,
-    PREFETCH_DOUBLINGS_MAX = 12,
-    REST_PER_SLOW_PAGE = 20, /* times its duration */
     FILL_PAGES_MAX = 4,
 };
 
@@ -93,12 +86,17 @@ static void store_listing(const struct cache_request *req, const struct readdirp
     cache_cover_name_locked(req, dir);
     for (const struct dirent_entry *entry = out->entries.first; entry; entry = entry->next) {
         bool is_granted = cache_is_granted(out->xdata, index++) && !req->wants_only_names;
-        cache_cover_attr_locked(req, is_granted ? cache_store_stat_locked(req, entry->stat,
-                                                                          entry->dict, keys)
-                                                : NULL);
+        struct cache_node *node = is_granted
+                                      ? cache_store_stat_locked(req, entry->stat, entry->dict, keys)
+                                      : NULL;
+        cache_cover_attr_locked(req, node);
+        if (node)
+            node->is_guessed = req->is_guess;
     }
-    if (dir)
+    if (dir) {
         store_names_locked(req, dir, in->offset, out);
+        cache_fetches_add(CACHE_FETCH_LISTING);
+    }
     cache_store_trim(&cache->store, cache->policy.bytes_max);
 }
 
@@ -135,9 +133,8 @@ static int fetch(struct cache_request *req, struct inode *dir, const struct read
     return ret;
 }
 
-/* Moves in->offset to the next page, or to 0 after the last. */
-static int fetch_page(struct cache_request *req, struct inode *dir, struct readdirp_args *in,
-                      uint64_t keys)
+int cache_fetch_page(struct cache_request *req, struct inode *dir, struct readdirp_args *in,
+                     uint64_t keys)
 {
     struct readdirp_reply out = { 0 };
     const int ret = fetch(req, dir, in, keys, &out);
@@ -146,68 +143,9 @@ static int fetch_page(struct cache_request *req, struct inode *dir, struct readd
     for (const struct dirent_entry *entry = out.entries.first; entry && !out.eof;
          entry = entry->next)
         in->offset = entry->off;
+    const int count = (int)out.entries.count;
     readdirp_reply_fini(&out);
-    return MIN(ret, 0);
-}
-
-/* Each pass over the directory that does not end the misses doubles the misses before the next. */
-static bool are_misses_enough_locked(struct cache_node *dir, uint64_t now_ns)
-{
-    const unsigned needed = MISSES_BEFORE_PREFETCH << dir->prefetches;
-
-    if (now_ns < dir->misses_ns)
-        return false;
-    if (dir->misses == 0 || now_ns > dir->misses_ns + needed * MISS_GAP_MAX_NS) {
-        dir->misses = 0;
-        dir->misses_ns = now_ns;
-    }
-    return ++dir->misses >= needed;
-}
-
-static bool is_prefetch_due(struct cache_request *req, const struct inode *inode,
-                            struct readdirp_args *ret_range)
-{
-    struct cache *cache = req->cache;
-
-    HOLD(&cache->mutex);
-    struct cache_node *dir = cache_node_find(&cache->store, &inode->gfid);
-    if (!dir || !req->generation || !cache->policy.metadata_age_ns)
-        return false;
-    if (dir->scan_ns && req->now_ns >= dir->scan_ns + cache->policy.metadata_age_ns)
-        dir->prefetches = 0;
-    if (!are_misses_enough_locked(dir, req->now_ns))
-        return false;
-    dir->misses = 0;
-    /* It has the blocks of all images, so a further page is unlikely to have one of ours. */
-    if (dir->prefetch_cookie != 0 && gfid_is(&inode->gfid, SHARD_DIR_GFID))
-        return false;
-    /* Whoever creates files in a large directory only has to know which names are free. */
-    req->wants_only_names = dir->was_name_absent && dir->prefetch_cookie != 0;
-    ret_range->offset = dir->prefetch_cookie;
-    ret_range->size = cache->policy.listing_bytes;
-    return true;
-}
-
-bool cache_prefetch(struct cache_request *req, struct inode *inode)
-{
-    struct readdirp_args in = { 0 };
-
-    if (!is_prefetch_due(req, inode, &in))
-        return false;
-    struct cache_cover *cover = TAKE(req->call->cover);
-    int ret = fetch_page(req, inode, &in, 0);
-    const uint64_t now_ns = env_now_ns(), page_ns = now_ns - req->now_ns;
-    req->call->cover = cover;
-    req->wants_only_names = false;
-    HOLD(&req->cache->mutex);
-    struct cache_node *dir = cache_node_find(&req->cache->store, &inode->gfid);
-    if (dir) {
-        dir->prefetch_cookie = in.offset;
-        dir->prefetches += in.offset == 0 && dir->prefetches < PREFETCH_DOUBLINGS_MAX;
-        if (page_ns >= SLOW_PAGE_NS)
-            dir->misses_ns = now_ns + REST_PER_SLOW_PAGE * page_ns;
-    }
-    return ret >= 0;
+    return ret < 0 ? ret : count;
 }
 
 static bool is_listing_wanted(const struct cache_request *req, const struct readdirp_args *in,
@@ -233,9 +171,9 @@ int cache_fill_listing(struct cache_request *req, const struct readdirp_args *ar
     if (!is_listing_wanted(req, args, &keys, &in.size))
         return 0;
     for (unsigned pages = 1;; pages++) {
-        const int ret = fetch_page(req, args->fd->inode, &in, keys);
+        const int ret = cache_fetch_page(req, args->fd->inode, &in, keys);
         if (ret < 0 || in.offset == 0 || pages == FILL_PAGES_MAX)
-            return ret;
+            return MIN(ret, 0);
     }
 }
 

@@ -6,9 +6,12 @@
  *   cache_store.c   memory                           cache_data.c    opens and reads
  *   cache_xattr.c   which xattrs a request names     cache_change.c  this client's own changes
  *   cache_written.c the data of small files that this client has written
+ *   cache_prefetch.c when missed lookups fetch a directory; cache_xattr_list.c all xattrs of an inode
  *
  * Locks: opening (across waits), then mutex, then the graph's `shown` and the RPC client's. */
 #pragma once
+
+#include <limits.h>
 
 #include "fop/cache_lease.h"
 #include "fop/cluster_keys.h"
@@ -27,8 +30,8 @@ enum {
 
 struct cache {
     struct remote *remote;
-    struct fmutex opening; /* held while deferred opens are sent */
-    _Atomic bool has_deferred;
+    struct fmutex opening;        /* held while deferred opens are sent */
+    _Atomic bool has_deferred[2]; /* [1]: of directories */
 
     pthread_mutex_t mutex; /* what follows */
     struct cache_store store;
@@ -51,6 +54,11 @@ struct cache {
     unsigned content_credit; /* lookups that may still fetch data which nobody has read */
     uint64_t migrated_ns;    /* when a file last left the brick; 0: never */
     uint64_t hits, misses, recalls;
+
+    /* cache_prefetch.c */
+    int32_t guess_debt;     /* prefetched entries, less what lookups have earned */
+    unsigned sorted_misses; /* in a row, each with a later name than the one before */
+    char missed_name[NAME_MAX + 1];
 };
 
 /* One operation. The rest describes the moment when it began. */
@@ -60,6 +68,7 @@ struct cache_request {
     uint64_t began, now_ns;
     uint32_t generation;   /* 0: nothing may be served or stored */
     bool wants_only_names; /* of a listing: no attributes or cookies are stored */
+    bool is_guess;         /* of a listing: nobody has asked for it */
 };
 
 /* cache.c */
@@ -113,6 +122,13 @@ must_check int cache_keys_copy(const struct cache *cache, const struct dict *fro
                                struct dict **ret_dict) nowait;
 void cache_keys_remove(const struct cache *cache, struct dict *dict, uint64_t keys) nowait;
 
+/* cache_xattr_list.c */
+int cache_list_xattrs(struct cache_request *req, const struct getxattr_args *in,
+                      struct getxattr_reply *out);
+/* Answers for one name, or for all with NULL, if the inode's list is cached. */
+int cache_answer_from_list_locked(const struct cache_request *req, struct cache_node *node,
+                                  const char *name, struct dict **ret_dict) nowait;
+
 /* cache_stat.c */
 /* Whether the reply grants lease number `index` of CACHE_GRANT_KEY. */
 bool cache_is_granted(const struct dict *xdata, uint32_t index) nowait;
@@ -136,16 +152,24 @@ int cache_readlink(struct cache_request *req, const struct readlink_args *in,
 /* cache_list.c */
 int cache_readdirp(struct cache_request *req, const struct readdirp_args *in,
                    struct readdirp_reply *out);
-/* Counts a lookup that missed, and fetches a part of the directory if there have been many.
- * Returns whether it did. */
-bool cache_prefetch(struct cache_request *req, struct inode *dir);
+/* Returns the number of entries. Moves in->offset to the next page, or to 0 after the last. */
+int cache_fetch_page(struct cache_request *req, struct inode *dir, struct readdirp_args *in,
+                     uint64_t keys);
 int cache_fill_listing(struct cache_request *req, const struct readdirp_args *args);
+
+/* cache_prefetch.c */
+/* Counts a lookup that missed, and fetches a part of the directory if that is likely to pay.
+ * Returns whether it did. */
+bool cache_prefetch(struct cache_request *req, struct inode *dir, const char *name);
+/* After a lookup that the cache has answered. node NULL: the name does not exist. */
+void cache_prefetch_note_hit_locked(struct cache *cache, struct cache_node *dir,
+                                    struct cache_node *node) nowait;
 
 /* cache_data.c */
 int cache_open(struct cache_request *req, enum fop op, const void *args, void *reply);
 int cache_readv(struct cache_request *req, const struct readv_args *in, struct readv_reply *out);
 /* Sends the opens that were deferred, and waits for them. */
-void cache_open_deferred(struct cache *cache);
+void cache_open_deferred(struct cache *cache, bool with_dirs);
 /* How many bytes of a file a lookup should fetch. */
 uint64_t cache_content_wanted_locked(const struct cache_request *req) nowait;
 void cache_store_content_locked(const struct cache_request *req, struct cache_node *node,

@@ -301,8 +301,7 @@ static int answer_name_locked(const struct cache_request *req, struct query *que
     if (ret == CACHE_MISS)
         return ret;
     cache_cover_name_locked(req, dir);
-    if (dir->misses > 0 && ++dir->hits % CACHE_HITS_PER_MISS == 0)
-        dir->misses--;
+    cache_prefetch_note_hit_locked(cache, dir, node);
     return ret;
 }
 
@@ -348,7 +347,7 @@ int cache_stat(struct cache_request *req, enum fop op, const void *args, void *r
     if (ret == CACHE_MISS && query.lacks_dir) {
         cache_refresh(req, query.inode, 0);
         ret = answer(req, &query, reply);
-    } else if (ret == CACHE_MISS && query.name && cache_prefetch(req, query.inode)) {
+    } else if (ret == CACHE_MISS && query.name && cache_prefetch(req, query.inode, query.name)) {
         ret = answer(req, &query, reply);
     }
     if (ret == CACHE_MISS)
@@ -379,10 +378,14 @@ static int answer_xattr(const struct cache_request *req, const struct inode *ino
 
     HOLD(&cache->mutex);
     uint64_t key = cache->policy.metadata_age_ns ? cache_key_bit_locked(cache, name) : 0;
-    const struct cache_node *node = cache_find_locked(req, &inode->gfid,
-                                                      cache->policy.metadata_age_ns);
+    struct cache_node *node = cache_find_locked(req, &inode->gfid, cache->policy.metadata_age_ns);
     if (!key || !node || (strncmp(name, "user.", 5) == 0 && !cache_permits_locked(req, node, R_OK)))
         return CACHE_MISS;
+    const int listed = node->known_keys & key
+                           ? CACHE_MISS
+                           : cache_answer_from_list_locked(req, node, name, ret_dict);
+    if (listed != CACHE_MISS)
+        return listed;
     *ret_missing = key & ~node->known_keys;
     if (*ret_missing || cache_keys_copy(cache, node->xattrs, key, ret_dict) < 0)
         return CACHE_MISS;
@@ -399,6 +402,8 @@ int cache_getxattr(struct cache_request *req, enum fop op, const void *args, voi
     struct inode *inode = fop_subject(op, args);
     uint64_t missing = 0;
 
+    if (op == FOP_GETXATTR && inode && (!name || !name[0]))
+        return cache_list_xattrs(req, args, reply);
     if (!name || !inode || strncmp(name, "trusted.", 8) == 0 || strncmp(name, "mortar.", 7) == 0 ||
         dict_count(*fop_args_xdata(op, args)) ||
         cache_must_ask_about(req, fop_subject_fd(op, args)))
@@ -452,8 +457,10 @@ int cache_readlink(struct cache_request *req, const struct readlink_args *in,
     struct cache_item *link = node && node->stat.size + 1 == bytes
                                   ? cache_item_put(&cache->store, node, KIND_LINK, 0, bytes)
                                   : NULL;
-    if (link)
+    if (link) {
         memcpy(link->data, out->path, bytes);
+        cache_fetches_add(CACHE_FETCH_LINK);
+    }
     cache_store_trim(&cache->store, cache->policy.bytes_max);
     return ret;
 }

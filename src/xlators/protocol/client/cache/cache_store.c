@@ -179,6 +179,15 @@ struct cache_item *cache_item_put(struct cache_store *store, struct cache_node *
     return item_new(store, node, kind, index, bytes);
 }
 
+void cache_item_drop(struct cache_store *store, struct cache_node *node, enum cache_kind kind)
+{
+    struct cache_item *item = LIST_EMPTY(&node->items) ? NULL
+                                                       : cache_item_find(store, node, kind, 0);
+
+    if (item)
+        item_free(store, item);
+}
+
 /* --- written files ---------------------------------------------------------------------------- */
 
 void cache_written_note_read(struct cache_store *store, struct cache_written *written)

@@ -13,6 +13,7 @@ enum cache_kind {
     KIND_ENTRY,   /* struct cache_entry; the index is the cookie before it */
     KIND_PAGE,    /* file data; the index is the page number */
     KIND_LINK,    /* a symlink's target */
+    KIND_XATTRS,  /* all of them; see cache_xattr_list.c */
     KIND_WRITTEN, /* struct cache_written */
 };
 
@@ -31,6 +32,7 @@ struct cache_node {
     bool has_stat;
     bool has_lease, has_names_lease;
     bool has_unread_data; /* it came with a lookup */
+    bool is_guessed;      /* it came with a prefetched page, and has not been looked up */
     uint32_t xattr_bytes;
     uint64_t known_keys; /* bits of cache->key: each is in xattrs, or the inode does not have it */
     struct dict *xattrs;
@@ -41,6 +43,7 @@ struct cache_node {
     uint32_t listing_version;
     uint16_t misses; /* of lookups, less one for every CACHE_HITS_PER_MISS hits */
     uint8_t hits, prefetches;
+    uint32_t prefetch_version; /* listing_version at the latest prefetch */
     uint64_t prefetch_cookie;
     uint64_t misses_ns;            /* they count from then on */
     uint64_t scan_cookie, scan_ns; /* every name before the cookie is an item; scan_ns 0: none */
@@ -130,6 +133,9 @@ struct cache_item *cache_item_find(struct cache_store *store, struct cache_node 
 /* Replaces any item with that key. The caller fills in the data. NULL: no memory. */
 struct cache_item *cache_item_put(struct cache_store *store, struct cache_node *node,
                                   enum cache_kind kind, uint64_t index, size_t bytes) nowait;
+/* The item of that kind with index 0, if there is one. */
+void cache_item_drop(struct cache_store *store, struct cache_node *node, enum cache_kind kind)
+    nowait;
 
 /* Takes over the content, and drops the oldest unread contents beyond the limit. May free other
  * nodes than this one. */
