@@ -324,6 +324,7 @@ int create_run(struct request *req)
         return -ENOMEM;
     (void)TAKE(fd); /* the handle's now */
     handle->opener = (struct thread_ids){ req->in.uid, req->in.gid };
+    handle->changes++; /* close must wait for held attributes, which arrive without the handle */
     ret = create_reply_send(req, name, &stat, handle);
     if (ret < 0)
         handle_free(req->fuse, handle);

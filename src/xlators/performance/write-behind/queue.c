@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "core/env.h"
+#include "fop/cache_lease.h"
 #include "fop/caller.h"
 #include "fop/write_flags.h"
 #include "graph/gate.h"
@@ -17,8 +18,10 @@
 enum {
     QUEUE_CHUNKS_MAX = 16,
     FULL_LINK_FACTOR = 4,
+    FIRST_WRITE_BYTES_MAX = 128 << 10,
     HELD_BYTES_MAX = 64 << 20, /* for all files; above it writes are sent directly */
 };
+#define ANY_OFFSET UINT64_MAX           /* after a sync, the next write waits for another */
 #define STREAM_GAP_NS (100 * NS_PER_MS) /* bounds the age of the attributes in a reply */
 #define TRICKLE_NS (2 * NS_PER_MS)
 #define GATHER_NS (50 * NS_PER_MS)
@@ -33,7 +36,9 @@ struct chunk {
     struct write_behind *wb;
     struct queue *queue;
     struct fd *fd;
+    struct inode *inode; /* valid as long as `queue` is set */
     struct deferred_errors *errors;
+    struct riders *riders; /* or NULL. A chunk may have nothing else */
     struct call call;
     int32_t pid; /* of the first writer */
     struct buf *buf;
@@ -131,9 +136,14 @@ static uint64_t memory_of(const struct chunk *chunk)
     return chunk->buf->capacity + FIBER_STACK_BYTES;
 }
 
+static bool sets_attributes(const struct chunk *chunk)
+{
+    return chunk->riders && (chunk->riders->held.valid || chunk->riders->wanted.valid);
+}
+
 static bool overlap(const struct chunk *a, const struct chunk *b)
 {
-    return a->is_append || b->is_append ||
+    return a->is_append || b->is_append || sets_attributes(a) || sets_attributes(b) ||
            (a->offset < b->offset + b->bytes && b->offset < a->offset + a->bytes);
 }
 
@@ -180,10 +190,12 @@ static void note_reply_locked(struct queue *queue, const struct iatt *stat)
 
 static int send_rest(struct chunk *chunk)
 {
+    AUTO(dict) xdata = riders_request(chunk->riders);
     struct writev_args in = {
         .fd = chunk->fd,
         .offset = chunk->offset + chunk->sent,
         .flags = chunk->flags,
+        .xdata = xdata,
     };
     struct writev_reply out = { 0 };
     struct call call = chunk->call;
@@ -198,6 +210,8 @@ static int send_rest(struct chunk *chunk)
                 chunk->bytes - chunk->sent);
     count_add(&chunk->wb->requests_sent, 1);
     int ret = fop_writev(first_child(chunk->wb->xl), &call, &in, &out);
+    if (ret == (int)in.payload.bytes)
+        riders_note_reply(chunk->riders, &out);
     if (ret > 0) {
         HOLD(&chunk->wb->mutex);
         chunk->sent += (uint32_t)ret;
@@ -252,11 +266,18 @@ static bool await_graph(struct chunk *chunk, unsigned attempt)
     return true;
 }
 
+static void chunk_free(struct chunk *chunk)
+{
+    riders_unref(chunk->riders);
+    buf_unref(chunk->buf);
+    free(chunk);
+}
+
 static void chunk_end(struct chunk *chunk)
 {
     struct write_behind *wb = chunk->wb;
     struct queue *queue = chunk->queue;
-    struct inode *inode = inode_ref(chunk->fd->inode);
+    struct inode *inode = inode_ref(chunk->inode);
 
     inode_retain(inode); /* a lookup under way must still find queue->ended */
     fd_unref(chunk->fd); /* first, so that the close which waits for us holds the last reference */
@@ -275,8 +296,7 @@ static void chunk_end(struct chunk *chunk)
     TAILQ_REMOVE(&wb->chunks, chunk, in_all);
     wb->held_bytes -= memory_of(chunk);
     chunks_in_process--;
-    buf_unref(chunk->buf);
-    free(chunk);
+    chunk_free(chunk);
     fcond_wake_all(&wb->chunk_ended);
 }
 
@@ -289,6 +309,10 @@ static void chunk_run(void *arg)
         int ret = 0;
         while (ret == 0 && chunk->sent < chunk->bytes)
             ret = send_rest(chunk);
+        if (chunk->riders && chunk->riders->is_delivered)
+            count_add(&chunk->wb->riders_delivered, 1);
+        if (ret == 0)
+            ret = riders_finish(chunk->riders, first_child(chunk->wb->xl), &chunk->call, chunk->fd);
         if (ret < 0 && stall(chunk, ret))
             continue;
         if (ret == -FOP_OUTDATED && await_graph(chunk, refusals++))
@@ -439,12 +463,42 @@ void queue_note_write(struct write_behind *wb, struct queue *queue, const struct
     HOLD(&wb->mutex);
     note_reply_locked(queue, stat);
     queue->next_offset = in->offset + in->payload.bytes;
+    queue->is_unwritten = false;
+}
+
+void queue_note_sync(struct write_behind *wb, struct queue *queue, const struct iatt *stat)
+{
+    HOLD(&wb->mutex);
+    if (queue->stat)
+        return; /* a later write has replied */
+    note_reply_locked(queue, stat);
+    queue->next_offset = ANY_OFFSET;
+}
+
+/* A shell ignores the result of close, but uses O_EXCL only with noclobber. */
+void queue_note_creation(struct write_behind *wb, struct queue *queue, const struct call *call,
+                         const struct create_args *in, const struct iatt *stat)
+{
+    struct deferred_errors *errors = errors_of(wb, in->fd);
+
+    HOLD(&wb->mutex);
+    if (!errors || queue->count)
+        return;
+    note_reply_locked(queue, stat);
+    errors->has_created = queue->is_unwritten = true;
+    queue->created_ns = queue->replied_ns;
+    queue->creator = call->pid;
+    queue->name_hash = cache_name_hash(&in->parent->gfid, in->name);
+    queue->next_offset = 0;
+    if (!(in->flags & O_EXCL))
+        queue->replied_ns = 0;
 }
 
 void queue_end_stream(struct write_behind *wb, struct queue *queue)
 {
     HOLD(&wb->mutex);
-    queue->replied_ns = 0;
+    queue->replied_ns = queue->created_ns = 0;
+    queue->is_unwritten = false;
     if (queue->count == 0)
         free(TAKE(queue->stat));
 }
@@ -461,7 +515,8 @@ static bool join_locked(struct queue *queue, const struct call *call, const stru
 {
     struct chunk *tail = TAILQ_LAST(&queue->chunks, chunks);
 
-    if (!tail || tail->room < in->payload.bytes || tail->fd != in->fd || tail->flags != in->flags ||
+    if (!tail || !tail->bytes || tail->room < in->payload.bytes || tail->fd != in->fd ||
+        tail->flags != in->flags ||
         (!tail->is_append && tail->offset + tail->bytes != in->offset) ||
         !is_same_caller(&tail->call, call))
         return false;
@@ -484,6 +539,7 @@ static int acknowledge_locked(struct write_behind *wb, struct queue *queue,
     out->poststat = *queue->stat;
     queue->next_offset = in->offset + bytes;
     queue->bytes += bytes;
+    queue->is_unwritten = false;
     wb->writes_held++;
     return (int)bytes;
 }
@@ -526,6 +582,7 @@ static struct chunk *chunk_new(struct write_behind *wb, struct queue *queue,
         .wb = wb,
         .queue = queue,
         .fd = in->fd,
+        .inode = in->fd->inode,
         .errors = errors,
         .call = { .uid = call->uid, .gid = call->gid, .owner = call->owner },
         .pid = call->pid,
@@ -542,17 +599,16 @@ static struct chunk *chunk_new(struct write_behind *wb, struct queue *queue,
     return chunk;
 }
 
-static int enqueue(struct chunk *chunk, const struct writev_args *in, struct writev_reply *out)
+/* Frees the chunk if it fails. */
+static bool enqueue_locked(struct chunk *chunk)
 {
     struct write_behind *wb = chunk->wb;
     struct queue *queue = chunk->queue;
 
-    HOLD(&wb->mutex);
     if (!queue->stat || chunk->errors->for_write ||
         fiber_start("write-behind", chunk_run, chunk) < 0) {
-        buf_unref(chunk->buf);
-        free(chunk);
-        return 0;
+        chunk_free(chunk);
+        return false;
     }
     fd_ref(chunk->fd);
     chunk->number = ++wb->clock;
@@ -561,7 +617,18 @@ static int enqueue(struct chunk *chunk, const struct writev_args *in, struct wri
     TAILQ_INSERT_TAIL(&wb->chunks, chunk, in_all);
     TAILQ_INSERT_TAIL(&queue->chunks, chunk, in_queue);
     queue->count++;
-    return acknowledge_locked(wb, queue, in, out);
+    return true;
+}
+
+/* An unchanged owner or mode only moves the ctime, which the next write does as well. */
+static void drop_needless_locked(struct chunk *tail)
+{
+    if (!tail || !tail->riders || tail->is_sending || tail->riders->wanted.valid ||
+        (tail->riders->held.valid & (VALID_ATIME | VALID_MTIME)))
+        return;
+    tail->riders->held.valid = 0;
+    if (!tail->bytes)
+        hurry_locked(tail, DRAIN_KEEP);
 }
 
 static bool has_full_link(const struct graph *graph)
@@ -592,16 +659,19 @@ int queue_write(struct write_behind *wb, struct queue *queue, const struct call 
         uint64_t oldest;
         {
             HOLD(&wb->mutex);
-            if (!is_streaming_locked(queue))
+            struct chunk *tail = TAILQ_LAST(&queue->chunks, chunks);
+            drop_needless_locked(tail);
+            if (!is_streaming_locked(queue) || (tail && sets_attributes(tail)) ||
+                (queue->is_unwritten && in->payload.bytes > FIRST_WRITE_BYTES_MAX))
                 return 0;
             if (join_locked(queue, call, in))
                 return acknowledge_locked(wb, queue, in, out);
             if (wb->held_bytes >= HELD_BYTES_MAX)
                 return 0;
-            struct chunk *tail = TAILQ_LAST(&queue->chunks, chunks);
             if (tail && tail->room)
                 hurry_locked(tail, DRAIN_KEEP);
-            if (in->offset == queue->next_offset || write_appends(in->fd->flags, in->flags))
+            if (in->offset == queue->next_offset || queue->next_offset == ANY_OFFSET ||
+                write_appends(in->fd->flags, in->flags))
                 capacity = MIN(wb->aggregate_bytes, MIN(wb->window_bytes, (uint64_t)BUF_BYTES_MAX));
             if (has_room_locked(wb, queue))
                 break;
@@ -615,5 +685,105 @@ int queue_write(struct write_behind *wb, struct queue *queue, const struct call 
     if (!chunk)
         return 0;
     fill(chunk, &in->payload, capacity);
-    return enqueue(chunk, in, out);
+    HOLD(&wb->mutex);
+    return enqueue_locked(chunk) ? acknowledge_locked(wb, queue, in, out) : 0;
+}
+
+/* --- riders ----------------------------------------------------------------------------------- */
+
+bool queue_is_new_for(struct write_behind *wb, struct queue *queue, const struct call *call,
+                      struct iatt *ret_stat)
+{
+    const struct chunk *chunk;
+
+    HOLD(&wb->mutex);
+    if (!queue->created_ns || queue->creator != call->pid || stall_of_locked(queue) ||
+        env_now_ns() >= MAX(queue->created_ns, queue->replied_ns) + STREAM_GAP_NS)
+        return false;
+    *ret_stat = *queue->stat;
+    TAILQ_FOREACH(chunk, &queue->chunks, in_queue)
+    {
+        if (chunk->riders && chunk->riders->wanted.valid)
+            return false;
+        if (chunk->riders)
+            attributes_apply(ret_stat, &chunk->riders->held);
+    }
+    return true;
+}
+
+/* Those of the last chunk, if it can still take some from this caller. */
+static struct riders *open_riders_locked(struct queue *queue, const struct call *call)
+{
+    struct chunk *tail = TAILQ_LAST(&queue->chunks, chunks);
+
+    if (!tail || tail->is_sending || tail->stall || tail->failure || tail->call.uid != call->uid ||
+        tail->call.gid != call->gid)
+        return NULL;
+    if (!tail->riders)
+        tail->riders = riders_new();
+    return tail->riders && !tail->riders->sync && !tail->riders->wanted.valid ? tail->riders : NULL;
+}
+
+static bool join_attributes(struct write_behind *wb, struct queue *queue, const struct call *call,
+                            const struct attributes *set)
+{
+    HOLD(&wb->mutex);
+    struct riders *riders = open_riders_locked(queue, call);
+    if (riders)
+        attributes_merge(&riders->held, set);
+    return riders != NULL;
+}
+
+bool queue_attributes(struct write_behind *wb, struct queue *queue, const struct call *call,
+                      struct fd *fd, const struct attributes *set)
+{
+    if (join_attributes(wb, queue, call, set))
+        return true;
+    struct chunk *chunk = wb->held_bytes < HELD_BYTES_MAX && queue->count < QUEUE_CHUNKS_MAX
+                              ? chunk_new(wb, queue, call, &(struct writev_args){ .fd = fd })
+                              : NULL;
+    if (!chunk)
+        return false;
+    chunk->buf = buf_get(1);
+    chunk->room = 1; /* it waits for more attributes */
+    chunk->riders = riders_new();
+    if (!chunk->riders) {
+        chunk_free(chunk);
+        return false;
+    }
+    attributes_merge(&chunk->riders->held, set);
+    HOLD(&wb->mutex);
+    return enqueue_locked(chunk);
+}
+
+struct riders *queue_add_rider(struct write_behind *wb, struct queue *queue,
+                               const struct call *call, const struct attributes *set,
+                               enum sync_mode sync)
+{
+    assert(!set != !sync);
+    HOLD(&wb->mutex);
+    struct riders *riders = sync && queue->count != 1 ? NULL : open_riders_locked(queue, call);
+    if (!riders || (sync && riders->held.valid))
+        return NULL;
+    riders->sync = sync;
+    if (set) {
+        riders->wanted = riders->held;
+        attributes_merge(&riders->wanted, set);
+    }
+    hurry_locked(TAILQ_LAST(&queue->chunks, chunks), DRAIN_KEEP);
+    return riders_ref(riders);
+}
+
+struct inode *queues_find_new(struct write_behind *wb, const struct inode *parent, const char *name)
+{
+    const uint32_t hash = cache_name_hash(&parent->gfid, name);
+    const struct chunk *chunk;
+
+    HOLD(&wb->mutex);
+    TAILQ_FOREACH(chunk, &wb->chunks, in_all)
+    {
+        if (chunk->queue && chunk->queue->created_ns && chunk->queue->name_hash == hash)
+            return inode_ref(chunk->inode);
+    }
+    return NULL;
 }

@@ -5,6 +5,7 @@
 
 #include "core/sync.h"
 #include "graph/fop_call.h"
+#include "xlators/performance/write-behind/riders.h"
 
 struct chunk;
 TAILQ_HEAD(chunks, chunk);
@@ -21,6 +22,7 @@ struct write_behind {
     _Atomic uint64_t held_bytes; /* memory of all chunks */
     _Atomic uint64_t clock;      /* advances when a chunk is queued and when one ends */
     _Atomic uint64_t writes_held, requests_sent, failures;
+    _Atomic uint64_t attributes_held, riders_delivered;
 };
 
 /* In the inode's slot. */
@@ -34,12 +36,19 @@ struct queue {
                              * between streams, because every written inode keeps its queue */
     uint64_t replied_ns;    /* when that came; 0: the next write is not held */
     uint64_t next_offset;   /* where the latest write ended */
+
+    /* Of a file that this client has created, until its first stream ends. */
+    uint64_t created_ns; /* 0: it is no such file */
+    int32_t creator;     /* a pid */
+    uint32_t name_hash;
+    bool is_unwritten;
 };
 
 /* In the fd's slot: failures of acknowledged writes. */
 struct deferred_errors {
     int for_write; /* reported once, by the next write */
     int for_sync;  /* reported by every close until an fsync has reported it */
+    bool has_created;
 };
 
 /* What a drain does with chunks that the bricks have no space for. */
@@ -58,6 +67,27 @@ must_check int queue_write(struct write_behind *wb, struct queue *queue, const s
 /* A direct write succeeded: those that follow it closely may be held. */
 void queue_note_write(struct write_behind *wb, struct queue *queue, const struct writev_args *in,
                       const struct iatt *stat) nowait;
+/* An FSYNC succeeded: likewise. */
+void queue_note_sync(struct write_behind *wb, struct queue *queue, const struct iatt *stat) nowait;
+/* The caller has created the file, and the bricks have ample space. */
+void queue_note_creation(struct write_behind *wb, struct queue *queue, const struct call *call,
+                         const struct create_args *in, const struct iatt *stat) nowait;
+/* Whether the file is new and the caller made it; then its attributes, with the held ones. */
+bool queue_is_new_for(struct write_behind *wb, struct queue *queue, const struct call *call,
+                      struct iatt *ret_stat) nowait;
+/* Queues attributes that are certain to be permitted. fd has created the file. Returns whether it
+ * has done so. */
+must_check bool queue_attributes(struct write_behind *wb, struct queue *queue,
+                                 const struct call *call, struct fd *fd,
+                                 const struct attributes *set);
+/* Adds a change of attributes, or a sync, to the last chunk if that has not been sent. After a drain
+ * the result tells whether it is done. NULL: the caller must send it. */
+struct riders *queue_add_rider(struct write_behind *wb, struct queue *queue,
+                               const struct call *call, const struct attributes *set,
+                               enum sync_mode sync) nowait;
+/* A new file that has held changes, and was probably created under this name; or NULL. Owned. */
+struct inode *queues_find_new(struct write_behind *wb, const struct inode *parent, const char *name)
+    nowait;
 /* The next write is sent directly. */
 void queue_end_stream(struct write_behind *wb, struct queue *queue) nowait;
 /* Waits for the writes that are queued now. -EINTR: call, if not NULL, is being killed.

@@ -3,7 +3,8 @@
  * small adjacent writes.
  * Promises: every other operation of this client sees the writes that were acknowledged before it;
  *           close, fsync and locks wait for them, and close and fsync report their failure. A write
- *           is held only when it closely follows another one, and never for O_DIRECT or O_SYNC.
+ *           is held only when it closely follows another one, a sync or an exclusive creation, and
+ *           never for O_DIRECT or O_SYNC.
  * Keeps:    a queue for each written inode and deferred errors for each fd (queue.h).
  * Locks:    one mutex. */
 #include <errno.h>
@@ -13,7 +14,7 @@
 #include "fop/write_flags.h"
 #include "graph/bypass.h"
 #include "graph/leases/held_lease.h"
-#include "xlators/performance/write-behind/queue.h"
+#include "xlators/performance/write-behind/new_file.h"
 
 static struct queue *find_queue(struct write_behind *wb, struct inode *inode)
 {
@@ -87,6 +88,21 @@ static void end_stream(struct write_behind *wb, struct inode *inode)
         queue_end_stream(wb, queue);
 }
 
+/* The translators below still report earlier losses, and sync what the write could not. */
+static int confirm_sync(struct xlator *xl, struct call *call, const struct fsync_args *in,
+                        const struct iatt *stat, struct fsync_reply *out)
+{
+    AUTO(dict) xdata = dict_new();
+    struct fsync_args args = *in;
+
+    if (xdata && dict_set_int(xdata, SYNC_KEY, 1) == 0)
+        args.xdata = xdata;
+    const int ret = fop_fsync(first_child(xl), call, &args, out);
+    out->prestat = out->poststat = *stat;
+    return ret;
+}
+
+/* A successful sync begins a stream, so that a log's next write travels with its own. */
 static int behind_fsync(struct xlator *xl, struct call *call, const struct fsync_args *in,
                         struct fsync_reply *out)
 {
@@ -95,13 +111,18 @@ static int behind_fsync(struct xlator *xl, struct call *call, const struct fsync
 
     if (!queue)
         return fop_fsync(first_child(xl), call, in, out);
+    const enum sync_mode mode = in->datasync ? SYNC_DATA : SYNC_FULL;
+    AUTO(riders) riders = in->xdata ? NULL : queue_add_rider(wb, queue, call, NULL, mode);
     int ret = queue_drain(wb, queue, call, wb->resync_after_fsync ? DRAIN_KEEP : DRAIN_DROP);
     if (ret < 0)
         return ret;
     queue_end_stream(wb, queue);
-    ret = fop_fsync(first_child(xl), call, in, out);
-    int error = deferred_error_take(wb, in->fd, FOP_FSYNC);
-    return error < 0 ? error : ret;
+    ret = riders && riders->is_delivered ? confirm_sync(xl, call, in, &riders->result, out)
+                                         : fop_fsync(first_child(xl), call, in, out);
+    ret = deferred_error_take(wb, in->fd, FOP_FSYNC) ?: ret;
+    if (ret >= 0 && gfid_equal(&out->poststat.gfid, &in->fd->inode->gfid))
+        queue_note_sync(wb, queue, &out->poststat);
+    return ret;
 }
 
 /* The FLUSH goes on in any case, because it releases the caller's locks. */
@@ -190,6 +211,14 @@ static int settle_truncated(struct review *review, const struct create_args *in)
     return settle(review->wb, review->call, FOP_CREATE, inode);
 }
 
+/* A program may publish a new file before it closes it. */
+static int settle_renamed(struct review *review, const struct rename_args *in)
+{
+    AUTO(inode) inode = queues_find_new(review->wb, in->oldparent, in->oldname);
+
+    return settle(review->wb, review->call, FOP_RENAME, inode);
+}
+
 static int run_by_name(struct write_behind *wb, struct call *call, enum fop op, const void *args,
                        void *reply)
 {
@@ -199,7 +228,9 @@ static int run_by_name(struct write_behind *wb, struct call *call, enum fop op, 
         return fop_call(first_child(wb->xl), call, op, args, reply);
     if (op == FOP_LOOKUP)
         return lookup_settled(&review, args, reply);
-    int ret = op == FOP_CREATE ? settle_truncated(&review, args) : 0;
+    int ret = op == FOP_CREATE   ? settle_truncated(&review, args)
+              : op == FOP_RENAME ? settle_renamed(&review, args)
+                                 : 0;
     if (ret == 0)
         ret = fop_call(first_child(wb->xl), call, op, args, reply);
     if (ret >= 0)
@@ -218,10 +249,16 @@ static int behind_any(struct xlator *xl, struct call *call, enum fop op, const v
         return fop_call(first_child(xl), call, op, args, reply);
     if (op == FOP_LOOKUP || op == FOP_READDIRP || op == FOP_RENAME || op == FOP_CREATE) {
         int ret = run_by_name(wb, call, op, args, reply);
-        if (ret >= 0 && op == FOP_CREATE)
+        if (ret >= 0 && op == FOP_CREATE) {
             end_stream(wb, ((const struct create_args *)args)->fd->inode);
+            new_file_begin(wb, call, args, reply);
+        }
         return ret;
     }
+    struct queue *queue = op == FOP_SETATTR || op == FOP_FSETATTR ? find_queue(wb, inode) : NULL;
+    const int answered = queue ? new_file_setattr(wb, queue, call, op, args, reply) : 0;
+    if (answered)
+        return MIN(answered, 0);
     if (op == FOP_COPY_FILE_RANGE) {
         source = copy->in->inode;
         inode = copy->out->inode;
@@ -328,6 +365,8 @@ static void behind_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "aggregate_size", "%llu", (unsigned long long)wb->aggregate_bytes);
     dump_value(dump, "held_bytes", "%llu", (unsigned long long)wb->held_bytes);
     dump_value(dump, "writes_held", "%llu", (unsigned long long)wb->writes_held);
+    dump_value(dump, "attributes_held", "%llu", (unsigned long long)wb->attributes_held);
+    dump_value(dump, "riders_delivered", "%llu", (unsigned long long)wb->riders_delivered);
     dump_value(dump, "requests_sent", "%llu", (unsigned long long)wb->requests_sent);
     dump_value(dump, "failures", "%llu", (unsigned long long)wb->failures);
 }
