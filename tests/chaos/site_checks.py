@@ -123,7 +123,9 @@ def follow_fixes(site):
         findings = [one for one in report.get("findings", []) if one["fix"] and (
             one["severity"] != "notice" and one["code"] not in SHORT_OF_SPACE
             and not is_wrong_clock(site, one) or one["fix"] == "gluster pool clean")]
-        if plans and all("space" in (row["waiting"] or "") for row in plans):
+        reasons = [row["waiting"] or "" for row in plans]
+        if any("space" in text for text in reasons) and all(
+                "space" in text or "moving first" in text for text in reasons):
             site.try_command("pool balance stop")
             site.stopped_plans += 1
         if not plans and report["success"] and is_settled(site, report) and all(
