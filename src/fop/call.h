@@ -68,6 +68,7 @@ struct call {
     /* The caller orders the changes of each directory as the kernel does, accepts another gfid in
      * its "gfid-req", and may be answered before the bricks are asked (performance/delegation). */
     bool may_defer;
+    bool checks_access; /* of STAT: only the type, mode, owner and group are used */
     bool is_admitted; /* on a brick: no snapshot comes between (census_change_begin) */
     /* With fail_fast: -ENOTCONN on any connection but this one (xlator_link). 0: any. Pinning a
      * call to the connection that took an inodelk or entrylk ensures that it runs under that lock,

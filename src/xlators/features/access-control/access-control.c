@@ -53,7 +53,9 @@ static bool passes_as_owner(const struct xlator *xl, const struct call *call)
 static int stat_of(struct xlator *xl, struct call *call, struct inode *inode, struct iatt *ret_stat)
 {
     struct stat_reply reply = {};
-    int ret = fop_stat(first_child(xl), call, &(struct stat_args){ .inode = inode }, &reply);
+    struct call check = *call;
+    check.checks_access = true;
+    int ret = fop_stat(first_child(xl), &check, &(struct stat_args){ .inode = inode }, &reply);
 
     *ret_stat = reply.stat;
     stat_reply_fini(&reply);

@@ -79,8 +79,8 @@ static int send_as_rider(struct write_behind *wb, struct queue *queue, const str
     return 1;
 }
 
-int new_file_setattr(struct write_behind *wb, struct queue *queue, struct call *call, enum fop op,
-                     const void *args, void *reply)
+static int set_attributes(struct write_behind *wb, struct queue *queue, struct call *call,
+                          enum fop op, const void *args, void *reply)
 {
     const struct attributes set = attributes_of(op, args);
     struct iatt before, after;
@@ -107,4 +107,15 @@ int new_file_setattr(struct write_behind *wb, struct queue *queue, struct call *
     *fop_reply_prestat(op, reply) = before;
     *fop_reply_poststat(op, reply) = after;
     return 1;
+}
+
+/* A mount with ACLs checks each SETATTR of a user first. The bricks check it again. */
+int new_file_answer(struct write_behind *wb, struct queue *queue, struct call *call, enum fop op,
+                    const void *args, void *reply)
+{
+    if (op == FOP_STAT && call->checks_access)
+        return queue_is_new_for(wb, queue, call, fop_reply_stat(op, reply));
+    return op == FOP_SETATTR || op == FOP_FSETATTR
+               ? set_attributes(wb, queue, call, op, args, reply)
+               : 0;
 }

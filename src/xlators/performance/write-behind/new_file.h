@@ -9,7 +9,7 @@
 /* After a successful CREATE. */
 void new_file_begin(struct write_behind *wb, const struct call *call, const struct create_args *in,
                     const struct create_reply *out);
-/* For SETATTR and FSETATTR. Returns 1 if it has answered, 0 if the caller must send it, or the
+/* For any operation on the file. Returns 1 if it has answered, 0 if the caller must send it, or the
  * error of a drain. */
-must_check int new_file_setattr(struct write_behind *wb, struct queue *queue, struct call *call,
-                                enum fop op, const void *args, void *reply);
+must_check int new_file_answer(struct write_behind *wb, struct queue *queue, struct call *call,
+                               enum fop op, const void *args, void *reply);

@@ -255,8 +255,8 @@ static int behind_any(struct xlator *xl, struct call *call, enum fop op, const v
         }
         return ret;
     }
-    struct queue *queue = op == FOP_SETATTR || op == FOP_FSETATTR ? find_queue(wb, inode) : NULL;
-    const int answered = queue ? new_file_setattr(wb, queue, call, op, args, reply) : 0;
+    struct queue *queue = find_queue(wb, inode);
+    const int answered = queue ? new_file_answer(wb, queue, call, op, args, reply) : 0;
     if (answered)
         return MIN(answered, 0);
     if (op == FOP_COPY_FILE_RANGE) {
