@@ -199,3 +199,16 @@ def only_different(one, other):
         return "%.200s, expected %.200s" % (one, other)
     return ", ".join("%s %r, expected %r" % (key, one.get(key), other.get(key))
                      for key in other if one.get(key) != other[key])
+
+
+def fill_with_sources(root, random, files):
+    """Like a program's sources: ten files to a directory, and half of them under 4 KiB."""
+    folders = [root]
+    for number in range(files // 10 - 1):
+        folders.append(f"{random.choice(folders[:8])}/d{number}")
+    for folder in folders:
+        os.makedirs(folder)
+    for number in range(files):
+        size = min(int(random.lognormvariate(7.6, 1.1)), 30000) + 1
+        with open(f"{random.choice(folders)}/f{number}.c", "w") as file:
+            file.write(random.randbytes(size).hex())
