@@ -39,7 +39,7 @@ struct feed_brick {
     bool is_whole;         /* it was empty at `first` */
     bool was_accepted;     /* at `first`, so its set may have gone back */
     bool is_original;      /* and had never run before */
-    int64_t renewed_epoch; /* mgmt/topology.h */
+    int64_t renewed_epoch; /* mgmt/config/topology.h */
     uint64_t since_ns;
     int64_t started_ns;     /* of its process; or 0 */
     int64_t known_start_ns; /* the one that the position has; or 0 */
@@ -52,7 +52,7 @@ struct feed_brick {
 struct feed {
     struct feed_brick *bricks;
     unsigned count;
-    int64_t epoch, departed_s; /* mgmt/topology.h */
+    int64_t epoch, departed_s; /* mgmt/config/topology.h */
     char *bequests;            /* likewise; or NULL */
     int64_t bricks_epoch;      /* the latest that may have begun with a change of bricks */
     bool has_lost_bricks;      /* some have left the volume with their records */

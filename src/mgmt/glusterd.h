@@ -4,9 +4,9 @@
 
 #include "core/env.h"
 #include "core/sync.h"
-#include "mgmt/bricks.h"
-#include "mgmt/pool.h"
-#include "mgmt/services/services.h"
+#include "mgmt/process/bricks.h"
+#include "mgmt/pool/pool.h"
+#include "mgmt/process/services/services.h"
 #include "rpc/command.h"
 
 struct console;

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "mgmt/change.h"
+#include "mgmt/pool/change.h"
 #include "rpc/command.h"
 #include "small_stack.h"
 

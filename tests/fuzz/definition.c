@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A brick's definition is either refused, or is a volume that can be stored and read again. */
-#include "mgmt/recovery/definition.h"
+#include "mgmt/features/recovery/definition.h"
 
-#include "mgmt/change.h"
+#include "mgmt/pool/change.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

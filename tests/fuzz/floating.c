@@ -2,7 +2,7 @@
 /* A floating address that is accepted, from a command or a stored line, is read back the same. */
 #include <stdlib.h>
 
-#include "mgmt/floating/records.h"
+#include "mgmt/config/records/floating.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What is imported of GlusterFS's sessions has only names that are fit for ssh. */
-#include "mgmt/data/georep/georep.h"
+#include "mgmt/features/georep/georep.h"
 #include "rpc/georep.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "mgmt/console/access.h"
-#include "mgmt/console/traffic.h"
-#include "mgmt/events/event.h"
-#include "mgmt/events/health_events.h"
-#include "mgmt/events/webhooks.h"
+#include "mgmt/features/console/access.h"
+#include "mgmt/features/console/traffic.h"
+#include "mgmt/features/events/health_events.h"
+#include "mgmt/features/events/webhooks.h"
+#include "mgmt/health/event.h"
 #include "small_stack.h"
 
 #define TOKEN "0123456789abcdef0123456789abcdef01234567"

@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "brick/changed_paths.h"
-#include "mgmt/placement/move/tree.h"
-#include "mgmt/snapshots/tree.h"
+#include "mgmt/features/placement/move/tree.h"
+#include "mgmt/features/snapshots/tree.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

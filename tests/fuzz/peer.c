@@ -5,7 +5,7 @@
 
 #include "mgmt/pool/log_message.h"
 #include "mgmt/pool/peer_parts.h"
-#include "mgmt/store_peers.h"
+#include "mgmt/store/store_peers.h"
 #include "small_stack.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -2,10 +2,10 @@
 /* A stored line, or a message of a move, is either ignored or survives being written back. */
 #include <stdlib.h>
 
-#include "mgmt/placement/move/move.h"
-#include "mgmt/placement/move/tree.h"
-#include "mgmt/placement/records.h"
-#include "mgmt/placement/shares.h"
+#include "mgmt/config/records/placement.h"
+#include "mgmt/config/records/shares.h"
+#include "mgmt/features/placement/move/move.h"
+#include "mgmt/features/placement/move/tree.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The grants, tokens, records and certificates of a secured pool. */
-#include "mgmt/secure/records.h"
+#include "mgmt/features/secure/records.h"
 #include "rpc/secure/certificate.h"
 #include "rpc/secure/identity.h"
 

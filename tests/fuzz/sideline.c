@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mgmt/slow/sideline.h"
+#include "mgmt/features/slow/sideline.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

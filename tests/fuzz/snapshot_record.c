@@ -3,7 +3,7 @@
  * only what was edited. */
 #include <stdlib.h>
 
-#include "mgmt/snapshots/record.h"
+#include "mgmt/config/records/snapshot.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "core/log.h"
-#include "mgmt/store_text.h"
+#include "mgmt/store/store_text.h"
 #include "small_stack.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -7,8 +7,8 @@
 
 #include "core/log.h"
 #include "graph/volfile.h"
-#include "mgmt/volgen.h"
-#include "mgmt/volume_option.h"
+#include "mgmt/volgen/volgen.h"
+#include "mgmt/config/volume_option.h"
 #include "small_stack.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -201,11 +201,12 @@ def two_sides_diverge(test, clinic):
 def every_finding_is_documented_and_tested(test, clinic):
     def found(pattern, files):
         root = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-        texts = (open(path, encoding="utf-8").read() for path in glob.glob(f"{root}/{files}"))
+        paths = glob.glob(f"{root}/{files}", recursive=True)
+        texts = (open(path, encoding="utf-8").read() for path in paths)
         return {code for text in texts for code in re.findall(pattern, text)}
 
     kinds = {(code, severity.lower())
-             for code, severity in found(r'\{ "(\w+)", SEVERITY_(\w+)', "src/mgmt/*/*.c")}
+             for code, severity in found(r'\{ "(\w+)", SEVERITY_(\w+)', "src/mgmt/**/*.c")}
     test.check(kinds, "the tables are found")
     test.equal(found(r"(?m)^\| `([A-Z0-9_]+)` \| (\w+) \|", "docs/reference/findings.md") ^ kinds,
                set(), "findings that differ between the guide and the tables")

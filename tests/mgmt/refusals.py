@@ -35,12 +35,12 @@ NUMBERS = ("int", "size", "time")
 
 
 def table():
-    spec = importlib.util.spec_from_file_location("options", ROOT + "/src/mgmt/options.py")
+    spec = importlib.util.spec_from_file_location("options", ROOT + "/src/mgmt/config/options.py")
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
     names = {value: key for key, value in module.TYPES.items()}
     rows = {}
-    for option in module.parse(ROOT + "/src/mgmt/options.def"):
+    for option in module.parse(ROOT + "/src/mgmt/config/options.def"):
         option.type = names[option.type]
         rows.setdefault(option.key, option)                 # of two translators the first one decides
     return rows.values()

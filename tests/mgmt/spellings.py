@@ -12,7 +12,8 @@ sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import cluster
 import harness
 
-SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "src", "mgmt")
+SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "src", "mgmt",
+                      "config")
 GEO = "volume geo-replication v s2::copy config "
 NOON = 1772366400  # 2026-03-01T12:00:00Z
 os.environ["TZ"] = "EAST-2"

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "mgmt/store.h"
+#include "mgmt/store/store.h"
 
 enum { DIFFERS = 3 };
 

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mgmt/volgen.h"
-#include "mgmt/volume_option.h"
+#include "mgmt/volgen/volgen.h"
+#include "mgmt/config/volume_option.h"
 
 static int keep(const char *name, const char *text, void *files)
 {

@@ -9,10 +9,10 @@ LAST_RELEASE = "ad8f34b5"
 # names stand for further areas.
 ALIASES = {
     "api": "gfapi", "nbd": "gfapi", "brick": "bricks", "posix": "bricks", "storage": "bricks",
-    "changelog": "journal", "find": "journal", "cli": "admin", "commands": "admin",
-    "events": "console", "services": "mgmt", "maintenance": "health",
+    "changelog": "journal", "find": "journal", "cli": "admin", "command": "admin",
+    "events": "console", "services": "mgmt", "restart": "health", "sideline": "slow",
     "cluster": "stack", "replicate": "heal", "index": "heal", "undo": "disperse",
-    "core": "unit", "fop": "unit", "graph": "unit daemon", "volume": "mount",
+    "core": "unit", "fop": "unit", "graph": "unit daemon", "volume": "mount admin",
     "rpc": "daemon links", "bulk": "links", "protocol": "daemon interop", "locks": "sharing",
     "fuse": "interop applications", "xlators": "stack", "write-behind": "writes",
     "floating": "nfs", "job": "jobs", "join": "secure", "restore": "recovery",

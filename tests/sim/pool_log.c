@@ -12,7 +12,7 @@
 #include "../unit/mgmt/folder.h"
 #include "core/env_sim.h"
 #include "core/log.h"
-#include "mgmt/log.h"
+#include "mgmt/pool/log.h"
 #include "rpc/command.h"
 
 enum {

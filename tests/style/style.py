@@ -70,8 +70,8 @@ OUTSIDE_DOOR = re.compile(r"src/core/env[a-z_]*\.[ch]$")
 # (path, call): why it may.
 OUTSIDE_ALLOWED = {
     ("src/core/pool.c", "clock_gettime"): "how long an idle worker thread stays; no fiber waits",
-    ("src/mgmt/main.c", "setenv"): "for the children, before there is a thread",
-    ("src/mgmt/main.c", "unsetenv"): "likewise",
+    ("src/mgmt/main/main.c", "setenv"): "for the children, before there is a thread",
+    ("src/mgmt/main/main.c", "unsetenv"): "likewise",
 }
 
 # A brick's translator names no system call and no libc function that is one in disguise.

@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
-WEB = HERE.parent.parent / "src" / "mgmt" / "console" / "web"
+WEB = HERE.parent.parent / "src" / "mgmt" / "features" / "console" / "web"
 TAG = "SPDX-License-Identifier: LGPL-2.1-or-later"
 # What turns a string into markup or code, and what needs the internet.
 FORBIDDEN = re.compile(r"(inner|outer|Adjacent)HTML|document\.write|\beval\(|new Function|"
@@ -25,13 +25,13 @@ def run(*argv):
 
 
 def text_problems():
-    embedded = (WEB.parent.parent / "meson.build").read_text()
+    embedded = (WEB.parent / "meson.build").read_text()
     for name in names("*.js", "*.html", "*.css", "*.svg"):
         text = (WEB / name).read_text()
         if TAG not in text[:100]:
             yield f"{name}: no licence tag"
-        if f"console/web/{name}" not in embedded:
-            yield f"{name}: not listed in src/mgmt/meson.build"
+        if f"web/{name}" not in embedded:
+            yield f"{name}: not listed in the console's meson.build"
         for found in FORBIDDEN.finditer(text):
             yield f"{name}: uses {found[0]}"
 

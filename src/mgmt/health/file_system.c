@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 #include "core/sync.h"
-#include "mgmt/commands/fs_detail.h"
-#include "mgmt/snapshots/script.h"
+#include "mgmt/base/fs_detail.h"
+#include "mgmt/process/script.h"
 #include "rpc/json_fields.h"
 
 #define UNCHECKED "unchecked"

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "mgmt/features/slow/slow.h"
+#include "mgmt/features/snapshots/health.h"
 #include "mgmt/health/file_system.h"
-#include "mgmt/slow/slow.h"
-#include "mgmt/snapshots/health.h"
 #include "rpc/json_fields.h"
 
 static const struct finding_kind *const tables[] = {

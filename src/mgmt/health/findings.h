@@ -15,7 +15,7 @@
  * Add its code to docs/reference/findings.md and a case to tests/health/, which checks them. */
 #pragma once
 
-#include "mgmt/config.h"
+#include "mgmt/config/config.h"
 
 enum severity {
     SEVERITY_NOTICE,   /* the status stays "healthy" */

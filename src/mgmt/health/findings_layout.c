@@ -2,8 +2,8 @@
 /* Findings about layouts that work, but survive less than their owner may think. */
 #include <stdlib.h>
 
+#include "mgmt/config/records/placement.h"
 #include "mgmt/health/findings.h"
-#include "mgmt/placement/records.h"
 #include "rpc/json_fields.h"
 
 static void replica_2(struct finding *f)

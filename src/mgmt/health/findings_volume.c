@@ -3,15 +3,15 @@
 #include <stdlib.h>
 
 #include "core/version.h"
-#include "mgmt/data/georep/georep.h"
-#include "mgmt/data/support.h"
+#include "mgmt/command/support.h"
+#include "mgmt/config/lost_blocks.h"
+#include "mgmt/config/records/placement.h"
+#include "mgmt/config/volume_option.h"
+#include "mgmt/features/georep/georep.h"
+#include "mgmt/features/placement/move/move.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/redundancy.h"
-#include "mgmt/lost_blocks.h"
-#include "mgmt/placement/move/move.h"
-#include "mgmt/placement/records.h"
-#include "mgmt/services/heal_service.h"
-#include "mgmt/volume_option.h"
+#include "mgmt/process/services/heal_service.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 

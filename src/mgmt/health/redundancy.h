@@ -3,7 +3,7 @@
  * cluster/replicate (docs/spec/mortar-replication.md), applied to a set of the health report. */
 #pragma once
 
-#include "mgmt/config.h"
+#include "mgmt/config/config.h"
 
 enum assumption {
     ASSUME_NOTHING,    /* a brick counts if it is known to be up */

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Joins the servers' surveys into the health report. */
-#include "mgmt/commands/change.h"
-#include "mgmt/data/monitoring.h"
-#include "mgmt/floating/floating.h"
+#include "mgmt/command/change.h"
+#include "mgmt/features/floating/floating.h"
+#include "mgmt/features/georep/monitoring.h"
+#include "mgmt/features/placement/placement.h"
+#include "mgmt/features/quota/monitoring.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/health.h"
 #include "mgmt/health/report_volume.h"
 #include "mgmt/health/survey.h"
-#include "mgmt/placement/placement.h"
 #include "mgmt/pool/peers.h"
-#include "mgmt/quota/monitoring.h"
 #include "rpc/json_fields.h"
 
 enum {

@@ -3,19 +3,19 @@
 
 #include <stdio.h>
 
-#include "mgmt/commands/servers.h"
-#include "mgmt/commands/view.h"
+#include "mgmt/command/servers.h"
+#include "mgmt/config/records/shares.h"
+#include "mgmt/config/records/spread.h"
+#include "mgmt/config/task.h"
+#include "mgmt/features/slow/sideline.h"
+#include "mgmt/features/snapshots/health.h"
+#include "mgmt/features/trash/trash.h"
 #include "mgmt/health/file_system.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/health/survey.h"
-#include "mgmt/placement/shares.h"
-#include "mgmt/placement/spread.h"
-#include "mgmt/services/heal_service.h"
-#include "mgmt/slow/sideline.h"
-#include "mgmt/snapshots/health.h"
-#include "mgmt/store_text.h"
-#include "mgmt/task.h"
-#include "mgmt/trash/trash.h"
+#include "mgmt/process/services/heal_service.h"
+#include "mgmt/store/store_text.h"
+#include "mgmt/volume/view.h"
 #include "rpc/json_fields.h"
 
 struct join {

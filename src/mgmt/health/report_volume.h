@@ -2,7 +2,7 @@
 /* One volume of the health report, joined from the servers' surveys. */
 #pragma once
 
-#include "mgmt/config.h"
+#include "mgmt/config/config.h"
 
 /* Appends it to report["volumes"], and what could not be seen to report["incomplete"]. */
 void report_add_volume(json_t *report, const struct config *config, const struct volume *volume,

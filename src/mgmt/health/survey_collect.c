@@ -3,12 +3,12 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "mgmt/commands/servers.h"
+#include "mgmt/command/servers.h"
+#include "mgmt/features/snapshots/copies.h"
 #include "mgmt/health/health.h"
 #include "mgmt/health/survey.h"
 #include "mgmt/pool/peers.h"
-#include "mgmt/services/heal_service.h"
-#include "mgmt/snapshots/copies.h"
+#include "mgmt/process/services/heal_service.h"
 #include "rpc/json_fields.h"
 #include "rpc/json_name.h"
 

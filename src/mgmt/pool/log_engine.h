@@ -4,7 +4,7 @@
 #pragma once
 
 #include "core/sync.h"
-#include "mgmt/log.h"
+#include "mgmt/pool/log.h"
 #include "mgmt/pool/log_message.h"
 
 enum {

@@ -10,7 +10,7 @@
 #include <xxhash.h>
 
 #include "core/env.h"
-#include "mgmt/store_dir.h"
+#include "mgmt/base/store_dir.h"
 #include "rpc/command.h"
 
 #define FILE_NAME "journal"

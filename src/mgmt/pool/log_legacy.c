@@ -9,7 +9,7 @@
 
 #include "core/env.h"
 #include "core/log.h"
-#include "mgmt/store_dir.h"
+#include "mgmt/base/store_dir.h"
 
 /* Created last, so a log without it is empty. It holds space for a start on a full disk. */
 #define RESERVE "reserve"

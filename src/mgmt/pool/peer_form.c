@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "mgmt/pool/peer_parts.h"
-#include "mgmt/store_compare.h"
+#include "mgmt/store/store_compare.h"
 
 /* GlusterFS records a brick's file system only on the brick's own server. */
 static int brick_merge(struct volume *volume, struct brick *brick, const struct volume *theirs,

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
-#include "mgmt/store_dir.h"
+#include "mgmt/base/store_dir.h"
 #include "rpc/tls.h"
 
 static_assert((int)MEMBER_KEY_SIZE == (int)TLS_FINGERPRINT_SIZE, "a member's key is a fingerprint");

@@ -2,7 +2,7 @@
 /* The key pair by which the other servers of the pool know this one. */
 #pragma once
 
-#include "mgmt/pool/members.h"
+#include "mgmt/config/members.h"
 
 #define PEER_KEY_FILE "mortar/peer.pem" /* in the working directory */
 

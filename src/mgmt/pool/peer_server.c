@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mgmt/commands/servers.h"
+#include "mgmt/command/servers.h"
 #include "mgmt/pool/peer_parts.h"
 
 enum {

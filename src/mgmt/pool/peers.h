@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "mgmt/address.h"
+#include "mgmt/base/address.h"
 #include "mgmt/glusterd.h"
 
 enum peer_state {

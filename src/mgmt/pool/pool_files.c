@@ -9,7 +9,7 @@
 #include "core/env.h"
 #include "core/log.h"
 #include "mgmt/pool/pool_parts.h"
-#include "mgmt/store.h"
+#include "mgmt/store/store.h"
 
 enum { /* free in the working directory, or no change is tried */
     ROOM_BYTES = 1 << 20,

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "core/log.h"
-#include "mgmt/change.h"
+#include "mgmt/pool/change.h"
 #include "mgmt/pool/log_file.h"
 #include "mgmt/pool/pool_parts.h"
 #include "rpc/command.h"

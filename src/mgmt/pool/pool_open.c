@@ -8,13 +8,13 @@
 
 #include "core/env.h"
 #include "core/log.h"
-#include "mgmt/change.h"
+#include "mgmt/base/store_dir.h"
+#include "mgmt/pool/change.h"
 #include "mgmt/pool/log_legacy.h"
 #include "mgmt/pool/peer_key.h"
 #include "mgmt/pool/pool_parts.h"
-#include "mgmt/store.h"
-#include "mgmt/store_compare.h"
-#include "mgmt/store_dir.h"
+#include "mgmt/store/store.h"
+#include "mgmt/store/store_compare.h"
 #include "rpc/command.h"
 
 /* --- importing files -------------------------------------------------------------------------- */

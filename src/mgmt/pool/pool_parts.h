@@ -6,7 +6,7 @@
 #pragma once
 
 #include "core/sync.h"
-#include "mgmt/pool.h"
+#include "mgmt/pool/pool.h"
 
 #define OWN_DIR "mortar"
 

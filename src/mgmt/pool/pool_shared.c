@@ -7,7 +7,7 @@
 
 #include "core/env.h"
 #include "core/log.h"
-#include "mgmt/change.h"
+#include "mgmt/pool/change.h"
 #include "mgmt/pool/peer_key.h"
 #include "mgmt/pool/pool_parts.h"
 

@@ -3,8 +3,8 @@
 
 #include "disks.h"
 #include "fop/rebalance_state.h"
+#include "mgmt/config/task.h"
 #include "mgmt/glusterd.h"
-#include "mgmt/task.h"
 #include "rpc/command.h"
 
 enum {

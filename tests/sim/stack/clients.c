@@ -4,8 +4,8 @@
 #include <stdarg.h>
 
 #include "graph/gate.h"
-#include "mgmt/delegation.h"
-#include "mgmt/trash/trash.h"
+#include "mgmt/config/records/delegation.h"
+#include "mgmt/features/trash/trash.h"
 #include "objects.h"
 #include "servers.h"
 

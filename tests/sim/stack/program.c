@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "mgmt/volgen.h"
+#include "mgmt/volgen/volgen.h"
 #include "rpc/command.h"
 
 void program_override(struct program *program, const char *glob, const char *key, const char *value)

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "hosts.h"
-#include "mgmt/config.h"
+#include "mgmt/config/config.h"
 #include "volume/follow.h"
 
 enum {

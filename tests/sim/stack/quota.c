@@ -8,7 +8,7 @@
 #include "disks.h"
 #include "fop/migration.h"
 #include "fop/trash.h"
-#include "mgmt/quota/limits.h"
+#include "mgmt/config/records/quota.h"
 #include "rpc/command.h"
 #include "servers.h"
 

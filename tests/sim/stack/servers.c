@@ -5,13 +5,13 @@
 
 #include "disks.h"
 #include "fop/warm.h"
-#include "mgmt/bricks/brick_standing.h"
-#include "mgmt/commands/brick_pending.h"
-#include "mgmt/commands/servers.h"
+#include "mgmt/command/brick_pending.h"
+#include "mgmt/command/servers.h"
+#include "mgmt/config/task.h"
+#include "mgmt/features/trash/trash.h"
 #include "mgmt/pool/peers.h"
-#include "mgmt/services/heal_service.h"
-#include "mgmt/task.h"
-#include "mgmt/trash/trash.h"
+#include "mgmt/process/bricks/brick_standing.h"
+#include "mgmt/process/services/heal_service.h"
 
 #define BRICK_PORT "49152"
 

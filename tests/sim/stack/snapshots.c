@@ -9,8 +9,8 @@
 
 #include "disks.h"
 #include "files.h"
-#include "mgmt/snapshots/served.h"
-#include "mgmt/snapshots/tree.h"
+#include "mgmt/config/records/served.h"
+#include "mgmt/features/snapshots/tree.h"
 #include "servers.h"
 
 #define PORT "49153"

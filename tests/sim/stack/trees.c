@@ -7,7 +7,7 @@
 
 #include "clients.h"
 #include "fop/fop_codec.h"
-#include "mgmt/delegation.h"
+#include "mgmt/config/records/delegation.h"
 #include "rpc/command.h"
 #include "servers.h"
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/data/georep/points/points.h"
+#include "mgmt/features/georep/points/points.h"
 
 #define HOUR_S 3600LL
 #define DAY_S (24 * HOUR_S)

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/brick_process.h"
+#include "mgmt/process/brick_process.h"
 
 static const char expected[] =
     "/usr/sbin/glusterfsd -s server1 --volfile-id test.server1.bricks-b1 "

@@ -8,7 +8,7 @@
 #include <sys/xattr.h>
 
 #include "commands_doubles.h"
-#include "mgmt/brick_process.h"
+#include "mgmt/process/brick_process.h"
 
 #define LABEL "trusted.glusterfs.volume-id"
 

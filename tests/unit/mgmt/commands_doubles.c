@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "core/env_rdma.h"
-#include "mgmt/volgen.h"
+#include "mgmt/volgen/volgen.h"
 
 struct doubles doubles;
 

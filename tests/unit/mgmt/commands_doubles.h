@@ -9,7 +9,7 @@
 #pragma once
 
 #include "mgmt/glusterd.h"
-#include "mgmt/volume_option.h"
+#include "mgmt/config/volume_option.h"
 
 struct doubles {
     struct glusterd glusterd;

@@ -18,8 +18,8 @@
 #include "core/env.h"
 #include "core/log.h"
 #include "folder.h"
-#include "mgmt/pool.h"
-#include "mgmt/store.h"
+#include "mgmt/pool/pool.h"
+#include "mgmt/store/store.h"
 
 /* --- who is killed: writes each number that is committed to stdout ---------------------------- */
 

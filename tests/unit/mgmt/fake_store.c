@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "mgmt/change.h"
+#include "mgmt/pool/change.h"
 
 struct fake_store fake_store = { .writes_left = -1, .error = -ENOSPC };
 

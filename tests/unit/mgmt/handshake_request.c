@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/handshake_request.h"
+#include "mgmt/process/handshake_request.h"
 #include "rpc/dict_wire.h"
 
 static uint8_t room[128 * 1024];

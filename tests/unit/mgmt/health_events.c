@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/events/health_events.h"
+#include "mgmt/features/events/health_events.h"
 #include "rpc/json_fields.h"
 
 struct scene {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The pool's log, driving a machine that adds numbers up. */
-#include "mgmt/log.h"
+#include "mgmt/pool/log.h"
 
 #include "../core/backends.h"
 #include "folder.h"

@@ -18,10 +18,10 @@
 #include "graph/registry.h"
 #include "graph/volfile.h"
 #include "graph/xlator.h"
-#include "mgmt/services/nfs_service.h"
-#include "mgmt/trash/trash.h"
-#include "mgmt/volgen.h"
-#include "mgmt/volume_option.h"
+#include "mgmt/config/volume_option.h"
+#include "mgmt/features/trash/trash.h"
+#include "mgmt/volgen/nfs_service.h"
+#include "mgmt/volgen/volgen.h"
 
 struct scene {
     struct config *config;

@@ -15,9 +15,9 @@
 #include "core/log.h"
 #include "graph/graph.h"
 #include "graph/parts.h"
-#include "mgmt/snapshots/browse.h"
-#include "mgmt/volgen.h"
-#include "mgmt/volume_option.h"
+#include "mgmt/features/snapshots/browse.h"
+#include "mgmt/volgen/volgen.h"
+#include "mgmt/config/volume_option.h"
 
 enum { NUMBER_BYTES = 40 };
 

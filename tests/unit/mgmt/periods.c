@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/snapshots/periods.h"
+#include "mgmt/features/snapshots/periods.h"
 
 #define HOUR_S 3600LL
 #define DAY_S (24 * HOUR_S)

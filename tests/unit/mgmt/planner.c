@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/placement/planner.h"
+#include "mgmt/features/placement/planner.h"
 
 #define GIB (1ULL << 30)
 

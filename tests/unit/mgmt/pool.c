@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The pool's configuration: who wins, what is left after failures and restarts. */
-#include "mgmt/pool.h"
+#include "mgmt/pool/pool.h"
 
 #include "../core/backends.h"
 #include "fake_store.h"
@@ -15,7 +15,7 @@
 
 #include "core/lane.h"
 #include "core/log.h"
-#include "mgmt/change.h"
+#include "mgmt/pool/change.h"
 
 static bool has_mounts;
 static struct {

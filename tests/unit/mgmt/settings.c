@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/settings.h"
+#include "mgmt/main/settings.h"
 
 /* As packages of 10.3 ship it: its keys are known, or accepted. */
 static const char genuine[] = "volume management\n"

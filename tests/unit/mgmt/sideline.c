@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/slow/sideline.h"
+#include "mgmt/features/slow/sideline.h"
 #include "rpc/json_fields.h"
 
 enum {

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "mgmt/snapshots/repair/repair.h"
+#include "mgmt/features/snapshots/repair/repair.h"
 
 static const char *samples;
 

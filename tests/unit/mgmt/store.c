@@ -13,8 +13,8 @@
 
 #include "core/env_sim.h"
 #include "core/log.h"
-#include "mgmt/store_dir.h"
-#include "mgmt/store_text.h"
+#include "mgmt/base/store_dir.h"
+#include "mgmt/store/store_text.h"
 #include "store_samples.h"
 
 static char dir[64];

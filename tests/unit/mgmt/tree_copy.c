@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "mgmt/placement/move/tree.h"
-#include "mgmt/snapshots/tree.h"
+#include "mgmt/features/placement/move/tree.h"
+#include "mgmt/features/snapshots/tree.h"
 
 struct scene {
     char path[sizeof("/dev/shm/tree-copy-XXXXXX")];

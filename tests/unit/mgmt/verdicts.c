@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "mgmt/commands/verdicts.h"
+#include "mgmt/command/verdicts.h"
 
 #include <errno.h>
 

@@ -13,8 +13,8 @@
 #include "graph/registry.h"
 #include "graph/volfile.h"
 #include "graph/xlator.h"
-#include "mgmt/volgen.h"
-#include "mgmt/volume_option.h"
+#include "mgmt/volgen/volgen.h"
+#include "mgmt/config/volume_option.h"
 
 static const char client_text[] = "volume V-client-0\n"
                                   "    type protocol/client\n"

@@ -12,7 +12,7 @@
 
 #include "graph/registry.h"
 #include "graph/xlator.h"
-#include "mgmt/volume_option.h"
+#include "mgmt/config/volume_option.h"
 
 struct pool {
     struct config *config;

@@ -8,7 +8,7 @@
 #include "fop/fop_codec.h"
 #include "fop/fragments.h"
 #include "fop/migration.h"
-#include "mgmt/commands/rebalance.h"
+#include "mgmt/volume/bricks/rebalance.h"
 
 /* --- remove-brick commit ---------------------------------------------------------------------- */
 

@@ -1,0 +1,20 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+mgmt_sources += files(
+    'ask.c',
+    'brick_dir.c',
+    'brick_name.c',
+    'brick_pending.c',
+    'brick_steps.c',
+    'change.c',
+    'hints.c',
+    'history.c',
+    'hooks.c',
+    'older_servers.c',
+    'progress.c',
+    'recall.c',
+    'servers.c',
+    'shares.c',
+    'support.c',
+    'topology_change.c',
+    'verdicts.c',
+)

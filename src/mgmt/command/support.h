@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What the change journal, bitrot detection and geo-replication share in glusterd. */
+#pragma once
+
+#include "mgmt/command/change.h"
+
+bool volume_has(const struct volume *volume, const char *option) nowait;
+/* Refuses the change unless every server, and every running brick, is new enough. feature: for the
+ * message. */
+must_check int data_support_check(struct change *change, const char *feature);
+/* Its second half: every running brick must know the question `what`. */
+must_check int bricks_confirm_feature(struct change *change, const char *what, const char *feature);
+command_fn data_supported_here;
+
+/* Bricks keep a feature's files by generation, so that those of an earlier time are never used. */
+uint64_t generation_get(const struct volume *volume, const char *line) nowait;
+must_check int generation_renew(struct volume *volume, const char *line) nowait;
+/* The bricks' replies to "ask" with `what`, as from bricks_ask_all. */
+json_t *data_bricks_ask(struct glusterd *glusterd, const struct volume *volume, const char *what,
+                        uint64_t until_ns);

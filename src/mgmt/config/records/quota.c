@@ -1,0 +1,207 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "mgmt/config/records/quota.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "mgmt/volgen/volgen_graph.h"
+
+#define OWNED_LINE "mortar-quota" /* the limits are in the configuration */
+#define LIMIT_PREFIX "mortar-quota-"
+#define VERSION_LINE "quota-version"
+
+enum {
+    KEY_SIZE = sizeof(LIMIT_PREFIX) + UUID_TEXT_SIZE,
+    LINES_MAX = 4000, /* of all kinds; the configuration takes 4,096 */
+    LIMITS_PER_OPTION = 16,
+    SOFT_PERCENT_DEFAULT = 80,
+};
+
+static bool option_is_on(const struct volume *volume, const char *key)
+{
+    const char *value = volume_option(volume, key);
+    bool is_on = false;
+
+    return value && option_parse_bool(value, &is_on) == 0 && is_on;
+}
+
+bool quota_is_on(const struct volume *volume)
+{
+    return option_is_on(volume, "features.quota");
+}
+
+bool quota_counts_objects(const struct volume *volume)
+{
+    return option_is_on(volume, "features.inode-quota");
+}
+
+bool quota_awaits_import(const struct volume *volume)
+{
+    return quota_is_on(volume) && !option_set_get(&volume->others, OWNED_LINE);
+}
+
+void quota_limits_fini(struct quota_limits *limits)
+{
+    free(limits->list);
+    *limits = (struct quota_limits){ 0 };
+}
+
+static bool is_limit_line(const char *key)
+{
+    return strncmp(key, LIMIT_PREFIX, strlen(LIMIT_PREFIX)) == 0;
+}
+
+static char *key_of(const gfid_t *gfid, char key[KEY_SIZE])
+{
+    char text[UUID_TEXT_SIZE];
+
+    snprintf(key, KEY_SIZE, LIMIT_PREFIX "%s", gfid_format(gfid, text));
+    return key;
+}
+
+int quota_limits_get(const struct volume *volume, struct quota_limits *ret_limits)
+{
+    const unsigned lines = quota_is_on(volume) ? volume->others.count : 0;
+    struct quota_limits limits = { .list = calloc(lines + 1, sizeof(*limits.list)) };
+
+    if (!limits.list)
+        return -ENOMEM;
+    for (unsigned i = 0; i < lines && limits.count < QUOTA_LIMITS_MAX; i++) {
+        const struct option_pair *line = &volume->others.pairs[i];
+        struct quota_limit *limit = &limits.list[limits.count];
+        limits.count += is_limit_line(line->key) &&
+                        gfid_parse(line->key + strlen(LIMIT_PREFIX), &limit->gfid) == 0 &&
+                        quota_limit_parse(line->value, limit) > 0;
+    }
+    *ret_limits = limits;
+    return 0;
+}
+
+struct quota_limit quota_limit_get(const struct volume *volume, const gfid_t *gfid)
+{
+    const struct quota_limit none = { *gfid, { 0, 0 }, { QUOTA_SOFT_DEFAULT, QUOTA_SOFT_DEFAULT } };
+    struct quota_limit limit = none;
+    char key[KEY_SIZE];
+    const char *text = option_set_get(&volume->others, key_of(gfid, key));
+
+    return text && quota_limit_parse(text, &limit) > 0 ? limit : none;
+}
+
+int quota_limit_put(struct volume *volume, const struct quota_limit *limit)
+{
+    char key[KEY_SIZE], text[QUOTA_LIMIT_TEXT_SIZE];
+    unsigned count = 0;
+
+    key_of(&limit->gfid, key);
+    if (!limit->hard[QUOTA_BYTES] && !limit->hard[QUOTA_OBJECTS]) {
+        option_set_drop(&volume->others, key);
+        return 0;
+    }
+    for (unsigned i = 0; i < volume->others.count; i++)
+        count += is_limit_line(volume->others.pairs[i].key);
+    if ((count >= QUOTA_LIMITS_MAX || volume->others.count >= LINES_MAX) &&
+        !option_set_get(&volume->others, key))
+        return -E2BIG;
+    return option_set_put(&volume->others, key, quota_limit_format(limit, text));
+}
+
+void quota_limits_clear(struct volume *volume)
+{
+    for (unsigned i = volume->others.count; i-- > 0;)
+        if (is_limit_line(volume->others.pairs[i].key))
+            option_set_drop(&volume->others, volume->others.pairs[i].key);
+    option_set_drop(&volume->others, OWNED_LINE);
+}
+
+static unsigned long version_of(const struct volume *volume)
+{
+    return strtoul(option_set_get(&volume->others, VERSION_LINE) ?: "0", NULL, 10);
+}
+
+int quota_limits_begin(struct volume *volume)
+{
+    char version[24];
+
+    snprintf(version, sizeof(version), "%lu", version_of(volume) + 1);
+    int ret = option_set_put(&volume->others, VERSION_LINE, version);
+    return ret < 0 ? ret : option_set_put(&volume->others, OWNED_LINE, "1");
+}
+
+double quota_soft_percent(const struct volume *volume, const struct quota_limit *limit,
+                          enum quota_kind kind)
+{
+    const char *text = volume_option(volume, "features.default-soft-limit");
+
+    if (limit->soft[kind] != QUOTA_SOFT_DEFAULT)
+        return limit->soft[kind];
+    double percent = text ? strtod(text, NULL) : SOFT_PERCENT_DEFAULT;
+    return percent >= 0 && percent <= 100 ? percent : SOFT_PERCENT_DEFAULT;
+}
+
+/* --- volfiles --------------------------------------------------------------------------------- */
+
+static void limits_put(struct volgen *gen)
+{
+    char value[LIMITS_PER_OPTION * (UUID_TEXT_SIZE + QUOTA_LIMIT_TEXT_SIZE)], key[32];
+    char gfid[UUID_TEXT_SIZE], text[QUOTA_LIMIT_TEXT_SIZE];
+    QUOTA_LIMITS limits = { 0 };
+    size_t bytes = 0;
+
+    gen->error = gen->error ?: quota_limits_get(gen->volume, &limits);
+    for (size_t i = 0; i < limits.count; i++) {
+        struct quota_limit *limit = &limits.list[i];
+        if (!quota_counts_objects(gen->volume))
+            limit->hard[QUOTA_OBJECTS] = 0;
+        bytes += (size_t)snprintf(value + bytes, sizeof(value) - bytes, "%s%s=%s", bytes ? "," : "",
+                                  gfid_format(&limit->gfid, gfid), quota_limit_format(limit, text));
+        if ((i + 1) % LIMITS_PER_OPTION != 0 && i + 1 < limits.count)
+            continue;
+        snprintf(key, sizeof(key), "limits-%zu", i / LIMITS_PER_OPTION);
+        volgen_put(gen, key, "%s", value);
+        bytes = 0;
+    }
+}
+
+static void data_bricks_put(struct volgen *gen)
+{
+    if (gen->volume->type == VOLUME_DISPERSE)
+        volgen_put(gen, "data-bricks", "%u", gen->volume->disperse - gen->volume->redundancy);
+}
+
+/* Under a new name it is a new translator, so it sees every operation from its first on. */
+void quota_volgen_brick(struct volgen *gen, bool is_arbiter)
+{
+    const bool is_on = quota_is_on(gen->volume);
+    char suffix[32] = "quota";
+
+    if (is_on)
+        snprintf(suffix, sizeof(suffix), "quota-%lu", version_of(gen->volume));
+    volgen_layer(gen, "features/quota", suffix);
+    volgen_put(gen, "volume-uuid", "%s", gen->volume->name);
+    volgen_put(gen, "server-quota", "%s", is_on ? "on" : "off");
+    if (!is_on)
+        return;
+    volgen_put(gen, "quota-version", "%lu", version_of(gen->volume));
+    volgen_put(gen, "volume-version", "%llu", (unsigned long long)gen->volume->version);
+    if (is_arbiter)
+        volgen_put(gen, "arbiter", "on");
+    if (gen->volume->brick_count > MAX(volume_set_size(gen->volume), 1u) ||
+        volgen_is_on(gen, "features.shard") || gen->volume->type == VOLUME_DISPERSE)
+        volgen_put(gen, "partial", "on");
+    data_bricks_put(gen);
+    limits_put(gen);
+}
+
+/* GlusterFS's clients load it too, and it does nothing there. */
+void quota_volgen_client(struct volgen *gen)
+{
+    if (!quota_is_on(gen->volume))
+        return;
+    volgen_layer(gen, "features/quota", "quota");
+    volgen_put(gen, "volume-uuid", "%s", gen->volume->name);
+    volgen_put(gen, "sets", "%s-dht", gen->volume->name);
+    if (volgen_is_on(gen, "features.shard"))
+        volgen_put(gen, "sharded", "on");
+    data_bricks_put(gen);
+}

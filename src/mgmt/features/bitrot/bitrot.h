@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Bitrot detection in the bricks' volfiles. The command is volume_bitrot. */
+#pragma once
+
+#include "mgmt/command/support.h"
+#include "mgmt/volgen/volgen_graph.h"
+
+#define BITROT_OPTION "features.bitrot"
+#define BITROT_LINE "mortar-bitrot"           /* its generation */
+#define BITROT_KEPT_LINE "mortar-bitrot-kept" /* that of a snapshot, which then counts instead */
+#define SCRUB_OPTION "features.scrub"
+#define THROTTLE_OPTION "features.scrub-throttle"
+#define FREQUENCY_OPTION "features.scrub-freq"
+
+struct scrub_choice {
+    const char *word;
+    unsigned number;
+};
+
+/* The first of each is the default, and a null word ends it. */
+extern const struct scrub_choice scrub_throttles[], scrub_frequencies[];
+/* NULL: there is no such word. */
+const struct scrub_choice *scrub_choice_find(const struct scrub_choice *choices, const char *word)
+    nowait;
+const struct scrub_choice *scrub_choice(const struct volume *volume, const char *option,
+                                        const struct scrub_choice *choices) nowait;
+bool scrub_is_paused(const struct volume *volume) nowait;
+
+/* For a snapshot's record: the generation of its checksums. NULL: it has none. */
+json_t *bitrot_record(const struct volume *volume) nowait;
+/* For a volume that gets a snapshot's bricks. recorded: the text of bitrot_record, or NULL.
+ * scrub: the state of the scrubber if bitrot detection is to be turned on for it; or NULL. */
+must_check int bitrot_inherit(struct volume *volume, const char *recorded, const char *scrub);
+
+/* Adds the translator. Its name changes with the option, so that the graph is drained. */
+void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbiter) nowait;

@@ -1,0 +1,8 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Describes a change of the pool's configuration as events. */
+#pragma once
+
+#include "mgmt/config/config.h"
+
+/* An array, which may be empty. NULL: out of memory. */
+json_t *config_events(const struct config *before, const struct config *now) nowait;

@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "mgmt/features/events/monitor.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "core/log.h"
+#include "mgmt/base/alarm.h"
+#include "mgmt/base/local_file.h"
+#include "mgmt/command/servers.h"
+#include "mgmt/config/task.h"
+#include "mgmt/features/events/events.h"
+#include "mgmt/features/events/health_events.h"
+#include "mgmt/features/events/journal.h"
+#include "mgmt/features/slow/sideline.h"
+#include "mgmt/health/health.h"
+#include "mgmt/pool/peers.h"
+#include "rpc/json_fields.h"
+
+#define STATE_FILE "health.json"
+
+enum {
+    FIRST_REPORT_S = 5, /* peers connect and bricks start meanwhile */
+    SOON_MS = FINDING_SETTLE_MS + 100,
+    QUIET_INTERVAL_MS = 30000,
+    BUSY_INTERVAL_MS = 10000,
+    SLOW_DISK_INTERVAL_MS = 4000,
+    UNUSED_INTERVAL_MS = 120000, /* for a healthy pool without clients, from so many bricks on */
+    UNUSED_BRICKS_MIN = 32,
+    /* Every server asks every other, so intervals grow with each so many servers or bricks. */
+    SERVERS_PER_STEP = 16,
+    BRICKS_PER_STEP = 256,
+};
+
+struct monitor {
+    struct glusterd *glusterd;
+    struct alarm alarm;
+    uint64_t first_ns, due_ns; /* of the first report that counts, and of the next */
+    uint64_t interval_min_ns;  /* for tests that use no events */
+    uint64_t peers_digest, bricks_digest;
+    uint64_t wakes, wakes_reported; /* the second as it was when the report was begun */
+
+    struct fmutex reporting; /* what follows */
+    json_t *report;
+    uint64_t report_ns;
+    struct health_state state;
+    json_t *saved; /* state.known, as it is on disk */
+};
+
+static uint64_t interval_ns(const struct monitor *monitor, uint64_t base_ms)
+{
+    AUTO(config) config = pool_get(monitor->glusterd->pool);
+    unsigned bricks = 0;
+
+    for (unsigned i = 0; i < config->volume_count; i++)
+        bricks += config->volumes[i]->brick_count;
+    return MAX(base_ms * NS_PER_MS, monitor->interval_min_ns) *
+           (1 + MAX(config->members.count / SERVERS_PER_STEP, bricks / BRICKS_PER_STEP));
+}
+
+static void report_within(struct monitor *monitor, uint64_t base_ms)
+{
+    const uint64_t latest_ns = env_now_ns() + interval_ns(monitor, base_ms);
+
+    monitor->due_ns = MAX(monitor->first_ns, MIN(monitor->due_ns, latest_ns));
+    alarm_ring(&monitor->alarm);
+}
+
+void monitor_wake(struct monitor *monitor)
+{
+    monitor->wakes++;
+    report_within(monitor, SOON_MS);
+}
+
+/* --- reports ---------------------------------------------------------------------------------- */
+
+/* The IDs tell one completed task from the next. */
+static void task_ids_add(json_t *report, const struct config *config)
+{
+    struct volume_task task;
+
+    for_each_in(row, report, "volumes") {
+        const struct volume *volume = config_volume(config, field_text(row, "name"));
+        if (volume && task_get(volume, &task))
+            json_object_set_new(json_object_get(row, "rebalance"), "id", uuid_to_json(&task.id));
+    }
+}
+
+static bool report_is_quiet(const json_t *report)
+{
+    for_each_in(volume, report, "volumes")
+        if (field_is(json_object_get(volume, "rebalance"), "state", "running"))
+            return false;
+    return field_is(report, "status", "healthy");
+}
+
+static bool is_large_and_unused(const json_t *report)
+{
+    unsigned bricks = 0;
+
+    for_each_in(volume, report, "volumes")
+        for_each_in(set, volume, "sets")
+            for_each_in(brick, set, "bricks") {
+                if (field_number(brick, "clients") > 0)
+                    return false;
+                bricks++;
+            }
+    return bricks >= UNUSED_BRICKS_MIN;
+}
+
+/* The events are stored first: after a crash one may be repeated, but none is lost. */
+static void report_record_locked(struct monitor *monitor)
+{
+    struct glusterd *glusterd = monitor->glusterd;
+    const int64_t now_ms = (int64_t)(monitor->report_ns / NS_PER_MS);
+
+    events_record(glusterd, health_events(&monitor->state, monitor->report, now_ms));
+    if (json_object_size(monitor->state.unsettled) > 0)
+        report_within(monitor, SOON_MS);
+    else if (!report_is_quiet(monitor->report))
+        report_within(monitor, BUSY_INTERVAL_MS);
+    if (json_equal(monitor->saved, monitor->state.known) ||
+        local_file_write(glusterd->paths.work_dir, EVENTS_DIR, STATE_FILE, monitor->state.known) <
+            0)
+        return; /* the next report tries again */
+    json_decref(monitor->saved);
+    monitor->saved = json_deep_copy(monitor->state.known);
+}
+
+json_t *monitor_report(struct monitor *monitor, uint64_t age_max_ns)
+{
+    FLOCK(&monitor->reporting);
+
+    if (monitor->report && env_now_ns() - monitor->report_ns < age_max_ns)
+        return json_incref(monitor->report);
+    json_decref(TAKE(monitor->report));
+    monitor->wakes_reported = monitor->wakes;
+    AUTO(config) before = pool_get(monitor->glusterd->pool);
+    monitor->report = health_report(monitor->glusterd, NULL);
+    monitor->report_ns = env_now_ns();
+    AUTO(config) after = pool_get(monitor->glusterd->pool);
+    if (before == after)
+        task_ids_add(monitor->report, after);
+    if (monitor->report && monitor->report_ns >= monitor->first_ns && !monitor->alarm.is_stopped)
+        report_record_locked(monitor);
+    return json_incref(monitor->report);
+}
+
+bool monitor_is_quiet(const struct monitor *monitor)
+{
+    return monitor->wakes == monitor->wakes_reported && report_is_quiet(monitor->report);
+}
+
+/* --- what this server knows without asking ---------------------------------------------------- */
+
+static uint64_t digest_add(uint64_t digest, int64_t value)
+{
+    return (digest ^ (uint64_t)value) * 0x100000001b3ull; /* FNV-1a */
+}
+
+static uint64_t peers_digest(struct peers *peers, const struct config *config)
+{
+    uint64_t digest = digest_add(1, peers_may_commit(peers));
+
+    for (unsigned i = 0; i < config->members.count; i++)
+        digest = digest_add(digest, peers_state(peers, &config->members.list[i].node, NULL));
+    return digest;
+}
+
+static uint64_t bricks_digest(struct bricks *bricks, const struct config *config)
+{
+    uint64_t digest = 1;
+
+    for (unsigned i = 0; i < config->volume_count; i++) {
+        const struct volume *volume = config->volumes[i];
+        for (unsigned j = 0; j < volume->brick_count; j++) {
+            struct brick_state state = { 0 };
+            if (gfid_equal(&volume->bricks[j].node, &config->node))
+                bricks_state(bricks, volume, j, &state);
+            digest = digest_add(digest, state.is_online ? state.pid : 0);
+        }
+    }
+    return digest;
+}
+
+static void local_state_check(struct monitor *monitor)
+{
+    struct glusterd *glusterd = monitor->glusterd;
+    AUTO(config) config = pool_get(glusterd->pool);
+    const uint64_t peers = peers_digest(glusterd->peers, config);
+    const uint64_t bricks = bricks_digest(glusterd->bricks, config);
+
+    if (peers != monitor->peers_digest)
+        monitor_wake(monitor);
+    if (bricks != monitor->bricks_digest) /* wakes this server too */
+        json_decref(servers_call(glusterd, NULL, json_pack("{s:s}", "command", "events-wake"),
+                                 env_now_ns() + NS_PER_S));
+    monitor->peers_digest = peers;
+    monitor->bricks_digest = bricks;
+}
+
+static void monitor_run(void *arg)
+{
+    struct monitor *monitor = arg;
+    uint64_t check_ns = env_now_ns() + NS_PER_S;
+
+    while (alarm_wait(&monitor->alarm, MIN(check_ns, monitor->due_ns))) {
+        if (env_now_ns() >= monitor->due_ns) {
+            /* Set first, so that a change during the report brings the next one forward. */
+            monitor->due_ns = env_now_ns() + interval_ns(monitor, UNUSED_INTERVAL_MS);
+            json_auto_t *report = monitor_report(monitor, 0);
+            if (!is_large_and_unused(report))
+                report_within(monitor, QUIET_INTERVAL_MS);
+            if (sidelines_round(monitor->glusterd, report))
+                report_within(monitor, SLOW_DISK_INTERVAL_MS);
+        } else if (env_now_ns() >= check_ns) {
+            local_state_check(monitor);
+            check_ns = env_now_ns() + interval_ns(monitor, 1000);
+        }
+    }
+}
+
+/* --- starting and stopping -------------------------------------------------------------------- */
+
+int monitor_new(struct glusterd *glusterd, struct monitor **ret_monitor)
+{
+    struct monitor *monitor = calloc(1, sizeof(*monitor));
+
+    if (!monitor)
+        return -ENOMEM;
+    monitor->glusterd = glusterd;
+    monitor->first_ns = monitor->due_ns = env_now_ns() + FIRST_REPORT_S * NS_PER_S;
+    (void)!option_parse_time_ns(env_variable("MORTAR_MONITOR_INTERVAL") ?: "0",
+                                &monitor->interval_min_ns);
+    fmutex_init(&monitor->reporting);
+    int ret = local_file_read(glusterd->paths.work_dir, EVENTS_DIR, STATE_FILE, &monitor->saved);
+    if (ret < 0 && ret != -ENOENT)
+        log_warn("events", ret, "cannot read " STATE_FILE "; current findings are raised again");
+    monitor->state.known = json_is_object(monitor->saved) ? json_deep_copy(monitor->saved)
+                                                          : json_object();
+    *ret_monitor = monitor;
+    return alarm_start(&monitor->alarm, "monitor", monitor_run, monitor);
+}
+
+void monitor_stop(struct monitor *monitor)
+{
+    if (monitor)
+        alarm_stop(&monitor->alarm);
+}
+
+void monitor_free(struct monitor *monitor)
+{
+    if (!monitor)
+        return;
+    fmutex_fini(&monitor->reporting);
+    json_decref(monitor->report);
+    json_decref(monitor->saved);
+    json_decref(monitor->state.known);
+    json_decref(monitor->state.unsettled);
+    free(monitor);
+}

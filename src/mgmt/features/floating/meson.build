@@ -1,0 +1,9 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+mgmt_sources += files(
+    'assign.c',
+    'commands.c',
+    'floating.c',
+    'holder.c',
+    'monitoring.c',
+    'votes.c',
+)

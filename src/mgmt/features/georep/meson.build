@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+mgmt_sources += files(
+    'findings.c',
+    'georep.c',
+    'georep_broker.c',
+    'georep_import.c',
+    'georep_keys.c',
+    'georep_program.c',
+    'georep_secondary.c',
+    'georep_session.c',
+    'georep_status.c',
+    'monitoring.c',
+    'points/command.c',
+    'points/handover.c',
+    'points/point_health.c',
+    'points/primary.c',
+    'points/promote.c',
+    'points/retention.c',
+    'points/secondary.c',
+    'points/site.c',
+    'points/store.c',
+    'points/verify.c',
+)

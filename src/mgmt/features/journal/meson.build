@@ -1,0 +1,6 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+mgmt_sources += files(
+    'bequest.c',
+    'journal.c',
+    'positions.c',
+)

@@ -1,0 +1,333 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Keeps: the latest result for each disk, in memory.
+ * Locks: `results.mutex`, because workers store them. */
+#include "mgmt/features/placement/measure.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "brick/contents.h"
+#include "brick/layout.h"
+#include "core/env.h"
+#include "core/env_clone.h"
+#include "core/env_extents.h"
+#include "core/env_fs.h"
+#include "job/job.h"
+#include "mgmt/base/fs_detail.h"
+#include "mgmt/base/store_dir.h"
+#include "rpc/json_fields.h"
+
+enum {
+    FAN_OUT = 256,           /* of both levels of .glusterfs */
+    DISK_FILES_MAX = 100000, /* in a sample */
+    TREE_FILES_MIN = 500,
+    RANGES_MAX = 1 << 20, /* further shared extents count for every tree that has them */
+    EXTENTS_BATCH = 64,
+    OWN_DEPTH_MAX = 5,
+    INODE_BYTES = 512,
+    SECTOR_BYTES = 512,
+    CHANGE_PARTS = 200, /* a change by one such part of the disk outdates a result */
+    PLAN_AGE_S = 10,
+    DRIFT_AGE_S = 30,
+    SLOW_DRIFT_AGE_S = 3600,
+    AGE_FACTOR = 10, /* a slow result is kept so many times as long as it took */
+};
+
+static struct {
+    pthread_mutex_t mutex;
+    json_t *by_directory;
+} results = { .mutex = PTHREAD_MUTEX_INITIALIZER };
+
+/* --- shared blocks ---------------------------------------------------------------------------- */
+
+struct ranges {
+    size_t count;
+    struct range {
+        uint64_t start, end;
+    } all[RANGES_MAX];
+};
+
+static int range_compare(const void *one, const void *other)
+{
+    const struct range *a = one, *b = other;
+
+    return (a->start > b->start) - (a->start < b->start);
+}
+
+/* Returns the bytes that they cover. */
+static uint64_t ranges_merge(struct ranges *ranges)
+{
+    uint64_t bytes = 0;
+    size_t kept = 0;
+
+    qsort(ranges->all, ranges->count, sizeof(struct range), range_compare);
+    for (size_t i = 0; i < ranges->count; i++)
+        if (kept > 0 && ranges->all[i].start <= ranges->all[kept - 1].end)
+            ranges->all[kept - 1].end = MAX(ranges->all[kept - 1].end, ranges->all[i].end);
+        else
+            ranges->all[kept++] = ranges->all[i];
+    ranges->count = kept;
+    for (size_t i = 0; i < kept; i++)
+        bytes += ranges->all[i].end - ranges->all[i].start;
+    return bytes;
+}
+
+/* Returns the file's shared bytes. */
+static uint64_t ranges_add(struct ranges *ranges, int dir, const char *name)
+{
+    AUTO_FD fd = env_openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
+    struct env_extent extents[EXTENTS_BATCH];
+    uint64_t bytes = 0, offset = 0;
+    int count = EXTENTS_BATCH;
+
+    while (fd >= 0 && count == EXTENTS_BATCH && ranges->count + EXTENTS_BATCH <= RANGES_MAX) {
+        count = env_extents(fd, offset, extents, EXTENTS_BATCH);
+        for (const struct env_extent *at = extents; at < extents + MAX(count, 0); at++) {
+            offset = at->offset + at->bytes;
+            if (!at->is_shared)
+                continue;
+            ranges->all[ranges->count++] = (struct range){ at->address, at->address + at->bytes };
+            bytes += at->bytes;
+        }
+    }
+    return bytes;
+}
+
+/* --- one tree --------------------------------------------------------------------------------- */
+
+struct sample {
+    struct ranges *shared; /* NULL: no memory */
+    uint64_t files_max, files, bytes, unshared, linked;
+};
+
+static int handle_measure(int dir, const char *name, bool is_directory, void *arg)
+{
+    struct sample *sample = arg;
+    struct stat st;
+
+    if (env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+        return 0;
+    const uint64_t bytes = (uint64_t)st.st_blocks * SECTOR_BYTES + INODE_BYTES;
+    const bool has_data = S_ISREG(st.st_mode) && st.st_blocks > 0;
+    const uint64_t shared = has_data && sample->shared ? ranges_add(sample->shared, dir, name) : 0;
+    sample->files += !is_directory;
+    sample->bytes += bytes;
+    sample->unshared += bytes - MIN(bytes, shared);
+    sample->linked += has_data && st.st_nlink > 2 ? bytes : 0;
+    return 0;
+}
+
+static bool is_bucket(const char *name)
+{
+    return strspn(name, "0123456789abcdef") == 2 && !name[2];
+}
+
+struct own_files {
+    struct ranges *shared;
+    uint64_t files_left, bytes;
+    unsigned depth;
+};
+
+/* What a brick keeps beside the handles, such as journals, checksums and the quarantine. */
+static int own_file_measure(int dir, const char *name, bool is_directory, void *arg)
+{
+    struct own_files *own = arg;
+    struct stat st;
+
+    if ((own->depth == 0 && is_bucket(name)) ||
+        env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+        return 0;
+    const uint64_t names = is_directory || !st.st_nlink ? 1 : st.st_nlink;
+    const uint64_t bytes = (uint64_t)st.st_blocks * SECTOR_BYTES + INODE_BYTES;
+    const bool may_share = own->shared && S_ISREG(st.st_mode) && st.st_blocks > 0 && names == 1;
+    const uint64_t shared = may_share ? ranges_add(own->shared, dir, name) : 0;
+    own->bytes += (bytes - MIN(bytes, shared)) / names;
+    if (--own->files_left == 0)
+        return -E2BIG;
+    AUTO_FD below = is_directory && own->depth < OWN_DEPTH_MAX ? brick_folder_open(dir, name)
+                                                               : -ENOTDIR;
+    own->depth++;
+    const int ret = below < 0 ? 0 : dir_each(below, own_file_measure, own);
+    own->depth--;
+    return ret;
+}
+
+/* A file in the quarantine can share its blocks with snapshots and clones. */
+static uint64_t own_files_measure(int store, const struct sample *sample)
+{
+    struct own_files own = { sample->shared, .files_left = sample->files_max };
+    const uint64_t earlier = own.shared ? ranges_merge(own.shared) : 0;
+
+    if (store >= 0)
+        (void)!dir_each(store, own_file_measure, &own); /* the rest counts as other data */
+    return own.bytes + (own.shared ? ranges_merge(own.shared) - earlier : 0);
+}
+
+static int bucket_note(int dir, const char *name, bool is_directory, void *arg)
+{
+    bool *exists = arg;
+
+    (void)dir;
+    if (is_directory && is_bucket(name))
+        exists[strtoul(name, NULL, 16)] = true;
+    return 0;
+}
+
+static int bucket_open(struct sample *sample, int parent, unsigned number)
+{
+    char name[3];
+
+    snprintf(name, sizeof(name), "%02x", (uint8_t)number);
+    handle_measure(parent, name, true, sample);
+    return brick_folder_open(parent, name);
+}
+
+/* gfids fall into random buckets, so the first buckets are a fair sample, and the same one in a
+ * brick and its snapshots. Returns the factor from the sample to the whole. */
+static double sample_take(struct sample *sample, int store)
+{
+    for (unsigned high = 0; high < FAN_OUT; high++) {
+        AUTO_FD level = bucket_open(sample, store, high);
+        bool exists[FAN_OUT] = { false };
+        if (level < 0 || dir_each(level, bucket_note, exists) < 0)
+            continue;
+        for (unsigned low = 0; low < FAN_OUT; low++) {
+            AUTO_FD bucket = exists[low] ? bucket_open(sample, level, low) : -ENOENT;
+            if (bucket >= 0 && dir_each(bucket, handle_measure, sample) >= 0 &&
+                sample->files >= sample->files_max)
+                return (double)(FAN_OUT * FAN_OUT) / (high * FAN_OUT + low + 1);
+        }
+    }
+    return 1;
+}
+
+static json_t *tree_measure(const char *path, struct sample sample)
+{
+    AUTO_FD root = brick_folder_open(AT_FDCWD, path);
+    AUTO_FD store = root < 0 ? root : brick_folder_open(root, BRICK_STORE);
+    const uint64_t earlier = sample.shared ? ranges_merge(sample.shared) : 0;
+    const double factor = store < 0 ? 1 : sample_take(&sample, store);
+    const uint64_t own = sample.unshared +
+                         (sample.shared ? ranges_merge(sample.shared) - earlier : 0);
+
+    return json_pack("{s:I, s:I, s:I, s:I, s:b}", "bytes",
+                     (json_int_t)(factor * (double)sample.bytes), "unshared",
+                     (json_int_t)(factor * (double)sample.unshared), "linked",
+                     (json_int_t)(factor * (double)sample.linked), "own",
+                     (json_int_t)(factor * (double)own) +
+                         (json_int_t)own_files_measure(store, &sample),
+                     "sampled", factor > 1);
+}
+
+/* --- one disk --------------------------------------------------------------------------------- */
+
+/* ZFS clones an empty file, but not data that it has yet to commit. */
+bool directory_has_reflinks(int directory)
+{
+    AUTO_FD from = env_openat(directory, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    AUTO_FD to = from < 0 ? from : env_openat(directory, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+
+    return to >= 0 && env_fs_kind(directory) != ENV_FS_ZFS && env_clone_file(from, to) == 0;
+}
+
+/* A sample misjudges a few large files among many small ones. The disk's total does not. */
+static void samples_scale(json_t *trees, long long used)
+{
+    static const char *const keys[] = { "bytes", "unshared", "linked", "own" };
+    long long sampled = 0, exact = 0;
+
+    for (void *at = json_object_iter(trees); at; at = json_object_iter_next(trees, at)) {
+        const json_t *tree = json_object_iter_value(at);
+        *(command_truth(tree, "sampled") ? &sampled : &exact) += field_number(tree, "own");
+    }
+    const double factor = (double)MAX(used - exact, 0) / (double)MAX(sampled, 1);
+    for (void *at = json_object_iter(trees); at; at = json_object_iter_next(trees, at)) {
+        json_t *tree = json_object_iter_value(at);
+        for (size_t i = 0; command_truth(tree, "sampled") && i < ARRAY_SIZE(keys); i++)
+            field_put(tree, keys[i],
+                      json_integer((json_int_t)(factor * (double)field_number(tree, keys[i]))));
+    }
+}
+
+static void result_put(const json_t *disk, json_t *result)
+{
+    HOLD(&results.mutex);
+
+    results.by_directory = results.by_directory ?: json_object();
+    field_put(results.by_directory, field_text(disk, "directory"), result);
+}
+
+static json_t *result_get(const json_t *disk)
+{
+    HOLD(&results.mutex);
+
+    return json_incref(json_object_get(results.by_directory, field_text(disk, "directory")));
+}
+
+static json_t *disk_measure(const json_t *disk)
+{
+    static const struct job_type type = { .name = "measure-disk", .unit = "bricks" };
+    AUTO_FD directory = dir_open(AT_FDCWD, field_text(disk, "directory"), 0);
+    AUTO_FREE struct ranges *shared = calloc(1, sizeof(*shared)); /* untouched pages cost nothing */
+    const size_t count = field_count(disk, "trees");
+    const struct sample sample = { shared,
+                                   .files_max = DISK_FILES_MAX / (count ?: 1) + TREE_FILES_MIN };
+    const uint64_t start_ns = env_now_ns();
+    json_t *trees = json_object();
+    JOB job = { 0 };
+
+    job_begin(&job, &type, &(struct job_target){ .subject = field_text(disk, "directory") });
+    for_each_in(path, disk, "trees") {
+        job_progress(&job, path_index, count);
+        field_put(trees, json_string_value(path), tree_measure(json_string_value(path), sample));
+    }
+    samples_scale(trees, field_number(disk, "used"));
+    result_put(disk, json_pack("{s:I, s:I, s:b, s:I, s:I, s:o}", "used", field_number(disk, "used"),
+                               "inodes", field_number(disk, "inodes"), "shares",
+                               directory_has_reflinks(directory), "end-ns",
+                               (json_int_t)env_now_ns(), "seconds",
+                               (json_int_t)((env_now_ns() - start_ns) / NS_PER_S), "trees", trees));
+    return json_object();
+}
+
+static bool has_same_trees(const json_t *result, const json_t *disk)
+{
+    json_t *trees = json_object_get(result, "trees");
+    void *at = json_object_iter(trees);
+
+    for_each_in(path, disk, "trees") {
+        if (!at || strcmp(json_object_iter_key(at), json_string_value(path)) != 0)
+            return false;
+        at = json_object_iter_next(trees, at);
+    }
+    return trees && !at;
+}
+
+static bool is_due(const json_t *result, const json_t *disk, bool is_for_plan)
+{
+    const uint64_t age_s = (env_now_ns() - (uint64_t)field_number(result, "end-ns")) / NS_PER_S;
+    const long long bytes = llabs(field_number(disk, "used") - field_number(result, "used"));
+    const long long inodes = llabs(field_number(disk, "inodes") - field_number(result, "inodes"));
+    const bool has_changed = bytes > field_number(disk, "size") / CHANGE_PARTS ||
+                             inodes > field_number(disk, "inodes") / CHANGE_PARTS;
+
+    if (!has_same_trees(result, disk))
+        return true;
+    /* Deleting a large file that a snapshot keeps frees only its inode. */
+    if (inodes > 0 && age_s >= (field_number(result, "seconds") ? SLOW_DRIFT_AGE_S : DRIFT_AGE_S))
+        return true;
+    if (field_number(result, "seconds") > 0)
+        return has_changed && age_s >= AGE_FACTOR * (uint64_t)field_number(result, "seconds");
+    return has_changed || (is_for_plan && age_s >= PLAN_AGE_S);
+}
+
+json_t *measurement_get(json_t *disk, bool is_for_plan, uint64_t until_ns)
+{
+    json_auto_t *result = result_get(disk);
+    const bool waits = is_for_plan || field_number(result, "seconds") == 0;
+
+    if (is_due(result, disk, is_for_plan))
+        json_decref(fs_look(field_text(disk, "directory"), disk_measure, json_incref(disk),
+                            waits ? until_ns : env_now_ns()));
+    return result_get(disk);
+}

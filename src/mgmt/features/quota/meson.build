@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+mgmt_sources += files(
+    'command.c',
+    'findings.c',
+    'listing.c',
+    'monitoring.c',
+    'shards.c',
+    'survey.c',
+    'takeover.c',
+    'watch.c',
+)

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+mgmt_sources += files(
+    'callers.c',
+    'clients.c',
+    'findings.c',
+    'join.c',
+    'own_identity.c',
+    'records.c',
+    'state.c',
+    'suspensions.c',
+    'volfiles.c',
+)

@@ -1,0 +1,281 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* `pool secure` and its verbs. */
+#include <errno.h>
+
+#include "mgmt/command/ask.h"
+#include "mgmt/command/older_servers.h"
+#include "mgmt/command/servers.h"
+#include "mgmt/command/support.h"
+#include "mgmt/config/records/served.h"
+#include "mgmt/features/secure/records.h"
+#include "mgmt/volgen/nfs_service.h"
+#include "rpc/json_fields.h"
+
+enum {
+    SWITCH_WAIT_S = 4, /* for the mounts of a host that has just joined */
+    POLL_MS = 250,
+    NAMED_MAX = 20,
+};
+
+int secure_volume_check(struct change *change, const struct volume *volume)
+{
+    if (!volume || secure_state(change->next) == POOL_OPEN)
+        return 0;
+    if (volume_has(volume, "server.ssl") || volume_has(volume, "client.ssl"))
+        return refuse(change,
+                      "Volume %s cannot use your own certificates (server.ssl, client.ssl) "
+                      "together with the pool's ('gluster pool secure')",
+                      volume->name);
+    if (!volume_has(volume, "features.shard") && !volume_has(volume, "features.trash"))
+        return 0;
+    for_each_client(client, change->next) {
+        const char *list = client_grants(change->next, client.name, volume);
+        for (struct grant grant; grant_next(&list, &grant);)
+            if (strcmp(grant.directory, "/") != 0)
+                return refuse(change,
+                              "Client %s cannot be limited to a directory of volume %s with "
+                              "features.%s on, which stores files outside it. Give it the whole "
+                              "volume, or one of its own",
+                              client.name, volume->name,
+                              volume_has(volume, "features.shard") ? "shard" : "trash");
+    }
+    return 0;
+}
+
+/* --- bricks ----------------------------------------------------------------------------------- */
+
+/* Takes the request. Returns the replies of all running bricks, each with its "volume".
+ * only: a volume with its snapshots, or NULL. */
+static json_t *bricks_survey(struct glusterd *glusterd, const struct volume *only, json_t *request)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    AUTO(config) served = served_config(config);
+    json_t *all = json_array();
+
+    for (unsigned i = 0; i < served->volume_count; i++) {
+        const struct volume *volume = served->volumes[i];
+        const char *origin = volume_origin_name(volume);
+        if (volume->status != VOLUME_STARTED || (only && strcmp(only->name, origin) != 0))
+            continue;
+        json_auto_t *replies = bricks_ask_all(glusterd, volume, ALL_BRICKS, json_deep_copy(request),
+                                              env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+        for (size_t j = 0; j < json_array_size(replies); j++)
+            field_put(json_array_get(replies, j), "volume", json_string(origin));
+        json_array_extend(all, replies);
+    }
+    json_decref(request);
+    return all;
+}
+
+void secure_await_bricks(const struct change *change, const struct volume *volume)
+{
+    json_decref(bricks_survey(change->glusterd, volume, json_pack("{s:s}", "command", "refresh")));
+}
+
+/* Lines that name the connected programs without a key. NULL: there are none. */
+static json_t *keyless_describe(struct glusterd *glusterd)
+{
+    json_auto_t *replies = bricks_survey(glusterd, NULL,
+                                         json_pack("{s:s, s:s}", "command", "status", "view",
+                                                   "clients"));
+    json_t *lines = NULL;
+    unsigned count = 0;
+
+    for (size_t i = 0; i < json_array_size(replies); i++) {
+        const json_t *reply = json_array_get(replies, i);
+        for_each_in(client, reply, "clients") {
+            const char *peer = field_text(client, "hostname"), *port = strrchr(peer, ':');
+            json_auto_t *line = json_sprintf("\n  %.*s (pid %lld, volume %s)",
+                                             (int)(port ? port - peer : 0), peer,
+                                             field_number(client, "pid"),
+                                             field_text(reply, "volume"));
+            const char *earlier = json_string_value(lines) ?: "";
+            if (!line || !command_truth(client, "keyless") ||
+                strstr(earlier, json_string_value(line)) || count++ > NAMED_MAX)
+                continue;
+            json_auto_t *shorter = lines;
+            lines = json_sprintf("%s%s", json_string_value(shorter) ?: "",
+                                 count > NAMED_MAX ? "\n  and more" : json_string_value(line));
+        }
+    }
+    return lines;
+}
+
+/* --- checks ----------------------------------------------------------------------------------- */
+
+json_t *secure_check_here(const json_t *request, void *arg)
+{
+    AUTO(tls_config) tls = NULL;
+
+    (void)request, (void)arg;
+    return json_pack("{s:i, s:b, s:i}", "ret", 0, "own-certificates",
+                     tls_management_config(&tls) < 0 || tls, "identity-errno",
+                     -secure_identity_error());
+}
+
+static int servers_check(struct change *change)
+{
+    const int ret = servers_confirm_feature(change, "secure-check", "a secured pool");
+
+    if (ret < 0)
+        return ret;
+    json_auto_t *replies = servers_call(change->glusterd, NULL,
+                                        json_pack("{s:s}", "command", "secure-check"),
+                                        env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+    for (size_t i = 0; i < json_array_size(replies); i++) {
+        const json_t *reply = json_array_get(replies, i);
+        const int error = (int)field_number(reply, "identity-errno");
+        if (command_truth(reply, "own-certificates"))
+            return refuse(change,
+                          "Server %s uses your own certificates: it has "
+                          "/var/lib/glusterd/secure-access",
+                          field_text(reply, "host"));
+        if (error)
+            return refuse(change, "Server %s cannot store its certificate: %s",
+                          field_text(reply, "host"), strerror(error));
+    }
+    return 0;
+}
+
+static int readiness_check(struct change *change)
+{
+    int ret = servers_check(change);
+
+    for (unsigned i = 0; i < change->next->volume_count && ret == 0; i++)
+        ret = secure_volume_check(change, change->next->volumes[i]);
+    if (ret < 0)
+        return ret;
+    json_auto_t *replies = bricks_survey(change->glusterd, NULL,
+                                         json_pack("{s:s, s:s}", "command", "ask", "what",
+                                                   POOL_STATE_OPTION));
+    for (size_t i = 0; i < json_array_size(replies); i++)
+        if (field_number(json_array_get(replies, i), "errno") == EOPNOTSUPP)
+            return refuse(change,
+                          "A brick of volume %s still runs an earlier version. Run 'gluster pool "
+                          "restart' first",
+                          field_text(json_array_get(replies, i), "volume"));
+    return 0;
+}
+
+/* --- the verbs -------------------------------------------------------------------------------- */
+
+static int create_prepare(struct change *change)
+{
+    if (secure_state(change->next) != POOL_OPEN)
+        return 0;
+    const int ret = authority_create(change->next) ?: secure_state_put(change->next, POOL_OFF);
+    return ret ?: readiness_check(change);
+}
+
+static int state_change(struct change *change, enum pool_state least, enum pool_state next)
+{
+    if (secure_state(change->next) < least)
+        return refuse(change, "The pool is not secured. Run 'gluster pool secure' first");
+    return secure_state_put(change->next, next);
+}
+
+static int start_prepare(struct change *change)
+{
+    const enum pool_state next = change->next->volume_count ? POOL_PERMISSIVE : POOL_ENFORCED;
+
+    if (secure_state(change->next) > POOL_OFF)
+        return 0;
+    for (unsigned i = 0; i < change->next->volume_count; i++)
+        if (change->next->volumes[i]->transport != TRANSPORT_TCP)
+            change_note(change,
+                        "Warning: RDMA has no TLS. Clients of volume %s that have a key use TCP.",
+                        change->next->volumes[i]->name);
+    return readiness_check(change) ?: state_change(change, POOL_OFF, next);
+}
+
+static int enforce_prepare(struct change *change)
+{
+    const uint64_t until_ns = env_now_ns() + SWITCH_WAIT_S * NS_PER_S;
+    int ret = state_change(change, POOL_PERMISSIVE, POOL_ENFORCED);
+
+    if (ret == 0 && !command_truth(change->request, "force")) /* or it would miss their clients */
+        ret = servers_confirm_feature(change, "secure-check", "enforcing without force");
+    while (ret == 0 && !command_truth(change->request, "force")) {
+        json_auto_t *keyless = keyless_describe(change->glusterd);
+        if (!keyless)
+            break;
+        if (env_now_ns() >= until_ns)
+            return refuse(change,
+                          "These clients use no key, and would be shut out:%s\nLet their hosts "
+                          "join ('gluster client add'), or add 'force'",
+                          json_string_value(keyless));
+        env_sleep(POLL_MS * NS_PER_MS);
+    }
+    return ret;
+}
+
+static int relax_prepare(struct change *change)
+{
+    return state_change(change, POOL_PERMISSIVE, POOL_PERMISSIVE);
+}
+
+static int off_prepare(struct change *change)
+{
+    return secure_state(change->next) == POOL_OPEN ? 0 : secure_state_put(change->next, POOL_OFF);
+}
+
+static int reset_prepare(struct change *change)
+{
+    if (secure_state(change->next) > POOL_OFF)
+        return refuse(change, "The pool is secured. Run 'gluster pool secure off' first");
+    secure_records_drop(change->next);
+    return 0;
+}
+
+/* Does nothing unless keys are enforced. */
+static int open_prepare(struct change *change)
+{
+    return secure_state(change->next) == POOL_ENFORCED ? relax_prepare(change) : 0;
+}
+
+/* Where there are two steps, bricks accept the new kind of connection before clients use it. */
+static const struct verb {
+    const char *name;
+    change_fn *steps[3];
+} verbs[] = {
+    { "", { create_prepare, start_prepare } },
+    { "enforce", { enforce_prepare } },
+    { "relax", { relax_prepare } },
+    { "off", { open_prepare, off_prepare } },
+    { "reset", { reset_prepare } },
+    { "status", { NULL } },
+};
+
+static int verb_run(struct change *change, const struct verb *verb)
+{
+    for (change_fn *const *step = verb->steps; *step; step++) {
+        const int ret = change_run(change, *step);
+        if (ret < 0)
+            return ret;
+        secure_await_bricks(change, NULL);
+    }
+    return 0;
+}
+
+json_t *pool_secure(const json_t *request, void *arg)
+{
+    CHANGE change = change_of(arg, request, NULL);
+    bool serves_nfs = false;
+    size_t verb = 0;
+
+    while (verb < ARRAY_SIZE(verbs) && !field_is(request, "verb", verbs[verb].name))
+        verb++;
+    const int ret = verb < ARRAY_SIZE(verbs) ? verb_run(&change, &verbs[verb])
+                                             : refuse(&change, "Unknown verb");
+    json_t *reply = change_answer(&change, ret);
+    if (ret < 0)
+        return reply;
+    AUTO(config) config = pool_get(change.glusterd->pool);
+    for (unsigned i = 0; i < config->volume_count; i++)
+        serves_nfs |= nfs_service_is_wanted(config, config->volumes[i]);
+    change_note_unreached(&change, "Bricks that still run there keep the old rules", reply);
+    field_put(reply, "state", json_string(pool_state_name(secure_state(config))));
+    field_put(reply, "authority", json_string(authority_id(config)));
+    field_put(reply, "nfs", json_boolean(serves_nfs));
+    return reply;
+}

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The volfiles and options of `features.uss`, with which users browse snapshots. */
+#pragma once
+
+#include "mgmt/volgen/volgen_graph.h"
+
+/* Ends the volfile ID of a client that has features/snapshots. Other clients get no `.snaps`. */
+#define BROWSING_SUFFIX "+snapshots"
+#define BROWSE_OPTION "features.uss"
+#define BROWSE_DIRECTORY_OPTION "features.snapshot-directory"
+
+struct change;
+
+bool browse_name_is_valid(const char *name) nowait;
+void browse_volgen(struct volgen *gen) nowait;
+/* Refuses to turn the option on while a server runs an earlier release. */
+must_check int browse_check(struct change *change);

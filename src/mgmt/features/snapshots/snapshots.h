@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What the rest of glusterd needs of snapshots (docs/spec/mortar-snapshots.md). */
+#pragma once
+
+#include "mgmt/command/change.h"
+
+/* `gluster snapshot` */
+command_fn snapshot;
+/* Steps: see server_commands.c. */
+command_fn snapshot_step_here, snapshot_running_here, snapshot_copies_here;
+/* Runs reset-brick, replace-brick or remove-brick. If a snapshot needs the disk and the request has
+ * "can-ask", the reply is a "question" instead. */
+json_t *snapshots_guard_departure(command_fn *command, const json_t *request,
+                                  struct glusterd *glusterd);
+
+/* Before a brick starts: mounts its device if it came from a snapshot, and completes a restore. */
+must_check int snapshot_brick_prepare(const struct paths *paths, const struct volume *volume,
+                                      unsigned index, char error[BRICKS_ERROR_SIZE]);
+/* The same for all its bricks on this server. A failure shows when the brick starts. */
+void snapshot_bricks_prepare(struct glusterd *glusterd, const char *volume);
+/* Refuses the change if it would leave snapshots without their volume. */
+must_check int snapshots_check_volume_delete(struct change *change) nowait;
+must_check int snapshots_check_none_taken(struct change *change);
+/* With `force`, snapshots give up their copies on that server if they can. Otherwise it refuses. */
+must_check int snapshots_detach(struct change *change, const gfid_t *node, const char *host);
+/* Refuses a new brick of this server that lies among copies or above them, or has files that a
+ * restore has undone. `real` is its resolved path. Reads the disk. */
+must_check int snapshots_check_brick(struct change *change, const struct brick *brick,
+                                     const char *real);
+
+/* A fiber that, on the pool's leader, completes what commands have left and runs the schedules. */
+must_check int snapshots_start(struct glusterd *glusterd);
+void snapshots_wake(void) nowait; /* after every change */
+void snapshots_end(void) nowait;  /* long commands give up */
+void snapshots_stop(void);
+/* One round of that fiber. Returns whether another one is needed. */
+bool snapshots_upkeep(struct glusterd *glusterd);

@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+mgmt_sources += files(
+    'change.c',
+    'log.c',
+    'log_engine.c',
+    'log_file.c',
+    'log_legacy.c',
+    'log_message.c',
+    'peer_epoch.c',
+    'peer_form.c',
+    'peer_hello.c',
+    'peer_key.c',
+    'peer_quorum.c',
+    'peer_server.c',
+    'peer_transfer.c',
+    'peers.c',
+    'pool.c',
+    'pool_files.c',
+    'pool_machine.c',
+    'pool_open.c',
+    'pool_shared.c',
+)

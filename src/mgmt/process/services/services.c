@@ -1,0 +1,446 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Keeps: a list of services. Each has one fiber, which alone touches its process and frees it.
+ * Locks: services->mutex protects the list and each service's flags, state, pid and error. */
+#include "mgmt/process/services/services.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/log.h"
+#include "mgmt/glusterd.h"
+#include "mgmt/process/services/service_process.h"
+#include "rpc/command_watch.h"
+#include "rpc/json_name.h"
+
+enum {
+    POLL_MS = 250,
+    PING_LIMIT_S = 20,
+    BACKOFF_MIN_MS = 250,
+    BACKOFF_MAX_MS = 16000,
+    STABLE_S = 10, /* a process that ran this long resets the backoff */
+};
+
+enum service_state {
+    SERVICE_CHANGING,
+    SERVICE_RUNNING,
+    SERVICE_FAILED
+};
+
+struct service {
+    TAILQ_ENTRY(service) link;
+    struct services *services;
+    const struct service_kind *kind;
+    char volume[VOLUME_NAME_MAX + 1];
+    struct service_process process;
+    bool is_wanted, must_restart;
+    struct volume *wanted_by; /* for is_finished */
+    enum service_state state;
+    pid_t pid;
+    char error[BRICKS_ERROR_SIZE]; /* of the latest start, until one succeeds */
+};
+
+struct services {
+    const struct paths *paths;
+    pthread_mutex_t mutex;
+    struct fcond changed;
+    TAILQ_HEAD(, service) list;
+    bool has_followed, may_start;
+    _Atomic bool is_ending;
+};
+
+static bool service_covers(const struct service *service, const struct volume *volume)
+{
+    return !service->kind->is_per_volume || (volume && strcmp(service->volume, volume->name) == 0);
+}
+
+static struct service *service_find_locked(struct services *services, const char *kind,
+                                           const struct volume *volume)
+{
+    struct service *service;
+
+    TAILQ_FOREACH(service, &services->list, link)
+    if (strcmp(service->kind->name, kind) == 0 && service_covers(service, volume))
+        return service;
+    return NULL;
+}
+
+static void service_free(struct service *service)
+{
+    if (!service)
+        return;
+    service_process_fini(&service->process);
+    volume_unref(service->wanted_by);
+    free(service);
+}
+
+static void service_set_state(struct service *service, enum service_state state)
+{
+    HOLD(&service->services->mutex);
+
+    service->state = state;
+    service->must_restart = false; /* the process that was meant is gone */
+    service->pid = service->process.pid;
+    if (state == SERVICE_RUNNING)
+        service->error[0] = '\0';
+    fcond_wake_all(&service->services->changed);
+}
+
+static struct volume *service_wanted_by(struct service *service)
+{
+    HOLD(&service->services->mutex);
+
+    return service->wanted_by ? volume_ref(service->wanted_by) : NULL;
+}
+
+static bool service_should_run(struct service *service)
+{
+    AUTO(volume) volume = service_wanted_by(service);
+    bool is_finished = volume && service->kind->is_finished(service->services->paths, volume);
+    HOLD(&service->services->mutex);
+
+    if (is_finished && volume == service->wanted_by)
+        service->is_wanted = false;
+    if (!service->is_wanted)
+        service->state = SERVICE_CHANGING;
+    return service->is_wanted && !service->services->is_ending;
+}
+
+static bool service_answers(const struct service *service)
+{
+    json_auto_t *request = json_pack("{s:s}", "command", "ping");
+    json_auto_t *reply = NULL;
+    int ret = service_socket_ask(service->process.socket, request,
+                                 env_now_ns() + PING_LIMIT_S * NS_PER_S, &reply);
+
+    return ret == 0 && command_number(reply, "ret", -1) == 0;
+}
+
+static void start_await(struct service *service)
+{
+    struct services *services = service->services;
+    HOLD(&services->mutex);
+
+    while (!services->may_start && service->is_wanted && !services->is_ending)
+        fcond_wait(&services->changed, &services->mutex, "the pool");
+}
+
+/* Adopts a running process or starts one. A process that does not answer is replaced. */
+static int service_bring_up(struct service *service)
+{
+    if (service_process_find(&service->process) == 0) {
+        if (service_answers(service))
+            return 0;
+        service_process_stop(&service->process);
+    }
+    start_await(service);
+    if (!service_should_run(service))
+        return -ECANCELED;
+    char error[BRICKS_ERROR_SIZE] = "";
+    int ret = service_process_start(&service->process, error);
+    if (ret == 0)
+        return 0;
+    const char *reason = error[0] ? error : strerror(-ret);
+    log_error("management", 0, "service %s did not start: %s", service->process.id, reason);
+    HOLD(&service->services->mutex);
+    snprintf(service->error, sizeof(service->error), "%s", reason);
+    return ret;
+}
+
+static bool service_takes_restart(struct service *service)
+{
+    HOLD(&service->services->mutex);
+
+    if (!service->must_restart)
+        return false;
+    service->must_restart = false;
+    service->state = SERVICE_CHANGING;
+    return true;
+}
+
+/* The same for all services, so that glusterd wakes only once. */
+static uint64_t next_poll_ns(void)
+{
+    const uint64_t period_ns = POLL_MS * NS_PER_MS;
+
+    return (env_now_ns() / period_ns + 1) * period_ns;
+}
+
+/* Returns -ESRCH if the process dies while it is wanted. */
+static int service_watch(struct service *service)
+{
+    struct service_process *process = &service->process;
+
+    log_info("management", 0, "service %s is running: pid %d", process->id, (int)process->pid);
+    service_set_state(service, SERVICE_RUNNING);
+    while (service_should_run(service) && !service_takes_restart(service)) {
+        if (service_process_wait(process, next_poll_ns())) {
+            log_error("management", 0, "service %s died: restarting it", process->id);
+            return -ESRCH;
+        }
+    }
+    if (!service->services->is_ending)
+        service_process_stop(process);
+    return 0;
+}
+
+/* Any change of the configuration cuts the pause short: it may have fixed the cause. */
+static void service_back_off(struct service *service, uint64_t pause_ms)
+{
+    struct services *services = service->services;
+    uint64_t until_ns = env_now_ns() + pause_ms * NS_PER_MS;
+    int ret = 0;
+
+    service_set_state(service, SERVICE_FAILED);
+    HOLD(&services->mutex);
+    while (ret == 0 && service->state == SERVICE_FAILED && service->is_wanted &&
+           !services->is_ending)
+        ret = fcond_wait_until(&services->changed, &services->mutex, "restart", until_ns);
+    service->state = SERVICE_CHANGING;
+}
+
+/* Takes the service off the list, unless it is wanted. */
+static bool service_retire(struct service *service)
+{
+    struct services *services = service->services;
+    HOLD(&services->mutex);
+
+    if (service->is_wanted && !services->is_ending)
+        return false;
+    TAILQ_REMOVE(&services->list, service, link);
+    fcond_wake_all(&services->changed);
+    return true;
+}
+
+static void service_run(void *arg)
+{
+    struct service *service = arg;
+    uint64_t pause_ms = BACKOFF_MIN_MS;
+
+    do {
+        uint64_t start_ns = env_now_ns();
+        if (service_bring_up(service) == 0 && service_watch(service) == 0)
+            continue;
+        if (env_now_ns() - start_ns > STABLE_S * NS_PER_S)
+            pause_ms = BACKOFF_MIN_MS;
+        service_back_off(service, pause_ms);
+        pause_ms = MIN(2 * pause_ms, BACKOFF_MAX_MS);
+    } while (!service_retire(service));
+    service_free(service);
+}
+
+static struct service *service_add_locked(struct services *services,
+                                          const struct service_kind *kind, const char *volume)
+{
+    struct service *service = calloc(1, sizeof(*service));
+
+    if (service && service_process_init(&service->process, services->paths, kind, volume) == 0) {
+        service->services = services;
+        service->kind = kind;
+        snprintf(service->volume, sizeof(service->volume), "%s", volume);
+        if (fiber_start("service", service_run, service) == 0) {
+            TAILQ_INSERT_TAIL(&services->list, service, link);
+            return service;
+        }
+    }
+    log_error("management", -ENOMEM, "cannot supervise %s of volume %s", kind->name, volume);
+    service_free(service);
+    return NULL;
+}
+
+/* The first time, unwanted services are looked for too: an earlier glusterd may have left them. */
+static void service_follow_locked(struct services *services, const struct service_kind *kind,
+                                  const struct config *config, const struct volume *volume)
+{
+    bool is_wanted = kind->is_wanted(config, volume);
+    if (!is_wanted && services->has_followed)
+        return;
+
+    struct service *service = service_find_locked(services, kind->name, volume);
+    if (!service)
+        service = service_add_locked(services, kind, volume->name);
+    if (service)
+        service->is_wanted |= is_wanted;
+    if (service && is_wanted && kind->is_finished) {
+        volume_unref(service->wanted_by);
+        service->wanted_by = volume_ref(volume);
+    }
+}
+
+void services_follow(struct services *services, const struct config *config)
+{
+    struct service *service;
+    HOLD(&services->mutex);
+
+    TAILQ_FOREACH(service, &services->list, link)
+    {
+        service->is_wanted = false;
+        if (service->state == SERVICE_FAILED)
+            service->state = SERVICE_CHANGING;
+    }
+    for (const struct service_kind *kind = service_kinds; kind->name; kind++)
+        for (unsigned i = 0; i < config->volume_count; i++)
+            service_follow_locked(services, kind, config, config->volumes[i]);
+    services->has_followed = true;
+    fcond_wake_all(&services->changed);
+}
+
+void services_allow_starts(struct services *services)
+{
+    HOLD(&services->mutex);
+
+    services->may_start = true;
+    fcond_wake_all(&services->changed);
+}
+
+int services_new(const struct paths *paths, struct services **ret_services)
+{
+    struct services *services = calloc(1, sizeof(*services));
+    if (!services)
+        return -ENOMEM;
+
+    services->paths = paths;
+    pthread_mutex_init(&services->mutex, NULL);
+    fcond_init(&services->changed);
+    TAILQ_INIT(&services->list);
+    *ret_services = services;
+    return 0;
+}
+
+static void services_drain(struct services *services)
+{
+    HOLD(&services->mutex);
+
+    services->is_ending = true;
+    fcond_wake_all(&services->changed);
+    while (!TAILQ_EMPTY(&services->list))
+        fcond_wait(&services->changed, &services->mutex, "end of supervision");
+}
+
+void services_free(struct services *services)
+{
+    if (services)
+        services_drain(services);
+    free(services);
+}
+
+static bool is_changing_locked(struct services *services, const struct volume *volume)
+{
+    struct service *service;
+
+    TAILQ_FOREACH(service, &services->list, link)
+    if (service_covers(service, volume) &&
+        (!service->is_wanted || service->must_restart || service->state == SERVICE_CHANGING))
+        return true;
+    return false;
+}
+
+void services_wait(struct services *services, const struct volume *volume, uint64_t until_ns)
+{
+    int ret = 0;
+
+    if (!services)
+        return;
+    HOLD(&services->mutex);
+    while (ret == 0 && is_changing_locked(services, volume))
+        ret = fcond_wait_until(&services->changed, &services->mutex, "services", until_ns);
+}
+
+void services_kick(struct services *services)
+{
+    struct service *service;
+
+    if (!services)
+        return;
+    HOLD(&services->mutex);
+    TAILQ_FOREACH(service, &services->list, link)
+    {
+        if (service->state == SERVICE_FAILED)
+            service->state = SERVICE_CHANGING;
+    }
+    fcond_wake_all(&services->changed);
+}
+
+void services_restart(struct services *services)
+{
+    struct service *service;
+
+    if (!services)
+        return;
+    HOLD(&services->mutex);
+    TAILQ_FOREACH(service, &services->list, link)
+    {
+        service->must_restart = service->state == SERVICE_RUNNING;
+    }
+}
+
+json_t *services_list(struct services *services)
+{
+    json_t *rows = json_array();
+    struct service *service;
+
+    if (!services)
+        return rows;
+    HOLD(&services->mutex);
+    TAILQ_FOREACH(service, &services->list, link)
+    {
+        const bool is_online = service->state == SERVICE_RUNNING;
+        if (service->is_wanted)
+            json_array_append_new(
+                rows,
+                json_pack("{s:s, s:s?, s:b, s:o?, s:o?}", "kind", service->kind->name, "volume",
+                          service->kind->is_per_volume ? service->volume : NULL, "online",
+                          is_online, "pid", is_online ? json_integer(service->pid) : NULL, "error",
+                          service->error[0] ? name_to_json(service->error) : NULL));
+    }
+    return rows;
+}
+
+/* Returns the pid, or -1 if the service is not running. *ret_socket is the caller's to free. */
+static pid_t service_locate(struct services *services, const char *kind,
+                            const struct volume *volume, char **ret_socket)
+{
+    if (!services)
+        return -1;
+    HOLD(&services->mutex);
+    const struct service *service = service_find_locked(services, kind, volume);
+
+    if (!service || service->state != SERVICE_RUNNING)
+        return -1;
+    if (ret_socket)
+        *ret_socket = strdup(service->process.socket);
+    return service->pid;
+}
+
+int services_ask(struct services *services, const char *kind, const struct volume *volume,
+                 const json_t *request, uint64_t until_ns, json_t **ret_reply)
+{
+    AUTO_FREE char *socket = NULL;
+
+    services_wait(services, volume,
+                  until_ns == COMMAND_NO_LIMIT ? env_now_ns() + PING_LIMIT_S * NS_PER_S : until_ns);
+    if (service_locate(services, kind, volume, &socket) < 0)
+        return -ENOTCONN;
+    return socket ? service_socket_ask(socket, request, until_ns, ret_reply) : -ENOMEM;
+}
+
+json_t *services_status(struct services *services, const struct config *config,
+                        const struct volume *volume, const char *kind)
+{
+    json_t *rows = json_array();
+    char node[UUID_TEXT_SIZE];
+
+    for (const struct service_kind *row = service_kinds; row->name; row++) {
+        if ((*kind && strcmp(kind, row->name) != 0) || !row->is_listed ||
+            !row->is_listed(config, volume))
+            continue;
+        pid_t pid = service_locate(services, row->name, volume, NULL);
+        int port = pid > 0 && row->port ? row->port(config, volume) : 0;
+        json_array_append_new(rows,
+                              json_pack("{s:s, s:s, s:s, s:b, s:i, s:i}", "kind", row->name, "host",
+                                        "localhost", "node", gfid_format(&config->node, node),
+                                        "online", pid > 0, "port", port, "pid", (int)pid));
+    }
+    return rows;
+}
