@@ -6,7 +6,7 @@
 #include <limits.h>
 #include <string.h>
 
-#include "mgmt/glusterd.h"
+#include "mgmt/base/paths.h"
 
 enum { ADDRESSES_MAX = 16 };
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "mgmt/glusterd.h"
+#include "mgmt/process/bricks.h"
 
 enum {
     ALL_BRICKS = -1,

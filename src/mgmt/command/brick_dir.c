@@ -11,7 +11,7 @@
 #include "fop/journal.h"
 #include "mgmt/command/brick_pending.h"
 #include "mgmt/command/change.h"
-#include "mgmt/features/journal/journal.h"
+#include "mgmt/config/records/journal.h"
 #include "mgmt/features/placement/disk_worker.h"
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/snapshots/snapshots.h"
@@ -38,12 +38,6 @@ static char *path_resolve(const char *path)
     return asprintf(&whole, "%s%s", strcmp(real_parent, "/") == 0 ? "" : real_parent, name) < 0
                ? NULL
                : whole;
-}
-
-bool path_holds(const char *outer, const char *inner)
-{
-    size_t bytes = strcmp(outer, "/") == 0 ? 0 : strlen(outer);
-    return strncmp(inner, outer, bytes) == 0 && (inner[bytes] == '/' || inner[bytes] == '\0');
 }
 
 /* Cuts off the last name: "/a/b", "/a", "/". false: it was the root. */

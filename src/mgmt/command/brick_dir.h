@@ -21,5 +21,3 @@ must_check int brick_dir_check_here(struct change *change, const struct brick *b
 must_check int brick_dir_describe(int fd, struct brick *brick);
 /* Whether the path is, contains or lies in a brick of this server, symlinks included. Blocks. */
 bool brick_dir_is_taken(const struct config *config, const char *path);
-/* Whether `inner` is `outer` or lies below it. */
-bool path_holds(const char *outer, const char *inner) nowait;

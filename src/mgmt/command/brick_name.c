@@ -10,7 +10,6 @@
 
 #include "mgmt/command/change.h"
 #include "mgmt/command/servers.h"
-#include "mgmt/features/floating/floating.h"
 
 /* In place: no double slash, none at the end. */
 static void path_tidy(char *path)

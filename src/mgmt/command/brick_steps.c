@@ -8,6 +8,7 @@
 #include "mgmt/command/ask.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/records/served.h"
+#include "mgmt/process/services/services.h"
 
 enum {
     SERVICES_LIMIT_S = 25

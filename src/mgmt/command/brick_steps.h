@@ -3,6 +3,7 @@
 #pragma once
 
 #include "mgmt/glusterd.h"
+#include "mgmt/process/bricks.h"
 
 /* Like servers_wait_bricks, for one brick: it does not matter whether the others run. */
 must_check int servers_wait_brick(struct glusterd *glusterd, const struct volume *volume,

@@ -16,6 +16,8 @@
  * runs with glusterd->changing held, and may wait. */
 #pragma once
 
+#include "mgmt/pool/pool.h"
+#include "mgmt/process/bricks.h"
 #include "mgmt/store/undo.h"
 #include "mgmt/glusterd.h"
 

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "mgmt/features/floating/floating.h"
+#include "mgmt/config/records/floating.h"
 #include "mgmt/pool/peers.h"
 
 enum {
@@ -168,6 +168,17 @@ static const struct member *member_at_address(const struct members *members, con
             if (hosts_share_address(host, members->list[i].names[j]))
                 return &members->list[i];
     return NULL;
+}
+
+bool host_is_floating(struct glusterd *glusterd, const char *host)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct floating_list list = floating_list_load(config);
+
+    for_each_floating(record, list)
+        if (hosts_share_address(host, record->name))
+            return true;
+    return false;
 }
 
 int server_of_host(struct glusterd *glusterd, const char *host, gfid_t *ret_node)

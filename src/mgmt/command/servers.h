@@ -12,6 +12,8 @@
 #pragma once
 
 #include "mgmt/glusterd.h"
+#include "mgmt/pool/pool.h"
+#include "mgmt/process/bricks.h"
 
 /* The steps that members of the pool may request from one another. One with COMMAND_READS also
  * runs on a server that cannot catch up with the caller. */
@@ -33,6 +35,9 @@ json_t *server_serve(struct glusterd *glusterd, const json_t *envelope);
 bool server_has_brick(const gfid_t *node, const struct volume *volume) nowait;
 /* Whether it is this server, or a peer that follows changes at present. */
 bool server_is_connected(struct glusterd *glusterd, const gfid_t *node) nowait;
+/* Whether a name or address stands for a floating address. Waits for the name service. */
+bool host_is_floating(struct glusterd *glusterd, const char *host);
+#define FLOATING_HOST_REFUSAL "%s is a floating address. Use the server's own name or address"
 /* The server of the pool that has this name or address. -ENOENT. Waits for the name service. */
 must_check int server_of_host(struct glusterd *glusterd, const char *host, gfid_t *ret_node);
 /* The same, but also asks the connected peers for addresses that the pool has not recorded. */

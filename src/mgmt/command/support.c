@@ -41,14 +41,3 @@ int data_support_check(struct change *change, const char *feature)
     return servers_confirm_feature(change, "data-supported", feature)
                ?: bricks_confirm_feature(change, "data-state", feature);
 }
-
-/* At random, because a clone's bricks have the files of another volume's generations. */
-int generation_renew(struct volume *volume, const char *line)
-{
-    char text[24];
-    uint32_t random;
-
-    env_random(&random, sizeof(random));
-    snprintf(text, sizeof(text), "%u", random / 4 + 1);
-    return option_set_put(&volume->others, line, text);
-}

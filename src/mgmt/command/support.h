@@ -4,7 +4,6 @@
 
 #include "mgmt/command/change.h"
 
-bool volume_has(const struct volume *volume, const char *option) nowait;
 /* Refuses the change unless every server, and every running brick, is new enough. feature: for the
  * message. */
 must_check int data_support_check(struct change *change, const char *feature);
@@ -12,9 +11,6 @@ must_check int data_support_check(struct change *change, const char *feature);
 must_check int bricks_confirm_feature(struct change *change, const char *what, const char *feature);
 command_fn data_supported_here;
 
-/* Bricks keep a feature's files by generation, so that those of an earlier time are never used. */
-uint64_t generation_get(const struct volume *volume, const char *line) nowait;
-must_check int generation_renew(struct volume *volume, const char *line) nowait;
 /* The bricks' replies to "ask" with `what`, as from bricks_ask_all. */
 json_t *data_bricks_ask(struct glusterd *glusterd, const struct volume *volume, const char *what,
                         uint64_t until_ns);

@@ -8,9 +8,9 @@
 #include "mgmt/command/older_servers.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/lost_blocks.h"
+#include "mgmt/config/records/georep.h"
+#include "mgmt/config/records/journal.h"
 #include "mgmt/config/topology.h"
-#include "mgmt/features/georep/georep.h"
-#include "mgmt/features/journal/journal.h"
 
 json_t *topology_supported_here(const json_t *request, void *arg)
 {

@@ -30,6 +30,7 @@ enum {
     VOLUME_NAME_MAX = 256,
     VOLUMES_MAX = 4096,
     BRICKS_MAX = 4096, /* of a volume */
+    STORE_KEY_SIZE = 1024, /* of a line */
 };
 
 struct brick {

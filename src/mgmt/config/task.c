@@ -4,7 +4,7 @@
 #include <limits.h>
 #include <stdio.h>
 
-#include "mgmt/glusterd.h"
+#include "mgmt/base/paths.h"
 
 #define TASK_KEY "mortar-task" /* a line of the volume's info file: "UUID,KIND,STOPPED" */
 

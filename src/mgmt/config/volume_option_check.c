@@ -15,7 +15,7 @@
 #include <sys/sysinfo.h>
 
 #include "core/env.h"
-#include "mgmt/features/slow/sideline.h"
+#include "mgmt/config/records/sideline.h"
 #include "mgmt/store/store.h"
 #include "mgmt/config/volume_option.h"
 

@@ -209,3 +209,14 @@ void findings_add(json_t *report, const struct config *config)
     if (field_is(report, "status", "healthy") && field_count(report, "incomplete") > 0)
         field_put(report, "status", json_string("unknown"));
 }
+
+char *finding_failed_disk(const struct finding *f)
+{
+    for_each_in(disk, json_object_get(f->report, "placement"), "disks") {
+        const char *name = field_text(disk, "name");
+        if (field_is(disk, "state", "failed") && strncmp(f->name, name, strlen(name)) == 0 &&
+            f->name[strlen(name)] == '/')
+            return shell_word(name);
+    }
+    return NULL;
+}

@@ -3,12 +3,11 @@
 #include <stdlib.h>
 
 #include "core/version.h"
-#include "mgmt/command/support.h"
 #include "mgmt/config/lost_blocks.h"
+#include "mgmt/config/records/georep.h"
+#include "mgmt/config/records/move.h"
 #include "mgmt/config/records/placement.h"
 #include "mgmt/config/volume_option.h"
-#include "mgmt/features/georep/georep.h"
-#include "mgmt/features/placement/move/move.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/process/services/heal_service.h"

@@ -10,6 +10,7 @@
 #include "mgmt/features/events/webhooks.h"
 #include "mgmt/features/placement/placement.h"
 #include "mgmt/features/slow/slow.h"
+#include "mgmt/health/redundancy.h"
 #include "rpc/json_fields.h"
 
 enum {

@@ -133,3 +133,13 @@ bool clients_may_idle(const struct volume *volume)
 
     return timeout && strcmp(timeout, "0") != 0 && volume->brick_count > volume_set_size(volume);
 }
+
+json_t *report_bricks(const json_t *volume)
+{
+    const json_t *sets = json_object_get(volume, "sets");
+    json_t *bricks = json_array();
+
+    for (size_t i = 0; i < json_array_size(sets); i++)
+        json_array_extend(bricks, json_object_get(json_array_get(sets, i), "bricks"));
+    return bricks;
+}

@@ -29,3 +29,6 @@ unsigned set_bricks_needed(const struct volume *volume) nowait;
 bool brick_is_established(const json_t *brick) nowait;
 /* With an idle timeout, clients of several sets close connections that they do not use. */
 bool clients_may_idle(const struct volume *volume) nowait;
+
+/* All bricks of a volume of a report, as a new array. */
+json_t *report_bricks(const json_t *volume) nowait;

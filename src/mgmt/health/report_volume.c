@@ -5,11 +5,11 @@
 
 #include "mgmt/command/servers.h"
 #include "mgmt/config/records/shares.h"
+#include "mgmt/config/records/sideline.h"
 #include "mgmt/config/records/spread.h"
+#include "mgmt/config/records/trash.h"
 #include "mgmt/config/task.h"
-#include "mgmt/features/slow/sideline.h"
 #include "mgmt/features/snapshots/health.h"
-#include "mgmt/features/trash/trash.h"
 #include "mgmt/health/file_system.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/health/survey.h"

@@ -9,14 +9,13 @@
 #include "core/version.h"
 #include "mgmt/base/fs_detail.h"
 #include "mgmt/command/servers.h"
-#include "mgmt/command/support.h"
+#include "mgmt/config/records/sideline.h"
+#include "mgmt/config/records/trash.h"
 #include "mgmt/features/floating/floating.h"
 #include "mgmt/features/restart/restart_state.h"
 #include "mgmt/features/secure/secure.h"
-#include "mgmt/features/slow/sideline.h"
 #include "mgmt/features/slow/slow.h"
 #include "mgmt/features/snapshots/copies.h"
-#include "mgmt/features/trash/trash.h"
 #include "mgmt/health/certificates.h"
 #include "mgmt/health/file_system.h"
 #include "mgmt/health/health.h"
@@ -323,12 +322,11 @@ static void brick_survey(struct question *question)
 
 static void healer_ask(const struct question *question, const char *what, const char *key)
 {
-    json_auto_t *request = json_pack("{s:s, s:s}", "command", "ask", "what", what), *reply = NULL;
+    json_t *reply = services_inquire(question->survey->glusterd->services, "shd", question->volume,
+                                     what, question->survey->until_ns);
 
-    if (services_ask(question->survey->glusterd->services, "shd", question->volume, request,
-                     question->survey->until_ns, &reply) == 0 &&
-        command_number(reply, "ret", -1) == 0)
-        field_put(question->result, key, TAKE(reply));
+    if (reply)
+        field_put(question->result, key, reply);
 }
 
 static bool has_outdated_brick(const struct question *question)
@@ -377,7 +375,8 @@ static void ask_trash(const struct question *question)
     const struct survey *survey = question->survey;
 
     field_put(question->result, "trash",
-              trash_state_ask(survey->glusterd, question->volume, survey->until_ns));
+              services_inquire(survey->glusterd->services, TRASH_SERVICE, question->volume,
+                               "trash-state", survey->until_ns));
 }
 
 static void ask_copies(const struct question *question)
@@ -402,7 +401,7 @@ static void volume_survey(struct survey *survey, const struct volume *volume, js
             brick_survey(&question);
     if (heal_service_is_wanted(survey->config, volume))
         question_start(&question, ask_healer);
-    if (trash_is_on(volume))
+    if (trash_service_is_wanted(survey->config, volume))
         question_start(&question, ask_trash);
 }
 

@@ -14,6 +14,7 @@
 #include "mgmt/process/brick_process.h"
 #include "mgmt/command/brick_pending.h"
 #include "mgmt/command/hooks.h"
+#include "mgmt/process/services/services.h"
 #include "mgmt/volume/lifecycle/logins.h"
 #include "mgmt/command/progress.h"
 #include "mgmt/store/undo.h"

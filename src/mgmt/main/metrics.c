@@ -8,6 +8,7 @@
 #include "mgmt/health/health_metrics.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/features/quota/monitoring.h"
+#include "mgmt/process/bricks.h"
 #include "mgmt/process/services/heal_service.h"
 
 enum {

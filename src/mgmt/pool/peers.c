@@ -9,6 +9,7 @@
 
 #include "mgmt/pool/peer_key.h"
 #include "mgmt/pool/peer_parts.h"
+#include "mgmt/process/server_quorum.h"
 
 enum {
     ROUND_MS = 1000,

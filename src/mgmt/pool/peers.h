@@ -9,6 +9,7 @@
 
 #include "mgmt/base/address.h"
 #include "mgmt/glusterd.h"
+#include "mgmt/pool/pool.h"
 
 enum peer_state {
     PEER_DOWN,

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "mgmt/glusterd.h"
+#include "mgmt/process/bricks.h"
 
 enum { BRICK_WORDS_MAX = 32, BRICK_COMMAND_BYTES_MAX = 16 * 1024 };
 

@@ -6,6 +6,7 @@
 
 #include "core/log.h"
 #include "mgmt/pool/peers.h"
+#include "mgmt/process/bricks.h"
 
 enum {
     GRACE_S = 10 /* outlasts a restart of glusterd, here or on a peer */

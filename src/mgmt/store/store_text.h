@@ -13,7 +13,6 @@
 
 enum {
     STORE_NAME_MAX = 251,  /* of a file, while it has .tmp behind it */
-    STORE_KEY_SIZE = 1024, /* of a line */
 };
 
 /* volume->others has what only genuine programs understand, under these names: "quota-version", a

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "core/log.h"
+#include "mgmt/config/records/trash.h"
 #include "mgmt/config/volume_login.h"
 #include "mgmt/config/volume_option.h"
-#include "mgmt/features/trash/trash.h"
 #include "mgmt/volgen/volgen.h"
 #include "mgmt/volgen/volgen_graph.h"
 

@@ -11,7 +11,7 @@
 
 #include "mgmt/config/records/delegation.h"
 #include "mgmt/volgen/nfs_service.h"
-#include "mgmt/features/snapshots/browse.h"
+#include "mgmt/volgen/browse.h"
 #include "mgmt/config/records/served.h"
 #include "mgmt/features/trash/trash.h"
 #include "mgmt/volgen/volgen_graph.h"

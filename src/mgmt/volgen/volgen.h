@@ -7,6 +7,9 @@
 
 #include "mgmt/config/config.h"
 
+/* In place of DELEGATING_SUFFIX, for a client that also has features/trash-client. */
+#define TRASHING_SUFFIX "+trash"
+
 /* All texts are the caller's, to free. -ENOMEM. */
 
 /* What a brick of this release is given. The stored volfile is GlusterFS's, for the way back. */

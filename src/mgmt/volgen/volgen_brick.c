@@ -4,14 +4,15 @@
 #include <string.h>
 
 #include "fop/hash_rules.h"
-#include "mgmt/features/bitrot/bitrot.h"
-#include "mgmt/features/journal/journal.h"
+#include "mgmt/config/records/bitrot.h"
+#include "mgmt/config/records/journal.h"
 #include "mgmt/config/records/delegation.h"
 #include "mgmt/config/records/shares.h"
 #include "mgmt/config/records/quota.h"
 #include "mgmt/config/records/served.h"
 #include "mgmt/volgen/volgen.h"
 #include "mgmt/volgen/volgen_graph.h"
+#include "mgmt/volgen/volgen_layers.h"
 
 /* Bricks of the volume on the same file system as this one: its size is divided by them. */
 static unsigned shared_count(const struct volume *volume, const struct brick *brick)

@@ -8,18 +8,19 @@
 
 #include "fop/hash_rules.h"
 #include "fop/pause_wire.h"
-#include "mgmt/features/journal/journal.h"
+#include "mgmt/config/records/journal.h"
 #include "mgmt/config/records/delegation.h"
-#include "mgmt/features/placement/move/move.h"
+#include "mgmt/config/records/move.h"
 #include "mgmt/config/records/quota.h"
-#include "mgmt/features/slow/sideline.h"
-#include "mgmt/features/snapshots/browse.h"
+#include "mgmt/config/records/sideline.h"
+#include "mgmt/volgen/browse.h"
 #include "mgmt/config/records/served.h"
 #include "mgmt/config/task.h"
 #include "mgmt/config/topology.h"
 #include "mgmt/features/trash/trash.h"
 #include "mgmt/volgen/volgen.h"
 #include "mgmt/volgen/volgen_graph.h"
+#include "mgmt/volgen/volgen_layers.h"
 
 enum { LISTING_BYTES_MIN = 4096 };
 

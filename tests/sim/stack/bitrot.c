@@ -6,7 +6,7 @@
 
 #include "compare.h"
 #include "disks.h"
-#include "mgmt/features/bitrot/bitrot.h"
+#include "mgmt/config/records/bitrot.h"
 #include "rpc/json_fields.h"
 #include "servers.h"
 

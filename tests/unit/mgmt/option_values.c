@@ -15,7 +15,7 @@
 #include "core/log.h"
 #include "graph/graph.h"
 #include "graph/parts.h"
-#include "mgmt/features/snapshots/browse.h"
+#include "mgmt/volgen/browse.h"
 #include "mgmt/volgen/volgen.h"
 #include "mgmt/config/volume_option.h"
 

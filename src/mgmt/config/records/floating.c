@@ -8,7 +8,6 @@
 
 #include "mgmt/base/address.h"
 #include "mgmt/config/records/placement.h"
-#include "mgmt/features/floating/floating.h"
 
 /* With this prefix, no release shows or resets the records with the pool's options. */
 #define ADDRESS_KEY PLACEMENT_KEY "-address-"
@@ -94,15 +93,4 @@ void floating_record_drop(struct config *config, const struct floating_record *r
     char key[LINE_SIZE];
 
     option_set_drop(&config->options, key_of(record, key));
-}
-
-bool host_is_floating(struct glusterd *glusterd, const char *host)
-{
-    AUTO(config) config = pool_get(glusterd->pool);
-    const struct floating_list list = floating_list_load(config);
-
-    for_each_floating(record, list)
-        if (hosts_share_address(host, record->name))
-            return true;
-    return false;
 }

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A volume's move in the configuration. */
+#include "mgmt/config/records/move.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
-#include "mgmt/features/placement/move/move.h"
+#include "mgmt/config/records/formers.h"
 #include "rpc/json_fields.h"
 
 #define MOVE_KEY "mortar-move"
@@ -101,4 +102,20 @@ int move_follow(struct volume *volume)
     move.stage = MOVE_COPYING;
     move.outage[0] = '\0';
     return move_put(volume, &move);
+}
+
+int move_reset(const struct config *config, struct volume *volume, enum move_stage stage)
+{
+    AUTO_FREE struct disk_list *disks = disk_list_load(config);
+    struct move move;
+
+    assert(stage < MOVE_COPYING);
+    if (!disks)
+        return -ENOMEM;
+    if (move_get(volume, &move) == MOVE_CLOSING && move_brick(volume, &move) >= 0)
+        volume->bricks[move_brick(volume, &move)].is_out = false;
+    const struct pool_disk *target = disk_list_find(disks, move.target);
+    move.stage = stage;
+    /* The copy may have its final name already. */
+    return move_put(volume, &move) ?: target ? former_put(volume, target, move.to) : 0;
 }

@@ -6,13 +6,14 @@
 #include <string.h>
 
 #include "mgmt/config/config.h"
-#include "mgmt/features/placement/planner.h"
 
 #define PLACEMENT_KEY "mortar-placement"
 #define NO_LABEL "-" /* in place of a zone or class */
 #define POOL_GROWTH_FIX "gluster pool add-disk <NEW-DISK> && gluster pool balance"
 
 enum {
+    DISKS_MAX = 256,
+    PLAN_WIDTH_MAX = 32,
     DISK_ID_SIZE = 9,
     DISK_LABEL_SIZE = 64,
     DISK_PATH_SIZE = 128,

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mgmt/volgen/volgen_graph.h"
+#include "mgmt/config/volume.h"
 
 #define OWNED_LINE "mortar-quota" /* the limits are in the configuration */
 #define LIMIT_PREFIX "mortar-quota-"
@@ -14,26 +14,17 @@
 enum {
     KEY_SIZE = sizeof(LIMIT_PREFIX) + UUID_TEXT_SIZE,
     LINES_MAX = 4000, /* of all kinds; the configuration takes 4,096 */
-    LIMITS_PER_OPTION = 16,
     SOFT_PERCENT_DEFAULT = 80,
 };
 
-static bool option_is_on(const struct volume *volume, const char *key)
-{
-    const char *value = volume_option(volume, key);
-    bool is_on = false;
-
-    return value && option_parse_bool(value, &is_on) == 0 && is_on;
-}
-
 bool quota_is_on(const struct volume *volume)
 {
-    return option_is_on(volume, "features.quota");
+    return volume_has(volume, "features.quota");
 }
 
 bool quota_counts_objects(const struct volume *volume)
 {
-    return option_is_on(volume, "features.inode-quota");
+    return volume_has(volume, "features.inode-quota");
 }
 
 bool quota_awaits_import(const struct volume *volume)
@@ -114,7 +105,7 @@ void quota_limits_clear(struct volume *volume)
     option_set_drop(&volume->others, OWNED_LINE);
 }
 
-static unsigned long version_of(const struct volume *volume)
+unsigned long quota_version(const struct volume *volume)
 {
     return strtoul(option_set_get(&volume->others, VERSION_LINE) ?: "0", NULL, 10);
 }
@@ -123,7 +114,7 @@ int quota_limits_begin(struct volume *volume)
 {
     char version[24];
 
-    snprintf(version, sizeof(version), "%lu", version_of(volume) + 1);
+    snprintf(version, sizeof(version), "%lu", quota_version(volume) + 1);
     int ret = option_set_put(&volume->others, VERSION_LINE, version);
     return ret < 0 ? ret : option_set_put(&volume->others, OWNED_LINE, "1");
 }
@@ -137,71 +128,4 @@ double quota_soft_percent(const struct volume *volume, const struct quota_limit 
         return limit->soft[kind];
     double percent = text ? strtod(text, NULL) : SOFT_PERCENT_DEFAULT;
     return percent >= 0 && percent <= 100 ? percent : SOFT_PERCENT_DEFAULT;
-}
-
-/* --- volfiles --------------------------------------------------------------------------------- */
-
-static void limits_put(struct volgen *gen)
-{
-    char value[LIMITS_PER_OPTION * (UUID_TEXT_SIZE + QUOTA_LIMIT_TEXT_SIZE)], key[32];
-    char gfid[UUID_TEXT_SIZE], text[QUOTA_LIMIT_TEXT_SIZE];
-    QUOTA_LIMITS limits = { 0 };
-    size_t bytes = 0;
-
-    gen->error = gen->error ?: quota_limits_get(gen->volume, &limits);
-    for (size_t i = 0; i < limits.count; i++) {
-        struct quota_limit *limit = &limits.list[i];
-        if (!quota_counts_objects(gen->volume))
-            limit->hard[QUOTA_OBJECTS] = 0;
-        bytes += (size_t)snprintf(value + bytes, sizeof(value) - bytes, "%s%s=%s", bytes ? "," : "",
-                                  gfid_format(&limit->gfid, gfid), quota_limit_format(limit, text));
-        if ((i + 1) % LIMITS_PER_OPTION != 0 && i + 1 < limits.count)
-            continue;
-        snprintf(key, sizeof(key), "limits-%zu", i / LIMITS_PER_OPTION);
-        volgen_put(gen, key, "%s", value);
-        bytes = 0;
-    }
-}
-
-static void data_bricks_put(struct volgen *gen)
-{
-    if (gen->volume->type == VOLUME_DISPERSE)
-        volgen_put(gen, "data-bricks", "%u", gen->volume->disperse - gen->volume->redundancy);
-}
-
-/* Under a new name it is a new translator, so it sees every operation from its first on. */
-void quota_volgen_brick(struct volgen *gen, bool is_arbiter)
-{
-    const bool is_on = quota_is_on(gen->volume);
-    char suffix[32] = "quota";
-
-    if (is_on)
-        snprintf(suffix, sizeof(suffix), "quota-%lu", version_of(gen->volume));
-    volgen_layer(gen, "features/quota", suffix);
-    volgen_put(gen, "volume-uuid", "%s", gen->volume->name);
-    volgen_put(gen, "server-quota", "%s", is_on ? "on" : "off");
-    if (!is_on)
-        return;
-    volgen_put(gen, "quota-version", "%lu", version_of(gen->volume));
-    volgen_put(gen, "volume-version", "%llu", (unsigned long long)gen->volume->version);
-    if (is_arbiter)
-        volgen_put(gen, "arbiter", "on");
-    if (gen->volume->brick_count > MAX(volume_set_size(gen->volume), 1u) ||
-        volgen_is_on(gen, "features.shard") || gen->volume->type == VOLUME_DISPERSE)
-        volgen_put(gen, "partial", "on");
-    data_bricks_put(gen);
-    limits_put(gen);
-}
-
-/* GlusterFS's clients load it too, and it does nothing there. */
-void quota_volgen_client(struct volgen *gen)
-{
-    if (!quota_is_on(gen->volume))
-        return;
-    volgen_layer(gen, "features/quota", "quota");
-    volgen_put(gen, "volume-uuid", "%s", gen->volume->name);
-    volgen_put(gen, "sets", "%s-dht", gen->volume->name);
-    if (volgen_is_on(gen, "features.shard"))
-        volgen_put(gen, "sharded", "on");
-    data_bricks_put(gen);
 }

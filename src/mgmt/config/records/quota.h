@@ -5,8 +5,6 @@
 #include "fop/quota.h"
 #include "mgmt/config/config.h"
 
-struct volgen;
-
 struct quota_limits {
     struct quota_limit *list; /* oldest first */
     size_t count;
@@ -27,13 +25,10 @@ struct quota_limit quota_limit_get(const struct volume *volume, const gfid_t *gf
 must_check int quota_limit_put(struct volume *volume, const struct quota_limit *limit) nowait;
 /* Removes all limits. */
 void quota_limits_clear(struct volume *volume) nowait;
+unsigned long quota_version(const struct volume *volume) nowait;
 /* Raises quota-version, which hides GlusterFS's sums on the bricks. Limits from before a
  * `volume set features.quota off` come back. */
 must_check int quota_limits_begin(struct volume *volume) nowait;
 /* The soft limit in percent, with the volume's default filled in. */
 double quota_soft_percent(const struct volume *volume, const struct quota_limit *limit,
                           enum quota_kind kind) nowait;
-
-/* Add features/quota to a volfile. A client has it only while quota is on. */
-void quota_volgen_brick(struct volgen *gen, bool is_arbiter) nowait;
-void quota_volgen_client(struct volgen *gen) nowait;

@@ -5,9 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mgmt/features/bitrot/bitrot.h"
-#include "mgmt/features/placement/move/move.h"
-#include "mgmt/store/store_text.h"
+#include "mgmt/config/records/bitrot.h"
+#include "mgmt/config/records/move.h"
 
 #define ORIGIN_LINE "snapshot-origin"
 #define PARKING_LINE "mortar-parking-id"

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "mgmt/config/records/sideline.h"
+
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
 #include "core/option.h"
-#include "mgmt/features/slow/sideline.h"
 
 #define SEPARATORS ", "
 

@@ -6,8 +6,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
-#include "mgmt/features/bitrot/bitrot.h"
-#include "mgmt/process/services/heal_service.h"
+#include "mgmt/config/records/bitrot.h"
 
 #define LINE_PREFIX "mortar-snapshot-"
 
@@ -225,14 +224,6 @@ struct snapshot *snapshot_get(const struct config *config, const char *id)
 }
 
 /* --- changing them ---------------------------------------------------------------------------- */
-
-struct volume *config_edit_volume(struct config *next, const char *name)
-{
-    const struct volume *old = config_volume(next, name);
-    struct volume *volume = old ? volume_copy(old) : NULL;
-
-    return volume && config_put_volume(next, volume) == 0 ? volume : NULL;
-}
 
 int snapshot_put(struct config *next, const struct snapshot *record)
 {

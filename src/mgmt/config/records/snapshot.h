@@ -14,6 +14,7 @@
 #include "rpc/json_fields.h"
 
 #define SNAPSHOT_STORE ".mortar-snapshots"
+#define METHOD_FULL "copy"
 #define SNAPSHOT_GEO_PREFIX "geo." /* of a `schedule`; no real one has a dot */
 
 enum {
@@ -159,8 +160,6 @@ void snapshots_drop_unfinished(struct volume *volume) nowait;
 typedef void entry_edit_fn(struct snapshot_entry *entry, const void *arg);
 must_check int snapshots_edit_entries(struct config *next, entry_edit_fn *edit, const void *arg)
     nowait;
-/* Returns the volume in `next`, as a copy that may be changed. NULL: none, or no memory. */
-struct volume *config_edit_volume(struct config *next, const char *name) nowait;
 
 static inline const char *field(const json_t *object, const char *key)
 {

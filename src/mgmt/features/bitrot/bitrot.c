@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "mgmt/features/bitrot/bitrot.h"
+#include "mgmt/config/records/bitrot.h"
 
 #include <errno.h>
 
 #include "mgmt/command/ask.h"
 #include "mgmt/command/recall.h"
+#include "mgmt/command/support.h"
 #include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/volume/commands.h"
 #include "rpc/json_fields.h"

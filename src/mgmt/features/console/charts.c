@@ -9,6 +9,7 @@
 #include "mgmt/features/console/traffic.h"
 #include "mgmt/features/events/events.h"
 #include "mgmt/features/events/monitor.h"
+#include "mgmt/pool/pool.h"
 #include "rpc/json_fields.h"
 
 enum {

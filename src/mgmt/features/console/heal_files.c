@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "mgmt/command/servers.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/events/health_events.h"
+#include "mgmt/health/redundancy.h"
 #include "mgmt/process/services/heal_service.h"
 #include "rpc/json_fields.h"
 

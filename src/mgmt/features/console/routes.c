@@ -10,6 +10,7 @@
 #include "mgmt/features/events/monitor.h"
 #include "mgmt/features/jobs/jobs.h"
 #include "mgmt/features/quota/monitoring.h"
+#include "mgmt/pool/pool.h"
 #include "mgmt/volume/view.h"
 #include "rpc/json_fields.h"
 

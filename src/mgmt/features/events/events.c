@@ -10,6 +10,7 @@
 #include "mgmt/features/events/webhooks.h"
 #include "mgmt/health/event.h"
 #include "mgmt/health/health.h"
+#include "mgmt/pool/pool.h"
 #include "rpc/json_fields.h"
 
 enum {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "mgmt/health/event.h"
+#include "mgmt/health/redundancy.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 
@@ -17,16 +18,6 @@ struct comparison {
     json_t *hidden;                    /* the subjects that the report cannot see */
     json_t *events;
 };
-
-json_t *report_bricks(const json_t *volume)
-{
-    const json_t *sets = json_object_get(volume, "sets");
-    json_t *bricks = json_array();
-
-    for (size_t i = 0; i < json_array_size(sets); i++)
-        json_array_extend(bricks, json_object_get(json_array_get(sets, i), "bricks"));
-    return bricks;
-}
 
 /* --- facts: restarted bricks and finished tasks ----------------------------------------------- */
 

@@ -21,5 +21,3 @@ struct health_state {
 
 /* Updates the state and returns an array of events. now_ms is of the monotonic clock. */
 json_t *health_events(struct health_state *state, const json_t *report, int64_t now_ms) nowait;
-/* All bricks of a volume of a report, as a new array. */
-json_t *report_bricks(const json_t *volume) nowait;

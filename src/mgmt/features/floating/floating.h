@@ -11,8 +11,6 @@
 
 #include "mgmt/command/change.h"
 
-#define FLOATING_HOST_REFUSAL "%s is a floating address. Use the server's own name or address"
-
 command_fn pool_add_address, pool_remove_address;
 /* Steps: see server_commands.c. */
 command_fn address_check_here, address_vote_here;
@@ -24,9 +22,6 @@ void floating_follow(struct glusterd *glusterd, const struct config *config);
 void floating_hand_over(void);
 void floating_resume(void) nowait;
 void floating_stop(void);
-
-/* Whether a name or address stands for a floating address. Waits for the name service. */
-bool host_is_floating(struct glusterd *glusterd, const char *host);
 
 /* This server's part of a health survey, and the report's "addresses" from all of them. */
 json_t *floating_survey(void) nowait;

@@ -5,6 +5,7 @@
 
 #include "core/log.h"
 #include "mgmt/features/floating/state.h"
+#include "mgmt/process/services/services.h"
 #include "rpc/json_fields.h"
 
 enum {

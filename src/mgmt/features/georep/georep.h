@@ -4,6 +4,7 @@
 #pragma once
 
 #include "mgmt/command/support.h"
+#include "mgmt/config/records/georep.h"
 
 #define GEO_SERVICE "gsyncd"
 #define GEO_ADOPT_ADVICE                                                                           \
@@ -24,7 +25,6 @@ json_t *geo_sessions(const struct volume *volume) nowait;
 json_t *geo_session_named(const struct volume *volume, const char *name) nowait;
 bool geo_has_sessions(const struct volume *volume) nowait;
 bool geo_has_started_session(const struct volume *volume) nowait;
-bool geo_is_secondary(const struct volume *volume) nowait;
 must_check int geo_session_store(struct volume *volume, const json_t *session) nowait;
 void geo_session_drop(struct volume *volume, const json_t *session) nowait;
 /* Whether its names are fit to be arguments of ssh, words of a remote command, and a directory. */
@@ -63,8 +63,6 @@ must_check int geo_stop_check(struct change *change);
 
 /* 0 unless the volume accepts changes from the volume with that id. */
 int64_t geo_grant(const struct volume *volume, const char *primary) nowait;
-/* The id of the volume's primary, or NULL. */
-const char *geo_primary_of(const struct volume *volume) nowait;
 int64_t geo_promoted_s(const struct volume *volume) nowait;
 /* {time, grant, awaits-failback} of its latest promotion; NULL if it has had none. */
 json_t *geo_promotion(const struct volume *volume) nowait;

@@ -10,14 +10,10 @@
 #include "mgmt/features/journal/journal.h"
 #include "rpc/json_fields.h"
 
-#define GRANT_LINE "mortar-geo-grant"
-#define PRIMARY_LINE "mortar-geo-primary"
-#define OWN_ID_LINE "mortar-geo-secondary"
 #define PROMOTED_LINE "mortar-geo-promoted"
 #define FORMER_GRANT_LINE "mortar-geo-former-grant"
 #define FORMER_PRIMARY_LINE "mortar-geo-former-primary" /* until a failback to it starts */
 #define OPENED_LINE "mortar-geo-opened"                 /* by `volume set`, not by `promote` */
-#define READ_ONLY_OPTION "features.read-only"
 
 enum {
     AGENTS_END_MS = 4000 /* longer than their permit */
@@ -30,23 +26,13 @@ struct promoting {
 
 #define promotion_in(change_) (&container_of(change_, struct promoting, change)->promotion)
 
-const char *geo_primary_of(const struct volume *volume)
-{
-    char id[UUID_TEXT_SIZE];
-
-    if (!volume_has(volume, READ_ONLY_OPTION) ||
-        strcmp(option_set_get(&volume->others, OWN_ID_LINE) ?: "", gfid_format(&volume->id, id)) !=
-            0)
-        return NULL;
-    return option_set_get(&volume->others, PRIMARY_LINE);
-}
-
 int64_t geo_grant(const struct volume *volume, const char *primary)
 {
     const char *allowed = geo_primary_of(volume);
 
-    return allowed && strcmp(allowed, primary) == 0 ? (int64_t)generation_get(volume, GRANT_LINE)
-                                                    : 0;
+    return allowed && strcmp(allowed, primary) == 0
+               ? (int64_t)generation_get(volume, GEO_GRANT_LINE)
+               : 0;
 }
 
 int64_t geo_promoted_s(const struct volume *volume)
@@ -104,8 +90,8 @@ int geo_grant_drop(struct volume *volume)
     option_set_drop(&volume->others, GEO_SWITCHING_LINE);
     if (!geo_is_secondary(volume))
         return 0;
-    int ret = promotion_stamp(volume) ?: line_copy(volume, GRANT_LINE, FORMER_GRANT_LINE);
-    ret = ret ?: line_copy(volume, PRIMARY_LINE, FORMER_PRIMARY_LINE);
+    int ret = promotion_stamp(volume) ?: line_copy(volume, GEO_GRANT_LINE, FORMER_GRANT_LINE);
+    ret = ret ?: line_copy(volume, GEO_PRIMARY_LINE, FORMER_PRIMARY_LINE);
     if (ret == 0)
         ret = geo_line_put(volume, GEO_BASE_LINE,
                            json_pack("{s:s, s:I}", "primary", geo_former_primary(volume), "time",
@@ -114,9 +100,9 @@ int geo_grant_drop(struct volume *volume)
     if (ret == 0 && !volume_has(volume, READ_ONLY_OPTION))
         ret = option_set_put(&volume->others, OPENED_LINE, "1");
     option_set_drop(&volume->others, GEO_FEED_LINE);
-    option_set_drop(&volume->others, GRANT_LINE);
-    option_set_drop(&volume->others, PRIMARY_LINE);
-    option_set_drop(&volume->others, OWN_ID_LINE);
+    option_set_drop(&volume->others, GEO_GRANT_LINE);
+    option_set_drop(&volume->others, GEO_PRIMARY_LINE);
+    option_set_drop(&volume->others, GEO_OWN_ID_LINE);
     return ret;
 }
 
@@ -177,9 +163,9 @@ static int allow_prepare(struct change *change)
     option_set_drop(&volume->others, GEO_BASE_LINE);
     option_set_drop(&volume->others, GEO_FEED_LINE);
     return data_support_check(change, "geo-replication") ?: leases_recall(change, RECALL_WRITERS)
-               ?: generation_renew(volume, GRANT_LINE)
-               ?: option_set_put(&volume->others, PRIMARY_LINE, primary)
-               ?: option_set_put(&volume->others, OWN_ID_LINE, gfid_format(&volume->id, id))
+               ?: generation_renew(volume, GEO_GRANT_LINE)
+               ?: option_set_put(&volume->others, GEO_PRIMARY_LINE, primary)
+               ?: option_set_put(&volume->others, GEO_OWN_ID_LINE, gfid_format(&volume->id, id))
                ?: volume_set_option(volume, READ_ONLY_OPTION, "on");
 }
 
@@ -272,9 +258,4 @@ json_t *geo_secondary_command(struct change *change)
     return json_pack("{s:i, s:s, s:b, s:b, s:o*}", "ret", 0, "id", gfid_format(&volume->id, id),
                      "is-secondary", geo_primary_of(volume) != NULL, "is-read-only",
                      volume_has(volume, READ_ONLY_OPTION), "promotion", geo_promotion(volume));
-}
-
-bool geo_is_secondary(const struct volume *volume)
-{
-    return option_set_get(&volume->others, GRANT_LINE) != NULL;
 }

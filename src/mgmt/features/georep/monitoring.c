@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "core/metrics.h"
-#include "mgmt/features/bitrot/bitrot.h"
+#include "mgmt/config/records/bitrot.h"
 #include "mgmt/features/georep/points/points.h"
 #include "mgmt/features/journal/journal.h"
 #include "rpc/json_fields.h"

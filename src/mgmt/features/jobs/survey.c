@@ -6,6 +6,8 @@
 #include "job/job.h"
 #include "mgmt/features/jobs/jobs.h"
 #include "mgmt/health/health.h"
+#include "mgmt/pool/pool.h"
+#include "mgmt/process/bricks.h"
 #include "mgmt/process/services/services.h"
 #include "rpc/json_fields.h"
 #include "rpc/json_name.h"

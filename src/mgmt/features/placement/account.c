@@ -4,7 +4,7 @@
 #include "mgmt/config/records/served.h"
 #include "mgmt/config/records/shares.h"
 #include "mgmt/config/records/snapshot.h"
-#include "mgmt/features/trash/trash.h"
+#include "mgmt/config/records/trash.h"
 
 /* --- whose it is ------------------------------------------------------------------------------ */
 

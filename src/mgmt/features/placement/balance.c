@@ -4,7 +4,9 @@
 #include <stdlib.h>
 
 #include "mgmt/command/support.h"
+#include "mgmt/config/records/move.h"
 #include "mgmt/config/records/snapshot.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/placement/account.h"
 #include "mgmt/features/placement/arguments.h"
 #include "mgmt/features/placement/leader.h"

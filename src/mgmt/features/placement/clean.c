@@ -11,6 +11,7 @@
 #include "mgmt/command/brick_dir.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/records/snapshot.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/placement/account.h"
 #include "mgmt/features/placement/disk_worker.h"
 #include "mgmt/features/placement/formers.h"

@@ -9,6 +9,7 @@
 #include "mgmt/base/alarm.h"
 #include "mgmt/base/fs_detail.h"
 #include "mgmt/base/store_dir.h"
+#include "mgmt/config/records/move.h"
 #include "mgmt/config/records/placement.h"
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/snapshots/tree.h"

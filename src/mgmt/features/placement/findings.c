@@ -180,17 +180,6 @@ static void plan_waiting(struct finding *f)
                      field_text(row, "waiting"));
 }
 
-char *finding_failed_disk(const struct finding *f)
-{
-    for_each_in(disk, json_object_get(f->report, "placement"), "disks") {
-        const char *name = field_text(disk, "name");
-        if (field_is(disk, "state", "failed") && strncmp(f->name, name, strlen(name)) == 0 &&
-            f->name[strlen(name)] == '/')
-            return shell_word(name);
-    }
-    return NULL;
-}
-
 static void repair_waiting(struct finding *f)
 {
     const json_t *row = row_find(f, "repairs", "brick");

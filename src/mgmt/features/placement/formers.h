@@ -1,26 +1,13 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The record of former bricks that are provably not needed: they were emptied, replaced or moved,
- * and the command that did so checked that the volume lacks nothing. It lies in the volume's
- * configuration, and so ends with the volume. */
+/* When former bricks are recorded (config/records/formers.h), forgotten, and ready to go. */
 #pragma once
 
 #include "mgmt/command/change.h"
-#include "mgmt/config/records/placement.h"
+#include "mgmt/config/records/formers.h"
 
-must_check int former_put(struct volume *volume, const struct pool_disk *disk, const char *path)
-    nowait;
-void former_drop(struct volume *volume, const struct pool_disk *disk, const char *path) nowait;
-/* Drops the records of present bricks and of disks that have left. If is_proven, it adds the bricks
- * that only `before` has. */
-must_check int formers_update(const struct config *config, const struct volume *before,
-                              struct volume *after, bool is_proven) nowait;
-/* The same before any commit of change->volume, by the kind of its command. */
+/* formers_update before any commit of change->volume, by the kind of its command. */
 must_check int formers_follow(struct change *change, const struct volume *before) nowait;
 /* Before a decision that gives up changes, which a former brick may still have. */
 must_check int formers_forget(struct glusterd *glusterd, const struct volume *volume);
-/* [{volume, path}], owned. */
-json_t *formers_list(const struct config *config, const struct pool_disk *disk) nowait;
-/* Whether such a row may go now: by the health report, its volume has all its redundancy. */
+/* Whether a row of formers_list may go now: its volume has all its redundancy. */
 bool former_is_removable(const json_t *former, const json_t *report) nowait;
-/* Another volume's former brick that this one uses may get files that exist nowhere else. */
-must_check int formers_note_reuse(struct config *next, const struct volume *user) nowait;

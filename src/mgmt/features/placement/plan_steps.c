@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "mgmt/command/brick_steps.h"
+#include "mgmt/config/records/move.h"
 #include "mgmt/config/records/shares.h"
 #include "mgmt/config/records/snapshot.h"
 #include "mgmt/features/placement/leader.h"

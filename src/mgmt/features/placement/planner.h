@@ -8,11 +8,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "core/auto.h"
+#include "mgmt/config/records/placement.h"
 
 enum {
-    DISKS_MAX = 256,
-    PLAN_WIDTH_MAX = 32,
     PLAN_PRESENT_MAX = 512,
     PLAN_SETS_MAX = PLAN_PRESENT_MAX + DISKS_MAX,
     PLAN_TARGET_PERCENT = 95, /* of the possible capacity; more is not worth further sets */

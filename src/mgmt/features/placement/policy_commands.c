@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "mgmt/config/records/move.h"
 #include "mgmt/features/placement/arguments.h"
 #include "mgmt/features/placement/formers.h"
 #include "mgmt/features/placement/move/move.h"

@@ -10,6 +10,7 @@
 #include "mgmt/config/records/spread.h"
 #include "mgmt/features/placement/account.h"
 #include "mgmt/features/placement/move/move.h"
+#include "mgmt/features/placement/planner.h"
 #include "mgmt/volume/lifecycle/brick_list.h"
 #include "rpc/human.h"
 

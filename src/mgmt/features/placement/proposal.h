@@ -4,6 +4,7 @@
 #pragma once
 
 #include "mgmt/command/change.h"
+#include "mgmt/features/placement/planner.h"
 #include "mgmt/features/placement/survey.h"
 
 struct placement_proposal {

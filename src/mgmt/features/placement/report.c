@@ -2,6 +2,7 @@
 /* The state of disks, plans and repairs, for `pool disks` and the health report. */
 #include <stdlib.h>
 
+#include "mgmt/config/records/move.h"
 #include "mgmt/config/records/snapshot.h"
 #include "mgmt/features/placement/account.h"
 #include "mgmt/features/placement/formers.h"

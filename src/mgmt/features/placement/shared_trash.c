@@ -7,10 +7,10 @@
 #include "mgmt/command/ask.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/records/shares.h"
+#include "mgmt/config/records/trash.h"
 #include "mgmt/features/placement/leader.h"
 #include "mgmt/features/placement/placement.h"
 #include "mgmt/features/placement/survey.h"
-#include "mgmt/features/trash/trash.h"
 #include "mgmt/process/services/services.h"
 #include "rpc/json_fields.h"
 

@@ -7,8 +7,10 @@
 #include "mgmt/base/fs_detail.h"
 #include "mgmt/base/store_dir.h"
 #include "mgmt/command/servers.h"
+#include "mgmt/config/records/move.h"
 #include "mgmt/config/records/shares.h"
 #include "mgmt/config/records/snapshot.h"
+#include "mgmt/config/records/trash.h"
 #include "mgmt/config/task.h"
 #include "mgmt/features/placement/account.h"
 #include "mgmt/features/placement/formers.h"
@@ -17,8 +19,8 @@
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/placement/placement.h"
 #include "mgmt/features/restart/restart_state.h"
-#include "mgmt/features/trash/trash.h"
 #include "mgmt/process/services/heal_service.h"
+#include "mgmt/process/services/services.h"
 #include "rpc/json_fields.h"
 
 enum {
@@ -150,7 +152,11 @@ static json_t *volume_examine(struct glusterd *glusterd, const struct config *co
     }
     if (move_stage_get(volume) >= MOVE_COPYING)
         field_put(row, "percent", json_integer(receiver_percent()));
-    field_put(row, "trash", trash_state_ask(glusterd, volume, until_ns));
+    field_put(row, "trash",
+              trash_service_is_wanted(NULL, volume)
+                  ? services_inquire(glusterd->services, TRASH_SERVICE, volume, "trash-state",
+                                     until_ns)
+                  : NULL);
     return row;
 }
 

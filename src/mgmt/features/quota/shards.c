@@ -7,7 +7,7 @@
 
 #include "core/child.h"
 #include "core/process.h"
-#include "mgmt/command/support.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/quota/quota.h"
 
 /* Returns the pipe that will have its result. */

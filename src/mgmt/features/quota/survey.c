@@ -5,6 +5,7 @@
 
 #include "fop/quarantine.h"
 #include "mgmt/command/ask.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/quota/quota.h"
 #include "mgmt/process/services/heal_service.h"
 #include "rpc/json_name.h"

@@ -9,8 +9,8 @@
 #include "mgmt/base/alarm.h"
 #include "mgmt/command/ask.h"
 #include "mgmt/command/servers.h"
+#include "mgmt/config/records/trash.h"
 #include "mgmt/features/quota/quota.h"
-#include "mgmt/features/trash/trash.h"
 #include "rpc/human.h"
 
 #define ALERT_NS_DEFAULT (86400 * NS_PER_S)
@@ -64,6 +64,12 @@ static void gfid_append(json_t *gfids, const struct quota_usage *usage)
     char text[UUID_TEXT_SIZE];
 
     json_array_append_new(gfids, json_string(gfid_format(&usage->limit.gfid, text)));
+}
+
+/* A directory in the trash may come back. A tenth is left as room for new limits. */
+static bool trash_keeps_limits(const struct volume *volume, size_t count)
+{
+    return trash_is_on(volume) && count <= QUOTA_LIMITS_MAX / 10 * 9;
 }
 
 static void removed_forget(struct glusterd *glusterd, const struct volume *volume,

@@ -10,6 +10,7 @@
 #include "brick/own_files.h"
 #include "fop/keys.h"
 #include "mgmt/config/records/snapshot.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/config/volume_login.h"
 #include "mgmt/process/services/heal_service.h"
 

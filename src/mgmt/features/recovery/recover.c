@@ -10,12 +10,12 @@
 #include "mgmt/command/servers.h"
 #include "mgmt/command/support.h"
 #include "mgmt/config/records/placement.h"
+#include "mgmt/config/records/secure.h"
 #include "mgmt/config/records/snapshot.h"
 #include "mgmt/config/task.h"
 #include "mgmt/config/volume_login.h"
 #include "mgmt/features/georep/georep.h"
 #include "mgmt/features/recovery/search.h"
-#include "mgmt/features/secure/secure.h"
 #include "mgmt/store/store_text.h"
 #include "mgmt/volume/commands.h"
 

@@ -8,6 +8,7 @@
 
 #include "mgmt/command/support.h"
 #include "mgmt/config/lost_blocks.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/recovery/brick_record.h"
 #include "mgmt/volume/lifecycle/brick_list.h"
 #include "rpc/json_fields.h"

@@ -13,6 +13,7 @@
 #include "mgmt/features/restart/maintenance.h"
 #include "mgmt/features/restart/restart_state.h"
 #include "mgmt/health/health.h"
+#include "mgmt/process/services/services.h"
 #include "rpc/json_fields.h"
 
 enum {

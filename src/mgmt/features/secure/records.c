@@ -9,14 +9,11 @@
 #include "mgmt/config/records/placement.h"
 #include "rpc/secure/certificate.h"
 
-/* With this prefix, no release shows or resets the records with the pool's options. */
-#define PREFIX PLACEMENT_KEY "-secure-"
-#define STATE_LINE PREFIX "state"
-#define AUTHORITY_LINE PREFIX "authority"
-#define CERTIFICATE_LINE PREFIX "authority-certificate"
-#define KEY_LINE PREFIX "authority-key"
-#define CLIENT_PREFIX PREFIX "client-"
-#define GRANTS_PREFIX PREFIX "grants-"
+#define AUTHORITY_LINE SECURE_PREFIX "authority"
+#define CERTIFICATE_LINE SECURE_PREFIX "authority-certificate"
+#define KEY_LINE SECURE_PREFIX "authority-key"
+#define CLIENT_PREFIX SECURE_PREFIX "client-"
+#define GRANTS_PREFIX SECURE_PREFIX "grants-"
 
 enum {
     LINE_SIZE = 192,
@@ -39,19 +36,14 @@ static int line_put(struct config *config, const char *key, const char *value)
     return option_set_put(&config->options, key, value);
 }
 
-enum pool_state secure_state(const struct config *config)
-{
-    return pool_state_parse(option_set_get(&config->options, STATE_LINE));
-}
-
 int secure_state_put(struct config *config, enum pool_state state)
 {
-    return line_put(config, STATE_LINE, pool_state_name(state));
+    return line_put(config, SECURE_STATE_LINE, pool_state_name(state));
 }
 
 void secure_records_drop(struct config *config)
 {
-    lines_drop(config, PREFIX);
+    lines_drop(config, SECURE_PREFIX);
 }
 
 /* --- the authority ---------------------------------------------------------------------------- */

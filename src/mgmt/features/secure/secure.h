@@ -4,10 +4,8 @@
 #pragma once
 
 #include "mgmt/command/change.h"
+#include "mgmt/config/records/secure.h"
 #include "rpc/secure/terms.h"
-
-/* --- records.c -------------------------------------------------------------------------------- */
-enum pool_state secure_state(const struct config *config) nowait;
 
 /* --- own_identity.c --------------------------------------------------------------------------- */
 /* Keeps this server's identity current, and lets that listener accept TLS with it. */

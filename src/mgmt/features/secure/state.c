@@ -7,6 +7,7 @@
 #include "mgmt/command/servers.h"
 #include "mgmt/command/support.h"
 #include "mgmt/config/records/served.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/secure/records.h"
 #include "mgmt/volgen/nfs_service.h"
 #include "rpc/json_fields.h"

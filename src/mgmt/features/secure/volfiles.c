@@ -6,7 +6,7 @@
 #include "graph/volfile.h"
 #include "mgmt/config/records/served.h"
 #include "mgmt/features/secure/records.h"
-#include "mgmt/features/snapshots/browse.h"
+#include "mgmt/volgen/browse.h"
 #include "mgmt/volgen/volgen.h"
 
 struct edit {

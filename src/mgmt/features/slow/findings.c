@@ -5,9 +5,10 @@
 
 #include "core/timeout.h"
 #include "mgmt/config/records/placement.h"
-#include "mgmt/features/events/health_events.h"
+#include "mgmt/config/records/sideline.h"
 #include "mgmt/features/slow/sideline.h"
 #include "mgmt/features/slow/slow.h"
+#include "mgmt/health/redundancy.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 

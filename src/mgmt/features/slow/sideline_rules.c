@@ -8,6 +8,7 @@
 #include "fop/space_limits.h"
 #include "mgmt/command/change.h"
 #include "mgmt/config/records/placement.h"
+#include "mgmt/config/records/sideline.h"
 #include "mgmt/features/slow/sideline.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/pool/peers.h"

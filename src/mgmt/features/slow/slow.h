@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Disks and links that are slow but not dead (docs/spec/mortar-slow-parts.md).
  *
- *   sideline_record.c  which bricks clients leave out    paths.c       measures between servers
- *   sideline_rules.c   when the leader changes that      link_watch.c  decides to measure
- *   findings.c, metrics.c */
+ *   sideline_rules.c   which bricks clients leave out    paths.c       measures between servers
+ *   findings.c, metrics.c                                link_watch.c  decides to measure */
 #pragma once
 
 #include <stdio.h>

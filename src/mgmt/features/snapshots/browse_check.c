@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Checks a change of the options of `.snaps`. Unlike the volfile generator, it asks the pool. */
-#include "mgmt/features/snapshots/browse.h"
+#include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/features/snapshots/steps.h"
+#include "mgmt/volgen/browse.h"
 
 static const char *changed_value(const struct change *change, const char *key)
 {

@@ -5,6 +5,7 @@
 
 #include "mgmt/base/fs_detail.h"
 #include "mgmt/command/servers.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/snapshots/slot.h"
 #include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/features/snapshots/steps.h"

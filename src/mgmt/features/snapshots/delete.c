@@ -8,6 +8,7 @@
 #include "brick/contents.h"
 #include "core/log.h"
 #include "mgmt/config/topology.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/snapshots/commands.h"
 #include "mgmt/features/snapshots/repair/repair.h"
 #include "mgmt/features/snapshots/snapshots.h"

@@ -6,6 +6,7 @@
 
 #include "mgmt/config/records/shares.h"
 #include "mgmt/config/records/spread.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/snapshots/commands.h"
 #include "mgmt/features/snapshots/inventory.h"
 

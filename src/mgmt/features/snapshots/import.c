@@ -8,6 +8,7 @@
 #include "core/log.h"
 #include "mgmt/base/store_dir.h"
 #include "mgmt/config/records/served.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/snapshots/commands.h"
 #include "mgmt/process/script.h"
 #include "mgmt/store/store_text.h"

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "mgmt/config/volume.h"
 #include "mgmt/features/snapshots/commands.h"
 #include "mgmt/features/snapshots/schedule.h"
 

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 mgmt_sources += files(
     'activate.c',
-    'browse.c',
     'browse_check.c',
     'commands.c',
     'copies.c',

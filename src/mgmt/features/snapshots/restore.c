@@ -8,14 +8,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "mgmt/config/records/bitrot.h"
+#include "mgmt/config/records/formers.h"
+#include "mgmt/config/records/move.h"
 #include "mgmt/config/records/placement.h"
 #include "mgmt/config/records/served.h"
 #include "mgmt/config/records/shares.h"
 #include "mgmt/config/task.h"
 #include "mgmt/config/topology.h"
-#include "mgmt/features/bitrot/bitrot.h"
-#include "mgmt/features/placement/formers.h"
-#include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/snapshots/commands.h"
 #include "mgmt/features/snapshots/repair/repair.h"
 #include "mgmt/features/snapshots/slot.h"

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "core/log.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/snapshots/commands.h"
 #include "mgmt/features/snapshots/periods.h"
 

@@ -12,7 +12,6 @@
 #include "mgmt/features/snapshots/repair/space.h"
 
 #define METHOD_REFLINK "reflink"
-#define METHOD_FULL "copy"
 #define METHOD_BTRFS "btrfs"
 #define METHOD_BLANK "blank" /* an empty brick, which self-heal fills */
 

@@ -18,6 +18,8 @@ must_check int snapshot_brick_prepare(const struct paths *paths, const struct vo
                                       unsigned index, char error[BRICKS_ERROR_SIZE]);
 /* The same for all its bricks on this server. A failure shows when the brick starts. */
 void snapshot_bricks_prepare(struct glusterd *glusterd, const char *volume);
+/* Refuses to turn the option on while a server runs an earlier release. */
+must_check int browse_check(struct change *change);
 /* Refuses the change if it would leave snapshots without their volume. */
 must_check int snapshots_check_volume_delete(struct change *change) nowait;
 must_check int snapshots_check_none_taken(struct change *change);

@@ -12,6 +12,7 @@
 #include "mgmt/command/older_servers.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/records/served.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/snapshots/slot.h"
 #include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/features/snapshots/step.h"
@@ -33,14 +34,6 @@ int step_fail(struct step *step, int ret, const char *message)
 {
     snprintf(step->message, sizeof(step->message), "%s", message);
     return ret;
-}
-
-int brick_at(const struct volume *volume, const gfid_t *node, const char *path)
-{
-    for (unsigned i = 0; volume && i < volume->brick_count; i++)
-        if (strcmp(path, volume->bricks[i].path) == 0 && gfid_equal(&volume->bricks[i].node, node))
-            return (int)i;
-    return -ENOENT;
 }
 
 static int brick_find(const struct volume *volume, const struct snapshot_entry *entry)

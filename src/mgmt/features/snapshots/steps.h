@@ -11,8 +11,6 @@ typedef bool entry_filter(const struct snapshot_entry *entry);
  * reply for each entry, null for those left out. NULL: no memory. */
 json_t *steps_run(struct glusterd *glusterd, const struct snapshot *record, const char *verb,
                   entry_filter *filter, unsigned limit_s);
-/* The index of that brick in the volume, which may be NULL, or -ENOENT. */
-int brick_at(const struct volume *volume, const gfid_t *node, const char *path) nowait;
 static inline bool step_succeeded(const json_t *reply)
 {
     return command_number(reply, "ret", -1) == 0;

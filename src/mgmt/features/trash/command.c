@@ -3,7 +3,7 @@
 #include <errno.h>
 
 #include "mgmt/command/progress.h"
-#include "mgmt/features/georep/georep.h"
+#include "mgmt/config/records/georep.h"
 #include "mgmt/features/trash/trash.h"
 #include "mgmt/process/services/services.h"
 #include "rpc/json_fields.h"
@@ -41,17 +41,6 @@ static int keeper_ask(struct glusterd *glusterd, const struct volume *volume, co
     if (ret < 0)
         return -ESRCH;
     return command_number(*reply, "ret", -1) < 0 ? -(int)(field_number(*reply, "errno") ?: EIO) : 0;
-}
-
-json_t *trash_state_ask(struct glusterd *glusterd, const struct volume *volume, uint64_t until_ns)
-{
-    json_auto_t *request = json_pack("{s:s, s:s}", "command", "ask", "what", "trash-state");
-    json_auto_t *reply = NULL;
-
-    if (!trash_service_is_wanted(NULL, volume) ||
-        services_ask(glusterd->services, TRASH_SERVICE, volume, request, until_ns, &reply) < 0)
-        return NULL;
-    return command_number(reply, "ret", -1) == 0 ? TAKE(reply) : NULL;
 }
 
 /* Collects the successors with each poll, so that they outlast a failure. */

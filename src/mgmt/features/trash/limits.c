@@ -5,15 +5,6 @@
 #include "mgmt/features/trash/trash.h"
 #include "rpc/json_fields.h"
 
-enum {
-    KEPT_MAX = QUOTA_LIMITS_MAX / 10 * 9 /* the rest is room for new limits */
-};
-
-bool trash_keeps_limits(const struct volume *volume, size_t count)
-{
-    return trash_is_on(volume) && count <= KEPT_MAX;
-}
-
 json_t *trash_limits_list(const struct volume *volume)
 {
     json_auto_t *gfids = json_object();

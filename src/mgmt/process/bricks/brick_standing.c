@@ -11,6 +11,7 @@
 #include "core/log.h"
 #include "mgmt/config/lost_blocks.h"
 #include "mgmt/config/topology.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/process/bricks/fragment_place.h"
 #include "mgmt/process/services/heal_service.h"
 

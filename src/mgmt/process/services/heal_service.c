@@ -5,6 +5,9 @@
 #include <string.h>
 
 #include "core/metrics.h"
+#include "mgmt/config/volume.h"
+#include "mgmt/pool/pool.h"
+#include "mgmt/process/services/services.h"
 #include "rpc/command_watch.h"
 
 bool heal_service_supports(const struct volume *volume)

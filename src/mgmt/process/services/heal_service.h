@@ -13,8 +13,6 @@ bool heal_service_is_enabled(const struct config *config, const struct volume *v
  * waits as long as the daemon answers pings. */
 json_t *heal_service_ask(struct glusterd *glusterd, const struct volume *volume, const char *what,
                          json_t *fields, unsigned limit_s);
-/* The name by which daemons and changelogs know a brick. */
-json_t *heal_brick_id(const struct volume *volume, unsigned index) nowait;
 /* Prometheus figures for this server's bricks. */
 void heal_service_page(FILE *out, struct glusterd *glusterd, uint64_t until_ns);
 

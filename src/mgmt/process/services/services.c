@@ -425,6 +425,15 @@ int services_ask(struct services *services, const char *kind, const struct volum
     return socket ? service_socket_ask(socket, request, until_ns, ret_reply) : -ENOMEM;
 }
 
+json_t *services_inquire(struct services *services, const char *kind, const struct volume *volume,
+                         const char *what, uint64_t until_ns)
+{
+    json_auto_t *request = json_pack("{s:s, s:s}", "command", "ask", "what", what), *reply = NULL;
+    const int ret = services_ask(services, kind, volume, request, until_ns, &reply);
+
+    return ret == 0 && command_number(reply, "ret", -1) == 0 ? TAKE(reply) : NULL;
+}
+
 json_t *services_status(struct services *services, const struct config *config,
                         const struct volume *volume, const char *kind)
 {

@@ -62,6 +62,9 @@ json_t *services_list(struct services *services) nowait;
 must_check int services_ask(struct services *services, const char *kind,
                             const struct volume *volume, const json_t *request, uint64_t until_ns,
                             json_t **ret_reply);
+/* The reply to "ask" with `what`, owned. NULL: the service does not run, or has refused. */
+json_t *services_inquire(struct services *services, const char *kind, const struct volume *volume,
+                         const char *what, uint64_t until_ns);
 /* This server's rows of `volume status`, as a new array. kind: "" for all. */
 json_t *services_status(struct services *services, const struct config *config,
                         const struct volume *volume, const char *kind) nowait;

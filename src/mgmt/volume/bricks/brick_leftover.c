@@ -16,7 +16,8 @@
 #include "job/job.h"
 #include "job/pacer.h"
 #include "mgmt/command/ask.h"
-#include "mgmt/features/snapshots/steps.h"
+#include "mgmt/config/records/snapshot.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/volume/bricks/rebalance.h"
 #include "rpc/json_name.h"
 

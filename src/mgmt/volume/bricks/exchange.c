@@ -9,6 +9,7 @@
 #include "core/env.h"
 #include "core/log.h"
 #include "mgmt/command/brick_dir.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/volume/lifecycle/brick_list.h"
 #include "mgmt/command/brick_name.h"
 #include "mgmt/command/brick_steps.h"

@@ -7,7 +7,7 @@
 #include "mgmt/command/ask.h"
 #include "mgmt/command/brick_steps.h"
 #include "mgmt/command/servers.h"
-#include "mgmt/command/support.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/volume/commands.h"
 #include "rpc/json_fields.h"
 #include "rpc/json_name.h"

@@ -8,6 +8,7 @@
 #include "mgmt/command/ask.h"
 #include "mgmt/command/brick_name.h"
 #include "mgmt/command/recall.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/process/services/heal_service.h"
 #include "mgmt/volume/bricks/rebalance.h"
 #include "mgmt/volume/bricks/replica_member.h"

@@ -7,6 +7,7 @@
 #include "brick/standing_file.h"
 #include "mgmt/command/ask.h"
 #include "mgmt/command/servers.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/process/services/heal_service.h"
 #include "mgmt/volume/lifecycle/brick_list.h"
 

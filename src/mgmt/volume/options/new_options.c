@@ -3,6 +3,7 @@
 
 #include "mgmt/command/older_servers.h"
 #include "mgmt/command/support.h"
+#include "mgmt/config/volume.h"
 
 static const struct {
     const char *key, *step;

@@ -8,7 +8,7 @@
 #include "mgmt/features/journal/journal.h"
 #include "mgmt/config/records/quota.h"
 #include "mgmt/process/services/services.h"
-#include "mgmt/features/snapshots/browse.h"
+#include "mgmt/volgen/browse.h"
 #include "mgmt/features/trash/trash.h"
 #include "mgmt/config/volume_option.h"
 
@@ -19,6 +19,7 @@
 
 #include "graph/volfile.h"
 #include "mgmt/command/brick_name.h"
+#include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/volume/lifecycle/brick_tls.h"
 #include "mgmt/command/change.h"
 #include "mgmt/volume/commands.h"

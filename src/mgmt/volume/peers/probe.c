@@ -7,7 +7,6 @@
 #include "mgmt/command/servers.h"
 #include "mgmt/config/records/placement.h"
 #include "mgmt/config/records/snapshot.h"
-#include "mgmt/features/floating/floating.h"
 #include "mgmt/features/secure/secure.h"
 #include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/pool/peers.h"

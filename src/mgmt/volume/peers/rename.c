@@ -12,7 +12,7 @@
 #include "mgmt/command/older_servers.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/records/snapshot.h"
-#include "mgmt/features/floating/floating.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/store/store_text.h"
 #include "mgmt/volume/commands.h"

@@ -11,12 +11,13 @@
 #include "mgmt/command/brick_name.h"
 #include "mgmt/command/brick_steps.h"
 #include "mgmt/command/change.h"
+#include "mgmt/config/volume.h"
+#include "mgmt/process/services/services.h"
 #include "mgmt/volume/commands.h"
 #include "mgmt/volume/bricks/rebalance.h"
 #include "mgmt/volume/bricks/replica_standing.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/volume/view.h"
-#include "mgmt/command/support.h"
 #include "mgmt/process/services/heal_service.h"
 
 enum {

@@ -4,10 +4,13 @@
 
 #include "fop/space_limits.h"
 #include "mgmt/command/support.h"
+#include "mgmt/config/records/move.h"
 #include "mgmt/config/records/served.h"
 #include "mgmt/config/records/spread.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/placement/account.h"
 #include "mgmt/features/placement/move/move.h"
+#include "mgmt/features/placement/planner.h"
 #include "mgmt/features/snapshots/inventory.h"
 #include "mgmt/health/redundancy.h"
 

@@ -19,6 +19,7 @@
 #include "job/pacer.h"
 #include "mgmt/base/alarm.h"
 #include "mgmt/base/store_dir.h"
+#include "mgmt/config/records/move.h"
 #include "mgmt/config/volume_option.h"
 #include "mgmt/features/placement/disk_worker.h"
 #include "mgmt/features/placement/measure.h"

@@ -6,6 +6,7 @@
 
 #include "mgmt/command/ask.h"
 #include "mgmt/command/servers.h"
+#include "mgmt/config/records/move.h"
 #include "mgmt/config/records/snapshot.h"
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/placement/move/tree.h"

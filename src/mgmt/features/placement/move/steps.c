@@ -6,7 +6,9 @@
 #include "fop/pause_wire.h"
 #include "mgmt/command/brick_steps.h"
 #include "mgmt/command/servers.h"
+#include "mgmt/config/records/move.h"
 #include "mgmt/config/records/spread.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/placement/formers.h"
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/snapshots/repair/repair.h"
@@ -80,22 +82,6 @@ void move_resume_clients(struct glusterd *glusterd)
 }
 
 /* --- the commits ------------------------------------------------------------------------------ */
-
-int move_reset(const struct config *config, struct volume *volume, enum move_stage stage)
-{
-    AUTO_FREE struct disk_list *disks = disk_list_load(config);
-    struct move move;
-
-    assert(stage < MOVE_COPYING);
-    if (!disks)
-        return -ENOMEM;
-    if (move_get(volume, &move) == MOVE_CLOSING && move_brick(volume, &move) >= 0)
-        volume->bricks[move_brick(volume, &move)].is_out = false;
-    const struct pool_disk *target = disk_list_find(disks, move.target);
-    move.stage = stage;
-    /* The copy may have its final name already. */
-    return move_put(volume, &move) ?: target ? former_put(volume, target, move.to) : 0;
-}
 
 static int plan_end(struct change *change)
 {

@@ -9,9 +9,5 @@
 #define BROWSE_OPTION "features.uss"
 #define BROWSE_DIRECTORY_OPTION "features.snapshot-directory"
 
-struct change;
-
 bool browse_name_is_valid(const char *name) nowait;
 void browse_volgen(struct volgen *gen) nowait;
-/* Refuses to turn the option on while a server runs an earlier release. */
-must_check int browse_check(struct change *change);

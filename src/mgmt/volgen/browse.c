@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "mgmt/features/snapshots/browse.h"
+#include "mgmt/volgen/browse.h"
 
 #include <errno.h>
 #include <openssl/evp.h>

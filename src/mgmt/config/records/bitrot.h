@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Bitrot detection in the bricks' volfiles. The command is volume_bitrot. */
+/* Bitrot detection in a volume's configuration. */
 #pragma once
 
-#include "mgmt/command/support.h"
-#include "mgmt/volgen/volgen_graph.h"
+#include "mgmt/config/volume.h"
 
 #define BITROT_OPTION "features.bitrot"
 #define BITROT_LINE "mortar-bitrot"           /* its generation */
@@ -26,11 +25,10 @@ const struct scrub_choice *scrub_choice(const struct volume *volume, const char 
                                         const struct scrub_choice *choices) nowait;
 bool scrub_is_paused(const struct volume *volume) nowait;
 
+/* Of the checksums that its bricks use. */
+uint64_t bitrot_generation(const struct volume *volume) nowait;
 /* For a snapshot's record: the generation of its checksums. NULL: it has none. */
 json_t *bitrot_record(const struct volume *volume) nowait;
 /* For a volume that gets a snapshot's bricks. recorded: the text of bitrot_record, or NULL.
  * scrub: the state of the scrubber if bitrot detection is to be turned on for it; or NULL. */
 must_check int bitrot_inherit(struct volume *volume, const char *recorded, const char *scrub);
-
-/* Adds the translator. Its name changes with the option, so that the graph is drained. */
-void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbiter) nowait;
