@@ -16,8 +16,11 @@ struct pool;
 struct services;
 struct watchers;
 
+#define BROKER_OPTION_PREFIX "mountbroker-geo-replication."
+
 struct glusterd {
     struct paths paths;
+    const struct option_set *accounts; /* glusterd.vol's options with that prefix */
     struct pool *pool;
     struct peers *peers;
     struct bricks *bricks;
@@ -32,6 +35,3 @@ struct glusterd {
     uint64_t quorum_grace_ns; /* server quorum is missing, and is lost then; 0: it is met */
     bool is_witness;         /* this server votes, and refuses bricks */
 };
-
-/* All commands of docs/management.md. arg is the struct glusterd. */
-extern const struct command glusterd_commands[];

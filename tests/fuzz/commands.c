@@ -9,6 +9,7 @@
 #include "../unit/mgmt/commands_doubles.h"
 #include "core/env.h"
 #include "core/lane.h"
+#include "mgmt/command/dispatch.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -51,9 +52,9 @@ static void one_input(void *arg)
     json_t *request = NULL;
 
     (void)arg;
-    while (glusterd_commands[count].name)
+    while (glusterd_commands()[count].name)
         count++;
-    const char *name = glusterd_commands[turn.data[0] % count].name;
+    const char *name = glusterd_commands()[turn.data[0] % count].name;
     if (strcmp(name, "peer-probe") != 0 && /* it would call other hosts */
         command_parse((const char *)turn.data + 1, turn.size - 1, &request) == 0 &&
         json_is_object(request)) {

@@ -4,6 +4,9 @@
 #include <stdlib.h>
 
 #include "mgmt/command/brick_steps.h"
+#include "mgmt/config/records/served.h"
+#include "mgmt/pool/pool.h"
+#include "rpc/json_fields.h"
 
 enum {
     ASKED_AT_ONCE_MAX = 64
@@ -79,4 +82,25 @@ unsigned replies_count(const json_t *replies)
     json_array_foreach(replies, i, reply)
         count += json_is_object(reply) && command_number(reply, "ret", -1) == 0;
     return count;
+}
+
+json_t *bricks_survey(struct glusterd *glusterd, const struct volume *only, json_t *request)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    AUTO(config) served = served_config(config);
+    json_t *all = json_array();
+
+    for (unsigned i = 0; i < served->volume_count; i++) {
+        const struct volume *volume = served->volumes[i];
+        const char *origin = volume_origin_name(volume);
+        if (volume->status != VOLUME_STARTED || (only && strcmp(only->name, origin) != 0))
+            continue;
+        json_auto_t *replies = bricks_ask_all(glusterd, volume, ALL_BRICKS, json_deep_copy(request),
+                                              env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+        for (size_t j = 0; j < json_array_size(replies); j++)
+            field_put(json_array_get(replies, j), "volume", json_string(origin));
+        json_array_extend(all, replies);
+    }
+    json_decref(request);
+    return all;
 }

@@ -12,9 +12,8 @@
 #include "mgmt/command/brick_pending.h"
 #include "mgmt/command/change.h"
 #include "mgmt/config/records/journal.h"
-#include "mgmt/features/placement/disk_worker.h"
-#include "mgmt/features/placement/move/move.h"
-#include "mgmt/features/snapshots/snapshots.h"
+#include "mgmt/feature.h"
+#include "mgmt/process/brick_process.h"
 
 enum {
     BRICK_MODE = 0755,
@@ -93,10 +92,11 @@ static int step_place(struct making *making)
                       "Brick: %s:%s not available. Brick may be containing or be contained by an "
                       "existing brick.",
                       brick->host, brick->path);
-    if (strstr(real, "/" DISCARD_PREFIX) || strstr(real, "/" MOVE_PREFIX))
-        return refuse(making->change, "Brick %s:%s is in a directory that Mortar deletes by itself",
-                      brick->host, brick->path);
-    return snapshots_check_brick(making->change, brick, real);
+    int ret = 0;
+    for_each_feature(feature)
+        if (ret == 0 && feature->check_brick)
+            ret = feature->check_brick(making->change, brick, real);
+    return ret;
 }
 
 static int step_directory(struct making *making)
@@ -406,11 +406,23 @@ int brick_dir_check(struct change *change, const struct brick *brick, bool is_fo
                                          : brick_pending_check(change, brick, is_forced);
 }
 
+/* A failure shows when the brick starts. */
+static void own_bricks_prepare(struct glusterd *glusterd, const char *name)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = config_volume(config, name);
+    char error[BRICKS_ERROR_SIZE];
+
+    for (unsigned i = 0; volume && i < volume->brick_count; i++)
+        if (gfid_equal(&volume->bricks[i].node, &config->node))
+            (void)!brick_prepare_features(&glusterd->paths, volume, i, error);
+}
+
 int brick_dir_check_here(struct change *change, const struct brick *brick, bool is_forced)
 {
     struct checking checking = { change, brick, is_forced, 0 };
 
-    snapshot_bricks_prepare(change->glusterd, change->name);
+    own_bricks_prepare(change->glusterd, change->name);
     hop(pool_default(), check_job, &checking);
     return checking.ret;
 }

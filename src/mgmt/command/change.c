@@ -13,9 +13,8 @@
 #include "mgmt/command/hooks.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/command/topology_change.h"
-#include "mgmt/features/placement/placement.h"
+#include "mgmt/feature.h"
 #include "mgmt/pool/peers.h"
-#include "mgmt/features/recovery/writer.h"
 #include "mgmt/process/services/heal_service.h"
 #include "mgmt/volgen/nfs_service.h"
 
@@ -171,8 +170,9 @@ static int change_try(struct change *change, change_fn *prepare, bool is_rehears
     if (ret == 0)
         ret = prepare(change);
     assert(!change->is_unlocked);
-    if (ret == 0)
-        ret = placement_follow(change);
+    for_each_feature(feature)
+        if (ret == 0 && feature->check)
+            ret = feature->check(change);
     if (ret == 0)
         ret = topology_change_prepare(change);
     if (ret == 0 && !is_rehearsal)
@@ -186,11 +186,18 @@ static int change_try(struct change *change, change_fn *prepare, bool is_rehears
     return ret;
 }
 
+static void features_settle(void)
+{
+    for_each_feature(feature)
+        if (feature->settle)
+            feature->settle();
+}
+
 json_t *change_settle_here(const json_t *request, void *arg)
 {
     (void)request;
     brick_pending_settle(arg);
-    definitions_flush();
+    features_settle();
     return command_ok();
 }
 
@@ -300,6 +307,11 @@ int change_run(struct change *change, change_fn *prepare)
     if (ret == 0 && has_peers(change->glusterd))
         change_settle(change);
     else if (ret == 0)
-        definitions_flush();
+        features_settle();
     return ret;
+}
+
+void change_await_rules(const struct change *change, const struct volume *volume)
+{
+    json_decref(bricks_survey(change->glusterd, volume, json_pack("{s:s}", "command", "refresh")));
 }

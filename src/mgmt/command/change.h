@@ -69,6 +69,8 @@ bool change_is_checked(const struct change *change) nowait;
 void change_await_bricks(const struct change *change);
 /* Its last part, for the self-heal daemons. */
 void change_await_healers(const struct change *change);
+/* Waits until the bricks of the volume and of its snapshots have the committed rules. */
+void change_await_rules(const struct change *change, const struct volume *volume);
 command_fn change_settle_here;
 /* Notes the reason, and returns an error for prepare to return. */
 must_check int refuse(struct change *change, const char *format, ...) printf_like(2, 3) nowait;

@@ -7,18 +7,24 @@
 #include "core/nearest.h"
 #include "mgmt/config/records/snapshot.h"
 #include "mgmt/config/volume_option.h"
-#include "mgmt/features/georep/georep.h"
+#include "mgmt/feature.h"
+#include "mgmt/pool/pool.h"
 
-static void offer(struct nearest *nearest, const char *name)
+void hint_offer(struct nearest *nearest, const char *name)
 {
     nearest_offer(nearest, name, strlen(name));
 }
 
-static json_t *suggestion(const struct nearest *nearest)
+json_t *hint_suggestion(const struct nearest *nearest)
 {
     return nearest->name[0] && strcmp(nearest->name, nearest->typed) != 0
                ? json_sprintf("did you mean %s?", nearest->name)
                : NULL;
+}
+
+bool hint_is_about_missing(const char *message)
+{
+    return strstr(message, "does not exist") || strstr(message, "Failed to find :");
 }
 
 static json_t *volume_hint(const struct config *config, const char *name)
@@ -26,8 +32,8 @@ static json_t *volume_hint(const struct config *config, const char *name)
     struct nearest nearest = { .typed = name };
 
     for (unsigned i = 0; i < config->volume_count; i++)
-        offer(&nearest, config->volumes[i]->name);
-    return suggestion(&nearest);
+        hint_offer(&nearest, config->volumes[i]->name);
+    return hint_suggestion(&nearest);
 }
 
 static json_t *snapshot_hint(const struct config *config, const char *name)
@@ -37,8 +43,8 @@ static json_t *snapshot_hint(const struct config *config, const char *name)
     struct nearest nearest = { .typed = name };
 
     for_each_snapshot(record, exact ? NULL : records)
-        offer(&nearest, record->name);
-    return suggestion(&nearest);
+        hint_offer(&nearest, record->name);
+    return hint_suggestion(&nearest);
 }
 
 /* A volume or an action stands in the place of the snapshot. */
@@ -81,22 +87,6 @@ static json_t *value_hint(const char *key, const char *value)
                         forms[option->unit_ns ? OPT_TIME : option->type->type]);
 }
 
-static json_t *session_hint(const struct volume *volume, const json_t *request)
-{
-    json_auto_t *sessions = geo_sessions(volume);
-    json_auto_t *typed = json_sprintf("%s::%s", field(request, "host"),
-                                      field(request, "secondary"));
-    struct nearest nearest = { .typed = json_string_value(typed) ?: "" };
-
-    for (size_t i = 0; i < json_array_size(sessions); i++) {
-        const json_t *session = json_array_get(sessions, i);
-        json_auto_t *name = json_sprintf("%s::%s", field(session, "host"),
-                                         field(session, "secondary"));
-        offer(&nearest, json_string_value(name) ?: "");
-    }
-    return suggestion(&nearest);
-}
-
 /* For the ID of a volfile that a mount did not get: VOLUME or snaps/NAME/VOLUME. */
 static json_t *mount_hint(const struct config *config, const char *id)
 {
@@ -120,8 +110,7 @@ static json_t *hint_find(const struct config *config, const json_t *request, con
 {
     const char *name = field(request, "volume");
     const struct volume *volume = config_volume(config, name);
-    const bool is_missing = strstr(message, "does not exist") ||
-                            strstr(message, "Failed to find :");
+    const bool is_missing = hint_is_about_missing(message);
     json_t *hint = NULL;
 
     if (field_is(request, "command", "getspec"))
@@ -132,11 +121,9 @@ static json_t *hint_find(const struct config *config, const json_t *request, con
         return repair_hint(config, field(request, "name"));
     if (is_missing && field_is(request, "command", "snapshot"))
         return snapshot_hint(config, command_text(request, "snapshot", field(request, "name")));
-    if (volume && field_is(request, "command", "geo-replication")) {
-        if (is_missing && !field_is(request, "verb", "create"))
-            return session_hint(volume, request);
-        return *field(request, "key") ? geo_config_hint(field(request, "key")) : NULL;
-    }
+    for_each_feature(feature)
+        if (feature->hint && (hint = feature->hint(config, request, message)))
+            return hint;
     if (volume && volume->type == VOLUME_DISTRIBUTE && strstr(message, "daemon is disabled"))
         return json_sprintf("volume %s has no replicas to heal from.", name);
     for_each_in(pair, request, "pairs")

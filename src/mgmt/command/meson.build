@@ -6,6 +6,7 @@ mgmt_sources += files(
     'brick_pending.c',
     'brick_steps.c',
     'change.c',
+    'dispatch.c',
     'hints.c',
     'history.c',
     'hooks.c',

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "mgmt/command/dispatch.h"
 #include "mgmt/config/records/floating.h"
 #include "mgmt/pool/peers.h"
 
@@ -15,20 +16,11 @@ enum {
 
 /* --- running a step --------------------------------------------------------------------------- */
 
-static const struct command *step_find(const json_t *request)
-{
-    const struct command *step = server_commands;
-
-    while (step->name && strcmp(step->name, command_text(request, "command", "")) != 0)
-        step++;
-    return step;
-}
-
 static json_t *step_run(struct glusterd *glusterd, const json_t *request)
 {
-    const struct command *step = step_find(request);
+    const struct command *step = step_named(command_text(request, "command", ""));
 
-    if (step->name)
+    if (step)
         return step->run(request, glusterd);
     return command_error(-1, EOPNOTSUPP, "unknown command '%.100s'",
                          command_text(request, "command", ""));
@@ -37,7 +29,8 @@ static json_t *step_run(struct glusterd *glusterd, const json_t *request)
 json_t *server_serve(struct glusterd *glusterd, const json_t *envelope)
 {
     const json_t *request = json_object_get(envelope, "request");
-    const bool only_reads = step_find(request)->flags & COMMAND_READS;
+    const struct command *step = step_named(command_text(request, "command", ""));
+    const bool only_reads = step && (step->flags & COMMAND_READS);
     const uint64_t limit_s = only_reads ? READ_APPLY_LIMIT_S : APPLY_LIMIT_S;
     struct epoch epoch;
 

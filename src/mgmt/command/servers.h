@@ -1,23 +1,20 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Runs one step of a command on a given server of the pool, or on all of them.
  *
- *     { "heal-count", heal_count_here, 0 },                        // in server_commands.c
+ *     { "heal-count", heal_count_here, 0 },                        // in a feature's steps
  *
  *     json_t *request = json_pack("{s:s, s:s}", "command", "heal-count", "volume", volume->name);
  *     json_t *replies = servers_call(glusterd, volume, request, until_ns);
  *
  * A step is a command_fn whose argument is the struct glusterd of the server that runs it. That
  * server has applied at least the configuration that the caller had. A step must not take
- * glusterd->changing or call change_run: its caller may be in the middle of a change. */
+ * glusterd->changing or call change_run: its caller may be in the middle of a change. One with
+ * COMMAND_READS also runs on a server that cannot catch up with the caller. */
 #pragma once
 
 #include "mgmt/glusterd.h"
 #include "mgmt/pool/pool.h"
 #include "mgmt/process/bricks.h"
-
-/* The steps that members of the pool may request from one another. One with COMMAND_READS also
- * runs on a server that cannot catch up with the caller. */
-extern const struct command server_commands[];
 
 /* Takes the request and returns the step's reply (owned), with "node" (UUID) and "host" added;
  * "host" is "localhost" for this server. For a server that is disconnected or does not reply in

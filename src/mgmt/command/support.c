@@ -6,7 +6,7 @@
 #include "mgmt/command/ask.h"
 #include "mgmt/command/older_servers.h"
 
-json_t *data_supported_here(const json_t *request, void *arg)
+json_t *supported_here(const json_t *request, void *arg)
 {
     (void)request, (void)arg;
     return command_ok();

@@ -12,12 +12,6 @@
 #include "mgmt/config/records/journal.h"
 #include "mgmt/config/topology.h"
 
-json_t *topology_supported_here(const json_t *request, void *arg)
-{
-    (void)request, (void)arg;
-    return command_ok();
-}
-
 /* One that does not reply is let pass: its bricks may be the ones that have to be replaced. */
 static bool is_too_old(const json_t *reply)
 {

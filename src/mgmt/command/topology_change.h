@@ -7,4 +7,3 @@
 /* After a command's prepare step: raises the volume's topology epoch if the change needs it. It is
  * refused while a server or brick of an earlier version could let outdated clients through. */
 must_check int topology_change_prepare(struct change *change);
-command_fn topology_supported_here;

@@ -29,6 +29,6 @@ void task_clear(struct volume *volume) nowait;
 void task_state(const struct paths *paths, const char *volume, const struct volume_task *task,
                 struct rebalance_state *ret_state);
 
-/* For the row in service_kinds. */
+/* For its struct service_kind. */
 bool task_service_is_wanted(const struct config *config, const struct volume *volume) nowait;
 bool task_service_is_finished(const struct paths *paths, const struct volume *volume);

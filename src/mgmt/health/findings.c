@@ -6,17 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mgmt/features/slow/slow.h"
-#include "mgmt/features/snapshots/health.h"
-#include "mgmt/health/file_system.h"
+#include "mgmt/feature.h"
 #include "rpc/json_fields.h"
-
-static const struct finding_kind *const tables[] = {
-    server_findings,      slow_findings,       progress_findings,  volume_findings,
-    layout_findings,      quota_findings,      data_findings,      snapshot_findings,
-    file_system_findings, delegation_findings, placement_findings, trash_findings,
-    floating_findings,    point_findings,      secure_findings
-};
 
 static const struct {
     const char *name, *status;
@@ -196,10 +187,11 @@ void findings_add(json_t *report, const struct config *config)
     const struct finding pool = { .config = config, .report = report, .name = "pool" };
 
     for (int severity = SEVERITY_CRITICAL; severity >= SEVERITY_NOTICE; severity--)
-        for (unsigned i = 0; i < ARRAY_SIZE(tables); i++)
-            for (const struct finding_kind *kind = tables[i]; kind->code; kind++)
-                if ((int)kind->severity == severity)
-                    kind_check(kind, pool);
+        for_each_feature(feature)
+            for (unsigned i = 0; i < FINDING_TABLES_MAX && feature->findings[i]; i++)
+                for (const struct finding_kind *kind = feature->findings[i]; kind->code; kind++)
+                    if ((int)kind->severity == severity)
+                        kind_check(kind, pool);
     for_each_in(volume, report, "volumes") {
         field_put(volume, "status", json_string(status_of(report, field_text(volume, "name"))));
         if (field_is(volume, "status", "healthy") && lacks_bricks(volume))

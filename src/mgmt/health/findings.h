@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Findings: what is wrong in a health report, and the command that fixes it.
  *
- * A finding is a row in one of the tables below and a function that looks at one object:
+ * A finding is a row in a table of `struct feature`, and a function that looks at one object:
  *
  *     static void heal_disabled(struct finding *f)
  *     {
@@ -56,10 +56,7 @@ struct finding_kind {
 };
 
 extern const struct finding_kind server_findings[], volume_findings[], layout_findings[];
-extern const struct finding_kind point_findings[];
-extern const struct finding_kind quota_findings[], data_findings[], progress_findings[];
-extern const struct finding_kind delegation_findings[], placement_findings[], trash_findings[];
-extern const struct finding_kind floating_findings[], secure_findings[];
+extern const struct finding_kind progress_findings[];
 
 /* Runs all tables, and sets the status of the report and of its volumes. */
 void findings_add(json_t *report, const struct config *config) nowait;

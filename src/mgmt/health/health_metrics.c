@@ -4,18 +4,9 @@
 #include <string.h>
 
 #include "core/metrics.h"
-#include "mgmt/features/events/events.h"
-#include "mgmt/features/events/health_events.h"
-#include "mgmt/features/events/monitor.h"
-#include "mgmt/features/events/webhooks.h"
-#include "mgmt/features/placement/placement.h"
-#include "mgmt/features/slow/slow.h"
+#include "mgmt/feature.h"
 #include "mgmt/health/redundancy.h"
 #include "rpc/json_fields.h"
-
-enum {
-    REPORT_AGE_MAX_S = 2
-};
 
 struct gauge {
     const char *name;
@@ -117,17 +108,11 @@ static void findings_print(FILE *out, const json_t *report)
     }
 }
 
-void health_metrics_page(FILE *out, struct glusterd *glusterd)
+void health_metrics_print(FILE *out, const json_t *report)
 {
-    const struct events *events = glusterd->events;
-    json_auto_t *report = monitor_report(events->monitor, REPORT_AGE_MAX_S * NS_PER_S);
-
     findings_print(out, report);
     volumes_print(out, report);
-    slow_metrics_print(out, report);
-    placement_metrics_print(out, report);
-    metrics_number(out, "events_total", "counter", "Events that this server has recorded.",
-                   (uint64_t)journal_last_id(events->journal));
-    metrics_number(out, "webhooks_failing", "gauge", "Webhooks whose latest delivery failed.",
-                   webhooks_failing(events->webhooks));
+    for_each_feature(feature)
+        if (feature->report_metrics)
+            feature->report_metrics(out, report);
 }

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 mgmt_sources += files(
     'certificates.c',
+    'data_state.c',
     'event.c',
     'file_system.c',
     'findings.c',
@@ -9,9 +10,12 @@ mgmt_sources += files(
     'findings_server.c',
     'findings_volume.c',
     'health_metrics.c',
+    'inquiry.c',
+    'job_rows.c',
     'redundancy.c',
     'report.c',
     'report_volume.c',
     'survey.c',
     'survey_collect.c',
+    'tables.c',
 )

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Joins the servers' surveys into the health report. */
 #include "mgmt/command/change.h"
-#include "mgmt/features/floating/floating.h"
-#include "mgmt/features/georep/monitoring.h"
-#include "mgmt/features/placement/placement.h"
-#include "mgmt/features/quota/monitoring.h"
+#include "mgmt/feature.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/health.h"
+#include "mgmt/health/inquiry.h"
 #include "mgmt/health/report_volume.h"
 #include "mgmt/health/survey.h"
 #include "mgmt/pool/peers.h"
@@ -68,6 +66,7 @@ static void server_insert(json_t *report, json_t *row)
 json_t *health_gather(struct glusterd *glusterd, const struct config *config,
                       const struct volume *only, unsigned limit_ms)
 {
+    const struct inquiry inquiry = inquiry_of(glusterd, config, only, limit_ms);
     json_auto_t *surveys = surveys_collect(glusterd, config, only, limit_ms);
     const json_t *own = survey_of(surveys, &config->node);
 
@@ -88,14 +87,10 @@ json_t *health_gather(struct glusterd *glusterd, const struct config *config,
             field_append(report, "incomplete",
                          json_sprintf("Server %s did not reply in time.",
                                       field_text(survey, "name")));
-        if (field_is_known(survey, "restart"))
-            field_put(report, "restart",
-                      json_pack("{s:I, s:i}", "done",
-                                (json_int_t)json_object_size(json_object_get(survey, "restart")),
-                                "servers", MAX(config->members.count, 1)));
     }
-    if (!only)
-        floating_report_add(report, config, surveys);
+    for_each_feature(feature)
+        if (feature->report)
+            feature->report(&inquiry, surveys, report);
     if (field_count(report, "volumes") != (only ? 1 : config->volume_count) ||
         field_count(report, "servers") != json_object_size(surveys))
         json_decref(TAKE(report)); /* no memory: a report with holes would look too good */
@@ -109,14 +104,10 @@ json_t *health_report(struct glusterd *glusterd, const char *volume)
 
     if (volume && !only)
         return NULL;
-    struct quota_inquiry *quotas = quota_inquiry_start(glusterd, config, only, REPORT_LIMIT_MS);
-    struct data_inquiry *data = data_inquiry_start(glusterd, config, only, REPORT_LIMIT_MS);
-    struct placement_inquiry disks = { glusterd, config, .limit_ms = REPORT_LIMIT_MS };
-    placement_inquiry_start(&disks);
+    const struct inquiry inquiry = inquiry_of(glusterd, config, only, REPORT_LIMIT_MS);
+    struct inquiries *inquiries = inquiries_start(&inquiry);
     json_t *report = health_gather(glusterd, config, only, REPORT_LIMIT_MS);
-    quota_inquiry_finish(quotas, report);
-    data_inquiry_finish(data, report);
-    placement_inquiry_finish(&disks, report);
+    inquiries_finish(inquiries, report);
     if (report)
         findings_add(report, config);
     return report;

@@ -7,9 +7,8 @@
 #include "mgmt/config/records/shares.h"
 #include "mgmt/config/records/sideline.h"
 #include "mgmt/config/records/spread.h"
-#include "mgmt/config/records/trash.h"
 #include "mgmt/config/task.h"
-#include "mgmt/features/snapshots/health.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/health/file_system.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/health/survey.h"
@@ -368,24 +367,6 @@ static json_t *clients_sum(const struct join *join)
     return rows;
 }
 
-/* Only the daemon that expires the trash has figures. */
-static json_t *trash_sum(const struct join *join)
-{
-    static const char *const keys[] = { "bytes", "early", "bypassed" };
-    json_t *row = json_pack("{s:n, s:n, s:n, s:b}", "bytes", "early", "bypassed", "full", false);
-
-    for (void *at = json_object_iter(join->surveys); at;
-         at = json_object_iter_next(join->surveys, at)) {
-        const json_t *own = json_object_get(part_in(join, json_object_iter_value(at)), "trash");
-        for (unsigned i = 0; i < ARRAY_SIZE(keys); i++)
-            if (field_number(own, keys[i]) > field_number(row, keys[i]))
-                field_put(row, keys[i], json_integer(field_number(own, keys[i])));
-        if (command_truth(own, "full"))
-            field_put(row, "full", json_true());
-    }
-    return row;
-}
-
 /* The slowest server decides how far the task is. One that has not replied counts as running. */
 static json_t *task_sum(const struct join *join)
 {
@@ -474,8 +455,5 @@ void report_add_volume(json_t *report, const struct config *config, const struct
     capacity_add(volume, row);
     if (volume->type != VOLUME_DISTRIBUTE)
         field_put(row, "heal", heal_sum(row));
-    field_put(row, "snapshots", snapshots_summary(config, volume, surveys));
-    if (trash_is_on(volume))
-        field_put(row, "trash", trash_sum(&join));
     field_append(report, "volumes", row);
 }

@@ -10,12 +10,8 @@
 #include "mgmt/base/fs_detail.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/records/sideline.h"
-#include "mgmt/config/records/trash.h"
-#include "mgmt/features/floating/floating.h"
-#include "mgmt/features/restart/restart_state.h"
-#include "mgmt/features/secure/secure.h"
-#include "mgmt/features/slow/slow.h"
-#include "mgmt/features/snapshots/copies.h"
+#include "mgmt/config/volume.h"
+#include "mgmt/feature.h"
 #include "mgmt/health/certificates.h"
 #include "mgmt/health/file_system.h"
 #include "mgmt/health/health.h"
@@ -30,32 +26,16 @@ enum {
     LIMIT_MAX_MS = 10000
 };
 
-struct survey {
-    struct glusterd *glusterd;
-    const struct config *config;
-    uint64_t until_ns;
-    struct stat program; /* that a brick or daemon would run if it started now */
-    struct fgroup questions;
-};
-
-struct question {
-    struct survey *survey;
-    void (*ask)(const struct question *question);
-    const struct volume *volume;
-    unsigned index;         /* of the brick */
-    json_t *result, *brick; /* the volume's part of the survey, and the brick's */
-};
-
 static void question_run(void *arg)
 {
-    AUTO_FREE struct question *question = arg;
+    AUTO_FREE struct survey_question *question = arg;
 
     question->ask(question);
 }
 
-static void question_start(const struct question *like, void (*ask)(const struct question *))
+void survey_ask(const struct survey_question *like, void (*ask)(const struct survey_question *))
 {
-    struct question *question = malloc(sizeof(*question));
+    struct survey_question *question = malloc(sizeof(*question));
 
     if (!question)
         return;
@@ -117,7 +97,7 @@ static json_t *reason_of(json_t *complaint)
     return json_stringn(text, details ? (size_t)(details - text) : strlen(text));
 }
 
-static void ask_exports(const struct question *question)
+static void ask_exports(const struct survey_question *question)
 {
     const struct survey *survey = question->survey;
     json_auto_t *request = json_pack("{s:s, s:s}", "command", "ask", "what", "exports-file"),
@@ -143,7 +123,7 @@ static void unreachable_add(json_t *daemon, const struct volume *volume, const j
     }
 }
 
-static void ask_nfs(const struct question *question)
+static void ask_nfs(const struct survey_question *question)
 {
     const struct survey *survey = question->survey;
     json_auto_t *request = json_pack("{s:s, s:s}", "command", "ask", "what", "nfs-state");
@@ -176,7 +156,7 @@ static void daemons_add(struct survey *survey, const char *only, json_t *reply)
         field_put(daemon, "error", reason_of(json_incref(json_object_get(daemon, "error"))));
         field_append(reply, "daemons", json_incref(daemon));
         if (field_is(daemon, "kind", "nfs"))
-            question_start(&(struct question){ .survey = survey, .result = daemon }, ask_nfs);
+            survey_ask(&(struct survey_question){ .survey = survey, .result = daemon }, ask_nfs);
     }
 }
 
@@ -217,7 +197,7 @@ static void connection_add(json_t *table, const json_t *connection)
 }
 
 /* Takes the request. NULL: no reply, or a refusal. */
-static json_t *brick_reply(const struct question *question, json_t *request)
+static json_t *brick_reply(const struct survey_question *question, json_t *request)
 {
     json_auto_t *owned = request, *reply = NULL;
 
@@ -228,7 +208,7 @@ static json_t *brick_reply(const struct question *question, json_t *request)
 
 /* Dispersed bricks of release 0.3 count the files in use too. The heal daemon's listing does not,
  * but it is slow while the index is long. */
-static long long without_files_in_use(const struct question *question, long long count)
+static long long without_files_in_use(const struct survey_question *question, long long count)
 {
     enum {
         LISTED_MAX = 1000
@@ -248,7 +228,7 @@ static long long without_files_in_use(const struct question *question, long long
            field_number(reply, "split-brain");
 }
 
-static void ask_brick(const struct question *question)
+static void ask_brick(const struct survey_question *question)
 {
     const bool is_out = sideline_record_get(question->volume, question->index).state ==
                         SIDELINE_OUT;
@@ -289,7 +269,7 @@ static void ask_brick(const struct question *question)
                             field_number(kept, "bytes")));
 }
 
-static void ask_disk(const struct question *question)
+static void ask_disk(const struct survey_question *question)
 {
     field_put(question->brick, "disk",
               fs_detail(question->volume->bricks[question->index].path,
@@ -300,7 +280,7 @@ static void ask_disk(const struct question *question)
                                 question->survey->until_ns));
 }
 
-static void brick_survey(struct question *question)
+static void brick_survey(struct survey_question *question)
 {
     struct brick_state state;
 
@@ -314,13 +294,13 @@ static void brick_survey(struct question *question)
                             question->volume->bricks[question->index].path, question->brick) < 0)
         return;
     if (state.pid > 0)
-        question_start(question, ask_brick);
-    question_start(question, ask_disk);
+        survey_ask(question, ask_brick);
+    survey_ask(question, ask_disk);
 }
 
 /* --- volumes ---------------------------------------------------------------------------------- */
 
-static void healer_ask(const struct question *question, const char *what, const char *key)
+static void healer_ask(const struct survey_question *question, const char *what, const char *key)
 {
     json_t *reply = services_inquire(question->survey->glusterd->services, "shd", question->volume,
                                      what, question->survey->until_ns);
@@ -329,7 +309,7 @@ static void healer_ask(const struct question *question, const char *what, const 
         field_put(question->result, key, reply);
 }
 
-static bool has_outdated_brick(const struct question *question)
+static bool has_outdated_brick(const struct survey_question *question)
 {
     json_t *bricks = json_object_get(question->result, "bricks");
 
@@ -339,7 +319,7 @@ static bool has_outdated_brick(const struct question *question)
     return false;
 }
 
-static bool has_stalled_heal(const struct question *question)
+static bool has_stalled_heal(const struct survey_question *question)
 {
     json_t *bricks = json_object_get(json_object_get(question->result, "progress"), "bricks");
 
@@ -350,7 +330,7 @@ static bool has_stalled_heal(const struct question *question)
 }
 
 /* Bricks and daemons of earlier releases need heal-progress, which asks the bricks one by one. */
-static void ask_healer(const struct question *question)
+static void ask_healer(const struct survey_question *question)
 {
     healer_ask(question, "heal-unfilled", "standings");
     if (!server_has_brick(&question->survey->config->node, question->volume))
@@ -363,46 +343,28 @@ static void ask_healer(const struct question *question)
         healer_ask(question, "heal-stalled", "stalled");
 }
 
-static void ask_task(const struct question *question)
+static void ask_task(const struct survey_question *question)
 {
     json_auto_t *request = json_pack("{s:s}", "volume", question->volume->name);
 
     field_put(question->result, "task", task_progress_here(request, question->survey->glusterd));
 }
 
-static void ask_trash(const struct question *question)
-{
-    const struct survey *survey = question->survey;
-
-    field_put(question->result, "trash",
-              services_inquire(survey->glusterd->services, TRASH_SERVICE, question->volume,
-                               "trash-state", survey->until_ns));
-}
-
-static void ask_copies(const struct question *question)
-{
-    field_put(question->result, question->volume->name,
-              copies_find(question->volume, &question->survey->config->node,
-                          question->survey->until_ns));
-}
-
 static void volume_survey(struct survey *survey, const struct volume *volume, json_t *volumes)
 {
-    struct question question = { .survey = survey, .volume = volume };
+    struct survey_question question = { .survey = survey, .volume = volume };
     struct volume_task task;
 
     question.result = json_pack("{s:{}, s:{}}", "bricks", "clients");
     if (json_object_set_new(volumes, volume->name, question.result) < 0)
         return;
     if (task_get(volume, &task) && server_has_brick(&survey->config->node, volume))
-        question_start(&question, ask_task);
+        survey_ask(&question, ask_task);
     for (; question.index < volume->brick_count; question.index++)
         if (gfid_equal(&volume->bricks[question.index].node, &survey->config->node))
             brick_survey(&question);
     if (heal_service_is_wanted(survey->config, volume))
-        question_start(&question, ask_healer);
-    if (trash_service_is_wanted(survey->config, volume))
-        question_start(&question, ask_trash);
+        survey_ask(&question, ask_healer);
 }
 
 struct state_space {
@@ -440,33 +402,26 @@ json_t *health_survey_here(const json_t *request, void *arg)
     const uint64_t limit_ms = MIN((uint64_t)field_number(request, "limit-ms"), LIMIT_MAX_MS);
     struct survey survey = { .glusterd = glusterd,
                              .config = config,
+                             .only = only,
                              .until_ns = env_now_ns() + limit_ms * NS_PER_MS };
     json_t *reply = json_pack("{s:i, s:o, s:s, s:s, s:b, s:{}}", "ret", 0, "began-ms",
                               json_integer(survey_clock_ms()), "version", MORTAR_VERSION, "commit",
                               version_commit, "outdated", is_own_program_replaced(), "volumes");
 
-    field_put(reply, "copies", json_object());
     program_find(&survey);
     fgroup_init(&survey.questions, QUESTIONS_AT_ONCE_MAX);
     for (unsigned i = 0; i < config->volume_count; i++) {
         const struct volume *volume = config->volumes[i];
         if (only && strcmp(only, volume->name) != 0)
             continue;
-        if (snapshots_exist(volume))
-            question_start(&(struct question){ .survey = &survey,
-                                               .volume = volume,
-                                               .result = json_object_get(reply, "copies") },
-                           ask_copies);
         if (gfid_equal(&origin, &config->node) || server_has_brick(&config->node, volume))
             volume_survey(&survey, volume, json_object_get(reply, "volumes"));
     }
     daemons_add(&survey, only, reply);
     field_put(reply, "certificates", certificates_list(config, only));
-    field_put(reply, "addresses", floating_survey());
-    if (secure_identity_error())
-        field_put(reply, "identity-error", json_string(strerror(-secure_identity_error())));
-    field_put(reply, "restart", restart_state_read(glusterd, config));
-    field_put(reply, "link", link_watch_report());
+    for_each_feature(feature)
+        if (feature->survey)
+            feature->survey(&survey, reply);
     field_put(reply, "state-free", state_free(glusterd->paths.work_dir));
     fgroup_wait(&survey.questions, NULL, NULL);
     fgroup_fini(&survey.questions);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "mgmt/command/servers.h"
-#include "mgmt/features/snapshots/copies.h"
+#include "mgmt/feature.h"
 #include "mgmt/health/health.h"
 #include "mgmt/health/survey.h"
 #include "mgmt/pool/peers.h"
@@ -120,6 +120,14 @@ static void visit_run(void *arg)
     field_put(visit->survey, "name", health_server_name(visit->config, &visit->node));
 }
 
+static bool has_other_data(const struct volume *volume, const gfid_t *node)
+{
+    for_each_feature(feature)
+        if (feature->has_data_on && feature->has_data_on(volume, node))
+            return true;
+    return false;
+}
+
 json_t *surveys_collect(struct glusterd *glusterd, const struct config *config,
                         const struct volume *only, unsigned limit_ms)
 {
@@ -138,7 +146,7 @@ json_t *surveys_collect(struct glusterd *glusterd, const struct config *config,
     for (unsigned i = 0; i < config->members.count; i++) {
         const gfid_t *node = &config->members.list[i].node;
         if (only && !server_has_brick(node, only) && !gfid_equal(node, &config->node) &&
-            !copies_are_on(only, node))
+            !has_other_data(only, node))
             continue;
         visits[count] = like;
         visits[count++].node = *node;

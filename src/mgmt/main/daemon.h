@@ -25,7 +25,6 @@ struct daemon {
     pthread_mutex_t mutex;             /* what follows */
     struct fcond changed;
     bool must_stop;
-    struct quota_watch *quota_watch;
 };
 
 /* A lane's first fiber. */

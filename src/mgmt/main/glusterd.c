@@ -11,6 +11,8 @@
 #include "core/log.h"
 #include "core/metrics.h"
 #include "core/process.h"
+#include "mgmt/command/servers.h"
+#include "mgmt/feature.h"
 #include "mgmt/process/brick_process.h"
 #include "mgmt/command/brick_pending.h"
 #include "mgmt/command/hooks.h"
@@ -18,20 +20,11 @@
 #include "mgmt/volume/lifecycle/logins.h"
 #include "mgmt/command/progress.h"
 #include "mgmt/store/undo.h"
-#include "mgmt/features/console/console.h"
 #include "mgmt/main/daemon.h"
-#include "mgmt/features/georep/georep_broker.h"
-#include "mgmt/features/events/events.h"
-#include "mgmt/features/floating/floating.h"
 #include "mgmt/process/handshake.h"
-#include "mgmt/features/placement/placement.h"
 #include "mgmt/pool/peers.h"
-#include "mgmt/features/quota/quota.h"
-#include "mgmt/features/recovery/writer.h"
 #include "mgmt/features/secure/secure.h"
-#include "mgmt/features/slow/slow.h"
 #include "mgmt/config/records/served.h"
-#include "mgmt/features/snapshots/snapshots.h"
 
 enum {
     STRANGER_S = 30, STRANGER_REQUESTS_MAX = 256, STRANGERS_MAX = 512,
@@ -53,7 +46,8 @@ static void command_answer(struct rpc_request *req, struct glusterd *glusterd, b
     struct progress progress;
 
     progress_begin(&progress, conn);
-    struct command_outcome outcome = command_serve(req, glusterd_commands, glusterd, reads_only);
+    struct command_outcome outcome =
+        command_serve(req, glusterd_commands(), glusterd, reads_only);
     progress_end(&progress);
     tally_add(daemon->tallies, outcome, env_now_ns() - began_ns);
 }
@@ -287,6 +281,13 @@ static void signals_run(void *arg)
 
 /* --- life ------------------------------------------------------------------------------------- */
 
+static void features_wake(struct glusterd *glusterd, const struct config *now)
+{
+    for_each_feature(feature)
+        if (feature->wake)
+            feature->wake(glusterd, now);
+}
+
 /* The bricks first: clients that fetch a new file may need a new one of them. */
 static void config_changed(const struct config *before, const struct config *now, void *arg)
 {
@@ -300,12 +301,11 @@ static void config_changed(const struct config *before, const struct config *now
     AUTO(config) served = served_config(now);
     bricks_follow(glusterd->bricks, served);
     services_follow(glusterd->services, served);
-    floating_follow(glusterd, now);
-    snapshots_wake();
-    placement_wake();
-    definitions_wake();
+    features_wake(glusterd, now);
     watchers_tell(glusterd->watchers, before, now);
-    events_config_changed(glusterd, before, now);
+    for_each_feature(feature)
+        if (feature->changed)
+            feature->changed(glusterd, before, now);
     hooks_follow(glusterd, before, now);
 }
 
@@ -331,6 +331,11 @@ static bool upkeep(struct glusterd *glusterd)
     if (!config_is_alone(config))
         brick_pending_upkeep(glusterd);
     return logins_upkeep(glusterd);
+}
+
+static void peer_greeted(struct glusterd *glusterd, const struct config *config)
+{
+    server_quorum_update(glusterd, config);
 }
 
 static int directories_make(const struct paths *paths)
@@ -372,6 +377,7 @@ static int config_open(struct glusterd *glusterd)
 
 static int daemon_start(struct daemon *daemon)
 {
+    static const struct peers_callbacks callbacks = { upkeep, peer_greeted, server_serve };
     struct glusterd *glusterd = &daemon->glusterd;
     int ret = fiber_start("signals", signals_run, daemon);
 
@@ -382,7 +388,7 @@ static int daemon_start(struct daemon *daemon)
     if (ret == 0)
         ret = config_open(glusterd);
     if (ret == 0)
-        ret = peers_new(glusterd, upkeep, &glusterd->peers);
+        ret = peers_new(glusterd, &callbacks, &glusterd->peers);
     if (ret == 0)
         ret = bricks_new(&glusterd->paths, &glusterd->bricks);
     if (ret == 0)
@@ -391,26 +397,16 @@ static int daemon_start(struct daemon *daemon)
         ret = watchers_new(glusterd, &glusterd->watchers);
     if (ret == 0)
         ret = remote_listen(daemon);
-    if (ret == 0) /* after the port has shown that no other glusterd is running */
-        ret = events_open(glusterd);
+    for_each_feature(feature) /* after the port has shown that no other glusterd is running */
+        if (ret == 0 && feature->open)
+            ret = feature->open(glusterd);
     if (ret == 0)
         ret = pool_listen(daemon);
     if (ret == 0)
         ret = local_listen(daemon);
-    if (ret == 0)
-        ret = geo_broker_start(glusterd, &daemon->settings->accounts);
-    if (ret == 0)
-        ret = console_open(glusterd);
-    if (ret == 0)
-        ret = quota_watch_start(glusterd, &daemon->quota_watch);
-    if (ret == 0)
-        ret = snapshots_start(glusterd);
-    if (ret == 0)
-        ret = placement_start(glusterd);
-    if (ret == 0)
-        ret = definitions_start(glusterd);
-    if (ret == 0)
-        ret = link_watch_start(glusterd);
+    for_each_feature(feature)
+        if (ret == 0 && feature->start)
+            ret = feature->start(glusterd);
     if (ret == 0 && daemon->settings->options.metrics_port)
         ret = metrics_new(daemon->settings->options.metrics_port, glusterd_page, daemon,
                           &daemon->metrics);
@@ -438,7 +434,7 @@ static void daemon_serve(struct daemon *daemon)
         AUTO(config) served = served_config(config);
         bricks_follow(glusterd->bricks, served);
         services_follow(glusterd->services, served);
-        floating_follow(glusterd, config);
+        features_wake(glusterd, config);
         log_info("management", 0, "serving on port %u; %u volumes", glusterd->paths.listen_port,
                  config->volume_count);
     }
@@ -456,12 +452,10 @@ static void daemon_stop(struct daemon *daemon)
     struct rpc_server *servers[] = { daemon->local, daemon->remote };
 
     process_notify("STOPPING=1");
-    floating_stop();
-    secure_stop();
+    for_each_feature(feature)
+        if (feature->quiesce)
+            feature->quiesce(glusterd);
     metrics_free(daemon->metrics);
-    snapshots_end();
-    console_stop(glusterd);
-    events_stop(glusterd);
     bricks_end(glusterd->bricks);
     peers_end(glusterd->peers);
     if (daemon->local) /* while it listens: nobody else can have made one there */
@@ -471,15 +465,13 @@ static void daemon_stop(struct daemon *daemon)
             rpc_server_stop(servers[i]);
         rpc_server_free(servers[i]);
     }
-    geo_broker_stop();
-    quota_watch_stop(daemon->quota_watch);
-    placement_stop();
-    snapshots_stop();
-    definitions_stop();
-    link_watch_stop();
-    console_close(glusterd);
+    for_each_feature(feature)
+        if (feature->stop)
+            feature->stop(glusterd);
     pool_close(glusterd->pool);
-    events_close(glusterd);
+    for_each_feature(feature)
+        if (feature->close)
+            feature->close(glusterd);
     peers_free(glusterd->peers);
     watchers_free(glusterd->watchers);
     services_free(glusterd->services);
@@ -492,6 +484,7 @@ void daemon_main(void *arg)
 
     daemon->status = 1;
     daemon->glusterd.paths = daemon->settings->paths;
+    daemon->glusterd.accounts = &daemon->settings->accounts;
     pthread_mutex_init(&daemon->mutex, NULL);
     fcond_init(&daemon->changed);
     fmutex_init(&daemon->glusterd.changing);

@@ -3,11 +3,9 @@
 
 #include "core/metrics.h"
 #include "graph/page.h"
+#include "mgmt/feature.h"
 #include "mgmt/main/daemon.h"
-#include "mgmt/features/georep/monitoring.h"
-#include "mgmt/health/health_metrics.h"
 #include "mgmt/pool/peers.h"
-#include "mgmt/features/quota/monitoring.h"
 #include "mgmt/process/bricks.h"
 #include "mgmt/process/services/heal_service.h"
 
@@ -30,8 +28,8 @@ void tally_add(struct command_tally tallies[TALLIES_MAX], struct command_outcome
 
     if (!outcome.command)
         return;
-    assert(outcome.command - glusterd_commands < TALLIES_MAX);
-    struct command_tally *tally = &tallies[outcome.command - glusterd_commands];
+    assert(outcome.command - glusterd_commands() < TALLIES_MAX);
+    struct command_tally *tally = &tallies[outcome.command - glusterd_commands()];
     while (time < TALLY_TIMES - 1 && took_ns > bound_ns(time))
         time++;
     atomic_fetch_add(outcome.is_done ? &tally->done : &tally->refused, 1);
@@ -58,7 +56,7 @@ static void histogram(FILE *out, const char *name, const struct command_tally *t
 /* Of those that were asked for at all. */
 static void page_commands(FILE *out, const struct command_tally *tallies)
 {
-    const struct command *commands = glusterd_commands;
+    const struct command *commands = glusterd_commands();
 
     metrics_family(out, "commands_total", "counter", "Commands by name and result.");
     for (unsigned i = 0; commands[i].name; i++) {
@@ -171,9 +169,9 @@ void glusterd_page(FILE *out, void *arg)
             sources_add(glusterd, config->volumes[i], request, until_ns, sources);
     graph_page(out, "brick_", sources);
     heal_service_page(out, glusterd, until_ns);
-    quota_metrics_page(out, glusterd, until_ns);
-    data_metrics_page(out, glusterd, until_ns);
-    health_metrics_page(out, glusterd);
+    for_each_feature(feature)
+        if (feature->metrics)
+            feature->metrics(out, glusterd, until_ns);
     json_decref(sources);
     json_decref(request);
     rpc_server_get_stats(daemon->remote, &stats);

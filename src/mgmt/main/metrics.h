@@ -9,10 +9,10 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-#include "rpc/command.h"
+#include "mgmt/command/dispatch.h"
 
 enum {
-    TALLIES_MAX = 96, /* commands of glusterd's table */
+    TALLIES_MAX = COMMANDS_MAX,
     TALLY_TIMES = 10, /* up to 1 ms, 4 ms, 16 ms, ..., 65.536 s, and longer */
 };
 

@@ -11,7 +11,6 @@
 
 #include "core/paths.h"
 #include "graph/volfile.h"
-#include "mgmt/features/georep/georep_broker.h"
 
 #define MANAGEMENT_TYPE "mgmt/glusterd"
 #define DEFAULT_RUN_DIR "/var/run/gluster"

@@ -16,7 +16,7 @@ struct peers {
     struct glusterd *glusterd;
     struct tls_config *tls;
     struct rpc_server *server;
-    bool (*upkeep)(struct glusterd *);
+    const struct peers_callbacks *callbacks;
     LIST_HEAD(, peer_link) links;
     struct transfers transfers; /* from other servers */
     struct fgroup fibers;

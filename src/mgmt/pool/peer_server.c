@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mgmt/command/servers.h"
 #include "mgmt/pool/peer_parts.h"
 
 enum {
@@ -105,7 +104,7 @@ static json_t *dispatch(struct peers *peers, struct rpc_request *req, const json
     if (strcmp(name, "step") != 0)
         return command_error(-1, EOPNOTSUPP, "unknown command '%.100s'", name);
     rpc_request_step_aside(req);
-    return server_serve(peers->glusterd, request);
+    return peers->callbacks->serve_step(peers->glusterd, request);
 }
 
 static json_t *part_serve(struct peers *peers, struct rpc_request *req, const json_t *part)

@@ -9,7 +9,6 @@
 
 #include "mgmt/pool/peer_key.h"
 #include "mgmt/pool/peer_parts.h"
-#include "mgmt/process/server_quorum.h"
 
 enum {
     ROUND_MS = 1000,
@@ -181,7 +180,7 @@ static void link_round(struct peer_link *link)
     AUTO(config) config = pool_get(link->peers->glusterd->pool);
     link_compare(link, config);
     if (!link->peers->is_ending)
-        server_quorum_update(link->peers->glusterd, config);
+        link->peers->callbacks->greeted(link->peers->glusterd, config);
     const struct member *member = members_find(&config->members, &link->node);
     if (member && link->state != before)
         log_info("pool", 0, "peer %s %s", member->names[0], texts[link->state]);
@@ -433,7 +432,7 @@ static bool upkeep_once(struct peers *peers)
     else if (leader && leader <= now->members.count &&
              gfid_equal(&now->members.list[leader - 1].node, &now->node))
         (void)!peers_restore_votes(peers); /* the next round tries again */
-    return peers->upkeep(peers->glusterd);
+    return peers->callbacks->upkeep(peers->glusterd);
 }
 
 static void upkeep_run(void *arg)
@@ -452,7 +451,7 @@ static void upkeep_run(void *arg)
     }
 }
 
-int peers_new(struct glusterd *glusterd, bool (*upkeep)(struct glusterd *),
+int peers_new(struct glusterd *glusterd, const struct peers_callbacks *callbacks,
               struct peers **ret_peers)
 {
     struct peers *peers = calloc(1, sizeof(*peers));
@@ -462,7 +461,7 @@ int peers_new(struct glusterd *glusterd, bool (*upkeep)(struct glusterd *),
     if (!peers)
         return -ENOMEM;
     peers->glusterd = glusterd;
-    peers->upkeep = upkeep;
+    peers->callbacks = callbacks;
     fgroup_init(&peers->fibers, 0);
     pthread_mutex_init(&peers->mutex, NULL);
     fcond_init(&peers->changed);

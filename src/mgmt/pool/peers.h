@@ -40,9 +40,19 @@ static inline uint16_t peer_port(const struct paths *paths)
     return (uint16_t)(paths->listen_port + 1);
 }
 
-/* upkeep runs about once a second while the server has peers. Without peers it runs once more, and
- * then for as long as it returns true. */
-must_check int peers_new(struct glusterd *glusterd, bool (*upkeep)(struct glusterd *),
+/* What the floors above do for the pool. */
+struct peers_callbacks {
+    /* About once a second while the server has peers. Without peers it runs once more, and then for
+     * as long as it returns true. */
+    bool (*upkeep)(struct glusterd *glusterd);
+    /* After each attempt to greet a peer. */
+    void (*greeted)(struct glusterd *glusterd, const struct config *config);
+    /* Replies to a member's request for a step. */
+    json_t *(*serve_step)(struct glusterd *glusterd, const json_t *envelope);
+};
+
+/* The callbacks must outlive the peers. */
+must_check int peers_new(struct glusterd *glusterd, const struct peers_callbacks *callbacks,
                          struct peers **ret_peers);
 must_check int peers_listen(struct peers *peers, const struct env_address *address);
 void peers_follow(struct peers *peers, const struct config *now) nowait;

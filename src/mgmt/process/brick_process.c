@@ -19,8 +19,8 @@
 #include "core/log.h"
 #include "core/pidfd.h"
 #include "core/process.h"
+#include "mgmt/feature.h"
 #include "mgmt/process/bricks/brick_standing.h"
-#include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/base/store_dir.h"
 #include "mgmt/config/unsupported.h"
 #include "mgmt/config/volume_option.h"
@@ -583,13 +583,24 @@ static int program_run(const struct paths *paths, const struct words *words, int
     return ret;
 }
 
+int brick_prepare_features(const struct paths *paths, const struct volume *volume, unsigned index,
+                           char error[BRICKS_ERROR_SIZE])
+{
+    int ret = 0;
+
+    for_each_feature(feature)
+        if (ret == 0 && feature->prepare_brick)
+            ret = feature->prepare_brick(paths, volume, index, error);
+    return ret;
+}
+
 int brick_process_start(const struct paths *paths, const struct volume *volume, unsigned index,
                         const struct brick_files *files, const struct brick_start *start,
                         char error[BRICKS_ERROR_SIZE])
 {
     if (unsupported_check(volume, error, BRICKS_ERROR_SIZE) < 0)
         return -EOPNOTSUPP;
-    if (snapshot_brick_prepare(paths, volume, index, error) < 0)
+    if (brick_prepare_features(paths, volume, index, error) < 0)
         return -EAGAIN;
     int checked = brick_standing_check(volume, index, error);
     if (checked < 0)

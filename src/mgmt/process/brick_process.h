@@ -74,3 +74,7 @@ void brick_reason(char *output, char error[BRICKS_ERROR_SIZE]) nowait;
 /* Bricks call options by their translators' names. Adds the key by which `volume set` knows the one
  * that error is about, if the volume has it set. */
 void brick_option_name(const struct volume *volume, char error[BRICKS_ERROR_SIZE]) nowait;
+
+/* Each feature's prepare_brick, until one fails. brick_process_start begins with it. */
+must_check int brick_prepare_features(const struct paths *paths, const struct volume *volume,
+                                      unsigned index, char error[BRICKS_ERROR_SIZE]);

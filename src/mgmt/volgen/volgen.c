@@ -10,10 +10,10 @@
 #include <string.h>
 
 #include "mgmt/config/records/delegation.h"
+#include "mgmt/feature.h"
 #include "mgmt/volgen/nfs_service.h"
 #include "mgmt/volgen/browse.h"
 #include "mgmt/config/records/served.h"
-#include "mgmt/features/trash/trash.h"
 #include "mgmt/volgen/volgen_graph.h"
 #include "rpc/mgmt.h"
 
@@ -191,10 +191,11 @@ static int by_id(const struct config *config, const char *id, bool trusted,
     id += id[0] == '/';
     if (strcmp(id, NFS_VOLFILE_ID) == 0)
         return trusted ? nfs_service_volfile(config, ret_text) : -EPERM;
-    if (strncmp(id, TRASH_VOLFILE_PREFIX, strlen(TRASH_VOLFILE_PREFIX)) == 0) {
-        const struct volume *kept = config_volume(config, id + strlen(TRASH_VOLFILE_PREFIX));
-        if (kept && trash_is_on(kept))
-            return trusted ? volgen_trash_keeper(config, kept, ret_text) : -EPERM;
+    for_each_feature(feature) {
+        const int ret = feature->volfile ? feature->volfile(config, id, trusted, ret_text)
+                                         : -ENOENT;
+        if (ret != -ENOENT)
+            return ret;
     }
     const struct volume *volume = volume_of(config, id, &rest);
     AUTO_FREE char *served_id = NULL;

@@ -13,11 +13,11 @@
 #include "mgmt/config/records/move.h"
 #include "mgmt/config/records/quota.h"
 #include "mgmt/config/records/sideline.h"
+#include "mgmt/feature.h"
 #include "mgmt/volgen/browse.h"
 #include "mgmt/config/records/served.h"
 #include "mgmt/config/task.h"
 #include "mgmt/config/topology.h"
-#include "mgmt/features/trash/trash.h"
 #include "mgmt/volgen/volgen.h"
 #include "mgmt/volgen/volgen_graph.h"
 #include "mgmt/volgen/volgen_layers.h"
@@ -347,8 +347,9 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
     add_distribute(&gen, add_bricks(&gen, trusted));
     add_features(&gen, reader != VOLGEN_STORED);
     quota_volgen_client(&gen);
-    if (reader == VOLGEN_TRASHING) /* below write-behind, to make room for its writes too */
-        trash_volgen_client(&gen, trusted);
+    for_each_feature(feature) /* below write-behind, to make room for its writes too */
+        if (feature->client_layers && reader == VOLGEN_TRASHING)
+            feature->client_layers(&gen, trusted);
     add_performance(&gen, false);
     const bool delegates = reader == VOLGEN_DELEGATING || reader == VOLGEN_TRASHING;
     if (delegates && delegation_is_on(volume))
@@ -431,20 +432,11 @@ int volgen_rebalancer(const struct config *config, const struct volume *volume, 
     return volgen_text(&gen, ret_text);
 }
 
-int volgen_trash_keeper(const struct config *config, const struct volume *volume, char **ret_text)
+void volgen_add_volume(struct volgen *gen)
 {
-    struct volgen gen;
-
-    volgen_init(&gen, config, volume);
-    add_distribute(&gen, add_bricks(&gen, true));
-    add_features(&gen, true);
-    quota_volgen_client(&gen);
-    trash_volgen_keeper(&gen);
-    volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", volume->name);
-    volgen_put_logging(&gen, "client");
-    volgen_apply_table(&gen);
-    volgen_put_each(&gen, "features/quota", "deem-statfs", "on"); /* to free a full quota */
-    return volgen_text(&gen, ret_text);
+    add_distribute(gen, add_bricks(gen, true));
+    add_features(gen, true);
+    quota_volgen_client(gen);
 }
 
 /* --- thin clients, and the server that does their work ---------------------------------------- */

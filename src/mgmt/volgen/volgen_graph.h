@@ -82,8 +82,8 @@ void volgen_put_transport(struct volgen *gen) nowait;
 must_check int volgen_client_over(const struct config *config, const struct volume *volume,
                                   bool trusted, enum volgen_route route,
                                   enum volgen_reader reader, char **ret_text);
-must_check int volgen_trash_keeper(const struct config *config, const struct volume *volume,
-                                   char **ret_text);
+/* The layers through which a daemon of the pool sees the whole volume, without caches. */
+void volgen_add_volume(struct volgen *gen) nowait;
 /* Of a protocol/client or protocol/server; nothing until the volume's bricks have changed. */
 void volgen_put_epoch(struct volgen *gen) nowait;
 void volgen_put_tls(struct volgen *gen) nowait;

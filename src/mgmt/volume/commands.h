@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The commands of docs/management.md, one function each; commands.c has their table. */
+/* The core's commands, one function each; commands.c has their table. */
 #pragma once
 
 #include "rpc/command.h"
 
+extern const struct command server_commands[];
+
 /* create.c */
 command_fn volume_create;
-/* recovery/recover.c */
-command_fn volume_recover;
 /* lifecycle.c */
 command_fn volume_start, volume_stop, volume_delete, volume_forget_here;
 /* info.c */
@@ -44,5 +44,3 @@ command_fn pool_rename, peers_redirect_here;
 command_fn pool_adopt;
 /* lookups.c */
 command_fn getwd_get, getspec, portmap;
-/* later.c */
-command_fn volume_bitrot, geo_replication;

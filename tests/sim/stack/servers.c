@@ -6,6 +6,7 @@
 #include "disks.h"
 #include "fop/warm.h"
 #include "mgmt/command/brick_pending.h"
+#include "mgmt/command/dispatch.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/task.h"
 #include "mgmt/features/trash/trash.h"
@@ -418,7 +419,7 @@ int __wrap_services_ask(struct services *services, const char *kind, const struc
 static void command_run(void *arg)
 {
     struct step *step = arg;
-    const struct command *command = glusterd_commands;
+    const struct command *command = glusterd_commands();
 
     while (strcmp(command->name, command_text(step->request, "command", "")) != 0)
         assert((++command)->name);

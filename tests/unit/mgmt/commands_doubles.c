@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/env_rdma.h"
+#include "mgmt/command/dispatch.h"
 #include "mgmt/volgen/volgen.h"
 
 struct doubles doubles;
@@ -46,7 +47,7 @@ void doubles_end(void)
 
 json_t *command(const char *name, json_t *request)
 {
-    const struct command *row = glusterd_commands;
+    const struct command *row = glusterd_commands();
 
     while (row->name && strcmp(row->name, name) != 0)
         row++;

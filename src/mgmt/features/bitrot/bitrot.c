@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "mgmt/config/records/bitrot.h"
+#include "mgmt/features/bitrot/bitrot.h"
 
 #include <errno.h>
 

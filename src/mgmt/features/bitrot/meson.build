@@ -1,4 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 mgmt_sources += files(
     'bitrot.c',
+    'feature.c',
+    'health.c',
 )

@@ -3,6 +3,7 @@ mgmt_sources += files(
     'access.c',
     'charts.c',
     'console.c',
+    'feature.c',
     'heal_files.c',
     'routes.c',
     'traffic.c',

@@ -1,4 +1,4 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 mgmt_sources += files(
-    'findings_delegation.c',
+    'feature.c',
 )

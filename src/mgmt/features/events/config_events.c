@@ -8,8 +8,7 @@
 #include "mgmt/config/records/placement.h"
 #include "mgmt/config/records/snapshot.h"
 #include "mgmt/config/task.h"
-#include "mgmt/features/floating/floating.h"
-#include "mgmt/features/placement/placement.h"
+#include "mgmt/feature.h"
 #include "mgmt/health/event.h"
 
 #define ADD(events, ...) json_array_append_new(events, event_new(__VA_ARGS__))
@@ -180,7 +179,8 @@ json_t *config_events(const struct config *before, const struct config *now)
         if (old != now->volumes[i])
             volume_compare(events, old, now->volumes[i]);
     }
-    placement_events_add(events, before, now);
-    floating_events_add(events, before, now);
+    for_each_feature(feature)
+        if (feature->events)
+            feature->events(events, before, now);
     return events;
 }

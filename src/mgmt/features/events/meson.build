@@ -4,6 +4,7 @@ mgmt_sources += files(
     'config_events.c',
     'delivery.c',
     'events.c',
+    'feature.c',
     'health_events.c',
     'journal.c',
     'monitor.c',

@@ -9,10 +9,10 @@
 #include "mgmt/base/local_file.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/task.h"
+#include "mgmt/feature.h"
 #include "mgmt/features/events/events.h"
 #include "mgmt/features/events/health_events.h"
 #include "mgmt/features/events/journal.h"
-#include "mgmt/features/slow/sideline.h"
 #include "mgmt/health/health.h"
 #include "mgmt/pool/peers.h"
 #include "rpc/json_fields.h"
@@ -24,7 +24,7 @@ enum {
     SOON_MS = FINDING_SETTLE_MS + 100,
     QUIET_INTERVAL_MS = 30000,
     BUSY_INTERVAL_MS = 10000,
-    SLOW_DISK_INTERVAL_MS = 4000,
+    REVIEW_INTERVAL_MS = 4000,
     UNUSED_INTERVAL_MS = 120000, /* for a healthy pool without clients, from so many bricks on */
     UNUSED_BRICKS_MIN = 32,
     /* Every server asks every other, so intervals grow with each so many servers or bricks. */
@@ -211,8 +211,9 @@ static void monitor_run(void *arg)
             json_auto_t *report = monitor_report(monitor, 0);
             if (!is_large_and_unused(report))
                 report_within(monitor, QUIET_INTERVAL_MS);
-            if (sidelines_round(monitor->glusterd, report))
-                report_within(monitor, SLOW_DISK_INTERVAL_MS);
+            for_each_feature(feature)
+                if (feature->review && feature->review(monitor->glusterd, report))
+                    report_within(monitor, REVIEW_INTERVAL_MS);
         } else if (env_now_ns() >= check_ns) {
             local_state_check(monitor);
             check_ns = env_now_ns() + interval_ns(monitor, 1000);

@@ -10,9 +10,10 @@
 #pragma once
 
 #include "mgmt/command/change.h"
+#include "mgmt/health/findings.h"
 
 command_fn pool_add_address, pool_remove_address;
-/* Steps: see server_commands.c. */
+/* Steps */
 command_fn address_check_here, address_vote_here;
 
 /* At the start, and after every change of the configuration. */
@@ -28,3 +29,6 @@ json_t *floating_survey(void) nowait;
 void floating_report_add(json_t *report, const struct config *config, json_t *surveys) nowait;
 void floating_events_add(json_t *events, const struct config *before, const struct config *now)
     nowait;
+
+/* monitoring.c */
+extern const struct finding_kind floating_findings[];

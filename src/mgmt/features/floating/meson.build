@@ -2,6 +2,7 @@
 mgmt_sources += files(
     'assign.c',
     'commands.c',
+    'feature.c',
     'floating.c',
     'holder.c',
     'monitoring.c',

@@ -1,42 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Findings about the change journal, bitrot detection and geo-replication. */
+/* Findings about geo-replication. */
 #include "mgmt/health/findings.h"
 
 #include "core/age.h"
 #include "core/env.h"
 #include "mgmt/features/georep/points/points.h"
-#include "mgmt/process/services/heal_service.h"
 #include "rpc/command.h"
 #include "rpc/georep.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
-
-static void journal_failing(struct finding *f)
-{
-    const long long count = field_number(json_object_get(f->volume, "journal"), "failing");
-
-    if (count > 0)
-        finding_text(f, "%s of volume %s cannot write the change journal.",
-                     human_count(count, "brick", "bricks").text, f->name);
-}
-
-static void bitrot_damage(struct finding *f)
-{
-    const long long count = field_number(json_object_get(f->volume, "bitrot"), "damaged");
-
-    if (count <= 0)
-        return;
-    finding_text(f, "The bricks of volume %s have %s with bad blocks.", f->name,
-                 human_count(count, "file", "files").text);
-    finding_fix(f, NULL, "gluster volume bitrot %s scrub status", f->name);
-    if (f->configured->type == VOLUME_DISTRIBUTE)
-        finding_advice(f, "The volume has no other copy. Restore the files that this lists from a "
-                          "backup, and check the disk.");
-    else if (!heal_service_is_enabled(f->config, f->configured))
-        finding_advice(f,
-                       "They are repaired after 'gluster volume heal %s enable'. Check the disk.",
-                       f->name);
-}
 
 static void georep_faulty(struct finding *f)
 {
@@ -123,7 +95,7 @@ static void georep_deletes_held(struct finding *f)
         }
 }
 
-const struct finding_kind data_findings[] = {
+const struct finding_kind geo_findings[] = {
     { "GEOREP_FAULTY", SEVERITY_WARNING, SCOPE_VOLUME, georep_faulty,
       "A started session goes on by itself when the cause is gone." },
     { "GEOREP_BEHIND", SEVERITY_WARNING, SCOPE_VOLUME, georep_behind,
@@ -134,9 +106,5 @@ const struct finding_kind data_findings[] = {
       "They are tried again every minute. Check that the secondary has space." },
     { "GEOREP_DELETES_HELD", SEVERITY_WARNING, SCOPE_VOLUME, georep_deletes_held,
       "First copy back what you need: the command deletes those files on the secondary." },
-    { "BITROT_DAMAGE", SEVERITY_CRITICAL, SCOPE_VOLUME, bitrot_damage,
-      "The other bricks repair them within seconds. Restore those that stay, and check the disk." },
-    { "JOURNAL_FAILING", SEVERITY_WARNING, SCOPE_VOLUME, journal_failing,
-      "The brick's log says why; usually its disk is full. The journal starts again by itself." },
     { 0 },
 };

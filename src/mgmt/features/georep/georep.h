@@ -3,8 +3,12 @@
  * a line of its primary volume. A secondary has a line that names the one volume it accepts. */
 #pragma once
 
+#include <stdio.h>
+
 #include "mgmt/command/support.h"
 #include "mgmt/config/records/georep.h"
+#include "mgmt/health/findings.h"
+#include "mgmt/health/inquiry.h"
 
 #define GEO_SERVICE "gsyncd"
 #define GEO_ADOPT_ADVICE                                                                           \
@@ -15,6 +19,8 @@ enum {
     GEO_SESSIONS_MAX = 8,
     GEO_HOSTS_MAX = 4, /* of a secondary */
 };
+
+command_fn geo_replication;
 
 /* --- georep_session.c ------------------------------------------------------------------------- */
 
@@ -138,3 +144,12 @@ json_t *geo_config_shown(const struct paths *paths, const char *volume, const js
                          const char *asked) nowait;
 /* A sentence about an unknown key. NULL: it is known. */
 json_t *geo_config_hint(const char *name) nowait;
+
+/* --- findings.c, hints.c, jobs.c, monitoring.c ------------------------------------------------ */
+
+extern const struct finding_kind geo_findings[];
+json_t *geo_hint(const struct config *config, const json_t *request, const char *message) nowait;
+bool geo_is_asked(const struct volume *volume) nowait;
+inquiry_ask_fn geo_health_ask;
+void geo_metrics_print(FILE *out, struct glusterd *glusterd, uint64_t until_ns);
+void geo_jobs_add(json_t *list, const struct config *config, const json_t *report) nowait;

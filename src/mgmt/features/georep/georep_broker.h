@@ -8,8 +8,6 @@
 #include "mgmt/glusterd.h"
 #include "rpc/server.h"
 
-#define BROKER_OPTION_PREFIX "mountbroker-geo-replication."
-
 /* Listens if there are any accounts: options with that prefix, which must outlive the broker. */
 must_check int geo_broker_start(struct glusterd *glusterd, const struct option_set *accounts);
 void geo_broker_stop(void);

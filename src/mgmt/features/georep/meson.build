@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 mgmt_sources += files(
+    'feature.c',
     'findings.c',
     'georep.c',
     'georep_broker.c',
@@ -9,8 +10,11 @@ mgmt_sources += files(
     'georep_secondary.c',
     'georep_session.c',
     'georep_status.c',
+    'hints.c',
+    'jobs.c',
     'monitoring.c',
     'points/command.c',
+    'points/feature.c',
     'points/handover.c',
     'points/point_health.c',
     'points/primary.c',

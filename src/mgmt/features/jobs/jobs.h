@@ -17,4 +17,4 @@ enum {
 };
 
 /* derived.c: adds the work that the health report shows. */
-void jobs_derive(json_t *report, const struct config *config, const json_t *health) nowait;
+void jobs_derive(json_t *list, const struct config *config, const json_t *health) nowait;

@@ -87,7 +87,7 @@ static void volume_survey(struct survey *survey, const struct config *config,
     for (unsigned i = 0; i < volume->brick_count; i++)
         if (gfid_equal(&volume->bricks[i].node, &config->node))
             question_start(&(struct question){ survey, volume, .brick = i });
-    for (const struct service_kind *kind = service_kinds; kind->name; kind++)
+    for_each_service_kind(kind)
         if (kind->is_per_volume && kind->is_wanted(config, volume) &&
             !(kind->is_finished && kind->is_finished(&survey->glusterd->paths, volume)))
             question_start(&(struct question){ survey, volume, .daemon = kind->name });

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 mgmt_sources += files(
     'bequest.c',
+    'feature.c',
+    'health.c',
     'journal.c',
     'positions.c',
 )

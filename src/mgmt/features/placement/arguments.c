@@ -89,12 +89,6 @@ int argument_disks(struct change *change, const struct disk_list *disks, bool is
     return has_any ? 0 : refuse(change, "The pool has no disk at %s", name);
 }
 
-json_t *placement_supported_here(const json_t *request, void *arg)
-{
-    (void)request, (void)arg;
-    return command_ok();
-}
-
 /* Only the first disk needs every server: a later one may be meant to replace a dead server. */
 int placement_check_servers(struct change *change)
 {

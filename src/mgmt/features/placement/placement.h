@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* What the rest of glusterd needs of automatic placement (docs/spec/mortar-placement.md).
+/* The entry points of automatic placement (docs/spec/mortar-placement.md).
  *
  *     records, shares -> survey -> proposal (planner) -> balance: queues a plan
  *                                  leader: plan_steps and repair, round after round
@@ -9,11 +9,13 @@
 #include <stdio.h>
 
 #include "mgmt/command/change.h"
+#include "mgmt/health/findings.h"
+#include "mgmt/health/inquiry.h"
 
 command_fn pool_add_disk, pool_remove_disk, pool_disks, pool_balance, pool_manage, pool_hold;
 command_fn pool_repair, pool_clean;
-/* Steps: see server_commands.c. */
-command_fn disk_claim_here, disk_discard_here, disk_survey_here, placement_supported_here;
+/* Steps */
+command_fn disk_claim_here, disk_discard_here, disk_survey_here;
 command_fn move_read_here, move_state_here, trash_yield_here;
 
 /* `volume create ... auto`: appends the bricks to a volume that has its type. */
@@ -30,16 +32,12 @@ must_check int placement_start(struct glusterd *glusterd);
 void placement_wake(void) nowait;
 void placement_stop(void);
 
-/* Adds "placement" to a health report, if the pool has disks. The survey runs in between. */
-struct placement_inquiry {
-    struct glusterd *glusterd;
-    const struct config *config;
-    unsigned limit_ms;
-    struct fgroup fiber;
-    json_t *result;
-};
-void placement_inquiry_start(struct placement_inquiry *inquiry);
-void placement_inquiry_finish(struct placement_inquiry *inquiry, json_t *report);
+/* The field "placement" of a health report, if the pool has disks. */
+json_t *placement_health_ask(const struct inquiry *inquiry);
+extern const struct finding_kind placement_findings[];
 void placement_metrics_print(FILE *out, const json_t *report) nowait;
 void placement_events_add(json_t *events, const struct config *before, const struct config *now)
     nowait;
+
+/* jobs.c */
+void placement_jobs_add(json_t *list, const struct config *config, const json_t *report) nowait;

@@ -183,25 +183,10 @@ json_t *pool_disks(const json_t *request, void *arg)
     return report;
 }
 
-static void inquiry_run(void *arg)
+json_t *placement_health_ask(const struct inquiry *inquiry)
 {
-    struct placement_inquiry *inquiry = arg;
-
-    inquiry->result = report_make(inquiry->glusterd, inquiry->config, inquiry->limit_ms);
-}
-
-void placement_inquiry_start(struct placement_inquiry *inquiry)
-{
-    fgroup_init(&inquiry->fiber, 0);
-    if (pool_has_disks(inquiry->config) &&
-        fgroup_start(&inquiry->fiber, "survey disks", inquiry_run, inquiry) < 0)
-        inquiry_run(inquiry);
-}
-
-void placement_inquiry_finish(struct placement_inquiry *inquiry, json_t *report)
-{
-    fgroup_wait(&inquiry->fiber, NULL, NULL);
-    fgroup_fini(&inquiry->fiber);
-    if (inquiry->result)
-        field_put(report, "placement", inquiry->result);
+    if (!pool_has_disks(inquiry->config))
+        return NULL;
+    return json_pack("{s:o*}", "placement",
+                     report_make(inquiry->glusterd, inquiry->config, inquiry->limit_ms));
 }

@@ -42,12 +42,6 @@ static const char *obstacle_of(const struct volume *volume, const json_t *reques
 
 /* --- enable and disable ----------------------------------------------------------------------- */
 
-json_t *quota_supported_here(const json_t *request, void *arg)
-{
-    (void)request, (void)arg;
-    return command_ok();
-}
-
 static int bricks_check(struct change *change)
 {
     const struct volume *volume = change->volume;

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 mgmt_sources += files(
     'command.c',
+    'feature.c',
     'findings.c',
     'listing.c',
     'monitoring.c',

@@ -74,12 +74,6 @@ static void inquiry_free(struct quota_inquiry *inquiry)
 
 /* --- health ----------------------------------------------------------------------------------- */
 
-struct quota_inquiry *quota_inquiry_start(struct glusterd *glusterd, const struct config *config,
-                                          const struct volume *only, unsigned limit_ms)
-{
-    return inquiry_start(glusterd, config, only, false, env_now_ns() + limit_ms * NS_PER_MS);
-}
-
 static json_t *summary_of(const struct question *question)
 {
     int full = 0, soft = 0, recounting = 0;
@@ -105,18 +99,15 @@ static json_t *summary_of(const struct question *question)
                      question->survey.refused[0] ? question->survey.refused : NULL);
 }
 
-void quota_inquiry_finish(struct quota_inquiry *inquiry, json_t *report)
+json_t *quota_health_ask(const struct inquiry *inquiry, const struct volume *volume)
 {
-    if (!inquiry)
-        return;
-    fgroup_wait(&inquiry->legs, NULL, NULL);
-    for (size_t i = 0; i < inquiry->count; i++) {
-        const json_t *rows = json_object_get(report, "volumes");
-        for (size_t at = 0; at < json_array_size(rows); at++)
-            if (field_is(json_array_get(rows, at), "name", inquiry->questions[i].volume->name))
-                field_put(json_array_get(rows, at), "quota", summary_of(&inquiry->questions[i]));
-    }
-    inquiry_free(inquiry);
+    struct quota_inquiry own = { .glusterd = inquiry->glusterd, .until_ns = inquiry->until_ns };
+    struct question question = { .inquiry = &own, .volume = volume };
+
+    question_run(&question);
+    json_t *fields = json_pack("{s:o}", "quota", summary_of(&question));
+    quota_survey_fini(&question.survey);
+    return fields;
 }
 
 /* --- metrics ---------------------------------------------------------------------------------- */

@@ -4,15 +4,12 @@
 
 #include <stdio.h>
 
-#include "mgmt/glusterd.h"
+#include "mgmt/health/findings.h"
+#include "mgmt/health/inquiry.h"
 
-/* Starts asking the bricks of all volumes with quota, or of `only`. NULL: no memory. */
-struct quota_inquiry;
-struct quota_inquiry *quota_inquiry_start(struct glusterd *glusterd, const struct config *config,
-                                          const struct volume *only, unsigned limit_ms);
-/* Waits for them, adds "quota" to each of those volumes in the report, and frees the inquiry.
- * Either may be NULL. The report has counts but no paths, since anybody may read it. */
-void quota_inquiry_finish(struct quota_inquiry *inquiry, json_t *report);
+/* The field "quota". It has counts but no paths, since anybody may read the report. */
+inquiry_ask_fn quota_health_ask;
+extern const struct finding_kind quota_findings[];
 
 void quota_metrics_page(FILE *out, struct glusterd *glusterd, uint64_t until_ns);
 /* {"limits": [{path, kind, hard, soft, used, provisional}]}, the fullest first. */

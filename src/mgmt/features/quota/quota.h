@@ -48,7 +48,7 @@ uint64_t quota_soft_value(const struct volume *volume, const struct quota_limit 
                           enum quota_kind kind) nowait;
 
 /* command.c */
-command_fn volume_quota, quota_supported_here;
+command_fn volume_quota;
 
 /* listing.c: list, list-objects and verify */
 json_t *quota_list(struct glusterd *glusterd, const struct volume *volume, const json_t *paths,

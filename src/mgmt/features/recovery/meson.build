@@ -2,6 +2,7 @@
 mgmt_sources += files(
     'brick_record.c',
     'definition.c',
+    'feature.c',
     'recover.c',
     'reuse.c',
     'search.c',

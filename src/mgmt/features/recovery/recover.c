@@ -2,6 +2,8 @@
 /* volume-recover: puts a volume back into the configuration, from the definitions on its bricks.
  * The volume and its bricks keep their ids, so all that the bricks record about each other stays
  * valid. The volume is left stopped. */
+#include "mgmt/features/recovery/recover.h"
+
 #include <errno.h>
 #include <stdlib.h>
 

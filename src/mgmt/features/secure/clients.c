@@ -183,7 +183,7 @@ static json_t *edit(struct glusterd *glusterd, const json_t *request, change_fn 
     } else if (ret == 0 && editing.client.key[0]) {
         if (prepare == remove_prepare)
             client_suspend(change, editing.client.key, reply);
-        secure_await_bricks(change, change->volume);
+        change_await_rules(change, change->volume);
         change_note_unreached(change, "Bricks that still run there keep the client's old rights",
                               reply);
     }

@@ -63,7 +63,7 @@ static int key_enlist(struct joining *joining, const struct config *config, cons
     ret = ret ?: change_run(change, join_prepare);
     for (unsigned i = 0; ret == 0 && i < change->next->volume_count; i++)
         if (client_grants(change->next, joining->client.name, change->next->volumes[i]))
-            secure_await_bricks(change, change->next->volumes[i]);
+            change_await_rules(change, change->next->volumes[i]);
     if (ret == 0)
         log_info("management", 0, "client %s has joined with key %s", joining->client.name,
                  joining->key);

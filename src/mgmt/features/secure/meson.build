@@ -2,6 +2,7 @@
 mgmt_sources += files(
     'callers.c',
     'clients.c',
+    'feature.c',
     'findings.c',
     'join.c',
     'own_identity.c',

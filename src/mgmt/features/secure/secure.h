@@ -5,6 +5,7 @@
 
 #include "mgmt/command/change.h"
 #include "mgmt/config/records/secure.h"
+#include "mgmt/health/findings.h"
 #include "rpc/secure/terms.h"
 
 /* --- own_identity.c --------------------------------------------------------------------------- */
@@ -34,8 +35,6 @@ must_check int secure_volgen(struct glusterd *glusterd, const struct config *con
 command_fn pool_secure, secure_check_here, client_add, client_token, client_remove, client_list;
 /* Refuses options of a volume that do not go with the pool's state or its clients. */
 must_check int secure_volume_check(struct change *change, const struct volume *volume);
-/* Waits until the bricks of the volume and of its snapshots have the committed rules. */
-void secure_await_bricks(const struct change *change, const struct volume *volume);
 /* key: the caller's. */
 json_t *client_join(struct glusterd *glusterd, const json_t *request, const char *key);
 
@@ -45,3 +44,6 @@ command_fn client_suspend_here;
 void client_suspend(const struct change *change, const char *key, json_t *answer);
 bool client_is_suspended(const struct config *config, const char *key, const struct volume *volume)
     nowait;
+
+/* findings.c */
+extern const struct finding_kind secure_findings[];

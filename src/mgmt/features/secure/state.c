@@ -45,34 +45,6 @@ int secure_volume_check(struct change *change, const struct volume *volume)
 
 /* --- bricks ----------------------------------------------------------------------------------- */
 
-/* Takes the request. Returns the replies of all running bricks, each with its "volume".
- * only: a volume with its snapshots, or NULL. */
-static json_t *bricks_survey(struct glusterd *glusterd, const struct volume *only, json_t *request)
-{
-    AUTO(config) config = pool_get(glusterd->pool);
-    AUTO(config) served = served_config(config);
-    json_t *all = json_array();
-
-    for (unsigned i = 0; i < served->volume_count; i++) {
-        const struct volume *volume = served->volumes[i];
-        const char *origin = volume_origin_name(volume);
-        if (volume->status != VOLUME_STARTED || (only && strcmp(only->name, origin) != 0))
-            continue;
-        json_auto_t *replies = bricks_ask_all(glusterd, volume, ALL_BRICKS, json_deep_copy(request),
-                                              env_now_ns() + ASK_LIMIT_S * NS_PER_S);
-        for (size_t j = 0; j < json_array_size(replies); j++)
-            field_put(json_array_get(replies, j), "volume", json_string(origin));
-        json_array_extend(all, replies);
-    }
-    json_decref(request);
-    return all;
-}
-
-void secure_await_bricks(const struct change *change, const struct volume *volume)
-{
-    json_decref(bricks_survey(change->glusterd, volume, json_pack("{s:s}", "command", "refresh")));
-}
-
 /* Lines that name the connected programs without a key. NULL: there are none. */
 static json_t *keyless_describe(struct glusterd *glusterd)
 {
@@ -253,7 +225,7 @@ static int verb_run(struct change *change, const struct verb *verb)
         const int ret = change_run(change, *step);
         if (ret < 0)
             return ret;
-        secure_await_bricks(change, NULL);
+        change_await_rules(change, NULL);
     }
     return 0;
 }

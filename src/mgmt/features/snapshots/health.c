@@ -93,7 +93,8 @@ static json_t *redundancy_rows(const struct config *config, const struct volume 
     return rows;
 }
 
-json_t *snapshots_summary(const struct config *config, const struct volume *volume, json_t *surveys)
+static json_t *snapshots_summary(const struct config *config, const struct volume *volume,
+                                 json_t *surveys)
 {
     AUTO(snapshot) records = snapshots_reverse(snapshots_of(volume, SNAPSHOT_READY));
     const size_t count = snapshots_length(records);
@@ -252,3 +253,33 @@ const struct finding_kind snapshot_findings[] = {
       "It does so by itself once it runs and the brick's disk is mounted." },
     { 0 },
 };
+
+/* --- the survey and the report ---------------------------------------------------------------- */
+
+static void ask_copies(const struct survey_question *question)
+{
+    field_put(question->result, question->volume->name,
+              copies_find(question->volume, &question->survey->config->node,
+                          question->survey->until_ns));
+}
+
+void snapshots_survey(struct survey *survey, json_t *reply)
+{
+    field_put(reply, "copies", json_object());
+    for (unsigned i = 0; i < survey->config->volume_count; i++) {
+        const struct survey_question question = { .survey = survey,
+                                                  .volume = survey->config->volumes[i],
+                                                  .result = json_object_get(reply, "copies") };
+        if (snapshots_exist(question.volume) &&
+            (!survey->only || strcmp(survey->only, question.volume->name) == 0))
+            survey_ask(&question, ask_copies);
+    }
+}
+
+void snapshots_report(const struct inquiry *inquiry, json_t *surveys, json_t *report)
+{
+    for_each_in(row, report, "volumes") {
+        const struct volume *volume = config_volume(inquiry->config, field_text(row, "name"));
+        field_put(row, "snapshots", snapshots_summary(inquiry->config, volume, surveys));
+    }
+}

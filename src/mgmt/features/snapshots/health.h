@@ -3,9 +3,11 @@
 #pragma once
 
 #include "mgmt/health/findings.h"
+#include "mgmt/health/inquiry.h"
+#include "mgmt/health/survey.h"
 
 extern const struct finding_kind snapshot_findings[];
 
-/* The volume's field "snapshots". */
-json_t *snapshots_summary(const struct config *config, const struct volume *volume, json_t *surveys)
-    nowait;
+void snapshots_survey(struct survey *survey, json_t *reply);
+/* Adds "snapshots" to each volume. */
+void snapshots_report(const struct inquiry *inquiry, json_t *surveys, json_t *report) nowait;

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* What the rest of glusterd needs of snapshots (docs/spec/mortar-snapshots.md). */
+/* What feature.c and other features need of snapshots (docs/spec/mortar-snapshots.md). */
 #pragma once
 
 #include "mgmt/command/change.h"
 
 /* `gluster snapshot` */
 command_fn snapshot;
-/* Steps: see server_commands.c. */
+/* Steps */
 command_fn snapshot_step_here, snapshot_running_here, snapshot_copies_here;
 /* Runs reset-brick, replace-brick or remove-brick. If a snapshot needs the disk and the request has
  * "can-ask", the reply is a "question" instead. */
@@ -16,8 +16,6 @@ json_t *snapshots_guard_departure(command_fn *command, const json_t *request,
 /* Before a brick starts: mounts its device if it came from a snapshot, and completes a restore. */
 must_check int snapshot_brick_prepare(const struct paths *paths, const struct volume *volume,
                                       unsigned index, char error[BRICKS_ERROR_SIZE]);
-/* The same for all its bricks on this server. A failure shows when the brick starts. */
-void snapshot_bricks_prepare(struct glusterd *glusterd, const char *volume);
 /* Refuses to turn the option on while a server runs an earlier release. */
 must_check int browse_check(struct change *change);
 /* Refuses the change if it would leave snapshots without their volume. */
@@ -37,3 +35,6 @@ void snapshots_end(void) nowait;  /* long commands give up */
 void snapshots_stop(void);
 /* One round of that fiber. Returns whether another one is needed. */
 bool snapshots_upkeep(struct glusterd *glusterd);
+
+/* jobs.c */
+void snapshot_jobs_add(json_t *list, const struct config *config, const json_t *report) nowait;

@@ -510,17 +510,6 @@ int snapshot_brick_prepare(const struct paths *paths, const struct volume *volum
     return ret;
 }
 
-void snapshot_bricks_prepare(struct glusterd *glusterd, const char *name)
-{
-    AUTO(config) config = pool_get(glusterd->pool);
-    const struct volume *volume = config_volume(config, name);
-    char error[BRICKS_ERROR_SIZE];
-
-    for (unsigned i = 0; volume && i < volume->brick_count; i++)
-        if (gfid_equal(&volume->bricks[i].node, &config->node))
-            (void)!snapshot_brick_prepare(&glusterd->paths, volume, i, error);
-}
-
 /* --- calling steps ---------------------------------------------------------------------------- */
 
 struct leg {

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The trash's layers. Stored volfiles have neither, because GlusterFS could not load them. */
+#include <errno.h>
 #include <stdlib.h>
 
 #include "mgmt/features/trash/trash.h"
@@ -31,7 +32,7 @@ void trash_volgen_client(struct volgen *gen, bool is_trusted)
         volgen_put(gen, "trusted", "on");
 }
 
-void trash_volgen_keeper(struct volgen *gen)
+static void keeper_add(struct volgen *gen)
 {
     const struct volume *volume = gen->volume;
     AUTO_FREE char *own = volgen_format(gen, ",");
@@ -54,4 +55,26 @@ void trash_volgen_keeper(struct volgen *gen)
         volgen_put(gen, "snapshot-time", "%lld", snapshot_s);
     if (volume_has(volume, "features.read-only") || volume_has(volume, "features.worm"))
         volgen_put(gen, "read-only", "on");
+}
+
+int trash_volfile(const struct config *config, const char *id, bool is_trusted, char **ret_text)
+{
+    const size_t prefix = strlen(TRASH_VOLFILE_PREFIX);
+    const struct volume *volume = strncmp(id, TRASH_VOLFILE_PREFIX, prefix) == 0
+                                      ? config_volume(config, id + prefix)
+                                      : NULL;
+    struct volgen gen;
+
+    if (!volume || !trash_is_on(volume))
+        return -ENOENT;
+    if (!is_trusted)
+        return -EPERM;
+    volgen_init(&gen, config, volume);
+    volgen_add_volume(&gen);
+    keeper_add(&gen);
+    volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", volume->name);
+    volgen_put_logging(&gen, "client");
+    volgen_apply_table(&gen);
+    volgen_put_each(&gen, "features/quota", "deem-statfs", "on"); /* to free a full quota */
+    return volgen_text(&gen, ret_text);
 }

@@ -18,8 +18,7 @@
 #include <stdlib.h>
 #include <sys/wait.h>
 
-#include "mgmt/config/records/served.h"
-#include "mgmt/features/recovery/writer.h"
+#include "mgmt/feature.h"
 #include "mgmt/store/store.h"
 
 extern void __lsan_ignore_object(const void *object) __attribute__((weak));
@@ -159,8 +158,9 @@ static int keeper_renew(struct keeper *keeper, const struct volume *volume, unsi
         return -ECANCELED;
     int ret = keeper_start(keeper, volume, index, error);
     start_slot_free(keeper);
-    if (ret == 0 && !volume_is_snapshot(volume))
-        definitions_renew(path);
+    for_each_feature(feature)
+        if (ret == 0 && feature->brick_started)
+            feature->brick_started(volume, path);
     *ret_is_new = ret == 0;
     if (ret < 0 && ret != -EIO)
         return ret;

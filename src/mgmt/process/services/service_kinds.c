@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The table of daemons that glusterd supervises. */
+/* The daemons that glusterd supervises: the core's, and then those of features. */
 #include "mgmt/config/task.h"
-#include "mgmt/features/georep/georep.h"
-#include "mgmt/features/trash/trash.h"
+#include "mgmt/feature.h"
 #include "mgmt/process/services/heal_service.h"
 #include "mgmt/process/services/services.h"
 #include "mgmt/volgen/nfs_service.h"
-#include "rpc/georep.h"
 
-const struct service_kind service_kinds[] = {
+static const struct service_kind core_kinds[] = {
     {
         .name = "nfs",
         .volfile_id = NFS_VOLFILE_ID,
@@ -42,24 +40,16 @@ const struct service_kind service_kinds[] = {
         .is_wanted = task_service_is_wanted,
         .is_finished = task_service_is_finished,
     },
-    {
-        .name = GEO_SERVICE,
-        .is_per_volume = true,
-        .verb = GSYNCD_VERB,
-        .volfile_id = "gsyncd/%v",
-        .pid_file = "gsyncd/%v.pid",
-        .log_file = "%v-gsyncd.log",
-        .arguments = { "--volume", "%v", "--glusterd-sock", "%s" },
-        .is_wanted = geo_service_is_wanted,
-    },
-    {
-        .name = TRASH_SERVICE,
-        .is_per_volume = true,
-        .volfile_id = TRASH_VOLFILE_PREFIX "%v",
-        .pid_file = "trash/%v.pid",
-        .log_file = "%v-trash.log",
-        .arguments = { "--process-name", TRASH_SERVICE },
-        .is_wanted = trash_service_is_wanted,
-    },
-    { 0 },
 };
+
+const struct service_kind *service_kind_at(unsigned index)
+{
+    unsigned count = ARRAY_SIZE(core_kinds);
+
+    if (index < count)
+        return &core_kinds[index];
+    for_each_feature(feature)
+        if (feature->service && count++ == index)
+            return feature->service;
+    return NULL;
+}

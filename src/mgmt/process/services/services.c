@@ -279,7 +279,7 @@ void services_follow(struct services *services, const struct config *config)
         if (service->state == SERVICE_FAILED)
             service->state = SERVICE_CHANGING;
     }
-    for (const struct service_kind *kind = service_kinds; kind->name; kind++)
+    for_each_service_kind(kind)
         for (unsigned i = 0; i < config->volume_count; i++)
             service_follow_locked(services, kind, config, config->volumes[i]);
     services->has_followed = true;
@@ -440,7 +440,7 @@ json_t *services_status(struct services *services, const struct config *config,
     json_t *rows = json_array();
     char node[UUID_TEXT_SIZE];
 
-    for (const struct service_kind *row = service_kinds; row->name; row++) {
+    for_each_service_kind(row) {
         if ((*kind && strcmp(kind, row->name) != 0) || !row->is_listed ||
             !row->is_listed(config, volume))
             continue;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Supervises the daemons that run beside the bricks. Each kind is a row of service_kinds; a process
+/* Supervises the daemons that run beside the bricks. Each kind is a struct service_kind; a process
  * is started when the applied configuration wants it, restarted when it dies and stopped when it is
  * no longer wanted. It fetches its volfile from this glusterd and follows changes like any client.
  *
@@ -20,7 +20,7 @@ enum {
 /* In the strings, "%v" stands for the volume's name, "%n" for this server's UUID, "%s" for
  * its socket and "%w" for the working directory. */
 struct service_kind {
-    const char *name;   /* as in `volume status VOLUME shd`; NULL ends the table */
+    const char *name;   /* as in `volume status VOLUME shd` */
     bool is_per_volume; /* otherwise one process serves all volumes that want it */
     const char *verb;   /* the first argument, or NULL */
     const char *volfile_id;
@@ -37,7 +37,12 @@ struct service_kind {
     bool (*is_finished)(const struct paths *paths, const struct volume *volume);
 };
 
-extern const struct service_kind service_kinds[]; /* in the order of `volume status` */
+/* In the order of `volume status`. NULL: past the last. */
+const struct service_kind *service_kind_at(unsigned index) nowait;
+#define for_each_service_kind(kind)                                                                \
+    for (unsigned kind##_index = 0, kind##_once = 1; kind##_once; kind##_once = 0)                 \
+        for (const struct service_kind *kind; (kind = service_kind_at(kind##_index));              \
+             kind##_index++)
 
 must_check int services_new(const struct paths *paths, struct services **ret_services);
 /* The processes keep running, and the next glusterd adopts them. */

@@ -6,9 +6,9 @@
 #include "mgmt/command/change.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/records/placement.h"
+#include "mgmt/config/records/secure.h"
 #include "mgmt/config/records/snapshot.h"
-#include "mgmt/features/secure/secure.h"
-#include "mgmt/features/snapshots/snapshots.h"
+#include "mgmt/feature.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/volume/commands.h"
 #include "mgmt/volume/lifecycle/logins.h"
@@ -219,7 +219,7 @@ json_t *peer_probe(const json_t *request, void *arg)
     if (ret == 0 && !probing.was_known)
         ret = join_await(&probing);
     if (ret == 0 && secure_state(probing.change.next) != POOL_OPEN)
-        secure_await_bricks(&probing.change, NULL);
+        change_await_rules(&probing.change, NULL);
     json_t *reply = ret == 0 && probing.was_known ? already_known(glusterd, host)
                                                   : change_answer(&probing.change, ret);
     change_fini(&probing.change);
@@ -253,17 +253,15 @@ static int detach_prepare(struct change *change)
                       "all bricks from the peer and attempt the peer detach again.",
                       detaching->host);
     }
-    if (snapshots_detach(change, &detaching->node, detaching->host) < 0)
-        return -EINVAL;
-    if (pool_disks_drop_server(next, &detaching->node) < 0)
-        return -ENOMEM;
+    for_each_feature(feature) {
+        const int ret = feature->detach ? feature->detach(change, &detaching->node, detaching->host)
+                                        : 0;
+        if (ret < 0)
+            return ret;
+    }
     detaching->was_connected = server_is_connected(change->glusterd, &detaching->node);
     self->is_suspended = false; /* the pool keeps a voter */
     members_remove(&next->members, &detaching->node);
-    if (secure_state(next) != POOL_OPEN)
-        change_note(change, "Its key is withdrawn, so its own mounts now need 'gluster-join'. "
-                            "If it is in the wrong hands, also replace the "
-                            "pool's authority, whose key it had.");
     return logins_revoke(next);
 }
 

@@ -112,8 +112,9 @@ point_verb_fn site_role, site_trust, site_reach, site_switching, site_unsent;
 json_t *geo_handover(struct change *change, const json_t *session);
 json_t *geo_verify(struct change *change, const json_t *session);
 
-/* --- data/point_health.c ---------------------------------------------------------------------- */
+/* --- point_health.c --------------------------------------------------------------------------- */
 
+extern const struct finding_kind point_findings[];
 /* A new array with a row for each session with points, and one if the volume receives points. */
 json_t *geo_points_summary(const struct volume *volume) nowait;
 /* The session to the other site of an unfinished switch or failback; owned, or NULL. */

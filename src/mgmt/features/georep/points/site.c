@@ -3,9 +3,9 @@
 
 #include <errno.h>
 
+#include "mgmt/command/dispatch.h"
 #include "mgmt/command/progress.h"
 #include "mgmt/features/snapshots/commands.h"
-#include "mgmt/volume/commands.h"
 
 enum {
     POLL_MS = 700,
@@ -88,15 +88,6 @@ json_t *site_switching(struct change *change, const struct volume *volume)
 
 /* --- asking it -------------------------------------------------------------------------------- */
 
-static json_t *local_call(struct glusterd *glusterd, const json_t *request)
-{
-    const struct command *command = glusterd_commands;
-
-    while (command->name && !field_is(request, "command", command->name))
-        command++;
-    return command->name ? command->run(request, glusterd) : NULL;
-}
-
 int site_call(struct site *site, const char *command, const char *verb, json_t *request,
               json_t **ret_reply)
 {
@@ -106,7 +97,7 @@ int site_call(struct site *site, const char *command, const char *verb, json_t *
     field_put(taken, "verb", json_string(verb));
     field_put(taken, "volume", json_string(site->volume));
     json_auto_t *reply = site->login ? geo_program_ask(site->login, taken, 0)
-                                     : local_call(site->change->glusterd, taken);
+                                     : command_dispatch(taken, site->change->glusterd);
     if (site->login && strstr(field_text(reply, "message"), GEO_REVOKE " VOLUME")) /* its usage */
         return refuse(site->change, "%s runs an earlier release", site->host);
     if (!geo_succeeded(reply) && site->login)

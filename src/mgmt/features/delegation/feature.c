@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Findings about directory delegation. */
+/* The table of directory delegation, which has only findings. */
+#include "mgmt/feature.h"
 #include "mgmt/config/records/delegation.h"
 #include "mgmt/health/findings.h"
 #include "rpc/json_fields.h"
@@ -34,9 +35,13 @@ static void delegation_unused(struct finding *f)
     finding_fix(f, NULL, "gluster volume reset %s " DELEGATION_OPTION, f->name);
 }
 
-const struct finding_kind delegation_findings[] = {
+static const struct finding_kind findings[] = {
     { "DEFERRED_CHANGES_LOST", SEVERITY_WARNING, SCOPE_VOLUME, deferred_changes_lost,
       "Copy the files that this lists again. The finding ends after an hour." },
     { "DELEGATION_UNUSED", SEVERITY_NOTICE, SCOPE_VOLUME, delegation_unused, NULL },
     { 0 },
+};
+
+const struct feature delegation_feature = {
+    .findings = { findings },
 };

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The table of bitrot detection. */
+#include "mgmt/feature.h"
+
+#include "mgmt/features/bitrot/bitrot.h"
+
+static const struct command commands[] = {
+    { "volume-bitrot", volume_bitrot, COMMAND_NOTED },
+    { 0 },
+};
+
+const struct feature bitrot_feature = {
+    .commands = commands,
+    .ask_volume = bitrot_health_ask,
+    .is_asked = bitrot_is_on,
+    .findings = { bitrot_findings },
+    .metrics = bitrot_metrics_print,
+};

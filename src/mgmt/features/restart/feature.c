@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The table of `pool can-stop` and `pool restart`. */
+#include "mgmt/feature.h"
+
+#include "mgmt/features/restart/maintenance.h"
+#include "mgmt/features/restart/restart_state.h"
+#include "mgmt/health/inquiry.h"
+#include "mgmt/health/survey.h"
+#include "rpc/json_fields.h"
+
+static void survey_add(struct survey *survey, json_t *reply)
+{
+    field_put(reply, "restart", restart_state_read(survey->glusterd, survey->config));
+}
+
+static void report_add(const struct inquiry *inquiry, json_t *surveys, json_t *report)
+{
+    for (void *at = json_object_iter(surveys); at; at = json_object_iter_next(surveys, at)) {
+        const json_t *survey = json_object_iter_value(at);
+        if (field_is_known(survey, "restart"))
+            field_put(report, "restart",
+                      json_pack("{s:I, s:i}", "done",
+                                (json_int_t)json_object_size(json_object_get(survey, "restart")),
+                                "servers", MAX(inquiry->config->members.count, 1)));
+    }
+}
+
+static const struct command commands[] = {
+    { "pool-can-stop", pool_can_stop, COMMAND_READS },
+    { "pool-restart", pool_restart, COMMAND_NOTED },
+    { 0 },
+};
+
+static const struct command steps[] = {
+    { "restart-coordinate", restart_coordinate_here, 0 },
+    { "restart-processes", restart_processes_here, 0 },
+    { 0 },
+};
+
+const struct feature restart_feature = {
+    .commands = commands,
+    .steps = steps,
+    .survey = survey_add,
+    .report = report_add,
+};

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The table of slow disks and links. */
+#include "mgmt/feature.h"
+
+#include "mgmt/features/slow/sideline.h"
+#include "mgmt/features/slow/slow.h"
+#include "rpc/json_fields.h"
+
+static void survey_add(struct survey *survey, json_t *reply)
+{
+    (void)survey;
+    field_put(reply, "link", link_watch_report());
+}
+
+static void stop(struct glusterd *glusterd)
+{
+    (void)glusterd;
+    link_watch_stop();
+}
+
+static const struct command commands[] = {
+    { "pool-check-network", pool_check_network, 0 },
+    { 0 },
+};
+
+static const struct command steps[] = {
+    { "path-measure", path_measure_here, COMMAND_READS },
+    { 0 },
+};
+
+const struct feature slow_feature = {
+    .commands = commands,
+    .steps = steps,
+    .survey = survey_add,
+    .findings = { slow_findings },
+    .review = sidelines_round,
+    .report_metrics = slow_metrics_print,
+    .start = link_watch_start,
+    .stop = stop,
+};

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The table of snapshots. */
+#include "mgmt/feature.h"
+
+#include "mgmt/features/snapshots/copies.h"
+#include "mgmt/features/snapshots/health.h"
+#include "mgmt/features/snapshots/snapshots.h"
+
+static void wake(struct glusterd *glusterd, const struct config *now)
+{
+    (void)glusterd, (void)now;
+    snapshots_wake();
+}
+
+static void quiesce(struct glusterd *glusterd)
+{
+    (void)glusterd;
+    snapshots_end();
+}
+
+static void stop(struct glusterd *glusterd)
+{
+    (void)glusterd;
+    snapshots_stop();
+}
+
+static const struct command commands[] = {
+    { "snapshot", snapshot, COMMAND_NOTED },
+    { 0 },
+};
+
+static const struct command steps[] = {
+    { "snapshot-copies", snapshot_copies_here, COMMAND_READS },
+    { "snapshot-running", snapshot_running_here, COMMAND_READS },
+    { "snapshot-step", snapshot_step_here, 0 },
+    { 0 },
+};
+
+const struct feature snapshots_feature = {
+    .commands = commands,
+    .steps = steps,
+    .guard = snapshots_guard_departure,
+    .detach = snapshots_detach,
+    .check_brick = snapshots_check_brick,
+    .prepare_brick = snapshot_brick_prepare,
+    .survey = snapshots_survey,
+    .has_data_on = copies_are_on,
+    .report = snapshots_report,
+    .findings = { snapshot_findings },
+    .jobs = snapshot_jobs_add,
+    .start = snapshots_start,
+    .wake = wake,
+    .quiesce = quiesce,
+    .stop = stop,
+};

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Health's own command, step and findings, in three tables for their places among the features. */
+#include "mgmt/feature.h"
+
+#include "mgmt/health/file_system.h"
+#include "mgmt/health/findings.h"
+#include "mgmt/health/health.h"
+
+static const struct command commands[] = {
+    { "health", health_command, COMMAND_READS | COMMAND_HINTED },
+    { 0 },
+};
+
+static const struct command steps[] = {
+    { "health-survey", health_survey_here, COMMAND_READS },
+    { 0 },
+};
+
+const struct feature server_health = {
+    .commands = commands,
+    .steps = steps,
+    .findings = { server_findings },
+};
+
+const struct feature volume_health = {
+    .findings = { progress_findings, volume_findings, layout_findings },
+};
+
+const struct feature file_system_health = {
+    .findings = { file_system_findings },
+};
