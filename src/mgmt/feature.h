@@ -41,10 +41,12 @@ struct feature {
     void (*command_done)(struct glusterd *glusterd, const json_t *request, const json_t *reply);
 
     /* --- changes of the configuration (command/change.h) --- */
-    /* Before every commit. It may refuse the change, or add what follows from it. */
+    /* Before every commit, with change->before and change->next. The feature's invariants stand
+     * here. It may refuse the change, or add what follows from it. A state that existed before is
+     * no reason to refuse: the command may be the one that repairs it. */
     int (*check)(struct change *change);
-    /* Why `volume reset` must leave that option, as a new string; or NULL. Must not wait. */
-    json_t *(*needs_option)(const struct volume *volume, const char *key);
+    /* Whether `volume reset` must leave that option, and why. Must not wait. */
+    bool (*needs_option)(const struct volume *volume, const char *key, char *why, size_t size);
     /* In the prepare function of `peer detach`, while the server is still a member. */
     int (*detach)(struct change *change, const gfid_t *node, const char *host);
     /* On every connected server, before the command of a committed change replies. */

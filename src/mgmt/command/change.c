@@ -13,6 +13,7 @@
 #include "mgmt/command/hooks.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/command/topology_change.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/feature.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/process/services/heal_service.h"
@@ -33,6 +34,7 @@ struct change change_of(struct glusterd *glusterd, const json_t *request, const 
 void change_fini(struct change *change)
 {
     brick_dirs_fini(&change->dirs);
+    config_unref(change->before);
     config_unref(change->next);
     json_decref(change->settled);
     json_decref(change->notes);
@@ -123,7 +125,10 @@ int change_begin(struct change *change)
         peers_catch_up(change->glusterd->peers);
     AUTO(config) now = pool_get(change->glusterd->pool);
 
+    config_unref(change->before);
     config_unref(change->next);
+    change->before = config_ref(now);
+    change->last_step = NULL;
     change->volume = NULL;
     change->attempt = gfid_null;
     json_decref(TAKE(change->notes));
@@ -162,6 +167,53 @@ bool change_is_checked(const struct change *change)
     return change->checked_version && change->checked_version == change->volume->version;
 }
 
+int change_check_features(struct change *change)
+{
+    int ret = 0;
+
+    for_each_feature(feature)
+        if (ret == 0 && feature->check)
+            ret = feature->check(change);
+    return ret;
+}
+
+/* change->volume is stale when prepare has put another copy in its place. */
+const struct volume *change_original(const struct change *change)
+{
+    if (!change->volume || change->volume != config_volume(change->next, change->name))
+        return NULL;
+    return config_volume(change->before, change->name);
+}
+
+bool change_turns_on(const struct change *change, const char *option)
+{
+    const struct volume *original = change_original(change);
+
+    return original && !volume_has(original, option) && volume_has(change->volume, option);
+}
+
+static const struct volume *volume_at(const struct config *config, unsigned index)
+{
+    return index < config->volume_count ? config->volumes[index] : NULL;
+}
+
+/* Both lists are sorted by name, and share the volumes that are untouched. */
+bool change_next_volume(const struct change *change, struct volume_pair *pair)
+{
+    do {
+        const struct volume *before = volume_at(change->before, pair->before_index);
+        const struct volume *after = volume_at(change->next, pair->after_index);
+        if (!before && !after)
+            return false;
+        const int order = !before ? 1 : !after ? -1 : strcmp(before->name, after->name);
+        pair->before = order <= 0 ? before : NULL;
+        pair->after = order >= 0 ? after : NULL;
+        pair->before_index += order <= 0;
+        pair->after_index += order >= 0;
+    } while (pair->before == pair->after);
+    return true;
+}
+
 static int change_try(struct change *change, change_fn *prepare, bool is_rehearsal)
 {
     FLOCK(&change->glusterd->changing);
@@ -170,9 +222,10 @@ static int change_try(struct change *change, change_fn *prepare, bool is_rehears
     if (ret == 0)
         ret = prepare(change);
     assert(!change->is_unlocked);
-    for_each_feature(feature)
-        if (ret == 0 && feature->check)
-            ret = feature->check(change);
+    if (ret == 0 && !change->is_adoption)
+        ret = change_check_features(change);
+    if (ret == 0 && change->last_step)
+        ret = change->last_step(change);
     if (ret == 0)
         ret = topology_change_prepare(change);
     if (ret == 0 && !is_rehearsal)

@@ -13,7 +13,7 @@
  *     return change_answer(&change, change_run(&change, stop_prepare));
  *
  * prepare may be called more than once: somebody was first, or scripts ran before the change. It
- * runs with glusterd->changing held, and may wait. */
+ * runs with glusterd->changing held, and may wait. Each feature's check (feature.h) follows it. */
 #pragma once
 
 #include "mgmt/pool/pool.h"
@@ -28,12 +28,16 @@ enum {                        /* what --xml shows (spec/cli.md 4.3) */
     ERROR_NOT_STARTED = 30810,
 };
 
+struct change;
+typedef int change_fn(struct change *change);
+
 struct change {
     struct glusterd *glusterd;
     const json_t *request;
     const char *name;       /* the volume that the request names, or "" */
     const char *hook;       /* folder of the scripts that want to know; NULL: none */
-    struct config *next;    /* a copy of what is in force */
+    struct config *before;  /* what is in force */
+    struct config *next;    /* a copy of it */
     struct volume *volume;  /* in next, ours to change; NULL: there is none of that name */
     gfid_t id;              /* of the volume: for the answer */
     struct brick_dirs dirs; /* of new bricks */
@@ -42,12 +46,13 @@ struct change {
     bool is_unlocked;       /* between change_check_pause and change_check_end */
     unsigned long_checks;   /* how many have paused */
     uint64_t checked_version; /* of the volume that has passed such a check; 0: none has */
+    change_fn *last_step;   /* prepare may set it: it runs when no feature has refused */
+    bool is_adoption;       /* another program has made the change, so no feature can refuse it */
     json_t *settled;        /* the servers' replies after the commit; NULL: there are no peers */
     json_t *notes;          /* a text for the answer, if it succeeds; NULL: none */
     char *message;          /* why it is refused */
     int status, error;      /* of the answer: -1 and ERROR_MANAGEMENT unless told otherwise */
 };
-typedef int change_fn(struct change *change);
 
 struct change change_of(struct glusterd *glusterd, const json_t *request, const char *hook) nowait;
 void change_fini(struct change *change);
@@ -57,6 +62,8 @@ void change_fini(struct change *change);
 must_check int change_run(struct change *change, change_fn *prepare);
 /* Its first part, with glusterd->changing held: fills in next and volume. */
 must_check int change_begin(struct change *change);
+/* Its second part, after prepare: each feature's check, until one refuses. */
+must_check int change_check_features(struct change *change);
 /* For a check that turns out to be long, before prepare has touched any brick: other commands may
  * run until its end. If one changes anything, the commit fails and prepare is called again. */
 void change_check_pause(struct change *change) nowait;
@@ -85,3 +92,20 @@ void change_note_unreached(const struct change *change, const char *effect, json
 #define SERVICES_KEEP "Bricks and NFS servers that still run there keep "
 /* The options that every volume has (options.c). */
 must_check int volume_set_always(struct volume *volume) nowait;
+
+/* --- for a feature's check -------------------------------------------------------------------- */
+
+/* What change->volume was, if the command edits that volume in place; the check may then edit it
+ * too. NULL: it is new or gone, or there is none. */
+const struct volume *change_original(const struct change *change) nowait;
+/* Whether the command turns that option of change->volume on. */
+bool change_turns_on(const struct change *change, const char *option) nowait;
+
+/* A volume that the change may have edited, whether or not the command names it. */
+struct volume_pair {
+    const struct volume *before, *after; /* the first is NULL if it is new, the second if gone */
+    unsigned before_index, after_index;
+};
+bool change_next_volume(const struct change *change, struct volume_pair *pair) nowait;
+#define for_each_changed_volume(pair, change)                                                      \
+    for (struct volume_pair pair = { 0 }; change_next_volume(change, &pair);)

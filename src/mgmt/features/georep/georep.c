@@ -7,8 +7,8 @@
 #include "mgmt/command/ask.h"
 #include "mgmt/command/recall.h"
 #include "mgmt/command/servers.h"
+#include "mgmt/config/records/journal.h"
 #include "mgmt/features/georep/points/points.h"
-#include "mgmt/features/journal/journal.h"
 #include "mgmt/volume/commands.h"
 #include "rpc/georep.h"
 #include "rpc/json_fields.h"
@@ -149,8 +149,7 @@ static int create_prepare(struct change *change)
         return refuse_unknown_volume(change);
     base_expire(change->volume, session);
     return slot_find(change, change->volume, session) ?: geo_session_store(change->volume, session)
-               ?: volume_set_option(change->volume, JOURNAL_OPTION, "on")
-               ?: journal_options_check(change);
+               ?: volume_set_option(change->volume, JOURNAL_OPTION, "on");
 }
 
 /* `switch` and `failback` install the keys themselves. */

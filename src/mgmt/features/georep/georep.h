@@ -59,11 +59,12 @@ json_t *geo_worker_settings(const struct paths *paths, const struct volume *volu
 bool geo_service_is_wanted(const struct config *config, const struct volume *volume) nowait;
 command_fn geo_settings;
 command_fn geo_point; /* points/command.c */
-/* In prepare functions. */
-must_check int geo_options_check(struct change *change);
-/* Whether the volume's role depends on that option, so that `volume reset` must leave it. */
-bool geo_needs_option(const struct volume *volume, const char *key) nowait;
-must_check int geo_stop_check(struct change *change);
+
+/* --- check.c ---------------------------------------------------------------------------------- */
+
+/* The hooks of struct feature. */
+must_check int geo_check(struct change *change);
+bool geo_needs_option(const struct volume *volume, const char *key, char *why, size_t size) nowait;
 
 /* --- georep_secondary.c ----------------------------------------------------------------------- */
 

@@ -6,8 +6,8 @@
 #include <errno.h>
 
 #include "mgmt/command/recall.h"
+#include "mgmt/config/records/journal.h"
 #include "mgmt/features/georep/points/points.h"
-#include "mgmt/features/journal/journal.h"
 #include "rpc/json_fields.h"
 
 #define PROMOTED_LINE "mortar-geo-promoted"
@@ -106,29 +106,6 @@ int geo_grant_drop(struct volume *volume)
     return ret;
 }
 
-static bool has_yielded(const struct volume *volume)
-{
-    json_auto_t *sessions = geo_sessions(volume);
-
-    for (size_t i = 0; i < json_array_size(sessions); i++)
-        if (command_truth(json_object_get(json_array_get(sessions, i), "points"), "yielded"))
-            return true;
-    return false;
-}
-
-/* Promotions and failbacks read the journal. */
-bool geo_needs_option(const struct volume *volume, const char *key)
-{
-    const bool is_closed = geo_is_secondary(volume) || geo_promotion_token(volume);
-
-    if (strcmp(key, JOURNAL_OPTION) == 0)
-        return volume_has(volume, key) &&
-               (is_closed || geo_former_primary(volume) || geo_has_sessions(volume));
-    return strcmp(key, READ_ONLY_OPTION) == 0 && volume_has(volume, key) &&
-           (is_closed || option_set_get(&volume->others, GEO_SWITCHING_LINE) ||
-            has_yielded(volume));
-}
-
 static int fitness_check(struct change *change, const struct volume *volume)
 {
     char id[UUID_TEXT_SIZE];
@@ -188,8 +165,7 @@ static int fence_prepare(struct change *change)
     if (ret < 0 || command_truth(change->request, "force"))
         return ret;
     return data_support_check(change, "promotion without force")
-               ?: volume_set_option(change->volume, JOURNAL_OPTION, "on")
-               ?: journal_options_check(change);
+               ?: volume_set_option(change->volume, JOURNAL_OPTION, "on");
 }
 
 static int open_prepare(struct change *change)

@@ -9,7 +9,6 @@
 #include "mgmt/command/servers.h"
 #include "mgmt/config/topology.h"
 #include "mgmt/features/georep/points/points.h"
-#include "mgmt/features/journal/journal.h"
 #include "rpc/georep.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
@@ -482,37 +481,4 @@ json_t *geo_settings(const json_t *request, void *arg)
     field_put(answer, "promotion-token", json_integer(geo_promotion_token(volume)));
     field_put(answer, "grant", json_integer(geo_grant(volume, field_text(request, "primary"))));
     return answer;
-}
-
-/* --- other commands --------------------------------------------------------------------------- */
-
-int geo_options_check(struct change *change)
-{
-    if (!change->volume)
-        return 0;
-    if (!volume_has(change->volume, "features.read-only") && geo_promotion_token(change->volume))
-        return refuse(change, GEO_PROMOTING_ADVICE, change->name);
-    if (!volume_has(change->volume, "features.read-only") &&
-        option_set_get(&change->volume->others, GEO_FEED_LINE))
-        change_note(change,
-                    "Warning: unlike `promote`, this keeps files that have arrived only in part. "
-                    "For consistent data, stop the volume and restore one of the snapshots that "
-                    "`gluster volume geo-replication %s points` lists.",
-                    change->name);
-    if (!volume_has(change->volume, "features.read-only") && geo_grant_drop(change->volume) < 0)
-        return -ENOMEM;
-    return !volume_has(change->volume, JOURNAL_OPTION) && geo_has_sessions(change->volume)
-               ? refuse(change,
-                        JOURNAL_OPTION " cannot be disabled while geo-replication sessions exist")
-               : 0;
-}
-
-int geo_stop_check(struct change *change)
-{
-    return !command_truth(change->request, "force") && geo_has_started_session(change->volume)
-               ? refuse(change,
-                        "geo-replication sessions are active for the volume %s.\nStop them, or "
-                        "use force. `volume geo-replication status` lists them.",
-                        change->name)
-               : 0;
 }

@@ -9,9 +9,6 @@
 #include "mgmt/health/findings.h"
 #include "mgmt/health/inquiry.h"
 
-/* In a prepare function that may have changed the option. */
-must_check int journal_options_check(struct change *change);
-
 /* A new array with the positions of the volume's readers. NULL: a server does not tell. */
 json_t *journal_positions(struct glusterd *glusterd, const struct volume *volume);
 command_fn journal_positions_here;

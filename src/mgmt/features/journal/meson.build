@@ -3,6 +3,5 @@ mgmt_sources += files(
     'bequest.c',
     'feature.c',
     'health.c',
-    'journal.c',
     'positions.c',
 )

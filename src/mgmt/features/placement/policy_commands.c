@@ -45,11 +45,10 @@ int placement_follow(struct change *change)
     if (!after || !pool_has_disks(change->next))
         return 0;
     const int ret = formers_note_reuse(change->next, after);
-    if (ret < 0 || after != change->volume)
+    const struct volume *before = change_original(change);
+    if (ret < 0 || !before)
         return ret;
-    AUTO(config) config = pool_get(change->glusterd->pool);
-    const struct volume *before = config_volume(config, change->name);
-    return before ? formers_follow(change, before) ?: move_follow(change->volume) : 0;
+    return formers_follow(change, before) ?: move_follow(change->volume);
 }
 
 /* A size that does not fit would make every later balance fail. */

@@ -3,8 +3,20 @@
 #include "mgmt/feature.h"
 
 #include "mgmt/command/support.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/quota/monitoring.h"
 #include "mgmt/features/quota/quota.h"
+
+/* As on GlusterFS: all limits would end with it. */
+static bool needs_option(const struct volume *volume, const char *key, char *why, size_t size)
+{
+    if ((strcmp(key, "features.quota") != 0 && strcmp(key, "features.inode-quota") != 0) ||
+        !volume_has(volume, key))
+        return false;
+    snprintf(why, size, "%s is not reset: use 'gluster volume set %s %s off'", key, volume->name,
+             key);
+    return true;
+}
 
 static struct quota_watch *watch;
 
@@ -32,6 +44,7 @@ static const struct command steps[] = {
 const struct feature quota_feature = {
     .commands = commands,
     .steps = steps,
+    .needs_option = needs_option,
     .ask_volume = quota_health_ask,
     .is_asked = quota_is_on,
     .findings = { quota_findings },

@@ -46,6 +46,7 @@ static const struct command steps[] = {
 const struct feature secure_feature = {
     .commands = commands,
     .steps = steps,
+    .check = secure_check,
     .detach = detach,
     .survey = survey_add,
     .findings = { secure_findings },

@@ -31,8 +31,10 @@ must_check int secure_volgen(struct glusterd *glusterd, const struct config *con
                              const char *volfile_id, bool is_trusted, const char *key,
                              char **ret_text);
 
-/* --- state.c, clients.c, join.c --------------------------------------------------------------- */
+/* --- state.c, check.c, clients.c, join.c ------------------------------------------------------ */
 command_fn pool_secure, secure_check_here, client_add, client_token, client_remove, client_list;
+/* Before every commit: secure_volume_check for each volume that has passed it so far. */
+must_check int secure_check(struct change *change);
 /* Refuses options of a volume that do not go with the pool's state or its clients. */
 must_check int secure_volume_check(struct change *change, const struct volume *volume);
 /* key: the caller's. */

@@ -18,31 +18,6 @@ enum {
     NAMED_MAX = 20,
 };
 
-int secure_volume_check(struct change *change, const struct volume *volume)
-{
-    if (!volume || secure_state(change->next) == POOL_OPEN)
-        return 0;
-    if (volume_has(volume, "server.ssl") || volume_has(volume, "client.ssl"))
-        return refuse(change,
-                      "Volume %s cannot use your own certificates (server.ssl, client.ssl) "
-                      "together with the pool's ('gluster pool secure')",
-                      volume->name);
-    if (!volume_has(volume, "features.shard") && !volume_has(volume, "features.trash"))
-        return 0;
-    for_each_client(client, change->next) {
-        const char *list = client_grants(change->next, client.name, volume);
-        for (struct grant grant; grant_next(&list, &grant);)
-            if (strcmp(grant.directory, "/") != 0)
-                return refuse(change,
-                              "Client %s cannot be limited to a directory of volume %s with "
-                              "features.%s on, which stores files outside it. Give it the whole "
-                              "volume, or one of its own",
-                              client.name, volume->name,
-                              volume_has(volume, "features.shard") ? "shard" : "trash");
-    }
-    return 0;
-}
-
 /* --- bricks ----------------------------------------------------------------------------------- */
 
 /* Lines that name the connected programs without a key. NULL: there are none. */

@@ -201,19 +201,6 @@ int snapshots_check_none_taken(struct change *change)
                : 0;
 }
 
-int snapshots_check_volume_delete(struct change *change)
-{
-    AUTO(snapshot) creating = snapshots_of(change->volume, SNAPSHOT_CREATING);
-    const size_t count = snapshot_count(change->volume) + snapshots_length(creating);
-
-    if (count == 0)
-        return 0;
-    return refuse(change,
-                  "Cannot delete Volume %s ,as it has %zu snapshots. To delete the volume, first "
-                  "delete all the snapshots under it.",
-                  change->name, count);
-}
-
 /* Returns whether the record had any. */
 static bool copies_forget(struct snapshot *record, const gfid_t *node)
 {

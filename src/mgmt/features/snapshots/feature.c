@@ -40,6 +40,7 @@ const struct feature snapshots_feature = {
     .commands = commands,
     .steps = steps,
     .guard = snapshots_guard_departure,
+    .check = snapshots_check,
     .detach = snapshots_detach,
     .check_brick = snapshots_check_brick,
     .prepare_brick = snapshot_brick_prepare,

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 mgmt_sources += files(
     'activate.c',
-    'browse_check.c',
+    'check.c',
     'commands.c',
     'copies.c',
     'create.c',

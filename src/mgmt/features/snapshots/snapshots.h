@@ -16,10 +16,8 @@ json_t *snapshots_guard_departure(command_fn *command, const json_t *request,
 /* Before a brick starts: mounts its device if it came from a snapshot, and completes a restore. */
 must_check int snapshot_brick_prepare(const struct paths *paths, const struct volume *volume,
                                       unsigned index, char error[BRICKS_ERROR_SIZE]);
-/* Refuses to turn the option on while a server runs an earlier release. */
-must_check int browse_check(struct change *change);
-/* Refuses the change if it would leave snapshots without their volume. */
-must_check int snapshots_check_volume_delete(struct change *change) nowait;
+/* Before every commit. No snapshot loses its volume, and `.snaps` needs a pool that knows it. */
+must_check int snapshots_check(struct change *change);
 must_check int snapshots_check_none_taken(struct change *change);
 /* With `force`, snapshots give up their copies on that server if they can. Otherwise it refuses. */
 must_check int snapshots_detach(struct change *change, const gfid_t *node, const char *host);

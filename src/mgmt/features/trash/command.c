@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* volume-trash, which this server's trash daemon carries out, and the rules for the options. */
+/* volume-trash, which this server's trash daemon carries out. */
 #include <errno.h>
 
 #include "mgmt/command/progress.h"
@@ -8,26 +8,11 @@
 #include "mgmt/process/services/services.h"
 #include "rpc/json_fields.h"
 
-#define FILE_SIZE_OPTION "features.trash-max-filesize"
-
 enum {
     REPLY_LIMIT_S = 60,
     CONNECT_LIMIT_S = 15,
     CONNECT_POLL_MS = 50,
 };
-
-/* Only a volume whose trash GlusterFS has turned on keeps its default of 5 MB. */
-int trash_options_check(struct change *change)
-{
-    AUTO(config) config = pool_get(change->glusterd->pool);
-    const struct volume *before = config_volume(config, change->name);
-    struct volume *volume = change->volume;
-
-    if (!before || !volume || !trash_is_on(volume) || volume_option(volume, FILE_SIZE_OPTION) ||
-        (trash_is_on(before) && !volume_option(before, FILE_SIZE_OPTION)))
-        return 0;
-    return volume_set_option(volume, FILE_SIZE_OPTION, "1PB");
-}
 
 /* Replaces *reply. */
 static int keeper_ask(struct glusterd *glusterd, const struct volume *volume, const char *what,

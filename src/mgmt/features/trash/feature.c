@@ -2,9 +2,29 @@
 /* The table of the trash. */
 #include "mgmt/feature.h"
 
+#include "mgmt/command/older_servers.h"
 #include "mgmt/command/support.h"
 #include "mgmt/features/trash/trash.h"
 #include "mgmt/process/services/services.h"
+
+#define TRASH_OPTION "features.trash"
+#define FILE_SIZE_OPTION "features.trash-max-filesize"
+
+/* Only a volume whose trash GlusterFS has turned on keeps its default of 5 MB. */
+static int check(struct change *change)
+{
+    const struct volume *before = change_original(change);
+    struct volume *volume = change->volume;
+    int ret = 0;
+
+    if (change_turns_on(change, TRASH_OPTION))
+        ret = servers_confirm_feature(change, "trash-supported", TRASH_OPTION)
+                  ?: bricks_confirm_feature(change, "trash-supported", TRASH_OPTION);
+    if (ret < 0 || !before || !trash_is_on(volume) || volume_option(volume, FILE_SIZE_OPTION) ||
+        (trash_is_on(before) && !volume_option(before, FILE_SIZE_OPTION)))
+        return ret;
+    return volume_set_option(volume, FILE_SIZE_OPTION, "1PB");
+}
 
 static const struct service_kind service = {
     .name = TRASH_SERVICE,
@@ -29,6 +49,7 @@ static const struct command steps[] = {
 const struct feature trash_feature = {
     .commands = commands,
     .steps = steps,
+    .check = check,
     .service = &service,
     .client_layers = trash_volgen_client,
     .volfile = trash_volfile,

@@ -15,8 +15,6 @@ void trash_volgen_client(struct volgen *gen, bool is_trusted) nowait;
 must_check int trash_volfile(const struct config *config, const char *id, bool is_trusted,
                              char **ret_text);
 
-/* command.c */
-must_check int trash_options_check(struct change *change);
 command_fn volume_trash;
 
 /* limits.c */

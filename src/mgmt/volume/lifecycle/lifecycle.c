@@ -16,8 +16,6 @@
 #include "mgmt/volume/bricks/rebalance.h"
 #include "mgmt/command/recall.h"
 #include "mgmt/command/servers.h"
-#include "mgmt/features/georep/georep.h"
-#include "mgmt/features/snapshots/snapshots.h"
 
 enum {
     START_LIMIT_S = 60, /* until all bricks answer; gluster itself waits for 120 s */
@@ -134,6 +132,11 @@ json_t *volume_start(const json_t *request, void *arg)
 
 /* --- stop and delete -------------------------------------------------------------------------- */
 
+static int writers_recall(struct change *change)
+{
+    return leases_recall(change, RECALL_WRITERS);
+}
+
 static int stop_prepare(struct change *change)
 {
     if (!change->volume)
@@ -143,11 +146,9 @@ static int stop_prepare(struct change *change)
     if (!command_truth(change->request, "force") &&
         task_status(change->glusterd, change->volume) == REBALANCE_RUNNING)
         return refuse(change, "rebalance session is in progress for the volume '%s'", change->name);
-    int ret = geo_stop_check(change);
-    if (ret < 0)
-        return ret;
     change->volume->status = VOLUME_STOPPED;
-    return command_truth(change->request, "force") ? 0 : leases_recall(change, RECALL_WRITERS);
+    change->last_step = command_truth(change->request, "force") ? NULL : writers_recall;
+    return 0;
 }
 
 json_t *volume_stop(const json_t *request, void *arg)
@@ -181,9 +182,6 @@ static int delete_prepare(struct change *change)
         return refuse(change,
                       "Volume %s has been started.Volume needs to be stopped before deletion.",
                       change->name);
-    int ret = snapshots_check_volume_delete(change);
-    if (ret < 0)
-        return ret;
     volume_unref(deleting->volume); /* of an attempt before */
     deleting->volume = volume_ref(change->volume);
     config_drop_volume(change->next, change->name);

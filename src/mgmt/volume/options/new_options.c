@@ -9,7 +9,6 @@ static const struct {
     const char *key, *step;
     bool needs_bricks; /* they are asked the same */
 } options[] = {
-    { "features.trash", "trash-supported", true },
     { "features.immutable-files", "retention-supported", true },
     { "features.worm-file-level", "retention-supported", true },
     { "network.compression", "inherited-options-supported", false },
@@ -19,13 +18,11 @@ static const struct {
 
 int new_options_check(struct change *change)
 {
-    AUTO(config) config = pool_get(change->glusterd->pool);
-    const struct volume *before = config_volume(config, change->name);
     int ret = 0;
 
-    for (size_t i = 0; ret == 0 && before && change->volume && i < ARRAY_SIZE(options); i++) {
+    for (size_t i = 0; ret == 0 && i < ARRAY_SIZE(options); i++) {
         const char *key = options[i].key;
-        if (!volume_has(change->volume, key) || volume_has(before, key))
+        if (!change_turns_on(change, key))
             continue;
         ret = servers_confirm_feature(change, options[i].step, key);
         if (ret == 0 && options[i].needs_bricks)

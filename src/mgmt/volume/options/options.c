@@ -4,12 +4,9 @@
  * are set, or none. */
 #include "mgmt/command/recall.h"
 #include "mgmt/command/shares.h"
-#include "mgmt/features/georep/georep.h"
-#include "mgmt/features/journal/journal.h"
 #include "mgmt/config/records/quota.h"
 #include "mgmt/process/services/services.h"
 #include "mgmt/volgen/browse.h"
-#include "mgmt/features/trash/trash.h"
 #include "mgmt/config/volume_option.h"
 
 #include <errno.h>
@@ -19,7 +16,7 @@
 
 #include "graph/volfile.h"
 #include "mgmt/command/brick_name.h"
-#include "mgmt/features/snapshots/snapshots.h"
+#include "mgmt/feature.h"
 #include "mgmt/volume/lifecycle/brick_tls.h"
 #include "mgmt/command/change.h"
 #include "mgmt/volume/commands.h"
@@ -27,7 +24,6 @@
 #include "mgmt/volume/options/option_targets.h"
 #include "mgmt/config/records/delegation.h"
 #include "mgmt/config/records/placement.h"
-#include "mgmt/features/secure/secure.h"
 #include "mgmt/volgen/volgen.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
@@ -119,6 +115,7 @@ struct setting {
     struct change change;
     char *left_out; /* lines that say what, and why; NULL: nothing */
     char *notes;    /* likewise, of options that are stored but have no effect */
+    bool asks_for_tls;
 };
 
 /* Profiles (`volume set VOLUME group NAME`) are written for volumes of many kinds and versions.
@@ -258,9 +255,19 @@ static int notes_make(struct setting *setting, const json_t *pairs)
     return ret;
 }
 
+static int set_finish(struct change *change)
+{
+    const struct setting *setting = container_of(change, struct setting, change);
+    int ret = 0;
+
+    /* A start looks at it too: files may come between the two. */
+    if (setting->asks_for_tls && change->volume && change->volume->status == VOLUME_STARTED)
+        ret = brick_tls_check(change);
+    return ret < 0 ? ret : leases_recall_for_options(change);
+}
+
 static int set_prepare(struct change *change)
 {
-    bool asks_for_tls = false;
     struct setting *setting = container_of(change, struct setting, change);
     const json_t *pairs = json_object_get(change->request, "pairs");
     size_t i;
@@ -277,21 +284,15 @@ static int set_prepare(struct change *change)
                            json_string_value(json_array_get(pair, 1)));
         if (ret < 0)
             return ret;
-        asks_for_tls |= is_about_tls(json_string_value(json_array_get(pair, 0)));
+        setting->asks_for_tls |= is_about_tls(json_string_value(json_array_get(pair, 0)));
     }
-    int ret = files_check(change) ?: secure_volume_check(change, change->volume);
-    if (ret == 0)
-        ret = browse_check(change) ?: new_options_check(change) ?: trash_options_check(change);
+    int ret = files_check(change) ?: new_options_check(change);
     if (ret == 0)
         ret = notes_make(setting, pairs);
-    /* A start looks at it too: files may come between the two. */
-    if (ret == 0 && asks_for_tls && change->volume && change->volume->status == VOLUME_STARTED)
-        ret = brick_tls_check(change);
-    if (ret == 0)
-        ret = journal_options_check(change) ?: geo_options_check(change);
     if (ret == 0)
         samba_share_warn(change);
-    return ret < 0 ? ret : leases_recall_for_options(change);
+    change->last_step = set_finish;
+    return ret;
 }
 
 enum { SERVICES_WAIT_S = 10 };
@@ -330,16 +331,6 @@ struct resetting {
     char *left;    /* lines that say what else was, and why; NULL: nothing */
 };
 
-/* A genuine server's quota does not end by a reset either: all limits end with it. */
-static bool is_quota_on(const struct volume *volume, const char *key)
-{
-    const char *value = volume_option(volume, key);
-    bool is_on = false;
-
-    return (strcmp(key, "features.quota") == 0 || strcmp(key, "features.inode-quota") == 0) &&
-           value && option_parse_bool(value, &is_on) == 0 && is_on;
-}
-
 /* Whether the volume as it is needs another value than the one that a reset would leave. */
 static bool is_needed(const struct change *change, const char *key,
                       char error[VOLUME_OPTION_ERROR_SIZE])
@@ -352,15 +343,10 @@ static bool is_needed(const struct change *change, const char *key,
         { "client.bind-insecure", "on" },
     };
 
-    if (change->volume && is_quota_on(change->volume, key)) {
-        snprintf(error, VOLUME_OPTION_ERROR_SIZE,
-                 "%s is not reset: use 'gluster volume set %s %s off'", key, change->name, key);
-        return true;
-    }
-    if (change->volume && geo_needs_option(change->volume, key)) {
-        snprintf(error, VOLUME_OPTION_ERROR_SIZE,
-                 "%s belongs to the volume's role in geo-replication", key);
-        return true;
+    for_each_feature(feature) {
+        if (change->volume && feature->needs_option &&
+            feature->needs_option(change->volume, key, error, VOLUME_OPTION_ERROR_SIZE))
+            return true;
     }
     for (unsigned i = 0; i < ARRAY_SIZE(rows); i++)
         if (change->volume && strcmp(rows[i].key, key) == 0)
@@ -444,8 +430,8 @@ static int reset_prepare(struct change *change)
         while (reset_some(resetting))
             ; /* what went may have been all that needed another */
     if (ret == 0 && change->volume)
-        ret = volume_set_always(change->volume) ?: trash_options_check(change);
-    return ret ?: files_check(change) ?: journal_options_check(change) ?: geo_options_check(change);
+        ret = volume_set_always(change->volume);
+    return ret ?: files_check(change);
 }
 
 json_t *volume_reset(const json_t *request, void *arg)

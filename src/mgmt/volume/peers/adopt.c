@@ -92,6 +92,7 @@ static json_t *answer(struct change *change, int ret, const char *changed)
 static json_t *adopt_files(struct glusterd *glusterd, const json_t *request, const char *what)
 {
     CHANGE change = change_of(glusterd, request, NULL);
+    change.is_adoption = true;
     int ret = change_run(&change, files_prepare);
 
     if (ret == 0 && !pool_files_hold(glusterd->pool)) /* the same in other words */
@@ -103,6 +104,7 @@ static json_t *adopt_log(struct glusterd *glusterd, const json_t *request, bool 
                          const char *what)
 {
     CHANGE change = change_of(glusterd, request, NULL);
+    change.is_adoption = true;
     int ret = do_files_hold ? change_run(&change, replaced_prepare)
                             : pool_files_write(glusterd->pool);
 

@@ -5,8 +5,8 @@
 
 #include <errno.h>
 
+#include "mgmt/config/records/journal.h"
 #include "mgmt/config/topology.h"
-#include "mgmt/features/journal/journal.h"
 
 enum {
     OPTIONS_BYTES_MAX = 16 << 10,
@@ -56,8 +56,7 @@ static int feed_prepare(struct change *change)
     field_put(feed, "interval", json_integer(seconds_of(change, "interval")));
     field_put(feed, "max-lag", json_integer(seconds_of(change, "max-lag")));
     ret = geo_line_put(change->volume, GEO_FEED_LINE, TAKE(feed));
-    ret = ret ?: volume_set_option(change->volume, JOURNAL_OPTION, "on");
-    return ret ?: journal_options_check(change);
+    return ret ?: volume_set_option(change->volume, JOURNAL_OPTION, "on");
 }
 
 json_t *point_prepare(struct change *change, const struct volume *volume)
