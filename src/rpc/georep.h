@@ -44,7 +44,8 @@ static inline bool geo_succeeded(const json_t *reply)
 /* Whether a recovery point equals the primary's snapshot. */
 static inline bool geo_point_is_complete(const json_t *point)
 {
-    return point && field_number(point, "failures") == 0 && !command_truth(point, "holds-deletes");
+    return command_number(point, "failures", -1) == 0 &&
+           json_is_false(json_object_get(point, "holds-deletes"));
 }
 
 /* These return new arrays of strings, or NULL without memory. */

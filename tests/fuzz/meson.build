@@ -27,6 +27,7 @@ fuzz_targets = {
     'fop_reply': [sample, graph, fop, rpc, core],
     'handshake_request': [mgmt],
     'lease_message': [fop, core],
+    'mgmt_messages': [mgmt, rpc, core],
     'monitoring': [mgmt, rpc, core],
     'move_reply': [mgmt, graph, fop, rpc, core],
     'peer': [mgmt, rpc, core],

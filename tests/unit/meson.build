@@ -90,8 +90,8 @@ test('mgmt/crash', executable('unit-mgmt-crash', 'mgmt' / 'crash.c',
     suite: ['unit', 'mgmt', 'heavy'], timeout: 1200)
 
 # The management daemon's parts.
-foreach name : ['brick_process', 'checks', 'handshake_request', 'health_events', 'planner',
-                'settings', 'periods', 'tree_copy', 'verdicts']
+foreach name : ['brick_process', 'checks', 'handshake_request', 'health_events', 'messages',
+                'planner', 'settings', 'periods', 'tree_copy', 'verdicts']
     test('mgmt/' + name, executable('unit-mgmt-' + name, 'mgmt' / name + '.c',
             dependencies: [cmocka, mgmt]),
         suite: ['unit', 'mgmt'], timeout: 120)

@@ -24,7 +24,8 @@ static void point_add(json_t *points, json_int_t true_s, int failures)
     if (json_array_size(points) == 0)
         age_log_begin(&ages, now_s, &now);
     age_log_advance(&ages, &now);
-    json_array_append_new(points, json_pack("{s:I, s:i}", "taken", now_s, "failures", failures));
+    json_array_append_new(points, json_pack("{s:I, s:i, s:b}", "taken", now_s, "failures", failures,
+                                            "holds-deletes", false));
     json_auto_t *all = json_copy(points);
     for (size_t i = json_array_size(all); i-- > 0;)
         if (geo_point_has_expired(all, i, &ages, now_s, 14 * DAY_S))

@@ -137,6 +137,8 @@ static int allow_prepare(struct change *change)
 
     if (ret < 0 || geo_grant(volume, primary))
         return ret;
+    assert(!geo_promotion_token(volume));
+    assert(strcmp(primary, gfid_format(&volume->id, id)) != 0);
     option_set_drop(&volume->others, GEO_BASE_LINE);
     option_set_drop(&volume->others, GEO_FEED_LINE);
     return data_support_check(change, "geo-replication") ?: leases_recall(change, RECALL_WRITERS)
@@ -173,8 +175,11 @@ static int open_prepare(struct change *change)
     if (!change->volume || geo_primary_of(change->volume))
         return refuse(change, "Volume %s has changed meanwhile. Try again", change->name);
     option_set_drop(&change->volume->others, OPENED_LINE);
-    return promotion_finish(change, promotion_in(change))
-               ?: volume_set_option(change->volume, READ_ONLY_OPTION, "off");
+    const int ret = promotion_finish(change, promotion_in(change));
+    if (ret < 0)
+        return ret;
+    assert(!geo_promotion_token(change->volume));
+    return volume_set_option(change->volume, READ_ONLY_OPTION, "off");
 }
 
 /* The agents' last changes are before this time, and all changes of applications after it. */

@@ -17,6 +17,7 @@ mgmt_sources += files(
     'points/command.c',
     'points/feature.c',
     'points/handover.c',
+    'points/messages.c',
     'points/point_health.c',
     'points/primary.c',
     'points/promote.c',

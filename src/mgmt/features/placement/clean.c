@@ -15,6 +15,7 @@
 #include "mgmt/features/placement/account.h"
 #include "mgmt/features/placement/disk_worker.h"
 #include "mgmt/features/placement/formers.h"
+#include "mgmt/features/placement/messages.h"
 #include "mgmt/features/placement/placement.h"
 #include "mgmt/health/health.h"
 #include "rpc/human.h"
@@ -54,6 +55,7 @@ static void discard_rename(void *arg)
         discard->ret = -EBUSY;
         return;
     }
+    assert(discard->directory[0] == '/');
     placement_id_generate(stpcpy(name, DISCARD_PREFIX));
     discard->ret = directory < 0 ? directory
                                  : env_renameat2(AT_FDCWD, discard->path, directory, name, 0);
@@ -89,8 +91,10 @@ static int discard_check(const struct config *config, struct discard *discard)
 json_t *disk_discard_here(const json_t *request, void *arg)
 {
     struct glusterd *glusterd = arg;
-    struct discard discard = { .path = field_text(request, "path") };
+    struct discard discard = { 0 };
 
+    if (discard_request_parse(request, &discard.path) < 0)
+        return command_error(-1, EBADMSG, "the request names no directory");
     hop(pool_default(), discard_lock, &discard);
     for (unsigned waited_s = 0; discard.ret == -EAGAIN && waited_s < ENDING_S; waited_s++) {
         env_sleep(NS_PER_S);
@@ -123,8 +127,14 @@ struct cleaning {
 static void former_remove(struct cleaning *cleaning, const struct pool_disk *disk, json_t *former)
 {
     struct change *change = &cleaning->change;
-    const char *path = field_text(former, "path"), *name = field_text(former, "volume");
+    struct former_brick brick;
 
+    if (former_brick_parse(former, &brick) < 0) {
+        change_note(change, "A former brick on %s:%s stays: its record is invalid.", disk->host,
+                    disk->path);
+        return;
+    }
+    const char *path = brick.path, *name = brick.volume;
     if (!former_is_removable(former, cleaning->report)) {
         change_note(change, "%s:%s stays until volume %s is started and healed.", disk->host, path,
                     name);

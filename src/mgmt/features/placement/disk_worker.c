@@ -63,6 +63,8 @@ static json_t *names_list(const json_t *directory)
 static json_t *slice_delete(const json_t *tree)
 {
     const char *directory = field_text(tree, "directory"), *name = field_text(tree, "name");
+
+    assert(has_prefix(name, DISCARD_PREFIX) || has_prefix(name, MOVE_PREFIX));
     AUTO_FD fd = dir_open(AT_FDCWD, directory, 0);
     const int ret = fd < 0 ? fd : tree_remove(fd, name, env_now_ns() + SLICE_S * NS_PER_S);
 

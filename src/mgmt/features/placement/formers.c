@@ -40,7 +40,7 @@ static bool is_whole(const json_t *volume)
                 field_number(brick, "pending") > 0 ||
                 (!field_is(volume, "type", "distribute") && !brick_has_heal_figures(brick)))
                 return false;
-    return true;
+    return field_count(volume, "sets") > 0;
 }
 
 bool former_is_removable(const json_t *former, const json_t *report)

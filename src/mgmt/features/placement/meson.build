@@ -12,6 +12,7 @@ mgmt_sources += files(
     'jobs.c',
     'leader.c',
     'measure.c',
+    'messages.c',
     'monitoring.c',
     'move/choice.c',
     'move/receiver.c',

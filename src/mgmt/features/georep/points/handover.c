@@ -21,19 +21,23 @@ struct handover {
 
 static const char *id_of(const struct site *site)
 {
-    return field_text(site->role, "id");
+    return site->role.id ?: "";
+}
+
+static bool is_id_of(const char *id, const struct site *site)
+{
+    return id && strcmp(id, id_of(site)) == 0;
 }
 
 static bool is_secondary_of(const struct site *site, const struct site *other)
 {
-    return field_is(site->role, "primary", id_of(other));
+    return is_id_of(site->role.primary, other);
 }
 
 /* And has sent nothing back yet. */
 static bool is_promoted_from(const struct site *site, const struct site *other)
 {
-    return !field_is_known(site->role, "primary") &&
-           field_is(site->role, "former-primary", id_of(other));
+    return !site->role.primary && is_id_of(site->role.former_primary, other);
 }
 
 /* --- sessions --------------------------------------------------------------------------------- */
@@ -41,7 +45,7 @@ static bool is_promoted_from(const struct site *site, const struct site *other)
 /* A session whose keys were installed by hand does not know its secondary's id. */
 static json_t *session_between(const struct site *from, const struct site *to)
 {
-    for_each_in(session, from->role, "sessions")
+    for_each_in(session, from->reply, "sessions")
         if (field_is(session, "id", id_of(to)) ||
             (field_is(session, "host", to->host) && field_is(session, "secondary", to->volume)))
             return session;
@@ -92,7 +96,7 @@ static int session_prepare(struct handover *handover, struct site *from, struct 
     const bool exists = session_between(from, to);
     json_auto_t *created = NULL;
 
-    for_each_in(session, to->role, "sessions")
+    for_each_in(session, to->reply, "sessions")
         if (field_is(session, "state", "Started") && session != session_between(to, from))
             return refuse(handover->change,
                           "Volume %s also replicates to " GEO_URL ". Stop that session first",
@@ -124,13 +128,16 @@ static int session_flush(struct handover *handover, struct site *from, const str
     json_auto_t *answer = NULL;
     const int ret = site_await_point(from, field_text(session_between(from, to), "name"), false,
                                      &answer);
-    const json_t *point = json_object_get(answer, "point");
+    json_t *point = json_object_get(answer, "point");
+    struct point_message made;
 
-    if (ret < 0 || geo_point_is_complete(point))
+    if (ret < 0)
         return ret;
-    if (!point)
+    if (point_message_parse(point, &made) < 0)
         return refuse(handover->change, "Volume %s cannot make a recovery point: %s", from->volume,
-                      field_text(answer, "problem"));
+                      point ? GEO_INVALID_POINT : field_text(answer, "problem"));
+    if (point_message_is_complete(&made))
+        return 0;
     return refuse(handover->change,
                   "The recovery point of volume %s is %s. See `gluster health` in its pool",
                   from->volume, geo_point_state(point).text);
@@ -154,7 +161,9 @@ static int switching_note(struct site *old, const struct site *new)
 /* The first point is sent while the primary is writable, so that the last one is short. */
 static int primary_close(struct handover *handover, struct site *old, struct site *new)
 {
-    const bool was_writable = !command_truth(old->role, "is-read-only");
+    const bool was_writable = !old->role.is_read_only;
+
+    assert(is_secondary_of(new, old));
     int ret = session_prepare(handover, new, old) ?: session_command(old, new, "start");
 
     ret = ret ?: session_flush(handover, old, new) ?: switching_note(old, new);
@@ -182,10 +191,9 @@ static int secondary_promote(struct handover *handover, struct site *site)
 static json_t *newer_work_query(const struct site *old, const struct site *new)
 {
     const json_t *session = session_between(old, new);
-    const json_t *promotion = json_object_get(new->role, "promotion");
-    const bool was_alive = !field_is(session, "state", "Started") &&
-                           !command_truth(old->role, "is-read-only") &&
-                           !command_truth(old->role, "is-switching");
+    const json_t *promotion = new->role.promotion;
+    const bool was_alive = !field_is(session, "state", "Started") && !old->role.is_read_only &&
+                           !old->role.is_switching;
 
     if (!was_alive && command_number(promotion, "age", -1) >= 0)
         return json_pack("{s:I}", "within", field_number(promotion, "age"));
@@ -196,11 +204,10 @@ static json_t *newer_work_query(const struct site *old, const struct site *new)
 /* A power cut costs the journals, so a disaster's site may lack records. */
 static int newer_work_check(struct handover *handover, struct site *old, const struct site *new)
 {
-    const bool can_tell = field_is_known(old->role, "is-switching"); /* since release 0.7 */
     json_auto_t *reply = NULL;
 
-    if (command_truth(handover->change->request, "force") || !can_tell ||
-        (command_truth(old->role, "is-switching") && command_truth(old->role, "is-read-only")))
+    if (command_truth(handover->change->request, "force") || !old->role.tells_unsent ||
+        (old->role.is_switching && old->role.is_read_only))
         return 0;
     json_auto_t *query = newer_work_query(old, new);
     const bool needs_records = !field_is_known(query, "within");
@@ -218,7 +225,7 @@ static int newer_work_check(struct handover *handover, struct site *old, const s
 
 static int primary_demote(struct handover *handover, struct site *old, struct site *new)
 {
-    if (!is_promoted_from(new, old) || field_is_known(old->role, "primary"))
+    if (!is_promoted_from(new, old) || old->role.primary)
         return refuse(handover->change,
                       "Volume %s is neither the secondary of volume %s, nor newly promoted from it",
                       new->volume, old->volume);
@@ -236,19 +243,19 @@ static int primary_move(struct handover *handover, struct site *old, struct site
     const bool is_planned = is_secondary_of(new, old);
     int ret = is_planned ? primary_close(handover, old, new) : 0;
 
-    if (ret == 0 && (is_secondary_of(new, old) ||
-                     (is_promoted_from(new, old) && command_truth(new->role, "is-promoting"))))
+    if (ret == 0 &&
+        (is_secondary_of(new, old) || (is_promoted_from(new, old) && new->role.is_promoting)))
         ret = secondary_promote(handover, new);
     if (ret == 0 && !is_secondary_of(old, new))
         ret = site_refresh(old) ?: primary_demote(handover, old, new);
     ret = ret ?: session_command(new, old, "start") ?: session_flush(handover, new, old);
     ret = ret ?: site_refresh(old) ?: site_refresh(new);
-    if (ret == 0 && field_is_known(old->role, "unsent"))
+    if (ret == 0 && old->role.unsent)
         geo_note_add(
             &handover->report,
             json_sprintf(is_planned ? "Volume %s as it was before the switch is in its snapshot %s."
                                     : "What volume %s had not sent is in its snapshot %s.",
-                         old->volume, field_text(old->role, "unsent")));
+                         old->volume, old->role.unsent));
     return ret;
 }
 
@@ -326,8 +333,8 @@ json_t *geo_handover(struct change *change, const json_t *session)
     const int ret = handover_run(&handover);
     json_auto_t *report = handover.report;
     json_decref(handover.login);
-    json_decref(handover.here.role);
-    json_decref(handover.there.role);
+    json_decref(handover.here.reply);
+    json_decref(handover.there.reply);
     if (ret == 0)
         return json_pack("{s:i, s:O}", "ret", 0, "report", report);
     geo_note_add(

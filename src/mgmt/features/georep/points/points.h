@@ -6,6 +6,7 @@
 #include "core/age.h"
 #include "mgmt/config/records/snapshot.h"
 #include "mgmt/features/georep/georep.h"
+#include "mgmt/features/georep/points/messages.h"
 #include "rpc/georep.h"
 #include "rpc/human.h"
 
@@ -21,6 +22,7 @@
 #define GEO_KIND_SOURCE SNAPSHOT_GEO_PREFIX "source" /* and the session's slot */
 
 #define GEO_PROMOTING_ADVICE "The promotion of volume %s is unfinished. Run `promote` again"
+#define GEO_INVALID_POINT "The description of the point is incomplete"
 #define GEO_LIVE_WARNING                                                                           \
     "A disaster can leave databases and images on the secondary damaged, and it "                  \
     "keeps no earlier versions"
@@ -51,6 +53,8 @@ json_t *geo_snapshot_take(struct glusterd *glusterd, const char *volume, const c
                           const char *kind);
 /* Runs `snapshot VERB NAME force`. */
 json_t *geo_snapshot_command(struct glusterd *glusterd, const char *verb, const char *name);
+/* Only for a point or a snapshot that is being sent. Returns the command's reply. */
+json_t *geo_snapshot_delete(struct glusterd *glusterd, const struct snapshot *record);
 /* Runs `gsyncd VERB` on this server, and returns its reply. Takes the request. */
 json_t *geo_tool_ask(struct glusterd *glusterd, const char *verb, json_t *request,
                      unsigned limit_s);

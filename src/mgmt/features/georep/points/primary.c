@@ -36,8 +36,7 @@ int geo_sources_delete(struct change *change, const json_t *session)
     for_each_snapshot(record, records)
         if (ret == 0 &&
             strcmp(record->schedule ?: "", slot_text(GEO_KIND_SOURCE, session).text) == 0)
-            ret = geo_reply_check(change,
-                                  geo_snapshot_command(change->glusterd, "delete", record->name));
+            ret = geo_reply_check(change, geo_snapshot_delete(change->glusterd, record));
     return ret;
 }
 
@@ -96,14 +95,17 @@ json_t *source_drop(struct change *change, const struct volume *volume)
 static int note_prepare(struct change *change)
 {
     json_auto_t *session = session_of(change, change->volume);
-    const json_t *point = json_object_get(change->request, "point");
-    const json_int_t complete_s = geo_point_is_complete(point)
-                                      ? field_number(point, "time")
-                                      : field_number(json_object_get(session, "points"),
-                                                     "complete");
+    json_t *point = json_object_get(change->request, "point");
+    struct point_message sent;
 
     if (!session)
         return session_check(change, session);
+    if (point_message_parse(point, &sent) < 0)
+        return refuse(change, GEO_INVALID_POINT);
+    const json_int_t complete_s = point_message_is_complete(&sent)
+                                      ? sent.time_s
+                                      : field_number(json_object_get(session, "points"),
+                                                     "complete");
     field_put(session, "points",
               json_pack("{s:o, s:I, s:I}", "newest", geo_point_brief(point), "complete", complete_s,
                         "interval", field_number(change->request, "interval")));

@@ -297,6 +297,10 @@ int promotion_revert(struct change *change, struct promotion *promotion)
 
     if (!point)
         return 0;
+    /* What the fence has committed: neither applications nor the session can write. */
+    assert(volume_has(change->volume, READ_ONLY_OPTION));
+    assert(!geo_is_secondary(change->volume));
+    assert(geo_promotion_token(change->volume) == promotion->token);
     job_begin(&job, &promote_job,
               &(struct job_target){ .volume = change->name, .subject = field_text(point, "name") });
     progress_wait("Returning the volume to the recovery point");

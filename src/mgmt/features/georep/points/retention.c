@@ -51,11 +51,11 @@ bool geo_point_has_expired(const json_t *points, size_t index, const struct age_
 }
 
 /* A point that is in use stays until it is deactivated. */
-static bool is_spared(const struct config *config, const struct volume *volume, const char *name)
+static bool is_spared(const struct config *config, const struct volume *volume,
+                      const struct snapshot *record)
 {
-    AUTO(snapshot) record = snapshot_named(config, name);
-
-    return !record || geo_promotion_token(volume) ||
+    return !record || strcmp(record->schedule ?: "", GEO_KIND_POINT) != 0 ||
+           geo_promotion_token(volume) ||
            (record->active == ANSWER_YES && !limit_is_enabled(config, ACTIVATE_ON_CREATE));
 }
 
@@ -100,6 +100,14 @@ static int ages_save(struct glusterd *glusterd, const char *name)
     return change_run(&change, ages_prepare);
 }
 
+static bool has_complete_after(const json_t *points, size_t index)
+{
+    while (++index < json_array_size(points))
+        if (geo_point_is_complete(json_array_get(points, index)))
+            return true;
+    return false;
+}
+
 void geo_points_expire(struct glusterd *glusterd, const char *name)
 {
     AUTO(config) config = pool_get(glusterd->pool);
@@ -112,12 +120,15 @@ void geo_points_expire(struct glusterd *glusterd, const char *name)
         (age_log_is_unsaved(&ages) && ages_save(glusterd, name) < 0))
         return;
     for (size_t i = 0; i < json_array_size(points); i++) {
-        const char *point = field_text(json_array_get(points, i), "name");
-        if (!geo_point_has_expired(points, i, &ages, now_s, geo_retention_s(volume)) ||
-            is_spared(config, volume, point))
+        if (!geo_point_has_expired(points, i, &ages, now_s, geo_retention_s(volume)))
+            continue;
+        AUTO(snapshot)
+        record = snapshot_named(config, field_text(json_array_get(points, i), "name"));
+        if (is_spared(config, volume, record))
             continue;
         assert(i + 1 < json_array_size(points));
-        json_decref(geo_snapshot_command(glusterd, "delete", point)); /* or the next time */
+        assert(!geo_point_is_complete(json_array_get(points, i)) || has_complete_after(points, i));
+        json_decref(geo_snapshot_delete(glusterd, record)); /* or the next time */
     }
 }
 

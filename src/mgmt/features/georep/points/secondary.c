@@ -99,18 +99,23 @@ json_t *point_draft(struct change *change, const struct volume *volume)
 
     for_each_snapshot(record, records)
         if (ret == 0 && is_draft(record))
-            ret = geo_reply_check(change,
-                                  geo_snapshot_command(change->glusterd, "delete", record->name));
+            ret = geo_reply_check(change, geo_snapshot_delete(change->glusterd, record));
     if (ret < 0)
         return change_answer(change, ret);
     geo_points_expire(change->glusterd, change->name);
     return geo_snapshot_take(change->glusterd, change->name, "point", GEO_KIND_POINT);
 }
 
-static int point_store(struct change *change, const struct snapshot *record, json_t *point)
+static int point_read(struct change *change, struct point_message *ret_sent)
 {
-    const int64_t time_s = MAX(field_number(fields_of(change), "time"),
-                               field_number(point, "time"));
+    return point_message_parse(fields_of(change), ret_sent) < 0 ? refuse(change, GEO_INVALID_POINT)
+                                                                : 0;
+}
+
+static int point_store(struct change *change, const struct snapshot *record, json_t *point,
+                       int64_t sent_s)
+{
+    const int64_t time_s = MAX(sent_s, field_number(point, "time"));
     json_auto_t *json = snapshot_to_json(record);
 
     field_put(point, "time", json_integer(MIN(time_s, env_wallclock().tv_sec)));
@@ -123,14 +128,14 @@ static int point_store(struct change *change, const struct snapshot *record, jso
 }
 
 /* Without "since", a volume that loses its last complete point is reported at once. */
-static int feed_update(struct change *change)
+static int feed_update(struct change *change, const struct point_message *sent)
 {
     json_auto_t *feed = geo_line_get(change->volume, GEO_FEED_LINE);
-    json_t *options = json_object_get(fields_of(change), "options");
+    json_t *options = sent->options;
 
     if (!feed)
         return 0;
-    if (geo_point_is_complete(fields_of(change)))
+    if (point_message_is_complete(sent))
         json_object_del(feed, "since");
     if (json_is_object(options) && json_dumpb(options, NULL, 0, 0) <= OPTIONS_BYTES_MAX)
         field_put(feed, "options", json_incref(options));
@@ -139,35 +144,37 @@ static int feed_update(struct change *change)
 
 static int seal_prepare(struct change *change)
 {
-    const json_t *fields = fields_of(change);
-    AUTO(snapshot) record = snapshot_named(change->next, field_text(fields, "name"));
-    const int ret = grant_check(change, change->volume);
+    struct point_message sent = { 0 };
+    const int ret = grant_check(change, change->volume) ?: point_read(change, &sent);
 
     if (ret < 0)
         return ret;
+    AUTO(snapshot) record = snapshot_named(change->next, sent.name);
     if (!record || strcmp(record->volume, change->name) != 0 || !is_draft(record))
         return refuse(change, "The point's snapshot is gone");
     json_auto_t *point = json_pack("{s:s, s:I, s:I, s:I, s:b, s:O*, s:O*}", "primary",
                                    field_text(change->request, "primary"), "grant",
-                                   field_number(fields, "grant"), "restored",
+                                   field_number(fields_of(change), "grant"), "restored",
                                    (json_int_t)volume_restored_epoch(change->volume), "failures",
-                                   field_number(fields, "failures"), "holds-deletes",
-                                   command_truth(fields, "holds-deletes"), "primary-position",
-                                   json_object_get(fields, "primary-position"),
-                                   "secondary-position",
-                                   json_object_get(fields, "secondary-position"));
-    return feed_update(change) ?: point_store(change, record, point);
+                                   sent.failures, "holds-deletes", sent.holds_deletes,
+                                   "primary-position", sent.primary_position, "secondary-position",
+                                   sent.secondary_position);
+    return feed_update(change, &sent) ?: point_store(change, record, point, sent.time_s);
 }
 
 static int confirm_prepare(struct change *change)
 {
     json_auto_t *newest = geo_point_newest(change->volume, false);
-    AUTO(snapshot) record = snapshot_named(change->next, field_text(fields_of(change), "name"));
+    struct point_message sent = { 0 };
+    const int ret = point_read(change, &sent);
 
+    if (ret < 0)
+        return ret;
+    AUTO(snapshot) record = snapshot_named(change->next, sent.name);
     if (!record || !field_is(newest, "name", record->name))
         return refuse(change, "The newest point is another one");
     json_auto_t *point = json_deep_copy(json_object_get(record->stored, "point"));
-    return grant_check(change, change->volume) ?: point_store(change, record, point);
+    return grant_check(change, change->volume) ?: point_store(change, record, point, sent.time_s);
 }
 
 static json_t *point_commit(struct change *change, change_fn *prepare)

@@ -111,8 +111,14 @@ int site_call(struct site *site, const char *command, const char *verb, json_t *
 
 int site_refresh(struct site *site)
 {
-    json_decref(TAKE(site->role));
-    return site_call(site, GEO_POINT_COMMAND, "role", json_object(), &site->role);
+    site->role = (struct site_role){ .id = "" };
+    json_decref(TAKE(site->reply));
+    const int ret = site_call(site, GEO_POINT_COMMAND, "role", json_object(), &site->reply);
+    if (ret < 0 || site_role_parse(site->reply, &site->role) == 0)
+        return ret;
+    json_decref(TAKE(site->reply));
+    return refuse(site->change, "%s has sent an invalid description of volume %s", site->host,
+                  site->volume);
 }
 
 /* A session that keeps failing is Active now and then, so its faulty time is added up. */

@@ -8,9 +8,10 @@
 struct site {
     struct change *change; /* of the command; it gets the refusals */
     const char *volume;
-    const char *host; /* as the other site reaches it */
-    json_t *login;    /* the words of ssh; NULL: this pool */
-    json_t *role;     /* the latest reply of site_role */
+    const char *host;      /* as the other site reaches it */
+    json_t *login;         /* the words of ssh; NULL: this pool */
+    json_t *reply;         /* the latest of site_role */
+    struct site_role role; /* what that says */
 };
 
 /* Runs a command of glusterd about the volume. Takes the request. ret_reply may be NULL. */

@@ -92,6 +92,8 @@ struct human geo_point_state(const json_t *point)
                  human_count(field_number(point, "failures"), "file", "files").text);
     else if (command_truth(point, "holds-deletes"))
         snprintf(state.text, sizeof(state.text), "incomplete: deletes were held");
+    else if (!geo_point_is_complete(point))
+        snprintf(state.text, sizeof(state.text), "incomplete: its record is damaged");
     return state;
 }
 
@@ -149,6 +151,14 @@ json_t *geo_snapshot_command(struct glusterd *glusterd, const char *verb, const 
     json_auto_t *request = json_pack("{s:s, s:s, s:b}", "verb", verb, "name", name, "force", true);
 
     return snapshot(request, glusterd);
+}
+
+json_t *geo_snapshot_delete(struct glusterd *glusterd, const struct snapshot *record)
+{
+    assert(snapshot_is_geo(record));
+    assert(strcmp(record->schedule, GEO_KIND_SAVED) !=
+           0); /* it has changes that exist nowhere else */
+    return geo_snapshot_command(glusterd, "delete", record->name);
 }
 
 json_t *geo_tool_ask(struct glusterd *glusterd, const char *verb, json_t *request, unsigned limit_s)

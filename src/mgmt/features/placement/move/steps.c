@@ -10,6 +10,7 @@
 #include "mgmt/config/records/spread.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/features/placement/formers.h"
+#include "mgmt/features/placement/messages.h"
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/snapshots/repair/repair.h"
 #include "mgmt/features/snapshots/slot.h"
@@ -52,19 +53,23 @@ static bool is_wanted(const struct config *config, const struct disk_list *disks
            spread_allows(&spread, location_of_disk(disks, (unsigned)(target - disks->all)));
 }
 
-static json_t *state_ask(struct glusterd *glusterd, const struct pool_disk *target,
-                         const struct move *move, bool closes)
+static struct move_state state_ask(struct glusterd *glusterd, const struct pool_disk *target,
+                                   const struct move *move, bool closes)
 {
-    return server_call(glusterd, &target->node,
-                       json_pack("{s:s, s:s, s:b}", "command", "move-state", "id", move->id,
-                                 "closes", closes),
-                       env_now_ns() + STATE_LIMIT_S * NS_PER_S);
+    json_auto_t *reply = server_call(glusterd, &target->node,
+                                     json_pack("{s:s, s:s, s:b}", "command", "move-state", "id",
+                                               move->id, "closes", closes),
+                                     env_now_ns() + STATE_LIMIT_S * NS_PER_S);
+    struct move_state state;
+
+    move_state_parse(reply, &state); /* an invalid one becomes the state's error */
+    return state;
 }
 
-static bool is_sealed(const json_t *state, const struct move *move)
+static bool is_sealed(const struct move_state *state, const struct move *move)
 {
-    return move->stage == MOVE_CLOSING && *move->outage &&
-           field_is(state, "sealed-for", move->outage);
+    return move->stage == MOVE_CLOSING && *move->outage && state->is_sealed &&
+           strcmp(state->sealed_for, move->outage) == 0;
 }
 
 static json_t *clients_ask(struct glusterd *glusterd, const struct move *move, const char *verb)
@@ -133,9 +138,9 @@ static bool receiver_hold(struct glusterd *glusterd, const struct pool_disk *tar
     const uint64_t until_ns = env_now_ns() + SHORT_PASS_S * NS_PER_S;
 
     for (; env_now_ns() < until_ns; env_sleep(POLL_MS * NS_PER_MS)) {
-        json_auto_t *state = state_ask(glusterd, target, move, true);
-        if (!command_truth(state, "in-pass"))
-            return command_truth(state, "caught-up");
+        const struct move_state state = state_ask(glusterd, target, move, true);
+        if (!state.is_in_pass)
+            return state.is_caught_up;
     }
     return false;
 }
@@ -194,8 +199,10 @@ static int reopen_prepare(struct change *change)
 static int brick_switch(struct volume *volume, const struct move *move,
                         const struct pool_disk *target, uint64_t fsid)
 {
-    struct brick *brick = &volume->bricks[move_brick(volume, move)];
+    const int index = move_brick(volume, move);
 
+    assert(index >= 0);
+    struct brick *brick = &volume->bricks[index];
     assert(brick->is_out);
     free(brick->host);
     free(brick->path);
@@ -246,9 +253,9 @@ static int switch_prepare(struct change *change)
     if (!disks || !is_wanted(change->next, disks, change->volume, &move))
         return -EAGAIN;
     const struct pool_disk *target = disk_list_find(disks, move.target);
-    json_auto_t *state = state_ask(change->glusterd, target, &move, false);
-    const uint64_t fsid = (uint64_t)field_number(state, "fsid");
-    if (!is_sealed(state, &move))
+    const struct move_state state = state_ask(change->glusterd, target, &move, false);
+    const uint64_t fsid = (uint64_t)state.fsid;
+    if (!is_sealed(&state, &move))
         return -EAGAIN;
     move.stage = MOVE_NEXT;
     int ret = move_put(change->volume, &move);
@@ -285,16 +292,15 @@ static bool has_older_clients(struct glusterd *glusterd, const struct move *move
     return true;
 }
 
-static json_t *last_pass_await(struct glusterd *glusterd, const struct pool_disk *target,
-                               const struct move *move)
+static struct move_state last_pass_await(struct glusterd *glusterd, const struct pool_disk *target,
+                                         const struct move *move)
 {
     const uint64_t until_ns = env_now_ns() + LAST_PASS_LIMIT_S * NS_PER_S;
 
     for (;; env_sleep(POLL_MS * NS_PER_MS)) {
-        json_auto_t *state = state_ask(glusterd, target, move, false);
-        if (field_is_known(state, "sealed-for") || field_is_known(state, "message") ||
-            env_now_ns() >= until_ns)
-            return TAKE(state);
+        const struct move_state state = state_ask(glusterd, target, move, false);
+        if (state.is_sealed || state.has_error || env_now_ns() >= until_ns)
+            return state;
     }
 }
 
@@ -303,20 +309,19 @@ static change_fn *step_choose(struct glusterd *glusterd, const struct volume *vo
                               struct leader_wait *wait)
 {
     const bool clients_wait = move->stage == MOVE_CLOSING && !*move->entry;
-    json_auto_t *state = clients_wait ? last_pass_await(glusterd, target, move)
-                                      : state_ask(glusterd, target, move, false);
+    const struct move_state state = clients_wait ? last_pass_await(glusterd, target, move)
+                                                 : state_ask(glusterd, target, move, false);
     const bool is_due = env_now_ns() >= wait->retry_ns;
 
-    if (is_sealed(state, move) && wait->failures >= REFUSALS_MAX)
+    if (is_sealed(&state, move) && wait->failures >= REFUSALS_MAX)
         return fail_prepare;
-    if (field_is_known(state, "sealed-for"))
-        return is_sealed(state, move) ? switch_prepare : restart_prepare;
-    if (command_truth(state, "failed")) {
+    if (state.is_sealed)
+        return is_sealed(&state, move) ? switch_prepare : restart_prepare;
+    if (state.has_failed) {
         log_warn("placement", 0, "%s cannot move to %s:%s. That server's log has the reason",
                  move->from, target->host, target->path);
-        return command_truth(state, "full") && wait->full_targets++ < FULL_TARGETS_MAX
-                   ? restart_prepare
-                   : fail_prepare;
+        return state.is_full && wait->full_targets++ < FULL_TARGETS_MAX ? restart_prepare
+                                                                        : fail_prepare;
     }
     if (clients_wait) {
         log_warn("placement", 0, "the last pass over %s has not ended: it serves again",
@@ -331,15 +336,13 @@ static change_fn *step_choose(struct glusterd *glusterd, const struct volume *vo
     if (absentee)
         leader_wait_explain(wait, "Brick %s:%s, or its glusterd, is not running", absentee->host,
                             absentee->path);
-    else if (field_is_known(state, "message"))
+    else if (state.has_error)
         leader_wait_explain(wait, "Cannot copy %s to %s:%s: %s", move->from, target->host,
-                            target->path, field_text(state, "message"));
-    else if (command_truth(state, "outrun"))
+                            target->path, state.error);
+    else if (state.is_outrun)
         leader_wait_explain(wait, "Brick %s changes faster than it can be copied", move->from);
     else
-        return move->stage == MOVE_COPYING && is_due && command_truth(state, "caught-up")
-                   ? close_prepare
-                   : NULL;
+        return move->stage == MOVE_COPYING && is_due && state.is_caught_up ? close_prepare : NULL;
     return move->stage == MOVE_CLOSING ? reopen_prepare : NULL;
 }
 
