@@ -33,6 +33,33 @@ static const char *progress_text(const json_t *job, char text[CELL_SIZE])
     return text;
 }
 
+/* Jobs of one kind and volume have the same commands, unless those name the subject. */
+static void controls_show(const json_t *reply)
+{
+    json_auto_t *shown = json_object();
+
+    for_each_in(job, reply, "jobs") {
+        const char *volume = field_text(job, "volume");
+        const char *pause = field_text(job, "pause"), *stop = field_text(job, "stop");
+        json_auto_t *name = json_sprintf("%s%s%s", field_text(job, "kind"), *volume ? " of " : "",
+                                         volume);
+        json_auto_t *key = json_sprintf("%s %s %s", json_string_value(name) ?: "", pause, stop);
+        /* A glusterd of an earlier release sends no commands. */
+        if (!name || !key || !json_object_get(job, "stop") ||
+            json_object_get(shown, json_string_value(key)))
+            continue;
+        if (json_object_size(shown) == 0)
+            putchar('\n');
+        json_object_set_new(shown, json_string_value(key), json_true());
+        if (*pause)
+            say("To pause %s: %s", json_string_value(name), pause);
+        if (*stop)
+            say("To stop %s: %s", json_string_value(name), stop);
+        if (!*pause && !*stop)
+            say("No command pauses or stops %s.", json_string_value(name));
+    }
+}
+
 int jobs_show(const struct order *order)
 {
     const size_t count = field_count(order->reply, "jobs");
@@ -50,6 +77,7 @@ int jobs_show(const struct order *order)
                                           field_text(job, "waits-for") });
     }
     grid_end(&grid);
+    controls_show(order->reply);
     for_each_in(note, order->reply, "incomplete") {
         if (note_index == 0)
             putchar('\n');
@@ -70,6 +98,8 @@ static const struct view_field job_json[] = {
     FIELD(COUNT, "done", "done"),
     FIELD(COUNT, "pending", "pending"),
     FIELD(COUNT, "secondsLeft", "seconds-left"),
+    FIELD(TEXT, "pause", "pause"),
+    FIELD(TEXT, "stop", "stop"),
     { 0 },
 };
 

@@ -12,6 +12,11 @@
 
 #define TO(state) (1U << JOB_##state)
 
+enum {
+    EXTRAPOLATION_MAX = 20, /* the time left, as a multiple of the time that has been measured */
+    MEASURED_ENOUGH_S = 600,
+};
+
 static const unsigned transitions[] = {
     [JOB_IDLE] = TO(CLAIMING) | TO(RUNNING),
     [JOB_CLAIMING] = TO(IDLE) | TO(RUNNING),
@@ -192,6 +197,15 @@ uint64_t job_seconds_left(const struct job *job)
     return seconds_left_locked(job);
 }
 
+/* The start of a job, such as a walk over small files, says little about the rest. */
+static uint64_t credible_seconds_left_locked(const struct job *job)
+{
+    const uint64_t measured_s = (env_now_ns() - job->base_ns) / NS_PER_S;
+    const uint64_t left_s = seconds_left_locked(job);
+
+    return measured_s >= MEASURED_ENOUGH_S || left_s <= EXTRAPOLATION_MAX * measured_s ? left_s : 0;
+}
+
 static json_t *row_locked(const struct job *job)
 {
     return job_report_row(&(struct job_report){
@@ -203,7 +217,7 @@ static json_t *row_locked(const struct job *job)
         .unit = job->type->unit,
         .done = job->done,
         .total = job->total,
-        .left_s = seconds_left_locked(job),
+        .left_s = credible_seconds_left_locked(job),
     });
 }
 

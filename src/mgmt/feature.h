@@ -15,6 +15,7 @@
 struct change;
 struct finding_kind;
 struct inquiry;
+struct job_control;
 struct service_kind;
 struct survey;
 struct volgen;
@@ -86,6 +87,7 @@ struct feature {
     void (*report_metrics)(FILE *out, const json_t *report); /* from a health report */
     /* Adds rows for work that has no struct job (health/job_rows.h). */
     void (*jobs)(json_t *list, const struct config *config, const json_t *report);
+    const struct job_control *job_controls; /* of the kinds that can be paused or stopped */
     /* Appends events (health/event.h) for a change. */
     void (*events)(json_t *events, const struct config *before, const struct config *now);
 

@@ -19,7 +19,7 @@ NOTE = '<b>"1e3"</b> \\ ü'
 NOT_PROVOKED = {"process.rdmaPort", "migrationNode.note", "progressBrick.active",
                 "progressBrick.secondsLeft", "progressBrick.bytesLeft", "disk.inodeBytes",
                 "snapshot.schedule",
-                *("job." + key for key in ("server", "percent", "done", "secondsLeft")),
+                *("job." + key for key in ("server", "percent", "done", "secondsLeft", "stop")),
                 *("activeHeal." + key for key in ("path", "gfid", "bytes", "bytesDone",
                                                   "secondsLeft"))}
 
@@ -238,6 +238,8 @@ def jobs_without_a_server(test, cli, volume):
                       lambda report: any(job["pending"] for job in report["jobs"]))["jobs"]
     test.equal((heal["kind"], heal["state"], heal["waitsFor"]),
                ("heal", "waiting", "brick " + volume.bricks[1].name), "a heal without its brick")
+    test.equal((heal["pause"], heal["stop"]), (f"gluster volume heal {NAME} disable", None),
+               "how it is paused")
     test.equal([field.tag for field in cli.xml("jobs " + NAME).find("jobs/job")], list(heal), "XML")
 
 

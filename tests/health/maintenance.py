@@ -153,6 +153,9 @@ def an_upgrade_is_interrupted_and_resumed(test, clinic):
     clinics.restart_glusterd(pool[0])
     clinics.restart_glusterd(pool[1])
     unfinished = clinic.see("RESTART_UNFINISHED", "healthy")
+    jobs = json.loads(pool[2].gluster("--json", "jobs"))["jobs"]
+    test.equal([(job["state"], job["stop"]) for job in jobs if job["kind"] == "restart"],
+               [("waiting", "gluster pool restart cancel")], "it is listed as a job")
     test.check("rolling restart" in pool[2].try_gluster("pool", "can-stop").text, "NOT NOW")
     test.equal(unfinished["fix"], outdated["fix"], "one command for both")
     clinic.reports.append(json.loads(pool[2].gluster("pool", "restart", "status", "--json")))

@@ -86,6 +86,25 @@ static void the_estimate_leaves_out_earlier_work_and_pauses(void)
     }
 }
 
+static bool shows_estimate_after(struct job *job, unsigned seconds, uint64_t done)
+{
+    env_sleep(seconds * NS_PER_S);
+    job_progress(job, done, 1000000);
+    json_auto_t *rows = jobs_list();
+    return field_is_known(json_array_get(rows, 0), "seconds-left");
+}
+
+static void an_estimate_from_the_first_moments_is_not_shown(void)
+{
+    JOB job = { 0 };
+
+    job_begin(&job, &local, &target);
+    job_progress(&job, 0, 1000000);
+    check(!shows_estimate_after(&job, 0, 0));
+    check(!shows_estimate_after(&job, 1, 10));
+    check(shows_estimate_after(&job, 0, 500000));
+}
+
 static void saves_are_few_and_lose_little(void)
 {
     JOB job = { 0 };
@@ -106,6 +125,7 @@ int main(void)
         FIBER_CASE(a_job_has_one_owner, REAL),
         FIBER_CASE(a_job_is_listed_until_it_ends, REAL),
         FIBER_CASE(the_estimate_leaves_out_earlier_work_and_pauses, SIM_ONLY),
+        FIBER_CASE(an_estimate_from_the_first_moments_is_not_shown, REAL),
         FIBER_CASE(saves_are_few_and_lose_little, SIM_ONLY),
     };
 

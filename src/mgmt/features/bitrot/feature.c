@@ -3,9 +3,15 @@
 #include "mgmt/feature.h"
 
 #include "mgmt/features/bitrot/bitrot.h"
+#include "mgmt/health/job_rows.h"
 
 static const struct command commands[] = {
     { "volume-bitrot", volume_bitrot, COMMAND_NOTED },
+    { 0 },
+};
+
+static const struct job_control job_controls[] = {
+    { "scrub", "gluster volume bitrot %v scrub pause", NULL },
     { 0 },
 };
 
@@ -15,4 +21,5 @@ const struct feature bitrot_feature = {
     .is_asked = bitrot_is_on,
     .findings = { bitrot_findings },
     .metrics = bitrot_metrics_print,
+    .job_controls = job_controls,
 };

@@ -4,6 +4,7 @@
 
 #include "mgmt/features/georep/georep.h"
 #include "mgmt/features/georep/georep_broker.h"
+#include "mgmt/health/job_rows.h"
 #include "mgmt/process/services/services.h"
 #include "rpc/georep.h"
 
@@ -46,6 +47,14 @@ static const struct command steps[] = {
     { 0 },
 };
 
+static const struct job_control job_controls[] = {
+    { "geo-replication", "gluster volume geo-replication %v %s pause",
+      "gluster volume geo-replication %v %s stop" },
+    { "geo-crawl", "gluster volume geo-replication %v <SECONDARY> pause",
+      "gluster volume geo-replication %v <SECONDARY> stop" },
+    { 0 },
+};
+
 const struct feature georep_feature = {
     .commands = commands,
     .steps = steps,
@@ -58,6 +67,7 @@ const struct feature georep_feature = {
     .findings = { geo_findings },
     .metrics = geo_metrics_print,
     .jobs = geo_jobs_add,
+    .job_controls = job_controls,
     .start = start,
     .stop = stop,
 };

@@ -20,11 +20,13 @@ static int row_compare(const json_t *a, const json_t *b)
     return order;
 }
 
-static json_t *rows_sorted(const json_t *report)
+static json_t *rows_sorted(const json_t *report, const char *only)
 {
     json_t *sorted = json_array();
 
     for_each_in(row, report, "jobs") {
+        if (only && !field_is(row, "volume", only))
+            continue;
         size_t place = json_array_size(sorted);
         while (place > 0 && row_compare(json_array_get(sorted, place - 1), row) > 0)
             place--;
@@ -61,7 +63,7 @@ json_t *jobs_report(struct glusterd *glusterd, const struct config *config,
     }
     list_extend(report, health, "incomplete");
     jobs_derive(report, config, health);
-    field_put(report, "jobs", rows_sorted(report));
+    field_put(report, "jobs", rows_sorted(report, name));
     return report;
 }
 
@@ -75,6 +77,7 @@ json_t *jobs_command(const json_t *request, void *arg)
     if (name && !only)
         return command_error(-1, ERROR_MANAGEMENT, "Volume %s does not exist", name);
     json_t *report = jobs_report(glusterd, config, only);
+    jobs_add_controls(report);
     field_put(report, "ret", json_integer(0));
     return report;
 }

@@ -18,3 +18,6 @@ enum {
 
 /* derived.c: adds the work that the health report shows. */
 void jobs_derive(json_t *list, const struct config *config, const json_t *health) nowait;
+
+/* controls.c: adds "pause" and "stop" to each row. */
+void jobs_add_controls(json_t *list) nowait;

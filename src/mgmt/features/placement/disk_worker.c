@@ -6,6 +6,7 @@
 
 #include "core/log.h"
 #include "job/job.h"
+#include "job/pacer.h"
 #include "mgmt/base/alarm.h"
 #include "mgmt/base/fs_detail.h"
 #include "mgmt/base/store_dir.h"
@@ -17,7 +18,9 @@
 
 enum {
     SLICE_S = 1,
-    IDLE_S = 3600, /* a disk may be mounted late */
+    WORK_PERCENT = 50, /* of the time */
+    RETRY_MS = 100,    /* a disk may not respond */
+    IDLE_S = 3600,     /* a disk may be mounted late */
 };
 
 static struct alarm worker;
@@ -108,18 +111,34 @@ static bool disks_sweep(struct glusterd *glusterd)
     return has_work;
 }
 
+static bool must_end(void *arg)
+{
+    (void)arg;
+    return worker.is_stopped;
+}
+
 static void worker_run(void *arg)
 {
     static const struct job_type type = { .name = "delete-former-bricks" };
+    struct pacer pacer;
+    uint64_t rest_ns;
     JOB job = { 0 };
 
+    pacer_init(&pacer);
     do {
-        if (!disks_sweep(arg))
+        if (disks_sweep(arg)) {
+            if (!job_is_active(&job))
+                job_begin(&job, &type, &(struct job_target){ 0 });
+            pacer_pause(&pacer,
+                        &(struct pace){ .share_percent = WORK_PERCENT, .must_end = must_end });
+            rest_ns = RETRY_MS * NS_PER_MS;
+        } else {
             job_end(&job);
-        else if (!job_is_active(&job))
-            job_begin(&job, &type, &(struct job_target){ 0 });
-    } while (
-        alarm_wait(&worker, env_now_ns() + (job_is_active(&job) ? SLICE_S : IDLE_S) * NS_PER_S));
+            pacer_restart(&pacer);
+            rest_ns = IDLE_S * NS_PER_S;
+        }
+    } while (alarm_wait(&worker, env_now_ns() + rest_ns));
+    pacer_fini(&pacer);
 }
 
 int disk_worker_start(struct glusterd *glusterd)

@@ -6,6 +6,7 @@
 #include "mgmt/features/placement/disk_worker.h"
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/placement/placement.h"
+#include "mgmt/health/job_rows.h"
 
 static int detach(struct change *change, const gfid_t *node, const char *host)
 {
@@ -56,6 +57,13 @@ static const struct command steps[] = {
     { 0 },
 };
 
+static const struct job_control job_controls[] = {
+    { "plan", NULL, "gluster pool balance stop" },
+    { "move-brick", NULL, "gluster pool balance stop" },
+    { "repair", "gluster pool hold <DURATION>", NULL },
+    { 0 },
+};
+
 const struct feature placement_feature = {
     .commands = commands,
     .steps = steps,
@@ -66,6 +74,7 @@ const struct feature placement_feature = {
     .findings = { placement_findings },
     .report_metrics = placement_metrics_print,
     .jobs = placement_jobs_add,
+    .job_controls = job_controls,
     .events = placement_events_add,
     .start = placement_start,
     .wake = wake,

@@ -5,6 +5,7 @@
 #include "mgmt/features/restart/maintenance.h"
 #include "mgmt/features/restart/restart_state.h"
 #include "mgmt/health/inquiry.h"
+#include "mgmt/health/job_rows.h"
 #include "mgmt/health/survey.h"
 #include "rpc/json_fields.h"
 
@@ -25,6 +26,19 @@ static void report_add(const struct inquiry *inquiry, json_t *surveys, json_t *r
     }
 }
 
+/* `gluster` asks for one step after the other, and may have been interrupted. */
+static void jobs_add(json_t *list, const struct config *config, const json_t *report)
+{
+    const json_t *restart = json_object_get(report, "restart");
+
+    (void)config;
+    if (json_is_object(restart) && !job_row_is_listed(list, RESTART_JOB, ""))
+        job_row_add(list, (struct job_report){
+                              RESTART_JOB, .waits_for = "the next step of 'gluster pool restart'",
+                              .unit = "servers", .done = (uint64_t)field_number(restart, "done"),
+                              .total = (uint64_t)field_number(restart, "servers") });
+}
+
 static const struct command commands[] = {
     { "pool-can-stop", pool_can_stop, COMMAND_READS },
     { "pool-restart", pool_restart, COMMAND_NOTED },
@@ -37,9 +51,16 @@ static const struct command steps[] = {
     { 0 },
 };
 
+static const struct job_control job_controls[] = {
+    { RESTART_JOB, NULL, "gluster pool restart cancel" },
+    { 0 },
+};
+
 const struct feature restart_feature = {
     .commands = commands,
     .steps = steps,
     .survey = survey_add,
     .report = report_add,
+    .jobs = jobs_add,
+    .job_controls = job_controls,
 };

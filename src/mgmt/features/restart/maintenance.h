@@ -4,6 +4,8 @@
 
 #include "mgmt/glusterd.h"
 
+#define RESTART_JOB "restart"
+
 enum {
     MAINTENANCE_SURVEY_MS = 5000
 };

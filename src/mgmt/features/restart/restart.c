@@ -7,6 +7,7 @@
 #include <errno.h>
 
 #include "core/log.h"
+#include "job/job.h"
 #include "mgmt/command/change.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/features/floating/floating.h"
@@ -227,8 +228,13 @@ static json_t *wait_reply(const struct restart *restart)
 
 static json_t *step_run(struct restart *restart)
 {
+    static const struct job_type type = { RESTART_JOB, .unit = "servers" };
+    JOB job = { 0 };
+
     if (!restart->done)
         return command_error(-1, ECANCELED, "Another command has cancelled or finished it");
+    job_begin(&job, &type, &(struct job_target){ 0 });
+    job_progress(&job, json_object_size(restart->done), field_count(restart->report, "servers"));
     json_t *reply = wait_reply(restart);
     if (reply)
         return reply;

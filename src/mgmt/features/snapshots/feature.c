@@ -5,6 +5,7 @@
 #include "mgmt/features/snapshots/copies.h"
 #include "mgmt/features/snapshots/health.h"
 #include "mgmt/features/snapshots/snapshots.h"
+#include "mgmt/health/job_rows.h"
 
 static void wake(struct glusterd *glusterd, const struct config *now)
 {
@@ -36,6 +37,11 @@ static const struct command steps[] = {
     { 0 },
 };
 
+static const struct job_control job_controls[] = {
+    { "snapshot-repair", NULL, "gluster snapshot repair %s stop" },
+    { 0 },
+};
+
 const struct feature snapshots_feature = {
     .commands = commands,
     .steps = steps,
@@ -49,6 +55,7 @@ const struct feature snapshots_feature = {
     .report = snapshots_report,
     .findings = { snapshot_findings },
     .jobs = snapshot_jobs_add,
+    .job_controls = job_controls,
     .start = snapshots_start,
     .wake = wake,
     .quiesce = quiesce,

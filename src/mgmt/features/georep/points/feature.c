@@ -3,6 +3,7 @@
 #include "mgmt/feature.h"
 
 #include "mgmt/features/georep/points/points.h"
+#include "mgmt/health/job_rows.h"
 
 static json_t *ask_volume(const struct inquiry *inquiry, const struct volume *volume)
 {
@@ -30,10 +31,18 @@ static const struct command steps[] = {
     { 0 },
 };
 
+static const struct job_control job_controls[] = {
+    { "geo-point", "gluster volume geo-replication %v <SECONDARY> pause",
+      "gluster volume geo-replication %v <SECONDARY> stop" },
+    { "geo-verify", NULL, "gluster volume geo-replication %v <SECONDARY> stop" },
+    { 0 },
+};
+
 const struct feature points_feature = {
     .commands = commands,
     .steps = steps,
     .ask_volume = ask_volume,
     .findings = { point_findings },
     .metrics = metrics,
+    .job_controls = job_controls,
 };
