@@ -30,6 +30,8 @@ GOOD = {
     "src/xlators/protocol/client/client.c": C_TAG + '#include "rpc/r.h"\n',
     "src/xlators/storage/posix/posix.c": C_TAG + "int p(void)\n{\n    return env_open(1); "
                                          "/* open(2) */\n}\n",
+    "src/mgmt/config/c.h": C_TAG + "#pragma once\n",
+    "src/mgmt/features/trash/t.h": C_TAG + '#pragma once\n\n#include "mgmt/config/c.h"\n',
     "docs/translators/debug-sink.md": "# debug/sink\n",
     "docs/gfapi-functions.md": "# Functions\n",
     "src/api/gen.py": "# SPDX-License-Identifier: LGPL-2.1-or-later\nprint('# Functions')\n",
@@ -47,6 +49,8 @@ def body(lines):
 SPDX, COLUMNS, BLANKS = "SPDX", "columns", "no tabs"
 LENGTH, DOOR = "functions of at most", "core/env.h"
 RATCHET_TAG = GOOD["tests/style/ratchet.txt"]
+USES_TRASH = C_TAG + '#include "mgmt/features/trash/t.h"\n'
+EXCEPTION = {"tests/style/floors.txt": RATCHET_TAG + "pool/b.c features/trash/t.h\n"}
 CASES = (
     # what is spoilt, {path: text}, the checks that must fail (a part of each one's name)
     ("nothing", {}, ()),
@@ -78,6 +82,11 @@ CASES = (
         "src/xlators/debug/sink/x.h": C_TAG + "#pragma once\n",
         "src/xlators/debug/sink/b.c": C_TAG + '#include "xlators/debug/sink/x.h"\n'}, ()),
     ("a bare name", {"src/core/b.c": C_TAG + '#include "a.h"\n'}, ("knows",)),
+    ("the core names a feature", {"src/mgmt/pool/b.c": USES_TRASH}, ("floors",)),
+    ("main names a feature", {"src/mgmt/main/b.c": USES_TRASH}, ("floors",)),
+    ("a folder without a floor", {"src/mgmt/features/x/b.c": C_TAG}, ("floors",)),
+    ("an exception", {"src/mgmt/pool/b.c": USES_TRASH, **EXCEPTION}, ()),
+    ("an exception that is not needed", EXCEPTION, ("floors",)),
     ("own header second", {"src/core/a.c": C_TAG + '#include <errno.h>\n#include "core/a.h"\n'},
      ("own header",)),
     ("no pragma", {"src/core/b.h": C_TAG + "int b(void);\n"}, ("#pragma",)),

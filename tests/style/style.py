@@ -28,7 +28,7 @@ TAG = "SPDX-License-Identifier: LGPL-2.1-or-later"
 C_SUFFIXES = (".c", ".h", ".x")
 HASH_SUFFIXES = (".py", ".sh", ".def", ".build", ".options", ".yml", ".yaml", ".toml", ".service")
 HASH_NAMES = ("Makefile", "meson.build", "meson_options.txt", "run", ".clang-format", ".gitignore",
-              "ratchet.txt", "mount.glusterfs", "suppressions")
+              "ratchet.txt", "floors.txt", "mount.glusterfs", "suppressions")
 
 # Who may include whom: a folder of src/ and the folders to which it points, besides itself.
 KNOWS = {
@@ -54,6 +54,15 @@ KNOWS = {
     "join": ("core", "rpc"),
 }
 KNOWS_RPC = ("protocol", "nfs")             # translators that speak to the network themselves
+
+# The floors of src/mgmt, from the bottom. A file includes only its own and those below it. "" holds
+# glusterd.h and feature.h. Nothing includes a feature from above: main/features.c lists their tables.
+FLOORS = ("base", "config", "", "volgen", "store", "pool", "process", "command", "volume", "health",
+          *("features/" + name for name in """delegation secure journal quota snapshots bitrot georep
+            trash recovery floating restart placement slow events jobs console""".split()),
+          "main")
+FLOOR_EXCEPTIONS = "tests/style/floors.txt"
+FLOOR_EXCEPTIONS_MAX = 12    # only goes down
 
 # What leaves the process goes through core/env.h; only its own files call these.
 OUTSIDE = """getenv secure_getenv setenv unsetenv putenv
@@ -239,6 +248,41 @@ def include_rules(tree):
             why = may_include(path, header) if quoted else None
             if why:
                 yield path, number, '"%s" %s' % (header, why)
+
+
+def floor_of(path):
+    """Of a path from src/mgmt."""
+    folders = path.split("/")[:-1]
+    return "/".join(folders[:2 if folders[:1] == ["features"] else 1])
+
+
+def points_up(mine, theirs):
+    if mine == "main":
+        return theirs.startswith("features/")
+    return FLOORS.index(theirs) > FLOORS.index(mine)
+
+
+def floors(tree):
+    lines = tree.lines(FLOOR_EXCEPTIONS) if FLOOR_EXCEPTIONS in tree.paths else []
+    allowed = {tuple(line.split()) for line in lines if line and not line.startswith("#")}
+    sources = {path.removeprefix("src/mgmt/"): path for path in tree.c_files("src/mgmt")}
+    used = set()
+    for name, path in sources.items():
+        if floor_of(name) not in FLOORS:
+            yield path, 1, "is on no floor: name its folder in FLOORS"
+            continue
+        for number, _, include in includes_of(tree, path):
+            header = include.removeprefix("mgmt/")
+            if header == include or header not in sources or floor_of(header) not in FLOORS or \
+                    not points_up(floor_of(name), floor_of(header)):
+                continue
+            used.add((name, header))
+            if (name, header) not in allowed:
+                yield path, number, '"%s" is not for mgmt/%s' % (include, floor_of(name))
+    for row in sorted(allowed - used):
+        yield FLOOR_EXCEPTIONS, 1, "`%s` is not needed any more: take it out" % " ".join(row)
+    if len(allowed) > FLOOR_EXCEPTIONS_MAX:
+        yield FLOOR_EXCEPTIONS, 1, "has more than %d rows" % FLOOR_EXCEPTIONS_MAX
 
 
 def own_header_first(tree):
@@ -489,6 +533,7 @@ CHECKS = (
     ("no leftover markers", markers),
     ("no words about the workplace", workplace),
     ("a folder includes only what it knows", include_rules),
+    ("glusterd keeps to its floors", floors),
     ("a .c includes its own header first", own_header_first),
     ("#pragma once", pragma_once),
     ("headers stand alone", headers_alone),

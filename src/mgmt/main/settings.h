@@ -36,7 +36,7 @@ struct settings {
     bool no_daemon, debug;
 
     struct settings_options options;
-    struct option_set accounts;        /* the options of data/georep/georep_broker.h */
+    struct option_set accounts;        /* the options with BROKER_OPTION_PREFIX */
     struct paths paths;                /* without node */
 };
 

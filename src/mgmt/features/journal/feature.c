@@ -10,7 +10,9 @@ static int check(struct change *change)
 {
     if (!change_turns_on(change, JOURNAL_OPTION))
         return 0;
-    return data_support_check(change, "the change journal") ?: leases_recall(change, RECALL_WRITERS) ?: generation_renew(change->volume, JOURNAL_LINE);
+    return data_support_check(change, "the change journal")
+               ?: leases_recall(change, RECALL_WRITERS)
+               ?: generation_renew(change->volume, JOURNAL_LINE);
 }
 
 static const struct command steps[] = {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The messages on which a brick changes its place, or a former brick is deleted. A required key that
- * is missing, or of another type, gives -EBADMSG. */
+/* The messages on which a brick changes its place, or a former brick is deleted. A required key
+ * that is missing, or of another type, gives -EBADMSG. */
 #pragma once
 
 #include "mgmt/config/records/move.h"

@@ -44,7 +44,7 @@ int secure_volume_check(struct change *change, const struct volume *volume)
                : 0;
 }
 
-/* A recovered volume passes: it is stopped, and its options can only be corrected once it exists. */
+/* A recovered volume passes: it is stopped, and only then can its options be corrected. */
 int secure_check(struct change *change)
 {
     int ret = 0;
