@@ -9,7 +9,8 @@ sample = declare_dependency(link_with: static_library('sample', 'fop' / 'sample.
 fixture = declare_dependency(link_with: static_library('fixture', 'features' / 'fixture.c',
     dependencies: [cmocka, graph, fop, rpc, core]))
 fake_store = declare_dependency(link_with: static_library('fake-store', 'mgmt' / 'fake_store.c',
-    dependencies: [mgmt]))
+    dependencies: [mgmt]),
+    link_args: '-Wl,--allow-multiple-definition')  # it comes before the real store, and wins
 
 # Unit tests, by folder: the program's name, and what it links against.
 unit_tests = {

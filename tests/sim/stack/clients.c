@@ -5,7 +5,7 @@
 
 #include "graph/gate.h"
 #include "mgmt/config/records/delegation.h"
-#include "mgmt/features/trash/trash.h"
+#include "mgmt/volgen/volgen.h"
 #include "objects.h"
 #include "servers.h"
 

@@ -11,8 +11,11 @@
 #include "mgmt/config/task.h"
 #include "mgmt/features/trash/trash.h"
 #include "mgmt/pool/peers.h"
+#include "mgmt/pool/pool.h"
+#include "mgmt/process/bricks.h"
 #include "mgmt/process/bricks/brick_standing.h"
 #include "mgmt/process/services/heal_service.h"
+#include "mgmt/process/services/services.h"
 
 #define BRICK_PORT "49152"
 

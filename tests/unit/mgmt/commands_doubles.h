@@ -10,6 +10,8 @@
 
 #include "mgmt/glusterd.h"
 #include "mgmt/config/volume_option.h"
+#include "mgmt/pool/pool.h"
+#include "mgmt/process/bricks.h"
 
 struct doubles {
     struct glusterd glusterd;

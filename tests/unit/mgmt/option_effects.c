@@ -105,7 +105,7 @@ static char *scene_describe(const struct scene *scene)
         file_describe(out, volgen_healer(config, volume, &text), &text);
     file_describe(out, volgen_rebalancer(config, volume, &text), &text);
     if (trash_is_on(volume))
-        file_describe(out, volgen_trash_keeper(config, volume, &text), &text);
+        file_describe(out, volgen_by_id(config, TRASH_VOLFILE_PREFIX "v", true, &text), &text);
     if (nfs_service_is_wanted(config, volume))
         file_describe(out, nfs_service_volfile(config, &text), &text);
     assert_int_equal(fclose(out), 0);
