@@ -9,7 +9,8 @@ sample = declare_dependency(link_with: static_library('sample', 'fop' / 'sample.
 fixture = declare_dependency(link_with: static_library('fixture', 'features' / 'fixture.c',
     dependencies: [cmocka, graph, fop, rpc, core]))
 fake_store = declare_dependency(link_with: static_library('fake-store', 'mgmt' / 'fake_store.c',
-    dependencies: [mgmt]))
+    dependencies: [mgmt]),
+    link_args: '-Wl,--allow-multiple-definition')  # it comes before the real store, and wins
 
 # Unit tests, by folder: the program's name, and what it links against.
 unit_tests = {
@@ -90,8 +91,8 @@ test('mgmt/crash', executable('unit-mgmt-crash', 'mgmt' / 'crash.c',
     suite: ['unit', 'mgmt', 'heavy'], timeout: 1200)
 
 # The management daemon's parts.
-foreach name : ['brick_process', 'handshake_request', 'health_events', 'planner', 'settings',
-                'periods', 'tree_copy', 'verdicts']
+foreach name : ['brick_process', 'checks', 'handshake_request', 'health_events', 'messages',
+                'planner', 'settings', 'periods', 'tree_copy', 'verdicts']
     test('mgmt/' + name, executable('unit-mgmt-' + name, 'mgmt' / name + '.c',
             dependencies: [cmocka, mgmt]),
         suite: ['unit', 'mgmt'], timeout: 120)

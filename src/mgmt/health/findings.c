@@ -6,17 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "mgmt/health/file_system.h"
-#include "mgmt/slow/slow.h"
-#include "mgmt/snapshots/health.h"
+#include "mgmt/feature.h"
 #include "rpc/json_fields.h"
-
-static const struct finding_kind *const tables[] = {
-    server_findings,      slow_findings,       progress_findings,  volume_findings,
-    layout_findings,      quota_findings,      data_findings,      snapshot_findings,
-    file_system_findings, delegation_findings, placement_findings, trash_findings,
-    floating_findings,    point_findings,      secure_findings
-};
 
 static const struct {
     const char *name, *status;
@@ -196,10 +187,11 @@ void findings_add(json_t *report, const struct config *config)
     const struct finding pool = { .config = config, .report = report, .name = "pool" };
 
     for (int severity = SEVERITY_CRITICAL; severity >= SEVERITY_NOTICE; severity--)
-        for (unsigned i = 0; i < ARRAY_SIZE(tables); i++)
-            for (const struct finding_kind *kind = tables[i]; kind->code; kind++)
-                if ((int)kind->severity == severity)
-                    kind_check(kind, pool);
+        for_each_feature(feature)
+            for (unsigned i = 0; i < FINDING_TABLES_MAX && feature->findings[i]; i++)
+                for (const struct finding_kind *kind = feature->findings[i]; kind->code; kind++)
+                    if ((int)kind->severity == severity)
+                        kind_check(kind, pool);
     for_each_in(volume, report, "volumes") {
         field_put(volume, "status", json_string(status_of(report, field_text(volume, "name"))));
         if (field_is(volume, "status", "healthy") && lacks_bricks(volume))
@@ -208,4 +200,15 @@ void findings_add(json_t *report, const struct config *config)
     field_put(report, "status", json_string(status_of(report, NULL)));
     if (field_is(report, "status", "healthy") && field_count(report, "incomplete") > 0)
         field_put(report, "status", json_string("unknown"));
+}
+
+char *finding_failed_disk(const struct finding *f)
+{
+    for_each_in(disk, json_object_get(f->report, "placement"), "disks") {
+        const char *name = field_text(disk, "name");
+        if (field_is(disk, "state", "failed") && strncmp(f->name, name, strlen(name)) == 0 &&
+            f->name[strlen(name)] == '/')
+            return shell_word(name);
+    }
+    return NULL;
 }

@@ -5,13 +5,17 @@
 
 #include "disks.h"
 #include "fop/warm.h"
-#include "mgmt/bricks/brick_standing.h"
-#include "mgmt/commands/brick_pending.h"
-#include "mgmt/commands/servers.h"
+#include "mgmt/command/brick_pending.h"
+#include "mgmt/command/dispatch.h"
+#include "mgmt/command/servers.h"
+#include "mgmt/config/task.h"
+#include "mgmt/features/trash/trash.h"
 #include "mgmt/pool/peers.h"
-#include "mgmt/services/heal_service.h"
-#include "mgmt/task.h"
-#include "mgmt/trash/trash.h"
+#include "mgmt/pool/pool.h"
+#include "mgmt/process/bricks.h"
+#include "mgmt/process/bricks/brick_standing.h"
+#include "mgmt/process/services/heal_service.h"
+#include "mgmt/process/services/services.h"
 
 #define BRICK_PORT "49152"
 
@@ -418,7 +422,7 @@ int __wrap_services_ask(struct services *services, const char *kind, const struc
 static void command_run(void *arg)
 {
     struct step *step = arg;
-    const struct command *command = glusterd_commands;
+    const struct command *command = glusterd_commands();
 
     while (strcmp(command->name, command_text(step->request, "command", "")) != 0)
         assert((++command)->name);

@@ -9,7 +9,9 @@
 #pragma once
 
 #include "mgmt/glusterd.h"
-#include "mgmt/volume_option.h"
+#include "mgmt/config/volume_option.h"
+#include "mgmt/pool/pool.h"
+#include "mgmt/process/bricks.h"
 
 struct doubles {
     struct glusterd glusterd;

@@ -18,10 +18,10 @@
 #include "graph/registry.h"
 #include "graph/volfile.h"
 #include "graph/xlator.h"
-#include "mgmt/services/nfs_service.h"
-#include "mgmt/trash/trash.h"
-#include "mgmt/volgen.h"
-#include "mgmt/volume_option.h"
+#include "mgmt/config/volume_option.h"
+#include "mgmt/features/trash/trash.h"
+#include "mgmt/volgen/nfs_service.h"
+#include "mgmt/volgen/volgen.h"
 
 struct scene {
     struct config *config;
@@ -105,7 +105,7 @@ static char *scene_describe(const struct scene *scene)
         file_describe(out, volgen_healer(config, volume, &text), &text);
     file_describe(out, volgen_rebalancer(config, volume, &text), &text);
     if (trash_is_on(volume))
-        file_describe(out, volgen_trash_keeper(config, volume, &text), &text);
+        file_describe(out, volgen_by_id(config, TRASH_VOLFILE_PREFIX "v", true, &text), &text);
     if (nfs_service_is_wanted(config, volume))
         file_describe(out, nfs_service_volfile(config, &text), &text);
     assert_int_equal(fclose(out), 0);

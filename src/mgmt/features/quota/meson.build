@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+mgmt_sources += files(
+    'command.c',
+    'feature.c',
+    'findings.c',
+    'listing.c',
+    'monitoring.c',
+    'shards.c',
+    'survey.c',
+    'takeover.c',
+    'watch.c',
+)
