@@ -18,7 +18,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (command_parse((const char *)data, size, &json) < 0)
         return 0;
     if (point_message_parse(json, &point) == 0)
-        assert(*point.name && point_message_is_complete(&point) == geo_point_is_complete(json));
+        assert(*point.name && (point_message_is_complete(&point) == geo_point_is_complete(json) ||
+                               !json_object_get(json, "failures")));
     if (site_role_parse(json, &role) == 0)
         assert(*role.id && json_is_array(role.sessions));
     if (move_state_parse(json, &state) < 0)

@@ -86,10 +86,11 @@ static int failback_begin(struct points *points, const json_t *base, bool has_po
     json_auto_t *saved = ret > 0 ? secondary_ask(points, "save", json_object()) : NULL;
     if (ret > 0 && !saved)
         return problem_raise(points);
-    json_auto_t *kept = has_point
-                            ? NULL
-                            : secondary_ask(points, "keep",
-                                            json_pack("{s:I}", "time", field_number(base, "time")));
+    json_auto_t *kept = has_point ? NULL
+                                  : secondary_ask(points, "keep",
+                                                  json_pack("{s:I, s:i, s:b}", "time",
+                                                            field_number(base, "time"), "failures",
+                                                            0, "holds-deletes", false));
     if (!has_point && !kept)
         return problem_raise(points);
     const bool compares = sync->phase == SYNC_COMPARING;

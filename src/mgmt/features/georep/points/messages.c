@@ -6,16 +6,28 @@
 #include "core/uuid.h"
 #include "rpc/json_fields.h"
 
+/* A failback of release 0.6 makes a point of the former primary's own files. Nothing was sent for
+ * it, so it has these keys and no others. */
+static bool own_files_parse(json_t *message, struct point_message *point)
+{
+    json_int_t grant;
+
+    return json_unpack(message, "{s:s, s:I, s:I, s:o !}", "name", &point->name, "time",
+                       &point->time_s, "grant", &grant, "secondary-position",
+                       &point->secondary_position) == 0;
+}
+
 int point_message_parse(json_t *message, struct point_message *ret_point)
 {
     struct point_message point = { 0 };
 
-    if (json_unpack(message, "{s:s, s:I, s:I, s:b, s?o, s?o, s?o}", "name", &point.name, "time",
+    if (!own_files_parse(message, &point) &&
+        json_unpack(message, "{s:s, s:I, s:I, s:b, s?o, s?o, s?o}", "name", &point.name, "time",
                     &point.time_s, "failures", &point.failures, "holds-deletes",
                     &point.holds_deletes, "primary-position", &point.primary_position,
-                    "secondary-position", &point.secondary_position, "options",
-                    &point.options) < 0 ||
-        !*point.name || point.failures < 0)
+                    "secondary-position", &point.secondary_position, "options", &point.options) < 0)
+        return -EBADMSG;
+    if (!*point.name || point.failures < 0)
         return -EBADMSG;
     *ret_point = point;
     return 0;
