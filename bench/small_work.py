@@ -70,7 +70,8 @@ def show(delay_ms: float, table: dict[str, Times]) -> None:
     first, *others = table
     print(f"\n{f'{delay_ms} ms':16}{first + ', s':>12}", *(f"{'/ ' + name:>12}" for name in others))
     for row, seconds in table[first].items():
-        print(f"{row:16}{seconds:12.2f}", *(f"{table[name][row] / seconds:12.2f}" for name in others))
+        print(f"{row:16}{seconds:12.2f}",
+              *(f"{table[name][row] / seconds:12.2f}" for name in others))
     means = (statistics.geometric_mean(table[name][row] / seconds
                                        for row, seconds in table[first].items()) for name in others)
     print(f"{'geometric mean':28}", *(f"{mean:12.2f}" for mean in means), flush=True)

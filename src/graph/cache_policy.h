@@ -49,7 +49,7 @@ enum cache_fetch {
 };
 
 /* Counts what the caches of this process have fetched and kept. If an operation leaves the count as
- * it was, it was served from a cache or cannot be cached, and reading ahead for it gains nothing. */
+ * it was, it was served from a cache or cannot be cached, and reading ahead gains nothing. */
 void cache_fetches_add(enum cache_fetch kind) nowait;
 uint32_t cache_fetches(enum cache_fetch kind) nowait;
 

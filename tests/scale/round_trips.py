@@ -56,4 +56,5 @@ def main(test):
 
 
 if __name__ == "__main__":
-    harness.main(main, __doc__, lambda parser: parser.add_argument("--files", type=int, default=300))
+    harness.main(main, __doc__,
+                 lambda parser: parser.add_argument("--files", type=int, default=300))

@@ -125,7 +125,7 @@ static bool may_sync_with_mkdir(const struct dht *dht, const struct subvol *subv
            !(replicas && replicas->type->children_hold == CHILDREN_HOLD_FRAGMENTS);
 }
 
-/* Returns 1 if the name is on disk already. Without the name's lock, the bricks check the layout. */
+/* Returns 1 if the name is on disk already. Without the name's lock, bricks check the layout. */
 static int mkdir_hashed(struct making *making)
 {
     const struct dht_entry *entry = &making->entry;

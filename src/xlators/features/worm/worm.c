@@ -152,7 +152,7 @@ static int worm_any(struct xlator *xl, struct call *call, enum fop op, const voi
     const int ret = request_run(xl, call, op, args, reply);
     if (sets_flags)
         worm->generation++;
-    /* Retention depends on the order of the changes of times and mode, which a client would merge. */
+    /* Retention depends on the order of changes of times and mode, which a client would merge. */
     if (op == FOP_CREATE && worm->file_level && *fop_reply_xdata(op, reply))
         dict_remove(*fop_reply_xdata(op, reply), EXPECTS_WRITE_KEY);
     return ret;

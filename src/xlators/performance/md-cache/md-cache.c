@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* performance/md-cache: configures the caches below it (graph/cache_policy.h), and fills them ahead
  * of a program that walks a tree: with listings, small files, links and xattrs.
- * Promises: every operation passes unchanged, so the caches' leases and checks decide what a program
- *           sees. A guess runs with the program's credentials, and its result is dropped here.
+ * Promises: every operation passes unchanged, so the caches' leases and checks decide what a
+ *           program sees. A guess runs with the program's credentials, and its result is dropped.
  * Keeps:    the latest listings (walks.h).
  * Locks:    one mutex. */
 #include <stdlib.h>

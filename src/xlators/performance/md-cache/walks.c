@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Each use that had to wait earns its cost as credit, a guess spends its own, and a used guess earns
- * twice that. So the window doubles with each round trip while the guesses are right. */
+/* Each use that had to wait earns its cost as credit, a guess spends its own, and a used guess
+ * earns twice that. So the window doubles with each round trip while the guesses are right. */
 #include "xlators/performance/md-cache/walks.h"
 
 #include <stdlib.h>

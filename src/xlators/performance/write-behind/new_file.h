@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A file that this client has just created: its first write and its attributes travel together.
- * Promises: only what its owner is certain to be allowed is held, and only while the descriptor that
- *           created it is open, so that close waits for it and reports a failure. */
+ * Promises: only what its owner is certain to be allowed is held, and only while the descriptor
+ *           that created it is open, so that close waits for it and reports a failure. */
 #pragma once
 
 #include "xlators/performance/write-behind/queue.h"

@@ -80,8 +80,8 @@ bool queue_is_new_for(struct write_behind *wb, struct queue *queue, const struct
 must_check bool queue_attributes(struct write_behind *wb, struct queue *queue,
                                  const struct call *call, struct fd *fd,
                                  const struct attributes *set);
-/* Adds a change of attributes, or a sync, to the last chunk if that has not been sent. After a drain
- * the result tells whether it is done. NULL: the caller must send it. */
+/* Adds a change of attributes, or a sync, to the last chunk if that has not been sent. After a
+ * drain the result tells whether it is done. NULL: the caller must send it. */
 struct riders *queue_add_rider(struct write_behind *wb, struct queue *queue,
                                const struct call *call, const struct attributes *set,
                                enum sync_mode sync) nowait;

@@ -6,7 +6,8 @@
  *   cache_store.c   memory                           cache_data.c    opens and reads
  *   cache_xattr.c   which xattrs a request names     cache_change.c  this client's own changes
  *   cache_written.c the data of small files that this client has written
- *   cache_prefetch.c when missed lookups fetch a directory; cache_xattr_list.c all xattrs of an inode
+ *   cache_prefetch.c when missed lookups fetch a directory
+ *   cache_xattr_list.c all xattrs of an inode
  *
  * Locks: opening (across waits), then mutex, then the graph's `shown` and the RPC client's. */
 #pragma once
