@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Locks and leases of applications and of translators above. One is granted when a quorum grants it
  * and no brick reports a conflict. Bricks are asked one by one in child order, so that the first
- * settles every race and clients cannot deadlock. A translator's lock is first tried on all, and an
- * application's lock that does not wait on all after the first, or on all if it is a downgrade. */
+ * settles every race and clients cannot deadlock. A translator's lock is first tried on all. An
+ * application's lock is tried on all after the first, or at once if it is a downgrade. */
 #include <endian.h>
 
 #include "cluster/burst.h"
@@ -105,58 +105,77 @@ static int release(struct cluster_view *view, enum fop op, const void *args, voi
     return ret == -ENOTCONN || error_is_absent(ret) ? 0 : ret;
 }
 
-static int take_on(const struct cluster_view *view, unsigned child, bool is_first, enum fop op,
-                   const void *args, void *reply)
+/* One attempt to get a lock from every brick. */
+struct taking {
+    const struct cluster_view *view;
+    enum fop op;
+    const void *args;       /* for the first brick */
+    const void *later_args; /* while another brick has granted it */
+    void *reply;
+    brick_set granted;
+    unsigned busy; /* the brick that has reported a conflict */
+};
+
+static bool ends_attempt(int ret)
 {
+    return ret == -EAGAIN || ret == -EINTR || ret == -EDEADLK || ret == -EBUSY;
+}
+
+/* Of two clients that each hold a brick, the one with the later brick gives up at once. */
+static int take_on(const struct taking *taking, unsigned child)
+{
+    const unsigned retries = taking->granted & (BRICK_BIT(child) - 1) ? CONFLICT_RETRIES : 0;
     union fop_reply discarded;
 
-    if (is_first) {
-        fop_reply_fini(op, reply);
-        return view_send(view, child, op, args, reply);
+    if (!taking->granted) {
+        fop_reply_fini(taking->op, taking->reply);
+        return view_send(taking->view, child, taking->op, taking->args, taking->reply);
     }
     memset(&discarded, 0, sizeof(discarded));
     for (unsigned attempt = 0;; attempt++) {
-        int ret = view_send(view, child, op, args, &discarded);
-        fop_reply_fini(op, &discarded);
-        if (ret != -EAGAIN || attempt == CONFLICT_RETRIES)
+        int ret = view_send(taking->view, child, taking->op, taking->later_args, &discarded);
+        fop_reply_fini(taking->op, &discarded);
+        if (ret != -EAGAIN || attempt == retries)
             return ret;
         env_sleep(NS_PER_MS << attempt);
     }
 }
 
-/* The first brick has settled the race, and a request that never waits cannot deadlock. */
-static brick_set try_others(const struct cluster_view *view, brick_set others, enum fop op,
-                            const void *args)
+/* The race is settled, and a request that never waits cannot deadlock. */
+static void try_others(struct taking *taking)
 {
-    if (op != FOP_LK || ((const struct lk_args *)args)->cmd != LOCK_CMD_TRY || !others)
-        return 0;
-    AUTO(fanout) fan = view_fanout(view, others, op, args);
-    return legs_succeeded(fan);
+    const brick_set others = taking->view->members & ~taking->granted;
+
+    if (taking->op != FOP_LK || !others)
+        return;
+    AUTO(fanout) fan = view_fanout(taking->view, others, FOP_LK, taking->later_args);
+    taking->granted |= legs_succeeded(fan);
 }
 
-static int take(const struct cluster_view *view, enum fop op, const void *args, void *reply,
-                brick_set *ret_granted)
+static int take(struct taking *taking)
 {
+    const struct cluster_view *view = taking->view;
     brick_set sealed = 0;
     int error = -ENOTCONN;
 
     for_each_brick(i, view->members) {
-        if (*ret_granted & BRICK_BIT(i))
+        if (taking->granted & BRICK_BIT(i))
             continue;
-        int ret = take_on(view, i, !*ret_granted, op, args, reply);
-        if (ret >= 0 && i == 0)
-            *ret_granted |= try_others(view, view->members & ~BRICK_BIT(0), op, args);
-        if (ret >= 0)
-            *ret_granted |= BRICK_BIT(i);
-        else if (ret == -EAGAIN || ret == -EINTR || ret == -EDEADLK || ret == -EBUSY)
+        const int ret = take_on(taking, i);
+        taking->busy = i;
+        if (ends_attempt(ret))
             return ret;
+        if (ret >= 0)
+            taking->granted |= BRICK_BIT(i);
         else if (ret != -ENOTCONN)
             error = ret;
+        if (ret >= 0 && i == 0)
+            try_others(taking);
         sealed |= ret == -ESTALE ? BRICK_BIT(i) : 0;
     }
-    if (cluster_confirm_quorum(view->cluster, *ret_granted) < 0)
+    if (cluster_confirm_quorum(view->cluster, taking->granted) < 0)
         return error;
-    repeat_on_sealed(*view, sealed, op, args);
+    repeat_on_sealed(*view, sealed, taking->op, taking->args);
     return 0;
 }
 
@@ -274,12 +293,42 @@ static bool is_downgrade(const struct cluster_view *view, const struct lk_args *
     return true;
 }
 
+static void give_back(struct taking *taking, const struct fanout *before)
+{
+    const struct lk_args *in = taking->args;
+    struct cluster_view view = *taking->view;
+
+    view.call.cancel = NULL;
+    for_each_brick(i, taking->granted)
+        restore(&view, i, in, dict_get(in->xdata, FLOCK_KEY) ? NULL : held_locks_of(before, i));
+    taking->granted = 0;
+}
+
+/* After a restart, the holder can lack a brick. A waiter that kept that brick would block the
+ * holder's next request, so it waits at one brick and holds no other meanwhile. */
+static int take_or_wait(struct taking *taking, const struct fanout *before)
+{
+    const struct lk_args *in = taking->args;
+    int ret = take(taking);
+
+    while (ret == -EAGAIN && in->cmd == LOCK_CMD_WAIT && taking->granted) {
+        give_back(taking, before);
+        ret = take_on(taking, taking->busy);
+        if (ends_attempt(ret))
+            break;
+        taking->granted = ret >= 0 ? BRICK_BIT(taking->busy) : 0;
+        ret = take(taking);
+    }
+    return ret;
+}
+
 static int take_application_lock(struct cluster_view *view, const struct lk_args *in,
                                  const struct lk_args *unlock, struct lk_reply *out)
 {
     struct cluster *cluster = view->cluster;
     AUTO(fanout) before = held_locks_list(cluster, in->fd, &in->lock);
-    brick_set granted = 0;
+    struct lk_args attempt = *in;
+    struct taking taking = { view, FOP_LK, in, &attempt, .reply = out };
     struct lock_change change;
 
     if (!before)
@@ -287,18 +336,20 @@ static int take_application_lock(struct cluster_view *view, const struct lk_args
     lock_change_begin(&change, view, in->fd->inode, &in->lock);
     if (!change.state)
         return -ENOMEM;
+    attempt.cmd = LOCK_CMD_TRY;
     if (is_downgrade(view, in, before)) {
-        granted = try_others(view, view->members, FOP_LK, in);
+        try_others(&taking);
         out->lock = in->lock;
     }
-    int ret = take(view, FOP_LK, in, out, &granted);
+    int ret = take_or_wait(&taking, before);
+    const brick_set granted = taking.granted;
     view->call.cancel = NULL;
     if (ret == 0 && cluster->ops->confirm_lock)
         ret = cluster->ops->confirm_lock(view, in->fd);
     if (ret == 0 && in->lock.type == RANGE_READ)
         forget_write_locks(*view, cluster->all & ~granted, before, unlock);
-    for_each_brick(i, ret < 0 ? granted : 0)
-        restore(view, i, in, dict_get(in->xdata, FLOCK_KEY) ? NULL : held_locks_of(before, i));
+    if (ret < 0)
+        give_back(&taking, before);
     lock_change_end(&change, cluster);
     if (ret == 0 && (cluster_connected(cluster) & ~granted))
         relock_request(cluster);
@@ -326,7 +377,7 @@ int cluster_forward_lock(struct cluster *cluster, struct call *call, enum fop op
                          void *reply)
 {
     struct cluster_view view = view_connected(cluster, call);
-    brick_set granted = 0;
+    struct taking taking = { &view, op, args, args, .reply = reply };
     union fop_args unlock;
 
     if (op == FOP_LK)
@@ -345,13 +396,12 @@ int cluster_forward_lock(struct cluster *cluster, struct call *call, enum fop op
     int ret = 0;
     if (!take_at_once(&view, op, args, &unlock, reply)) {
         view.call.cancel = call->cancel;
-        ret = op == FOP_LK ? take_application_lock(&view, args, &unlock.lk, reply)
-                           : take(&view, op, args, reply, &granted);
+        ret = op == FOP_LK ? take_application_lock(&view, args, &unlock.lk, reply) : take(&taking);
     }
     if (ret == 0 && cluster->ops->invalidate)
         cluster->ops->invalidate(cluster, fop_subject(op, args)); /* see the last holder's writes */
-    if (ret != 0 && granted)
-        fanout_free(view_fanout(&view, granted, op, &unlock));
+    if (ret != 0 && taking.granted)
+        fanout_free(view_fanout(&view, taking.granted, op, &unlock));
     if (error_is_absent(ret) && cluster->ops->restore &&
         cluster->ops->restore(cluster, fop_subject(op, args)))
         return -ENOTCONN; /* makes the caller try again */

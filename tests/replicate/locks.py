@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A program keeps its locks and its descriptor while bricks are away and replaced."""
+import concurrent.futures
 import errno
 import fcntl
 import os
+import struct
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import cluster  # noqa: E402
@@ -39,6 +42,35 @@ def replace(volume, index):
     volume.await_clients()
 
 
+def set_lock(file, command, kind):
+    fcntl.fcntl(file, command, struct.pack("hhqqi4x", kind, 0, 0, 0, 0))
+
+
+def a_waiter_does_not_block_the_holder(volume):
+    """The holder's wait goes on without the first brick, which the next waiter then finds free."""
+    with (open(volume.dir + "/queue", "wb+") as first,
+          open(volume.mounts[1].dir + "/queue", "rb+") as second,
+          open(volume.dir + "/queue", "rb+") as third):
+        threads = concurrent.futures.ThreadPoolExecutor()
+        set_lock(first, fcntl.F_OFD_SETLK, fcntl.F_WRLCK)
+        with volume.outage(0):
+            holding = threads.submit(set_lock, second, fcntl.F_OFD_SETLKW, fcntl.F_WRLCK)
+            time.sleep(0.5)
+        waiting = threads.submit(set_lock, third, fcntl.F_OFD_SETLKW, fcntl.F_WRLCK)
+        time.sleep(1)
+        set_lock(first, fcntl.F_OFD_SETLK, fcntl.F_UNLCK)
+        (winner,), (loser,) = concurrent.futures.wait([holding, waiting],
+                                                      return_when="FIRST_COMPLETED")
+        holder = second if winner is holding else third
+        winner.result()
+        time.sleep(0.5)
+        for kind in fcntl.F_WRLCK, fcntl.F_RDLCK:
+            set_lock(holder, fcntl.F_OFD_SETLKW, kind)
+        volume.test.check(not loser.done(), "the other one still waits")
+        set_lock(holder, fcntl.F_OFD_SETLK, fcntl.F_UNLCK)
+        loser.result()
+
+
 def story(test):
     volume = healing.Replicas(cluster.Cluster(test, servers=1), "v", "replica 3")
     volume.mount("ours")
@@ -61,6 +93,8 @@ def story(test):
             fcntl.flock(rival, fcntl.LOCK_EX)
             test.equal(harness.errno_of(fcntl.lockf, rival, fcntl.LOCK_EX | fcntl.LOCK_NB), 0,
                        "no brick keeps a lock")
+    with test.step("a waiter does not block the holder", healing.LIMIT_S):
+        a_waiter_does_not_block_the_holder(volume)
 
 
 if __name__ == "__main__":
