@@ -60,6 +60,12 @@ struct update *update_begin(struct variable *variable, value_set values, unsigne
     return variable->updates = update;
 }
 
+void update_allow_undetected_loss(struct update *update)
+{
+    if (power_losses && env_now_ns() < power_loss_ns + DETECTION_NS)
+        update->power_losses = power_losses - 1;
+}
+
 static value_set update_values(const struct update *update)
 {
     if (!update->source)

@@ -59,6 +59,8 @@ bool history_has_power_loss(void);
 void history_expect_power_loss(bool is_expected);
 
 struct update *update_begin(struct variable *variable, value_set values, unsigned mount);
+/* A power loss that the mount may not have noticed yet counts as later than this new update. */
+void update_allow_undetected_loss(struct update *update);
 void update_end(struct update *update, enum outcome outcome);
 bool update_is_stable(const struct update *update, uint64_t at);
 

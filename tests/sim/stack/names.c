@@ -139,7 +139,8 @@ static void check_was_empty(value_set removed, uint64_t begun)
 }
 
 /* Success does not show that the name existed: if a reply is lost, the repeated request may find
- * that another client has removed it. */
+ * that another client has removed it. If it finds another object, it leaves that alone, also one
+ * that a power loss has brought back. */
 int name_remove(struct app *app, unsigned dir, unsigned name)
 {
     const struct rmdir_args of_dir = { .parent = app_inode(app, dir), .name = name_texts[name] };
@@ -148,6 +149,7 @@ int name_remove(struct app *app, unsigned dir, unsigned name)
 
     removal_begin(&removal, &objects[dir].names[name]);
     struct update *update = name_update(app, dir, name, VALUE(0));
+    update_allow_undetected_loss(update);
     int ret = is_for_directory(name) ? app_run(app, FOP_RMDIR, &of_dir)
                                      : app_run(app, FOP_UNLINK, &of_file);
     app_tell(app, ret, "remove #%u/%s", dir, name_texts[name]);
