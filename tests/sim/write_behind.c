@@ -79,7 +79,9 @@ static struct fd *open_file(struct mount *mount, uint32_t flags)
     struct fd *fd = NULL;
     int ret = mount_open(mount, "f", flags, &fd);
 
-    if (ret == -ENOENT && (ret = mount_create(mount, "f", flags | O_EXCL, &fd)) == -EEXIST)
+    if (ret == -ENOENT && (ret = mount_create(mount, "f", flags | O_EXCL, &fd)) >= 0)
+        fd_unref(TAKE(fd));
+    if (!fd) /* as a file that exists, whose first write is never held */
         ret = mount_open(mount, "f", flags, &fd);
     EXPECT(MIN(ret, 0), 0);
     return fd;
@@ -342,6 +344,19 @@ static void a_failure_is_reported_by_write_close_and_fsync(void *arg)
     EXPECT(flush(mount, fd), 0);
 }
 
+static void close_reports_a_new_file_that_found_no_space(void *arg)
+{
+    struct mount *mount = mount_with(0, "");
+    AUTO(fd) fd = NULL;
+
+    (void)arg;
+    EXPECT(MIN(mount_create(mount, "f", O_WRONLY | O_EXCL, &fd), 0), 0);
+    write_error = -ENOSPC;
+    write_blocks(mount, fd, 1);
+    EXPECT(flush(mount, fd), -ENOSPC);
+    EXPECT(read_brick(), 0);
+}
+
 static void writes_that_found_no_space_are_kept_until_fsync(void *keeps_after_fsync)
 {
     struct mount *mount = mount_with(0, keeps_after_fsync
@@ -350,6 +365,7 @@ static void writes_that_found_no_space_are_kept_until_fsync(void *keeps_after_fs
     AUTO(fd) fd = open_file(mount, O_RDWR);
 
     for (unsigned syncs = 0; syncs < 2; syncs++) {
+        env_sleep(NS_PER_S); /* a write just after a sync would be held */
         write_blocks(mount, fd, 1);
         write_error = -ENOSPC;
         write_blocks(mount, fd, 3);
@@ -416,6 +432,7 @@ static void (*const scenarios[])(void *arg) = {
     small_writes_are_merged,
     synchronous_and_direct_writes_are_never_held,
     a_failure_is_reported_by_write_close_and_fsync,
+    close_reports_a_new_file_that_found_no_space,
     writes_that_found_no_space_are_kept_until_fsync,
     the_resync_option_keeps_them_longer,
     the_window_bounds_what_is_held,

@@ -572,7 +572,8 @@ static void flush_reaches_the_child_after_writes_and_locks_only(void)
         struct fuse_write_in in;
         char data[1];
     } packet = { .in = { .fh = file.fh, .size = 1 } };
-    check_equal(flush_ask(kernel, file, 9), 0); /* what create does is done */
+    check_equal(flush_ask(kernel, file, 9), 1); /* a new file's attributes may be held */
+    check_equal(flush_ask(kernel, file, 9), 0);
     kernel->answer = writes_all;
     check_equal(kernel_ask(kernel, FUSE_WRITE, file.nodeid, &packet, 41, out, 8), 8);
     check_equal(flush_ask(kernel, file, 9), 1);

@@ -40,9 +40,9 @@ static void mortar_passes_only_what_it_needs(void **state)
                         "lease-recall reply-cache epoch cache-grant migration");
     assert_string_equal(route(&mortar, FOP_FSETATTR),
                         "lease-recall reply-cache epoch standing compound cache-grant migration");
-    assert_string_equal(
-        route(&mortar, FOP_WRITEV),
-        "reply-cache epoch standing compound cache-grant batch foreign-readers migration");
+    assert_string_equal(route(&mortar, FOP_WRITEV),
+                        "reply-cache epoch standing compound follow-up cache-grant batch "
+                        "foreign-readers migration");
     assert_string_equal(route(&mortar, FOP_XATTROP),
                         "reply-cache epoch standing compound cache-grant blame-notice migration");
     assert_string_equal(route(&mortar, FOP_MKNOD),
