@@ -515,11 +515,19 @@ def a_failback_after_a_test_needs_force(test, clinic):
 
 
 def a_failback_to_an_unchanged_site_needs_no_force(test, clinic):
-    with mounted_twins(clinic, "calm") as (near, far):
+    with mounted_twins(clinic, "calm", ("replica 3", "distribute 1")) as (near, far):
         (near.root / "ledger").write_text("monday")
+        near.volume("heal", "disable")
+        clinics.unplug_disk(near.bricks[0])
+        (near.root / "ledger").write_text("monday, while a brick is down")
         near.session.start().checkpoint()
         near.session.command("stop")
         far.geo("promote")
+        clinics.plug_disk(near.bricks[0])
+        near.volume("start", "force")
+        near.volume("heal", "enable")
+        copy = pathlib.Path(near.bricks[0].dir, "ledger")
+        test.await_true(lambda: copy.read_text().endswith("down"), "a heal, which is no new work")
         (far.root / "ledger").write_text("tuesday")
         near.session.command("failback")
         test.equal((near.root / "ledger").read_text(), "tuesday", "the second site's work")

@@ -85,6 +85,8 @@ int blame_record(struct changelog *log, struct call *call, enum fop op, const un
             records[count++] = all[COUNTER_DATA];
         if (adds_blame(added, marks, COUNTER_METADATA))
             records[count++] = all[COUNTER_METADATA];
+        for (unsigned i = 0; i < count; i++)
+            records[i].flags = JOURNAL_IS_REPLAY; /* the change has had a record of its own */
         interval_leave(log, interval, records, count);
     }
     if (marks && counter_of(added, MARKS_DIRTY_XATTR, COUNTER_DATA) < 0 &&

@@ -23,6 +23,7 @@ struct interval {
 struct changed_inode {
     unsigned announced; /* bits by enum journal_kind: an intent is on disk */
     unsigned changed;   /* likewise: there is to be a record */
+    bool is_news;       /* not all of that was a replay */
     struct extents extents;
 };
 

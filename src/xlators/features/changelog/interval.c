@@ -64,6 +64,7 @@ static void records_finish(struct interval *interval)
                                                                           inode) };
         extents_sort(&inode->extents);
         record.extents = inode->extents;
+        record.flags = inode->is_news ? 0 : JOURNAL_IS_REPLAY;
         for (record.kind = JOURNAL_ATTRIBUTES; record.kind <= JOURNAL_DATA; record.kind++)
             if (inode->changed & 1u << record.kind)
                 record_add(interval, &record);
@@ -232,7 +233,7 @@ void interval_leave(struct changelog *log, struct interval *interval,
 
     for (unsigned i = 0; i < count; i++) {
         const struct journal_record *record = &records[i];
-        if (record->name || record->flags) {
+        if (record->name || (record->flags & ~(unsigned)JOURNAL_IS_REPLAY)) {
             record_add(interval, record);
             continue;
         }
@@ -240,6 +241,7 @@ void interval_leave(struct changelog *log, struct interval *interval,
         interval->has_lost_records |= !inode;
         if (inode) {
             inode->changed |= 1u << record->kind;
+            inode->is_news |= !(record->flags & JOURNAL_IS_REPLAY);
             extents_merge(&inode->extents, &record->extents);
         }
     }

@@ -40,6 +40,11 @@ static bool is_daemon(const struct call *call, const char *kind)
     return call->client && call->client->trusted && strcmp(call->client->kind, kind) == 0;
 }
 
+static bool is_heal(const struct call *call)
+{
+    return call->pid == PID_SELF_HEAL || call->pid == PID_GLFS_HEAL;
+}
+
 /* --- inodes ----------------------------------------------------------------------------------- */
 
 static bool is_size(const char *key)
@@ -114,6 +119,7 @@ static int inode_record(struct request *request, const gfid_t *gfid)
     if (written.appends)
         written.extent = appended_extent(request, ret, written.extent.end - written.extent.start);
     record.extents = (struct extents){ .list = &written.extent, .count = writes };
+    record.flags = is_heal(request->call) ? JOURNAL_IS_REPLAY : 0;
     interval_leave(request->log, interval, &record, 1);
     return ret;
 }
@@ -123,9 +129,7 @@ static int inode_record(struct request *request, const gfid_t *gfid)
 static void name_add(struct request *request, enum journal_kind kind, const struct inode *parent,
                      const char *name, const struct iatt *stat)
 {
-    const bool is_replay = request->call->pid == PID_SELF_HEAL ||
-                           request->call->pid == PID_GLFS_HEAL ||
-                           is_daemon(request->call, "rebalance");
+    const bool is_replay = is_heal(request->call) || is_daemon(request->call, "rebalance");
 
     assert(request->count < RECORDS_MAX);
     request->records[request->count++] = (struct journal_record){
