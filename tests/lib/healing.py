@@ -70,6 +70,7 @@ def unfinished(brick):
     found = [f"{folder}/{name}" for folder in folders if os.path.isdir(f"{brick.dir}/{folder}")
              for name in os.listdir(f"{brick.dir}/{folder}") if len(name) == 36]
     marks = xattrs_of(brick.dir, "trusted.afr.")
+    marks.pop("trusted.afr.healed-without", None)   # a record of the past, which stays
     return (found + [key for key, value in marks.items() if any(value)]
             + [state for state in [standing_of(brick)] if state != "filled"])
 

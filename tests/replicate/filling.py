@@ -108,8 +108,10 @@ def a_backup_is_noticed_without_a_command(test, pool):
     volume = volume_with(pool, "backup", OLD)
     for brick in volume.bricks[:2]:
         test.run(["cp", "-a", brick.dir, brick.dir + ".backup"])
+    stamp = stamp_of(volume.bricks[1])
     store(volume.dir, NEW)
     volume.await_healed()
+    volume.await_true(lambda: stamp_of(volume.bricks[1]) != stamp, "the backup's stamp is old")
     volume.stop()
     shutil.rmtree(volume.bricks[0].dir)
     os.rename(volume.bricks[0].dir + ".backup", volume.bricks[0].dir)

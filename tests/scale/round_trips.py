@@ -51,7 +51,9 @@ def main(test):
             test.run(["sh", "-ec", command, home], cwd=mount.dir, limit=1200)
             trips = (far.trips() - before) / (units or files)
             print(f"# {trips:.2f} round trips")
-            test.check(0 < trips <= limit, f"{trips:.2f} round trips, against {limit}")
+            test.check(trips > 0, "the link has counted")
+            # A busy machine lets the client's timers expire, which costs further requests.
+            test.timed(trips <= limit, f"{trips:.2f} round trips, against {limit}")
     test.run(["diff", "-r", home + "/tree", home + "/copy"])
 
 

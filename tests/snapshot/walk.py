@@ -33,10 +33,9 @@ def only_a_large_brick_gets_all_handle_folders(site, brick, root):
         return len(glob.glob(slot + "/brick/.glusterfs/??/??"))
 
     site.test.check(folders_of_snapshot("small") < 10, "a small brick's copy has few folders")
-    folder = brick.dir + "/.glusterfs/01/00"
-    os.makedirs(folder, exist_ok=True)
     for number in range(SAMPLED_HANDLES):
-        os.mknod(f"{folder}/{uuid.UUID(int=(1 << 120) + number)}")
+        os.makedirs(folder := f"{brick.dir}/.glusterfs/01/{number % 256:02x}", exist_ok=True)
+        os.mknod(f"{folder}/{uuid.UUID(int=((256 + number % 256) << 112) + number)}")
     site.test.equal(folders_of_snapshot("large"), 1 << 16, "the folders of a large brick's copy")
 
 
