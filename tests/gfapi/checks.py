@@ -1392,7 +1392,11 @@ def volumes_come_and_go_without_a_trace(s):
         ending = time.monotonic()
         equal(s.api.fini(fs), 0, "fini")
         times_s.append(time.monotonic() - ending)
-    equal(traces(), before, "threads and descriptors")
+    equal(traces()[1], before[1], "descriptors")
+    limit = time.monotonic() + 60       # workers, also those of earlier checks, end when idle
+    while traces()[0] > before[0] and time.monotonic() < limit:
+        time.sleep(0.1)
+    assert traces()[0] <= before[0], "%d threads, and %d before" % (traces()[0], before[0])
     grown = resident_kib() - warm
     median_s = statistics.median(times_s)
     print("  %d volumes in %.2f s, glfs_fini took %.1f ms, at most %.1f ms; %d KiB more after the first fifth"
