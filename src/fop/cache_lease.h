@@ -18,6 +18,7 @@ enum {
     CACHE_BUCKETS = 1 << 18,
     CACHE_LEASES = 2 * CACHE_BUCKETS, /* lease numbers are below this */
     CACHE_CHANGES_MAX = 6,            /* a rename: two names, two parents and two inodes */
+    CACHE_KNOWS_WITHHELD = 1,         /* in place of the epoch in a RENEW call */
 };
 
 enum cache_procedure {
@@ -30,6 +31,12 @@ enum cache_flags {
     CACHE_GRANTS = 1,
     CACHE_DATA = 2,     /* opens and reads need not reach the brick */
     CACHE_SQUASHES = 4, /* the brick may judge a caller as somebody else */
+};
+
+enum cache_grant { /* a byte of CACHE_GRANT_KEY */
+    CACHE_NOT_GRANTED,
+    CACHE_GRANTED,
+    CACHE_WITHHELD, /* other clients keep changing the object */
 };
 
 enum cache_change_kind {
@@ -67,6 +74,7 @@ struct cache_renewal {
 struct cache_notice {
     const struct cache_change *change;
     struct fgroup *pending;
+    bool is_withheld; /* no group: changes of this file go on, but will not be recalled */
 };
 
 /* Until when every change by another client to a reply's name, or attributes, will be recalled.

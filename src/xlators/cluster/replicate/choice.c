@@ -32,7 +32,8 @@ static void caches_drop(struct replicate *rep, struct inode *inode)
 
     sources_invalidate(rep, inode);
     fgroup_init(&pending, 0);
-    xlator_notify(rep->cluster.xl, EVENT_CACHE_RECALL, &(struct cache_notice){ &change, &pending });
+    xlator_notify(rep->cluster.xl, EVENT_CACHE_RECALL,
+                  &(struct cache_notice){ .change = &change, .pending = &pending });
     fgroup_wait(&pending, NULL, NULL);
     fgroup_fini(&pending);
 }

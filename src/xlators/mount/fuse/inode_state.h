@@ -13,6 +13,7 @@ struct inode_state {
     _Atomic uint64_t parent_key; /* see moved.h; valid while the next is fuse->parents_epoch */
     _Atomic uint32_t parent_epoch;
     _Atomic bool was_locked;
+    _Atomic bool is_lease_withheld; /* see pages/watch.h */
     /* It was just created or truncated, so it has no security.capability. Ends with a close. */
     _Atomic uint64_t no_capability_until_ns;
 

@@ -386,6 +386,10 @@ static void recall_attributes(struct fuse *fuse, struct inode *inode,
                               const struct cache_notice *notice)
 {
     *recall_of(fuse, &inode->gfid) = tick_of(env_now_ns() + CONTENDED_NS);
+    if (notice->is_withheld) {
+        pages_note_withheld(fuse, inode);
+        return;
+    }
     pages_recall(fuse, inode);
     if (is_suspended(fuse, inode) || kernel_forget_attributes(fuse, inode))
         return;
@@ -400,7 +404,7 @@ static void recall_attributes(struct fuse *fuse, struct inode *inode,
 
 void coherence_recall(struct fuse *fuse, const struct cache_notice *notice)
 {
-    fuse->coherence.recalls++;
+    fuse->coherence.recalls += !notice->is_withheld;
     AUTO(inode) inode = inode_find(fuse->xl->graph->inodes, &notice->change->gfid);
 
     if (!inode || !fuse->ready || fuse->stopping || fuse->end_seen ||

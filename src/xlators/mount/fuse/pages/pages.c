@@ -58,6 +58,8 @@ int pages_open_begin(struct request *req, struct handle *handle, const struct op
     handle->is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
     if (handle->is_direct || !(ret_out->open_flags & WIRE_OPEN_PASSTHROUGH))
         watch_open(fuse, handle, file);
+    if (ret_out->open_flags & FOPEN_KEEP_CACHE)
+        watch_note_pages(fuse, handle);
     /* Pages are kept if the file is as an earlier open found it, and that has set the size. */
     if (file->is_contended && !(ret_out->open_flags & FOPEN_KEEP_CACHE))
         watch_raise_size(fuse, &req->call, handle, file->size);
@@ -125,6 +127,8 @@ int pages_read_end(const struct request *req, struct pages_read *read, int ret)
         return error;
     if (is_short(in, (uint64_t)ret))
         size_note_end(handle->pages->size, in->offset + (uint64_t)ret);
+    if (ret > 0 && fills_pages(in))
+        watch_note_pages(req->fuse, handle);
     if (ret == 0) /* the check waits for the pages of this READ */
         watch_note_empty_read(req->fuse, handle);
     return 0;
@@ -196,6 +200,8 @@ void pages_write_end(struct request *req, const struct guarded_write *write, int
         write_failed(req, handle);
     if (ret > 0 && may_leave_old_pages(in))
         refilled_pages_write_end(req->fuse, write);
+    if (ret > 0 && !pages_write_is_direct(req))
+        watch_note_pages(req->fuse, handle);
     if (!is_write_back(in)) /* only now, when the new part has no old pages */
         size_note_extender(handle->pages->size, end, req->in.pid);
 }

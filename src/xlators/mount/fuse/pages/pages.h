@@ -81,6 +81,8 @@ void pages_lock_end(const struct request *req, const struct handle *handle);
 
 /* Another client has changed the file. */
 void pages_recall(struct fuse *fuse, struct inode *inode) nowait;
+/* Its changes are too frequent to be recalled. */
+void pages_note_withheld(struct fuse *fuse, struct inode *inode) nowait;
 fuse_chore_fn pages_poll;
 /* Whether this mount has the file open for writing. */
 bool pages_have_writer(struct inode *inode) nowait;

@@ -26,11 +26,12 @@ struct check {
     struct inode *inode;
     struct watch *watch;
     struct kernel_size *size;
+    bool starts_with_pause;
 };
 
 static struct check check_of(struct fuse *fuse, struct inode *inode, struct pages *pages)
 {
-    return (struct check){ fuse, inode, &pages->watch, pages->size };
+    return (struct check){ fuse, inode, &pages->watch, pages->size, false };
 }
 
 void watch_open(const struct fuse *fuse, struct handle *handle, const struct opened_file *file)
@@ -79,6 +80,16 @@ static bool size_send(const struct check *check, uint64_t size, unsigned truncat
     return true;
 }
 
+/* The former last page may have been read again since the caller dropped it. */
+static int size_extend(const struct check *check, uint64_t size, uint64_t certain,
+                       unsigned truncations_ended)
+{
+    if (!size_send(check, size, truncations_ended))
+        return -EAGAIN;
+    kernel_forget_file(check->fuse, check->inode, MIN(certain, size - 1));
+    return 0;
+}
+
 /* A database takes many locks on a file that it has open for reading and writing, so there the
  * READ is saved unless the file has grown. */
 static int size_raise(const struct check *check, struct call *call, uint64_t size)
@@ -89,13 +100,7 @@ static int size_raise(const struct check *check, struct call *call, uint64_t siz
     if (size == 0 || (size <= certain && may_be_mapped(check->inode)))
         return 0;
     const int ret = last_byte_exists(check, call, size);
-    if (ret < 0)
-        return ret;
-    if (!size_send(check, size, truncations))
-        return -EAGAIN;
-    /* The former last page may have been read again since the caller dropped it. */
-    kernel_forget_file(check->fuse, check->inode, MIN(certain, size - 1));
-    return 0;
+    return ret < 0 ? ret : size_extend(check, size, certain, truncations);
 }
 
 void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle *handle,
@@ -229,6 +234,19 @@ static void repeat_short_read(const struct check *check, uint64_t size)
     kernel_forget_file(check->fuse, check->inode, size);
 }
 
+/* Of a file that has been opened. */
+static struct inode_state *state_of(const struct fuse *fuse, struct inode *inode)
+{
+    return slot_get(&inode->slots, fuse->xl);
+}
+
+/* Whether pages could become stale without a recall. */
+static bool needs_polling(const struct fuse *fuse, struct inode *inode, const struct watch *watch)
+{
+    return watch->readers > 0 && watch->has_pages && !fuse->stopping &&
+           state_of(fuse, inode)->is_lease_withheld;
+}
+
 /* The pages go before the size grows, or the old last page would supply zeros. A smaller size needs
  * no message: the kernel learns it from a short READ (see watch_note_empty_read). */
 static void check_once(const struct check *check)
@@ -237,9 +255,11 @@ static void check_once(const struct check *check)
     struct cache_cover cover = { CACHE_UNLEASED, CACHE_UNLEASED };
     struct call call = { .cover = &cover, .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     struct stat_reply out = { 0 };
+    const unsigned truncations = check->size->truncations_ended;
 
     if (atomic_exchange(&check->watch->has_false_pages, false))
         check->watch->version = 0;
+    state_of(fuse, check->inode)->is_lease_withheld = false; /* until the reply says so */
     graph_enter(fuse->xl->graph);
     int ret = stat_watched(check, &call, &out);
     graph_leave(fuse->xl->graph);
@@ -257,10 +277,14 @@ static void check_once(const struct check *check)
     if (size < check->size->given)
         check->watch->has_shrunk = true;
     check->watch->notices++;
+    const bool is_idle = !atomic_exchange(&check->watch->has_pages, false) &&
+                         state_of(fuse, check->inode)->is_lease_withheld;
     kernel_forget_file(fuse, check->inode, 0);
     call = (struct call){ .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     graph_enter(fuse->xl->graph);
-    ret = size_raise(check, &call, size);
+    /* An idle opener's READ would delay the writer. Its first reader corrects a wrong size. */
+    ret = is_idle && size > 0 ? size_extend(check, size, 0, truncations)
+                              : size_raise(check, &call, size);
     graph_leave(fuse->xl->graph);
     if (ret < 0) {
         check->watch->due_ns = env_now_ns() + POLL_NS;
@@ -275,19 +299,23 @@ static void check_run(void *arg)
     struct check *check = arg;
     struct fuse *fuse = check->fuse;
 
+    if (check->starts_with_pause) /* most opens are over by then */
+        env_sleep(PAUSE_NS);
     for (unsigned wanted = check->watch->wanted; wanted > 0;) {
         if (check->watch->readers > 0 && !fuse->stopping) {
             check_once(check);
             env_sleep(PAUSE_NS);
         }
-        wanted = atomic_fetch_sub(&check->watch->wanted, wanted) - wanted;
+        if (!needs_polling(fuse, check->inode, check->watch))
+            wanted = atomic_fetch_sub(&check->watch->wanted, wanted) - wanted;
     }
     inode_unref(check->inode);
     free(check);
     fuse_fiber_leave(fuse);
 }
 
-static void check_start(struct fuse *fuse, struct inode *inode, struct pages *pages)
+static void check_start(struct fuse *fuse, struct inode *inode, struct pages *pages,
+                        bool starts_with_pause)
 {
     struct watch *watch = &pages->watch;
 
@@ -301,7 +329,30 @@ static void check_start(struct fuse *fuse, struct inode *inode, struct pages *pa
         return;
     }
     *check = check_of(fuse, inode_ref(inode), pages);
+    check->starts_with_pause = starts_with_pause;
     fuse_fiber_enter(fuse);
+}
+
+static void poll_if_needed(struct fuse *fuse, struct inode *inode, struct pages *pages)
+{
+    if (pages && pages->watch.wanted == 0 && needs_polling(fuse, inode, &pages->watch))
+        check_start(fuse, inode, pages, true);
+}
+
+void pages_note_withheld(struct fuse *fuse, struct inode *inode)
+{
+    struct inode_state *state = inode_state_get(fuse, inode);
+
+    if (!state)
+        return;
+    state->is_lease_withheld = true;
+    poll_if_needed(fuse, inode, state->pages);
+}
+
+void watch_note_pages(struct fuse *fuse, const struct handle *handle)
+{
+    handle->pages->watch.has_pages = true;
+    poll_if_needed(fuse, handle->fd->inode, handle->pages);
 }
 
 void pages_recall(struct fuse *fuse, struct inode *inode)
@@ -311,7 +362,7 @@ void pages_recall(struct fuse *fuse, struct inode *inode)
     if (!pages)
         return;
     pages->watch.notices++;
-    check_start(fuse, inode, pages);
+    check_start(fuse, inode, pages, false);
 }
 
 void watch_note_false_pages(struct fuse *fuse, const struct handle *handle)

@@ -3,7 +3,8 @@
  *
  * read(2) notices new attributes and drops old pages. sendfile(2), splice(2) and mappings never ask
  * for attributes. So the mount examines an open file itself: after each recall, which also renews
- * the lease, and periodically in case there is no lease. */
+ * the lease, and periodically in case there is no lease. While the bricks withhold the lease, it
+ * does so continually if the kernel has pages of the file. */
 #pragma once
 
 #include "xlators/mount/fuse/pages/pages.h"
@@ -14,6 +15,7 @@ struct watch {                    /* in struct pages */
     _Atomic unsigned readers;     /* handles that may use the pages */
     _Atomic unsigned wanted;      /* checks; while nonzero, a fiber is making them */
     _Atomic unsigned notices;     /* counts the invalidations that recalls and checks send */
+    _Atomic bool has_pages;       /* perhaps: some were filled since a check has dropped them */
     _Atomic bool was_written;     /* by this mount, since the latest periodic check */
     _Atomic bool owes_size;       /* a lock was granted, and the size could not be raised */
     _Atomic bool has_false_pages; /* whatever the file's version is */
@@ -40,6 +42,8 @@ void watch_catch_up(const struct request *req, bool has_handle, struct pages_sta
 /* The kernel takes a smaller size from the first of several READs to end early. If that one lies
  * beyond the end, the size is too large and the last page supplies zeros, until it is dropped. */
 void watch_note_empty_read(struct fuse *fuse, const struct handle *handle) nowait;
+/* The kernel has filled pages of the file, or has kept them across an open. */
+void watch_note_pages(struct fuse *fuse, const struct handle *handle) nowait;
 /* The next check, which starts now, drops the pages. */
 void watch_note_false_pages(struct fuse *fuse, const struct handle *handle) nowait;
 void watch_release(struct handle *handle) nowait;

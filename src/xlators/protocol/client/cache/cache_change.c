@@ -175,9 +175,10 @@ static void follow_name_locked(const struct change *change, unsigned index, cons
     struct cache *cache = change->req->cache;
     const struct inode *parent = change->footprint->parent[index];
     const char *name = change->footprint->name[index];
+    const enum cache_grant grant = cache_grant_of(*fop_reply_xdata(change->op, change->reply), 0);
     struct cache_node *dir = NULL;
 
-    if (change->ret >= 0 && cache_is_granted(*fop_reply_xdata(change->op, change->reply), 0))
+    if (change->ret >= 0 && grant == CACHE_GRANTED)
         dir = cache_store_dir_locked(change->req, &parent->gfid, name);
     cache_change_tick(&cache->clock, &(struct cache_change){ .gfid = parent->gfid, .name = name });
     if (change->ret >= 0)
@@ -187,6 +188,8 @@ static void follow_name_locked(const struct change *change, unsigned index, cons
         cache_name_put(&cache->store, dir, name, meaning_of(change, index, victim));
     } else if ((dir = cache_node_find(&cache->store, &parent->gfid))) {
         cache_name_forget(&cache->store, dir, name);
+        if (grant == CACHE_WITHHELD) /* while names are served, the old lease is not given up */
+            cache_node_drop_names(&cache->store, dir);
     }
     if (index > 0 && parent == change->footprint->parent[0])
         return;
@@ -285,7 +288,7 @@ static void follow_names_locked(const struct change *change)
 
 /* --- the operation ---------------------------------------------------------------------------- */
 
-/* The kernel moves its entry to the new name with the timeout that it had. */
+/* The kernel moves its entry to the new directory with the timeout that it had. */
 static void begin_removal(const struct change *change)
 {
     struct cache *cache = change->req->cache;
@@ -293,7 +296,8 @@ static void begin_removal(const struct change *change)
     {
         HOLD(&cache->mutex);
         cache->removals++;
-        if (change->op == FOP_RENAME && change->req->generation && cache->has_kernel)
+        if (change->op == FOP_RENAME && change->req->generation && cache->has_kernel &&
+            change->footprint->parent[0] != change->footprint->parent[1])
             for (unsigned i = 0; i < change->footprint->name_count; i++)
                 cache_cover_name_locked(change->req,
                                         cache_node_get(&cache->store,

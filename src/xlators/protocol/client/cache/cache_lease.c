@@ -131,7 +131,7 @@ static void renew_locked(struct cache *cache, uint64_t now_ns)
                                              : NULL;
     if (!call)
         return;
-    const struct cache_renewal renewal = { .sent_ns = now_ns, .flags = cache->has_kernel };
+    const struct cache_renewal renewal = { now_ns, CACHE_KNOWS_WITHHELD, cache->has_kernel };
     cache_renewal_write(rpc_call_writer(call), &renewal);
     (void)rpc_call_send(call); /* otherwise the leases lapse */
 }
@@ -296,7 +296,7 @@ static void recall_run(void *arg)
     drop_from_other_replicas(job->cache->remote->xl, &job->recall);
     fgroup_init(&pending, 0);
     for (uint32_t i = 0; i < job->recall.count; i++) {
-        struct cache_notice notice = { &job->recall.change[i], &pending };
+        struct cache_notice notice = { .change = &job->recall.change[i], .pending = &pending };
         xlator_notify(job->cache->remote->xl, EVENT_CACHE_RECALL, &notice);
     }
     cache_open_deferred(job->cache, true);
@@ -304,6 +304,16 @@ static void recall_run(void *arg)
     fgroup_fini(&pending);
     acknowledge(job);
     cache_fiber_end(job->cache);
+}
+
+void cache_report_withheld(const struct cache *cache, const struct iatt *stat,
+                           enum cache_grant grant)
+{
+    const struct cache_change change = { .kind = CHANGE_INODE, .gfid = stat->gfid };
+    struct cache_notice notice = { .change = &change, .is_withheld = true };
+
+    if (grant == CACHE_WITHHELD && S_ISREG(stat->mode))
+        xlator_notify(cache->remote->xl, EVENT_CACHE_RECALL, &notice);
 }
 
 /* The cache is updated here, before a later renewal can bring it back into force. */

@@ -101,6 +101,9 @@ bool cache_may_store_locked(const struct cache_request *req, uint32_t key) nowai
 /* Tell the frontend how long a reply is covered. NULL: it is not. */
 void cache_cover_attr_locked(const struct cache_request *req, struct cache_node *node) nowait;
 void cache_cover_name_locked(const struct cache_request *req, struct cache_node *dir) nowait;
+/* Notifies the translators that rely on a file's recalls, if its lease is withheld. */
+void cache_report_withheld(const struct cache *cache, const struct iatt *stat,
+                           enum cache_grant grant);
 void cache_clear_locked(struct cache *cache) nowait;
 /* Runs fn on a fiber that ends with cache_fiber_end. */
 must_check int cache_fiber_start_locked(struct cache *cache, const char *name, fiber_fn *fn,
@@ -131,8 +134,12 @@ int cache_answer_from_list_locked(const struct cache_request *req, struct cache_
                                   const char *name, struct dict **ret_dict) nowait;
 
 /* cache_stat.c */
-/* Whether the reply grants lease number `index` of CACHE_GRANT_KEY. */
-bool cache_is_granted(const struct dict *xdata, uint32_t index) nowait;
+/* What the reply says of lease number `index` of CACHE_GRANT_KEY. */
+enum cache_grant cache_grant_of(const struct dict *xdata, uint32_t index) nowait;
+static inline bool cache_is_granted(const struct dict *xdata, uint32_t index)
+{
+    return cache_grant_of(xdata, index) == CACHE_GRANTED;
+}
 bool cache_is_plain_name(const struct inode *dir, const char *name) nowait;
 /* Stores attributes that the brick has granted. NULL: they were not stored. */
 struct cache_node *cache_store_stat_locked(const struct cache_request *req, const struct iatt *stat,
@@ -162,6 +169,8 @@ int cache_fill_listing(struct cache_request *req, const struct readdirp_args *ar
 /* Counts a lookup that missed, and fetches a part of the directory if that is likely to pay.
  * Returns whether it did. */
 bool cache_prefetch(struct cache_request *req, struct inode *dir, const char *name);
+/* The directory's lease is withheld, so a page could not be kept. */
+void cache_prefetch_postpone_locked(struct cache *cache, const gfid_t *dir) nowait;
 /* After a lookup that the cache has answered. node NULL: the name does not exist. */
 void cache_prefetch_note_hit_locked(struct cache *cache, struct cache_node *dir,
                                     struct cache_node *node) nowait;

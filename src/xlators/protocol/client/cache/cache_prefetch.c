@@ -34,6 +34,14 @@ void cache_prefetch_note_hit_locked(struct cache *cache, struct cache_node *dir,
     }
 }
 
+void cache_prefetch_postpone_locked(struct cache *cache, const gfid_t *dir)
+{
+    struct cache_node *node = cache_node_find(&cache->store, dir);
+
+    if (node)
+        node->misses = 0;
+}
+
 static void note_miss_locked(struct cache *cache, const char *name)
 {
     const char *before = cache->missed_name;

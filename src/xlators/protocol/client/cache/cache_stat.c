@@ -22,12 +22,12 @@ struct query {
     bool lacks_dir; /* the name is cached, but not what decides about access to it */
 };
 
-bool cache_is_granted(const struct dict *xdata, uint32_t index)
+enum cache_grant cache_grant_of(const struct dict *xdata, uint32_t index)
 {
     const struct dict_value *grants = dict_get(xdata, CACHE_GRANT_KEY);
 
-    return grants && grants->data && index < grants->bytes &&
-           ((const uint8_t *)grants->data)[index] == 1;
+    return grants && grants->data && index < grants->bytes ? ((const uint8_t *)grants->data)[index]
+                                                           : CACHE_NOT_GRANTED;
 }
 
 /* The brick has special rules for the others. */
@@ -107,6 +107,8 @@ static void store_reply(const struct cache_request *req, const struct query *que
         cache_name_put(&cache->store, dir, query->name, ret < 0 ? NULL : &stat->gfid);
         dir->was_name_absent = ret < 0;
     }
+    if (query->name && cache_grant_of(xdata, 0) == CACHE_WITHHELD)
+        cache_prefetch_postpone_locked(cache, &query->inode->gfid);
     if (query->name)
         cache_cover_name_locked(req, dir);
     if (ret >= 0 && cache_is_granted(xdata, 1))
@@ -151,6 +153,8 @@ static int fetch(struct cache_request *req, const struct query *query, void *rep
         store_reply(req, query, keys, reply, ret);
     struct dict *xdata = *fop_reply_xdata(query->op, reply);
     if (xdata) {
+        cache_report_withheld(req->cache, fop_reply_stat(query->op, reply),
+                              cache_grant_of(xdata, 1));
         dict_remove(xdata, CACHE_GRANT_KEY);
         dict_remove(xdata, LOOKUP_CONTENT_KEY);
         cache_keys_remove(req->cache, xdata, keys & ~query->keys);
@@ -208,6 +212,7 @@ static int fetch_for_kernel(const struct cache_request *req, const struct query 
     struct dict *xdata = *fop_reply_xdata(query->op, reply);
     const struct iatt *stat = fop_reply_stat(query->op, reply);
 
+    cache_report_withheld(req->cache, stat, cache_grant_of(xdata, 1));
     HOLD(&req->cache->mutex);
     if (query->name && (ret >= 0 || ret == -ENOENT) && cache_is_granted(xdata, 0))
         dir = cache_store_dir_locked(req, &query->inode->gfid, query->name);

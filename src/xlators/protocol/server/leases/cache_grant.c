@@ -58,31 +58,35 @@ static bool may_grant_locked(const struct session *session)
 }
 
 /* Writes on a leased descriptor do not pass through the brick. */
-static bool grant_inode_locked(struct session *session, const struct iatt *stat,
-                               const struct moment *began)
+static enum cache_grant grant_inode_locked(struct session *session, const struct iatt *stat,
+                                           const struct moment *began)
 {
     struct cache_holders *holders = cache_holders_of(session);
     const struct lease_filter writers = { .gfid = &stat->gfid, .rights = BYPASS_WRITE };
 
+    if (cache_holder_is_denied_locked(session, &stat->gfid, false, true))
+        return CACHE_WITHHELD;
     if (gfid_is_null(&stat->gfid) || stat->nlink == 0 || holders->blind_changes ||
         !change_clock_is_quiet(&holders->clock, cache_inode_lease(&stat->gfid), began->clock))
-        return false;
+        return CACHE_NOT_GRANTED;
     if (S_ISREG(stat->mode) && (lease_table_count(&writers) > 0 ||
                                 lease_table_writers_ended() != began->write_leases_ended))
-        return false;
+        return CACHE_NOT_GRANTED;
     cache_holder_grant_locked(session->cache, &stat->gfid, false);
     new_inode_note_grant(&holders->new_inodes, &stat->gfid, session->cache);
-    return true;
+    return CACHE_GRANTED;
 }
 
-static bool grant_name_locked(struct session *session, const gfid_t *dir, const char *name,
-                              const struct moment *began)
+static enum cache_grant grant_name_locked(struct session *session, const gfid_t *dir,
+                                          const char *name, const struct moment *began)
 {
+    if (cache_holder_is_denied_locked(session, dir, true, true))
+        return CACHE_WITHHELD;
     if (!change_clock_is_quiet(&cache_holders_of(session)->clock, cache_name_hash(dir, name),
                                began->clock))
-        return false;
+        return CACHE_NOT_GRANTED;
     cache_holder_grant_locked(session->cache, dir, true);
-    return true;
+    return CACHE_GRANTED;
 }
 
 static void grant_listing(struct session *session, const struct readdirp_args *in,
@@ -238,20 +242,32 @@ static int apply_noting_new(struct name_claim *claim, struct call *call, enum fo
     return ret;
 }
 
+/* The client's kernel moves an entry to another directory together with its timeout, so that
+ * directory's lease is never withheld. */
+static enum cache_grant grant_parents_locked(struct session *session,
+                                             const struct footprint *footprint)
+{
+    if (footprint->parent[0] == footprint->parent[footprint->name_count - 1] &&
+        cache_holder_is_denied_locked(session, &footprint->parent[0]->gfid, true, false))
+        return CACHE_WITHHELD;
+    for (unsigned i = 0; i < footprint->name_count; i++)
+        cache_holder_grant_locked(session->cache, &footprint->parent[i]->gfid, true);
+    return CACHE_GRANTED;
+}
+
 static void grant_changed_locked(struct session *session, const struct name_claim *claim,
                                  enum fop op, void *reply, const struct moment *began)
 {
     const struct footprint *footprint = claim->footprint;
     const struct iatt *stat = fop_reply_stat(op, reply);
-    uint8_t grants[3] = { 1, 0, 0 };
+    uint8_t grants[3] = { 0 };
 
     if (!session->cache)
         return;
-    for (unsigned i = 0; i < footprint->name_count; i++)
-        cache_holder_grant_locked(session->cache, &footprint->parent[i]->gfid, true);
+    grants[0] = grant_parents_locked(session, footprint);
     if (stat && may_grant_locked(session))
         grants[1] = grant_inode_locked(session, stat, began);
-    if (op == FOP_MKDIR && grants[1])
+    if (op == FOP_MKDIR && grants[1] == CACHE_GRANTED)
         grants[2] = grant_name_locked(session, &stat->gfid, "", began);
     put_grants(op, reply, grants, sizeof(grants));
     /* The client drops its whole cache if a removal comes without this key. */

@@ -55,6 +55,7 @@ void cache_holders_dump(struct cache_holders *holders, struct dump *dump)
     dump_value(dump, "cache-holders", "%u", count);
     dump_value(dump, "cache-recalls", "%llu", (unsigned long long)holders->recalls);
     dump_value(dump, "cache-recalls-expired", "%llu", (unsigned long long)holders->expiries);
+    dump_value(dump, "cache-leases-withheld", "%llu", (unsigned long long)holders->withheld);
 }
 
 /* --- what the brick allows -------------------------------------------------------------------- */
@@ -111,12 +112,35 @@ static const gfid_t *as_seen_by(const struct cache_holder *holder, const gfid_t 
     return gfid_equal(gfid, &holder->root) ? &gfid_root : gfid;
 }
 
-void cache_holder_grant_locked(struct cache_holder *holder, const gfid_t *gfid, bool is_names)
+static uint32_t lease_of(const struct cache_holder *holder, const gfid_t *gfid, bool is_names)
 {
     const gfid_t *seen = as_seen_by(holder, gfid);
-    uint32_t lease = is_names ? cache_names_lease(seen) : cache_inode_lease(seen);
+
+    return is_names ? cache_names_lease(seen) : cache_inode_lease(seen);
+}
+
+static bool has_lease(const struct cache_holder *holder, uint32_t lease)
+{
+    return holder->leases[lease / 64] & 1ULL << lease % 64;
+}
+
+void cache_holder_grant_locked(struct cache_holder *holder, const gfid_t *gfid, bool is_names)
+{
+    const uint32_t lease = lease_of(holder, gfid, is_names);
 
     holder->leases[lease / 64] |= 1ULL << lease % 64;
+}
+
+bool cache_holder_is_denied_locked(const struct session *session, const gfid_t *gfid, bool is_names,
+                                   bool is_wanted)
+{
+    struct cache_holder *holder = session->cache;
+    const bool is_denied = holder->knows_withheld &&
+                           contended_withholds(&holder->contended, lease_of(holder, gfid, is_names),
+                                               is_wanted, env_now_ns());
+
+    cache_holders_of(session)->withheld += is_denied;
+    return is_denied;
 }
 
 static void shorten_locked(struct cache_holder *holder, uint64_t until_ns)
@@ -178,8 +202,7 @@ static void select_held(struct cache_holders *holders, const struct cache_holder
         if (!change.name && new_inode_is_unknown_to(&holders->new_inodes, &change.gfid, holder))
             continue;
         change.gfid = *as_seen_by(holder, &change.gfid);
-        uint32_t lease = cache_lease_of(&change);
-        if (holder->leases[lease / 64] & 1ULL << lease % 64)
+        if (has_lease(holder, cache_lease_of(&change)))
             ret_held->change[ret_held->count++] = change;
     }
 }
@@ -225,23 +248,34 @@ static void expect_locked(struct recall_waiter *waiter, struct cache_holder *hol
     SLIST_INSERT_HEAD(&waiter->waits, wait, of_waiter);
 }
 
+static void note_changes_locked(struct cache_holder *holder, const struct cache_recall *changes,
+                                uint64_t now_ns)
+{
+    for (uint32_t i = 0; i < changes->count; i++) {
+        const uint32_t lease = lease_of(holder, &changes->change[i].gfid, changes->change[i].name);
+        contended_note_change(&holder->contended, lease, has_lease(holder, lease), now_ns);
+    }
+}
+
 /* Returns whether there is anything to wait for. */
 static bool notify_all(struct session *session, const struct cache_recall *changes,
                        struct recall_waiter *waiter)
 {
     struct cache_holders *holders = cache_holders_of(session);
+    const uint64_t now_ns = env_now_ns();
     struct cache_recall held;
 
     HOLD(&holders->mutex);
     for (struct cache_holder *one = LIST_FIRST(&holders->list); one; one = LIST_NEXT(one, link)) {
         if (one == session->cache)
             continue;
+        note_changes_locked(one, changes, now_ns);
         select_held(holders, one, changes, &held);
         if (held.count == 0 || strcmp(one->session_id, session->identity.uuid) == 0)
             continue;
         held.id = holders->started_ns + ++holders->recalls; /* unlike any earlier brick's */
         notify_locked(one, &held);
-        if (env_now_ns() < one->until_ns)
+        if (now_ns < one->until_ns)
             expect_locked(waiter, one, held.id);
     }
     return waiter->until_ns || !SLIST_EMPTY(&waiter->waits);
@@ -335,6 +369,9 @@ void cache_holders_recall_inode(struct session *session, const struct call *call
     {
         HOLD(&holders->mutex);
         change_clock_tick(&holders->clock, cache_inode_lease(gfid));
+        if (session->cache)
+            contended_note_own_change(&session->cache->contended,
+                                      lease_of(session->cache, gfid, false), env_now_ns());
     }
     cache_holders_recall(session, call, &changes);
 }
@@ -380,6 +417,7 @@ static int renew(struct session *session, struct rpc_request *req)
     holder->flags = flags;
     holder->renewed_ns = renewal.sent_ns;
     holder->has_kernel = renewal.flags != 0;
+    holder->knows_withheld = renewal.epoch & CACHE_KNOWS_WITHHELD;
     if (flags & CACHE_GRANTS)
         holder->until_ns = env_now_ns() + CACHE_TERM_NS + CACHE_MARGIN_NS;
     renewal.epoch = holder->epoch;

@@ -10,6 +10,7 @@
 #include "core/sync.h"
 #include "fop/cache_lease.h"
 #include "graph/change_clock.h"
+#include "xlators/protocol/server/leases/contended.h"
 #include "xlators/protocol/server/leases/new_inodes.h"
 
 struct call;
@@ -27,7 +28,8 @@ struct cache_holder {
     uint64_t until_ns, renewed_ns; /* the latter on the client's clock */
     uint32_t epoch, graph_epoch, flags;
     uint32_t unacknowledged;
-    bool has_kernel;
+    bool has_kernel, knows_withheld;
+    struct contended_leases contended;
     LIST_HEAD(, recall_wait) waits;
     uint64_t leases[CACHE_LEASES / 64];
 };
@@ -40,7 +42,7 @@ struct cache_holders {
     struct fcond claim_ended;
     unsigned blind_changes;
     uint64_t started_ns;
-    uint64_t recalls, expiries;
+    uint64_t recalls, expiries, withheld;
     struct new_inodes new_inodes;
 };
 
@@ -55,6 +57,9 @@ void cache_holder_disconnect(struct session *session) nowait;
 
 void cache_holder_grant_locked(struct cache_holder *holder, const gfid_t *gfid, bool is_names)
     nowait;
+/* Whether the session's holder is not to get this lease now; see contended.h. */
+bool cache_holder_is_denied_locked(const struct session *session, const gfid_t *gfid, bool is_names,
+                                   bool is_wanted) nowait;
 /* Whether a recall of the inode would reach any holder. */
 bool cache_holders_have_inode_locked(const struct session *session, const gfid_t *gfid) nowait;
 /* Tells every holder but the session's own, and waits until each has acknowledged or expired. The
