@@ -15,8 +15,10 @@ NOBODY = 65534
 TURN_PAUSE_S, NAMES_EVERY = 0.25, 7
 NO_SPACE = (errno.ENOSPC, errno.EDQUOT)
 # GlusterFS's client may report these errors, each only if its log of the step has the cause: it
-# cannot repeat a change after the bricks have changed, and calls a full dispersed brick EIO.
-GLUSTERFS_CAUSES = {errno.ENOTCONN: b"switched to graph", errno.EIO: b"errno=28"}
+# cannot repeat a change after the bricks have changed, can then fail to reopen a file, and calls a
+# full dispersed brick EIO.
+GLUSTERFS_CAUSES = {errno.ENOTCONN: b"switched to graph", errno.EBADF: b"failing fop with EBADF",
+                    errno.EIO: b"errno=28"}
 CLIENTS = ("squashed", "subdirectory", "glusterfs")
 
 
