@@ -19,6 +19,7 @@ enum {
     DIRS_SEARCHED = 64,
     REQUEST_COST = 4096, /* in bytes */
     CREDIT_MAX = 4 << 20,
+    CREDIT_RESERVE = 96 << 10, /* for the files of the directory that the caller enters next */
     UNUSED_RUN_MAX = 8,
     WAIT_SHARE = 8, /* the caller waits for at least one part in so many */
     JUMP_ENTRIES = 64,
@@ -61,7 +62,7 @@ struct walk_dir {
     uint32_t uid, count, capacity;
     struct walk_entry **entries;
     enum walk_order order;
-    uint64_t touched_ns;
+    uint64_t listed_ns, touched_ns;
     struct walk_cursor cursor[CACHE_FETCH_KINDS];
 };
 
@@ -209,7 +210,7 @@ void walks_note_listing(struct walks *walks, const gfid_t *gfid, const gfid_t *p
     if (!dir && !(dir = dir_add(walks, gfid, parent)))
         return;
     dir->uid = uid;
-    dir->touched_ns = now_ns;
+    dir->listed_ns = dir->touched_ns = now_ns;
     if (!parent)
         dir_enter(walks, dir, now_ns);
     dirs_trim(walks, dir, entries->count);
@@ -391,8 +392,11 @@ void walks_note_miss(struct walks *walks, const struct walk_use *use)
         return;
     if (order_learn(walks, entry->dir, use->kind) || stream->unused_run < UNUSED_RUN_MAX)
         earn(stream, cost_of(entry, use->kind));
-    stream->is_waiting = stream->used_ns &&
-                         (now_ns - use->began_ns) * WAIT_SHARE >= now_ns - stream->used_ns;
+    /* A walk has begun with the listing of the parent. */
+    const uint64_t since_ns = stream->used_ns
+                                  ?: use->kind == CACHE_FETCH_LISTING ? entry->dir->listed_ns
+                                                                      : 0;
+    stream->is_waiting = since_ns && (now_ns - use->began_ns) * WAIT_SHARE >= now_ns - since_ns;
     stream->used_ns = now_ns;
 }
 
@@ -437,8 +441,9 @@ static struct walk_entry *stream_next(struct walks *walks, enum cache_fetch kind
         struct walk_entry *entry = dir->cursor[kind].unused < windows[kind]
                                        ? dir_next(walks, dir, kind)
                                        : NULL;
+        const uint64_t reserve = i > 0 && kind != CACHE_FETCH_LISTING ? CREDIT_RESERVE : 0;
         if (entry)
-            return cost_of(entry, kind) <= stream->credit ? entry : NULL;
+            return cost_of(entry, kind) + reserve <= stream->credit ? entry : NULL;
     }
     return NULL;
 }

@@ -58,6 +58,7 @@ struct cache {
 
     /* cache_prefetch.c */
     int32_t guess_debt;     /* prefetched entries, less what lookups have earned */
+    unsigned guess_hits;    /* prefetched entries that were used; halved with each page */
     unsigned sorted_misses; /* in a row, each with a later name than the one before */
     char missed_name[NAME_MAX + 1];
 };

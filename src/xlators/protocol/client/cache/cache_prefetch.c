@@ -11,6 +11,7 @@
 enum {
     MISSES_BEFORE_PREFETCH = 8,
     MISSES_IN_SMALL_DIR = 2,
+    HITS_FOR_TRUST = 3,
     SMALL_DIR_BYTES = 4096,
     PREFETCH_DOUBLINGS_MAX = 12,
     REST_PER_SLOW_PAGE = 20, /* times its duration */
@@ -30,6 +31,7 @@ void cache_prefetch_note_hit_locked(struct cache *cache, struct cache_node *dir,
         dir->misses--;
     if (node && node->is_guessed) {
         node->is_guessed = false;
+        cache->guess_hits++;
         debt_add_locked(cache, -2); /* it was not in vain, and it is used */
     }
 }
@@ -62,11 +64,13 @@ static bool may_pay_locked(const struct cache *cache, const struct cache_node *d
 }
 
 /* Each pass over the directory that does not end the misses doubles the misses before the next. */
-static bool are_misses_enough_locked(struct cache_node *dir, uint64_t now_ns)
+static bool are_misses_enough_locked(const struct cache *cache, struct cache_node *dir,
+                                     uint64_t now_ns)
 {
     const bool is_small = dir->has_stat && dir->stat.size <= SMALL_DIR_BYTES && !dir->scan_ns &&
                           !dir->prefetches;
-    const unsigned needed = is_small ? MISSES_IN_SMALL_DIR
+    const bool have_pages_paid = cache->guess_hits >= HITS_FOR_TRUST;
+    const unsigned needed = is_small ? (have_pages_paid ? 1 : MISSES_IN_SMALL_DIR)
                                      : MISSES_BEFORE_PREFETCH << dir->prefetches;
 
     if (now_ns < dir->misses_ns)
@@ -91,7 +95,7 @@ static bool is_prefetch_due(struct cache_request *req, const struct inode *inode
     note_miss_locked(cache, name);
     if (dir->scan_ns && req->now_ns >= dir->scan_ns + cache->policy.metadata_age_ns)
         dir->prefetches = 0;
-    if (!are_misses_enough_locked(dir, req->now_ns) || !may_pay_locked(cache, dir))
+    if (!are_misses_enough_locked(cache, dir, req->now_ns) || !may_pay_locked(cache, dir))
         return false;
     dir->misses = 0;
     /* It has the blocks of all images, so a further page is unlikely to have one of ours. */
@@ -117,6 +121,7 @@ bool cache_prefetch(struct cache_request *req, struct inode *inode, const char *
     req->call->cover = cover;
     req->wants_only_names = req->is_guess = false;
     HOLD(&req->cache->mutex);
+    req->cache->guess_hits /= 2;
     debt_add_locked(req->cache, MAX(count - 2, 0)); /* not "." and ".." */
     struct cache_node *dir = cache_node_find(&req->cache->store, &inode->gfid);
     if (dir) {
