@@ -176,9 +176,22 @@ void handle_move_end(struct posix *posix, const gfid_t *gfid, const gfid_t *pare
     int ret = env_renameat2(posix->unlink_fd, has_moved ? new : old, handle_dir_fd(posix, gfid),
                             path, 0);
     best_effort(env_unlinkat(posix->unlink_fd, has_moved ? old : new, 0)); /* or at the start */
-    if (ret < 0 && has_moved) /* there was no room: now there is what the old one had */
-        /* without it, the next look-up of the directory's name makes it */
-        best_effort(handle_link_dir(posix, gfid, parent, name));
+    /* If there was no space, now there is what the old one had. */
+    if (ret == 0 || !has_moved || handle_link_dir(posix, gfid, parent, name) == 0)
+        return;
+    AUTO(inode) inode = inode_find(posix->xl->graph->inodes, gfid);
+    struct node *node = inode ? node_find(posix, inode) : NULL;
+    if (node) /* the next look-up of the name makes it, as it does for an unknown directory */
+        node->lacks_handle = true;
+}
+
+int handle_restore(struct posix *posix, struct node *node, const gfid_t *parent, const char *name)
+{
+    pthread_mutex_lock(&posix->dir_rename);
+    const int ret = handle_link_dir(posix, &node->inode->gfid, parent, name);
+    node->lacks_handle = ret < 0;
+    pthread_mutex_unlock(&posix->dir_rename);
+    return ret;
 }
 
 int handle_birth_begin(struct posix *posix, const gfid_t *gfid, const gfid_t *parent,

@@ -41,6 +41,9 @@ must_check int handle_move_begin(struct posix *posix, const gfid_t *gfid, const 
                                  const char *name);
 void handle_move_end(struct posix *posix, const gfid_t *gfid, const gfid_t *parent,
                      const char *name, bool has_moved);
+/* For node->lacks_handle. The caller holds the lock of the directory's name. */
+must_check int handle_restore(struct posix *posix, struct node *node, const gfid_t *parent,
+                              const char *name);
 /* At the start, for a name in unlink/: if a crash left it there during such a rename and it leads
  * to its directory, it becomes the handle again. Returns whether it did. */
 bool handle_move_recover(struct posix *posix, const char *name);

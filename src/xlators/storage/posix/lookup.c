@@ -81,6 +81,14 @@ static int finish_named(struct posix *posix, struct call *call, const struct loo
     struct claim claim = { .st = st, .parent = &in->parent->gfid, .name = in->name };
     if (where == ON_WORKER && !claim_is_good(posix, node, gfid, &claim))
         return -EUCLEAN;
+    if (node->lacks_handle && S_ISDIR(st->st_mode) && strcmp(in->name, ".") != 0 &&
+        strcmp(in->name, "..") != 0) {
+        if (where != ON_WORKER_WITH_NAME)
+            return -EUCLEAN;
+        const int ret = handle_restore(posix, node, &in->parent->gfid, in->name);
+        if (ret < 0 && call->pid == PID_SELF_HEAL) /* others may have come to free space */
+            return ret;
+    }
     node_becomes(posix, node, st);
     mdata_load(posix, node, object, st);
     inode->type = st->st_mode & S_IFMT;

@@ -41,6 +41,7 @@ struct node {
     _Atomic uint64_t dev, ino;      /* the object that .glusterfs/aa/bb/gfid leads to; ino 0: not
                                      * known */
     _Atomic bool is_copy;           /* a directory, made by hand: claim.c has told of it */
+    _Atomic bool lacks_handle;      /* a directory that was renamed on a full disk */
     _Atomic bool is_recent;         /* used since it was last passed over for eviction */
     _Atomic bool is_awaited;        /* likewise, and others may still open it again (unlinked.c) */
     _Atomic int sync_error;         /* writeback.h: for the next sync of its data */
