@@ -194,6 +194,23 @@ def an_old_backup_overwrites_no_definition(test, pool):
     test.check("recent" in pool.run("volume info v"), "the option that the backup lacked")
 
 
+def a_return_from_glusterfs_updates_the_definition(test, pool):
+    for server in pool.servers[1:]:
+        pool.run(f"peer detach {server.name}")
+    server, (brick,) = pool[0], pool.make("back", "distribute 1", files("v"))
+    pool.run("volume stop back")
+    pool.run("volume set back features.trash on user.note last")
+    before = definition(brick)
+    server.kill()
+    test.run(["sed", "-i", "/^mortar-/d; /^nfs.disable=/d", server.work + "/vols/back/info"])
+    server.start("genuine")
+    server.kill()
+    server.start("ours")
+    test.await_true(lambda: definition(brick) != before, "the brick has the pool's definition")
+    test.equal(definition(brick)["version"], before["version"], "its version")
+    test.check(b"newer definition of volume back" not in read(server.glusterd.log), "no warning")
+
+
 def bricks_that_still_run_are_taken_over(test, pool):
     bricks = pool.make("v", "replica 3", files("old"), {"auth.allow": pool.client.address})
     for server in pool.servers:
@@ -236,4 +253,4 @@ if __name__ == "__main__":
         a_replaced_brick_leads_to_its_successor, a_missing_brick_needs_force,
         snapshots_and_clones_return, a_full_disk_stays_current, bricks_without_a_definition_get_one,
         an_old_backup_overwrites_no_definition, bricks_that_still_run_are_taken_over,
-        geo_replication_continues], servers=3)
+        a_return_from_glusterfs_updates_the_definition, geo_replication_continues], servers=3)

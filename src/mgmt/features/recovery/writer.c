@@ -11,6 +11,7 @@
 #include "core/log.h"
 #include "mgmt/base/alarm.h"
 #include "mgmt/config/records/snapshot.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/recovery/brick_record.h"
 #include "mgmt/features/recovery/definition.h"
 #include "mgmt/pool/change.h"
@@ -58,6 +59,19 @@ static bool definitions_equal(const struct volume *one, const struct volume *oth
     return volume_equal(a, b);
 }
 
+/* The way to GlusterFS and back drops, adds and reorders lines without counting a version. An old
+ * backup can reach the same version too, so what decides where data lies must agree. */
+static bool is_same_revision(const struct volume *stored, const struct volume *definition)
+{
+    for (unsigned i = 0; i < stored->brick_count; i++)
+        if (brick_at(definition, &stored->bricks[i].node, stored->bricks[i].path) != (int)i)
+            return false;
+    return stored->version == definition->version &&
+           stored->brick_count == definition->brick_count &&
+           snapshot_count(stored) == snapshot_count(definition) &&
+           volume_has(stored, "features.shard") == volume_has(definition, "features.shard");
+}
+
 /* --- one brick -------------------------------------------------------------------------------- */
 
 /* -EAGAIN: the directory is not this brick at present. */
@@ -79,15 +93,16 @@ static int target_store(const struct target *target)
     const bool is_equal = definitions_equal(stored, definition);
     if (is_equal && index == (int)target->index)
         return 0;
-    if (!is_equal && stored->version >= definition->version && !target->has_changed) {
+    if (is_equal || is_same_revision(stored, definition))
+        return definition_store(root, definition, target->index);
+    if (stored->version >= definition->version && !target->has_changed) {
         log_warn("management", 0,
                  "brick %s stores a newer definition of volume %s than the pool has. To use it, "
                  "stop and delete the volume, and run 'gluster volume recover'",
                  target_path(target), definition->name);
         return 0;
     }
-    if (!is_equal)
-        definition->version = MAX(definition->version, stored->version + 1);
+    definition->version = MAX(definition->version, stored->version + 1);
     return definition_store(root, definition, target->index);
 }
 
