@@ -139,6 +139,23 @@ def a_forced_brick_steps_in_for_a_failed_one(test, clinic):
     end(test, clinic, bricks, mount)
 
 
+def the_option_takes_any_name_and_follows_the_bricks(test, clinic):
+    def value():
+        return clinic.here.gluster("volume", "get", "v", "cluster.sideline").split()
+
+    brick = clinic.create("v", "replica 3").bricks[2]
+    address = brick.server.address
+    for name in brick.server.name, address, f"{address}:{brick.dir}/":
+        clinic.here.gluster("volume", "reset", "v", "cluster.sideline")
+        clinic.here.gluster("volume", "set", "v", "cluster.sideline", name)
+        test.check(brick.name in value(), f"{name} stands for the brick")
+    test.await_true(lambda: clinic.here.try_gluster(
+        "volume", "replace-brick", "v", brick.name, brick.name + "new", "commit",
+        "force").status == 0, "it is replaced", pause_s=1)
+    test.check("auto" in value(), "the option ends with the brick")
+    clinic.delete("v")
+
+
 def force(test, clinic, brick, mount):
     clinic.here.gluster("volume", "set", "v", "cluster.sideline", brick.name)
     await_omitted(test, mount)
@@ -257,6 +274,7 @@ def main(test):
     limping.prepare(clinic.pool, clinic.pool.servers)
     clinic.run_cases([a_forced_brick_steps_in_for_a_failed_one,
                       a_forced_brick_steps_in_for_a_full_one,
+                      the_option_takes_any_name_and_follows_the_bricks,
                       a_second_brick_is_healed_meanwhile, a_rebalance_waits_for_the_brick,
                       a_limping_disk_is_sidelined_and_returns,
                       a_disk_that_stays_sidelined_is_drained, a_dispersed_volume_only_warns,

@@ -82,3 +82,35 @@ int brick_name_find(struct glusterd *glusterd, const struct volume *volume, cons
             return (int)i;
     return -ENOENT;
 }
+
+static void name_respell(FILE *out, struct glusterd *glusterd, const struct volume *volume,
+                         const char *name)
+{
+    const int index = strchr(name, '/') ? brick_name_find(glusterd, volume, name) : -ENOENT;
+    const long start = ftell(out);
+    gfid_t node;
+    const bool is_server = *name && !strchr(name, '/') &&
+                           server_identify(glusterd, name, &node) == 0;
+
+    for (unsigned i = 0; i < volume->brick_count; i++) {
+        const struct brick *brick = &volume->bricks[i];
+        if ((int)i == index || (is_server && gfid_equal(&brick->node, &node)))
+            fprintf(out, "%s%s:%s", ftell(out) ? "," : "", brick->host, brick->path);
+    }
+    if (ftell(out) == start)
+        fprintf(out, "%s%s", start ? "," : "", name);
+}
+
+char *brick_names_respell(struct glusterd *glusterd, const struct volume *volume, const char *list)
+{
+    AUTO_FREE char *copy = strdup(list);
+    char *names = NULL, *rest = copy;
+    size_t bytes;
+    FILE *out = copy ? open_memstream(&names, &bytes) : NULL;
+
+    for (const char *name; out && (name = strsep(&rest, ","));)
+        name_respell(out, glusterd, volume, name + strspn(name, " "));
+    if (out && fclose(out) != 0)
+        free(TAKE(names));
+    return names;
+}

@@ -9,6 +9,7 @@
 #include <xxhash.h>
 
 #include "core/option.h"
+#include "mgmt/config/volume.h"
 
 #define SEPARATORS ", "
 
@@ -99,13 +100,47 @@ int sideline_choice(const struct volume *volume, unsigned brick)
     return choice;
 }
 
+bool sideline_names_bricks(const char *value)
+{
+    bool is_on;
+
+    return value && strcasecmp(value, "auto") != 0 && option_parse_bool(value, &is_on) < 0;
+}
+
+int sideline_option_follow(struct volume *volume, const struct volume *before)
+{
+    const char *list = volume_option(volume, SIDELINE_OPTION), *same = list;
+    json_auto_t *kept = NULL;
+    bool has_changed = false;
+
+    if (!sideline_names_bricks(list))
+        return 0;
+    for (int brick; (brick = name_take(volume, &list)) != -ENODATA; same = list) {
+        const int old = brick < 0 && before ? name_take(before, &same) : -ENOENT;
+        has_changed |= brick < 0;
+        if (old >= 0)
+            brick = brick_at(volume, &before->bricks[old].node, before->bricks[old].path);
+        if (brick < 0)
+            continue;
+        json_auto_t *earlier = kept;
+        kept = json_sprintf("%s%s%s:%s", json_string_value(earlier) ?: "", earlier ? "," : "",
+                            volume->bricks[brick].host, volume->bricks[brick].path);
+        if (!kept)
+            return -ENOMEM;
+    }
+    if (!kept)
+        volume_drop_option(volume, SIDELINE_OPTION);
+    return kept && has_changed ? volume_set_option(volume, SIDELINE_OPTION, json_string_value(kept))
+                               : 0;
+}
+
 const char *sideline_option_check(const struct volume *volume, const char *value)
 {
-    static const char usage[] = "takes auto, off, or bricks of the volume as 'volume info' shows "
-                                "them, separated by commas";
-    bool is_named[BRICKS_MAX / DATA_BRICKS_MIN + 1] = { false }, is_on;
+    static const char usage[] =
+        "takes auto, off, or bricks or servers of the volume, separated by commas";
+    bool is_named[BRICKS_MAX / DATA_BRICKS_MIN + 1] = { false };
 
-    if (strcasecmp(value, "auto") == 0 || option_parse_bool(value, &is_on) == 0)
+    if (!sideline_names_bricks(value))
         return NULL;
     if (!volume || !value[strspn(value, SEPARATORS)])
         return usage;

@@ -29,5 +29,10 @@ bool sideline_is_allowed(const struct volume *volume) nowait;
 bool sideline_is_forced(const struct volume *volume, unsigned brick) nowait;
 /* The sidelined brick of that brick's set, as an index in the volume; or -1. */
 int sideline_choice(const struct volume *volume, unsigned brick) nowait;
+/* Whether a value of SIDELINE_OPTION, which may be NULL, is a list. */
+bool sideline_names_bricks(const char *value) nowait;
+/* Drops the bricks that have left from that list, and renames those whose server was renamed.
+ * `before` may be NULL. */
+must_check int sideline_option_follow(struct volume *volume, const struct volume *before) nowait;
 /* Why that is no value for SIDELINE_OPTION, or NULL. */
 const char *sideline_option_check(const struct volume *volume, const char *value) nowait;

@@ -2,9 +2,21 @@
 /* The table of slow disks and links. */
 #include "mgmt/feature.h"
 
+#include "mgmt/command/change.h"
 #include "mgmt/features/slow/sideline.h"
 #include "mgmt/features/slow/slow.h"
 #include "rpc/json_fields.h"
+
+/* A changed volume is the change's own copy. */
+static int check(struct change *change)
+{
+    int ret = 0;
+
+    for_each_changed_volume(pair, change)
+        if (ret == 0 && pair.after)
+            ret = sideline_option_follow(change->next->volumes[pair.after_index - 1], pair.before);
+    return ret;
+}
 
 static void survey_add(struct survey *survey, json_t *reply)
 {
@@ -31,6 +43,7 @@ static const struct command steps[] = {
 const struct feature slow_feature = {
     .commands = commands,
     .steps = steps,
+    .check = check,
     .survey = survey_add,
     .findings = { slow_findings },
     .review = sidelines_round,

@@ -24,6 +24,7 @@
 #include "mgmt/volume/options/option_targets.h"
 #include "mgmt/config/records/delegation.h"
 #include "mgmt/config/records/placement.h"
+#include "mgmt/config/records/sideline.h"
 #include "mgmt/volgen/volgen.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
@@ -137,14 +138,17 @@ static int set_pair(struct change *change, const char *key, const char *value)
         return refuse(change, "option %s: line breaks, and blanks in the name, are not allowed",
                       key);
     char buffer[QUANTITY_TEXT_SIZE];
-    value = volume_option_respell(key, value, buffer);
+    const struct volume_option *option = volume_option_find(key);
+    const char *name = option ? option->key : key;
+    AUTO_FREE char *bricks = NULL;
+    if (change->volume && strcmp(name, SIDELINE_OPTION) == 0 && sideline_names_bricks(value))
+        bricks = brick_names_respell(change->glusterd, change->volume, value);
+    value = bricks && *bricks ? bricks : volume_option_respell(key, value, buffer);
     int ret = volume_option_check(change->next, change->volume, key, value, error);
     if (ret == -EOPNOTSUPP && command_text(change->request, "group", "")[0])
         return leave_out(change, error);
     if (ret < 0)
         return error[0] ? refuse(change, "%s", error) : ret;
-    const struct volume_option *option = volume_option_find(key);
-    const char *name = option ? option->key : key;
     const unsigned own_port = change->glusterd->paths.listen_port;
     const unsigned long port = strcmp(name, "nfs.port") == 0 ? strtoul(value, NULL, 0) : 0;
     if (own_port && (port == own_port || port == own_port + 1))
