@@ -127,6 +127,24 @@ def the_snapshot_on_its_way_may_be_deleted_or_yield_its_space(test, clinic):
         test.equal(near.snapshots("sending"), [], "a stopped session keeps no snapshot")
 
 
+def the_snapshot_on_its_way_needs_no_repair(test, clinic):
+    def is_partial(report):
+        return any(row["state"] == "partial" for volume in report["volumes"]
+                   if volume["name"] == "thin" for row in volume["snapshots"]["all"])
+
+    with mounted_twins(clinic, "thin", ("replica 3", "distribute 1")) as (near, _):
+        (near.root / "large").write_bytes(os.urandom(8 * MIB))
+        near.session.command("create", "push-pem")
+        near.session.command("config", "bandwidth-limit", "16")
+        clinics.unplug_disk(near.bricks[2])
+        near.session.command("start", "force")
+        test.await_true(lambda: near.snapshots("sending"), "the snapshot", pause_s=0.5)
+        clinics.plug_disk(near.bricks[2])
+        near.volume("start", "force")
+        report = clinic.await_report(is_partial, "it lacks a copy")
+        test.check("SNAPSHOT_PARTIAL" not in clinics.codes_of(report), "no repair is advised")
+
+
 def a_backlog_of_several_rounds_makes_one_point(test, clinic):
     choice = random.Random(test.seed)
     with mounted_twins(clinic, "long", ("distribute 4", "distribute 1")) as (near, far):
@@ -711,7 +729,7 @@ def story(test):
         slow_snapshots_stretch_the_default_interval, a_site_that_is_catching_up_can_be_promoted,
         a_session_without_snapshots_says_what_is_lost, a_failback_after_a_test_needs_force,
         a_failback_to_an_unchanged_site_needs_no_force, options_change_no_role_at_the_other_site,
-        a_wrong_clock_expires_no_point])
+        a_wrong_clock_expires_no_point, the_snapshot_on_its_way_needs_no_repair])
 
 
 if __name__ == "__main__":

@@ -16,6 +16,7 @@
 #define SNAPSHOT_STORE ".mortar-snapshots"
 #define METHOD_FULL "copy"
 #define SNAPSHOT_GEO_PREFIX "geo." /* of a `schedule`; no real one has a dot */
+#define SNAPSHOT_GEO_SOURCE SNAPSHOT_GEO_PREFIX "source"
 
 enum {
     SNAPSHOT_ID_SIZE = 33, /* 32 hex digits, which also name the snapshot's own volume */

@@ -111,14 +111,29 @@ static json_t *snapshots_summary(const struct config *config, const struct volum
                      redundancy_rows(config, volume, records, surveys));
 }
 
+/* Geo-replication deletes such a snapshot once it is sent, so it is not worth a repair. */
+static bool is_being_sent(struct snapshot *records, const json_t *row)
+{
+    for_each_snapshot(record, records)
+        if (field_is(row, "name", record->name))
+            return strncmp(record->schedule ?: "", SNAPSHOT_GEO_SOURCE,
+                           strlen(SNAPSHOT_GEO_SOURCE)) == 0;
+    return false;
+}
+
 /* Reports the snapshots in that state, if there are any. */
 static bool state_report(struct finding *f, const char *state, const char *what)
 {
     json_auto_t *names = json_array();
+    AUTO(snapshot) records = NULL;
 
-    for_each_in(row, json_object_get(f->volume, "snapshots"), "all")
-        if (field_is(row, "state", state))
+    for_each_in(row, json_object_get(f->volume, "snapshots"), "all") {
+        if (!field_is(row, "state", state))
+            continue;
+        records = records ?: snapshots_of(f->configured, SNAPSHOT_READY);
+        if (strcmp(state, "partial") != 0 || !is_being_sent(records, row))
             json_array_append(names, json_object_get(row, "name"));
+    }
     json_auto_t *list = snapshot_names_join(names, NAMED_MAX);
     if (json_array_size(names) > 0)
         finding_text(f, "Snapshots of volume %s %s: %s.", f->name, what,

@@ -19,7 +19,7 @@
 /* In place of a snapshot's schedule. */
 #define GEO_KIND_POINT SNAPSHOT_GEO_PREFIX "point"
 #define GEO_KIND_SAVED SNAPSHOT_GEO_PREFIX "saved"
-#define GEO_KIND_SOURCE SNAPSHOT_GEO_PREFIX "source" /* and the session's slot */
+#define GEO_KIND_SOURCE SNAPSHOT_GEO_SOURCE /* and the session's slot */
 
 #define GEO_PROMOTING_ADVICE "The promotion of volume %s is unfinished. Run `promote` again"
 #define GEO_INVALID_POINT "The description of the point is incomplete"
