@@ -164,6 +164,42 @@ def a_reused_former_brick_is_an_orphan(test, clinic):
     clear(clinic, mount)
 
 
+def left_bricks_are_reported_on_a_disk_that_is_added_again(test, clinic):
+    here = clinic.here
+    (disk,), mount = create(clinic, "", 1, **XFS)
+    for line in ("snapshot create s v no-timestamp", "snapshot activate s", "snapshot clone c s",
+                 "snapshot delete s"):
+        here.gluster(*line.split())
+    left = [placing.bricks(here, name)[0][3:] for name in ("c", "v")]
+    here.gluster("volume", "delete", "c")
+    clinic.see("ORPHANED_BRICKS", None, disk.name, left[0])
+    clear(clinic, mount)
+    disk.add()
+    clinic.see("ORPHANED_BRICKS", None, disk.name, "2 bricks")
+    here.gluster("pool", "clean")
+    test.check(all(map(os.path.isdir, left)), "both are kept")
+    here.gluster("pool", "remove-disk", disk.name)
+
+
+def an_arbiter_volume_keeps_its_size_in_restores_and_clones(test, clinic):
+    def await_size(mounted):
+        test.await_true(lambda: shutil.disk_usage(mounted.dir).total > size, "its full size")
+
+    here = clinic.here
+    disks, mount = create(clinic, "replica 3 arbiter 1", **XFS)
+    size = 1.4 * shutil.disk_usage(disks[0].dir).total
+    for line in "snapshot create s v no-timestamp", "snapshot activate s", "snapshot clone c s":
+        here.gluster(*line.split())
+    placing.restore(here, "s", "v", mount)
+    await_size(mount)
+    here.gluster("volume", "start", "c")
+    here.gluster("pool", "balance")
+    clone = clinic.pool.mount("c")
+    await_size(clone)
+    clinic.delete("c", clone)
+    clear(clinic, mount)
+
+
 def a_brick_inside_a_former_one_is_kept(test, clinic):
     here = clinic.here
     disks, mount = create(clinic, "replica 3")
@@ -317,7 +353,9 @@ CASES = [values_are_repeated_with_their_unit, shared_blocks_count_once_and_plans
          a_trash_yields_to_another_volume, a_plan_that_cannot_move_files_ends_or_says_so,
          samples_divide_many_files_fairly, snapshots_are_rebuilt_on_full_disks,
          a_reused_former_brick_is_an_orphan, a_repair_ends_a_stopped_drain,
-         a_snapshot_hides_the_trash, a_brick_inside_a_former_one_is_kept]
+         a_snapshot_hides_the_trash, a_brick_inside_a_former_one_is_kept,
+         left_bricks_are_reported_on_a_disk_that_is_added_again,
+         an_arbiter_volume_keeps_its_size_in_restores_and_clones]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

@@ -122,7 +122,7 @@ static void plans_print(const json_t *reply)
             field_text(plan, "volume"), cell(plan, "size-before", human_bytes).text,
             cell(plan, "size-after", human_bytes).text, field_number(plan, "sets-before"),
             field_number(plan, "sets-after"), cell(plan, "bytes-to-move", human_bytes).text);
-    if (field_count(reply, "plans") == 0)
+    if (field_count(reply, "plans") == 0 && !command_truth(reply, "resizes"))
         say("No volume needs to change.");
     for_each_in(note, reply, "notes")
         paragraph_print(0, STYLE_PLAIN, json_string_value(note) ?: "");
@@ -143,7 +143,8 @@ static int plan_run(struct order *order, const char *command, bool starts)
     const bool moves = field_count(plan, "plans") > 0;
     if (!reply_has_failed(plan))
         plans_print(plan);
-    if (reply_has_failed(plan) || !starts || (!moves && !field_is_known(order->request, "disk")))
+    if (reply_has_failed(plan) || !starts ||
+        (!moves && !command_truth(plan, "resizes") && !field_is_known(order->request, "disk")))
         return pool_outcome_show(order, plan, command);
     if (moves &&
         !ask(order->cli, "No snapshot can be taken while files move. Do you want to start?"))

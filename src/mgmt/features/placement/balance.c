@@ -5,6 +5,7 @@
 
 #include "mgmt/command/support.h"
 #include "mgmt/config/records/move.h"
+#include "mgmt/config/records/shares.h"
 #include "mgmt/config/records/snapshot.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/features/placement/account.h"
@@ -78,6 +79,19 @@ static void row_add(struct balance *balance, const struct volume *volume,
                  "gets a second set, and can then no longer hold overlayfs upper directories");
 }
 
+/* After a restore, a clone or add-brick, the sets may be right and only lack their shares. */
+static int shares_renew(struct balance *balance, const struct disk_survey *survey,
+                        const struct volume *volume, const struct placement_proposal *proposal)
+{
+    if (shares_are_complete(volume) || proposal->input.set_count < 2)
+        return 0;
+    assert(proposal->plan.set_count == proposal->input.set_count);
+    field_put(balance->reply, "resizes", json_true());
+    note_add(balance, volume, "keeps its bricks, and only divides their space again");
+    struct volume *edited = config_edit_volume(balance->change.next, volume->name);
+    return edited ? proposal_apply(&balance->change, proposal, survey, edited) : -ENOMEM;
+}
+
 static int volume_queue(struct balance *balance, const struct disk_survey *survey,
                         const struct volume *volume)
 {
@@ -86,7 +100,7 @@ static int volume_queue(struct balance *balance, const struct disk_survey *surve
 
     int ret = proposal_make(change, survey, volume, &proposal);
     if (ret < 0 || (!proposal->plan.has_changes && plan_stage_get(volume) != PLAN_STOPPED))
-        return ret;
+        return ret ?: shares_renew(balance, survey, volume, proposal);
     ret = plan_check_idle(change, volume) ?: disks_check_known(change, survey);
     if (ret < 0)
         return ret;

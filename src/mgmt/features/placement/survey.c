@@ -41,6 +41,9 @@ static void stray_note(const struct listing *listing, json_t *path)
 {
     const char *text = json_string_value(path);
 
+    for (size_t i = 0; i < json_array_size(listing->found); i++)
+        if (json_equal(json_array_get(listing->found, i), path))
+            return;
     if (text && !json_object_get(listing->owners, text) &&
         json_array_size(listing->found) < FOUND_MAX &&
         env_getxattr(text, "trusted.gfid", NULL, 0, false) > 0)
@@ -60,9 +63,34 @@ static int brick_note(int dir, const char *name, bool is_directory, void *arg)
     return 0;
 }
 
-static int trees_list(struct listing *listing, int directory, const json_t *disk)
+static int directory_list(struct listing listing, int directory)
 {
     AUTO_FD store = dir_open(directory, SNAPSHOT_STORE, 0);
+    const int ret = dir_each(directory, brick_note, &listing);
+
+    listing.is_in_store = true;
+    return ret < 0 || store < 0 ? ret : dir_each(store, brick_note, &listing);
+}
+
+/* A disk gets a new directory each time that it is added. */
+static int earlier_directory_list(int top, const char *name, bool is_directory, void *arg)
+{
+    struct listing listing = *(const struct listing *)arg;
+    const char *own = strrchr(listing.directory, '/') + 1;
+
+    if (!is_directory || strlen(name) != strlen(own) || strcmp(name, own) == 0 ||
+        strncmp(name, own, strlen(own) - (DISK_ID_SIZE - 1)) != 0)
+        return 0;
+    json_auto_t *path = json_sprintf("%.*s%s", (int)(own - listing.directory), listing.directory,
+                                     name);
+    AUTO_FD directory = dir_open(top, name, 0);
+    listing.directory = json_string_value(path);
+    return path && directory >= 0 ? directory_list(listing, directory) : 0;
+}
+
+static int trees_list(struct listing *listing, int directory, const json_t *disk)
+{
+    AUTO_FD top = dir_open(directory, "..", 0);
     json_t *owners = json_object_get(disk, "owners");
     struct stat st;
 
@@ -72,9 +100,10 @@ static int trees_list(struct listing *listing, int directory, const json_t *disk
     for_each_in(former, disk, "formers")
         if (!strstr(field_text(former, "path"), listing->directory))
             stray_note(listing, json_object_get(former, "path"));
-    const int ret = dir_each(directory, brick_note, listing);
-    listing->is_in_store = true;
-    return ret < 0 || store < 0 ? ret : dir_each(store, brick_note, listing);
+    const int ret = directory_list(*listing, directory);
+    if (ret == 0 && top >= 0) /* someone may be deleting them, which is no fault of the disk */
+        (void)!dir_each(top, earlier_directory_list, listing);
+    return ret;
 }
 
 static json_t *disk_examine(const json_t *disk)

@@ -207,6 +207,14 @@ static int brick_lines_keep(struct volume *restored, const struct volume *old,
     return ret;
 }
 
+static bool has_same_bricks(const struct volume *restored, const struct volume *old)
+{
+    for (unsigned i = 0; i < old->brick_count; i++)
+        if (brick_at(restored, &old->bricks[i].node, old->bricks[i].path) != (int)i)
+            return false;
+    return restored->brick_count == old->brick_count;
+}
+
 static int volume_restore(struct config *next, const struct plan *plan)
 {
     struct volume *volume = config_edit_volume(next, plan->volume->name);
@@ -219,7 +227,6 @@ static int volume_restore(struct config *next, const struct plan *plan)
     while (volume->brick_count > 0)
         volume_drop_brick(volume, volume->brick_count - 1);
     task_clear(volume);
-    shares_clear(volume); /* they, and any plan, were for other sets */
     if (plan_stage_get(volume) != PLAN_NONE && plan_stage_put(volume, PLAN_STOPPED) < 0)
         return -ENOMEM;
     int ret = volume_take_layout(volume, plan->targets) ?: volume_topology_restore(volume)
@@ -231,6 +238,8 @@ static int volume_restore(struct config *next, const struct plan *plan)
         ret = volume_take_brick(volume, entry, *entry->device)
                   ?: brick_lines_keep(volume, plan->volume, entry);
     }
+    if (!has_same_bricks(volume, plan->volume) || plan_stage_get(volume) != PLAN_NONE)
+        shares_clear(volume); /* they, and any plan, were for other sets */
     ret = ret ?: formers_update(next, plan->volume, volume, true);
     return ret ?: option_set_put(&volume->others, "restored_from_snap", plan->record->uuid);
 }
