@@ -8,7 +8,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import cluster
 import harness
 import placing
-from procedures import DATA, HELLO, LIMIT_S, lose_configuration, prepare_disk
+from procedures import DATA, HELLO, LIMIT_S, lose_configuration, prepare_disk, reinstall_server2
 from reader import ROOT, Reader, blocks
 
 
@@ -25,6 +25,9 @@ def recover(reader):
 def follow(test, reader):
     reader.follow("first-volume.md", "Prepare the disks", "Create the pool and the volume",
                   "Mount it", "Check")
+    reinstall_server2(reader)
+    reader.follow("replacing.md", "A reinstalled server")
+    reader.run('cat /srv/disk1/*/*/hello.txt  # says "hello"', "server2")
     recover(reader)
     prepare_disk(reader, "server4")
     reader.follow("growing.md", "Add a server or disk")

@@ -43,13 +43,17 @@ def replace_disk(test, reader):
     test.equal(files_on(reader, "server2"), NAMES, "files on the new disk")
 
 
-def replace_server_with_same_name(test, reader):
+def reinstall_server2(reader):
     server = reader.hosts["server2"]
     server.kill()
     server.run(["find", server.work, "-mindepth", "1", "-delete"])
     reader.run("umount /srv/disk1; : >/etc/fstab", "server2")
     prepare_disk(reader, "server2")
     server.start()
+
+
+def replace_server_with_same_name(test, reader):
+    reinstall_server2(reader)
     reader.follow("replacing.md", "With the same name")
     test.equal(files_on(reader, "server2"), NAMES, "files on the new server")
 

@@ -31,6 +31,8 @@ def blocks(page, heading=None, language="sh"):
 
 
 class Reader:
+    said = ""       # by all commands so far
+
     def __init__(self, test):
         self.test, self.hosts, self.disks, self.token = test, {}, {}, ""
         # The hosts are in private network namespaces, so they can have the guide's addresses.
@@ -76,6 +78,7 @@ class Reader:
 
         def is_as_described(ok):
             result = host.run(["bash", "-ec", line], ok=ok, input=b"y\n", limit=cluster.LIMIT_S)
+            self.said += result.text
             if line.startswith("gluster client add"):
                 self.token = result.text.split()[-1]
             # The status of `gluster health` is its verdict, and other findings may remain.
