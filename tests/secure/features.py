@@ -170,6 +170,7 @@ def libgfapi_has_the_same_rights(test, pool):
     api.init(fs)
     test.equal(api.get(api.open(fs, "/f", os.O_RDONLY), 9), b"text", "it reads")
     test.equal(harness.errno_of(api.mkdir, fs, "/d", 0o755), errno.EROFS, "mkdir")
+    test.equal(harness.errno_of(api.access, fs, "/f", os.W_OK), errno.EROFS, "access")
     api.fini(fs)
 
 

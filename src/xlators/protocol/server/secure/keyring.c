@@ -26,8 +26,28 @@ static const char *grants_of(const struct keyring_rules *rules, const char *key)
     return key ? option_set_get(&rules->keys, key) : NULL;
 }
 
+static bool grant_of(const char *grants, const struct session *session, struct grant *ret_grant)
+{
+    return grant_choose(grants, session->subdir_path ?: "/", ret_grant);
+}
+
+/* A bulk connection has no rights of its own. Any other without a session may be in a handshake. */
+static bool keeps_rights(struct rpc_conn *conn, const char *grants)
+{
+    const struct session *session = rpc_conn_user(conn);
+    struct grant grant;
+
+    if (!session)
+        return rpc_conn_role(conn) != 0;
+    return grant_of(grants, session, &grant) &&
+           session->rights.is_read_only == grant.is_read_only &&
+           session->rights.squashes_root == grant.squashes_root &&
+           session->rights.is_confined == (strcmp(grant.directory, "/") != 0);
+}
+
 struct review {
     const struct keyring_rules *before, *now;
+    bool is_on_lane; /* of the connection, where its session can be read */
 };
 
 static void connection_review(struct rpc_conn *conn, void *arg)
@@ -36,15 +56,31 @@ static void connection_review(struct rpc_conn *conn, void *arg)
     const char *key = rpc_conn_key(conn);
     const char *before = grants_of(review->before, key), *now = grants_of(review->now, key);
 
-    if (before && (!now || (strcmp(now, POOL_KEY_SERVER) != 0 && strcmp(before, now) != 0)))
+    if (!before || (now && (strcmp(now, POOL_KEY_SERVER) == 0 || strcmp(before, now) == 0)))
+        return;
+    if (!now || strcmp(before, POOL_KEY_SERVER) == 0 || !review->is_on_lane ||
+        !keeps_rights(conn, now))
         rpc_conn_close(conn);
 }
 
-static bool has_lost_key(const struct session *session)
+static void connections_review(struct server *server, const struct keyring_rules *before)
+{
+    struct review review = { before, &server->keyring.rules, .is_on_lane = true };
+
+    if (rpc_server_visit(server->rpc, connection_review, &review) == 0)
+        return;
+    review.is_on_lane = false;
+    rpc_server_each(server->rpc, connection_review, &review);
+}
+
+static bool has_lost_access(const struct session *session)
 {
     const struct server *server = session->server->state;
+    const char *grants = grants_of(&server->keyring.rules, session->rights.key);
+    struct grant grant;
 
-    return session->rights.key[0] && !grants_of(&server->keyring.rules, session->rights.key);
+    return session->rights.key[0] && strcmp(grants ?: "", POOL_KEY_SERVER) != 0 &&
+           !grant_of(grants, session, &grant);
 }
 
 static void rules_exchange(struct keyring *keyring, struct keyring_rules *rules)
@@ -71,9 +107,8 @@ int keyring_configure(struct xlator *xl, const struct option_set *set)
     if (ret == 0)
         rules_exchange(&server->keyring, &rules);
     if (ret == 0 && server->keyring.rules.state >= POOL_PERMISSIVE) {
-        sessions_evict(xl, has_lost_key);
-        rpc_server_each(server->rpc, connection_review,
-                        &(struct review){ &rules, &server->keyring.rules });
+        sessions_evict(xl, has_lost_access);
+        connections_review(server, &rules);
     }
     option_set_fini(&rules.keys);
     return ret;

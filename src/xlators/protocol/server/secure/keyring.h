@@ -27,7 +27,7 @@ static inline bool rights_are_restricted(const struct rights *rights)
 
 void keyring_init(struct keyring *keyring) nowait;
 void keyring_fini(struct keyring *keyring) nowait;
-/* Closes the connections whose rights change, and ends the sessions of keys that are gone. */
+/* Closes the connections whose rights change, and ends the sessions that have none left. */
 must_check int keyring_configure(struct xlator *xl, const struct option_set *set);
 /* For a mount of that directory. Returns NULL, or why it is refused. */
 must_check const char *keyring_admit(struct keyring *keyring, const struct rpc_conn *conn,

@@ -84,6 +84,8 @@ static bool is_change(enum fop op, const union fop_args *args)
     if (words_get(xdata, UNDO_KEY, &undo, sizeof(undo)) == 0 && undo.step > UNDO_READ)
         return true;
     switch (op) {
+    case FOP_ACCESS:
+        return args->access.mask & W_OK;
     case FOP_OPEN:
         return args->open.flags & (O_ACCMODE | O_TRUNC | O_CREAT);
     case FOP_XATTROP:
