@@ -107,6 +107,9 @@ struct census_walker {
 };
 /* Walks the tree, and adds the handles and the records of names that are missing. */
 must_check int census_complete(struct census *census, const struct census_walker *walker);
+/* The same below one directory. */
+must_check int census_complete_tree(struct census *census, const gfid_t *dir,
+                                    const struct census_walker *walker);
 /* The same for the entries of one directory. -ENOENT: it does not exist. */
 must_check int census_list(struct census *census, const gfid_t *dir,
                            const struct census_walker *walker);

@@ -157,13 +157,18 @@ def gfids_outside_the_directory(test, pool, brick, top):
 
 
 def files_without_recorded_names_are_inside(test, pool, brick, top):
-    (top / "a/old").write_text("old")
-    for name in os.listxattr(brick.dir + "/a/old"):
-        if "gfid2path" in name:
-            os.removexattr(brick.dir + "/a/old", name)
-    mount = Client(pool, "heir", "v:/a").mount(directory="/a")
+    for path in "a/old", "a/deep/old", "ab/old":
+        (top / path).write_text("old")
+        for name in os.listxattr(f"{brick.dir}/{path}"):
+            if "gfid2path" in name:
+                os.removexattr(f"{brick.dir}/{path}", name)
+    client = Client(pool, "heir", "v:/a")
+    mount = client.mount(directory="/a")
     os.truncate(mount.dir + "/old", 2)
     test.equal((top / "a/old").read_text(), "ol", "the file")
+    session = Session(client, brick, **{"subdir-mount": "/a"})
+    for path, expected in ("a/deep/old", 0), ("ab/old", errno.ESTALE):
+        test.equal(session.errno_of(STAT, gfid_of(brick, path)), expected, path + " by its gfid")
     mount.umount()
 
 
@@ -225,7 +230,8 @@ def a_client_cannot_pose_as_a_server(test, pool, _brick, _top):
         client.cannot_mount("certificate purpose", server="client")
 
 
-def bad_commands_change_nothing(test, pool, _brick, _top):
+def bad_commands_change_nothing(test, pool, _brick, top):
+    (top / "my files").mkdir()
     Client(pool, "kept", "v:/my files")
     before = pool[0].gluster("client", "list")
     test.check("v:/my files" in before, before)

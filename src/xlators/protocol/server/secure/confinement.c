@@ -20,7 +20,8 @@ enum {
 };
 
 struct confinement {
-    gfid_t repaired; /* the latest directory whose names were recorded */
+    gfid_t repaired;             /* the latest directory whose names were recorded */
+    bool has_walked, is_walking; /* to record those of the whole tree */
     struct known {
         gfid_t gfid;
         gfid_t parent;      /* in which the client has found it, or null */
@@ -94,6 +95,27 @@ static void names_record(struct session *session, struct census *census, const g
     (void)!census_list(census, directory, &walker);
 }
 
+static void name_ignore(void *arg, const gfid_t *parent, const char *name)
+{
+    (void)arg, (void)parent, (void)name;
+}
+
+/* For such a file whose lookup is forgotten. Once for each connection, as it may be outside. */
+static void tree_record(struct session *session)
+{
+    const struct census_walker walker = { &session->client->is_away, .unrecorded = name_ignore };
+    struct confinement *confinement = session->confinement;
+    struct census *census = census_of(session->export_);
+
+    while (confinement->is_walking)
+        env_sleep(RETRY_NS);
+    if (confinement->has_walked || !census)
+        return;
+    confinement->has_walked = confinement->is_walking = true;
+    (void)!census_complete_tree(census, &session->subdir->gfid, &walker); /* the trace tells */
+    confinement->is_walking = false;
+}
+
 static int trace(struct session *session, const gfid_t *gfid)
 {
     struct census *census = census_of(session->export_);
@@ -110,20 +132,28 @@ static int trace(struct session *session, const gfid_t *gfid)
     if (ret < 0 && record.lacks_names && !gfid_is_null(&found_in) &&
         (ret = directory_trace(session, census, found_in, &inside_ns)) == 0)
         names_record(session, census, &found_in);
+    const bool is_unknown = record.lacks_names && !record.is_stray && gfid_is_null(&found_in);
     census_record_fini(&record);
     if (ret == 0)
         known_of(session, gfid)->inside_ns = inside_ns;
+    if (ret == -EACCES && is_unknown)
+        return -ENODATA;
     return ret == -EACCES && (record.is_stray || record.is_unlinked) ? -ESTALE : ret;
 }
 
-/* -ENOENT: the brick has nothing with this gfid. */
+/* -ENOENT: the brick has nothing with this gfid. -ENODATA: only a lookup can show where it is. */
 static int gfid_check(struct session *session, const gfid_t *gfid)
 {
     char text[UUID_TEXT_SIZE];
     int ret = was_inside(session, gfid, TERM_NS) ? 0 : trace(session, gfid);
 
-    if (ret == -EACCES || ret == -ESTALE) { /* a rename changes the name before its record */
+    /* A rename changes the name before its record. */
+    if (ret == -EACCES || ret == -ESTALE || ret == -ENODATA) {
         env_sleep(RETRY_NS);
+        ret = trace(session, gfid);
+    }
+    if (ret == -ENODATA) {
+        tree_record(session);
         ret = trace(session, gfid);
     }
     if (ret == -EACCES && flood_admits(session->client->address))
@@ -175,7 +205,7 @@ int confinement_check_inode(struct session *session, struct inode *inode, enum f
     const int ret = gfid_check(session, &inode->gfid);
     if (ret == -ENOENT || ret == -ESTALE) /* a directory is locked before it is repaired */
         return fop_info[op].class_ == CLASS_LOCK ? 0 : -ESTALE;
-    return ret;
+    return ret == -ENODATA ? -ESTALE : ret; /* the client then looks its name up again */
 }
 
 static bool names_identity(const struct dict *dict)
@@ -203,7 +233,7 @@ int confinement_check_request(struct session *session, enum fop op, const union 
     if (dict_get_gfid(xdata, op == FOP_IPC ? MIGRATION_GFID_KEY : "gfid-req", &gfid) < 0)
         return 0;
     const int ret = gfid_check(session, &gfid);
-    return ret == -ENOENT ? 0 : ret;
+    return ret == -ENOENT ? 0 : ret == -ENODATA ? -EACCES : ret;
 }
 
 void confinement_note_reply(struct session *session, enum fop op, const union fop_args *args,

@@ -148,6 +148,12 @@ int census_complete(struct census *census, const struct census_walker *walker)
     return walk_run(census, &gfid_root, NULL, walker);
 }
 
+int census_complete_tree(struct census *census, const gfid_t *dir,
+                         const struct census_walker *walker)
+{
+    return walk_run(census, dir, NULL, walker);
+}
+
 int census_list(struct census *census, const gfid_t *dir, const struct census_walker *walker)
 {
     struct map found = map_of(sizeof(bool));
