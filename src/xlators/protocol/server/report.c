@@ -59,8 +59,8 @@ static void client_add(struct rpc_conn *conn, void *arg)
                      &received, &sent);
     const struct keyring *keyring = &((struct server *)session->server->state)->keyring;
     const bool is_keyless = keyring->rules.state >= POOL_PERMISSIVE && !rpc_conn_key(conn);
-    report_add(arg, json_pack("{s:o*, s:s, s:I, s:I, s:i, s:s, s:b, s:s, s:I}",
-                              "keyless", is_keyless ? json_true() : NULL,
+    report_add(arg, json_pack("{s:o*, s:s*, s:s, s:I, s:I, s:i, s:s, s:b, s:s, s:I}",
+                              "keyless", is_keyless ? json_true() : NULL, "key", rpc_conn_key(conn),
                               "hostname", rpc_conn_peer(conn),
                               "read", (json_int_t)received, "written", (json_int_t)sent,
                               "op-version", session->client->op_version, "kind",
