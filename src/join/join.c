@@ -17,14 +17,26 @@
 enum {
     CONNECT_LIMIT_S = 10,
     REPLY_LIMIT_S = 120,
+    NAME_SIZE = 256,
 };
 
 struct join {
     const struct join_request *request;
+    char server[NAME_SIZE]; /* the one that is being asked */
     char home[PATH_MAX], draft[PATH_MAX + sizeof(DRAFT)];
     json_t *authority, *welcome; /* the two replies */
     bool may_be_listed;          /* the draft's key */
 };
+
+/* Takes the first name off a list with commas or spaces. */
+static bool name_next(const char **list, char ret_name[NAME_SIZE])
+{
+    *list += strspn(*list, ", ");
+    const size_t length = strcspn(*list, ", ");
+    snprintf(ret_name, NAME_SIZE, "%.*s", (int)length, *list);
+    *list += length;
+    return length > 0;
+}
 
 static int directories_make(char *path)
 {
@@ -53,7 +65,7 @@ static int draft_make(struct join *join)
 }
 
 /* Takes the command. */
-static int server_ask(const struct join_request *request, struct tls_config *tls, json_t *command,
+static int server_ask(const struct join *join, struct tls_config *tls, json_t *command,
                       json_t **ret_reply)
 {
     json_auto_t *owned = command;
@@ -64,22 +76,22 @@ static int server_ask(const struct join_request *request, struct tls_config *tls
         rpc_client_new(&(struct rpc_client_config){ .name = "join" }, &client) < 0)
         return join_fail("%s", strerror(ENOMEM));
     rpc_client_set_tls(client, tls);
-    int ret = rpc_connect_host(client, request->server, request->port, AF_UNSPEC, RPC_BIND_LOW,
+    int ret = rpc_connect_host(client, join->server, join->request->port, AF_UNSPEC, RPC_BIND_LOW,
                                env_now_ns() + CONNECT_LIMIT_S * NS_PER_S);
     rpc_client_why(client, why);
     if (ret == -EPROTO)
-        return join_fail("%s is not a server of a secured pool", request->server);
+        return join_fail("%s is not a server of a secured pool", join->server);
     if (ret == -ENOENT || ret == -ENONET)
-        return join_fail("cannot resolve the name %s", request->server);
+        return join_fail("cannot resolve the name %s", join->server);
     if (ret < 0)
-        return join_fail("cannot connect to glusterd on %s: %s", request->server,
+        return join_fail("cannot connect to glusterd on %s: %s", join->server,
                          why[0] ? why : strerror(-ret));
     ret = command_call(client, owned, env_now_ns() + REPLY_LIMIT_S * NS_PER_S, ret_reply);
     if (ret < 0)
-        return join_fail("%s did not reply: %s. Try again with the same token", request->server,
+        return join_fail("%s did not reply: %s. Try again with the same token", join->server,
                          strerror(-ret));
     if (command_number(*ret_reply, "ret", -1) != 0)
-        return join_fail("%s refuses: %s", request->server, field_text(*ret_reply, "message"));
+        return join_fail("%s refuses: %s", join->server, field_text(*ret_reply, "message"));
     return 0;
 }
 
@@ -92,16 +104,25 @@ static int authority_fetch(struct join *join)
     AUTO(tls_config) tls = NULL;
     struct certificate_facts facts;
 
+    json_decref(TAKE(join->authority));
     if (own && key)
         tls = tls_config_new_pool(json_string_value(own), json_string_value(key), NULL);
-    if (server_ask(request, tls, json_pack("{s:s}", "command", "authority"), &join->authority))
+    if (server_ask(join, tls, json_pack("{s:s}", "command", "authority"), &join->authority))
         return 1;
     const char *certificate = field_text(join->authority, "certificate");
     if (certificate_inspect(certificate, &facts) < 0 ||
         strncmp(facts.key, request->authority, AUTHORITY_ID_SIZE - 1) != 0)
-        return join_fail("the token is for another pool than that of %s", request->server);
+        return join_fail("the token is for another pool than that of %s", join->server);
     const int ret = identity_file_write(join->draft, IDENTITY_AUTHORITY, certificate);
     return ret < 0 ? join_fail("cannot write to %s: %s", join->home, strerror(-ret)) : 0;
+}
+
+static int server_choose(struct join *join)
+{
+    for (const char *list = join->request->servers; name_next(&list, join->server);)
+        if (authority_fetch(join) == 0)
+            return 0;
+    return 1;
 }
 
 static int token_redeem(struct join *join)
@@ -112,7 +133,7 @@ static int token_redeem(struct join *join)
     struct certificate_facts former;
 
     join->may_be_listed = true;
-    return server_ask(join->request, tls,
+    return server_ask(join, tls,
                       json_pack("{s:s, s:s, s:s, s:s}", "command", "client-join", "certificate",
                                 own, "token", join->request->token, "former",
                                 certificate_inspect(old, &former) == 0 ? former.key : ""),
@@ -150,7 +171,7 @@ static int files_publish(const struct join *join)
 {
     const struct join_request *request = join->request;
     json_auto_t *headed = json_sprintf("%s %s%s\n%s", request->authority,
-                                       is_loopback(request->server) ? "-" : request->server,
+                                       is_loopback(join->server) ? "-" : join->server,
                                        field_text(join->welcome, "servers"),
                                        field_text(join->authority, "certificate"));
     int ret = headed ? 0 : -ENOMEM;
@@ -166,6 +187,49 @@ static int files_publish(const struct join *join)
     printf("Joined as client %s. Its key is in %s.\n", field_text(join->welcome, "name"),
            join->home);
     return 0;
+}
+
+/* Whether it is a client's, and the list has one of its servers or its authority's ID. */
+static bool is_for(const struct identity_dir *identity, const char *list)
+{
+    for (char name[NAME_SIZE]; !identity->is_server && name_next(&list, name);)
+        if (identity_names_server(identity, is_loopback(name) ? "-" : name) ||
+            strcmp(identity->authority, name) == 0)
+            return true;
+    return false;
+}
+
+static int key_remove(const struct identity_dir *identity)
+{
+    const int ret = identity_remove(identity->path);
+
+    if (ret < 0)
+        return join_fail("cannot remove %s: %s", identity->path, strerror(-ret));
+    printf("Removed the key in %s.\n", identity->path);
+    return 0;
+}
+
+/* Neither sign suffices alone: a server can move to another pool, and a pool can claim any ID. */
+static int predecessors_remove(const struct join *join)
+{
+    AUTO(identity_dir) list = join->request->directory ? NULL : identities_list();
+    int status = 0;
+
+    for (const struct identity_dir *old = list; old; old = old->next) {
+        const bool is_replaced = is_for(old, field_text(join->welcome, "replaces"));
+        const bool shares_server = is_for(old, join->server) ||
+                                   is_for(old, field_text(join->welcome, "servers"));
+        if (strcmp(old->authority, join->request->authority) == 0)
+            continue;
+        if (is_replaced && shares_server)
+            status |= key_remove(old);
+        else if (is_replaced || shares_server)
+            fprintf(stderr,
+                    "Warning: this host still trusts an earlier authority of these servers. "
+                    "Unless another pool uses it, run 'gluster-join --leave %s'.\n",
+                    old->authority);
+    }
+    return status;
 }
 
 /* A directory that the user has named may hold certificates of another origin. */
@@ -192,7 +256,8 @@ int join_run(const struct join_request *request)
     snprintf(join.draft, sizeof(join.draft), "%s" DRAFT, join.home);
     if (home_check(&join) || draft_make(&join))
         return 1;
-    const int status = authority_fetch(&join) || token_redeem(&join) || files_publish(&join);
+    const int status = server_choose(&join) || token_redeem(&join) || files_publish(&join) ||
+                       predecessors_remove(&join);
     /* What cannot be removed is reused by the next join. */
     if ((status == 0 || !join.may_be_listed) && identity_remove(join.draft) == 0 &&
         !request->directory)
@@ -202,21 +267,63 @@ int join_run(const struct join_request *request)
     return status;
 }
 
-int leave_run(const char *server)
+/* --- keys that this host has already ---------------------------------------------------------- */
+
+typedef int key_fn(const struct join_request *request, const struct identity_dir *identity);
+
+static int keys_each(const struct join_request *request, key_fn *act)
 {
     AUTO(identity_dir) list = identities_list();
     unsigned count = 0;
 
     for (const struct identity_dir *identity = list; identity; identity = identity->next) {
-        if (identity->is_server ||
-            (!identity_names_server(identity, is_loopback(server) ? "-" : server) &&
-             strcmp(identity->authority, server) != 0))
+        if (!is_for(identity, request->servers))
             continue;
-        const int ret = identity_remove(identity->path);
-        if (ret < 0)
-            return join_fail("cannot remove %s: %s", identity->path, strerror(-ret));
-        printf("Removed the key in %s.\n", identity->path);
+        if (act(request, identity))
+            return 1;
         count++;
     }
-    return count ? 0 : join_fail("no readable key in %s is for %s", identities_directory(), server);
+    return count ? 0
+                 : join_fail("no readable key in %s is for %s", identities_directory(),
+                             request->servers);
+}
+
+static int key_leave(const struct join_request *request, const struct identity_dir *identity)
+{
+    (void)request;
+    return key_remove(identity);
+}
+
+int leave_run(const struct join_request *request)
+{
+    return keys_each(request, key_leave);
+}
+
+/* Repeating the join makes glusterd reconnect this host's programs that have had no key. */
+static int key_share(const struct join_request *request, const struct identity_dir *identity)
+{
+    AUTO_FD home = env_openat(AT_FDCWD, identity->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    AUTO_FREE char *own = identity_file_read(identity->path, IDENTITY_CERTIFICATE);
+    AUTO(tls_config) tls = identity_tls_at(identity->path);
+    struct join join = { .request = request };
+    int ret = home < 0 ? home : env_fchownat(home, IDENTITY_KEY, (uid_t)-1, request->group, 0);
+
+    ret = ret ?: env_fchmodat(home, IDENTITY_KEY, 0640, 0);
+    if (ret < 0)
+        return join_fail("cannot change the key in %s: %s", identity->path, strerror(-ret));
+    printf("The group can now use the key in %s.\n", identity->path);
+    for (const char *list = request->servers; name_next(&list, join.server);) {
+        json_auto_t *reply = NULL;
+        if (server_ask(&join, tls,
+                       json_pack("{s:s, s:s, s:s}", "command", "client-join", "certificate", own,
+                                 "token", ""),
+                       &reply) == 0)
+            return 0;
+    }
+    return 1;
+}
+
+int share_run(const struct join_request *request)
+{
+    return keys_each(request, key_share);
 }

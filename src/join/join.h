@@ -7,7 +7,7 @@
 #include "rpc/secure/terms.h"
 
 struct join_request {
-    const char *server;
+    const char *servers; /* separated by commas */
     uint16_t port;
     char token[TOKEN_SIZE], authority[AUTHORITY_ID_SIZE];
     const char *directory; /* NULL: among this host's identities */
@@ -16,7 +16,9 @@ struct join_request {
 
 /* These run on a fiber, say what has happened and return the exit status. */
 int join_run(const struct join_request *request);
-int leave_run(const char *server);
+int leave_run(const struct join_request *request);
+/* Lets the group read the key that this host has already. */
+int share_run(const struct join_request *request);
 
 /* Prints an error, and returns 1. */
 int join_fail(const char *format, ...) printf_like(1, 2);

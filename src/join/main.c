@@ -18,15 +18,18 @@
 #include "rpc/mgmt.h"
 
 enum {
-    STATUS_USAGE = 2
+    STATUS_USAGE = 2,
+    LINE_SIZE = 4096,
+    INPUT_BYTES_MAX = 1 << 20,
 };
 
 static const char usage[] =
     "Usage: gluster-join [OPTION]... SERVER {TOKEN | - | --token-file FILE}\n"
+    "       gluster-join --group GROUP SERVER\n"
     "       gluster-join --leave SERVER\n"
     "Makes this host a client of a secured pool. 'gluster client add' prints the token.\n"
-    "With -, it is read from standard input.\n\n"
-    "  --group GROUP     let this group use the key, besides root\n"
+    "With -, it is read from standard input. SERVER may be a list with commas.\n\n"
+    "  --group GROUP     let this group use the key, besides root; later, without a token\n"
     "  --directory DIR   write the key and the certificates there, for GlusterFS or a container\n"
     "  --port PORT       glusterd's port, if it is not 24007\n"
     "  --leave           delete this host's key for the pool of that server\n";
@@ -52,24 +55,44 @@ int join_fail(const char *format, ...)
 
 static int token_take(struct join_request *request, const char *text)
 {
-    if (!token_parse(text, request->authority))
-        return join_fail("that is not a token from 'gluster client add', which has %d characters",
-                         TOKEN_SIZE - 1);
-    memcpy(request->token, text, TOKEN_SIZE);
-    return 0;
+    if (token_find(text, request->token) && token_parse(request->token, request->authority))
+        return 0;
+    return join_fail("that is not a token from 'gluster client add', which has %d characters",
+                     TOKEN_SIZE - 1);
+}
+
+/* Reads no further than that line, because a terminal has no end. Dropping NULs decodes UTF-16. */
+static bool token_line_read(FILE *file, char line[LINE_SIZE])
+{
+    char token[TOKEN_SIZE];
+
+    for (size_t total = 0, used = 0; total < INPUT_BYTES_MAX; total++) {
+        const int byte = getc(file);
+        if (byte > 0 && used < LINE_SIZE - 1)
+            line[used++] = (char)byte;
+        if (byte != EOF && byte != '\n')
+            continue;
+        line[used] = '\0';
+        if (token_find(line, token))
+            return true;
+        if (byte == EOF)
+            break;
+        used = 0;
+    }
+    return false;
 }
 
 static int token_read(struct join_request *request, const char *path)
 {
     FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
-    char word[128];
+    char line[LINE_SIZE];
 
     if (!file)
         return join_fail("cannot read %s: %s", path, strerror(errno));
-    const bool has_word = fscanf(file, "%127s", word) == 1;
+    const bool has_token = token_line_read(file, line);
     if (file != stdin)
         fclose(file);
-    return has_word ? token_take(request, word) : join_fail("the input has no token");
+    return has_token ? token_take(request, line) : join_fail("the input has no token");
 }
 
 static int option_take(struct arguments *arguments, int option, const char *value)
@@ -125,13 +148,15 @@ static int arguments_parse(struct arguments *arguments, int argc, char **argv)
     for (int option; (option = getopt_long(argc, argv, "h", options, NULL)) != -1;)
         if (option_take(arguments, option, optarg ?: ""))
             return 1;
-    if (argc - optind != (arguments->leaves || arguments->token_file ? 1 : 2) || !*argv[optind] ||
-        (arguments->leaves && request->directory)) {
+    const bool needs_token = !arguments->leaves && (request->group == (gid_t)-1 ||
+                                                    arguments->token_file || argc - optind != 1);
+    if (argc - optind != (needs_token && !arguments->token_file ? 2 : 1) ||
+        !argv[optind][strspn(argv[optind], ", ")] || (!needs_token && request->directory)) {
         fputs(usage, stderr);
         return 1;
     }
-    request->server = argv[optind];
-    if (arguments->leaves)
+    request->servers = argv[optind];
+    if (!needs_token)
         return 0;
     if (arguments->token_file || strcmp(argv[optind + 1], "-") == 0)
         return token_read(request, arguments->token_file ?: "-");
@@ -143,9 +168,11 @@ static int arguments_parse(struct arguments *arguments, int argc, char **argv)
 static void main_fiber(void *arg)
 {
     struct arguments *arguments = arg;
+    const struct join_request *request = &arguments->request;
 
-    arguments->status = arguments->leaves ? leave_run(arguments->request.server)
-                                          : join_run(&arguments->request);
+    arguments->status = arguments->leaves   ? leave_run(request)
+                        : request->token[0] ? join_run(request)
+                                            : share_run(request);
     lanes_stop();
 }
 

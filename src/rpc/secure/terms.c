@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "rpc/secure/terms.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -86,8 +87,10 @@ bool grant_next(const char **list, struct grant *ret_grant)
     return grant_set_directory(ret_grant, path) == 0;
 }
 
-static bool contains(const char *directory, const char *path)
+bool grant_contains(const struct grant *grant, const char *path)
 {
+    const char *directory = grant->directory;
+
     for (size_t bytes; (bytes = component_find(&directory)) > 0; directory += bytes, path += bytes)
         if (component_find(&path) != bytes || memcmp(directory, path, bytes) != 0)
             return false;
@@ -99,12 +102,30 @@ bool grant_choose(const char *list, const char *path, struct grant *ret_grant)
     size_t longest = 0;
 
     for (struct grant grant; grant_next(&list, &grant);) {
-        if (strlen(grant.directory) > longest && contains(grant.directory, path)) {
+        if (strlen(grant.directory) > longest && grant_contains(&grant, path)) {
             longest = strlen(grant.directory);
             *ret_grant = grant;
         }
     }
     return longest > 0;
+}
+
+bool grant_exceeds(const struct grant *grant, const struct grant *other)
+{
+    return (other->is_read_only && !grant->is_read_only) ||
+           (other->squashes_root && !grant->squashes_root);
+}
+
+bool grants_exceed(const char *list, const char *other)
+{
+    const char *both[] = { list, other };
+
+    for (size_t i = 0; i < ARRAY_SIZE(both); i++)
+        for (struct grant at, own, others; grant_next(&both[i], &at);)
+            if (grant_choose(list, at.directory, &own) &&
+                (!grant_choose(other, at.directory, &others) || grant_exceeds(&own, &others)))
+                return true;
+    return false;
 }
 
 bool authority_id_take(const char *text, char ret_id[AUTHORITY_ID_SIZE])
@@ -118,4 +139,18 @@ bool token_parse(const char *text, char ret_authority[AUTHORITY_ID_SIZE])
     return strlen(text) == TOKEN_SIZE - 1 && authority_id_take(text, ret_authority) &&
            text[AUTHORITY_ID_SIZE - 1] == '.' &&
            strspn(text + AUTHORITY_ID_SIZE, HEX_DIGITS) == AUTHORITY_ID_SIZE - 1;
+}
+
+bool token_find(const char *text, char ret_token[TOKEN_SIZE])
+{
+    char authority[AUTHORITY_ID_SIZE];
+
+    for (const char *at = text; strnlen(at, TOKEN_SIZE - 1) == TOKEN_SIZE - 1; at++) {
+        for (size_t i = 0; i < TOKEN_SIZE - 1; i++)
+            ret_token[i] = (char)tolower((unsigned char)at[i]);
+        ret_token[TOKEN_SIZE - 1] = '\0';
+        if (token_parse(ret_token, authority))
+            return true;
+    }
+    return false;
 }

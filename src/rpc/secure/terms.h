@@ -47,7 +47,15 @@ void grant_format(const struct grant *grant, char text[GRANT_TEXT_SIZE]) nowait;
 must_check bool grant_next(const char **list, struct grant *ret_grant) nowait;
 /* The grant for a mount of that directory. */
 must_check bool grant_choose(const char *list, const char *path, struct grant *ret_grant) nowait;
+/* Whether it lacks a restriction that the other has, apart from their directories. */
+bool grant_exceeds(const struct grant *grant, const struct grant *other) nowait;
+/* Whether its directory is that path, or lies above it. */
+bool grant_contains(const struct grant *grant, const char *path) nowait;
+/* Whether the list allows any mount more than the other does. */
+bool grants_exceed(const char *list, const char *other) nowait;
 
 /* Whether the text begins with an authority's ID, which is then copied. */
 must_check bool authority_id_take(const char *text, char ret_id[AUTHORITY_ID_SIZE]) nowait;
 must_check bool token_parse(const char *text, char ret_authority[AUTHORITY_ID_SIZE]) nowait;
+/* The first token in a pasted text, in lower case. */
+must_check bool token_find(const char *text, char ret_token[TOKEN_SIZE]) nowait;
