@@ -12,16 +12,17 @@ const struct view_field pool_secure_json[] = {
     FIELD(TEXT, "authority", "authority"),
     { 0 },
 };
-const struct view_field client_token_json[] = {
-    FIELD(TEXT, "token", "token"),
-    FIELD(TIME, "tokenExpires", "expires"),
-    { 0 },
-};
 static const struct view_field grant_json[] = {
     FIELD(TEXT, "volume", "volume"),
     FIELD(TEXT, "directory", "directory"),
     FIELD(BOOL, "readOnly", "read-only"),
     FIELD(BOOL, "rootSquash", "root-squash"),
+    { 0 },
+};
+const struct view_field client_token_json[] = {
+    FIELD(TEXT, "token", "token"),
+    FIELD(TIME, "tokenExpires", "expires"),
+    ITEMS("grants", "grant", "grants", grant_json),
     { 0 },
 };
 static const struct view_field client_json[] = {
@@ -30,6 +31,8 @@ static const struct view_field client_json[] = {
     FIELD(TEXT, "key", "key"),
     FIELD(TIME, "tokenExpires", "expires"),
     ITEMS("grants", "grant", "grants", grant_json),
+    FIELD(TEXT, "joinedFrom", "joined-from"),
+    { .name = "hosts", .item = "host", .source = "hosts", .type = VIEW_TEXTS },
     { 0 },
 };
 const struct view_field client_list_json[] = {
@@ -41,7 +44,8 @@ const struct view_field client_list_json[] = {
 
 enum order_next pool_secure_parse(struct order *order)
 {
-    static const char *const verbs[] = { "status", "enforce", "relax", "off", "reset", NULL };
+    static const char *const verbs[] = { "status", "enforce",    "relax", "off",
+                                         "reset",  "reset-keys", NULL };
     const char *const *verb = verbs;
 
     if (order->count == 0)
@@ -62,6 +66,10 @@ enum order_next pool_secure_parse(struct order *order)
         !ask(order->cli,
              "This deletes the pool's authority and all clients. Hosts that have joined "
              "cannot mount until they leave or join again. Do you want to continue?"))
+        return ORDER_OVER;
+    if (strcmp(*verb, "reset-keys") == 0 &&
+        !ask(order->cli, "This deletes the pool's authority. Clients keep their rights, but "
+                         "cannot mount until they leave or join again. Do you want to continue?"))
         return ORDER_OVER;
     return ORDER_SEND;
 }
@@ -139,9 +147,33 @@ int pool_secure_show(const struct order *order)
     if (!field_is(order->request, "verb", "status"))
         say("pool secure: success");
     say("%s", state_texts[state]);
+    if (state >= POOL_PERMISSIVE && !field_is(order->request, "verb", "status"))
+        say("With enforced keys, 'gluster --remote-host' works only for root on a server. "
+            "Monitor the pool through its metrics.");
     if (state >= POOL_PERMISSIVE && command_truth(order->reply, "nfs"))
         say("NFS is not covered: its clients need no key.");
     return notes_show(order);
+}
+
+static json_t *grant_text(const json_t *grant)
+{
+    const bool is_whole = field_is(grant, "directory", "/");
+
+    return json_sprintf("%s%s%s%s%s", field_text(grant, "volume"), is_whole ? "" : ":",
+                        is_whole ? "" : field_text(grant, "directory"),
+                        command_truth(grant, "read-only") ? " read-only" : "",
+                        command_truth(grant, "root-squash") ? " root-squash" : "");
+}
+
+static void rights_show(const struct order *order)
+{
+    if (field_count(order->reply, "grants") > 0)
+        complain("Client %s has access to:", order_text(order, "name"));
+    for_each_in(grant, order->reply, "grants") {
+        json_auto_t *text = grant_text(grant);
+        complain("  %s%s", json_string_value(text) ?: "",
+                 command_truth(grant, "read-only") ? "" : " (read and write)");
+    }
 }
 
 /* Standard output has only the token, for a pipe to gluster-join. */
@@ -154,6 +186,8 @@ int client_token_show(const struct order *order)
 
     if (order->cli->is_json)
         return notes_show(order);
+    rights_show(order);
+    notes_show(order);
     if (field_is_known(order->reply, "token")) {
         if (localtime_r(&end, &parts))
             strftime(date, sizeof(date), "%F %R %Z", &parts);
@@ -166,7 +200,26 @@ int client_token_show(const struct order *order)
                                                        : "can join with its earlier token",
                  name);
     }
-    return notes_show(order);
+    return 0;
+}
+
+static void hosts_show(const json_t *reply, int width)
+{
+    bool has_heading = false;
+
+    for_each_in(client, reply, "clients") {
+        const char *name = field_text(client, "name"), *first = field_text(client, "joined-from");
+        const bool is_connected = field_count(client, "hosts") > 0;
+        if (!is_connected && !*first)
+            continue;
+        if (!has_heading)
+            say("\n%-*s  HOST", width, "CLIENT");
+        has_heading = true;
+        if (!is_connected)
+            say("%-*s  %s (at its join; no connection seen)", width, name, first);
+        for_each_in(host, client, "hosts")
+            say("%-*s  %s", width, name, json_string_value(host) ?: "");
+    }
 }
 
 int client_list_show(const struct order *order)
@@ -184,14 +237,12 @@ int client_list_show(const struct order *order)
         if (field_count(client, "grants") == 0)
             say("%-*s  %-7s  -", width, field_text(client, "name"), field_text(client, "state"));
         for_each_in(grant, client, "grants") {
-            const bool is_whole = field_is(grant, "directory", "/");
-            say("%-*s  %-7s  %s%s%s%s%s", width, field_text(client, "name"),
-                field_text(client, "state"), field_text(grant, "volume"), is_whole ? "" : ":",
-                is_whole ? "" : field_text(grant, "directory"),
-                command_truth(grant, "read-only") ? " read-only" : "",
-                command_truth(grant, "root-squash") ? " root-squash" : "");
+            json_auto_t *text = grant_text(grant);
+            say("%-*s  %-7s  %s", width, field_text(client, "name"), field_text(client, "state"),
+                json_string_value(text) ?: "");
         }
     }
+    hosts_show(order->reply, width);
     if (state != POOL_ENFORCED)
         complain("%s", state_texts[state]);
     return 0;

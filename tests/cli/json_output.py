@@ -247,10 +247,16 @@ def a_secured_pool(test, cli, pool):
     cli.server = cluster.Server(pool, 9, "ours").start()
     test.equal(cli.run("poolSecure", "pool secure")["state"], "enforced", "an empty pool's state")
     cli.server.gluster("volume", "create", NAME, f"s9:{cli.server.dir}/b", "force")
+    cli.server.gluster("volume", "start", NAME)
+    pool.servers.insert(0, cli.server)      # a mount asks the first
+    test.run(["mkdir", pool.mount(NAME, on=cli.server).dir + "/1e3"])
     token = cli.run("clientToken", f"client add 12 {NAME}:/1e3 read-only")["token"]
     cli.run("clientList", "client list")
-    test.run([cluster.program("ours", "gluster-join"), "--directory", test.fresh_dir("key"), "s9",
-              token])
+    test.run([cluster.program("ours", "gluster-join"), "s9", token])
+    mount = pool.mount(NAME, args=["--subdir-mount=/1e3"])
+    pool.servers.pop(0)
+    test.await_true(lambda: cli.run("clientList", "client list")["clients"][0]["hosts"], "its host")
+    mount.umount()
     client, = cli.run("clientList", "client list")["clients"]
     test.equal((client["name"], client["state"], client["grants"]), ("12", "joined", [
         {"volume": NAME, "directory": "/1e3", "readOnly": True, "rootSquash": False}]), "a client")

@@ -27,6 +27,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     AUTO_FREE char *text = strndup(size ? (const char *)data : "", size);
     AUTO(config) config = config_new();
     char authority[AUTHORITY_ID_SIZE];
+    char token[TOKEN_SIZE];
     struct certificate_facts facts;
     struct grant grant;
 
@@ -36,6 +37,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     grants_round_trip(text);
     assert(!grant_choose("w/a/b", text, &grant) || strstr(text, "a/"));
     assert(!token_parse(text, authority) || strlen(authority) == AUTHORITY_ID_SIZE - 1);
+    assert(!token_find(text, token) || strcasestr(text, token));
+    assert(!host_list_is_open(text) || strpbrk(text, "*./"));
+    assert(!grants_exceed(text, "w/"));
     assert(!identity_names_server(&(struct identity_dir){ .heading = text }, "1") ||
            strstr(text, " 1"));
     assert(certificate_inspect(text, &facts) < 0 || strlen(facts.key) == TLS_FINGERPRINT_SIZE - 1);

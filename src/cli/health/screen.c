@@ -101,6 +101,8 @@ static void summary_print(const json_t *report)
         printf(", %s",
                human_count((long long)field_count(report, "findings"), "finding", "findings").text);
     putchar('\n');
+    if (field_is(report, "keys", "enforced"))
+        puts("Keys are enforced.");
 }
 
 static struct cell version_cell(const json_t *server)
@@ -250,10 +252,10 @@ static void snapshots_print(const json_t *volume)
 
 static void clients_print(const json_t *volume)
 {
-    struct grid grid = grid_begin("CLIENT|PID>|KIND|VERSION|READ>|WRITTEN>");
+    struct grid grid = grid_begin("CLIENT|NAME|PID>|KIND|VERSION|READ>|WRITTEN>");
 
     for_each_in(client, volume, "clients")
-        grid_row(&grid, (const char *[]){ field_text(client, "address"),
+        grid_row(&grid, (const char *[]){ field_text(client, "address"), field_text(client, "name"),
                                           field_is_known(client, "pid")
                                               ? cell("%lld", field_number(client, "pid")).text
                                               : "",

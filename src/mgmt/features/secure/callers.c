@@ -12,6 +12,12 @@
 #define OTHER_VOLUME "this client has no access to a volume of that name: see 'gluster client list'"
 #define NOT_A_SERVER "The pool is secured: run this command as root on one of its servers"
 
+bool secure_key_is_servers(struct glusterd *glusterd, const struct config *config, const char *key)
+{
+    return key && *key &&
+           (members_find_key(&config->members, key) || strcmp(key, pool_key(glusterd->pool)) == 0);
+}
+
 static bool is_unrestricted(struct glusterd *glusterd, const struct config *config,
                             struct rpc_conn *conn)
 {
@@ -19,10 +25,7 @@ static bool is_unrestricted(struct glusterd *glusterd, const struct config *conf
 
     return secure_state(config) < (key ? POOL_PERMISSIVE : POOL_ENFORCED) ||
            rpc_conn_address(conn)->sockaddr.ss_family == AF_UNIX ||
-           (key && *key &&
-            (members_find_key(&config->members, key) ||
-             strcmp(key, pool_key(glusterd->pool)) == 0)) ||
-           is_own_client(glusterd, conn, "");
+           secure_key_is_servers(glusterd, config, key) || is_own_client(glusterd, conn, "");
 }
 
 const char *secure_refusal(struct glusterd *glusterd, struct rpc_conn *conn, const char *volfile_id)
@@ -53,7 +56,7 @@ static bool reply_make(struct glusterd *glusterd, const struct config *config,
         return true;
     }
     if (key && field_is(request, "command", "client-join")) {
-        *ret_reply = client_join(glusterd, request, key);
+        *ret_reply = client_join(glusterd, request, conn);
         if (command_number(*ret_reply, "ret", -1) == 0 && field_is_known(request, "token"))
             watchers_close_keyless(glusterd->watchers, rpc_conn_address(conn));
         return true;

@@ -16,6 +16,7 @@ struct editing {
     struct change change;
     const char *name;
     struct client_record client;
+    bool has_lost_rights;
     char token[TOKEN_SIZE]; /* "": none was issued */
 };
 
@@ -44,8 +45,12 @@ static int client_begin(struct editing *editing)
                       "A client's name has up to %d letters, digits, dots, dashes and "
                       "underscores, and begins with a letter or digit",
                       CLIENT_NAME_SIZE - 1);
-    for_each_client(client, change->next)
+    for_each_client(client, change->next) {
+        if (strcasecmp(client.name, editing->name) == 0)
+            return refuse(change, "Client %s exists. Use that spelling, or another name",
+                          client.name);
         count++;
+    }
     if (count >= CLIENTS_MAX)
         return refuse(change, "A pool can have at most %d clients", CLIENTS_MAX);
     editing->client = (struct client_record){ 0 };
@@ -101,20 +106,10 @@ static int grants_replace(struct editing *editing, const char *directory, const 
     }
     if (added)
         grant_format(added, stpcpy(next + strlen(next), *next ? "," : ""));
+    editing->has_lost_rights = grants_exceed(client_grants(change->before, editing->name,
+                                                           change->volume),
+                                             next);
     return client_grants_put(change->next, editing->name, change->volume, next) ?: dropped;
-}
-
-static void whole_volume_warn(struct editing *editing)
-{
-    struct change *change = &editing->change;
-    const char *list = client_grants(change->next, editing->name, change->volume);
-
-    for (struct grant grant; grant_next(&list, &grant);)
-        if (strcmp(grant.directory, "/") == 0)
-            change_note(change,
-                        "Warning: %s still has all of volume %s. To end that, run 'gluster client "
-                        "remove %s %s:/'.",
-                        editing->name, change->name, editing->name, change->name);
 }
 
 static int add_prepare(struct change *change)
@@ -132,8 +127,8 @@ static int add_prepare(struct change *change)
         (editing->client.token_end_s < env_wallclock().tv_sec ||
          field_is_known(change->request, "valid")))
         ret = token_issue(editing);
-    if (ret == 0 && strcmp(grant.directory, "/") != 0)
-        whole_volume_warn(editing);
+    if (ret == 0)
+        grant_added_warn(change, editing->name, &grant);
     ret = ret ?: grants_replace(editing, grant.directory, &grant);
     return ret < 0 ? ret : secure_volume_check(change, change->volume);
 }
@@ -142,6 +137,8 @@ static int token_prepare(struct change *change)
 {
     struct editing *editing = container_of(change, struct editing, change);
 
+    if (secure_state(change->next) == POOL_OPEN)
+        return refuse(change, "The pool is not secured. Run 'gluster pool secure' first");
     return client_load(editing) ?: token_issue(editing);
 }
 
@@ -156,6 +153,7 @@ static int remove_prepare(struct change *change)
         change_note(change, "Warning: keys are not enforced, so its host can still mount without "
                             "one. See 'gluster pool secure status'.");
     if (ret == 0 && !field_is_known(change->request, "volume")) {
+        editing->has_lost_rights = true;
         client_drop(change->next, editing->name);
         return 0;
     }
@@ -164,7 +162,24 @@ static int remove_prepare(struct change *change)
     if (ret == 0)
         return refuse(change, "Client %s has no such access. See 'gluster client list'",
                       editing->name);
+    if (ret > 0)
+        grant_removed_warn(change, editing->name, grant.directory);
     return MIN(ret, 0);
+}
+
+static json_t *grant_rows(const struct config *config, const char *name)
+{
+    json_t *rows = json_array();
+
+    for (unsigned i = 0; i < config->volume_count; i++) {
+        const char *list = client_grants(config, name, config->volumes[i]);
+        for (struct grant grant; grant_next(&list, &grant);)
+            json_array_append_new(rows, json_pack("{s:s, s:s, s:b, s:b}", "volume",
+                                                  config->volumes[i]->name, "directory",
+                                                  grant.directory, "read-only", grant.is_read_only,
+                                                  "root-squash", grant.squashes_root));
+    }
+    return rows;
 }
 
 static json_t *edit(struct glusterd *glusterd, const json_t *request, change_fn *prepare)
@@ -181,13 +196,15 @@ static json_t *edit(struct glusterd *glusterd, const json_t *request, change_fn 
         field_put(reply, "token", json_string(editing.token));
         field_put(reply, "expires", json_integer(editing.client.token_end_s));
     } else if (ret == 0 && editing.client.key[0]) {
-        if (prepare == remove_prepare)
+        if (editing.has_lost_rights)
             client_suspend(change, editing.client.key, reply);
         change_await_rules(change, change->volume);
         change_note_unreached(change, "Bricks that still run there keep the client's old rights",
                               reply);
     }
     field_put(reply, "joined", json_boolean(ret == 0 && editing.client.key[0]));
+    if (ret == 0)
+        field_put(reply, "grants", grant_rows(change->next, editing.name));
     change_fini(change);
     return reply;
 }
@@ -207,23 +224,16 @@ json_t *client_remove(const json_t *request, void *arg)
     return edit(arg, request, remove_prepare);
 }
 
-static json_t *client_row(const struct config *config, const struct client_record *client)
+static json_t *client_row(const struct config *config, const struct client_record *client,
+                          const json_t *hosts)
 {
     const bool has_token = client->token[0] && client->token_end_s >= env_wallclock().tv_sec;
     const char *state = client->key[0] ? "joined" : has_token ? "invited" : "expired";
-    json_t *row = json_pack("{s:s, s:s, s:s, s:I, s:[]}", "name", client->name, "state", state,
-                            "key", client->key, "expires", has_token ? client->token_end_s : 0,
-                            "grants");
 
-    for (unsigned i = 0; i < config->volume_count; i++) {
-        const char *list = client_grants(config, client->name, config->volumes[i]);
-        for (struct grant grant; grant_next(&list, &grant);)
-            field_append(row, "grants",
-                         json_pack("{s:s, s:s, s:b, s:b}", "volume", config->volumes[i]->name,
-                                   "directory", grant.directory, "read-only", grant.is_read_only,
-                                   "root-squash", grant.squashes_root));
-    }
-    return row;
+    return json_pack("{s:s, s:s, s:s, s:I, s:o, s:s, s:O*}", "name", client->name, "state", state,
+                     "key", client->key, "expires", has_token ? client->token_end_s : 0, "grants",
+                     grant_rows(config, client->name), "joined-from", client->address, "hosts",
+                     json_object_get(hosts, client->key));
 }
 
 json_t *client_list(const json_t *request, void *arg)
@@ -231,10 +241,11 @@ json_t *client_list(const json_t *request, void *arg)
     AUTO(config) config = pool_get(((struct glusterd *)arg)->pool);
     json_t *reply = json_pack("{s:i, s:s, s:[]}", "ret", 0, "state",
                               pool_state_name(secure_state(config)), "clients");
+    json_auto_t *hosts = secure_state(config) == POOL_OPEN ? NULL : programs_hosts(arg, config);
 
     (void)request;
     for_each_client(client, config) {
-        field_append(reply, "clients", client_row(config, &client));
+        field_append(reply, "clients", client_row(config, &client, hosts));
         fiber_yield();
     }
     return reply;

@@ -2,17 +2,25 @@
 /* The table of secured pools. The core calls its access checks by name. */
 #include "mgmt/feature.h"
 
-#include "mgmt/features/secure/secure.h"
+#include "mgmt/config/records/snapshot.h"
+#include "mgmt/features/secure/records.h"
 #include "rpc/json_fields.h"
 
-static int detach(struct change *change, const gfid_t *node, const char *host)
+static void report_add(const struct inquiry *inquiry, json_t *surveys, json_t *report)
 {
-    (void)node, (void)host;
-    if (secure_state(change->next) != POOL_OPEN)
-        change_note(change, "Its key is withdrawn, so its own mounts now need 'gluster-join'. "
-                            "If it is in the wrong hands, also replace the "
-                            "pool's authority, whose key it had.");
-    return 0;
+    json_auto_t *names = clients_by_key(inquiry->config);
+
+    (void)surveys;
+    field_put(report, "keys", json_string(pool_state_name(secure_state(inquiry->config))));
+    for_each_in(volume, report, "volumes")
+        for_each_in(client, volume, "clients") {
+            const char *key = field_text(client, "key");
+            json_t *name = json_object_get(names, key);
+            if (secure_key_is_servers(inquiry->glusterd, inquiry->config, key))
+                field_put(client, "member", json_true());
+            if (name)
+                field_put(client, "name", json_copy(name));
+        }
 }
 
 static void survey_add(struct survey *survey, json_t *reply)
@@ -38,7 +46,10 @@ static const struct command commands[] = {
 };
 
 static const struct command steps[] = {
+    { "client-grants", client_grants_here, COMMAND_READS },
+    { "client-key", client_key_here, COMMAND_READS },
     { "client-suspend", client_suspend_here, COMMAND_READS },
+    { "directory-find", directory_find_here, COMMAND_READS },
     { "secure-check", secure_check_here, 0 },
     { 0 },
 };
@@ -47,8 +58,13 @@ const struct feature secure_feature = {
     .commands = commands,
     .steps = steps,
     .check = secure_check,
-    .detach = detach,
+    .detach = secure_detach,
     .survey = survey_add,
+    .report = report_add,
+    .ask_volume = snapshot_programs_ask,
+    .is_asked = snapshots_exist,
     .findings = { secure_findings },
+    .events = join_events_add,
+    .wake = suspensions_follow,
     .quiesce = quiesce,
 };

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "mgmt/features/secure/secure.h"
+#include "mgmt/features/secure/records.h"
 #include "mgmt/volgen/nfs_service.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
@@ -21,28 +21,89 @@ static void not_enforced(struct finding *f)
     finding_fix(f, NULL, "gluster pool secure enforce");
 }
 
+/* A program that browses snapshots is in both lists. */
+static json_t *keyless_list(const json_t *volume)
+{
+    json_t *list = json_pack("{s:[]}", "all");
+
+    for_each_in(client, volume, "clients")
+        if (command_truth(client, "keyless"))
+            field_append(list, "all", json_incref(client));
+    for_each_in(client, volume, "keyless-on-snapshots") {
+        bool is_new = true;
+        for_each_in(known, list, "all")
+            is_new &= field_number(known, "pid") != field_number(client, "pid") ||
+                      !field_is(known, "address", field_text(client, "address"));
+        if (is_new)
+            field_append(list, "all", json_incref(client));
+    }
+    return list;
+}
+
+static bool client_at(const struct finding *f, const char *address,
+                      struct client_record *ret_client)
+{
+    for_each_in(volume, f->report, "volumes")
+        for_each_in(client, volume, "clients")
+            if (field_is(client, "address", address) && field_is_known(client, "name"))
+                return client_by_name(f->config, field_text(client, "name"), ret_client);
+    for (ret_client->line = 0; client_next(f->config, ret_client);)
+        if (strcmp(ret_client->address, address) == 0)
+            return true;
+    return false;
+}
+
+static void keyless_advise(struct finding *f, const json_t *program)
+{
+    const char *address = field_text(program, "address"), *server = field_text(f->report, "server");
+    struct client_record client;
+
+    if (field_is(program, "version", "glusterfs") || field_is(program, "version", "earlier") ||
+        strverscmp(command_text(program, "version", "0.6"), "0.6") < 0) {
+        finding_fix(f, NULL, "gluster client add <NAME> %s | gluster-join --directory <DIR> %s -",
+                    f->name, server);
+        finding_advice(f,
+                       "%s runs GlusterFS or Mortar before 0.6. Copy those files to its OpenSSL "
+                       "directory, create /var/lib/glusterd/secure-access there, and mount again.",
+                       address);
+    } else if (!client_at(f, address, &client)) {
+        finding_fix(f, NULL, "gluster client add <NAME> %s", f->name);
+    } else if (!client_grants(f->config, client.name, f->configured)) {
+        finding_fix(f, NULL, "gluster client add %s %s", client.name, f->name);
+        finding_advice(f, "%s has joined as %s, which lacks this volume.", address, client.name);
+    } else {
+        finding_fix(f, address, "gluster-join --group <GROUP> <SERVER>");
+        finding_advice(f,
+                       "It has joined as %s, but the program's user may not read the key. "
+                       "Otherwise check its directory in 'gluster client list'.",
+                       client.name);
+    }
+}
+
 static void client_keyless(struct finding *f)
 {
+    json_auto_t *list = keyless_list(f->volume);
+    const size_t count = field_count(list, "all");
     char names[NAMED_MAX * 96] = "";
-    unsigned count = 0;
 
-    for_each_in(client, f->volume, "clients")
-        if (command_truth(client, "keyless") && count++ < NAMED_MAX)
+    for_each_in(client, list, "all")
+        if (client_index < NAMED_MAX)
             snprintf(names + strlen(names), sizeof(names) - strlen(names), "%spid %lld on %.60s",
-                     count > 1 ? ", " : "", field_number(client, "pid"),
+                     client_index ? ", " : "", field_number(client, "pid"),
                      field_text(client, "address"));
     if (count == 0)
         return;
     finding_text(f, "Enforcing keys would shut out %s of volume %s: %s%s.",
-                 human_count(count, "client", "clients").text, f->name, names,
+                 human_count((long long)count, "client", "clients").text, f->name, names,
                  count > NAMED_MAX ? " and more" : "");
-    finding_fix(f, NULL, "gluster client add <NAME> %s", f->name);
+    keyless_advise(f, json_array_get(json_object_get(list, "all"), 0));
 }
 
 static void nfs_not_secured(struct finding *f)
 {
     if (secure_state(f->config) >= POOL_PERMISSIVE &&
-        nfs_service_is_wanted(f->config, f->configured))
+        nfs_service_is_wanted(f->config, f->configured) &&
+        host_list_is_open(volume_option(f->configured, "nfs.rpc-auth-allow")))
         finding_text(f, "Volume %s is exported over NFS, which needs no key and is not encrypted.",
                      f->name);
 }

@@ -118,6 +118,7 @@ static void renewal_run(void *arg)
 int secure_start(struct glusterd *glusterd, struct rpc_server *listener)
 {
     fmutex_init(&own.mutex);
+    suspensions_load(glusterd);
     own.glusterd = glusterd;
     own.listener = listener;
     own.has_files = true; /* perhaps, from a pool that it has left */

@@ -12,11 +12,13 @@
 #define AUTHORITY_LINE SECURE_PREFIX "authority"
 #define CERTIFICATE_LINE SECURE_PREFIX "authority-certificate"
 #define KEY_LINE SECURE_PREFIX "authority-key"
+#define FORMER_LINE SECURE_PREFIX "former-authorities"
 #define CLIENT_PREFIX SECURE_PREFIX "client-"
 #define GRANTS_PREFIX SECURE_PREFIX "grants-"
 
 enum {
-    LINE_SIZE = 192,
+    LINE_SIZE = 256,
+    FORMER_AUTHORITIES_MAX = 8,
     LINES_MAX = 3500, /* of the 4096 that a pool can have, the rest is left to disks and options */
     LIST_BYTES_MAX = 4096,
 };
@@ -41,9 +43,21 @@ int secure_state_put(struct config *config, enum pool_state state)
     return line_put(config, SECURE_STATE_LINE, pool_state_name(state));
 }
 
-void secure_records_drop(struct config *config)
+int secure_records_drop(struct config *config, bool keeps_grants)
 {
-    lines_drop(config, SECURE_PREFIX);
+    char formers[FORMER_AUTHORITIES_MAX * AUTHORITY_ID_SIZE];
+    const char *id = authority_id(config) ?: "", *older = former_authorities(config);
+
+    snprintf(formers, sizeof(formers), "%s%s%s", id, *id && *older ? " " : "", older);
+    lines_drop(config, keeps_grants ? AUTHORITY_LINE : SECURE_PREFIX);
+    option_set_drop(&config->options, SECURE_STATE_LINE);
+    int ret = *formers ? line_put(config, FORMER_LINE, formers) : 0;
+    for_each_client(client, config) {
+        client.key[0] = client.token[0] = client.address[0] = '\0';
+        client.token_end_s = 0;
+        ret = ret ?: client_put(config, &client);
+    }
+    return ret;
 }
 
 /* --- the authority ---------------------------------------------------------------------------- */
@@ -85,6 +99,11 @@ int authority_create(struct config *config)
 const char *authority_id(const struct config *config)
 {
     return option_set_get(&config->options, AUTHORITY_LINE);
+}
+
+const char *former_authorities(const struct config *config)
+{
+    return option_set_get(&config->options, FORMER_LINE) ?: "";
 }
 
 char *authority_certificate(const struct config *config)
@@ -130,7 +149,10 @@ bool client_next(const struct config *config, struct client_record *client)
             sscanf(line->value, "%64s %64s%n", client->key, client->token, &used) != 2)
             continue;
         snprintf(client->name, sizeof(client->name), "%s", line->key + strlen(CLIENT_PREFIX));
-        client->token_end_s = strtoll(line->value + used, NULL, 10);
+        char *rest;
+        client->token_end_s = strtoll(line->value + used, &rest, 10);
+        if (sscanf(rest, "%47s", client->address) != 1)
+            client->address[0] = '\0';
         *strchrnul(client->key, '-') = *strchrnul(client->token, '-') = '\0';
         return true;
     }
@@ -153,13 +175,24 @@ bool client_by_key(const struct config *config, const char *key, struct client_r
     return false;
 }
 
+json_t *clients_by_key(const struct config *config)
+{
+    json_t *names = json_object();
+
+    for_each_client(client, config)
+        if (client.key[0])
+            json_object_set_new(names, client.key, json_string(client.name));
+    return names;
+}
+
 int client_put(struct config *config, const struct client_record *client)
 {
     char key[LINE_SIZE], value[LINE_SIZE];
 
     snprintf(key, sizeof(key), CLIENT_PREFIX "%s", client->name);
-    snprintf(value, sizeof(value), "%s %s %lld", client->key[0] ? client->key : "-",
-             client->token[0] ? client->token : "-", client->token_end_s);
+    snprintf(value, sizeof(value), "%s %s %lld%s%s", client->key[0] ? client->key : "-",
+             client->token[0] ? client->token : "-", client->token_end_s,
+             client->address[0] ? " " : "", client->address);
     return line_put(config, key, value);
 }
 

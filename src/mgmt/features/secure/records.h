@@ -8,13 +8,17 @@ enum {
     CLIENTS_MAX = 1000, /* with the members, they fit into a translator's options */
     CLIENT_NAME_SIZE = 64,
     TOKEN_DIGEST_SIZE = 65,
+    CLIENT_ADDRESS_SIZE = 48,
 };
 
 must_check int secure_state_put(struct config *config, enum pool_state state) nowait;
-void secure_records_drop(struct config *config) nowait;
+/* Ends the authority, and with it all keys and tokens. */
+must_check int secure_records_drop(struct config *config, bool keeps_grants) nowait;
 
 must_check int authority_create(struct config *config);
 const char *authority_id(const struct config *config) nowait; /* NULL: none */
+/* The IDs of its latest predecessors, with spaces between. */
+const char *former_authorities(const struct config *config) nowait;
 /* These are owned, and NULL after a failure. subject: any certificate of the key to certify.
  * Without a name, it is certified as a server's. */
 char *authority_certificate(const struct config *config) nowait;
@@ -27,7 +31,8 @@ struct client_record {
     char key[TLS_FINGERPRINT_SIZE]; /* "": it has not joined */
     char token[TOKEN_DIGEST_SIZE];  /* "": none */
     long long token_end_s;
-    unsigned line; /* where client_next continues */
+    char address[CLIENT_ADDRESS_SIZE]; /* from which it has joined, or "" */
+    unsigned line;                     /* where client_next continues */
 };
 
 must_check bool client_next(const struct config *config, struct client_record *client) nowait;
@@ -37,6 +42,8 @@ must_check bool client_by_name(const struct config *config, const char *name,
                                struct client_record *ret_client) nowait;
 must_check bool client_by_key(const struct config *config, const char *key,
                               struct client_record *ret_client) nowait;
+/* {KEY: name} of those that have joined; owned. */
+json_t *clients_by_key(const struct config *config) nowait;
 /* -E2BIG, here and for grants: the pool has too many records. */
 must_check int client_put(struct config *config, const struct client_record *client) nowait;
 void client_drop(struct config *config, const char *name) nowait; /* with its grants */

@@ -12,43 +12,6 @@
 #include "mgmt/volgen/nfs_service.h"
 #include "rpc/json_fields.h"
 
-enum {
-    SWITCH_WAIT_S = 4, /* for the mounts of a host that has just joined */
-    POLL_MS = 250,
-    NAMED_MAX = 20,
-};
-
-/* --- bricks ----------------------------------------------------------------------------------- */
-
-/* Lines that name the connected programs without a key. NULL: there are none. */
-static json_t *keyless_describe(struct glusterd *glusterd)
-{
-    json_auto_t *replies = bricks_survey(glusterd, NULL,
-                                         json_pack("{s:s, s:s}", "command", "status", "view",
-                                                   "clients"));
-    json_t *lines = NULL;
-    unsigned count = 0;
-
-    for (size_t i = 0; i < json_array_size(replies); i++) {
-        const json_t *reply = json_array_get(replies, i);
-        for_each_in(client, reply, "clients") {
-            const char *peer = field_text(client, "hostname"), *port = strrchr(peer, ':');
-            json_auto_t *line = json_sprintf("\n  %.*s (pid %lld, volume %s)",
-                                             (int)(port ? port - peer : 0), peer,
-                                             field_number(client, "pid"),
-                                             field_text(reply, "volume"));
-            const char *earlier = json_string_value(lines) ?: "";
-            if (!line || !command_truth(client, "keyless") ||
-                strstr(earlier, json_string_value(line)) || count++ > NAMED_MAX)
-                continue;
-            json_auto_t *shorter = lines;
-            lines = json_sprintf("%s%s", json_string_value(shorter) ?: "",
-                                 count > NAMED_MAX ? "\n  and more" : json_string_value(line));
-        }
-    }
-    return lines;
-}
-
 /* --- checks ----------------------------------------------------------------------------------- */
 
 json_t *secure_check_here(const json_t *request, void *arg)
@@ -136,25 +99,27 @@ static int start_prepare(struct change *change)
     return readiness_check(change) ?: state_change(change, POOL_OFF, next);
 }
 
+static bool is_keyless(const json_t *program, const void *arg)
+{
+    (void)arg;
+    return command_truth(program, "keyless");
+}
+
 static int enforce_prepare(struct change *change)
 {
-    const uint64_t until_ns = env_now_ns() + SWITCH_WAIT_S * NS_PER_S;
     int ret = state_change(change, POOL_PERMISSIVE, POOL_ENFORCED);
 
-    if (ret == 0 && !command_truth(change->request, "force")) /* or it would miss their clients */
-        ret = servers_confirm_feature(change, "secure-check", "enforcing without force");
-    while (ret == 0 && !command_truth(change->request, "force")) {
-        json_auto_t *keyless = keyless_describe(change->glusterd);
-        if (!keyless)
-            break;
-        if (env_now_ns() >= until_ns)
-            return refuse(change,
-                          "These clients use no key, and would be shut out:%s\nLet their hosts "
-                          "join ('gluster client add'), or add 'force'",
-                          json_string_value(keyless));
-        env_sleep(POLL_MS * NS_PER_MS);
-    }
-    return ret;
+    if (ret < 0 || command_truth(change->request, "force"))
+        return ret;
+    /* Or it would miss their clients. */
+    ret = servers_confirm_feature(change, "secure-check", "enforcing without force");
+    json_auto_t *keyless = ret < 0 ? NULL : programs_await_none(change->glusterd, is_keyless, NULL);
+    if (!keyless)
+        return ret;
+    return refuse(change,
+                  "These clients use no key, and would be shut out:%s\nLet their hosts "
+                  "join ('gluster client add'), or add 'force'",
+                  json_string_value(keyless));
 }
 
 static int relax_prepare(struct change *change)
@@ -171,8 +136,7 @@ static int reset_prepare(struct change *change)
 {
     if (secure_state(change->next) > POOL_OFF)
         return refuse(change, "The pool is secured. Run 'gluster pool secure off' first");
-    secure_records_drop(change->next);
-    return 0;
+    return secure_records_drop(change->next, field_is(change->request, "verb", "reset-keys"));
 }
 
 /* Does nothing unless keys are enforced. */
@@ -191,6 +155,7 @@ static const struct verb {
     { "relax", { relax_prepare } },
     { "off", { open_prepare, off_prepare } },
     { "reset", { reset_prepare } },
+    { "reset-keys", { reset_prepare } },
     { "status", { NULL } },
 };
 

@@ -61,6 +61,20 @@ static int server_edit(const struct edit *edit, struct option_set *options)
     return ret ?: key_put(options, edit->own_key, POOL_KEY_SERVER);
 }
 
+/* A brick keeps a client in its directory by the recorded names of files. */
+static int storage_edit(const struct edit *edit, struct option_set *options)
+{
+    if (!edit->volume || !option_set_get(options, "gfid2path"))
+        return 0;
+    for_each_client(client, edit->config) {
+        const char *list = client_grants(edit->config, client.name, edit->volume);
+        for (struct grant grant; grant_next(&list, &grant);)
+            if (strcmp(grant.directory, "/") != 0)
+                return option_set_put(options, "gfid2path", "on");
+    }
+    return 0;
+}
+
 /* It runs outside the pool, and has no key. */
 static bool is_thin_arbiter(const struct volfile_volume *layer)
 {
@@ -99,6 +113,8 @@ static int text_edit(const struct edit *edit, const char *text, char **ret_text)
         struct volfile_volume *layer = &volfile->volumes[i];
         if (strcmp(layer->type, "protocol/server") == 0)
             ret = server_edit(edit, &layer->options);
+        else if (strcmp(layer->type, "storage/posix") == 0)
+            ret = storage_edit(edit, &layer->options);
         else if (strcmp(layer->type, "features/snapshots") == 0)
             ret = snapshots_edit(edit, &layer->options);
         else if (strcmp(layer->type, "protocol/client") == 0 && edit->state != POOL_OFF &&
