@@ -421,6 +421,7 @@ static void starts_allow(struct glusterd *glusterd)
 
     if (!config_is_alone(config))
         peers_catch_up(glusterd->peers);
+    suspensions_fetch(glusterd);
     bricks_allow_starts(glusterd->bricks);
     services_allow_starts(glusterd->services);
 }
