@@ -212,7 +212,7 @@ static json_t *status_run(struct console *console)
     return json_pack("{s:i, s:b, s:o?, s:s?, s:b, s:s?}", "ret", 0, "running", listener != NULL,
                      "url", listener ? listener_url(console) : NULL, "token",
                      listener ? listener->site.access.token : NULL, "tokenRequired",
-                     listener && !listener->site.access.is_loopback, "error",
+                     listener && site_needs_token(&listener->site), "error",
                      console->error[0] ? console->error : NULL);
 }
 

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "mgmt/config/records/secure.h"
 #include "mgmt/features/console/console_assets.h"
 #include "mgmt/features/console/heal_files.h"
 #include "mgmt/features/events/events.h"
@@ -136,6 +137,13 @@ static const struct route {
     { "/api/quota", quota_serve, ACCESS_FULL, true },
 };
 
+bool site_needs_token(const struct site *site)
+{
+    AUTO(config) config = pool_get(site->glusterd->pool);
+
+    return !site->access.is_loopback || secure_state(config) == POOL_ENFORCED;
+}
+
 static struct http_reply route_serve(struct site *site, const struct route *route,
                                      const struct http_request *request)
 {
@@ -150,7 +158,7 @@ static struct http_reply route_serve(struct site *site, const struct route *rout
         .volume = name ? config_volume(config, name) : NULL,
     };
 
-    if (call.level < route->level)
+    if (call.level < (site_needs_token(site) ? ACCESS_FULL : route->level))
         return http_text(403, "this needs the token that `gluster console status` shows\n");
     if (!call.volume && (name || route->needs_volume))
         return http_text(404, "no such volume\n");

@@ -27,3 +27,5 @@ void site_fini(struct site *site) nowait;
 /* For struct http_config; the argument is the struct site. */
 extern const char *const site_headers[];
 http_handler_fn site_serve;
+/* For all data. Where keys are enforced, glusterd's port tells local users nothing either. */
+bool site_needs_token(const struct site *site) nowait;

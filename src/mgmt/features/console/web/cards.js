@@ -117,13 +117,21 @@ const CLIENT_NAMES = {
   glusterfs: 'GlusterFS'
 };
 
+/** @param {Client} client */
+function keyCell({name, member, keyless}) {
+  return keyless ? badge('no key', 'warning') :
+                   name ?? h('span.muted', member ? 'A server' : format.UNKNOWN);
+}
+
 /** @param {Volume[]} volumes */
 export function clientTable(volumes) {
+  const hasKeys = volumes.some(({clients}) => clients.some(one => one.key || one.keyless));
   const rows = volumes.flatMap(volume => volume.clients.map(client => {
     const total = bricksOf(volume).length;
     const reach = `${client.bricks} of ${total}`;
     return [
       client.address,
+      ...hasKeys ? [keyCell(client)] : [],
       volumeLink(volume.name),
       CLIENT_NAMES[client.kind] ?? client.kind,
       CLIENT_NAMES[client.version ?? ''] ?? client.version ?? format.UNKNOWN,
@@ -134,8 +142,11 @@ export function clientTable(volumes) {
     ];
   }));
   return table(
-      ['Address', 'Volume', 'Access', 'Version', 'Bricks', '#Process', '#Read', '#Written'], rows,
-      'No client is connected.');
+      [
+        'Address', ...hasKeys ? ['Key'] : [], 'Volume', 'Access', 'Version', 'Bricks', '#Process',
+        '#Read', '#Written'
+      ],
+      rows, 'No client is connected.');
 }
 
 /** @param {PoolEvent} event */

@@ -86,6 +86,24 @@ function statusBanner(report) {
       h('div', h('h1', title), h('p', [texts[report.status], ...report.incomplete].join(' '))));
 }
 
+/** @param {HealthReport} report */
+function keysBadge({keys}) {
+  if (keys === 'permissive') {
+    return badge('keys are not enforced', 'warning');
+  }
+  return keys === 'enforced' ? badge('keys are enforced', 'good') : badge('no keys are needed');
+}
+
+/** @param {HealthReport} report */
+function addressesCard({addresses}) {
+  if (!addresses) {
+    return null;
+  }
+  const rows = addresses.map(
+      ({address, state, server}) => [h('code', address), badge(state), server ?? 'No server']);
+  return card('Floating addresses', table(['Address', 'Status', 'Held by'], rows, ''));
+}
+
 /** @param {View} view */
 function overview(view) {
   const {report} = view;
@@ -101,7 +119,7 @@ function overview(view) {
            format.plural(clients, 'client') + ' connected'),
       spaceTile(started)),
     h('div.pair', findingsCard(report.findings), progressCard(started, false)),
-    card('Volumes', volumeTable(report.volumes)),
+    card('Volumes', volumeTable(report.volumes), keysBadge(report)),
     disksCard(report),
     chartsCard(view),
     recentEventsCard(view.events),
@@ -147,6 +165,7 @@ function servers({report}) {
     heading('Servers',
             `${format.plural(report.servers.length, 'server')}, as ${report.server} sees them`),
     findingsCard(report.findings.filter(finding => finding.volume === null)),
+    addressesCard(report),
     [...report.servers]
         .sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}))
         .map(server => serverCard(server, report.volumes)),
@@ -293,7 +312,7 @@ function volumes(view) {
 /** @param {View} view */
 function clients({report}) {
   return [
-    heading('Clients', 'Mounts and programs that are connected to bricks'),
+    heading('Clients', 'Mounts and programs that are connected to bricks', keysBadge(report)),
     h('div.card', clientTable(report.volumes))
   ];
 }

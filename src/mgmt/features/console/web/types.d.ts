@@ -25,6 +25,10 @@ interface BrickSet {
 }
 
 interface Client {
+  name?: string;
+  key?: string;
+  member?: boolean;
+  keyless?: boolean;
   address: string;
   kind: string;
   pid: number|null;
@@ -88,6 +92,8 @@ interface Finding {
 }
 
 interface HealthReport {
+  keys: string;
+  addresses?: {address: string, state: string, server: string|null, problem: string|null}[];
   placement?: {disks: PoolDisk[], managed: ManagedVolume[]};
   status: string;
   time: number;
