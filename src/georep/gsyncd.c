@@ -46,11 +46,15 @@ static int refusal_report(const json_t *reply)
                                   : "");
 }
 
-static int64_t grant_ask(void *secondary)
+static int64_t grant_ask(void *arg)
 {
+    struct secondary *secondary = arg;
     json_auto_t *reply = verb_ask(secondary, "geo-settings", "");
 
-    return command_number(reply, "ret", -1) < 0 ? -ENOTCONN : field_number(reply, "grant");
+    if (command_number(reply, "ret", -1) < 0)
+        return -ENOTCONN;
+    secondary->agent.is_open = command_truth(reply, "open");
+    return field_number(reply, "grant");
 }
 
 static json_t *point_ask(void *arg, const char *verb, json_t *fields)

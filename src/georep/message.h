@@ -59,6 +59,7 @@ enum geo_flags {
     GEO_ONLY_STAGES = 262144,  /* PLACE: add no name, but create a missing inode in staging */
     GEO_WAS_PROMOTED = 524288, /* reply of HELLO: applications may have written there */
     GEO_SUMS_XATTRS = 1048576, /* STAT by name and its reply: count is a sum of the xattrs */
+    GEO_IS_OPEN = 2097152, /* reply of HELLO, PING and COMMIT: any host can mount the secondary */
 };
 
 struct geo_message {

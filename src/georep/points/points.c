@@ -309,7 +309,7 @@ static int idle_step(struct points *points)
         if (secondary && !field_is(secondary, "newest", field_text(points->newest, "name")))
             points->began_s = 0;
     }
-    return link_call(points->sync->link, GEO_PING, &(struct geo_message){ 0 }, NULL);
+    return sync_ping(points->sync);
 }
 
 int points_step(struct points *points)

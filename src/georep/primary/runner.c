@@ -436,6 +436,7 @@ json_t *runner_state(struct runner *runner)
         sync->holds_deletes, "checkpoint-done",
         (json_int_t)(runner->checkpoint_s && !sync->lacks_records ? runner->checkpoint_done_s : 0),
         "first-crawl", first_crawl_show(sync), "lacks-key", runner->lacks_key ? json_true() : NULL);
+    field_put(state, "secondary-open", json_boolean(sync->is_secondary_open));
     if (runner->points.is_live)
         field_put(state, "point-problem", message_to_json("%s", runner->points.problem));
     return state;

@@ -109,6 +109,21 @@ static bool may_read_stale(const struct feed *feed)
     return false;
 }
 
+static int agent_call(struct sync *sync, enum geo_op op, const struct geo_message *request)
+{
+    GEO_MESSAGE reply = { 0 };
+    const int ret = link_call(sync->link, op, request, &reply);
+
+    if (ret == 0)
+        sync->is_secondary_open = reply.flags & GEO_IS_OPEN;
+    return ret;
+}
+
+int sync_ping(struct sync *sync)
+{
+    return agent_call(sync, GEO_PING, &(struct geo_message){ 0 });
+}
+
 /* position: the secondary has every change up to it, which a failback needs to know; or NULL. */
 static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoch,
                        const json_t *position)
@@ -125,7 +140,7 @@ static int commit_send(struct sync *sync, int64_t clean_s, uint64_t primary_epoc
                                          .count = (uint64_t)clean_s,
                                          .data = (const uint8_t *)text,
                                          .bytes = text ? (uint32_t)strlen(text) : 0 };
-    int ret = link_call(sync->link, GEO_COMMIT, &request, NULL);
+    int ret = agent_call(sync, GEO_COMMIT, &request);
 
     if (ret == 0) {
         sync->sequence++;
@@ -186,7 +201,7 @@ static int round_commit(struct sync *sync, const struct feed *feed, int64_t bega
     sync->omitted = sync->settings.keeps | (sync->phase == SYNC_COMPARING ? 0 : sync->omitted);
     int ret = !position ? -ENOMEM
               : saves   ? commit_send(sync, clean_s, primary_epoch, is_clean ? position : NULL)
-                        : link_call(sync->link, GEO_PING, &(struct geo_message){ 0 }, NULL);
+                        : sync_ping(sync);
 
     if (ret < 0)
         return ret;
@@ -361,6 +376,7 @@ int sync_connect(struct sync *sync)
     sync->sequence = reply.offset;
     sync->clean_s = (int64_t)MIN(reply.count, (uint64_t)INT64_MAX);
     sync->holds_deletes = reply.flags & GEO_HOLDS_DELETES;
+    sync->is_secondary_open = reply.flags & GEO_IS_OPEN;
     sync->was_secondary_promoted = reply.flags & GEO_WAS_PROMOTED;
     sync->omitted = reply.flags & (GEO_KEEPS_ACLS | GEO_KEEPS_XATTRS);
     sync->doubts_data = reply.flags & GEO_DOUBTS_DATA;

@@ -134,6 +134,7 @@ struct sync {
     uint32_t held_loss;     /* loss_id of the last emptied set that began a hold; or 0 */
     uint32_t omitted;       /* the flags of settings.keeps under which its files were copied */
     bool holds_deletes, doubts_data;
+    bool is_secondary_open;
     bool was_secondary_promoted;
     bool has_committed; /* a round has ended or held deletes; bookmarks do not count */
 
@@ -181,6 +182,7 @@ void sync_fini(struct sync *sync);
 json_t *sync_save(const struct sync *sync);
 /* Greets the agent on a new link. */
 must_check int sync_connect(struct sync *sync);
+must_check int sync_ping(struct sync *sync);
 /* Returns 1 if there is something to save. -ECONNRESET, -ESHUTDOWN: the link is of no more use. */
 must_check int sync_round(struct sync *sync);
 

@@ -494,6 +494,8 @@ static void request_serve(void *arg)
         ret = -EPERM;
     else if (request->op < GEO_OPS_END && table[request->op])
         ret = table[request->op](agent, &request->in, &out);
+    if (agent->is_open && request->op <= GEO_COMMIT)
+        out.flags |= GEO_IS_OPEN;
     /* The end of the stream stops the reader. */
     (void)!link_send(agent->link, request->id, (uint32_t)-MIN(ret, 0), &out);
     budget_give(&agent->bytes, request->in.bytes);

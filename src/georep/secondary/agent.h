@@ -47,6 +47,7 @@ struct agent {
     /* If not 0, it serves a promotion while `grant` returns this, and needs no HELLO or mark. */
     int64_t promotion_token;
     struct promotion promotion;
+    bool is_open; /* any host can mount the volume; `grant` keeps it current */
 
     struct agent_mark mark;
     struct fmutex marking;
