@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Follows the guide's pages on geo-replication and failover, and restores a file from off site."""
 import pathlib
+import re
 import sys
 
 from twins import twin_sites
@@ -20,17 +21,20 @@ class SiteReader(reader.Reader):
         self.test, self.point, self.token = test, EXAMPLE_POINT, ""
         self.overlay(test, "/usr/sbin")
         test.run(["install", f"{reader.ROOT}/scripts/mount.glusterfs",
-                  *(cluster.program("ours", name) for name in ("gluster", "glusterfs")),
+                  *(cluster.program("ours", name)
+                    for name in ("gluster", "glusterfs", "gluster-join")),
                   "/usr/sbin"])
         clinic = twin_sites(test)
-        self.pool = clinic.pool
+        self.clinic, self.pool = clinic, clinic.pool
         self.hosts = {"server1": clinic.here, "far1": clinic.site.server,
                       "the client": self.pool.client}
         with open(self.pool.dir + "/hosts", "a", encoding="ascii") as hosts:
             hosts.writelines(f"{self.hosts[name].address} {name}\n" for name in ("server1", "far1"))
+        self.run("gluster pool secure")
         clinic.create("data", "distribute 1", None, [clinic.disks[0].brick("data")])
         clinic.site.create("copy", bricks=[clinic.disks[1].brick("copy")])
-        self.run("mount -t tmpfs mnt /mnt; mkdir /mnt/data\n"
+        self.run("gluster client add client1 data")
+        self.run("gluster-join server1 TOKEN; mount -t tmpfs mnt /mnt; mkdir /mnt/data\n"
                  "mount -t glusterfs server1:/data /mnt/data", "the client")
 
     def run_line(self, host, line):
@@ -47,6 +51,10 @@ def story(test):
         HELLO.write_text("hello\n", "ascii")
         guide.follow("geo-replication.md", "Set it up", "Check")
         guide.choose_newest_point()
+    with test.step("the second site is secured", limit=300):
+        guide.clinic.see("GEOREP_COPY_OPEN", "degraded", text="far1::copy")
+        guide.follow("failover.md", "Secured sites")
+        guide.run('gluster health  # until it no longer says "GEOREP_COPY_OPEN"')
     with test.step("a file from an earlier point, and a rehearsal", limit=300):
         HELLO.unlink()
         guide.follow("geo-replication.md", "Check")
@@ -54,7 +62,10 @@ def story(test):
         test.equal(HELLO.read_text("ascii"), "hello\n", "the restored file")
         guide.follow("failover.md", "Rehearse")
     with test.step("a planned move, a disaster and the way back", limit=600):
+        guide.run("gluster volume set data user.site first storage.gfid2path enable")
         guide.follow("failover.md", "Move on purpose", "Fail back", "After a disaster")
+        options = re.findall(r"(?m)^  (\S+ \S+)$", guide.said)
+        test.check("user.site first" in options and "gfid2path" not in guide.said, guide.said)
         pathlib.Path("/mnt/copy/hello.txt").write_text("from afar\n", "ascii")
         guide.follow("failover.md", "When the first site returns", "Fail back")
         test.equal(HELLO.read_text("ascii"), "from afar\n", "the second site's work")

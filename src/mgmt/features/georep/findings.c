@@ -4,6 +4,7 @@
 
 #include "core/age.h"
 #include "core/env.h"
+#include "mgmt/config/records/secure.h"
 #include "mgmt/features/georep/points/points.h"
 #include "rpc/command.h"
 #include "rpc/georep.h"
@@ -95,6 +96,16 @@ static void georep_deletes_held(struct finding *f)
         }
 }
 
+static void georep_copy_open(struct finding *f)
+{
+    for_each_in(session, f->volume, "geo-replication")
+        if (secure_state(f->config) == POOL_ENFORCED && command_truth(session, "open")) {
+            finding_text(f, "Volume %s needs a key, but any host can read its copy %s.", f->name,
+                         field_text(session, "secondary"));
+            return;
+        }
+}
+
 const struct finding_kind geo_findings[] = {
     { "GEOREP_FAULTY", SEVERITY_WARNING, SCOPE_VOLUME, georep_faulty,
       "A started session goes on by itself when the cause is gone." },
@@ -106,5 +117,7 @@ const struct finding_kind geo_findings[] = {
       "They are tried again every minute. Check that the secondary has space." },
     { "GEOREP_DELETES_HELD", SEVERITY_WARNING, SCOPE_VOLUME, georep_deletes_held,
       "First copy back what you need: the command deletes those files on the secondary." },
+    { "GEOREP_COPY_OPEN", SEVERITY_WARNING, SCOPE_VOLUME, georep_copy_open,
+      "Secure that pool and enforce its keys, or set auth.allow on the copy." },
     { 0 },
 };

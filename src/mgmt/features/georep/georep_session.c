@@ -7,6 +7,7 @@
 #include "core/nearest.h"
 #include "core/quantity.h"
 #include "mgmt/command/servers.h"
+#include "mgmt/config/records/secure.h"
 #include "mgmt/config/topology.h"
 #include "mgmt/features/georep/points/points.h"
 #include "rpc/georep.h"
@@ -477,6 +478,7 @@ json_t *geo_settings(const json_t *request, void *arg)
                       worker_session(&glusterd->paths, volume, session));
     }
     field_put(answer, "sessions", started);
+    field_put(answer, "open", json_boolean(volume && volume_is_open(config, volume)));
     field_put(answer, "promotion", geo_promotion(volume));
     field_put(answer, "promotion-token", json_integer(geo_promotion_token(volume)));
     field_put(answer, "grant", json_integer(geo_grant(volume, field_text(request, "primary"))));

@@ -38,7 +38,7 @@ static json_t *sessions_summary(const json_t *sessions)
         const json_t *worker = json_object_get(session, "worker");
         const json_int_t synced_s = field_number(worker, "synced");
         json_array_append_new(summary,
-                              json_pack("{s:o, s:s, s:s, s:o, s:I, s:b, s:I}", "secondary",
+                              json_pack("{s:o, s:s, s:s, s:o, s:I, s:b, s:I, s:b}", "secondary",
                                         json_sprintf("%s::%s", field_text(session, "host"),
                                                      field_text(session, "secondary")),
                                         "state", field_text(worker, "status"), "problem",
@@ -46,7 +46,8 @@ static json_t *sessions_summary(const json_t *sessions)
                                         synced_s ? json_integer(synced_s) : json_null(), "failures",
                                         field_number(worker, "failures"), "holds-deletes",
                                         command_truth(worker, "holds-deletes"), "max-lag",
-                                        field_number(session, "max-lag")));
+                                        field_number(session, "max-lag"), "open",
+                                        command_truth(worker, "secondary-open")));
     }
     return summary;
 }

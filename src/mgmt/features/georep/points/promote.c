@@ -9,6 +9,7 @@
 #include "job/job.h"
 #include "mgmt/command/progress.h"
 #include "mgmt/config/topology.h"
+#include "mgmt/config/volume_option.h"
 #include "mgmt/features/snapshots/snapshots.h"
 
 #define AS_IT_IS "current"
@@ -83,21 +84,45 @@ json_t *geo_secondary_report(struct glusterd *glusterd, const struct volume *vol
     return report;
 }
 
-static void options_report(json_t **report, const struct volume *volume)
+static bool has_value(const struct change *change, const char *key, const char *value)
 {
-    json_auto_t *feed = geo_line_get(volume, GEO_FEED_LINE), *others = json_object();
+    const struct volume_option *option = volume_option_find(key);
+    bool is_default, is_on, is_wanted;
+    const char *own = option
+                          ? volume_option_value(change->next, change->volume, option, &is_default)
+                          : volume_option(change->volume, key);
+
+    return own && (strcmp(own, value) == 0 ||
+                   (option_parse_bool(own, &is_on) == 0 &&
+                    option_parse_bool(value, &is_wanted) == 0 && is_on == is_wanted));
+}
+
+/* The texts come from the other site. */
+static json_t *option_line(const char *key, const char *value)
+{
+    char line[512];
+
+    snprintf(line, sizeof(line), "  %s %s", key, value);
+    for (char *at = line; *at; at++)
+        if (*at < ' ' || *at > '~')
+            *at = '?';
+    return json_string(line);
+}
+
+static void options_report(json_t **report, const struct change *change)
+{
+    json_auto_t *feed = geo_line_get(change->volume, GEO_FEED_LINE);
     json_t *options = json_object_get(feed, "options");
+    unsigned count = 0;
 
     for (void *at = json_object_iter(options); at; at = json_object_iter_next(options, at)) {
-        const char *key = json_object_iter_key(at);
-        if (strcmp(key, "features.read-only") != 0 &&
-            !field_is(options, key, volume_option(volume, key) ?: ""))
-            json_object_set(others, key, json_object_iter_value(at));
+        const char *key = json_object_iter_key(at), *value = field_text(options, key);
+        if (strcmp(key, "features.read-only") == 0 || has_value(change, key, value))
+            continue;
+        if (count++ == 0)
+            geo_note_add(report, json_string("Options of the primary that this volume lacks:"));
+        geo_note_add(report, option_line(key, value));
     }
-    AUTO_FREE char *text = json_dumps(others, JSON_ENSURE_ASCII | JSON_SORT_KEYS);
-    if (text && json_object_size(others) > 0)
-        geo_note_add(report,
-                     json_sprintf("Options of the primary that this volume lacks: %s", text));
 }
 
 /* --- which point ------------------------------------------------------------------------------ */
@@ -203,7 +228,7 @@ int promotion_choose(struct change *change, struct promotion *promotion)
     point_report(&promotion->report, "Recovery point", promotion->point);
     if (!promotion->point)
         mark_report(&promotion->report, promotion->mark);
-    options_report(&promotion->report, volume);
+    options_report(&promotion->report, change);
     if (!promotion->point && !earlier)
         return 0;
     const json_int_t saves = field_number(earlier, "saves")
