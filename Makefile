@@ -90,7 +90,7 @@ chaos: deps-check
 	    python3 tests/chaos/administrator.py || exit; done
 	for threads in "" MORTAR_BUSY_LANES=1; do env $$threads MORTAR_BUILD=$(abspath $(BUILD)) \
 	    MORTAR_ROUNDS=soak python3 tests/chaos/chaos.py --seconds $$(($(CHAOS_SECONDS) / 2)) \
-	    || exit; done
+	    --dns --bridged || exit; done
 
 # What maintenance costs with SCALE_FILES files, and with a tenth of them. It needs an idle machine.
 SCALE_FILES ?= 1000000

@@ -106,7 +106,7 @@ def main(test):
     count = len(kinds) * math.ceil(test.args.seconds / len(kinds) / ROUND_MAX_S)
     seconds = test.args.seconds / count
     start = time.monotonic()
-    machines = rounds.Machines(test)
+    machines = rounds.Machines(test, dns=test.args.dns, bridged=test.args.bridged)
     for number, kind in zip(range(count), itertools.cycle(kinds)):
         seed = test.seed + number
         with test.step(f"{kind}, seed {seed}, {seconds:.0f} s", limit=seconds + CHECKS_LIMIT_S):
@@ -126,6 +126,8 @@ def add_arguments(parser):
     parser.add_argument("--faults", type=int, default=2, choices=range(4), help="at a time")
     parser.add_argument("--command", action="append", help="default: all",
                         choices=[command.__name__ for command in administration.COMMANDS])
+    parser.add_argument("--dns", action="store_true", help="names come from a server that stops")
+    parser.add_argument("--bridged", action="store_true", help="addresses are on bridges")
     parser.add_argument("--keep-going", action="store_true", help="after a round has failed")
     parser.set_defaults(limit=10 ** 7)      # each round has its own
 

@@ -47,7 +47,8 @@ class Faults:
         self.affected.difference_update(hosts)
 
     def begin(self):
-        kind = self.random.choices(list(FAULTS), FAULTS.values())[0]
+        weights = FAULTS | DNS_FAULTS if self.pool.dns else FAULTS
+        kind = self.random.choices(list(weights), weights.values())[0]
         fault, duration_s = kind(self), self.random.choice(DURATIONS_S)
         with self.lock, contextlib.suppress(NoHost):
             if description := next(fault, None):
@@ -195,6 +196,15 @@ def kill_client(faults):
         yield f"{client.name} is killed"
 
 
+def stop_dns(faults):
+    """Alone it would go unnoticed, so a host has to reconnect meanwhile."""
+    host = faults.pick(faults.pool.servers + faults.round.machines.hosts * 3)
+    with faults.affecting(dns := faults.pick([faults.pool.dns])), dns.stopped():
+        host.run(["ss", "--kill", "--tcp", "state", "established"], ok=None)
+        yield f"DNS is down, and the connections of {host.name} are reset"
+
+
+DNS_FAULTS = {stop_dns: 8}
 FAULTS = {kill_daemons: 3, kill_server: 3, freeze_server: 1, cut_power_of_one: 5,
           cut_power_of_all: 2, unplug_server: 3, unplug_client: 3, cut_one_link: 3, kill_client: 2,
           slow_disk: 3, slow_link: 3, lose_packets: 2}

@@ -61,8 +61,8 @@ Layout = collections.namedtuple("Layout", "sets has_arbiter")
 class Machines:
     """The servers with their disks, and the clients' hosts. They serve all rounds."""
 
-    def __init__(self, test, can_limp=True):
-        self.test, self.pool = test, cluster.Cluster(test, SERVERS)
+    def __init__(self, test, can_limp=True, **network):
+        self.test, self.pool = test, cluster.Cluster(test, SERVERS, **network)
         self.limpers = self.pool.servers[1::2] if can_limp else []
         limping.prepare(self.pool, self.limpers)
         self.disks = {server: power.Disk(server) for server in self.pool.servers}

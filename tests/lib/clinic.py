@@ -89,8 +89,8 @@ def is_prompt(report):
 
 
 class Clinic:
-    def __init__(self, test, servers=3):
-        self.test, self.pool, self.reports = test, cluster.Cluster(test, servers), []
+    def __init__(self, test, servers=3, **network):
+        self.test, self.pool, self.reports = test, cluster.Cluster(test, servers, **network), []
         self.here, self.bin = self.pool[0], test.fresh_dir("bin")
         harness.write_text(self.bin + "/gluster", '#!/bin/sh\nexec %s --mode=script "$@"\n'
                            % cluster.program("ours", "gluster"))

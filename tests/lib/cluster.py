@@ -12,6 +12,9 @@ Each server has its own network, mount and UTS namespaces, so its daemons use th
 and ports, and GlusterFS can take Mortar's place (`start("genuine")`). The test process is the
 client host. Mounts below `pool.dir` are visible on every host.
 
+With dns=True, names come from `pool.dns` (name_server.py). With bridged=True, each server's eth0
+is a bridge that also has a guest.
+
 With MORTAR_SECURE=1, `create` secures the pool and admits its hosts, with nogroup, to the volume.
 """
 import contextlib
@@ -23,6 +26,7 @@ import signal
 import subprocess
 
 import harness
+import name_server
 
 NETWORK = "10.79.0."
 UNUSED_MAC = "02:00:00:00:00:99"
@@ -71,6 +75,17 @@ def unmount_disk(test, path):
         raise harness.Failed(f"cannot unmount {path}")
 
 
+def bridge_script(bridge, cable):
+    """Shell commands for a bridge as on Proxmox. Its port BRIDGE-up leads to the link `cable` of
+    the client host. BRIDGE-guest is the network card of a guest, which keeps its carrier on."""
+    return f"""ip link add {bridge} type bridge
+               ip link add {bridge}-up type veth peer name {cable} netns 1
+               ip link add {bridge}-tap type veth peer name {bridge}-guest
+               ip link set {bridge}-up master {bridge} up
+               ip link set {bridge}-tap master {bridge} up
+               ip link set {bridge}-guest arp off up"""
+
+
 class Host:
     """`prefix` is the start of a command line that runs on this host."""
 
@@ -93,6 +108,8 @@ class Server(Host):
             f"{self.glusterd.home}/{name}" for name in ("state", "logs", "run"))
         for path in (self.dir, self.work, self.logs, self.run_dir + "/gluster"):
             os.makedirs(path)
+        interface = (bridge_script("eth0", "to-" + self.name) if pool.is_bridged else
+                     f"ip link add eth0 type veth peer name to-{self.name} netns 1")
         self.holder = subprocess.Popen(
             ["unshare", "-n", "-m", "-u", "--propagation", "unchanged", "sh", "-ec", f"""
              hostname {self.name}
@@ -101,7 +118,7 @@ class Server(Host):
              mount --bind {self.run_dir} /run
              echo {harness.CHANCE_PORTS} >/proc/sys/net/ipv4/ip_local_port_range
              ip link set lo up
-             ip link add eth0 type veth peer name to-{self.name} netns 1
+             {interface}
              ip address add {self.address}/24 dev eth0
              ip link set eth0 up
              echo ready
@@ -110,6 +127,9 @@ class Server(Host):
             raise harness.Failed(f"cannot create the namespaces of {self.name}")
         self.prefix = ["nsenter", "-t", str(self.holder.pid), "-n", "-m", "-u"]
         self.test.run(["ip", "link", "set", "to-" + self.name, "master", "eth0", "up"])
+        if pool.is_bridged:
+            self.test.await_true(
+                lambda: self.run(["bridge", "link"]).text.count("forwarding") == 2, "its bridge")
 
     def start(self, kind=None, args=()):
         """Plugs the server in and starts its glusterd."""
@@ -189,11 +209,15 @@ class Mount(harness.Mount):
 class Cluster:
     """A test has at most one."""
 
-    def __init__(self, test, servers=3, kind="ours", probe=True):
+    def __init__(self, test, servers=3, kind="ours", probe=True, dns=False, bridged=False):
         self.test, self.kind, self.dir = test, kind, test.fresh_dir("cluster")
         self.client = Host(test, "client", NETWORK + "254")
         self.servers, self.cuts, self.brick_count = [], set(), 0
         self.set_up_client()
+        records = {f"s{number}": f"{NETWORK}{number}" for number in range(1, HOSTS_MAX)}
+        records[self.client.name] = self.client.address
+        self.dns = name_server.NameServer(self, records) if dns else None
+        self.is_bridged = bridged
         for _ in range(servers):
             self.add_server()
         for server in self.servers[1:] if probe else []:
