@@ -2,9 +2,13 @@
 #include "core/address.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <fnmatch.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "core/env_names.h"
 
 enum {
     RESOLVED_MAX = 16
@@ -64,33 +68,58 @@ static bool network_matches(const char *item, const char *slash, const uint8_t p
     return same_prefix(peer, bytes, (unsigned)bits + (128 - width));
 }
 
-static bool host_matches(const char *item, const uint8_t peer[16])
+static int host_match(const char *item, const uint8_t peer[16])
 {
     struct env_address found[RESOLVED_MAX];
-    int count = env_resolve(item, 0, AF_UNSPEC, found, RESOLVED_MAX);
+    int count = env_resolve_listed(item, found, RESOLVED_MAX);
 
     for (int i = 0; i < count; i++) {
         uint8_t bytes[16];
         if (address_bytes(&found[i].sockaddr, bytes) && memcmp(bytes, peer, 16) == 0)
-            return true;
+            return 1;
     }
-    return false;
+    return count >= 0 || count == -ENOENT ? 0 : -EAGAIN;
 }
 
-bool address_matches(const char *item, const struct env_address *peer, const char *peer_text)
+bool address_is_host_name(const char *item)
+{
+    return !strpbrk(item, "/:*?[@") && item[strspn(item, "0123456789.")] &&
+           strcasecmp(item, "all") != 0 && strcasecmp(item, "none") != 0;
+}
+
+int address_match(const char *item, const struct env_address *peer, const char *peer_text)
 {
     uint8_t bytes[16];
     const char *slash = strchr(item, '/');
 
     if (strcmp(item, "*") == 0 || strcasecmp(item, "all") == 0 || strcmp(item, peer_text) == 0)
-        return true;
-    if (!address_bytes(&peer->sockaddr, bytes))
-        return false;
+        return 1;
+    if (!address_bytes(&peer->sockaddr, bytes) || strcasecmp(item, "none") == 0)
+        return 0;
     if (slash)
         return network_matches(item, slash, bytes);
     if (strpbrk(item, "*?["))
         return fnmatch(item, peer_text, 0) == 0;
-    return host_matches(item, bytes);
+    const int ret = host_match(item, bytes);
+    return address_is_host_name(item) ? ret : ret > 0;
+}
+
+bool address_list_next_name(const char **list, char name[ADDRESS_NAME_SIZE])
+{
+    while (*list && **list) {
+        const size_t bytes = strcspn(*list, ",|()!");
+        snprintf(name, ADDRESS_NAME_SIZE, "%.*s", (int)bytes, *list);
+        *list += bytes + ((*list)[bytes] != '\0');
+        if (address_is_host_name(name))
+            return true;
+    }
+    return false;
+}
+
+void address_list_refresh(const char *list)
+{
+    for (char name[ADDRESS_NAME_SIZE]; address_list_next_name(&list, name);)
+        env_name_refresh(name);
 }
 
 bool address_is_unprivileged(const struct env_address *peer)

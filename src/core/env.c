@@ -176,9 +176,7 @@ static bool is_sim_thread(void)
 int env_resolve(const char *host, uint16_t port, int family, struct env_address *ret_addresses,
                 int max)
 {
-    return fiber_self() || env_ops->kind == ENV_SIM
-               ? env_ops->resolve(host, port, family, ret_addresses, max)
-               : env_direct_resolve(host, port, family, ret_addresses, max);
+    return env_ops->resolve(host, port, family, ret_addresses, max);
 }
 
 int env_resolve_unless(const char *host, uint16_t port, int family,
@@ -186,7 +184,7 @@ int env_resolve_unless(const char *host, uint16_t port, int family,
 {
     if (*is_given_up)
         return -ECANCELED;
-    return fiber_self() && env_ops->kind != ENV_SIM
+    return env_ops->kind != ENV_SIM
                ? env_socket_resolve_unless(host, port, family, ret_addresses, max, is_given_up)
                : env_resolve(host, port, family, ret_addresses, max);
 }

@@ -157,12 +157,14 @@ int env_direct_fsync(int fd, bool data_only);
 int env_direct_resolve(const char *host, uint16_t port, int family,
                        struct env_address *ret_addresses, int max);
 
-/* env_socket.c: kernel sockets on top of env_ops->wait_fd, or poll(2) off fibers. */
+/* env_names.c */
 int env_socket_resolve(const char *host, uint16_t port, int family,
                        struct env_address *ret_addresses, int max);
 int env_socket_resolve_unless(const char *host, uint16_t port, int family,
                               struct env_address *ret_addresses, int max,
                               const _Atomic bool *is_given_up);
+
+/* env_socket.c: kernel sockets on top of env_ops->wait_fd, or poll(2) off fibers. */
 int env_socket_listen(const struct env_address *address, int backlog);
 int env_socket_local_address(int fd, struct env_address *ret_address);
 int env_socket_accept(int listener, struct env_address *ret_peer);

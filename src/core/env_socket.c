@@ -20,10 +20,6 @@
 
 #define LOOK_NS (50 * NS_PER_MS) /* whether somebody still wants the connection */
 #define STOP_CHECK_NS (250 * NS_PER_MS)
-enum {
-    QUESTION_ADDRESSES_MAX = 16,
-    QUESTIONS_MAX = 64, /* at once; whoever else asks waits for his answer */
-};
 
 /* The end of the lanes waits for their workers, so a silent peer must not keep one for ever. */
 static int stream_thread_wait_fd(int fd, short events)
@@ -78,125 +74,6 @@ void env_address_format(const struct env_address *address, char *text, size_t si
         snprintf(text, size, "%.*s", (int)sizeof(un->sun_path), un->sun_path);
     } else
         snprintf(text, size, "-");
-}
-
-/* Numbers need neither a worker nor the resolver. */
-static int resolve_number(const char *host, uint16_t port, int family,
-                          struct env_address *ret_address)
-{
-    struct sockaddr_in in = { .sin_family = AF_INET, .sin_port = htons(port) };
-    struct sockaddr_in6 in6 = { .sin6_family = AF_INET6, .sin6_port = htons(port) };
-    *ret_address = (struct env_address){ .bytes = 0 };
-    if (host && family != AF_INET6 && inet_pton(AF_INET, host, &in.sin_addr) == 1) {
-        memcpy(&ret_address->sockaddr, &in, ret_address->bytes = sizeof(in));
-        return 1;
-    }
-    if (host && family != AF_INET && inet_pton(AF_INET6, host, &in6.sin6_addr) == 1) {
-        memcpy(&ret_address->sockaddr, &in6, ret_address->bytes = sizeof(in6));
-        return 1;
-    }
-    return 0;
-}
-
-struct resolve_job {
-    const char *host;
-    uint16_t port;
-    int family, max, ret;
-    struct env_address *addresses;
-};
-
-static void resolve_job(void *arg)
-{
-    struct resolve_job *job = arg;
-    job->ret = env_direct_resolve(job->host, job->port, job->family, job->addresses, job->max);
-}
-
-int env_socket_resolve(const char *host, uint16_t port, int family,
-                       struct env_address *ret_addresses, int max)
-{
-    if (max < 1)
-        return -EINVAL;
-    if (resolve_number(host, port, family, ret_addresses))
-        return 1;
-    struct resolve_job job = {
-        .host = host, .port = port, .family = family, .max = max, .addresses = ret_addresses
-    };
-    hop(pool_names(), resolve_job, &job);
-    return job.ret;
-}
-
-/* One that may be given up. A name server that is silent takes half a minute, and nothing ends
- * getaddrinfo(3) before: so a thread asks that nobody waits for, also when all lanes end. */
-struct question {
-    struct resolve_job job;
-    _Atomic unsigned users; /* that thread, and who wants to know */
-    _Atomic bool is_answered;
-    struct env_address addresses[QUESTION_ADDRESSES_MAX];
-    char host[];
-};
-static _Atomic unsigned questions;
-
-static void question_leave(struct question *question)
-{
-    if (--question->users == 0)
-        free(question);
-}
-
-static void *question_run(void *arg)
-{
-    struct question *question = arg;
-
-    resolve_job(&question->job);
-    question->is_answered = true;
-    question_leave(question);
-    questions--;
-    return NULL;
-}
-
-static int question_ask(const struct resolve_job *job, struct question **ret_question)
-{
-    size_t bytes = strlen(job->host) + 1;
-    struct question *question = calloc(1, sizeof(*question) + bytes);
-    pthread_t thread;
-
-    if (!question)
-        return -ENOMEM;
-    question->job = *job;
-    question->job.host = memcpy(question->host, job->host, bytes);
-    question->job.addresses = question->addresses;
-    question->job.max = MIN(job->max, QUESTION_ADDRESSES_MAX);
-    question->users = 2;
-    questions++;
-    int ret = lane_thread_create(&thread, "name", LANE_THREAD_STACK_BYTES, question_run, question);
-    if (ret < 0) {
-        questions--;
-        free(question);
-        return ret;
-    }
-    pthread_detach(thread);
-    *ret_question = question;
-    return 0;
-}
-
-int env_socket_resolve_unless(const char *host, uint16_t port, int family,
-                              struct env_address *ret_addresses, int max,
-                              const _Atomic bool *is_given_up)
-{
-    const struct resolve_job job = { .host = host, .port = port, .family = family, .max = max };
-    struct question *question;
-
-    if (max > 0 && resolve_number(host, port, family, ret_addresses))
-        return 1;
-    if (max < 1 || questions >= QUESTIONS_MAX || question_ask(&job, &question) < 0)
-        return env_socket_resolve(host, port, family, ret_addresses, max);
-    for (uint64_t ns = NS_PER_MS / 10; !question->is_answered && !*is_given_up;
-         ns = MIN(2 * ns, LOOK_NS))
-        env_sleep(ns);
-    int ret = question->is_answered ? question->job.ret : -ECANCELED;
-    if (ret > 0)
-        memcpy(ret_addresses, question->addresses, (size_t)ret * sizeof(*ret_addresses));
-    question_leave(question);
-    return ret;
 }
 
 /* --- listening and connecting ----------------------------------------------------------------- */

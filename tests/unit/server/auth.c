@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* protocol/server's rules of who may connect: spec/wire.md 5.3. */
-#include "../core/busy.h"
+#include "../core/backends.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -240,7 +240,7 @@ static bool stays(const char *allow, const char *reject, const char *subdir, boo
         check_equal(option_set_put(&xl.options, "auth.addr." BRICK ".allow", allow), 0);
     if (reject)
         check_equal(option_set_put(&xl.options, "auth.addr." BRICK ".reject", reject), 0);
-    bool ret = auth_stays(&xl, &request, is_trusted);
+    bool ret = auth_stays(&xl, &request, is_trusted) == AUTH_ACCEPT;
     option_set_fini(&xl.options);
     return ret;
 }
@@ -259,6 +259,7 @@ static void who_was_accepted_stays_while_the_rules_let_him(void)
 /* --- rules that change while a name is looked up ---------------------------------------------- */
 
 static struct xlator *asked;
+static bool has_asked;
 static int answered;
 
 static void asker(void *arg)
@@ -267,7 +268,8 @@ static void asker(void *arg)
     const struct auth_request request = { .brick = BRICK, .subdir = "/", .peer = &peer,
                                           .allow_insecure = true };
     (void)arg;
-    answered = auth_stays(asked, &request, false) ? 1 : -1;
+    has_asked = true;
+    answered = auth_stays(asked, &request, false) == AUTH_ACCEPT ? 1 : -1;
 }
 
 static void the_rules_are_those_of_the_question(void)
@@ -277,13 +279,12 @@ static void the_rules_are_those_of_the_question(void)
 
     check_equal(option_set_put(&xl.options, "auth.addr." BRICK ".allow", "10.0.0.1"), 0);
     check_equal(option_set_put(&xl.options, "auth.addr." BRICK ".reject", "localhost"), 0);
-    busy_begin();
     asked = &xl;
     check_equal(fiber_start("asker", asker, NULL), 0);
-    env_sleep(50 * NS_PER_MS); /* it waits for a worker, which is to look up the host */
+    while (!has_asked) /* then it waits for the thread that looks up the host */
+        fiber_yield();
     check_equal(answered, 0);
     option_set_fini(&xl.options);
-    busy_end();
     while (!answered)
         env_sleep(NS_PER_MS);
     check_equal(answered, 1);

@@ -155,12 +155,12 @@ static bool item_matches(const char *item, struct nfs_peer *peer, bool by_name)
         return false;
     if (*item == '!')
         return !nfs_peer_matches(peer, item + 1) && !peer->is_uncertain;
-    return by_name ? nfs_peer_matches(peer, item)
-                   : address_matches(item, peer->address, peer->host);
+    return by_name ? nfs_peer_matches(peer, item) : nfs_peer_has_address(peer, item);
 }
 
 static bool list_matches(const char *list, struct nfs_peer *peer, bool by_name)
 {
+    address_list_refresh(list);
     while (*list) {
         char item[ITEM_BYTES_MAX];
         size_t bytes = strcspn(list, ",|");

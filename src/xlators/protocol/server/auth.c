@@ -2,6 +2,7 @@
 #include "xlators/protocol/server/auth.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <fnmatch.h>
 #include <netinet/in.h>
 #include <stdlib.h>
@@ -28,12 +29,14 @@ static bool subdir_form(char *word, const char *subdir, char **ret_items)
     return strcmp(word, subdir) == 0;
 }
 
-static bool list_matches(const char *list, const struct auth_request *request,
-                         const char *peer_text)
+/* Looks at either the host names or the other items. Returns as address_match. */
+static int items_match(const char *list, const struct auth_request *request, const char *peer_text,
+                       bool takes_names)
 {
     AUTO_FREE char *copy = strdup(list);
     bool negate = false; /* stays set for the rest of the list, as the genuine one does */
     char *rest = copy;
+    int ret = copy ? 0 : -EAGAIN;
 
     for (char *word; copy && (word = strsep(&rest, ",")) != NULL;) {
         char *items = word, *item;
@@ -43,18 +46,34 @@ static bool list_matches(const char *list, const struct auth_request *request,
             if (!subdir_form(word, request->subdir, &items))
                 continue;
             if (!items)
-                return true;
+                return 1;
         }
         while ((item = strsep(&items, "|")) != NULL) {
             if (*item == '!') {
                 negate = true;
                 item++;
             }
-            if (address_matches(item, request->peer, peer_text) != negate)
-                return true;
+            if (address_is_host_name(item) != takes_names)
+                continue;
+            const int match = address_match(item, request->peer, peer_text);
+            if (match < 0)
+                ret = match;
+            else if (match != negate)
+                return 1;
         }
     }
-    return false;
+    return ret;
+}
+
+/* Names come last, and are looked up side by side. */
+static int list_match(const char *list, const struct auth_request *request, const char *peer_text)
+{
+    const int ret = list ? items_match(list, request, peer_text, false) : 0;
+
+    if (ret != 0 || !list)
+        return ret;
+    address_list_refresh(list);
+    return items_match(list, request, peer_text, true);
 }
 
 /* --- the two modules ------------------------------------------------------------------------- */
@@ -66,8 +85,9 @@ static const char *rule(const struct option_set *rules, const char *module, cons
     return (size_t)length < sizeof(key) ? option_set_get(rules, key) : NULL;
 }
 
+/* is_accepted: by another module, so that only the list of rejected hosts matters. */
 static enum auth_answer address_answer(const struct option_set *rules,
-                                       const struct auth_request *request)
+                                       const struct auth_request *request, bool is_accepted)
 {
     const char *allow = rule(rules, "addr", request->brick, "allow");
     const char *reject = rule(rules, "addr", request->brick, "reject");
@@ -80,11 +100,13 @@ static enum auth_answer address_answer(const struct option_set *rules,
     if (!request->allow_insecure && address_is_unprivileged(request->peer))
         return AUTH_REJECT;
     address_host(request->peer, text);
-    if (reject && list_matches(reject, request, text))
+    const int rejected = list_match(reject, request, text);
+    if (rejected > 0)
         return AUTH_REJECT;
-    if (allow && list_matches(allow, request, text))
-        return AUTH_ACCEPT;
-    return AUTH_DONT_CARE;
+    const int allowed = is_accepted ? 1 : list_match(allow, request, text);
+    if (allowed == 0)
+        return AUTH_DONT_CARE;
+    return allowed < 0 || rejected < 0 ? AUTH_UNRESOLVED : AUTH_ACCEPT;
 }
 
 static bool list_has_word(const char *list, const char *word)
@@ -147,18 +169,29 @@ static int rules_copy(const struct xlator *xl, struct option_set *ret_rules)
     return option_set_add(ret_rules, &xl->options);
 }
 
+/* glusterd lets no rule reject a server, so the volume's own login needs no name service. */
+static enum auth_answer combine(const struct option_set *rules, const struct auth_request *request,
+                                enum auth_answer login, bool is_trusted)
+{
+    if (login == AUTH_REJECT)
+        return AUTH_REJECT;
+    const enum auth_answer address = address_answer(rules, request, login == AUTH_ACCEPT);
+    if (login != AUTH_ACCEPT)
+        return address == AUTH_DONT_CARE ? AUTH_REJECT : address;
+    if (address == AUTH_DONT_CARE || (address == AUTH_UNRESOLVED && is_trusted))
+        return AUTH_ACCEPT;
+    return address;
+}
+
 static enum auth_answer decide(const struct option_set *rules, const struct auth_request *request,
                                bool *ret_trusted)
 {
-    enum auth_answer address = address_answer(rules, request);
     enum auth_answer login = login_answer(rules, request);
 
     *ret_trusted = login == AUTH_ACCEPT;
     if (request->tls_name)
         login = name_answer(rules, request);
-    if (address == AUTH_REJECT || login == AUTH_REJECT)
-        return AUTH_REJECT;
-    return address == AUTH_ACCEPT || login == AUTH_ACCEPT ? AUTH_ACCEPT : AUTH_REJECT;
+    return combine(rules, request, login, *ret_trusted);
 }
 
 enum auth_answer auth_decide(const struct xlator *xl, const struct auth_request *request,
@@ -181,24 +214,32 @@ bool auth_login_is_valid(const struct xlator *xl, const struct auth_request *req
     return login_answer(&xl->options, request) == AUTH_ACCEPT;
 }
 
-static bool stays(const struct option_set *rules, const struct auth_request *request,
-                  bool is_trusted)
+static enum auth_answer stays(const struct option_set *rules, const struct auth_request *request,
+                              bool is_trusted)
 {
-    enum auth_answer address = address_answer(rules, request);
     enum auth_answer name = request->tls_name ? name_answer(rules, request) : AUTH_DONT_CARE;
 
-    if (address == AUTH_REJECT || name == AUTH_REJECT)
-        return false;
-    return address == AUTH_ACCEPT || name == AUTH_ACCEPT || is_trusted;
+    return combine(rules, request, name == AUTH_DONT_CARE && is_trusted ? AUTH_ACCEPT : name,
+                   is_trusted);
 }
 
-bool auth_stays(const struct xlator *xl, const struct auth_request *request, bool is_trusted)
+enum auth_answer auth_stays(const struct xlator *xl, const struct auth_request *request,
+                            bool is_trusted)
 {
     struct option_set rules = {};
-    bool ret = rules_copy(xl, &rules) == 0 && stays(&rules, request, is_trusted);
+    const enum auth_answer answer = rules_copy(xl, &rules) == 0 ? stays(&rules, request, is_trusted)
+                                                                : AUTH_REJECT;
 
     option_set_fini(&rules);
-    return ret;
+    return answer;
+}
+
+void auth_refresh_names(const struct option_set *rules)
+{
+    for (unsigned i = 0; i < rules->count; i++)
+        if (fnmatch("auth.addr.*", rules->pairs[i].key, 0) == 0 ||
+            fnmatch("auth.ip.*", rules->pairs[i].key, 0) == 0)
+            address_list_refresh(rules->pairs[i].value);
 }
 
 /* --- rules that never count ------------------------------------------------------------------ */

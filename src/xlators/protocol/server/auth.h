@@ -18,7 +18,8 @@ struct auth_request {
     bool strict_accept;           /* without credentials: rejected */
 };
 
-enum auth_answer { AUTH_REJECT, AUTH_ACCEPT, AUTH_DONT_CARE };
+/* AUTH_UNRESOLVED: it depends on a host name for which the name service has never answered. */
+enum auth_answer { AUTH_REJECT, AUTH_ACCEPT, AUTH_DONT_CARE, AUTH_UNRESOLVED };
 
 /* Any module's reject rejects, else any accept accepts, else rejected. Over TLS the name in the
  * certificate counts in place of user and password. *ret_trusted: the volume's own user name and
@@ -29,7 +30,9 @@ enum auth_answer auth_decide(const struct xlator *xl, const struct auth_request 
 bool auth_login_is_valid(const struct xlator *xl, const struct auth_request *request) nowait;
 /* Of a client that was accepted, after the rules changed: whether it still is. is_trusted stands
  * for its user and password. */
-must_check bool auth_stays(const struct xlator *xl, const struct auth_request *request,
-                           bool is_trusted);
+must_check enum auth_answer auth_stays(const struct xlator *xl, const struct auth_request *request,
+                                       bool is_trusted);
+/* Looks up the rules' host names in the background, so that they are known in an outage. */
+void auth_refresh_names(const struct option_set *rules) nowait;
 /* Logs the rules for a brick that is not there: its name is misspelt, and the rule does nothing. */
 void auth_report_strays(const struct xlator *xl);

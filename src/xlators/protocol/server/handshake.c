@@ -92,7 +92,11 @@ static int authenticate(struct handshake *shake, const char *brick, bool *ret_tr
         .allow_insecure = server->allow_insecure,
         .strict_accept = server->strict_auth_accept,
     };
-    if (auth_decide(shake->xl, &request, ret_trusted) != AUTH_ACCEPT)
+    const enum auth_answer answer = auth_decide(shake->xl, &request, ret_trusted);
+    if (answer == AUTH_UNRESOLVED)
+        return refuse(shake, -EAGAIN,
+                      "no name server answers for a host in auth.allow or auth.reject");
+    if (answer != AUTH_ACCEPT)
         return refuse(shake, -EACCES, "Authentication failed%s%s",
                       request.tls_name ? " for certificate name " : "",
                       request.tls_name ? request.tls_name : "");

@@ -408,7 +408,15 @@ static int rights_renew(struct serving *serving, struct rpc_request *req)
 
     if (session->rules == rules || (!server->dynamic_auth && !session->login.is_revoked))
         return 0;
-    if (!auth_stays(session->server, &request, session->client->trusted)) {
+    if (session->unresolved_rules == rules && env_now_ns() < session->resolve_again_ns)
+        return 0;
+    const enum auth_answer answer = auth_stays(session->server, &request, session->client->trusted);
+    if (answer == AUTH_UNRESOLVED && !session->login.is_revoked) { /* it stays for now */
+        session->resolve_again_ns = env_now_ns() + NS_PER_S;
+        session->unresolved_rules = rules;
+        return 0;
+    }
+    if (answer != AUTH_ACCEPT) {
         if (rpc_conn_is_open(req->conn))
             log_info(session->server, 0, "client %s may no longer use %s",
                      rpc_conn_peer(req->conn), request.brick);

@@ -315,6 +315,7 @@ static int server_start(struct xlator *xl)
     note_boot(xl);
     lru_limit_apply(xl);
     auth_report_strays(xl);
+    auth_refresh_names(&xl->options);
     same_host_start(xl);
     ret = transport_is(server, "unix") ? listen_unix(xl) : listen_tcp(xl);
     if (ret == 0 && (ret = server_rdma_start(xl)) < 0)
@@ -361,6 +362,7 @@ static int server_reconfigure(struct xlator *xl, const struct option_set *set)
     int ret = tls_take(xl, set);
     epochs_configure(xl);
     placement_configure(xl);
+    auth_refresh_names(set);
     server->rules++;
     relay_reset(&server->bulk.relay);
     xl->graph->cache_epoch++;

@@ -75,6 +75,8 @@ struct session {
     struct inode *subdir;          /* what the client takes for the root, or NULL */
     char *subdir_path;             /* as it asked for it, or NULL */
     _Atomic uint32_t rules;        /* server->rules by which it was accepted */
+    _Atomic uint32_t unresolved_rules; /* newer ones that gave AUTH_UNRESOLVED, and: */
+    _Atomic uint64_t resolve_again_ns;
     struct session_placement *placement; /* of a GlusterFS client, or NULL */
     struct rights rights;          /* of its latest connection */
     struct confinement *confinement; /* with rights.is_confined, or NULL */

@@ -71,6 +71,8 @@ void nfs_exports_file_refresh(struct nfs_server *server)
     hop(pool_default(), load, &loading);
     if (!loading.table)
         return;
+    for (size_t i = 0; i < loading.table->count; i++) /* so that they are known in an outage */
+        address_list_refresh(loading.table->entries[i].client);
     HOLD(&server->mutex);
     nfs_table_unref(server->table);
     server->table = loading.table;

@@ -21,10 +21,10 @@ static void name_look_up(struct nfs_peer *peer)
 {
     const int ret = env_host_name(peer->address, peer->name);
     const bool is_confirmed = ret == 0 && !strpbrk(peer->name, "*?[/") &&
-                              address_matches(peer->name, peer->address, peer->host);
+                              address_match(peer->name, peer->address, peer->host) > 0;
 
     peer->is_looked_up = true;
-    peer->is_uncertain = !is_confirmed && ret != -ENOENT;
+    peer->is_uncertain |= !is_confirmed && ret != -ENOENT;
     if (!is_confirmed)
         peer->name[0] = '\0';
 }
@@ -36,8 +36,16 @@ bool nfs_peer_is_named(struct nfs_peer *peer, const char *pattern)
     return peer->name[0] && fnmatch(pattern, peer->name, FNM_CASEFOLD) == 0;
 }
 
+bool nfs_peer_has_address(struct nfs_peer *peer, const char *item)
+{
+    const int ret = address_match(item, peer->address, peer->host);
+
+    peer->is_uncertain |= ret < 0;
+    return ret > 0;
+}
+
 bool nfs_peer_matches(struct nfs_peer *peer, const char *item)
 {
-    return address_matches(item, peer->address, peer->host) ||
+    return nfs_peer_has_address(peer, item) ||
            (nfs_item_is_name(item) && strpbrk(item, "*?[") && nfs_peer_is_named(peer, item));
 }

@@ -20,3 +20,5 @@ bool nfs_item_is_name(const char *item) nowait;
 bool nfs_peer_is_named(struct nfs_peer *peer, const char *pattern);
 /* Like address_matches, but also for names with wildcards. */
 bool nfs_peer_matches(struct nfs_peer *peer, const char *item);
+/* The same without a reverse lookup, so a pattern of names never matches. */
+bool nfs_peer_has_address(struct nfs_peer *peer, const char *item);
