@@ -15,6 +15,7 @@ mgmt_sources += files(
     'redundancy.c',
     'report.c',
     'report_volume.c',
+    'resolver.c',
     'survey.c',
     'survey_collect.c',
     'tables.c',

@@ -6,6 +6,7 @@
 /* clang-format off */
 #define FEATURES(X) \
     X(server_health) \
+    X(resolver_health) \
     X(slow_feature) \
     X(volume_commands) \
     X(volume_health) \
