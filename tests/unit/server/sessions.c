@@ -436,6 +436,28 @@ static void nobody_gets_the_session_of_another_host(void)
     brick_stop();
 }
 
+static void a_token_moves_a_session_once(void)
+{
+    brick_start();
+    struct session *anne = session_from(ANNE, "10.0.0.1", 1);
+    struct session *guess = session_from(ANNE, "10.0.0.9", 2);
+    struct session *moved = session_from(ANNE, "10.0.0.2", 2);
+    struct session *clone = session_from(ANNE, "10.0.0.1", 3);
+    check(sessions_claim(fx->top, anne) == anne);
+    sessions_settle(fx->top, anne, NULL);
+    gfid_generate(&guess->identity.token);
+    moved->identity.token = clone->identity.token = anne->identity.token;
+    check(sessions_claim(fx->top, guess) == guess);
+    sessions_settle(fx->top, guess, NULL);
+    check(sessions_claim(fx->top, moved) == anne);
+    sessions_settle(fx->top, anne, NULL);
+    check(sessions_claim(fx->top, clone) == clone);
+    check(strcmp(clone->client->session, ANNE) != 0);
+    sessions_settle(fx->top, clone, NULL);
+    session_unref(moved);
+    brick_stop();
+}
+
 static void await_away(unsigned count)
 {
     while (sessions_away(fx->top) != count)
@@ -508,6 +530,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(who_is_heard_keeps_its_connection, SIM_ONLY),
     FIBER_CASE(the_end_of_reclaiming_is_passed_on, ALL),
     FIBER_CASE(nobody_gets_the_session_of_another_host, ALL),
+    FIBER_CASE(a_token_moves_a_session_once, ALL),
     FIBER_CASE(who_used_a_brick_that_has_left_is_gone, ALL),
     FIBER_CASE(who_is_away_longest_goes_when_there_are_too_many, SIM_ONLY),
 };

@@ -127,6 +127,8 @@ static int set_session(struct remote *remote, uint32_t generation, struct dict *
     int ret = dict_set_str(dict, SESSION_KEY, gfid_format(&remote->session, uuid));
     if (ret == 0)
         ret = dict_set_uint(dict, TURN_KEY, remote->handshakes);
+    if (ret == 0 && !gfid_equal(&remote->resume_token, &gfid_null))
+        ret = dict_set_str(dict, RESUME_TOKEN_KEY, gfid_format(&remote->resume_token, uuid));
     if (ret < 0 || !remote->life)
         return ret;
     ret = remote_fds_offer(remote, generation, &bits, &bytes);
@@ -297,6 +299,8 @@ static void note_session(struct remote *remote, const struct dict *answer, uint3
     remote_expiry_connected(remote, answer);
     *ret_is_kept = remote->life && session && strcmp(session, "resumed") == 0;
     remote->has_session = session != NULL;
+    if (gfid_parse(dict_get_str(answer, RESUME_TOKEN_KEY) ?: "", &remote->resume_token) < 0)
+        remote->resume_token = gfid_null;
     remote->vouching = vouching_of(answer);
     set_heartbeat(remote);
     if (*ret_is_kept)

@@ -121,6 +121,7 @@ struct remote {
     struct rpc_client *rpc;
     char *identity;                   /* process-uuid up to RECON_NO */
     gfid_t session;                   /* by which a brick knows us again, for our whole life */
+    gfid_t resume_token;              /* from its latest handshake. The connector's */
     _Atomic uint32_t generation;      /* of the connection that serves; 0: none does */
     _Atomic uint32_t era;             /* counts how often a brick began anew with us */
     _Atomic uint32_t boot;            /* counts how often the brick's host began anew */

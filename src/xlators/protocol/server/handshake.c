@@ -186,6 +186,8 @@ static void read_identity(const struct handshake *shake, struct session *session
         return;
     gfid_format(&name, identity->uuid);
     identity->host = *rpc_conn_address(shake->req->conn);
+    if (gfid_parse(dict_get_str(shake->in, RESUME_TOKEN_KEY) ?: "", &identity->token) < 0)
+        identity->token = gfid_null;
     identity->turn = session->life = (uint64_t)turn;
     session->client->session = gfid_format(&name, session->client->session_text);
 }
@@ -318,7 +320,11 @@ static int find_former(struct handshake *shake)
         return refuse(shake, -ENOTCONN, "the brick is no longer exported");
     struct server *server = shake->xl->state;
     count_add(&server->resumed, shake->is_resumed);
+    char token[UUID_TEXT_SIZE];
     int ret = dict_set_str(shake->out, BOOT_KEY, server->boot);
+    if (ret == 0)
+        ret = dict_set_str(shake->out, RESUME_TOKEN_KEY,
+                           gfid_format(&session->identity.token, token));
     if (ret == 0)
         ret = dict_set_uint(shake->out, CLOCK_KEY, env_now_ns());
     if (ret == 0)

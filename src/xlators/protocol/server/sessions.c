@@ -15,6 +15,7 @@
 
 #define KEEPER_TICK_NS (250 * NS_PER_MS) /* while there is something to look at */
 #define STUCK_NS NS_PER_S
+#define MISSED_BEAT_NS (2500 * NS_PER_MS) /* clients send a heartbeat every 2 s */
 
 static struct sessions *sessions_of(const struct xlator *xl)
 {
@@ -69,14 +70,31 @@ static bool same_identity(const struct identity *a, const struct identity *b)
     return strcmp(a->uuid, b->uuid) == 0 && same_host(&a->host, &b->host);
 }
 
+/* A token works once, so of a client and its clone only one can go on. */
+static bool has_moved(const struct identity *former, const struct identity *fresh)
+{
+    return strcmp(former->uuid, fresh->uuid) == 0 && former->turn < fresh->turn &&
+           former->host.sockaddr.ss_family != AF_UNIX &&
+           fresh->host.sockaddr.ss_family != AF_UNIX && gfid_equal(&former->token, &fresh->token);
+}
+
+static bool is_heard_locked(const struct session *session)
+{
+    return session->conn && env_now_ns() < rpc_conn_heard_ns(session->conn) + MISSED_BEAT_NS;
+}
+
 static struct session *find_locked(struct sessions *all, const struct session *fresh)
 {
-    struct session *session;
-    TAILQ_FOREACH (session, &all->list, link)
-        if (session->export_ == fresh->export_ &&
-            same_identity(&session->identity, &fresh->identity))
+    struct session *session, *moved = NULL;
+    TAILQ_FOREACH (session, &all->list, link) {
+        if (session->export_ != fresh->export_)
+            continue;
+        if (same_identity(&session->identity, &fresh->identity))
             return session;
-    return NULL;
+        if (has_moved(&session->identity, &fresh->identity) && !is_heard_locked(session))
+            moved = session;
+    }
+    return moved;
 }
 
 void sessions_ended_locked(struct sessions *all, struct session *session)
@@ -94,7 +112,8 @@ static void inherit_answers_locked(struct sessions *all, struct session *fresh)
 {
     for (unsigned i = 0; i < SESSIONS_ENDED_MAX; i++) {
         struct ended *ended = &all->ended[i];
-        if (!ended->answers.ring || !same_identity(&ended->identity, &fresh->identity))
+        if (!ended->answers.ring || !(same_identity(&ended->identity, &fresh->identity) ||
+                                      has_moved(&ended->identity, &fresh->identity)))
             continue;
         answers_fini(&fresh->answers);
         fresh->answers = ended->answers;
@@ -182,6 +201,7 @@ struct session *sessions_claim(struct xlator *xl, struct session *fresh)
         fcond_wait(&all->changed, &all->mutex, "a session that is claimed");
     if (!former) {
         inherit_answers_locked(all, fresh);
+        gfid_generate(&fresh->identity.token);
         fresh->is_claimed = true;
         enlist_locked(all, fresh);
         return fresh;
@@ -190,6 +210,8 @@ struct session *sessions_claim(struct xlator *xl, struct session *fresh)
         return NULL;
     former->is_claimed = true;
     former->identity.turn = fresh->identity.turn;
+    former->identity.host = fresh->identity.host;
+    gfid_generate(&former->identity.token);
     if (former->conn)
         rpc_conn_close(former->conn);
     await_drained_locked(all, former);

@@ -37,10 +37,11 @@ enum { SESSIONS_ENDED_MAX = 64 };  /* whose answers are kept: their clients may 
 #define SESSION_RESTING_TERM_NS (60 * NS_PER_S)
 #define SESSION_AWAY_NS (600 * NS_PER_S)   /* of one that was cut off */
 
-/* Who a client says it is, and from where: both have to be the same to come back. */
+/* Who a client says it is, and from where. From another address it also needs the token. */
 struct identity {
     char uuid[UUID_TEXT_SIZE]; /* "": it cannot come back */
     struct env_address host;   /* the port does not count */
+    gfid_t token;              /* as presented; once claimed, the secret for its next connection */
     uint64_t turn;             /* its connections count up: an older one never takes over */
 };
 
