@@ -39,8 +39,10 @@ enum {
     CERTIFICATE_BYTES_MAX = 64 * 1024,
     PATH_BYTES = TLS_PATH_SIZE,
     SUBJECT_BYTES = 200,
+    SUITES_BYTES = 512,
+    KEY_RECORDS = 1 << 16,         /* 1 GiB at most; RFC 8446, 5.5, allows 2^24.5 */
 };
-#define POOL_CIPHERS "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
+#define FASTEST_SUITE "TLS_AES_128_GCM_SHA256"
 #define DIRECTORY "/etc/ssl"
 #define OTHER_DIRECTORY "/usr/lib/ssl" /* where Debian's packages look */
 #define ACCESS_FILE "/var/lib/glusterd/secure-access"
@@ -68,6 +70,7 @@ struct tls {
     struct flow in, out, sending;
     uint8_t *plain;              /* small pieces, until they fill a record */
     uint32_t plain_bytes, turn_bytes;
+    uint64_t key_records;        /* sent with the present key */
     bool has_pending;            /* OpenSSL may have more for the receiver */
     int result;                  /* of a step of the handshake: 1, 0: not yet, -errno */
     char peer_name[TLS_NAME_SIZE], why[TLS_WHY_SIZE];
@@ -456,6 +459,25 @@ static int dh_load(struct tls *tls, SSL_CTX *context)
     return file_unusable(tls, "ssl.dh-param", path);
 }
 
+/* Puts the fastest suite of TLS 1.3 first, if the host's policy allows it. */
+static void suites_reorder(SSL_CTX *context)
+{
+    const STACK_OF(SSL_CIPHER) *allowed = SSL_CTX_get_ciphers(context);
+    char suites[SUITES_BYTES] = FASTEST_SUITE;
+    bool is_allowed = false;
+
+    for (int i = 0; i < sk_SSL_CIPHER_num(allowed); i++) {
+        const SSL_CIPHER *suite = sk_SSL_CIPHER_value(allowed, i);
+        const size_t used = strlen(suites);
+        if (strcmp(SSL_CIPHER_get_name(suite), FASTEST_SUITE) == 0)
+            is_allowed = true;
+        else if (SSL_CIPHER_get_kx_nid(suite) == NID_kx_any)
+            snprintf(suites + used, sizeof(suites) - used, ":%s", SSL_CIPHER_get_name(suite));
+    }
+    if (is_allowed)
+        SSL_CTX_set_ciphersuites(context, suites);
+}
+
 static int rules_set(struct tls *tls, SSL_CTX *context)
 {
     const struct tls_config *config = tls->config;
@@ -472,7 +494,7 @@ static int rules_set(struct tls *tls, SSL_CTX *context)
     SSL_CTX_set_verify_depth(context, config->depth);
     if (config->is_pool) {
         X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_NO_CHECK_TIME);
-        SSL_CTX_set_ciphersuites(context, POOL_CIPHERS);
+        suites_reorder(context);
     }
     if (config->ciphers && SSL_CTX_set_cipher_list(context, config->ciphers) != 1)
         return explain(tls, -EINVAL, "ssl.cipher-list %s names no known cipher", config->ciphers);
@@ -810,12 +832,21 @@ static void lane_share(void)
         fiber_yield();
 }
 
+/* OpenSSL leaves this to the program. An update that it refuses is tried with the next record. */
+static void key_use_locked(struct tls *tls)
+{
+    if (++tls->key_records > KEY_RECORDS && SSL_version(tls->ssl) >= TLS1_3_VERSION &&
+        SSL_key_update(tls->ssl, SSL_KEY_UPDATE_NOT_REQUESTED) == 1)
+        tls->key_records = 1;
+}
+
 /* Returns how many bytes wait to be sent. */
 static int record_write(struct tls *tls, const void *data, size_t bytes)
 {
     size_t written;
     errors_clear();
     HOLD(&tls->mutex);
+    key_use_locked(tls);
     if (SSL_write_ex(tls->ssl, data, bytes, &written) != 1)
         return -EPROTO; /* the reader has ended the session, or there is no memory */
     assert(written == bytes);

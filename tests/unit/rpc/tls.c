@@ -313,10 +313,49 @@ static void a_server_stops_in_the_middle_of_a_handshake(void)
     check_equal(env_close(fd), 0);
 }
 
+/* --- keys ------------------------------------------------------------------------------------- */
+
+static struct tls *accepted;
+
+static void accept_one(void *fd)
+{
+    char why[TLS_WHY_SIZE];
+    check_equal(tls_open(config, *(int *)fd, TLS_SERVER, why, &accepted), 0);
+}
+
+/* The sizes are RFC 8446's: header, content, its type, and the tag. */
+static void a_key_is_replaced_after_65536_records(void)
+{
+    enum { BATCH = 1024, RECORD = 5 + 1 + 1 + 16, KEY_UPDATE = 5 + 5 + 1 + 16 };
+    char why[TLS_WHY_SIZE], heard[BATCH];
+    struct env_transfer transfer;
+    struct tls *tls;
+    int fds[2];
+
+    check_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
+    check_equal(fiber_start("accept", accept_one, &fds[1]), 0);
+    check_equal(tls_open(config, fds[0], TLS_CLIENT, why, &tls), 0);
+    while (!accepted)
+        env_sleep(NS_PER_MS);
+    for (unsigned batch = 0; batch < 66; batch++) {
+        for (unsigned i = 0; i < BATCH; i++)
+            check_equal(tls_write(tls, &(struct iovec){ &bulk[i], 1 }, 1), 0);
+        check_equal(tls_flush(tls), 0);
+        check_equal(env_transfer(fds[1], &transfer), 0);
+        check_equal(transfer.unread_bytes, BATCH * RECORD + (batch == 64 ? KEY_UPDATE : 0));
+        check_equal(tls_recv_all(accepted, &(struct iovec){ heard, BATCH }, 1), BATCH);
+        check(memcmp(heard, bulk, BATCH) == 0);
+    }
+    tls_free(tls);
+    tls_free(TAKE(accepted));
+    check_equal(env_close(fds[0]) ?: env_close(fds[1]), 0);
+}
+
 static const struct fiber_case cases[] = {
     FIBER_CASE(messages_of_every_size_pass, REAL),
     FIBER_CASE(many_fibers_share_a_connection, REAL),
     FIBER_CASE(it_fits_a_fiber, REAL),
+    FIBER_CASE(a_key_is_replaced_after_65536_records, REAL),
     FIBER_CASE(nonsense_ends_its_connection_only, REAL),
     FIBER_CASE(who_speaks_in_the_clear_is_told, REAL),
     FIBER_CASE(a_server_stops_in_the_middle_of_a_handshake, REAL),
