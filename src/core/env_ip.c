@@ -14,6 +14,8 @@
 #include <netpacket/packet.h>
 #include <string.h>
 
+#include "core/env_uplinks.h"
+
 union netlink_reply {
     struct nlmsghdr header;
     char bytes[8192];
@@ -69,6 +71,13 @@ static bool is_on_network(const struct ifaddrs *one, const struct env_ip *ip, un
     return bits == prefix;
 }
 
+static bool is_unplugged(const char *name)
+{
+    struct env_uplinks uplinks;
+
+    return env_uplinks(if_nametoindex(name), &uplinks) == 0 && !uplinks.has_carrier;
+}
+
 static int mac_find(const struct ifaddrs *list, struct env_interface *interface)
 {
     for (const struct ifaddrs *one = list; one; one = one->ifa_next) {
@@ -93,7 +102,7 @@ int env_ip_locate(const struct env_ip *ip, unsigned prefix, struct env_interface
         const uint8_t *own = bytes_of(one->ifa_addr, ip);
         if (ip->family == AF_INET && own && memcmp(own, ip->bytes, ip->size) == 0)
             break; /* it has become the primary address, which has cost the network its route */
-        if (!is_on_network(one, ip, prefix))
+        if (!is_on_network(one, ip, prefix) || is_unplugged(one->ifa_name))
             continue;
         ret_interface->index = (int)if_nametoindex(one->ifa_name);
         ret_interface->prefix = (uint8_t)prefix;

@@ -123,24 +123,39 @@ static union socket_address socket_address_of(const struct env_ip *ip)
     return address;
 }
 
+static uint16_t checksum_of(const struct tcphdr *segment, const struct env_ip *ip,
+                            const struct env_ip *peer)
+{
+    uint32_t sum = words_sum(ip->bytes, ip->size) + words_sum(peer->bytes, peer->size) +
+                   IPPROTO_TCP + sizeof(*segment) +
+                   words_sum((const void *)segment, sizeof(*segment));
+
+    while (sum > UINT16_MAX)
+        sum = (sum & UINT16_MAX) + (sum >> 16);
+    return htons((uint16_t)~sum);
+}
+
+/* A firewall that tracks connections drops a segment if either number is ahead of the real one. Of
+ * 0 and 2^31, one is always behind. */
 int env_ip_tickle(const struct env_ip *ip, uint16_t port, const struct env_ip *peer,
                   uint16_t peer_port)
 {
     const union socket_address from = socket_address_of(ip), to = socket_address_of(peer);
-    struct tcphdr segment = { .th_sport = htons(port),
-                              .th_dport = htons(peer_port),
-                              .th_off = sizeof(segment) / 4,
-                              .th_flags = TH_ACK,
-                              .th_win = UINT16_MAX };
-    uint32_t sum = words_sum(ip->bytes, ip->size) + words_sum(peer->bytes, peer->size) +
-                   IPPROTO_TCP + sizeof(segment) + words_sum((void *)&segment, sizeof(segment));
     AUTO_FD fd = socket(ip->family, SOCK_RAW | SOCKET_FLAGS, IPPROTO_TCP);
 
-    while (sum > UINT16_MAX)
-        sum = (sum & UINT16_MAX) + (sum >> 16);
-    segment.th_sum = htons((uint16_t)~sum);
-    if (fd < 0 || bind(fd, &from.any, sizeof(from)) < 0 ||
-        sendto(fd, &segment, sizeof(segment), 0, &to.any, sizeof(to)) < 0)
+    if (fd < 0 || bind(fd, &from.any, sizeof(from)) < 0)
         return -errno;
+    for (uint32_t halves = 0; halves < 4; halves++) {
+        struct tcphdr segment = { .th_sport = htons(port),
+                                  .th_dport = htons(peer_port),
+                                  .th_seq = htonl(halves / 2 << 31),
+                                  .th_ack = htonl(halves % 2 << 31),
+                                  .th_off = sizeof(segment) / 4,
+                                  .th_flags = TH_ACK,
+                                  .th_win = UINT16_MAX };
+        segment.th_sum = checksum_of(&segment, ip, peer);
+        if (sendto(fd, &segment, sizeof(segment), 0, &to.any, sizeof(to)) < 0)
+            return -errno;
+    }
     return 0;
 }

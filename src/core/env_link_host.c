@@ -10,11 +10,11 @@
 
 #include "core/address.h"
 #include "core/env_link.h"
+#include "core/env_uplinks.h"
 
 enum {
     LINE_BYTES = 8192,
     LOOPBACK_MTU_MIN = 65535,
-    RECEIVE_COLUMNS = 8, /* of /proc/net/dev */
 };
 
 /* Returns its MTU. Connecting a datagram socket sends nothing. */
@@ -70,20 +70,12 @@ static int interface_find(const struct env_address *peer, char name[IF_NAMESIZE]
 
 int env_link_bytes(const struct env_address *peer, uint64_t ret_bytes[2])
 {
-    char name[IF_NAMESIZE], line[512];
-    FILE *file = interface_find(peer, name) == 0 ? fopen("/proc/net/dev", "re") : NULL;
-    int ret = -ENODEV;
+    struct env_uplinks uplinks = { 0 };
+    char name[IF_NAMESIZE];
+    const int ret = interface_find(peer, name) ?: env_uplinks(if_nametoindex(name), &uplinks);
 
-    while (file && ret < 0 && fgets(line, sizeof(line), file)) {
-        char *rest = line + strspn(line, " ");
-        if (strcmp(strsep(&rest, ":"), name) != 0 || !rest)
-            continue;
-        for (unsigned column = 0; column <= RECEIVE_COLUMNS; column++)
-            ret_bytes[column > 0] = strtoull(rest, &rest, 10);
-        ret = 0;
-    }
-    if (file)
-        fclose(file);
+    ret_bytes[0] = uplinks.received_bytes;
+    ret_bytes[1] = uplinks.sent_bytes;
     return ret;
 }
 

@@ -5,6 +5,7 @@ executable('fsdiff', 'fsdiff.c', 'fsdiff_ops.c', 'fsdiff_run.c', 'fsdiff_tree.c'
 
 # Runs a program as a hardened host would: for tests/interop/b_confined.py.
 executable('confine', 'confine.c', c_args: '-D_GNU_SOURCE')
+executable('link-bytes', 'link_bytes.c', dependencies: core)
 shared_module('like-zfs', 'like_zfs.c', name_prefix: '', override_options: ['b_sanitize=none'])
 shared_module('clock-ahead', 'clock_ahead.c', name_prefix: '',
     override_options: ['b_sanitize=none'])
