@@ -54,6 +54,8 @@ def entries_apply_to_every_request(test, site):
     site.write("netgroups", "outer (s2,,) \\\n inner\ninner outer ( client ,,)\nloop loop (-,,)\n")
     for text, expected in (("/v client", nfs.ROFS), ("/v/ @outer(rw) *(ro) # all", 0),
                            ("/v @loop(rw) s2(rw)\n/vv *(rw)\n/v/a *(rw)", nfs.ACCES),
+                           ("/v *(rw)\n# /old s2(rw) \\\n/v client(ro)", nfs.ROFS),
+                           ("/v *(ro) # but \\\n/v client(rw)", 0),
                            ("/v cl*(rw) 10.79.0.0/24(ro)", nfs.ROFS), ("/v -rw,sec=sys cl*", 0)):
         site.write("exports", text)
         eventually(test, site.change, expected, repr(text))

@@ -26,13 +26,26 @@ static int refuse(const struct parser *parser, const char *what, const char *wor
     return -EINVAL;
 }
 
-/* Joins continued lines. */
+/* Whether a word outside of quotes begins with '#'. */
+static bool has_comment(const char *line, const char *end)
+{
+    bool is_quoted = false;
+
+    for (const char *at = line; at < end; at++) {
+        is_quoted ^= *at == '"';
+        if (*at == '#' && !is_quoted && (at == line || strchr(BLANKS "\")", at[-1])))
+            return true;
+    }
+    return false;
+}
+
+/* Joins continued lines. A comment is never continued. */
 static char *line_next(struct parser *parser, char **rest)
 {
     parser->line++;
-    for (char *end = *rest; end && (end = strchr(end, '\n'));) {
+    for (char *line = *rest, *end; line && (end = strchr(line, '\n')); line = end) {
         char *last = end - (end > *rest && end[-1] == '\r');
-        if (last == *rest || last[-1] != '\\')
+        if (last == *rest || last[-1] != '\\' || has_comment(line, end))
             break;
         last[-1] = end[0] = ' ';
         parser->line++;
