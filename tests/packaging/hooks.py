@@ -14,6 +14,7 @@ import harness
 
 SMB_CONF = """[global]
    workgroup = OURS
+   vfs objects = acl_xattr streams_xattr
 [gluster-manual]
    path = /
    comment = available = by hand
@@ -57,11 +58,12 @@ def share_follows_the_volume(test, pool, etc):
     test.check("neither on" in server.gluster("volume", "set", "v", "user.smb", "enabel"), "a typo")
     after("set v user.smb enable", "yes")
     test.check(config.read_text().startswith(SMB_CONF), "other shares are unchanged")
-    test.equal(parameter("vfs objects"), "fileid", "the share's module")
-    config.write_text(config.read_text() + "   valid users = alice\n")
+    test.equal(parameter("vfs objects"), modules := "acl_xattr streams_xattr fileid", "modules")
+    config.write_text(config.read_text().replace(modules, "fileid") + "   valid users = alice\n")
     for command, available in (("stop v", "no"), ("start v", "yes"), ("set v user.cifs off", "no"),
                                ("reset v user.cifs", "yes"), ("reset v user.smb", "no")):
         after(command, available)
+    test.equal(parameter("vfs objects"), modules, "the modules of a share from 0.6")
     test.equal(parameter("valid users"), "alice", "a setting made by hand")
     test.equal(config.read_text().count("[gluster-"), 2, "shares")
 
