@@ -3,6 +3,7 @@
 #include "georep/gsyncd.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/stat.h>
 
 #include "core/env.h"
@@ -115,8 +116,19 @@ static int agent_serve(struct secondary *secondary)
     return 0;
 }
 
+/* process_prepare has blocked the signal in all threads. */
+static void rotations_follow(void *unused)
+{
+    AUTO_FD signals = env_signal_open((const int[]){ SIGHUP }, 1);
+
+    (void)unused;
+    while (signals >= 0 && env_signal_wait(signals) == SIGHUP)
+        process_log_rotated();
+}
+
 static void agent_fiber(void *arg)
 {
+    (void)!fiber_start("log rotation", rotations_follow, NULL); /* else it keeps its log file */
     _exit(agent_serve(arg));
 }
 

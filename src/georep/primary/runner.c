@@ -19,6 +19,7 @@ enum {
     ROUND_MS = 1000,
     POLL_MS = 50,
     RETRY_MS = 3000,
+    RETRY_MS_MAX = 30000,
     ENROLL_MS = 10000,
     PING_MS = 10000,
     SILENCE_S = 180,
@@ -230,6 +231,19 @@ static int rounds_run(struct runner *runner)
     return MIN(ret, 0);
 }
 
+/* Since OpenSSH 9.8 each failed login costs its address up to 5 s, and at 15 s sshd drops all of
+ * its connections, including the one that would install new keys. */
+static unsigned retry_ms_after(const struct runner *runner)
+{
+    static const char *const refusals[] = { "Permission denied (", "Too many authentication",
+                                            "Host key verification failed" };
+
+    for (size_t i = 0; i < ARRAY_SIZE(refusals); i++)
+        if (strstr(runner->error, refusals[i]))
+            return MIN(2 * runner->retry_ms, (unsigned)RETRY_MS_MAX);
+    return RETRY_MS;
+}
+
 static void work(struct runner *runner)
 {
     AUTO_FD errors = memfd_create("ssh-errors", MFD_CLOEXEC);
@@ -245,6 +259,7 @@ static void work(struct runner *runner)
         error_note(runner, errors, ret);
         log_warn("gsyncd", 0, "session %s: %s", field_text(runner->session, "name"), runner->error);
     }
+    runner->retry_ms = retry_ms_after(runner);
     runner->status = "Faulty";
     runner->link.is_broken = true;
     ssh_kill(runner);
@@ -329,12 +344,12 @@ static void runner_run(void *arg)
             absence_explain(runner);
         const bool stays = ret == 0 && keeps_lead(&runner->sync);
         if (stays)
-            pause_for(runner, RETRY_MS);
+            pause_for(runner, runner->retry_ms);
         if (ret == 0)
             (void)!election_lock(runner, RANGE_UNLOCK); /* a lost connection has released it */
         runner->status = ret == -EAGAIN ? "Passive" : "Faulty";
         if (!stays)
-            pause_for(runner, ret == -EAGAIN ? ROUND_MS : RETRY_MS);
+            pause_for(runner, ret == -EAGAIN ? ROUND_MS : runner->retry_ms);
     }
     runner->is_over = true;
 }
@@ -344,6 +359,7 @@ int runner_start(struct runner *runner)
     struct sync *sync = &runner->sync;
 
     runner->status = "Initializing...";
+    runner->retry_ms = RETRY_MS;
     runner->hosts = geo_hosts(runner->session);
     sync->graph = runner->graph;
     sync->link = &runner->link;

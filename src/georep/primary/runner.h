@@ -24,6 +24,7 @@ struct runner {
     struct sync sync;
     struct points points;
     struct link link;
+    unsigned retry_ms;
     pid_t ssh;     /* 0: there is none */
     json_t *hosts; /* of the secondary; the first is in use */
 };
