@@ -137,6 +137,8 @@ bool heal_must_yield(const struct heal *heal) nowait;
 /* --- heal_metadata.c -------------------------------------------------------------------------- */
 
 bool heal_metadata_matches(const struct heal *heal, unsigned a, unsigned b) nowait;
+/* Before one of the inspected inode's names is added or removed on that brick. */
+void heal_ctime(struct heal *object, unsigned brick);
 bool heal_xattrs_match(const struct heal *heal, unsigned a, unsigned b) nowait;
 /* Copies the owner, mode and xattrs of the inspected inode. */
 must_check int heal_metadata(struct heal *heal, unsigned source, brick_set sinks);

@@ -88,6 +88,7 @@ int heal_remove_name(const struct heal_lock *placement, unsigned brick, struct i
     assert(placement->domain == DOMAIN_PLACEMENT && placement->held);
     if (!(object->present & BRICK_BIT(brick)))
         return -EAGAIN;
+    heal_ctime(object, brick);
     if (!S_ISDIR(stat->mode) && (is_only_here || stat->nlink > 1))
         return name_delete(object, brick, parent, name);
     AUTO(inode) parking = inode_get(object->xl->graph->inodes, &gfid);

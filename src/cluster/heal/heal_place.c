@@ -30,6 +30,25 @@ int heal_lock_placement(struct heal *entry, const char *name, struct heal_lock *
     return ret < 0 ? ret : heal_inspect(lock->heal, NULL);
 }
 
+/* A change of names sets the inode's ctime, but leaves no mark on it. A copy that differs otherwise
+ * gets its times from its own heal, for which its ctime may have to choose the source. */
+void heal_ctime(struct heal *object, unsigned brick)
+{
+    if (!(object->present & object->mortar & BRICK_BIT(brick)))
+        return;
+    const struct iatt *own = heal_stat(object, brick), *latest = own;
+    for_each_brick(i, object->present) {
+        const struct iatt *other = heal_stat(object, i);
+        if (iatt_time_compare(other->ctime, latest->ctime) > 0 &&
+            iatt_time_compare(other->mtime, own->mtime) == 0 &&
+            heal_metadata_matches(object, i, brick))
+            latest = other;
+    }
+    if (latest != own) /* the name is healed either way */
+        (void)!heal_send(object, BRICK_BIT(brick), FOP_SETATTR, setattr, .inode = object->inode,
+                         .stat = *latest, .valid = VALID_CTIME);
+}
+
 int heal_drop_name(struct heal *entry, const char *name, unsigned brick)
 {
     AUTO(heal) object = NULL;
@@ -111,6 +130,7 @@ static int directory_move(struct heal *object, unsigned brick, struct heal *entr
 
 int heal_add_name(struct heal *object, struct heal *entry, const char *name, unsigned brick)
 {
+    heal_ctime(object, brick);
     if (S_ISDIR(heal_stat(object, brick)->mode))
         return directory_move(object, brick, entry, name);
     const int ret = heal_send(object, BRICK_BIT(brick), FOP_LINK, link, .inode = object->inode,

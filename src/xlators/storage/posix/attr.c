@@ -155,7 +155,8 @@ static int apply_change(const struct change *change)
 
 static void change_times(const struct change *change)
 {
-    if (change->valid & (VALID_ATIME | VALID_MTIME)) {
+    if ((change->valid & (VALID_ATIME | VALID_MTIME)) ||
+        (change->valid == VALID_CTIME && change->call->pid == PID_SELF_HEAL)) {
         mdata_set(change->posix, change->node, change->call, change->stat, change->valid);
         mdata_store(change->posix, change->node);
     }
