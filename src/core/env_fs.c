@@ -29,6 +29,8 @@ enum env_fs_kind env_fs_kind(int fd)
         return ENV_FS_XFS;
     if (fs.f_type == EXT4_SUPER_MAGIC)
         return ENV_FS_EXT4;
+    if ((uint32_t)fs.f_type == BTRFS_SUPER_MAGIC)
+        return ENV_FS_BTRFS;
     return fs.f_type == ZFS_MAGIC ? ENV_FS_ZFS : ENV_FS_OTHER;
 }
 

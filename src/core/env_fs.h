@@ -16,6 +16,7 @@ enum env_fs_kind {
     ENV_FS_XFS,
     ENV_FS_ZFS,
     ENV_FS_EXT4,
+    ENV_FS_BTRFS,
 };
 
 /* Always ENV_FS_OTHER in the simulator, whose runs must not depend on the host. */

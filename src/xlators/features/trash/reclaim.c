@@ -24,6 +24,7 @@ enum {
 
     NOISE_DIVISOR = 32, /* a brick that shares its disk reports only a part of what is freed */
     POLL_MS = 50,
+    SETTLE_MS = 200,
     QUIET_MS = 300,
     FIRST_CHANGE_MS = 3000,
     REST_FACTOR = 50,
@@ -151,12 +152,16 @@ static int step_begin(struct shortage *shortage)
 static int step_settle(struct shortage *shortage)
 {
     const int64_t before = shortage->free, deleted = shortage->deleted;
-    uint64_t rose_ns = env_now_ns();
+    uint64_t rose_ns = env_now_ns(), settle_ns = 0, late_ms = 0;
     bool has_changed;
 
     if (deleted == 0)
         return 0;
     for (int64_t most = before;; env_sleep(POLL_MS * NS_PER_MS)) {
+        if (shortage->set != QUOTA && env_now_ns() >= settle_ns) {
+            late_ms = trash_set_settle(shortage->sweep->io, shortage->set);
+            settle_ns = env_now_ns() + SETTLE_MS * NS_PER_MS;
+        }
         const int ret = trash_is_stopping(shortage->sweep->io) ? -ECANCELED : space_read(shortage);
         if (ret < 0)
             return ret;
@@ -165,8 +170,10 @@ static int step_settle(struct shortage *shortage)
         has_changed = llabs(shortage->free - before) > deleted / NOISE_DIVISOR;
         const bool is_plausible = has_changed ||
                                   may_be_hidden(shortage, shortage->in_vain + deleted);
+        const uint64_t wait_ms = (is_plausible ? QUIET_MS : FIRST_CHANGE_MS) +
+                                 (has_changed && most > before ? 0 : late_ms);
         if (shortage->free - before >= deleted - deleted / 8 ||
-            env_now_ns() - rose_ns > (is_plausible ? QUIET_MS : FIRST_CHANGE_MS) * NS_PER_MS)
+            env_now_ns() - rose_ns > wait_ms * NS_PER_MS)
             break;
     }
     shortage->in_vain = has_changed ? 0 : shortage->in_vain + deleted;

@@ -12,7 +12,8 @@
 #define OPEN_COUNT_KEY "glusterfs.open-fd-count"
 
 enum {
-    SHARDS_LOOKED_UP_MAX = 256
+    SHARDS_LOOKED_UP_MAX = 256,
+    SETTLE_MS_MAX = 60000,
 };
 
 /* Returns the translator whose children are the sets. It is valid until sets_leave. */
@@ -76,6 +77,21 @@ int trash_set_statfs(const struct trash_io *io, uint32_t set, struct fsstat *ret
     *ret_stat = out.statfs;
     statfs_reply_fini(&out);
     return ret;
+}
+
+uint64_t trash_set_settle(const struct trash_io *io, uint32_t set)
+{
+    AUTO(inode) root = trash_inode(io, &gfid_root);
+    AUTO(dict) xdata = dict_new();
+    const struct statfs_args in = { .inode = root, .xdata = xdata };
+    struct statfs_reply out = { 0 };
+    int64_t delay_ms = 0;
+
+    if (root && xdata && dict_set_int(xdata, SETTLE_SPACE_KEY, 1) == 0 &&
+        trash_set_call(io, set, FOP_STATFS, &in, &out) == 0)
+        (void)!dict_get_int(out.xdata, SETTLE_SPACE_KEY, &delay_ms); /* most bricks have none */
+    statfs_reply_fini(&out);
+    return MIN((uint64_t)delay_ms, (uint64_t)SETTLE_MS_MAX);
 }
 
 /* 0: the file is not sharded. */

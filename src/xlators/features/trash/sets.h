@@ -20,3 +20,6 @@ must_check int64_t trash_set_share(const struct trash_io *io, uint32_t set, cons
 /* Whether deleting the file would free its space only later. counts_opens: if it is open. */
 bool trash_file_is_pinned(const struct trash_io *io, const gfid_t *file, uint64_t size,
                           bool counts_opens);
+/* Has the set's bricks commit their deletions. Returns the milliseconds for which the freed space
+ * may still not show. */
+uint64_t trash_set_settle(const struct trash_io *io, uint32_t set);

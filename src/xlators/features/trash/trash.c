@@ -14,6 +14,22 @@
 #include "graph/bypass.h"
 #include "graph/subdir.h"
 
+/* In passthrough, ENOSPC goes straight to the program. Other leased writes that fail are repeated
+ * through the graph. */
+static unsigned trash_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)
+{
+    const struct fd *fd;
+
+    (void)xl, (void)child;
+    HOLD(&inode->slots.mutex);
+    LIST_FOREACH(fd, &inode->fds, of_inode)
+    {
+        if (bypass_of_open(fd->flags) & BYPASS_WRITE)
+            return BYPASS_READ | BYPASS_WRITE;
+    }
+    return BYPASS_ALL;
+}
+
 /* --- link counts ------------------------------------------------------------------------------ */
 
 static void links_hide(struct iatt *stat, void *gfid)
@@ -208,6 +224,6 @@ const struct xlator_type xlator_features_trash_client = {
     .fini = trash_fini,
     .reconfigure = trash_reconfigure,
     .forget = trash_forget,
-    .bypass = bypass_always,
+    .bypass = trash_bypass,
     .any = trash_any,
 };

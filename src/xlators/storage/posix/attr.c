@@ -5,11 +5,14 @@
 #include <linux/openat2.h>
 #include <stdlib.h>
 
+#include "core/env_fs.h"
+#include "fop/keys.h"
 #include "fop/lease_message.h"
 #include "fop/write_flags.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/geo_void.h"
 #include "xlators/storage/posix/handle.h"
+#include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/xattr.h"
 #include "xlators/storage/posix/xattrop.h"
@@ -295,13 +298,29 @@ static uint64_t own_part(const struct posix *posix, uint64_t whole)
     return sharers > 1 ? whole / (uint64_t)sharers : whole;
 }
 
+/* btrfs and ZFS report freed space only after a commit. syncfs does not make ZFS commit: it does so
+ * every 5 s, and holds some blocks back for two more. After a failure the figures are only late. */
+static void space_settle(struct posix *posix, struct dict **xdata)
+{
+    enum { ZFS_DELAY_MS = 16000 };
+    const enum env_fs_kind kind = env_fs_kind(posix->root_fd);
+
+    if (kind == ENV_FS_BTRFS)
+        (void)!env_commit_metadata(posix->handle_fd);
+    if (kind == ENV_FS_ZFS && (*xdata = *xdata ?: dict_new()))
+        (void)!dict_set_int(*xdata, SETTLE_SPACE_KEY, ZFS_DELAY_MS);
+    if (posix->is_full)
+        reserve_check(posix);
+}
+
 static int statfs_work(struct posix *posix, struct call *call, const struct statfs_args *in,
                        struct statfs_reply *out)
 {
     struct statvfs vfs;
 
     (void)call;
-    (void)in;
+    if (dict_get(in->xdata, SETTLE_SPACE_KEY))
+        space_settle(posix, &out->xdata);
     int ret = env_fstatvfs(posix->root_fd, &vfs);
     if (ret < 0)
         return ret;
