@@ -230,8 +230,9 @@ bool directory_has_reflinks(int directory)
     return to >= 0 && env_fs_kind(directory) != ENV_FS_ZFS && env_clone_file(from, to) == 0;
 }
 
-/* A sample misjudges a few large files among many small ones. The disk's total does not. */
-static void samples_scale(json_t *trees, long long used)
+/* A sample misjudges a few large files among many small ones. The disk's total does not. It also
+ * corrects btrfs, where a file's blocks are counted before compression. */
+static void trees_scale(json_t *trees, long long used, enum env_fs_kind kind)
 {
     static const char *const keys[] = { "bytes", "unshared", "linked", "own" };
     long long sampled = 0, exact = 0;
@@ -240,10 +241,13 @@ static void samples_scale(json_t *trees, long long used)
         const json_t *tree = json_object_iter_value(at);
         *(command_truth(tree, "sampled") ? &sampled : &exact) += field_number(tree, "own");
     }
-    const double factor = (double)MAX(used - exact, 0) / (double)MAX(sampled, 1);
+    const bool is_compressed = kind == ENV_FS_BTRFS && exact + sampled > MAX(used, 0);
+    const double factor = is_compressed ? (double)used / (double)(exact + sampled)
+                                        : (double)MAX(used - exact, 0) / (double)MAX(sampled, 1);
     for (void *at = json_object_iter(trees); at; at = json_object_iter_next(trees, at)) {
         json_t *tree = json_object_iter_value(at);
-        for (size_t i = 0; command_truth(tree, "sampled") && i < ARRAY_SIZE(keys); i++)
+        const bool is_scaled = is_compressed || command_truth(tree, "sampled");
+        for (size_t i = 0; is_scaled && i < ARRAY_SIZE(keys); i++)
             field_put(tree, keys[i],
                       json_integer((json_int_t)(factor * (double)field_number(tree, keys[i]))));
     }
@@ -281,7 +285,7 @@ static json_t *disk_measure(const json_t *disk)
         job_progress(&job, path_index, count);
         field_put(trees, json_string_value(path), tree_measure(json_string_value(path), sample));
     }
-    samples_scale(trees, field_number(disk, "used"));
+    trees_scale(trees, field_number(disk, "used"), env_fs_kind(directory));
     result_put(disk, json_pack("{s:I, s:I, s:b, s:I, s:I, s:o}", "used", field_number(disk, "used"),
                                "inodes", field_number(disk, "inodes"), "shares",
                                directory_has_reflinks(directory), "end-ns",

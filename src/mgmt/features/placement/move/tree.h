@@ -58,8 +58,10 @@ json_t *tree_read(int root, const json_t *request);
 /* --- tree_write.c: contents --- */
 
 must_check int attributes_write(int dir, const char *name, const json_t *entry);
-/* Returns 1 if the piece's data must be fetched. */
-must_check int piece_reuse(const struct tree_copy *copy, int fd, const json_t *piece);
+/* Returns 1 if the piece's data must be fetched. is_blank: the file has no data there. It is then
+ * not searched, for which ZFS would commit its whole pool. */
+must_check int piece_reuse(const struct tree_copy *copy, int fd, const json_t *piece,
+                           bool is_blank);
 must_check int piece_write(struct tree_copy *copy, int fd, const json_t *piece, const json_t *data);
 
 /* --- tree_access.c: what both sides use --- */

@@ -302,8 +302,7 @@ static int changes_apply(struct tree_copy *copy, const json_t *task, const json_
 /* --- data ------------------------------------------------------------------------------------- */
 
 /* Only a clone of a whole file shares its last, partial block. */
-static int file_prepare(const struct tree_copy *copy, int fd, const struct stat *st,
-                        const json_t *task)
+static int file_prepare(const struct tree_copy *copy, int fd, const struct stat *st, json_t *task)
 {
     struct stat other;
     AUTO_FD similar = copy->similar < 0 || st->st_size > 0
@@ -314,6 +313,8 @@ static int file_prepare(const struct tree_copy *copy, int fd, const struct stat 
     if (similar >= 0 && other.st_size == field_number(task, "size"))
         (void)!env_clone_file(similar, fd); /* each piece is compared anyway */
     const int ret = env_fstat(fd, &other);
+    if (ret == 0 && other.st_size == 0) /* the tasks for the rest of its map inherit this */
+        field_put(task, "blank", json_true());
     return ret < 0 || other.st_size == field_number(task, "size")
                ? ret
                : env_ftruncate(fd, (uint64_t)field_number(task, "size"));
@@ -336,7 +337,7 @@ static int map_apply(struct tree_copy *copy, int fd, const json_t *task, const j
         ret = task_push(copy, task, json_pack("{s:I}", "offset", offset));
     for (size_t i = field_count(reply, "items"); ret == 0 && i-- > 0;) {
         const json_t *piece = json_array_get(json_object_get(reply, "items"), i);
-        ret = piece_reuse(copy, fd, piece);
+        ret = piece_reuse(copy, fd, piece, command_truth(task, "blank"));
         if (ret > 0)
             ret = task_push(copy, piece,
                             json_pack("{s:s, s:O, s:I}", "op", "read", "path",

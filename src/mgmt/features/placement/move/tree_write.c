@@ -119,9 +119,9 @@ static uint64_t shared_offset(const struct tree_copy *copy, const json_t *piece)
                : 0;
 }
 
-static int hole_write(int fd, uint64_t offset, uint64_t bytes, bool is_reserved)
+static int hole_write(int fd, uint64_t offset, uint64_t bytes, bool is_reserved, bool is_blank)
 {
-    const int64_t data = env_lseek(fd, (int64_t)offset, SEEK_DATA);
+    const int64_t data = is_blank ? -ENXIO : env_lseek(fd, (int64_t)offset, SEEK_DATA);
     int ret = data < 0 && data != -ENXIO ? (int)data : 0;
 
     if (data >= 0 && (uint64_t)data < offset + bytes)
@@ -133,15 +133,15 @@ static int hole_write(int fd, uint64_t offset, uint64_t bytes, bool is_reserved)
     return ret == -EOPNOTSUPP ? 0 : ret;
 }
 
-int piece_reuse(const struct tree_copy *copy, int fd, const json_t *piece)
+int piece_reuse(const struct tree_copy *copy, int fd, const json_t *piece, bool is_blank)
 {
     const uint64_t offset = (uint64_t)field_number(piece, "offset"),
                    shared = shared_offset(copy, piece);
     const size_t bytes = (size_t)field_number(piece, "bytes");
 
     if (json_is_null(json_object_get(piece, "sum")))
-        return hole_write(fd, offset, bytes, command_truth(piece, "allocated"));
-    if (has_piece(fd, offset, piece))
+        return hole_write(fd, offset, bytes, command_truth(piece, "allocated"), is_blank);
+    if (!is_blank && has_piece(fd, offset, piece))
         return 0;
     /* It may have been shared with a copy that has moved. The old disk may also have reused the
      * address, so the checksum decides. */
