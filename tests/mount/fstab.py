@@ -89,6 +89,15 @@ def remount_changes_the_flags(test, target):
     test.run(["umount", target])
 
 
+def remount_names_only_options_that_differ(test, target):
+    fstab("srv:v", target, "acl,entry-timeout=2")
+    test.run(["mount", target])
+    test.equal(test.run(["mount", "-o", "remount,ro", target]).text, "", "the output")
+    test.equal(test.run(["mount", "-o", "remount,entry-timeout=3", target]).text,
+               "Note: mount option entry-timeout does not change in a remount\n", "the output")
+    test.run(["umount", target])
+
+
 def options_without_effect_say_so(test, target):
     fstab("srv:v", target,
           "strictatime,volfile-max-fetch-attempts=2,file-handle-limit=9,poll-usec=0")
@@ -125,7 +134,7 @@ def story(test):
     with test.step("every_server_name_works", limit=600):
         every_server_name_works(test, test.fresh_dir("target"), glusterd.socket)
     for case in (remount_changes_the_flags, options_without_effect_say_so,
-                 a_user_mounts_and_unmounts):
+                 remount_names_only_options_that_differ, a_user_mounts_and_unmounts):
         with test.step(case.__name__, limit=300):
             case(test, test.fresh_dir("target"))
 
