@@ -119,6 +119,7 @@ static struct kernel *kernel_new(const char *const *options)
 static void kernel_free(struct kernel *kernel)
 {
     kernel->fuse->ended = NULL;
+    kernel->fuse->changes.exist = false; /* the case's child does not expect the final sync */
     close(kernel->fd);
     fuse_unmount(kernel->fuse);
     check_equal(inode_table_count(kernel->graph.inodes), 0); /* nothing is held any more */

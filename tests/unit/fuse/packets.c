@@ -42,6 +42,17 @@ static void init_takes_only_what_is_offered(void)
     kernel_free(kernel);
 }
 
+static void init_asks_for_syncfs(void)
+{
+    struct kernel *kernel = kernel_new(NULL);
+    struct wire_init_in in = { .major = 7, .minor = 47, .flags = WIRE_INIT_EXT, .flags2 = 1 << 12 };
+    struct wire_init_out out;
+
+    check_equal(kernel_ask(kernel, FUSE_INIT, 0, &in, sizeof(in), &out, sizeof(out)), sizeof(out));
+    check_equal(out.flags2, 1 << 12); /* FUSE_HAS_SYNCFS is bit 44 */
+    kernel_free(kernel);
+}
+
 static void init_honours_options(void)
 {
     const char *options[] = { "acl=on",
@@ -1168,6 +1179,7 @@ static void mount_words_become_flags(void)
 
 static const struct fiber_case cases[] = {
     FIBER_CASE(init_takes_only_what_is_offered, REAL),
+    FIBER_CASE(init_asks_for_syncfs, REAL),
     FIBER_CASE(init_honours_options, REAL),
     FIBER_CASE(locks_are_the_kernels_where_the_volume_has_none, REAL),
     FIBER_CASE(a_kernel_too_old_is_refused, REAL),

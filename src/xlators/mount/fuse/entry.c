@@ -29,6 +29,8 @@ enum {
 /* Counts a look-up. 0: no memory. */
 static uint64_t nodeid_get(const struct request *req, struct inode *inode)
 {
+    if (req->operation->flags & OP_NAMES)
+        changes_note(req->fuse, inode);
     if (req->way && S_ISDIR(inode->type))
         return alias_get(req, inode);
     inode_lookups_add(inode);

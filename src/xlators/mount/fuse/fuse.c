@@ -30,6 +30,7 @@
 #include "xlators/mount/fuse/process/guard.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/request.h"
+#include "xlators/mount/fuse/sync/syncfs.h"
 #include "xlators/mount/fuse/traffic.h"
 #include "xlators/mount/fuse/tree.h"
 
@@ -116,6 +117,7 @@ int fuse_mount(struct fuse_mount_config *config, struct graph *graph, struct fus
         .options = fuse->options.mountopts,
         .read_only = fuse->options.read_only,
         .acl = fuse->options.acl,
+        .fuseblk = fuse->options.fuseblk,
         .max_read = FUSE_REQUEST_BYTES_MAX,
     };
     hop(pool_default(), mount_job, &request);
@@ -303,10 +305,12 @@ void fuse_unmount(struct fuse *fuse)
         fuse->mounted = false;
     }
     requests_cancel(fuse);
-    if (fuse_drain(fuse, FORCE_WAIT_MS))
+    if (fuse_drain(fuse, FORCE_WAIT_MS)) {
+        syncfs_at_end(fuse, env_now_ns() + UMOUNT_WAIT_MS * NS_PER_MS);
         fuse_release_all(fuse);
-    else /* they end when the children stop: fuse_fini comes back to it */
+    } else { /* they end when the children stop: fuse_fini comes back to it */
         log_warn(fuse->xl, 0, "%u kernel requests did not finish in time", fuse->running);
+    }
 }
 
 /* --- the translator --------------------------------------------------------------------------- */
@@ -346,6 +350,7 @@ static int fuse_init(struct xlator *xl)
         LIST_INIT(&fuse->pending[i].requests);
     }
     tree_init(&fuse->tree);
+    fmutex_init(&fuse->changes.syncing);
     pthread_mutex_init(&fuse->aliases_mutex, NULL);
     group_cache_init(&fuse->groups, (uint64_t)MAX(fuse->options.gid_timeout, 0) * NS_PER_S);
     thread_cache_init(&fuse->threads);
@@ -361,6 +366,7 @@ static void fuse_fini(struct xlator *xl)
     if (fuse->root && fuse_drain(fuse, FINI_WAIT_MS))
         fuse_release_all(fuse);
     traffic_end(fuse);
+    fmutex_fini(&fuse->changes.syncing);
     free(fuse->mountpoint);
     free(fuse->ring_queues);
     free(fuse->forgotten);
@@ -502,6 +508,8 @@ static const struct option fuse_options[] = {
                 .help = "The kernel drops a file's pages when its time or size changed elsewhere."),
     OPTION_BOOL(struct fuse, FIELD(passthrough), "kernel-passthrough", .fallback = "true",
                 .help = "Off leaves both of the kernel's stacking levels to overlayfs."),
+    OPTION_BOOL(struct fuse, FIELD(fuseblk), "fuseblk", .fallback = "false",
+                .help = "Mount on an empty loop device, so that Linux 6.18 passes syncfs on."),
     OPTION_STR(struct fuse, FIELD(idmap), "idmap",
                .help = "Whether the mount can be id-mapped. By default it can from Linux 6.13."),
     OPTION_NONE(OPT_INT, "fuse-dev-eperm-ratelimit-ns", .fallback = "10000000", .min = 0,

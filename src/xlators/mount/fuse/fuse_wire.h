@@ -21,6 +21,7 @@ enum {
 
     WIRE_NOTIFY_PRUNE = 9,
     WIRE_MINOR_PRUNE = 45, /* Linux 6.18 */
+    WIRE_MINOR_FUSEBLK_SYNCFS = 45,
 
     WIRE_OPEN_PASSTHROUGH = 1 << 7,
     WIRE_SETXATTR_IN_COMPAT = 8, /* bytes of fuse_setxattr_in without SETXATTR_EXT */
@@ -37,6 +38,7 @@ enum {
 #define WIRE_INIT_PASSTHROUGH (1ull << 37)
 #define WIRE_INIT_ALLOW_IDMAP (1ull << 40)
 #define WIRE_INIT_OVER_IO_URING (1ull << 41)
+#define WIRE_INIT_HAS_SYNCFS (1ull << 44) /* 7.47 */
 
 struct wire_init_in {
     uint32_t major, minor, max_readahead, flags, flags2;

@@ -24,7 +24,8 @@ static uint64_t flags_wanted(const struct fuse_options *options)
     uint64_t flags = FUSE_ASYNC_READ | FUSE_POSIX_LOCKS | FUSE_ATOMIC_O_TRUNC | FUSE_BIG_WRITES |
                      FUSE_FLOCK_LOCKS | FUSE_ASYNC_DIO | FUSE_PARALLEL_DIROPS | FUSE_ABORT_ERROR |
                      FUSE_MAX_PAGES | FUSE_CACHE_SYMLINKS | FUSE_HANDLE_KILLPRIV_V2 |
-                     FUSE_SETXATTR_EXT | WIRE_INIT_EXT | WIRE_INIT_DIRECT_IO_ALLOW_MMAP;
+                     FUSE_SETXATTR_EXT | WIRE_INIT_EXT | WIRE_INIT_DIRECT_IO_ALLOW_MMAP |
+                     WIRE_INIT_HAS_SYNCFS;
 
     if (options->file_handle_limit > 0)
         flags |= FUSE_EXPORT_SUPPORT;
@@ -152,8 +153,8 @@ static void read_ahead_set(const struct fuse *fuse)
     char path[64], text[16];
     struct iovec iov = { .iov_base = text };
 
-    snprintf(path, sizeof(path), "/sys/class/bdi/%u:%u/read_ahead_kb", major(fuse->mount_dev),
-             minor(fuse->mount_dev));
+    snprintf(path, sizeof(path), "/sys/class/bdi/%u:%u%s/read_ahead_kb", major(fuse->mount_dev),
+             minor(fuse->mount_dev), fuse->options.fuseblk ? "-fuseblk" : "");
     int fd = env_openat(AT_FDCWD, path, O_WRONLY | O_CLOEXEC, 0);
     if (fd < 0)
         return;
@@ -178,6 +179,11 @@ int init_run(struct request *req)
         fuse_agreed(fuse, true);
         return -EPROTO;
     }
+    if (fuse->options.fuseblk && in.minor < WIRE_MINOR_FUSEBLK_SYNCFS) {
+        log_error(fuse->xl, 0, "option fuseblk needs Linux 6.18: this kernel would ignore syncfs");
+        fuse_agreed(fuse, true);
+        return -EPROTO;
+    }
     fuse->minor = MIN(in.minor, (uint32_t)WIRE_MINOR);
     fuse->flags = flags_offered(&in) & flags_wanted(&fuse->options);
     if ((fuse->flags & (FUSE_POSIX_LOCKS | FUSE_FLOCK_LOCKS)) && !volume_has_locks(req))
@@ -196,6 +202,8 @@ int init_run(struct request *req)
     if (ret == 0) {
         log_info(fuse->xl, 0, "serving the kernel with FUSE protocol 7.%u (it offers 7.%u)",
                  fuse->minor, in.minor);
+        if (!fuse->options.fuseblk && !(fuse->flags & WIRE_INIT_HAS_SYNCFS))
+            log_info(fuse->xl, 0, "this kernel does not pass sync and syncfs to the mount");
         read_ahead_set(fuse);
         if (fuse->flags & WIRE_INIT_OVER_IO_URING)
             ring_start(fuse);

@@ -25,7 +25,9 @@ void inode_state_forget(struct xlator *xl, struct inode *inode, void *slot)
 {
     struct inode_state *state = slot;
 
-    (void)xl, (void)inode;
+    (void)inode;
+    if (state->changed_ns)
+        changes_note(xl->state, NULL);
     assert(state->opens == 0);
     fmutex_fini(&state->mutex);
     pages_free(state->pages);

@@ -13,6 +13,8 @@ struct inode_state {
     _Atomic uint64_t parent_key; /* see moved.h; valid while the next is fuse->parents_epoch */
     _Atomic uint32_t parent_epoch;
     _Atomic bool was_locked;
+    bool owes_fsync;             /* a syncfs has taken its error, and set has_lost_changes */
+    _Atomic uint64_t changed_ns; /* see sync/changes.h; 0: it is synced */
     /* It was just created or truncated, so it has no security.capability. Ends with a close. */
     _Atomic uint64_t no_capability_until_ns;
 

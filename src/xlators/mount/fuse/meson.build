@@ -41,6 +41,8 @@ xlator_sources += files(
     'request.c',
     'ring.c',
     'subjects.c',
+    'sync/changes.c',
+    'sync/syncfs.c',
     'traffic.c',
     'tree.c',
     'xattr.c',

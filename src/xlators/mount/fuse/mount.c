@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "core/env_loop.h"
 #include "xlators/mount/fuse/fuse_wire.h"
 #include "xlators/mount/fuse/process/fusermount.h"
 
@@ -24,6 +25,7 @@ enum {
 enum { PICK_CLOEXEC = 1, PICK_NO_AUTOMOUNT = 4, CONFIG_RECONFIGURE = 7 };
 #define DEVICE "/dev/fuse"
 #define TYPE "fuse.glusterfs"
+#define BLOCK_TYPE "fuseblk.glusterfs"
 
 /* --- options ---------------------------------------------------------------------------------- */
 static const struct {
@@ -194,15 +196,21 @@ static int mount_dev(const char *mountpoint, uint64_t *ret_dev)
 
 static int mount_call(struct mount_request *request, mode_t mode)
 {
-    char data[DATA_SIZE];
+    char data[DATA_SIZE], device[ENV_LOOP_PATH_SIZE];
     unsigned long flags = request->read_only ? MS_RDONLY : 0;
 
     snprintf(data, sizeof(data), "fd=%d,rootmode=%o,user_id=0,group_id=0%s,allow_other,max_read=%u",
              request->fd, mode & S_IFMT, request->acl ? "" : ",default_permissions",
              request->max_read);
+    if (request->fuseblk) /* as other mounts have it */
+        snprintf(data + strlen(data), sizeof(data) - strlen(data), ",blksize=%d", getpagesize());
     if (request->options && mount_options_split(request->options, &flags, data, sizeof(data)) < 0)
         return fail(request, -E2BIG, "the mount options are too long");
-    if (mount(request->source, request->path, TYPE, flags, data) == 0)
+    AUTO_FD loop = request->fuseblk ? env_loop_open(device) : -1;
+    if (request->fuseblk && loop < 0)
+        return fail(request, loop, "option fuseblk needs a loop device (modprobe loop)");
+    if (mount(request->fuseblk ? device : request->source, request->path,
+              request->fuseblk ? BLOCK_TYPE : TYPE, flags, data) == 0)
         return 0;
     int ret = -errno;
     if (ret == -EPERM)
@@ -232,6 +240,8 @@ static int mount_as_user(struct mount_request *request)
 
     if (request->options && mount_options_split(request->options, &flags, data, sizeof(data)) < 0)
         return fail(request, -E2BIG, "the mount options are too long");
+    if (request->fuseblk)
+        return fail(request, -EPERM, "only root may use option fuseblk");
     if (fusermount_mount(request, flags, data) == 0)
         return 0;
     return fail(request, -EPERM,

@@ -14,7 +14,7 @@
 struct mount_request {
     const char *mountpoint, *source;
     const char *options; /* --fuse-mountopts; NULL: none */
-    bool read_only, acl;
+    bool read_only, acl, fuseblk;
     uint32_t max_read;
     int fd;       /* result: the connection */
     uint64_t dev; /* result: st_dev of the mount */

@@ -16,6 +16,7 @@
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/export.h"
 #include "xlators/mount/fuse/subjects.h"
+#include "xlators/mount/fuse/sync/syncfs.h"
 #include "xlators/mount/fuse/tree.h"
 
 enum {
@@ -75,7 +76,7 @@ static const struct operation operations[] = {
                        OP_GROUPS | OP_CACHED | OP_NAMES },
     [FUSE_LSEEK] = { "LSEEK", lseek_run, IN(lseek_in), OP_SPARE },
     [FUSE_COPY_FILE_RANGE] = { "COPY_FILE_RANGE", copy_file_range_run, IN(copy_file_range_in), 0 },
-    [FUSE_SYNCFS] = { "SYNCFS", unsupported_run, 0, OP_EARLY },
+    [FUSE_SYNCFS] = { "SYNCFS", syncfs_run, 0, OP_ANY_NODEID },
     [WIRE_TMPFILE] = { "TMPFILE", unsupported_run, 0, OP_EARLY },
     [WIRE_STATX] = { "STATX", statx_run, sizeof(struct wire_statx_in), OP_INODE | OP_CACHED },
     [WIRE_COPY_FILE_RANGE_64] = { "COPY_FILE_RANGE_64", copy_file_range_64_run,
@@ -104,6 +105,7 @@ int ioctl_run(struct request *req)
 
 int destroy_run(struct request *req)
 {
+    syncfs_at_end(req->fuse, 0); /* only fuseblk gets this request, and umount(2) waits for it */
     return request_reply(req, NULL, 0);
 }
 
@@ -495,6 +497,7 @@ int request_reply_iov(struct request *req, const struct iovec *iov, int count)
 
     assert(count <= PAYLOAD_SEGS_MAX);
     memcpy(all + 1, iov, (size_t)count * sizeof(*iov));
+    changes_note_request(req);
     return reply_write(req, 0, all, count + 1);
 }
 

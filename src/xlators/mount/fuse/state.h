@@ -20,6 +20,7 @@
 #include "xlators/mount/fuse/groups.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/removed.h"
+#include "xlators/mount/fuse/sync/changes.h"
 
 struct inode_state;
 struct request;
@@ -44,7 +45,7 @@ struct fuse_options {
     int64_t lru_limit, invalidate_limit;
     int64_t file_handle_limit, poll_usec;
     bool read_only, keep_cache, acl, selinux, ino32, use_readdirp, no_root_squash, capability;
-    bool writeback_cache, auto_invalidation, gfid_access, passthrough;
+    bool writeback_cache, auto_invalidation, gfid_access, passthrough, fuseblk;
 };
 
 /* One descriptor of the connection, with the fiber that reads it. */
@@ -79,6 +80,7 @@ struct handle { /* an open file or directory: fh of the protocol */
     _Atomic bool was_direct;     /* a write has had O_DIRECT */
     _Atomic bool has_failed;     /* a direct write did, since its latest truncation */
     _Atomic bool has_lost_pages; /* see lost.h */
+    _Atomic bool writes_unseen;  /* a writer of a file in passthrough */
     _Atomic uint64_t listed;     /* of a directory: the entries so far */
     _Atomic uint64_t end_offset; /* of a directory: where the list ended; 0: not known */
     unsigned cookie_depth;       /* of a directory: see graph/cookie_depth.h */
@@ -162,6 +164,7 @@ struct fuse {
     struct thread_cache threads;
     struct recheck rechecks[RECHECKS_KEPT]; /* direct-mapped by thread; under mutex */
     struct tree tree;
+    struct changes changes;
     struct coherence coherence;
     pthread_mutex_t aliases_mutex;
     void *aliases; /* see alias.h; under it, as the next */

@@ -14,6 +14,7 @@
 #include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/callers/capabilities.h"
 #include "xlators/mount/fuse/dir.h"
+#include "xlators/mount/fuse/sync/syncfs.h"
 
 enum { SETTING_BYTES_MAX = 64 };
 
@@ -412,7 +413,7 @@ static const struct operation operations[] = {
     [FUSE_WRITE] = { "WRITE", write_below_run, IN(write_in), OP_EARLY },
     [FUSE_FLUSH] = { "FLUSH", nothing_below_run, 0, OP_EARLY },
     [FUSE_FSYNC] = { "FSYNC", nothing_below_run, 0, OP_EARLY },
-    [FUSE_FSYNCDIR] = { "FSYNCDIR", nothing_below_run, 0, OP_EARLY },
+    [FUSE_FSYNCDIR] = { "FSYNCDIR", syncfs_run, 0, OP_ANY_NODEID },
     [FUSE_ACCESS] = { "ACCESS", nothing_below_run, 0, OP_EARLY },
     [FUSE_RELEASE] = { "RELEASE", release_below_run, IN(release_in), OP_EARLY },
     [FUSE_OPENDIR] = { "OPENDIR", opendir_below_run, IN(open_in), OP_EARLY },

@@ -200,7 +200,7 @@ int brick_ipc(struct xlator *xl, struct call *call, const struct ipc_args *in,
               struct ipc_reply *out)
 {
     if (in->op == SYNC_ALL)
-        return brick_sync_all(xl->state);
+        return brick_sync_all(xl->state, dict_get(in->xdata, BEST_EFFORT_KEY) != NULL);
     if (in->op == OLDER_WRITERS_HOLD)
         return older_writers_hold(xl->state);
     if (in->op == STANDING_GET || in->op == STANDING_SET)

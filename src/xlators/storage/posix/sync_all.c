@@ -9,6 +9,7 @@
 
 struct syncing {
     struct posix *posix;
+    bool is_best_effort;
     int ret;
 };
 
@@ -18,7 +19,7 @@ static void sync_hop(void *arg)
     struct syncing *syncing = arg;
     const int root = syncing->posix->root_fd;
 
-    if (!env_syncfs_is_reliable(root)) {
+    if (!syncing->is_best_effort && !env_syncfs_is_reliable(root)) {
         syncing->ret = -EOPNOTSUPP;
         return;
     }
@@ -27,13 +28,18 @@ static void sync_hop(void *arg)
 }
 
 /* The kernel reports a failed write once, and it may be another client's. So a failure is final. */
-int brick_sync_all(struct posix *posix)
+int brick_sync_all(struct posix *posix, bool is_best_effort)
 {
     struct sync_all *state = &posix->sync_all;
     const uint64_t earlier = state->started;
-    struct syncing syncing = { .posix = posix };
+    struct syncing syncing = { .posix = posix, .is_best_effort = is_best_effort };
 
     FLOCK(&state->running);
+    if (is_best_effort) {
+        hop(pool_data(), sync_hop, &syncing);
+        state->has_failed |= syncing.ret < 0;
+        return syncing.ret;
+    }
     if (state->has_failed)
         return -EOPNOTSUPP;
     if (state->started != earlier) /* one has begun and ended since this request came */

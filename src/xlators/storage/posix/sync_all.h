@@ -12,4 +12,4 @@ struct sync_all {
     bool has_failed;          /* under `running` */
 };
 
-must_check int brick_sync_all(struct posix *posix);
+must_check int brick_sync_all(struct posix *posix, bool is_best_effort);

@@ -208,6 +208,8 @@ enum caller_syscall caller_syscall(const struct request *req)
 #endif
     case SYS_renameat2:
         return CALLER_RENAMES;
+    case SYS_sync:
+        return CALLER_SYNCS_HOST;
     case SYS_ftruncate:
         return CALLER_TRUNCATES;
     case SYS_write:

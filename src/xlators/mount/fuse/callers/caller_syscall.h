@@ -9,6 +9,7 @@ enum caller_syscall {
     CALLER_OTHER,  /* another call, or work of io_uring */
     CALLER_RENAMES,
     CALLER_STATS_DESCRIPTOR,
+    CALLER_SYNCS_HOST,
     CALLER_TRUNCATES,
     CALLER_WRITES,
 };

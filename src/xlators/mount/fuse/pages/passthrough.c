@@ -143,6 +143,7 @@ bool passthrough_open(struct fuse *fuse, struct handle *handle, const struct ope
     if (!state->backing_id)
         return false;
     handle->pages->cached_version = 0;
+    handle->writes_unseen = bypass_of_open(handle->fd->flags) & BYPASS_WRITE;
     reply->open_flags = WIRE_OPEN_PASSTHROUGH;
     memcpy((char *)reply + OPEN_OUT_BACKING_ID_OFFSET, &state->backing_id, sizeof(int32_t));
     if (!handle->lease) {

@@ -31,6 +31,10 @@ enum {
     RANGE_UNSHARE = 2
 };
 
+enum {
+    KERNEL_MINOR_BITS = 20
+};
+
 static const int crash_signals[] = { SIGABRT, SIGBUS, SIGSEGV };
 
 static struct {
@@ -56,7 +60,7 @@ static int abort_file_open(uint64_t dev)
     AUTO_FD connections = connections_open();
     char path[32];
 
-    snprintf(path, sizeof(path), "%u/abort", minor(dev));
+    snprintf(path, sizeof(path), "%u/abort", major(dev) << KERNEL_MINOR_BITS | minor(dev));
     int fd = connections < 0 ? -1 : openat(connections, path, O_WRONLY | O_CLOEXEC);
     return fd < 0 ? -errno : fd;
 }

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/mount/fuse/sync/changes.h"
+
+#include "core/env.h"
+#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/request.h"
+
+static void note(struct fuse *fuse, struct inode_state *state)
+{
+    struct changes *changes = &fuse->changes;
+
+    if (state)
+        state->changed_ns = env_now_ns() ?: 1;
+    else
+        changes->have_unlisted = true;
+    if (changes->exist)
+        return;
+    changes->sessions = fuse->xl->graph->brick_sessions;
+    changes->reboots = fuse->xl->graph->brick_reboots;
+    changes->exist = true;
+}
+
+void changes_note(struct fuse *fuse, struct inode *inode)
+{
+    const bool is_listed = inode &&
+                           (S_ISREG(inode->type) || S_ISDIR(inode->type) || inode == fuse->root);
+
+    note(fuse, is_listed ? inode_state_get(fuse, inode) : NULL);
+}
+
+static bool is_change(const struct request *req)
+{
+    switch (req->in.opcode) {
+    case FUSE_WRITE:
+    case FUSE_FALLOCATE:
+    case FUSE_COPY_FILE_RANGE:
+    case WIRE_COPY_FILE_RANGE_64:
+    case FUSE_SETATTR:
+    case FUSE_SETXATTR:
+    case FUSE_REMOVEXATTR:
+        return true;
+    case FUSE_OPEN:
+        return ((const struct fuse_open_in *)request_in(req))->flags & O_TRUNC;
+    case FUSE_IOCTL:
+        return ((const struct fuse_ioctl_in *)request_in(req))->in_size > 0;
+    case FUSE_RELEASE:
+        return req->subjects.handles[0] && req->subjects.handles[0]->writes_unseen;
+    default:
+        return req->operation->flags & OP_NAMES;
+    }
+}
+
+void changes_note_request(const struct request *req)
+{
+    const struct subjects *subjects = &req->subjects;
+    const struct handle *handle = subjects->handles[1] ?: subjects->handles[0];
+
+    if ((!handle && !subjects->inodes[0]) || !is_change(req))
+        return;
+    if (handle && handle->inode_state)
+        note(req->fuse, handle->inode_state);
+    for (size_t i = 0; i < ARRAY_SIZE(subjects->inodes); i++)
+        if (subjects->inodes[i])
+            changes_note(req->fuse, subjects->inodes[i]);
+}

@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Makes all that this mount has changed durable: for syncfs(2), for an fsync of .meta, which the
+ * umount helper uses, and at the end of the mount. */
+#pragma once
+
+#include "xlators/mount/fuse/request.h"
+
+int syncfs_run(struct request *req);
+/* Only logs a failure. deadline_ns 0: none. Call it outside the graph's gate. */
+void syncfs_at_end(struct fuse *fuse, uint64_t deadline_ns);
