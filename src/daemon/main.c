@@ -14,6 +14,7 @@
 #include "daemon/service.h"
 #include "georep/gsyncd.h"
 #include "rpc/georep.h"
+#include "xlators/mount/fuse/process/death.h"
 
 /* glibc gives every thread a heap of its own. What is small and lives long keeps a page in each: a
  * brick whose graph is edited again and again grows. The data path allocates nothing for which
@@ -44,12 +45,16 @@ int main(int argc, char **argv)
         return look_up_main(argc - 1, argv + 1);
     if (argc > 1 && strcmp(argv[1], RECOUNT_SHARDS_VERB) == 0)
         return recount_shards_main(argc - 1, argv + 1);
+    if (argc == 3 && strcmp(argv[1], DEAD_MOUNT_VERB) == 0)
+        return !mount_is_dead(argv[2]);
     args_parse(&args, argc, argv);
     look_up_enable(&args);
     log_begin(&args);
     process_prepare(args.name);
     if (args.has_oom_score)
         process_set_oom_score(args.oom_score);
+    else if (args.mount_point)
+        oom_score_lower();
     if (!args.no_daemon)
         process_daemonize(args.mount_point ? DETACH_WHEN_READY : DETACH_AT_ONCE);
     process_reserve_files();

@@ -10,6 +10,7 @@ import sys
 
 TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
 sys.path[:0] = [TESTS + "/lib", TESTS + "/gfapi"]
+import cluster
 import glfs
 import harness
 import management
@@ -107,6 +108,36 @@ def options_without_effect_say_so(test, target):
     test.run(["umount", target])
 
 
+def process_of(test, target):
+    return int(test.run(["pgrep", "-f", f"glusterfs .* {target}$"]).text)
+
+
+def mount_replaces_a_dead_mount(test, target):
+    fstab("srv:v", target, "acl")
+    test.run(["mount", target])
+    for words in [target], ["-o", "remount", target], ["-t", "glusterfs", "srv:v", target + "/"]:
+        busy = os.open(target, os.O_PATH)
+        cluster.kill([process_of(test, target)])
+        test.await_true(lambda: harness.errno_of(os.statvfs, target) == errno.ENOTCONN, "it is dead")
+        test.run(["mount", "-t", "glusterfs", "srv:missing", target], ok=(1,))
+        test.equal(harness.errno_of(os.listdir, target), errno.ENOTCONN, "after a failed mount")
+        test.run(["mount", *words])
+        test.equal((os.listdir(target), mounted(test, target, "SOURCE")), (["sub"], "srv:v"),
+                   f"after mount {words[0]}")
+        os.close(busy)
+    test.run(["umount", target])
+
+
+def the_oom_score_is_lowered_unless_it_was_chosen(test, target):
+    """A file stands in for the score, because lowering it takes a capability."""
+    score = test.fresh_dir("oom") + "/score"
+    script = f'mount --bind {score} /proc/$$/oom_score_adj && exec glusterfs -f /missing "$@"'
+    for before, args, after in ("0", [], "-900"), ("7", [], "7"), ("0", ["--oom-score-adj=0"], "0"):
+        harness.write_text(score, before)
+        test.run(["unshare", "-m", "sh", "-c", script, "sh", "-l/dev/null", *args, target], ok=(1,))
+        test.equal(test.run(["cat", score]).text, after, f"the score after {before} and {args}")
+
+
 def a_user_mounts_and_unmounts(test, target):
     if not shutil.which("fusermount3"):
         test.skip("no fusermount3")
@@ -134,7 +165,8 @@ def story(test):
     with test.step("every_server_name_works", limit=600):
         every_server_name_works(test, test.fresh_dir("target"), glusterd.socket)
     for case in (remount_changes_the_flags, options_without_effect_say_so,
-                 remount_names_only_options_that_differ, a_user_mounts_and_unmounts):
+                 remount_names_only_options_that_differ, mount_replaces_a_dead_mount,
+                 the_oom_score_is_lowered_unless_it_was_chosen, a_user_mounts_and_unmounts):
         with test.step(case.__name__, limit=300):
             case(test, test.fresh_dir("target"))
 

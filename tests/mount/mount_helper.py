@@ -27,6 +27,7 @@ SERVERS = ["--process-name", "fuse", "--volfile-server=h", "--volfile-id=/V"]
 LIBC = ctypes.CDLL(None, use_errno=True)
 
 RECORDER = """#!/bin/sh
+[ "$1" != --is-dead-mount ] || exit 1
 printf '%s\\0' "$@" >"$RECORD"
 for last in "$@"; do :; done
 [ "${RECORDER_STATUS:-0}" = 0 ] || exit "$RECORDER_STATUS"
@@ -454,7 +455,7 @@ def row_check(report, row, ours, genuine):
 
 
 def mounted_checks(report, ours, genuine):
-    """Status 32 for what is mounted, also through another name; a dead mount does not hang us."""
+    """Status 32 for what is mounted, also through another name; a failing one does not hang us."""
     mount_point = os.path.join(WORK, "m")
     says = "ARGV0: according to mtab, GlusterFS is already mounted on %s\n"
     link = os.path.join(WORK, "m-link")
@@ -462,7 +463,7 @@ def mounted_checks(report, ours, genuine):
     for name, path, living, both in (("already mounted", "DIR", True, True),
                                      ("already mounted, slash", mount_point + "/", True, False),
                                      ("already mounted, link", link, True, False),
-                                     ("already mounted, dead", "DIR", False, False)):
+                                     ("already mounted, no bricks", "DIR", False, False)):
         for script in [ours] + ([genuine] if genuine and both else []):
             reader = mount_reader(mount_point) if living else os.close(fuse_mount(mount_point))
             row = Row(name, ["h:/V", path])

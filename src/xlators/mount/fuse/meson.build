@@ -35,6 +35,7 @@ xlator_sources += files(
     'pages/truncation.c',
     'pages/version.c',
     'pages/watch.c',
+    'process/death.c',
     'process/fusermount.c',
     'process/guard.c',
     'replaced.c',

@@ -16,6 +16,7 @@
 
 #include "core/env_loop.h"
 #include "xlators/mount/fuse/fuse_wire.h"
+#include "xlators/mount/fuse/process/death.h"
 #include "xlators/mount/fuse/process/fusermount.h"
 
 enum {
@@ -254,6 +255,8 @@ int mount_do(struct mount_request *request)
     mode_t mode = 0;
 
     request->fd = -1;
+    /* Only now: without it, programs would write to the directory below. */
+    dead_mount_detach(request->mountpoint);
     int ret = mountpoint_check(request, &mode);
     if (ret == 0)
         ret = geteuid() == 0 ? mount_as_root(request, mode) : mount_as_user(request);
