@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "mgmt/pool/change.h"
 #include "rpc/command.h"
@@ -26,6 +27,17 @@ static struct config *base(void)
     return config;
 }
 
+static void patch_check(const struct config *from, const struct config *to)
+{
+    AUTO_FREE char *text = change_patch_text(from, to);
+    json_auto_t *change = NULL;
+    AUTO(config) same = NULL;
+
+    assert(text && command_parse(text, strlen(text), &change) == 0);
+    assert(change_apply(from, change, &same) == 0);
+    assert(config_equal(to, same) && to->index == same->index);
+}
+
 static int one_input(const uint8_t *data, size_t size)
 {
     json_t *change = NULL;
@@ -38,6 +50,8 @@ static int one_input(const uint8_t *data, size_t size)
         assert(again && change_apply(from, again, &same) == 0);
         assert(config_equal(to, same) && to->index == same->index);
         json_decref(again);
+        patch_check(from, to);
+        patch_check(to, from);
         change_describe(from, to, text);
     }
     json_decref(change);

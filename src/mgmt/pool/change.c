@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mgmt/pool/patch.h"
 #include "rpc/command.h"
 
 static const char own_key[] = "1"; /* of "nodes": the server that wrote the entry */
@@ -18,6 +19,9 @@ bool volume_equal(const struct volume *a, const struct volume *b)
 {
     if (a == b)
         return true;
+    if (a->version != b->version || !options_equal(&a->options, &b->options) ||
+        !options_equal(&a->others, &b->others))
+        return false;
     json_t *left = volume_to_json(a), *right = volume_to_json(b);
     bool is_equal = left && right && json_equal(left, right);
     json_decref(left);
@@ -135,6 +139,69 @@ char *change_text(const struct config *from, const struct config *to)
     return NULL;
 }
 
+/* --- the short form --------------------------------------------------------------------------- */
+
+static json_t *edited_between(const struct config *from, const struct config *news)
+{
+    json_auto_t *edited = json_array();
+
+    for (unsigned i = 0; i < news->volume_count; i++) {
+        const char *name = news->volumes[i]->name;
+        if (config_volume(from, name) && json_array_append_new(edited, json_string(name)) < 0)
+            return NULL;
+    }
+    return TAKE(edited);
+}
+
+/* What a patch starts from. */
+static int original_make(const struct config *from, const json_t *edited, json_t **ret_original)
+{
+    AUTO(config) part = config_copy(from);
+
+    if (!part)
+        return -ENOMEM;
+    while (part->volume_count > 0)
+        volume_unref(part->volumes[--part->volume_count]);
+    for (size_t i = 0; i < json_array_size(edited); i++) {
+        const char *name = json_string_value(json_array_get(edited, i));
+        const struct volume *volume = name ? config_volume(from, name) : NULL;
+        const int ret = volume ? config_put_volume(part, volume_ref(volume)) : -EBADMSG;
+        if (ret < 0)
+            return ret;
+    }
+    *ret_original = config_to_json(part);
+    return *ret_original ? 0 : -ENOMEM;
+}
+
+char *change_patch_text(const struct config *from, const struct config *to)
+{
+    AUTO(config) news = news_between(from, to);
+    json_auto_t *whole = news ? change_with(from, to, news) : NULL;
+    json_auto_t *edited = whole ? edited_between(from, news) : NULL;
+    json_auto_t *original = NULL;
+
+    if (!edited || original_make(from, edited, &original) < 0)
+        return NULL;
+    json_t *patch = patch_between(original, json_object_get(whole, "config"));
+    /* The log recognizes this form by its first key. */
+    json_auto_t *change = json_pack("{s:o, s:O}", "patch", patch, "edited", edited);
+    json_object_del(whole, "config");
+    return json_object_update(change, whole) == 0 ? json_dumps(change, JSON_COMPACT) : NULL;
+}
+
+static int news_read(const struct config *from, const json_t *change, struct config **ret_news)
+{
+    const json_t *patch = json_object_get(change, "patch");
+    json_auto_t *original = NULL, *patched = NULL;
+
+    if (!patch)
+        return config_of_json(json_object_get(change, "config"), ret_news);
+    int ret = original_make(from, json_object_get(change, "edited"), &original);
+    if (ret == 0)
+        ret = patch_apply(original, patch, &patched);
+    return ret < 0 ? ret : config_of_json(patched, ret_news);
+}
+
 /* --- from JSON -------------------------------------------------------------------------------- */
 
 /* What of `from` stays as it is, into `to`, which has the news. */
@@ -168,7 +235,7 @@ int change_apply(const struct config *from, const json_t *change, struct config 
         return -EBADMSG;
     if (command_number(change, "base", -1) != (int64_t)from->index)
         return -ESTALE;
-    int ret = config_of_json(json_object_get(change, "config"), &to);
+    int ret = news_read(from, change, &to);
     if (ret < 0)
         return ret;
     to->node = from->node;

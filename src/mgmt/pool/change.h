@@ -5,7 +5,9 @@
  *     ret = change_apply(now, change, &next);       // on every server alike
  *
  * {"base": 7, "dropped": ["old"], "nodes": {"1": UUID}, "config": {"index": 8, ...}}: config is as
- * config_to_json writes it, with those volumes alone that are new or differ. */
+ * config_to_json writes it, with those volumes alone that are new or differ. The short form has
+ * "patch" and "edited" in place of "config": the patch (patch.h) makes that of the configuration
+ * before, with only the volumes that "edited" names. */
 #pragma once
 
 #include "mgmt/config/config.h"
@@ -19,6 +21,8 @@ json_t *change_between(const struct config *from, const struct config *to) nowai
 /* The same as text, with one volume at a time as JSON: a snapshot has them all, and what memory it
  * takes stays taken. */
 char *change_text(const struct config *from, const struct config *to) nowait;
+/* The short form, which release 0.6 and earlier ones cannot apply. */
+char *change_patch_text(const struct config *from, const struct config *to) nowait;
 /* Hostile input. -ESTALE: not made from `from`. -EBADMSG, -ENOMEM. */
 must_check int change_apply(const struct config *from, const json_t *change, struct config **ret_to)
     nowait;

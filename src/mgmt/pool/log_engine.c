@@ -287,6 +287,17 @@ static int file_compact(struct pool_log *log)
     return ret;
 }
 
+void engine_compact_patches(struct pool_log *log)
+{
+    const struct log_state *state = &log->file.state;
+    bool has_patch = false;
+
+    for (uint64_t index = state->base; index < log->applied; index++)
+        has_patch |= log_entry_is_patch(json_array_get(state->entries, index - state->base));
+    if (has_patch)
+        (void)file_compact(log); /* this release reads the file either way */
+}
+
 static void compact_if_due(struct pool_log *log)
 {
     const struct log_state *state = &log->file.state;
@@ -426,7 +437,7 @@ int engine_install(struct pool_log *log, const struct raft_install_snapshot *pos
 
 int engine_submit(struct pool_log *log, const char *text)
 {
-    json_auto_t *offered = json_pack("[[I, s]]", (json_int_t)log->file.state.term, text);
+    json_auto_t *offered = json_pack("[o]", log_entry_new(log->file.state.term, text));
     void *batch = offered ? raft_malloc(1) : NULL;
     struct raft_entry entry;
 

@@ -42,6 +42,8 @@ raft_time engine_now(const struct pool_log *log) nowait;
 /* Applies what is committed and starts libraft from the durable state, unless it is running. */
 must_check int engine_start(struct pool_log *log);
 void engine_stop(struct pool_log *log) nowait;
+/* After the last stop: leaves a file that earlier releases can read. */
+void engine_compact_patches(struct pool_log *log);
 /* A failure stops the engine, as a crash would. */
 must_check int engine_submit(struct pool_log *log, const char *text);
 void engine_timeout(struct pool_log *log);

@@ -43,13 +43,21 @@ json_t *log_entries_slice(const json_t *entries, uint64_t from, uint64_t count)
     return TAKE(slice);
 }
 
+json_t *log_entry_new(uint64_t term, const char *text)
+{
+    static const char patch[] = "{\"patch\":";
+
+    return json_pack("[I, s, o*]", (json_int_t)term, text,
+                     strncmp(text, patch, strlen(patch)) == 0 ? json_true() : NULL);
+}
+
 bool log_entries_are_valid(const json_t *entries, uint64_t term_min, uint64_t term_max)
 {
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
         uint64_t term = log_entry_term(entry);
-        if (json_array_size(entry) != 2 || !log_entry_text(entry) || term < term_min ||
-            term > term_max)
+        if (json_array_size(entry) != 2u + log_entry_is_patch(entry) || !log_entry_text(entry) ||
+            term < term_min || term > term_max)
             return false;
         term_min = term;
     }

@@ -39,6 +39,13 @@ static inline const char *log_entry_text(const json_t *entry)
 {
     return json_string_value(json_array_get(entry, 1));
 }
+/* A patch has a third item. Release 0.6 would skip its text and go on with an old configuration,
+ * but it rejects a file or message with such an entry. */
+static inline bool log_entry_is_patch(const json_t *entry)
+{
+    return json_is_true(json_array_get(entry, 2));
+}
+json_t *log_entry_new(uint64_t term, const char *text) nowait;              /* NULL: no memory */
 uint64_t log_term_at(const struct log_state *state, uint64_t index) nowait; /* base to last */
 /* A new array of at most count of the entries, from position `from`. NULL: no memory. */
 json_t *log_entries_slice(const json_t *entries, uint64_t from, uint64_t count) nowait;

@@ -64,6 +64,7 @@ static json_t *serve_hello(struct peers *peers, struct rpc_conn *conn, const jso
         .is_joinable = is_joinable,
         .can_secure = true,
         .takes_parts = true,
+        .takes_patches = true,
     };
 
     snprintf(hello.key, sizeof(hello.key), "%s", pool_key(pool));

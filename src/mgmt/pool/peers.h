@@ -32,6 +32,7 @@ struct peer_hello {
     bool is_joinable;                /* and would join us */
     bool can_secure;                 /* its release has secured pools */
     bool takes_parts;                /* and requests in parts */
+    bool takes_patches;              /* and log entries in the short form */
     char our_name[MEMBER_NAME_SIZE]; /* by which it can reach us; only for a probe */
 };
 

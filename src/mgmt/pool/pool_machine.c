@@ -216,7 +216,7 @@ int machine_put(struct pool *pool, const struct config *wanted)
     if (!to)
         return -ENOMEM;
     to->index = logged->index + 1;
-    AUTO_FREE char *text = change_text(logged, to);
+    AUTO_FREE char *text = change_patch_text(logged, to);
     int ret = text ? pool_log_append(pool->log, text, &applied) : -EILSEQ;
     return ret < 0 ? ret : applied;
 }

@@ -148,6 +148,54 @@ static void a_snapshot_says_what_a_change_says(void)
     same_text(two, one);
 }
 
+static void lines_edit(struct option_set *lines, unsigned number)
+{
+    char key[16];
+
+    snprintf(key, sizeof(key), "line-%u", number * 37 % 400);
+    if (number % 3 == 0)
+        option_set_drop(lines, key);
+    else
+        check_equal(option_set_put(lines, key, number % 3 == 1 ? "one" : "two"), 0);
+}
+
+static void a_patch_has_the_size_of_the_change(void)
+{
+    AUTO(config) now = config_new();
+
+    check_equal(config_put_volume(now, volume_with(now, "a", "1")), 0);
+    for (unsigned i = 0; i < 600; i += 2) {
+        AUTO(config) before = TAKE(now);
+        AUTO(config) next = config_copy(before);
+        struct volume *volume = volume_with(before, "a", i % 4 ? "1" : "2");
+        lines_edit(&volume->others, i);
+        lines_edit(&volume->others, i + 1);
+        lines_edit(&next->options, i);
+        check_equal(config_put_volume(next, volume), 0);
+        AUTO_FREE char *text = change_patch_text(before, next);
+        json_auto_t *change = json_loads(text, 0, NULL);
+        check(strlen(text) < 400);
+        check_equal(change_apply(before, change, &now), 0);
+        check(config_equal(now, next));
+    }
+    check(now->volumes[0]->others.count > 200);
+}
+
+static void a_patch_that_does_not_fit_is_refused(void)
+{
+    static const char *const steps[] = { "[2]", "[-2]", "[0]", "[1, {}]", "[null]" };
+    AUTO(config) now = config_new();
+    AUTO(config) next = NULL;
+
+    check_equal(config_put_volume(now, volume_with(now, "a", "1")), 0);
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        json_auto_t *change = json_pack("{s:{s:{s:{s:o}}}, s:[s], s:i, s:[]}", "patch", "keys",
+                                        "volumes", "steps", json_loads(steps[i], 0, NULL), "edited",
+                                        "a", "base", 0, "dropped");
+        check(change && change_apply(now, change, &next) == -EBADMSG);
+    }
+}
+
 enum {
     RIVALS = 8
 };
@@ -528,6 +576,8 @@ static void thousands_of_changes_grow_nothing(void)
 
 static const struct fiber_case cases[] = {
     FIBER_CASE(what_was_committed_is_there_after_a_restart, REAL),
+    FIBER_CASE(a_patch_has_the_size_of_the_change, URING_ONLY),
+    FIBER_CASE(a_patch_that_does_not_fit_is_refused, URING_ONLY),
     FIBER_CASE(a_snapshot_says_what_a_change_says, URING_ONLY),
     FIBER_CASE(of_those_who_began_alike_one_wins, REAL),
     FIBER_CASE(what_another_program_changed_is_taken_over, URING_ONLY),
