@@ -198,7 +198,7 @@ static int open_file(struct posix *posix, const gfid_t *gfid)
     char path[HANDLE_PATH_SIZE], text[UUID_TEXT_SIZE];
 
     handle_path(gfid, path);
-    int fd = env_openat(handle_dir_fd(posix, gfid), path, FLAGS, 0);
+    int fd = env_openat(posix->handle_fd, path, FLAGS, 0);
     return fd == -ENOENT ? env_openat(posix->unlink_fd, gfid_format(gfid, text), FLAGS, 0) : fd;
 }
 

@@ -32,7 +32,7 @@ static int stat_cached(struct posix *posix, const struct stat_args *in, struct s
         return ret;
     }
     handle_path(&in->inode->gfid, path);
-    AUTO_FD fd = env_openat2(handle_dir_fd(posix, &in->inode->gfid), path,
+    AUTO_FD fd = env_openat2(posix->handle_fd, path,
                              O_PATH | O_NOFOLLOW | O_CLOEXEC, 0, RESOLVE_CACHED);
     if (fd < 0 || env_fstat(fd, &st) < 0 || (S_ISLNK(st.st_mode) && st.st_nlink == 1))
         return -EAGAIN;

@@ -173,7 +173,8 @@ static int open_handle_dirs(struct posix *posix)
     posix->handle_ino = st.st_ino;
     for (int i = 0; i < 256 && ret == 0; i++) {
         snprintf(name, sizeof(name), "%02x", i);
-        ret = make_dir_for(O_PATH, posix->handle_fd, name, DIR_MODE_TOP, &posix->first_fd[i]);
+        AUTO_FD first = -1;
+        ret = make_dir_for(O_PATH, posix->handle_fd, name, DIR_MODE_TOP, &first);
     }
     if (ret == 0)
         ret = make_dir(posix->handle_fd, "landfill", DIR_MODE_LANDFILL, &posix->landfill_fd);
@@ -191,11 +192,11 @@ static int check_root_handle(struct posix *posix)
     struct stat st;
 
     handle_path(&gfid_root, path);
-    int dir = handle_dir_fd(posix, &gfid_root);
+    int dir = posix->handle_fd;
     snprintf(resolved, sizeof(resolved), "%s/", path); /* through the link */
     int ret = env_fstatat(dir, resolved, &st, 0);
     if (ret == -ENOENT) {
-        ret = env_mkdirat(dir, "00", DIR_MODE_TOP);
+        ret = env_mkdirat(dir, "00/00", DIR_MODE_TOP);
         if (ret < 0 && ret != -EEXIST)
             return ret;
         return env_symlinkat(text, dir, path);
@@ -204,7 +205,7 @@ static int check_root_handle(struct posix *posix)
         return ret;
     if (st.st_dev == posix->root_dev && st.st_ino == posix->root_ino)
         return 0;
-    log_error(posix->xl, -EINVAL, "%s/" HANDLE_DIR "/00/%s does not point to the brick's root: the "
+    log_error(posix->xl, -EINVAL, "%s/" HANDLE_DIR "/%s does not point to the brick's root: the "
                                                    "brick was copied or tampered with; remove that "
                                                    "link and start again",
               posix->root_path, path);
@@ -335,6 +336,4 @@ void brick_detach(struct posix *posix)
     close_one(&posix->handle_fd);
     close_one(&posix->unlink_fd);
     close_one(&posix->landfill_fd);
-    for (int i = 0; i < 256; i++)
-        close_one(&posix->first_fd[i]);
 }

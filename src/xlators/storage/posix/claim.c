@@ -48,7 +48,7 @@ static int is_other_file(struct posix *posix, const struct node *node, const gfi
     struct stat theirs;
 
     handle_path(gfid, path);
-    int ret = env_fstatat(handle_dir_fd(posix, gfid), path, &theirs, AT_SYMLINK_NOFOLLOW);
+    int ret = env_fstatat(posix->handle_fd, path, &theirs, AT_SYMLINK_NOFOLLOW);
     if (ret == 0 && !is_same(&theirs, st))
         /* one without a name is a crash's, or was removed by hand */
         return theirs.st_nlink > 1 || !S_ISREG(theirs.st_mode) || is_missed(node, gfid, claim);
@@ -137,7 +137,7 @@ static bool is_free(struct posix *posix, const gfid_t *gfid, const struct claim 
     struct stat st;
 
     handle_path(gfid, path);
-    return env_fstatat(handle_dir_fd(posix, gfid), path, &st, AT_SYMLINK_NOFOLLOW) == -ENOENT ||
+    return env_fstatat(posix->handle_fd, path, &st, AT_SYMLINK_NOFOLLOW) == -ENOENT ||
            handle_is_right(posix, gfid, claim->st, claim->parent, claim->name);
 }
 

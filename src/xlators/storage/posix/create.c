@@ -702,7 +702,7 @@ static int revive_unlinked(struct posix *posix, const gfid_t *gfid, const char *
     changed_inode_note(posix, gfid, 0, RANGE_END);
     gfid_format(gfid, name);
     if (node && node->opens > 0)
-        return env_renameat2(posix->unlink_fd, name, handle_dir_fd(posix, gfid), path, 0);
+        return env_renameat2(posix->unlink_fd, name, posix->handle_fd, path, 0);
     int ret = env_unlinkat(posix->unlink_fd, name, 0);
     if (ret == 0 && node) {
         unlinked_leave(node);
@@ -720,7 +720,7 @@ static int link_existing(struct birth *birth, bool *ret_done)
 
     STRIPES_HELD held = inodes_lock(posix, &birth->gfid, NULL);
     handle_path(&birth->gfid, path);
-    int dir = handle_dir_fd(posix, &birth->gfid);
+    int dir = posix->handle_fd;
     int ret = env_fstatat(dir, path, &st, AT_SYMLINK_NOFOLLOW);
     const bool is_revived = ret == -ENOENT; /* else one link is a handle that a crash has left */
     if (is_revived) {

@@ -277,7 +277,7 @@ static int keep_unlinked(struct victim *victim)
         return 0;
     handle_path(&victim->gfid, path);
     gfid_format(&victim->gfid, unlinked);
-    int ret = env_linkat(handle_dir_fd(posix, &victim->gfid), path, posix->unlink_fd, unlinked, 0);
+    int ret = env_linkat(posix->handle_fd, path, posix->unlink_fd, unlinked, 0);
     if (ret == -ENOENT) /* it had no handle */
         ret = env_linkat(victim->object.at, victim->name, posix->unlink_fd, unlinked, 0);
     if (ret == 0 && is_wanted)

@@ -13,11 +13,8 @@
 
 void handle_path(const gfid_t *gfid, char path[HANDLE_PATH_SIZE])
 {
-    static const char digits[] = "0123456789abcdef";
-    path[0] = digits[gfid->bytes[1] >> 4];
-    path[1] = digits[gfid->bytes[1] & 15];
-    path[2] = '/';
-    gfid_format(gfid, path + 3);
+    const char *text = gfid_format(gfid, path + 6);
+    memcpy(path, (char[]){ text[0], text[1], '/', text[2], text[3], '/' }, 6);
 }
 
 void handle_text(const gfid_t *parent, const char *name, char text[HANDLE_TEXT_SIZE])
@@ -53,9 +50,9 @@ int handle_text_parse(const char *text, gfid_t *ret_parent, char name[NAME_BYTES
 /* --- making and removing ---------------------------------------------------------------------- */
 static int make_second_dir(struct posix *posix, const gfid_t *gfid)
 {
-    char name[3];
-    snprintf(name, sizeof(name), "%02x", gfid->bytes[1]);
-    int ret = env_mkdirat(handle_dir_fd(posix, gfid), name, 0700);
+    char name[6];
+    snprintf(name, sizeof(name), "%02x/%02x", gfid->bytes[0], gfid->bytes[1]);
+    int ret = env_mkdirat(posix->handle_fd, name, 0700);
     if (ret < 0 && ret != -EEXIST)
         return ret;
     posix->second_dirs[gfid->bytes[0] * 32 + gfid->bytes[1] / 8] |=
@@ -78,13 +75,13 @@ static int symlink_in_second_dir(struct posix *posix, const gfid_t *gfid, const 
     handle_path(gfid, path);
     int ret = need_second_dir(posix, gfid);
     if (ret == 0)
-        ret = env_symlinkat(text, handle_dir_fd(posix, gfid), path);
+        ret = env_symlinkat(text, posix->handle_fd, path);
     if (ret != -ENOENT)
         return ret;
     ret = make_second_dir(posix, gfid);
     if (ret < 0)
         return ret;
-    return env_symlinkat(text, handle_dir_fd(posix, gfid), path);
+    return env_symlinkat(text, posix->handle_fd, path);
 }
 
 /* The text of the symlink at the handle's place. -EINVAL: not a symlink. */
@@ -93,7 +90,7 @@ static int handle_read(struct posix *posix, const gfid_t *gfid, char text[HANDLE
     char path[HANDLE_PATH_SIZE];
 
     handle_path(gfid, path);
-    ssize_t ret = env_readlinkat(handle_dir_fd(posix, gfid), path, text, HANDLE_TEXT_SIZE);
+    ssize_t ret = env_readlinkat(posix->handle_fd, path, text, HANDLE_TEXT_SIZE);
     if (ret < 0)
         return (int)ret;
     if (ret == HANDLE_TEXT_SIZE)
@@ -155,7 +152,7 @@ int handle_move_begin(struct posix *posix, const gfid_t *gfid, const gfid_t *par
     int ret = env_symlinkat(text, posix->unlink_fd, new);
     if (ret < 0 && ret != -ENOSPC && ret != -EDQUOT)
         return ret;
-    ret = env_renameat2(handle_dir_fd(posix, gfid), path, posix->unlink_fd,
+    ret = env_renameat2(posix->handle_fd, path, posix->unlink_fd,
                         aside(gfid, "old", old), 0);
     if (ret == -EXDEV)
         ret = set_aside_copy(posix, gfid, old);
@@ -173,7 +170,7 @@ void handle_move_end(struct posix *posix, const gfid_t *gfid, const gfid_t *pare
     handle_path(gfid, path);
     aside(gfid, "new", new);
     aside(gfid, "old", old);
-    int ret = env_renameat2(posix->unlink_fd, has_moved ? new : old, handle_dir_fd(posix, gfid),
+    int ret = env_renameat2(posix->unlink_fd, has_moved ? new : old, posix->handle_fd,
                             path, 0);
     best_effort(env_unlinkat(posix->unlink_fd, has_moved ? old : new, 0)); /* or at the start */
     if (ret < 0 && has_moved) /* there was no room: now there is what the old one had */
@@ -209,7 +206,7 @@ int handle_birth_end(struct posix *posix, const gfid_t *gfid, const gfid_t *pare
 
     handle_path(gfid, path);
     if (need_second_dir(posix, gfid) == 0 &&
-        env_renameat2(posix->unlink_fd, aside(gfid, UNBORN, unborn), handle_dir_fd(posix, gfid),
+        env_renameat2(posix->unlink_fd, aside(gfid, UNBORN, unborn), posix->handle_fd,
                       path, 0) == 0)
         return 0;
     handle_birth_cancel(posix, gfid);
@@ -242,7 +239,7 @@ bool handle_move_recover(struct posix *posix, const char *name)
     if (object_gfid(&object, &carried) < 0 || !gfid_equal(&carried, &gfid))
         return false;
     handle_path(&gfid, path);
-    return env_renameat2(posix->unlink_fd, name, handle_dir_fd(posix, &gfid), path, 0) == 0;
+    return env_renameat2(posix->unlink_fd, name, posix->handle_fd, path, 0) == 0;
 }
 
 static int link_in_second_dir(struct posix *posix, const gfid_t *gfid, const struct object *object)
@@ -252,13 +249,13 @@ static int link_in_second_dir(struct posix *posix, const gfid_t *gfid, const str
     handle_path(gfid, path);
     int ret = need_second_dir(posix, gfid);
     if (ret == 0)
-        ret = object_link(object, handle_dir_fd(posix, gfid), path);
+        ret = object_link(object, posix->handle_fd, path);
     if (ret != -ENOENT)
         return ret;
     ret = make_second_dir(posix, gfid);
     if (ret < 0)
         return ret;
-    return object_link(object, handle_dir_fd(posix, gfid), path);
+    return object_link(object, posix->handle_fd, path);
 }
 
 int handle_link_file(struct posix *posix, const gfid_t *gfid, const struct object *object)
@@ -271,7 +268,7 @@ int handle_link_file(struct posix *posix, const gfid_t *gfid, const struct objec
     if (ret != -EEXIST)
         return ret;
     handle_path(gfid, path);
-    ret = env_fstatat(handle_dir_fd(posix, gfid), path, &theirs, AT_SYMLINK_NOFOLLOW);
+    ret = env_fstatat(posix->handle_fd, path, &theirs, AT_SYMLINK_NOFOLLOW);
     if (ret < 0)
         return ret;
     ret = object_stat(object, &ours);
@@ -294,7 +291,7 @@ int handle_unlink(struct posix *posix, const gfid_t *gfid)
 
     ranges_forget(posix, gfid);
     handle_path(gfid, path);
-    int ret = env_unlinkat(handle_dir_fd(posix, gfid), path, 0);
+    int ret = env_unlinkat(posix->handle_fd, path, 0);
     changed_inode_note(posix, gfid, 0, RANGE_END); /* another file may get the gfid */
     return ret == -ENOENT ? 0 : ret;
 }
@@ -328,7 +325,7 @@ bool handle_is_right(struct posix *posix, const gfid_t *gfid, const struct stat 
     if (S_ISDIR(st->st_mode))
         return dir_handle_is_right(posix, gfid, parent, name);
     handle_path(gfid, path);
-    int ret = env_fstatat(handle_dir_fd(posix, gfid), path, &handle, AT_SYMLINK_NOFOLLOW);
+    int ret = env_fstatat(posix->handle_fd, path, &handle, AT_SYMLINK_NOFOLLOW);
     return ret == 0 && handle.st_ino == st->st_ino && handle.st_dev == st->st_dev;
 }
 
@@ -385,7 +382,7 @@ static bool is_orphan(struct posix *posix, const gfid_t *gfid)
     gfid_t carried;
 
     handle_path(gfid, path);
-    struct object object = object_at(handle_dir_fd(posix, gfid), path);
+    struct object object = object_at(posix->handle_fd, path);
     int ret = object_gfid(&object, &carried);
     return ret == -ENOENT || (ret == 0 && gfid_equal(&carried, gfid));
 }
@@ -398,7 +395,7 @@ int handle_place(struct posix *posix, const gfid_t *gfid, gfid_t *ret_parent,
     struct stat st;
 
     handle_path(gfid, path);
-    int ret = env_fstatat(handle_dir_fd(posix, gfid), path, &st, AT_SYMLINK_NOFOLLOW);
+    int ret = env_fstatat(posix->handle_fd, path, &st, AT_SYMLINK_NOFOLLOW);
     if (ret < 0)
         return ret;
     if (!S_ISLNK(st.st_mode) || st.st_nlink != 1)
@@ -541,7 +538,7 @@ void handle_drop_dangling(struct posix *posix, const gfid_t *gfid)
 
     handle_path(gfid, path);
     if (gfid_is_root(gfid) ||
-        env_fstatat(handle_dir_fd(posix, gfid), path, &st, AT_SYMLINK_NOFOLLOW) == -ENOENT)
+        env_fstatat(posix->handle_fd, path, &st, AT_SYMLINK_NOFOLLOW) == -ENOENT)
         return;
     pthread_mutex_lock(&posix->dir_rename); /* else it may be on its way to a new place */
     if (is_dangling(posix, gfid)) {
@@ -673,7 +670,7 @@ static int locate_any(struct posix *posix, struct inode *inode, struct located *
         return locate_dir(posix, inode, located);
 
     handle_path(&inode->gfid, located->path);
-    located->object = object_at(handle_dir_fd(posix, &inode->gfid), located->path);
+    located->object = object_at(posix->handle_fd, located->path);
     int ret = object_stat(&located->object, &located->st);
     if (ret == 0 && S_ISLNK(located->st.st_mode) && located->st.st_nlink == 1)
         return locate_dir(posix, inode, located);
@@ -701,7 +698,7 @@ int locate_now(struct posix *posix, struct inode *inode, struct located *ret_loc
     if (by_path)
         ret_located->object.path = ret_located->path;
     if (by_path && !located.is_unlinked) {
-        ret_located->moved = object_at(posix->unlink_fd, strchr(ret_located->path, '/') + 1);
+        ret_located->moved = object_at(posix->unlink_fd, strrchr(ret_located->path, '/') + 1);
         ret_located->object.moved = &ret_located->moved;
     }
     mdata_load(posix, located.node, &ret_located->object, &ret_located->st);

@@ -11,16 +11,12 @@
 #include "xlators/storage/posix/object.h"
 
 enum {
-    HANDLE_PATH_SIZE = 3 + UUID_TEXT_SIZE,         /* "bb/gfid" */
+    HANDLE_PATH_SIZE = 6 + UUID_TEXT_SIZE,         /* "aa/bb/gfid" */
     HANDLE_TEXT_SIZE = 12 + UUID_TEXT_SIZE + NAME_BYTES_MAX + 1, /* "../../aa/bb/gfid/name" */
 };
 
-/* "bb/gfid", relative to posix->first_fd[first byte]. */
+/* "aa/bb/gfid", relative to posix->handle_fd. */
 void handle_path(const gfid_t *gfid, char path[HANDLE_PATH_SIZE]) nowait;
-static inline int handle_dir_fd(const struct posix *posix, const gfid_t *gfid)
-{
-    return posix->first_fd[gfid->bytes[0]];
-}
 /* "../../aa/bb/parent/name" */
 void handle_text(const gfid_t *parent, const char *name, char text[HANDLE_TEXT_SIZE]) nowait;
 /* -EINVAL: not such a text. */

@@ -215,7 +215,7 @@ static bool remove_orphan(struct posix *posix, struct inode *inode)
 
     STRIPES_HELD held = inodes_lock(posix, &inode->gfid, NULL);
     handle_path(&inode->gfid, path);
-    int ret = env_fstatat(handle_dir_fd(posix, &inode->gfid), path, &st, AT_SYMLINK_NOFOLLOW);
+    int ret = env_fstatat(posix->handle_fd, path, &st, AT_SYMLINK_NOFOLLOW);
     if (ret < 0 || st.st_nlink != 1 || S_ISLNK(st.st_mode) || S_ISDIR(st.st_mode))
         return false;
     posix->heals++;

@@ -203,7 +203,7 @@ static int store_at_handle(struct posix *posix, struct node *node, uint8_t bytes
     if (node->inode->type != S_IFREG || node->is_unlinked)
         return -ENOENT;
     handle_path(&node->inode->gfid, path);
-    const struct object handle = object_at(handle_dir_fd(posix, &node->inode->gfid), path);
+    const struct object handle = object_at(posix->handle_fd, path);
     return store_at(posix, &handle, node, bytes);
 }
 

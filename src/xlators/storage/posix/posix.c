@@ -197,8 +197,6 @@ static void prepare(struct posix *posix, struct xlator *xl)
     posix->xl = xl;
     posix->root_fd = posix->handle_fd = posix->unlink_fd = posix->landfill_fd = -1;
     posix->mortar_fd = posix->shared_fd = -1;
-    for (int i = 0; i < 256; i++)
-        posix->first_fd[i] = -1;
     for (int i = 0; i < STRIPES; i++) {
         pthread_mutex_init(&posix->name_lock[i], NULL);
         pthread_mutex_init(&posix->inode_lock[i], NULL);

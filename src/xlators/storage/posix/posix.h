@@ -79,7 +79,6 @@ struct posix {
     char *root_path;                     /* directory without trailing slashes */
     int root_fd, handle_fd, unlink_fd, landfill_fd;
     int mortar_fd;                       /* .glusterfs/mortar: what only Mortar keeps */
-    int first_fd[256];                   /* .glusterfs/00 ... ff */
     _Atomic uint8_t second_dirs[65536 / 8]; /* bit aa*256+bb: .glusterfs/aa/bb was seen */
     int shared_fd;                       /* owner.c: -1: root_fd has the lock */
     bool is_owner;

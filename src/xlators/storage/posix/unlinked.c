@@ -65,7 +65,7 @@ static bool has_no_name(struct posix *posix, const gfid_t *gfid, const char *nam
     if (env_fstatat(posix->unlink_fd, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
         return false;
     handle_path(gfid, path);
-    bool has_handle = env_fstatat(handle_dir_fd(posix, gfid), path, &handle,
+    bool has_handle = env_fstatat(posix->handle_fd, path, &handle,
                                   AT_SYMLINK_NOFOLLOW) == 0 &&
                       handle.st_ino == st.st_ino;
     if (st.st_nlink > 1u + has_handle)

@@ -166,8 +166,7 @@ static int get_pathinfo(const struct query *query)
 
     if (paths(query, 1, &path) < 0) {
         handle_path(&query->node->inode->gfid, handle);
-        snprintf(where, sizeof(where), "/" HANDLE_DIR "/%02x/%s",
-                 query->node->inode->gfid.bytes[0], handle);
+        snprintf(where, sizeof(where), "/" HANDLE_DIR "/%s", handle);
         int ret = text_add(&path, where);
         if (ret < 0)
             return ret;

@@ -276,10 +276,9 @@ static bool directory_exists(struct posix *posix, const gfid_t *gfid, const stru
 static int directory_read(struct posix *posix, const char *handle, struct census_record *record)
 {
     char name[NAME_BYTES_MAX + 1], text[HANDLE_TEXT_SIZE], path[HANDLE_PATH_SIZE + 2];
-    const struct object object = object_at(handle_dir_fd(posix, &record->gfid), path);
+    const struct object object = object_at(posix->handle_fd, path);
     gfid_t parent;
-    ssize_t bytes = env_readlinkat(handle_dir_fd(posix, &record->gfid), handle, text,
-                                   sizeof(text) - 1);
+    ssize_t bytes = env_readlinkat(posix->handle_fd, handle, text, sizeof(text) - 1);
 
     if (bytes < 0)
         return (int)bytes;
@@ -297,7 +296,7 @@ static int directory_read(struct posix *posix, const char *handle, struct census
 static int record_read(struct posix *posix, const gfid_t *gfid, struct census_record *record)
 {
     char path[HANDLE_PATH_SIZE];
-    struct object object = object_at(handle_dir_fd(posix, gfid), path);
+    struct object object = object_at(posix->handle_fd, path);
     struct stat st;
 
     *record = (struct census_record){ .gfid = *gfid, .type = gfid_is_root(gfid) ? S_IFDIR : 0 };
@@ -444,7 +443,8 @@ static int buckets_scan(struct job *job)
     bool exists[256] = { 0 };
     char name[3];
 
-    AUTO_FD first = env_openat(job->posix->first_fd[job->bucket >> 8], ".", flags, 0);
+    snprintf(name, sizeof(name), "%02x", (uint8_t)(job->bucket >> 8));
+    AUTO_FD first = env_openat(job->posix->handle_fd, name, flags, 0);
     int ret = list_all(first, bucket_note, exists);
     for (; ret == 0 && job->bucket < end && batch->count < BATCH_RECORDS; job->bucket++) {
         if (!exists[job->bucket & 0xff])

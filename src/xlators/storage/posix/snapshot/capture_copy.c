@@ -285,7 +285,7 @@ static bool has_foreign_gfid(struct copy *copy, const gfid_t *gfid, const struct
         env_fstatat(copy->to.store, copied, &handle, AT_SYMLINK_NOFOLLOW) == -ENOENT)
         return false;
     handle_path(gfid, path);
-    return env_fstatat(handle_dir_fd(copy->posix, gfid), path, &handle, AT_SYMLINK_NOFOLLOW) == 0 &&
+    return env_fstatat(copy->posix->handle_fd, path, &handle, AT_SYMLINK_NOFOLLOW) == 0 &&
            handle.st_ino != st->st_ino;
 }
 
