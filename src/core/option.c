@@ -583,13 +583,9 @@ static int text_replace(char **text, const char *by)
     return 0;
 }
 
-int option_set_put(struct option_set *set, const char *key, const char *value)
+int option_set_append(struct option_set *set, const char *key, const char *value)
 {
-    struct option_pair *pair = pair_find(set, key);
-    if (pair)
-        return text_replace(&pair->value, value);
-
-    pair = realloc(set->pairs, (set->count + 1) * sizeof(*pair));
+    struct option_pair *pair = realloc(set->pairs, (set->count + 1) * sizeof(*pair));
     if (!pair)
         return -ENOMEM;
     set->pairs = pair;
@@ -603,6 +599,13 @@ int option_set_put(struct option_set *set, const char *key, const char *value)
     return 0;
 }
 
+int option_set_put(struct option_set *set, const char *key, const char *value)
+{
+    struct option_pair *pair = pair_find(set, key);
+
+    return pair ? text_replace(&pair->value, value) : option_set_append(set, key, value);
+}
+
 static void pair_drop(struct option_set *set, unsigned index)
 {
     free(set->pairs[index].key);
@@ -614,10 +617,12 @@ static void pair_drop(struct option_set *set, unsigned index)
 
 int option_set_add(struct option_set *to, const struct option_set *from)
 {
+    const bool is_copy = to->count == 0; /* then no key needs to be searched for */
     int ret = 0;
 
     for (unsigned i = 0; i < from->count && ret == 0; i++)
-        ret = option_set_put(to, from->pairs[i].key, from->pairs[i].value);
+        ret = is_copy ? option_set_append(to, from->pairs[i].key, from->pairs[i].value)
+                      : option_set_put(to, from->pairs[i].key, from->pairs[i].value);
     return ret;
 }
 

@@ -111,6 +111,8 @@ struct option_set {
 };
 const char *option_set_get(const struct option_set *set, const char *key) nowait; /* or NULL */
 must_check int option_set_put(struct option_set *set, const char *key, const char *value) nowait;
+/* The same without a search, for a key that the set does not have. */
+must_check int option_set_append(struct option_set *set, const char *key, const char *value) nowait;
 /* Puts every pair of from into to, over what is there. */
 must_check int option_set_add(struct option_set *to, const struct option_set *from) nowait;
 void option_set_drop(struct option_set *set, const char *key) nowait;

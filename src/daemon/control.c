@@ -31,6 +31,8 @@ enum {
 
 struct control {
     struct service *service;
+    const struct command *table;
+    void *arg; /* of its commands; NULL: this struct */
     struct rpc_server *rpc;
     char *path;
     dev_t device; /* of the socket that we made: another one at its place is not ours */
@@ -113,6 +115,11 @@ static json_t *ask(struct control *control, const char *what, const json_t *requ
 static json_t *ask_translators(const json_t *request, void *arg)
 {
     return ask(arg, command_text(request, "what", ""), request);
+}
+
+json_t *control_ask(struct service *service, const json_t *request)
+{
+    return ask_translators(request, &(struct control){ .service = service });
 }
 
 static json_t *profile(const json_t *request, void *arg)
@@ -374,7 +381,7 @@ static void run(struct rpc_request *req)
 {
     struct control *control = rpc_server_arg(rpc_conn_server(req->conn));
 
-    command_serve(req, commands, control, false);
+    command_serve(req, control->table, control->arg ?: control, false);
     if (atomic_exchange(&control->must_end, false)) {
         log_info("control", 0, "shutting down at glusterd's request");
         service_end(control->service);
@@ -423,7 +430,7 @@ static void socket_remove(const struct control *control)
         log_warn("control", 0, "cannot remove %s", control->path);
 }
 
-int control_new(struct service *service, const char *path, struct control **ret_control)
+static int control_make(const struct control *like, const char *path, struct control **ret_control)
 {
     struct control *control = calloc(1, sizeof(*control));
     const struct rpc_server_config config = {
@@ -435,7 +442,7 @@ int control_new(struct service *service, const char *path, struct control **ret_
 
     if (!control)
         return -ENOMEM;
-    control->service = service;
+    *control = *like;
     control->path = strdup(path);
     int ret = control->path ? rpc_server_new(&config, &control->rpc) : -ENOMEM;
     if (ret == 0)
@@ -449,6 +456,18 @@ int control_new(struct service *service, const char *path, struct control **ret_
     }
     *ret_control = control;
     return 0;
+}
+
+int control_new(struct service *service, const char *path, struct control **ret_control)
+{
+    return control_make(&(struct control){ .service = service, .table = commands }, path,
+                        ret_control);
+}
+
+int control_new_with(const struct command *table, void *arg, const char *path,
+                     struct control **ret_control)
+{
+    return control_make(&(struct control){ .table = table, .arg = arg }, path, ret_control);
 }
 
 void control_free(struct control *control)

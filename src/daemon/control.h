@@ -9,11 +9,16 @@
  */
 #pragma once
 
-#include "core/auto.h"
+#include "rpc/command.h"
 
 struct control;
 struct service;
 
 /* Replaces a socket that nobody listens to any more. What failed has been logged. */
 must_check int control_new(struct service *service, const char *path, struct control **ret_control);
+/* The same with other commands. */
+must_check int control_new_with(const struct command *table, void *arg, const char *path,
+                                struct control **ret_control);
+/* Replies to "ask" for one graph. */
+json_t *control_ask(struct service *service, const json_t *request);
 void control_free(struct control *control); /* NULL is fine */

@@ -9,6 +9,7 @@
 #include "core/env.h"
 #include "core/process.h"
 #include "daemon/args.h"
+#include "daemon/heal_host.h"
 #include "daemon/look_up.h"
 #include "daemon/recount_shards.h"
 #include "daemon/service.h"
@@ -63,7 +64,7 @@ int main(int argc, char **argv)
     if (ret >= 0)
         ret = env_init(args.env, 0);
     if (ret == 0)
-        ret = lanes_run(service_main, &service);
+        ret = lanes_run(heal_host_is_named(&args) ? heal_host_main : service_main, &service);
     if (ret < 0) {
         log_error(args.name, ret, "cannot start the I/O engine (MORTAR_ENV, --io-engine: %s)",
                   args.env ? args.env : "");

@@ -3,6 +3,8 @@
 daemon_sources = files(
     'args.c',
     'control.c',
+    'heal_graphs.c',
+    'heal_host.c',
     'look_up.c',
     'main.c',
     'metrics.c',

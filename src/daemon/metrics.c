@@ -66,12 +66,12 @@ static void saving_run(void *arg)
     saving->ret = process_text_write(saving->path, saving->text, saving->bytes);
 }
 
-void service_page_save(void *arg)
+void page_save(void (*page)(FILE *out, void *arg), void *arg)
 {
     struct saving saving = { .ret = -ENOMEM };
 
     snprintf(saving.path, sizeof(saving.path), METRICS_DIR "/gmetrics.%d", (int)env_pid());
-    saving.text = metrics_text(service_page, arg, &saving.bytes);
+    saving.text = metrics_text(page, arg, &saving.bytes);
     if (saving.text)
         hop(pool_default(), saving_run, &saving);
     if (saving.ret < 0)

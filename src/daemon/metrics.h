@@ -14,8 +14,8 @@ struct service;
 
 /* arg: the struct service. */
 void service_page(FILE *out, void *arg);
-/* The page as a file in METRICS_DIR, which the log names; arg: likewise. */
-void service_page_save(void *arg);
+/* A page as a file in METRICS_DIR, which the log names. */
+void page_save(void (*page)(FILE *out, void *arg), void *arg);
 /* The same as an object: "statistics" and "server" as translators give them (graph_ask), "graph".
  * -EAGAIN: the service is starting or ending. */
 must_check int service_figures(struct service *service, json_t *figures);

@@ -25,6 +25,7 @@
 enum {
     KERNEL_LIMIT_S = 30, /* for the kernel's first request after the mount */
     STOP_LIMIT_S = 60,
+    GRAPH_UUID_SIZE = 160,
 };
 #define BRICK_LIMIT_S timeout_seconds(20) /* for a first answer from the brick */
 /* For both: less than systemd gives a mount, so the reason is told. */
@@ -51,9 +52,8 @@ static void graph_event(struct graph *graph, enum xlator_event event, void *data
     fcond_wake_all(&service->changed);
 }
 
-static const char *graph_uuid(void)
+static const char *graph_uuid(char uuid[GRAPH_UUID_SIZE])
 {
-    static char uuid[160];
     char host[64] = "localhost";
     struct timespec now = env_wallclock();
     struct tm tm;
@@ -62,7 +62,7 @@ static const char *graph_uuid(void)
     gethostname(host, sizeof(host) - 1);
     gmtime_r(&now.tv_sec, &tm);
     strftime(date, sizeof(date), "%Y-%m-%d-%H:%M:%S", &tm);
-    snprintf(uuid, sizeof(uuid), "%s-%d-%s.%06ld +0000", host, (int)getpid(), date,
+    snprintf(uuid, GRAPH_UUID_SIZE, "%s-%d-%s.%06ld +0000", host, (int)getpid(), date,
              now.tv_nsec / 1000);
     return uuid;
 }
@@ -192,9 +192,14 @@ static void graph_outdated(void *arg)
 
 static int graph_make(struct service *service, struct volfile *volfile)
 {
-    static struct graph_override overrides[ARGS_OVERRIDES_MAX + 2];
+    AUTO_FREE struct graph_override *overrides =
+        calloc(service->args->override_count + 2, sizeof(*overrides));
+    char uuid[GRAPH_UUID_SIZE];
+
+    if (!overrides)
+        return -ENOMEM;
     struct graph_config config = {
-        .uuid = graph_uuid(),
+        .uuid = graph_uuid(uuid),
         .volume_name = service->args->volume_name,
         .overrides = overrides,
         .override_count = overrides_make(service->args, overrides),
@@ -255,7 +260,7 @@ static int manager_make(struct service *service)
     const struct args *args = service->args;
     const struct manager_config config = {
         .name = args->name,
-        .volfile_id = volfile_key(args),
+        .volfile_id = service->volfile_id ?: volfile_key(args),
         .is_client = args->program == PROGRAM_CLIENT,
         .patience_s = args->mount_point ? MANAGER_WAIT_S : 0,
         .brick_name = args->brick_name,
@@ -509,7 +514,7 @@ static void start_announce(struct service *service)
 static void metrics_dump(void *service)
 {
     start_wait(service);
-    service_page_save(service);
+    page_save(service_page, service);
 }
 
 static void dump(void *arg)
@@ -611,16 +616,39 @@ static void service_stop(struct service *service)
     free(service->text);
 }
 
-void service_main(void *arg)
+static void service_init(struct service *service)
 {
-    struct service *service = arg;
-
     service->status = 1;
     service->began_ns = env_now_ns();
     pthread_mutex_init(&service->mutex, NULL);
     fcond_init(&service->changed);
     fmutex_init(&service->work);
     follow_init(&service->follow, "glusterfsd", renew, service);
+}
+
+int service_open(struct service *service)
+{
+    service_init(service);
+    int ret = graph_load(service);
+    if (ret < 0)
+        return ret;
+    service->is_running = true;
+    gate_set_starting(service->graph->gate, false);
+    follow_begin(&service->follow);
+    return 0;
+}
+
+void service_close(struct service *service)
+{
+    service_stop(service);
+    follow_wait(&service->follow);
+}
+
+void service_main(void *arg)
+{
+    struct service *service = arg;
+
+    service_init(service);
     int ret = service_start(service);
     log_to_stderr(LOG_NONE);
     service->is_running = ret == 0;

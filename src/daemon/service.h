@@ -20,6 +20,7 @@ struct metrics;
 
 struct service {
     const struct args *args;
+    const char *volfile_id;  /* NULL: that of the command line */
     int signal_fd;
     int status;              /* of the process, afterwards */
     uint64_t began_ns;
@@ -41,6 +42,9 @@ struct service {
 
 /* A lane's first fiber: starts, reports, waits, stops, and ends the lanes. */
 void service_main(void *arg);
+/* The graph alone, in a process that has several. Close it after a failure too. */
+must_check int service_open(struct service *service);
+void service_close(struct service *service);
 /* Ends it soon, as SIGTERM does. */
 void service_end(struct service *service) nowait;
 

@@ -255,7 +255,7 @@ def a_finding_without_an_inode_outlasts_a_restart(_test, clinic):
 def no_brick_is_reset_without_an_answer(test, clinic):
     volume = rot.Volume(clinic, "silent", "replica 2").enable()
     volume.put(file=BEFORE)
-    daemon, = clinic.here.pids("shd/silent")
+    daemon, = clinic.here.pids("glustershd")
     os.kill(daemon, signal.SIGSTOP)
     result = clinic.here.try_gluster("volume", "reset-brick", "silent", volume.bricks[0].name,
                                      "start")

@@ -108,11 +108,11 @@ def the_state_disk_fills(test, clinic):
 
 def a_daemon_cannot_start(test, clinic):
     server = clinic.pool[2]
-    pid_file = server.run_dir + "/gluster/shd/v/v-shd.pid"
+    pid_file = server.run_dir + "/gluster/shd/all/glustershd.pid"
     os.unlink(pid_file)
     os.mkdir(pid_file)
-    cluster.kill(server.pids("shd/v"))
-    finding = clinic.see("DAEMON_DOWN", "degraded", "s3/shd", "v-shd.pid")
+    cluster.kill(server.pids("glustershd"))
+    finding = clinic.see("DAEMON_DOWN", "degraded", "s3/shd", "glustershd.pid")
     os.rmdir(pid_file)
     clinic.cure(finding)
     clinic.await_healthy()

@@ -135,7 +135,7 @@ class Story:
     def kill_daemons(self, kind):
         """Sometimes with glusterd, whose successor has to find out what still runs."""
         for server in self.pool.servers:
-            cluster.kill(server.pids(f"{kind}/{self.name}"))
+            cluster.kill(server.pids("glustershd" if kind == "shd" else f"{kind}/{self.name}"))
         if self.test.random.random() < 0.5:
             restart_glusterd(self.pool[0])
 

@@ -278,7 +278,7 @@ static int serve_progress(struct heal *root, const json_t *request, json_t *answ
 static void connections_await(const struct healer *healer)
 {
     for (unsigned i = 0; i < healer->xl->child_count; i++)
-        while (!xlator_link(healer->xl->children[i]).connection &&
+        while (!cluster_child_is_up(healer->cluster, i) &&
                env_now_ns() < healer->created_ns + CONNECT_WAIT_MS * NS_PER_MS)
             env_sleep(POLL_MS * NS_PER_MS);
 }

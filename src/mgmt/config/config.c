@@ -29,6 +29,7 @@ static int set_of_json(const json_t *list, struct option_set *ret_set)
 {
     size_t i;
     json_t *pair;
+    json_auto_t *seen = json_object();
 
     if (list && (!json_is_array(list) || json_array_size(list) > OPTIONS_MAX))
         return -EBADMSG;
@@ -37,7 +38,10 @@ static int set_of_json(const json_t *list, struct option_set *ret_set)
         const char *value = json_string_value(json_array_get(pair, 1));
         if (!key || !*key || !value || strlen(key) > TEXT_MAX || strlen(value) > TEXT_MAX)
             return -EBADMSG;
-        int ret = option_set_put(ret_set, key, value);
+        int ret = json_object_get(seen, key) ? option_set_put(ret_set, key, value)
+                                             : option_set_append(ret_set, key, value);
+        if (ret == 0 && json_object_set_new_nocheck(seen, key, json_true()) < 0)
+            ret = -ENOMEM;
         if (ret < 0)
             return ret;
     }
@@ -144,6 +148,16 @@ unsigned volume_set_size(const struct volume *volume)
     if (volume->type == VOLUME_DISPERSE)
         return volume->disperse;
     return volume->type == VOLUME_REPLICATE ? volume->replica : 1;
+}
+
+bool volume_set_is_on(const struct volume *volume, unsigned set, const gfid_t *node)
+{
+    const unsigned size = MAX(volume_set_size(volume), 1u);
+
+    for (unsigned i = set * size; i < MIN((set + 1) * size, volume->brick_count); i++)
+        if (gfid_equal(&volume->bricks[i].node, node))
+            return true;
+    return false;
 }
 
 const char *volume_option(const struct volume *volume, const char *key)

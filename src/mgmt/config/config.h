@@ -82,6 +82,8 @@ void volume_unref(struct volume *volume) nowait; /* NULL is fine */
 AUTO_DEFINE(volume, volume_unref)
 /* Bricks in a set whose members hold the same data, or parts of it; 1 without sets. */
 unsigned volume_set_size(const struct volume *volume) nowait;
+/* Whether that server has a brick of the set. */
+bool volume_set_is_on(const struct volume *volume, unsigned set, const gfid_t *node) nowait;
 const char *volume_option(const struct volume *volume, const char *key) nowait; /* NULL: unset */
 /* A new key comes first, one that is there keeps its place. -ENOMEM. */
 must_check int volume_set_option(struct volume *volume, const char *key, const char *value) nowait;

@@ -34,12 +34,21 @@ static json_t *get_below(const json_t *object, const char *first, const char *se
     return json_object_get(json_object_get(json_object_get(object, first), second), third);
 }
 
-/* Whether this server's heal daemon reaches a brick: true, false, or NULL if it has not said. */
-static json_t *seen_from_here(const struct join *join, const char *id)
+/* Whether this server's heal daemon reaches a brick, or else any of those that heal its set: true,
+ * false, or NULL if none has said. */
+static json_t *seen_by_healers(const struct join *join, const char *id)
 {
     const json_t *here = part_in(join, survey_of(join->surveys, &join->config->node));
+    json_t *seen = get_below(here, "standings", "connected", id);
 
-    return get_below(here, "standings", "connected", id);
+    if (seen)
+        return seen;
+    for (void *at = json_object_iter(join->surveys); at && !json_is_true(seen);
+         at = json_object_iter_next(join->surveys, at)) {
+        const json_t *part = part_in(join, json_object_iter_value(at));
+        seen = get_below(part, "standings", "connected", id) ?: seen;
+    }
+    return seen;
 }
 
 /* --- bricks ----------------------------------------------------------------------------------- */
@@ -50,7 +59,7 @@ static const char *brick_state_of(const struct join *join, const json_t *survey,
     if (join->volume->status != VOLUME_STARTED)
         return "stopped";
     if (!field_is(survey, "state", "up")) /* bricks outlive their glusterd */
-        return json_is_true(seen_from_here(join, id)) ? "up" : "unknown";
+        return json_is_true(seen_by_healers(join, id)) ? "up" : "unknown";
     if (command_truth(json_object_get(process, "watch"), "failed")) /* it ends later */
         return "down";
     if (field_is_known(json_object_get(process, "watch"), "hung-ms"))
@@ -198,7 +207,7 @@ static json_t *thin_arbiter_row(const struct join *join, unsigned set)
     snprintf(id, sizeof(id), "%s-ta-%u", volume->name, (set + 1) * (volume->replica + 1) - 1);
     return json_pack("{s:s?, s:O?}", "host",
                      option_set_get(&volume->others, STORE_THIN_ARBITER "/hostname"), "connected",
-                     seen_from_here(join, id));
+                     seen_by_healers(join, id));
 }
 
 /* A late reply says nothing about a brick; a server that cannot be reached does. */

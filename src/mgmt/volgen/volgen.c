@@ -15,6 +15,7 @@
 #include "mgmt/volgen/browse.h"
 #include "mgmt/config/records/served.h"
 #include "mgmt/volgen/volgen_graph.h"
+#include "rpc/heal_host.h"
 #include "rpc/mgmt.h"
 
 enum {
@@ -173,7 +174,12 @@ static int by_prefix(const struct config *config, const char *id, bool trusted, 
         size_t bytes = files[i].id ? strlen(files[i].id) : 0;
         if (bytes == 0 || strncmp(id, files[i].id, bytes) != 0)
             continue;
-        const struct volume *volume = config_volume(config, id + bytes);
+        const char *rest;
+        const struct volume *volume = volume_of(config, id + bytes, &rest);
+        if (volume && files[i].make == volgen_healer && is_healed(volume) &&
+            strcmp(rest, &HEAL_OWN_SUFFIX[1]) == 0)
+            return trusted ? volgen_own_healer(config, volume, ret_text) : -EPERM;
+        volume = config_volume(config, id + bytes);
         if (!volume || (files[i].is_wanted && !files[i].is_wanted(volume)))
             return -ENOENT;
         return trusted ? files[i].make(config, volume, ret_text) : -EPERM;

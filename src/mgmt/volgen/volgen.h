@@ -23,6 +23,8 @@ must_check int volgen_client(const struct config *config, const struct volume *v
 /* For the pool's own clients: the heal daemon, a rebalance, and thin clients with their server. */
 must_check int volgen_healer(const struct config *config, const struct volume *volume,
                              char **ret_text);
+must_check int volgen_own_healer(const struct config *config, const struct volume *volume,
+                                 char **ret_text); /* the sets with a brick here, or -ENOENT */
 must_check int volgen_rebalancer(const struct config *config, const struct volume *volume,
                                  char **ret_text);
 must_check int volgen_proxy(const struct config *config, const struct volume *volume,

@@ -111,7 +111,7 @@ static unsigned set_width(const struct volume *volume)
 }
 
 /* What the copies, clients from first on, call each other in the marks on bricks. */
-static void put_replicate(struct volgen *gen, unsigned first)
+static void put_replicate(struct volgen *gen, unsigned set, unsigned first)
 {
     const struct volume *volume = gen->volume;
     AUTO_FREE char *names = NULL;
@@ -128,9 +128,10 @@ static void put_replicate(struct volgen *gen, unsigned first)
     volgen_put(gen, "afr-pending-xattr", "%s", names ? names : "");
     if (gen->config->op_version >= OP_VERSION_REPLICATE_ID)
         volgen_put(gen, "volume-id", "%s", volume_parking_id(volume, id));
-    const int sidelined = sideline_choice(volume, first);
+    const unsigned first_brick = set * set_width(volume);
+    const int sidelined = sideline_choice(volume, first_brick);
     if (sidelined >= 0) /* release 0.6 knows only the alias, and would not ask the brick first */
-        volgen_put(gen, "sidelined-brick", "%u", (unsigned)sidelined - first);
+        volgen_put(gen, "sidelined-brick", "%u", (unsigned)sidelined - first_brick);
     if (volume->arbiter > 0)
         volgen_put(gen, "arbiter-count", "%u", volume->arbiter);
     if (volume->thin_arbiter > 0)
@@ -138,10 +139,10 @@ static void put_replicate(struct volgen *gen, unsigned first)
                    arbiter_of(volume, "ta-brick-0/path"));
 }
 
-static void add_set(struct volgen *gen, unsigned set)
+static void add_set(struct volgen *gen, unsigned set, unsigned first)
 {
     const struct volume *volume = gen->volume;
-    unsigned width = set_width(volume), first = set * width;
+    unsigned width = set_width(volume);
 
     if (volume->type == VOLUME_DISPERSE) {
         volgen_layer_over(gen, first, width, "cluster/disperse", "%s-disperse-%u",
@@ -152,10 +153,15 @@ static void add_set(struct volgen *gen, unsigned set)
     } else {
         volgen_layer_over(gen, first, width, "cluster/replicate", "%s-replicate-%u",
                           volume_origin_name(volume), set);
-        put_replicate(gen, first);
+        put_replicate(gen, set, first);
         if (volgen_is_on(gen, "features.bitrot"))
             volgen_put(gen, "bitrot", "on"); /* GlusterFS ignores it */
     }
+}
+
+static bool has_set(const struct volgen *gen, unsigned set)
+{
+    return !gen->has_own_sets || volume_set_is_on(gen->volume, set, &gen->config->node);
 }
 
 /* Every brick, and what makes sets of them. Returns the first layer to distribute over. */
@@ -165,15 +171,19 @@ static unsigned add_bricks(struct volgen *gen, bool trusted)
     unsigned size = MAX(volume_set_size(volume), 1u), sets = volume->brick_count / size;
 
     for (unsigned i = 0; i < volume->brick_count; i++) {
+        if (!has_set(gen, i / size))
+            continue;
         add_client(gen, &volume->bricks[i], i, trusted);
         if (volume->thin_arbiter > 0 && i % size == size - 1)
             add_thin_arbiter(gen, i / size, trusted);
     }
     if (volume->type == VOLUME_DISTRIBUTE)
         return 0;
+    unsigned added = 0;
     for (unsigned i = 0; i < sets; i++)
-        add_set(gen, i);
-    return sets * set_width(volume);
+        if (has_set(gen, i))
+            add_set(gen, i, added++ * set_width(volume));
+    return added * set_width(volume);
 }
 
 /* --- one tree of them ------------------------------------------------------------------------- */
@@ -385,12 +395,14 @@ static void put_background_rates(struct volgen *gen, const char *type)
     }
 }
 
-int volgen_healer(const struct config *config, const struct volume *volume, char **ret_text)
+static int healer_text(const struct config *config, const struct volume *volume, bool has_own_sets,
+                       char **ret_text)
 {
     struct volgen gen;
 
     volgen_init(&gen, config, volume);
     gen.is_healer = true;
+    gen.has_own_sets = has_own_sets;
     unsigned first = add_bricks(&gen, true);
     unsigned sets = volgen_count(&gen) - first;
     volgen_apply_table(&gen);
@@ -405,6 +417,19 @@ int volgen_healer(const struct config *config, const struct volume *volume, char
     volgen_layer_over(&gen, first, sets, "debug/io-stats", "%s", volume->name);
     volgen_put_logging(&gen, "client");
     return volgen_text(&gen, ret_text);
+}
+
+int volgen_healer(const struct config *config, const struct volume *volume, char **ret_text)
+{
+    return healer_text(config, volume, false, ret_text);
+}
+
+int volgen_own_healer(const struct config *config, const struct volume *volume, char **ret_text)
+{
+    for (unsigned i = 0; i < volume->brick_count; i++)
+        if (gfid_equal(&volume->bricks[i].node, &config->node))
+            return healer_text(config, volume, true, ret_text);
+    return -ENOENT;
 }
 
 static void put_task(struct volgen *gen)

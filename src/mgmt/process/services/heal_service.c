@@ -3,12 +3,14 @@
 
 #include <errno.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "core/metrics.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/pool/pool.h"
 #include "mgmt/process/services/services.h"
 #include "rpc/command_watch.h"
+#include "rpc/heal_host.h"
 
 bool heal_service_supports(const struct volume *volume)
 {
@@ -36,8 +38,34 @@ bool heal_service_is_enabled(const struct config *config, const struct volume *v
            (!text || option_parse_bool(text, &is_on) < 0 || is_on);
 }
 
+int64_t heal_service_sets(const struct config *config, const struct volume *volume)
+{
+    const unsigned size = MAX(volume_set_size(volume), 1u), count = volume->brick_count / size;
+    unsigned own = 0;
+    uint64_t digest = 0;
+
+    for (unsigned set = 0; set < count; set++) {
+        if (!volume_set_is_on(volume, set, &config->node))
+            continue;
+        const char *id = volume->bricks[(size_t)set * size].id ?: "";
+        digest = XXH64(id, strlen(id), digest + set);
+        own++;
+    }
+    if (own == 0)
+        return HEAL_NO_SETS;
+    return own == count ? HEAL_ALL_SETS : HEAL_ALL_SETS + 1 + (int64_t)(digest >> 2);
+}
+
 json_t *heal_service_ask(struct glusterd *glusterd, const struct volume *volume, const char *what,
                          json_t *fields, unsigned limit_s)
+{
+    if (json_object_set_new(fields, "all-sets", json_true()) < 0)
+        json_decref(TAKE(fields)); /* a reply for fewer sets would pass for a complete one */
+    return heal_service_ask_own(glusterd, volume, what, fields, limit_s);
+}
+
+json_t *heal_service_ask_own(struct glusterd *glusterd, const struct volume *volume,
+                             const char *what, json_t *fields, unsigned limit_s)
 {
     json_auto_t *request = fields;
     json_t *reply = NULL;
@@ -57,7 +85,7 @@ json_t *heal_service_ask(struct glusterd *glusterd, const struct volume *volume,
 
 static void figures_collect(struct glusterd *glusterd, const struct volume *volume, json_t *all)
 {
-    json_auto_t *reply = heal_service_ask(glusterd, volume, "heal-progress", json_object(), 1);
+    json_auto_t *reply = heal_service_ask_own(glusterd, volume, "heal-progress", json_object(), 1);
 
     for (unsigned i = 0; i < volume->brick_count; i++) {
         json_auto_t *id = heal_brick_id(volume, i);

@@ -5,6 +5,7 @@
 #include "mgmt/process/services/heal_service.h"
 #include "mgmt/process/services/services.h"
 #include "mgmt/volgen/nfs_service.h"
+#include "rpc/heal_host.h"
 
 static const struct service_kind core_kinds[] = {
     {
@@ -20,13 +21,15 @@ static const struct service_kind core_kinds[] = {
     {
         .name = "shd",
         .is_per_volume = true,
-        .volfile_id = "shd/%v",
-        .pid_file = "shd/%v/%v-shd.pid",
+        .volfile_id = HEAL_HOST_ID,
+        .pid_file = "shd/all/glustershd.pid", /* no volume is called "all" */
+        .former_pid_file = "shd/%v/%v-shd.pid",
         .log_file = "glustershd.log",
         .arguments = { "--xlator-option", "*-replicate-*.node-uuid=%n", "--xlator-option",
                        "*-disperse-*.node-uuid=%n", "--process-name", "glustershd" },
         .is_wanted = heal_service_is_wanted,
         .is_listed = heal_service_is_enabled,
+        .sets = heal_service_sets,
     },
     {
         .name = "rebalance",

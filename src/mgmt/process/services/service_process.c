@@ -201,6 +201,26 @@ void service_process_stop(struct service_process *process)
     close(TAKE_FD(process->pidfd));
 }
 
+void service_process_forget(struct service_process *process)
+{
+    if (process->pidfd >= 0)
+        close(TAKE_FD(process->pidfd));
+}
+
+int service_process_stop_former(const struct paths *paths, const struct service_kind *kind,
+                                const char *volume)
+{
+    struct service_kind former = *kind;
+    struct service_process process;
+
+    former.pid_file = kind->former_pid_file;
+    const int ret = service_process_init(&process, paths, &former, volume);
+    if (ret == 0 && service_process_find(&process) == 0)
+        service_process_stop(&process);
+    service_process_fini(&process);
+    return ret;
+}
+
 int service_socket_ask(const char *socket, const json_t *request, uint64_t until_ns,
                        json_t **ret_reply)
 {

@@ -35,6 +35,11 @@ must_check int service_process_start(struct service_process *process,
 /* Whether the process ended before until_ns. */
 bool service_process_wait(struct service_process *process, uint64_t until_ns);
 void service_process_stop(struct service_process *process);
+/* Lets it run on. */
+void service_process_forget(struct service_process *process) nowait;
+/* Stops the process of the kind's former_pid_file, if there is one. */
+must_check int service_process_stop_former(const struct paths *paths,
+                                           const struct service_kind *kind, const char *volume);
 /* -ENOTCONN: nothing listens on the socket. */
 must_check int service_socket_ask(const char *socket, const json_t *request, uint64_t until_ns,
                                   json_t **ret_reply);

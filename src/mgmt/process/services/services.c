@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Keeps: a list of services. Each has one fiber, which alone touches its process and frees it.
- * Locks: services->mutex protects the list and each service's flags, state, pid and error. */
+ * Locks: services->mutex protects the list and each service's flags, state, pid and error.
+ *        services->sharing is held to find, start or stop a process that volumes share. */
 #include "mgmt/process/services/services.h"
 
 #include <errno.h>
@@ -17,6 +18,8 @@
 enum {
     POLL_MS = 250,
     PING_LIMIT_S = 20,
+    ATTACH_LIMIT_S = 60,
+    DETACH_LIMIT_S = 10,
     BACKOFF_MIN_MS = 250,
     BACKOFF_MAX_MS = 16000,
     STABLE_S = 10, /* a process that ran this long resets the backoff */
@@ -33,9 +36,11 @@ struct service {
     struct services *services;
     const struct service_kind *kind;
     char volume[VOLUME_NAME_MAX + 1];
+    char label[VOLUME_NAME_MAX + 32]; /* in the log */
     struct service_process process;
     bool is_wanted, must_restart;
-    struct volume *wanted_by; /* for is_finished */
+    int64_t sets, attached_sets; /* in a shared process */
+    struct volume *wanted_by;    /* for is_finished */
     enum service_state state;
     pid_t pid;
     char error[BRICKS_ERROR_SIZE]; /* of the latest start, until one succeeds */
@@ -43,6 +48,7 @@ struct service {
 
 struct services {
     const struct paths *paths;
+    struct fmutex sharing;
     pthread_mutex_t mutex;
     struct fcond changed;
     TAILQ_HEAD(, service) list;
@@ -126,27 +132,137 @@ static void start_await(struct service *service)
         fcond_wait(&services->changed, &services->mutex, "the pool");
 }
 
-/* Adopts a running process or starts one. A process that does not answer is replaced. */
-static int service_bring_up(struct service *service)
+/* A process that does not answer is stopped. */
+static bool service_adopt(struct service *service)
 {
-    if (service_process_find(&service->process) == 0) {
-        if (service_answers(service))
-            return 0;
-        service_process_stop(&service->process);
-    }
-    start_await(service);
-    if (!service_should_run(service))
-        return -ECANCELED;
-    char error[BRICKS_ERROR_SIZE] = "";
-    int ret = service_process_start(&service->process, error);
+    if (service_process_find(&service->process) < 0)
+        return false;
+    if (service_answers(service))
+        return true;
+    service_process_stop(&service->process);
+    return false;
+}
+
+/* Records why a start has failed, if it has, and returns ret. */
+static int start_note(struct service *service, int ret, const char *error)
+{
     if (ret == 0)
         return 0;
     const char *reason = error[0] ? error : strerror(-ret);
-    log_error("management", 0, "service %s did not start: %s", service->process.id, reason);
+    log_error("management", 0, "service %s did not start: %s", service->label, reason);
     HOLD(&service->services->mutex);
     snprintf(service->error, sizeof(service->error), "%s", reason);
     return ret;
 }
+
+static int service_bring_up(struct service *service)
+{
+    char error[BRICKS_ERROR_SIZE] = "";
+
+    if (service_adopt(service))
+        return 0;
+    start_await(service);
+    if (!service_should_run(service))
+        return -ECANCELED;
+    return start_note(service, service_process_start(&service->process, error), error);
+}
+
+/* --- a process that volumes share ------------------------------------------------------------- */
+
+static int shared_find(struct service *service, bool may_start, char error[BRICKS_ERROR_SIZE])
+{
+    FLOCK(&service->services->sharing);
+
+    service_process_forget(&service->process);
+    if (service_adopt(service))
+        return 0;
+    return may_start ? service_process_start(&service->process, error) : -ESRCH;
+}
+
+static json_t *attach_request(struct service *service, bool may_start)
+{
+    HOLD(&service->services->mutex);
+
+    service->attached_sets = service->sets;
+    return json_pack("{s:s, s:s, s:I, s:b}", "command", "attach", "volume", service->volume, "sets",
+                     (json_int_t)service->sets, "may-start", may_start);
+}
+
+static int shared_attach(struct service *service, bool may_start, char error[BRICKS_ERROR_SIZE])
+{
+    int ret = shared_find(service, may_start, error);
+    if (ret < 0)
+        return ret;
+
+    json_auto_t *request = attach_request(service, may_start), *reply = NULL;
+    ret = service_socket_ask(service->process.socket, request,
+                             env_now_ns() + ATTACH_LIMIT_S * NS_PER_S, &reply);
+    snprintf(error, BRICKS_ERROR_SIZE, "%s", command_text(reply, "message", ""));
+    return ret == 0 && command_number(reply, "ret", -1) != 0 ? -EIO : ret;
+}
+
+static int shared_bring_up(struct service *service)
+{
+    char error[BRICKS_ERROR_SIZE];
+
+    const int ret = service_process_stop_former(service->services->paths, service->kind,
+                                                service->volume);
+    if (ret < 0 || shared_attach(service, false, error) == 0)
+        return ret;
+    start_await(service);
+    if (!service_should_run(service))
+        return -ECANCELED;
+    error[0] = '\0';
+    return start_note(service, shared_attach(service, true, error), error);
+}
+
+static bool kind_is_wanted(struct services *services, const struct service_kind *kind)
+{
+    HOLD(&services->mutex);
+
+    for (struct service *at = TAILQ_FIRST(&services->list); at; at = TAILQ_NEXT(at, link))
+        if (at->kind == kind && at->is_wanted)
+            return true;
+    return false;
+}
+
+/* Returns whether it has stopped the process. */
+static bool shared_stop(struct service *service, bool even_if_wanted)
+{
+    FLOCK(&service->services->sharing);
+
+    if (!even_if_wanted && kind_is_wanted(service->services, service->kind))
+        return false;
+    service_process_stop(&service->process);
+    return true;
+}
+
+/* A volume that is slow to end does so in the background, and the others go on. */
+static void shared_detach(struct service *service)
+{
+    json_auto_t *request = json_pack("{s:s, s:s}", "command", "detach", "volume", service->volume);
+    json_auto_t *reply = NULL;
+
+    if (service->process.pidfd < 0 || service->services->is_ending || shared_stop(service, false))
+        return;
+    if (service_socket_ask(service->process.socket, request,
+                           env_now_ns() + DETACH_LIMIT_S * NS_PER_S, &reply) < 0 &&
+        !service_answers(service))
+        shared_stop(service, true);
+    service_process_forget(&service->process);
+}
+
+static bool shared_takes_other_sets(struct service *service)
+{
+    HOLD(&service->services->mutex);
+
+    if (service->sets == service->attached_sets)
+        return false;
+    service->state = SERVICE_CHANGING;
+    return true;
+}
+
+/* --- supervision ------------------------------------------------------------------------------ */
 
 static bool service_takes_restart(struct service *service)
 {
@@ -172,15 +288,23 @@ static int service_watch(struct service *service)
 {
     struct service_process *process = &service->process;
 
-    log_info("management", 0, "service %s is running: pid %d", process->id, (int)process->pid);
+    log_info("management", 0, "service %s is running: pid %d", service->label, (int)process->pid);
     service_set_state(service, SERVICE_RUNNING);
-    while (service_should_run(service) && !service_takes_restart(service)) {
-        if (service_process_wait(process, next_poll_ns())) {
-            log_error("management", 0, "service %s died: restarting it", process->id);
-            return -ESRCH;
+    while (service_should_run(service) && !shared_takes_other_sets(service)) {
+        if (service_takes_restart(service)) {
+            if (service->kind->sets)
+                shared_stop(service, true);
+            break;
         }
+        if (!service_process_wait(process, next_poll_ns()))
+            continue;
+        /* Another volume's fiber may have stopped a shared process. */
+        if (service->kind->sets && (service_takes_restart(service) || !service_should_run(service)))
+            return 0;
+        log_error("management", 0, "service %s died: restarting it", service->label);
+        return -ESRCH;
     }
-    if (!service->services->is_ending)
+    if (!service->kind->sets && !service->services->is_ending)
         service_process_stop(process);
     return 0;
 }
@@ -204,8 +328,12 @@ static void service_back_off(struct service *service, uint64_t pause_ms)
 static bool service_retire(struct service *service)
 {
     struct services *services = service->services;
-    HOLD(&services->mutex);
 
+    if (service->kind->sets && service_should_run(service))
+        return false;
+    if (service->kind->sets)
+        shared_detach(service);
+    HOLD(&services->mutex);
     if (service->is_wanted && !services->is_ending)
         return false;
     TAILQ_REMOVE(&services->list, service, link);
@@ -220,7 +348,8 @@ static void service_run(void *arg)
 
     do {
         uint64_t start_ns = env_now_ns();
-        if (service_bring_up(service) == 0 && service_watch(service) == 0)
+        const int ret = service->kind->sets ? shared_bring_up(service) : service_bring_up(service);
+        if (ret == 0 && service_watch(service) == 0)
             continue;
         if (env_now_ns() - start_ns > STABLE_S * NS_PER_S)
             pause_ms = BACKOFF_MIN_MS;
@@ -239,6 +368,10 @@ static struct service *service_add_locked(struct services *services,
         service->services = services;
         service->kind = kind;
         snprintf(service->volume, sizeof(service->volume), "%s", volume);
+        if (kind->sets)
+            snprintf(service->label, sizeof(service->label), "%s/%s", kind->name, volume);
+        else
+            snprintf(service->label, sizeof(service->label), "%s", service->process.id);
         if (fiber_start("service", service_run, service) == 0) {
             TAILQ_INSERT_TAIL(&services->list, service, link);
             return service;
@@ -260,9 +393,14 @@ static void service_follow_locked(struct services *services, const struct servic
     struct service *service = service_find_locked(services, kind->name, volume);
     if (!service)
         service = service_add_locked(services, kind, volume->name);
-    if (service)
-        service->is_wanted |= is_wanted;
-    if (service && is_wanted && kind->is_finished) {
+    if (!service)
+        return;
+    TAILQ_REMOVE(&services->list, service, link); /* so the next one is found at the head */
+    TAILQ_INSERT_TAIL(&services->list, service, link);
+    service->is_wanted |= is_wanted;
+    if (kind->sets)
+        service->sets = kind->sets(config, volume);
+    if (is_wanted && kind->is_finished) {
         volume_unref(service->wanted_by);
         service->wanted_by = volume_ref(volume);
     }
@@ -302,6 +440,7 @@ int services_new(const struct paths *paths, struct services **ret_services)
 
     services->paths = paths;
     pthread_mutex_init(&services->mutex, NULL);
+    fmutex_init(&services->sharing);
     fcond_init(&services->changed);
     TAILQ_INIT(&services->list);
     *ret_services = services;
@@ -331,7 +470,8 @@ static bool is_changing_locked(struct services *services, const struct volume *v
 
     TAILQ_FOREACH(service, &services->list, link)
     if (service_covers(service, volume) &&
-        (!service->is_wanted || service->must_restart || service->state == SERVICE_CHANGING))
+        (!service->is_wanted || service->must_restart || service->state == SERVICE_CHANGING ||
+         (service->state == SERVICE_RUNNING && service->sets != service->attached_sets)))
         return true;
     return false;
 }
@@ -422,7 +562,10 @@ int services_ask(struct services *services, const char *kind, const struct volum
                   until_ns == COMMAND_NO_LIMIT ? env_now_ns() + PING_LIMIT_S * NS_PER_S : until_ns);
     if (service_locate(services, kind, volume, &socket) < 0)
         return -ENOTCONN;
-    return socket ? service_socket_ask(socket, request, until_ns, ret_reply) : -ENOMEM;
+    json_auto_t *named = json_pack("{s:s*}", "volume", volume ? volume->name : NULL);
+    if (!socket || json_object_update(named, (json_t *)request) < 0)
+        return -ENOMEM;
+    return service_socket_ask(socket, named, until_ns, ret_reply);
 }
 
 json_t *services_inquire(struct services *services, const char *kind, const struct volume *volume,

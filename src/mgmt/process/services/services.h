@@ -21,7 +21,7 @@ enum {
  * its socket and "%w" for the working directory. */
 struct service_kind {
     const char *name;   /* as in `volume status VOLUME shd` */
-    bool is_per_volume; /* otherwise one process serves all volumes that want it */
+    bool is_per_volume; /* otherwise it is supervised once, for all volumes that want it */
     const char *verb;   /* the first argument, or NULL */
     const char *volfile_id;
     const char *pid_file; /* below the run directory */
@@ -35,6 +35,11 @@ struct service_kind {
     uint16_t (*port)(const struct config *config, const struct volume *volume);
     /* Whether a wanted service has done its job and can stop. Polled; may wait. NULL: never. */
     bool (*is_finished)(const struct paths *paths, const struct volume *volume);
+    /* With this, the volumes share one process, to which each is attached. It returns the sets to
+     * attach (rpc/heal_host.h), and may not wait. */
+    int64_t (*sets)(const struct config *config, const struct volume *volume);
+    /* Of the process that GlusterFS or an earlier release ran for the volume, which is ended. */
+    const char *former_pid_file;
 };
 
 /* In the order of `volume status`. NULL: past the last. */

@@ -10,6 +10,7 @@
 #include "mgmt/config/volume.h"
 #include "mgmt/process/services/heal_service.h"
 #include "mgmt/volume/lifecycle/brick_list.h"
+#include "rpc/heal_host.h"
 
 enum {
     STATUS_LIMIT_S = 1
@@ -131,17 +132,38 @@ int standings_check_clients(struct change *change)
     return replies ? 0 : -ENOMEM;
 }
 
+/* By brick ID. Other servers report the sets that this one does not heal. */
+static json_t *unfilled_collect(struct glusterd *glusterd, const struct volume *volume)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    json_auto_t *replies = NULL;
+    json_t *unfilled = json_object();
+
+    if (heal_service_sets(config, volume) == HEAL_ALL_SETS)
+        replies = json_pack("[o]", heal_service_ask_own(glusterd, volume, "heal-unfilled",
+                                                        json_object(), STATUS_LIMIT_S));
+    else
+        replies = servers_call(glusterd, volume,
+                               json_pack("{s:s, s:s, s:s, s:i}", "command", "heal-ask", "volume",
+                                         volume->name, "what", "heal-unfilled", "limit-s",
+                                         STATUS_LIMIT_S),
+                               env_now_ns() + STATUS_LIMIT_S * NS_PER_S);
+    for (size_t i = 0; i < json_array_size(replies); i++)
+        json_object_update_missing(unfilled,
+                                   json_object_get(json_array_get(replies, i), "unfilled"));
+    return unfilled;
+}
+
 json_t *standings_list_unfilled(struct glusterd *glusterd, const struct volume *volume)
 {
     json_t *list = json_array();
 
     if (volume->type != VOLUME_REPLICATE)
         return list;
-    json_auto_t *reply = heal_service_ask(glusterd, volume, "heal-unfilled", json_object(),
-                                          STATUS_LIMIT_S);
+    json_auto_t *unfilled = unfilled_collect(glusterd, volume);
     for (unsigned i = 0; i < volume->brick_count; i++) {
         json_auto_t *id = heal_brick_id(volume, i);
-        json_t *report = json_object_get(json_object_get(reply, "unfilled"), json_string_value(id));
+        json_t *report = json_object_get(unfilled, json_string_value(id));
         if (!report)
             continue;
         json_object_set_new(report, "name",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* volume-heal. Listings and split-brain resolutions come from this server's
- * heal daemon, which reaches every brick. Crawls and their figures concern all daemons. */
+ * heal daemon, which then connects to every brick. Crawls and their figures concern all daemons. */
 #include <errno.h>
 #include <string.h>
 
@@ -284,8 +284,9 @@ json_t *heal_ask_here(const json_t *request, void *arg)
 
     if (!volume)
         return command_error(-1, ENOENT, "The volume no longer exists");
-    return heal_service_ask(glusterd, volume, command_text(request, "what", ""),
-                            json_deep_copy(request), ASK_LIMIT_S);
+    return heal_service_ask_own(glusterd, volume, command_text(request, "what", ""),
+                                json_deep_copy(request),
+                                (unsigned)command_number(request, "limit-s", ASK_LIMIT_S));
 }
 
 static json_t *daemons_ask(const struct heal_command *command, const char *what)

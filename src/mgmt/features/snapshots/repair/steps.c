@@ -121,8 +121,8 @@ int step_heal_state(struct step *step)
     if (step->slot.entry->stage == STAGE_FILLING &&
         free_above(&step->slot.space, GIVE_UP_PERCENT) < 0)
         return step_fail(step, -ENOSPC, "its disk has run out of space");
-    json_auto_t *progress = heal_service_ask(step->glusterd, volume, "heal-progress",
-                                             json_pack("{s:b}", "paths", true), HEALER_LIMIT_S);
+    json_auto_t *progress = heal_service_ask_own(step->glusterd, volume, "heal-progress",
+                                                 json_pack("{s:b}", "paths", true), HEALER_LIMIT_S);
     const json_t *figures = json_object_get(json_object_get(progress, "bricks"),
                                             step->slot.entry->id);
     if (!figures)
