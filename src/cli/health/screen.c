@@ -85,16 +85,20 @@ static void omitted_print(size_t count, const char *one, const char *many)
 
 static void summary_print(const json_t *report)
 {
-    long long servers_up = 0, bricks = 0, bricks_up = 0;
+    long long servers_up = 0, slow = 0, bricks = 0, bricks_up = 0;
 
     for_each_in(server, report, "servers") {
         servers_up += field_is(server, "state", "up");
+        slow += field_is(server, "state", "slow");
         bricks += field_number(server, "bricks");
         bricks_up += field_number(server, "bricks-up");
     }
     styled_print(style_of(field_text(report, "status")), upper(field_text(report, "status")).text);
-    printf(": %lld of %s up", servers_up,
-           human_count((long long)field_count(report, "servers"), "server", "servers").text);
+    printf(": %lld of %s %s", servers_up + slow,
+           human_count((long long)field_count(report, "servers"), "server", "servers").text,
+           slow ? "connected" : "up");
+    if (slow)
+        printf(" (%lld slow to reply)", slow);
     if (bricks > 0)
         printf(", %lld of %s up", bricks_up, human_count(bricks, "brick", "bricks").text);
     if (field_count(report, "findings") > 0)

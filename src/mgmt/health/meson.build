@@ -16,6 +16,7 @@ mgmt_sources += files(
     'report.c',
     'report_volume.c',
     'survey.c',
+    'survey_cache.c',
     'survey_collect.c',
     'tables.c',
 )

@@ -11,7 +11,10 @@
 #include "rpc/json_fields.h"
 
 enum {
-    REPORT_LIMIT_MS = 850
+    REPORT_LIMIT_MS = 850,
+    BRICKS_IN_LIMIT = 16, /* on one server; each further one adds time */
+    BRICK_MS = 30,
+    REPORT_LIMIT_MAX_MS = 8000,
 };
 
 static json_t *list_in(const json_t *survey, const char *key)
@@ -19,6 +22,20 @@ static json_t *list_in(const json_t *survey, const char *key)
     json_t *list = json_object_get(survey, key);
 
     return json_is_array(list) ? json_incref(list) : json_array();
+}
+
+/* The heal daemon has a row for each volume. */
+static long long outdated_daemons(const json_t *server)
+{
+    json_auto_t *pids = json_object();
+    char pid[24];
+
+    for_each_in(daemon, server, "daemons") {
+        snprintf(pid, sizeof(pid), "%lld", field_number(daemon, "pid"));
+        if (command_truth(daemon, "outdated"))
+            field_put(pids, pid, json_true());
+    }
+    return (long long)json_object_size(pids);
 }
 
 static json_t *server_row(const json_t *report, const char *uuid, const json_t *survey,
@@ -39,8 +56,7 @@ static json_t *server_row(const json_t *report, const char *uuid, const json_t *
     if (field_is_known(survey, "identity-error"))
         field_put(row, "identity-error", json_string(field_text(survey, "identity-error")));
     field_put(row, "link", json_incref(json_object_get(survey, "link")));
-    for_each_in(daemon, row, "daemons")
-        field_add(row, "outdated-processes", command_truth(daemon, "outdated"));
+    field_add(row, "outdated-processes", outdated_daemons(row));
     for_each_in(volume, report, "volumes")
         for_each_in(set, volume, "sets")
             for_each_in(brick, set, "bricks") {
@@ -63,11 +79,11 @@ static void server_insert(json_t *report, json_t *row)
     json_array_insert_new(json_object_get(report, "servers"), place, row);
 }
 
-json_t *health_gather(struct glusterd *glusterd, const struct config *config,
-                      const struct volume *only, unsigned limit_ms)
+static json_t *report_join(struct glusterd *glusterd, const struct config *config,
+                           const struct volume *only, unsigned limit_ms, unsigned age_max_ms)
 {
     const struct inquiry inquiry = inquiry_of(glusterd, config, only, limit_ms);
-    json_auto_t *surveys = surveys_collect(glusterd, config, only, limit_ms);
+    json_auto_t *surveys = surveys_collect(glusterd, config, only, limit_ms, age_max_ms);
     const json_t *own = survey_of(surveys, &config->node);
 
     if (!surveys)
@@ -97,20 +113,52 @@ json_t *health_gather(struct glusterd *glusterd, const struct config *config,
     return report;
 }
 
-json_t *health_report(struct glusterd *glusterd, const char *volume)
+/* A server that has more to ask is not slow. */
+static unsigned limit_ms_of(const struct config *config, const struct volume *only)
+{
+    unsigned counts[MEMBERS_MAX] = { 0 }, most = BRICKS_IN_LIMIT;
+
+    for (unsigned i = 0; i < config->volume_count; i++) {
+        const struct volume *volume = config->volumes[i];
+        for (unsigned j = 0; (!only || only == volume) && j < volume->brick_count; j++) {
+            const struct member *member = members_find(&config->members, &volume->bricks[j].node);
+            const unsigned count = ++counts[member ? member - config->members.list : 0];
+            most = MAX(most, count);
+        }
+    }
+    return MIN(REPORT_LIMIT_MS + (most - BRICKS_IN_LIMIT) * BRICK_MS, REPORT_LIMIT_MAX_MS);
+}
+
+json_t *health_gather(struct glusterd *glusterd, const struct config *config,
+                      const struct volume *only, unsigned limit_ms)
+{
+    return report_join(glusterd, config, only, MAX(limit_ms, limit_ms_of(config, only)), 0);
+}
+
+static json_t *report_make(struct glusterd *glusterd, const char *volume, unsigned age_max_ms)
 {
     AUTO(config) config = pool_get(glusterd->pool);
     const struct volume *only = volume ? config_volume(config, volume) : NULL;
 
     if (volume && !only)
         return NULL;
-    const struct inquiry inquiry = inquiry_of(glusterd, config, only, REPORT_LIMIT_MS);
+    const struct inquiry inquiry = inquiry_of(glusterd, config, only, limit_ms_of(config, only));
     struct inquiries *inquiries = inquiries_start(&inquiry);
-    json_t *report = health_gather(glusterd, config, only, REPORT_LIMIT_MS);
+    json_t *report = report_join(glusterd, config, only, inquiry.limit_ms, age_max_ms);
     inquiries_finish(inquiries, report);
     if (report)
         findings_add(report, config);
     return report;
+}
+
+json_t *health_report(struct glusterd *glusterd, const char *volume)
+{
+    return report_make(glusterd, volume, 0);
+}
+
+json_t *health_report_recent(struct glusterd *glusterd, unsigned age_max_ms)
+{
+    return report_make(glusterd, NULL, age_max_ms);
 }
 
 json_t *health_command(const json_t *request, void *arg)

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "core/log.h"
 #include "core/version.h"
 #include "mgmt/base/fs_detail.h"
 #include "mgmt/command/servers.h"
@@ -15,6 +16,7 @@
 #include "mgmt/health/certificates.h"
 #include "mgmt/health/file_system.h"
 #include "mgmt/health/health.h"
+#include "mgmt/health/survey_cache.h"
 #include "mgmt/process/services/heal_service.h"
 #include "mgmt/process/services/services.h"
 #include "mgmt/volume/bricks/rebalance.h"
@@ -329,18 +331,51 @@ static bool has_stalled_heal(const struct survey_question *question)
     return false;
 }
 
+/* Whether a set has no server that could report on it. Its bricks may run all the same. */
+static bool has_unreported_set(const struct survey *survey, const struct volume *volume)
+{
+    const unsigned size = MAX(volume_set_size(volume), 1u);
+    unsigned silent = 0;
+
+    for (unsigned i = 0; i < volume->brick_count && silent < size; i++)
+        silent = (i % size ? silent : 0) +
+                 !server_is_connected(survey->glusterd, &volume->bricks[i].node);
+    return silent == size;
+}
+
+static void ask_all_sets(const struct survey_question *question)
+{
+    const struct survey *survey = question->survey;
+    json_auto_t *reply = NULL;
+    json_auto_t *request = json_pack("{s:s, s:s, s:b}", "command", "ask", "what", "heal-unfilled",
+                                     "all-sets", true);
+
+    if (services_ask(survey->glusterd->services, "shd", question->volume, request, survey->until_ns,
+                     &reply) == 0 &&
+        command_number(reply, "ret", -1) == 0)
+        field_put(question->result, "standings", TAKE(reply));
+}
+
 /* Bricks and daemons of earlier releases need heal-progress, which asks the bricks one by one. */
-static void ask_healer(const struct survey_question *question)
+static void ask_own_sets(const struct survey_question *question)
 {
     healer_ask(question, "heal-unfilled", "standings");
-    if (!server_has_brick(&question->survey->config->node, question->volume))
-        return;
     if (!has_outdated_brick(question))
         healer_ask(question, "heal-rates", "progress");
     if (!field_is_known(question->result, "progress"))
         healer_ask(question, "heal-progress", "progress");
     if (has_stalled_heal(question))
         healer_ask(question, "heal-stalled", "stalled");
+}
+
+static void ask_healer(const struct survey_question *question)
+{
+    const struct survey *survey = question->survey;
+
+    if (server_has_brick(&survey->config->node, question->volume))
+        ask_own_sets(question);
+    if (survey->is_origin && has_unreported_set(survey, question->volume))
+        ask_all_sets(question);
 }
 
 static void ask_task(const struct survey_question *question)
@@ -393,28 +428,30 @@ static json_t *state_free(const char *work_dir)
     return space.bytes;
 }
 
-json_t *health_survey_here(const json_t *request, void *arg)
+static json_t *survey_make(struct glusterd *glusterd, const struct config *config,
+                           const json_t *request)
 {
-    struct glusterd *glusterd = arg;
-    AUTO(config) config = pool_get(glusterd->pool);
     const char *only = command_text(request, "volume", NULL);
     const gfid_t origin = uuid_field(request, "origin");
     const uint64_t limit_ms = MIN((uint64_t)field_number(request, "limit-ms"), LIMIT_MAX_MS);
     struct survey survey = { .glusterd = glusterd,
                              .config = config,
                              .only = only,
+                             .is_origin = gfid_equal(&origin, &config->node),
                              .until_ns = env_now_ns() + limit_ms * NS_PER_MS };
     json_t *reply = json_pack("{s:i, s:o, s:s, s:s, s:b, s:{}}", "ret", 0, "began-ms",
                               json_integer(survey_clock_ms()), "version", MORTAR_VERSION, "commit",
                               version_commit, "outdated", is_own_program_replaced(), "volumes");
 
+    log_debug("health", 0, "surveying %s at %lld", only ?: "all volumes",
+              field_number(reply, "began-ms"));
     program_find(&survey);
     fgroup_init(&survey.questions, QUESTIONS_AT_ONCE_MAX);
     for (unsigned i = 0; i < config->volume_count; i++) {
         const struct volume *volume = config->volumes[i];
         if (only && strcmp(only, volume->name) != 0)
             continue;
-        if (gfid_equal(&origin, &config->node) || server_has_brick(&config->node, volume))
+        if (survey.is_origin || server_has_brick(&config->node, volume))
             volume_survey(&survey, volume, json_object_get(reply, "volumes"));
     }
     daemons_add(&survey, only, reply);
@@ -426,5 +463,26 @@ json_t *health_survey_here(const json_t *request, void *arg)
     fgroup_wait(&survey.questions, NULL, NULL);
     fgroup_fini(&survey.questions);
     field_put(reply, "ended-ms", json_integer(survey_clock_ms()));
+    return reply;
+}
+
+json_t *health_survey_here(const json_t *request, void *arg)
+{
+    struct glusterd *glusterd = arg;
+    AUTO(config) config = pool_get(glusterd->pool);
+    const gfid_t origin = uuid_field(request, "origin");
+
+    if (field_is_known(request, "volume") || gfid_equal(&origin, &config->node) ||
+        config->members.count < HEALTH_SHARING_SERVERS_MIN)
+        return survey_make(glusterd, config, request);
+    const uint64_t state = survey_cache_state(glusterd, config), began_ns = env_now_ns();
+    json_t *reply = survey_cache_get(state, (uint64_t)MAX(field_number(request, "age-max-ms"), 0));
+    if (reply) { /* these two compare the clocks */
+        field_put(reply, "began-ms", json_integer(survey_clock_ms()));
+        field_put(reply, "ended-ms", json_integer(survey_clock_ms()));
+        return reply;
+    }
+    reply = survey_make(glusterd, config, request);
+    survey_cache_put(state, began_ns, reply);
     return reply;
 }

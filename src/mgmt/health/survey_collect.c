@@ -13,7 +13,8 @@
 #include "rpc/json_name.h"
 
 enum {
-    REPLY_MARGIN_MS = 250 /* a server stops waiting for its bricks this much before we do for it */
+    REPLY_MARGIN_MS =
+        250 /* a server stops waiting for its bricks at least this much before we do */
 };
 
 struct visit {
@@ -21,7 +22,7 @@ struct visit {
     const struct config *config;
     const struct volume *only;
     gfid_t node;
-    unsigned limit_ms;
+    unsigned limit_ms, age_max_ms;
     json_t *survey;
 };
 
@@ -102,10 +103,11 @@ static void visit_run(void *arg)
 {
     struct visit *visit = arg;
     const uint64_t until_ns = env_now_ns() + visit->limit_ms * NS_PER_MS;
-    json_t *request = json_pack("{s:s, s:s*, s:o, s:i}", "command", "health-survey", "volume",
+    json_t *request = json_pack("{s:s, s:s*, s:o, s:i, s:i}", "command", "health-survey", "volume",
                                 visit->only ? visit->only->name : NULL, "origin",
                                 uuid_to_json(&visit->config->node), "limit-ms",
-                                visit->limit_ms - REPLY_MARGIN_MS);
+                                visit->limit_ms - MAX(REPLY_MARGIN_MS, visit->limit_ms / 4),
+                                "age-max-ms", visit->age_max_ms);
     const long long sent_ms = survey_clock_ms();
 
     visit->survey = server_call(visit->glusterd, &visit->node, request, until_ns);
@@ -129,10 +131,10 @@ static bool has_other_data(const struct volume *volume, const gfid_t *node)
 }
 
 json_t *surveys_collect(struct glusterd *glusterd, const struct config *config,
-                        const struct volume *only, unsigned limit_ms)
+                        const struct volume *only, unsigned limit_ms, unsigned age_max_ms)
 {
     AUTO_FREE struct visit *visits = calloc(config->members.count + 1, sizeof(*visits));
-    const struct visit like = { glusterd, config, only, config->node, limit_ms, NULL };
+    const struct visit like = { glusterd, config, only, config->node, limit_ms, age_max_ms, NULL };
     json_t *surveys = visits ? json_object() : NULL;
     char uuid[UUID_TEXT_SIZE];
     struct fgroup group;

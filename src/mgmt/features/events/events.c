@@ -43,7 +43,7 @@ void events_config_changed(struct glusterd *glusterd, const struct config *befor
 {
     events_record(glusterd, config_events(before, now));
     if (glusterd->events && glusterd->events->monitor)
-        monitor_wake(glusterd->events->monitor);
+        monitor_follow(glusterd->events->monitor, before, now);
 }
 
 /* --- commands --------------------------------------------------------------------------------- */
@@ -95,9 +95,12 @@ json_t *events_wake_here(const json_t *request, void *arg)
 {
     const struct events *events = ((struct glusterd *)arg)->events;
 
-    (void)request;
-    if (events && events->monitor)
+    if (!events || !events->monitor)
+        return command_ok();
+    if (field_count(request, "volumes") == 0)
         monitor_wake(events->monitor);
+    for_each_in(name, request, "volumes")
+        monitor_wake_for(events->monitor, json_string_value(name) ?: "");
     return command_ok();
 }
 

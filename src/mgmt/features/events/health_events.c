@@ -181,3 +181,23 @@ json_t *health_events(struct health_state *state, const json_t *report, int64_t 
     state->unsettled = comparison.unsettled;
     return comparison.events;
 }
+
+static void rows_replace(json_t *copy, const json_t *part, const char *list, const char *key,
+                         const char *volume)
+{
+    json_t *rows = json_array();
+
+    for_each_in(row, copy, list)
+        if (!field_is(row, key, volume))
+            json_array_append(rows, row);
+    for_each_in(row, part, list)
+        if (field_is(row, key, volume))
+            json_array_append(rows, row);
+    json_object_set_new(copy, list, rows);
+}
+
+void health_events_splice(json_t *copy, const char *volume, const json_t *part)
+{
+    rows_replace(copy, part, "volumes", "name", volume);
+    rows_replace(copy, part, "findings", "volume", volume);
+}

@@ -14,6 +14,7 @@
 #include "mgmt/features/events/health_events.h"
 #include "mgmt/features/events/journal.h"
 #include "mgmt/health/health.h"
+#include "mgmt/health/survey_cache.h"
 #include "mgmt/pool/peers.h"
 #include "rpc/json_fields.h"
 
@@ -30,6 +31,9 @@ enum {
     /* Every server asks every other, so intervals grow with each so many servers or bricks. */
     SERVERS_PER_STEP = 16,
     BRICKS_PER_STEP = 256,
+    /* Changed volumes are examined by themselves, up to this number and one in so many. */
+    CHANGED_MAX = 8,
+    CHANGED_SHARE = 4,
 };
 
 struct monitor {
@@ -37,12 +41,18 @@ struct monitor {
     struct alarm alarm;
     uint64_t first_ns, due_ns; /* of the first report that counts, and of the next */
     uint64_t interval_min_ns;  /* for tests that use no events */
-    uint64_t peers_digest, bricks_digest;
+    uint64_t peers_digest;
+    json_t *brick_digests; /* by volume */
+    json_t *changed;       /* the names of the volumes to examine at changed_ns, as keys */
+    uint64_t changed_ns;
+    uint64_t round_ns;              /* when the latest scheduled report began */
+    bool is_routine;                /* nothing has brought the next report forward */
     uint64_t wakes, wakes_reported; /* the second as it was when the report was begun */
 
     struct fmutex reporting; /* what follows */
     json_t *report;
-    uint64_t report_ns;
+    uint64_t report_ns; /* when its oldest part may have been seen */
+    json_t *view;       /* the latest recorded report, with the volumes examined since */
     struct health_state state;
     json_t *saved; /* state.known, as it is on disk */
 };
@@ -62,6 +72,7 @@ static void report_within(struct monitor *monitor, uint64_t base_ms)
 {
     const uint64_t latest_ns = env_now_ns() + interval_ns(monitor, base_ms);
 
+    monitor->is_routine &= base_ms >= QUIET_INTERVAL_MS;
     monitor->due_ns = MAX(monitor->first_ns, MIN(monitor->due_ns, latest_ns));
     alarm_ring(&monitor->alarm);
 }
@@ -70,6 +81,37 @@ void monitor_wake(struct monitor *monitor)
 {
     monitor->wakes++;
     report_within(monitor, SOON_MS);
+}
+
+void monitor_wake_for(struct monitor *monitor, const char *volume)
+{
+    AUTO(config) config = pool_get(monitor->glusterd->pool);
+    const size_t most = MIN(config->volume_count / CHANGED_SHARE, CHANGED_MAX);
+
+    if (!monitor->view || json_object_set_new(monitor->changed, volume, json_true()) < 0 ||
+        json_object_size(monitor->changed) > most) {
+        json_object_clear(monitor->changed);
+        monitor_wake(monitor);
+        return;
+    }
+    monitor->wakes++;
+    monitor->changed_ns = MIN(monitor->changed_ns, env_now_ns() + interval_ns(monitor, SOON_MS));
+    alarm_ring(&monitor->alarm);
+}
+
+void monitor_follow(struct monitor *monitor, const struct config *before, const struct config *now)
+{
+    if (!before || before->options_version != now->options_version ||
+        !members_equal(&before->members, &now->members)) {
+        monitor_wake(monitor);
+        return;
+    }
+    for (unsigned i = 0; i < now->volume_count; i++)
+        if (config_volume(before, now->volumes[i]->name) != now->volumes[i])
+            monitor_wake_for(monitor, now->volumes[i]->name);
+    for (unsigned i = 0; i < before->volume_count; i++)
+        if (!config_volume(now, before->volumes[i]->name))
+            monitor_wake_for(monitor, before->volumes[i]->name);
 }
 
 /* --- reports ---------------------------------------------------------------------------------- */
@@ -109,16 +151,14 @@ static bool is_large_and_unused(const json_t *report)
 }
 
 /* The events are stored first: after a crash one may be repeated, but none is lost. */
-static void report_record_locked(struct monitor *monitor)
+static void view_record_locked(struct monitor *monitor)
 {
     struct glusterd *glusterd = monitor->glusterd;
-    const int64_t now_ms = (int64_t)(monitor->report_ns / NS_PER_MS);
+    const int64_t now_ms = (int64_t)(env_now_ns() / NS_PER_MS);
 
-    events_record(glusterd, health_events(&monitor->state, monitor->report, now_ms));
+    events_record(glusterd, health_events(&monitor->state, monitor->view, now_ms));
     if (json_object_size(monitor->state.unsettled) > 0)
         report_within(monitor, SOON_MS);
-    else if (!report_is_quiet(monitor->report))
-        report_within(monitor, BUSY_INTERVAL_MS);
     if (json_equal(monitor->saved, monitor->state.known) ||
         local_file_write(glusterd->paths.work_dir, EVENTS_DIR, STATE_FILE, monitor->state.known) <
             0)
@@ -127,23 +167,81 @@ static void report_record_locked(struct monitor *monitor)
     monitor->saved = json_deep_copy(monitor->state.known);
 }
 
+static void report_renew_locked(struct monitor *monitor, uint64_t age_max_ns)
+{
+    json_decref(TAKE(monitor->report));
+    monitor->wakes_reported = monitor->wakes;
+    AUTO(config) before = pool_get(monitor->glusterd->pool);
+    monitor->report = health_report_recent(monitor->glusterd, (unsigned)(age_max_ns / NS_PER_MS));
+    monitor->report_ns = env_now_ns() - age_max_ns;
+    AUTO(config) after = pool_get(monitor->glusterd->pool);
+    if (before == after)
+        task_ids_add(monitor->report, after);
+    if (!monitor->report || env_now_ns() < monitor->first_ns || monitor->alarm.is_stopped)
+        return;
+    json_decref(monitor->view);
+    monitor->view = json_copy(monitor->report);
+    if (monitor->view)
+        view_record_locked(monitor);
+    if (!report_is_quiet(monitor->report))
+        report_within(monitor, BUSY_INTERVAL_MS);
+}
+
 json_t *monitor_report(struct monitor *monitor, uint64_t age_max_ns)
 {
     FLOCK(&monitor->reporting);
 
-    if (monitor->report && env_now_ns() - monitor->report_ns < age_max_ns)
-        return json_incref(monitor->report);
-    json_decref(TAKE(monitor->report));
-    monitor->wakes_reported = monitor->wakes;
-    AUTO(config) before = pool_get(monitor->glusterd->pool);
-    monitor->report = health_report(monitor->glusterd, NULL);
-    monitor->report_ns = env_now_ns();
-    AUTO(config) after = pool_get(monitor->glusterd->pool);
-    if (before == after)
-        task_ids_add(monitor->report, after);
-    if (monitor->report && monitor->report_ns >= monitor->first_ns && !monitor->alarm.is_stopped)
-        report_record_locked(monitor);
+    if (!monitor->report || env_now_ns() - monitor->report_ns >= age_max_ns)
+        report_renew_locked(monitor, 0);
     return json_incref(monitor->report);
+}
+
+/* While all is well, a survey that another server has asked for since our last round will do. The
+ * leader acts on its reports, so they are always new. */
+static json_t *round_report(struct monitor *monitor)
+{
+    FLOCK(&monitor->reporting);
+    AUTO(config) config = pool_get(monitor->glusterd->pool);
+    const bool shares = monitor->is_routine &&
+                        config->members.count >= HEALTH_SHARING_SERVERS_MIN &&
+                        !peers_is_leader(monitor->glusterd, config);
+    const uint64_t age_ns = env_now_ns() - monitor->round_ns;
+
+    monitor->is_routine = true;
+    monitor->round_ns = env_now_ns();
+    json_object_clear(monitor->changed);
+    report_renew_locked(monitor, shares ? age_ns : 0);
+    return json_incref(monitor->report);
+}
+
+static void volume_examine_locked(struct monitor *monitor, const char *volume)
+{
+    AUTO(config) before = pool_get(monitor->glusterd->pool);
+    json_auto_t *part = health_report(monitor->glusterd, volume);
+    AUTO(config) after = pool_get(monitor->glusterd->pool);
+
+    if (before == after)
+        task_ids_add(part, after);
+    if (part || !config_volume(after, volume))
+        health_events_splice(monitor->view, volume, part);
+    if (part && !report_is_quiet(part))
+        report_within(monitor, BUSY_INTERVAL_MS);
+}
+
+/* A finding that comes or goes is confirmed by a full report, which is then due. */
+static void changed_examine(struct monitor *monitor)
+{
+    FLOCK(&monitor->reporting);
+    json_auto_t *names = monitor->changed;
+
+    monitor->changed = json_object();
+    monitor->changed_ns = UINT64_MAX;
+    if (json_object_size(names) == 0 || json_object_size(monitor->state.unsettled) > 0)
+        return;
+    for (void *at = json_object_iter(names); at; at = json_object_iter_next(names, at))
+        volume_examine_locked(monitor, json_object_iter_key(at));
+    if (monitor->view && !monitor->alarm.is_stopped)
+        view_record_locked(monitor);
 }
 
 bool monitor_is_quiet(const struct monitor *monitor)
@@ -167,20 +265,20 @@ static uint64_t peers_digest(struct peers *peers, const struct config *config)
     return digest;
 }
 
-static uint64_t bricks_digest(struct bricks *bricks, const struct config *config)
+static json_t *volumes_with_changed_bricks(struct monitor *monitor, const struct config *config)
 {
-    uint64_t digest = 1;
+    json_auto_t *before = monitor->brick_digests;
+    json_t *names = json_array();
 
+    monitor->brick_digests = json_object();
     for (unsigned i = 0; i < config->volume_count; i++) {
         const struct volume *volume = config->volumes[i];
-        for (unsigned j = 0; j < volume->brick_count; j++) {
-            struct brick_state state = { 0 };
-            if (gfid_equal(&volume->bricks[j].node, &config->node))
-                bricks_state(bricks, volume, j, &state);
-            digest = digest_add(digest, state.is_online ? state.pid : 0);
-        }
+        const json_int_t digest = (json_int_t)survey_bricks_digest(monitor->glusterd, volume);
+        field_put(monitor->brick_digests, volume->name, json_integer(digest));
+        if (digest != field_number(before, volume->name))
+            json_array_append_new(names, json_string(volume->name));
     }
-    return digest;
+    return names;
 }
 
 static void local_state_check(struct monitor *monitor)
@@ -188,15 +286,23 @@ static void local_state_check(struct monitor *monitor)
     struct glusterd *glusterd = monitor->glusterd;
     AUTO(config) config = pool_get(glusterd->pool);
     const uint64_t peers = peers_digest(glusterd->peers, config);
-    const uint64_t bricks = bricks_digest(glusterd->bricks, config);
+    json_auto_t *volumes = volumes_with_changed_bricks(monitor, config);
 
     if (peers != monitor->peers_digest)
         monitor_wake(monitor);
-    if (bricks != monitor->bricks_digest) /* wakes this server too */
-        json_decref(servers_call(glusterd, NULL, json_pack("{s:s}", "command", "events-wake"),
-                                 env_now_ns() + NS_PER_S));
+    if (json_array_size(volumes) > 0) /* wakes this server too */
+        json_decref(
+            servers_call(glusterd, NULL,
+                         json_pack("{s:s, s:O}", "command", "events-wake", "volumes", volumes),
+                         env_now_ns() + NS_PER_S));
     monitor->peers_digest = peers;
-    monitor->bricks_digest = bricks;
+}
+
+static uint64_t next_ns(const struct monitor *monitor, uint64_t check_ns)
+{
+    const uint64_t report_ns = MIN(monitor->due_ns, monitor->changed_ns);
+
+    return MIN(check_ns, report_ns);
 }
 
 static void monitor_run(void *arg)
@@ -204,16 +310,18 @@ static void monitor_run(void *arg)
     struct monitor *monitor = arg;
     uint64_t check_ns = env_now_ns() + NS_PER_S;
 
-    while (alarm_wait(&monitor->alarm, MIN(check_ns, monitor->due_ns))) {
+    while (alarm_wait(&monitor->alarm, next_ns(monitor, check_ns))) {
         if (env_now_ns() >= monitor->due_ns) {
             /* Set first, so that a change during the report brings the next one forward. */
             monitor->due_ns = env_now_ns() + interval_ns(monitor, UNUSED_INTERVAL_MS);
-            json_auto_t *report = monitor_report(monitor, 0);
+            json_auto_t *report = round_report(monitor);
             if (!is_large_and_unused(report))
                 report_within(monitor, QUIET_INTERVAL_MS);
             for_each_feature(feature)
                 if (feature->review && feature->review(monitor->glusterd, report))
                     report_within(monitor, REVIEW_INTERVAL_MS);
+        } else if (env_now_ns() >= monitor->changed_ns) {
+            changed_examine(monitor);
         } else if (env_now_ns() >= check_ns) {
             local_state_check(monitor);
             check_ns = env_now_ns() + interval_ns(monitor, 1000);
@@ -230,6 +338,8 @@ int monitor_new(struct glusterd *glusterd, struct monitor **ret_monitor)
     if (!monitor)
         return -ENOMEM;
     monitor->glusterd = glusterd;
+    monitor->changed = json_object();
+    monitor->changed_ns = UINT64_MAX;
     monitor->first_ns = monitor->due_ns = env_now_ns() + FIRST_REPORT_S * NS_PER_S;
     (void)!option_parse_time_ns(env_variable("MORTAR_MONITOR_INTERVAL") ?: "0",
                                 &monitor->interval_min_ns);
@@ -255,6 +365,9 @@ void monitor_free(struct monitor *monitor)
         return;
     fmutex_fini(&monitor->reporting);
     json_decref(monitor->report);
+    json_decref(monitor->view);
+    json_decref(monitor->changed);
+    json_decref(monitor->brick_digests);
     json_decref(monitor->saved);
     json_decref(monitor->state.known);
     json_decref(monitor->state.unsettled);

@@ -3,7 +3,7 @@
  *
  * A full report is made rarely. What this server knows without asking (its peers' connections and
  * its own bricks) is checked every second or so, and a change there brings the next report
- * forward. */
+ * forward. If it concerns a few of many volumes, only those are examined. */
 #pragma once
 
 #include "mgmt/glusterd.h"
@@ -16,6 +16,11 @@ void monitor_stop(struct monitor *monitor);
 void monitor_free(struct monitor *monitor) nowait;
 /* Something has changed: makes a report soon. */
 void monitor_wake(struct monitor *monitor) nowait;
+/* The same if only that volume has changed, or is gone. */
+void monitor_wake_for(struct monitor *monitor, const char *volume) nowait;
+/* One of those, for a change of the configuration. */
+void monitor_follow(struct monitor *monitor, const struct config *before, const struct config *now)
+    nowait;
 /* A health report that is at most that old: a shared reference, which must not be changed. NULL:
  * out of memory. */
 json_t *monitor_report(struct monitor *monitor, uint64_t age_max_ns);
