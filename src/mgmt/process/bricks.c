@@ -103,6 +103,8 @@ static void brick_follow_locked(struct bricks *bricks, const struct volume *volu
     bool is_wanted = brick_is_wanted(volume, index);
 
     if (keeper) {
+        TAILQ_REMOVE(&bricks->keepers, keeper, link); /* so the next one is found at the head */
+        TAILQ_INSERT_TAIL(&bricks->keepers, keeper, link);
         volume_unref(keeper->volume);
         keeper->volume = volume_ref(volume);
         keeper->index = index;

@@ -153,15 +153,31 @@ static void watcher_tell(struct watcher *watcher)
     }
 }
 
+/* The positions in `now` between which all changed volumes lie. */
+struct span {
+    unsigned first, end;
+};
+
+static struct span changed_span(const struct config *before, const struct config *now)
+{
+    struct span span = { now->volume_count, 0 };
+
+    for (unsigned i = 0; before && i < now->volume_count; i++)
+        if (config_volume(before, now->volumes[i]->name) != now->volumes[i])
+            span = (struct span){ MIN(span.first, i), i + 1 };
+    return span;
+}
+
 /* Whether a change can concern the file of that key: files of several volumes have none in it. */
-static bool is_concerned(const char *key, const struct config *before, const struct config *now)
+static bool is_concerned(const char *key, const struct config *before, const struct config *now,
+                         struct span changed)
 {
     if (strncmp(key, "gluster/", 8) == 0 || !before ||
         before->options_version != now->options_version || before->op_version != now->op_version)
         return true;
     if (secure_state(now) != POOL_OPEN && !members_equal(&before->members, &now->members))
         return true;
-    for (unsigned i = 0; i < now->volume_count; i++)
+    for (unsigned i = changed.first; i < changed.end; i++)
         if ((strstr(key, now->volumes[i]->name) || snapshots_exist(now->volumes[i])) &&
             config_volume(before, now->volumes[i]->name) != now->volumes[i])
             return true;
@@ -201,6 +217,7 @@ static void same_file_tell(struct watcher *first, const struct config *now)
 
 void watchers_tell(struct watchers *watchers, const struct config *before, const struct config *now)
 {
+    const struct span changed = changed_span(before, now);
     struct watcher *watcher;
     FLOCK(&watchers->mutex);
 
@@ -214,7 +231,7 @@ void watchers_tell(struct watchers *watchers, const struct config *before, const
             rpc_conn_close(watcher->conn); /* it comes back with a key, if it has one */
     TAILQ_FOREACH(watcher, &watchers->list, link)
         watcher->is_seen = !watcher->has_many &&
-                           (!watcher->key || !is_concerned(watcher->key, before, now));
+                           (!watcher->key || !is_concerned(watcher->key, before, now, changed));
     TAILQ_FOREACH(watcher, &watchers->list, link)
         if (!watcher->is_seen && watcher->key) {
             same_file_tell(watcher, now);

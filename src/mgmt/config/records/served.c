@@ -219,12 +219,16 @@ static int served_add(struct config *served, const struct snapshot *record)
 /* One that was deactivated is listed too, so that a restarted glusterd ends its leftovers. */
 struct config *served_config(const struct config *config)
 {
-    AUTO(snapshot) records = snapshots_all(config, SNAPSHOT_ANY);
-    AUTO(config) served = records ? config_copy(config) : NULL;
+    AUTO(config) served = NULL;
 
-    for_each_snapshot(record, records)
-        if (served && record->active != ANSWER_NONE && !config_volume(config, record->id))
-            (void)served_add(served, record); /* without memory, it is not served */
+    for (unsigned i = 0; i < config->volume_count; i++) {
+        AUTO(snapshot) records = snapshots_mentioning(config->volumes[i], "active");
+        if (records && !served)
+            served = config_copy(config);
+        for_each_snapshot(record, records)
+            if (served && record->active != ANSWER_NONE && !config_volume(config, record->id))
+                (void)served_add(served, record); /* without memory, it is not served */
+    }
     return served ? TAKE(served) : config_ref(config);
 }
 

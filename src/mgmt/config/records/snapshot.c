@@ -131,20 +131,39 @@ bool snapshots_exist(const struct volume *volume)
     return false;
 }
 
-struct snapshot *snapshots_of(const struct volume *volume, enum snapshot_state state)
+/* Parsing is what costs, so it skips the lines that lack the word, and those that `other` has. */
+static struct snapshot *lines_parse(const struct volume *volume, enum snapshot_state state,
+                                    const char *word, const struct volume *other)
 {
     struct snapshot *list = NULL;
 
     for (unsigned i = volume->others.count; i-- > 0;) {
         const struct option_pair *pair = &volume->others.pairs[i];
-        AUTO(snapshot)
-        record = is_line(pair->key) ? line_parse(volume, pair->key, pair->value) : NULL;
+        if (!is_line(pair->key) || !strstr(pair->value, word) ||
+            (other && strcmp(option_set_get(&other->others, pair->key) ?: "", pair->value) == 0))
+            continue;
+        AUTO(snapshot) record = line_parse(volume, pair->key, pair->value);
         if (snapshot_is(record, state)) {
             record->next = list;
             list = TAKE(record);
         }
     }
     return list;
+}
+
+struct snapshot *snapshots_of(const struct volume *volume, enum snapshot_state state)
+{
+    return lines_parse(volume, state, snapshot_state_name(state), NULL);
+}
+
+struct snapshot *snapshots_mentioning(const struct volume *volume, const char *word)
+{
+    return lines_parse(volume, SNAPSHOT_ANY, word, NULL);
+}
+
+struct snapshot *snapshots_differing(const struct volume *volume, const struct volume *other)
+{
+    return lines_parse(volume, SNAPSHOT_READY, "", other);
 }
 
 size_t snapshots_length(const struct snapshot *list)
@@ -254,12 +273,14 @@ int snapshot_drop(struct config *next, const struct snapshot *record)
 
 void snapshots_drop_unfinished(struct volume *volume)
 {
-    AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_ANY);
-    char key[KEY_SIZE];
-
-    for_each_snapshot(record, records)
-        if (!snapshot_is(record, SNAPSHOT_READY))
-            option_set_drop(&volume->others, key_of(record->id, key));
+    for (unsigned i = volume->others.count; i-- > 0;) {
+        const struct option_pair *pair = &volume->others.pairs[i];
+        if (!is_line(pair->key) || strstr(pair->value, "\"state\":\"ready\""))
+            continue; /* without the cost of parsing it */
+        AUTO(snapshot) record = line_parse(volume, pair->key, pair->value);
+        if (record && !snapshot_is(record, SNAPSHOT_READY))
+            option_set_drop(&volume->others, pair->key);
+    }
 }
 
 int snapshots_edit_entries(struct config *next, entry_edit_fn *edit, const void *arg)

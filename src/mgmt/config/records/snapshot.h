@@ -145,8 +145,14 @@ struct snapshot *snapshots_all(const struct config *config, enum snapshot_state 
 struct snapshot **snapshots_insert(struct snapshot **list, struct snapshot *record) nowait;
 struct snapshot *snapshots_reverse(struct snapshot *list) nowait;
 size_t snapshots_length(const struct snapshot *list) nowait;
-size_t snapshot_count(const struct volume *volume) nowait; /* of those that are ready */
-bool snapshots_exist(const struct volume *volume) nowait;  /* in any state */
+/* Those of any state whose stored text has the word. The others cost almost nothing. */
+struct snapshot *snapshots_mentioning(const struct volume *volume, const char *word) nowait;
+/* The ready ones that another version of the volume lacks, or has in another form. */
+struct snapshot *snapshots_differing(const struct volume *volume, const struct volume *other)
+    nowait;
+const char *snapshot_state_name(enum snapshot_state state) nowait; /* as stored; "" for any */
+size_t snapshot_count(const struct volume *volume) nowait;         /* of those that are ready */
+bool snapshots_exist(const struct volume *volume) nowait;          /* in any state */
 /* NULL: there is none. By name, only one that is ready is found. */
 struct snapshot *snapshot_named(const struct config *config, const char *name) nowait;
 struct snapshot *snapshot_get(const struct config *config, const char *id) nowait;

@@ -98,6 +98,11 @@ static const char *const states[] = {
     [SNAPSHOT_CREATING] = "creating", [SNAPSHOT_READY] = "ready", [SNAPSHOT_DELETING] = "deleting"
 };
 
+const char *snapshot_state_name(enum snapshot_state state)
+{
+    return state == SNAPSHOT_ANY ? "" : states[state];
+}
+
 /* --- reading ---------------------------------------------------------------------------------- */
 
 /* The member is zero beforehand. A value of another type counts as absent. */

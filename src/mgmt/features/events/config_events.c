@@ -32,9 +32,9 @@ static void options_compare(json_t *events, const char *volume, const struct opt
 
     for (unsigned i = 0; i < now->count; i++) {
         const char *key = now->pairs[i].key, *value = now->pairs[i].value;
-        const char *old = option_set_get(before, key);
         if (is_placement_key(key))
             continue;
+        const char *old = option_set_get(before, key);
         if (!old)
             ADD(events, "OPTION_SET", volume, key, "Option %s of %s was set to \"%s\".", key, owner,
                 value);
@@ -44,7 +44,7 @@ static void options_compare(json_t *events, const char *volume, const struct opt
     }
     for (unsigned i = 0; i < before->count; i++) {
         const char *key = before->pairs[i].key;
-        if (!option_set_get(now, key) && !is_placement_key(key))
+        if (!is_placement_key(key) && !option_set_get(now, key))
             ADD(events, "OPTION_RESET", volume, key, "Option %s of %s was reset from \"%s\".", key,
                 owner, before->pairs[i].value);
     }
@@ -112,8 +112,8 @@ static bool has_snapshot(struct snapshot *records, const char *id)
 
 static void snapshots_compare(json_t *events, const struct volume *before, const struct volume *now)
 {
-    AUTO(snapshot) old = snapshots_of(before, SNAPSHOT_READY);
-    AUTO(snapshot) new = snapshots_of(now, SNAPSHOT_READY);
+    AUTO(snapshot) old = snapshots_differing(before, now);
+    AUTO(snapshot) new = snapshots_differing(now, before);
     const char *restored = option_set_get(&now->others, "restored_from_snap") ?: "";
 
     for_each_snapshot(record, new)
