@@ -17,6 +17,7 @@ mgmt_sources += files(
     'report_volume.c',
     'resolver.c',
     'survey.c',
+    'survey_cache.c',
     'survey_collect.c',
     'tables.c',
 )
