@@ -53,6 +53,7 @@ void cluster_stop(struct cluster *cluster)
 void cluster_event(struct cluster *cluster, enum xlator_event event, void *data)
 {
     if (event == EVENT_CHILD_UP) {
+        cluster->joined_ns = env_now_ns();
         bursts_yield_all(cluster); /* the next ones include the brick */
         healer_wake(cluster->heal);
     }

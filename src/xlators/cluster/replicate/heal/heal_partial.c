@@ -8,6 +8,8 @@
 #include "fop/standing.h"
 #include "xlators/cluster/replicate/heal/heal_job.h"
 
+#define JOIN_WAIT_NS (3 * NS_PER_S)
+
 static brick_set absent_of(const struct heal *heal)
 {
     return heal->settings.all & ~heal->up;
@@ -40,6 +42,9 @@ int heal_begin_partial(struct heal *heal)
         2 * bricks_count(heal->up) <= heal->settings.count ||
         bricks_count(heal->up & heal->cluster->data_bricks) < 2 ||
         (heal->up & (heal->cluster->unfilled | ~heal->mortar)) || !heal->present)
+        return -ENOTCONN;
+    /* Bricks often return together. One that is blamed here would need a full heal. */
+    if (env_now_ns() < heal->cluster->joined_ns + JOIN_WAIT_NS)
         return -ENOTCONN;
     heal->is_partial = true;
     for (unsigned kind = 0; kind < MARK_KINDS; kind++)
