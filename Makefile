@@ -98,6 +98,9 @@ scale: deps-check
 	$(MAKE) build
 	MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_TIMED=1 \
 	    python3 tests/scale/maintenance.py --files $(SCALE_FILES) --limit 172800
+	set -e; for layout in "replica 3" "disperse 6 redundancy 2"; do \
+	    MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_TIMED=1 \
+	    python3 tests/scale/clients.py --volume "$$layout"; done
 
 # Real programs on every pair of the choices that sites make.
 applications: deps-check
