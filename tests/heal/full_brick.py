@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A full brick renames a directory without space for its new handle. Self-heal needs the handle,
-so it returns with the space, without a restart."""
+"""Self-heal beside a full brick names the cause, and finishes when there is space again."""
+import contextlib
 import os
 import pathlib
 import sys
@@ -14,31 +14,60 @@ import healing
 import placing
 
 
-def main(test):
-    pool = cluster.Cluster(test, 1)
-    disk = placing.Disk(pool[0], 320, "xfs")
-    bricks = [*pool.new_bricks(2), cluster.Brick(pool[0], disk.dir + "/brick")]
-    volume = healing.Replicas(pool, "v", "replica 3", {"storage.reserve": "0"}, bricks=bricks)
+@contextlib.contextmanager
+def full(test, disk):
+    test.run(["sh", "-c", """mkdir full; cd full; cat /dev/zero > data; sync -f .; n=0
+              while ln -s $(seq -s / 200) $((n += 1)); do :; done
+              while ln -s x $((n += 1)); do :; done
+              while head -c 4096 /dev/zero >> data; do :; done"""], cwd=disk.dir)
+    yield
+    test.run(["sh", "-ec", "rm -r full; sync -f ."], cwd=disk.dir)
+
+
+def create(pool, disk, layout):
+    name = layout.split()[0] + "s"
+    bricks = [*pool.new_bricks(2), cluster.Brick(pool[0], f"{disk.dir}/{name}")]
+    return healing.Replicas(pool, name, layout, {"storage.reserve": "0"}, bricks=bricks)
+
+
+def a_renamed_directory_gets_its_handle_back(test, pool, disk):
+    volume = create(pool, disk, "replica 3")
     old, new = pathlib.Path(volume.dir, "old"), pathlib.Path(volume.dir, "new")
-    with test.step("a directory is renamed on a full disk", 120):
-        old.mkdir()
-        volume.await_healed()
-        gfid = str(uuid.UUID(bytes=os.getxattr(bricks[2].dir + "/old", "trusted.gfid")))
-        handle = f"{bricks[2].dir}/.glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}"
-        test.run(["sh", "-c", "mkdir full; cd full; cat /dev/zero > data; sync -f .; n=0; "
-                  "while ln -s $(seq -s / 200) $((n += 1)); do :; done; "
-                  "while ln -s x $((n += 1)); do :; done; "
-                  "while head -c 4096 /dev/zero >> data; do :; done"], cwd=disk.dir)
+    old.mkdir()
+    volume.await_healed()
+    gfid = str(uuid.UUID(bytes=os.getxattr(volume.bricks[2].dir + "/old", "trusted.gfid")))
+    handle = f"{volume.bricks[2].dir}/.glusterfs/{gfid[:2]}/{gfid[2:4]}/{gfid}"
+    with full(test, disk):
         old.rename(new)
         test.require(not os.path.lexists(handle), "there was no space for the handle")
         test.check(os.path.isdir(volume.mount("ours") + "/new"), "another mount finds it")
-    with test.step("space returns", 120):
-        test.run(["rm", "-r", disk.dir + "/full"])
-        test.run(["sync", "-f", disk.dir])
-        test.await_true(lambda: os.path.isdir(volume.mount("ours") + "/new")
-                        and os.path.isdir(handle), "a lookup makes the handle", 20, 2)
-        new.rmdir()
-        volume.check_healed()
+    test.await_true(lambda: os.path.isdir(volume.mount("ours") + "/new")
+                    and os.path.isdir(handle), "a lookup makes the handle", 20, 2)
+    new.rmdir()
+    volume.check_healed()
+
+
+def a_fragment_that_cannot_be_marked_lacks_space(test, pool, disk):
+    volume = create(pool, disk, "disperse 3 redundancy 1")
+    healing.write(volume.dir + "/file", b"old")
+    volume.await_healed()
+    # Like a brick that has used up its reserve, and needs a new file for its index.
+    test.run(["find", volume.bricks[2].dir + "/.glusterfs", "(", "-name", "spare", "-o", "-name",
+              "xattrop-*", ")", "-delete"])
+    with full(test, disk):
+        healing.write(volume.dir + "/file", b"new", 0)
+        test.await_true(lambda: "/file - a brick has no space left" in
+                        volume.command("heal", "progress"), "the cause is named", 30, 1)
+    volume.await_healed()
+
+
+def main(test):
+    pool = cluster.Cluster(test, 1)
+    disk = placing.Disk(pool[0], 320, "xfs")
+    for case in (a_renamed_directory_gets_its_handle_back,
+                 a_fragment_that_cannot_be_marked_lacks_space):
+        with test.step(case.__name__, 180):
+            case(test, pool, disk)
 
 
 if __name__ == "__main__":

@@ -43,6 +43,7 @@ struct disperse_burst {
     brick_set marked;                          /* carry our dirty mark */
     uint64_t dirty[CLUSTER_BRICKS_MAX][PARTS]; /* including it */
     brick_set logging;
+    brick_set full;     /* have had no space for the mark */
     bool has_leaving;   /* a brick has refused the mark, because it may be replaced */
     bool is_sound;      /* the opening has succeeded */
     bool has_recovered; /* the opening has found an interrupted burst, or bricks that differ */

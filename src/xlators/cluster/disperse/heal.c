@@ -179,6 +179,8 @@ static int heal_claimed(struct heal *heal, struct claim *claim)
     burst->is_verified = true;
     if (burst->current == heal->settings.all)
         return ret || was_needed;
+    if (burst->full)
+        return -ENOSPC;
     return ret ? ret : heal->up == heal->settings.all ? -ENOENT : -ENOTCONN;
 }
 

@@ -163,6 +163,7 @@ static int lock_and_mark(struct disperse_burst *burst, struct survey *survey)
         if (ret < 0)
             return ret;
         AUTO(fanout) fan = mark(burst, false);
+        burst->full = legs_failed_with(fan, -ENOSPC);
         if (!is_decodable(burst->disperse, burst->marked))
             return error_of(burst->disperse, fan);
         burst->view.members = burst->marked;
