@@ -64,5 +64,15 @@ struct cluster_listing *cluster_listing_unpark(struct cluster *cluster, const gf
                                                uint64_t cookie) nowait;
 
 void cluster_free_listings(struct cluster *cluster) nowait;
+
 /* readdir.c: the state of an open directory. */
+struct cluster_dir {
+    struct fmutex mutex;
+    struct cluster_listing *listing;
+    uint64_t requests;
+    bool was_opened; /* through this translator */
+};
+
+/* Creates it if necessary. NULL: no memory. */
+struct cluster_dir *cluster_dir_of(struct cluster *cluster, struct fd *fd, bool is_opening) nowait;
 void cluster_release_listing(struct cluster *cluster, void *state);

@@ -7,6 +7,7 @@ cluster_sources = files(
     'burst_warm.c',
     'cluster.c',
     'forward_locks.c',
+    'handover.c',
     'heal/heal_blocks.c',
     'heal/heal_control.c',
     'heal/heal_crawl.c',

@@ -20,16 +20,9 @@ enum {
 };
 #define PENDING_COUNT_KEY "link-count"
 
-struct open_dir {
-    struct fmutex mutex;
-    struct cluster_listing *listing;
-    uint64_t requests;
-    bool was_opened; /* through this translator */
-};
-
 void cluster_release_listing(struct cluster *cluster, void *state)
 {
-    struct open_dir *dir = state;
+    struct cluster_dir *dir = state;
     struct cluster_listing *listing = dir->listing;
 
     if (listing && listing->known && !listing->is_raw && dir->requests <= PAGE_REQUESTS_MAX)
@@ -40,10 +33,10 @@ void cluster_release_listing(struct cluster *cluster, void *state)
     free(dir);
 }
 
-static struct open_dir *open_dir_of(struct cluster *cluster, struct fd *fd, bool is_opening)
+struct cluster_dir *cluster_dir_of(struct cluster *cluster, struct fd *fd, bool is_opening)
 {
-    struct open_dir *dir = slot_get(&fd->slots, cluster->xl);
-    struct open_dir *fresh = dir ? NULL : calloc(1, sizeof(*fresh));
+    struct cluster_dir *dir = slot_get(&fd->slots, cluster->xl);
+    struct cluster_dir *fresh = dir ? NULL : calloc(1, sizeof(*fresh));
 
     if (!fresh)
         return dir;
@@ -57,11 +50,11 @@ static struct open_dir *open_dir_of(struct cluster *cluster, struct fd *fd, bool
 
 int cluster_prepare_listing(struct cluster *cluster, struct fd *fd)
 {
-    return open_dir_of(cluster, fd, true) ? 0 : -ENOMEM;
+    return cluster_dir_of(cluster, fd, true) ? 0 : -ENOMEM;
 }
 
 /* A change of the replica count replaces this translator, and can give a tag to another brick. */
-static int open_dir_seek(struct cluster *cluster, struct open_dir *dir, const struct fd *fd,
+static int open_dir_seek(struct cluster *cluster, struct cluster_dir *dir, const struct fd *fd,
                          uint64_t cookie)
 {
     const gfid_t *gfid = &fd->inode->gfid;
@@ -358,7 +351,7 @@ int cluster_readdir(struct cluster *cluster, struct call *call, enum fop op, con
                     void *reply)
 {
     struct fd *fd = fop_subject_fd(op, args);
-    struct open_dir *dir = open_dir_of(cluster, fd, false);
+    struct cluster_dir *dir = cluster_dir_of(cluster, fd, false);
     uint64_t cookie = op == FOP_READDIRP ? ((const struct readdirp_args *)args)->offset
                                          : ((const struct readdir_args *)args)->offset;
 

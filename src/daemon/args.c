@@ -678,7 +678,8 @@ static error_t parse(int key, char *value, struct argp_state *state)
 static const struct argp argp = {
     .options = argp_options,
     .parser = parse,
-    .args_doc = "--volfile-server=SERVER [MOUNT-POINT]\n--volfile=VOLFILE [MOUNT-POINT]",
+    .args_doc = "--volfile-server=SERVER [MOUNT-POINT]\n--volfile=VOLFILE [MOUNT-POINT]\n"
+                "--hand-over MOUNT-POINT...|--all",
     .doc = "Serves the volumes of a volume file, or mounts them on MOUNT-POINT.",
 };
 

@@ -12,6 +12,7 @@
 #include "core/process.h"
 #include "core/timeout.h"
 #include "daemon/control.h"
+#include "daemon/handover/handover.h"
 #include "daemon/metrics.h"
 #include "daemon/source.h"
 #include "fop/warm.h"
@@ -230,9 +231,19 @@ static int graph_make(struct service *service, struct volfile *volfile)
         volfile_log(service->graph->volfile);
     if (ret == 0 && nfs_top)
         ret = nfs_server_export(service->graph->xlators[0], volfile, &config);
-    if (ret == 0)
-        ret = graph_start(service->graph);
     return ret;
+}
+
+int service_graph_replace(struct service *service)
+{
+    AUTO(volfile) volfile = NULL;
+
+    graph_ending(service->graph);
+    graph_stop(service->graph);
+    graph_free(TAKE(service->graph));
+    service->child_is_up = false;
+    int ret = volfile_load(service->args, service->text, strlen(service->text), &volfile);
+    return ret < 0 ? ret : graph_make(service, volfile);
 }
 
 /* On the management daemon's word. */
@@ -300,6 +311,8 @@ static int graph_load(struct service *service)
     ret = volfile_load(service->args, service->text, bytes, &volfile);
     if (ret == 0)
         ret = graph_make(service, volfile);
+    if (ret == 0)
+        ret = graph_start(service->graph);
     if (ret == 0 && service->manager)
         ret = manager_serving(service->manager);
     if (ret < 0) {
@@ -403,6 +416,10 @@ static int mount_make(struct service *service)
         .ended = mount_ended,
         .arg = service,
     };
+    if (service->is_successor) {
+        successor_run(service, &config);
+        return 0;
+    }
     int ret = brick_await(service);
 
     if (ret == -ETIMEDOUT && service->args->volfile)
@@ -575,7 +592,7 @@ static int service_start(struct service *service)
         ret = graph_load(service);
     if (ret == 0 && service->args->mount_point)
         ret = mount_make(service);
-    if (ret == 0 && service->args->metrics_port)
+    if (ret == 0 && service->args->metrics_port && !service->is_successor)
         ret = metrics_new(service->args->metrics_port, service_page, service, &service->metrics);
     return ret;
 }
@@ -657,6 +674,8 @@ void service_main(void *arg)
         service->status = 0;
         gate_set_starting(service->graph->gate, false);
         follow_begin(&service->follow);
+        if (service->fuse)
+            fuse_handover_enable(service->fuse, predecessor_run, service);
         if (process_ready())
             stop_wait(service);
         else

@@ -24,6 +24,7 @@ struct service {
     int signal_fd;
     int status;              /* of the process, afterwards */
     uint64_t began_ns;
+    bool is_successor;       /* it takes a running mount over */
 
     struct graph *graph;
     struct fuse *fuse;
@@ -47,6 +48,8 @@ must_check int service_open(struct service *service);
 void service_close(struct service *service);
 /* Ends it soon, as SIGTERM does. */
 void service_end(struct service *service) nowait;
+/* During the start: ends the graph, and makes the same again without starting it. */
+must_check int service_graph_replace(struct service *service);
 
 enum service_signals { SERVICE_SIGNALS_MAX = 8 };
 extern const int service_signals[SERVICE_SIGNALS_MAX];

@@ -12,6 +12,7 @@ graph_sources = files(
     'footprint.c',
     'gate.c',
     'halt.c',
+    'handover/codec.c',
     'inode.c',
     'inode_lru.c',
     'latency.c',

@@ -137,6 +137,18 @@ void rpc_client_stay_heard(struct rpc_client *client)
         fcond_wake_all(&client->link->watch);
 }
 
+uint32_t rpc_client_next_xid(struct rpc_client *client)
+{
+    HOLD(&client->mutex);
+    return client->next_xid;
+}
+
+void rpc_client_set_next_xid(struct rpc_client *client, uint32_t xid)
+{
+    HOLD(&client->mutex);
+    client->next_xid = xid;
+}
+
 void rpc_client_rest(struct rpc_client *client)
 {
     HOLD(&client->mutex);

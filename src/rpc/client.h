@@ -155,6 +155,9 @@ int rpc_call_send(struct rpc_call *call) nowait;
 bool rpc_call_was_sent(const struct rpc_call *call) nowait;
 /* After rpc_call_run: by which the peer knows it. No two of a client's calls share one. */
 uint32_t rpc_call_xid(const struct rpc_call *call) nowait;
+/* For a client that continues another one's session. Set it before the first call. */
+uint32_t rpc_client_next_xid(struct rpc_client *client) nowait;
+void rpc_client_set_next_xid(struct rpc_client *client, uint32_t xid) nowait;
 /* After rpc_call_run failed: whether late was or will be called. */
 bool rpc_call_is_late(const struct rpc_call *call) nowait;
 /* From anywhere: the caller returns -EINTR at once. No effect on a call that is through. */

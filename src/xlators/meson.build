@@ -3,6 +3,7 @@
 xlator_sources = files(
     '../graph/edit.c',
     '../graph/graph.c',
+    '../graph/handover/translators.c',
     '../graph/registry.c',
     'debug/delay-gen/delay-gen.c',
     'debug/error-gen/error-gen.c',
@@ -69,6 +70,7 @@ xlator_sources = files(
     'performance/md-cache/md-cache.c',
     'performance/md-cache/walks.c',
     'performance/read-ahead/read-ahead.c',
+    'performance/write-behind/handover.c',
     'performance/write-behind/new_file.c',
     'performance/write-behind/queue.c',
     'performance/write-behind/riders.c',

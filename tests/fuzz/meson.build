@@ -25,6 +25,7 @@ fuzz_targets = {
     'definition': [mgmt, graph, fop, rpc, core],
     'fop_args': [sample, graph, fop, rpc, core],
     'fop_reply': [sample, graph, fop, rpc, core],
+    'handover': [xlators, graph, fop, rpc, core],
     'handshake_request': [mgmt],
     'lease_message': [fop, core],
     'mgmt_messages': [mgmt, rpc, core],

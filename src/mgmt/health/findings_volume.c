@@ -491,7 +491,11 @@ static void client_outdated(struct finding *f)
                  count > 1 ? "for example, " : "", field_number(first, "pid"),
                  field_text(first, "address"),
                  field_is(first, "version", "glusterfs") ? "GlusterFS" : "an earlier Mortar");
-    finding_fix(f, field_text(first, "address"), "umount <DIRECTORY> && mount <DIRECTORY>");
+    if (strverscmp(field_text(first, "version"), "0.7") >= 0 &&
+        !field_is(first, "version", "earlier") && !field_is(first, "version", "glusterfs"))
+        finding_fix(f, field_text(first, "address"), "glusterfs --hand-over --all");
+    else
+        finding_fix(f, field_text(first, "address"), "umount <DIRECTORY> && mount <DIRECTORY>");
 }
 
 const struct finding_kind volume_findings[] = {

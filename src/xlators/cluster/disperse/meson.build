@@ -6,6 +6,7 @@ xlator_sources += files(
     'code.c',
     'disperse.c',
     'entry.c',
+    'handover.c',
     'heal.c',
     'heal_block.c',
     'heal_data.c',

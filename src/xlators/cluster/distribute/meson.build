@@ -12,6 +12,7 @@ xlator_sources += files(
     'entry.c',
     'file.c',
     'follow.c',
+    'handover.c',
     'layout.c',
     'link.c',
     'linkto.c',

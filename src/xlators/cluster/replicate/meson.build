@@ -9,6 +9,7 @@ xlator_sources += files(
     'early_setattr.c',
     'entry.c',
     'follow_up.c',
+    'handover.c',
     'heal/heal.c',
     'heal/heal_bitrot.c',
     'heal/heal_data.c',

@@ -43,7 +43,10 @@ void shard_release(struct xlator *xl, struct fd *fd, void *state)
 
 void shard_fence_begin(struct shard_op *op, struct fd *fd)
 {
-    op->fenced = fd && !fd->anonymous && op->file->was_locked ? fd : NULL;
+    /* After a mount's hand-over, only the inode knows. */
+    const bool was_locked = fd && !fd->anonymous && (op->file->was_locked || fd->inode->was_locked);
+
+    op->fenced = was_locked ? fd : NULL;
 }
 
 static struct fence *fence_of(struct xlator *xl, struct fd *fd)

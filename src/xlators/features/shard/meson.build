@@ -7,6 +7,7 @@ xlator_sources += files(
     'delete.c',
     'entry.c',
     'gap.c',
+    'handover.c',
     'leased_read.c',
     'protect.c',
     'read.c',

@@ -14,6 +14,7 @@
 #include <xxhash.h>
 
 #include "graph/fop_call.h"
+#include "graph/handover/translators.h"
 #include "xlators/features/snapshots/snapshots.h"
 
 enum {
@@ -86,6 +87,19 @@ static void remember(struct xlator *xl, struct inode *inode, const struct origin
     if (slot_add(&inode->slots, xl, kept) != kept)
         free(kept);
 }
+
+static void origin_transfer(struct handover *state, struct xlator *xl, struct inode *inode)
+{
+    const struct origin *known = slot_get(&inode->slots, xl);
+    struct origin origin = known ? *known : (struct origin){ 0 };
+
+    handover_gfid(state, &origin.id);
+    handover_gfid(state, &origin.salt);
+    if (state->is_loading)
+        remember(xl, inode, &origin);
+}
+
+const struct handover_ops snapshots_handover = { .inode = origin_transfer };
 
 void identity_assign(struct view *view, const gfid_t *salt, struct iatt *stat)
 {

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 xlator_sources += files(
+    'handover.c',
     'io.c',
     'keeper/expiry.c',
     'keeper/job.c',

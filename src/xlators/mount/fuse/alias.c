@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/replaced.h"
 
 enum {
@@ -16,19 +17,19 @@ enum {
 struct alias { /* in the tree fuse->aliases, by inode and from */
     struct inode *inode;
     uint64_t from, way; /* by which it was found, and of what is found in it */
-    uint64_t lookups;
+    uint64_t id, lookups;
 };
 
 /* --- numbers ---------------------------------------------------------------------------------- */
 /* NULL: it is .gfid. */
 static struct alias *alias_of(uint64_t nodeid)
 {
-    return (struct alias *)(uintptr_t)(nodeid & ~ALIAS_NODE);
+    return id_object(nodeid & ~ALIAS_NODE);
 }
 
 static uint64_t alias_nodeid(const struct alias *alias)
 {
-    return (uintptr_t)alias | ALIAS_NODE;
+    return alias->id | ALIAS_NODE;
 }
 
 static int alias_compare(const void *a, const void *b)
@@ -46,6 +47,7 @@ static struct alias *alias_new_locked(struct fuse *fuse, const struct alias *lik
     if (!alias)
         return NULL;
     *alias = *like;
+    alias->id = id_new(alias);
     if (!tsearch(alias, &fuse->aliases, alias_compare)) {
         free(alias);
         return NULL;
@@ -121,6 +123,45 @@ void aliases_each(struct fuse *fuse, void (*fn)(uint64_t nodeid, void *arg), voi
 
     HOLD(&fuse->aliases_mutex);
     twalk_r(fuse->aliases, alias_visit, &visit);
+}
+
+static void alias_save(uint64_t nodeid, void *state)
+{
+    struct alias *alias = alias_of(nodeid);
+
+    handover_number(state, alias->lookups);
+    handover_number(state, alias->from);
+    handover_gfid(state, &alias->inode->gfid);
+    handover_number(state, alias->way);
+    id_transfer(state, &alias->id, alias);
+}
+
+static void alias_load(struct handover *state, struct fuse *fuse, uint64_t lookups)
+{
+    struct alias like = { .lookups = lookups, .from = handover_number(state, 0) };
+    gfid_t gfid = gfid_root;
+
+    handover_gfid(state, &gfid);
+    AUTO(inode) inode = like.inode = inode_get(fuse->xl->graph->inodes, &gfid);
+    if (!handover_has(state, inode) ||
+        !handover_require(state, !aliases_have(fuse, inode, like.from)))
+        return;
+    inode->type = S_IFDIR;
+    HOLD(&fuse->aliases_mutex);
+    struct alias *alias = alias_new_locked(fuse, &like);
+    if (!handover_has(state, alias))
+        return;
+    alias->way = handover_number(state, 0);
+    id_transfer(state, &alias->id, alias);
+}
+
+void aliases_transfer(struct handover *state, struct fuse *fuse)
+{
+    if (!state->is_loading)
+        aliases_each(fuse, alias_save, state);
+    for (uint64_t lookups; (lookups = handover_number(state, 0));)
+        alias_load(state, fuse, lookups);
+    HANDOVER(state, fuse->alias_ways);
 }
 
 void aliases_drop(struct fuse *fuse)

@@ -7,6 +7,7 @@
 #include "core/env.h"
 #include "core/env_events.h"
 #include "core/offload.h"
+#include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/request.h"
 #include "xlators/mount/fuse/traffic.h"
 
@@ -121,6 +122,8 @@ static void device_run(void *arg)
     ssize_t ret = 0;
 
     for (size_t requests = 0, bytes = 0;;) {
+        if (device->fuse->handover.stops_readers)
+            reader_park(device->fuse);
         ret = device_read_after(device, ret);
         if (ret > 0)
             device_handle(device, (size_t)ret);

@@ -35,7 +35,7 @@ int opendir_run(struct request *req)
     if (!handle)
         return -ENOMEM;
     (void)TAKE(fd); /* the handle's now */
-    struct fuse_open_out out = { .fh = (uint64_t)(uintptr_t)handle };
+    struct fuse_open_out out = { .fh = handle->id };
     ret = request_reply(req, &out, sizeof(out));
     if (ret < 0)
         handle_free(req->fuse, handle);

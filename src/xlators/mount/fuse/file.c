@@ -45,7 +45,7 @@ int open_reply_fill(struct request *req, struct handle *handle, const struct ope
 {
     struct fuse *fuse = req->fuse;
 
-    *ret_out = (struct fuse_open_out){ .fh = (uint64_t)(uintptr_t)handle };
+    *ret_out = (struct fuse_open_out){ .fh = handle->id };
     int ret = pages_open_begin(req, handle, file, ret_out);
     if (ret < 0)
         return ret;

@@ -23,6 +23,7 @@
 #include "core/env.h"
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/device.h"
+#include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/limit.h"
 #include "xlators/mount/fuse/mount.h"
@@ -75,7 +76,7 @@ static uint64_t threads_forget(struct fuse *fuse)
     return 2 * NS_PER_S;
 }
 
-static void chores_start(struct fuse *fuse)
+void fuse_chores_start(struct fuse *fuse)
 {
     int ret = fuse_chore_start(fuse, "fuse killed readers", requests_of_killed_end);
 
@@ -89,6 +90,14 @@ static void chores_start(struct fuse *fuse)
         log_warn(fuse->xl, ret,
                  "killed programs may wait for their bricks, sendfile may return old data, and "
                  "lru-limit is not enforced");
+}
+
+void fuse_guard_start(struct fuse *fuse)
+{
+    int ret = guard_start(fuse->mount_dev);
+    if (ret < 0)
+        log_info(fuse->xl, ret, "cannot guard the connection: if this process is killed, users of "
+                                "the mount may hang until `umount -f`");
 }
 
 static int fuse_prepare(struct fuse *fuse, const struct fuse_mount_config *config)
@@ -130,12 +139,9 @@ int fuse_mount(struct fuse_mount_config *config, struct graph *graph, struct fus
     ret = device_start(fuse, request.fd, lane_self());
     if (ret < 0)
         return ret;
-    ret = guard_start(fuse->mount_dev);
-    if (ret < 0)
-        log_info(fuse->xl, ret, "cannot guard the connection: if this process is killed, users of "
-                                "the mount may hang until `umount -f`");
+    fuse_guard_start(fuse);
     clones_start(fuse);
-    chores_start(fuse);
+    fuse_chores_start(fuse);
     *ret_fuse = fuse;
     return 0;
 }
@@ -370,6 +376,7 @@ static void fuse_fini(struct xlator *xl)
     free(fuse->mountpoint);
     free(fuse->ring_queues);
     free(fuse->forgotten);
+    free(fuse->handover.waiters);
     group_cache_fini(&fuse->groups);
     thread_cache_fini(&fuse->threads);
     for (int i = 0; i < FUSE_PENDING_BUCKETS; i++)

@@ -58,6 +58,8 @@ struct handle *handle_new(struct fuse *fuse, struct fd *fd)
     if (!handle)
         return NULL;
     handle->fd = fd;
+    handle->id = id_new(handle);
+    handle->inherited_lease = -1;
     handle->refs = 1;
     pthread_mutex_init(&handle->mutex, NULL);
     HOLD(&fuse->handles_mutex);

@@ -16,7 +16,7 @@
 #include "xlators/mount/fuse/pages/pages.h"
 
 /* --- owners ----------------------------------------------------------------------------------- */
-static int handle_owner_add(struct handle *handle, uint64_t owner, bool is_flock)
+int handle_owner_add(struct handle *handle, uint64_t owner, bool is_flock)
 {
     HOLD(&handle->mutex);
     for (struct handle_owner *at = handle->owners; at; at = at->next)

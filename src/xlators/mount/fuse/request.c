@@ -13,6 +13,7 @@
 #include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/device.h"
 #include "xlators/mount/fuse/file_flags.h"
+#include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/export.h"
 #include "xlators/mount/fuse/subjects.h"
@@ -66,7 +67,7 @@ static const struct operation operations[] = {
     [FUSE_INTERRUPT] = { "INTERRUPT", interrupt_run, IN(interrupt_in), OP_INLINE | OP_NO_REPLY },
     [FUSE_BMAP] = { "BMAP", unsupported_run, 0, OP_EARLY },
     [FUSE_DESTROY] = { "DESTROY", destroy_run, 0, OP_EARLY },
-    [FUSE_IOCTL] = { "IOCTL", ioctl_run, 0, OP_EARLY },
+    [FUSE_IOCTL] = { "IOCTL", handover_ioctl_run, 0, OP_EARLY },
     [FUSE_POLL] = { "POLL", unsupported_run, 0, OP_EARLY },
     [FUSE_BATCH_FORGET] = { "BATCH_FORGET", batch_forget_run, IN(batch_forget_in),
                             OP_INLINE | OP_NO_REPLY },
@@ -95,12 +96,6 @@ int unsupported_run(struct request *req)
 {
     (void)req;
     return -ENOSYS; /* remembered by the kernel: it does not ask again */
-}
-
-int ioctl_run(struct request *req)
-{
-    (void)req;
-    return -ENOTTY;
 }
 
 int destroy_run(struct request *req)
@@ -614,7 +609,11 @@ static int operation_pass(struct request *req)
     if (may_wait)
         gate_wait_begin(&wait, graph, &req->cancel);
     do {
+        if (may_wait)
+            req->is_at_gate = true;
         graph_enter(graph);
+        if (may_wait)
+            req->is_at_gate = false;
         ret = operation_run(req);
         graph_leave(graph);
     } while (may_wait && gate_wait_again(&wait, ret));
@@ -758,6 +757,17 @@ void request_start(struct request *req)
         request_run_inline(req);
     else if (fiber_start_on(lane_for(req), req->operation->name, request_fiber, req) < 0)
         (void)request_end(req, -ENOMEM);
+}
+
+int request_resume(struct fuse *fuse, const struct lock_waiter *waiter)
+{
+    struct request *req = request_alloc(&fuse->devices[waiter->device], &waiter->header,
+                                        sizeof(waiter->in));
+    if (!req)
+        return -ENOMEM;
+    memcpy(req->body, &waiter->in, sizeof(waiter->in));
+    request_start(req);
+    return 0;
 }
 
 /* --- for handlers ----------------------------------------------------------------------------- */

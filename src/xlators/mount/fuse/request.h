@@ -65,6 +65,7 @@ struct request {
     bool has_openers_ids; /* in place of the caller's, until request_groups */
     uint64_t way;         /* 0: by names; see alias.h */
     bool is_abandoned;    /* its caller was killed, and answered by another fiber */
+    _Atomic bool is_at_gate; /* a wait for a lock that is about to begin, or to begin again */
     _Atomic bool replied; /* by its handler, or for a caller that is being killed */
     struct fuse_in_header in;
     uint8_t body[] __attribute__((aligned(8))); /* NUL after its end */
@@ -168,4 +169,3 @@ int init_run(struct request *req);
 int destroy_run(struct request *req);
 int interrupt_run(struct request *req);
 int unsupported_run(struct request *req); /* -ENOSYS: the kernel asks no more */
-int ioctl_run(struct request *req);

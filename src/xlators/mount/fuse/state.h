@@ -18,6 +18,7 @@
 #include "xlators/mount/fuse/fuse.h"
 #include "xlators/mount/fuse/fuse_wire.h"
 #include "xlators/mount/fuse/groups.h"
+#include "xlators/mount/fuse/handover/ids.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/removed.h"
 #include "xlators/mount/fuse/sync/changes.h"
@@ -66,6 +67,8 @@ struct handle_owner {
 
 struct handle { /* an open file or directory: fh of the protocol */
     struct fd *fd;
+    uint64_t id;           /* see handover/ids.h */
+    int inherited_lease;   /* the descriptor of an earlier process's `lease`; or -1 */
     _Atomic uint32_t refs; /* the kernel's until RELEASE, and of each request that names it */
     pthread_mutex_t mutex;
     struct handle_owner *owners;
@@ -119,6 +122,18 @@ struct tree { /* .meta: see tree.h */
     LIST_HEAD(, tree_file) files; /* that are open */
 };
 
+struct fuse_handover { /* see handover/handover.h */
+    void (*_Atomic run)(void *arg, struct handover *state);
+    void *arg;
+    _Atomic bool is_running, stops_readers;
+    uint32_t parked;  /* readers; under fuse.mutex */
+    uint64_t command; /* the unique of the request that has asked for it */
+    uint32_t command_device;
+    uint64_t begun_ns, paused_ns;
+    struct lock_waiter *waiters;
+    size_t waiter_count;
+};
+
 struct fuse {
     struct fuse_options options;
     struct xlator *xl;
@@ -164,6 +179,7 @@ struct fuse {
     struct thread_cache threads;
     struct recheck rechecks[RECHECKS_KEPT]; /* direct-mapped by thread; under mutex */
     struct tree tree;
+    struct fuse_handover handover;
     struct changes changes;
     struct coherence coherence;
     pthread_mutex_t aliases_mutex;
@@ -207,7 +223,7 @@ void handle_free(struct fuse *fuse, struct handle *handle);
 struct fd *handle_fd_of(struct fuse *fuse, const struct inode *inode) nowait;
 static inline struct handle *handle_of(uint64_t fh)
 {
-    return (struct handle *)(uintptr_t)fh;
+    return id_object(fh);
 }
 
 /* Counts of the kernel's references to an inode (nlookup). */

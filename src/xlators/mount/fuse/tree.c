@@ -14,13 +14,14 @@
 #include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/callers/capabilities.h"
 #include "xlators/mount/fuse/dir.h"
+#include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/sync/syncfs.h"
 
 enum { SETTING_BYTES_MAX = 64 };
 
 struct tree_node {
     LIST_ENTRY(tree_node) link;
-    uint64_t lookups;
+    uint64_t id, lookups;
     char path[];
 };
 
@@ -74,12 +75,12 @@ static struct meta meta_for(const struct request *req)
 /* --- nodes ------------------------------------------------------------------------------------ */
 static struct tree_node *node_of(uint64_t nodeid)
 {
-    return (struct tree_node *)(uintptr_t)(nodeid & ~TREE_NODE);
+    return id_object(nodeid & ~TREE_NODE);
 }
 
 static uint64_t node_number(const struct tree_node *node)
 {
-    return (uintptr_t)node | TREE_NODE;
+    return node->id | TREE_NODE;
 }
 
 /* Counts a look-up of it. NULL: no memory. */
@@ -97,6 +98,7 @@ static struct tree_node *node_get(struct tree *tree, const char *path)
     node = malloc(sizeof(*node) + bytes);
     if (!node)
         return NULL;
+    node->id = id_new(node);
     node->lookups = 1;
     memcpy(node->path, path, bytes);
     LIST_INSERT_HEAD(&tree->nodes, node, link);
@@ -447,6 +449,35 @@ const struct operation *tree_operation(const struct request *req)
         req->body_bytes == sizeof(TREE_NAME) && name_is_tree(FUSE_ROOT_ID, (const char *)req->body))
         return &root_lookup;
     return NULL;
+}
+
+static void nodes_save(struct handover *state, struct tree *tree)
+{
+    struct tree_node *node;
+
+    HOLD(&tree->mutex);
+    if (!LIST_EMPTY(&tree->files))
+        handover_fail(state, -EAGAIN, "a file below " TREE_NAME " is open");
+    LIST_FOREACH(node, &tree->nodes, link) {
+        handover_number(state, node->lookups);
+        handover_text(state, &(char *){ node->path });
+        id_transfer(state, &node->id, node);
+    }
+}
+
+void tree_transfer(struct handover *state, struct tree *tree)
+{
+    if (!state->is_loading)
+        nodes_save(state, tree);
+    for (uint64_t lookups; (lookups = handover_number(state, 0));) {
+        AUTO_FREE char *path = NULL;
+        handover_text(state, &path);
+        struct tree_node *node = path ? node_get(tree, path) : NULL;
+        if (!handover_has(state, node))
+            return;
+        node->lookups = lookups;
+        id_transfer(state, &node->id, node);
+    }
 }
 
 void tree_init(struct tree *tree)

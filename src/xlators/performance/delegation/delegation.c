@@ -8,6 +8,7 @@
  * Keeps:    one delegation lease with its grants, the inodes below them, and queued jobs (state.h).
  * Locks:    `renewing` or `tracing` across requests, then one mutex. */
 #include "graph/bypass.h"
+#include "graph/handover/translators.h"
 #include "graph/upcall.h"
 #include "xlators/performance/delegation/state.h"
 
@@ -102,6 +103,17 @@ static int delegation_detach(struct xlator *xl)
     state->blocks_edit = state->job_count > 0;
     return state->blocks_edit ? -EBUSY : 0;
 }
+
+static void queue_check(struct handover *handover, struct xlator *xl)
+{
+    struct delegation *state = xl->state;
+
+    HOLD(&state->mutex);
+    if (state->job_count > 0)
+        handover_fail(handover, -EAGAIN, "it has new files that the bricks have not accepted");
+}
+
+const struct handover_ops delegation_handover = { .xlator = queue_check };
 
 static void delegation_stop(struct xlator *xl)
 {

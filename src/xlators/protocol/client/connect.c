@@ -33,6 +33,7 @@
 #include "xlators/protocol/client/cache/cache.h"
 #include "xlators/protocol/client/epoch.h"
 #include "xlators/protocol/client/expiry.h"
+#include "xlators/protocol/client/handover.h"
 #include "xlators/protocol/client/idle.h"
 #include "xlators/protocol/client/rdma.h"
 #include "xlators/protocol/client/remote.h"
@@ -534,6 +535,8 @@ static int handshake(struct remote *remote, const struct remote_target *target,
         ret = remote_transport_choose(remote, target, &programs, until_ns);
     uint32_t generation = rpc_client_generation(remote->rpc);
     if (ret == 0)
+        ret = remote_session_change_begin(remote);
+    if (ret == 0)
         ret = generation ? setvolume(remote, target, until_ns, generation, &is_kept) : -ENOTCONN;
     if (ret == 0)
         ret = restore(remote, until_ns, generation, is_kept);
@@ -541,6 +544,7 @@ static int handshake(struct remote *remote, const struct remote_target *target,
         remote_locks_give_back(remote, generation, is_kept);
         ret = begin_serving(remote, generation);
     }
+    remote_session_change_end(remote);
     remote->skips_rdma = remote->is_rdma && (ret == -ETIMEDOUT || ret == -ENOTCONN);
     if (ret == 0)
         log_info(remote->xl, 0, "connected to %s, brick %s, over %s", rpc_client_peer(remote->rpc),

@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "fop/fop_codec.h"
+#include "xlators/protocol/client/handover.h"
 #include "xlators/protocol/client/remote.h"
 
 enum { INODELK_SETLK = 1, INODELK_SETLKW = 2, ENTRYLK_LOCK = 0, ENTRYLK_UNLOCK = 1 };
@@ -234,6 +235,17 @@ static void late_answer(struct rpc_call *lock, int ret)
     if (!is_taken && result >= 0)
         give_back_locked(late, fd, late->generation);
     late_unref_locked(late, 1);
+}
+
+/* Internal locks end with the connection. */
+void left_locks_save_locked(struct handover *state, struct remote *remote)
+{
+    struct late_lock *const lists[] = { LIST_FIRST(&remote->left_locks),
+                                        LIST_FIRST(&remote->owed) };
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        for (struct late_lock *late = lists[i]; late; late = LIST_NEXT(late, link))
+            if (late->op == FOP_LK && late->rfd)
+                remote_doubt_save(state, &late->lock.owner, &late->rfd->gfid);
 }
 
 static struct late_lock *owed_take(struct remote *remote)

@@ -9,6 +9,7 @@
 #include "core/env.h"
 #include "fop/fop_codec.h"
 #include "fop/lock_keys.h"
+#include "xlators/protocol/client/handover.h"
 #include "xlators/protocol/client/remote.h"
 
 enum { RECLAIMS_AT_ONCE = 32, DOUBTS_MAX = 4096 };
@@ -418,7 +419,7 @@ static void settle_locked(struct remote *remote, const struct lkowner *owner, co
 }
 
 /* Without memory, or with too many: until the file is closed. */
-static void doubt_locked(struct remote *remote, const struct lkowner *owner, const gfid_t *gfid)
+void remote_doubt_add_locked(struct remote *remote, const struct lkowner *owner, const gfid_t *gfid)
 {
     struct lock_doubt *doubt;
     LIST_FOREACH(doubt, &remote->doubts, link)
@@ -446,7 +447,7 @@ int remote_lock_end(struct remote *remote, struct lock_request *request, enum fo
     if (remote->generation)
         settle_locked(remote, &request->owner, &request->gfid, remote->generation);
     else
-        doubt_locked(remote, &request->owner, &request->gfid);
+        remote_doubt_add_locked(remote, &request->owner, &request->gfid);
     return ret;
 }
 
@@ -466,4 +467,11 @@ void remote_doubts_forget(struct remote *remote)
 {
     HOLD(&remote->mutex);
     remote_doubts_settle_locked(remote, 0);
+}
+
+void remote_doubts_save_locked(struct handover *state, struct remote *remote)
+{
+    struct lock_doubt *doubt;
+    LIST_FOREACH(doubt, &remote->doubts, link)
+        remote_doubt_save(state, &doubt->owner, &doubt->gfid);
 }

@@ -17,6 +17,7 @@ xlator_sources += files(
     'connect.c',
     'epoch.c',
     'expiry.c',
+    'handover.c',
     'idle.c',
     'judge.c',
     'known_locks.c',

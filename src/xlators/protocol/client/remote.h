@@ -15,6 +15,7 @@
 #include "xlators/protocol/client/pause.h"
 
 enum { FOP_PROGRAM = 1298437, FOP_VERSION = 400, FD_ANONYMOUS = -2, FD_NONE = -1 };
+enum { OFFERED_MAX = 64 * 1024 * 8 }; /* numbers from here on do not fit into a handshake */
 enum { LK_GETLK = 0, LK_SETLK = 1, LK_SETLKW = 2, LK_RESLKW = 4 };
 
 struct lease_demand { /* leased_io.c */
@@ -169,6 +170,7 @@ struct remote {
     bool takes_epoch;                 /* the brick understands announcements */
     struct remote_pause pause;
     bool is_stopping, connector_runs;
+    bool is_frozen, is_session_changing; /* handover.h */
     bool child_is_down;               /* the brick said so (CHILD_DOWN callback) */
     uint32_t handshakes, life;        /* life: the handshake with which our session began */
     _Atomic uint64_t retry_ns;        /* the latest pause between two attempts, for dumps */

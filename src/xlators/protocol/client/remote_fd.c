@@ -12,7 +12,6 @@
 
 enum {
     REOPENS_AT_ONCE = 32,
-    OFFERED_MAX = 64 * 1024 * 8, /* numbers from here on do not fit into a handshake */
 };
 
 /* --- references ------------------------------------------------------------------------------- */

@@ -13,6 +13,7 @@
 
 #include "core/env.h"
 #include "core/guards.h"
+#include "xlators/protocol/client/handover.h"
 #include "xlators/protocol/client/remote.h"
 
 enum { NAMED_MAX = 16 }; /* files in the log, for each loss */
@@ -42,6 +43,21 @@ static struct unsynced *of_inode(struct remote *remote, struct inode *inode)
     if (unsynced != mine)
         free(mine);
     return unsynced;
+}
+
+void unsynced_transfer(struct handover *state, struct xlator *xl, struct inode *inode)
+{
+    struct remote *remote = xl->state;
+    struct unsynced *unsynced = of_inode(remote, inode);
+    if (!handover_has(state, unsynced))
+        return;
+    HOLD(&remote->mutex);
+    if (unsynced->syncs)
+        handover_fail(state, -EAGAIN, "it is busy: a sync does not end");
+    HANDOVER(state, unsynced->since);
+    HANDOVER(state, unsynced->due_ns);
+    HANDOVER(state, unsynced->losses);
+    HANDOVER(state, unsynced->is_told);
 }
 
 /* --- what changes ----------------------------------------------------------------------------- */

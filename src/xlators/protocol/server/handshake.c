@@ -302,6 +302,7 @@ static int find_former(struct handshake *shake)
         shake->is_resumed = resume(shake, session, fresh);
         session->client->trusted = fresh->client->trusted;
         session->client->can.follow_topology = fresh->client->can.follow_topology;
+        memcpy(session->version, fresh->version, sizeof(fresh->version)); /* after a hand-over */
         session->rules = fresh->rules;
         session->rights = fresh->rights;
         free(session->confinement);

@@ -96,7 +96,8 @@ static double covered(const struct request *req, uint64_t until_ns, double timeo
 {
     uint64_t now_ns = env_now_ns();
 
-    if (now_ns >= until_ns || req->fuse->coherence.recalls != req->recalls_before)
+    if (now_ns >= until_ns || req->fuse->coherence.recalls != req->recalls_before ||
+        req->fuse->handover.is_running) /* the leases are about to end */
         return 0;
     return MIN(timeout_s, (double)(until_ns - now_ns) / NS_PER_S);
 }

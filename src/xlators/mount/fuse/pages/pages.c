@@ -26,7 +26,7 @@ void pages_free(struct pages *pages)
     free(pages);
 }
 
-static struct pages *pages_get(struct inode_state *state)
+struct pages *pages_get(struct inode_state *state)
 {
     struct pages *pages = state->pages, *fresh = pages ? NULL : calloc(1, sizeof(*fresh));
 

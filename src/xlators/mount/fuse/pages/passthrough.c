@@ -158,6 +158,7 @@ void passthrough_release(struct fuse *fuse, struct handle *handle)
     struct inode_state *state = handle->inode_state;
 
     AUTO(held_lease) lease = TAKE(handle->lease);
+    AUTO_FD inherited = TAKE_FD(handle->inherited_lease);
     FLOCK(&state->mutex);
     assert(state->opens > 0);
     if (--state->opens == 0 && state->backing_id) {

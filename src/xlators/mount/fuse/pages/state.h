@@ -20,6 +20,9 @@ struct pages {
     struct fills fills;
 };
 
+/* Creates them if necessary. NULL: no memory. */
+struct pages *pages_get(struct inode_state *state) nowait;
+
 /* NULL: the file was never opened. */
 static inline struct pages *pages_of(const struct fuse *fuse, struct inode *inode)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The death of a mount's process: making it less likely, and clearing what it leaves. These block. */
+/* The death of a mount's process: making it rarer, and clearing what it leaves. These block. */
 #pragma once
 
 #include <stdbool.h>

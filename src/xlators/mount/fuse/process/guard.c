@@ -41,6 +41,7 @@ static struct {
     uint64_t dev;
     int abort_fd, ret;
     pid_t shell;
+    _Atomic bool is_dismissed;
     sem_t started;
     struct sigaction replaced[ARRAY_SIZE(crash_signals)];
 } guard;
@@ -67,7 +68,8 @@ static int abort_file_open(uint64_t dev)
 
 static void connection_abort(void)
 {
-    (void)!write(guard.abort_fd, "1", 1); /* nothing else could be tried */
+    if (!guard.is_dismissed)
+        (void)!write(guard.abort_fd, "1", 1); /* nothing else could be tried */
 }
 
 /* Leaves the thread with the abort file as descriptor 0 and a pipe as 1 and 2. The system calls
@@ -165,4 +167,17 @@ int guard_start(uint64_t dev)
     guard.dev = dev;
     hop(pool_default(), guard_start_job, NULL);
     return guard.ret;
+}
+
+void guard_dismiss(void)
+{
+    guard.is_dismissed = true;
+    if (guard.shell > 0)
+        kill(guard.shell, SIGKILL);
+}
+
+void guard_abort(void)
+{
+    guard.is_dismissed = false;
+    connection_abort();
 }

@@ -10,3 +10,7 @@
 #include "core/auto.h"
 
 must_check int guard_start(uint64_t dev);
+/* The connection outlives this process, which must end with _exit. */
+void guard_dismiss(void);
+/* Aborts it after all. */
+void guard_abort(void);

@@ -326,3 +326,8 @@ void syncfs_at_end(struct fuse *fuse, uint64_t deadline_ns)
     if (fuse->mountpoint)
         (void)failure_log(fuse, mount_sync(fuse, NULL, deadline_ns));
 }
+
+int syncfs_until(struct fuse *fuse, uint64_t until_ns)
+{
+    return mount_sync(fuse, NULL, until_ns);
+}

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Moves a running mount to the installed program (docs/spec/mortar-handover.md). Three processes
+ * take part: the command, the mount's process, and the successor that this one starts. */
+#pragma once
+
+#include "daemon/service.h"
+#include "xlators/mount/fuse/handover/handover.h"
+
+#define HAND_OVER_VERB "--hand-over"
+/* A successor's first argument, with the directory in which the mount was started. A program that
+ * does not know it fails, instead of mounting a second time. */
+#define TAKE_OVER_OPTION "--take-over="
+
+/* command.c: glusterfs --hand-over DIRECTORY... | --all */
+int hand_over_main(int argc, char **argv);
+
+/* predecessor.c. Keeps the command line before it is parsed. */
+void predecessor_remember(int argc, char **argv);
+void predecessor_run(void *arg, struct handover *state); /* a fuse_handover_fn, of a service */
+
+/* successor.c. Removes TAKE_OVER_OPTION, and returns whether it was there. */
+bool successor_detect(int *argc, char ***argv);
+/* In place of mounting, with the graph running. A failure ends the process. */
+void successor_run(struct service *service, const struct fuse_mount_config *config);

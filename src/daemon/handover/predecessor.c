@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The old process. Until it sends COMMIT it keeps the kernel's connection and its sessions to
+ * itself, so it can go on whatever the successor does. After that it only exits. */
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+
+#include "core/env_local.h"
+#include "core/process.h"
+#include "daemon/handover/channel.h"
+#include "daemon/handover/handover.h"
+#include "graph/handover/translators.h"
+#include "xlators/mount/fuse/process/guard.h"
+
+enum {
+    READY_LIMIT_S = 30,
+    LOAD_LIMIT_S = 10, /* the mount is paused */
+    SERVING_LIMIT_S = 60,
+};
+
+struct successor {
+    pid_t pid;
+    int channel, output;
+};
+
+static char **successor_words; /* NULL: there was no memory */
+
+void predecessor_remember(int argc, char **argv)
+{
+    AUTO_FREE char *directory = getcwd(NULL, 0);
+    AUTO_FREE char **words = calloc((size_t)argc + 2, sizeof(*words));
+
+    if (!words || asprintf(&words[1], TAKE_OVER_OPTION "%s", directory ?: "/") < 0)
+        return;
+    words[0] = process_path((const char *)getauxval(AT_EXECFN) ?: argv[0]);
+    bool is_complete = words[0];
+    for (int i = 1; i < argc; i++) {
+        words[i + 1] = strdup(argv[i]);
+        is_complete = is_complete && words[i + 1];
+    }
+    for (int i = 0; i <= argc && !is_complete; i++)
+        free(words[i]);
+    if (is_complete)
+        successor_words = TAKE(words);
+}
+
+static int successor_start(struct successor *next)
+{
+    int pair[2];
+
+    next->output = memfd_create("mortar-output", MFD_CLOEXEC);
+    const int ret = next->output < 0 ? -errno : env_local_pair(pair);
+    if (ret < 0)
+        return ret;
+    AUTO_FD theirs = pair[1];
+    const struct process_program program = {
+        .words = successor_words, .input = theirs, .output = next->output, .leads_session = true
+    };
+    next->channel = pair[0];
+    return process_spawn(&program, &next->pid);
+}
+
+static void successor_end(void *arg)
+{
+    const struct successor *next = arg;
+
+    if (next->pid > 0 && kill(next->pid, SIGKILL) == 0)
+        while (waitpid(next->pid, NULL, 0) < 0 && errno == EINTR)
+            ;
+}
+
+/* Its last line of output is the best reason. */
+static void successor_blame(const struct successor *next, struct handover *state, int ret)
+{
+    char text[HANDOVER_WHY_SIZE] = "";
+    const struct iovec iov = { text, sizeof(text) - 1 };
+    const int64_t end = env_lseek(next->output, 0, SEEK_END);
+    const ssize_t bytes = env_preadv(next->output, &iov, 1,
+                                     (uint64_t)MAX(end - (int64_t)iov.iov_len, 0));
+
+    if (bytes > 0 && text[bytes - 1] == '\n')
+        text[bytes - 1] = '\0';
+    const char *line = strrchr(text, '\n') ? strrchr(text, '\n') + 1 : text;
+    if (!*line)
+        line = ret == -EPIPE ? "it has ended" : strerror(-ret);
+    handover_fail(state, ret, "the new program failed: %s", line);
+}
+
+static int offer_send(const struct service *service, int channel)
+{
+    struct handover offer = { 0 };
+
+    free(offer_transfer(&offer, service));
+    const int ret = offer.error ?: channel_send_state(channel, &offer);
+    handover_fini(&offer);
+    return ret ?: channel_expect(channel, MESSAGE_READY, READY_LIMIT_S);
+}
+
+static int service_check(struct service *service, struct handover *state)
+{
+    const struct args *args = service->args;
+
+    if (args->no_daemon || args->pid_file || args->socket_file)
+        handover_fail(state, -EOPNOTSUPP,
+                      "it runs with --no-daemon, --pid-file or --socket-file, "
+                      "and its supervisor would miss the process");
+    handover_has(state, successor_words);
+    HOLD(&service->mutex);
+    if (service->must_stop)
+        handover_fail(state, -ESHUTDOWN, "it is being unmounted");
+    else
+        handover_check(state, service->graph);
+    return state->error;
+}
+
+/* Its connections stay open meanwhile, because bricks keep a closed one's locks only briefly. It
+ * must not clean up: that would close the files and release the locks. */
+static _Noreturn void leave(struct service *service, const struct successor *next,
+                            struct handover *state)
+{
+    log_info("fuse", 0, "handing %s over to process %d", service->args->mount_point, next->pid);
+    fuse_handover_leave(service->fuse, state);
+    log_fix_level(LOG_ERROR);                         /* the bricks are about to disconnect it */
+    (void)!channel_send(next->channel, MESSAGE_LEFT); /* the successor may not have waited */
+    const int ret = channel_expect(next->channel, MESSAGE_SERVING, SERVING_LIMIT_S);
+    if (ret == -EPIPE) {
+        log_error("fuse", 0, "process %d has ended, and the mount with it", next->pid);
+        guard_abort();
+    }
+    log_flush(true);
+    _exit(ret < 0);
+}
+
+static int hand_over(struct service *service, struct successor *next, struct handover *state)
+{
+    int ret = successor_start(next);
+
+    if (ret < 0)
+        return handover_fail(state, ret, "cannot start %s: %s", successor_words[0], strerror(-ret));
+    ret = offer_send(service, next->channel);
+    if (ret == 0)
+        ret = fuse_handover_prepare(service->fuse, state);
+    if (ret == 0)
+        ret = fuse_handover_pause(service->fuse, state);
+    if (ret < 0)
+        return ret;
+    ret = channel_send_state(next->channel, state);
+    if (ret == 0)
+        ret = channel_expect(next->channel, MESSAGE_LOADED, LOAD_LIMIT_S);
+    if (ret == 0)
+        ret = service_check(service, state) ?: channel_send(next->channel, MESSAGE_COMMIT);
+    if (ret == 0)
+        leave(service, next, state);
+    fuse_handover_resume(service->fuse, state);
+    return ret;
+}
+
+void predecessor_run(void *arg, struct handover *state)
+{
+    struct service *service = arg;
+    struct successor next = { .channel = -1, .output = -1 };
+
+    FLOCK(&service->work); /* the graph stays as it is */
+    if (service_check(service, state) < 0)
+        return;
+    const int ret = hand_over(service, &next, state);
+    AUTO_FD channel = next.channel;
+    AUTO_FD output = next.output;
+    hop(pool_default(), successor_end, &next);
+    if (!state->error)
+        successor_blame(&next, state, ret);
+}

@@ -1,0 +1,173 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The records of the inodes that the kernel knows, and of its open files. */
+#include "core/env.h"
+#include "graph/cookie_depth.h"
+#include "graph/handover/translators.h"
+#include "xlators/mount/fuse/callers/vouch.h"
+#include "xlators/mount/fuse/handover/parts.h"
+#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/lock.h"
+
+struct walk {
+    struct handover *state;
+    struct fuse *fuse;
+};
+
+/* --- inodes ----------------------------------------------------------------------------------- */
+
+static void permissions_transfer(struct handover *state, struct inode *inode)
+{
+    struct kernel_view *view = &inode->kernel_view;
+
+    HANDOVER(state, view->owner);
+    HANDOVER(state, view->mode);
+    HANDOVER(state, view->acl);
+    HANDOVER(state, view->witness);
+    HANDOVER(state, view->doubt);
+    if (state->is_loading) /* the old process may have sent one since */
+        vouch_note_invalidation(inode, env_now_ns());
+}
+
+static void attributes_transfer(struct handover *state, struct last_attributes *last)
+{
+    HANDOVER(state, last->mode);
+    HANDOVER(state, last->uid);
+    HANDOVER(state, last->gid);
+    HANDOVER(state, last->rdev);
+    HANDOVER(state, last->size);
+    for (size_t i = 0; i < ARRAY_SIZE(last->sec); i++) {
+        HANDOVER(state, last->sec[i]);
+        HANDOVER(state, last->nsec[i]);
+    }
+}
+
+static void inode_transfer(struct handover *state, struct fuse *fuse, struct inode *inode)
+{
+    struct inode_state *node = inode_state_get(fuse, inode);
+    const uint64_t lookups = handover_number(state, inode->lookups);
+
+    if (lookups && inode != fuse->root && inode_nodeid(inode) != gfid_key(&inode->gfid))
+        handover_fail(state, -EBUSY, "two of its files have the same node ID");
+    if (!handover_has(state, node))
+        return;
+    if (state->is_loading && lookups) {
+        inode_lookups_add(inode);
+        inode->lookups = lookups;
+    }
+    handover_inode(state, fuse->xl->graph, inode);
+    permissions_transfer(state, inode);
+    attributes_transfer(state, &node->last);
+    HANDOVER(state, node->name_key);
+    HANDOVER(state, node->parent_key);
+    HANDOVER(state, node->parent_epoch);
+    HANDOVER(state, node->was_locked);
+    HANDOVER(state, node->owes_fsync);
+    pages_transfer_inode(state, node);
+    if (state->is_loading && inode->has_lost_changes)
+        inode_retain(inode);
+}
+
+static void inode_save(struct handover *state, struct fuse *fuse, struct inode *inode)
+{
+    handover_number(state, true);
+    handover_gfid(state, &inode->gfid);
+    inode_transfer(state, fuse, inode);
+}
+
+/* Owned. NULL: a failure. */
+static struct inode *inode_load(struct handover *state, struct fuse *fuse)
+{
+    gfid_t gfid = gfid_null;
+
+    handover_gfid(state, &gfid);
+    if (!handover_require(state, !gfid_is_null(&gfid)))
+        return NULL;
+    AUTO(inode) inode = inode_get(fuse->xl->graph->inodes, &gfid);
+    if (handover_has(state, inode))
+        inode_transfer(state, fuse, inode);
+    return state->error ? NULL : TAKE(inode);
+}
+
+static void inode_visit(struct inode *inode, void *arg)
+{
+    const struct walk *walk = arg;
+
+    if (inode->lookups || inode->has_lost_changes || inode == walk->fuse->root)
+        inode_save(walk->state, walk->fuse, inode);
+}
+
+void inodes_transfer(struct handover *state, struct fuse *fuse)
+{
+    if (!state->is_loading)
+        inode_table_each(fuse->xl->graph->inodes, inode_visit, &(struct walk){ state, fuse });
+    while (handover_number(state, false))
+        inode_unref(inode_load(state, fuse));
+}
+
+/* --- open files ------------------------------------------------------------------------------- */
+
+static void owners_transfer(struct handover *state, struct handle *handle)
+{
+    for (const struct handle_owner *at = handle->owners; at; at = at->next) {
+        handover_number(state, true);
+        handover_number(state, at->owner);
+        handover_number(state, at->is_flock);
+    }
+    while (handover_number(state, false)) {
+        const uint64_t owner = handover_number(state, 0);
+        if (handle_owner_add(handle, owner, handover_number(state, 0)) < 0)
+            handover_has(state, NULL);
+    }
+}
+
+static void handle_transfer(struct handover *state, struct fuse *fuse, struct handle *handle)
+{
+    const unsigned depth = cookie_depth(fuse_child(fuse));
+
+    id_transfer(state, &handle->id, handle);
+    handover_fd(state, fuse->xl->graph, handle->fd);
+    owners_transfer(state, handle);
+    HANDOVER(state, handle->opener.uid);
+    HANDOVER(state, handle->opener.gid);
+    HANDOVER(state, handle->changes);
+    HANDOVER(state, handle->flushed);
+    HANDOVER(state, handle->listed);
+    HANDOVER(state, handle->end_offset);
+    HANDOVER(state, handle->cookie_depth);
+    if (handover_number(state, depth) != depth && handle->listed)
+        handover_fail(state, -EBUSY, "process %d is listing a directory, and bricks were removed",
+                      handle->fd->pid);
+    pages_transfer_handle(state, fuse, handle);
+}
+
+/* Each repeats its inode, whose FORGET may have overtaken the RELEASE. */
+static void handles_save(struct handover *state, struct fuse *fuse)
+{
+    HOLD(&fuse->handles_mutex);
+    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link)) {
+        if (at->refs == 0 || at->is_unlocking)
+            handover_fail(state, -EAGAIN, "it is busy: a file is being closed");
+        inode_save(state, fuse, at->fd->inode);
+        handle_transfer(state, fuse, at);
+    }
+}
+
+static void handle_load(struct handover *state, struct fuse *fuse)
+{
+    AUTO(inode) inode = inode_load(state, fuse);
+    struct fd *fd = inode ? fd_new(inode, 0, 0) : NULL;
+    struct handle *handle = fd ? handle_new(fuse, fd) : NULL;
+
+    if (!handle)
+        fd_unref(fd);
+    if (handover_has(state, handle))
+        handle_transfer(state, fuse, handle);
+}
+
+void handles_transfer(struct handover *state, struct fuse *fuse)
+{
+    if (!state->is_loading)
+        handles_save(state, fuse);
+    while (handover_number(state, false))
+        handle_load(state, fuse);
+}

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The whole state in its order, and the records of the kernel's connection. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "graph/handover/translators.h"
+#include "xlators/mount/fuse/handover/parts.h"
+
+static void connection_transfer(struct handover *state, struct fuse *fuse)
+{
+    const uint64_t count = handover_number(state, fuse->device_count);
+
+    for (uint32_t i = 0; i < count && handover_require(state, i < FUSE_DEVICES_MAX); i++) {
+        const int fd = handover_descriptor(state, fuse->devices[i].fd);
+        if (handover_require(state, fd >= 0) && state->is_loading)
+            fuse->devices[fuse->device_count++].fd = fd;
+    }
+    handover_text(state, &fuse->mountpoint);
+    HANDOVER(state, fuse->mount_dev);
+    HANDOVER(state, fuse->minor);
+    HANDOVER(state, fuse->flags);
+    HANDOVER(state, fuse->is_made_by_root);
+    HANDOVER(state, fuse->may_vouch);
+    HANDOVER(state, fuse->is_passthrough_refused);
+    HANDOVER(state, fuse->parents_epoch);
+    HANDOVER(state, fuse->handover.command);
+    HANDOVER(state, fuse->handover.command_device);
+    HANDOVER(state, fuse->handover.paused_ns);
+    handover_require(state, fuse->mountpoint && fuse->handover.command_device < count);
+}
+
+/* The evicted inodes whose file handles are still valid (names/export.h). */
+static void forgotten_transfer(struct handover *state, struct fuse *fuse)
+{
+    const uint64_t limit = (uint64_t)fuse->options.file_handle_limit;
+    const size_t count = handover_count(state, MIN(fuse->forgotten_count, limit));
+    const uint64_t oldest = state->is_loading ? 0 : fuse->forgotten_count - count;
+
+    if (count == 0 || !handover_require(state, limit > 0))
+        return;
+    if (state->is_loading) {
+        fuse->forgotten = calloc(limit, sizeof(*fuse->forgotten));
+        fuse->forgotten_count = count;
+    }
+    for (size_t i = 0; i < count && handover_has(state, fuse->forgotten); i++)
+        handover_gfid(state, &fuse->forgotten[(oldest + i) % limit]);
+}
+
+static struct lock_waiter *waiter_add(struct handover *state, struct fuse_handover *handover)
+{
+    struct lock_waiter *all = reallocarray(handover->waiters, handover->waiter_count + 1,
+                                           sizeof(*all));
+
+    handover->waiters = all ?: handover->waiters;
+    return handover_has(state, all) ? memset(&all[handover->waiter_count++], 0, sizeof(*all))
+                                    : NULL;
+}
+
+static void waiter_note(struct handover *state, const struct request *req)
+{
+    struct fuse *fuse = req->fuse;
+
+    if (!req->is_at_gate || req->interrupted)
+        handover_fail(state, -EAGAIN, "it is busy: %s does not end", req->operation->name);
+    struct lock_waiter *waiter = waiter_add(state, &fuse->handover);
+    if (!waiter)
+        return;
+    assert(req->in.opcode == FUSE_SETLKW);
+    waiter->device = (uint32_t)(req->device - fuse->devices);
+    waiter->header = req->in;
+    memcpy(&waiter->in, req->body, sizeof(waiter->in));
+}
+
+static int waiter_compare(const void *a, const void *b)
+{
+    const struct lock_waiter *one = a, *other = b;
+
+    return (one->header.unique > other->header.unique) -
+           (one->header.unique < other->header.unique);
+}
+
+/* In the order of their arrival. */
+static void waiters_collect(struct handover *state, struct fuse *fuse)
+{
+    struct fuse_handover *handover = &fuse->handover;
+
+    handover->waiter_count = 0;
+    for (int i = 0; i < FUSE_PENDING_BUCKETS; i++) {
+        HOLD(&fuse->pending[i].mutex);
+        for (const struct request *req = LIST_FIRST(&fuse->pending[i].requests); req;
+             req = LIST_NEXT(req, link))
+            if (req->in.unique != handover->command)
+                waiter_note(state, req);
+    }
+    if (handover->waiter_count > 1)
+        qsort(handover->waiters, handover->waiter_count, sizeof(*handover->waiters),
+              waiter_compare);
+}
+
+static void waiters_transfer(struct handover *state, struct fuse *fuse)
+{
+    const size_t count = handover_count(state, fuse->handover.waiter_count);
+
+    for (size_t i = 0; i < count; i++) {
+        struct lock_waiter *waiter = state->is_loading ? waiter_add(state, &fuse->handover)
+                                                       : &fuse->handover.waiters[i];
+        if (!waiter)
+            return;
+        HANDOVER(state, waiter->device);
+        handover_bytes(state, &waiter->header, sizeof(waiter->header)); /* the kernel's ABI */
+        handover_bytes(state, &waiter->in, sizeof(waiter->in));
+        handover_require(state, waiter->device < fuse->device_count &&
+                                    waiter->header.opcode == FUSE_SETLKW &&
+                                    (!state->is_loading || id_inherited(waiter->in.fh)));
+    }
+}
+
+int fuse_handover_transfer(struct fuse *fuse, struct handover *state)
+{
+    if (state->is_loading)
+        fuse->root = inode_get(fuse->xl->graph->inodes, &gfid_root);
+    else
+        waiters_collect(state, fuse);
+    if (!handover_has(state, fuse->root))
+        return state->error;
+    handover_begin(state);
+    ids_transfer_generation(state);
+    connection_transfer(state, fuse);
+    handover_graph(state, fuse->xl->graph);
+    inodes_transfer(state, fuse);
+    handles_transfer(state, fuse);
+    waiters_transfer(state, fuse);
+    tree_transfer(state, &fuse->tree);
+    aliases_transfer(state, fuse);
+    forgotten_transfer(state, fuse);
+    handover_require(state, !state->is_loading || state->offset == state->size);
+    return state->error;
+}

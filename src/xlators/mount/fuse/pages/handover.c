@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What the mount knows of the kernel's pages, which stay through a hand-over. */
+#include "graph/leases/held_lease.h"
+#include "xlators/mount/fuse/handover/parts.h"
+#include "xlators/mount/fuse/pages/state.h"
+
+static void size_transfer(struct handover *state, struct kernel_size *size)
+{
+    HANDOVER(state, size->not_least);
+    HANDOVER(state, size->most);
+    HANDOVER(state, size->given);
+    HANDOVER(state, size->shown);
+    HANDOVER(state, size->certain);
+    HANDOVER(state, size->extended);
+    HANDOVER(state, size->extender);
+}
+
+/* The WRITE that must drop these pages may be waiting in the kernel. */
+static void fills_transfer(struct handover *state, struct fills *fills)
+{
+    HOLD(&fills->mutex);
+    HANDOVER(state, fills->only_reader);
+    HANDOVER(state, fills->ended_count);
+    handover_require(state, fills->ended_count <= FILLED_RANGES_MAX);
+    for (unsigned i = 0; i < fills->ended_count && !state->error; i++) {
+        HANDOVER(state, fills->ended[i].start);
+        HANDOVER(state, fills->ended[i].end);
+    }
+}
+
+/* Without a version, the successor's first check drops the pages. */
+static void watch_transfer(struct handover *state, struct watch *watch)
+{
+    const uint64_t version = handover_number(state, watch->wanted ? 0 : watch->version);
+
+    HANDOVER(state, watch->owes_size);
+    HANDOVER(state, watch->has_false_pages);
+    HANDOVER(state, watch->has_shrunk);
+    if (!state->is_loading)
+        return;
+    watch->version = version;
+    watch->has_pages = true;
+}
+
+void pages_transfer_inode(struct handover *state, struct inode_state *node)
+{
+    size_transfer(state, &node->size);
+    if (!handover_number(state, node->pages != NULL))
+        return;
+    struct pages *pages = pages_get(node);
+    if (!handover_has(state, pages))
+        return;
+    HANDOVER(state, node->backing_id);
+    HANDOVER(state, node->backing_keeps_set_id);
+    HANDOVER(state, pages->cached_version);
+    HANDOVER(state, pages->has_unstored_pages);
+    HANDOVER(state, pages->brick_reboots);
+    HANDOVER(state, pages->truncated_ns);
+    HANDOVER(state, pages->truncator);
+    HANDOVER(state, pages->lost.stored_at);
+    HANDOVER(state, pages->lost.has_happened);
+    watch_transfer(state, &pages->watch);
+    fills_transfer(state, &pages->fills);
+}
+
+/* The brick counts a pinned lease for as long as any process has its descriptor. */
+void pages_transfer_handle(struct handover *state, struct fuse *fuse, struct handle *handle)
+{
+    struct inode_state *node = slot_get(&handle->fd->inode->slots, fuse->xl);
+
+    if (!handover_number(state, handle->pages != NULL) || !handover_require(state, node->pages))
+        return;
+    HANDOVER(state, handle->version);
+    HANDOVER(state, handle->is_watched);
+    HANDOVER(state, handle->is_direct);
+    HANDOVER(state, handle->was_direct);
+    HANDOVER(state, handle->has_failed);
+    HANDOVER(state, handle->has_lost_pages);
+    HANDOVER(state, handle->writes_unseen);
+    const int lease = handover_descriptor(state, handle->lease ? handle->lease->fd
+                                                               : handle->inherited_lease);
+    if (!state->is_loading)
+        return;
+    handle->inherited_lease = lease;
+    handle->inode_state = node;
+    handle->pages = node->pages;
+    handle->pages->watch.readers += handle->is_watched;
+    node->opens++;
+}
