@@ -246,9 +246,11 @@ static int create_missing(struct dht *dht, struct call *call, struct subvol *sub
     return dht_is_absent(ret) ? dht_run(subvol->xl, &admin, FOP_MKDIR, &args) : ret;
 }
 
-void dht_dir_create_missing(struct dht *dht, struct call *call, const struct dht_entry *entry,
-                            const struct dir_view *view)
+int dht_dir_create_missing(struct dht *dht, struct call *call, const struct dht_entry *entry,
+                           const struct dir_view *view)
 {
+    int error = 0;
+
     for (uint32_t i = 0; i < dht->count; i++) {
         if (view->layout->range[i].state != RANGE_MISSING)
             continue;
@@ -256,7 +258,9 @@ void dht_dir_create_missing(struct dht *dht, struct call *call, const struct dht
         if (ret < 0)
             log_debug(dht->xl, ret, "cannot create directory %s on %s", entry->name,
                       dht->subvol[i]->xl->name);
+        error = error ?: MIN(ret, 0);
     }
+    return error;
 }
 
 static bool layout_needs_repair(const struct layout *layout)

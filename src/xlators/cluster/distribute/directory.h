@@ -47,9 +47,9 @@ void dht_merge_times(struct iatt *stat, const struct iatt *other) nowait;
 /* Repairs what the view shows to be wrong, as far as possible, and updates the view. */
 must_check int dht_dir_repair(struct dht *dht, struct call *call, const struct lookup_args *in,
                               struct dir_view *view);
-/* Creates the directory where the view lacks it. Its name is locked. */
-void dht_dir_create_missing(struct dht *dht, struct call *call, const struct dht_entry *entry,
-                            const struct dir_view *view);
+/* Creates the directory where the view lacks it. Its name is locked. Returns the first error. */
+int dht_dir_create_missing(struct dht *dht, struct call *call, const struct dht_entry *entry,
+                           const struct dir_view *view);
 /* For an unlocked name that its hashed subvolume lacks: completes an interrupted rename of a
  * directory that others still have under it. */
 void dht_dir_vacate(struct dht *dht, const struct dht_entry *entry);

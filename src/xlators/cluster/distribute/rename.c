@@ -281,6 +281,19 @@ static int resume_dir_rename(const struct renaming *renaming, struct lockset *lo
     return spread_dir_rename(renaming);
 }
 
+/* A full subvolume may never have got the directory. Its ENOENT would mislead the caller. */
+static bool lacks_space_for_dir(const struct renaming *renaming)
+{
+    const struct dht_entry *from = renaming->from;
+    const struct lookup_args by_name = { .parent = from->parent, .name = from->name };
+    DIR_VIEW view = { 0 };
+
+    return has_dir(from->hashed, from, &from->found.stat.gfid) &&
+           dht_dir_view(renaming->dht, renaming->call, &by_name, &from->found.stat.gfid, &view) ==
+               0 &&
+           dht_dir_create_missing(renaming->dht, renaming->call, from, &view) == -ENOSPC;
+}
+
 static int rename_dir(const struct renaming *renaming, struct lockset *locks)
 {
     const gfid_t gfid = renaming->from->found.stat.gfid;
@@ -290,7 +303,7 @@ static int rename_dir(const struct renaming *renaming, struct lockset *locks)
         return -ENOTCONN;
     int ret = rename_on(renaming, renaming->to->hashed, renaming->in->xdata);
     if (ret < 0)
-        return ret;
+        return ret == -ENOENT && lacks_space_for_dir(renaming) ? -ENOSPC : ret;
     ret = spread_dir_rename(renaming);
     for (unsigned tries = 0; tries < DHT_TRIES_MAX && ret == -EAGAIN; tries++)
         ret = resume_dir_rename(renaming, locks, &gfid, &replaced);
