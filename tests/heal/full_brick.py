@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Self-heal beside a full brick names the cause, and finishes when there is space again."""
+"""Repairs on a full brick name the lack of space, and finish when there is some again."""
 import contextlib
+import errno
 import os
 import pathlib
 import sys
@@ -61,11 +62,35 @@ def a_fragment_that_cannot_be_marked_lacks_space(test, pool, disk):
     volume.await_healed()
 
 
+def a_directory_that_the_full_brick_lacks_is_not_called_missing(test, pool, disk):
+    pool.create("spread", "distribute 2", {"cluster.weighted-rebalance": "off"},
+                [*pool.new_bricks(1), cluster.Brick(pool[0], disk.dir + "/spread")])
+    top = pool.mount("spread").dir
+    with full(test, disk):
+        made = [path for path in (f"{top}/{number}" for number in range(60))
+                if not harness.errno_of(os.mkdir, path)]
+        test.equal({harness.errno_of(os.rename, path, path + "-new") for path in made},
+                   {0, errno.ENOSPC}, "the results of renaming them")
+
+
+def files_below_a_renamed_directory_can_be_deleted(test, pool, disk):
+    pool.create("one", "distribute 1", {"storage.reserve": "0", "features.trash": "on"},
+                [cluster.Brick(pool[0], disk.dir + "/one")])
+    top = pathlib.Path(pool.mount("one").dir)
+    (top / "old/inner").mkdir(parents=True)
+    (top / "old/inner/file").write_bytes(b"data")
+    with full(test, disk):
+        (top / "old").rename(top / "new")
+        test.equal(harness.errno_of(os.unlink, top / "new/inner/file"), 0, "with the trash on")
+
+
 def main(test):
     pool = cluster.Cluster(test, 1)
     disk = placing.Disk(pool[0], 320, "xfs")
     for case in (a_renamed_directory_gets_its_handle_back,
-                 a_fragment_that_cannot_be_marked_lacks_space):
+                 a_fragment_that_cannot_be_marked_lacks_space,
+                 files_below_a_renamed_directory_can_be_deleted,
+                 a_directory_that_the_full_brick_lacks_is_not_called_missing):
         with test.step(case.__name__, 180):
             case(test, pool, disk)
 

@@ -361,6 +361,7 @@ static struct desc *dir_known(struct posix *posix, const gfid_t *gfid)
 /* What lies between a directory and the nearest one that is open (or the root): the names, from the
  * lowest up. */
 struct climb {
+    bool lacks_space; /* it ended at a directory whose handle did not fit on the disk */
     char (*name)[NAME_BYTES_MAX + 1];
     unsigned count, room;
     struct desc *base; /* NULL: the root */
@@ -428,6 +429,14 @@ int handle_place(struct posix *posix, const gfid_t *gfid, gfid_t *ret_parent,
     return -EIO;
 }
 
+static bool lacks_handle(struct posix *posix, const gfid_t *gfid)
+{
+    AUTO(inode) inode = inode_find(posix->xl->graph->inodes, gfid);
+    const struct node *node = inode ? node_find(posix, inode) : NULL;
+
+    return node && node->lacks_handle;
+}
+
 static int climb_up(struct posix *posix, const gfid_t *gfid, bool to_root, struct climb *climb)
 {
     char name[NAME_BYTES_MAX + 1];
@@ -439,6 +448,8 @@ static int climb_up(struct posix *posix, const gfid_t *gfid, bool to_root, struc
         if (climb->count == DIR_DEPTH_MAX)
             return -EIO;
         int ret = handle_place(posix, &at, &at, name);
+        if (ret == -ENOENT && lacks_handle(posix, &at))
+            climb->lacks_space = true;
         if (ret == 0)
             ret = climb_push(climb, name);
         if (ret < 0)
@@ -603,7 +614,7 @@ int dir_path(struct posix *posix, const gfid_t *gfid, char **ret_path)
     CLIMB climb = {};
     int ret = climb_up(posix, gfid, true, &climb);
     if (ret < 0)
-        return ret;
+        return climb.lacks_space ? -ENOSPC : ret;
     size_t bytes = 2;
     for (unsigned i = 0; i < climb.count; i++)
         bytes += strlen(climb.name[i]) + 1;

@@ -71,7 +71,8 @@ must_check int handle_place(struct posix *posix, const gfid_t *gfid, gfid_t *ret
 must_check int dir_get(struct posix *posix, struct inode *inode, struct desc **ret_desc);
 /* The same from memory only; NULL: not there. */
 struct desc *dir_get_cached(struct posix *posix, struct inode *inode) nowait;
-/* Path of a directory below the brick's root, "/" or "/a/b"; free it. */
+/* Path of a directory below the brick's root, "/" or "/a/b"; free it.
+ * -ENOSPC: a handle on the way is missing because the disk was full. */
 must_check int dir_path(struct posix *posix, const gfid_t *gfid, char **ret_path);
 
 /* An inode's object with what it needs to stay reachable. */
