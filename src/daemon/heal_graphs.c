@@ -89,7 +89,7 @@ static void predecessors_await(struct heal_graph *graph)
         fcond_wait(&graphs->removed, &graphs->mutex, "the previous healer");
 }
 
-/* An inspector is asked at once, and must not report bricks as down. This request waits for them. */
+/* A new inspector must not report bricks as down. This request waits for them. */
 static void connections_await(struct service *service)
 {
     json_auto_t *ignored = json_object();

@@ -92,7 +92,7 @@ def daemons_can_be_restarted_and_stopped(test, pool, _):
     others = {server.glusterd.pid, mount.pid, *server.pids("fuse-guard")}
     test.equal(set(before.values()), set(server.pids()) - others,
                "it lists all but glusterd and mounts")
-    test.check({"gluster/glustershd", "gluster/nfs"} < set(before), f"the daemons are among {before}")
+    test.check({"gluster/glustershd", "gluster/nfs"} < set(before), f"the daemons: {before}")
     server.run([script, "stop"], ok=(1,))
     server.run([script, "restart"])
     test.await_true(lambda: listed().keys() == before.keys(), "all are back")

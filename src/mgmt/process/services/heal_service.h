@@ -12,7 +12,7 @@ bool heal_service_is_enabled(const struct config *config, const struct volume *v
 /* The sets that this server heals, as rpc/heal_host.h numbers them. */
 int64_t heal_service_sets(const struct config *config, const struct volume *volume) nowait;
 /* Asks this server's daemon about all sets, to which it may first have to connect. Takes `fields`;
- * returns the reply or an error reply. With limit_s 0 it waits as long as the daemon answers pings. */
+ * returns the reply or an error reply. With limit_s 0 it waits while the daemon answers pings. */
 json_t *heal_service_ask(struct glusterd *glusterd, const struct volume *volume, const char *what,
                          json_t *fields, unsigned limit_s);
 /* The same about the sets that it heals. */
