@@ -96,6 +96,9 @@ chaos: deps-check
 SCALE_FILES ?= 1000000
 scale: deps-check
 	$(MAKE) build
+	set -e; for dimension in volumes servers snapshots limits keys; do \
+	    MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_TIMED=1 python3 tests/scale/pools.py $$dimension; \
+	done
 	MORTAR_BUILD=$(abspath $(BUILD)) MORTAR_TIMED=1 \
 	    python3 tests/scale/maintenance.py --files $(SCALE_FILES) --limit 172800
 
