@@ -47,6 +47,19 @@ def reads_and_mappings_follow_without_the_lease(test, volume):
         test.equal(os.pread(file.fileno(), 9, 4 * number), b"%4d" % number, "the end of the file")
 
 
+def sendfile_sees_growth_after_a_write_of_its_own_mount(test, volume):
+    fd, reader, file = shared_file(volume)
+    with open(os.devnull, "wb") as sink, open(reader.path / "f", "r+b", buffering=0) as own:
+        for end in 10000, 20000, 30000:
+            rewrite(fd)
+            own.write(b"mine")
+            os.pwrite(fd, b"x", end)
+            began = time.monotonic()
+            test.await_true(lambda end=end: os.sendfile(sink.fileno(), file.fileno(), end, 1),
+                            "the new byte is sent")
+            test.timed(time.monotonic() - began < 2.3, "at the next periodic check")
+
+
 def a_busy_reader_gets_the_lease(test, volume):
     fd, reader, file = shared_file(volume)
     rewrite(fd)
@@ -73,4 +86,5 @@ def names_stay_current_in_a_busy_directory(test, volume):
 
 if __name__ == "__main__":
     support.main([an_idle_opener_gets_few_recalls, reads_and_mappings_follow_without_the_lease,
+                  sendfile_sees_growth_after_a_write_of_its_own_mount,
                   a_busy_reader_gets_the_lease, names_stay_current_in_a_busy_directory], __doc__)

@@ -377,7 +377,8 @@ void watch_note_empty_read(struct fuse *fuse, const struct handle *handle)
         watch_note_false_pages(fuse, handle);
 }
 
-/* A file that this mount is writing waits, because its own changes would cost it its pages. */
+/* A file that this mount is writing waits, because its own changes would cost it its pages.
+ * While the lease is withheld, the changes of others do that anyway. */
 static bool is_due(const struct handle *handle, uint64_t now_ns)
 {
     struct watch *watch = handle->is_watched ? &handle->pages->watch : NULL;
@@ -385,7 +386,7 @@ static bool is_due(const struct handle *handle, uint64_t now_ns)
     if (!watch || now_ns < watch->due_ns || watch->wanted > 0)
         return false;
     watch->due_ns = now_ns + POLL_NS;
-    return !atomic_exchange(&watch->was_written, false);
+    return !atomic_exchange(&watch->was_written, false) || handle->inode_state->is_lease_withheld;
 }
 
 /* Handles that have had their turn go to the end of the list. */
