@@ -42,7 +42,9 @@ function sum(values) {
 function upTile(label, things, detail) {
   const up = things.filter(thing => thing.state === 'up').length;
   const figure = h(up < things.length ? 'span.toned.warning' : 'span', String(up));
-  return tile(label, [figure, h('small', ` of ${things.length} up`)], detail);
+  const slow = things.filter(thing => thing.state === 'slow').length;
+  const rest = ` of ${things.length} up` + (slow ? `, ${slow} slow` : '');
+  return tile(label, [figure, h('small', rest)], detail);
 }
 
 /** @param {Volume[]} volumes */
