@@ -527,7 +527,7 @@ def check_all_were_killed(test):
     kinds = set(re.findall("`(.*?)`", "".join(re.findall(r"(?m)^\|[^|:]*", table))))
     coded = {kind for path in ROOT.glob("src/**/*.[ch]") for kind in re.findall(
         r'(?:struct job_(?:type|report)(?: \w+ = |\))\{\s*(?:\.name = )?|#define \w+_JOB )"(.*?)"',
-        path.read_text())}
+        re.sub(r"(?m)^ \* .*", "", path.read_text()))}     # without examples in comments
     test.equal(kinds ^ coded, set(), "kinds that differ between the guide and the code")
     test.equal(kinds - KILLED, {"restart"},     # health/maintenance.py interrupts that one
                "kinds that were not killed")
