@@ -422,6 +422,24 @@ struct reading {
     int verdict; /* of fn */
 };
 
+/* A new brick of a dispersed set has no standing, so it records all that self-heal gives it. That
+ * is no news while every other journal of the set is read. At most one brick of a set qualifies. */
+static bool is_newest_fragment(const struct feed *feed, const struct feed_brick *brick)
+{
+    for (const struct feed_brick *other = &feed->bricks[brick->set];
+         other < feed->bricks + feed->count && other->set == brick->set; other++)
+        if (other != brick &&
+            (other->error || other->is_lost || other->renewed_epoch >= brick->renewed_epoch))
+            return false;
+    return brick->data_bricks > 1;
+}
+
+static bool is_copy(const struct journal_record *record)
+{
+    return record->kind != JOURNAL_REMOVED &&
+           (record->flags & (JOURNAL_IS_REPLAY | JOURNAL_IS_INHERITED)) == JOURNAL_IS_REPLAY;
+}
+
 static int batches_deliver(struct reading *reading, const struct dict_value *value)
 {
     AUTO_FREE void *copy = malloc(value->bytes + 1);
@@ -440,11 +458,12 @@ static int batches_deliver(struct reading *reading, const struct dict_value *val
                reading->verdict >= 0) {
             if (journal_record_decode(&records, &record) < 0)
                 return -ESTALE;
+            const bool is_known = is_copy(&record) && is_newest_fragment(reading->feed, brick);
             if (brick->is_behind || brick->is_copied)
                 record.flags |= JOURNAL_IS_REPLAY;
             if (record.flags & JOURNAL_WAS_UNFILLED)
                 brick->was_unfilled = true;
-            else if (time_ns <= reading->feed->to_ns)
+            else if (time_ns <= reading->feed->to_ns && !is_known)
                 reading->verdict = reading->fn(reading->arg, reading->brick, &record)
                                        ?: reading->verdict;
             extents_clear(&record.extents);

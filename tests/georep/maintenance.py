@@ -60,8 +60,12 @@ def a_rename_or_a_replaced_brick_causes_no_reading(test, clinic):
         pair.mounts[0].umount()  # blocks with an open burst would be compared
         pair.mounts = pair.mounts[1:]
         old = pair.bricks[2]
+        clinic.here.gluster("volume", "heal", name, "disable")
         clinic.here.gluster("volume", "replace-brick", name, old.name,
                             clinic.pool.new_bricks(1, [old.server])[0].name, "commit", "force")
+        for _ in range(3):  # the session reads the new journal before the heal begins
+            pair.session.checkpoint()
+        clinic.here.gluster("volume", "heal", name, "enable")
         await_healed(pair)
         check_nothing_is_read(pair, "replace-brick on " + layout)
         pair.end()
