@@ -14,6 +14,7 @@
 #define POLL_NS NS_PER_S
 #define LEASED_POLL_NS (30 * NS_PER_S) /* a lease can end without a recall */
 #define PAUSE_NS (20 * NS_PER_MS)      /* between the checks of a file that keeps changing */
+#define QUIET_NS (200 * NS_PER_MS)     /* for a reader to get from its GETATTR to its READ's end */
 #define STAT_LIMIT_NS (2 * NS_PER_S)
 #define GRANT_LIMIT_NS NS_PER_S /* far less than a silent client keeps a lock */
 
@@ -183,6 +184,25 @@ static bool is_overtaken(const struct pages *pages, unsigned notices_before,
             (pages->watch.wanted > 0 && stat->size >= pages->size->given));
 }
 
+/* If the kernel ignores a smaller size in a reply, it learns it from the READ that follows. A check
+ * must not overtake that as well, or the reader gets zeros up to the old size. Returns whether one
+ * was running. The wait is limited, because it may be held at the gate. */
+static bool checks_hold_back(struct pages *pages, const struct iatt *stat)
+{
+    struct watch *watch = &pages->watch;
+
+    if (stat->size >= pages->size->most ||
+        (stat->size == pages->size->shown && attr_digest(stat) == watch->version))
+        return false;
+    const uint64_t limit_ns = env_now_ns() + QUIET_NS;
+    watch->quiet_until_ns = limit_ns;
+    const bool was_checking = watch->is_checking;
+    while (watch->is_checking && env_now_ns() < limit_ns)
+        env_sleep(NS_PER_MS);
+    watch->quiet_until_ns = env_now_ns() + QUIET_NS;
+    return was_checking;
+}
+
 /* stat(2) shows a reply's size even if the kernel has ignored it, and a mapping then raises SIGBUS
  * below that size. Requests with a handle come from reads, which use the kernel's own size. */
 void watch_catch_up(const struct request *req, bool has_handle, struct pages_stat begun,
@@ -195,12 +215,13 @@ void watch_catch_up(const struct request *req, bool has_handle, struct pages_sta
     if (!pages)
         return;
     const struct check check = check_of(req->fuse, inode, pages);
+    const bool was_checking = checks_hold_back(pages, stat);
     const enum size_step step = has_handle
                                     ? SIZE_KEEP
                                     : size_step_for_stat(pages->size, stat->size, req->in.pid);
     if (step != SIZE_KEEP)
         truncations_await(pages);
-    if (step == SIZE_REFRESH || is_overtaken(pages, begun.notices, stat)) {
+    if (step == SIZE_REFRESH || was_checking || is_overtaken(pages, begun.notices, stat)) {
         kernel_forget_file(req->fuse, inode, 0);
         if (size_raise(&check, &call, stat->size) < 0)
             pages->watch.owes_size = true;
@@ -294,6 +315,19 @@ static void check_once(const struct check *check)
     size_note_check(check->size, size);
 }
 
+/* Readers cannot hold it back for long, because mappings depend on it. */
+static void check_when_quiet(const struct check *check)
+{
+    struct watch *watch = check->watch;
+    const uint64_t limit_ns = env_now_ns() + POLL_NS;
+
+    while (env_now_ns() < MIN(watch->quiet_until_ns, limit_ns))
+        env_sleep(PAUSE_NS);
+    watch->is_checking = true;
+    check_once(check);
+    watch->is_checking = false;
+}
+
 static void check_run(void *arg)
 {
     struct check *check = arg;
@@ -303,7 +337,7 @@ static void check_run(void *arg)
         env_sleep(PAUSE_NS);
     for (unsigned wanted = check->watch->wanted; wanted > 0;) {
         if (check->watch->readers > 0 && !fuse->stopping) {
-            check_once(check);
+            check_when_quiet(check);
             env_sleep(PAUSE_NS);
         }
         if (!needs_polling(fuse, check->inode, check->watch))

@@ -9,9 +9,11 @@
 
 #include "xlators/mount/fuse/pages/pages.h"
 
-struct watch {                    /* in struct pages */
-    _Atomic uint64_t version;     /* of the pages (version.h); 0: unknown */
-    _Atomic uint64_t due_ns;      /* of the next periodic check */
+struct watch {                       /* in struct pages */
+    _Atomic uint64_t version;        /* of the pages (version.h); 0: unknown */
+    _Atomic uint64_t due_ns;         /* of the next periodic check */
+    _Atomic uint64_t quiet_until_ns; /* checks wait for a reader of a file that has shrunk */
+    _Atomic bool is_checking;
     _Atomic unsigned readers;     /* handles that may use the pages */
     _Atomic unsigned wanted;      /* checks; while nonzero, a fiber is making them */
     _Atomic unsigned notices;     /* counts the invalidations that recalls and checks send */
