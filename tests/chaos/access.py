@@ -140,8 +140,8 @@ class Gfapi(Access):
 
 
 class NfsFile:
-    def __init__(self, handle):
-        self.handle, self.verifiers = handle, set()
+    def __init__(self, handle, opener):
+        self.handle, self.opener, self.verifiers = handle, opener, set()
 
 
 class Nfs(Access):
@@ -192,8 +192,8 @@ class Nfs(Access):
     def open(self, path, flags):
         with self.connection() as client:
             if flags & os.O_CREAT:
-                return NfsFile(client.create(*self.entry(client, path)))
-            return NfsFile(self.resolve(client, path))
+                return NfsFile(client.create(*self.entry(client, path)), vars(self.thread))
+            return NfsFile(self.resolve(client, path), vars(self.thread))
 
     def close(self, file):
         pass
@@ -202,7 +202,17 @@ class Nfs(Access):
         with self.connection() as client:
             return client.read(file.handle, offset, count)[0]
 
+    def follow(self, opener):
+        """Uses that thread's server, because a commit covers no writes to another."""
+        state = vars(self.thread)
+        if state is opener or ("client" in state and state["turn"] == opener["turn"]):
+            return
+        if "client" in state:
+            state.pop("client").sock.close()
+        state["turn"] = opener["turn"] - 1
+
     def pwrite(self, file, data, offset):
+        self.follow(file.opener)
         with self.connection() as client:
             file.verifiers.add(client.write(file.handle, data, offset))
 
