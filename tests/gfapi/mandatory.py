@@ -40,6 +40,7 @@ def story(test):
 
     def only_the_first_binds():
         test.equal(writes(holder), [0, 0], "the holder writes")
+        api.fsync(holder, None, None)   # delayed writes do not show that it has reconnected
         test.equal(writes(other()), [errno.EAGAIN, 0], "another does so where the lock is advisory")
 
     with test.step("one lock of each kind", limit=60):
