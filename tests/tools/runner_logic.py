@@ -141,7 +141,7 @@ class ChangedAreas(Case):
             self.assertEqual((wanted - set(chosen), len(chosen)), (set(), len(set(chosen))))
 
     def test_a_path_has_the_areas_that_it_names(self):
-        self.assertEqual(self.areas("src/mgmt/features/georep/points/handover.c"),
+        self.assertEqual(self.areas("src/mgmt/features/georep/points/promote.c"),
                          {"mgmt", "georep"})
         self.assertEqual(self.areas("src/job/job.c"), {"jobs"})
         self.assertEqual(self.areas("tests/parts/quota.toml"), {"quota"})
