@@ -100,6 +100,7 @@ def report(site: images.Site, tables: dict[str, dict[str, Rates]]) -> None:
     if CEPH in tables.get(TITLES[3], {}):
         print("\nCeph makes every write durable, which the others do at a flush. Sharing a few "
               "cores with the client also hurts it more.")
+    args.chart.parent.mkdir(exist_ok=True)
     args.chart.write_text(bar_chart.draw(
         "Direct I/O on a server, relative to one local file (all copies share its disk)",
         {title: {load: {target: statistics.median(row[load]) for target, row in table.items()}
@@ -137,7 +138,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--system", action="append", choices=SYSTEMS, help="default: all")
     parser.add_argument("--copies", action="append", type=int, choices=TITLES, help="default: both")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE")
-    parser.add_argument("--chart", type=Path, default=images.ROOT / "docs/headline.svg")
+    parser.add_argument("--chart", type=Path, default=images.ROOT / "build/headline.svg")
 
 
 if __name__ == "__main__":
