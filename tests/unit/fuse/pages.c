@@ -41,6 +41,22 @@ static void a_reply_may_have_been_ignored(void)
     check(size_may_be(&size, 10) && !size_may_be(&size, 11));
 }
 
+static void a_smaller_size_counts_once_the_kernel_has_taken_it(void)
+{
+    struct kernel_size size = opened(100);
+
+    size_note_attributes(&size, 50);
+    check_equal(size.ceiling, 100);
+    size_plan_begin(&size, 200);
+    size_note_taken(&size, 50);
+    check_equal(size.ceiling, 200);
+    size_plan_end(&size);
+    size_note_taken(&size, 50);
+    check_equal(size.ceiling, 50);
+    write_up_to(&size, 70);
+    check_equal(size.ceiling, 70);
+}
+
 static void stat_of_an_unchanged_file_costs_nothing(void)
 {
     struct kernel_size size = opened(100);
@@ -144,6 +160,7 @@ static void only_cached_readers_of_a_shared_volume_are_watched(void)
 
 static const struct fiber_case cases[] = {
     FIBER_CASE(a_reply_may_have_been_ignored, REAL),
+    FIBER_CASE(a_smaller_size_counts_once_the_kernel_has_taken_it, REAL),
     FIBER_CASE(stat_of_an_unchanged_file_costs_nothing, REAL),
     FIBER_CASE(only_the_writer_knows_that_its_write_is_complete, REAL),
     FIBER_CASE(growth_by_another_client_is_refreshed_once, REAL),

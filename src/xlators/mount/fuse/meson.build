@@ -37,6 +37,7 @@ xlator_sources += files(
     'pages/pages.c',
     'pages/passthrough.c',
     'pages/refilled.c',
+    'pages/shortened.c',
     'pages/size.c',
     'pages/truncation.c',
     'pages/version.c',

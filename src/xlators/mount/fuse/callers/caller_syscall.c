@@ -14,7 +14,6 @@
 
 enum {
     ASLEEP_POLLS_MAX = 1000,
-    PROGRESS_POLLS_MAX = 10000,
     PROGRESS_TICKS = 3,   /* of user and system time, which are rounded separately */
     USER_TIME_FIELD = 12, /* after the name, in /proc/PID/stat */
     ARGUMENTS_READ = 4,
@@ -81,13 +80,12 @@ bool thread_is_runnable(uint32_t pid)
     return ticks_if_runnable(pid) >= 0;
 }
 
-void caller_await_progress(uint32_t pid)
+void caller_await_progress(uint32_t pid, uint64_t until_ns)
 {
     const long first = ticks_if_runnable(pid);
     long ticks = first;
 
-    for (unsigned i = 0; i < PROGRESS_POLLS_MAX && ticks >= 0 && ticks < first + PROGRESS_TICKS;
-         i++) {
+    while (ticks >= 0 && ticks < first + PROGRESS_TICKS && env_now_ns() < until_ns) {
         env_sleep(ASLEEP_POLL_NS);
         ticks = ticks_if_runnable(pid);
     }
@@ -208,6 +206,8 @@ enum caller_syscall caller_syscall(const struct request *req)
 #endif
     case SYS_renameat2:
         return CALLER_RENAMES;
+    case SYS_lseek:
+        return CALLER_SEEKS;
     case SYS_sync:
         return CALLER_SYNCS_HOST;
     case SYS_ftruncate:

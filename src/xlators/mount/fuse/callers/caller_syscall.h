@@ -8,6 +8,7 @@ enum caller_syscall {
     CALLER_HIDDEN, /* the process cannot be examined */
     CALLER_OTHER,  /* another call, or work of io_uring */
     CALLER_RENAMES,
+    CALLER_SEEKS,
     CALLER_STATS_DESCRIPTOR,
     CALLER_SYNCS_HOST,
     CALLER_TRUNCATES,
@@ -21,6 +22,6 @@ bool caller_creates_name(const struct request *req, const char *name);
  * first argument is a descriptor of the file; otherwise the result is stat->gid. */
 uint32_t caller_mapped_group(const struct request *req, const struct iatt *stat);
 /* Waits until a thread that a reply has woken sleeps again, or has had some CPU time. */
-void caller_await_progress(uint32_t pid);
+void caller_await_progress(uint32_t pid, uint64_t until_ns);
 /* Whether it runs or waits for a CPU, as far as /proc shows. */
 bool thread_is_runnable(uint32_t pid);

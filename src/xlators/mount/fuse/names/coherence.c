@@ -368,7 +368,8 @@ struct attr_job {
     struct inode *inode;
 };
 
-/* The kernel has been sent the inode, but its caller has not run yet to take it in. */
+/* The file has readers to wait for. Or the kernel has been sent the inode, but its caller has not
+ * run yet to take it in. */
 static void attr_job_run(void *arg)
 {
     AUTO_FREE struct attr_job *job = arg;
@@ -378,7 +379,7 @@ static void attr_job_run(void *arg)
     do
         env_sleep(RETRY_NS);
     while (inode->lookups > 0 && !job->fuse->stopping && env_now_ns() < until_ns &&
-           !kernel_forget_attributes(job->fuse, inode));
+           !pages_forget_attributes(job->fuse, inode));
     fuse_fiber_leave(job->fuse);
 }
 
@@ -392,7 +393,8 @@ static void recall_attributes(struct fuse *fuse, struct inode *inode,
         return;
     }
     pages_recall(fuse, inode);
-    if (is_suspended(fuse, inode) || kernel_forget_attributes(fuse, inode))
+    if (is_suspended(fuse, inode) ||
+        (!pages_has_readers_to_await(fuse, inode) && kernel_forget_attributes(fuse, inode)))
         return;
     struct attr_job *job = malloc(sizeof(*job));
     if (!job)

@@ -11,6 +11,7 @@ static void size_transfer(struct handover *state, struct kernel_size *size)
     HANDOVER(state, size->given);
     HANDOVER(state, size->shown);
     HANDOVER(state, size->certain);
+    HANDOVER(state, size->ceiling);
     HANDOVER(state, size->extended);
     HANDOVER(state, size->extender);
 }

@@ -11,6 +11,8 @@
 #include "xlators/mount/fuse/pages/truncation.h"
 #include "xlators/mount/fuse/pages/version.h"
 
+#define RECALL_WAIT_NS (100 * NS_PER_MS) /* another client waits meanwhile */
+
 enum {
     READ_TRIES_MAX = 4
 };
@@ -23,6 +25,7 @@ void pages_free(struct pages *pages)
         return;
     fmutex_fini(&pages->lost.verifying);
     pthread_mutex_destroy(&pages->fills.mutex);
+    shortened_fini(&pages->shortened);
     free(pages);
 }
 
@@ -34,6 +37,7 @@ struct pages *pages_get(struct inode_state *state)
         return pages;
     fresh->size = &state->size;
     pthread_mutex_init(&fresh->fills.mutex, NULL);
+    shortened_init(&fresh->shortened);
     fmutex_init(&fresh->lost.verifying);
     if (atomic_compare_exchange_strong(&state->pages, &pages, fresh))
         return fresh;
@@ -108,6 +112,8 @@ bool pages_read_is_outdated(const struct request *req, struct pages_read *read, 
 
     if (!is_short(in, bytes))
         return false;
+    if (bytes == 0) /* the kernel takes the size from the first READ that ends early */
+        refilled_pages_await_reads(&pages->fills, in->offset, NS_PER_S);
     truncations_await(pages);
     const bool is_outdated = size_outdates_read(pages->size, in->offset + bytes,
                                                 read->given_before);
@@ -120,13 +126,15 @@ int pages_read_end(const struct request *req, struct pages_read *read, int ret)
     const struct fuse_read_in *in = request_in(req);
     const struct handle *handle = handle_of(in->fh);
 
+    const bool is_protected = fills_pages(in) && shortened_note_read(handle->pages, req->in.pid);
     if (fills_pages(in))
         refilled_pages_read_end(&handle->pages->fills, &read->fill);
     const int error = ret < 0 ? ret : lost_pages_check(req->fuse, handle);
     if (error < 0)
         return error;
     if (is_short(in, (uint64_t)ret))
-        size_note_end(handle->pages->size, in->offset + (uint64_t)ret);
+        (is_protected ? size_note_taken : size_note_end)(handle->pages->size,
+                                                         in->offset + (uint64_t)ret);
     if (ret > 0 && fills_pages(in))
         watch_note_pages(req->fuse, handle);
     if (ret == 0) /* the check waits for the pages of this READ */
@@ -241,7 +249,7 @@ void pages_stat_end(const struct request *req, const struct handle *handle, stru
     version_drop_unstored(req->fuse, request_inode(req));
     if (handle)
         watch_raise_if_owed(req->fuse, handle, stat->size);
-    watch_catch_up(req, handle != NULL, begun, stat);
+    watch_catch_up(req, handle, begun, stat);
 }
 
 void pages_note_size(struct inode_state *state, uint64_t bytes, bool is_entry)
@@ -249,9 +257,30 @@ void pages_note_size(struct inode_state *state, uint64_t bytes, bool is_entry)
     (is_entry ? size_note_entry : size_note_attributes)(&state->size, bytes);
 }
 
+bool pages_has_readers_to_await(const struct fuse *fuse, struct inode *inode)
+{
+    const struct pages *pages = pages_of(fuse, inode);
+
+    return pages && shortened_has_readers(pages);
+}
+
+bool pages_forget_attributes(struct fuse *fuse, struct inode *inode)
+{
+    struct pages *pages = pages_of(fuse, inode);
+
+    if (!pages)
+        return kernel_forget_attributes(fuse, inode);
+    shortened_notify_begin(pages, 0, RECALL_WAIT_NS);
+    const bool is_known = kernel_forget_attributes(fuse, inode);
+    shortened_notify_end(pages);
+    return is_known;
+}
+
 /* The previous holder may have written. */
 void pages_lock_end(const struct request *req, const struct handle *handle)
 {
+    if (handle->pages)
+        shortened_remove_reader(handle->pages, req->in.pid);
     kernel_forget_file(req->fuse, handle->fd->inode, 0);
     watch_raise_at_lock(req->fuse, &req->call, handle);
 }

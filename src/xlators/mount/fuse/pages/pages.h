@@ -81,6 +81,10 @@ void pages_lock_end(const struct request *req, const struct handle *handle);
 
 /* Another client has changed the file. */
 void pages_recall(struct fuse *fuse, struct inode *inode) nowait;
+/* Invalidates its attributes, after the readers that may be learning of a smaller size. It waits
+ * only if there are such. Returns whether the kernel knows the inode. */
+bool pages_forget_attributes(struct fuse *fuse, struct inode *inode);
+bool pages_has_readers_to_await(const struct fuse *fuse, struct inode *inode) nowait;
 /* Its changes are too frequent to be recalled. */
 void pages_note_withheld(struct fuse *fuse, struct inode *inode) nowait;
 fuse_chore_fn pages_poll;

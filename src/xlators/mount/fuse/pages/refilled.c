@@ -58,6 +58,32 @@ void refilled_pages_read_end(struct fills *fills, struct fill *fill)
                                     MAX(nearest->end, range.end) };
 }
 
+bool refilled_pages_has_reader(struct fills *fills, uint32_t pid)
+{
+    HOLD(&fills->mutex);
+    for (const struct fill *at = LIST_FIRST(&fills->running); at; at = LIST_NEXT(at, link))
+        if (at->pid == pid)
+            return true;
+    return false;
+}
+
+static bool is_reading_below(struct fills *fills, uint64_t offset)
+{
+    HOLD(&fills->mutex);
+    for (const struct fill *at = LIST_FIRST(&fills->running); at; at = LIST_NEXT(at, link))
+        if (at->range.start < offset)
+            return true;
+    return false;
+}
+
+void refilled_pages_await_reads(struct fills *fills, uint64_t offset, uint64_t limit_ns)
+{
+    const uint64_t until_ns = env_now_ns() + limit_ns;
+
+    while (is_reading_below(fills, offset) && env_now_ns() < until_ns)
+        env_sleep(POLL_NS);
+}
+
 static bool was_read_locked(const struct fills *fills, struct byte_range range)
 {
     for (unsigned i = 0; i < fills->ended_count; i++)

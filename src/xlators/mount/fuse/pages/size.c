@@ -27,9 +27,32 @@ void size_note_end(struct kernel_size *size, uint64_t bytes)
     lower_to(&size->extended, bytes);
 }
 
+void size_note_taken(struct kernel_size *size, uint64_t bytes)
+{
+    const uint64_t before = size->ceiling;
+
+    size_note_end(size, bytes);
+    lower_to(&size->ceiling, bytes);
+    if (size->planned_raises > 0)
+        raise_to(&size->ceiling, before);
+}
+
+void size_plan_begin(struct kernel_size *size, uint64_t bytes)
+{
+    size->planned_raises++;
+    raise_to(&size->ceiling, bytes);
+}
+
+void size_plan_end(struct kernel_size *size)
+{
+    const unsigned before = size->planned_raises--;
+    assert(before > 0);
+}
+
 void size_note_entry(struct kernel_size *size, uint64_t bytes)
 {
     size_note_end(size, bytes);
+    raise_to(&size->ceiling, bytes);
     raise_to(&size->most, bytes);
 }
 
@@ -58,6 +81,7 @@ void size_note_change(struct kernel_size *size, uint64_t file_bytes, uint64_t ke
     raise_to(&size->given, file_bytes);
     raise_to(&size->shown, file_bytes);
     raise_to(&size->most, kernel_bytes);
+    raise_to(&size->ceiling, kernel_bytes);
     lower_to(&size->not_least, ~kernel_bytes);
 }
 
@@ -65,7 +89,7 @@ void size_note_truncated(struct kernel_size *size, uint64_t bytes)
 {
     size_note_end(size, bytes);
     size->not_least = ~bytes;
-    size->most = bytes;
+    size->most = size->ceiling = bytes;
 }
 
 /* The thread is stored first and read last, so nobody takes another thread's size for its own. */

@@ -13,9 +13,10 @@ struct kernel_size {
     _Atomic uint64_t given;           /* the latest size that the kernel was sent */
     _Atomic uint64_t shown;           /* the same without the checks, which run at any time */
     _Atomic uint64_t certain;         /* the kernel has at least this size */
+    _Atomic uint64_t ceiling;         /* and at most this one; unlike `most`, replies lower it */
     _Atomic uint64_t extended;        /* and will have this one once the next thread has run */
     _Atomic uint32_t extender;
-    _Atomic unsigned truncations_begun, truncations_ended, raises;
+    _Atomic unsigned truncations_begun, truncations_ended, raises, planned_raises;
 };
 
 /* A reply with an entry: the kernel may take this size. */
@@ -28,6 +29,8 @@ void size_note_open(struct kernel_size *size, uint64_t bytes, bool is_settled);
 void size_note_check(struct kernel_size *size, uint64_t bytes);
 /* The kernel may take this size if it is smaller than its own. */
 void size_note_end(struct kernel_size *size, uint64_t bytes);
+/* It takes this size, if that is smaller than its own: nothing overtakes the reply. */
+void size_note_taken(struct kernel_size *size, uint64_t bytes);
 /* The next two need the kernel to hold the inode's lock. After this mount's change the file has at
  * least file_bytes, and the kernel at least kernel_bytes. */
 void size_note_change(struct kernel_size *size, uint64_t file_bytes, uint64_t kernel_bytes);
@@ -44,6 +47,10 @@ enum size_step {
 };
 enum size_step size_step_for_stat(struct kernel_size *size, uint64_t bytes, uint32_t thread);
 
+/* Around a raise and the request that verifies its size. The file may shrink meanwhile, so readers
+ * must expect the kernel to get this size at any time. */
+void size_plan_begin(struct kernel_size *size, uint64_t bytes);
+void size_plan_end(struct kernel_size *size);
 /* Around a message that raises the kernel's size, which must not undo a truncation. The count is
  * the record's from before the size was read. false: that size may be too large now. */
 bool size_raise_begin(struct kernel_size *size, uint64_t bytes, unsigned truncations_ended);

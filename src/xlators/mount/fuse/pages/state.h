@@ -5,6 +5,7 @@
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/pages/shortened.h"
 #include "xlators/mount/fuse/pages/watch.h"
 
 struct pages {
@@ -18,6 +19,7 @@ struct pages {
     struct watch watch;
     struct lost_pages lost;
     struct fills fills;
+    struct shortened shortened;
 };
 
 /* Creates them if necessary. NULL: no memory. */

@@ -11,6 +11,7 @@
 #define GRACE_NS (5 * NS_PER_MS)
 /* The truncation may wait for a change of the graph, which waits for the READ. */
 #define WAIT_LIMIT_NS NS_PER_S
+#define PROGRESS_LIMIT_NS (10 * NS_PER_S)
 
 /* After a failed direct write Linux truncates the file to the size that it knows, although others
  * may have written beyond. That looks like ftruncate(2). Some writes fail before they reach us, and
@@ -100,7 +101,7 @@ void truncations_await(struct pages *pages)
             env_sleep(NS_PER_MS);
             continue;
         }
-        caller_await_progress(pages->truncator);
+        caller_await_progress(pages->truncator, env_now_ns() + PROGRESS_LIMIT_NS);
         atomic_compare_exchange_strong(&pages->truncated_ns, &truncated_ns, 0);
     }
 }

@@ -5,6 +5,7 @@
 
 #include "graph/gate.h"
 #include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/callers/caller_syscall.h"
 #include "xlators/mount/fuse/file.h"
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/pages/mode.h"
@@ -14,7 +15,10 @@
 #define POLL_NS NS_PER_S
 #define LEASED_POLL_NS (30 * NS_PER_S) /* a lease can end without a recall */
 #define PAUSE_NS (20 * NS_PER_MS)      /* between the checks of a file that keeps changing */
-#define QUIET_NS (200 * NS_PER_MS)     /* for a reader to get from its GETATTR to its READ's end */
+#define READERS_WAIT_NS (NS_PER_S / 2) /* not long, because mappings depend on the checks */
+#define REQUEST_AGE_NS NS_PER_S        /* the kernel has not begun a request earlier than this */
+#define YIELD_NS (100 * NS_PER_MS)     /* for which a check lets new readers go first */
+#define SHRINKING_NS (5 * NS_PER_S)
 #define STAT_LIMIT_NS (2 * NS_PER_S)
 #define GRANT_LIMIT_NS NS_PER_S /* far less than a silent client keeps a lock */
 
@@ -25,14 +29,23 @@ enum {
 struct check {
     struct fuse *fuse;
     struct inode *inode;
+    struct pages *pages;
     struct watch *watch;
     struct kernel_size *size;
+    uint64_t yield_ns; /* see shortened_notify_begin */
     bool starts_with_pause;
 };
 
 static struct check check_of(struct fuse *fuse, struct inode *inode, struct pages *pages)
 {
-    return (struct check){ fuse, inode, &pages->watch, pages->size, false };
+    return (struct check){ fuse, inode, pages, &pages->watch, pages->size, 0, false };
+}
+
+static void forget_from(const struct check *check, uint64_t offset)
+{
+    shortened_notify_begin(check->pages, check->yield_ns, READERS_WAIT_NS);
+    kernel_forget_file(check->fuse, check->inode, offset);
+    shortened_notify_end(check->pages);
 }
 
 void watch_open(const struct fuse *fuse, struct handle *handle, const struct opened_file *file)
@@ -74,11 +87,14 @@ static int last_byte_exists(const struct check *check, struct call *call, uint64
 
 static bool size_send(const struct check *check, uint64_t size, unsigned truncations_ended)
 {
-    if (!size_raise_begin(check->size, size, truncations_ended))
-        return false;
-    kernel_raise_size(check->fuse, check->inode, size);
-    size_raise_end(check->size, size);
-    return true;
+    shortened_notify_begin(check->pages, check->yield_ns, READERS_WAIT_NS);
+    const bool is_valid = size_raise_begin(check->size, size, truncations_ended);
+    if (is_valid) {
+        kernel_raise_size(check->fuse, check->inode, size);
+        size_raise_end(check->size, size);
+    }
+    shortened_notify_end(check->pages);
+    return is_valid;
 }
 
 /* The former last page may have been read again since the caller dropped it. */
@@ -87,7 +103,7 @@ static int size_extend(const struct check *check, uint64_t size, uint64_t certai
 {
     if (!size_send(check, size, truncations_ended))
         return -EAGAIN;
-    kernel_forget_file(check->fuse, check->inode, MIN(certain, size - 1));
+    forget_from(check, MIN(certain, size - 1));
     return 0;
 }
 
@@ -100,8 +116,12 @@ static int size_raise(const struct check *check, struct call *call, uint64_t siz
 
     if (size == 0 || (size <= certain && may_be_mapped(check->inode)))
         return 0;
-    const int ret = last_byte_exists(check, call, size);
-    return ret < 0 ? ret : size_extend(check, size, certain, truncations);
+    size_plan_begin(check->size, size);
+    int ret = last_byte_exists(check, call, size);
+    if (ret == 0)
+        ret = size_extend(check, size, certain, truncations);
+    size_plan_end(check->size);
+    return ret;
 }
 
 void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle *handle,
@@ -168,44 +188,63 @@ static struct pages *pages_with_readers(const struct fuse *fuse, struct inode *i
 
 struct pages_stat pages_stat_begin(const struct request *req)
 {
-    const struct pages *pages = pages_with_readers(req->fuse, request_inode(req));
+    struct pages *pages = pages_with_readers(req->fuse, request_inode(req));
 
-    return (struct pages_stat){ pages ? pages->watch.notices : 0,
-                                pages ? pages->size->truncations_ended : 0 };
+    if (!pages)
+        return (struct pages_stat){ 0 };
+    pages->watch.stats++;
+    shortened_remove_reader(pages, req->in.pid);
+    return (struct pages_stat){ pages->watch.notices, pages->size->truncations_ended };
 }
 
-/* A check that is under way may still overtake the reply. But only a reply can tell the kernel of
- * a smaller size, so that one is not given up in advance. */
-static bool is_overtaken(const struct pages *pages, unsigned notices_before,
-                         const struct iatt *stat)
+/* Of a file that has been opened. */
+static struct inode_state *state_of(const struct fuse *fuse, struct inode *inode)
 {
-    return attr_digest(stat) != pages->watch.version &&
-           (pages->watch.notices != notices_before ||
-            (pages->watch.wanted > 0 && stat->size >= pages->size->given));
+    return slot_get(&inode->slots, fuse->xl);
 }
 
-/* If the kernel ignores a smaller size in a reply, it learns it from the READ that follows. A check
- * must not overtake that as well, or the reader gets zeros up to the old size. Returns whether one
- * was running. The wait is limited, because it may be held at the gate. */
-static bool checks_hold_back(struct pages *pages, const struct iatt *stat)
+/* Whether the thread goes on to a READ, from which the kernel learns a smaller size. */
+static bool is_reading(const struct request *req)
 {
-    struct watch *watch = &pages->watch;
+    const enum caller_syscall syscall = caller_syscall(req);
 
-    if (stat->size >= pages->size->most ||
-        (stat->size == pages->size->shown && attr_digest(stat) == watch->version))
+    return syscall != CALLER_HIDDEN && syscall != CALLER_SEEKS && syscall != CALLER_WRITES;
+}
+
+/* While a check is under way, it or a recall may overtake the reply, and may have done so before
+ * the request was read. So may the next check after changes that were not recalled. But a reply
+ * with a smaller size is given up in advance only if a READ will follow. */
+static bool is_overtaken(const struct request *req, const struct check *check, bool is_cached,
+                         unsigned notices_before, const struct iatt *stat)
+{
+    if (attr_digest(stat) == check->watch->version)
         return false;
-    const uint64_t limit_ns = env_now_ns() + QUIET_NS;
-    watch->quiet_until_ns = limit_ns;
-    const bool was_checking = watch->is_checking;
-    while (watch->is_checking && env_now_ns() < limit_ns)
-        env_sleep(NS_PER_MS);
-    watch->quiet_until_ns = env_now_ns() + QUIET_NS;
-    return was_checking;
+    if (check->watch->notices != notices_before)
+        return true;
+    if (check->watch->wanted == 0)
+        return is_cached && state_of(check->fuse, check->inode)->is_lease_withheld &&
+               stat->size > MAX(check->size->certain, check->size->extended);
+    return stat->size >= check->size->given || (is_cached && is_reading(req));
+}
+
+/* A file that keeps changing and has just shrunk may do so again before the READ. The kernel takes
+ * the reply itself if the last notification is older than the request. */
+static void protect_smaller_size(const struct check *check, uint32_t pid, uint64_t size)
+{
+    if (size < check->size->shown)
+        check->watch->wary_ns = env_now_ns() + SHRINKING_NS;
+    if (size >= check->size->ceiling &&
+        (check->watch->wanted == 0 || env_now_ns() >= check->watch->wary_ns))
+        return;
+    shortened_add_reader(check->pages, pid);
+    const uint64_t notified_ns = check->inode->kernel_view.invalidated_ns, now_ns = env_now_ns();
+    if (notified_ns < now_ns && now_ns - notified_ns > REQUEST_AGE_NS)
+        size_note_taken(check->size, size);
 }
 
 /* stat(2) shows a reply's size even if the kernel has ignored it, and a mapping then raises SIGBUS
  * below that size. Requests with a handle come from reads, which use the kernel's own size. */
-void watch_catch_up(const struct request *req, bool has_handle, struct pages_stat begun,
+void watch_catch_up(const struct request *req, const struct handle *handle, struct pages_stat begun,
                     const struct iatt *stat)
 {
     struct inode *inode = request_inode(req);
@@ -215,19 +254,20 @@ void watch_catch_up(const struct request *req, bool has_handle, struct pages_sta
     if (!pages)
         return;
     const struct check check = check_of(req->fuse, inode, pages);
-    const bool was_checking = checks_hold_back(pages, stat);
-    const enum size_step step = has_handle
-                                    ? SIZE_KEEP
-                                    : size_step_for_stat(pages->size, stat->size, req->in.pid);
+    const bool is_cached = handle && handle->is_watched && !handle->is_direct;
+    const enum size_step step = handle ? SIZE_KEEP
+                                       : size_step_for_stat(pages->size, stat->size, req->in.pid);
     if (step != SIZE_KEEP)
         truncations_await(pages);
-    if (step == SIZE_REFRESH || was_checking || is_overtaken(pages, begun.notices, stat)) {
-        kernel_forget_file(req->fuse, inode, 0);
+    if (step == SIZE_REFRESH || is_overtaken(req, &check, is_cached, begun.notices, stat)) {
+        forget_from(&check, 0);
         if (size_raise(&check, &call, stat->size) < 0)
             pages->watch.owes_size = true;
     } else if (step == SIZE_RAISE) {
         size_send(&check, stat->size, begun.truncations); /* or a truncation has set the size */
     }
+    if (handle)
+        protect_smaller_size(&check, req->in.pid, stat->size);
 }
 
 static int stat_watched(const struct check *check, struct call *call, struct stat_reply *out)
@@ -252,13 +292,7 @@ static void repeat_short_read(const struct check *check, uint64_t size)
     if (!check->watch->has_shrunk)
         return;
     check->watch->notices++;
-    kernel_forget_file(check->fuse, check->inode, size);
-}
-
-/* Of a file that has been opened. */
-static struct inode_state *state_of(const struct fuse *fuse, struct inode *inode)
-{
-    return slot_get(&inode->slots, fuse->xl);
+    forget_from(check, size);
 }
 
 /* Whether pages could become stale without a recall. */
@@ -276,7 +310,7 @@ static void check_once(const struct check *check)
     struct cache_cover cover = { CACHE_UNLEASED, CACHE_UNLEASED };
     struct call call = { .cover = &cover, .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     struct stat_reply out = { 0 };
-    const unsigned truncations = check->size->truncations_ended;
+    const unsigned truncations = check->size->truncations_ended, stats = check->watch->stats;
 
     if (atomic_exchange(&check->watch->has_false_pages, false))
         check->watch->version = 0;
@@ -295,37 +329,29 @@ static void check_once(const struct check *check)
         repeat_short_read(check, size);
         return;
     }
-    if (size < check->size->given)
+    if (size < check->size->given) { /* a running READ may be about to tell the kernel */
         check->watch->has_shrunk = true;
+        refilled_pages_await_reads(&check->pages->fills, UINT64_MAX, READERS_WAIT_NS);
+    }
     check->watch->notices++;
+    size_plan_begin(check->size, size);
     const bool is_idle = !atomic_exchange(&check->watch->has_pages, false) &&
-                         state_of(fuse, check->inode)->is_lease_withheld;
-    kernel_forget_file(fuse, check->inode, 0);
+                         state_of(fuse, check->inode)->is_lease_withheld &&
+                         check->watch->stats == stats;
+    forget_from(check, 0);
     call = (struct call){ .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     graph_enter(fuse->xl->graph);
     /* An idle opener's READ would delay the writer. Its first reader corrects a wrong size. */
     ret = is_idle && size > 0 ? size_extend(check, size, 0, truncations)
                               : size_raise(check, &call, size);
     graph_leave(fuse->xl->graph);
+    size_plan_end(check->size);
     if (ret < 0) {
         check->watch->due_ns = env_now_ns() + POLL_NS;
         return;
     }
     check->watch->version = version;
     size_note_check(check->size, size);
-}
-
-/* Readers cannot hold it back for long, because mappings depend on it. */
-static void check_when_quiet(const struct check *check)
-{
-    struct watch *watch = check->watch;
-    const uint64_t limit_ns = env_now_ns() + POLL_NS;
-
-    while (env_now_ns() < MIN(watch->quiet_until_ns, limit_ns))
-        env_sleep(PAUSE_NS);
-    watch->is_checking = true;
-    check_once(check);
-    watch->is_checking = false;
 }
 
 static void check_run(void *arg)
@@ -337,7 +363,7 @@ static void check_run(void *arg)
         env_sleep(PAUSE_NS);
     for (unsigned wanted = check->watch->wanted; wanted > 0;) {
         if (check->watch->readers > 0 && !fuse->stopping) {
-            check_when_quiet(check);
+            check_once(check);
             env_sleep(PAUSE_NS);
         }
         if (!needs_polling(fuse, check->inode, check->watch))
@@ -363,6 +389,7 @@ static void check_start(struct fuse *fuse, struct inode *inode, struct pages *pa
         return;
     }
     *check = check_of(fuse, inode_ref(inode), pages);
+    check->yield_ns = YIELD_NS;
     check->starts_with_pause = starts_with_pause;
     fuse_fiber_enter(fuse);
 }

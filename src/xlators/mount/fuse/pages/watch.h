@@ -9,11 +9,11 @@
 
 #include "xlators/mount/fuse/pages/pages.h"
 
-struct watch {                       /* in struct pages */
-    _Atomic uint64_t version;        /* of the pages (version.h); 0: unknown */
-    _Atomic uint64_t due_ns;         /* of the next periodic check */
-    _Atomic uint64_t quiet_until_ns; /* checks wait for a reader of a file that has shrunk */
-    _Atomic bool is_checking;
+struct watch {                    /* in struct pages */
+    _Atomic uint64_t version;     /* of the pages (version.h); 0: unknown */
+    _Atomic uint64_t due_ns;      /* of the next periodic check */
+    _Atomic uint64_t wary_ns;     /* until then, the file may well shrink again */
+    _Atomic unsigned stats;       /* counts GETATTRs */
     _Atomic unsigned readers;     /* handles that may use the pages */
     _Atomic unsigned wanted;      /* checks; while nonzero, a fiber is making them */
     _Atomic unsigned notices;     /* counts the invalidations that recalls and checks send */
@@ -39,7 +39,7 @@ void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_
 uint64_t watch_send_size(struct request *req, const struct handle *handle);
 /* Before the reply to a GETATTR. If the kernel may ignore the reply, this drops old pages and
  * raises the size, so that the next read sees the change. */
-void watch_catch_up(const struct request *req, bool has_handle, struct pages_stat begun,
+void watch_catch_up(const struct request *req, const struct handle *handle, struct pages_stat begun,
                     const struct iatt *stat);
 /* The kernel takes a smaller size from the first of several READs to end early. If that one lies
  * beyond the end, the size is too large and the last page supplies zeros, until it is dropped. */

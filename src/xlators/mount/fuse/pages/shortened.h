@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Lets the readers of a file that another client has shortened learn its size.
+ *
+ * Only a reply can lower the kernel's size: that to a reader's GETATTR, or else that to its READ.
+ * The kernel ignores a reply that any notification has overtaken. If it ignores both, the reader
+ * gets zeros up to the old size. So notifications wait until such readers have their data.
+ *
+ *     shortened_notify_begin(pages, yield_ns, limit_ns);
+ *     kernel_forget_file(fuse, inode, 0);
+ *     shortened_notify_end(pages);
+ *
+ * Every wait is limited, because the other side may be held at the gate. */
+#pragma once
+
+#include "xlators/mount/fuse/state.h"
+
+struct pages;
+struct shortened_reader;
+
+struct shortened { /* in struct pages */
+    pthread_mutex_t mutex;
+    LIST_HEAD(, shortened_reader) readers;
+    _Atomic unsigned reader_count;
+    unsigned notifiers; /* while there are any, no reader is added */
+};
+
+void shortened_init(struct shortened *shortened) nowait;
+void shortened_fini(struct shortened *shortened) nowait;
+
+/* Before the reply to a thread's GETATTR whose size may be below the kernel's. */
+void shortened_add_reader(struct pages *pages, uint32_t pid);
+/* A thread that sends a GETATTR or takes a lock has finished its previous read. */
+void shortened_remove_reader(struct pages *pages, uint32_t pid) nowait;
+bool shortened_has_readers(const struct pages *pages) nowait;
+/* As a READ for the page cache ends. Returns whether no notification can have overtaken it. */
+bool shortened_note_read(struct pages *pages, uint32_t pid) nowait;
+
+/* New readers go first for yield_ns. The remaining ones are then awaited for limit_ns. */
+void shortened_notify_begin(struct pages *pages, uint64_t yield_ns, uint64_t limit_ns);
+void shortened_notify_end(struct pages *pages) nowait;
