@@ -124,6 +124,21 @@ static int sync_claimed(struct disperse_burst *burst, struct call *call, enum fo
     return ret;
 }
 
+static int sync_once(struct disperse *disperse, struct call *call, enum fop op, const void *args,
+                     void *reply)
+{
+    struct fd *fd = fop_subject_fd(op, args);
+    struct claim claim = { .inode = fd->inode, .end = UINT64_MAX, .is_shared = true };
+
+    int ret = claim_join(disperse, &claim, ACCESS_READ);
+    if (ret == 0)
+        ret = fence_check(&disperse->cluster, fd);
+    if (ret == 0)
+        ret = sync_claimed(claim_burst(&claim), call, op, args, reply);
+    burst_leave(&claim);
+    return ret;
+}
+
 static bool has_unsynced(struct disperse *disperse, struct disperse_inode *state)
 {
     HOLD(&disperse->cluster.mutex);
@@ -139,18 +154,14 @@ int disperse_sync(struct disperse *disperse, struct call *call, enum fop op, con
     struct fd *fd = fop_subject_fd(op, args);
     const struct dict *xdata = *fop_args_xdata(op, args);
     struct disperse_inode *state = (void *)cluster_inode_of(&disperse->cluster, fd->inode);
-    struct claim claim = { .inode = fd->inode, .end = UINT64_MAX, .is_shared = true };
 
     if (!state)
         return -ENOMEM;
     if (dict_get(xdata, IF_UNSYNCED_KEY))
         return has_unsynced(disperse, state) ? -ENOTCONN : atomic_exchange(&state->sync_error, 0);
-    int ret = claim_join(disperse, &claim, ACCESS_READ);
-    if (ret == 0)
-        ret = fence_check(&disperse->cluster, fd);
-    if (ret == 0)
-        ret = sync_claimed(claim_burst(&claim), call, op, args, reply);
-    burst_leave(&claim);
+    int ret = sync_once(disperse, call, op, args, reply);
+    if (ret == -EROFS) /* since the burst began; the next one completes it, see burst_open */
+        ret = sync_once(disperse, call, op, args, reply);
     if (ret < 0 || dict_get(xdata, ORDERING_KEY))
         return ret;
     ret = atomic_exchange(&state->sync_error, 0);
