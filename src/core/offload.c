@@ -15,7 +15,7 @@ enum {
     SPARE_PROCESSORS_MIN = 4,
     REQUEST_LANES_MAX = 3,
     IN_FLIGHT_MIN = 8,
-    REQUESTS_IN_A_ROW = 4, /* for one lane, so that they share its wake-up */
+    REQUESTS_IN_A_ROW = 16, /* for one lane, so that they share its wake-up and fill a batch */
 };
 #define RECENT_NS (100 * NS_PER_MS)
 
