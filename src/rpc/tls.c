@@ -25,7 +25,10 @@
 enum {
     IN_BYTES = 64 * 1024,
     RECORD_BYTES = SSL3_RT_MAX_PLAIN_LENGTH,
-    OUT_BYTES = 128 * 1024,        /* so much is encrypted before it is sent */
+    /* So much is encrypted before it is sent. With their headers, four records would just exceed
+     * one of TCP's 64 KiB packets, and the rest would be a second. */
+    OUT_BYTES = 3 * RECORD_BYTES,
+    CACHE_LINE_BYTES = 64,
     OUT_BYTES_MAX = 1 << 20,
     TURN_BYTES = 1 << 20,          /* then other fibers run */
     HANDSHAKE_THREADS = 2,         /* of the process: strangers get no more of its time */
@@ -870,6 +873,13 @@ static int plain_flush(struct tls *tls)
     return bytes ? encrypt(tls, tls->plain, bytes) : 0;
 }
 
+/* A payload is usually in another processor's cache, and OpenSSL begins by copying it. */
+static void record_prefetch(const uint8_t *data, size_t bytes)
+{
+    for (size_t at = 0; at < MIN(bytes, (size_t)RECORD_BYTES); at += CACHE_LINE_BYTES)
+        __builtin_prefetch(data + at, 0, 2);
+}
+
 /* Small pieces share a record, because each has its cost. A large one begins a new record, or its
  * first and last bytes would be copied to fill those of its neighbours. */
 static int send_piece(struct tls *tls, const uint8_t *data, size_t bytes)
@@ -878,6 +888,7 @@ static int send_piece(struct tls *tls, const uint8_t *data, size_t bytes)
     while (bytes && ret == 0) {
         size_t part = MIN(bytes, (size_t)(RECORD_BYTES - tls->plain_bytes));
         if (part == RECORD_BYTES) {
+            record_prefetch(data + part, bytes - part);
             ret = encrypt(tls, data, part);
         } else {
             memcpy(tls->plain + tls->plain_bytes, data, part); /* copy: to fill a record */
