@@ -22,14 +22,18 @@ def counter(text, key):
     return sum(map(int, re.findall(rf"^{re.escape(key)}=(\d+)$", text, re.M)))
 
 
-def compounds(test, volume, kind):
+def brick_counter(test, volume, key):
     server = volume.bricks[0].server
     pattern = server.run_dir + "/gluster/*.dump.*[0-9]"
     for path in glob.glob(pattern):
         os.unlink(path)
     server.gluster("volume", "statedump", volume.name)
     path, = test.await_true(lambda: glob.glob(pattern), "a statedump")
-    return counter(pathlib.Path(path).read_text(errors="replace"), "compounds." + kind)
+    return counter(pathlib.Path(path).read_text(errors="replace"), key)
+
+
+def compounds(test, volume, kind):
+    return brick_counter(test, volume, "compounds." + kind)
 
 
 def small_files_take_their_locks_along(test, pool):
@@ -69,9 +73,11 @@ def small_writes_share_requests(test, pool):
         volume = healing.Replicas(pool, name, layout, IMAGES)
         overwrite(test, volume, 1)
         test.equal(counter(volume.mounts[0].statedump(), "batches"), 0, "lone writes go alone")
+        test.equal(brick_counter(test, volume, "shared_write_stats"), 0, "each has its own stat")
         overwrite(test, volume, 32)
         dump = volume.mounts[0].statedump()
         test.check(counter(dump, "batched-writes") >= 2 * counter(dump, "batches") > 0, "batches")
+        test.check(brick_counter(test, volume, "shared_write_stats") > 0, "writes share a stat")
         test.equal(counter(dump, "blames"), 0, "bricks that have missed a write")
         volume.check_healed()
         volume.stop()

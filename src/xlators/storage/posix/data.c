@@ -2,7 +2,7 @@
 /* READ, WRITE and what else works on an open file's bytes. READ and WRITE run on the fiber: one
  * call of env for the data, one fstat; the stats before a write are those that the latest
  * operation on the inode left, unless a descriptor of it is lent for writing. READs that came
- * together share an fstat. */
+ * together share an fstat, and so do direct WRITEs that end together. */
 #include <errno.h>
 #include <linux/falloc.h>
 #include <openssl/evp.h>
@@ -312,8 +312,26 @@ static int answer_write(struct posix *posix, struct call *call, const struct io 
                          (io->flags & O_APPEND) || out->prestat.size == in->offset);
 }
 
+/* Direct writes that end together share an fstat: they have ended before the turn in which their
+ * fibers go on. Only the times that we keep have changed since. */
+static bool recall_written(struct posix *posix, const struct io *io, uint64_t began_turn,
+                           uint64_t end, struct iatt *ret_iatt)
+{
+    struct mdata times;
+
+    if (!io->is_direct || fiber_turn() == began_turn || posix->estimates ||
+        io->node->write_leases || !recall_shared(io->node, end, ret_iatt) ||
+        !mdata_get(posix, io->node, &times))
+        return false;
+    mdata_show(posix, io->node, ret_iatt);
+    remember(io->node, ret_iatt, fiber_turn());
+    count_add(&posix->shared_write_stats, 1);
+    return true;
+}
+
+/* is_alone: under the exclusive content lock, because the size and blocks must be exact. */
 static int write_and_stat(struct posix *posix, struct call *call, const struct io *io,
-                          const struct writev_args *in, struct writev_reply *out)
+                          const struct writev_args *in, bool is_alone, struct writev_reply *out)
 {
     int ret = appends_sound(posix);
     if (ret == 0)
@@ -324,12 +342,14 @@ static int write_and_stat(struct posix *posix, struct call *call, const struct i
     const uint64_t offset = io->flags & O_APPEND ? out->prestat.size : in->offset;
     const struct write_edges edges = write_edges_find(posix, in->fd->inode, &out->prestat, offset,
                                                       in->payload.bytes);
+    const uint64_t turn = fiber_turn();
     ssize_t bytes = write_bytes(posix, io, in);
     if (bytes < 0)
         return (int)bytes;
     mdata_touch(posix, io->node, call, in->xdata, TIMES_CTIME | TIMES_MTIME);
     block_estimates_write(posix->estimates, &out->prestat, offset, (uint64_t)bytes, edges);
-    ret = stat_changed(posix, io, in->xdata, BLOCK_SUM_END, &out->prestat, &out->poststat);
+    if (is_alone || !recall_written(posix, io, turn, offset + (uint64_t)bytes, &out->poststat))
+        ret = stat_changed(posix, io, in->xdata, BLOCK_SUM_END, &out->prestat, &out->poststat);
     if (io->file && !io->file->is_large && out->poststat.size > SMALL_FILE_BYTES)
         io->file->is_large = true;
     return ret < 0 ? ret : (int)bytes;
@@ -379,7 +399,7 @@ static int append_once(struct posix *posix, struct call *call, const struct io *
     ret = appends_begin(posix, id, gfid, at_end.offset, in->payload.bytes, &slot);
     if (ret < 0)
         return ret;
-    ret = write_and_stat(posix, call, io, &at_end, out);
+    ret = write_and_stat(posix, call, io, &at_end, true, out);
     appends_end(posix, slot, ret, ret > 0 || has_grown(posix, io, at_end.offset));
     return ret;
 }
@@ -494,13 +514,13 @@ static int write_in_turn(struct posix *posix, struct call *call, const struct io
     if (!migration_is_guarded(in->xdata)) {
         CHANGES(io->node);
         if (may_share_lock(posix, io, in))
-            return write_and_stat(posix, call, io, in, out);
+            return write_and_stat(posix, call, io, in, false, out);
     }
     CHANGES_ALONE(io->node); /* the size before and the write are one step */
     if (io->is_direct)
         io->node->has_direct_writes = true;
     ret = migration_guard(io->fd, in->xdata);
-    return ret < 0 ? ret : write_and_stat(posix, call, io, in, out);
+    return ret < 0 ? ret : write_and_stat(posix, call, io, in, true, out);
 }
 
 static int write_partial_sector(struct posix *posix, struct call *call,
