@@ -198,7 +198,7 @@ static int marker_extend(struct shard_op *op, uint64_t index, const struct iatt 
 static int block_create(struct shard_op *op, struct inode *dir, uint64_t index, const char *name,
                         gfid_t *ret_gfid)
 {
-    AUTO(dict) xdata = gfid_request();
+    AUTO(dict) xdata = gfid_request_for_creation();
     struct mknod_args in = { .parent = dir, .name = name, .xdata = xdata };
     struct mknod_reply out = { 0 };
     struct iatt base = { 0 };
