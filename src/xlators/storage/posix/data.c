@@ -620,7 +620,7 @@ int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *i
     IO io = {};
 
     quarantine_copy(posix, call, in->xdata, in->fd->inode);
-    int ret = compat_before_sync(posix, call, in) ?: io_begin(posix, in->fd, 0, &io);
+    int ret = compat_before_sync(posix, call, in) ?: io_begin_sync(posix, in->fd, &io);
     if (ret < 0)
         return ret;
     ret = stat_before(posix, &io, &out->prestat); /* also notices leased writes */

@@ -359,6 +359,22 @@ int io_begin_write(struct posix *posix, struct fd *fd, uint32_t call_flags, stru
     return begin(posix, fd, call_flags, O_RDWR, ret_io);
 }
 
+int io_begin_sync(struct posix *posix, struct fd *fd, struct io *ret_io)
+{
+    struct node *node = fd->anonymous && fd->inode ? node_find(posix, fd->inode) : NULL;
+    struct desc *desc = NULL;
+
+    for (enum node_desc which = NODE_READ; node && !desc && which <= NODE_WRITE_DIRECT; which++)
+        desc = node_desc(node, which);
+    if (!desc || is_gone_for(node, fd->client)) {
+        desc_unref(desc);
+        return io_begin(posix, fd, 0, ret_io);
+    }
+    node->is_recent = true;
+    *ret_io = (struct io){ .fd = desc->fd, .flags = O_RDONLY, .node = node, .desc = desc };
+    return 0;
+}
+
 void io_end(struct io *io)
 {
     desc_unref(TAKE(io->desc));

@@ -45,6 +45,8 @@ must_check int io_begin(struct posix *posix, struct fd *fd, uint32_t call_flags,
 /* The same for who changes the file's bytes; of anonymous fds -EROFS and -ETXTBSY, too. */
 must_check int io_begin_write(struct posix *posix, struct fd *fd, uint32_t call_flags,
                               struct io *ret_io);
+/* For a sync, which any descriptor that is already open can serve. */
+must_check int io_begin_sync(struct posix *posix, struct fd *fd, struct io *ret_io);
 void io_end(struct io *io);
 #define IO __attribute__((cleanup(io_end))) struct io
 
