@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* An XATTROP that runs on the worker of a CREATE, SETATTR or FSETATTR, to save a hand-off.
+/* An XATTROP that runs on the worker of a CREATE, MKNOD or (F)SETATTR, to save a hand-off.
  *
  *     protocol/server   takes the lock and sets call->mark
  *     features/index    accepts it by setting `run`

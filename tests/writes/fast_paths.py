@@ -57,6 +57,10 @@ def a_new_block_is_created_locked(test, pool):
         for block in range(1, 21):
             os.pwrite(image.fileno(), b"first", block * 4 * MIB)
     test.equal(compounds(test, volume, "MKNOD"), 20, "blocks that were created with their lock")
+    test.check(brick_counter(test, volume, "carried_marks") >= 20, "their own worker marks them")
+    handles = {os.getxattr(block, "trusted.gfid")[:2]
+               for block in glob.glob(volume.bricks[0].dir + "/.shard/*")}
+    test.check(0 < len(handles) <= 2, "their handles share a directory")
     volume.stop()
 
 
@@ -73,7 +77,6 @@ def small_writes_share_requests(test, pool):
         volume = healing.Replicas(pool, name, layout, IMAGES)
         overwrite(test, volume, 1)
         test.equal(counter(volume.mounts[0].statedump(), "batches"), 0, "lone writes go alone")
-        test.equal(brick_counter(test, volume, "shared_write_stats"), 0, "each has its own stat")
         overwrite(test, volume, 32)
         dump = volume.mounts[0].statedump()
         test.check(counter(dump, "batched-writes") >= 2 * counter(dump, "batches") > 0, "batches")

@@ -102,6 +102,8 @@ struct index_inode *index_inode_get(struct xlator *xl, struct inode *inode) nowa
 void index_forget(struct xlator *xl, struct inode *inode, void *state) nowait;
 /* Removes gfid from an index; with a name, only that one of the directory's changed names. */
 must_check int index_drop(struct xlator *xl, enum kind_id id, const gfid_t *gfid, const char *name);
+/* Lets storage/posix run call->mark, if there is one (fop/call_mark.h). */
+void carried_mark_accept(struct xlator *xl, const struct call *call);
 fop_xattrop_fn index_xattrop;
 fop_fxattrop_fn index_fxattrop;
 fop_create_fn index_create;

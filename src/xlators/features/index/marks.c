@@ -306,7 +306,7 @@ static void carried_mark_run(struct call_mark *mark, call_mark_store_fn *store, 
 }
 
 /* The translators below do not see a carried mark, and they must see blame and other counters. */
-static void carried_mark_accept(struct xlator *xl, const struct call *call)
+void carried_mark_accept(struct xlator *xl, const struct call *call)
 {
     struct call_mark *mark = call->mark;
     const struct dict_value *value;

@@ -169,7 +169,7 @@ static void mark_separately(struct compound *compound, struct call_mark *mark)
 
 static bool may_carry_mark(const struct compound *compound, enum fop op)
 {
-    return (op == FOP_CREATE || op == FOP_SETATTR || op == FOP_FSETATTR) &&
+    return (op == FOP_CREATE || op == FOP_MKNOD || op == FOP_SETATTR || op == FOP_FSETATTR) &&
            dict_get(compound->xdata, COMPOUND_MARK_PREFIX MARKS_DIRTY_XATTR) &&
            !dict_get(compound->xdata, DURABLE_KEY);
 }
@@ -288,10 +288,13 @@ static int lock_mknod_and_mark(struct compound *compound, struct call *call,
 
     compound->inode = requested;
     const bool is_locked = requested && lock_embedded(compound, &mark) >= 0;
-    const int ret = compound->step(compound->session, call, FOP_MKNOD, in, out);
+    const int ret = is_locked && may_carry_mark(compound, FOP_MKNOD)
+                        ? step_with_mark(compound, &mark, call, FOP_MKNOD, in, out)
+                        : compound->step(compound->session, call, FOP_MKNOD, in, out);
     if (!is_locked || unlock_on_failure(compound, ret) < 0)
         return ret;
-    mark_separately(compound, &mark);
+    if (!mark.has_run)
+        mark_separately(compound, &mark);
     (void)report_marks(compound, &mark, &out->xdata);
     return ret;
 }

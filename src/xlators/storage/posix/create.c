@@ -762,9 +762,16 @@ static int present_existing(struct birth *birth, struct mknod_reply *out)
 
 static int mknod_new(struct birth *birth, const struct mknod_args *in, struct mknod_reply *out)
 {
+    AUTO(inode) inode = NULL;
+
     int ret = S_ISREG(birth->mode) ? file_new(birth, O_RDWR)
                                    : node_new(birth, (dev_t)in->dev, NULL);
-    return ret < 0 ? ret : present(birth, NULL, &out->stat, &out->postparent);
+    if (ret == 0)
+        ret = present(birth, &inode, &out->stat, &out->postparent);
+    if (ret == 0) /* the file stays, with or without its mark */
+        (void)xattrop_run_carried(birth->posix, birth->call, node_find(birth->posix, inode),
+                                  &birth->object);
+    return ret;
 }
 
 static int mknod_work(struct posix *posix, struct call *call, const struct mknod_args *in,

@@ -272,8 +272,10 @@ bool xattrop_run_carried(struct posix *posix, struct call *call, struct node *no
         .posix = posix, .call = call, .node = node, .object = object, .type = ADD_ARRAY,
         .dict = mark->deltas,
     };
-    if (mark->run && !mark->has_run)
+    if (mark->run && !mark->has_run) {
         mark->run(mark, store_carried, &operation);
+        count_add(&posix->carried_marks, mark->has_run);
+    }
     return mark->has_run && mark->ret == 0 && call_mark_was_clear(mark);
 }
 

@@ -26,6 +26,7 @@ int index_mknod(struct xlator *xl, struct call *call, const struct mknod_args *i
 {
     if (call->pid == PID_SELF_HEAL && dict_get(in->xdata, INDEXES_NEW_KEY))
         return index_mknod_dirty(xl, call, in, out);
+    carried_mark_accept(xl, call);
     return index_change_name(xl, call, FOP_MKNOD, in, out);
 }
 
