@@ -161,6 +161,7 @@ def write_after_anothers_truncate_is_kept(test, scene):
     with opened(scene.one + "/f") as fd:
         for size in (0, BLOCK + 1):
             os.pwrite(fd, b"old data", BLOCK + 4096)
+            os.fsync(fd)    # or write-behind could send it after the truncate
             os.truncate(scene.two + "/f", size)
             os.pwrite(fd, b"new", BLOCK + 9)
             os.fsync(fd)
