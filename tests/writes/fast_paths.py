@@ -22,14 +22,18 @@ def counter(text, key):
     return sum(map(int, re.findall(rf"^{re.escape(key)}=(\d+)$", text, re.M)))
 
 
-def compounds(test, volume, kind):
+def brick_counter(test, volume, key):
     server = volume.bricks[0].server
     pattern = server.run_dir + "/gluster/*.dump.*[0-9]"
     for path in glob.glob(pattern):
         os.unlink(path)
     server.gluster("volume", "statedump", volume.name)
     path, = test.await_true(lambda: glob.glob(pattern), "a statedump")
-    return counter(pathlib.Path(path).read_text(errors="replace"), "compounds." + kind)
+    return counter(pathlib.Path(path).read_text(errors="replace"), key)
+
+
+def compounds(test, volume, kind):
+    return brick_counter(test, volume, "compounds." + kind)
 
 
 def small_files_take_their_locks_along(test, pool):
@@ -53,6 +57,10 @@ def a_new_block_is_created_locked(test, pool):
         for block in range(1, 21):
             os.pwrite(image.fileno(), b"first", block * 4 * MIB)
     test.equal(compounds(test, volume, "MKNOD"), 20, "blocks that were created with their lock")
+    test.check(brick_counter(test, volume, "carried_marks") >= 20, "their own worker marks them")
+    handles = {os.getxattr(block, "trusted.gfid")[:2]
+               for block in glob.glob(volume.bricks[0].dir + "/.shard/*")}
+    test.check(0 < len(handles) <= 2, "their handles share a directory")
     volume.stop()
 
 
@@ -72,6 +80,7 @@ def small_writes_share_requests(test, pool):
         overwrite(test, volume, 32)
         dump = volume.mounts[0].statedump()
         test.check(counter(dump, "batched-writes") >= 2 * counter(dump, "batches") > 0, "batches")
+        test.check(brick_counter(test, volume, "shared_write_stats") > 0, "writes share a stat")
         test.equal(counter(dump, "blames"), 0, "bricks that have missed a write")
         volume.check_healed()
         volume.stop()
