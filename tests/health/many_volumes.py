@@ -4,6 +4,7 @@
 replies late is not called down."""
 import json
 import os
+import re
 import sys
 import time
 
@@ -46,6 +47,17 @@ def the_volume_of_a_changed_brick_is_examined(test, clinic):
     await_event(test, pool[3], "BRICK_DOWN", "cleared")
 
 
+def a_stop_and_start_reads_no_other_process(test, clinic):
+    brick = clinic.create("cycled", "replica 3").bricks[0]
+    with clinics.system_calls(brick.server, "openat") as log:
+        for verb in "stop", "start":
+            clinic.here.gluster("volume", verb, "cycled")
+    pids = set(map(int, re.findall(r"/proc/(\d+)/cmdline", log.read_text())))
+    test.equal(pids - set(brick.server.pids("glustershd")), set(brick.server.pids(brick.dir)),
+               "the processes whose command lines were read")
+    clinic.delete("cycled")
+
+
 def idle_servers_share_their_surveys(test, clinic):
     def one_round_is_shared():
         before = surveys(clinic.pool[1])
@@ -74,6 +86,7 @@ def main(test):
     clinic.pool[1].glusterd.stop()
     clinic.pool[1].start(args=["--log-level=DEBUG"])
     clinic.run_cases([the_volume_of_a_changed_brick_is_examined,
+                      a_stop_and_start_reads_no_other_process,
                       idle_servers_share_their_surveys, a_late_server_is_not_called_down])
 
 

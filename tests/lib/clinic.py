@@ -7,11 +7,15 @@
 The servers have no systemd and no package manager. A case passes `instead` with the equivalent of
 such a command, and the command itself is only compared.
 """
+import collections
+import contextlib
 import fcntl
 import json
 import os
+import pathlib
 import re
 import shutil
+import subprocess
 import sys
 import time
 
@@ -77,6 +81,31 @@ def unplug_disk(brick):
 
 def plug_disk(brick):
     os.rename(brick.dir + ".away", brick.dir)
+
+
+@contextlib.contextmanager
+def system_calls(server, names):
+    """Yields the path of a file, which then lists those calls of the server's glusterd."""
+    log = pathlib.Path(server.test.fresh_dir("strace"), "calls")
+    with subprocess.Popen(["strace", "-f", "-e", "trace=" + names, "-o", log, "-p",
+                           str(server.glusterd.pid)], stderr=subprocess.PIPE) as tracer:
+        tracer.stderr.readline()
+        try:
+            yield log
+        finally:
+            tracer.terminate()
+
+
+@contextlib.contextmanager
+def control_requests(server):
+    """Yields a Counter, which then has the requests of glusterd to each brick, by its pid. Each
+    request has a connection of its own."""
+    counts = collections.Counter()
+    with system_calls(server, "connect") as log:
+        yield counts
+    for pid in server.pids("--brick-name"):
+        words = pathlib.Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
+        counts[pid] = log.read_bytes().count(words[words.index(b"-S") + 1])
 
 
 def codes_of(report):

@@ -20,9 +20,8 @@ SIZES = {"volumes": 15, "servers": 3, "snapshots": 10, "limits": 30, "keys": 30}
 LIMIT_S, IDLE_S, REPEATS = 1800, 20, 9
 COUNTS = ("entry bytes", "idle requests of a brick", "heal daemons at a brick")
 TIMES = ("set, CPU ms", "stop and start, CPU ms")
-# These visit every item: a brick's start searches all processes for a stray one, and the files
-# that a change rewrites list all snapshots.
-GROWTH_MAX = {("volumes", "stop and start, CPU ms"): 3, ("snapshots", "set, CPU ms"): 3}
+# This visits every item: the files that a change rewrites list all snapshots.
+GROWTH_MAX = {("snapshots", "set, CPU ms"): 3}
 
 
 def proc_text(pid, name):

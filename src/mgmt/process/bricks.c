@@ -43,6 +43,15 @@ static struct keeper *keeper_find_locked(struct bricks *bricks, const char *volu
 
 /* --- all of them ------------------------------------------------------------------------------ */
 
+static void keepers_wake_locked(struct bricks *bricks)
+{
+    struct keeper *keeper;
+
+    TAILQ_FOREACH(keeper, &bricks->keepers, link)
+        fcond_wake_all(&keeper->changed);
+    fcond_wake_all(&bricks->changed);
+}
+
 /* Something was mounted: it may be the disk for which a brick waits. */
 static void mounts_run(void *arg)
 {
@@ -86,7 +95,7 @@ void bricks_end(struct bricks *bricks)
         return;
     HOLD(&bricks->mutex);
     bricks->is_ending = true;
-    fcond_wake_all(&bricks->changed);
+    keepers_wake_locked(bricks);
 }
 
 void bricks_free(struct bricks *bricks)
@@ -105,6 +114,8 @@ static void brick_follow_locked(struct bricks *bricks, const struct volume *volu
     if (keeper) {
         TAILQ_REMOVE(&bricks->keepers, keeper, link); /* so the next one is found at the head */
         TAILQ_INSERT_TAIL(&bricks->keepers, keeper, link);
+        if (keeper->volume != volume)
+            keeper_wake_locked(keeper);
         volume_unref(keeper->volume);
         keeper->volume = volume_ref(volume);
         keeper->index = index;
@@ -141,6 +152,9 @@ void bricks_follow(struct bricks *bricks, const struct config *now)
         for (unsigned j = 0; j < now->volumes[i]->brick_count; j++)
             if (gfid_equal(&now->volumes[i]->bricks[j].node, &now->node))
                 brick_follow_locked(bricks, now->volumes[i], j);
+    TAILQ_FOREACH(keeper, &bricks->keepers, link)
+        if (!keeper->is_wanted)
+            keeper_wake_locked(keeper);
     bricks->is_followed = true;
     fcond_wake_all(&bricks->changed);
 }
@@ -160,7 +174,7 @@ bool bricks_set_quorum(struct bricks *bricks, enum server_quorum quorum)
     if (bricks->quorum == quorum)
         return false;
     bricks->quorum = quorum;
-    fcond_wake_all(&bricks->changed);
+    keepers_wake_locked(bricks);
     return true;
 }
 
@@ -232,8 +246,8 @@ void bricks_kick(struct bricks *bricks, const struct volume *volume)
         keeper->is_kicked = !keeper_is_online_locked(keeper);
         keeper->doubts++;
         keeper->ping_ns = 0;
+        keeper_wake_locked(keeper);
     }
-    fcond_wake_all(&bricks->changed);
 }
 
 void bricks_restart(struct bricks *bricks, const struct volume *volume)
@@ -241,10 +255,12 @@ void bricks_restart(struct bricks *bricks, const struct volume *volume)
     struct keeper *keeper;
     HOLD(&bricks->mutex);
 
-    TAILQ_FOREACH(keeper, &bricks->keepers, link)
-        if (strcmp(keeper->volume->name, volume->name) == 0)
-            keeper->must_restart = keeper->phase == PHASE_RUNNING && !keeper->has_died;
-    fcond_wake_all(&bricks->changed);
+    TAILQ_FOREACH(keeper, &bricks->keepers, link) {
+        if (strcmp(keeper->volume->name, volume->name) != 0)
+            continue;
+        keeper->must_restart = keeper->phase == PHASE_RUNNING && !keeper->has_died;
+        keeper_wake_locked(keeper);
+    }
 }
 
 void bricks_state(struct bricks *bricks, const struct volume *volume, unsigned index,
@@ -329,5 +345,5 @@ void bricks_signed(struct bricks *bricks, const char *path, uint16_t port)
     if (!keeper || keeper->phase != PHASE_RUNNING || keeper->process.port != port)
         return;
     keeper->ping_ns = 0;
-    fcond_wake_all(&bricks->changed);
+    keeper_wake_locked(keeper);
 }

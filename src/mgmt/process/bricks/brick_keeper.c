@@ -55,6 +55,12 @@ struct keeper *keeper_ref(struct keeper *keeper)
     return keeper;
 }
 
+void keeper_wake_locked(struct keeper *keeper)
+{
+    fcond_wake_all(&keeper->changed);
+    fcond_wake_all(&keeper->bricks->changed);
+}
+
 /* Who was told to end answers still, for a moment. */
 bool keeper_is_online_locked(const struct keeper *keeper)
 {
@@ -74,6 +80,18 @@ static struct volume *keeper_volume(struct keeper *keeper, unsigned *ret_index)
 
     *ret_index = keeper->index;
     return volume_ref(keeper->volume);
+}
+
+/* The search reads every process of the host. It is needless while this glusterd has started each
+ * process of the brick, and each has ended when it was told to. */
+static void keeper_end_strays(struct keeper *keeper)
+{
+    unsigned index;
+    AUTO(volume) volume = keeper_volume(keeper, &index);
+
+    if (keeper->may_have_strays && keeper->files.pid_file)
+        brick_strays_end(&keeper->files, volume->bricks[index].path);
+    keeper->may_have_strays = false;
 }
 
 /* --- up --------------------------------------------------------------------------------------- */
@@ -153,11 +171,12 @@ static int keeper_renew(struct keeper *keeper, const struct volume *volume, unsi
 {
     const char *path = volume->bricks[index].path;
 
-    brick_strays_end(&keeper->files, path);
+    keeper_end_strays(keeper);
     if (!start_slot_take(keeper))
         return -ECANCELED;
     int ret = keeper_start(keeper, volume, index, error);
     start_slot_free(keeper);
+    keeper->may_have_strays = true; /* until the new process is found */
     for_each_feature(feature)
         if (ret == 0 && feature->brick_started)
             feature->brick_started(volume, path);
@@ -190,6 +209,7 @@ static int keeper_bring_up(struct keeper *keeper, char error[BRICKS_ERROR_SIZE])
             snprintf(error, BRICKS_ERROR_SIZE, "%s", strerror(-ret));
         return ret;
     }
+    keeper->may_have_strays = !is_new;
     log_info("management", 0, "brick %s %s: pid %d, port %u", keeper->name,
              is_new ? "started" : "was running", (int)process.pid, process.port);
     HOLD(&keeper->bricks->mutex);
@@ -220,7 +240,7 @@ static void death_run(void *arg)
     HOLD(&keeper->bricks->mutex);
     keeper->has_died = true;
     keeper->is_answering = false;
-    fcond_wake_all(&keeper->bricks->changed);
+    keeper_wake_locked(keeper);
 }
 
 /* Nobody will reach it again: another process has to take its place. */
@@ -282,7 +302,7 @@ static bool keeper_watch_end(struct keeper *keeper)
         uint64_t until_ns = keeper->ended_ns ? keeper->ended_ns + END_LIMIT_S * NS_PER_S
                                              : keeper->ping_ns;
         /* late or woken: the same is looked at */
-        (void)!fcond_wait_until(&bricks->changed, &bricks->mutex, "brick", until_ns);
+        (void)!fcond_wait_until(&keeper->changed, &bricks->mutex, "brick", until_ns);
     }
     return keeper->has_died;
 }
@@ -303,12 +323,11 @@ static void keeper_watch(struct keeper *keeper)
     if (keeper->ended_ns) { /* written by this fiber alone, as failures */
         log_info("management", 0, "brick %s has stopped", keeper->name);
         keeper->failures = 0;
-        unsigned index;
-        AUTO(volume) volume = keeper_volume(keeper, &index);
-        brick_strays_end(&keeper->files, volume->bricks[index].path); /* who waited for its place */
+        keeper_end_strays(keeper); /* who waited for its place */
         brick_files_remove(&keeper->files);
         return;
     }
+    keeper->may_have_strays = true;
     bool was_steady = env_now_ns() - keeper->since_ns > STEADY_MS * NS_PER_MS;
     keeper->failures = was_steady ? 0 : MIN(keeper->failures + 1, DEATHS_COUNTED_MAX);
     log_error("management", 0, "brick %s (pid %d) has died: starting it again", keeper->name,
@@ -343,6 +362,13 @@ static void keeper_failed(struct keeper *keeper, const char *error)
     keeper->phase = PHASE_PAUSING;
     keeper->is_kicked = false;
     fcond_wake_all(&keeper->bricks->changed);
+}
+
+static bool keeper_is_dismissed(struct keeper *keeper)
+{
+    HOLD(&keeper->bricks->mutex);
+
+    return !keeper->is_wanted && !keeper->bricks->is_ending;
 }
 
 /* false: not wanted, off the list, and nobody finds it any more. */
@@ -386,6 +412,8 @@ void keeper_run(void *arg)
         else if (ret != -ECANCELED)
             keeper_failed(keeper, error);
         keeper_pause(keeper);
+        if (keeper_is_dismissed(keeper)) /* the brick's next keeper will not search */
+            keeper_end_strays(keeper);
     }
 }
 
@@ -404,5 +432,7 @@ struct keeper *keeper_new(struct bricks *bricks, const struct volume *volume, un
     keeper->volume = volume_ref(volume);
     keeper->index = index;
     keeper->process.fd = -1;
+    keeper->may_have_strays = !bricks->is_followed; /* from an earlier glusterd */
+    fcond_init(&keeper->changed);
     return keeper;
 }

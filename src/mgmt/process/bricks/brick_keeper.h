@@ -18,7 +18,9 @@ struct keeper {
     char *name;               /* HOST:/path */
     struct brick_files files; /* the keeper's fiber's alone */
     unsigned failures;        /* the same */
+    bool may_have_strays;     /* the same, once it runs */
     /* by bricks->mutex: */
+    struct fcond changed;  /* only its fiber waits here, while the process runs */
     struct volume *volume; /* as configured last */
     unsigned index;
     bool is_wanted, is_kicked, has_died, is_answering, is_pinged, must_restart;
@@ -55,6 +57,8 @@ struct keeper *keeper_ref(struct keeper *keeper);
 void keeper_unref(struct keeper *keeper);
 AUTO_DEFINE(keeper, keeper_unref)
 void keeper_run(void *arg); /* its fiber; takes a reference */
+/* Wakes its fiber and those who wait for any brick, but not the keepers of other running bricks. */
+void keeper_wake_locked(struct keeper *keeper) nowait;
 bool keeper_is_online_locked(const struct keeper *keeper);
 enum server_quorum keeper_quorum_locked(const struct keeper *keeper); /* met, unless it applies */
 

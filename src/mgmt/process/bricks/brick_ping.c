@@ -91,7 +91,7 @@ static void ping_run(void *arg)
     if (is_answering && keeper->dispelled != keeper->doubts) {
         keeper->dispelled = doubts;
         keeper->ping_ns = doubts == keeper->doubts ? keeper->ping_ns : 0; /* or asked too early */
-        fcond_wake_all(&keeper->bricks->changed);
+        keeper_wake_locked(keeper);
     }
     if (is_answering == keeper->is_answering)
         return;
@@ -101,7 +101,7 @@ static void ping_run(void *arg)
         log_info("management", 0, "brick %s is responding", keeper->name);
     else
         log_warn("management", 0, "brick %s is not responding: leaving it running", keeper->name);
-    fcond_wake_all(&keeper->bricks->changed);
+    keeper_wake_locked(keeper);
 }
 
 void keeper_ping_locked(struct keeper *keeper)

@@ -5,6 +5,8 @@
 #include "mgmt/process/services/services.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,6 +41,8 @@ struct service {
     char label[VOLUME_NAME_MAX + 32]; /* in the log */
     struct service_process process;
     bool is_wanted, must_restart;
+    bool has_ended;              /* its process, as a lookout has seen */
+    struct fcond changed;        /* only its fiber waits here, while the process runs */
     int64_t sets, attached_sets; /* in a shared process */
     struct volume *wanted_by;    /* for is_finished */
     enum service_state state;
@@ -87,6 +91,7 @@ static void service_set_state(struct service *service, enum service_state state)
 
     service->state = state;
     service->must_restart = false; /* the process that was meant is gone */
+    service->has_ended = false;
     service->pid = service->process.pid;
     if (state == SERVICE_RUNNING)
         service->error[0] = '\0';
@@ -262,6 +267,53 @@ static bool shared_takes_other_sets(struct service *service)
     return true;
 }
 
+/* --- the end of a process --------------------------------------------------------------------- */
+
+/* A fiber that waits for one process, however many volumes share it. It may outlast `services`. */
+struct lookout {
+    LIST_ENTRY(lookout) link;
+    struct services *services; /* NULL: they have been freed */
+    pid_t pid;
+    int pidfd;
+};
+
+static LIST_HEAD(, lookout) lookouts; /* glusterd has one lane */
+
+static void lookout_run(void *arg)
+{
+    AUTO_FREE struct lookout *lookout = arg;
+    AUTO_FD pidfd = lookout->pidfd;
+
+    while (env_poll(pidfd, POLLIN, 0) < 0)
+        env_sleep(NS_PER_S); /* no memory to wait with */
+    LIST_REMOVE(lookout, link);
+    if (!lookout->services)
+        return;
+    HOLD(&lookout->services->mutex);
+    for (struct service *at = TAILQ_FIRST(&lookout->services->list); at; at = TAILQ_NEXT(at, link))
+        if (at->pid == lookout->pid) {
+            at->has_ended = true;
+            fcond_wake_all(&at->changed);
+        }
+}
+
+/* Returns whether its process has one. */
+static bool lookout_post(const struct service *service)
+{
+    for (struct lookout *at = LIST_FIRST(&lookouts); at; at = LIST_NEXT(at, link))
+        if (at->pid == service->process.pid && at->services == service->services)
+            return true;
+    AUTO_FREE struct lookout *lookout = malloc(sizeof(*lookout));
+    AUTO_FD pidfd = fcntl(service->process.pidfd, F_DUPFD_CLOEXEC, 0);
+    if (!lookout || pidfd < 0 || fiber_start("service's end", lookout_run, lookout) < 0)
+        return false;
+    *lookout = (struct lookout){ .services = service->services,
+                                 .pid = service->process.pid,
+                                 .pidfd = TAKE_FD(pidfd) };
+    LIST_INSERT_HEAD(&lookouts, lookout, link);
+    return TAKE(lookout);
+}
+
 /* --- supervision ------------------------------------------------------------------------------ */
 
 static bool service_takes_restart(struct service *service)
@@ -283,6 +335,25 @@ static uint64_t next_poll_ns(void)
     return (env_now_ns() / period_ns + 1) * period_ns;
 }
 
+static bool service_is_steady_locked(const struct service *service)
+{
+    return service->is_wanted && !service->must_restart && !service->services->is_ending &&
+           service->sets == service->attached_sets;
+}
+
+/* Waits until there may be something to do. Returns whether the process has ended. */
+static bool service_rest(struct service *service)
+{
+    if (!service->kind->is_finished && lookout_post(service)) {
+        HOLD(&service->services->mutex);
+        while (!service->has_ended && service_is_steady_locked(service))
+            fcond_wait(&service->changed, &service->services->mutex, "the service's end");
+        if (!service->has_ended)
+            return false;
+    }
+    return service_process_wait(&service->process, next_poll_ns());
+}
+
 /* Returns -ESRCH if the process dies while it is wanted. */
 static int service_watch(struct service *service)
 {
@@ -296,7 +367,7 @@ static int service_watch(struct service *service)
                 shared_stop(service, true);
             break;
         }
-        if (!service_process_wait(process, next_poll_ns()))
+        if (!service_rest(service))
             continue;
         /* Another volume's fiber may have stopped a shared process. */
         if (service->kind->sets && (service_takes_restart(service) || !service_should_run(service)))
@@ -367,6 +438,7 @@ static struct service *service_add_locked(struct services *services,
     if (service && service_process_init(&service->process, services->paths, kind, volume) == 0) {
         service->services = services;
         service->kind = kind;
+        fcond_init(&service->changed);
         snprintf(service->volume, sizeof(service->volume), "%s", volume);
         if (kind->sets)
             snprintf(service->label, sizeof(service->label), "%s/%s", kind->name, volume);
@@ -406,6 +478,14 @@ static void service_follow_locked(struct services *services, const struct servic
     }
 }
 
+static void services_wake_locked(struct services *services)
+{
+    for (struct service *at = TAILQ_FIRST(&services->list); at; at = TAILQ_NEXT(at, link))
+        if (!service_is_steady_locked(at))
+            fcond_wake_all(&at->changed);
+    fcond_wake_all(&services->changed);
+}
+
 void services_follow(struct services *services, const struct config *config)
 {
     struct service *service;
@@ -421,7 +501,7 @@ void services_follow(struct services *services, const struct config *config)
         for (unsigned i = 0; i < config->volume_count; i++)
             service_follow_locked(services, kind, config, config->volumes[i]);
     services->has_followed = true;
-    fcond_wake_all(&services->changed);
+    services_wake_locked(services);
 }
 
 void services_allow_starts(struct services *services)
@@ -452,7 +532,7 @@ static void services_drain(struct services *services)
     HOLD(&services->mutex);
 
     services->is_ending = true;
-    fcond_wake_all(&services->changed);
+    services_wake_locked(services);
     while (!TAILQ_EMPTY(&services->list))
         fcond_wait(&services->changed, &services->mutex, "end of supervision");
 }
@@ -461,6 +541,9 @@ void services_free(struct services *services)
 {
     if (services)
         services_drain(services);
+    for (struct lookout *at = LIST_FIRST(&lookouts); at; at = LIST_NEXT(at, link))
+        if (at->services == services)
+            at->services = NULL;
     free(services);
 }
 
@@ -513,6 +596,7 @@ void services_restart(struct services *services)
     {
         service->must_restart = service->state == SERVICE_RUNNING;
     }
+    services_wake_locked(services);
 }
 
 json_t *services_list(struct services *services)
