@@ -74,7 +74,7 @@ struct feature {
     /* Adds what the servers' surveys say to the report. Must not wait. */
     void (*report)(const struct inquiry *inquiry, json_t *surveys, json_t *report);
     /* These two run beside the surveys. They return fields for the report, or for the row of a
-     * volume; or NULL. See inquiry_volumes for `is_asked`. */
+     * volume; or NULL. See inquiry_volumes for `is_asked`. Other servers may use the fields. */
     json_t *(*ask_pool)(const struct inquiry *inquiry);
     json_t *(*ask_volume)(const struct inquiry *inquiry, const struct volume *volume);
     bool (*is_asked)(const struct volume *volume);

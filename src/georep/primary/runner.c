@@ -322,6 +322,17 @@ static void key_await(struct runner *runner)
     }
 }
 
+/* All passive workers together try the lock about twice in a round, however many they are. Random
+ * pauses keep them apart, so that a free lock is still taken soon. */
+static unsigned passive_ms(const struct runner *runner)
+{
+    const unsigned spread_ms = (MAX(runner->workers, 3u) - 3) * ROUND_MS;
+    uint32_t random;
+
+    env_random(&random, sizeof(random));
+    return ROUND_MS + random % (spread_ms + 1);
+}
+
 static void runner_run(void *arg)
 {
     struct runner *runner = arg;
@@ -349,7 +360,7 @@ static void runner_run(void *arg)
             (void)!election_lock(runner, RANGE_UNLOCK); /* a lost connection has released it */
         runner->status = ret == -EAGAIN ? "Passive" : "Faulty";
         if (!stays)
-            pause_for(runner, ret == -EAGAIN ? ROUND_MS : runner->retry_ms);
+            pause_for(runner, ret == -EAGAIN ? passive_ms(runner) : runner->retry_ms);
     }
     runner->is_over = true;
 }

@@ -15,6 +15,7 @@ struct runner {
     const char *volume, *socket; /* the primary's name; glusterd's socket */
     json_t *session;             /* from glusterd's geo-settings; owned */
     int64_t checkpoint_s;
+    unsigned workers; /* that compete for the session; 0: unknown */
 
     struct fgroup fibers;
     bool is_ending, is_over, lacks_key;

@@ -26,7 +26,7 @@ struct worker {
     struct map runners;   /* by the session's name */
 };
 
-static void runner_renew(struct worker *worker, const char *name, json_t *session)
+static void runner_renew(struct worker *worker, const char *name, json_t *session, unsigned workers)
 {
     struct runner *runner = map_get(&worker->runners, name, strlen(name));
 
@@ -37,8 +37,10 @@ static void runner_renew(struct worker *worker, const char *name, json_t *sessio
         runner->session = json_incref(json_object_get(session, "settings"));
         runner->is_over = runner_start(runner) < 0;
     }
-    if (runner)
-        runner_set_checkpoint(runner, field_number(session, "checkpoint"));
+    if (!runner)
+        return;
+    runner->workers = workers;
+    runner_set_checkpoint(runner, field_number(session, "checkpoint"));
 }
 
 /* While glusterd is down the pool may stop a session, so all are left to the other servers. */
@@ -65,7 +67,8 @@ static void refresh(struct worker *worker)
         }
     }
     for (void *at = json_object_iter(sessions); at; at = json_object_iter_next(sessions, at))
-        runner_renew(worker, json_object_iter_key(at), json_object_iter_value(at));
+        runner_renew(worker, json_object_iter_key(at), json_object_iter_value(at),
+                     (unsigned)field_number(reply, "workers"));
 }
 
 /* --- the control socket ----------------------------------------------------------------------- */

@@ -3,6 +3,7 @@
 
 #include "core/metrics.h"
 #include "mgmt/command/support.h"
+#include "mgmt/process/bricks.h"
 #include "rpc/json_fields.h"
 
 json_t *data_state_ask(const struct inquiry *inquiry, const struct volume *volume)
@@ -13,6 +14,44 @@ json_t *data_state_ask(const struct inquiry *inquiry, const struct volume *volum
 const json_t *data_state_part(const json_t *replies, size_t brick, const char *part)
 {
     return json_object_get(json_array_get(replies, brick), part);
+}
+
+struct own_question {
+    const struct inquiry *inquiry;
+    const struct volume *volume;
+    unsigned index;
+    json_t *replies;
+};
+
+static void own_brick_ask(void *arg)
+{
+    const struct own_question *question = arg;
+    json_auto_t *request = json_pack("{s:s, s:s}", "command", "ask", "what", "data-state");
+    json_t *reply = NULL;
+
+    if (bricks_ask(question->inquiry->glusterd->bricks, question->volume, question->index, request,
+                   question->inquiry->until_ns, &reply) == 0)
+        json_array_set_new(question->replies, question->index, reply);
+}
+
+/* As data_state_ask, with null for the bricks of other servers. */
+static json_t *own_bricks_ask(const struct inquiry *inquiry, const struct volume *volume)
+{
+    AUTO_FREE struct own_question *questions = calloc(volume->brick_count, sizeof(*questions));
+    json_t *replies = json_array();
+    struct fgroup group;
+
+    fgroup_init(&group, 0);
+    for (unsigned i = 0; questions && i < volume->brick_count; i++) {
+        questions[i] = (struct own_question){ inquiry, volume, i, replies };
+        if (json_array_append_new(replies, json_null()) == 0 &&
+            gfid_equal(&volume->bricks[i].node, &inquiry->config->node) &&
+            fgroup_start(&group, "ask a brick", own_brick_ask, &questions[i]) < 0)
+            own_brick_ask(&questions[i]);
+    }
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    return replies;
 }
 
 static void metric_print(FILE *out, const struct config *config, const json_t *answers,
@@ -26,7 +65,7 @@ static void metric_print(FILE *out, const struct config *config, const json_t *a
             const struct brick *brick = &volume->bricks[j];
             const json_t *part = data_state_part(json_object_get(answers, volume->name), j,
                                                  part_name);
-            if (!part || !gfid_equal(&brick->node, &config->node))
+            if (!part)
                 continue;
             if (!has_family)
                 metrics_family(out, metric->name, metric->type, metric->help);
@@ -45,7 +84,7 @@ void data_state_print(FILE *out, struct glusterd *glusterd, uint64_t until_ns,
 {
     AUTO(config) config = pool_get(glusterd->pool);
     const struct inquiry inquiry = inquiry_for_metrics(glusterd, config, until_ns);
-    json_auto_t *answers = inquiry_volumes(&inquiry, is_on, data_state_ask);
+    json_auto_t *answers = inquiry_volumes(&inquiry, is_on, own_bricks_ask);
 
     for (const struct part_metric *metric = metrics; metric->key; metric++)
         metric_print(out, config, answers, part, metric);

@@ -26,4 +26,4 @@ json_t *health_gather(struct glusterd *glusterd, const struct config *config,
 /* The name that reports give a server of the pool, as a JSON string. */
 json_t *health_server_name(const struct config *config, const gfid_t *node) nowait;
 
-command_fn health_command, health_survey_here;
+command_fn health_command, health_survey_here, health_answers_here;

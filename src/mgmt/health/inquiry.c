@@ -1,13 +1,19 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "mgmt/health/inquiry.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
+#include "mgmt/command/servers.h"
 #include "mgmt/feature.h"
+#include "mgmt/health/health.h"
+#include "mgmt/health/survey_cache.h"
 #include "rpc/json_fields.h"
 
 enum {
-    METRICS_LIMIT_MS = 1000
+    METRICS_LIMIT_MS = 1000,
+    LIMIT_MAX_MS = 10000,
+    LEADER_MARGIN_MS = 4000, /* if it is only busy, asking the bricks ourselves would add to that */
 };
 
 struct inquiry inquiry_of(struct glusterd *glusterd, const struct config *config,
@@ -77,12 +83,6 @@ struct part {
     json_t *pool, *volumes;
 };
 
-struct inquiries {
-    struct fgroup group;
-    size_t count;
-    struct part parts[];
-};
-
 static void pool_ask(void *arg)
 {
     struct part *part = arg;
@@ -98,25 +98,122 @@ static void volumes_ask(void *arg)
                                     part->feature->ask_volume);
 }
 
-struct inquiries *inquiries_start(const struct inquiry *inquiry)
+static void part_merge(json_t *answers, struct part *part)
 {
+    json_t *volumes = json_object_get(answers, "volumes");
+
+    json_object_update(json_object_get(answers, "pool"), part->pool);
+    for (void *at = json_object_iter(part->volumes); at;
+         at = json_object_iter_next(part->volumes, at)) {
+        const char *name = json_object_iter_key(at);
+        if (!field_is_known(volumes, name))
+            field_put(volumes, name, json_object());
+        json_object_update(json_object_get(volumes, name), json_object_iter_value(at));
+    }
+    json_decref(part->pool);
+    json_decref(part->volumes);
+}
+
+/* Returns {pool: {fields}, volumes: {NAME: {fields}}}. */
+static json_t *features_ask(void *arg)
+{
+    const struct inquiry *like = arg;
+    const struct inquiry inquiry = inquiry_of(like->glusterd, like->config, like->only,
+                                              like->limit_ms);
+    struct fgroup group;
     size_t count = 0;
 
     while (features[count])
         count++;
-    struct inquiries *inquiries = calloc(1, sizeof(*inquiries) + count * sizeof(struct part));
+    AUTO_FREE struct part *parts = calloc(count + 1, sizeof(*parts));
+    if (!parts)
+        return NULL;
+    fgroup_init(&group, 0);
+    for (size_t i = 0; i < count; i++) {
+        parts[i] = (struct part){ .inquiry = &inquiry, .feature = features[i] };
+        if (features[i]->ask_pool && fgroup_start(&group, "inquiry", pool_ask, &parts[i]) < 0)
+            pool_ask(&parts[i]);
+        if (features[i]->ask_volume && fgroup_start(&group, "inquiry", volumes_ask, &parts[i]) < 0)
+            volumes_ask(&parts[i]);
+    }
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    json_t *answers = json_pack("{s:i, s:{}, s:{}}", "ret", 0, "pool", "volumes");
+    for (size_t i = 0; i < count; i++)
+        part_merge(answers, &parts[i]);
+    return answers;
+}
+
+/* --- sharing the leader's answers ------------------------------------------------------------- */
+
+static json_t *answers_here(struct inquiry *inquiry, uint64_t age_max_ms)
+{
+    static struct survey_cache cache;
+
+    if (inquiry->only || inquiry->config->members.count < HEALTH_SHARING_SERVERS_MIN)
+        return features_ask(inquiry);
+    return survey_cache_get(&cache, survey_cache_state(inquiry->glusterd, inquiry->config),
+                            age_max_ms, features_ask, inquiry);
+}
+
+json_t *health_answers_here(const json_t *request, void *arg)
+{
+    struct glusterd *glusterd = arg;
+    AUTO(config) config = pool_get(glusterd->pool);
+    const uint64_t limit_ms = MIN((uint64_t)field_number(request, "limit-ms"), LIMIT_MAX_MS);
+    struct inquiry inquiry = inquiry_of(glusterd, config, NULL, (unsigned)limit_ms);
+
+    if (command_number(request, "index", -1) != (int64_t)config->index || limit_ms == 0)
+        return command_error(-1, ESTALE, "This server has another configuration");
+    return answers_here(&inquiry, (uint64_t)MAX(field_number(request, "age-max-ms"), 0));
+}
+
+/* NULL: there is no leader, or it has not answered. One of an earlier release cannot. */
+static json_t *answers_of_leader(const struct inquiry *inquiry, unsigned age_max_ms)
+{
+    const struct config *config = inquiry->config;
+    const unsigned leader = pool_status(inquiry->glusterd->pool).leader;
+
+    if (leader == 0 || leader > config->members.count)
+        return NULL;
+    json_t *request = json_pack("{s:s, s:I, s:i, s:i}", "command", "health-answers", "index",
+                                (json_int_t)config->index, "limit-ms", inquiry->limit_ms,
+                                "age-max-ms", age_max_ms);
+    json_auto_t *reply = server_call(inquiry->glusterd, &config->members.list[leader - 1].node,
+                                     request, inquiry->until_ns + LEADER_MARGIN_MS * NS_PER_MS);
+    return command_number(reply, "ret", -1) == 0 ? TAKE(reply) : NULL;
+}
+
+/* --- beside the surveys ----------------------------------------------------------------------- */
+
+struct inquiries {
+    struct inquiry inquiry;
+    unsigned age_max_ms;
+    struct fgroup fiber;
+    json_t *answers;
+};
+
+static void inquiries_run(void *arg)
+{
+    struct inquiries *inquiries = arg;
+
+    if (inquiries->age_max_ms > 0)
+        inquiries->answers = answers_of_leader(&inquiries->inquiry, inquiries->age_max_ms);
+    if (!inquiries->answers)
+        inquiries->answers = answers_here(&inquiries->inquiry, 0);
+}
+
+struct inquiries *inquiries_start(const struct inquiry *inquiry, unsigned age_max_ms)
+{
+    struct inquiries *inquiries = malloc(sizeof(*inquiries));
+
+    assert(age_max_ms == 0 || !inquiry->only);
     if (!inquiries)
         return NULL;
-    fgroup_init(&inquiries->group, 0);
-    for_each_feature(feature) {
-        struct part *part = &inquiries->parts[inquiries->count++];
-        *part = (struct part){ .inquiry = inquiry, .feature = feature };
-        if (feature->ask_pool && fgroup_start(&inquiries->group, "inquiry", pool_ask, part) < 0)
-            pool_ask(part);
-        if (feature->ask_volume &&
-            fgroup_start(&inquiries->group, "inquiry", volumes_ask, part) < 0)
-            volumes_ask(part);
-    }
+    *inquiries = (struct inquiries){ .inquiry = *inquiry, .age_max_ms = age_max_ms };
+    fgroup_init(&inquiries->fiber, 0);
+    if (fgroup_start(&inquiries->fiber, "inquiries", inquiries_run, inquiries) < 0)
+        inquiries_run(inquiries);
     return inquiries;
 }
 
@@ -124,14 +221,12 @@ void inquiries_finish(struct inquiries *inquiries, json_t *report)
 {
     if (!inquiries)
         return;
-    fgroup_wait(&inquiries->group, NULL, NULL);
-    fgroup_fini(&inquiries->group);
-    for (struct part *part = inquiries->parts; part < inquiries->parts + inquiries->count; part++) {
-        json_object_update(report, part->pool);
-        for_each_in(row, report, "volumes")
-            json_object_update(row, json_object_get(part->volumes, field_text(row, "name")));
-        json_decref(part->pool);
-        json_decref(part->volumes);
-    }
+    fgroup_wait(&inquiries->fiber, NULL, NULL);
+    fgroup_fini(&inquiries->fiber);
+    json_auto_t *answers = inquiries->answers;
+    json_t *volumes = json_object_get(answers, "volumes");
+    json_object_update(report, json_object_get(answers, "pool"));
+    for_each_in(row, report, "volumes")
+        json_object_update(row, json_object_get(volumes, field_text(row, "name")));
     free(inquiries);
 }

@@ -25,8 +25,9 @@ typedef json_t *inquiry_ask_fn(const struct inquiry *inquiry, const struct volum
 json_t *inquiry_volumes(const struct inquiry *inquiry, bool (*is_asked)(const struct volume *),
                         inquiry_ask_fn *ask);
 
-/* Starts every feature's ask_pool and ask_volume. NULL: no memory. */
+/* Starts every feature's ask_pool and ask_volume. With an age, it takes the leader's answers of
+ * within that time instead (survey_cache.h). NULL: no memory. */
 struct inquiries;
-struct inquiries *inquiries_start(const struct inquiry *inquiry);
+struct inquiries *inquiries_start(const struct inquiry *inquiry, unsigned age_max_ms);
 /* Waits for them, adds their fields to the report, and frees them. Either may be NULL. */
 void inquiries_finish(struct inquiries *inquiries, json_t *report);

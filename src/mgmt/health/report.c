@@ -143,7 +143,7 @@ static json_t *report_make(struct glusterd *glusterd, const char *volume, unsign
     if (volume && !only)
         return NULL;
     const struct inquiry inquiry = inquiry_of(glusterd, config, only, limit_ms_of(config, only));
-    struct inquiries *inquiries = inquiries_start(&inquiry);
+    struct inquiries *inquiries = inquiries_start(&inquiry, age_max_ms);
     json_t *report = report_join(glusterd, config, only, inquiry.limit_ms, age_max_ms);
     inquiries_finish(inquiries, report);
     if (report)

@@ -430,9 +430,18 @@ static json_t *state_free(const char *work_dir)
     return space.bytes;
 }
 
-static json_t *survey_make(struct glusterd *glusterd, const struct config *config,
-                           const json_t *request)
+struct survey_order {
+    struct glusterd *glusterd;
+    const struct config *config;
+    const json_t *request;
+};
+
+static json_t *survey_make(void *arg)
 {
+    const struct survey_order *order = arg;
+    struct glusterd *glusterd = order->glusterd;
+    const struct config *config = order->config;
+    const json_t *request = order->request;
     const char *only = command_text(request, "volume", NULL);
     const gfid_t origin = uuid_field(request, "origin");
     const uint64_t limit_ms = MIN((uint64_t)field_number(request, "limit-ms"), LIMIT_MAX_MS);
@@ -470,21 +479,20 @@ static json_t *survey_make(struct glusterd *glusterd, const struct config *confi
 
 json_t *health_survey_here(const json_t *request, void *arg)
 {
+    static struct survey_cache cache;
     struct glusterd *glusterd = arg;
     AUTO(config) config = pool_get(glusterd->pool);
+    struct survey_order order = { glusterd, config, request };
     const gfid_t origin = uuid_field(request, "origin");
+    const long long began_ms = survey_clock_ms();
 
     if (field_is_known(request, "volume") || gfid_equal(&origin, &config->node) ||
         config->members.count < HEALTH_SHARING_SERVERS_MIN)
-        return survey_make(glusterd, config, request);
-    const uint64_t state = survey_cache_state(glusterd, config), began_ns = env_now_ns();
-    json_t *reply = survey_cache_get(state, (uint64_t)MAX(field_number(request, "age-max-ms"), 0));
-    if (reply) { /* these two compare the clocks */
-        field_put(reply, "began-ms", json_integer(survey_clock_ms()));
-        field_put(reply, "ended-ms", json_integer(survey_clock_ms()));
-        return reply;
-    }
-    reply = survey_make(glusterd, config, request);
-    survey_cache_put(state, began_ns, reply);
+        return survey_make(&order);
+    json_t *reply = survey_cache_get(&cache, survey_cache_state(glusterd, config),
+                                     (uint64_t)MAX(field_number(request, "age-max-ms"), 0),
+                                     survey_make, &order);
+    field_put(reply, "began-ms", json_integer(began_ms)); /* these two compare the clocks */
+    field_put(reply, "ended-ms", json_integer(survey_clock_ms()));
     return reply;
 }

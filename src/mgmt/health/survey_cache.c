@@ -9,11 +9,6 @@
 #include "mgmt/pool/pool.h"
 #include "mgmt/process/bricks.h"
 
-static struct {
-    uint64_t state, began_ns;
-    char *text; /* much smaller than its JSON */
-} latest;       /* glusterd has one lane */
-
 uint64_t survey_bricks_digest(struct glusterd *glusterd, const struct volume *volume)
 {
     AUTO(config) config = pool_get(glusterd->pool);
@@ -39,22 +34,41 @@ uint64_t survey_cache_state(struct glusterd *glusterd, const struct config *conf
     return state;
 }
 
-void survey_cache_put(uint64_t state, uint64_t began_ns, const json_t *survey)
+static json_t *cache_renew(struct survey_cache *cache, uint64_t state, json_t *(*ask)(void *arg),
+                           void *arg)
 {
-    if (began_ns < latest.began_ns)
-        return;
-    free(latest.text);
-    latest.text = json_dumps(survey, JSON_COMPACT);
-    latest.state = state;
-    latest.began_ns = began_ns;
+    const uint64_t began_ns = env_now_ns();
+    json_t *result = ask(arg);
+
+    if (began_ns < cache->began_ns)
+        return result;
+    free(cache->text);
+    cache->text = json_dumps(result, JSON_COMPACT);
+    cache->state = state;
+    cache->began_ns = began_ns;
+    return result;
 }
 
-json_t *survey_cache_get(uint64_t state, uint64_t age_max_ms)
+/* A change of the pool makes the servers' rounds coincide, so one asks and the others wait. */
+json_t *survey_cache_get(struct survey_cache *cache, uint64_t state, uint64_t age_max_ms,
+                         json_t *(*ask)(void *arg), void *arg)
 {
-    json_t *survey = NULL;
+    const uint64_t now_ms = env_now_ns() / NS_PER_MS;
+    json_t *result = NULL;
 
-    if (!latest.text || latest.state != state ||
-        (env_now_ns() - latest.began_ns) / NS_PER_MS >= age_max_ms)
-        return NULL;
-    return command_parse(latest.text, strlen(latest.text), &survey) == 0 ? survey : NULL;
+    if (env_kind() == ENV_SIM) /* its servers would share the cache */
+        return ask(arg);
+    if (!cache->has_mutex)
+        fmutex_init(&cache->asking);
+    cache->has_mutex = true;
+    if (age_max_ms > 0)
+        fmutex_lock(&cache->asking);
+    else if (!fmutex_trylock(&cache->asking))
+        return cache_renew(cache, state, ask, arg);
+    if (age_max_ms == 0 || !cache->text || cache->state != state ||
+        cache->began_ns / NS_PER_MS + age_max_ms <= now_ms ||
+        command_parse(cache->text, strlen(cache->text), &result) < 0)
+        result = cache_renew(cache, state, ask, arg);
+    fmutex_unlock(&cache->asking);
+    return result;
 }

@@ -14,6 +14,7 @@ static const struct command commands[] = {
 
 static const struct command steps[] = {
     { "health-survey", health_survey_here, COMMAND_READS },
+    { "health-answers", health_answers_here, COMMAND_READS },
     { 0 },
 };
 

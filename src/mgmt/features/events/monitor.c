@@ -46,7 +46,7 @@ struct monitor {
     json_t *changed;       /* the names of the volumes to examine at changed_ns, as keys */
     uint64_t changed_ns;
     uint64_t round_ns;              /* when the latest scheduled report began */
-    bool is_routine;                /* nothing has brought the next report forward */
+    bool is_routine;                /* nothing new has brought the next report forward */
     uint64_t wakes, wakes_reported; /* the second as it was when the report was begun */
 
     struct fmutex reporting; /* what follows */
@@ -72,7 +72,7 @@ static void report_within(struct monitor *monitor, uint64_t base_ms)
 {
     const uint64_t latest_ns = env_now_ns() + interval_ns(monitor, base_ms);
 
-    monitor->is_routine &= base_ms >= QUIET_INTERVAL_MS;
+    monitor->is_routine &= base_ms >= BUSY_INTERVAL_MS;
     monitor->due_ns = MAX(monitor->first_ns, MIN(monitor->due_ns, latest_ns));
     alarm_ring(&monitor->alarm);
 }
@@ -196,7 +196,7 @@ json_t *monitor_report(struct monitor *monitor, uint64_t age_max_ns)
     return json_incref(monitor->report);
 }
 
-/* While all is well, a survey that another server has asked for since our last round will do. The
+/* While nothing is new, what another server has asked for since our last round will do. The
  * leader acts on its reports, so they are always new. */
 static json_t *round_report(struct monitor *monitor)
 {

@@ -463,6 +463,16 @@ static json_t *worker_session(const struct paths *paths, const struct volume *vo
                      "checkpoint", (json_int_t)strtoll(checkpoint, NULL, 10));
 }
 
+/* Each server with a brick runs one. */
+static unsigned workers_count(const struct config *config, const struct volume *volume)
+{
+    unsigned count = 0;
+
+    for (unsigned i = 0; volume && i < config->members.count; i++)
+        count += server_has_brick(&config->members.list[i].node, volume);
+    return count;
+}
+
 json_t *geo_settings(const json_t *request, void *arg)
 {
     struct glusterd *glusterd = arg;
@@ -478,6 +488,7 @@ json_t *geo_settings(const json_t *request, void *arg)
                       worker_session(&glusterd->paths, volume, session));
     }
     field_put(answer, "sessions", started);
+    field_put(answer, "workers", json_integer(workers_count(config, volume)));
     field_put(answer, "open", json_boolean(volume && volume_is_open(config, volume)));
     field_put(answer, "promotion", geo_promotion(volume));
     field_put(answer, "promotion-token", json_integer(geo_promotion_token(volume)));
