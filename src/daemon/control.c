@@ -14,6 +14,7 @@
 #include "core/env.h"
 #include "core/process.h"
 #include "daemon/metrics.h"
+#include "daemon/reporter.h"
 #include "daemon/service.h"
 #include "graph/statedump.h"
 #include "daemon/throughput.h"
@@ -34,6 +35,7 @@ struct control {
     const struct command *table;
     void *arg; /* of its commands; NULL: this struct */
     struct rpc_server *rpc;
+    struct reporter *reporter;
     char *path;
     dev_t device; /* of the socket that we made: another one at its place is not ours */
     ino_t inode;
@@ -57,9 +59,14 @@ static json_t *failed(int ret, const char *what)
 static json_t *ping(const json_t *request, void *arg)
 {
     struct control *control = arg;
+    const json_t *wanted = json_object_get(request, "report");
 
-    (void)request;
-    return control->service->is_running ? command_ok() : not_running();
+    if (!control->service->is_running)
+        return not_running();
+    json_t *answer = command_ok();
+    if (wanted)
+        json_object_set_new(answer, "report", reporter_changes(control->reporter, wanted));
+    return answer;
 }
 
 static json_t *inodes_state(const struct graph *graph)
@@ -444,7 +451,8 @@ static int control_make(const struct control *like, const char *path, struct con
         return -ENOMEM;
     *control = *like;
     control->path = strdup(path);
-    int ret = control->path ? rpc_server_new(&config, &control->rpc) : -ENOMEM;
+    control->reporter = reporter_new(control->service);
+    int ret = control->path && control->reporter ? rpc_server_new(&config, &control->rpc) : -ENOMEM;
     if (ret == 0)
         ret = rpc_server_register(control->rpc, &program);
     if (ret == 0)
@@ -477,6 +485,7 @@ void control_free(struct control *control)
     socket_remove(control);
     rpc_server_stop(control->rpc);
     rpc_server_free(control->rpc);
+    reporter_free(control->reporter);
     free(control->path);
     free(control);
 }

@@ -13,6 +13,7 @@ daemon_sources = files(
     'main.c',
     'metrics.c',
     'recount_shards.c',
+    'reporter.c',
     'service.c',
     'source.c',
     'throughput.c',

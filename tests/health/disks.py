@@ -133,6 +133,27 @@ def a_frozen_disk_is_named(test, clinic):
     clinic.delete("v")
 
 
+def a_frozen_disk_is_named_while_it_holds_all_workers(test, clinic):
+    """The brick then cannot count its heal backlog, and must still report its disk."""
+    bricks = [loop_brick(clinic, 0, "ext4", 64), *clinic.pool.new_bricks(3)[1:]]
+    disk = os.path.dirname(bricks[0].dir)
+    volume = healing.Replicas(clinic.pool, "v", "replica 3", bricks=bricks, options={
+        **clinics.ANY_DISK, "storage.health-check-interval": "1"})
+    folders = [f"{volume.dir}/{number}" for number in range(40)]
+    test.run(["mkdir", *folders])
+    clinic.await_healthy()
+    test.require(harness.is_mount_point(disk), "the disk is mounted")
+    test.run(["fsfreeze", "--freeze", disk])
+    try:
+        writers = [subprocess.Popen(["mkdir", folder + "/new"]) for folder in folders]
+        clinic.see("DISK_HUNG", "degraded", bricks[0].name)
+    finally:
+        test.run(["fsfreeze", "--unfreeze", disk])
+    test.equal({writer.wait() for writer in writers}, {0}, "the writers' exit statuses")
+    clinic.await_healthy()
+    clinic.delete("v", *volume.mounts)
+
+
 def a_failed_xfs_is_named_before_the_next_check(test, clinic):
     disk = power.Disk(clinic.pool[0])
     bricks = [disk.brick("b"), *clinic.pool.new_bricks(3)[1:]]
@@ -230,6 +251,7 @@ def a_stalled_removal_names_its_file(test, clinic):
 CASES = [a_stray_link_does_not_stop_heal, a_failed_fallocate_takes_no_hidden_space,
          a_failed_fallocate_leaves_no_shards, freeing_shards_loses_no_write_of_another_mount,
          a_dispersed_volume_with_checksums_is_moved, a_frozen_disk_is_named, a_slow_disk_is_named,
+         a_frozen_disk_is_named_while_it_holds_all_workers,
          a_failed_xfs_is_named_before_the_next_check, a_new_disk_is_no_stall,
          a_stalled_heal_names_its_files, a_stalled_removal_names_its_file]
 

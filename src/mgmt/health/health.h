@@ -14,11 +14,17 @@ enum {
     HEALTH_SHARING_SERVERS_MIN = 4 /* fewer would save nothing by sharing their surveys */
 };
 
+/* What a report may take from earlier. All zeros: nothing. */
+struct tolerance {
+    bool is_routine;     /* what bricks without trouble have reported with their latest pings */
+    unsigned age_max_ms; /* what other servers have asked for within that time (survey_cache.h) */
+};
+
 /* Waits less than a second, unless a server has many bricks. Takes no lock and needs no majority.
  * volume NULL: all of them. The result is owned. NULL: no such volume, or no memory. */
 json_t *health_report(struct glusterd *glusterd, const char *volume);
-/* The same for all volumes, with what other servers have seen within that time (survey_cache.h). */
-json_t *health_report_recent(struct glusterd *glusterd, unsigned age_max_ms);
+/* The same for all volumes, in the background. */
+json_t *health_report_recent(struct glusterd *glusterd, struct tolerance tolerance);
 /* The same without findings, for a caller that can wait longer for complete figures. Its volumes
  * are those of config, in order. */
 json_t *health_gather(struct glusterd *glusterd, const struct config *config,

@@ -80,10 +80,10 @@ static void server_insert(json_t *report, json_t *row)
 }
 
 static json_t *report_join(struct glusterd *glusterd, const struct config *config,
-                           const struct volume *only, unsigned limit_ms, unsigned age_max_ms)
+                           const struct volume *only, unsigned limit_ms, struct tolerance tolerance)
 {
     const struct inquiry inquiry = inquiry_of(glusterd, config, only, limit_ms);
-    json_auto_t *surveys = surveys_collect(glusterd, config, only, limit_ms, age_max_ms);
+    json_auto_t *surveys = surveys_collect(glusterd, config, only, limit_ms, tolerance);
     const json_t *own = survey_of(surveys, &config->node);
 
     if (!surveys)
@@ -132,10 +132,12 @@ static unsigned limit_ms_of(const struct config *config, const struct volume *on
 json_t *health_gather(struct glusterd *glusterd, const struct config *config,
                       const struct volume *only, unsigned limit_ms)
 {
-    return report_join(glusterd, config, only, MAX(limit_ms, limit_ms_of(config, only)), 0);
+    return report_join(glusterd, config, only, MAX(limit_ms, limit_ms_of(config, only)),
+                       (struct tolerance){ 0 });
 }
 
-static json_t *report_make(struct glusterd *glusterd, const char *volume, unsigned age_max_ms)
+static json_t *report_make(struct glusterd *glusterd, const char *volume,
+                           struct tolerance tolerance)
 {
     AUTO(config) config = pool_get(glusterd->pool);
     const struct volume *only = volume ? config_volume(config, volume) : NULL;
@@ -143,8 +145,8 @@ static json_t *report_make(struct glusterd *glusterd, const char *volume, unsign
     if (volume && !only)
         return NULL;
     const struct inquiry inquiry = inquiry_of(glusterd, config, only, limit_ms_of(config, only));
-    struct inquiries *inquiries = inquiries_start(&inquiry, age_max_ms);
-    json_t *report = report_join(glusterd, config, only, inquiry.limit_ms, age_max_ms);
+    struct inquiries *inquiries = inquiries_start(&inquiry, tolerance.age_max_ms);
+    json_t *report = report_join(glusterd, config, only, inquiry.limit_ms, tolerance);
     inquiries_finish(inquiries, report);
     if (report)
         findings_add(report, config);
@@ -153,12 +155,12 @@ static json_t *report_make(struct glusterd *glusterd, const char *volume, unsign
 
 json_t *health_report(struct glusterd *glusterd, const char *volume)
 {
-    return report_make(glusterd, volume, 0);
+    return report_make(glusterd, volume, (struct tolerance){ 0 });
 }
 
-json_t *health_report_recent(struct glusterd *glusterd, unsigned age_max_ms)
+json_t *health_report_recent(struct glusterd *glusterd, struct tolerance tolerance)
 {
-    return report_make(glusterd, NULL, age_max_ms);
+    return report_make(glusterd, NULL, tolerance);
 }
 
 json_t *health_command(const json_t *request, void *arg)

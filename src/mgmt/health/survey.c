@@ -20,6 +20,7 @@
 #include "mgmt/process/services/heal_service.h"
 #include "mgmt/process/services/services.h"
 #include "mgmt/volume/bricks/rebalance.h"
+#include "rpc/brick_report.h"
 #include "rpc/json_fields.h"
 #include "rpc/json_name.h"
 
@@ -200,16 +201,6 @@ static void connection_add(json_t *table, const json_t *connection)
     survey_add_client(table, key, client);
 }
 
-/* Takes the request. NULL: no reply, or a refusal. */
-static json_t *brick_reply(const struct survey_question *question, json_t *request)
-{
-    json_auto_t *owned = request, *reply = NULL;
-
-    int ret = bricks_ask(question->survey->glusterd->bricks, question->volume, question->index,
-                         owned, question->survey->until_ns, &reply);
-    return ret == 0 && command_number(reply, "ret", -1) == 0 ? TAKE(reply) : NULL;
-}
-
 /* Dispersed bricks of release 0.3 count the files in use too. The heal daemon's listing does not,
  * but it is slow while the index is long. */
 static long long without_files_in_use(const struct survey_question *question, long long count)
@@ -232,41 +223,56 @@ static long long without_files_in_use(const struct survey_question *question, lo
            field_number(reply, "split-brain");
 }
 
-static void ask_brick(const struct survey_question *question)
+static const json_t *part_of(const json_t *report, enum report_part part)
 {
-    const bool is_out = sideline_record_get(question->volume, question->index).state ==
-                        SIDELINE_OUT;
-    json_t *watch = brick_reply(question, json_pack("{s:s, s:s, s:b}", "command", "ask", "what",
-                                                    "disk-state", "test", is_out));
+    const json_t *value = json_object_get(report, report_part_name(part));
 
-    field_put(question->brick, "watch", watch);
-    if (command_truth(watch, "failed"))
-        field_put(question->brick, "error", json_string("its disk has failed a health check"));
-    if (field_is_known(watch, "hung-ms")) /* a question that hangs would block all later ones */
-        return;
-    json_auto_t *status = brick_reply(question, json_pack("{s:s, s:s}", "command", "status", "view",
-                                                          "clients"));
+    return json_is_object(value) ? value : NULL;
+}
 
-    if (!status)
-        return;
+static void clients_add(const struct survey_question *question, const json_t *status)
+{
     field_put(question->brick, "clients", json_integer(0));
     for_each_in(connection, status, "clients") {
-        if (field_is(connection, "kind", "glustershd") ||
-            field_is(connection, "kind", "rebalance") || field_is(connection, "kind", "trash"))
+        if (report_omits_client(connection))
             continue;
         field_add(question->brick, "clients", 1);
         if (!field_is(connection, "kind", "nfs"))
             connection_add(json_object_get(question->result, "clients"), connection);
     }
-    json_auto_t *index = NULL;
-    if (question->volume->type != VOLUME_DISTRIBUTE)
-        index = brick_reply(question,
-                            json_pack("{s:s, s:s}", "command", "ask", "what", "pending-count"));
-    if (index)
+}
+
+/* Only a reply shows that a brick is not frozen now, so commands always ask for one. */
+static json_t *report_get(const struct survey_question *question)
+{
+    const struct survey *survey = question->survey;
+    struct bricks *bricks = survey->glusterd->bricks;
+    const bool is_out = sideline_record_get(question->volume, question->index).state ==
+                        SIDELINE_OUT;
+    json_t *known = survey->is_routine && !is_out
+                        ? bricks_calm_report(bricks, question->volume, question->index)
+                        : NULL;
+
+    return known
+               ?: bricks_report(bricks, question->volume, question->index, is_out,
+                                survey->until_ns);
+}
+
+static void ask_brick(const struct survey_question *question)
+{
+    json_auto_t *report = report_get(question);
+    const json_t *watch = part_of(report, REPORT_WATCH), *index = part_of(report, REPORT_PENDING);
+    const json_t *kept = part_of(report, REPORT_QUARANTINE);
+
+    field_put(question->brick, "watch", json_deep_copy(watch));
+    if (command_truth(watch, "failed"))
+        field_put(question->brick, "error", json_string("its disk has failed a health check"));
+    if (!part_of(report, REPORT_CLIENTS))
+        return;
+    clients_add(question, part_of(report, REPORT_CLIENTS));
+    if (index && question->volume->type != VOLUME_DISTRIBUTE)
         field_put(question->brick, "pending",
                   json_integer(without_files_in_use(question, field_number(index, "count"))));
-    json_auto_t *kept = brick_reply(question, json_pack("{s:s, s:s, s:s}", "command", "ask", "what",
-                                                        "quarantine-list", "which", "/"));
     if (kept)
         field_put(question->brick, "quarantine",
                   json_pack("{s:I, s:I}", "entries", field_number(kept, "count"), "bytes",
@@ -449,6 +455,7 @@ static json_t *survey_make(void *arg)
                              .config = config,
                              .only = only,
                              .is_origin = gfid_equal(&origin, &config->node),
+                             .is_routine = command_truth(request, "routine"),
                              .until_ns = env_now_ns() + limit_ms * NS_PER_MS };
     json_t *reply = json_pack("{s:i, s:o, s:s, s:s, s:b, s:{}}", "ret", 0, "began-ms",
                               json_integer(survey_clock_ms()), "version", MORTAR_VERSION, "commit",

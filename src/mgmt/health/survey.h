@@ -11,12 +11,12 @@
 
 #include <sys/stat.h>
 
-#include "mgmt/glusterd.h"
+#include "mgmt/health/health.h"
 
 /* An object with a survey for each server by its UUID, or only for this one and those with a brick
  * of `only`. Each also has "name", "state" and, if it is known, "clock-offset-ms". */
 json_t *surveys_collect(struct glusterd *glusterd, const struct config *config,
-                        const struct volume *only, unsigned limit_ms, unsigned age_max_ms);
+                        const struct volume *only, unsigned limit_ms, struct tolerance tolerance);
 const json_t *survey_of(const json_t *surveys, const gfid_t *node) nowait;
 long long survey_clock_ms(void) nowait; /* since the epoch */
 /* Adds a client's connections to a table of clients; the key tells programs apart. */
@@ -29,6 +29,7 @@ struct survey {
     const struct config *config;
     const char *only; /* a volume; NULL: all */
     bool is_origin;   /* this server makes the report */
+    bool is_routine;  /* see struct tolerance */
     uint64_t until_ns;
     struct stat program; /* that a brick or daemon would run if it started now */
     struct fgroup questions;

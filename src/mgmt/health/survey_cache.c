@@ -20,7 +20,7 @@ uint64_t survey_bricks_digest(struct glusterd *glusterd, const struct volume *vo
             continue;
         bricks_state(glusterd->bricks, volume, i, &state);
         if (state.is_online)
-            digest = XXH64(&state.pid, sizeof(state.pid), digest);
+            digest = XXH64(&state.pid, sizeof(state.pid), digest + state.has_trouble);
     }
     return digest;
 }

@@ -18,7 +18,8 @@ struct survey_cache {
     char *text; /* much smaller than its JSON */
 };
 
-/* Changes when a local brick of the volume starts, ends, or stops responding. 0: none is online. */
+/* Changes when a local brick of the volume starts, ends or stops responding, and when trouble
+ * enters or leaves its reports. 0: none is online. */
 uint64_t survey_bricks_digest(struct glusterd *glusterd, const struct volume *volume) nowait;
 /* Changes with any of those, and with the configuration. */
 uint64_t survey_cache_state(struct glusterd *glusterd, const struct config *config) nowait;

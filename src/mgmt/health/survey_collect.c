@@ -22,7 +22,8 @@ struct visit {
     const struct config *config;
     const struct volume *only;
     gfid_t node;
-    unsigned limit_ms, age_max_ms;
+    unsigned limit_ms;
+    struct tolerance tolerance;
     json_t *survey;
 };
 
@@ -103,11 +104,12 @@ static void visit_run(void *arg)
 {
     struct visit *visit = arg;
     const uint64_t until_ns = env_now_ns() + visit->limit_ms * NS_PER_MS;
-    json_t *request = json_pack("{s:s, s:s*, s:o, s:i, s:i}", "command", "health-survey", "volume",
-                                visit->only ? visit->only->name : NULL, "origin",
+    json_t *request = json_pack("{s:s, s:s*, s:o, s:i, s:i, s:b}", "command", "health-survey",
+                                "volume", visit->only ? visit->only->name : NULL, "origin",
                                 uuid_to_json(&visit->config->node), "limit-ms",
                                 visit->limit_ms - MAX(REPLY_MARGIN_MS, visit->limit_ms / 4),
-                                "age-max-ms", visit->age_max_ms);
+                                "age-max-ms", visit->tolerance.age_max_ms, "routine",
+                                visit->tolerance.is_routine);
     const long long sent_ms = survey_clock_ms();
 
     visit->survey = server_call(visit->glusterd, &visit->node, request, until_ns);
@@ -131,10 +133,10 @@ static bool has_other_data(const struct volume *volume, const gfid_t *node)
 }
 
 json_t *surveys_collect(struct glusterd *glusterd, const struct config *config,
-                        const struct volume *only, unsigned limit_ms, unsigned age_max_ms)
+                        const struct volume *only, unsigned limit_ms, struct tolerance tolerance)
 {
     AUTO_FREE struct visit *visits = calloc(config->members.count + 1, sizeof(*visits));
-    const struct visit like = { glusterd, config, only, config->node, limit_ms, age_max_ms, NULL };
+    const struct visit like = { glusterd, config, only, config->node, limit_ms, tolerance, NULL };
     json_t *surveys = visits ? json_object() : NULL;
     char uuid[UUID_TEXT_SIZE];
     struct fgroup group;

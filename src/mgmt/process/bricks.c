@@ -274,6 +274,7 @@ void bricks_state(struct bricks *bricks, const struct volume *volume, unsigned i
     *ret_state = (struct brick_state){
         .is_local = gfid_equal(&brick->node, &bricks->node),
         .is_online = keeper && keeper_is_online_locked(keeper),
+        .has_trouble = is_up && keeper->has_trouble,
         .port = is_up ? keeper->process.port : 0,
         .pid = is_up ? keeper->process.pid : -1,
         .since_ns = is_up ? keeper->since_ns : 0,
@@ -284,16 +285,18 @@ void bricks_state(struct bricks *bricks, const struct volume *volume, unsigned i
                                                                     : keeper->error);
 }
 
+static struct keeper *keeper_get(struct bricks *bricks, const struct volume *volume, unsigned index)
+{
+    HOLD(&bricks->mutex);
+    struct keeper *keeper = keeper_find_locked(bricks, volume->name, volume->bricks[index].path);
+
+    return keeper ? keeper_ref(keeper) : NULL;
+}
+
 int bricks_ask(struct bricks *bricks, const struct volume *volume, unsigned index,
                const json_t *request, uint64_t until_ns, json_t **ret_reply)
 {
-    AUTO(keeper) keeper = NULL;
-    {
-        HOLD(&bricks->mutex);
-        keeper = keeper_find_locked(bricks, volume->name, volume->bricks[index].path);
-        if (keeper)
-            keeper_ref(keeper);
-    }
+    AUTO(keeper) keeper = keeper_get(bricks, volume, index);
     struct brick_process process = { .fd = -1 };
     if (keeper)
         keeper_process(keeper, &process);
@@ -301,6 +304,22 @@ int bricks_ask(struct bricks *bricks, const struct volume *volume, unsigned inde
                              : -ENOTCONN;
     brick_process_fini(&process);
     return ret;
+}
+
+json_t *bricks_report(struct bricks *bricks, const struct volume *volume, unsigned index,
+                      bool must_test, uint64_t until_ns)
+{
+    AUTO(keeper) keeper = keeper_get(bricks, volume, index);
+
+    return keeper ? keeper_report(keeper, must_test, until_ns) : NULL;
+}
+
+json_t *bricks_calm_report(struct bricks *bricks, const struct volume *volume, unsigned index)
+{
+    HOLD(&bricks->mutex);
+    struct keeper *keeper = keeper_find_locked(bricks, volume->name, volume->bricks[index].path);
+
+    return keeper ? keeper_calm_report_locked(keeper) : NULL;
 }
 
 /* --- the port map ----------------------------------------------------------------------------- */

@@ -41,6 +41,7 @@ void bricks_restart(struct bricks *bricks, const struct volume *volume) nowait;
 
 struct brick_state {
     bool is_local, is_online;
+    bool has_trouble; /* it has reported a heal backlog, or a disk that is slow or fails */
     uint16_t port; /* 0: none */
     pid_t pid;     /* -1: none */
     uint64_t since_ns;             /* when that process was started or found */
@@ -51,6 +52,15 @@ void bricks_state(struct bricks *bricks, const struct volume *volume, unsigned i
 /* A command to a brick's control socket (docs/management.md). -ENOTCONN: it is down. */
 must_check int bricks_ask(struct bricks *bricks, const struct volume *volume, unsigned index,
                           const json_t *request, uint64_t until_ns, json_t **ret_reply);
+
+enum { BRICK_REPORT_AGE_MAX_MS = 11000 }; /* pings come at most 10 s apart */
+/* The brick's state now, by the names of its parts (rpc/brick_report.h). It is owned, and must not
+ * be changed. A part that was not read in time is missing. NULL: the brick has not replied. */
+json_t *bricks_report(struct bricks *bricks, const struct volume *volume, unsigned index,
+                      bool must_test, uint64_t until_ns);
+/* The same as of the latest ping. NULL: that report is too old, incomplete or shows trouble. */
+json_t *bricks_calm_report(struct bricks *bricks, const struct volume *volume,
+                           unsigned index) nowait;
 
 /* The port mapper (spec/wire.md 2): path of a brick to its port. -ENOENT. */
 must_check int bricks_port(struct bricks *bricks, const char *path, uint16_t *ret_port) nowait;

@@ -5,6 +5,7 @@ mgmt_sources += files(
     'bricks/brick_keeper.c',
     'bricks/brick_ping.c',
     'bricks/brick_port.c',
+    'bricks/brick_report.c',
     'bricks/brick_standing.c',
     'bricks/fragment_place.c',
     'handshake.c',

@@ -16,6 +16,7 @@
 #include "mgmt/health/health.h"
 #include "mgmt/health/survey_cache.h"
 #include "mgmt/pool/peers.h"
+#include "mgmt/process/bricks.h"
 #include "rpc/json_fields.h"
 
 #define STATE_FILE "health.json"
@@ -167,13 +168,16 @@ static void view_record_locked(struct monitor *monitor)
     monitor->saved = json_deep_copy(monitor->state.known);
 }
 
-static void report_renew_locked(struct monitor *monitor, uint64_t age_max_ns)
+static void report_renew_locked(struct monitor *monitor, struct tolerance tolerance)
 {
+    const uint64_t age_ms = (uint64_t)tolerance.age_max_ms +
+                            (tolerance.is_routine ? BRICK_REPORT_AGE_MAX_MS : 0);
+
     json_decref(TAKE(monitor->report));
     monitor->wakes_reported = monitor->wakes;
     AUTO(config) before = pool_get(monitor->glusterd->pool);
-    monitor->report = health_report_recent(monitor->glusterd, (unsigned)(age_max_ns / NS_PER_MS));
-    monitor->report_ns = env_now_ns() - age_max_ns;
+    monitor->report = health_report_recent(monitor->glusterd, tolerance);
+    monitor->report_ns = env_now_ns() - age_ms * NS_PER_MS;
     AUTO(config) after = pool_get(monitor->glusterd->pool);
     if (before == after)
         task_ids_add(monitor->report, after);
@@ -192,12 +196,12 @@ json_t *monitor_report(struct monitor *monitor, uint64_t age_max_ns)
     FLOCK(&monitor->reporting);
 
     if (!monitor->report || env_now_ns() - monitor->report_ns >= age_max_ns)
-        report_renew_locked(monitor, 0);
+        report_renew_locked(monitor, (struct tolerance){ 0 });
     return json_incref(monitor->report);
 }
 
-/* While nothing is new, what another server has asked for since our last round will do. The
- * leader acts on its reports, so they are always new. */
+/* While nothing is new, the bricks' own reports will do, and so will what another server has asked
+ * for since our last round. The leader acts on its reports, so it does not take the latter. */
 static json_t *round_report(struct monitor *monitor)
 {
     FLOCK(&monitor->reporting);
@@ -205,12 +209,13 @@ static json_t *round_report(struct monitor *monitor)
     const bool shares = monitor->is_routine &&
                         config->members.count >= HEALTH_SHARING_SERVERS_MIN &&
                         !peers_is_leader(monitor->glusterd, config);
-    const uint64_t age_ns = env_now_ns() - monitor->round_ns;
+    const uint64_t age_ms = (env_now_ns() - monitor->round_ns) / NS_PER_MS;
+    const struct tolerance tolerance = { monitor->is_routine, shares ? (unsigned)age_ms : 0 };
 
     monitor->is_routine = true;
     monitor->round_ns = env_now_ns();
     json_object_clear(monitor->changed);
-    report_renew_locked(monitor, shares ? age_ns : 0);
+    report_renew_locked(monitor, tolerance);
     return json_incref(monitor->report);
 }
 

@@ -44,6 +44,7 @@ void keeper_unref(struct keeper *keeper)
     brick_process_fini(&keeper->process);
     brick_files_fini(&keeper->files);
     volume_unref(keeper->volume);
+    json_decref(keeper->report);
     free(keeper->name);
     bricks_unref(keeper->bricks);
     free(keeper);
@@ -219,7 +220,8 @@ static int keeper_bring_up(struct keeper *keeper, char error[BRICKS_ERROR_SIZE])
     keeper->ended_ns = keeper->ping_ns = keeper->lost_ns = 0;
     keeper->phase = PHASE_RUNNING;
     keeper->is_answering = is_new;
-    keeper->has_died = keeper->must_restart = false;
+    keeper->has_died = keeper->must_restart = keeper->has_trouble = false;
+    json_decref(TAKE(keeper->report));
     keeper->since_ns = env_now_ns();
     keeper->is_kicked &= !is_new; /* one that was found may be about to fail */
     keeper->error[0] = '\0';

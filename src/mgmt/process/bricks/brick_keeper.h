@@ -32,6 +32,9 @@ struct keeper {
     uint64_t ended_ns, ping_ns;   /* when it was told to end; when it is asked next */
     uint64_t lost_ns;             /* since when its socket is missing; 0: it is there */
     unsigned doubts, dispelled;   /* of `start force`: its answers of before do not count */
+    json_t *report;               /* of the process; is replaced, never changed. NULL: none */
+    uint64_t report_ns;           /* when that was asked for */
+    bool has_trouble;             /* by its reports */
     char error[BRICKS_ERROR_SIZE];
 };
 
@@ -67,6 +70,18 @@ must_check int brick_socket_ask(const char *socket, const json_t *request, uint6
                                 json_t **ret_reply);
 void keeper_process(struct keeper *keeper, struct brick_process *ret_process);
 void keeper_ping_locked(struct keeper *keeper);
+
+/* brick_report.c */
+struct report_request {
+    bool must_test;
+    uint64_t limit_ms, until_ns; /* for the brick to read its state, and for its reply */
+};
+/* Pings the process. *ret_report is owned, and NULL for a brick of an earlier release. */
+must_check int keeper_ask_changes(struct keeper *keeper, const struct brick_process *process,
+                                  const struct report_request *wanted, json_t **ret_report);
+/* As bricks_report and bricks_calm_report. */
+json_t *keeper_report(struct keeper *keeper, bool must_test, uint64_t until_ns);
+json_t *keeper_calm_report_locked(const struct keeper *keeper);
 
 /* brick_port.c */
 must_check int keeper_choose_port(struct keeper *keeper, uint16_t last);

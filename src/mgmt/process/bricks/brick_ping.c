@@ -7,6 +7,7 @@
 
 enum {
     PING_LIMIT_S = 10,
+    REPORT_LIMIT_MS = 1000, /* then the brick replies without the parts that wait for its disk */
 };
 
 int brick_socket_ask(const char *socket, const json_t *request, uint64_t until_ns,
@@ -42,20 +43,15 @@ void keeper_process(struct keeper *keeper, struct brick_process *ret_process)
 
 /* A brick that does not know our commands answers as well; of one that somebody started without a
  * socket we can only see that it listens. */
-static bool process_answers(const struct brick_process *process)
+static bool process_answers(struct keeper *keeper, const struct brick_process *process)
 {
-    uint64_t until_ns = env_now_ns() + PING_LIMIT_S * NS_PER_S;
-    json_t *request = json_pack("{s:s}", "command", "ping"), *reply = NULL;
-    int ret = -ENOMEM;
+    const struct report_request wanted = { .limit_ms = REPORT_LIMIT_MS,
+                                           .until_ns = env_now_ns() + PING_LIMIT_S * NS_PER_S };
+    json_auto_t *report = NULL;
 
     if (!process->socket)
-        ret = process->pid && !port_is_free(process->port) ? 0 : -ENOTCONN;
-    else if (request)
-        ret = brick_socket_ask(process->socket, request, until_ns, &reply);
-    if (ret == 0 && command_number(reply, "ret", -1) != 0)
-        ret = -EAGAIN; /* it is starting, which may yet fail, or ending */
-    json_decref(request);
-    json_decref(reply);
+        return process->pid && !port_is_free(process->port);
+    const int ret = keeper_ask_changes(keeper, process, &wanted, &report);
     return ret == 0 || ret == -EREMOTEIO;
 }
 
@@ -79,7 +75,7 @@ static void ping_run(void *arg)
     unsigned doubts = keeper_doubts(keeper);
 
     keeper_process(keeper, &process);
-    bool is_answering = process_answers(&process);
+    bool is_answering = process_answers(keeper, &process);
     bool is_lost = !is_answering && socket_is_missing(&process);
     pid_t pid = process.pid;
     brick_process_fini(&process);
