@@ -51,7 +51,7 @@ int main(int argc, char **argv)
         return !mount_is_dead(argv[2]);
     if (argc > 1 && strcmp(argv[1], HAND_OVER_VERB) == 0)
         return hand_over_main(argc - 1, argv + 1);
-    const bool is_successor = successor_detect(&argc, &argv);
+    const enum service_origin origin = successor_detect(&argc, &argv);
     predecessor_remember(argc, argv);
     args_parse(&args, argc, argv);
     look_up_enable(&args);
@@ -61,11 +61,11 @@ int main(int argc, char **argv)
         process_set_oom_score(args.oom_score);
     else if (args.mount_point)
         oom_score_lower();
-    if (!args.no_daemon && !is_successor)
+    if (!args.no_daemon && origin == ORIGIN_COMMAND)
         process_daemonize(args.mount_point ? DETACH_WHEN_READY : DETACH_AT_ONCE);
     process_reserve_files();
     static struct service service = { .args = &args };
-    service.is_successor = is_successor;
+    service.origin = origin;
     int ret = service.signal_fd = env_signal_open(service_signals, service_signal_count);
     /* from here on others may know our pid */
     log_info(args.name, 0, "Pid of current running process is %d", (int)getpid());

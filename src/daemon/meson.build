@@ -8,6 +8,7 @@ daemon_sources = files(
     'handover/channel.c',
     'handover/command.c',
     'handover/predecessor.c',
+    'handover/recovery.c',
     'handover/successor.c',
     'look_up.c',
     'main.c',

@@ -21,6 +21,8 @@
 #include "graph/statedump.h"
 #include "rpc/mgmt.h"
 #include "xlators/mount/fuse/fuse.h"
+#include "xlators/mount/fuse/recovery/owner.h"
+#include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/nfs/server/server.h"
 
 enum {
@@ -311,7 +313,7 @@ static int graph_load(struct service *service)
     ret = volfile_load(service->args, service->text, bytes, &volfile);
     if (ret == 0)
         ret = graph_make(service, volfile);
-    if (ret == 0)
+    if (ret == 0 && service->origin != ORIGIN_CRASH)
         ret = graph_start(service->graph);
     if (ret == 0 && service->manager)
         ret = manager_serving(service->manager);
@@ -328,6 +330,7 @@ static void stop_ask(struct service *service)
 {
     HOLD(&service->mutex);
 
+    owner_forbid_recovery();
     follow_end(&service->follow);
     manager_end(service->manager); /* somebody may be waiting for it */
     service->must_stop = true;
@@ -416,7 +419,13 @@ static int mount_make(struct service *service)
         .ended = mount_ended,
         .arg = service,
     };
-    if (service->is_successor) {
+    if (service->origin == ORIGIN_CRASH) {
+        recovery_take_over(service, &config);
+        (void)brick_await(service); /* without bricks it serves as in any outage */
+        recovery_serve(service);
+        return 0;
+    }
+    if (service->origin == ORIGIN_HAND_OVER) {
         successor_run(service, &config);
         return 0;
     }
@@ -436,6 +445,8 @@ static int mount_make(struct service *service)
     if (ret < 0)
         return ret;
 
+    if (may_change_process(service->args))
+        fuse_recovery_enable(service->graph->top->state, recovery_command);
     ret = fuse_mount(&config, service->graph, &service->fuse);
     if (ret < 0) {
         log_error("fuse", 0, "%s", config.error);
@@ -592,7 +603,7 @@ static int service_start(struct service *service)
         ret = graph_load(service);
     if (ret == 0 && service->args->mount_point)
         ret = mount_make(service);
-    if (ret == 0 && service->args->metrics_port && !service->is_successor)
+    if (ret == 0 && service->args->metrics_port && service->origin == ORIGIN_COMMAND)
         ret = metrics_new(service->args->metrics_port, service_page, service, &service->metrics);
     return ret;
 }

@@ -18,13 +18,19 @@ struct fuse;
 struct manager;
 struct metrics;
 
+enum service_origin {
+    ORIGIN_COMMAND,
+    ORIGIN_HAND_OVER, /* it takes a running mount over */
+    ORIGIN_CRASH,     /* it recovers one */
+};
+
 struct service {
     const struct args *args;
     const char *volfile_id;  /* NULL: that of the command line */
     int signal_fd;
     int status;              /* of the process, afterwards */
     uint64_t began_ns;
-    bool is_successor;       /* it takes a running mount over */
+    enum service_origin origin;
 
     struct graph *graph;
     struct fuse *fuse;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Whatever state a mount is given: it is refused with a reason, or it can be saved again. */
+/* Whatever state a mount is given: it is refused with a reason, or it can be saved again. An
+ * input that begins with `L` is the ledger of a crashed process. */
 #include "xlators/mount/fuse/handover/handover.h"
 
 #include <stdlib.h>
@@ -7,6 +8,7 @@
 
 #include "core/env.h"
 #include "graph/graph.h"
+#include "xlators/mount/fuse/recovery/recovery.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -17,6 +19,25 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static const char text[] = CLIENT("a") CLIENT("b")
     CLIENT("c") "volume set\ntype cluster/replicate\nsubvolumes a b\nend-volume\n"
                 "volume top\ntype cluster/distribute\nsubvolumes set c\nend-volume\n";
+
+/* An input lacks the end of the ledger's `connection`, which is nearly always unused. */
+static int ledger_load(struct fuse *fuse, struct handover *state)
+{
+    enum {
+        HEAD_BYTES = 192
+    };
+    AUTO_FREE uint8_t *input = TAKE(state->data);
+    const size_t size = state->size - 1, head = MIN(size, (size_t)HEAD_BYTES);
+    const size_t bytes = head < HEAD_BYTES ? size : sizeof(struct ledger) + size - head;
+    AUTO_FREE uint8_t *ledger = calloc(1, bytes ?: 1);
+
+    if (!ledger)
+        abort();
+    memcpy(ledger, input + 1, head);
+    memcpy(ledger + bytes - (size - head), input + 1 + head, size - head);
+    state->size = 0;
+    return fuse_recovery_load(fuse, state, (const struct ledger *)ledger, bytes);
+}
 
 /* The graph is never started, so it connects to nothing. */
 static void load(void *arg)
@@ -33,7 +54,8 @@ static void load(void *arg)
         abort();
     for (int i = 0; i < 2; i++)
         handover_add_descriptor(state, env_openat(AT_FDCWD, "/dev/null", O_RDONLY, 0));
-    if (fuse_handover_transfer(graph->top->state, state) < 0)
+    const bool is_ledger = state->size > 0 && state->data[0] == 'L';
+    if ((is_ledger ? ledger_load : fuse_handover_transfer)(graph->top->state, state) < 0)
         assert(state->why[0]);
     else if (fuse_handover_transfer(graph->top->state, &again) == -EBADMSG)
         abort();

@@ -4,20 +4,22 @@ import os
 import pathlib
 import re
 
+import cluster
 import harness
 
 
 class Mount:
-    def __init__(self, pool, host=None, args=()):
+    def __init__(self, pool, host=None, args=(), volume="v"):
         self.test, self.host, self.pauses_ms = pool.test, host or pool.client, []
+        self.pool = pool
         self.home = pathlib.Path(self.test.fresh_dir("moving"))
         self.dir = pathlib.Path(pool.dir, self.home.name)
         self.program = harness.program_path("ours", "glusterfs")
         self.installed = self.home / "glusterfs"
         self.dir.mkdir()
         self.install()
-        self.host.run([str(self.installed), "-s", "s1", "--volfile-id=v", f"-l{self.home}/log",
-                       *args, str(self.dir)])
+        self.host.run([str(self.installed), "-s", "s1", "--volfile-id=" + volume,
+                       f"-l{self.home}/log", *args, str(self.dir)])
 
     def install(self, script=None):
         self.installed.unlink(missing_ok=True)
@@ -29,10 +31,28 @@ class Mount:
 
     def hand_over(self):
         """Returns the new process."""
-        text = self.test.run([self.program, "--hand-over", str(self.dir)], limit=120).text
+        def attempt():
+            text = self.test.run([self.program, "--hand-over", str(self.dir)], ok=None,
+                                 limit=120).text
+            return "it is starting" not in text and text      # a recovery serves before it ends
+
+        text = self.test.await_true(attempt, "the process has started", 120)
+        self.test.require(": handed over" in text, text)
         pid, pause_ms = map(int, re.search(r"process (\d+) after a pause of (\d+)", text).groups())
         self.pauses_ms.append(pause_ms)
         return pid
+
+    def processes(self):
+        text = self.test.run(["pgrep", "-f", f"^{self.installed} "], ok=None).text
+        return list(map(int, text.split()))
+
+    def crash(self):
+        """Returns when a new process serves."""
+        cluster.kill(self.processes())
+        os.statvfs(self.dir)
+
+    def log(self):
+        return (self.home / "log").read_text()
 
     def check_refusal(self, reason, prefix=(), path=None):
         text = self.test.run([*prefix, self.program, "--hand-over", str(path or self.dir)],
@@ -41,5 +61,6 @@ class Mount:
 
     def umount(self):
         pauses = sorted(self.pauses_ms)
-        print(f"{len(pauses)} pauses: median {pauses[len(pauses) // 2]} ms, max {pauses[-1]} ms")
+        if pauses:
+            print(f"{len(pauses)} pauses: median {pauses[len(pauses) // 2]}, max {pauses[-1]} ms")
         self.test.run(["umount", str(self.dir)])

@@ -283,13 +283,13 @@ def pods_outlive_the_driver(test, site):
         site.start_driver()
         log.write(b"written")
         os.fsync(log.fileno())
-    cluster.kill(support.clients_of(site.staging(key)))
+    cluster.kill_mounts(support.clients_of(site.staging(key)))
     test.check(site.stats(key, pod).volume_condition.abnormal, "a dead client is reported")
     site.call("NodePublishVolume", volume_id=key, staging_target_path=site.staging(key),
               target_path=pod, volume_capability=ANY)
     test.equal(pathlib.Path(pod, "log").read_text(), "written", "publishing mounts again")
     site.detach(key, pod)
-    cluster.kill(support.clients_of("/run/mortar-csi/volume"))
+    cluster.kill_mounts(support.clients_of("/run/mortar-csi/volume"))
     site.call("DeleteVolume", volume_id=key)
     test.equal(site.claims(), set(), "the controller mounts again too")
 
@@ -323,7 +323,7 @@ def all_servers_are_down(test, site):
         server.kill()
     fails("DeleteVolume", "kube is not available", volume_id=key)
     test.check(site.stats(key, pod).volume_condition.abnormal, "the volume's condition")
-    cluster.kill(support.clients_of(site.staging(key)))
+    cluster.kill_mounts(support.clients_of(site.staging(key)))
     for _ in range(2):  # a failed attempt to mount again leaves the volume staged
         fails("NodePublishVolume", "no server answers", volume_id=key, target_path=pod,
               staging_target_path=site.staging(key), volume_capability=ANY)

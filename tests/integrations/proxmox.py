@@ -106,7 +106,7 @@ def client_is_replaced_only_when_dead(test, storage):
         os.kill(pid, signal.SIGSTOP)
     storage.fails("activate_storage", "no answer within 8 s", limit_s=10)
     test.equal(support.mount_ids(storage.path), before, "the mount of a stopped client")
-    cluster.kill(clients)
+    cluster.kill_mounts(clients)
     test.await_true(storage.is_active, "it mounts again")
     test.equal(len(support.mount_ids(storage.path)), 1, "mounts")
     test.check("base.qcow2" in os.listdir(storage.path + "/images"), "the images are there")

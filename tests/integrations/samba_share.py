@@ -77,7 +77,7 @@ def file_ids_do_not_depend_on_the_mount(test, site):
 
 
 def a_missing_mount_is_made_or_refuses_clients(test, site):
-    cluster.kill(support.clients_of(TARGET))
+    cluster.kill_mounts(support.clients_of(TARGET))
     test.check("hello" in site.client("ls"), "a dead mount is replaced")
     site.server.run(["umount", "--lazy", TARGET])
     site.server.run(["touch", TARGET + "/stray"], ok=(1,))

@@ -64,6 +64,22 @@ def kill(pids):
                 raise harness.Failed("a process survived SIGKILL")
 
 
+def guards_of(pid):
+    """The shell that would start a new process for this mount's."""
+    found = []
+    for other in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with contextlib.suppress(OSError), open(f"/proc/{other}/cmdline", "rb") as cmdline:
+            if cmdline.read().endswith(b"\0fuse-guard\0%07d\0" % pid):
+                found.append(other)
+    return found
+
+
+def kill_mounts(pids):
+    """Leaves their mounts dead, as the end of a whole cgroup does."""
+    kill([guard for pid in pids for guard in guards_of(pid)])
+    kill(pids)
+
+
 def invite(server, name, *access):
     """Returns the client's token, or None if it has joined."""
     return json.loads(server.gluster("client", "add", name, *access, "--json"))["token"]

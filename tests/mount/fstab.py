@@ -117,7 +117,7 @@ def mount_replaces_a_dead_mount(test, target):
     test.run(["mount", target])
     for words in [target], ["-o", "remount", target], ["-t", "glusterfs", "srv:v", target + "/"]:
         busy = os.open(target, os.O_PATH)
-        cluster.kill([process_of(test, target)])
+        cluster.kill_mounts([process_of(test, target)])
         test.await_true(lambda: harness.errno_of(os.statvfs, target) == errno.ENOTCONN, "it dies")
         test.run(["mount", "-t", "glusterfs", "srv:missing", target], ok=(1,))
         test.equal(harness.errno_of(os.listdir, target), errno.ENOTCONN, "after a failed mount")

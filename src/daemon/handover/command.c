@@ -60,6 +60,8 @@ static bool mount_hand_over(const char *path, struct map *done)
     ret = map_put(done, &st.st_dev, sizeof(st.st_dev)) ? request_send(fd, &result) : -ENOMEM;
     if (ret == -ENOTTY || ret == -ENOSYS)
         return refuse(path, "it runs GlusterFS or Mortar before 0.7: unmount it and mount again");
+    if (ret == -EIO)
+        return refuse(path, "its process has died meanwhile: see the mount's log");
     if (ret == -EPERM)
         return refuse(path, "only root or the mount's owner may do that");
     if (ret < 0 || result.pid == 0)

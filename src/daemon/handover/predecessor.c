@@ -47,6 +47,47 @@ void predecessor_remember(int argc, char **argv)
         successor_words = TAKE(words);
 }
 
+static void word_quote(FILE *out, const char *word)
+{
+    fputc('\'', out);
+    for (; *word; word++)
+        if (*word == '\'')
+            fputs("'\\''", out);
+        else
+            fputc(*word, out);
+    fputc('\'', out);
+}
+
+/* To enter a directory of the mount, the new process would need its own reply. */
+char *recovery_command(const char *mountpoint)
+{
+    char *text = NULL;
+    size_t bytes;
+    FILE *out = successor_words ? open_memstream(&text, &bytes) : NULL;
+
+    if (!out)
+        return NULL;
+    const char *directory = successor_words[1] + strlen(TAKE_OVER_OPTION);
+    const size_t length = strlen(mountpoint);
+    const bool is_inside = strncmp(directory, mountpoint, length) == 0 &&
+                           (directory[length] == '/' || directory[length] == '\0');
+    word_quote(out, successor_words[0]);
+    fputs(" " RECOVER_OPTION, out);
+    word_quote(out, is_inside ? "/" : directory);
+    for (char **word = successor_words + 2; *word; word++) {
+        fputc(' ', out);
+        word_quote(out, *word);
+    }
+    if (fclose(out) != 0)
+        free(TAKE(text));
+    return text;
+}
+
+bool may_change_process(const struct args *args)
+{
+    return !args->no_daemon && !args->pid_file && !args->socket_file;
+}
+
 static int successor_start(struct successor *next)
 {
     int pair[2];
@@ -101,9 +142,7 @@ static int offer_send(const struct service *service, int channel)
 
 static int service_check(struct service *service, struct handover *state)
 {
-    const struct args *args = service->args;
-
-    if (args->no_daemon || args->pid_file || args->socket_file)
+    if (!may_change_process(service->args))
         handover_fail(state, -EOPNOTSUPP,
                       "it runs with --no-daemon, --pid-file or --socket-file, "
                       "and its supervisor would miss the process");
@@ -126,10 +165,10 @@ static _Noreturn void leave(struct service *service, const struct successor *nex
     log_fix_level(LOG_ERROR);                         /* the bricks are about to disconnect it */
     (void)!channel_send(next->channel, MESSAGE_LEFT); /* the successor may not have waited */
     const int ret = channel_expect(next->channel, MESSAGE_SERVING, SERVING_LIMIT_S);
-    if (ret == -EPIPE) {
-        log_error("fuse", 0, "process %d has ended, and the mount with it", next->pid);
-        guard_abort();
-    }
+    if (ret == 0)
+        guard_dismiss();
+    else /* the guard of whichever process is the owner goes on from here */
+        log_error("fuse", ret, "process %d has not begun to serve", next->pid);
     log_flush(true);
     _exit(ret < 0);
 }

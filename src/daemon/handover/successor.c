@@ -9,6 +9,7 @@
 #include "daemon/handover/channel.h"
 #include "daemon/handover/handover.h"
 #include "daemon/metrics.h"
+#include "xlators/mount/fuse/recovery/recovery.h"
 
 #define BRICKS_LIMIT_NS (10 * NS_PER_S)
 #define PORT_RETRY_NS (200 * NS_PER_MS)
@@ -20,17 +21,21 @@ enum {
     PORT_ATTEMPTS = 10,
 };
 
-bool successor_detect(int *argc, char ***argv)
+enum service_origin successor_detect(int *argc, char ***argv)
 {
     char **words = *argv;
+    const char *first = *argc < 2 ? "" : words[1];
+    const bool has_crashed = strncmp(first, RECOVER_OPTION, strlen(RECOVER_OPTION)) == 0;
 
-    if (*argc < 2 || strncmp(words[1], TAKE_OVER_OPTION, strlen(TAKE_OVER_OPTION)) != 0)
-        return false;
-    (void)!chdir(words[1] + strlen(TAKE_OVER_OPTION)); /* only relative paths need it */
+    if (!has_crashed && strncmp(first, TAKE_OVER_OPTION, strlen(TAKE_OVER_OPTION)) != 0)
+        return ORIGIN_COMMAND;
+    if (has_crashed)
+        recovery_detach();
+    (void)!chdir(strchr(first, '=') + 1); /* only relative paths need it */
     words[1] = words[0];
     ++*argv;
     --*argc;
-    return true;
+    return has_crashed ? ORIGIN_CRASH : ORIGIN_HAND_OVER;
 }
 
 /* No cleanup: the files, and their backing files in the kernel, may still be the predecessor's. */
@@ -81,7 +86,7 @@ static bool *trial_run(struct service *service)
 }
 
 /* The predecessor has the port until it has ended. The mount matters more than its metrics. */
-static void metrics_take(struct service *service)
+void successor_take_metrics(struct service *service)
 {
     const char *port = service->args->metrics_port;
 
@@ -99,14 +104,16 @@ void successor_run(struct service *service, const struct fuse_mount_config *conf
 
     require(&state, chdir("/") < 0 ? -errno : service_graph_replace(service));
     struct fuse *fuse = service->graph->top->state;
+    fuse_recovery_enable(fuse, recovery_command);
     require(&state, channel_send(CHANNEL, MESSAGE_READY));
     require(&state, channel_receive_state(CHANNEL, &state, PREDECESSOR_LIMIT_S));
     require(&state, fuse_handover_transfer(fuse, &state));
     handover_fini(&state);
+    require(&state, fuse_handover_guard(fuse));
     require(&state, channel_send(CHANNEL, MESSAGE_LOADED));
     require(&state, channel_expect(CHANNEL, MESSAGE_COMMIT, PREDECESSOR_LIMIT_S));
 
-    fuse_handover_accept(fuse, config);
+    require(&state, fuse_handover_accept(fuse, config));
     (void)!channel_expect(CHANNEL, MESSAGE_LEFT, LEFT_LIMIT_S); /* otherwise its leases expire */
     require(&state, graph_start(service->graph));
     const char *missing = bricks_await(service, connected);
@@ -115,5 +122,5 @@ void successor_run(struct service *service, const struct fuse_mount_config *conf
     service->fuse = fuse;
     require(&state, fuse_handover_serve(fuse));
     (void)!channel_send(CHANNEL, MESSAGE_SERVING); /* it may have been killed */
-    metrics_take(service);
+    successor_take_metrics(service);
 }

@@ -4,7 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "graph/handover/recoveries.h"
 #include "graph/opener.h"
+
+struct recoveries recoveries;
 
 void handover_drop_slot(struct handover *state, struct xlator *xl, struct fd *fd)
 {

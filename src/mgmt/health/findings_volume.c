@@ -498,6 +498,26 @@ static void client_outdated(struct finding *f)
         finding_fix(f, field_text(first, "address"), "umount <DIRECTORY> && mount <DIRECTORY>");
 }
 
+static void mount_recovered(struct finding *f)
+{
+    const json_t *first = NULL;
+    long long count = 0;
+
+    for_each_in(client, f->volume, "clients") {
+        if (field_is_known(client, "recoveries") && count++ == 0)
+            first = client;
+    }
+    if (count == 0)
+        return;
+    finding_text(f,
+                 "Volume %s has %s whose process has crashed and was replaced in the last day; "
+                 "%spid %lld on %s has had %s.",
+                 f->name, human_count(count, "mount", "mounts").text,
+                 count > 1 ? "for example, " : "", field_number(first, "pid"),
+                 field_text(first, "address"),
+                 human_count(field_number(first, "recoveries"), "crash", "crashes").text);
+}
+
 const struct finding_kind volume_findings[] = {
     { "SET_UNAVAILABLE", SEVERITY_CRITICAL, SCOPE_SET, set_unavailable, NULL },
     { "ONLY_COPY_DOWN", SEVERITY_CRITICAL, SCOPE_SET, only_copy_down,
@@ -532,6 +552,8 @@ const struct finding_kind volume_findings[] = {
       "It takes effect when a client next mounts the volume or opens an image." },
     { "SHARD_CLIENT_UNSAFE", SEVERITY_NOTICE, SCOPE_VOLUME, sharded_glusterfs_client,
       "Install Mortar's client there first. The guide's clients.md lists the faults." },
+    { "MOUNT_RECOVERED", SEVERITY_NOTICE, SCOPE_VOLUME, mount_recovered,
+      "The mount's log names the processes whose open files fail. Restart them." },
     { "CLIENT_OUTDATED", SEVERITY_NOTICE, SCOPE_VOLUME, client_outdated,
       "Install the current packages first. Restart programs that use libgfapi." },
     { 0 },

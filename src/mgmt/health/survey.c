@@ -195,6 +195,8 @@ static void connection_add(json_t *table, const json_t *connection)
              field_text(client, "kind"), pid);
     if (command_truth(connection, "keyless"))
         field_put(client, "keyless", json_true());
+    if (field_is_known(connection, "recoveries"))
+        field_put(client, "recoveries", json_integer(field_number(connection, "recoveries")));
     if (field_is_known(connection, "key"))
         field_put(client, "key", json_string(field_text(connection, "key")));
     survey_add_client(table, key, client);

@@ -19,6 +19,7 @@
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/recovery/notes.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/tree.h"
 
@@ -129,6 +130,7 @@ static void note_attributes(const struct request *req, const struct iatt *stat)
     vouch_note_stat(req, inode, stat);
     if (!state)
         return;
+    ledger_note_permissions(state, inode);
     removed_note_attributes(req, inode, &state->last, stat);
     if (S_ISREG(stat->mode))
         pages_note_size(state, stat->size, false);

@@ -12,6 +12,7 @@
 #include "graph/cookie_depth.h"
 #include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/lock.h"
+#include "xlators/mount/fuse/recovery/notes.h"
 
 enum { WIRE_PER_NAME = 5 }; /* an entry with attributes beside the kernel's bare one, at most */
 enum { PLUS_ENTRIES_MAX = 10000 }; /* of a listing: the kernel keeps an inode for each */
@@ -35,6 +36,8 @@ int opendir_run(struct request *req)
     if (!handle)
         return -ENOMEM;
     (void)TAKE(fd); /* the handle's now */
+    handle->opener = (struct thread_ids){ req->in.uid, req->in.gid };
+    ledger_note_open(handle, req->in.unique);
     struct fuse_open_out out = { .fh = handle->id };
     ret = request_reply(req, &out, sizeof(out));
     if (ret < 0)

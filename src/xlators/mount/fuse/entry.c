@@ -18,6 +18,8 @@
 #include "xlators/mount/fuse/names/mount_points.h"
 #include "xlators/mount/fuse/names/moved.h"
 #include "xlators/mount/fuse/names/whiteout.h"
+#include "xlators/mount/fuse/recovery/notes.h"
+#include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/tree.h"
 
@@ -27,19 +29,23 @@ enum {
 
 /* --- answers that name an inode --------------------------------------------------------------- */
 /* Counts a look-up. 0: no memory. */
-static uint64_t nodeid_get(const struct request *req, struct inode *inode)
+static uint64_t nodeid_get(const struct request *req, struct inode *inode,
+                           const struct inode_state *state)
 {
     if (req->operation->flags & OP_NAMES)
         changes_note(req->fuse, inode);
     if (req->way && S_ISDIR(inode->type))
         return alias_get(req, inode);
     inode_lookups_add(inode);
+    ledger_note_lookups(state, 1);
     return inode_nodeid(inode);
 }
 
 void nodeid_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count)
 {
     count_add(&fuse->inodes_forgotten, 1);
+    if (!nodeid_is_known(fuse, nodeid))
+        return;
     if (nodeid_is_tree(nodeid))
         tree_forget(fuse, nodeid, count);
     else if (nodeid_is_alias(nodeid))
@@ -61,7 +67,7 @@ int entry_fill(struct request *req, const char *name, const struct iatt *stat,
     removed_note_attributes(req, inode, &state->last, stat);
     if (S_ISREG(stat->mode))
         pages_note_size(state, stat->size, true);
-    uint64_t nodeid = nodeid_get(req, inode);
+    uint64_t nodeid = nodeid_get(req, inode, state);
     if (!nodeid)
         return -ENOMEM;
     const bool is_named = !req->way && name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
@@ -71,6 +77,7 @@ int entry_fill(struct request *req, const char *name, const struct iatt *stat,
         moved_note_parent(req->fuse, inode, request_inode(req));
 
     vouch_note_stat(req, inode, stat);
+    ledger_note_permissions(state, inode);
     entry_out_fill(req, name, nodeid, stat, ret_entry);
     *ret_inode = TAKE(inode);
     return 0;

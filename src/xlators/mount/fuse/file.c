@@ -14,6 +14,7 @@
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/lock.h"
 #include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/recovery/notes.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/tree.h"
 
@@ -49,6 +50,9 @@ int open_reply_fill(struct request *req, struct handle *handle, const struct ope
     int ret = pages_open_begin(req, handle, file, ret_out);
     if (ret < 0)
         return ret;
+    ledger_note_open(handle, req->in.unique);
+    if (req->in.opcode == FUSE_CREATE || (handle->fd->flags & O_TRUNC))
+        ledger_note_creation(handle);
     if ((handle->fd->flags & O_TRUNC) || ((handle->fd->flags & O_CREAT) && file->size == 0))
         handle->inode_state->no_capability_until_ns =
             env_now_ns() + (uint64_t)(fuse->options.attribute_timeout * NS_PER_S);

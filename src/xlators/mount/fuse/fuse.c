@@ -12,7 +12,8 @@
  * A request's way: device.c reads it, request.c gives it a fiber and finds its handler (entry.c,
  * attr.c, file.c, dir.c, lock.c, xattr.c, init.c), the handler calls the child and replies. What is
  * below .meta is answered here (tree.c). pages/ and names/ own what the kernel caches of data and
- * of names, callers/ finds out who is calling, and process/ has the helper processes. */
+ * of names, callers/ finds out who is calling, and process/ has the helper processes. handover/
+ * and recovery/ let the mount outlive this process. */
 #include "xlators/mount/fuse/fuse.h"
 
 #include <errno.h>
@@ -28,7 +29,7 @@
 #include "xlators/mount/fuse/limit.h"
 #include "xlators/mount/fuse/mount.h"
 #include "xlators/mount/fuse/pages/pages.h"
-#include "xlators/mount/fuse/process/guard.h"
+#include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/mount/fuse/replaced.h"
 #include "xlators/mount/fuse/request.h"
 #include "xlators/mount/fuse/sync/syncfs.h"
@@ -92,14 +93,6 @@ void fuse_chores_start(struct fuse *fuse)
                  "lru-limit is not enforced");
 }
 
-void fuse_guard_start(struct fuse *fuse)
-{
-    int ret = guard_start(fuse->mount_dev);
-    if (ret < 0)
-        log_info(fuse->xl, ret, "cannot guard the connection: if this process is killed, users of "
-                                "the mount may hang until `umount -f`");
-}
-
 static int fuse_prepare(struct fuse *fuse, const struct fuse_mount_config *config)
 {
     fuse->root = inode_get(fuse->xl->graph->inodes, &gfid_root);
@@ -136,11 +129,13 @@ int fuse_mount(struct fuse_mount_config *config, struct graph *graph, struct fus
     fuse->mount_dev = request.dev;
     fuse->mounted = true;
     fuse->is_made_by_root = geteuid() == 0;
+    fuse->handover.stops_readers = true; /* until the guard has all descriptors */
     ret = device_start(fuse, request.fd, lane_self());
     if (ret < 0)
         return ret;
-    fuse_guard_start(fuse);
     clones_start(fuse);
+    recovery_guard_mount(fuse);
+    readers_release(fuse);
     fuse_chores_start(fuse);
     *ret_fuse = fuse;
     return 0;
@@ -342,6 +337,7 @@ static int fuse_init(struct xlator *xl)
     struct fuse *fuse = xl->state;
 
     fuse->xl = xl;
+    fuse->recovery.owner_fd = -1;
     fuse->is_sole_writer = option_set_get(&xl->options, "fopen-keep-cache") &&
                            !fuse->options.auto_invalidation;
     fuse->coherence.has_negative_timeout = option_set_get(&xl->options, "negative-timeout");
@@ -372,6 +368,8 @@ static void fuse_fini(struct xlator *xl)
     if (fuse->root && fuse_drain(fuse, FINI_WAIT_MS))
         fuse_release_all(fuse);
     traffic_end(fuse);
+    if (fuse->recovery.owner_fd >= 0)
+        env_close(fuse->recovery.owner_fd);
     fmutex_fini(&fuse->changes.syncing);
     free(fuse->mountpoint);
     free(fuse->ring_queues);

@@ -19,6 +19,7 @@ enum {
     WIRE_STATX = 52,
     WIRE_COPY_FILE_RANGE_64 = 53,
 
+    WIRE_NOTIFY_RESEND = 7,
     WIRE_NOTIFY_PRUNE = 9,
     WIRE_MINOR_PRUNE = 45, /* Linux 6.18 */
     WIRE_MINOR_FUSEBLK_SYNCFS = 45,
@@ -36,9 +37,12 @@ enum {
 #define WIRE_INIT_EXT (1ull << 30)
 #define WIRE_INIT_DIRECT_IO_ALLOW_MMAP (1ull << 36)
 #define WIRE_INIT_PASSTHROUGH (1ull << 37)
+#define WIRE_INIT_HAS_RESEND (1ull << 39) /* Linux 6.9 */
 #define WIRE_INIT_ALLOW_IDMAP (1ull << 40)
 #define WIRE_INIT_OVER_IO_URING (1ull << 41)
 #define WIRE_INIT_HAS_SYNCFS (1ull << 44) /* 7.47 */
+
+#define WIRE_UNIQUE_RESENT (1ull << 63)
 
 struct wire_init_in {
     uint32_t major, minor, max_readahead, flags, flags2;

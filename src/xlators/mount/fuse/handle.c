@@ -8,6 +8,8 @@
 
 #include "core/env.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/recovery/fence.h"
+#include "xlators/mount/fuse/recovery/ledger.h"
 #include "xlators/mount/fuse/state.h"
 
 /* --- inodes ----------------------------------------------------------------------------------- */
@@ -21,13 +23,13 @@ uint64_t inode_nodeid(const struct inode *inode)
 
     if (gfid_is_root(&inode->gfid))
         return FUSE_ROOT_ID;
-    return inode->owns_key && key > FUSE_ROOT_ID ? key : ADDRESS_NODE | (uintptr_t)inode;
+    return inode->owns_key && key > FUSE_ROOT_ID ? key : ADDRESS_NODE | id_new(inode);
 }
 
 struct inode *nodeid_inode(const struct fuse *fuse, uint64_t nodeid)
 {
     if (nodeid & ADDRESS_NODE)
-        return (struct inode *)(uintptr_t)(nodeid & ~ADDRESS_NODE);
+        return id_object(nodeid & ~ADDRESS_NODE);
     return nodeid == FUSE_ROOT_ID ? fuse->root : inode_by_key(fuse->root->table, nodeid);
 }
 
@@ -73,6 +75,8 @@ void handle_free(struct fuse *fuse, struct handle *handle)
         HOLD(&fuse->handles_mutex);
         TAILQ_REMOVE(&fuse->handles, handle, link);
     }
+    ledger_remove(handle->record);
+    fence_lower(handle);
     for (struct handle_owner *owner = handle->owners, *next; owner; owner = next) {
         next = owner->next;
         free(owner);
@@ -89,7 +93,7 @@ struct fd *handle_fd_of(struct fuse *fuse, const struct inode *inode)
 
     HOLD(&fuse->handles_mutex);
     TAILQ_FOREACH(handle, &fuse->handles, link)
-    if (handle->fd->inode == inode)
+    if (handle->fd->inode == inode && !handle->is_lost)
         return fd_ref(handle->fd);
     return NULL;
 }

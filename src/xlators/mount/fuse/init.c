@@ -12,6 +12,7 @@
 #include "xlators/mount/fuse/limit.h"
 #include "xlators/mount/fuse/lock.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/recovery/recovery.h"
 
 enum {
     MAJOR = 7,
@@ -25,7 +26,7 @@ static uint64_t flags_wanted(const struct fuse_options *options)
                      FUSE_FLOCK_LOCKS | FUSE_ASYNC_DIO | FUSE_PARALLEL_DIROPS | FUSE_ABORT_ERROR |
                      FUSE_MAX_PAGES | FUSE_CACHE_SYMLINKS | FUSE_HANDLE_KILLPRIV_V2 |
                      FUSE_SETXATTR_EXT | WIRE_INIT_EXT | WIRE_INIT_DIRECT_IO_ALLOW_MMAP |
-                     WIRE_INIT_HAS_SYNCFS;
+                     WIRE_INIT_HAS_SYNCFS | WIRE_INIT_HAS_RESEND;
 
     if (options->file_handle_limit > 0)
         flags |= FUSE_EXPORT_SUPPORT;
@@ -198,6 +199,7 @@ int init_run(struct request *req)
     limit_check(fuse);
     init_fill(fuse, &in, &out);
     pages_init_reply(fuse, &out);
+    recovery_arm_mount(fuse);
     int ret = request_reply(req, &out, sizeof(out));
     if (ret == 0) {
         log_info(fuse->xl, 0, "serving the kernel with FUSE protocol 7.%u (it offers 7.%u)",

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/recovery/notes.h"
 
 struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode)
 {
@@ -15,6 +16,7 @@ struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode
     if (!fresh)
         return NULL;
     fmutex_init(&fresh->mutex);
+    fresh->record = ledger_add_inode(inode);
     state = slot_add(&inode->slots, fuse->xl, fresh);
     if (state != fresh)
         inode_state_forget(fuse->xl, inode, fresh);
@@ -30,6 +32,7 @@ void inode_state_forget(struct xlator *xl, struct inode *inode, void *slot)
         changes_note(xl->state, NULL);
     assert(state->opens == 0);
     fmutex_fini(&state->mutex);
+    ledger_remove(state->record);
     pages_free(state->pages);
     free(state);
 }

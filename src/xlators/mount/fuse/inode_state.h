@@ -18,6 +18,10 @@ struct inode_state {
     _Atomic uint64_t changed_ns;    /* see sync/changes.h; 0: it is synced */
     /* It was just created or truncated, so it has no security.capability. Ends with a close. */
     _Atomic uint64_t no_capability_until_ns;
+    struct ledger_record *record; /* it and the next three belong to recovery/; may be NULL */
+    _Atomic bool owes_loss;       /* the next fsync fails */
+    _Atomic unsigned fences;      /* handles; see fence.h */
+    bool has_lost_locks;          /* fcntl locks, in the crash */
 
     struct fmutex mutex; /* what follows; see pages/passthrough.h */
     _Atomic unsigned opens;

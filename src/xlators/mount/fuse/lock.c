@@ -14,6 +14,8 @@
 #include "fop/lock_keys.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/recovery/fence.h"
+#include "xlators/mount/fuse/recovery/notes.h"
 
 /* --- owners ----------------------------------------------------------------------------------- */
 int handle_owner_add(struct handle *handle, uint64_t owner, bool is_flock)
@@ -30,7 +32,7 @@ int handle_owner_add(struct handle *handle, uint64_t owner, bool is_flock)
     return 0;
 }
 
-bool handle_owner_remove(struct handle *handle, uint64_t owner)
+static bool owner_unlink(struct handle *handle, uint64_t owner)
 {
     HOLD(&handle->mutex);
     for (struct handle_owner **at = &handle->owners; *at; at = &(*at)->next) {
@@ -42,6 +44,26 @@ bool handle_owner_remove(struct handle *handle, uint64_t owner)
         }
     }
     return false;
+}
+
+bool handle_owner_remove(struct handle *handle, uint64_t owner)
+{
+    const bool was_owner = owner_unlink(handle, owner);
+
+    if (was_owner)
+        ledger_note_handle(handle);
+    return was_owner;
+}
+
+void handle_owner_note(struct handle *handle, uint64_t owner, bool is_flock, bool may_hold)
+{
+    {
+        HOLD(&handle->mutex);
+        for (struct handle_owner *at = handle->owners; at; at = at->next)
+            if (at->owner == owner && at->is_flock == is_flock)
+                at->may_hold = may_hold;
+    }
+    ledger_note_handle(handle);
 }
 
 static bool handle_has_owner(struct handle *handle, uint64_t owner)
@@ -224,13 +246,17 @@ static int lock_set(struct request *req, uint32_t cmd)
     request_owner(req, in->owner);
     if (lock.type != F_UNLCK)
         ret = pages_lock_begin(req->fuse, handle) ?: lock_announce(req, handle);
+    else if (lock.start == 0 && lock.len == 0) /* before, so that it cannot undo a later grant */
+        handle_owner_note(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, false);
     if (ret == 0)
         ret = lock_do(req->fuse, &req->call, handle->fd, cmd, in->lk_flags & FUSE_LK_FLOCK, &lock,
                       &unused);
     if (ret < 0)
         return ret;
-    if (lock.type != F_UNLCK)
+    if (lock.type != F_UNLCK) {
+        handle_owner_note(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, true);
         pages_lock_end(req, handle);
+    }
     ret = request_reply(req, NULL, 0);
     if (ret < 0 && lock.type != F_UNLCK)
         lock_left(req, handle);
@@ -252,6 +278,9 @@ int setlkw_run(struct request *req)
 void handle_release(struct fuse *fuse, struct handle *handle)
 {
     bool has_owners;
+
+    ledger_note_release(handle);
+    fence_lower(handle);
     {
         HOLD(&handle->mutex); /* a request that is under way may add one */
         has_owners = handle->owners;

@@ -328,10 +328,18 @@ static _Noreturn void forget_in_child(const char *mountpoint)
     _exit(ret < 0 ? errno : 0);
 }
 
-int mount_forget_unused(const char *mountpoint, uint64_t dev)
+/* The child's status is an errno. */
+static int child_await(pid_t child)
 {
     int status = 0;
 
+    while (waitpid(child, &status, 0) < 0 && errno == EINTR)
+        ;
+    return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
+}
+
+int mount_forget_unused(const char *mountpoint, uint64_t dev)
+{
     if (!is_mounted(mountpoint, dev))
         return 0; /* what is there now is another's */
     pid_t child = fork();
@@ -339,7 +347,33 @@ int mount_forget_unused(const char *mountpoint, uint64_t dev)
         return -errno;
     if (child == 0)
         forget_in_child(mountpoint);
-    while (waitpid(child, &status, 0) < 0 && errno == EINTR)
-        ;
-    return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
+    return child_await(child);
+}
+
+/* After fork: system calls only. */
+static _Noreturn void stat_in_child(const char *mountpoint, uint64_t nodeid, uint32_t generation)
+{
+    enum {
+        FUSE_HANDLE_TYPE = 0x81
+    };
+    const uint32_t handle[] = { 3 * sizeof(uint32_t), FUSE_HANDLE_TYPE, (uint32_t)(nodeid >> 32),
+                                (uint32_t)nodeid, generation };
+    struct statx st;
+
+    (void)close_range(STDERR_FILENO + 1, ~0U, 0);
+    const int root = open(mountpoint, O_RDONLY | O_DIRECTORY);
+    const int fd = root < 0 ? -1 : (int)syscall(SYS_open_by_handle_at, root, handle, O_PATH);
+    const int ret = fd < 0 ? -1
+                           : statx(fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_MODE, &st);
+    _exit(ret < 0 ? errno : 0);
+}
+
+int mount_stat_node(const char *mountpoint, uint64_t dev, uint64_t nodeid, uint32_t generation)
+{
+    if (!is_mounted(mountpoint, dev))
+        return -ENOENT;
+    const pid_t child = fork();
+    if (child == 0)
+        stat_in_child(mountpoint, nodeid, generation);
+    return child < 0 ? -errno : child_await(child);
 }

@@ -33,6 +33,10 @@ must_check int mount_undo(const char *mountpoint, uint64_t dev, bool force);
  * data is written back. */
 must_check int mount_forget_unused(const char *mountpoint, uint64_t dev);
 
+/* Makes the kernel fetch the attributes of an inode that it knows. Only root can. */
+must_check int mount_stat_node(const char *mountpoint, uint64_t dev, uint64_t nodeid,
+                               uint32_t generation);
+
 /* Words of mount(8) in options: those that are flags of mount(2) go to *flags, what is for mount(8)
  * alone is dropped, the rest is appended to data (comma before each). -E2BIG: data is too small. */
 must_check int mount_options_split(const char *options, unsigned long *flags, char *data,

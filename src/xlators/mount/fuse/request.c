@@ -16,6 +16,8 @@
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/export.h"
+#include "xlators/mount/fuse/recovery/notes.h"
+#include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/mount/fuse/subjects.h"
 #include "xlators/mount/fuse/sync/syncfs.h"
 #include "xlators/mount/fuse/tree.h"
@@ -473,6 +475,7 @@ static int reply_write(struct request *req, int error, struct iovec *iov, int co
 {
     struct fuse_out_header out = { .len = sizeof(out), .error = error, .unique = req->in.unique };
 
+    ledger_note_reply(req, error);
     for (int i = 1; i < count; i++)
         out.len += (uint32_t)iov[i].iov_len;
     iov[0] = (struct iovec){ .iov_base = &out, .iov_len = sizeof(out) };
@@ -660,8 +663,11 @@ static int request_run(struct request *req)
         return -EINVAL;
     if (req->in.uid == UID_UNKNOWN && (req->fuse->flags & WIRE_INIT_ALLOW_IDMAP))
         caller_identify(req, runs_as_opener(req));
+    if (req->in.unique & WIRE_UNIQUE_RESENT)
+        recovery_undo_open(req);
     if (req->operation->flags & OP_EARLY)
         return req->operation->run(req);
+    ledger_note_request(req);
     if (reads_directly(req) && fuse_fiber_is_alone(req->fuse))
         lane_expect_read((uint64_t)req->fuse->options.poll_usec * NS_PER_US);
     int ret = gate_wait(req);
@@ -674,7 +680,7 @@ static void request_admit(struct request *req)
     static const struct operation unknown = { "unknown", unsupported_run, 0, OP_EARLY };
 
     count_add(&req->fuse->requests, 1);
-    req->operation = export_operation(req);
+    req->operation = export_operation(req) ?: recovery_operation(req);
     if (!req->operation)
         req->operation = tree_operation(req);
     if (!req->operation)

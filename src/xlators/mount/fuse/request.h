@@ -61,6 +61,7 @@ struct request {
     void *landed_data;        /* the same in the entry, where it stays */
     uint32_t landed_bytes;
     uint32_t body_bytes;
+    uint32_t unsynced; /* the changes of its handle that it makes or syncs: recovery/notes.c */
     bool groups_remembered, interrupted;
     bool has_openers_ids; /* in place of the caller's, until request_groups */
     uint64_t way;         /* 0: by names; see alias.h */

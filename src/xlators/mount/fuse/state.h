@@ -24,6 +24,8 @@
 #include "xlators/mount/fuse/sync/changes.h"
 
 struct inode_state;
+struct ledger;
+struct ledger_record;
 struct request;
 
 enum {
@@ -61,6 +63,7 @@ struct device {
 /* An owner that took a lock through a handle and did not yet give all up (FLUSH). */
 struct handle_owner {
     bool is_flock;
+    bool may_hold; /* since a grant, it has not unlocked the whole file */
     uint64_t owner;
     struct handle_owner *next;
 };
@@ -72,7 +75,7 @@ struct handle { /* an open file or directory: fh of the protocol */
     _Atomic uint32_t refs; /* the kernel's until RELEASE, and of each request that names it */
     pthread_mutex_t mutex;
     struct handle_owner *owners;
-    struct thread_ids opener;          /* of a regular file */
+    struct thread_ids opener;
     _Atomic uint64_t changes, flushed; /* writes, and how many a successful FLUSH has followed */
     struct inode_state *inode_state; /* of a regular file, once its open is counted there */
     struct pages *pages;         /* likewise; it and the next seven belong to pages/ */
@@ -87,6 +90,12 @@ struct handle { /* an open file or directory: fh of the protocol */
     _Atomic uint64_t listed;     /* of a directory: the entries so far */
     _Atomic uint64_t end_offset; /* of a directory: where the list ended; 0: not known */
     unsigned cookie_depth;       /* of a directory: see graph/cookie_depth.h */
+    struct ledger_record *record; /* it and the next five belong to recovery/; may be NULL */
+    _Atomic uint32_t unsynced;    /* changes that have ended, and that no fsync has taken on */
+    _Atomic bool is_lost;         /* it fails until it is closed */
+    _Atomic bool is_fenced;       /* see fence.h */
+    _Atomic bool owes_loss;       /* its next fsync fails */
+    _Atomic bool must_rewind;     /* its listing was lost */
     TAILQ_ENTRY(handle) link;
     LIST_ENTRY(handle) unlocking; /* see fuse.unlocking */
     bool is_unlocking;
@@ -132,6 +141,15 @@ struct fuse_handover { /* see handover/handover.h */
     uint64_t begun_ns, paused_ns;
     struct lock_waiter *waiters;
     size_t waiter_count;
+};
+
+struct fuse_recovery {                        /* see recovery/recovery.h */
+    char *(*command)(const char *mountpoint); /* NULL: this process takes no part */
+    struct ledger *ledger;                    /* NULL: there will be no recovery */
+    int owner_fd;                             /* from the former process, until owner_open */
+    int32_t former_pid;
+    uint32_t short_lives;
+    _Atomic bool owes_syncfs; /* nobody can tell whether what preceded the crash is synced */
 };
 
 struct fuse {
@@ -180,6 +198,7 @@ struct fuse {
     struct recheck rechecks[RECHECKS_KEPT]; /* direct-mapped by thread; under mutex */
     struct tree tree;
     struct fuse_handover handover;
+    struct fuse_recovery recovery;
     struct changes changes;
     struct coherence coherence;
     pthread_mutex_t aliases_mutex;

@@ -74,10 +74,30 @@ static struct inode *inode_hold(const struct fuse *fuse, uint64_t nodeid)
     return nodeid_is_tree(nodeid) ? NULL : inode_ref(nodeid_inode(fuse, nodeid));
 }
 
-void subjects_hold(struct request *req)
+static const struct places *places_of(const struct request *req)
 {
     static const struct places none;
-    const struct places *at = req->in.opcode < ARRAY_SIZE(places) ? &places[req->in.opcode] : &none;
+
+    return req->in.opcode < ARRAY_SIZE(places) ? &places[req->in.opcode] : &none;
+}
+
+struct subject_ids subjects_named(const struct request *req)
+{
+    const struct places *at = places_of(req);
+    struct subject_ids ids = { 0 };
+
+    if (has_handle(req, at))
+        ids.handles[ids.handle_count++] = number_at(req, at->handle);
+    if (at->other_handle)
+        ids.handles[ids.handle_count++] = number_at(req, at->other_handle);
+    if (at->other_inode)
+        ids.other_inode = number_at(req, at->other_inode);
+    return ids;
+}
+
+void subjects_hold(struct request *req)
+{
+    const struct places *at = places_of(req);
     struct subjects *subjects = &req->subjects;
 
     if ((req->operation->flags & (OP_EARLY | OP_INLINE | OP_ANY_NODEID)) ||
@@ -93,7 +113,7 @@ void subjects_hold(struct request *req)
         subjects->handles[1] = handle_hold(number_at(req, at->other_handle));
 }
 
-static void handle_let_go(struct fuse *fuse, struct handle *handle)
+void handle_let_go(struct fuse *fuse, struct handle *handle)
 {
     if (!handle || atomic_fetch_sub(&handle->refs, 1) > 1)
         return;

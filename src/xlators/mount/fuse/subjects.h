@@ -14,4 +14,12 @@
 #include "xlators/mount/fuse/request.h"
 
 void subjects_hold(struct request *req) nowait;
+/* The numbers in a request's body, which must be complete. */
+struct subject_ids {
+    unsigned handle_count;
+    uint64_t handles[2], other_inode; /* 0: none */
+};
+struct subject_ids subjects_named(const struct request *req) nowait;
 void subjects_let_go(struct request *req);
+/* Gives back one reference, and closes the file after the last. handle may be NULL. */
+void handle_let_go(struct fuse *fuse, struct handle *handle);

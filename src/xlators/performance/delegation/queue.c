@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "fop/caller.h"
+#include "graph/handover/recoveries.h"
 #include "xlators/performance/delegation/state.h"
 
 /* A job waits one to two ticks for further changes. Those of one tick start together, so that their
@@ -68,6 +69,13 @@ static void leave_locked(struct delegation *state, struct known *node)
         known_close_locked(state, node);
 }
 
+/* A failure may not have been reported yet, so it counts for good. */
+static void deferred_note_locked(const struct delegation *state)
+{
+    if (recoveries.has_deferred)
+        *recoveries.has_deferred = state->job_count || state->failures;
+}
+
 static void job_run(void *arg)
 {
     struct job *job = arg;
@@ -93,6 +101,7 @@ static void job_run(void *arg)
     state->running--;
     if (--state->job_count <= JOBS_MAX - ROOM_BATCH)
         fcond_wake_all(&state->has_room);
+    deferred_note_locked(state);
     if (--grant->jobs == 0 && grant->is_recalled)
         fcond_wake_all(&state->must_renew);
     fcond_wake_all(&state->job_ended);
@@ -176,6 +185,7 @@ struct job *job_add_locked(struct delegation *state, const struct call *call, en
         job->blockers += must_follow(job, one);
     TAILQ_INSERT_TAIL(&state->jobs, job, link);
     state->job_count++;
+    deferred_note_locked(state);
     node->grant->jobs++;
     node->grant->was_used = true;
     node->jobs++;

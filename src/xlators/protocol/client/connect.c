@@ -28,6 +28,7 @@
 #include "fop/keys.h"
 #include "fop/pause_wire.h"
 #include "fop/standing.h"
+#include "graph/handover/recoveries.h"
 #include "graph/subdir.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/cache/cache.h"
@@ -165,6 +166,9 @@ static int setvolume_dict(struct remote *remote, const struct remote_target *tar
         ret = dict_set_str(dict, "remote-subvolume", target->subvolume);
     if (ret == 0 && remote->volume_id)
         ret = dict_set_str(dict, "volume-id", remote->volume_id);
+    if (ret == 0 && recoveries.count)
+        ret = dict_set_uint(dict, RECOVERIES_KEY, recoveries.count)
+                  ?: dict_set_uint(dict, RECOVERED_KEY, env_now_ns() - recoveries.latest_ns);
     if (ret == 0 && subdir)
         ret = dict_set_str(dict, SUBDIR_GFID_KEY, gfid_format(subdir, text));
     if (ret == 0)

@@ -10,6 +10,7 @@
 #include "core/version.h"
 #include "fop/keys.h"
 #include "graph/gate.h"
+#include "graph/handover/recoveries.h"
 #include "rpc/dict_wire.h"
 #include "rpc/flood.h"
 #include "xlators/protocol/server/auth.h"
@@ -199,6 +200,18 @@ static void word_copy(char *to, size_t size, const char *word)
         to[length++] = *word > ' ' && *word < 127 ? *word : '?';
 }
 
+static void recoveries_note(struct session *session, const struct dict *in)
+{
+    const int64_t shown_ns = 24 * 3600 * (int64_t)NS_PER_S;
+    int64_t count, age_ns;
+
+    if (dict_get_int(in, RECOVERIES_KEY, &count) < 0 ||
+        dict_get_int(in, RECOVERED_KEY, &age_ns) < 0 || age_ns < 0 || age_ns >= shown_ns)
+        return;
+    session->recoveries = (uint32_t)count;
+    session->recovery_shown_ns = env_now_ns() + (uint64_t)(shown_ns - age_ns);
+}
+
 static void note_client(const struct handshake *shake, struct client *client)
 {
     const char *version = dict_get_str(shake->in, "opversion");
@@ -207,6 +220,7 @@ static void note_client(const struct handshake *shake, struct client *client)
     word_copy(client->kind, sizeof(client->kind), dict_get_str(shake->in, "process-name"));
     word_copy(shake->session->version, sizeof(shake->session->version),
               dict_get_str(shake->in, VERSION_KEY));
+    recoveries_note(shake->session, shake->in);
 }
 
 static int login_keep(const struct handshake *shake, struct session_login *login)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/env.h"
 #include "fop/pause_wire.h"
 #include "job/pacer.h"
 #include "rpc/command.h"
@@ -59,7 +60,10 @@ static void client_add(struct rpc_conn *conn, void *arg)
                      &received, &sent);
     const struct keyring *keyring = &((struct server *)session->server->state)->keyring;
     const bool is_keyless = keyring->rules.state >= POOL_PERMISSIVE && !rpc_conn_key(conn);
-    report_add(arg, json_pack("{s:o*, s:s*, s:s, s:I, s:I, s:i, s:s, s:b, s:s, s:I}",
+    const bool has_recovered = env_now_ns() < session->recovery_shown_ns;
+    report_add(arg, json_pack("{s:o*, s:o*, s:s*, s:s, s:I, s:I, s:i, s:s, s:b, s:s, s:I}",
+                              "recoveries",
+                              has_recovered ? json_integer(session->recoveries) : NULL,
                               "keyless", is_keyless ? json_true() : NULL, "key", rpc_conn_key(conn),
                               "hostname", rpc_conn_peer(conn),
                               "read", (json_int_t)received, "written", (json_int_t)sent,

@@ -94,6 +94,8 @@ struct session {
     _Atomic int32_t omission_side; /* what its connection adds to server->omissions */
     _Atomic bool is_local;         /* it has had a lease channel */
     char version[16];              /* of Mortar, as it said at first; or "" */
+    uint32_t recoveries;           /* of its mount; reported until the next */
+    uint64_t recovery_shown_ns;
     _Atomic int32_t local_pid;     /* of the process at its other end */
 
     struct identity identity;      /* of one that can come back; as all that follows */

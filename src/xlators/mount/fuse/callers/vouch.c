@@ -110,6 +110,23 @@ void vouch_note_stat(const struct request *req, struct inode *inode, const struc
         view->mode = stat->mode;
 }
 
+bool vouch_is_in_doubt(const struct inode *inode)
+{
+    const struct kernel_view *view = &inode->kernel_view;
+
+    return view->witness != WITNESS_EVERYBODY || view->doubt != DOUBT_NONE;
+}
+
+void vouch_restore(struct inode *inode, uint64_t owner, uint32_t mode, bool is_in_doubt)
+{
+    struct kernel_view *view = &inode->kernel_view;
+
+    view->owner = owner;
+    view->mode = mode;
+    view->witness = is_in_doubt ? WITNESS_NOBODY : WITNESS_EVERYBODY;
+    view->doubt = is_in_doubt ? DOUBT_WRITES : DOUBT_NONE;
+}
+
 void vouch_note_acl(struct inode *inode, const struct dict *xattrs)
 {
     inode->kernel_view.acl = acl_digest(xattrs);

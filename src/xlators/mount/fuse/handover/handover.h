@@ -3,7 +3,7 @@
  * processes' side. Failures are left in `state`.
  *
  *     old process:  fuse_handover_prepare, fuse_handover_pause, then _resume or _leave
- *     new process:  fuse_handover_transfer, fuse_handover_accept, fuse_handover_serve
+ *     new process:  fuse_handover_transfer, _guard, _accept, _serve
  */
 #pragma once
 
@@ -31,11 +31,12 @@ must_check int fuse_handover_prepare(struct fuse *fuse, struct handover *state);
 /* Stops serving and saves the state. After a failure the mount serves again. */
 must_check int fuse_handover_pause(struct fuse *fuse, struct handover *state);
 void fuse_handover_resume(struct fuse *fuse, struct handover *state);
-/* From now on the end of this process does not end the mount. */
 void fuse_handover_leave(struct fuse *fuse, struct handover *state);
 
 /* Saves, or loads into a graph that has not been started. Neither kernel nor bricks notice. */
 must_check int fuse_handover_transfer(struct fuse *fuse, struct handover *state);
-/* From now on the end of this process ends the mount. */
-void fuse_handover_accept(struct fuse *fuse, const struct fuse_mount_config *config);
+/* Starts a guard, which does nothing until this process is the owner (recovery/owner.h). */
+must_check int fuse_handover_guard(struct fuse *fuse);
+/* Makes it the owner. -EALREADY: another process was faster. */
+must_check int fuse_handover_accept(struct fuse *fuse, const struct fuse_mount_config *config);
 must_check int fuse_handover_serve(struct fuse *fuse);

@@ -28,13 +28,18 @@ void ids_transfer_generation(struct handover *state)
     map_clear(&inherited, NULL);
 }
 
+void id_inherit(struct handover *state, uint64_t id, void *object)
+{
+    if (!handover_require(state, id && id < id_generation && !id_inherited(id)))
+        return;
+    void **entry = map_put(&inherited, &id, sizeof(id));
+    if (handover_has(state, entry))
+        *entry = object;
+}
+
 void id_transfer(struct handover *state, uint64_t *id, void *object)
 {
     HANDOVER(state, *id);
-    if (!state->is_loading ||
-        !handover_require(state, *id && *id < id_generation && !id_inherited(*id)))
-        return;
-    void **entry = map_put(&inherited, id, sizeof(*id));
-    if (handover_has(state, entry))
-        *entry = object;
+    if (state->is_loading)
+        id_inherit(state, *id, object);
 }

@@ -38,4 +38,5 @@ static inline void *id_object(uint64_t id)
 
 /* Before any ID is transferred. */
 void ids_transfer_generation(struct handover *state) nowait;
+void id_inherit(struct handover *state, uint64_t id, void *object) nowait;
 void id_transfer(struct handover *state, uint64_t *id, void *object) nowait;

@@ -7,6 +7,8 @@
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/lock.h"
+#include "xlators/mount/fuse/recovery/fence.h"
+#include "xlators/mount/fuse/recovery/notes.h"
 
 struct walk {
     struct handover *state;
@@ -51,6 +53,7 @@ static void inode_transfer(struct handover *state, struct fuse *fuse, struct ino
     if (!handover_has(state, node))
         return;
     if (state->is_loading && lookups) {
+        ledger_note_lookups(node, (int64_t)(lookups - inode->lookups));
         inode_lookups_add(inode);
         inode->lookups = lookups;
     }
@@ -63,8 +66,14 @@ static void inode_transfer(struct handover *state, struct fuse *fuse, struct ino
     HANDOVER(state, node->was_locked);
     HANDOVER(state, node->owes_fsync);
     pages_transfer_inode(state, node);
-    if (state->is_loading && inode->has_lost_changes)
+    if (state->version >= 2)
+        HANDOVER(state, node->owes_loss);
+    if (!state->is_loading)
+        return;
+    if (inode->has_lost_changes)
         inode_retain(inode);
+    ledger_note_permissions(node, inode);
+    ledger_mark(node->record, MARK_OWES_LOSS, node->owes_loss || inode->has_lost_changes);
 }
 
 static void inode_save(struct handover *state, struct fuse *fuse, struct inode *inode)
@@ -112,11 +121,14 @@ static void owners_transfer(struct handover *state, struct handle *handle)
         handover_number(state, true);
         handover_number(state, at->owner);
         handover_number(state, at->is_flock);
+        handover_number(state, at->may_hold);
     }
     while (handover_number(state, false)) {
         const uint64_t owner = handover_number(state, 0);
-        if (handle_owner_add(handle, owner, handover_number(state, 0)) < 0)
+        const bool is_flock = handover_number(state, 0);
+        if (handle_owner_add(handle, owner, is_flock) < 0)
             handover_has(state, NULL);
+        handle_owner_note(handle, owner, is_flock, state->version < 2 || handover_number(state, 0));
     }
 }
 
@@ -138,6 +150,15 @@ static void handle_transfer(struct handover *state, struct fuse *fuse, struct ha
         handover_fail(state, -EBUSY, "process %d is listing a directory, and bricks were removed",
                       handle->fd->pid);
     pages_transfer_handle(state, fuse, handle);
+    if (state->version >= 2) {
+        HANDOVER(state, handle->is_lost);
+        HANDOVER(state, handle->owes_loss);
+        HANDOVER(state, handle->must_rewind);
+    }
+    if (!state->is_loading)
+        return;
+    ledger_note_open(handle, 0); /* the old process has synced its changes */
+    fence_raise(handle);
 }
 
 /* Each repeats its inode, whose FORGET may have overtaken the RELEASE. */

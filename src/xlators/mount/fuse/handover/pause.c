@@ -15,6 +15,7 @@
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/process/guard.h"
+#include "xlators/mount/fuse/recovery/owner.h"
 #include "xlators/mount/fuse/sync/syncfs.h"
 
 #define FIRST_SYNC_NS (60 * NS_PER_S)
@@ -150,20 +151,12 @@ int fuse_handover_pause(struct fuse *fuse, struct handover *state)
 
 void fuse_handover_leave(struct fuse *fuse, struct handover *state)
 {
-    guard_dismiss();
+    if (owner_descriptor() < 0) /* its guard could not tell that the mount has moved */
+        guard_dismiss();
     handover_step(state, fuse->xl->graph, HANDOVER_LEAVE);
 }
 
 /* --- the new process -------------------------------------------------------------------------- */
-
-void fuse_handover_accept(struct fuse *fuse, const struct fuse_mount_config *config)
-{
-    fuse->ended = config->ended;
-    fuse->ended_arg = config->arg;
-    fuse_guard_start(fuse);
-    if (fuse->flags & WIRE_INIT_ALLOW_IDMAP)
-        thread_cache_probe(&fuse->threads);
-}
 
 static int readers_start(struct fuse *fuse)
 {
@@ -200,7 +193,8 @@ int fuse_handover_serve(struct fuse *fuse)
     fuse->up = true;
     open_files_check(fuse);
     fuse_chores_start(fuse);
-    handover_reply_success(fuse);
+    if (handover->command)
+        handover_reply_success(fuse);
     readers_release(fuse);
     return 0;
 }

@@ -3,8 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/env.h"
+#include "graph/handover/recoveries.h"
 #include "graph/handover/translators.h"
 #include "xlators/mount/fuse/handover/parts.h"
+#include "xlators/mount/fuse/recovery/owner.h"
 
 static void connection_transfer(struct handover *state, struct fuse *fuse)
 {
@@ -27,6 +30,32 @@ static void connection_transfer(struct handover *state, struct fuse *fuse)
     HANDOVER(state, fuse->handover.command_device);
     HANDOVER(state, fuse->handover.paused_ns);
     handover_require(state, fuse->mountpoint && fuse->handover.command_device < count);
+}
+
+static void recoveries_transfer(struct handover *state, struct fuse *fuse)
+{
+    struct graph *graph = fuse->xl->graph;
+    const int32_t pid = (int32_t)handover_number(state, (uint64_t)env_pid());
+    const int owner_fd = handover_descriptor(state, owner_descriptor());
+
+    if (state->is_loading) {
+        fuse->recovery.former_pid = pid;
+        fuse->recovery.owner_fd = owner_fd;
+    }
+    HANDOVER(state, fuse->recovery.owes_syncfs);
+    HANDOVER(state, recoveries.count);
+    HANDOVER(state, recoveries.latest_ns);
+    HANDOVER(state, graph->subdir.is_decided);
+    handover_gfid(state, &graph->subdir.gfid);
+}
+
+void mount_transfer(struct handover *state, struct fuse *fuse)
+{
+    handover_begin(state);
+    ids_transfer_generation(state);
+    connection_transfer(state, fuse);
+    if (state->version >= 2)
+        recoveries_transfer(state, fuse);
 }
 
 /* The evicted inodes whose file handles are still valid (names/export.h). */
@@ -123,9 +152,7 @@ int fuse_handover_transfer(struct fuse *fuse, struct handover *state)
         waiters_collect(state, fuse);
     if (!handover_has(state, fuse->root))
         return state->error;
-    handover_begin(state);
-    ids_transfer_generation(state);
-    connection_transfer(state, fuse);
+    mount_transfer(state, fuse);
     handover_graph(state, fuse->xl->graph);
     inodes_transfer(state, fuse);
     handles_transfer(state, fuse);

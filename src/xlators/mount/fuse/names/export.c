@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/recovery/notes.h"
 
 static void forgotten_add(struct fuse *fuse, const gfid_t *gfid)
 {
@@ -36,6 +37,7 @@ void export_forget(struct fuse *fuse, struct inode *inode, uint64_t count)
 {
     if (count >= inode->lookups && fuse->options.file_handle_limit > 0)
         forgotten_add(fuse, &inode->gfid);
+    ledger_note_lookups(slot_get(&inode->slots, fuse->xl), -(int64_t)count);
     inode_lookups_drop(inode, count);
 }
 

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What the mount knows of the kernel's pages, which stay through a hand-over. */
+#include <fcntl.h>
+
 #include "graph/leases/held_lease.h"
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/pages/state.h"
+#include "xlators/mount/fuse/recovery/ledger.h"
 
 static void size_transfer(struct handover *state, struct kernel_size *size)
 {
@@ -86,4 +89,27 @@ void pages_transfer_handle(struct handover *state, struct fuse *fuse, struct han
     handle->pages = node->pages;
     handle->pages->watch.readers += handle->is_watched;
     node->opens++;
+}
+
+/* After a crash, the kernel may have any of the file's pages. */
+void pages_recover_handle(struct handover *state, struct handle *handle, struct inode_state *node,
+                          const struct ledger_record *record)
+{
+    handle->pages = pages_get(node);
+    if (!handover_has(state, handle->pages))
+        return;
+    handle->inode_state = node;
+    handle->is_direct = record->marks & MARK_DIRECT;
+    handle->pages->watch.has_pages = true;
+    node->opens++;
+    node->backing_id = record->open.backing_id;
+    node->backing_keeps_set_id = record->marks & MARK_KEEPS_SET_ID;
+    handle->writes_unseen = node->backing_id && (handle->fd->flags & O_ACCMODE) != O_RDONLY;
+}
+
+void pages_reopen(struct fuse *fuse, struct handle *handle, uint64_t size)
+{
+    size_note_entry(handle->pages->size, size);
+    if (handle->is_direct || !handle->inode_state->backing_id)
+        watch_open(fuse, handle, &(struct opened_file){ .size = size, .is_contended = true });
 }

@@ -153,6 +153,12 @@ bool passthrough_open(struct fuse *fuse, struct handle *handle, const struct ope
     return true;
 }
 
+bool passthrough_pin_again(const struct fuse *fuse, struct handle *handle)
+{
+    handle->lease = pin(fuse, handle->fd, handle->is_direct);
+    return handle->lease || handle->is_direct;
+}
+
 void passthrough_release(struct fuse *fuse, struct handle *handle)
 {
     struct inode_state *state = handle->inode_state;

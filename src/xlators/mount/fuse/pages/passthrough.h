@@ -12,3 +12,5 @@
 bool passthrough_open(struct fuse *fuse, struct handle *handle, const struct opened_file *file,
                       struct fuse_open_out *reply);
 void passthrough_release(struct fuse *fuse, struct handle *handle);
+/* After a crash. false: the brick refuses the lease that the kernel's access needs. */
+bool passthrough_pin_again(const struct fuse *fuse, struct handle *handle);

@@ -6,7 +6,10 @@
  *
  * That process is a shell which waits for the end of a pipe. A stuck thread keeps the process's
  * descriptors open, so the pipe belongs to a thread with a descriptor table of its own. A core dump
- * waits for all threads before any of them closes anything, so a crash writes the file itself. */
+ * waits for all threads before any of them closes anything, so a crash signals the shell.
+ *
+ * If the mount can be recovered, the shell also holds the connection and starts a new process,
+ * whose replies free such a thread as well. */
 #include "xlators/mount/fuse/process/guard.h"
 
 #include <errno.h>
@@ -16,6 +19,7 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/wait.h>
@@ -35,10 +39,22 @@ enum {
     KERNEL_MINOR_BITS = 20
 };
 
+/* $1 is the process. The shell acts only while that is the owner (recovery/owner.h), and tries again
+ * if the new process crashes before it has taken over. */
+static const char script[] = "trap : ABRT; read line <&3; me=$1\n"
+                             "eval \"set -- $MORTAR_RECOVERY\"; unset MORTAR_RECOVERY\n"
+                             "look() { owner=${me}e; read owner </proc/self/fd/5; }\n"
+                             "for try in 1 2 3; do\n"
+                             "look; [ $owner = ${me}r ] || break\n"
+                             "\"$@\" </dev/null >/dev/null 2>&1\n"
+                             "case $? in 134|135|137|139) ;; *) break; esac\n"
+                             "done\n"
+                             "look; case $owner in $me?) echo 1 >&4; esac";
+
 static const int crash_signals[] = { SIGABRT, SIGBUS, SIGSEGV };
 
 static struct {
-    uint64_t dev;
+    const struct guard_config *config; /* during the start */
     int abort_fd, ret;
     pid_t shell;
     _Atomic bool is_dismissed;
@@ -72,32 +88,66 @@ static void connection_abort(void)
         (void)!write(guard.abort_fd, "1", 1); /* nothing else could be tried */
 }
 
-/* Leaves the thread with the abort file as descriptor 0 and a pipe as 1 and 2. The system calls
- * are direct because sanitizers know only one descriptor table. */
+/* Leaves the thread with the guard's descriptors in their places, and a pipe as 0 and 1. The system
+ * calls are direct because sanitizers know only one descriptor table. */
 static int descriptors_isolate(void)
 {
-    int ends[2];
+    const struct guard_config *config = guard.config;
+    const int count = 1 + config->fd_count;
+    int spare = MAX(guard.abort_fd + 1, GUARD_FD_ABORT + count), ends[2];
 
-    if (syscall(SYS_close_range, guard.abort_fd + 1, ~0U, RANGE_UNSHARE) < 0 ||
-        (guard.abort_fd > 0 && syscall(SYS_dup3, guard.abort_fd, 0, O_CLOEXEC) < 0) ||
-        syscall(SYS_close_range, 1, ~0U, 0) < 0 || syscall(SYS_pipe2, ends, O_CLOEXEC) < 0)
+    for (int i = 0; i < config->fd_count; i++)
+        spare = MAX(spare, config->fds[i] + 1);
+    if (syscall(SYS_close_range, spare, ~0U, RANGE_UNSHARE) < 0)
+        return -errno;
+    for (int i = 0; i < count; i++)
+        if (syscall(SYS_dup3, i ? config->fds[i - 1] : guard.abort_fd, spare + i, 0) < 0)
+            return -errno;
+    syscall(SYS_close_range, 0, spare - 1, 0);
+    for (int i = 0; i < count; i++)
+        if (syscall(SYS_dup3, spare + i, GUARD_FD_ABORT + i, 0) < 0)
+            return -errno;
+    if (syscall(SYS_close_range, spare, ~0U, 0) < 0 || syscall(SYS_pipe2, ends, O_CLOEXEC) < 0 ||
+        syscall(SYS_dup3, ends[0], GUARD_FD_PIPE, 0) < 0)
         return -errno;
     return 0;
 }
 
+/* The command is in the environment, or a search for the mount's process would find the guard. */
+static int shell_spawn(char **environment)
+{
+    char pid[16];
+    char *argv[] = { "sh", "-c", (char *)script, "fuse-guard", pid, NULL };
+    posix_spawnattr_t attr;
+    sigset_t blocked;
+
+    snprintf(pid, sizeof(pid), "%07d", getpid());
+    sigemptyset(&blocked);
+    sigaddset(&blocked, SIGHUP);
+    sigaddset(&blocked, SIGINT);
+    sigaddset(&blocked, SIGTERM);
+    posix_spawnattr_init(&attr);
+    posix_spawnattr_setsigmask(&attr, &blocked);
+    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK);
+    const int ret = posix_spawn(&guard.shell, "/bin/sh", NULL, &attr, argv, environment);
+    posix_spawnattr_destroy(&attr);
+    return -ret;
+}
+
 static int shell_start(void)
 {
-    char *argv[] = { "sh", "-c", "read line <&3; echo 1 >&4", "fuse-guard", NULL };
-    posix_spawn_file_actions_t actions;
+    const char *command = guard.config->command;
+    AUTO_FREE char *variable = NULL;
+    size_t count = 0;
 
-    posix_spawn_file_actions_init(&actions);
-    int ret = posix_spawn_file_actions_adddup2(&actions, 1, 3);
-    if (ret == 0)
-        ret = posix_spawn_file_actions_adddup2(&actions, 0, 4);
-    if (ret == 0)
-        ret = posix_spawn(&guard.shell, "/bin/sh", &actions, NULL, argv, (char *[]){ NULL });
-    posix_spawn_file_actions_destroy(&actions);
-    return -ret;
+    while (command && environ[count])
+        count++;
+    AUTO_FREE char **environment = calloc(count + 2, sizeof(*environment));
+    if (!environment || asprintf(&environment[count], "MORTAR_RECOVERY=%s", command ?: "") < 0)
+        return -ENOMEM;
+    variable = environment[count];
+    memcpy(environment, environ, count * sizeof(*environment));
+    return shell_spawn(environment);
 }
 
 /* It cannot log: it has none of the process's descriptors. */
@@ -108,6 +158,7 @@ static void *guard_thread(void *unused)
 
     (void)unused;
     guard.ret = ret = ret < 0 ? ret : shell_start();
+    syscall(SYS_close_range, GUARD_FD_PIPE, ~0U, 0);
     sem_post(&guard.started);
     while (ret == 0 && waitid(P_PID, (id_t)guard.shell, &info, WEXITED | WNOWAIT) < 0 &&
            errno == EINTR)
@@ -121,7 +172,10 @@ static void on_crash(int signal, siginfo_t *info, void *context)
     static const struct sigaction fatal = { .sa_handler = SIG_DFL };
 
     (void)context;
-    connection_abort();
+    if (guard.shell > 0)
+        kill(guard.shell, SIGABRT);
+    else
+        connection_abort();
     for (unsigned i = 0; i < ARRAY_SIZE(crash_signals); i++)
         if (crash_signals[i] == signal)
             sigaction(signal, info->si_code > 0 ? &guard.replaced[i] : &fatal, NULL);
@@ -143,7 +197,7 @@ static void guard_start_job(void *unused)
     pthread_t thread;
 
     (void)unused;
-    guard.ret = guard.abort_fd = abort_file_open(guard.dev);
+    guard.ret = guard.abort_fd = abort_file_open(guard.config->dev);
     if (guard.ret < 0)
         return;
     for (unsigned i = 0; i < ARRAY_SIZE(crash_signals); i++)
@@ -161,12 +215,12 @@ static void guard_start_job(void *unused)
         (void)atexit(on_exit_normally); /* else the shell ends just after the process */
 }
 
-int guard_start(uint64_t dev)
+int guard_start(const struct guard_config *config)
 {
     assert(!guard.shell);
-    guard.dev = dev;
+    guard.config = config;
     hop(pool_default(), guard_start_job, NULL);
-    return guard.ret;
+    return guard.ret ?: guard.shell;
 }
 
 void guard_dismiss(void)
@@ -174,10 +228,4 @@ void guard_dismiss(void)
     guard.is_dismissed = true;
     if (guard.shell > 0)
         kill(guard.shell, SIGKILL);
-}
-
-void guard_abort(void)
-{
-    guard.is_dismissed = false;
-    connection_abort();
 }

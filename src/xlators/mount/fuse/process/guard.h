@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Aborts the FUSE connection when the process ends, however it ends.
+/* When the process ends, however it ends, starts a recovery or aborts the FUSE connection.
  *
- *     ret = guard_start(dev);      // once in a process; dev is the st_dev of the mount
+ *     pid = guard_start(&config);      // once in a process
  */
 #pragma once
 
@@ -9,8 +9,23 @@
 
 #include "core/auto.h"
 
-must_check int guard_start(uint64_t dev);
+/* What the guard has, and a recovery inherits. */
+enum guard_fd {
+    GUARD_FD_PIPE = 3,
+    GUARD_FD_ABORT,
+    GUARD_FD_OWNER,
+    GUARD_FD_LEDGER,
+    GUARD_FD_DEVICES,
+};
+
+struct guard_config {
+    uint64_t dev;        /* st_dev of the mount */
+    const char *command; /* that recovers, quoted for a shell; or NULL */
+    const int *fds;      /* from GUARD_FD_OWNER on */
+    int fd_count;
+};
+
+/* Returns the guard's process ID. */
+must_check int guard_start(const struct guard_config *config);
 /* The connection outlives this process, which must end with _exit. */
 void guard_dismiss(void);
-/* Aborts it after all. */
-void guard_abort(void);

@@ -3,16 +3,19 @@
 
 #include "core/env.h"
 #include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/recovery/ledger.h"
 #include "xlators/mount/fuse/request.h"
 
 static void note(struct fuse *fuse, struct inode_state *state)
 {
     struct changes *changes = &fuse->changes;
 
-    if (state)
+    if (state) {
         state->changed_ns = env_now_ns() ?: 1;
-    else
+        ledger_mark(state->record, MARK_CHANGED, true);
+    } else {
         changes->have_unlisted = true;
+    }
     if (changes->exist)
         return;
     changes->sessions = fuse->xl->graph->brick_sessions;

@@ -316,9 +316,13 @@ static int failure_log(const struct fuse *fuse, int ret)
 int syncfs_run(struct request *req)
 {
     graph_leave(req->fuse->xl->graph);
-    const int ret = failure_log(req->fuse, mount_sync(req->fuse, req, 0));
+    int ret = mount_sync(req->fuse, req, 0);
+    if (ret == 0 && req->fuse->recovery.owes_syncfs && is_heard(req)) {
+        req->fuse->recovery.owes_syncfs = false;
+        ret = -EIO;
+    }
     graph_enter(req->fuse->xl->graph);
-    return ret ?: request_reply(req, NULL, 0);
+    return failure_log(req->fuse, ret) ?: request_reply(req, NULL, 0);
 }
 
 void syncfs_at_end(struct fuse *fuse, uint64_t deadline_ns)

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The process that a guard starts after a crash. Requests wait in the kernel until it serves. If it
+ * ends before it has become the mount's owner, the guard ends the mount. */
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#include "core/env.h"
+#include "daemon/handover/handover.h"
+#include "fop/cache_lease.h"
+#include "xlators/mount/fuse/process/guard.h"
+#include "xlators/mount/fuse/recovery/owner.h"
+#include "xlators/mount/fuse/recovery/recovery.h"
+
+#define SHORT_LIFE_NS (10 * NS_PER_S)
+#define DEATH_LIMIT_NS (10 * NS_PER_S)
+#define DEATH_POLL_NS (10 * NS_PER_MS)
+/* By then the kernel's leased names have expired, and the bricks have dropped the old session. */
+#define QUIET_NS (CACHE_KERNEL_NS + CACHE_MARGIN_NS + 100 * NS_PER_MS)
+
+enum {
+    SHORT_LIVES_MAX = 5,
+    START_LIMIT_S = 180, /* whatever hangs, for example a path that leads through the mount */
+};
+
+static uint64_t died_ns;
+
+void recovery_detach(void)
+{
+    for (int fd = GUARD_FD_OWNER; fcntl(fd, F_SETFD, FD_CLOEXEC) == 0; fd++)
+        continue;
+    close(GUARD_FD_PIPE);
+    close(GUARD_FD_ABORT);
+    setsid();
+    alarm(START_LIMIT_S);
+}
+
+static _Noreturn void give_up(const struct service *service, const char *why)
+{
+    log_error("fuse", 0, "cannot recover %s, so the mount ends: %s", service->args->mount_point,
+              why);
+    log_flush(true);
+    _exit(1);
+}
+
+/* A thread may be left in the kernel until we answer a request, but none of them runs again. */
+static bool has_stopped(pid_t pid)
+{
+    char text[4096] = "";
+
+    snprintf(text, sizeof(text), "/proc/%d/status", pid);
+    AUTO_FD fd = env_openat(AT_FDCWD, text, O_RDONLY | O_CLOEXEC, 0);
+    const ssize_t bytes = fd < 0 ? fd
+                                 : env_preadv(fd, &(struct iovec){ text, sizeof(text) - 1 }, 1, 0);
+    return bytes == -ENOENT || bytes == -ESRCH || strstr(text, "\nState:\tZ") ||
+           strstr(text, "\nCoreDumping:\t1");
+}
+
+static void death_await(const struct service *service, pid_t pid)
+{
+    for (; !has_stopped(pid); env_sleep(DEATH_POLL_NS))
+        if (env_now_ns() > service->began_ns + DEATH_LIMIT_NS)
+            give_up(service, "its process has not ended");
+    died_ns = env_now_ns();
+}
+
+/* A private mapping: this process counts the crash in it. */
+static struct ledger *ledger_map(const struct service *service, size_t *ret_bytes)
+{
+    AUTO_FD fd = GUARD_FD_LEDGER;
+    struct stat st;
+
+    if (env_fstat(fd, &st) < 0 || st.st_size < (off_t)sizeof(struct ledger))
+        give_up(service, "its state is missing");
+    *ret_bytes = (size_t)st.st_size;
+    void *map = mmap(NULL, *ret_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_NORESERVE, fd, 0);
+    if (map == MAP_FAILED)
+        give_up(service, strerror(errno));
+    return map;
+}
+
+static void crash_count(const struct service *service, struct ledger *ledger)
+{
+    log_warn("fuse", 0, "process %d has crashed or was killed: recovering %s", ledger->pid,
+             service->args->mount_point);
+    ledger->short_lives = service->began_ns < ledger->began_ns + SHORT_LIFE_NS
+                              ? ledger->short_lives + 1
+                              : 0;
+    if (ledger->short_lives >= SHORT_LIVES_MAX)
+        give_up(service, "five processes in a row have died within 10 seconds of their start");
+}
+
+void recovery_take_over(struct service *service, const struct fuse_mount_config *config)
+{
+    struct handover state = { .is_loading = true };
+    struct fuse *fuse = service->graph->top->state;
+    size_t bytes;
+    struct ledger *ledger = ledger_map(service, &bytes);
+
+    crash_count(service, ledger);
+    death_await(service, ledger->pid);
+    for (uint32_t i = 0; i < ledger->device_count; i++)
+        handover_add_descriptor(&state, GUARD_FD_DEVICES + (int)i);
+    handover_add_descriptor(&state, GUARD_FD_OWNER);
+    fuse_recovery_enable(fuse, recovery_command);
+    if (fuse_recovery_load(fuse, &state, ledger, bytes) < 0)
+        give_up(service, state.why);
+    handover_fini(&state);
+    int ret = chdir("/") < 0 ? -errno : fuse_handover_guard(fuse);
+    if (ret == 0)
+        ret = fuse_handover_accept(fuse, config);
+    if (ret == -EALREADY) /* a hand-over was faster */
+        _exit(0);
+    if (ret == 0 && getppid() == ledger->guard_pid)
+        kill(ledger->guard_pid, SIGKILL);
+    munmap(ledger, bytes);
+    if (ret == 0)
+        ret = graph_start(service->graph);
+    if (ret < 0)
+        give_up(service, strerror(-ret));
+}
+
+void recovery_serve(struct service *service)
+{
+    struct fuse *fuse = service->graph->top->state;
+    const uint64_t now_ns = env_now_ns();
+
+    if (now_ns < died_ns + QUIET_NS && !fuse_recovery_is_urgent(fuse))
+        env_sleep(died_ns + QUIET_NS - now_ns);
+    fuse_recovery_reopen(fuse);
+    alarm(0);
+    service->fuse = fuse;
+    const int ret = fuse_recovery_serve(fuse);
+    if (ret < 0) {
+        owner_forbid_recovery();
+        give_up(service, strerror(-ret));
+    }
+    successor_take_metrics(service);
+}

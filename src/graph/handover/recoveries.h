@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What translators have to do with the recovery of this process's mount from crashes. */
+#pragma once
+
+#include <stdatomic.h>
+#include <stdint.h>
+
+/* In the handshake, for health. */
+#define RECOVERIES_KEY "mortar.recoveries"
+#define RECOVERED_KEY "mortar.recovered-ns" /* since the latest */
+
+struct recoveries { /* fixed before the first request */
+    uint32_t count;
+    uint64_t latest_ns;
+    _Atomic uint32_t *has_deferred; /* NULL, or to be set while a crash would lose closed files */
+};
+extern struct recoveries recoveries;

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/mount/fuse/recovery/fence.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/mount.h"
+
+void fence_raise(struct handle *handle)
+{
+    if (handle->is_lost && handle->writes_unseen && !handle->is_direct &&
+        !atomic_exchange(&handle->is_fenced, true))
+        handle->inode_state->fences++;
+}
+
+void fence_lower(struct handle *handle)
+{
+    if (handle->is_fenced && atomic_exchange(&handle->is_fenced, false))
+        handle->inode_state->fences--;
+}
+
+static bool is_fenced(const struct fuse *fuse, struct inode *inode)
+{
+    const struct inode_state *state = inode ? slot_get(&inode->slots, fuse->xl) : NULL;
+
+    return state && state->fences > 0;
+}
+
+struct announcement {
+    const struct fuse *fuse;
+    const struct inode *inode;
+    int ret;
+};
+
+static void announce_hop(void *arg)
+{
+    struct announcement *job = arg;
+    uint32_t generation;
+
+    memcpy(&generation, &job->inode->gfid, sizeof(generation)); /* as in entry_out_fill */
+    job->ret = mount_stat_node(job->fuse->mountpoint, job->fuse->mount_dev,
+                               inode_nodeid(job->inode), generation);
+}
+
+void fence_announce(struct fuse *fuse, struct inode *inode)
+{
+    struct announcement job = { fuse, inode, 0 };
+    char gfid[UUID_TEXT_SIZE];
+
+    if (is_fenced(fuse, inode))
+        hop(pool_default(), announce_hop, &job);
+    if (job.ret < 0)
+        log_error(fuse->xl, job.ret, "cannot stop passthrough writes to gfid %s: end its writers",
+                  gfid_format(&inode->gfid, gfid));
+}
+
+static int claim_run(struct request *req)
+{
+    const struct fuse_getxattr_out out = { .size = 1 };
+
+    return request_reply(req, &out, sizeof(out));
+}
+
+static int refuse_run(struct request *req)
+{
+    (void)req;
+    return -EIO;
+}
+
+const struct operation *fence_operation(const struct request *req)
+{
+    static const struct operation claim = { "GETXATTR", claim_run, 0, OP_EARLY },
+                                  refusal = { "REMOVEXATTR", refuse_run, 0, OP_EARLY };
+    const struct fuse_getxattr_in *in = request_in(req);
+    const bool is_question = req->in.opcode == FUSE_GETXATTR && in->size == 0;
+    size_t offset = is_question ? sizeof(*in) : 0;
+
+    if (!is_question && req->in.opcode != FUSE_REMOVEXATTR)
+        return NULL;
+    const char *name = request_text(req, &offset);
+    if (!name || strcmp(name, "security.capability") != 0 ||
+        !is_fenced(req->fuse, inode_by_key(req->fuse->root->table, req->in.nodeid)))
+        return NULL;
+    return is_question ? &claim : &refusal;
+}

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Reads the ledger of a process that has crashed, and decides what that may have lost. */
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/env.h"
+#include "graph/handover/recoveries.h"
+#include "xlators/mount/fuse/callers/vouch.h"
+#include "xlators/mount/fuse/handover/parts.h"
+#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/recovery/notes.h"
+#include "xlators/mount/fuse/recovery/recovery.h"
+
+struct load {
+    struct fuse *fuse;
+    struct handover *state;
+    bool had_deferred;
+};
+
+/* Owned. NULL: a failure. */
+static struct inode *inode_of(const struct load *load, const struct ledger_record *record,
+                              struct inode_state **ret_node)
+{
+    if (!handover_require(load->state, !gfid_is_null(&record->gfid)))
+        return NULL;
+    AUTO(inode) inode = inode_get(load->fuse->xl->graph->inodes, &record->gfid);
+    *ret_node = inode ? inode_state_get(load->fuse, inode) : NULL;
+    return handover_has(load->state, *ret_node) ? TAKE(inode) : NULL;
+}
+
+/* A deferred change that is lost fails the fsync of every directory above it. */
+static void inode_load(const struct load *load, const struct ledger_record *record)
+{
+    const bool is_root = gfid_is_root(&record->gfid);
+    const uint64_t owner = record->inode.owner;
+    struct inode_state *node;
+    AUTO(inode) inode = record->inode.lookups || is_root ? inode_of(load, record, &node) : NULL;
+
+    if (!inode)
+        return;
+    if (!is_root) {
+        inode_lookups_add(inode);
+        inode->lookups = record->inode.lookups;
+        ledger_note_lookups(node, (int64_t)record->inode.lookups);
+    }
+    inode->type = is_root ? S_IFDIR : record->inode.mode & S_IFMT;
+    node->last = (struct last_attributes){ .mode = record->inode.mode,
+                                           .uid = owner >> 32,
+                                           .gid = (uint32_t)owner };
+    vouch_restore(inode, owner, record->inode.mode, record->marks & MARK_IN_DOUBT);
+    ledger_note_permissions(node, inode);
+    if ((record->marks & MARK_OWES_LOSS) ||
+        (load->had_deferred && (S_ISDIR(inode->type) || (record->marks & MARK_CHANGED))))
+        recovery_owe_loss(node, true);
+}
+
+/* As on a brick's loss of it, an fcntl lock may have protected any descriptor of its file. */
+static void handle_load(const struct load *load, const struct ledger_record *record)
+{
+    const uint32_t creating = O_CREAT | O_EXCL | O_TRUNC, marks = record->marks;
+    struct inode_state *node;
+    AUTO(inode) inode = inode_of(load, record, &node);
+    struct fd *fd = inode ? fd_new(inode, record->open.flags & ~creating, record->open.pid) : NULL;
+    struct handle *handle = fd ? handle_new(load->fuse, fd) : NULL;
+
+    if (!handle)
+        fd_unref(fd);
+    if (!handover_has(load->state, handle))
+        return;
+    id_inherit(load->state, handle->id = record->open.id, handle);
+    fd->is_dir = handle->must_rewind = record->kind == RECORD_DIRECTORY;
+    handle->opener = (struct thread_ids){ record->open.uid, record->open.gid };
+    handle->is_lost = record->open.unsynced || (marks & (MARK_LOST | MARK_FLOCK));
+    handle->owes_loss = marks & MARK_OWES_LOSS;
+    node->was_locked |= (marks & (MARK_FLOCK | MARK_RANGE_LOCK)) != 0;
+    node->has_lost_locks |= (marks & MARK_RANGE_LOCK) != 0;
+    handle->unsynced = record->open.unsynced;
+    if (handle->unsynced)
+        recovery_owe_loss(node, true);
+    if (!fd->is_dir)
+        pages_recover_handle(load->state, handle, node, record);
+    ledger_note_open(handle, record->open.opened_by);
+}
+
+static void losses_spread(struct fuse *fuse)
+{
+    HOLD(&fuse->handles_mutex);
+    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link)) {
+        const struct inode_state *node = slot_get(&at->fd->inode->slots, fuse->xl);
+        at->is_lost |= node->has_lost_locks;
+        at->owes_loss |= node->owes_loss;
+        ledger_note_handle(at);
+    }
+}
+
+static void connection_load(struct fuse *fuse, struct handover *state, const struct ledger *ledger)
+{
+    if (ledger->version != LEDGER_VERSION)
+        handover_fail(state, -EPROTONOSUPPORT,
+                      "the state has version %u, and this program reads %d", ledger->version,
+                      LEDGER_VERSION);
+    if (!handover_require(state, ledger->connection_bytes <= sizeof(ledger->connection)))
+        return;
+    state->data = malloc(ledger->connection_bytes + 1);
+    if (!handover_has(state, state->data))
+        return;
+    memcpy(state->data, ledger->connection, state->size = ledger->connection_bytes);
+    mount_transfer(state, fuse);
+    fuse->handover.command = 0;
+}
+
+int fuse_recovery_load(struct fuse *fuse, struct handover *state, const struct ledger *ledger,
+                       size_t bytes)
+{
+    struct graph *graph = fuse->xl->graph;
+
+    fuse->root = inode_get(graph->inodes, &gfid_root);
+    if (!handover_has(state, fuse->root) || !handover_require(state, bytes >= sizeof(*ledger)))
+        return state->error;
+    const struct load load = { fuse, state, ledger->has_deferred };
+    connection_load(fuse, state, ledger);
+    handover_require(state,
+                     ledger->record_count <= (bytes - sizeof(*ledger)) / sizeof(*ledger->records));
+    for (uint32_t i = 0; i < ledger->record_count && !state->error; i++) {
+        const struct ledger_record *record = &ledger->records[i];
+        if (record->kind == RECORD_INODE)
+            inode_load(&load, record);
+        else if (record->kind == RECORD_FILE || record->kind == RECORD_DIRECTORY)
+            handle_load(&load, record);
+        else
+            handover_require(state, record->kind == RECORD_NONE);
+    }
+    if (state->error)
+        return state->error;
+    losses_spread(fuse);
+    fuse->recovery.short_lives = ledger->short_lives;
+    fuse->recovery.owes_syncfs = true;
+    recoveries.count = MAX(recoveries.count + 1, 1U);
+    recoveries.latest_ns = env_now_ns();
+    return 0;
+}

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The mount's side of a recovery from a crash (docs/spec/mortar-handover.md). daemon/handover/ has
+ * the process's side.
+ *
+ *     any process:  fuse_recovery_enable, before it mounts or takes over
+ *     the new one:  fuse_recovery_load, fuse_handover_guard, fuse_handover_accept, then with the
+ *                   graph running fuse_recovery_reopen and fuse_recovery_serve
+ */
+#pragma once
+
+#include "graph/handover/codec.h"
+#include "xlators/mount/fuse/fuse.h"
+#include "xlators/mount/fuse/recovery/ledger.h"
+
+struct inode_state;
+struct operation;
+struct request;
+
+/* The command line that recovers, given the mount point. Owned; NULL: no memory. */
+typedef char *fuse_recovery_command_fn(const char *mountpoint);
+void fuse_recovery_enable(struct fuse *fuse, fuse_recovery_command_fn *fn);
+
+/* Into a graph that has not been started. `state` has the descriptors, and gets the failure. */
+must_check int fuse_recovery_load(struct fuse *fuse, struct handover *state,
+                                  const struct ledger *ledger, size_t bytes);
+/* Whether a writer in passthrough must be stopped before the bricks release its lock. */
+bool fuse_recovery_is_urgent(struct fuse *fuse) nowait;
+void fuse_recovery_reopen(struct fuse *fuse);
+/* The process that has crashed must have stopped for good. */
+must_check int fuse_recovery_serve(struct fuse *fuse);
+
+/* --- for the rest of the mount ---------------------------------------------------------------- */
+
+/* guarding.c. Of a new mount: before its first request, and before the reply to INIT. */
+void recovery_guard_mount(struct fuse *fuse);
+void recovery_arm_mount(struct fuse *fuse);
+
+/* requests.c. NULL: the request runs as usual. */
+const struct operation *recovery_operation(const struct request *req) nowait;
+/* Closes the file that a request had opened when the crash came, if it is such a one. */
+void recovery_undo_open(const struct request *req);
+/* Whether the node ID stands for something. After a recovery not all of the kernel's do. */
+bool nodeid_is_known(const struct fuse *fuse, uint64_t nodeid) nowait;
+/* Sets or clears the failure of the file's next fsync, and returns what it was. */
+bool recovery_owe_loss(struct inode_state *state, bool is_owed) nowait;

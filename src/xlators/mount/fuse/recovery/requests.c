@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The requests that a mount does not run after a recovery: changes that the dead process had read,
+ * and those that name what was lost with it. */
+#include <errno.h>
+#include <fcntl.h>
+
+#include "graph/gate.h"
+#include "graph/handover/recoveries.h"
+#include "xlators/mount/fuse/alias.h"
+#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/pages/lost.h"
+#include "xlators/mount/fuse/recovery/fence.h"
+#include "xlators/mount/fuse/recovery/notes.h"
+#include "xlators/mount/fuse/recovery/recovery.h"
+#include "xlators/mount/fuse/subjects.h"
+#include "xlators/mount/fuse/tree.h"
+
+static int failed_run(struct request *req)
+{
+    (void)req;
+    return -EIO;
+}
+
+static int stale_run(struct request *req)
+{
+    (void)req;
+    return -ESTALE;
+}
+
+static int done_run(struct request *req)
+{
+    return request_reply(req, NULL, 0);
+}
+
+static const struct operation failed = { "lost", failed_run, 0, OP_EARLY },
+                              stale = { "stale", stale_run, 0, OP_EARLY },
+                              done = { "RELEASE", done_run, 0, OP_EARLY };
+
+bool nodeid_is_known(const struct fuse *fuse, uint64_t nodeid)
+{
+    const uint64_t id = nodeid & ~(TREE_NODE | ALIAS_NODE);
+
+    if (!recoveries.count || id == 0)
+        return true;
+    return id != nodeid ? id_object(id) != NULL : nodeid_inode(fuse, nodeid) != NULL;
+}
+
+bool recovery_owe_loss(struct inode_state *state, bool is_owed)
+{
+    ledger_mark(state->record, MARK_OWES_LOSS, is_owed);
+    return atomic_exchange(&state->owes_loss, is_owed);
+}
+
+/* The old session's locks are gone, so a request for one is new to the bricks. */
+static bool is_repeatable(const struct request *req)
+{
+    switch (req->in.opcode) {
+    case FUSE_OPEN:
+        return !(((const struct fuse_open_in *)request_in(req))->flags & O_TRUNC);
+    case FUSE_WRITE:
+    case FUSE_FALLOCATE:
+    case FUSE_COPY_FILE_RANGE:
+    case WIRE_COPY_FILE_RANGE_64:
+    case FUSE_SETATTR:
+    case FUSE_SETXATTR:
+    case FUSE_REMOVEXATTR:
+    case FUSE_IOCTL:
+        return false;
+    default:
+        return !(operation_of(req->in.opcode)->flags & OP_NAMES);
+    }
+}
+
+static bool is_write_back(const struct request *req)
+{
+    const struct fuse_write_in *in = request_in(req);
+
+    return req->in.opcode == FUSE_WRITE && (in->write_flags & FUSE_WRITE_CACHE);
+}
+
+/* Once the writer knows, a program that opens the file later need not be told. A close does not
+ * count, because an exit sends that too. */
+static const struct operation *lost_operation(const struct request *req, struct handle *handle)
+{
+    const uint32_t opcode = req->in.opcode;
+
+    if (!handle->inode_state)
+        return &failed;
+    if (is_write_back(req))
+        lost_pages_write_failed(req->fuse, handle);
+    else if (handle->unsynced && (opcode == FUSE_WRITE || opcode == FUSE_FSYNC))
+        recovery_owe_loss(handle->inode_state, false);
+    return &failed;
+}
+
+static bool takes_loss(const struct fuse *fuse, struct handle *handle)
+{
+    struct inode_state *state = slot_get(&handle->fd->inode->slots, fuse->xl);
+    const bool inode_owes = state && recovery_owe_loss(state, false);
+    const bool handle_owes = atomic_exchange(&handle->owes_loss, false);
+
+    ledger_note_handle(handle);
+    return inode_owes || handle_owes;
+}
+
+static const struct operation *handle_operation(const struct request *req, struct handle *handle,
+                                                bool is_cut_off)
+{
+    const struct fuse_read_in *in = request_in(req);
+
+    if (!handle)
+        return &failed;
+    if (is_cut_off) {
+        handle->is_lost = true;
+        ledger_note_handle(handle);
+    }
+    if (handle->is_lost)
+        return lost_operation(req, handle);
+    if (req->in.opcode == FUSE_FSYNC || req->in.opcode == FUSE_FSYNCDIR)
+        return takes_loss(req->fuse, handle) ? &failed : NULL;
+    if (req->in.opcode != FUSE_READDIR && req->in.opcode != FUSE_READDIRPLUS)
+        return NULL;
+    if (in->offset == 0)
+        handle->must_rewind = false;
+    return handle->must_rewind ? &failed : NULL;
+}
+
+const struct operation *recovery_operation(const struct request *req)
+{
+    const struct operation *common = operation_of(req->in.opcode);
+    const struct fuse *fuse = req->fuse;
+    const struct operation *refusal = NULL;
+
+    if (!recoveries.count || !common || (common->flags & OP_INLINE) ||
+        req->body_bytes < common->body_min)
+        return NULL;
+    const struct subject_ids ids = subjects_named(req);
+    const bool is_tree = nodeid_is_tree(req->in.nodeid);
+    const bool is_cut_off = (req->in.unique & WIRE_UNIQUE_RESENT) && !is_repeatable(req);
+    if (req->in.opcode == FUSE_RELEASE || req->in.opcode == FUSE_RELEASEDIR)
+        return (is_tree ? nodeid_is_known(fuse, req->in.nodeid) : handle_of(ids.handles[0]) != NULL)
+                   ? NULL
+                   : &done;
+    for (unsigned i = 0; i < ids.handle_count && !is_tree && !refusal; i++)
+        if (i == 0 || !nodeid_is_tree(ids.other_inode))
+            refusal = handle_operation(req, handle_of(ids.handles[i]),
+                                       is_cut_off && i + 1 == ids.handle_count);
+    if (refusal || is_cut_off)
+        return &failed;
+    if (!nodeid_is_known(fuse, req->in.nodeid) || !nodeid_is_known(fuse, ids.other_inode))
+        return &stale;
+    return fence_operation(req);
+}
+
+static struct handle *handle_opened_by(struct fuse *fuse, uint64_t unique)
+{
+    HOLD(&fuse->handles_mutex);
+    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
+        if (at->id < id_generation && at->record && at->record->open.opened_by == unique)
+            return at;
+    return NULL;
+}
+
+void recovery_undo_open(const struct request *req)
+{
+    const uint32_t opcode = req->in.opcode;
+    struct fuse *fuse = req->fuse;
+
+    if (opcode != FUSE_OPEN && opcode != FUSE_OPENDIR && opcode != FUSE_CREATE)
+        return;
+    struct handle *handle = handle_opened_by(fuse, req->in.unique & ~WIRE_UNIQUE_RESENT);
+    if (!handle)
+        return;
+    graph_enter(fuse->xl->graph);
+    handle_free(fuse, handle);
+    graph_leave(fuse->xl->graph);
+}

@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Opens the kernel's files again after a crash, and makes it drop what it has cached. */
+#include <fcntl.h>
+#include <stdlib.h>
+
+#include "core/env.h"
+#include "graph/handover/recoveries.h"
+#include "xlators/mount/fuse/device.h"
+#include "xlators/mount/fuse/handover/parts.h"
+#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/pages/passthrough.h"
+#include "xlators/mount/fuse/recovery/fence.h"
+#include "xlators/mount/fuse/recovery/notes.h"
+#include "xlators/mount/fuse/recovery/recovery.h"
+#include "xlators/mount/fuse/subjects.h"
+
+#define REOPEN_LIMIT_NS (30 * NS_PER_S)
+#define SLOW_REFUSAL_NS NS_PER_S
+
+enum {
+    LEGS_MAX = 32,
+    NAMED_MAX = 16, /* failed files in the log */
+};
+
+struct reopening {
+    struct fuse *fuse;
+    struct handle *handle;
+    uint64_t deadline_ns;
+};
+
+/* The bricks let a deleted file go with the old session, even if they still find it. */
+static int file_find(struct fuse *fuse, struct call *call, struct inode *inode, uint64_t *ret_size)
+{
+    struct lookup_reply out = { 0 };
+    const int ret = fop_lookup(fuse_child(fuse), call, &(struct lookup_args){ .inode = inode },
+                               &out);
+    const struct iatt stat = out.stat;
+
+    lookup_reply_fini(&out);
+    *ret_size = stat.size;
+    return ret >= 0 && S_ISREG(stat.mode) && stat.nlink == 0 ? -ESTALE : MIN(ret, 0);
+}
+
+static int file_open(struct fuse *fuse, struct call *call, struct fd *fd, uint64_t *ret_size)
+{
+    const struct opendir_args of_dir = { .inode = fd->inode, .fd = fd };
+    const struct open_args of_file = { .inode = fd->inode, .fd = fd, .flags = fd->flags };
+    struct opendir_reply dir = { 0 };
+    struct open_reply file = { 0 };
+    int ret = file_find(fuse, call, fd->inode, ret_size);
+
+    if (ret == 0)
+        ret = fd->is_dir ? fop_opendir(fuse_child(fuse), call, &of_dir, &dir)
+                         : fop_open(fuse_child(fuse), call, &of_file, &file);
+    opendir_reply_fini(&dir);
+    open_reply_fini(&file);
+    return MIN(ret, 0);
+}
+
+/* It was permitted once. The opener's groups are not known, and its mode may have changed. */
+static int handle_reopen(const struct reopening *job, uint64_t *ret_size)
+{
+    const struct handle *handle = job->handle;
+    struct call call = { .pid = handle->fd->pid,
+                         .uid = handle->opener.uid,
+                         .gid = handle->opener.gid,
+                         .deadline_ns = job->deadline_ns };
+    int ret = file_open(job->fuse, &call, handle->fd, ret_size);
+
+    if ((ret != -EACCES && ret != -EPERM) || !job->fuse->is_made_by_root)
+        return ret;
+    call.uid = call.gid = 0;
+    return file_open(job->fuse, &call, handle->fd, ret_size);
+}
+
+static bool is_in_passthrough(const struct handle *handle)
+{
+    return handle->inode_state && handle->inode_state->backing_id;
+}
+
+/* The kernel goes on with passthrough whatever we decide, so the brick must learn of it. */
+static void reopen_run(void *arg)
+{
+    AUTO_FREE struct reopening *job = arg;
+    struct handle *handle = job->handle;
+    uint64_t size = 0;
+
+    if ((handle->is_lost && !is_in_passthrough(handle)) || handle_reopen(job, &size) < 0) {
+        handle->fd->flags &= ~(uint32_t)O_ACCMODE; /* it does not count as a writer */
+        handle->is_lost = handle->fd->is_void = true;
+    } else if (handle->pages) {
+        pages_reopen(job->fuse, handle, size);
+    }
+    ledger_note_handle(handle);
+    fence_raise(handle);
+}
+
+static void losses_log(struct fuse *fuse)
+{
+    unsigned open = 0, lost = 0;
+    char gfid[UUID_TEXT_SIZE];
+
+    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link)) {
+        open++;
+        if (at->is_lost && ++lost <= NAMED_MAX)
+            log_warn(fuse->xl, 0,
+                     "gfid %s may have lost a write or a lock, or is gone: process %d must open it "
+                     "again",
+                     gfid_format(fd_gfid(at->fd), gfid), at->fd->pid);
+    }
+    log_warn(fuse->xl, 0, "recovered %s from crash %u: %u of %u open files fail from now on",
+             fuse->mountpoint, recoveries.count, lost, open);
+}
+
+/* No request runs yet, so the list of handles does not change. */
+void fuse_recovery_reopen(struct fuse *fuse)
+{
+    const uint64_t deadline_ns = env_now_ns() + REOPEN_LIMIT_NS;
+    struct fgroup legs;
+
+    fgroup_init(&legs, LEGS_MAX);
+    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link)) {
+        struct reopening *job = malloc(sizeof(*job));
+        if (!job) {
+            at->is_lost = true;
+            continue;
+        }
+        *job = (struct reopening){ fuse, at, deadline_ns };
+        if (fgroup_start(&legs, "fuse reopen", reopen_run, job) < 0)
+            reopen_run(job);
+    }
+    fgroup_wait(&legs, NULL, NULL);
+    fgroup_fini(&legs);
+    losses_log(fuse);
+}
+
+static void attributes_drop(struct inode *inode, void *arg)
+{
+    struct fuse *fuse = arg;
+
+    if (inode->lookups || inode == fuse->root)
+        kernel_forget_attributes(fuse, inode);
+}
+
+/* The next open drops those of a closed file. */
+static void pages_drop(struct inode *inode, void *arg)
+{
+    struct fuse *fuse = arg;
+    const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+
+    if (state && state->opens)
+        kernel_forget_file(fuse, inode, 0);
+}
+
+static void fence_show(struct inode *inode, void *arg)
+{
+    fence_announce(arg, inode);
+}
+
+bool fuse_recovery_is_urgent(struct fuse *fuse)
+{
+    HOLD(&fuse->handles_mutex);
+    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
+        if (at->is_lost && at->writes_unseen && at->inode_state->was_locked)
+            return true;
+    return false;
+}
+
+/* Owned, with a reference for each, and ended by NULL. */
+static struct handle **passthrough_handles(struct fuse *fuse)
+{
+    size_t count = 0;
+
+    HOLD(&fuse->handles_mutex);
+    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
+        count++;
+    struct handle **all = calloc(count + 1, sizeof(struct handle *)), **next = all;
+    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at && all; at = TAILQ_NEXT(at, link))
+        if (is_in_passthrough(at) && !at->fd->is_void) {
+            at->refs++;
+            *next++ = at;
+        }
+    return all;
+}
+
+/* A grant may time out while the brick waits for the dead process's cache leases to expire. */
+static void pin_again(struct fuse *fuse, struct handle *handle, uint64_t deadline_ns)
+{
+    for (uint64_t began_ns = env_now_ns(); !passthrough_pin_again(fuse, handle);
+         began_ns = env_now_ns()) {
+        if (env_now_ns() >= began_ns + SLOW_REFUSAL_NS && env_now_ns() < deadline_ns)
+            continue;
+        handle->is_lost = true;
+        ledger_note_handle(handle);
+        fence_raise(handle);
+        fence_announce(fuse, handle->fd->inode);
+        return;
+    }
+}
+
+/* All of this waits for requests. The fences cannot wait for the bricks' leases. */
+static void caches_settle(struct fuse *fuse, struct handle **pinned)
+{
+    const uint64_t deadline_ns = env_now_ns() + REOPEN_LIMIT_NS;
+
+    inode_table_each(fuse->xl->graph->inodes, fence_show, fuse);
+    inode_table_each(fuse->xl->graph->inodes, pages_drop, fuse);
+    for (; *pinned; pinned++) {
+        pin_again(fuse, *pinned, deadline_ns);
+        handle_let_go(fuse, *pinned);
+    }
+}
+
+int fuse_recovery_serve(struct fuse *fuse)
+{
+    struct fuse_out_header resend = { .len = sizeof(resend), .error = WIRE_NOTIFY_RESEND };
+    AUTO_FREE struct handle **pinned = passthrough_handles(fuse);
+
+    if (!pinned)
+        return -ENOMEM;
+    changes_note(fuse, NULL);
+    inode_table_each(fuse->xl->graph->inodes, attributes_drop, fuse);
+    const ssize_t sent = device_write(fuse, fuse->devices[0].fd,
+                                      &(struct iovec){ &resend, sizeof(resend) }, 1);
+    if (sent < 0)
+        return (int)sent;
+    const int ret = fuse_handover_serve(fuse);
+    if (ret == 0)
+        caches_settle(fuse, pinned);
+    return ret;
+}

@@ -1,0 +1,218 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""After its process has crashed, a mount goes on: which open files fail, and when it ends."""
+import contextlib
+import errno
+import fcntl
+import mmap
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import cluster
+import harness
+import moving
+
+LIMIT_S = 120
+TRY_LOCK = fcntl.LOCK_EX | fcntl.LOCK_NB
+
+
+def close_all(fds):
+    for fd in fds:
+        with contextlib.suppress(OSError):
+            os.close(fd)
+
+
+def open_files(mount, other):
+    """Returns those that must go on, and those that must fail."""
+    good, bad = ("read", "synced", "unlocked", "dsync"), ("written", "lockf", "flock", "deleted")
+    for name in good + bad:
+        (other / name).write_bytes(b"old")
+    fds = {name: os.open(mount.dir / name, os.O_RDWR | os.O_DSYNC * (name == "dsync"))
+           for name in good + bad}
+    fds["sibling"] = os.open(mount.dir / "lockf", os.O_RDONLY)
+    fds["bystander"] = os.open(mount.dir / "written", os.O_RDONLY)
+    for name in "synced", "dsync", "written":
+        os.write(fds[name], b"old")
+    os.fsync(fds["synced"])
+    fcntl.lockf(fds["unlocked"], fcntl.LOCK_EX)
+    fcntl.lockf(fds["unlocked"], fcntl.LOCK_UN)
+    fcntl.lockf(fds["lockf"], fcntl.LOCK_EX)
+    fcntl.flock(fds["flock"], fcntl.LOCK_EX)
+    os.unlink(mount.dir / "deleted")
+    return fds, good, (*bad, "sibling")
+
+
+def only_files_that_may_have_lost_something_fail(test, mount, other):
+    fds, good, bad = open_files(mount, other)
+    for step in mount.crash, mount.hand_over, mount.crash:
+        step()
+        for name in good:
+            test.equal(os.pread(fds[name], 9, 0), b"old", name)
+            os.pwrite(fds[name], b"old", 0)
+            os.fsync(fds[name])
+        for name in bad:
+            test.equal(harness.errno_of(os.pread, fds[name], 9, 0), errno.EIO, "reading " + name)
+    test.equal([harness.errno_of(os.fsync, fds["bystander"]) for _ in range(2)], [errno.EIO, 0],
+               "another descriptor's fsync reports the loss once")
+    for name in bad:
+        for call in os.fsync, os.fsync, os.close:
+            test.equal(harness.errno_of(call, fds[name]), errno.EIO, f"{call.__name__} {name}")
+        del fds[name]
+    for lock in fcntl.lockf, fcntl.flock:
+        with open(mount.dir / lock.__name__, "r+b") as file:
+            test.equal(harness.errno_of(lock, file, TRY_LOCK), 0, "a new " + lock.__name__)
+    close_all(fds.values())
+    test.check("5 of 10 open files fail" in mount.log(), "the log")
+
+
+def places_and_caches(test, mount, other):
+    (other / "dir").mkdir()
+    for number in range(600):
+        (other / f"dir/{number:0200}").touch()
+    (other / "mapped").write_bytes(b"old")
+    test.run(["mount", "--bind", f"{mount.dir}/dir", bound := test.fresh_dir("bound")])
+    fds = [os.open(mount.dir / name, os.O_RDONLY) for name in ("dir", ".meta/version", "mapped")]
+    with os.scandir(mount.dir / "dir") as listing, \
+            mmap.mmap(fds[2], 0, prot=mmap.PROT_READ) as memory:
+        next(listing)
+        test.equal(memory[:], b"old", "the mapping")
+        cluster.kill(mount.processes())
+        (other / "mapped").write_bytes(b"new")
+        test.await_true(lambda: memory[:] == b"new", "it follows a change in the gap", LIMIT_S)
+        test.equal(harness.errno_of(list, listing), errno.EIO, "a listing under way")
+    test.equal([len(os.listdir(place)) for place in (fds[0], bound)], [600, 600], "new listings")
+    test.equal(harness.errno_of(os.read, fds[1], 9), errno.ESTALE, "an open file of .meta")
+    test.check((mount.dir / ".meta/version").read_text(), "it opens again")
+    close_all(fds)
+    test.run(["umount", bound])
+    test.equal([test.run(["sync", f"{mount.dir}/.meta"], ok=None).status for _ in range(2)], [1, 0],
+               "a sync of the mount fails once")
+
+
+def health_reports_it(test, mount, _):
+    mount.hand_over()
+    text = mount.pool[0].gluster("health", "--json")
+    test.check("MOUNT_RECOVERED" in mount.pool[0].gluster("health", "--json"), text)
+    test.check("has had 3 crashes" in text, text)
+
+
+def a_wait_for_a_lock_goes_on(test, mount, other):
+    with open(other / "flock", "rb") as held:
+        fcntl.flock(held, fcntl.LOCK_EX)
+        waiter = subprocess.Popen(["flock", mount.dir / "flock", "true"])
+        test.await_true(lambda: "SETLKW" in (mount.dir / ".meta/frames").read_text(), "it waits")
+        os.kill(old := mount.processes()[0], signal.SIGSEGV)
+        test.await_true(lambda: old not in mount.processes(), "the crash", LIMIT_S)
+        os.statvfs(mount.dir)
+        test.equal(waiter.poll(), None, "it still waits")
+    test.equal(waiter.wait(), 0, "it gets the lock")
+
+
+def a_change_under_way_fails(test, mount, other):
+    fd = os.open(mount.dir / "read", os.O_WRONLY | os.O_APPEND | os.O_SYNC)
+    with ThreadPoolExecutor() as threads:
+        write = threads.submit(lambda: [os.write(fd, b"%d\n" % n) for n in range(1 << 20)])
+        test.await_true(lambda: (other / "read").stat().st_size > 3, "it writes", LIMIT_S)
+        while not write.done():     # a crash between two writes loses nothing
+            mount.crash()
+            mount.hand_over()
+        test.equal(write.exception().errno, errno.EIO, "the writer's error")
+    close_all([fd])
+    numbers = list(map(int, (other / "read").read_bytes()[3:].split()))
+    test.equal(numbers, list(range(len(numbers))), "each append is there once")
+
+
+def await_end(test, mount):
+    test.await_true(lambda: not mount.processes() and
+                    harness.errno_of(os.statvfs, mount.dir) == errno.ENOTCONN, "its end", LIMIT_S)
+    test.run(["umount", "-il", str(mount.dir)])
+
+
+def repeated_crashes_end_it(test, mount, _):
+    mount.hand_over()
+    while "so the mount ends" not in mount.log():
+        with contextlib.suppress(OSError):
+            mount.crash()
+    await_end(test, mount)
+
+
+def a_missing_program_ends_it(test, first, _):
+    mount = moving.Mount(first.pool)
+    mount.installed.unlink()
+    cluster.kill(mount.processes())
+    await_end(test, mount)
+
+
+def a_deliberate_end_starts_nothing(test, first, _):
+    for ends in lambda: os.kill(pid, signal.SIGTERM), lambda: mount.umount():
+        mount = moving.Mount(first.pool)
+        mount.crash()
+        pid, = mount.processes()
+        ends()
+        test.await_true(lambda: not mount.processes() + cluster.guards_of(pid), "its end", LIMIT_S)
+        test.equal((mount.log().count("recovering"), os.path.ismount(mount.dir)), (1, False),
+                   "recoveries, and the mount")
+
+
+def passthrough_goes_on_unless_it_had_a_lock(test, first, _):
+    brick = first.pool.create("local", "distribute 1").bricks[0]
+    mount = moving.Mount(first.pool, first.pool[0], volume="local")
+    fds = []
+    for name in "plain", "locked":
+        (mount.dir / name).write_bytes(b"old")
+        fds.append(os.open(mount.dir / name, os.O_RDWR))
+    plain, locked = fds
+    fcntl.flock(locked, fcntl.LOCK_EX)
+    os.pwrite(locked, b"old", 0)
+    for step in mount.crash, mount.hand_over, mount.crash:
+        step()
+        test.await_true(lambda: harness.errno_of(os.pwrite, locked, b"old", 0) == errno.EIO,
+                        "the holder cannot write", LIMIT_S)
+        os.pwrite(plain, b"new", 0)
+        os.fsync(plain)
+        test.equal((mount.dir / "plain").read_bytes(), b"new", "another open")
+        pid, = mount.processes()
+        test.await_true(lambda: any(brick.dir in path for path in harness.opened(pid)),
+                        "the new process has leases", LIMIT_S)
+    close_all(fds)
+    (mount.dir / "locked").write_bytes(b"new")
+    mount.umount()
+
+
+def deferred_changes_fail_the_next_fsync(test, first, _):
+    first.pool[0].gluster("volume", "set", "v", "performance.directory-delegation", "on")
+    mount = moving.Mount(first.pool)
+    fd = os.open(mount.dir, os.O_RDONLY)
+    (mount.dir / "tree").mkdir()
+    pids = mount.processes()
+    for number in range(20):
+        (mount.dir / f"tree/{number}").write_text("text")
+    os.kill(pids[0], signal.SIGKILL)
+    result = harness.errno_of(os.fsync, fd)
+    sizes = [entry.stat().st_size for entry in os.scandir(mount.dir / "tree")]
+    test.check(result == errno.EIO or sizes == [4] * 20, f"fsync gave {result} for {sizes}")
+    print(f"fsync gave {result} with {sizes.count(4)} of 20 files")
+    os.fsync(fd)
+    os.close(fd)
+    mount.umount()
+
+
+def story(test):
+    harness.disown_orphans()
+    pool = cluster.Cluster(test, 1)
+    pool.create("v", "replica 3")
+    mount, other = moving.Mount(pool), pathlib.Path(pool.mount("v").dir)
+    for case in (only_files_that_may_have_lost_something_fail, places_and_caches, health_reports_it,
+                 a_wait_for_a_lock_goes_on, a_change_under_way_fails, repeated_crashes_end_it,
+                 a_missing_program_ends_it, a_deliberate_end_starts_nothing,
+                 passthrough_goes_on_unless_it_had_a_lock, deferred_changes_fail_the_next_fsync):
+        with test.step(case.__name__, limit=300):
+            case(test, mount, other)
+
+
+harness.main(story, __doc__, leases=True)
