@@ -70,6 +70,28 @@ def only_files_that_may_have_lost_something_fail(test, mount, other):
     test.check("5 of 10 open files fail" in mount.log(), "the log")
 
 
+def a_failed_write_reaches_nobody(test, mount, _):
+    """The kernel changes its pages before it asks."""
+    mount.hand_over()
+    fds = [os.open(mount.dir / "written", flags) for flags in (os.O_RDWR, os.O_RDONLY)]
+    writer, earlier = fds
+    os.write(writer, b"old")
+    mount.crash()
+    fds.append(later := os.open(mount.dir / "written", os.O_RDONLY))
+
+    def write_often():
+        return {harness.errno_of(os.pwrite, writer, b"bad", 0) for _ in range(300)}
+
+    os.pread(earlier, 9, 0)
+    with ThreadPoolExecutor() as threads:
+        errors, seen = threads.submit(write_often), {b"old"}
+        while not errors.done():
+            seen.add(os.pread(later, 9, 0))
+    test.equal((errors.result(), seen), ({errno.EIO}, {b"old"}), "the writes, and a later opener")
+    test.equal(os.pread(earlier, 9, 0), b"old", "an earlier opener afterwards")
+    close_all(fds)
+
+
 def places_and_caches(test, mount, other):
     (other / "dir").mkdir()
     for number in range(600):
@@ -208,7 +230,8 @@ def story(test):
     pool.create("v", "replica 3")
     mount, other = moving.Mount(pool), pathlib.Path(pool.mount("v").dir)
     for case in (only_files_that_may_have_lost_something_fail, places_and_caches, health_reports_it,
-                 a_wait_for_a_lock_goes_on, a_change_under_way_fails, repeated_crashes_end_it,
+                 a_failed_write_reaches_nobody, a_wait_for_a_lock_goes_on,
+                 a_change_under_way_fails, repeated_crashes_end_it,
                  a_missing_program_ends_it, a_deliberate_end_starts_nothing,
                  passthrough_goes_on_unless_it_had_a_lock, deferred_changes_fail_the_next_fsync):
         with test.step(case.__name__, limit=300):

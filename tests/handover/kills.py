@@ -172,14 +172,17 @@ def start_programs(root, other, stop):
 
 def kill_soon(test, mount):
     time.sleep(random.uniform(0, 0.7))
-    cluster.kill(test.await_true(mount.processes, "a process", LIMIT_S) and mount.processes())
+    cluster.kill(test.await_true(mount.processes, "a process", LIMIT_S))
 
 
 def kill_during_hand_over(mount):
     """Half of the kills come at the commit, which the old process logs."""
     old, before = mount.processes(), mount.log().count(" over to process")
-    with subprocess.Popen([mount.program, "--hand-over", mount.dir]) as command:
+    command = None
+    while not command or command.poll() == 1:       # refused, because a recovery has not ended
+        command = subprocess.Popen([mount.program, "--hand-over", mount.dir])
         time.sleep(0.5)
+    with command:
         victims = random.choice([old, list(set(mount.processes()) - set(old)) or old])
         if random.randrange(2):
             time.sleep(random.uniform(0.5, 0.9))

@@ -21,7 +21,7 @@ struct inode_state {
     struct ledger_record *record; /* it and the next three belong to recovery/; may be NULL */
     _Atomic bool owes_loss;       /* the next fsync fails */
     _Atomic unsigned fences;      /* handles; see fence.h */
-    bool has_lost_locks;          /* fcntl locks, in the crash */
+    bool has_lost_locks;          /* in the crash, and so all its handles fail */
 
     struct fmutex mutex; /* what follows; see pages/passthrough.h */
     _Atomic unsigned opens;

@@ -158,7 +158,8 @@ static void handle_transfer(struct handover *state, struct fuse *fuse, struct ha
     if (!state->is_loading)
         return;
     ledger_note_open(handle, 0); /* the old process has synced its changes */
-    fence_raise(handle);
+    if (handle->is_lost)
+        handle_lose(handle);
 }
 
 /* Each repeats its inode, whose FORGET may have overtaken the RELEASE. */

@@ -52,7 +52,8 @@ int pages_open_begin(struct request *req, struct handle *handle, const struct op
         return -ENOMEM;
     handle->inode_state = state;
     if (!passthrough_open(fuse, handle, file, ret_out))
-        ret_out->open_flags = mode_is_direct(fuse, handle->fd->flags, state->opens == 1)
+        ret_out->open_flags = state->fences || /* see recovery/fence.h */
+                                      mode_is_direct(fuse, handle->fd->flags, state->opens == 1)
                                   ? FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES
                                   : version_open(fuse, handle, file->version);
     handle->is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;

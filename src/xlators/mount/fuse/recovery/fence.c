@@ -2,16 +2,24 @@
 #include "xlators/mount/fuse/recovery/fence.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/mount.h"
+#include "xlators/mount/fuse/recovery/notes.h"
 
-void fence_raise(struct handle *handle)
+bool fence_is_needed(const struct handle *handle)
 {
-    if (handle->is_lost && handle->writes_unseen && !handle->is_direct &&
-        !atomic_exchange(&handle->is_fenced, true))
+    return handle->inode_state && !handle->is_direct && (handle->fd->flags & O_ACCMODE) != O_RDONLY;
+}
+
+void handle_lose(struct handle *handle)
+{
+    handle->is_lost = true;
+    if (fence_is_needed(handle) && !atomic_exchange(&handle->is_fenced, true))
         handle->inode_state->fences++;
+    ledger_note_handle(handle);
 }
 
 void fence_lower(struct handle *handle)
@@ -24,7 +32,7 @@ static bool is_fenced(const struct fuse *fuse, struct inode *inode)
 {
     const struct inode_state *state = inode ? slot_get(&inode->slots, fuse->xl) : NULL;
 
-    return state && state->fences > 0;
+    return state && state->fences > 0 && state->backing_id;
 }
 
 struct announcement {

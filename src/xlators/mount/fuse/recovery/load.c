@@ -9,6 +9,7 @@
 #include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/recovery/fence.h"
 #include "xlators/mount/fuse/recovery/notes.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 
@@ -55,7 +56,8 @@ static void inode_load(const struct load *load, const struct ledger_record *reco
         recovery_owe_loss(node, true);
 }
 
-/* As on a brick's loss of it, an fcntl lock may have protected any descriptor of its file. */
+/* As on a brick's loss of it, an fcntl lock may have protected any descriptor of its file. The
+ * holder of a flock may yet change the pages that the next one reads. */
 static void handle_load(const struct load *load, const struct ledger_record *record)
 {
     const uint32_t creating = O_CREAT | O_EXCL | O_TRUNC, marks = record->marks;
@@ -80,6 +82,7 @@ static void handle_load(const struct load *load, const struct ledger_record *rec
         recovery_owe_loss(node, true);
     if (!fd->is_dir)
         pages_recover_handle(load->state, handle, node, record);
+    node->has_lost_locks |= (marks & MARK_FLOCK) && fence_is_needed(handle);
     ledger_note_open(handle, record->open.opened_by);
 }
 
@@ -88,9 +91,10 @@ static void losses_spread(struct fuse *fuse)
     HOLD(&fuse->handles_mutex);
     for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link)) {
         const struct inode_state *node = slot_get(&at->fd->inode->slots, fuse->xl);
-        at->is_lost |= node->has_lost_locks;
         at->owes_loss |= node->owes_loss;
         ledger_note_handle(at);
+        if (at->is_lost || node->has_lost_locks)
+            handle_lose(at);
     }
 }
 

@@ -9,6 +9,7 @@
 #include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/pages/lost.h"
+#include "xlators/mount/fuse/pages/version.h"
 #include "xlators/mount/fuse/recovery/fence.h"
 #include "xlators/mount/fuse/recovery/notes.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
@@ -32,6 +33,16 @@ static int done_run(struct request *req)
     return request_reply(req, NULL, 0);
 }
 
+/* The kernel keeps what the write has put into its pages. */
+static int failed_write_run(struct request *req)
+{
+    const struct fuse_write_in *in = request_in(req);
+
+    version_note_failed_write(req->fuse, handle_of(in->fh));
+    return -EIO;
+}
+
+static const struct operation failed_write = { "WRITE", failed_write_run, 0, OP_EARLY };
 static const struct operation failed = { "lost", failed_run, 0, OP_EARLY },
                               stale = { "stale", stale_run, 0, OP_EARLY },
                               done = { "RELEASE", done_run, 0, OP_EARLY };
@@ -90,7 +101,7 @@ static const struct operation *lost_operation(const struct request *req, struct 
         lost_pages_write_failed(req->fuse, handle);
     else if (handle->unsynced && (opcode == FUSE_WRITE || opcode == FUSE_FSYNC))
         recovery_owe_loss(handle->inode_state, false);
-    return &failed;
+    return opcode == FUSE_WRITE ? &failed_write : &failed;
 }
 
 static bool takes_loss(const struct fuse *fuse, struct handle *handle)
@@ -110,10 +121,8 @@ static const struct operation *handle_operation(const struct request *req, struc
 
     if (!handle)
         return &failed;
-    if (is_cut_off) {
-        handle->is_lost = true;
-        ledger_note_handle(handle);
-    }
+    if (is_cut_off)
+        handle_lose(handle);
     if (handle->is_lost)
         return lost_operation(req, handle);
     if (req->in.opcode == FUSE_FSYNC || req->in.opcode == FUSE_FSYNCDIR)
@@ -146,7 +155,7 @@ const struct operation *recovery_operation(const struct request *req)
             refusal = handle_operation(req, handle_of(ids.handles[i]),
                                        is_cut_off && i + 1 == ids.handle_count);
     if (refusal || is_cut_off)
-        return &failed;
+        return refusal ?: &failed;
     if (!nodeid_is_known(fuse, req->in.nodeid) || !nodeid_is_known(fuse, ids.other_inode))
         return &stale;
     return fence_operation(req);

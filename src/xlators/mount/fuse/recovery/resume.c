@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Opens the kernel's files again after a crash, and makes it drop what it has cached. */
-#include <fcntl.h>
 #include <stdlib.h>
 
 #include "core/env.h"
@@ -11,7 +10,6 @@
 #include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/pages/passthrough.h"
 #include "xlators/mount/fuse/recovery/fence.h"
-#include "xlators/mount/fuse/recovery/notes.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/mount/fuse/subjects.h"
 
@@ -87,13 +85,11 @@ static void reopen_run(void *arg)
     uint64_t size = 0;
 
     if ((handle->is_lost && !is_in_passthrough(handle)) || handle_reopen(job, &size) < 0) {
-        handle->fd->flags &= ~(uint32_t)O_ACCMODE; /* it does not count as a writer */
-        handle->is_lost = handle->fd->is_void = true;
+        handle->fd->is_void = true;
+        handle_lose(handle);
     } else if (handle->pages) {
         pages_reopen(job->fuse, handle, size);
     }
-    ledger_note_handle(handle);
-    fence_raise(handle);
 }
 
 static void losses_log(struct fuse *fuse)
@@ -123,7 +119,8 @@ void fuse_recovery_reopen(struct fuse *fuse)
     for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link)) {
         struct reopening *job = malloc(sizeof(*job));
         if (!job) {
-            at->is_lost = true;
+            at->fd->is_void = true;
+            handle_lose(at);
             continue;
         }
         *job = (struct reopening){ fuse, at, deadline_ns };
@@ -191,9 +188,7 @@ static void pin_again(struct fuse *fuse, struct handle *handle, uint64_t deadlin
          began_ns = env_now_ns()) {
         if (env_now_ns() >= began_ns + SLOW_REFUSAL_NS && env_now_ns() < deadline_ns)
             continue;
-        handle->is_lost = true;
-        ledger_note_handle(handle);
-        fence_raise(handle);
+        handle_lose(handle);
         fence_announce(fuse, handle->fd->inode);
         return;
     }

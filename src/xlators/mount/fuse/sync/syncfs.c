@@ -167,7 +167,7 @@ static void writer_check(struct fd *fd, void *arg)
     struct flush_reply out = { 0 };
     struct call call = sync->call;
 
-    if (fd->is_dir || (fd->flags & O_ACCMODE) == O_RDONLY)
+    if (fd->is_dir || fd->is_void || (fd->flags & O_ACCMODE) == O_RDONLY)
         return;
     call_owner(&call, (uintptr_t)sync);
     const int ret = fop_flush(fuse_child(sync->fuse), &call, &(struct flush_args){ .fd = fd },
