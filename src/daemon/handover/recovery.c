@@ -8,6 +8,7 @@
 #include <sys/mman.h>
 
 #include "core/env.h"
+#include "core/fiber.h"
 #include "daemon/handover/handover.h"
 #include "fop/cache_lease.h"
 #include "xlators/mount/fuse/process/guard.h"
@@ -22,19 +23,33 @@
 
 enum {
     SHORT_LIVES_MAX = 5,
-    START_LIMIT_S = 180, /* whatever hangs, for example a path that leads through the mount */
+    START_LIMIT_S = 240, /* whatever hangs, for example a path that leads through the mount */
 };
 
 static uint64_t died_ns;
+static _Atomic bool has_started;
+
+static void *start_watch(void *unused)
+{
+    (void)unused;
+    env_sleep(START_LIMIT_S * NS_PER_S);
+    if (has_started)
+        return NULL;
+    owner_forbid_recovery();
+    _exit(1);
+}
 
 void recovery_detach(void)
 {
+    pthread_t thread;
+
     for (int fd = GUARD_FD_OWNER; fcntl(fd, F_SETFD, FD_CLOEXEC) == 0; fd++)
         continue;
     close(GUARD_FD_PIPE);
     close(GUARD_FD_ABORT);
     setsid();
-    alarm(START_LIMIT_S);
+    if (lane_thread_create(&thread, "start", LANE_THREAD_STACK_BYTES, start_watch, NULL) == 0)
+        pthread_detach(thread);
 }
 
 static _Noreturn void give_up(const struct service *service, const char *why)
@@ -130,7 +145,7 @@ void recovery_serve(struct service *service)
     if (now_ns < died_ns + QUIET_NS && !fuse_recovery_is_urgent(fuse))
         env_sleep(died_ns + QUIET_NS - now_ns);
     fuse_recovery_reopen(fuse);
-    alarm(0);
+    has_started = true;
     service->fuse = fuse;
     const int ret = fuse_recovery_serve(fuse);
     if (ret < 0) {

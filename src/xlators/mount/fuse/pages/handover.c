@@ -95,9 +95,9 @@ void pages_transfer_handle(struct handover *state, struct fuse *fuse, struct han
 void pages_recover_handle(struct handover *state, struct handle *handle, struct inode_state *node,
                           const struct ledger_record *record)
 {
-    handle->pages = pages_get(node);
-    if (!handover_has(state, handle->pages))
+    if (!handover_has(state, pages_get(node)))
         return;
+    handle->pages = node->pages;
     handle->inode_state = node;
     handle->is_direct = record->marks & MARK_DIRECT;
     handle->pages->watch.has_pages = true;

@@ -39,7 +39,7 @@ enum {
     KERNEL_MINOR_BITS = 20
 };
 
-/* $1 is the process. The shell acts only while that is the owner (recovery/owner.h), and tries again
+/* $1 is the process. The shell acts only while that is the owner (recovery/owner.h). It tries again
  * if the new process crashes before it has taken over. */
 static const char script[] = "trap : ABRT; read line <&3; me=$1\n"
                              "eval \"set -- $MORTAR_RECOVERY\"; unset MORTAR_RECOVERY\n"

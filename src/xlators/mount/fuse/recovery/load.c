@@ -71,7 +71,8 @@ static void handle_load(const struct load *load, const struct ledger_record *rec
     if (!handover_has(load->state, handle))
         return;
     id_inherit(load->state, handle->id = record->open.id, handle);
-    fd->is_dir = handle->must_rewind = record->kind == RECORD_DIRECTORY;
+    fd->is_dir = record->kind == RECORD_DIRECTORY;
+    handle->must_rewind = fd->is_dir;
     handle->opener = (struct thread_ids){ record->open.uid, record->open.gid };
     handle->is_lost = record->open.unsynced || (marks & (MARK_LOST | MARK_FLOCK));
     handle->owes_loss = marks & MARK_OWES_LOSS;
