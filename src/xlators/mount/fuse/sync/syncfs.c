@@ -167,7 +167,7 @@ static void writer_check(struct fd *fd, void *arg)
     struct flush_reply out = { 0 };
     struct call call = sync->call;
 
-    if (fd->is_dir || (fd->flags & O_ACCMODE) == O_RDONLY)
+    if (fd->is_dir || fd->is_void || (fd->flags & O_ACCMODE) == O_RDONLY)
         return;
     call_owner(&call, (uintptr_t)sync);
     const int ret = fop_flush(fuse_child(sync->fuse), &call, &(struct flush_args){ .fd = fd },
@@ -316,9 +316,13 @@ static int failure_log(const struct fuse *fuse, int ret)
 int syncfs_run(struct request *req)
 {
     graph_leave(req->fuse->xl->graph);
-    const int ret = failure_log(req->fuse, mount_sync(req->fuse, req, 0));
+    int ret = mount_sync(req->fuse, req, 0);
+    if (ret == 0 && req->fuse->recovery.owes_syncfs && is_heard(req)) {
+        req->fuse->recovery.owes_syncfs = false;
+        ret = -EIO;
+    }
     graph_enter(req->fuse->xl->graph);
-    return ret ?: request_reply(req, NULL, 0);
+    return failure_log(req->fuse, ret) ?: request_reply(req, NULL, 0);
 }
 
 void syncfs_at_end(struct fuse *fuse, uint64_t deadline_ns)
