@@ -66,8 +66,7 @@ static void inode_transfer(struct handover *state, struct fuse *fuse, struct ino
     HANDOVER(state, node->was_locked);
     HANDOVER(state, node->owes_fsync);
     pages_transfer_inode(state, node);
-    if (state->version >= 2)
-        HANDOVER(state, node->owes_loss);
+    HANDOVER(state, node->owes_loss);
     if (!state->is_loading)
         return;
     if (inode->has_lost_changes)
@@ -128,7 +127,7 @@ static void owners_transfer(struct handover *state, struct handle *handle)
         const bool is_flock = handover_number(state, 0);
         if (handle_owner_add(handle, owner, is_flock) < 0)
             handover_has(state, NULL);
-        handle_owner_note(handle, owner, is_flock, state->version < 2 || handover_number(state, 0));
+        handle_owner_note(handle, owner, is_flock, handover_number(state, 0));
     }
 }
 
@@ -150,11 +149,9 @@ static void handle_transfer(struct handover *state, struct fuse *fuse, struct ha
         handover_fail(state, -EBUSY, "process %d is listing a directory, and bricks were removed",
                       handle->fd->pid);
     pages_transfer_handle(state, fuse, handle);
-    if (state->version >= 2) {
-        HANDOVER(state, handle->is_lost);
-        HANDOVER(state, handle->owes_loss);
-        HANDOVER(state, handle->must_rewind);
-    }
+    HANDOVER(state, handle->is_lost);
+    HANDOVER(state, handle->owes_loss);
+    HANDOVER(state, handle->must_rewind);
     if (!state->is_loading)
         return;
     ledger_note_open(handle, 0); /* the old process has synced its changes */

@@ -54,8 +54,7 @@ void mount_transfer(struct handover *state, struct fuse *fuse)
     handover_begin(state);
     ids_transfer_generation(state);
     connection_transfer(state, fuse);
-    if (state->version >= 2)
-        recoveries_transfer(state, fuse);
+    recoveries_transfer(state, fuse);
 }
 
 /* The evicted inodes whose file handles are still valid (names/export.h). */
