@@ -313,7 +313,7 @@ static int graph_load(struct service *service)
     ret = volfile_load(service->args, service->text, bytes, &volfile);
     if (ret == 0)
         ret = graph_make(service, volfile);
-    if (ret == 0 && service->origin != ORIGIN_CRASH)
+    if (ret == 0 && service->origin == ORIGIN_COMMAND)
         ret = graph_start(service->graph);
     if (ret == 0 && service->manager)
         ret = manager_serving(service->manager);

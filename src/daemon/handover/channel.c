@@ -87,7 +87,7 @@ int channel_receive_state(int channel, struct handover *state, unsigned limit_s)
 
 bool *offer_transfer(struct handover *state, const struct service *service)
 {
-    const struct graph *graph = service->graph;
+    struct graph *graph = service->graph;
     AUTO_FREE char *text = strdup(service->text);
     bool *connected = calloc(graph->count, sizeof(*connected));
 
@@ -95,6 +95,8 @@ bool *offer_transfer(struct handover *state, const struct service *service)
     handover_text(state, &text);
     if (handover_has(state, text) && strcmp(text, service->text) != 0)
         handover_fail(state, -ESTALE, "the mount does not have the current volfile");
+    HANDOVER(state, graph->subdir.is_decided); /* it may have another name by now */
+    handover_gfid(state, &graph->subdir.gfid);
     for (uint32_t i = 0; i < graph->count && handover_has(state, connected); i++) {
         struct xlator *xl = graph->xlators[i];
         connected[i] = handover_number(state, xl->child_count == 0 && xlator_link(xl).connection);

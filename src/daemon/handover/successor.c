@@ -77,7 +77,7 @@ static bool *trial_run(struct service *service)
 
     require(&offer, channel_receive_state(CHANNEL, &offer, PREDECESSOR_LIMIT_S));
     bool *connected = offer_transfer(&offer, service);
-    require(&offer, offer.error);
+    require(&offer, offer.error ?: graph_start(service->graph));
     const char *missing = bricks_await(service, connected);
     if (missing)
         require(&offer, handover_fail(&offer, -ENOTCONN, "no connection to %s", missing));
