@@ -7,6 +7,7 @@ import fcntl
 import mmap
 import os
 import pathlib
+import resource
 import signal
 import subprocess
 import sys
@@ -90,6 +91,50 @@ def a_failed_write_reaches_nobody(test, mount, _):
     test.equal((errors.result(), seen), ({errno.EIO}, {b"old"}), "the writes, and a later opener")
     test.equal(os.pread(earlier, 9, 0), b"old", "an earlier opener afterwards")
     close_all(fds)
+
+
+def store_in_mapping(memory, data):
+    """In a child, which may get SIGBUS. Returns whether it has."""
+    if not (child := os.fork()):
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+        signal.signal(signal.SIGBUS, signal.SIG_DFL)
+        memory[:len(data)] = data
+        harness.errno_of(memory.flush)
+        os._exit(0)
+    return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == -signal.SIGBUS
+
+
+def a_former_holders_mapping_changes_nothing(test, mount, other):
+    mount.hand_over()
+    (other / "shared").write_bytes(b"old")
+    former = os.open(mount.dir / "shared", os.O_RDWR)
+    fcntl.flock(former, fcntl.LOCK_EX)
+    old_memory = mmap.mmap(former, 3)
+    mount.crash()
+    mount.hand_over()
+    with open(mount.dir / "shared", "r+b", buffering=0) as file, \
+            mmap.mmap(file.fileno(), 3) as memory:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        file.write(b"new")
+        os.fsync(file.fileno())
+        test.check(store_in_mapping(memory, b"new"), "no mapping works beside the former holder")
+        test.check(store_in_mapping(old_memory, b"bad"), "the former holder gets SIGBUS")
+        test.equal((other / "shared").read_bytes(), b"new", "the file")
+        old_memory.close()
+        close_all([former])
+        test.await_true(lambda: not store_in_mapping(memory, b"end"), "mappings work again")
+    test.equal((other / "shared").read_bytes(), b"end", "the file afterwards")
+
+
+def a_renamed_subdirectory_stays_mounted(test, first, other):
+    (other / "before").mkdir()
+    mount = moving.Mount(first.pool, args=["--subdir-mount=/before"])
+    (other / "before").rename(other / "after")
+    for step in mount.hand_over, mount.crash, mount.hand_over:
+        step()
+        (mount.dir / step.__name__).touch()
+    test.equal(sorted(os.listdir(other / "after")), ["crash", "hand_over"], "its files")
+    mount.umount()
 
 
 def places_and_caches(test, mount, other):
@@ -230,7 +275,8 @@ def story(test):
     pool.create("v", "replica 3")
     mount, other = moving.Mount(pool), pathlib.Path(pool.mount("v").dir)
     for case in (only_files_that_may_have_lost_something_fail, places_and_caches, health_reports_it,
-                 a_failed_write_reaches_nobody, a_wait_for_a_lock_goes_on,
+                 a_failed_write_reaches_nobody, a_former_holders_mapping_changes_nothing,
+                 a_renamed_subdirectory_stays_mounted, a_wait_for_a_lock_goes_on,
                  a_change_under_way_fails, repeated_crashes_end_it,
                  a_missing_program_ends_it, a_deliberate_end_starts_nothing,
                  passthrough_goes_on_unless_it_had_a_lock, deferred_changes_fail_the_next_fsync):

@@ -67,6 +67,7 @@ static void inode_transfer(struct handover *state, struct fuse *fuse, struct ino
     HANDOVER(state, node->owes_fsync);
     pages_transfer_inode(state, node);
     HANDOVER(state, node->owes_loss);
+    HANDOVER(state, node->has_lost_locks);
     if (!state->is_loading)
         return;
     if (inode->has_lost_changes)

@@ -102,6 +102,7 @@ void pages_recover_handle(struct handover *state, struct handle *handle, struct 
     handle->inode_state = node;
     handle->is_direct = record->marks & MARK_DIRECT;
     handle->pages->watch.has_pages = true;
+    node->size.ceiling = UINT64_MAX;
     node->opens++;
     node->backing_id = record->open.backing_id;
     node->backing_keeps_set_id = record->marks & MARK_KEEPS_SET_ID;

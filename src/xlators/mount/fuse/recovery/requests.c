@@ -104,6 +104,17 @@ static const struct operation *lost_operation(const struct request *req, struct 
     return opcode == FUSE_WRITE ? &failed_write : &failed;
 }
 
+/* A former lock holder's mapping can change any page that the kernel has, so it must get none. */
+static bool uses_fenced_pages(const struct request *req, const struct handle *handle)
+{
+    const struct fuse_read_in *in = request_in(req);
+    const struct inode_state *state = handle->inode_state;
+
+    return state && state->fences > 0 && state->has_lost_locks &&
+           (is_write_back(req) ||
+            (req->in.opcode == FUSE_READ && !(in->read_flags & FUSE_READ_LOCKOWNER)));
+}
+
 static bool takes_loss(const struct fuse *fuse, struct handle *handle)
 {
     struct inode_state *state = slot_get(&handle->fd->inode->slots, fuse->xl);
@@ -123,7 +134,7 @@ static const struct operation *handle_operation(const struct request *req, struc
         return &failed;
     if (is_cut_off)
         handle_lose(handle);
-    if (handle->is_lost)
+    if (handle->is_lost || uses_fenced_pages(req, handle))
         return lost_operation(req, handle);
     if (req->in.opcode == FUSE_FSYNC || req->in.opcode == FUSE_FSYNCDIR)
         return takes_loss(req->fuse, handle) ? &failed : NULL;
