@@ -21,6 +21,13 @@ while True:
     os.ftruncate(fd, random.randrange(os.fstat(fd).st_size))
     time.sleep(random.choice([0, 0, 0.01, 0.05]))
 """
+RANDOM_READER = """
+import os, random, sys, time
+fd = os.open(sys.argv[1], os.O_RDONLY)
+while True:
+    os.pread(fd, 5000, random.randrange(int(sys.argv[2])))
+    time.sleep(0.003)
+"""
 
 
 @contextlib.contextmanager
@@ -40,6 +47,13 @@ def open_on_mounts(volume, count):
     return mounts, fds
 
 
+def start(volume, script, *args):
+    process = subprocess.Popen([sys.executable, "-c", script, *map(str, args)])
+    volume.cleanup.callback(process.wait)
+    volume.cleanup.callback(process.kill)
+    return process
+
+
 def change(test, fd, model, span):
     offset = test.random.randrange(span)
     model += bytes(max(0, offset - len(model)))
@@ -53,8 +67,10 @@ def change(test, fd, model, span):
     model[offset:offset + len(data)] = data
 
 
-def read_in_turns(test, volume, span, changes):
-    _, fds = open_on_mounts(volume, 3)
+def read_in_turns(test, volume, span, changes, has_others=False):
+    mounts, fds = open_on_mounts(volume, 3)
+    for mount in mounts if has_others else ():
+        start(volume, RANDOM_READER, mount.path / "f", span)
     model, wrong = bytearray(), []
     with low_priority():
         for number in range(changes):
@@ -76,15 +92,17 @@ def a_read_after_a_change_shows_it(test, volume):
     read_in_turns(test, volume, 20000, changes_of(test))
 
 
+def it_does_so_beside_readers_beyond_the_end(test, volume):
+    read_in_turns(test, volume, 60000, changes_of(test), has_others=True)
+
+
 def a_read_of_several_requests_ends_with_the_file(test, volume):
     read_in_turns(test, volume, 4 << 20, changes_of(test) // 10)
 
 
 def a_reader_of_a_rotating_log_gets_no_zeros(test, volume):
     (writer, _), (_, fd) = open_on_mounts(volume, 2)
-    process = subprocess.Popen([sys.executable, "-c", ROTATING_WRITER, writer.path / "f"])
-    volume.cleanup.callback(process.wait)
-    volume.cleanup.callback(process.kill)
+    process = start(volume, ROTATING_WRITER, writer.path / "f")
     sizes, zeros, changes, has_shrunk = [0], 0, changes_of(test), False
     with low_priority():
         while len(sizes) < changes and process.poll() is None:
@@ -98,5 +116,6 @@ def a_reader_of_a_rotating_log_gets_no_zeros(test, volume):
 
 
 if __name__ == "__main__":
-    support.main([a_read_after_a_change_shows_it, a_read_of_several_requests_ends_with_the_file,
+    support.main([a_read_after_a_change_shows_it, it_does_so_beside_readers_beyond_the_end,
+                  a_read_of_several_requests_ends_with_the_file,
                   a_reader_of_a_rotating_log_gets_no_zeros], __doc__)

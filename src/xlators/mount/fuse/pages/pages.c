@@ -113,8 +113,8 @@ bool pages_read_is_outdated(const struct request *req, struct pages_read *read, 
 
     if (!is_short(in, bytes))
         return false;
-    if (bytes == 0) /* the kernel takes the size from the first READ that ends early */
-        refilled_pages_await_reads(&pages->fills, in->offset, NS_PER_S);
+    if (bytes == 0)
+        shortened_await_lower_reads(pages, in->offset);
     truncations_await(pages);
     const bool is_outdated = size_outdates_read(pages->size, in->offset + bytes,
                                                 read->given_before);

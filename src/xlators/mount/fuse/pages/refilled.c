@@ -58,11 +58,11 @@ void refilled_pages_read_end(struct fills *fills, struct fill *fill)
                                     MAX(nearest->end, range.end) };
 }
 
-bool refilled_pages_has_reader(struct fills *fills, uint32_t pid)
+bool refilled_pages_has_reader(struct fills *fills, uint32_t pid, uint64_t offset)
 {
     HOLD(&fills->mutex);
     for (const struct fill *at = LIST_FIRST(&fills->running); at; at = LIST_NEXT(at, link))
-        if (at->pid == pid)
+        if (at->pid == pid && at->range.start >= offset)
             return true;
     return false;
 }

@@ -38,8 +38,8 @@ struct guarded_write {
 void refilled_pages_read_begin(struct fills *fills, struct fill *fill) nowait;
 /* Before the reply. */
 void refilled_pages_read_end(struct fills *fills, struct fill *fill) nowait;
-/* Whether a READ of that thread is running. */
-bool refilled_pages_has_reader(struct fills *fills, uint32_t pid) nowait;
+/* Whether a READ of that thread is running that starts at the offset or later. */
+bool refilled_pages_has_reader(struct fills *fills, uint32_t pid, uint64_t offset) nowait;
 /* Waits until no READ is running that starts below the offset. One may be held at the gate. */
 void refilled_pages_await_reads(struct fills *fills, uint64_t offset, uint64_t limit_ns);
 void refilled_pages_write_begin(struct guarded_write *write) nowait;

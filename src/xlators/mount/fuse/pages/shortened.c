@@ -9,6 +9,7 @@
 
 #define STEP_NS NS_PER_MS /* for a message to get from the mount to the kernel, or back */
 #define HIDDEN_STEP_NS (5 * NS_PER_MS) /* all that a thread gets which /proc does not show */
+#define LOWER_READS_LIMIT_NS (NS_PER_S / 2)
 #define READER_LIMIT_NS (2 * NS_PER_S)
 
 struct shortened_reader {
@@ -112,13 +113,16 @@ bool shortened_note_read(struct pages *pages, uint32_t pid)
     return reader != NULL;
 }
 
-static bool peek(struct shortened *shortened, struct shortened_reader *ret_reader)
+/* Finds a reader that is not waiting for a READ at the offset or later. */
+static bool peek(struct pages *pages, uint64_t offset, struct shortened_reader *ret_reader)
 {
-    HOLD(&shortened->mutex);
-    const struct shortened_reader *first = LIST_FIRST(&shortened->readers);
-    if (first)
-        *ret_reader = *first;
-    return first != NULL;
+    HOLD(&pages->shortened.mutex);
+    const struct shortened_reader *reader = LIST_FIRST(&pages->shortened.readers);
+    while (reader && refilled_pages_has_reader(&pages->fills, reader->pid, offset))
+        reader = LIST_NEXT(reader, link);
+    if (reader)
+        *ret_reader = *reader;
+    return reader != NULL;
 }
 
 /* A reader is done once it has run after its latest reply, and has sent no further request. */
@@ -128,7 +132,7 @@ static void await_reader(struct pages *pages, const struct shortened_reader *see
     env_sleep(seen->pid ? STEP_NS : HIDDEN_STEP_NS);
     caller_await_progress(seen->pid, until_ns);
     env_sleep(STEP_NS);
-    if (refilled_pages_has_reader(&pages->fills, seen->pid))
+    if (refilled_pages_has_reader(&pages->fills, seen->pid, 0))
         return;
     HOLD(&pages->shortened.mutex);
     struct shortened_reader *reader = find_locked(&pages->shortened, seen->pid);
@@ -136,13 +140,19 @@ static void await_reader(struct pages *pages, const struct shortened_reader *see
         remove_locked(&pages->shortened, reader);
 }
 
-static void await_readers(struct pages *pages, uint64_t limit_ns)
+static void await_readers(struct pages *pages, uint64_t offset, uint64_t limit_ns)
 {
     const uint64_t until_ns = env_now_ns() + limit_ns;
     struct shortened_reader seen;
 
-    while (peek(&pages->shortened, &seen) && env_now_ns() < until_ns)
+    while (peek(pages, offset, &seen) && env_now_ns() < until_ns)
         await_reader(pages, &seen, until_ns);
+}
+
+void shortened_await_lower_reads(struct pages *pages, uint64_t offset)
+{
+    await_readers(pages, offset, LOWER_READS_LIMIT_NS);
+    refilled_pages_await_reads(&pages->fills, offset, LOWER_READS_LIMIT_NS);
 }
 
 void shortened_notify_begin(struct pages *pages, uint64_t yield_ns, uint64_t limit_ns)
@@ -150,14 +160,14 @@ void shortened_notify_begin(struct pages *pages, uint64_t yield_ns, uint64_t lim
     struct shortened *shortened = &pages->shortened;
 
     if (shortened_has_readers(pages))
-        await_readers(pages, yield_ns);
+        await_readers(pages, UINT64_MAX, yield_ns);
     {
         HOLD(&shortened->mutex);
         shortened->notifiers++;
         if (shortened->reader_count == 0)
             return;
     }
-    await_readers(pages, limit_ns);
+    await_readers(pages, UINT64_MAX, limit_ns);
     HOLD(&shortened->mutex);
     remove_all_locked(shortened);
 }

@@ -17,8 +17,8 @@
 struct pages;
 struct shortened_reader;
 
-struct shortened { /* in struct pages */
-    pthread_mutex_t mutex;
+struct shortened {         /* in struct pages */
+    pthread_mutex_t mutex; /* before that of the fills */
     LIST_HEAD(, shortened_reader) readers;
     _Atomic unsigned reader_count;
     unsigned notifiers; /* while there are any, no reader is added */
@@ -34,6 +34,9 @@ void shortened_remove_reader(struct pages *pages, uint32_t pid) nowait;
 bool shortened_has_readers(const struct pages *pages) nowait;
 /* As a READ for the page cache ends. Returns whether no notification can have overtaken it. */
 bool shortened_note_read(struct pages *pages, uint32_t pid) nowait;
+/* Before the reply to a READ beyond the end. The kernel takes its offset as the size, and then
+ * ignores the true end in the READs that it has begun by then. */
+void shortened_await_lower_reads(struct pages *pages, uint64_t offset);
 
 /* New readers go first for yield_ns. The remaining ones are then awaited for limit_ns. */
 void shortened_notify_begin(struct pages *pages, uint64_t yield_ns, uint64_t limit_ns);

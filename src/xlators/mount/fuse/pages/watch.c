@@ -85,26 +85,32 @@ static int last_byte_exists(const struct check *check, struct call *call, uint64
     return ret;
 }
 
+/* Between shortened_notify_begin and its end. */
 static bool size_send(const struct check *check, uint64_t size, unsigned truncations_ended)
 {
-    shortened_notify_begin(check->pages, check->yield_ns, READERS_WAIT_NS);
-    const bool is_valid = size_raise_begin(check->size, size, truncations_ended);
-    if (is_valid) {
-        kernel_raise_size(check->fuse, check->inode, size);
-        size_raise_end(check->size, size);
-    }
-    shortened_notify_end(check->pages);
-    return is_valid;
+    if (!size_raise_begin(check->size, size, truncations_ended))
+        return false;
+    kernel_raise_size(check->fuse, check->inode, size);
+    size_raise_end(check->size, size);
+    return true;
 }
 
-/* The former last page may have been read again since the caller dropped it. */
-static int size_extend(const struct check *check, uint64_t size, uint64_t certain,
-                       unsigned truncations_ended)
+/* The former last page may have been read again since the caller dropped it, and the file may have
+ * shrunk meanwhile. Without a call, the size is not verified. */
+static int size_extend(const struct check *check, struct call *call, uint64_t size,
+                       uint64_t certain, unsigned truncations_ended)
 {
-    if (!size_send(check, size, truncations_ended))
-        return -EAGAIN;
-    forget_from(check, MIN(certain, size - 1));
-    return 0;
+    size_plan_begin(check->size, size);
+    shortened_notify_begin(check->pages, check->yield_ns, READERS_WAIT_NS);
+    int ret = call ? last_byte_exists(check, call, size) : 0;
+    const uint64_t former_end = MIN(certain, check->size->certain);
+    if (ret == 0 && !size_send(check, size, truncations_ended))
+        ret = -EAGAIN;
+    if (ret == 0)
+        kernel_forget_file(check->fuse, check->inode, MIN(former_end, size - 1));
+    shortened_notify_end(check->pages);
+    size_plan_end(check->size);
+    return ret;
 }
 
 /* A database takes many locks on a file that it has open for reading and writing, so there the
@@ -116,12 +122,7 @@ static int size_raise(const struct check *check, struct call *call, uint64_t siz
 
     if (size == 0 || (size <= certain && may_be_mapped(check->inode)))
         return 0;
-    size_plan_begin(check->size, size);
-    int ret = last_byte_exists(check, call, size);
-    if (ret == 0)
-        ret = size_extend(check, size, certain, truncations);
-    size_plan_end(check->size);
-    return ret;
+    return size_extend(check, call, size, certain, truncations);
 }
 
 void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle *handle,
@@ -213,11 +214,14 @@ static bool is_reading(const struct request *req)
 
 /* While a check is under way, it or a recall may overtake the reply, and may have done so before
  * the request was read. So may the next check after changes that were not recalled. But a reply
- * with a smaller size is given up in advance only if a READ will follow. */
+ * with a smaller size is given up in advance only once, and only if a READ will follow. */
 static bool is_overtaken(const struct request *req, const struct check *check, bool is_cached,
                          unsigned notices_before, const struct iatt *stat)
 {
-    if (attr_digest(stat) == check->watch->version)
+    const uint64_t digest = attr_digest(stat);
+
+    if (digest == check->watch->version ||
+        (digest == check->watch->dropped_for && stat->size < check->size->ceiling))
         return false;
     if (check->watch->notices != notices_before)
         return true;
@@ -227,14 +231,13 @@ static bool is_overtaken(const struct request *req, const struct check *check, b
     return stat->size >= check->size->given || (is_cached && is_reading(req));
 }
 
-/* A file that keeps changing and has just shrunk may do so again before the READ. The kernel takes
- * the reply itself if the last notification is older than the request. */
+/* A file that has just shrunk may do so again before the READ. The kernel takes the reply itself if
+ * the last notification is older than the request. */
 static void protect_smaller_size(const struct check *check, uint32_t pid, uint64_t size)
 {
     if (size < check->size->shown)
         check->watch->wary_ns = env_now_ns() + SHRINKING_NS;
-    if (size >= check->size->ceiling &&
-        (check->watch->wanted == 0 || env_now_ns() >= check->watch->wary_ns))
+    if (size >= check->size->ceiling && env_now_ns() >= check->watch->wary_ns)
         return;
     shortened_add_reader(check->pages, pid);
     const uint64_t notified_ns = check->inode->kernel_view.invalidated_ns, now_ns = env_now_ns();
@@ -263,8 +266,12 @@ void watch_catch_up(const struct request *req, const struct handle *handle, stru
         forget_from(&check, 0);
         if (size_raise(&check, &call, stat->size) < 0)
             pages->watch.owes_size = true;
+        else
+            pages->watch.dropped_for = attr_digest(stat);
     } else if (step == SIZE_RAISE) {
+        shortened_notify_begin(pages, 0, READERS_WAIT_NS);
         size_send(&check, stat->size, begun.truncations); /* or a truncation has set the size */
+        shortened_notify_end(pages);
     }
     if (handle)
         protect_smaller_size(&check, req->in.pid, stat->size);
@@ -342,7 +349,7 @@ static void check_once(const struct check *check)
     call = (struct call){ .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     graph_enter(fuse->xl->graph);
     /* An idle opener's READ would delay the writer. Its first reader corrects a wrong size. */
-    ret = is_idle && size > 0 ? size_extend(check, size, 0, truncations)
+    ret = is_idle && size > 0 ? size_extend(check, NULL, size, 0, truncations)
                               : size_raise(check, &call, size);
     graph_leave(fuse->xl->graph);
     size_plan_end(check->size);

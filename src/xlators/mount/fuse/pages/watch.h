@@ -12,6 +12,7 @@
 struct watch {                    /* in struct pages */
     _Atomic uint64_t version;     /* of the pages (version.h); 0: unknown */
     _Atomic uint64_t due_ns;      /* of the next periodic check */
+    _Atomic uint64_t dropped_for; /* the attributes for which a GETATTR has last dropped them */
     _Atomic uint64_t wary_ns;     /* until then, the file may well shrink again */
     _Atomic unsigned stats;       /* counts GETATTRs */
     _Atomic unsigned readers;     /* handles that may use the pages */
