@@ -128,6 +128,19 @@ def mount_replaces_a_dead_mount(test, target):
     test.run(["umount", target])
 
 
+def it_detaches_no_mount_below_that(test, target):
+    fstab("srv:v", target, "acl")
+    test.run(["mount", target])
+    pid = process_of(test, target)
+    test.run(["mount", "-t", "tmpfs", "inner", target + "/sub"])
+    cluster.kill_mounts([pid])
+    test.await_true(lambda: harness.errno_of(os.statvfs, target) == errno.ENOTCONN, "it is dead")
+    text = test.run(["mount", target], ok=(1,)).text
+    test.check(target + "/sub is mounted below the dead mount" in text, text)
+    test.check(f"inner {target}/sub " in test.run(["cat", "/proc/mounts"]).text, "it stays")
+    test.run(["umount", "-l", target])
+
+
 def the_oom_score_is_lowered_unless_it_was_chosen(test, target):
     """A file stands in for the score, because lowering it takes a capability."""
     score = test.fresh_dir("oom") + "/score"
@@ -166,6 +179,7 @@ def story(test):
         every_server_name_works(test, test.fresh_dir("target"), glusterd.socket)
     for case in (remount_changes_the_flags, options_without_effect_say_so,
                  remount_names_only_options_that_differ, mount_replaces_a_dead_mount,
+                 it_detaches_no_mount_below_that,
                  the_oom_score_is_lowered_unless_it_was_chosen, a_user_mounts_and_unmounts):
         with test.step(case.__name__, limit=300):
             case(test, test.fresh_dir("target"))

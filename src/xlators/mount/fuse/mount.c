@@ -256,8 +256,7 @@ int mount_do(struct mount_request *request)
 
     request->fd = -1;
     /* Only now: without it, programs would write to the directory below. */
-    dead_mount_detach(request->mountpoint);
-    int ret = mountpoint_check(request, &mode);
+    int ret = dead_mount_detach(request->mountpoint) ?: mountpoint_check(request, &mode);
     if (ret == 0)
         ret = geteuid() == 0 ? mount_as_root(request, mode) : mount_as_user(request);
     if (ret < 0)

@@ -48,14 +48,37 @@ bool mount_is_dead(const char *path)
            env_getxattr(path, "security.capability", NULL, 0, true) == -ENOTCONN;
 }
 
-void dead_mount_detach(const char *mountpoint)
+/* Logs the first one. */
+static bool has_mounts_below(const char *path)
+{
+    FILE *table = setmntent("/proc/self/mounts", "re");
+    const size_t length = strlen(path);
+    const struct mntent *mount;
+
+    if (!table)
+        return false;
+    while ((mount = getmntent(table)) &&
+           (strncmp(mount->mnt_dir, path, length) != 0 || mount->mnt_dir[length] != '/'))
+        continue;
+    if (mount)
+        log_error("fuse", 0,
+                  "%s is mounted below the dead mount: run umount -l %s, and mount both again",
+                  mount->mnt_dir, path);
+    endmntent(table);
+    return mount != NULL;
+}
+
+int dead_mount_detach(const char *mountpoint)
 {
     AUTO_FREE char *path = realpath(mountpoint, NULL);
 
     while (path && mount_is_dead(path)) {
+        if (has_mounts_below(path))
+            return -EBUSY;
         if ((geteuid() == 0 ? umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW)
                             : fusermount_unmount(path, true)) < 0)
-            return; /* mounting then fails, and says why */
+            return 0; /* mounting then fails, and says why */
         log_warn("fuse", 0, "replacing the dead mount on %s", path);
     }
+    return 0;
 }

@@ -10,5 +10,5 @@
 void oom_score_lower(void);
 /* Whether a volume is mounted at this canonical path, and its connection has ended. */
 bool mount_is_dead(const char *path);
-/* Does nothing to any other mount. */
-void dead_mount_detach(const char *mountpoint);
+/* Does nothing to any other mount. -EBUSY: it would take those below it along. */
+int dead_mount_detach(const char *mountpoint);
