@@ -5,10 +5,6 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-/* In the handshake, for health. */
-#define RECOVERIES_KEY "mortar.recoveries"
-#define RECOVERED_KEY "mortar.recovered-ns" /* since the latest */
-
 struct recoveries { /* fixed before the first request */
     uint32_t count;
     uint64_t latest_ns;

@@ -10,7 +10,6 @@
 #include "core/version.h"
 #include "fop/keys.h"
 #include "graph/gate.h"
-#include "graph/handover/recoveries.h"
 #include "rpc/dict_wire.h"
 #include "rpc/flood.h"
 #include "xlators/protocol/server/auth.h"
