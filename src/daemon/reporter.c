@@ -17,7 +17,7 @@ enum {
 };
 
 struct part {
-    json_t *value; /* is replaced, never changed; JSON's null: the brick cannot tell */
+    json_t *value; /* others get copies, as they run on other lanes; null: the brick cannot tell */
     uint64_t revision, read_ns;
 };
 
@@ -154,7 +154,7 @@ json_t *reporter_changes(struct reporter *reporter, const json_t *request)
         const bool is_known = part->revision <= since && since <= reporter->revision;
         if (part->value && part->read_ns >= began_ns)
             field_put(report, report_part_name(i),
-                      is_known ? json_true() : json_incref(part->value));
+                      is_known ? json_true() : json_deep_copy(part->value));
     }
     return report;
 }
