@@ -92,18 +92,23 @@ def streams(root, other, rounds):
 
 
 def renames(root, other, rounds):
+    """Replicas merge their names, so a rename that has reached only some keeps its old name too."""
+    def names():
+        return set(map(int, os.listdir(other / "names")))
+
     (other / "names").mkdir()
     (other / "names/0").touch()
-    at = 0
+    at, interrupted = 0, set()
     for _ in rounds:
         with may_fail():
             (root / f"names/{at}").rename(root / f"names/{at + 1}")
             at += 1
             continue
-        names = os.listdir(other / "names")
-        assert names in ([str(at)], [str(at + 1)]), names
-        at = int(names[0])
-    assert os.listdir(other / "names") == [str(at)]
+        interrupted.add(at)
+        found = names()
+        assert found & {at, at + 1} and found <= interrupted | {at + 1}, (at, found)
+        at = max(found)
+    assert at in names() and names() <= interrupted | {at, at + (at in interrupted)}, (at, names())
 
 
 def reader(root, _, rounds):
