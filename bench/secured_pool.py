@@ -30,11 +30,11 @@ def measure(pool: Any, client: Any, grant: str | None) -> Iterator[tuple[str, fl
     if grant:
         pool[0].gluster("pool", "secure")
     volume = pool.create("v", "replica 3")
+    top = pool.mount("v", on=pool[0])
+    os.mkdir(top.dir + "/home")
     if grant:
         client.run([cluster.program("ours", "gluster-join"), "s1",
                     cluster.invite(pool[0], "client", grant)])
-    top = pool.mount("v", on=pool[0])
-    os.mkdir(top.dir + "/home")
     mounts = [pool.mount("v", on=client, args=["--subdir-mount=/home"]) for _ in range(2)]
     site = links.Site(pool, client, test.args.mbit, test.args.seconds)
     site.mounts = [mounts[0].dir, top.dir + "/home"]
