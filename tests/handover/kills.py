@@ -92,23 +92,18 @@ def streams(root, other, rounds):
 
 
 def renames(root, other, rounds):
-    """Replicas merge their names, so a rename that has reached only some keeps its old name too."""
-    def names():
-        return set(map(int, os.listdir(other / "names")))
-
     (other / "names").mkdir()
     (other / "names/0").touch()
-    at, interrupted = 0, set()
+    at = 0
     for _ in rounds:
         with may_fail():
             (root / f"names/{at}").rename(root / f"names/{at + 1}")
             at += 1
             continue
-        interrupted.add(at)
-        found = names()
-        assert found & {at, at + 1} and found <= interrupted | {at + 1}, (at, found)
-        at = max(found)
-    assert at in names() and names() <= interrupted | {at, at + (at in interrupted)}, (at, names())
+        names = [n for n in random.sample([at, at + 1], 2) if (other / f"names/{n}").exists()]
+        assert len(names) == 1, names
+        at, = names
+    assert os.listdir(other / "names") == [str(at)]
 
 
 def reader(root, _, rounds):

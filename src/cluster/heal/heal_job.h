@@ -156,6 +156,9 @@ must_check int heal_drop_name(struct heal *entry, const char *name, unsigned bri
 /* Creates an empty inode like the winner's. xdata has the marks with which it is born. */
 must_check int heal_make(struct heal *object, const struct heal *entry, const char *name,
                          unsigned winner, brick_set sinks, struct dict *xdata);
+/* The directory of the inode's path on that brick. -EAGAIN: the path leads to another inode now. */
+must_check int heal_parent_of(struct heal *object, unsigned brick, const char *path,
+                              struct inode **ret_parent);
 /* Gives the name to an inode that the brick has elsewhere. A directory is moved. */
 must_check int heal_add_name(struct heal *object, struct heal *entry, const char *name,
                              unsigned brick);

@@ -102,12 +102,25 @@ int heal_make(struct heal *object, const struct heal *entry, const char *name, u
                      .dev = makedev((unsigned)(stat->rdev >> 32), (unsigned)stat->rdev));
 }
 
+int heal_parent_of(struct heal *object, unsigned brick, const char *path, struct inode **ret_parent)
+{
+    const char *name = strrchr(path, '/') + 1;
+    gfid_t parent, found;
+    const int ret = heal_walk(object, brick, path, (size_t)(name - path), &parent)
+                        ?: heal_find(object, brick, &parent, name, &found);
+
+    if (ret < 0 || !gfid_equal(&found, &object->inode->gfid))
+        return ret < 0 ? ret : -EAGAIN;
+    *ret_parent = inode_get(object->xl->graph->inodes, &parent);
+    return *ret_parent ? 0 : -ENOMEM;
+}
+
 /* The brick has the directory elsewhere: it missed a rename. */
 static int directory_move(struct heal *object, unsigned brick, struct heal *entry, const char *name)
 {
     AUTO_FREE char *path = heal_path(object, brick);
     AUTO_FREE char *target = heal_path(entry, brick);
-    gfid_t from, found;
+    AUTO(inode) old_parent = NULL;
 
     if (!path || !target)
         return -ENODATA;
@@ -115,17 +128,11 @@ static int directory_move(struct heal *object, unsigned brick, struct heal *entr
     size_t bytes = strlen(path);
     if (strncmp(target, path, bytes) == 0 && target[bytes] == '/')
         return -ESTALE;
-    const char *old_name = strrchr(path, '/') + 1;
-    int ret = heal_walk(object, brick, path, (size_t)(old_name - path), &from);
-    if (ret == 0)
-        ret = heal_find(object, brick, &from, old_name, &found);
-    if (ret < 0 || !gfid_equal(&found, &object->inode->gfid))
-        return ret < 0 ? ret : -EAGAIN;
-    AUTO(inode) old_parent = inode_get(object->xl->graph->inodes, &from);
-    if (!old_parent)
-        return -ENOMEM;
+    const int ret = heal_parent_of(object, brick, path, &old_parent);
+    if (ret < 0)
+        return ret;
     return heal_send(object, BRICK_BIT(brick), FOP_RENAME, rename, .oldparent = old_parent,
-                     .oldname = old_name, .newparent = entry->inode, .newname = name);
+                     .oldname = strrchr(path, '/') + 1, .newparent = entry->inode, .newname = name);
 }
 
 int heal_add_name(struct heal *object, struct heal *entry, const char *name, unsigned brick)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Renames and removals that a brick's death interrupts. Whatever is not removed keeps one name.
+/* Renames and removals that a crash interrupts. Whatever is not removed keeps one name.
  *
  *     sim-replicate-names [NAME [SEED]]        with a seed: one run that prints every step */
 #include <fcntl.h>
@@ -39,6 +39,7 @@ static struct mount mine, other;
 /* The bricks take turns in each role. */
 static unsigned dying, staying, absent;
 static unsigned steps_left;
+static unsigned unreached; /* a bit for each brick */
 static bool is_watching;
 
 static struct inode *inode_of(const struct mount *mount, enum object object)
@@ -276,6 +277,59 @@ static void torn(void)
     check_one_name();
 }
 
+static int die_with_the_client(struct call *call, enum fop op, const void *args, void *reply)
+{
+    if (op != FOP_RENAME || !(unreached & 1U << (sim_self() - FIRST_BRICK)))
+        return brick_call(call, op, args, reply);
+    env_sleep(50 * NS_PER_MS);
+    sim_kill(FIRST_CLIENT + 1);
+    return -ENOTCONN;
+}
+
+static void rename_as_other(void *arg)
+{
+    AUTO(inode) from = inode_of(&other, LEFT);
+    AUTO(inode) to = inode_of(&other, current->target);
+    const struct rename_args in = {
+        .oldparent = from, .oldname = "old", .newparent = to, .newname = "new"
+    };
+
+    (void)arg;
+    (void)call_on(&other, FOP_RENAME, &in);
+    wrong("the client has outlived its rename");
+}
+
+/* The client dies when only some bricks have its request. A third of the time, one is down. */
+static void abandoned(void)
+{
+    const unsigned variant = world_seed / (LAYOUTS * BRICKS) % 3;
+
+    run_on(FIRST_CLIENT + 1, mount_other, NULL);
+    populate();
+    if (variant == 2)
+        sim_kill(FIRST_BRICK + absent);
+    settle();
+    unreached = 1U << dying | (variant == 1) << absent;
+    brick_hook = die_with_the_client;
+    must(sim_start(FIRST_CLIENT + 1, "rename", rename_as_other, NULL), "start a fiber");
+    settle();
+    brick_hook = NULL;
+    if (chance(2))
+        restart(absent);
+    for (unsigned count = chance(3); count > 0; count--)
+        (void)(chance(2) ? find(&mine, LEFT, "old") : find(&mine, current->target, "new"));
+    restart(absent);
+    heal_in_any_order();
+    const enum object old = find(&mine, LEFT, "old"), new = find(&mine, current->target, "new");
+    if (old == SUBJECT ? new != (current->has_victim ? VICTIM : NONE) : old || new != SUBJECT)
+        wrong("the old name leads to %d, and the new one to %d", old, new);
+    must(old ? move(LEFT, "old", ROOT, "found") : move(current->target, "new", ROOT, "found"),
+         "rename");
+    settle();
+    replicas_compare();
+    check_contents("found");
+}
+
 /* One brick misses the rename and another the removal, so a file has links on a majority. */
 static void removed_later(void)
 {
@@ -329,6 +383,10 @@ static const struct scenario scenarios[] = {
     { "torn-directory-over-another", torn, VARIANTS, .target = RIGHT, .has_victim = true },
     { "torn-file", torn, VARIANTS, .target = RIGHT, .is_file = true },
     { "torn-file-over-another", torn, VARIANTS, RIGHT, .has_victim = true, .is_file = true },
+    { "abandoned-in-place", abandoned, 3 * VARIANTS, .target = LEFT, .is_file = true },
+    { "abandoned-to-another-parent", abandoned, 3 * VARIANTS, .target = RIGHT, .is_file = true },
+    { "abandoned-over-another", abandoned, 3 * VARIANTS, LEFT, .has_victim = true,
+      .is_file = true },
     { "directory-removed-later", removed_later, VARIANTS, .target = RIGHT },
     { "file-removed-later", removed_later, VARIANTS, .target = RIGHT, .is_file = true },
     { "file-removed-by-a-latecomer", removed_by_a_latecomer, VARIANTS, RIGHT, .is_file = true },

@@ -20,6 +20,7 @@ xlator_sources += files(
     'heal/heal_omission.c',
     'heal/heal_partial.c',
     'heal/heal_orphan.c',
+    'heal/heal_rename.c',
     'heal/heal_policy.c',
     'heal/heal_prepare.c',
     'heal/heal_ranges.c',

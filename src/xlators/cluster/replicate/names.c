@@ -95,9 +95,22 @@ static struct fanout *look_up(const struct locked_dir *dir, const char *name)
     return view_fanout(dir->view, dir->view->members, FOP_LOOKUP, &in);
 }
 
-int names_reconcile(const struct locked_dir *dir, const char *name, brick_set *ret_agreeing)
+/* The same, after an interrupted rename of the name's file has been decided. */
+static struct fanout *look_up_settled(const struct locked_dir *dir, const char *name)
 {
     AUTO(fanout) fan = look_up(dir, name);
+    const int source = fan && dir->is_dirty ? find_authority(dir, fan) : -ENOENT;
+
+    if (source < 0 || fan->leg[source].ret < 0 ||
+        bricks_within(dir->sources & dir->view->members, names_same_file(fan, (unsigned)source)) ||
+        heal_renamed_name(dir, name, (unsigned)source) == 0)
+        return TAKE(fan);
+    return look_up(dir, name);
+}
+
+int names_reconcile(const struct locked_dir *dir, const char *name, brick_set *ret_agreeing)
+{
+    AUTO(fanout) fan = look_up_settled(dir, name);
     int ret = fan ? find_authority(dir, fan) : -ENOMEM;
     char gfid[UUID_TEXT_SIZE];
 

@@ -32,6 +32,10 @@ must_check int heal_finalize(struct healer *healer, const struct call *call, str
 /* Makes one name on the sinks what it is on the source. Here the caller holds the name's lock. */
 must_check int heal_name(const struct locked_dir *parent, const char *name, unsigned source,
                          brick_set sinks);
+/* Before that, in a dirty directory. Returns 1 if the source's file was half renamed, and has lost
+ * one of its names. */
+must_check int heal_renamed_name(const struct locked_dir *parent, const char *name,
+                                 unsigned source);
 
 /* If the directory is empty on the source, empties it on the sink. -ENOTEMPTY: it is not. The
  * caller holds the directory's lock. */

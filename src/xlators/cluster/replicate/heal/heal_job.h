@@ -159,6 +159,13 @@ void heal_forget_name(struct heal *object, unsigned brick);
 /* heal_ops.rescue */
 must_check int heal_rescue(struct heal_lock *placement);
 
+/* --- heal_rename.c ---------------------------------------------------------------------------- */
+
+/* For a locked and inspected name of a dirty directory. Returns 1 if the winner's file was half
+ * renamed, and has lost one of its names. */
+must_check int heal_settle_rename(struct heal *entry, const char *name, unsigned winner,
+                                  brick_set sources);
+
 /* --- heal_resolve.c --------------------------------------------------------------------------- */
 
 /* heal_run, waiting a while for another healer to finish. */

@@ -206,14 +206,25 @@ int heal_check_name(const struct heal *dir, const char *name, brick_set sources)
     return ret == 0 && winner_of(dir, entry, sources) == -EIO ? -EIO : ret;
 }
 
+/* Inspects the name. Returns 1 if it has first decided an interrupted rename. */
+static int name_inspect(const struct heal *dir, struct heal *entry, const char *name,
+                        brick_set sources)
+{
+    int ret = heal_inspect(entry, name);
+
+    if (ret < 0 || !heal_dirty(&replica_job(dir)->marks[MARK_ENTRY]))
+        return ret;
+    const int winner = winner_of(dir, entry, sources);
+    ret = winner < 0 ? 0 : heal_settle_rename(entry, name, (unsigned)winner, sources);
+    return ret <= 0 ? ret : heal_inspect(entry, name) ?: 1;
+}
+
 int heal_locked_name(const struct heal *dir, const char *name, brick_set sources)
 {
     AUTO(heal) entry = NULL;
-    int ret = heal_fork(dir, &dir->inode->gfid, &entry);
+    int ret = heal_fork(dir, &dir->inode->gfid, &entry) ?: name_inspect(dir, entry, name, sources);
 
     assert(sources != 0);
-    if (ret == 0)
-        ret = heal_inspect(entry, name);
     if (ret < 0)
         return ret;
     replica_job(entry)->fills = dir->cluster->unfilled &
@@ -226,7 +237,7 @@ int heal_locked_name(const struct heal *dir, const char *name, brick_set sources
     gfid_t gfid = winner < 0 ? gfid_null : heal_stat(entry, (unsigned)winner)->gfid;
     brick_set holders = heal_holders(entry, &gfid);
     if (holders == entry->up || !entry->present)
-        return 0;
+        return ret;
 
     for_each_brick(i, entry->present & ~holders) {
         ret = entry->present & BRICK_BIT(i) ? name_drop(dir, entry, name, i, sources) : 0;
