@@ -338,6 +338,15 @@ static uint64_t term_end_locked(const struct session *session)
     return session->has_internal_locks ? heard_ns + SESSION_RESTING_TERM_NS : UINT64_MAX;
 }
 
+/* A crashed mount's programs go on writing in passthrough. Its lease ends when the next process has
+ * stopped those that had a lock, and has taken a lease of its own. */
+static bool is_due(const struct session *session, uint64_t now)
+{
+    return now >= session->due_ns &&
+           (!session->has_locked || now >= session->left_ns + SESSION_TERM_NS ||
+            !lease_grant_has_writer(session));
+}
+
 /* What is to be done with a session that nobody has claimed. */
 static enum task task_locked(const struct sessions *all, const struct session *session,
                              uint64_t now)
@@ -346,7 +355,7 @@ static enum task task_locked(const struct sessions *all, const struct session *s
         return now >= term_end_locked(session) ? CLOSE : NOTHING;
     if (session->refs > 1)
         return NOTHING; /* what it had in flight ends first */
-    if (now >= session->due_ns || all->away > SESSIONS_AWAY_MAX || all->is_stopping ||
+    if (is_due(session, now) || all->away > SESSIONS_AWAY_MAX || all->is_stopping ||
         session->is_evicted ||
         session->server->graph->is_ending || /* then nobody takes its locks */
         session->client->gone) /* its brick is not exported any more */
