@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <linux/btrfs.h>
 #include <linux/magic.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -123,6 +124,11 @@ int env_rename_noreplace(int from_dir, const char *from, int to_dir, const char 
 pid_t env_thread_id(void)
 {
     return gettid();
+}
+
+bool env_process_has_thread(pid_t process, pid_t thread)
+{
+    return tgkill(process, thread, 0) == 0 || errno == EPERM; /* signal 0 is not sent */
 }
 
 /* Linux has no call that reports a freeze. Writers wait for its end on a per-CPU semaphore, and

@@ -53,5 +53,7 @@ void env_start_writeback(int fd, uint64_t offset, uint64_t bytes);
 must_check int env_rename_noreplace(int from_dir, const char *from, int to_dir, const char *to);
 
 pid_t env_thread_id(void) nowait;
+/* Of any process on this host. false if either is not positive. */
+bool env_process_has_thread(pid_t process, pid_t thread) nowait;
 /* Whether that thread of this process is blocked on a frozen file system (fsfreeze, LVM). */
 bool env_thread_awaits_thaw(pid_t thread);

@@ -28,6 +28,15 @@ def close_all(fds):
             os.close(fd)
 
 
+def lock_through_a_child(fd):
+    """The file keeps the lock, but this process is not the one that has taken it."""
+    subprocess.run(["flock", str(fd)], pass_fds=[fd], check=True)
+
+
+def unlock(fd):
+    fcntl.flock(fd, fcntl.LOCK_UN)
+
+
 def open_files(mount, other):
     """Returns those that must go on, and those that must fail."""
     good, bad = ("read", "synced", "unlocked", "dsync"), ("written", "lockf", "flock", "deleted")
@@ -52,6 +61,9 @@ def only_files_that_may_have_lost_something_fail(test, mount, other):
     fds, good, bad = open_files(mount, other)
     for step in mount.crash, mount.hand_over, mount.crash:
         step()
+        for lock in fcntl.lockf, fcntl.flock:
+            test.equal(harness.errno_of(lock, fds[lock.__name__], fcntl.LOCK_UN), errno.EIO,
+                       "an unlock")
         for name in good:
             test.equal(os.pread(fds[name], 9, 0), b"old", name)
             os.pwrite(fds[name], b"old", 0)
@@ -108,10 +120,10 @@ def a_former_holders_mapping_changes_nothing(test, mount, other):
     mount.hand_over()
     (other / "shared").write_bytes(b"old")
     former = os.open(mount.dir / "shared", os.O_RDWR)
-    fcntl.flock(former, fcntl.LOCK_EX)
+    lock_through_a_child(former)
     old_memory = mmap.mmap(former, 3)
-    mount.crash()
-    mount.hand_over()
+    for step in mount.crash, mount.hand_over, mount.crash, mount.hand_over:
+        step()
     with open(mount.dir / "shared", "r+b", buffering=0) as file, \
             mmap.mmap(file.fileno(), 3) as memory:
         fcntl.flock(file, fcntl.LOCK_EX)
@@ -124,6 +136,29 @@ def a_former_holders_mapping_changes_nothing(test, mount, other):
         close_all([former])
         test.await_true(lambda: not store_in_mapping(memory, b"end"), "mappings work again")
     test.equal((other / "shared").read_bytes(), b"end", "the file afterwards")
+
+
+def a_former_holder_changes_no_other_file(test, mount, other):
+    """As SQLite would remove or empty the journal, which is the next holder's by then."""
+    journal = mount.dir / "journal"
+    for lock, gives_up in (fcntl.lockf, os.close), (fcntl.flock, unlock):
+        (other / "journal").write_bytes(b"old")
+        fds = [os.open(mount.dir / name, os.O_RDWR) for name in ("shared", "journal")]
+        changes = ((os.unlink, journal), (os.rename, journal, mount.dir / "moved"),
+                   (os.truncate, journal, 0), (os.open, journal, os.O_RDWR),
+                   (os.pwrite, fds[1], b"bad", 0), (os.mkdir, mount.dir / "made"))
+        lock(fds[0], fcntl.LOCK_EX)
+        for step in mount.crash, mount.hand_over, mount.crash:
+            mount.hand_over()
+            step()
+            with ThreadPoolExecutor() as threads:
+                test.equal(set(threads.map(lambda call: harness.errno_of(*call), changes)),
+                           {errno.EIO}, "the changes of its threads")
+            test.equal(journal.read_bytes(), b"old", "it can read, and the journal is unchanged")
+            test.run(["touch", str(journal)])
+        test.equal(harness.errno_of(gives_up, fds[0]), errno.EIO, "it gives the lock up")
+        journal.unlink()
+        close_all(fds[gives_up is os.close:])
 
 
 def a_renamed_subdirectory_stays_mounted(test, first, other):
@@ -234,12 +269,14 @@ def passthrough_goes_on_unless_it_had_a_lock(test, first, _):
         (mount.dir / name).write_bytes(b"old")
         fds.append(os.open(mount.dir / name, os.O_RDWR))
     plain, locked = fds
-    fcntl.flock(locked, fcntl.LOCK_EX)
+    lock_through_a_child(locked)
     os.pwrite(locked, b"old", 0)
     for step in mount.crash, mount.hand_over, mount.crash:
         step()
         test.await_true(lambda: harness.errno_of(os.pwrite, locked, b"old", 0) == errno.EIO,
                         "the holder cannot write", LIMIT_S)
+        with open(mount.dir / "locked", "rb") as file:
+            test.equal(harness.errno_of(fcntl.flock, file, TRY_LOCK), errno.EIO, "a new lock")
         os.pwrite(plain, b"new", 0)
         os.fsync(plain)
         test.equal((mount.dir / "plain").read_bytes(), b"new", "another open")
@@ -248,6 +285,22 @@ def passthrough_goes_on_unless_it_had_a_lock(test, first, _):
                         "the new process has leases", LIMIT_S)
     close_all(fds)
     (mount.dir / "locked").write_bytes(b"new")
+    mount.umount()
+
+
+def a_passthrough_writer_keeps_its_lock_until_it_is_stopped(test, first, _):
+    mount = moving.Mount(first.pool, first.pool[0], volume="local")
+    remote = first.pool.mount("local")
+    fd = os.open(mount.dir / "held", os.O_RDWR | os.O_CREAT)
+    lock_through_a_child(fd)
+    os.pwrite(fd, b"new", 0)    # after this the kernel writes without asking
+    mount.install(f'#!/bin/sh\nsleep 2; exec {mount.program} "$@"\n')
+    cluster.kill(mount.processes())
+    with open(f"{remote.dir}/held", "r+b") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        test.equal(harness.errno_of(os.pwrite, fd, b"bad", 0), errno.EIO, "the former holder")
+        test.equal(file.read(), b"new", "the file")
+    close_all([fd])
     mount.umount()
 
 
@@ -276,10 +329,13 @@ def story(test):
     mount, other = moving.Mount(pool), pathlib.Path(pool.mount("v").dir)
     for case in (only_files_that_may_have_lost_something_fail, places_and_caches, health_reports_it,
                  a_failed_write_reaches_nobody, a_former_holders_mapping_changes_nothing,
+                 a_former_holder_changes_no_other_file,
                  a_renamed_subdirectory_stays_mounted, a_wait_for_a_lock_goes_on,
                  a_change_under_way_fails, repeated_crashes_end_it,
                  a_missing_program_ends_it, a_deliberate_end_starts_nothing,
-                 passthrough_goes_on_unless_it_had_a_lock, deferred_changes_fail_the_next_fsync):
+                 passthrough_goes_on_unless_it_had_a_lock,
+                 a_passthrough_writer_keeps_its_lock_until_it_is_stopped,
+                 deferred_changes_fail_the_next_fsync):
         with test.step(case.__name__, limit=300):
             case(test, mount, other)
 

@@ -9,6 +9,7 @@
 #include "core/env.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/recovery/fence.h"
+#include "xlators/mount/fuse/recovery/former_holders.h"
 #include "xlators/mount/fuse/recovery/ledger.h"
 #include "xlators/mount/fuse/state.h"
 
@@ -77,6 +78,7 @@ void handle_free(struct fuse *fuse, struct handle *handle)
     }
     ledger_remove(handle->record);
     fence_lower(handle);
+    former_holder_remove(fuse, handle);
     for (struct handle_owner *owner = handle->owners, *next; owner; owner = next) {
         next = owner->next;
         free(owner);

@@ -15,6 +15,7 @@
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/recovery/fence.h"
+#include "xlators/mount/fuse/recovery/former_holders.h"
 #include "xlators/mount/fuse/recovery/notes.h"
 
 /* --- owners ----------------------------------------------------------------------------------- */
@@ -254,6 +255,7 @@ static int lock_set(struct request *req, uint32_t cmd)
     if (ret < 0)
         return ret;
     if (lock.type != F_UNLCK) {
+        handle->locker = (int32_t)in->lk.pid;
         handle_owner_note(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, true);
         pages_lock_end(req, handle);
     }
@@ -281,6 +283,7 @@ void handle_release(struct fuse *fuse, struct handle *handle)
 
     ledger_note_release(handle);
     fence_lower(handle);
+    former_holder_remove(fuse, handle);
     {
         HOLD(&handle->mutex); /* a request that is under way may add one */
         has_owners = handle->owners;

@@ -46,6 +46,7 @@ xlator_sources += files(
     'process/fusermount.c',
     'process/guard.c',
     'recovery/fence.c',
+    'recovery/former_holders.c',
     'recovery/guarding.c',
     'recovery/ledger.c',
     'recovery/load.c',

@@ -90,12 +90,15 @@ struct handle { /* an open file or directory: fh of the protocol */
     _Atomic uint64_t listed;     /* of a directory: the entries so far */
     _Atomic uint64_t end_offset; /* of a directory: where the list ended; 0: not known */
     unsigned cookie_depth;       /* of a directory: see graph/cookie_depth.h */
-    struct ledger_record *record; /* it and the next five belong to recovery/; may be NULL */
+    struct ledger_record *record; /* it and the next eight belong to recovery/; may be NULL */
     _Atomic uint32_t unsynced;    /* changes that have ended, and that no fsync has taken on */
     _Atomic bool is_lost;         /* it fails until it is closed */
     _Atomic bool is_fenced;       /* see fence.h */
     _Atomic bool owes_loss;       /* its next fsync fails */
     _Atomic bool must_rewind;     /* its listing was lost */
+    _Atomic int32_t locker;       /* the process that was last granted a lock through it; or 0 */
+    _Atomic bool bars_locker;     /* see former_holders.h, as the next */
+    LIST_ENTRY(handle) of_former_holders;
     TAILQ_ENTRY(handle) link;
     LIST_ENTRY(handle) unlocking; /* see fuse.unlocking */
     bool is_unlocking;
@@ -150,6 +153,8 @@ struct fuse_recovery {                        /* see recovery/recovery.h */
     int32_t former_pid;
     uint32_t short_lives;
     _Atomic bool owes_syncfs; /* nobody can tell whether what preceded the crash is synced */
+    LIST_HEAD(, handle) former_holders; /* under handles_mutex */
+    _Atomic uint32_t former_holder_count;
 };
 
 struct fuse {

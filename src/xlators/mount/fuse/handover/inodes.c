@@ -8,6 +8,7 @@
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/lock.h"
 #include "xlators/mount/fuse/recovery/fence.h"
+#include "xlators/mount/fuse/recovery/former_holders.h"
 #include "xlators/mount/fuse/recovery/notes.h"
 
 struct walk {
@@ -153,6 +154,11 @@ static void handle_transfer(struct handover *state, struct fuse *fuse, struct ha
     HANDOVER(state, handle->is_lost);
     HANDOVER(state, handle->owes_loss);
     HANDOVER(state, handle->must_rewind);
+    if (state->version >= 2) {
+        HANDOVER(state, handle->locker);
+        if (handover_number(state, handle->bars_locker) && state->is_loading)
+            former_holder_add(fuse, handle);
+    }
     if (!state->is_loading)
         return;
     ledger_note_open(handle, 0); /* the old process has synced its changes */

@@ -16,7 +16,7 @@
 #include "core/uuid.h"
 
 enum {
-    LEDGER_VERSION = 1, /* raise it with any change: a release must read its predecessor's */
+    LEDGER_VERSION = 1, /* raise it with the layout: a release must read its predecessor's */
     LEDGER_RECORDS_MAX = 1 << 23,
 };
 
@@ -36,6 +36,8 @@ enum record_mark {
     MARK_RANGE_LOCK = 1 << 5,
     MARK_DIRECT = 1 << 6,
     MARK_KEEPS_SET_ID = 1 << 7,
+    MARK_BARS_LOCKER = 1 << 8, /* since an earlier crash (former_holders.h) */
+    MARK_LOST_LOCK = 1 << 9,   /* a writer of a file that has lost a lock in an earlier one */
 };
 
 struct ledger_record {
@@ -50,7 +52,8 @@ struct ledger_record {
             uint64_t id, opened_by;
             _Atomic uint32_t unsynced; /* changes that have begun, and that no fsync has covered */
             uint32_t flags, uid, gid;
-            int32_t pid, backing_id;
+            int32_t pid; /* of its locker, or else its opener */
+            int32_t backing_id;
         } open;
         struct ledger_record *next_free;
     };

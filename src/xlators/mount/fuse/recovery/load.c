@@ -10,6 +10,7 @@
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/recovery/fence.h"
+#include "xlators/mount/fuse/recovery/former_holders.h"
 #include "xlators/mount/fuse/recovery/notes.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 
@@ -76,14 +77,18 @@ static void handle_load(const struct load *load, const struct ledger_record *rec
     handle->opener = (struct thread_ids){ record->open.uid, record->open.gid };
     handle->is_lost = record->open.unsynced || (marks & (MARK_LOST | MARK_FLOCK));
     handle->owes_loss = marks & MARK_OWES_LOSS;
-    node->was_locked |= (marks & (MARK_FLOCK | MARK_RANGE_LOCK)) != 0;
-    node->has_lost_locks |= (marks & MARK_RANGE_LOCK) != 0;
+    node->was_locked |= (marks & (MARK_FLOCK | MARK_RANGE_LOCK | MARK_LOST_LOCK)) != 0;
+    node->has_lost_locks |= (marks & (MARK_RANGE_LOCK | MARK_LOST_LOCK)) != 0;
     handle->unsynced = record->open.unsynced;
     if (handle->unsynced)
         recovery_owe_loss(node, true);
     if (!fd->is_dir)
         pages_recover_handle(load->state, handle, node, record);
     node->has_lost_locks |= (marks & MARK_FLOCK) && fence_is_needed(handle);
+    if (marks & (MARK_FLOCK | MARK_RANGE_LOCK | MARK_BARS_LOCKER)) {
+        handle->locker = record->open.pid;
+        former_holder_add(load->fuse, handle);
+    }
     ledger_note_open(handle, record->open.opened_by);
 }
 

@@ -52,7 +52,6 @@ void ledger_note_open(struct handle *handle, uint64_t unique)
     record->open.flags = fd->flags;
     record->open.uid = handle->opener.uid;
     record->open.gid = handle->opener.gid;
-    record->open.pid = fd->pid;
     record->open.backing_id = state ? state->backing_id : 0;
     ledger_mark(record, MARK_DIRECT, handle->is_direct);
     ledger_mark(record, MARK_KEEPS_SET_ID, state && state->backing_keeps_set_id);
@@ -75,6 +74,10 @@ void ledger_note_handle(struct handle *handle)
     HOLD(&handle->mutex);
     for (const struct handle_owner *at = handle->owners; at; at = at->next)
         *(at->is_flock ? &has_flock : &has_range_lock) |= at->may_hold;
+    handle->record->open.pid = handle->locker ?: handle->fd->pid;
+    ledger_mark(handle->record, MARK_BARS_LOCKER, handle->bars_locker);
+    ledger_mark(handle->record, MARK_LOST_LOCK,
+                handle->is_fenced && handle->inode_state->has_lost_locks);
     ledger_mark(handle->record, MARK_LOST, has_failed_for_good(handle));
     ledger_mark(handle->record, MARK_OWES_LOSS, handle->owes_loss || handle->fd->owes_error);
     ledger_mark(handle->record, MARK_FLOCK, has_flock);

@@ -11,6 +11,7 @@
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/version.h"
 #include "xlators/mount/fuse/recovery/fence.h"
+#include "xlators/mount/fuse/recovery/former_holders.h"
 #include "xlators/mount/fuse/recovery/notes.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/mount/fuse/subjects.h"
@@ -62,24 +63,20 @@ bool recovery_owe_loss(struct inode_state *state, bool is_owed)
     return atomic_exchange(&state->owes_loss, is_owed);
 }
 
-/* The old session's locks are gone, so a request for one is new to the bricks. */
-static bool is_repeatable(const struct request *req)
+static bool opens_for_writing(const struct request *req)
 {
-    switch (req->in.opcode) {
-    case FUSE_OPEN:
-        return !(((const struct fuse_open_in *)request_in(req))->flags & O_TRUNC);
-    case FUSE_WRITE:
-    case FUSE_FALLOCATE:
-    case FUSE_COPY_FILE_RANGE:
-    case WIRE_COPY_FILE_RANGE_64:
-    case FUSE_SETATTR:
-    case FUSE_SETXATTR:
-    case FUSE_REMOVEXATTR:
-    case FUSE_IOCTL:
-        return false;
-    default:
-        return !(operation_of(req->in.opcode)->flags & OP_NAMES);
-    }
+    const struct fuse_open_in *in = request_in(req);
+
+    return req->in.opcode == FUSE_OPEN && (in->flags & O_ACCMODE) != O_RDONLY;
+}
+
+/* A change that may have happened already, or whose lock is gone. A request for a lock is neither:
+ * the old session has ended, so it is new to the bricks. */
+static bool is_unsafe(const struct request *req, const struct operation *common)
+{
+    if (!request_changes_inode(req) && !(common->flags & OP_NAMES))
+        return opens_for_writing(req) && is_from_former_holder(req);
+    return (req->in.unique & WIRE_UNIQUE_RESENT) || is_from_former_holder(req);
 }
 
 static bool is_write_back(const struct request *req)
@@ -104,15 +101,30 @@ static const struct operation *lost_operation(const struct request *req, struct 
     return opcode == FUSE_WRITE ? &failed_write : &failed;
 }
 
+static bool has_former_holder(const struct handle *handle)
+{
+    const struct inode_state *state = handle->inode_state;
+
+    return state && state->fences > 0 && state->has_lost_locks;
+}
+
 /* A former lock holder's mapping can change any page that the kernel has, so it must get none. */
 static bool uses_fenced_pages(const struct request *req, const struct handle *handle)
 {
     const struct fuse_read_in *in = request_in(req);
-    const struct inode_state *state = handle->inode_state;
 
-    return state && state->fences > 0 && state->has_lost_locks &&
+    return has_former_holder(handle) &&
            (is_write_back(req) ||
             (req->in.opcode == FUSE_READ && !(in->read_flags & FUSE_READ_LOCKOWNER)));
+}
+
+/* In passthrough nothing stops that mapping, so nobody may rely on a new lock. */
+static bool locks_beside_mapping(const struct request *req, const struct handle *handle)
+{
+    const struct fuse_lk_in *in = request_in(req);
+
+    return (req->in.opcode == FUSE_SETLK || req->in.opcode == FUSE_SETLKW) &&
+           in->lk.type != F_UNLCK && has_former_holder(handle) && handle->inode_state->backing_id;
 }
 
 static bool takes_loss(const struct fuse *fuse, struct handle *handle)
@@ -126,16 +138,19 @@ static bool takes_loss(const struct fuse *fuse, struct handle *handle)
 }
 
 static const struct operation *handle_operation(const struct request *req, struct handle *handle,
-                                                bool is_cut_off)
+                                                bool is_refused)
 {
     const struct fuse_read_in *in = request_in(req);
 
     if (!handle)
         return &failed;
-    if (is_cut_off)
+    former_holder_note_request(req, handle);
+    if (is_refused)
         handle_lose(handle);
     if (handle->is_lost || uses_fenced_pages(req, handle))
         return lost_operation(req, handle);
+    if (locks_beside_mapping(req, handle))
+        return &failed;
     if (req->in.opcode == FUSE_FSYNC || req->in.opcode == FUSE_FSYNCDIR)
         return takes_loss(req->fuse, handle) ? &failed : NULL;
     if (req->in.opcode != FUSE_READDIR && req->in.opcode != FUSE_READDIRPLUS)
@@ -156,7 +171,7 @@ const struct operation *recovery_operation(const struct request *req)
         return NULL;
     const struct subject_ids ids = subjects_named(req);
     const bool is_tree = nodeid_is_tree(req->in.nodeid);
-    const bool is_cut_off = (req->in.unique & WIRE_UNIQUE_RESENT) && !is_repeatable(req);
+    const bool is_refused = is_unsafe(req, common);
     if (req->in.opcode == FUSE_RELEASE || req->in.opcode == FUSE_RELEASEDIR)
         return (is_tree ? nodeid_is_known(fuse, req->in.nodeid) : handle_of(ids.handles[0]) != NULL)
                    ? NULL
@@ -164,8 +179,8 @@ const struct operation *recovery_operation(const struct request *req)
     for (unsigned i = 0; i < ids.handle_count && !is_tree && !refusal; i++)
         if (i == 0 || !nodeid_is_tree(ids.other_inode))
             refusal = handle_operation(req, handle_of(ids.handles[i]),
-                                       is_cut_off && i + 1 == ids.handle_count);
-    if (refusal || is_cut_off)
+                                       is_refused && i + 1 == ids.handle_count);
+    if (refusal || is_refused)
         return refusal ?: &failed;
     if (!nodeid_is_known(fuse, req->in.nodeid) || !nodeid_is_known(fuse, ids.other_inode))
         return &stale;

@@ -31,7 +31,7 @@ void changes_note(struct fuse *fuse, struct inode *inode)
     note(fuse, is_listed ? inode_state_get(fuse, inode) : NULL);
 }
 
-static bool is_change(const struct request *req)
+bool request_changes_inode(const struct request *req)
 {
     switch (req->in.opcode) {
     case FUSE_WRITE:
@@ -46,11 +46,16 @@ static bool is_change(const struct request *req)
         return ((const struct fuse_open_in *)request_in(req))->flags & O_TRUNC;
     case FUSE_IOCTL:
         return ((const struct fuse_ioctl_in *)request_in(req))->in_size > 0;
-    case FUSE_RELEASE:
-        return req->subjects.handles[0] && req->subjects.handles[0]->writes_unseen;
     default:
-        return req->operation->flags & OP_NAMES;
+        return false;
     }
+}
+
+static bool is_change(const struct request *req)
+{
+    if (req->in.opcode == FUSE_RELEASE)
+        return req->subjects.handles[0] && req->subjects.handles[0]->writes_unseen;
+    return request_changes_inode(req) || (req->operation->flags & OP_NAMES);
 }
 
 void changes_note_request(const struct request *req)

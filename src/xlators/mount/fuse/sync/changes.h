@@ -23,6 +23,9 @@ struct changes {
     int unreported;        /* an error that only sync(2) has got */
 };
 
+/* Its data or attributes. Changes of names have OP_NAMES. */
+bool request_changes_inode(const struct request *req) nowait;
+
 /* inode NULL: an unlisted one. */
 void changes_note(struct fuse *fuse, struct inode *inode) nowait;
 void changes_note_request(const struct request *req) nowait;
