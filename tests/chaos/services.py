@@ -35,7 +35,9 @@ def begin_georep(round_):
     pool.site.create(round_.volume, bricks=[pool.site.disk.brick(round_.volume)])
     round_.session = pool.site.session(round_.volume, round_.volume)
     round_.session.has_points = True
-    round_.session.start().command("config", "point-interval", "10s")
+    result = round_.session.start().attempt("config", "point-interval", "10s")
+    has_no_points = "Invalid option" in result.text     # a release before 0.6
+    round_.test.require(result.status == 0 or has_no_points, result.text)
 
 
 def check_georep(round_):
