@@ -620,7 +620,8 @@ def points_and_failbacks_send_what_has_changed(test, clinic):
             far.geo("promote")
             for twin in near, far:
                 poke(twin.root / "image", choice, pages // 2, size * MIB)
-            near.session.command("switch")
+            check_refusal(test, near.session.attempt("switch"), "has newer changes")
+            near.session.command("switch", "force")
             sent.append(far.sent_bytes())
             read = [bytes_read(near), bytes_read(far)]
             print(f"# {size} MiB, {pages * PAGE} bytes changed: sent {sent}, read {read}")
