@@ -43,10 +43,15 @@ static bool is_whole(const json_t *volume)
     return field_count(volume, "sets") > 0;
 }
 
-bool former_is_removable(const json_t *former, const json_t *report)
+bool report_shows_whole(const json_t *report, const char *name)
 {
     for_each_in(volume, report, "volumes")
-        if (field_is(volume, "name", field_text(former, "volume")))
+        if (field_is(volume, "name", name))
             return command_truth(report, "quorum") && is_whole(volume);
     return false;
+}
+
+bool former_is_removable(const json_t *former, const json_t *report)
+{
+    return report_shows_whole(report, field_text(former, "volume"));
 }

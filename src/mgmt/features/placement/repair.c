@@ -17,12 +17,14 @@
 #include "mgmt/config/volume.h"
 #include "mgmt/features/placement/account.h"
 #include "mgmt/features/placement/arguments.h"
+#include "mgmt/features/placement/formers.h"
 #include "mgmt/features/placement/leader.h"
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/placement/placement.h"
 #include "mgmt/features/placement/proposal.h"
 #include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/features/snapshots/steps.h"
+#include "mgmt/health/health.h"
 #include "mgmt/health/redundancy.h"
 #include "mgmt/process/services/heal_service.h"
 #include "mgmt/volume/commands.h"
@@ -215,6 +217,16 @@ static void reminder_set(struct glusterd *glusterd, const struct volume *volume,
     (void)!change_run(&change, reminder_prepare); /* the next round tries again */
 }
 
+/* A snapshot's new copy shares blocks only with what its brick has already. A survey does not show
+ * that a brick of a dispersed volume is being filled. */
+static bool fragments_are_rebuilt(struct glusterd *glusterd, const struct volume *volume)
+{
+    if (volume->type != VOLUME_DISPERSE)
+        return true;
+    json_auto_t *report = health_report(glusterd, volume->name);
+    return report_shows_whole(report, volume->name);
+}
+
 static void snapshots_queue(struct glusterd *glusterd, const struct volume *volume)
 {
     json_auto_t *request = json_pack("{s:s, s:s, s:s, s:[]}", "verb", "repair", "action", "plan",
@@ -377,7 +389,8 @@ static void volume_repair(const struct repairs *repairs, const struct volume *vo
         else if (policy.repair_after_s > 0 && has_slow_disk(repairs->survey, volume, i))
             slow_disk_repair(repairs, &policy, volume, i);
     }
-    if (is_whole && policy.must_repair_snapshots && move_stage_get(volume) == MOVE_NONE)
+    if (is_whole && policy.must_repair_snapshots && move_stage_get(volume) == MOVE_NONE &&
+        fragments_are_rebuilt(repairs->glusterd, volume))
         snapshots_queue(repairs->glusterd, volume);
 }
 
