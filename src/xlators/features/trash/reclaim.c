@@ -447,6 +447,9 @@ int trash_reclaim(struct trash_reclaimer *reclaimer, const struct trash_need *ne
     int ret = trash_sets_check_up(io) ?: spaces_relieve(reclaimer, true, need);
     if (ret == 0 && (need || reclaimer->fill_percent > SPACE_TRASH_NONE_PERCENT))
         ret = spaces_relieve(reclaimer, false, need);
+    /* Another client may have made the room, so a volume that is full again can get more. */
+    if (ret == 0 && reclaimer->fill_percent <= SPACE_TRASH_NONE_PERCENT)
+        reclaimer->expects_until_ns = MAX(reclaimer->expects_until_ns, env_now_ns() + NS_PER_S);
     if (trash_sweep_report(&reclaimer->sweep, "lack of space")) {
         trash_note_event(io, TRASH_EARLY_XATTR);
         if (!io->is_background)

@@ -8,7 +8,7 @@
 struct trash_reclaimer {
     struct trash_sweep sweep;
     struct map pauses;                 /* where trying again is useless for now */
-    _Atomic uint64_t expects_until_ns; /* what was deleted in vain may yet be freed */
+    _Atomic uint64_t expects_until_ns; /* more space may yet be freed */
     /* As of the last call: */
     double fill_percent; /* of the fullest set */
     bool has_room;       /* some shortage has eased */
