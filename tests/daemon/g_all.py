@@ -34,6 +34,7 @@ CUT_S = {"check": (0.5, 2), "soak": (1, 5)}
 SIEGE_S = {"check": 2, "soak": 4}           # a small part of the time: what it takes is given back
 GIVEN_BACK_S = 10                           # so long idle buffers may keep their memory
 ATTACKERS = 40
+LIFE_DESCRIPTORS = 50                       # what the killed brick gains between two kills
 VISITOR = """
 import fcntl, os, sys
 os.chdir(sys.argv[1])
@@ -70,6 +71,8 @@ class Scene:
         self.besieged = os.path.join(third.dir, "besieged")
         os.mkdir(self.besieged)
         self.watched = growth.Watched(test, [self.staying, *self.mounts])
+        if RHYTHM_S[test.rounds] <= GIVEN_BACK_S:   # it is read at all ages
+            self.watched.swings["killed", "descriptors"] = LIFE_DESCRIPTORS
         self.crews = [crews.Crew(test, [mount.dir for mount in self.mounts[:2]]),
                       crews.Crew(test, [third.dir] * 2)]
 

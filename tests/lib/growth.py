@@ -41,6 +41,7 @@ class Watched:
     def __init__(self, test, daemons):
         self.test, self.daemons = test, daemons
         self.readings = {}
+        self.swings = {}        # {(name, kind): how much it rises and falls without any leak}
         self.at_rest = {daemon.name: buffers_in_use(daemon) for daemon in daemons}
 
     def read(self):
@@ -68,11 +69,12 @@ class Watched:
         for column, kind in ((1, "memory"), (2, "descriptors"), (3, "buffers")):
             values = [reading[column] for reading in readings]
             growth = slope(times, values) * (times[-1] - times[0])
+            limit = allowed[kind] + self.swings.get((name, kind), 0)
             text = "%s: %s %s: %+.0f, from %d to %d, median %d, in %d readings; %d are allowed" % (
                 name, kind, what, growth, values[0], values[-1], statistics.median(values),
-                len(values), allowed[kind])
+                len(values), limit)
             print("        " + text, flush=True)
-            self.test.check(growth <= allowed[kind], text)
+            self.test.check(growth <= limit, text)
 
     def judge_buffers(self, daemon):
         """The load is over."""
