@@ -210,7 +210,9 @@ def a_brick_inside_a_former_one_is_kept(test, clinic):
     alias = clinic.pool[2].dir + "/alias"
     os.symlink(old[3:], alias)
     here.gluster("volume", "create", "aliased", f"s3:{alias}/aliased", "force")
-    test.check("it is in use" in here.gluster("pool", "clean"), "a brick behind a symlink counts")
+    said = here.gluster("pool", "clean")
+    test.check("Deleting 0 former" in said and os.path.isdir(alias + "/aliased"),
+               "a brick behind a symlink counts: " + said)
     here.gluster("volume", "create", "nested", old + "/nested", "force")
     here.gluster("pool", "clean")
     test.check({"aliased", "nested"} <= set(os.listdir(old[3:])), "both bricks are there")
