@@ -33,12 +33,13 @@ def recover(volume):
     volume.await_true(lambda: all(one.server.pids(one.dir) for one in volume.bricks), "bricks run")
     volume.await_clients()
     volume.await_daemon()
-    volume.await_true(lambda: not any(map(blamed, volume.bricks)), "the bricks are healed")
+    volume.await_true(lambda: all(map(is_healed, volume.bricks)), "the bricks are healed")
 
 
-def blamed(brick):
+def is_healed(brick):
     index = brick.dir + "/.glusterfs/indices/xattrop"
-    return [name for name in os.listdir(index) if len(name) == 36]
+    return (healing.standing_of(brick) == "filled"
+            and not any(len(name) == 36 for name in os.listdir(index)))
 
 
 def finish_despite_faults(volume, task):

@@ -5,8 +5,10 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "cluster/standings.h"
 #include "core/sync.h"
 #include "replicas.h"
+#include "xlators/cluster/replicate/standing.h"
 
 #define expect(condition) ((condition) ? (void)0 : wrong("line %d: not so: " #condition, __LINE__))
 #define PAUSE_MAX_NS (5 * NS_PER_S)
@@ -146,6 +148,40 @@ static void without_quorum_operations_fail_promptly(void)
     replicas_start_brick(1);
     restart_brick(2);
     expect(read_value(&mine, file) == 0);
+}
+
+static void set_first_standing(struct replicate *rep, enum standing_state state)
+{
+    struct standings standings;
+
+    standings_read(rep, &standings);
+    struct standing next = standings.of[0];
+    next.stamp++;
+    next.state = state;
+    must(standing_update(&standings.view, 0, &standings.of[0], next), "store a standing");
+}
+
+static int second_brick_dies_in_create(struct call *call, enum fop op, const void *args,
+                                       void *reply)
+{
+    if (op == FOP_CREATE && sim_self() == FIRST_BRICK + 1)
+        sim_kill(sim_self());
+    return brick_call(call, op, args, reply);
+}
+
+static void a_brick_votes_as_soon_as_it_is_filled(void)
+{
+    struct replicate *rep = replicas_translator(&mine)->state;
+
+    set_first_standing(rep, STANDING_FILLING);
+    standings_refresh(&rep->cluster);
+    set_first_standing(rep, STANDING_FILLED);
+    expect(rep->cluster.unfilled == BRICK_BIT(0));
+    brick_hook = second_brick_dies_in_create;
+    must(make_numbered(&mine, 1, false), "create");
+    brick_hook = NULL;
+    restart_brick(1);
+    expect_heal();
 }
 
 static void a_stale_copy_is_never_served(void)
@@ -566,6 +602,7 @@ static const struct scenario {
     SCENARIO(a_dead_lock_holder_pauses_io_for_at_most_5_s, THREE, 3),
     SCENARIO(a_hung_disk_pauses_writes_for_at_most_5_s, QUORATE, 1),
     SCENARIO(without_quorum_operations_fail_promptly, QUORATE, 1),
+    SCENARIO(a_brick_votes_as_soon_as_it_is_filled, THREE, 1),
     SCENARIO(a_stale_copy_is_never_served, 1 << ARBITER | 1 << THIN_ARBITER, 1),
     SCENARIO(a_second_failure_before_healing_is_survived, 1 << REPLICA_3, 1),
     SCENARIO(the_thin_arbiter_knows_whom_self_heal_blames, 1 << THIN_ARBITER, 1),

@@ -439,6 +439,10 @@ static int apply(struct txn *txn, enum fop op, const void *args, void *reply)
     if (!fan)
         return -ENOMEM;
     retry_anonymously(txn, fan, op, args);
+    /* A brick that has just been filled can take the place of one that has failed. */
+    if (txn->rep->cluster.unfilled && legs_failed_with(fan, -ENOTCONN) &&
+        !is_viable(txn, legs_succeeded(fan)))
+        cluster_refresh_standings(&txn->rep->cluster);
     txn->applied = legs_succeeded(fan);
     if (txn->reply_key)
         txn->with_key = legs_keep_unanimous(&txn->rep->cluster, fan, txn->reply_key);
