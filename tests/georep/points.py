@@ -473,7 +473,8 @@ def slow_snapshots_stretch_the_default_interval(test, clinic):
                     for number in range(20)], 0.9):
             (near.root / "new").touch()
             near.session.checkpoint()
-        await_interval(lambda seconds: seconds >= 360, "ten times what both snapshots took")
+        # Each site's opens take 18 s, of which the first may come before its snapshot begins.
+        await_interval(lambda seconds: seconds >= 340, "ten times what both snapshots took")
         (near.root / "new").unlink()
         near.session.checkpoint()
         await_interval(lambda seconds: seconds == 300, "five minutes after a quick point")
