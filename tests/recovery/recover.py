@@ -189,6 +189,8 @@ def an_old_backup_overwrites_no_definition(test, pool):
     test.run(["cp", "-aT", backup, server.work])
     server.start()
     test.check(server.glusterd.has_logged("stores a newer definition"), "the log says so")
+    pool.run("volume stop v")  # these raise the pool's version, but change no definition
+    pool.run("volume start v")
     pool.delete("v")
     recover(pool, brick)
     test.check("recent" in pool.run("volume info v"), "the option that the backup lacked")

@@ -30,6 +30,7 @@ struct target {
     unsigned index;
     bool is_configured, is_busy, is_current;
     bool has_changed; /* the pool has changed the definition since it was last stored */
+    bool keeps_newer; /* the brick's is newer, even if `volume stop` has raised the version since */
     int error;        /* of the latest attempt */
 };
 
@@ -75,7 +76,7 @@ static bool is_same_revision(const struct volume *stored, const struct volume *d
 /* --- one brick -------------------------------------------------------------------------------- */
 
 /* -EAGAIN: the directory is not this brick at present. */
-static int target_store(const struct target *target)
+static int target_store(struct target *target)
 {
     AUTO(volume) definition = definition_of(target->volume);
     AUTO(volume) stored = NULL;
@@ -88,14 +89,17 @@ static int target_store(const struct target *target)
     if (brick_is_unused(root) > 0)
         return 0;
     const int index = definition_load(root, &stored);
+    const bool was_newer = target->keeps_newer;
+    target->keeps_newer = false;
     if (index < 0 || !gfid_equal(&stored->id, &definition->id))
         return definition_store(root, definition, target->index);
     const bool is_equal = definitions_equal(stored, definition);
     if (is_equal && index == (int)target->index)
         return 0;
-    if (is_equal || is_same_revision(stored, definition))
+    if (is_equal || (!was_newer && is_same_revision(stored, definition)))
         return definition_store(root, definition, target->index);
-    if (stored->version >= definition->version && !target->has_changed) {
+    if ((was_newer || stored->version >= definition->version) && !target->has_changed) {
+        target->keeps_newer = true;
         log_warn("management", 0,
                  "brick %s stores a newer definition of volume %s than the pool has. To use it, "
                  "stop and delete the volume, and run 'gluster volume recover'",
