@@ -96,11 +96,15 @@ def idmapped_mount_acts_as_a_local_disk(test, site):
     if not callers.kernel_maps_fuse():
         return test.skip("id-mapped mounts by default need Linux 6.13")
 
+    def change():
+        os.write(os.open("written", os.O_WRONLY), b"x")
+        os.ftruncate(os.open("cut", os.O_WRONLY), 1)
+        return [os.stat(name).st_mode & stat.S_ISGID for name in ("written", "cut")]
+
     def act():
         gone = os.open("gone", os.O_CREAT | os.O_RDWR, 0o600)
         os.unlink("gone")
-        os.write(os.open("written", os.O_WRONLY), b"x")
-        os.ftruncate(os.open("cut", os.O_WRONLY), 1)
+        change()
         os.close(os.open("new", os.O_CREAT, 0o2755))
         return [callers.outcome(read, f"/proc/self/fd/{gone}"),
                 *(os.stat(name).st_mode & stat.S_ISGID for name in ("written", "cut", "new"))]
@@ -111,6 +115,11 @@ def idmapped_mount_acts_as_a_local_disk(test, site):
         test.equal(Caller(6, 6, (group,), container=site.container).run(view, act),
                    ["ok", bit, bit, bit], f"reopening, and set-group-ID for a member of {group}")
         os.close(view)
+    view = site.container.idmapped(site.folder(
+        "stored-group", "touch written cut; chown 5:7 *; chmod 2666 *"))
+    test.equal(Caller(6, 6, (7,)).run(view, change), [0, 0],
+               "set-group-ID for a member of the stored group, not of the mapped one")
+    os.close(view)
 
 
 def only_an_access_acl_clears_set_group_id(test, site):

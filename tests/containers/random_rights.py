@@ -160,11 +160,18 @@ def compare_calls(calls, setting, local, mounted):
     return results
 
 
-def compare_trees(test, what, local, mounted):
+def truncates_by_path(call):
+    return call[0] is os.truncate or (call[0] is write and call[2] == os.O_TRUNC)
+
+
+def compare_trees(test, what, local, mounted, unmapped):
+    """`unmapped`: the groups of callers whose truncations the mount judged by the stored group."""
     expected, got = describe(local), describe(mounted)
     for name in sorted(expected.keys() | got.keys()):
         if name in expected and name in got and not stat.S_ISDIR(got[name][0]):
             expected[name][0] &= got[name][0] | ~SET_ID  # a mount may clear them sooner
+            if got[name][2] in unmapped and not got[name][0] & stat.S_IXGRP:
+                expected[name][0] |= got[name][0] & stat.S_ISGID
         test.equal(got.get(name), expected.get(name), f"{what}: attributes of {name}")
 
 
@@ -178,6 +185,7 @@ def try_tree(test, what, setting, container, paths, counts):
     plant(rng, setting, (local, admin), (*IDS, *IDS, BASE) if is_mapped else STORED_IDS)
     views = [container.idmapped(path) if is_mapped else os.open(path, os.O_PATH)
              for path in (local, mounted)]
+    unmapped = set()
     try:
         for _ in range(CALLERS):
             caller = random_caller(rng, setting, container, is_mapped)
@@ -185,13 +193,15 @@ def try_tree(test, what, setting, container, paths, counts):
             results = caller.run("/", lambda calls=calls: compare_calls(calls, setting, *views))
             for call, (got, expected) in zip(calls, results, strict=True):
                 counts[got] += 1
+                if is_mapped and not caller.container and got == "ok" and truncates_by_path(call):
+                    unmapped |= {caller.gid, *caller.groups}
                 test.require((got == "ok") == (expected == "ok") and got != "ESTALE",
                              f"{what}{', id-mapped' * is_mapped}: {caller}: {call}: "
                              f"{got} on the mount, {expected} locally")
     finally:
         for view in views:
             os.close(view)
-    compare_trees(test, what, local, mounted if "--acl" in setting.args else admin)
+    compare_trees(test, what, local, mounted if "--acl" in setting.args else admin, unmapped)
 
 
 def story(test):

@@ -357,8 +357,7 @@ int privileges_drop(struct request *req, struct inode *inode, struct fd *fd, str
 
     if ((stat->mode & (S_ISGID | S_IXGRP)) == S_ISGID) {
         request_groups(req);
-        if (!is_in_group(&req->call, stat->gid))
-            mapped.gid = caller_mapped_group(req, stat);
+        mapped.gid = caller_mapped_group(req, stat);
     }
     uint32_t mode = mode_without_privileges(&mapped, &req->call);
     if (mode == stat->mode)
