@@ -12,7 +12,7 @@
 
 enum {
     REPORT_LIMIT_MS = 850,
-    BRICKS_IN_LIMIT = 16, /* on one server; each further one adds time */
+    BRICKS_IN_LIMIT = 20, /* on one server; each further one adds time */
     BRICK_MS = 30,
     REPORT_LIMIT_MAX_MS = 8000,
 };
