@@ -16,6 +16,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import harness
+import loop_mount
 import volfiles
 
 MIB = 1 << 20
@@ -204,16 +205,13 @@ def full_and_slow(test):
     with open(mount.dir + "/log", "wb", buffering=0) as log:
         writer = threading.Thread(target=lambda: answers.append(write_on(log)))
         test.equal(fill(mount.dir + "/big", 320 * MIB)[1], "ENOSPC", "a full disk says")
-        test.run(["fsfreeze", "-f", below.dir])         # it takes no data until it is thawed
-        try:
+        with loop_mount.frozen(below.dir):         # it takes no data until it is thawed
             writer.start()
             time.sleep(1)
             began = time.monotonic()
             test.equal(error_of(os.stat, mount.dir + "/nothing"), "ENOENT", "a look-up meanwhile")
             took_s = time.monotonic() - began
             test.equal(answers, [], "who writes waits for the disk")
-        finally:
-            test.run(["fsfreeze", "-u", below.dir])
         writer.join()
     test.timed(took_s < 0.5, "others have their answers at once (%.1f s)" % took_s)
     test.equal(answers, ["ENOSPC"], "who writes is told")

@@ -2,7 +2,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Bricks on file systems that are frozen, have 4 KiB sectors, or behave like ZFS."""
 import concurrent.futures
-import contextlib
 import errno
 import mmap
 import os
@@ -12,6 +11,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import cluster
 import harness
+import loop_mount
 
 MIB = 1 << 20
 LIMIT_S = 60
@@ -30,15 +30,6 @@ def new_disk(test, kind, sector=512):
     return folder
 
 
-@contextlib.contextmanager
-def frozen(test, folder):
-    test.run(["fsfreeze", "-f", folder])
-    try:
-        yield
-    finally:
-        test.run(["fsfreeze", "-u", folder])
-
-
 def frozen_brick_serves_readers(test, kind, env):
     disk = new_disk(test, kind)
     brick = test.brick("ours", dir=disk, env=env, options={
@@ -53,7 +44,7 @@ def frozen_brick_serves_readers(test, kind, env):
     for _ in range(5):
         os.write(large, bytes(MIB))
     page = mmap.mmap(-1, 4096)
-    with concurrent.futures.ThreadPoolExecutor(len(fds) + 1) as threads, frozen(test, disk):
+    with concurrent.futures.ThreadPoolExecutor(len(fds) + 1) as threads, loop_mount.frozen(disk):
         writes = [threads.submit(os.write, fd, page) for fd in fds]
         threads.submit(os.close, large)
         log = pathlib.Path(brick.log)

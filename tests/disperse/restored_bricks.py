@@ -14,6 +14,7 @@ import cluster  # isort: skip
 import disks
 import harness
 import healing
+import loop_mount
 
 NAMES = "empty", "a/b/file", "large"
 
@@ -60,10 +61,9 @@ class Site:
     def save(self, index, label):
         self.volume.await_true(lambda: self.stamps(index)[0], "the brick has a stamp")
         disk = self.disks[index]
-        self.test.run(["fsfreeze", "--freeze", disk.dir])
-        shutil.copy(disk.image, f"{disk.image}.{label}")
-        disk.stamp = self.stamps(index)[0]
-        self.test.run(["fsfreeze", "--unfreeze", disk.dir])
+        with loop_mount.frozen(disk.dir):
+            shutil.copy(disk.image, f"{disk.image}.{label}")
+            disk.stamp = self.stamps(index)[0]
 
     def stamps_are_recorded(self):
         return all(floor > self.disks[(witness + step) % 3].stamp for witness in range(3)

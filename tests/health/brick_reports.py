@@ -12,6 +12,7 @@ import clinic as clinics
 import disks
 import harness
 import healing
+import loop_mount
 import nlm
 
 ROUND_S, PING_MIN_S, REPORTS = 30, 5, 40
@@ -92,12 +93,8 @@ def a_hung_disk_is_recorded_before_the_next_round(test, clinic):
     clinic.create("v", f"distribute {len(bricks)}", {"storage.health-check-interval": "1"}, bricks)
     clinic.await_healthy()
     time.sleep(8)
-    test.require(harness.is_mount_point(disk), "the disk is mounted")
-    test.run(["fsfreeze", "--freeze", disk])
-    try:
+    with loop_mount.frozen(disk):
         test.await_true(is_recorded, "another server records it", UNUSED_ROUND_S / 2, 1)
-    finally:
-        test.run(["fsfreeze", "--unfreeze", disk])
     clinic.delete("v")
 
 

@@ -11,6 +11,7 @@ import clinic as clinics
 import cluster
 import harness
 import healing
+import loop_mount
 import power
 from healing import MIB, read, write
 
@@ -122,14 +123,11 @@ def a_frozen_disk_is_named(test, clinic):
     disk = os.path.dirname(bricks[0].dir)
     clinic.create("v", "replica 3", {"storage.health-check-interval": "1"}, bricks)
     clinic.await_healthy()
-    test.run(["fsfreeze", "--freeze", disk])
-    try:
+    with loop_mount.frozen(disk):
         finding = clinic.see("DISK_HUNG", "degraded", bricks[0].name)
         test.equal(clinic.reports[-1]["volumes"][0]["redundancy"], 0, "bricks that it can lose")
         clinic.here.try_gluster("pool", "can-stop", "s2", ok=(1,))
         clinic.cure(finding)
-    finally:
-        test.run(["fsfreeze", "--unfreeze", disk], ok=None)
     clinic.delete("v")
 
 
@@ -142,13 +140,9 @@ def a_frozen_disk_is_named_while_it_holds_all_workers(test, clinic):
     folders = [f"{volume.dir}/{number}" for number in range(40)]
     test.run(["mkdir", *folders])
     clinic.await_healthy()
-    test.require(harness.is_mount_point(disk), "the disk is mounted")
-    test.run(["fsfreeze", "--freeze", disk])
-    try:
+    with loop_mount.frozen(disk):
         writers = [subprocess.Popen(["mkdir", folder + "/new"]) for folder in folders]
         clinic.see("DISK_HUNG", "degraded", bricks[0].name)
-    finally:
-        test.run(["fsfreeze", "--unfreeze", disk])
     test.equal({writer.wait() for writer in writers}, {0}, "the writers' exit statuses")
     clinic.await_healthy()
     clinic.delete("v", *volume.mounts)

@@ -6,17 +6,13 @@
     power.restore([disk])
 """
 import contextlib
-import fcntl
 import os
 import signal
-import struct
 import uuid
 
 import cluster
 import harness
-
-IOCTL_SHUTDOWN, COMMIT_JOURNAL, DROP_JOURNAL = 0x8004587D, 1, 2
-LOOP_MAJOR = 7
+import loop_mount
 
 
 class Disk:
@@ -36,12 +32,7 @@ class Disk:
         return cluster.Brick(self.server, f"{self.dir}/{name}")
 
     def shut_down(self, commits_journal):
-        """Nothing more is written, except perhaps the journal of metadata changes."""
-        fd = os.open(self.dir, os.O_RDONLY)
-        assert os.major(os.fstat(fd).st_dev) == LOOP_MAJOR and os.path.ismount(self.dir), self.dir
-        fcntl.ioctl(fd, IOCTL_SHUTDOWN,
-                    struct.pack("I", COMMIT_JOURNAL if commits_journal else DROP_JOURNAL))
-        os.close(fd)
+        loop_mount.shut_down(self.dir, commits_journal)
 
     def remount(self):
         cluster.unmount_disk(self.test, self.dir)

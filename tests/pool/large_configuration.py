@@ -7,6 +7,7 @@ import sys
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
 import harness
+import loop_mount
 import pools
 import shaping
 
@@ -72,14 +73,11 @@ def a_state_disk_hangs_and_fills(test, clinic):
     server.run(["sh", "-ec", f"mount --make-private {STATE}; mount --bind {disk} {STATE}"])
     server.start()
     clinic.await_healthy()
-    test.run(["fsfreeze", "--freeze", disk])
-    try:
+    with loop_mount.frozen(disk):
         clinic.here.gluster("volume", "set", "all", "cluster.server-quorum-ratio", "60")
         test.await_true(lambda: clinic.report()["findings"], "a finding", pause_s=0.5)
         test.check("SERVER_BEHIND" in clinic.here.try_gluster("health", "--json").text, "its code")
         test.check("s3 is connected, but lacks 1 change" in clinic.screen(), "it names the server")
-    finally:
-        test.run(["fsfreeze", "--unfreeze", disk])
     clinic.await_healthy()
     for size in "1M", "1k":
         test.run(["dd", "if=/dev/zero", f"of={disk}/filler", "bs=" + size, "oflag=append",

@@ -11,6 +11,7 @@ import lost_pool
 from lost_pool import DEFINITION, NO_HEAL, SHARDED, Brick, definition, files
 
 import harness
+import loop_mount
 import power
 import sites
 from healing import read, write
@@ -138,8 +139,7 @@ def a_full_disk_stays_current(test, pool):
     disk = power.Disk(pool[0], 300)
     brick = disk.brick("full")
     pool.create("full", bricks=[brick])
-    assert os.path.ismount(disk.dir) and os.major(os.stat(disk.dir).st_dev) == power.LOOP_MAJOR
-    with open(disk.dir + "/filler", "wb") as filler:
+    with loop_mount.opened(disk.dir), open(disk.dir + "/filler", "wb") as filler:
         size = 0
         for step in 1 << 20, 4096:
             while not harness.errno_of(os.posix_fallocate, filler.fileno(), size, step):

@@ -1,15 +1,13 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Bricks on small ext4 file systems of their own, which can fill up and lose power."""
 import contextlib
-import fcntl
 import os
-import struct
 import tempfile
 
 import cluster
+import loop_mount
 
 MIB = 1 << 20
-IOCTL_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
 
 
 class Disk:
@@ -27,9 +25,7 @@ class Disk:
 
     def lose_power(self):
         """Discards the page cache and the uncommitted journal. Its server must be dead."""
-        fd = os.open(self.dir, os.O_RDONLY)
-        fcntl.ioctl(fd, IOCTL_SHUTDOWN, struct.pack("I", WITHOUT_FLUSH))
-        os.close(fd)
+        loop_mount.shut_down(self.dir)
         cluster.unmount_disk(self.test, self.dir)
         self.mount()
 

@@ -16,6 +16,7 @@ import cluster  # noqa: E402
 import disks  # noqa: E402
 import harness  # noqa: E402
 import healing  # noqa: E402
+import loop_mount  # noqa: E402
 import selection
 from healing import read, standing_of  # noqa: E402
 
@@ -145,10 +146,9 @@ def stamp_of(brick, offset=32):
 
 def roll_back_first_brick(test, volume, disk):
     """Takes a snapshot, stores NEW, and leaves the brick stopped on the snapshot."""
-    test.run(["fsfreeze", "--freeze", disk.dir])
-    shutil.copy(disk.image, disk.dir + ".snapshot")
-    stamp = stamp_of(disk.brick)
-    test.run(["fsfreeze", "--unfreeze", disk.dir])
+    with loop_mount.frozen(disk.dir):
+        shutil.copy(disk.image, disk.dir + ".snapshot")
+        stamp = stamp_of(disk.brick)
     store(volume.dir, NEW)
     volume.await_true(lambda: stamp_of(volume.bricks[1], 52) > stamp, "a later stamp is known")
     take_out(volume, 0)

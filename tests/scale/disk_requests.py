@@ -10,6 +10,7 @@ sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import cluster
 import harness
 import healing
+import loop_mount
 import placing
 
 TIMES_XFS = 3
@@ -24,7 +25,8 @@ def create(top):
 
 def requests(disk):
     """Freezing writes out all that is dirty."""
-    disk.test.run(["sh", "-ec", 'fsfreeze -f "$0"; fsfreeze -u "$0"', disk.dir])
+    with loop_mount.frozen(disk.dir):
+        pass
     device = os.stat(disk.dir).st_dev
     counters = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
     return sum(int(counters.read_text().split()[index]) for index in (0, 4))

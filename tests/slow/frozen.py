@@ -9,6 +9,7 @@ sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import clinic as clinics
 import harness
 import healing
+import loop_mount
 import power
 import steady
 
@@ -22,15 +23,11 @@ def a_guest_goes_on_during_a_freeze(test, clinic):
     mount = clinic.pool.mount("v")
     with steady.running(steady.commits(mount.dir + "/image")) as done:
         test.await_true(lambda: done[0] > 5, "the guest runs")
-        test.require(os.path.ismount(disks[2].dir), "a disk of the test's own")
-        test.run(["fsfreeze", "-f", disks[2].dir])
-        try:
+        with loop_mount.frozen(disks[2].dir):
             test.await_true(lambda: b"is far behind" in healing.read(mount.log), "it is left out")
             time.sleep(SWEEPS_S)
             wanted = done[0] + 20
             test.await_true(lambda: done[0] > wanted, "the guest goes on")
-        finally:
-            test.run(["fsfreeze", "-u", disks[2].dir])
     clinic.await_healthy()
     test.equal({healing.read(brick.dir + "/image") for brick in bricks},
                {healing.read(mount.dir + "/image")}, "the copies")

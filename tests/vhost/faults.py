@@ -5,7 +5,6 @@ import contextlib
 import fcntl
 import random
 import struct
-import subprocess
 
 import back_end
 import front_end
@@ -14,6 +13,7 @@ from front_end import IOERR, OK, OUT, PAGE
 
 import cluster
 import harness
+import loop_mount
 import power
 import selection
 
@@ -178,8 +178,7 @@ def a_replay_waits_for_writes_that_a_brick_still_has(test, image):
     served, guest = remote_guest(image)
     write_blocks(test, guest)
     with image.path.open() as file, contextlib.ExitStack() as stack:
-        subprocess.run(["fsfreeze", "-f", DISKS[0].dir], check=True)
-        stack.callback(subprocess.run, ["fsfreeze", "-u", DISKS[0].dir], check=True)
+        stack.enter_context(loop_mount.frozen(DISKS[0].dir))
         write = guest.submit(OUT, BLOCK, b"o" * PAGE)
         harness.wait_for(write.is_done, 1)
         served.kill9()
