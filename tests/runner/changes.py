@@ -4,7 +4,7 @@ import os
 import pathlib
 import subprocess
 
-LAST_RELEASE = "ad8f34b5"
+LAST_RELEASE = "9f184ec6"
 # A path belongs to each area that names one of its folders, or itself without the extension. These
 # names stand for further areas.
 ALIASES = {

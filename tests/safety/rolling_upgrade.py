@@ -19,10 +19,12 @@ import history
 import names
 import rounds
 
-RELEASES = {"0.2": "7d3f4ce", "0.4": "ac08ec6e", "0.5": "1e78c0d1", "0.6": "ad8f34b5"}
+RELEASES = {"0.2": "7d3f4ce", "0.4": "ac08ec6e", "0.5": "1e78c0d1", "0.6": "ad8f34b5",
+            "0.7": "9f184ec6"}
 RELEASE = RELEASES["0.2"]
 KINDS = {"0.2": ("replica", "arbiter", "sharded"), "0.4": ("replica", "dispersed", "sharded"),
-         "0.5": ("replica", "dispersed", "sharded"), "0.6": ("replica", "dispersed", "sharded")}
+         "0.5": ("replica", "dispersed", "sharded"), "0.6": ("replica", "dispersed", "sharded"),
+         "0.7": ("replica", "dispersed", "sharded")}
 GIT = ["git", "-c", "safe.directory=*", "-C", os.path.join(HERE, "..", "..")]
 BUILD_LIMIT_S = 3000
 QUICK_BUILD = ["-Doptimization=g", "-Ddebug=false", "-Dtests=false", "-Dwerror=false"]
