@@ -48,6 +48,7 @@ enum option_flags {
     OPTION_MIN_ONLY = 16, /* .max is no limit (needed where .min is 0 too) */
     OPTION_BY_HOOK = 32, /* changes while running as well: reconfigure takes it over by itself */
     OPTION_CLAMPED = 64, /* a number that GlusterFS takes whatever it is: the nearest in range */
+    OPTION_IDENTITY = 128, /* a volfile with another value is another volume's, and is refused */
 };
 
 enum { OPTION_ALIASES_MAX = 4 };

@@ -110,6 +110,23 @@ static void twins_match(const struct edit *edit)
     }
 }
 
+/* A reused address can lead to the glusterd of another pool that has a volume of the same name. */
+static int identity_check(const struct xlator *drawn)
+{
+    for (const struct option *row = drawn->type->options; row && row->type != OPT_END_; row++) {
+        if (!(row->flags & OPTION_IDENTITY) || !drawn->twin)
+            continue;
+        const char *now = option_set_get(&drawn->twin->options, row->name);
+        const char *next = option_set_get(&drawn->options, row->name);
+        if (now && next && strcmp(now, next) != 0) {
+            log_error(drawn->twin, 0, "the new volume file is another volume's: its %s is %s, not %s",
+                      row->name, next, now);
+            return -EXDEV;
+        }
+    }
+    return 0;
+}
+
 static void actors_cast(const struct edit *edit)
 {
     const struct graph *drawn = edit->drawn;
@@ -168,7 +185,9 @@ static int draw(struct edit *edit, struct volfile *volfile, const struct graph_c
     used_mark(edit->drawn);
     twins_match(edit);
     actors_cast(edit);
-    return empties_ask(edit);
+    for (uint32_t i = 0; i < edit->count && ret == 0; i++)
+        ret = identity_check(edit->drawn->xlators[i]);
+    return ret ?: empties_ask(edit);
 }
 
 static bool is_same_list(struct xlator *const *a, uint32_t a_count, struct xlator *const *b,

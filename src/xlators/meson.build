@@ -92,6 +92,7 @@ xlator_sources = files(
     'protocol/server/compat/placement.c',
     'protocol/server/compat/switch_wait.c',
     'protocol/server/batch.c',
+    'protocol/server/brick_identity.c',
     'protocol/server/compound.c',
     'protocol/server/delegation/holders.c',
     'protocol/server/delegation/stage.c',

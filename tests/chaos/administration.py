@@ -136,7 +136,7 @@ def swap_disk(admin, layout):
             return
         if not admin.command("reset-brick", brick, "start"):
             return
-        admin.round.await_true(lambda: not brick.server.pids(brick.dir),
+        admin.round.await_true(lambda: not brick.pids(),
                                lambda: "reset-brick does not stop the brick")
         os.rename(brick.dir, brick.dir + ".old")
         is_restored = os.path.isdir(backup) and admin.random.random() < 0.6

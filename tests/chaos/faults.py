@@ -153,6 +153,27 @@ def cut_one_link(faults):
             source.run(["ip", "neighbour", "delete", target.address, "dev", "eth0"])
 
 
+def exchange_addresses(faults):
+    """Their names keep the former ones, and their bricks have the same paths."""
+    first = faults.pick_server()
+    second = faults.pick([server for server in faults.pool.servers if server is not first])
+    with faults.affecting(first, second):
+        faults.pool.exchange_addresses(first, second)
+        yield f"{first.name} and {second.name} exchange their addresses"
+        faults.pool.exchange_addresses(first, second)
+
+
+def reuse_address(faults):
+    gone = faults.pick_server()
+    heir = faults.pick([server for server in faults.pool.servers if server is not gone])
+    with faults.affecting(gone, heir):
+        gone.power_off()
+        faults.pool.exchange_addresses(gone, heir)
+        yield f"{gone.name} is off, and {heir.name} has its address"
+        faults.pool.exchange_addresses(gone, heir)
+        gone.start()
+
+
 def limp(faults, server, description):
     """The fault is too short for glusterd to act, so an administrator sidelines the bricks."""
     layout = faults.round.layout(server)
@@ -207,4 +228,4 @@ def stop_dns(faults):
 DNS_FAULTS = {stop_dns: 8}
 FAULTS = {kill_daemons: 3, kill_server: 3, freeze_server: 1, cut_power_of_one: 5,
           cut_power_of_all: 2, unplug_server: 3, unplug_client: 3, cut_one_link: 3, kill_client: 2,
-          slow_disk: 3, slow_link: 3, lose_packets: 2}
+          slow_disk: 3, slow_link: 3, lose_packets: 2, exchange_addresses: 2, reuse_address: 1}

@@ -148,7 +148,7 @@ class Round:
         self.kind, self.seed, self.pause_s = kind, seed, pause_s
         self.dir = self.test.fresh_dir("round")
         self.volume = os.path.basename(self.dir)
-        self.numbers, self.brick_numbers = itertools.count(1), itertools.count(1)
+        self.numbers, self.brick_counts = itertools.count(1), collections.Counter()
         self.clients, self.mounts, self.events = [], {}, collections.Counter()
         self.snapshots, self.numbers_of_snapshots = {}, itertools.count(1)
         self.backup = None
@@ -158,7 +158,10 @@ class Round:
             print(history.clock(time.monotonic()), text, file=events)
 
     def new_brick(self, server):
-        return self.machines.disks[server].brick(f"{self.volume}/b{next(self.brick_numbers)}")
+        """All servers use the same paths, as the guide's do."""
+        self.brick_counts[server] += 1
+        return cluster.Brick(server,
+                             f"{cluster.OWN_DIR}/disk/{self.volume}/b{self.brick_counts[server]}")
 
     def command(self, verb, *words, on=None):
         """Returns the output, or None if the command fails."""

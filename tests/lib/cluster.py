@@ -30,6 +30,7 @@ import name_server
 
 NETWORK = "10.79.0."
 UNUSED_MAC = "02:00:00:00:00:99"
+OWN_DIR = "/run/own"    # on each server, a symlink to its `dir`
 HOSTS_MAX = 64
 LIMIT_S = 120
 PROGRAM_DIRS = {"glusterd": "mgmt", "gluster": "cli", "glusterfs": "daemon", "glusterfind": "find",
@@ -118,12 +119,14 @@ class Server(Host):
     def __init__(self, pool, number, kind):
         super().__init__(pool.test, f"s{number}", f"{NETWORK}{number}")
         self.kind, self.dir = kind, f"{pool.dir}/{self.name}"
+        pool.hosts.append(self)
         self.glusterd = harness.Daemon(self.test, self.name, "ours", "glusterfsd", None)
         self.glusterd.program = "nsenter"
         self.work, self.logs, self.run_dir = (
             f"{self.glusterd.home}/{name}" for name in ("state", "logs", "run"))
         for path in (self.dir, self.work, self.logs, self.run_dir + "/gluster"):
             os.makedirs(path)
+        os.symlink(self.dir, f"{self.run_dir}/{os.path.basename(OWN_DIR)}")
         interface = (bridge_script("eth0", "to-" + self.name) if pool.is_bridged else
                      f"ip link add eth0 type veth peer name to-{self.name} netns 1")
         self.holder = subprocess.Popen(
@@ -193,12 +196,18 @@ class Server(Host):
 
 
 class Brick:
+    """A path below OWN_DIR can be the same on all servers. `dir` is valid on every host."""
+
     def __init__(self, server, path):
-        self.server, self.dir, self.name = server, path, f"{server.name}:{path}"
+        self.server, self.path, self.name = server, path, f"{server.name}:{path}"
+        self.dir = server.dir + path[len(OWN_DIR):] if path.startswith(OWN_DIR + "/") else path
+
+    def pids(self):
+        return self.server.pids(self.path)
 
     def kill(self):
         """A running glusterd of Mortar starts the brick again."""
-        kill(self.server.pids(self.dir))
+        kill(self.pids())
 
 
 class Volume:
@@ -228,7 +237,7 @@ class Cluster:
     def __init__(self, test, servers=3, kind="ours", probe=True, dns=False, bridged=False):
         self.test, self.kind, self.dir = test, kind, test.fresh_dir("cluster")
         self.client = Host(test, "client", NETWORK + "254")
-        self.servers, self.cuts, self.brick_count = [], set(), 0
+        self.servers, self.hosts, self.cuts, self.brick_count = [], [self.client], set(), 0
         self.set_up_client()
         records = {f"s{number}": f"{NETWORK}{number}" for number in range(1, HOSTS_MAX)}
         records[self.client.name] = self.client.address
@@ -308,6 +317,19 @@ class Cluster:
 
     def mount(self, volume, kind="ours", on=None, args=()):
         return Mount(self, volume, kind, on or self.client, args).mount()
+
+    def move_addresses(self, addresses):
+        """Gives servers other addresses. Their names go on resolving to the former ones."""
+        for server, address in addresses.items():
+            server.run(["ip", "address", "delete", server.address + "/24", "dev", "eth0"])
+            server.address = address
+        for server in addresses:
+            server.run(["ip", "address", "add", server.address + "/24", "dev", "eth0"])
+        for host in self.hosts:
+            host.run(["ip", "neighbour", "flush", "dev", "eth0"], ok=None)
+
+    def exchange_addresses(self, a, b):
+        self.move_addresses({a: b.address, b: a.address})
 
     def drop(self, source, target):
         """Silently drops what `source` sends to `target`."""

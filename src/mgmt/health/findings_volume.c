@@ -498,6 +498,16 @@ static void client_outdated(struct finding *f)
         finding_fix(f, field_text(first, "address"), "umount <DIRECTORY> && mount <DIRECTORY>");
 }
 
+static void address_mistaken(struct finding *f)
+{
+    const json_t *client = json_object_get(f->brick, "mistaken-client");
+
+    if (!json_is_object(client))
+        return;
+    finding_text(f, "The client at %s looks for server %s, but that address leads to brick %s.",
+                 field_text(client, "address"), field_text(client, "wanted"), f->name);
+}
+
 static void mount_recovered(struct finding *f)
 {
     const json_t *first = NULL;
@@ -536,6 +546,8 @@ const struct finding_kind volume_findings[] = {
     { "THIN_ARBITER_DOWN", SEVERITY_WARNING, SCOPE_SET, thin_arbiter_down,
       "Start its process. Until then, the volume stops if one of its bricks fails." },
     { "CLIENT_LACKS_BRICK", SEVERITY_WARNING, SCOPE_BRICK, client_lacks_brick, NULL },
+    { "ADDRESS_MISTAKEN", SEVERITY_WARNING, SCOPE_BRICK, address_mistaken,
+      "The brick refuses it. Correct the name's address, or run gluster pool rename." },
     { "HEAL_DISABLED", SEVERITY_WARNING, SCOPE_VOLUME, heal_disabled, NULL },
     { "HEAL_PENDING", SEVERITY_WARNING, SCOPE_VOLUME, heal_pending,
       "While self-heal is enabled, it does this by itself." },

@@ -185,6 +185,15 @@ static void add_server(struct volgen *gen, const struct brick *brick)
     put_hash_rule(gen, "cluster." EXTRA_RULE_OPTION, EXTRA_RULE_OPTION);
 }
 
+static void put_identity(struct volgen *gen, const struct brick *brick, unsigned index)
+{
+    if (brick->id)
+        volgen_put(gen, "brick-id", "%s", brick->id);
+    else
+        volgen_put(gen, "brick-id", "%s-client-%u", gen->volume->name, index);
+    volgen_put(gen, "brick-host", "%s", brick->host);
+}
+
 /* The only bricks to which this one may relay payloads. */
 static void put_relay_peers(struct volgen *gen, unsigned index)
 {
@@ -225,8 +234,10 @@ static int brick_text(const struct config *config, const struct volume *volume, 
     volgen_put_logging(&gen, "brick");
     volgen_debug(&gen, "io-stats");
     add_server(&gen, brick);
-    if (is_served)
+    if (is_served) {
+        put_identity(&gen, brick, index);
         put_relay_peers(&gen, index);
+    }
     volgen_apply_table(&gen);
     if (is_served && volgen_is_on(&gen, "features.trash")) /* clients do that */
         volgen_put_each(&gen, "features/trash", "trash", "off");

@@ -44,6 +44,8 @@ static void put_connection(struct volgen *gen, bool trusted)
 
 static void add_client(struct volgen *gen, const struct brick *brick, unsigned index, bool trusted)
 {
+    char id[UUID_TEXT_SIZE];
+
     if (brick->id)
         volgen_layer_over(gen, 0, 0, "protocol/client", "%s", brick->id);
     else
@@ -52,6 +54,8 @@ static void add_client(struct volgen *gen, const struct brick *brick, unsigned i
     volgen_put(gen, "remote-host", "%s", brick->host);
     volgen_put(gen, "remote-subvolume", "%s", brick->path);
     put_connection(gen, trusted);
+    if (gen->names_volume_id)
+        volgen_put(gen, "volume-id", "%s", gfid_format(&gen->volume->id, id));
     volgen_put_epoch(gen);
     if (gen->is_mount && brick->is_out && move_is_closing(gen->volume, brick->id, brick->path))
         volgen_put(gen, MOVING_OPTION, "on");
@@ -354,6 +358,7 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
     volgen_init(&gen, config, volume);
     gen.is_mount = true;
     gen.route = route;
+    gen.names_volume_id = reader != VOLGEN_STORED && reader != VOLGEN_OLDER_CLIENT;
     add_distribute(&gen, add_bricks(&gen, trusted));
     add_features(&gen, reader != VOLGEN_STORED);
     quota_volgen_client(&gen);
@@ -402,7 +407,7 @@ static int healer_text(const struct config *config, const struct volume *volume,
 
     volgen_init(&gen, config, volume);
     gen.is_healer = true;
-    gen.has_own_sets = has_own_sets;
+    gen.has_own_sets = gen.names_volume_id = has_own_sets;
     unsigned first = add_bricks(&gen, true);
     unsigned sets = volgen_count(&gen) - first;
     volgen_apply_table(&gen);
@@ -446,8 +451,10 @@ static void put_task(struct volgen *gen)
 int volgen_rebalancer(const struct config *config, const struct volume *volume, char **ret_text)
 {
     struct volgen gen;
+    struct volume_task task;
 
     volgen_init(&gen, config, volume);
+    gen.names_volume_id = task_get(volume, &task) && !task.is_stopped;
     add_distribute(&gen, add_bricks(&gen, true));
     put_task(&gen);
     put_background_rates(&gen, "cluster/distribute");
@@ -459,6 +466,7 @@ int volgen_rebalancer(const struct config *config, const struct volume *volume, 
 
 void volgen_add_volume(struct volgen *gen)
 {
+    gen->names_volume_id = true;
     add_distribute(gen, add_bricks(gen, true));
     add_features(gen, true);
     quota_volgen_client(gen);

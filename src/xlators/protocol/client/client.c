@@ -454,6 +454,8 @@ static const struct option client_options[] = {
     OPTION_ANY(struct remote, remote_subvolume, "remote-subvolume",
                .flags = OPTION_BY_HOOK,
                .help = "The brick: its path, or the name of the volume that the server exports."),
+    { .name = "volume-id", .type = OPT_STR, .flags = OPTION_BY_HOOK | OPTION_IDENTITY,
+      .help = "Only a brick of this volume admits the client. By default the first reply sets it." },
     OPTION_STR(struct remote, connect_path, "transport.socket.connect-path",
                .aliases = { "connect-path" },
                .flags = OPTION_BY_HOOK, .help = "The socket of transport-type unix."),

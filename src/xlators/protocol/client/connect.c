@@ -192,6 +192,11 @@ static int read_setvolume(struct reader *r, int *ret_result, struct dict **ret_d
     return dict_decode_legacy(bytes, count, ret_dict);
 }
 
+static const char *volume_id_of(const struct remote *remote, const struct remote_target *target)
+{
+    return remote->volume_id ?: dict_get_str(target->options, "volume-id");
+}
+
 /* The volume was deleted, and another one has its name or its brick: what is open here was the
  * former one's, and nothing brings it back. Calls do not wait for that. */
 static void refused_as_stranger(struct remote *remote, const struct remote_target *target)
@@ -200,7 +205,7 @@ static void refused_as_stranger(struct remote *remote, const struct remote_targe
         log_error(remote->xl, 0,
                   "the brick %s at %s does not belong to the mounted volume, whose volume-id is "
                   "%s: if that was deleted and created again, unmount it and mount again",
-                  target->subvolume, rpc_client_peer(remote->rpc), remote->volume_id);
+                  target->subvolume, rpc_client_peer(remote->rpc), volume_id_of(remote, target));
     remote->last_failure = -EINVAL;
     HOLD(&remote->mutex);
     remote->patience_ns = 0;
@@ -211,7 +216,8 @@ static void refused_as_stranger(struct remote *remote, const struct remote_targe
 static void refused_by_brick(struct remote *remote, const struct remote_target *target, int result,
                              const char *text)
 {
-    if (result == -EINVAL && remote->volume_id && text && strstr(text, "Volume-ID different")) {
+    if (result == -EINVAL && volume_id_of(remote, target) && text &&
+        strstr(text, "Volume-ID different")) {
         refused_as_stranger(remote, target);
         return;
     }

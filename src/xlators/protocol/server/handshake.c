@@ -78,6 +78,15 @@ static int check_volume_id(struct handshake *shake, const struct xlator *export_
     return ret;
 }
 
+/* Before the checks whose failure ends a mount: the client has only come to the wrong address. */
+static int check_identity(struct handshake *shake)
+{
+    char why[IDENTITY_WHY_SIZE];
+    const int ret = brick_identity_check(shake->xl, shake->in, rpc_conn_peer(shake->req->conn), why);
+
+    return ret < 0 ? refuse(shake, ret, "%s", why) : 0;
+}
+
 static int authenticate(struct handshake *shake, const char *brick, bool *ret_trusted)
 {
     struct server *server = shake->xl->state;
@@ -386,7 +395,9 @@ static int shake_hands(struct handshake *shake)
         return refuse(shake, -ENOENT, "Brick not found");
     if (!server->child_is_up)
         return refuse(shake, -EAGAIN, "Not received child_up for this xlator");
-    int ret = check_volume_id(shake, export_);
+    int ret = check_identity(shake);
+    if (ret == 0)
+        ret = check_volume_id(shake, export_);
     if (ret == 0)
         ret = authenticate(shake, brick, &trusted);
     if (ret == 0)

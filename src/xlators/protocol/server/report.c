@@ -158,6 +158,7 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
     if (strcmp(what, "disk-state") == 0) {
         dir_holders_add_failure(&server->delegation, answer);
         omission_report(server, answer);
+        brick_identity_report(xl, answer);
     }
     if (strcmp(what, "recall") == 0)
         return lease_admin_recall(xl, request, answer);

@@ -7,6 +7,7 @@
 #include "graph/fop_call.h"
 #include "rpc/server.h"
 #include "xlators/protocol/server/answers.h"
+#include "xlators/protocol/server/brick_identity.h"
 #include "xlators/protocol/server/bulk/bulk.h"
 #include "xlators/protocol/server/busy_time.h"
 #include "xlators/protocol/server/compat/block_cuts.h"
@@ -36,6 +37,7 @@ struct server {
     _Atomic bool dynamic_auth, direct_lease, kernel_passthrough, cache_lease;
     bool keepalive, uses_tls, requires_rdma;
 
+    struct mistaken_client mistaken;
     struct rpc_server *rpc;
     struct rpc_rdma_service *rdma; /* NULL: the transport-type does not include it */
     struct sessions kept;

@@ -12,6 +12,8 @@ enum {
     /* Less than the next brick admits from one connection. Its reader therefore does not wait, so
      * bricks that relay to each other in a circle do not block each other. */
     QUEUED_BYTES_MAX = 16 << 20,
+    /* A brick that knows none of our clients' tickets may be another one at the peer's address. */
+    UNKNOWN_TICKETS_MAX = 8,
 };
 
 /* A copy of the option PREFIX NAME SUFFIX, or NULL. */
@@ -142,5 +144,9 @@ unsigned relay_forward(struct relay *relay, const struct bulk_push *push,
                         ? -ENOBUFS
                         : bulk_push(&peer->channel, &next, data);
     peer->queued_bytes -= bytes;
+    if (ret != -ESTALE)
+        peer->unknown_tickets = 0;
+    else if (++peer->unknown_tickets % UNKNOWN_TICKETS_MAX == 0)
+        bulk_channel_reset(&peer->channel);
     return (unsigned)MAX(ret, 0);
 }

@@ -13,6 +13,7 @@ struct relay {
         struct xlator *xl;
         unsigned index;
         _Atomic uint64_t queued_bytes;
+        _Atomic unsigned unknown_tickets; /* pushes in a row that it has refused for that */
     } peers[BULK_SET_MAX];
 };
 
