@@ -325,9 +325,11 @@ static int copies_check(struct copies_check *check, bool searches)
         if (verdict.last_copies > 0)
             return refuse(change,
                           "The remaining bricks lack changes to %s, such as %s. Wait "
-                          "until 'gluster volume heal %s info' lists none.",
+                          "until 'gluster volume heal %s info' lists none. If the brick that has "
+                          "them is lost, give them up with 'gluster volume heal %s accept-brick "
+                          "BRICK'.",
                           human_count(verdict.last_copies, "entry", "entries").text,
-                          verdict.example, change->name);
+                          verdict.example, change->name, change->name);
         if (verdict.error)
             return refuse(change,
                           "Cannot check for pending heals. A brick has gone away; try again.");

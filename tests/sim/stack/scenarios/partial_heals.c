@@ -155,7 +155,7 @@ static void outdated_blame_on_both_others_is_no_split_brain(void)
 
 static void name_add(unsigned round)
 {
-    name_create(&first, subject, NAME_A + round, NULL); /* the second may find no source */
+    must(name_create(&first, subject, NAME_A + round, NULL), "create");
 }
 
 static void outdated_blame_brings_no_deleted_name_back(void)
@@ -170,6 +170,39 @@ static void outdated_blame_brings_no_deleted_name_back(void)
     boot_brick(0);
     demand(name_lookup(&second, subject, NAME_A) == -ENOENT, "a lookup");
     server_boot(HEALER);
+    run_verify();
+}
+
+/* Servers reboot in turn without a wait for the heal, and then the source fails. The brick that was
+ * away is complete. In half of the runs, its crash leaves bursts unfinished. */
+static void what_was_readable_stays_readable(void)
+{
+    const unsigned away = world_seed % 3, stale = (away + 1 + chance(2)) % 3;
+    const unsigned source = 3 - away - stale;
+    const bool is_interrupted = world_seed % 2;
+
+    begin_without_heal(replica_3);
+    subject = make_file(ROOT, NAME_A, 0);
+    sleep_ms(5000);
+    crash_brick(stale);
+    file_change(0);
+    make_file(ROOT, NAME_B, 0);
+    if (!is_interrupted)
+        sleep_ms(5000);
+    crash_brick(away);
+    sleep_ms(5000);
+    boot_brick(stale);
+    server_boot(HEALER);
+    sleep_ms(HEAL_MS);
+    if (!is_interrupted)
+        expect_equal(source, stale, "b");
+    crash_brick(source);
+    boot_brick(away);
+    sleep_ms(5000);
+    must(name_lookup(&second, ROOT, NAME_B), "lookup");
+    make_file(ROOT, NAME_C, 0);
+    file_change(1);
+    boot_brick(source);
     run_verify();
 }
 
@@ -199,6 +232,7 @@ const struct scenario partial_heal_scenarios[] = {
     { "heal-without-source", nothing_is_healed_without_a_source },
     { "heal-outdated-blame", outdated_blame_on_both_others_is_no_split_brain },
     { "heal-outdated-names", outdated_blame_brings_no_deleted_name_back },
+    { "heal-keeps-readable", what_was_readable_stays_readable },
     { "heal-ranges-of-majority", a_heal_without_the_third_brick_reads_only_what_has_changed },
     { 0 },
 };

@@ -300,7 +300,9 @@ static int entries_commit(struct heal *dir, struct heal_marks *data, struct heal
         ret = heal_send(dir, dir->up, FOP_FSYNCDIR, fsyncdir, .fd = dir->fd);
     if (ret == 0)
         ret = heal_blame_absent(dir, (struct heal_marks *[]){ data, NULL, entry });
-    return ret < 0 ? ret : heal_unmark(dir, (const struct heal_marks *[]){ data, NULL, entry });
+    if (ret == 0)
+        ret = heal_unmark(dir, (const struct heal_marks *[]){ data, NULL, entry });
+    return ret < 0 ? ret : heal_forget_absences(dir);
 }
 
 int heal_schedule_merge(struct heal *dir)

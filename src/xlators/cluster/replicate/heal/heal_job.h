@@ -125,11 +125,14 @@ must_check int heal_blame_omitted(struct heal *heal, struct heal_verdict *data);
 
 /* Makes an inspected job partial. -ENOTCONN: nothing can be healed without the absent bricks. */
 must_check int heal_begin_partial(struct heal *heal) nowait;
-/* In a partial job: whether one connected brick is behind another in that kind. Otherwise true. */
+/* In a partial job: whether one connected brick is behind another in that kind, and can be healed
+ * without the absent ones. Otherwise true. */
 bool heal_has_work(const struct heal *heal, enum mark_kind kind) nowait;
 /* Before a partial job clears the marks that it has seen (NULL: none of that kind). Blames the
  * absent bricks if they may differ from the healed copies, and takes what stays out of `seen`. */
 must_check int heal_blame_absent(struct heal *heal, struct heal_marks *const seen[MARK_KINDS]);
+/* After a heal of a directory's names on all bricks, which has cleared outdated blame. */
+must_check int heal_forget_absences(struct heal *dir);
 /* Whether all bricks but one have had a heal without that one, whose blame is then outdated. */
 bool heal_has_bypassed_accuser(const struct heal *heal) nowait;
 

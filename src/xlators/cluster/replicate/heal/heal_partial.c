@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A heal among a majority, while other bricks are away. It leaves the marks that a synced change
  * by that majority would leave, except that its sinks are no longer blamed. The absent bricks may
- * still blame them, but are too few for that to count once no other source remains (marks.c). */
+ * still blame them, but are too few for that to count once no other source remains (marks.c).
+ * Promises: no copy comes to blame an absent brick that it did not blame before, so whatever a
+ *           quorum could read without this heal, it can read afterwards. */
 #include <endian.h>
 #include <errno.h>
 
@@ -24,14 +26,64 @@ static bool has_sources(const struct heal *heal, enum mark_kind kind)
     return applies && heal_sources(heal, kind);
 }
 
+static brick_set noted_on(const struct heal *heal, unsigned brick)
+{
+    const struct dict_value *stored = dict_get(heal_xattrs(heal, brick), HEALED_WITHOUT_XATTR);
+    uint32_t value = 0;
+
+    if (stored && stored->data && stored->bytes == sizeof(value))
+        memcpy(&value, stored->data, sizeof(value));
+    return be32toh(value);
+}
+
+/* The absent bricks that may differ from the healed copies: all of them after an unfinished burst,
+ * otherwise those that are blamed. */
+static brick_set differing_of(const struct heal *heal, const struct heal_marks *marks)
+{
+    return absent_of(heal) & (heal_dirty(marks) ? ~0u : heal_accused(marks, heal->present));
+}
+
+/* An absent brick still blames the sink. If the sink came to blame it too, those two would be a
+ * quorum without a source. */
+static bool needs_new_blame(const struct heal *heal, const struct heal_marks *marks)
+{
+    for_each_brick(absent, differing_of(heal, marks))
+        for_each_brick(i, heal->present)
+            if (!marks->pending[i][absent])
+                return true;
+    return false;
+}
+
+/* Whether that brick will have missed a heal of every other one, once the sinks are healed. */
+static bool is_bypassed(const struct heal *heal, unsigned accuser, brick_set sinks)
+{
+    brick_set healed = sinks | BRICK_BIT(accuser);
+
+    for_each_brick(i, heal->present)
+        healed |= noted_on(heal, i) & BRICK_BIT(accuser) ? BRICK_BIT(i) : 0;
+    return healed == heal->settings.all;
+}
+
+/* A brick that alone blames all others passes for the only holder of a directory, and clients
+ * would merge its deleted names back. */
+static bool leaves_lone_accuser(const struct heal *heal, brick_set sinks)
+{
+    for_each_brick(absent, absent_of(heal))
+        if (is_bypassed(heal, absent, sinks))
+            return true;
+    return false;
+}
+
 bool heal_has_work(const struct heal *heal, enum mark_kind kind)
 {
     const struct replica_heal *job = replica_job(heal);
 
     if (!heal->is_partial)
         return true;
-    return has_sources(heal, kind) && (heal->up & (heal_accused(&job->marks[kind], heal->present) |
-                                                   marks_demoted(&job->changelog, kind)));
+    const brick_set sinks = heal->up & (heal_accused(&job->marks[kind], heal->present) |
+                                        marks_demoted(&job->changelog, kind));
+    return sinks && has_sources(heal, kind) && !needs_new_blame(heal, &job->marks[kind]) &&
+           !(kind == MARK_ENTRY && leaves_lone_accuser(heal, sinks));
 }
 
 int heal_begin_partial(struct heal *heal)
@@ -55,16 +107,6 @@ int heal_begin_partial(struct heal *heal)
 
 /* --- marks ------------------------------------------------------------------------------------ */
 
-static brick_set noted_on(const struct heal *heal, unsigned brick)
-{
-    const struct dict_value *stored = dict_get(heal_xattrs(heal, brick), HEALED_WITHOUT_XATTR);
-    uint32_t value = 0;
-
-    if (stored && stored->data && stored->bytes == sizeof(value))
-        memcpy(&value, stored->data, sizeof(value));
-    return be32toh(value);
-}
-
 static int absence_note(struct heal *heal, brick_set sinks)
 {
     int ret = 0;
@@ -83,22 +125,29 @@ static int absence_note(struct heal *heal, brick_set sinks)
     return ret;
 }
 
+int heal_forget_absences(struct heal *dir)
+{
+    brick_set noted = 0;
+
+    if (dir->is_partial || !heal_is_clean(&replica_job(dir)->marks[MARK_METADATA]))
+        return 0;
+    for_each_brick(i, dir->present)
+        noted |= noted_on(dir, i) ? BRICK_BIT(i) : 0;
+    return noted ? heal_send(dir, noted, FOP_REMOVEXATTR, removexattr, .inode = dir->inode,
+                             .name = HEALED_WITHOUT_XATTR)
+                 : 0;
+}
+
 bool heal_has_bypassed_accuser(const struct heal *heal)
 {
-    for_each_brick(accuser, heal->present) {
-        brick_set healed = BRICK_BIT(accuser);
-        for_each_brick(i, heal->present)
-            healed |= noted_on(heal, i) & BRICK_BIT(accuser) ? BRICK_BIT(i) : 0;
-        if (healed == heal->settings.all)
+    for_each_brick(accuser, heal->present)
+        if (is_bypassed(heal, accuser, 0))
             return true;
-    }
     return false;
 }
 
-/* An absent brick may differ if a burst was left unfinished. Otherwise it stays a source, unless it
- * is blamed: then the healed copies must say so too. For names it is always blamed, lest it come to
- * blame all others alone, whereupon clients would merge its deleted names back. A directory's data
- * count goes with its entry count. */
+/* After an unfinished burst, all copies blame the absent bricks again. A directory's data count
+ * goes with its entry count. */
 static void blame_derive(const struct heal *heal, struct heal_marks *const seen[MARK_KINDS],
                          struct heal_marks blame[MARK_KINDS])
 {
@@ -107,12 +156,11 @@ static void blame_derive(const struct heal *heal, struct heal_marks *const seen[
     for (unsigned kind = 0; kind < MARK_KINDS; kind++) {
         if (!seen[kind])
             continue;
-        const bool is_dirty = heal_dirty(seen[kind]) || (names && heal_dirty(names));
-        const brick_set stale = names ? absent_of(heal) : heal_accused(seen[kind], heal->present);
+        const struct heal_marks *deciding = names ?: seen[kind];
         for_each_brick(i, heal->present)
-            for_each_brick(absent, absent_of(heal))
-                blame[kind].pending[i][absent] = is_dirty || ((stale & BRICK_BIT(absent)) &&
-                                                              !seen[kind]->pending[i][absent]);
+            for_each_brick(absent, differing_of(heal, deciding))
+                blame[kind].pending[i][absent] = heal_dirty(deciding) ||
+                                                 !seen[kind]->pending[i][absent];
     }
 }
 
@@ -144,6 +192,9 @@ int heal_blame_absent(struct heal *heal, struct heal_marks *const seen[MARK_KIND
     if (!heal->is_partial)
         return 0;
     assert(heal->present == heal->up && 2 * bricks_count(heal->up) > heal->settings.count);
+    for (unsigned kind = seen[MARK_ENTRY] ? MARK_ENTRY : 0; kind < MARK_KINDS; kind++)
+        if (seen[kind] && needs_new_blame(heal, seen[kind]))
+            return -ENOTCONN; /* the marks have changed since heal_has_work */
     blame_derive(heal, seen, blame);
     for (unsigned kind = 0; kind < MARK_KINDS; kind++) {
         if (!seen[kind])
