@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A new file's attributes and a log's sync travel with the write, and no promise gets weaker."""
+import errno
+import itertools
 import os
 import pathlib
 import random
@@ -96,6 +98,34 @@ def a_renamed_file_is_whole_before_its_close(test, pool):
     volume.stop()
 
 
+def a_damaged_file_is_not_published(test, pool):
+    volume = Replicas(pool, "saved", "replica 3")
+    home, pieces = volume.dir + "/home", [b"h" * 8 * KIB, b"b" * 100 * KIB]
+    os.mkdir(home)
+    volume.command("quota", "enable")
+    volume.command("quota", "limit-usage", "/home", "2MB")
+    healing.write(home + "/old", b"old")
+    test.await_true(lambda: harness.errno_of(healing.write, home + "/others", bytes(4096 * KIB)),
+                    "the limit applies")
+    healing.write(home + "/others", bytes(1990 * KIB))
+    results = set()
+    for publish, flags, has_failed in itertools.product(
+            (os.rename, os.link), (os.O_EXCL, os.O_TRUNC), (False, True)):
+        fd = os.open(home + "/new", os.O_CREAT | os.O_WRONLY | flags)
+        if not any(harness.errno_of(os.write, fd, piece) for piece in pieces):
+            if has_failed:      # before the call, which then finds nothing held
+                harness.errno_of(os.fchmod, fd, 0o600)
+            results.add(harness.errno_of(publish, home + "/new", home + "/target"))
+        test.equal(harness.errno_of(os.rename, home + "/old", home + "/old2")
+                   or harness.errno_of(os.rename, home + "/old2", home + "/old"), 0,
+                   "other files are renamed")
+        harness.errno_of(os.close, fd)
+        os.unlink(home + "/new")
+        test.check(not os.path.exists(home + "/target"), "nothing is published")
+    test.equal(results, {errno.EDQUOT}, "the results of rename and link after held writes")
+    volume.stop()
+
+
 def fill_up(test, where):
     """Each program either fails, or its file is whole."""
     home = test.fresh_dir("source")
@@ -176,9 +206,9 @@ def libgfapi_creates_a_file(test, pool):
 def main(test):
     pool = cluster.Cluster(test, 1)
     for case in (attributes_travel_with_the_data, closed_files_survive_the_client,
-                 a_renamed_file_is_whole_before_its_close, a_quota_fails_the_program,
-                 a_full_disk_fails_the_program, a_sync_travels_with_its_write,
-                 libgfapi_creates_a_file):
+                 a_renamed_file_is_whole_before_its_close, a_damaged_file_is_not_published,
+                 a_quota_fails_the_program, a_full_disk_fails_the_program,
+                 a_sync_travels_with_its_write, libgfapi_creates_a_file):
         if test.args.only.takes(case.__name__):
             with test.step(case.__name__.replace("_", " "), 600):
                 case(test, pool)

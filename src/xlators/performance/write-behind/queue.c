@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "core/env.h"
-#include "fop/cache_lease.h"
 #include "fop/caller.h"
 #include "fop/write_flags.h"
 #include "graph/gate.h"
@@ -84,6 +83,44 @@ struct queue *queue_of(struct write_behind *wb, struct inode *inode)
 
 /* --- errors ----------------------------------------------------------------------------------- */
 
+static void for_write_set_locked(struct write_behind *wb, struct deferred_errors *errors, int error)
+{
+    assert(!errors->for_write || wb->unreported > 0);
+    wb->unreported += (error != 0) - (errors->for_write != 0);
+    errors->for_write = error;
+}
+
+void deferred_errors_free(struct write_behind *wb, struct deferred_errors *errors)
+{
+    HOLD(&wb->mutex);
+    for_write_set_locked(wb, errors, 0);
+    free(errors);
+}
+
+struct unreported_search {
+    struct write_behind *wb;
+    int error;
+};
+
+static void unreported_find(struct fd *fd, void *arg)
+{
+    struct unreported_search *search = arg;
+    const struct deferred_errors *errors = slot_get(&fd->slots, search->wb->xl);
+
+    HOLD(&search->wb->mutex);
+    if (errors && errors->for_write)
+        search->error = errors->for_write;
+}
+
+int deferred_error_of_file(struct write_behind *wb, struct inode *inode)
+{
+    struct unreported_search search = { .wb = wb };
+
+    if (inode && wb->unreported)
+        inode_fds_each(inode, unreported_find, &search);
+    return search.error;
+}
+
 int deferred_error_take(struct write_behind *wb, struct fd *fd, enum fop op)
 {
     struct deferred_errors *errors = slot_get(&fd->slots, wb->xl);
@@ -93,7 +130,7 @@ int deferred_error_take(struct write_behind *wb, struct fd *fd, enum fop op)
     HOLD(&wb->mutex);
     int error = op == FOP_WRITEV ? errors->for_write : errors->for_sync;
     if (op != FOP_FLUSH)
-        errors->for_write = 0;
+        for_write_set_locked(wb, errors, 0);
     if (op == FOP_FSYNC)
         errors->for_sync = 0;
     return error;
@@ -118,7 +155,8 @@ static void chunk_fail(struct chunk *chunk, int error)
     count_add(&chunk->wb->failures, 1);
     {
         HOLD(&chunk->wb->mutex);
-        chunk->errors->for_write = chunk->errors->for_sync = error;
+        for_write_set_locked(chunk->wb, chunk->errors, error);
+        chunk->errors->for_sync = error;
         chunk->queue->replied_ns = 0;
         for (struct chunk *later = chunk; later; later = TAILQ_NEXT(later, in_queue))
             if (later->errors == chunk->errors) {
@@ -488,7 +526,6 @@ void queue_note_creation(struct write_behind *wb, struct queue *queue, const str
     errors->has_created = queue->is_unwritten = true;
     queue->created_ns = queue->replied_ns;
     queue->creator = call->pid;
-    queue->name_hash = cache_name_hash(&in->parent->gfid, in->name);
     queue->next_offset = 0;
     if (!(in->flags & O_EXCL))
         queue->replied_ns = 0;
@@ -772,18 +809,4 @@ struct riders *queue_add_rider(struct write_behind *wb, struct queue *queue,
     }
     hurry_locked(TAILQ_LAST(&queue->chunks, chunks), DRAIN_KEEP);
     return riders_ref(riders);
-}
-
-struct inode *queues_find_new(struct write_behind *wb, const struct inode *parent, const char *name)
-{
-    const uint32_t hash = cache_name_hash(&parent->gfid, name);
-    const struct chunk *chunk;
-
-    HOLD(&wb->mutex);
-    TAILQ_FOREACH(chunk, &wb->chunks, in_all)
-    {
-        if (chunk->queue && chunk->queue->created_ns && chunk->queue->name_hash == hash)
-            return inode_ref(chunk->inode);
-    }
-    return NULL;
 }

@@ -21,6 +21,7 @@ struct write_behind {
     struct fcond chunk_ended;
     _Atomic uint64_t held_bytes; /* memory of all chunks */
     _Atomic uint64_t clock;      /* advances when a chunk is queued and when one ends */
+    _Atomic unsigned unreported; /* descriptors whose for_write is set */
     _Atomic uint64_t writes_held, requests_sent, failures;
     _Atomic uint64_t attributes_held, riders_delivered;
 };
@@ -40,7 +41,6 @@ struct queue {
     /* Of a file that this client has created, until its first stream ends. */
     uint64_t created_ns; /* 0: it is no such file */
     int32_t creator;     /* a pid */
-    uint32_t name_hash;
     bool is_unwritten;
 };
 
@@ -85,9 +85,6 @@ must_check bool queue_attributes(struct write_behind *wb, struct queue *queue,
 struct riders *queue_add_rider(struct write_behind *wb, struct queue *queue,
                                const struct call *call, const struct attributes *set,
                                enum sync_mode sync) nowait;
-/* A new file that has held changes, and was probably created under this name; or NULL. Owned. */
-struct inode *queues_find_new(struct write_behind *wb, const struct inode *parent, const char *name)
-    nowait;
 /* The next write is sent directly. */
 void queue_end_stream(struct write_behind *wb, struct queue *queue) nowait;
 /* Waits for the writes that are queued now. -EINTR: call, if not NULL, is being killed.
@@ -98,3 +95,6 @@ must_check int queue_drain(struct write_behind *wb, struct queue *queue, const s
 void queues_drain_all(struct write_behind *wb, enum drain_mode mode);
 /* The error that a WRITE, FSYNC or FLUSH on this fd must report, or 0. */
 must_check int deferred_error_take(struct write_behind *wb, struct fd *fd, enum fop op) nowait;
+/* The failure of a held write to the file that no write or fsync has reported yet, or 0. */
+must_check int deferred_error_of_file(struct write_behind *wb, struct inode *inode) nowait;
+void deferred_errors_free(struct write_behind *wb, struct deferred_errors *errors) nowait;

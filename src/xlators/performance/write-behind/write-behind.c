@@ -197,26 +197,45 @@ static int lookup_settled(struct review *review, const struct lookup_args *in,
     return fop_lookup(child, review->call, in, out);
 }
 
+/* *ret_inode is owned, and NULL if this client does not know the file. */
+static int inode_of_name(const struct review *review, struct inode *parent, const char *name,
+                         struct inode **ret_inode)
+{
+    const struct lookup_args args = { .parent = parent, .name = name };
+    struct lookup_reply out = { 0 };
+    const int ret = fop_lookup(first_child(review->wb->xl), review->call, &args, &out);
+
+    *ret_inode = ret >= 0 ? inode_find(parent->table, &out.stat.gfid) : NULL;
+    lookup_reply_fini(&out);
+    return MIN(ret, 0);
+}
+
 /* A CREATE can truncate an existing file, and earlier writes must not land after that. */
 static int settle_truncated(struct review *review, const struct create_args *in)
 {
-    const struct lookup_args args = { .parent = in->parent, .name = in->name };
-    struct lookup_reply out = { 0 };
+    AUTO(inode) inode = NULL;
 
     if ((in->flags & (O_TRUNC | O_EXCL)) != O_TRUNC)
         return 0;
-    int ret = fop_lookup(first_child(review->wb->xl), review->call, &args, &out);
-    AUTO(inode) inode = ret >= 0 ? inode_find(in->parent->table, &out.stat.gfid) : NULL;
-    lookup_reply_fini(&out);
+    (void)inode_of_name(review, in->parent, in->name, &inode); /* the CREATE reports a failure */
     return settle(review->wb, review->call, FOP_CREATE, inode);
 }
 
-/* A program may publish a new file before it closes it. */
+/* A program may publish a file before it closes it, and then learns too late that it is damaged. */
+static int settle_published(struct write_behind *wb, const struct call *call, enum fop op,
+                            struct inode *inode)
+{
+    return settle(wb, call, op, inode) ?: deferred_error_of_file(wb, inode);
+}
+
 static int settle_renamed(struct review *review, const struct rename_args *in)
 {
-    AUTO(inode) inode = queues_find_new(review->wb, in->oldparent, in->oldname);
+    AUTO(inode) inode = NULL;
+    const int ret = inode_of_name(review, in->oldparent, in->oldname, &inode);
 
-    return settle(review->wb, review->call, FOP_RENAME, inode);
+    if (ret < 0)
+        return ret == -ENOENT || ret == -ESTALE ? 0 : ret;
+    return settle_published(review->wb, review->call, FOP_RENAME, inode);
 }
 
 static int run_by_name(struct write_behind *wb, struct call *call, enum fop op, const void *args,
@@ -224,7 +243,7 @@ static int run_by_name(struct write_behind *wb, struct call *call, enum fop op, 
 {
     struct review review = { .wb = wb, .call = call, .began = wb->clock };
 
-    if (!wb->held_bytes)
+    if (!wb->held_bytes && !(op == FOP_RENAME && wb->unreported))
         return fop_call(first_child(wb->xl), call, op, args, reply);
     if (op == FOP_LOOKUP)
         return lookup_settled(&review, args, reply);
@@ -267,7 +286,7 @@ static int behind_any(struct xlator *xl, struct call *call, enum fop op, const v
     }
     int ret = settle(wb, call, FOP_READV, source);
     if (ret == 0)
-        ret = settle(wb, call, op, inode);
+        ret = (op == FOP_LINK ? settle_published : settle)(wb, call, op, inode);
     if (ret == 0)
         ret = fop_call(first_child(xl), call, op, args, reply);
     if (ret != -FOP_LATER)
@@ -353,8 +372,8 @@ static void behind_forget(struct xlator *xl, struct inode *inode, void *state)
 
 static void behind_release(struct xlator *xl, struct fd *fd, void *state)
 {
-    (void)xl, (void)fd;
-    free(state);
+    (void)fd;
+    deferred_errors_free(xl->state, state);
 }
 
 static void behind_dump(struct xlator *xl, struct dump *dump)
