@@ -672,7 +672,7 @@ static void times_of_clients_are_kept_and_stored(void)
     brick.call.times = 3;
     brick.call.ctime_sec++;
     check_equal(do_write(&brick, fd, "x", 1, 0), 1);
-    brick.call.ctime_sec -= 100; /* a clock that is behind does not bring it back */
+    brick.call.ctime_sec -= 30; /* a clock that is a little behind does not bring it back */
     check_equal(do_write(&brick, fd, "x", 1, 0), 1);
     check_equal(do_lookup(&brick, brick.root, "f", &stat), 0);
     check_equal(stat.mtime.sec, 0x6b0e0e39);
@@ -685,6 +685,16 @@ static void times_of_clients_are_kept_and_stored(void)
     check_equal(brick_start(&brick, NULL), 0);
     check_equal(do_lookup(&brick, brick.root, "f", &stat), 0);
     check_equal(stat.mtime.sec, 0x6b0e0e39);
+    brick.call.times = 3;
+    brick.call.ctime_sec = 0x6b0e0e39 - 31; /* one that is far behind changes the second */
+    AUTO(inode) inode = inode_get(brick.root->table, &stat.gfid);
+    check_equal(do_open(&brick, inode, O_RDWR, &fd), 0);
+    check_equal(do_write(&brick, fd, "x", 1, 0), 1);
+    check_equal(do_lookup(&brick, brick.root, "f", &stat), 0);
+    check_equal(stat.mtime.sec, 0x6b0e0e39 - 31);
+    check_equal(stat.ctime.sec, 0x6b0e0e39);
+    fd_unref(TAKE(fd));
+    inode_unref(TAKE(inode));
     brick_end(&brick);
 }
 

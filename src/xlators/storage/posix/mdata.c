@@ -395,6 +395,16 @@ static void stamp_time(struct iatt_time *time, const struct stamp *stamp, bool i
         (stamp->only_raises ? raise_to : change_to)(time, stamp->now);
 }
 
+/* Backups compare mtimes by the second, so they would miss a step of a nanosecond. The margin is
+ * longer than any delay by which one client's writes overtake each other on some replicas only. */
+static bool has_slow_clock(const struct node *node, const struct stamp *stamp)
+{
+    enum { MARGIN_S = 30 };
+
+    return S_ISREG(node->inode->type) && !stamp->only_raises &&
+           node->mdata.mtime.sec > MARGIN_S && node->mdata.mtime.sec - MARGIN_S > stamp->now.sec;
+}
+
 static bool stamp_locked(struct node *node, const struct stamp *stamp)
 {
     struct mdata was = node->mdata;
@@ -406,7 +416,7 @@ static bool stamp_locked(struct node *node, const struct stamp *stamp)
     if (stamp->times & TIMES_CTIME)
         stamp_time(&node->mdata.ctime, stamp, is_first);
     if (stamp->times & TIMES_MTIME)
-        stamp_time(&node->mdata.mtime, stamp, is_first);
+        stamp_time(&node->mdata.mtime, stamp, is_first || has_slow_clock(node, stamp));
     if (is_later((struct iatt_time){ MAX(stamp->now.sec, 1) - 1, stamp->now.nsec }, was.mtime) &&
         (stamp->times & TIMES_MTIME))
         node->has_old_mtime = true;
