@@ -119,8 +119,9 @@ static int identity_check(const struct xlator *drawn)
         const char *now = option_set_get(&drawn->twin->options, row->name);
         const char *next = option_set_get(&drawn->options, row->name);
         if (now && next && strcmp(now, next) != 0) {
-            log_error(drawn->twin, 0, "the new volume file is another volume's: its %s is %s, not %s",
-                      row->name, next, now);
+            log_error(drawn->twin, 0,
+                      "the new volume file is another volume's: its %s is %s, not %s", row->name,
+                      next, now);
             return -EXDEV;
         }
     }

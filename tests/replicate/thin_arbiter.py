@@ -28,6 +28,7 @@ volume server
   type protocol/server
   option transport-type tcp
   option transport.socket.listen-port {port}
+  option brick-host {host}
   option auth.addr.{path}.allow *
   subvolumes {path}
 end-volume
@@ -53,14 +54,21 @@ def run(test):
     with test.step("set up", LIMIT_S):
         pool = cluster.Cluster(test)
         arbiter = cluster.Brick(pool.client, test.fresh_dir("arbiter"))
-        test.brick("ours", dir=arbiter.dir, port=PORT,
-                   volfile=VOLFILE.format(path=arbiter.dir, port=PORT))
+        other = test.brick("ours", dir=arbiter.dir, port=PORT,
+                           volfile=VOLFILE.format(path=arbiter.dir, port=PORT, host="other"))
         options = {"client.ta-brick-port": str(PORT), "cluster.heal-timeout": "5",
                    "cluster.self-heal-daemon": "off"}
         bricks = pool.new_bricks(2)
         pool.create("v", "replica 2 thin-arbiter 1", options, [*bricks, arbiter])
-        path = pool.mount("v").dir + "/file"
+        mount = pool.mount("v")
+        path = mount.dir + "/file"
         healing.write(path, b"old")
+    with test.step("another host's arbiter at its address is not used", LIMIT_S):
+        test.await_true(lambda: b"but has reached brick" in healing.read(mount.log), "it refuses")
+        other.stop()
+        test.brick("ours", dir=arbiter.dir, port=PORT,
+                   volfile=VOLFILE.format(path=arbiter.dir, port=PORT, host=pool.client.name))
+        test.await_true(lambda: b"v-ta-2: connected to" in healing.read(mount.log), "the right one")
     with test.step("the first brick misses a write and is then alone", LIMIT_S):
         pool[0].kill()
         healing.write(path, b"new")

@@ -455,7 +455,7 @@ static const struct option client_options[] = {
                .flags = OPTION_BY_HOOK,
                .help = "The brick: its path, or the name of the volume that the server exports."),
     { .name = "volume-id", .type = OPT_STR, .flags = OPTION_BY_HOOK | OPTION_IDENTITY,
-      .help = "Only a brick of this volume admits the client. By default the first reply sets it." },
+      .help = "Only a brick of this volume admits the client. Default: from the first reply." },
     OPTION_STR(struct remote, connect_path, "transport.socket.connect-path",
                .aliases = { "connect-path" },
                .flags = OPTION_BY_HOOK, .help = "The socket of transport-type unix."),

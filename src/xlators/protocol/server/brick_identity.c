@@ -14,7 +14,9 @@
 #define NAME_END "-RECON_NO:"
 #define REPORTED_NS (8 * NS_PER_S) /* Mortar's clients retry every second, GlusterFS's every 3 s */
 
-enum { NAME_SIZE = 256 };
+enum {
+    NAME_SIZE = 256
+};
 
 /* Every client's process-uuid has the name of its translator. Empty if this one lacks it. */
 static void translator_name(const struct dict *request, char ret_name[NAME_SIZE])
@@ -57,11 +59,13 @@ static bool means_another(const struct server *server, const struct dict *reques
     const bool names_this_host = strcasecmp(dict_get_str(request, "remote-host") ?: "", host) == 0;
     const size_t stem = stem_length(name);
 
+    if (!id) /* a thin arbiter, which serves any number of sets */
+        return !names_this_host;
     if (stem == 0) /* a hand-written volfile */
         return false;
     if (strcmp(name, id) == 0)
         return !names_this_host && has_newer_bricks(server, request);
-    /* Names of servers can be exchanged too, so they excuse only an ID that is not of this volume. */
+    /* Servers can exchange names too, so those excuse only an ID that is not of this volume. */
     return !names_this_host || strncmp(name, id, stem) == 0;
 }
 
@@ -86,7 +90,7 @@ int brick_identity_check(struct xlator *xl, const struct dict *request, const ch
     HOLD(&xl->graph->shown);
     const char *id = option_set_get(&xl->options, "brick-id");
     const char *host = option_set_get(&xl->options, "brick-host");
-    if (!id || !host || !means_another(server, request, name, id, host))
+    if (!host || !means_another(server, request, name, id, host))
         return 0;
     mistaken->refused_ns = env_now_ns();
     printable_copy(mistaken->address, address);
@@ -94,7 +98,7 @@ int brick_identity_check(struct xlator *xl, const struct dict *request, const ch
     printable_copy(shown_name, name);
     snprintf(ret_why, IDENTITY_WHY_SIZE,
              "it wants brick %s of %s, but has reached brick %.90s of %.90s at that address",
-             shown_name, mistaken->wanted_host, id, host);
+             shown_name, mistaken->wanted_host, id ?: xl->children[0]->name, host);
     return -ENXIO;
 }
 
@@ -104,7 +108,7 @@ void brick_identity_report(struct xlator *xl, json_t *answer)
 
     HOLD(&xl->graph->shown);
     if (mistaken->refused_ns && env_now_ns() < mistaken->refused_ns + REPORTED_NS)
-        json_object_set_new(
-            answer, "mistaken-client",
-            json_pack("{s:s, s:s}", "address", mistaken->address, "wanted", mistaken->wanted_host));
+        json_object_set_new(answer, "mistaken-client",
+                            json_pack("{s:s, s:s}", "address", mistaken->address, "wanted",
+                                      mistaken->wanted_host));
 }

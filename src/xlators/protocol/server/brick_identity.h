@@ -12,7 +12,10 @@
 #include "core/dict.h"
 #include "graph/xlator.h"
 
-enum { IDENTITY_WORD_SIZE = 128, IDENTITY_WHY_SIZE = 512 };
+enum {
+    IDENTITY_WORD_SIZE = 128,
+    IDENTITY_WHY_SIZE = 512
+};
 
 /* The latest refusal, for health. Protected by the graph's `shown` mutex. */
 struct mistaken_client {

@@ -82,7 +82,8 @@ static int check_volume_id(struct handshake *shake, const struct xlator *export_
 static int check_identity(struct handshake *shake)
 {
     char why[IDENTITY_WHY_SIZE];
-    const int ret = brick_identity_check(shake->xl, shake->in, rpc_conn_peer(shake->req->conn), why);
+    const char *peer = rpc_conn_peer(shake->req->conn);
+    const int ret = brick_identity_check(shake->xl, shake->in, peer, why);
 
     return ret < 0 ? refuse(shake, ret, "%s", why) : 0;
 }

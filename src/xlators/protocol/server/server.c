@@ -504,7 +504,7 @@ static const struct option server_options[] = {
     { .name = "brick-id", .type = OPT_STR, .flags = OPTION_BY_HOOK,
       .help = "With brick-host: refuse clients whose translator is named after another brick." },
     { .name = "brick-host", .type = OPT_STR, .flags = OPTION_BY_HOOK,
-      .help = "The name by which the volume's clients know this server." },
+      .help = "This server's name in volfiles. Without brick-id: refuse any other remote-host." },
     { .name = RSYNC_RULE_OPTION, .type = OPT_STR, .flags = OPTION_BY_HOOK, .help = OF_CLIENTS },
     { .name = EXTRA_RULE_OPTION, .type = OPT_STR, .flags = OPTION_BY_HOOK, .help = OF_CLIENTS },
     OPTION_NONE(OPT_PATH, "statedump-path", .help = "Directory for this process's statedumps."),

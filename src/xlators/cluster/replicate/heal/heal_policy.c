@@ -45,7 +45,8 @@ static bool lacks_source(const struct heal *heal)
     if (!heal->present || heal->up == heal->settings.all)
         return false;
     const uint32_t mode = heal_stat(heal, bricks_first(heal->present))->mode;
-    return !heal_sources(heal, MARK_METADATA) || (S_ISREG(mode) && !heal_sources(heal, MARK_DATA)) ||
+    return !heal_sources(heal, MARK_METADATA) ||
+           (S_ISREG(mode) && !heal_sources(heal, MARK_DATA)) ||
            (S_ISDIR(mode) && !heal_sources(heal, MARK_ENTRY));
 }
 
