@@ -18,6 +18,7 @@ void undo_forget(struct xlator *xl, struct inode *inode, void *state)
 
     (void)xl, (void)inode;
     frwlock_fini(&fragment->lock);
+    fmutex_fini(&fragment->syncing);
     pthread_mutex_destroy(&fragment->appending);
     free(fragment);
 }
@@ -33,6 +34,7 @@ struct fragment *fragment_of(struct xlator *xl, struct inode *inode)
     fresh->xl = xl;
     fresh->inode = inode;
     frwlock_init(&fresh->lock);
+    fmutex_init(&fresh->syncing);
     pthread_mutex_init(&fresh->appending, NULL);
     fragment = slot_add(&inode->slots, xl, fresh);
     if (fragment != fresh)
@@ -101,7 +103,8 @@ struct job {
     struct undo_record record;
     const struct payload *kept;
     struct undo_log *log;
-    bool is_durable, syncs_name;
+    bool is_durable;
+    uint64_t end; /* of the log, with the record */
     int ret;
 };
 
@@ -128,7 +131,8 @@ static void take_log(struct fragment *fragment, const struct undo_log *log)
     fragment->padded = 0;
     fragment->extent = 0;
     fragment->saved_from = UINT64_MAX;
-    fragment->is_named = false;
+    fragment->synced_end = 0;
+    fragment->sync_error = 0;
     fragment->is_sealed = log->end > 0;
     fragment->begun = fragment->done = 0;
     fragment->last = (struct undo_record){ 0 };
@@ -199,7 +203,7 @@ static int begin_locked(struct fragment *fragment, const struct undo_request *re
     return undo_log_append(fd, end, fragment->begin, NULL);
 }
 
-static int append_locked(const struct job *job, int fd)
+static int append_locked(struct job *job, int fd)
 {
     struct fragment *fragment = job->fragment;
     const struct undo_record *record = &job->record;
@@ -211,7 +215,7 @@ static int append_locked(const struct job *job, int fd)
         ret = -EUCLEAN;
     if (ret == 0)
         ret = undo_log_append(fd, &end, *record, job->kept);
-    fragment->end = end;
+    fragment->end = job->end = end;
     if (ret < 0)
         return ret;
     fragment->done += record->kind == RECORD_DONE;
@@ -235,7 +239,7 @@ static bool adds_data_locked(const struct job *job)
             record->size >= (last->kind ? last->size : job->request->base_size));
 }
 
-static int open_and_append_locked(const struct job *job, int *fd)
+static int open_and_append_locked(struct job *job, int *fd)
 {
     if (*fd < 0)
         *fd = fragment_open_log(job->fragment, O_WRONLY | (job->fragment->end ? 0 : O_CREAT));
@@ -257,7 +261,7 @@ static void pad_locked(const struct job *job, int fd)
 }
 
 /* New data waits until the spare space is back, or it would use that up. */
-static int append_or_use_spare(const struct job *job, int *fd)
+static int append_or_use_spare(struct job *job, int *fd)
 {
     struct undo *undo = job->fragment->xl->state;
 
@@ -273,7 +277,6 @@ static int append_or_use_spare(const struct job *job, int *fd)
     return open_and_append_locked(job, fd);
 }
 
-/* The sync is outside the mutex, so that the file system can serve several changes with one. */
 static void append_work(void *arg)
 {
     struct job *job = arg;
@@ -282,8 +285,6 @@ static void append_work(void *arg)
     job->ret = append_or_use_spare(job, &fd);
     if (job->ret == -ENOENT)
         job->ret = -EUCLEAN; /* it is the log that is missing, not the file */
-    if (job->ret == 0 && job->is_durable && !job->syncs_name)
-        job->ret = env_fsync(fd, true);
 }
 
 static void sync_log_work(void *arg)
@@ -301,19 +302,33 @@ static void sync_name_leg(void *arg)
     job->ret = env_fsync(((const struct undo *)job->fragment->xl->state)->dir, false);
 }
 
-static int sync_log_and_name(struct fragment *fragment)
+static int sync_log(struct fragment *fragment, bool with_name)
 {
     struct job log = { .fragment = fragment }, name = log;
     struct fgroup group;
 
     fgroup_init(&group, 0);
-    if (fgroup_start(&group, "undo log's name", sync_name_leg, &name) < 0)
+    if (with_name && fgroup_start(&group, "undo log's name", sync_name_leg, &name) < 0)
         sync_name_leg(&name);
     hop(pool_data(), sync_log_work, &log);
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
-    fragment->is_named |= name.ret == 0;
     return log.ret ?: name.ret;
+}
+
+/* One sync serves all records that have been appended meanwhile. A sync for each would keep the
+ * log's last page under write-back, so that every append would wait for the disk in turn. */
+static int sync_up_to(struct fragment *fragment, uint64_t end)
+{
+    FLOCK(&fragment->syncing);
+    if (fragment->synced_end < end && !fragment->sync_error) {
+        const uint64_t appended = fragment->end;
+        assert(appended >= end);
+        fragment->sync_error = sync_log(fragment, fragment->synced_end == 0);
+        if (!fragment->sync_error)
+            fragment->synced_end = appended;
+    }
+    return fragment->synced_end < end ? fragment->sync_error : 0;
 }
 
 int fragment_append(struct fragment *fragment, const struct undo_request *request,
@@ -322,7 +337,6 @@ int fragment_append(struct fragment *fragment, const struct undo_request *reques
     struct job job = { fragment, request, record, kept, .is_durable = is_durable };
 
     assert(fragment->is_loaded);
-    job.syncs_name = is_durable && !fragment->is_named;
     hop(is_durable ? pool_data() : pool_small(), append_work, &job);
-    return job.ret == 0 && job.syncs_name ? sync_log_and_name(fragment) : job.ret;
+    return job.ret == 0 && is_durable ? sync_up_to(fragment, job.end) : job.ret;
 }

@@ -5,7 +5,8 @@
  *           loss. While the host stays up, it can return to the state after any complete change.
  *           A client that does not know about logs cannot use a fragment that has one.
  * Keeps:    one log for each fragment with uncommitted changes, named by its gfid.
- * Locks:    fragment.lock, then on a worker fragment.appending and undo.sparing. */
+ * Locks:    fragment.lock, then fragment.syncing, or on a worker fragment.appending and
+ *           undo.sparing. */
 #include "xlators/features/undo/undo.h"
 
 #include <errno.h>

@@ -51,11 +51,14 @@ struct fragment {
     uint64_t padded;         /* up to here the log's file has been written, perhaps with zeros */
     _Atomic uint64_t extent; /* no change has written beyond it */
     _Atomic uint64_t saved_from; /* a synced record has the committed bytes from here on */
-    _Atomic bool is_named;       /* the log's name is on disk */
     bool is_sealed;              /* it takes no more changes */
     uint64_t begun, done;        /* changes */
     struct undo_record last;     /* the one with the highest number */
     struct rot rot;              /* of the changes that a commit would keep */
+
+    struct fmutex syncing; /* with the shared lock, it protects the rest */
+    uint64_t synced_end;
+    int sync_error; /* the log on disk may have a gap, so no later record counts as durable */
 };
 
 /* --- fragment.c ------------------------------------------------------------------------------- */
