@@ -113,22 +113,33 @@ void heal_start(struct heal *heal, struct fanout *fan, unsigned brick, enum fop 
         fanout_start(fan, brick, heal->xl->children[brick], op, args);
 }
 
-int heal_wait(struct heal *heal, brick_set set)
+static int legs_wait(struct fanout *fan, brick_set set)
 {
-    fanout_wait(heal->fan);
+    fanout_wait(fan);
     for_each_brick(i, set) {
-        int ret = heal->fan->leg[i].ret;
+        int ret = fan->leg[i].ret;
         if (ret < 0)
             return ret == -EIO ? -EREMOTEIO : ret; /* to our callers, -EIO means split-brain */
     }
     return 0;
 }
 
-int heal_call(struct heal *heal, brick_set set, enum fop op, const void *args)
+int heal_wait(struct heal *heal, brick_set set)
+{
+    return legs_wait(heal->fan, set);
+}
+
+int heal_call_with(struct heal *heal, struct fanout *fan, brick_set set, enum fop op,
+                   const void *args)
 {
     for_each_brick(i, set)
-        heal_start(heal, heal->fan, i, op, args);
-    return heal_wait(heal, set);
+        heal_start(heal, fan, i, op, args);
+    return legs_wait(fan, set);
+}
+
+int heal_call(struct heal *heal, brick_set set, enum fop op, const void *args)
+{
+    return heal_call_with(heal, heal->fan, set, op, args);
 }
 
 /* --- locks ------------------------------------------------------------------------------------ */

@@ -65,6 +65,9 @@ void heal_start(struct heal *heal, struct fanout *fan, unsigned brick, enum fop 
 /* Waits for heal->fan. Returns 0 or the first error in the set. */
 must_check int heal_wait(struct heal *heal, brick_set set);
 must_check int heal_call(struct heal *heal, brick_set set, enum fop op, const void *args);
+/* The same for one of several fibers, each with a fan-out of its own. */
+must_check int heal_call_with(struct heal *heal, struct fanout *fan, brick_set set, enum fop op,
+                              const void *args);
 /* heal_send(heal, sinks, FOP_FSYNC, fsync, .fd = heal->fd) */
 #define heal_send(heal, set, op, name, ...)                                                        \
     heal_call(heal, set, op, &(struct name##_args){ __VA_ARGS__ })

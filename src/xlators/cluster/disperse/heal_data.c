@@ -15,7 +15,8 @@
 #define LARGE_FILE_BYTES (UINT64_C(16) << 20)
 
 enum {
-    PARALLEL_PIECES = 4, /* of a large file; small files are healed in parallel */
+    PARALLEL_PIECES = 4,   /* of a large file; small files are healed in parallel */
+    SCATTERED_PIECES = 16, /* as many bytes, but of changed ranges, which are often short */
     /* After a long hole: one piece for the data, and one to see whether it goes on. */
     PROBE_PIECES = 2,
     PROBE_PAGES = 4,
@@ -230,9 +231,12 @@ static int copy_pieces(struct heal *heal, struct disperse_burst *burst, brick_se
     const unsigned most = at->follows_long_hole            ? PROBE_PIECES
                           : burst->size < LARGE_FILE_BYTES ? 1
                                                            : PARALLEL_PIECES;
-    struct piece pieces[PARALLEL_PIECES];
+    const bool is_scattered = lack->changed && !at->follows_long_hole;
+    struct piece pieces[SCATTERED_PIECES];
     struct fgroup group;
     unsigned count = 0;
+    size_t bytes = 0;
+    bool is_last;
 
     assert(at->offset < end && !(sinks & burst->current));
     at->offset = next_lacking(burst, lack, at->offset, end);
@@ -244,9 +248,12 @@ static int copy_pieces(struct heal *heal, struct disperse_burst *burst, brick_se
         *piece = (struct piece){ heal, burst,      sinks,
                                  lack, at->offset, .bytes = piece_bytes(burst, lack, at, end) };
         at->offset = next_lacking(burst, lack, at->offset + piece->bytes, end);
-        if (count == most || fgroup_start(&group, "heal piece", copy_piece, piece) < 0)
+        bytes += piece->bytes;
+        is_last = is_scattered ? count == SCATTERED_PIECES || bytes >= (size_t)most * BUF_BYTES_MAX
+                               : count == most;
+        if (is_last || fgroup_start(&group, "heal piece", copy_piece, piece) < 0)
             copy_piece(piece);
-    } while (count < most && at->offset < end);
+    } while (!is_last && at->offset < end);
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
     at->follows_long_hole = false;

@@ -4,9 +4,11 @@
  * A window is compared without a lock. That is safe because a client's write either reaches the
  * sink too or accuses it again, and the bytes that nobody writes do not change. Only a window that
  * differs is locked, and only its differing pages are copied. Pages of zeros become holes.
+ * While the bricks are idle, several windows are compared at once, so that their reads overlap.
  * If the bricks' records show which pages have changed (heal_ranges.c), only those are compared. */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 
 #include "core/env.h"
 #include "fop/cluster_keys.h"
@@ -21,6 +23,8 @@ enum {
     YIELDING_WINDOW = 1 << 20, /* an application's sync may have to wait for that of a window */
     SMALL_FILE = 128 * 1024,   /* copied whole, under one lock */
     LARGE_FILE = 1 << 20,      /* above this, only a few files are copied at a time */
+    WINDOWS_AT_ONCE = 16,
+    PAGES_AT_ONCE = 2 * WINDOW / PAGE, /* no further window joins once so many are compared */
 };
 
 struct copy {
@@ -35,6 +39,7 @@ struct copy {
     bool is_sparse, sinks_were_empty;
     uint64_t window; /* its offset */
     unsigned pages;  /* in the window */
+    int compared;    /* the result of its comparison */
     bool differs[WINDOW / PAGE];
 };
 
@@ -86,13 +91,17 @@ static int window_narrow(struct copy *copy, unsigned block_bytes, struct dict *x
     struct heal *heal = copy->heal;
     unsigned block_pages = block_bytes / PAGE, count;
     unsigned count_max = xdata ? copy->pages : block_pages;
+    const brick_set bricks = copy->sinks | BRICK_BIT(copy->source);
+    AUTO(fanout) fan = fanout_new(&heal->call, heal->settings.count);
 
-    if (xdata && dict_set_uint(xdata, BLOCK_SUMS_KEY, block_bytes) < 0)
+    if (!fan || (xdata && dict_set_uint(xdata, BLOCK_SUMS_KEY, block_bytes) < 0))
         return -ENOMEM;
     for (unsigned first = 0; (count = run_next(copy, &first, count_max)); first += count) {
-        int ret = heal_send(heal, copy->sinks | BRICK_BIT(copy->source), FOP_RCHECKSUM, rchecksum,
-                            .fd = heal->fd, .offset = copy->window + (uint64_t)first * PAGE,
-                            .size = count * PAGE, .xdata = xdata);
+        const struct rchecksum_args args = { .fd = heal->fd,
+                                             .offset = copy->window + (uint64_t)first * PAGE,
+                                             .size = count * PAGE,
+                                             .xdata = xdata };
+        int ret = heal_call_with(heal, fan, bricks, FOP_RCHECKSUM, &args);
         if (ret == -EIO || ret == -EREMOTEIO) /* a bad block: reading the source tells whose */
             continue;
         if (ret < 0)
@@ -100,8 +109,8 @@ static int window_narrow(struct copy *copy, unsigned block_bytes, struct dict *x
         for (unsigned page = 0; page < count; page += block_pages) {
             bool differs = false;
             for_each_brick(sink, copy->sinks)
-                differs |= !sums_match(&heal_reply(heal, copy->source)->rchecksum,
-                                       &heal_reply(heal, sink)->rchecksum, page / block_pages);
+                differs |= !sums_match(&fan->leg[copy->source].reply.rchecksum,
+                                       &fan->leg[sink].reply.rchecksum, page / block_pages);
             memset(&copy->differs[first + page], differs, MIN(block_pages, count - page));
         }
     }
@@ -332,19 +341,45 @@ static int lock_and_recheck(const struct copy *copy, struct heal_lock *lock)
     return is_still_current(copy, copy->source) ? 0 : -EAGAIN;
 }
 
+/* Notes which pages may differ, and returns their number. */
+static unsigned window_begin(struct copy *copy, uint64_t offset, uint64_t bytes)
+{
+    unsigned count = 0;
+
+    copy->window = offset;
+    copy->pages = (unsigned)((MIN(copy->size - offset, bytes) + PAGE - 1) / PAGE);
+    for (unsigned page = 0; page < copy->pages; page++, offset += PAGE) {
+        copy->differs[page] = next_change(copy, offset) < offset + PAGE;
+        count += copy->differs[page];
+    }
+    return count;
+}
+
+static void compare_leg(void *arg)
+{
+    struct copy *copy = arg;
+
+    copy->compared = window_compare(copy);
+}
+
+static void windows_compare(struct copy *windows, unsigned count)
+{
+    struct fgroup group;
+
+    fgroup_init(&group, 0);
+    for (unsigned i = 0; i < count; i++)
+        if (count == 1 || fgroup_start(&group, "compare a window", compare_leg, &windows[i]) < 0)
+            compare_leg(&windows[i]);
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+}
+
 static int window_heal(struct copy *copy, uint64_t bytes)
 {
     HEAL_LOCK lock = { .heal = copy->heal, .start = copy->window, .length = bytes };
     unsigned first = 0, count;
+    int ret = copy->compared;
 
-    copy->pages = (unsigned)((MIN(copy->size - copy->window, bytes) + PAGE - 1) / PAGE);
-    for (unsigned page = 0; page < copy->pages; page++) {
-        const uint64_t offset = copy->window + (uint64_t)page * PAGE;
-        copy->differs[page] = next_change(copy, offset) < offset + PAGE;
-    }
-    for (unsigned page = 0; (count = run_next(copy, &page, copy->pages)); page += count)
-        heal_pace_count(copy->heal, (uint64_t)count * PAGE);
-    int ret = window_compare(copy);
     if (ret == 0 && run_next(copy, &first, 1))
         ret = lock_and_recheck(copy, &lock);
     for (; ret == 0 && (count = run_next(copy, &first, copy->pages)); first += count) {
@@ -354,20 +389,40 @@ static int window_heal(struct copy *copy, uint64_t bytes)
     return ret;
 }
 
+/* Heals the next windows from *offset on, and advances it. */
+static int batch_heal(const struct copy *copy, struct copy windows[WINDOWS_AT_ONCE],
+                      uint64_t *offset)
+{
+    struct heal *heal = copy->heal;
+    const bool may_hurry = heal_may_hurry(heal);
+    const uint64_t bytes = copy->changed || may_hurry ? WINDOW : YIELDING_WINDOW;
+    unsigned count = 0, pages = 0;
+    int ret = 0;
+
+    do {
+        windows[count] = *copy;
+        pages += window_begin(&windows[count++], *offset, bytes);
+        *offset = next_window(copy, *offset + bytes);
+    } while (may_hurry && count < WINDOWS_AT_ONCE && pages < PAGES_AT_ONCE && *offset < copy->size);
+    heal_pace_count(heal, (uint64_t)pages * PAGE);
+    windows_compare(windows, count);
+    for (unsigned i = 0; i < count && ret == 0; i++)
+        ret = window_heal(&windows[i], bytes);
+    return ret;
+}
+
 static int windows_heal(struct copy *copy)
 {
     struct heal *heal = copy->heal;
     struct heal_transfer transfer = { .heal = heal, .size = copy->size };
-    uint64_t bytes = 0;
-    int ret = 0;
+    AUTO_FREE struct copy *windows = calloc(WINDOWS_AT_ONCE, sizeof(*windows));
+    int ret = windows ? 0 : -ENOMEM;
 
     if (copy->size > LARGE_FILE)
         heal_transfer_begin(&transfer);
-    for (copy->window = next_window(copy, 0); copy->window < copy->size && ret == 0;
-         copy->window = next_window(copy, copy->window + bytes)) {
-        bytes = copy->changed || heal_may_hurry(heal) ? WINDOW : YIELDING_WINDOW;
-        transfer.done = copy->window;
-        ret = heal_must_yield(heal) ? -ECANCELED : window_heal(copy, bytes);
+    for (uint64_t offset = next_window(copy, 0); offset < copy->size && ret == 0;) {
+        transfer.done = offset;
+        ret = heal_must_yield(heal) ? -ECANCELED : batch_heal(copy, windows, &offset);
         ret = ret ?: heal_pace_data(heal, copy->sinks);
     }
     if (ret == 0) /* now, so that little is left to sync once clients are locked out */
