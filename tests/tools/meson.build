@@ -27,3 +27,7 @@ endif
 
 # For tests/sharing/open_files.py.
 executable('growing-mapping', 'growing_mapping.c')
+
+# For tests/lib/disk_latency.py.
+executable('slow-disk', 'slow_disk.c', dependencies: threads,
+    override_options: ['b_sanitize=none'])
