@@ -203,6 +203,17 @@ int option_parse_time(const char *text, uint64_t *ret_seconds)
     return ret;
 }
 
+bool option_list_has(const char *list, const char *name)
+{
+    while (list && *list) {
+        const size_t bytes = strcspn(list, ", ");
+        if (bytes == strlen(name) && memcmp(list, name, bytes) == 0)
+            return true;
+        list += bytes + (list[bytes] != '\0');
+    }
+    return false;
+}
+
 /* --- addresses -------------------------------------------------------------------------------- */
 
 static bool is_ipv6(const char *text)

@@ -155,3 +155,5 @@ must_check int option_parse_amount(const char *text, struct option_amount *ret_a
 bool option_is_address(const char *text) nowait;
 /* a,b,... with prefixes, wildcards, a leading '!', or /dir(a|b),/dir2(c) */
 bool option_is_address_list(const char *text) nowait;
+/* Whether a list, separated by commas or blanks, has that item. NULL is an empty list. */
+bool option_list_has(const char *list, const char *name) nowait;

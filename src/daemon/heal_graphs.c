@@ -272,9 +272,16 @@ struct heal_graphs *heal_graphs_new(const struct args *args)
         return NULL;
     graphs->args = args;
     graphs->inspector_args = *args;
-    for (unsigned i = 0; i < args->override_count; i++)
-        if (strcmp(args->overrides[i].key, "node-uuid") == 0)
-            graphs->inspector_args.overrides[i].value = NO_SERVER;
+    struct args *own = &graphs->inspector_args;
+    for (unsigned i = 0; i < args->override_count; i++) {
+        if (strcmp(args->overrides[i].key, "node-uuid") != 0)
+            continue;
+        own->overrides[i].value = NO_SERVER;
+        if (own->override_count < ARGS_OVERRIDES_MAX)
+            own->overrides[own->override_count++] = (struct graph_override){
+                args->overrides[i].glob, "own-bricks", ","
+            };
+    }
     pthread_mutex_init(&graphs->mutex, NULL);
     fcond_init(&graphs->removed);
     TAILQ_INIT(&graphs->list);

@@ -189,11 +189,40 @@ def an_old_backup_overwrites_no_definition(test, pool):
     test.run(["cp", "-aT", backup, server.work])
     server.start()
     test.check(server.glusterd.has_logged("stores a newer definition"), "the log says so")
-    pool.run("volume stop v")  # these raise the pool's version, but change no definition
-    pool.run("volume start v")
+    for command in "stop", "start", "stop", "start":
+        pool.run(f"volume {command} v")
+        server.glusterd.stop()
+        server.start()
     pool.delete("v")
     recover(pool, brick)
     test.check("recent" in pool.run("volume info v"), "the option that the backup lacked")
+
+
+def daemons_serve_a_server_with_a_new_uuid(test, pool):
+    """Its heal daemon and bricks run on with the old UUID, and later ones get the new one."""
+    server, contents = pool[0], files("v", 40)
+    old = pool.make("v", "replica 3", contents)
+    server.glusterd.stop()
+    test.run(["find", server.work, "-mindepth", "1", "-delete"])
+    server.start()
+    test.await_true(lambda: pool[1].try_gluster("peer", "probe", server.name).status == 0, "probe")
+    test.await_true(lambda: server.try_gluster("volume", "status", "v").status == 0, "it is back")
+
+    bricks = pool.make("w", "replica 3", files("w"))
+    pool.run(f"volume reset-brick w {bricks[0].name} start")
+    shutil.rmtree(bricks[0].dir)
+    os.mkdir(bricks[0].dir)
+    pool.run(f"volume reset-brick w {bricks[0].name} {bricks[0].name} commit force")
+    pool.await_healed(bricks)
+    test.equal(read(bricks[0].dir + "/file1"), files("w")["file1"], "a file on the new brick")
+
+    new = [Brick(host, "v1") for host in pool.servers]
+    pool.run(f"volume add-brick v {' '.join(names(new))} force")
+    pool.run(f"volume remove-brick v {' '.join(names(old))} start")
+    test.await_true(lambda: all(os.path.exists(f"{new[1].dir}/{name}")
+                                and not os.path.exists(f"{old[1].dir}/{name}")
+                                for name in contents), "the files of its old brick move")
+    pool.check("v", contents)
 
 
 def a_return_from_glusterfs_updates_the_definition(test, pool):
@@ -254,5 +283,6 @@ if __name__ == "__main__":
         options_limits_and_pending_heals_return, disks_move_to_other_servers,
         a_replaced_brick_leads_to_its_successor, a_missing_brick_needs_force,
         snapshots_and_clones_return, a_full_disk_stays_current, bricks_without_a_definition_get_one,
+        daemons_serve_a_server_with_a_new_uuid,
         an_old_backup_overwrites_no_definition, bricks_that_still_run_are_taken_over,
         a_return_from_glusterfs_updates_the_definition, geo_replication_continues], servers=3)

@@ -34,6 +34,8 @@ struct survey {
     bool is_complete, repairs_bitrot;
 };
 
+/* A process keeps the UUID that it has started with, even if its server gets another. So the UUIDs
+ * count only under a glusterd that does not name the bricks. */
 brick_set heal_own_bricks(struct heal *root)
 {
     static const char key[] = "trusted.glusterfs.node-uuid";
@@ -42,6 +44,8 @@ brick_set heal_own_bricks(struct heal *root)
 
     if (gfid_is_null(&root->settings.node))
         return root->up;
+    if (root->settings.knows_own)
+        return root->settings.own & root->up;
     for_each_brick(i, root->up) {
         if (heal_send(root, BRICK_BIT(i), FOP_GETXATTR, getxattr, .inode = root->inode,
                       .name = key) < 0)

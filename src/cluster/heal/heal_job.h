@@ -22,6 +22,8 @@ struct heal_settings {
     unsigned large_files_max;
     uint64_t timeout_s;
     gfid_t volume, node;
+    bool knows_own; /* the volfile names this server's bricks */
+    brick_set own;
 };
 
 void heal_settings_read(const struct cluster *cluster, struct heal_settings *settings) nowait;

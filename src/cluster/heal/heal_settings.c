@@ -48,4 +48,10 @@ void heal_settings_read(const struct cluster *cluster, struct heal_settings *set
     settings->timeout_s = number_of(xl, "heal-timeout", TIMEOUT_DEFAULT_S);
     settings->volume = uuid_of(xl, "volume-id");
     settings->node = uuid_of(xl, "node-uuid");
+    const char *own = text_of(xl, "own-bricks", NULL);
+    settings->knows_own = own != NULL;
+    settings->own = 0;
+    for (unsigned i = 0; own && i < cluster->count; i++)
+        if (option_list_has(own, xl->children[i]->name))
+            settings->own |= BRICK_BIT(i);
 }

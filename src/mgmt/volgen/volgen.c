@@ -49,13 +49,16 @@ static const struct file {
     const char *id, *before, *after;
     int (*make)(const struct config *config, const struct volume *volume, char **ret_text);
     bool (*is_wanted)(const struct volume *volume);
+    /* By id, if that differs. */
+    int (*serve)(const struct config *config, const struct volume *volume, char **ret_text);
 } files[] = {
-    { NULL, "", ".tcp-fuse.vol", mount_text, NULL },
-    { NULL, "trusted-", ".tcp-fuse.vol", trusted_text, NULL },
-    { "shd/", "", "-shd.vol", volgen_healer, is_healed },
-    { "rebalance/", "", "-rebalance.vol", volgen_rebalancer, is_distributed },
-    { "gfproxyd/", "", ".gfproxyd.vol", volgen_proxy, NULL },
-    { "gfproxy-client/", "trusted-", ".tcp-gfproxy-fuse.vol", volgen_thin_client, NULL },
+    { NULL, "", ".tcp-fuse.vol", mount_text, NULL, NULL },
+    { NULL, "trusted-", ".tcp-fuse.vol", trusted_text, NULL, NULL },
+    { "shd/", "", "-shd.vol", volgen_healer, is_healed, volgen_healer_served },
+    { "rebalance/", "", "-rebalance.vol", volgen_rebalancer, is_distributed,
+      volgen_rebalancer_served },
+    { "gfproxyd/", "", ".gfproxyd.vol", volgen_proxy, NULL, NULL },
+    { "gfproxy-client/", "trusted-", ".tcp-gfproxy-fuse.vol", volgen_thin_client, NULL, NULL },
 };
 
 typedef int put_fn(const char *name, const char *text, void *arg);
@@ -182,7 +185,7 @@ static int by_prefix(const struct config *config, const char *id, bool trusted, 
         volume = config_volume(config, id + bytes);
         if (!volume || (files[i].is_wanted && !files[i].is_wanted(volume)))
             return -ENOENT;
-        return trusted ? files[i].make(config, volume, ret_text) : -EPERM;
+        return trusted ? (files[i].serve ?: files[i].make)(config, volume, ret_text) : -EPERM;
     }
     return -ENOENT;
 }

@@ -27,6 +27,12 @@ must_check int volgen_own_healer(const struct config *config, const struct volum
                                  char **ret_text); /* the sets with a brick here, or -ENOENT */
 must_check int volgen_rebalancer(const struct config *config, const struct volume *volume,
                                  char **ret_text);
+/* As the daemons fetch them: they also name this server's bricks, whose processes may have started
+ * under a former UUID. The stored files stay as GlusterFS writes them. */
+must_check int volgen_healer_served(const struct config *config, const struct volume *volume,
+                                    char **ret_text);
+must_check int volgen_rebalancer_served(const struct config *config, const struct volume *volume,
+                                        char **ret_text);
 must_check int volgen_proxy(const struct config *config, const struct volume *volume,
                             char **ret_text);
 must_check int volgen_thin_client(const struct config *config, const struct volume *volume,

@@ -143,6 +143,19 @@ static void put_replicate(struct volgen *gen, unsigned set, unsigned first)
                    arbiter_of(volume, "ta-brick-0/path"));
 }
 
+/* Lists those of `count` layers from `first` on whose brick is on this server. Their bricks are
+ * every `stride`th from `brick` on. The list begins with a comma, because it may be empty. */
+static void put_own_layers(struct volgen *gen, const char *key, unsigned first, unsigned count,
+                           unsigned brick, unsigned stride)
+{
+    AUTO_FREE char *names = NULL;
+
+    for (unsigned i = 0; i < count && !gen->error; i++)
+        if (gfid_equal(&gen->volume->bricks[brick + i * stride].node, &gen->config->node))
+            append_name(gen, &names, gen->file->volumes[first + i].name);
+    volgen_put(gen, key, ",%s", names ?: "");
+}
+
 static void add_set(struct volgen *gen, unsigned set, unsigned first)
 {
     const struct volume *volume = gen->volume;
@@ -161,6 +174,9 @@ static void add_set(struct volgen *gen, unsigned set, unsigned first)
         if (volgen_is_on(gen, "features.bitrot"))
             volgen_put(gen, "bitrot", "on"); /* GlusterFS ignores it */
     }
+    if (gen->is_healer && gen->names_own_parts)
+        put_own_layers(gen, "own-bricks", first, volume_set_size(volume),
+                       set * volume_set_size(volume), 1);
 }
 
 static bool has_set(const struct volgen *gen, unsigned set)
@@ -231,6 +247,9 @@ static void add_distribute(struct volgen *gen, unsigned first)
     volgen_layer_over(gen, first, volgen_count(gen) - first, type, "%s-dht", gen->volume->name);
     if (leaving)
         volgen_put(gen, "decommissioned-bricks", "%s", leaving);
+    if (gen->names_own_parts)
+        put_own_layers(gen, "own-subvolumes", first, volgen_count(gen) - 1 - first, 0,
+                       MAX(volume_set_size(gen->volume), 1u));
     if (volume_is_snapshot(gen->volume))
         volgen_put(gen, "frozen", "on");
     if (is_single && volume_departed_s(gen->volume))
@@ -401,13 +420,14 @@ static void put_background_rates(struct volgen *gen, const char *type)
 }
 
 static int healer_text(const struct config *config, const struct volume *volume, bool has_own_sets,
-                       char **ret_text)
+                       bool is_served, char **ret_text)
 {
     struct volgen gen;
 
     volgen_init(&gen, config, volume);
     gen.is_healer = true;
     gen.has_own_sets = gen.names_volume_id = has_own_sets;
+    gen.names_own_parts = is_served;
     unsigned first = add_bricks(&gen, true);
     unsigned sets = volgen_count(&gen) - first;
     volgen_apply_table(&gen);
@@ -426,14 +446,19 @@ static int healer_text(const struct config *config, const struct volume *volume,
 
 int volgen_healer(const struct config *config, const struct volume *volume, char **ret_text)
 {
-    return healer_text(config, volume, false, ret_text);
+    return healer_text(config, volume, false, false, ret_text);
+}
+
+int volgen_healer_served(const struct config *config, const struct volume *volume, char **ret_text)
+{
+    return healer_text(config, volume, false, true, ret_text);
 }
 
 int volgen_own_healer(const struct config *config, const struct volume *volume, char **ret_text)
 {
     for (unsigned i = 0; i < volume->brick_count; i++)
         if (gfid_equal(&volume->bricks[i].node, &config->node))
-            return healer_text(config, volume, true, ret_text);
+            return healer_text(config, volume, true, true, ret_text);
     return -ENOENT;
 }
 
@@ -448,13 +473,15 @@ static void put_task(struct volgen *gen)
     volgen_put(gen, "rebalance-cmd", "%d", task.kind);
 }
 
-int volgen_rebalancer(const struct config *config, const struct volume *volume, char **ret_text)
+static int rebalancer_text(const struct config *config, const struct volume *volume, bool is_served,
+                           char **ret_text)
 {
     struct volgen gen;
     struct volume_task task;
 
     volgen_init(&gen, config, volume);
     gen.names_volume_id = task_get(volume, &task) && !task.is_stopped;
+    gen.names_own_parts = is_served;
     add_distribute(&gen, add_bricks(&gen, true));
     put_task(&gen);
     put_background_rates(&gen, "cluster/distribute");
@@ -462,6 +489,17 @@ int volgen_rebalancer(const struct config *config, const struct volume *volume, 
     volgen_put_logging(&gen, "client");
     volgen_apply_table(&gen);
     return volgen_text(&gen, ret_text);
+}
+
+int volgen_rebalancer(const struct config *config, const struct volume *volume, char **ret_text)
+{
+    return rebalancer_text(config, volume, false, ret_text);
+}
+
+int volgen_rebalancer_served(const struct config *config, const struct volume *volume,
+                             char **ret_text)
+{
+    return rebalancer_text(config, volume, true, ret_text);
 }
 
 void volgen_add_volume(struct volgen *gen)

@@ -45,6 +45,7 @@ struct volgen {
     bool is_healer;       /* heals, whatever clients are told */
     bool has_own_sets;    /* only those with a brick on this server */
     bool names_volume_id; /* in each client, which GlusterFS's volfiles do not */
+    bool names_own_parts; /* tells a daemon which bricks or subvolumes are this server's */
     bool is_debugged;     /* layers of debug.trace and its like are there */
     enum volgen_route route;
     struct volfile *file; /* options in the order in which they were set */

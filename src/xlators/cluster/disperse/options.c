@@ -37,6 +37,7 @@ const struct option disperse_options[] = {
     HEAL_OPTION(OPT_BOOL, "self-heal-daemon", .fallback = "on",
                 .help = "The heal daemon works on this volume."),
     HEAL_OPTION(OPT_STR, "node-uuid", .help = "The server of the heal daemon."),
+    HEAL_OPTION(OPT_ANY, "own-bricks", .help = "Set by glusterd: the subvolumes on that server."),
     HEAL_OPTION(OPT_INT, "heal-timeout", .fallback = "600", .min = 5, .max = INT32_MAX,
                 .help = "The longest time between two crawls of the index, in seconds."),
     HEAL_OPTION(OPT_BOOL, "repair-bitrot", .fallback = "off",

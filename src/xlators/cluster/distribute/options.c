@@ -52,6 +52,7 @@ const struct option dht_options[] = {
     HOOKED(OPT_INT, "rebalance-cmd", .help = "Set by glusterd: run a rebalance of this kind."),
     HOOKED(OPT_STR, "rebalance-task", .help = "Set by glusterd: the UUID of that rebalance."),
     HOOKED(OPT_STR, "node-uuid", .help = "Set by glusterd: rebalance this server's bricks."),
+    HOOKED(OPT_ANY, "own-subvolumes", .help = "Set by glusterd: those that begin on that server."),
     HOOKED(OPT_ANY, "rebalance-state", .help = "Set by glusterd: the file that records progress."),
     HOOKED(OPT_STR, "xattr-name", .fallback = LAYOUT_XATTR,
            .help = "Only the default is supported."),
@@ -102,17 +103,6 @@ uint32_t dht_hash_checked(struct dht *dht, const char *name, bool *ret_may_diffe
     return hash_rules_apply(&dht->rules, name);
 }
 
-static bool list_has(const char *list, const char *name)
-{
-    while (list && *list) {
-        size_t bytes = strcspn(list, ", ");
-        if (bytes == strlen(name) && memcmp(list, name, bytes) == 0)
-            return true;
-        list += bytes + (list[bytes] != '\0');
-    }
-    return false;
-}
-
 static uint32_t workers_of(const char *throttle)
 {
     int64_t count;
@@ -150,8 +140,8 @@ int dht_configure(struct xlator *xl, const struct option_set *set)
     if (ret < 0)
         return ret;
     for (uint32_t i = 0; i < dht->count; i++)
-        dht->subvol[i]->is_leaving = list_has(value_of(set, "decommissioned-bricks"),
-                                              dht->subvol[i]->xl->name);
+        dht->subvol[i]->is_leaving = option_list_has(value_of(set, "decommissioned-bricks"),
+                                                     dht->subvol[i]->xl->name);
     dht->workers = workers_of(value_of(set, "rebal-throttle"));
     set_rules(dht, set);
     HOLD(&dht->mutex);

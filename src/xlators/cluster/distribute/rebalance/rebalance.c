@@ -116,6 +116,21 @@ static bool omits_brick(const struct subvol *subvol)
     return set && set->type->omits_child && set->type->omits_child(set);
 }
 
+/* `reported` is the UUID that its first brick has started with, which may be a former one of this
+ * server. It counts only under a glusterd that does not name the subvolumes. */
+static bool is_own(struct dht *dht, const struct subvol *subvol, const char *reported)
+{
+    gfid_t self, node;
+
+    if (!option_gfid(dht->xl, "node-uuid", &self))
+        return true;
+    HOLD(&dht->xl->graph->shown);
+    const char *own = option_set_get(&dht->xl->options, "own-subvolumes");
+    if (own)
+        return option_list_has(own, subvol->xl->name);
+    return reported && gfid_parse(reported, &node) == 0 && gfid_equal(&node, &self);
+}
+
 /* Finds the local subvolumes. Fails unless every brick replies. */
 static int survey(struct rebalance *rebalance, uint32_t *ret_local)
 {
@@ -123,8 +138,6 @@ static int survey(struct rebalance *rebalance, uint32_t *ret_local)
     AUTO(inode) root = inode_get(dht->xl->graph->inodes, &gfid_root);
     const struct getxattr_args args = { .inode = root, .name = NODE_XATTR };
     struct call admin = dht_admin();
-    gfid_t self, node;
-    bool has_self = option_gfid(dht->xl, "node-uuid", &self);
 
     for (uint32_t i = 0; i < dht->count; i++) {
         AUTO(fanout)
@@ -137,8 +150,7 @@ static int survey(struct rebalance *rebalance, uint32_t *ret_local)
             return -ENOTCONN;
         }
         const char *text = dict_get_str(fan->leg[0].reply.getxattr.dict, NODE_XATTR);
-        rebalance->is_local[i] = !has_self ||
-                                 (text && gfid_parse(text, &node) == 0 && gfid_equal(&node, &self));
+        rebalance->is_local[i] = is_own(dht, dht->subvol[i], text);
         *ret_local += rebalance->is_local[i];
     }
     return 0;
