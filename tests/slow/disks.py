@@ -86,31 +86,37 @@ def a_limping_disk_is_sidelined_and_returns(test, clinic):
     end(test, clinic, [new, *bricks[1:]], mount)
 
 
-def a_disk_that_stays_sidelined_is_drained(test, clinic):
+def only_a_sidelined_brick_leaves_its_disk(test, clinic):
     here = clinic.here
     disks, mount = placing.create(clinic, "replica 3")
     slow = disks[2]
     before = placing.bricks(here, "v")
     name, = (brick for brick in before if brick.startswith(slow.name + "/"))
     files = placing.populate(mount.dir, 6, 1000)
+    here.gluster("volume", "create", "x", "replica", "3", "auto", "repair-after", "off")
+    here.gluster("volume", "start", "x")
+    exempt = placing.bricks(here, "x")
     with steady.running(steady.commits(mount.dir + "/image")):
         limping.delay(slow.server, 200)
         finding = clinic.see("BRICK_SIDELINED", "degraded", name)
         test.equal(finding["fix"], "gluster pool drain " + slow.name, "the advised command")
         clinic.see("REPAIR_WAITING", "degraded", name, "separate servers")
         spare = placing.Disk(slow.server).add()
-        clinic.see("REPAIR_WAITING", "degraded", name, "will be drained in")
+        clinic.see("REPAIR_WAITING", "degraded", name, "unless its disk becomes fast again")
         here.gluster("pool", "hold", "1h")
         here.gluster("pool", "manage", "v", "repair-after", "1s")
         clinic.see("REPAIR_WAITING", "degraded", name, "pool hold")
         test.equal(placing.bricks(here, "v"), before, "the bricks during a hold")
         here.gluster("pool", "hold", "off")
         test.await_true(lambda: placing.row_of(here, spare)["bricks"] == 1,
-                        lambda: "it is drained: " + here.gluster("pool", "disks"),
+                        lambda: "it is replaced: " + here.gluster("pool", "disks"),
                         clinics.LIMIT_S, 1)
         limping.delay(slow.server, 0)
-    placing.await_plan(here)
     clinic.await_report(lambda r: r["volumes"][0]["redundancy"] == 1, "the set is whole")
+    test.equal([row["plan"] for row in placing.state(here)["managed"]], [None, None], "plans")
+    test.equal(set(before) - set(placing.bricks(here, "v")), {name}, "the bricks that have left")
+    test.equal(placing.bricks(here, "x"), exempt, "the bricks of a volume without repair")
+    clinic.delete("x")
     for path, data in files.items():
         test.equal(healing.read(f"{mount.dir}/{path}"), data, path)
     placing.clear(clinic, mount)
@@ -277,7 +283,7 @@ def main(test):
                       the_option_takes_any_name_and_follows_the_bricks,
                       a_second_brick_is_healed_meanwhile, a_rebalance_waits_for_the_brick,
                       a_limping_disk_is_sidelined_and_returns,
-                      a_disk_that_stays_sidelined_is_drained, a_dispersed_volume_only_warns,
+                      only_a_sidelined_brick_leaves_its_disk, a_dispersed_volume_only_warns,
                       equal_hard_disks_under_full_load_raise_no_alarm,
                       a_hard_disk_among_ssds_is_not_kept_out])
 

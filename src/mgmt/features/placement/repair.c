@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Replaces bricks that stay dead. replace-brick makes its own checks that no data depends on the
- * old brick, whose directory is left as it is. Drains the disk of a brick that stays sidelined. */
+/* Replaces bricks that stay dead, or sidelined because of their disks. replace-brick makes its own
+ * checks that no data depends on the old brick, whose directory is left as it is. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -71,13 +71,18 @@ static double brick_bytes(const struct disk_survey *survey, const struct volume 
 /* --- whether ---------------------------------------------------------------------------------- */
 
 /* An administrator who sidelines a brick may have other reasons than its disk. */
+static bool is_sidelined_as_slow(const struct volume *volume, unsigned brick)
+{
+    return sideline_choice(volume, brick) == (int)brick && !sideline_is_forced(volume, brick);
+}
+
 static bool has_slow_disk(const struct disk_survey *survey, const struct volume *volume,
                           unsigned brick)
 {
     const int disk = survey_brick_disk(survey, &volume->bricks[brick]);
 
-    return sideline_choice(volume, brick) == (int)brick && !sideline_is_forced(volume, brick) &&
-           disk >= 0 && !survey->disks->all[disk].is_draining;
+    return is_sidelined_as_slow(volume, brick) && disk >= 0 &&
+           !survey->disks->all[disk].is_draining;
 }
 
 static void damage_assess(struct repairs *repairs, const struct volume *volume)
@@ -254,6 +259,8 @@ int placement_confirm_repair(struct change *change, const struct volume *volume,
         return 0;
     if (field_is(change->request, "repair", "automatic") && repair_hold_get(change->next) > 0)
         return refuse(change, "Repairs are suspended by 'gluster pool hold'");
+    if (command_truth(change->request, "slow"))
+        return is_sidelined_as_slow(volume, brick) ? 0 : refuse(change, "It is in use again");
     AUTO(disk_survey)
     survey = disk_survey_take(change->glusterd, change->next, SURVEY_CONDITIONS, SURVEY_LIMIT_MS);
     if (!survey)
@@ -264,15 +271,17 @@ int placement_confirm_repair(struct change *change, const struct volume *volume,
 }
 
 static void brick_replace(const struct repairs *repairs, const struct volume *volume,
-                          const struct pool_disk *target, struct leader_wait *wait)
+                          unsigned brick, bool is_slow, const struct pool_disk *target,
+                          struct leader_wait *wait)
 {
     struct glusterd *glusterd = repairs->glusterd;
+    json_auto_t *old = brick_name_view(&volume->bricks[brick]);
     json_auto_t *name = proposal_brick_name(target, volume);
-    json_auto_t *request = json_pack("{s:s, s:s, s:s, s:O, s:o}", "command", "volume-replace-brick",
-                                     "volume", volume->name, "brick", wait->subject, "new-brick",
-                                     name, "line",
+    json_auto_t *request = json_pack("{s:s, s:s, s:O, s:O, s:b, s:o}", "command",
+                                     "volume-replace-brick", "volume", volume->name, "brick", old,
+                                     "new-brick", name, "slow", is_slow, "line",
                                      json_sprintf("automatic repair: volume replace-brick %s %s %s",
-                                                  volume->name, wait->subject,
+                                                  volume->name, json_string_value(old) ?: "",
                                                   json_string_value(name) ?: ""));
 
     field_put(request, "repair", json_string(repairs->is_requested ? "requested" : "automatic"));
@@ -293,14 +302,18 @@ static bool survey_is_current(const struct repairs *repairs)
     return now->index == repairs->survey->config->index;
 }
 
+/* is_slow: the brick is sidelined, and not dead. */
 static void brick_repair(const struct repairs *repairs, const struct placement_policy *policy,
-                         const struct volume *volume, unsigned dead)
+                         const struct volume *volume, unsigned index, bool is_slow)
 {
-    json_auto_t *name = brick_name_view(&volume->bricks[dead]);
-    struct leader_wait *wait = name ? leader_wait_for(json_string_value(name)) : NULL;
-    const uint64_t delay_s = delay_s_of(repairs, policy, &volume->bricks[dead]);
+    const struct brick *brick = &volume->bricks[index];
+    json_auto_t *name = brick_name_view(brick);
+    json_auto_t *subject = json_sprintf("%s%s", json_string_value(name) ?: "",
+                                        is_slow ? SLOW_DISK_SUBJECT : "");
+    struct leader_wait *wait = name && subject ? leader_wait_for(json_string_value(subject)) : NULL;
+    const uint64_t delay_s = is_slow ? policy->repair_after_s : delay_s_of(repairs, policy, brick);
     const char *suspension = suspension_find(repairs)
-                                 ?: obstacle_find(repairs->survey->config, volume, dead);
+                                 ?: obstacle_find(repairs->survey->config, volume, index);
 
     if (!wait)
         return;
@@ -309,68 +322,21 @@ static void brick_repair(const struct repairs *repairs, const struct placement_p
         leader_wait_explain(wait, "%s", suspension);
         return;
     }
-    const struct pool_disk *target = target_choose(repairs, policy, volume, dead, wait);
+    const struct pool_disk *target = target_choose(repairs, policy, volume, index, wait);
     const uint64_t down_s = (env_now_ns() - wait->since_ns) / NS_PER_S;
     if (!target || env_now_ns() < wait->retry_ns || !survey_is_current(repairs))
         return;
     if (down_s < delay_s) {
-        leader_wait_explain(wait, "It will be rebuilt on %s:%s in %s, unless it returns",
-                            target->host, target->path, human_seconds(delay_s - down_s).text);
-        wait->cause = WAIT_FOR_DELAY;
+        leader_wait_explain(wait, "It will be rebuilt on %s:%s in %s, unless %s", target->host,
+                            target->path, human_seconds(delay_s - down_s).text,
+                            is_slow ? "its disk becomes fast again" : "it returns");
+        wait->cause = is_slow ? NULL : WAIT_FOR_DELAY; /* `pool repair` is for dead bricks */
         return;
     }
     if (snapshots_exist(volume) && !policy->must_repair_snapshots)
         reminder_set(repairs->glusterd, volume, true);
     else
-        brick_replace(repairs, volume, target, wait);
-}
-
-static void disk_drain(struct glusterd *glusterd, const struct pool_disk *disk,
-                       struct leader_wait *wait)
-{
-    json_auto_t *request = json_pack("{s:s, s:s, s:o, s:o}", "command", "pool-balance", "verb",
-                                     "start", "disk", json_sprintf("%s:%s", disk->host, disk->path),
-                                     "line",
-                                     json_sprintf("automatic repair: pool drain %s:%s", disk->host,
-                                                  disk->path));
-
-    if (!field_is_known(request, "disk")) /* without one, it would balance the whole pool */
-        return;
-    log_info("placement", 0, "%s", field_text(request, "line"));
-    leader_wait_explain(wait, "Its disk is being drained");
-    json_auto_t *reply = history_note(glusterd, request, pool_balance(request, glusterd));
-    if (command_number(reply, "ret", -1) != 0)
-        leader_wait_fail(wait, field_text(reply, "message"));
-}
-
-/* Only if another disk can take the brick's place, since a drain may shrink the volume. */
-static void slow_disk_repair(const struct repairs *repairs, const struct placement_policy *policy,
-                             const struct volume *volume, unsigned slow)
-{
-    const struct disk_survey *survey = repairs->survey;
-    json_auto_t *name = json_sprintf("%s:%s" SLOW_DISK_SUBJECT, volume->bricks[slow].host,
-                                     volume->bricks[slow].path);
-    struct leader_wait *wait = name ? leader_wait_for(json_string_value(name)) : NULL;
-    const char *suspension = suspension_find(repairs)
-                                 ?: obstacle_find(survey->config, volume, slow);
-
-    if (!wait)
-        return;
-    if (suspension) {
-        wait->since_ns = env_now_ns();
-        leader_wait_explain(wait, "%s", suspension);
-        return;
-    }
-    const uint64_t slow_s = (env_now_ns() - wait->since_ns) / NS_PER_S;
-    if (env_now_ns() < wait->retry_ns || !target_choose(repairs, policy, volume, slow, wait) ||
-        !survey_is_current(repairs))
-        return;
-    if (slow_s < policy->repair_after_s)
-        leader_wait_explain(wait, "Its disk will be drained in %s, unless it becomes fast again",
-                            human_seconds(policy->repair_after_s - slow_s).text);
-    else
-        disk_drain(repairs->glusterd,
-                   &survey->disks->all[survey_brick_disk(survey, &volume->bricks[slow])], wait);
+        brick_replace(repairs, volume, index, is_slow, target, wait);
 }
 
 static void volume_repair(const struct repairs *repairs, const struct volume *volume)
@@ -382,12 +348,13 @@ static void volume_repair(const struct repairs *repairs, const struct volume *vo
         return;
     for (unsigned i = 0; i < volume->brick_count; i++) {
         const enum brick_condition condition = survey_brick_condition(repairs->survey, volume, i);
-        is_whole &= condition == CONDITION_WHOLE;
+        const bool is_slow = has_slow_disk(repairs->survey, volume, i);
+        is_whole &= condition == CONDITION_WHOLE && !is_slow;
         if (condition == CONDITION_DEAD && policy.repair_after_s > 0 &&
             !move_is_closing(volume, volume->bricks[i].id, volume->bricks[i].path))
-            brick_repair(repairs, &policy, volume, i);
-        else if (policy.repair_after_s > 0 && has_slow_disk(repairs->survey, volume, i))
-            slow_disk_repair(repairs, &policy, volume, i);
+            brick_repair(repairs, &policy, volume, i, false);
+        else if (policy.repair_after_s > 0 && is_slow)
+            brick_repair(repairs, &policy, volume, i, true);
     }
     if (is_whole && policy.must_repair_snapshots && move_stage_get(volume) == MOVE_NONE &&
         fragments_are_rebuilt(repairs->glusterd, volume))
@@ -434,7 +401,7 @@ static void brick_repair_now(struct change *change, struct repairs *repairs,
     if (target && snapshots_exist(volume))
         reminder_set(change->glusterd, volume, true);
     if (target)
-        brick_replace(repairs, volume, target, &wait);
+        brick_replace(repairs, volume, dead, false, target, &wait);
     if (target && wait.failures == 0) {
         repairs->incoming[target - repairs->survey->disks->all] += brick_bytes(repairs->survey,
                                                                                volume, dead);
