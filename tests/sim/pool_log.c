@@ -5,7 +5,8 @@
  *     sim-pool-log FIRST-SEED COUNT
  *
  * Checks that all servers pass through the same states, that none forgets a state it has shown,
- * and that the log makes progress once the faults end. */
+ * and that the log makes progress once the faults end. Every eighth seed instead has a server that
+ * returns with a release that rejects patches. */
 #include <errno.h>
 #include <sys/wait.h>
 
@@ -14,6 +15,8 @@
 #include "core/log.h"
 #include "mgmt/pool/log.h"
 #include "rpc/command.h"
+
+#define PATCH_PREFIX "{\"patch\":"
 
 enum {
     SERVERS_MAX = 5,
@@ -41,6 +44,8 @@ static struct {
     unsigned count, changes, hashes[CHANGES_MAX];
     unsigned loss_percent, epoch_percent;
     size_t append_bytes_max;
+    bool is_quiet, makes_patches;
+    unsigned older; /* the server that rejects patches, or 0 */
 } world;
 
 static unsigned pick(unsigned count)
@@ -57,6 +62,7 @@ static struct state state_parse(const char *text)
 {
     struct state state;
 
+    text += strncmp(text, PATCH_PREFIX, strlen(PATCH_PREFIX)) == 0 ? strlen(PATCH_PREFIX) : 0;
     check(sscanf(text, "%u %u %u %u", &state.changes, &state.hash, &state.epoch, &state.voters) ==
           4);
     return state;
@@ -117,8 +123,18 @@ static bool on_is_connected(unsigned to, void *arg)
     return sim_is_alive(to) && !((struct server *)arg)->is_cut[to];
 }
 
+static bool on_rejects_patches(unsigned to, void *arg)
+{
+    return to == world.older && on_is_connected(to, arg);
+}
+
 static void on_send(unsigned to, json_t *message, void *arg)
 {
+    const json_t *entries = json_object_get(message, "entries");
+
+    for (size_t i = 0; to == world.older && i < json_array_size(entries); i++)
+        if (json_array_size(json_array_get(entries, i)) > 2)
+            return;
     if (on_is_connected(to, arg) && pick(100) >= world.loss_percent)
         json_array_append_new(world.servers[to].inbox,
                               json_pack("[i, O]", ((struct server *)arg)->number, message));
@@ -167,7 +183,9 @@ static void propose(struct server *server, struct pool_log *log)
         next.epoch++;
         next.voters = (pick(2) ? UINT_MAX : pick(UINT_MAX)) | 1u << server->number;
     }
-    AUTO_FREE char *text = state_format(&next);
+    AUTO_FREE char *state = state_format(&next);
+    AUTO_FREE char *text = NULL;
+    check(asprintf(&text, "%s%s", world.makes_patches ? PATCH_PREFIX : "", state) > 0);
     on_group(&group, server);
     pool_log_propose(log, &group.epoch, text);
 }
@@ -176,9 +194,16 @@ static void server_run(void *arg)
 {
     struct server *server = arg;
     const struct pool_machine machine = {
-        on_apply,        on_snapshot, on_restore,
-        on_import,       on_group,    on_send,
-        on_is_connected, server,      world.append_bytes_max,
+        on_apply,
+        on_snapshot,
+        on_restore,
+        on_import,
+        on_group,
+        on_send,
+        on_is_connected,
+        .arg = server,
+        .append_bytes_max = world.append_bytes_max,
+        .rejects_patches = on_rejects_patches,
     };
     char error[POOL_LOG_ERROR_SIZE];
     struct pool_log *log;
@@ -194,7 +219,7 @@ static void server_run(void *arg)
         check_equal(server->state.changes, server->shown);
         while (json_array_size(server->inbox) > 0)
             receive_one(server, log);
-        if (pick(2 * world.count) == 0)
+        if (pick(2 * world.count) == 0 && !world.is_quiet)
             propose(server, log);
         if (world.servers[other].state.epoch < server->state.epoch && pick(10) == 0) {
             json_auto_t *exported = pool_log_export(log);
@@ -215,12 +240,17 @@ static void repair(struct server *server)
         check_equal(sim_start(server->number, "server", server_run, server), 0);
 }
 
+static void isolate(unsigned number)
+{
+    for (unsigned i = 1; i <= world.count; i++)
+        world.servers[number].is_cut[i] = world.servers[i].is_cut[number] = true;
+}
+
 static void fault_inject(struct server *server)
 {
     switch (pick(5)) {
     case 0:
-        for (unsigned i = 1; i <= world.count; i++)
-            server->is_cut[i] = world.servers[i].is_cut[server->number] = true;
+        isolate(server->number);
         break;
     case 1:
         server->is_cut[1 + pick(world.count)] = true;
@@ -272,6 +302,42 @@ static void scenario(void *arg)
     _exit(0); /* killed hosts leak their memory */
 }
 
+static void changes_await(unsigned server, unsigned goal)
+{
+    const uint64_t until_ns = env_now_ns() + RECOVERY_S * NS_PER_S;
+
+    for (; world.servers[server].state.changes < goal; env_sleep(POLL_MS * NS_PER_MS))
+        check(env_now_ns() < until_ns);
+}
+
+/* Few changes are made, so that the log is not compacted by itself. */
+static void rollback_scenario(void *arg)
+{
+    (void)arg;
+    world.count = 3;
+    world.loss_percent = pick(2) * 10;
+    world.append_bytes_max = pick(2) ? POOL_LOG_APPEND_BYTES : 1 + pick(100);
+    for (unsigned i = 1; i <= world.count; i++)
+        server_create(i);
+    for (unsigned i = 1; i <= world.count; i++)
+        repair(&world.servers[i]);
+    changes_await(3, 2);
+    isolate(3);
+    changes_await(1, world.changes + 2);
+    world.makes_patches = true;
+    changes_await(1, world.changes + 5);
+    world.makes_patches = false;
+    world.is_quiet = true;
+    env_sleep(10 * NS_PER_S);
+    world.older = 3;
+    repair(&world.servers[3]);
+    changes_await(3, world.changes);
+    isolate(1 + pick(2));
+    world.is_quiet = false;
+    changes_await(3, world.changes + 3);
+    _exit(0);
+}
+
 static bool seed_passes(unsigned seed)
 {
     int status;
@@ -280,7 +346,7 @@ static bool seed_passes(unsigned seed)
     if (fork() == 0) {
         log_set_level(LOG_NONE);
         check_equal(env_init("sim", seed), 0);
-        check_equal(lanes_run(scenario, NULL), 0);
+        check_equal(lanes_run(seed % 8 == 0 ? rollback_scenario : scenario, NULL), 0);
         abort();
     }
     check(wait(&status) > 0);

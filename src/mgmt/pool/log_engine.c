@@ -134,27 +134,61 @@ static void append_send_first(struct pool_log *log, struct raft_message message,
     engine_send(log, (unsigned)message.server_id, log_message_encode(&message, &log->file.state));
 }
 
+static void heartbeat_send_paced(struct pool_log *log, const struct raft_message *message)
+{
+    uint64_t *heartbeat_ns = &log->heartbeat_ns[message->server_id];
+
+    if (env_now_ns() < *heartbeat_ns + LOG_HEARTBEAT_MS * NS_PER_MS)
+        return;
+    *heartbeat_ns = env_now_ns();
+    append_send_first(log, *message, 0);
+}
+
+/* A server that was rolled back to release 0.6 may need entries that are patches. It gets a
+ * snapshot instead, once that covers the first of them. Returns false if it takes the entries. */
+static bool patches_substitute(struct pool_log *log, const struct raft_message *message)
+{
+    const struct raft_append_entries *append = &message->append_entries;
+    const struct log_state *state = &log->file.state;
+    const unsigned server = (unsigned)message->server_id;
+    unsigned plain = 0;
+
+    while (plain < append->n_entries &&
+           !log_entry_is_patch(
+               json_array_get(state->entries, append->prev_log_index + plain - state->base)))
+        plain++;
+    if (plain == append->n_entries || !log->machine.rejects_patches ||
+        !log->machine.rejects_patches(server, log->machine.arg))
+        return false;
+    if (append->prev_log_index + plain < log->applied &&
+        env_now_ns() >= log->substitute_ns[server]) {
+        log->substitute_ns[server] = env_now_ns() + SNAPSHOT_RETRY_MS * NS_PER_MS;
+        engine_send(log, server, engine_snapshot_message(log));
+    } else {
+        heartbeat_send_paced(log, message);
+    }
+    return true;
+}
+
 /* A large message can take longer than the election timeout, so a heartbeat goes with it. The
  * reply to that makes libraft send again, so heartbeats keep their pace. */
 static void append_send(struct pool_log *log, const struct raft_message *message)
 {
     const struct raft_append_entries *append = &message->append_entries;
     const size_t bytes_max = log->machine.append_bytes_max;
-    uint64_t *heartbeat_ns = &log->heartbeat_ns[message->server_id];
     unsigned count = 0;
     size_t bytes = 0;
 
+    if (patches_substitute(log, message))
+        return;
     for (; count < append->n_entries; count++) {
         const size_t next = entry_bytes(&log->file.state, append->prev_log_index + count + 1);
         if (count > 0 && bytes + next > bytes_max)
             break;
         bytes += next;
     }
-    if (2 * bytes > bytes_max / POOL_LOG_SMALL_PART &&
-        env_now_ns() >= *heartbeat_ns + LOG_HEARTBEAT_MS * NS_PER_MS) {
-        *heartbeat_ns = env_now_ns();
-        append_send_first(log, *message, 0);
-    }
+    if (2 * bytes > bytes_max / POOL_LOG_SMALL_PART)
+        heartbeat_send_paced(log, message);
     append_send_first(log, *message, count);
 }
 

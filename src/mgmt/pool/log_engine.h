@@ -27,8 +27,9 @@ struct pool_log {
     unsigned election_ms;
     struct log_sync {
         uint64_t ms, until_ns;
-    } own_sync, peer_sync;                  /* the slowest of late */
-    uint64_t heartbeat_ns[MEMBERS_MAX + 1]; /* of the latest one beside a large message */
+    } own_sync, peer_sync;                   /* the slowest of late */
+    uint64_t heartbeat_ns[MEMBERS_MAX + 1];  /* of the latest one beside a large message */
+    uint64_t substitute_ns[MEMBERS_MAX + 1]; /* when a snapshot may next be sent for patches */
 
     struct fgroup ticker;
     pthread_mutex_t mutex; /* protects the rest */
