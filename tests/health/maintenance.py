@@ -16,6 +16,7 @@ import crew as crews
 import harness
 import healing
 import load
+import placing
 
 YES, NOT_NOW, NO, UNKNOWN = range(4)
 
@@ -206,11 +207,30 @@ def a_single_server_restarts_too(test, clinic):
     test.equal((len(new), new & old), (2, set()), "the brick and the NFS daemon are new")
 
 
+def snapshots_are_restarted_too(test, clinic):
+    here, disk = clinic.here, placing.Disk(clinic.here, 320, "xfs")
+    clinic.create("origin", "distribute 1", bricks=[disk.brick("origin")])
+    here.gluster("snapshot", "create", "shown", "origin", "no-timestamp")
+    here.gluster("snapshot", "activate", "shown")
+    here.gluster("volume", "stop", "origin")
+    old = here.pids("--brick-name")
+    test.equal(len(old), 1, "the snapshot's brick runs")
+    clinic.installation.upgrade()
+    for server in clinic.pool.servers:
+        clinics.restart_glusterd(server)
+    clinic.cure(clinic.see("PROGRAM_OUTDATED", None, here.name, "1 process"))
+    new = here.pids("--brick-name")
+    test.check(len(new) == 1 and new != old, "it is a new process")
+    here.gluster("snapshot", "delete", "shown")
+    here.gluster("volume", "delete", "origin")
+
+
 def main(test):
     installation = clinics.Installation(test, harness.build_dir())
     clinic = clinics.Clinic(test)
     clinic.installation = installation
-    clinic.run_cases([the_answer_follows_the_state, a_client_that_lacks_a_brick_is_protected,
+    clinic.run_cases([snapshots_are_restarted_too,
+                      the_answer_follows_the_state, a_client_that_lacks_a_brick_is_protected,
                       some_layouts_never_allow_it, an_upgrade_is_interrupted_and_resumed,
                       a_failure_stops_the_restart, a_single_server_restarts_too])
 

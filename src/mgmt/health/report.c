@@ -57,6 +57,7 @@ static json_t *server_row(const json_t *report, const char *uuid, const json_t *
         field_put(row, "identity-error", json_string(field_text(survey, "identity-error")));
     field_put(row, "link", json_incref(json_object_get(survey, "link")));
     field_add(row, "outdated-processes", outdated_daemons(row));
+    field_add(row, "outdated-processes", field_number(survey, "outdated-snapshot-bricks"));
     for_each_in(volume, report, "volumes")
         for_each_in(set, volume, "sets")
             for_each_in(brick, set, "bricks") {

@@ -10,6 +10,7 @@
 #include "core/version.h"
 #include "mgmt/base/fs_detail.h"
 #include "mgmt/command/servers.h"
+#include "mgmt/config/records/served.h"
 #include "mgmt/config/records/sideline.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/feature.h"
@@ -65,6 +66,22 @@ static bool is_outdated(const struct survey *survey, long long pid)
     snprintf(path, sizeof(path), "/proc/%lld/exe", pid);
     return pid > 0 && survey->program.st_ino && env_fstatat(AT_FDCWD, path, &running, 0) == 0 &&
            (running.st_ino != survey->program.st_ino || running.st_dev != survey->program.st_dev);
+}
+
+static long long outdated_snapshot_bricks(const struct survey *survey)
+{
+    AUTO(config) served = served_config(survey->config);
+    struct brick_state state;
+    long long count = 0;
+
+    for (unsigned i = 0; i < served->volume_count; i++) {
+        const struct volume *volume = served->volumes[i];
+        for (unsigned j = 0; volume_is_snapshot(volume) && j < volume->brick_count; j++) {
+            bricks_state(survey->glusterd->bricks, volume, j, &state);
+            count += state.is_local && is_outdated(survey, state.pid);
+        }
+    }
+    return count;
 }
 
 static bool is_own_program_replaced(void)
@@ -475,6 +492,9 @@ static json_t *survey_make(void *arg)
             volume_survey(&survey, volume, json_object_get(reply, "volumes"));
     }
     daemons_add(&survey, only, reply);
+    if (!only)
+        field_put(reply, "outdated-snapshot-bricks",
+                  json_integer(outdated_snapshot_bricks(&survey)));
     field_put(reply, "certificates", certificates_list(config, only));
     for_each_feature(feature)
         if (feature->survey)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Collects the surveys of a pool's servers. A survey is what one server knows of itself:
  *
- *     version, commit, outdated, daemons [..], certificates [..], what features add,
+ *     version, commit, outdated, outdated-snapshot-bricks, daemons [..], certificates [..],
+ *     what features add,
  *     volumes {NAME: {bricks {PATH: {online, pid, port, error, uptime-ms, outdated, disk, clients,
  *                                    pending, quarantine}},
  *                     clients {KEY: {..}}, standings, progress, task}}

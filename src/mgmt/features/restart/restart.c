@@ -5,11 +5,13 @@
  * when gluster ends. All steps run on the coordinator, one at a time. A server is recorded as done
  * only when its processes are back, and until then no other is touched. */
 #include <errno.h>
+#include <stdlib.h>
 
 #include "core/log.h"
 #include "job/job.h"
 #include "mgmt/command/change.h"
 #include "mgmt/command/servers.h"
+#include "mgmt/config/records/served.h"
 #include "mgmt/features/floating/floating.h"
 #include "mgmt/features/restart/maintenance.h"
 #include "mgmt/features/restart/restart_state.h"
@@ -36,6 +38,31 @@ static json_t *daemons_check(struct glusterd *glusterd)
     return command_ok();
 }
 
+/* Includes those of activated snapshots. One whose copy is unavailable already must not hold up an
+ * upgrade, so a snapshot's bricks are awaited only if they ran. */
+static int all_bricks_restart(struct glusterd *glusterd, const struct config *config,
+                              uint64_t until_ns, char error[BRICKS_ERROR_SIZE])
+{
+    AUTO(config) served = served_config(config);
+    AUTO_FREE bool *is_awaited = calloc(served->volume_count + 1, sizeof(*is_awaited));
+    int ret = 0;
+
+    if (!is_awaited)
+        return -ENOMEM;
+    for (unsigned i = 0; i < served->volume_count; i++) {
+        const struct volume *volume = served->volumes[i];
+        is_awaited[i] = !volume_is_snapshot(volume) ||
+                        bricks_wait(glusterd->bricks, volume, env_now_ns(), error) == 0;
+        bricks_restart(glusterd->bricks, volume);
+        bricks_kick(glusterd->bricks, volume);
+    }
+    error[0] = '\0';
+    for (unsigned i = 0; ret == 0 && i < served->volume_count; i++)
+        if (is_awaited[i])
+            ret = bricks_wait(glusterd->bricks, served->volumes[i], until_ns, error);
+    return ret;
+}
+
 /* The bricks first, so that the new daemons find them. */
 static json_t *processes_restart(struct glusterd *glusterd)
 {
@@ -44,15 +71,9 @@ static json_t *processes_restart(struct glusterd *glusterd)
     char error[BRICKS_ERROR_SIZE] = "";
 
     log_info("management", 0, "restarting this server's bricks and daemons");
-    for (unsigned i = 0; i < config->volume_count; i++) {
-        bricks_restart(glusterd->bricks, config->volumes[i]);
-        bricks_kick(glusterd->bricks, config->volumes[i]);
-    }
-    for (unsigned i = 0; i < config->volume_count; i++) {
-        int ret = bricks_wait(glusterd->bricks, config->volumes[i], until_ns, error);
-        if (ret < 0)
-            return command_error(-1, -ret, "%s", error);
-    }
+    const int ret = all_bricks_restart(glusterd, config, until_ns, error);
+    if (ret < 0)
+        return command_error(-1, -ret, "%s", error[0] ? error : strerror(-ret));
     services_restart(glusterd->services);
     services_kick(glusterd->services);
     for (unsigned i = 0; i < config->volume_count; i++)
