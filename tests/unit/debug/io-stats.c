@@ -413,6 +413,22 @@ static void the_log_level_of_a_volfile_is_the_processs(void)
                             &fx), -EINVAL);
 }
 
+static void the_most_verbose_volume_sets_the_level(void)
+{
+    enum log_level before = log_get_level();
+    struct fixture *usual = counting((const char *[]){ "log-level", "INFO", NULL });
+    struct fixture *other = counting((const char *[]){ "log-level", "NONE", NULL });
+
+    check_equal(log_get_level(), LOG_INFO);
+    check_equal(fixture_reconfigure(other, (const char *[]){ "log-level", "DEBUG", NULL }), 0);
+    check_equal(fixture_reconfigure(usual, (const char *[]){ "log-level", "WARNING", NULL }), 0);
+    check_equal(log_get_level(), LOG_DEBUG);
+    fixture_free(other);
+    check_equal(log_get_level(), LOG_WARNING);
+    fixture_free(usual);
+    log_set_level(before);
+}
+
 static const struct fiber_case cases[] = {
     FIBER_CASE(bytes_and_block_sizes_are_counted, PLAIN_ONLY),
     FIBER_CASE(every_operation_is_counted, PLAIN_ONLY),
@@ -424,6 +440,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(open_files_are_counted_until_they_are_closed, PLAIN_ONLY),
     FIBER_CASE(intervals_add_up_while_lanes_count, REAL),
     FIBER_CASE(the_log_level_of_a_volfile_is_the_processs, PLAIN_ONLY),
+    FIBER_CASE(the_most_verbose_volume_sets_the_level, PLAIN_ONLY),
 };
 
 int main(void)

@@ -37,6 +37,7 @@ struct io_stats {
     char *log_level, *brick_log_level, *client_log_level, *unique_id, *volume_id;
     _Atomic(struct lane_counts *) lanes[LANES_MAX + 1]; /* made at first use; the last: no lane's */
     _Atomic uint64_t open_files, open_most;
+    unsigned *level_wish; /* its entry of `levels.wishes`, or NULL */
 
     pthread_mutex_t mutex; /* what follows */
     struct tally sums[SUMS];
@@ -45,19 +46,43 @@ struct io_stats {
     struct timespec most_at;
 };
 
-/* The log level of a volfile is the process's: whichever of the three is given. */
+/* A process has one log level, but may serve many volumes. It takes the most verbose of theirs. */
+static struct {
+    pthread_mutex_t mutex;
+    unsigned wishes[LOG_TRACE + 1];
+} levels = { .mutex = PTHREAD_MUTEX_INITIALIZER };
+
+static void level_wish_change(struct io_stats *stats, unsigned *wish)
+{
+    if (wish == stats->level_wish)
+        return;
+    HOLD(&levels.mutex);
+    if (stats->level_wish)
+        --*stats->level_wish;
+    if (wish)
+        ++*wish;
+    stats->level_wish = wish;
+    for (int level = LOG_TRACE; level >= LOG_NONE; level--) {
+        if (levels.wishes[level] > 0) {
+            log_set_level((enum log_level)level);
+            return;
+        }
+    }
+}
+
+/* The log level of a volfile is whichever of the three is given. */
 static int apply_log_level(struct xlator *xl)
 {
     struct io_stats *stats = xl->state;
     const char *texts[] = { stats->log_level, stats->brick_log_level, stats->client_log_level };
+    unsigned *wish = NULL;
 
-    for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
+    for (size_t i = 0; i < ARRAY_SIZE(texts) && !wish; i++) {
         enum log_level level;
-        if (texts[i] && log_level_parse(texts[i], &level) == 0) {
-            log_set_level(level);
-            return 0;
-        }
+        if (texts[i] && log_level_parse(texts[i], &level) == 0)
+            wish = &levels.wishes[level];
     }
+    level_wish_change(stats, wish);
     return 0;
 }
 
@@ -477,6 +502,7 @@ static void io_stats_fini(struct xlator *xl)
 {
     struct io_stats *stats = xl->state;
 
+    level_wish_change(stats, NULL);
     for (unsigned i = 0; i < ARRAY_SIZE(stats->lanes); i++) {
         struct lane_counts *lane = stats->lanes[i];
         if (!lane)
