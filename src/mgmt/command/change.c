@@ -159,12 +159,14 @@ int change_check_end(struct change *change, int ret)
     fmutex_lock(&change->glusterd->changing);
     change->is_unlocked = false;
     change->checked_version = ret == 0 ? change->volume->version : 0;
+    change->checked_status = ret == 0 ? (int)change->volume->status : 0;
     return ret;
 }
 
 bool change_is_checked(const struct change *change)
 {
-    return change->checked_version && change->checked_version == change->volume->version;
+    return change->checked_version && change->checked_version == change->volume->version &&
+           change->checked_status == (int)change->volume->status;
 }
 
 int change_check_features(struct change *change)

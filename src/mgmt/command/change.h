@@ -46,6 +46,7 @@ struct change {
     bool is_unlocked;       /* between change_check_pause and change_check_end */
     unsigned long_checks;   /* how many have paused */
     uint64_t checked_version; /* of the volume that has passed such a check; 0: none has */
+    int checked_status;       /* likewise: a stop or start does not raise the version */
     change_fn *last_step;   /* prepare may set it: it runs when no feature has refused */
     bool is_adoption;       /* another program has made the change, so no feature can refuse it */
     json_t *settled;        /* the servers' replies after the commit; NULL: there are no peers */

@@ -34,6 +34,18 @@ void pool_publish(struct pool *pool, const struct config *config)
 
 /* --- changing --------------------------------------------------------------------------------- */
 
+/* A brick's stored definition is compared with the pool's by version, so stopping the volume and
+ * starting it again must not make the pool's look newer. */
+static bool only_stops_or_restarts(const struct volume *old, struct volume *volume)
+{
+    const typeof(volume->status) status = volume->status;
+
+    volume->status = old->status;
+    const bool is_same = old->status != VOLUME_CREATED && volume_equal(old, volume);
+    volume->status = status;
+    return is_same;
+}
+
 /* A copy of next with the versions that it gets. 1, or 0: it says what is in force. */
 static int count_versions(const struct config *now, const struct config *next,
                           struct config **ret_config)
@@ -49,7 +61,8 @@ static int count_versions(const struct config *now, const struct config *next,
         struct volume *volume = volume_copy(next->volumes[i]);
         if (!volume)
             return -ENOMEM;
-        volume->version = old ? old->version + 1 : MAX(volume->version, 1u);
+        if (!old || !only_stops_or_restarts(old, volume))
+            volume->version = old ? old->version + 1 : MAX(volume->version, 1u);
         int ret = config_put_volume(counted, volume);
         if (ret < 0)
             return ret;

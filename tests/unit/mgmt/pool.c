@@ -159,6 +159,34 @@ static void lines_edit(struct option_set *lines, unsigned number)
         check_equal(option_set_put(lines, key, number % 3 == 1 ? "one" : "two"), 0);
 }
 
+static uint64_t version_after(struct pool *pool, int status, const char *value)
+{
+    AUTO(config) now = pool_get(pool);
+    AUTO(config) next = config_copy(now);
+    struct volume *volume = volume_with(now, "a", value);
+
+    volume->status = status;
+    check_equal(config_put_volume(next, volume), 0);
+    check_equal(pool_commit(pool, next), 0);
+    AUTO(config) after = pool_get(pool);
+    check_equal(config_volume(after, "a")->status, status);
+    check(files_say(pool));
+    return config_volume(after, "a")->version;
+}
+
+static void a_stop_or_restart_keeps_the_version(void)
+{
+    folder_begin();
+    struct pool *pool = begin();
+    check_equal(version_after(pool, VOLUME_CREATED, "1"), 1);
+    check_equal(version_after(pool, VOLUME_STARTED, "1"), 2);
+    check_equal(version_after(pool, VOLUME_STOPPED, "1"), 2);
+    check_equal(version_after(pool, VOLUME_STARTED, "1"), 2);
+    check_equal(version_after(pool, VOLUME_STOPPED, "2"), 3);
+    pool_close(pool);
+    folder_end();
+}
+
 static void a_patch_has_the_size_of_the_change(void)
 {
     AUTO(config) now = config_new();
@@ -576,6 +604,7 @@ static void thousands_of_changes_grow_nothing(void)
 
 static const struct fiber_case cases[] = {
     FIBER_CASE(what_was_committed_is_there_after_a_restart, REAL),
+    FIBER_CASE(a_stop_or_restart_keeps_the_version, URING_ONLY),
     FIBER_CASE(a_patch_has_the_size_of_the_change, URING_ONLY),
     FIBER_CASE(a_patch_that_does_not_fit_is_refused, URING_ONLY),
     FIBER_CASE(a_snapshot_says_what_a_change_says, URING_ONLY),

@@ -29,7 +29,7 @@ enum {
 
 struct plan_step {
     struct change change;
-    uint64_t version; /* of the volume for which the step was chosen */
+    const struct volume *volume; /* for which the step was chosen */
     change_fn *prepare;
 };
 
@@ -164,7 +164,8 @@ static int step_prepare(struct change *change)
 {
     const struct plan_step *step = container_of(change, struct plan_step, change);
 
-    if (!change->volume || change->volume->version != step->version)
+    if (!change->volume || change->volume->version != step->volume->version ||
+        change->volume->status != step->volume->status)
         return -EAGAIN;
     return step->prepare(change);
 }
@@ -173,7 +174,7 @@ static void step_commit(struct glusterd *glusterd, const struct volume *volume,
                         struct leader_wait *wait, change_fn *prepare)
 {
     json_auto_t *request = json_pack("{s:s}", "volume", volume->name);
-    struct plan_step step = { change_of(glusterd, request, NULL), volume->version, prepare };
+    struct plan_step step = { change_of(glusterd, request, NULL), volume, prepare };
     const int ret = change_run(&step.change, step_prepare);
     json_auto_t *reply = change_answer(&step.change, ret);
 

@@ -30,7 +30,7 @@ struct target {
     unsigned index;
     bool is_configured, is_busy, is_current;
     bool has_changed; /* the pool has changed the definition since it was last stored */
-    bool keeps_newer; /* the brick's is newer, even if `volume stop` has raised the version since */
+    bool keeps_newer; /* the brick's is newer, even if an older server's stop raises the version */
     int error;        /* of the latest attempt */
 };
 

@@ -132,7 +132,8 @@ static int decision_prepare(struct change *change)
 {
     const struct decision *decision = container_of(change, struct decision, change);
 
-    if (!change->volume || change->volume->version != decision->version)
+    if (!change->volume || change->volume->version != decision->version ||
+        change->volume->status != VOLUME_STARTED)
         return -ESTALE;
     assert(decision->record.state != SIDELINE_OUT ||
            sideline_choice(change->volume, decision->brick) < 0);
