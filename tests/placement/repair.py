@@ -138,6 +138,31 @@ def a_replaced_server_returns_harmlessly(test, clinic):
             clinic.here.gluster("snapshot", "delete", "before")
 
 
+def snapshots_wait_for_the_rebuilt_fragments(test, clinic):
+    """A copy that is made earlier shares no blocks with the new brick."""
+    here = clinic.here
+    with volume(clinic, "disperse 3 redundancy 1", mib=320, kind="xfs") as disks:
+        spare = Disk(disks[2].server, 320, "xfs").add()
+        here.gluster("snapshot", "create", "before", "v", "no-timestamp")
+        here.gluster("volume", "set", "v", "cluster.background-rate-min", "8KB",
+                     "cluster.background-rate-max", "8KB")
+        disks[2].fail()
+        repair_after(clinic, "1s")
+        await_brick_on(clinic, spare)
+        path = placing.bricks(here, "v")[2].split(":")[1]
+        copies = os.path.dirname(path) + "/.mortar-snapshots"
+        test.await_true(lambda: os.path.isdir(path + "/d0"), "the rebuild begins")
+        time.sleep(2 * ROUNDS_S)
+        test.check(not os.path.exists(copies), "the snapshot waits")
+        for key in "cluster.background-rate-max", "cluster.background-rate-min":
+            here.gluster("volume", "reset", "v", key)
+        await_whole(clinic)
+        test.await_true(lambda: os.path.exists(copies), "its repair follows")
+        clinic.await_report(lambda r: r["volumes"][0]["snapshots"]["all"][0]["redundancy"] >= 1,
+                            "the snapshot is repaired")
+        here.gluster("snapshot", "delete", "before")
+
+
 def a_brick_that_takes_writes_alone_is_not_replaced(test, clinic):
     with volume(clinic, "replica 2") as disks:
         before = placing.bricks(clinic.here, "v")
@@ -184,7 +209,8 @@ def each_set_is_repaired_by_itself(test, clinic):
 
 CASES = [a_disk_is_repaired_on_request, each_set_is_repaired_by_itself,
          a_failed_disk_is_rebuilt_where_it_fits, passing_outages_are_not_repaired,
-         a_replaced_server_returns_harmlessly, a_brick_that_takes_writes_alone_is_not_replaced]
+         a_replaced_server_returns_harmlessly, snapshots_wait_for_the_rebuilt_fragments,
+         a_brick_that_takes_writes_alone_is_not_replaced]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

@@ -24,7 +24,7 @@ unit_tests = {
     'disperse': [['code'], [xlators]],
     'distribute': [['layout'], [xlators]],
     'features': [['access-control', 'barrier', 'index', 'io-threads', 'leases', 'locks', 'name_records',
-                  'read-only', 'retention', 'upcall', 'utime', 'worm'],
+                  'read-only', 'retention', 'trash', 'upcall', 'utime', 'worm'],
                  [fixture, sample, xlators, graph, fop, rpc, core]],
     'fop': [['checksum', 'codec', 'name_hash', 'quota', 'xattr_rules'],
             [sample, graph, fop, rpc, core]],
