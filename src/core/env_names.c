@@ -6,6 +6,7 @@
 #include "core/env_names.h"
 
 #include <arpa/inet.h>
+#include <resolv.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/queue.h>
@@ -77,10 +78,74 @@ static bool number_parse(const char *host, int family, struct env_address *ret_a
     return ret_address->bytes > 0;
 }
 
+/* glibc reports the status of the last source in nsswitch.conf. If that is not DNS, as in "files
+ * dns myhostname", a failure of the name server looks like an unknown name. */
+static bool hides_dns_failures(void)
+{
+    FILE *file = fopen("/etc/nsswitch.conf", "re");
+    bool has_dns = false, ends_with_dns = false;
+    char line[1024];
+
+    while (file && fgets(line, sizeof(line), file)) {
+        char *rest = NULL;
+        line[strcspn(line, "#")] = '\0';
+        const char *word = strtok_r(line, ": \t\r\n", &rest);
+        if (!word || strcmp(word, "hosts") != 0)
+            continue;
+        while ((word = strtok_r(NULL, ": \t\r\n", &rest))) {
+            if (strpbrk(word, "[=]")) /* an action */
+                continue;
+            ends_with_dns = strcmp(word, "dns") == 0 || strcmp(word, "resolve") == 0;
+            has_dns |= ends_with_dns;
+        }
+    }
+    if (file)
+        (void)fclose(file); /* it was only read */
+    return has_dns && !ends_with_dns;
+}
+
+/* Whether DNS itself says that there is no such record. */
+static bool dns_denies(const char *name, int type)
+{
+    struct __res_state state = { 0 };
+    unsigned char reply[NS_PACKETSZ];
+
+    if (res_ninit(&state) < 0)
+        return false;
+    const bool is_denied = res_nsearch(&state, name, ns_c_in, type, reply, sizeof(reply)) < 0 &&
+                           (state.res_h_errno == HOST_NOT_FOUND || state.res_h_errno == NO_DATA);
+    res_nclose(&state);
+    return is_denied;
+}
+
 static int addresses_look_up(const struct question *question, struct answer *answer)
 {
-    return env_direct_resolve(question->host, 0, question->family, answer->addresses,
-                              ADDRESSES_MAX);
+    const int ret = env_direct_resolve(question->host, 0, question->family, answer->addresses,
+                                       ADDRESSES_MAX);
+
+    /* With a colon it is a malformed address, or one of the other family. */
+    if (ret != -ENOENT || strchr(question->host, ':') || !hides_dns_failures())
+        return ret;
+    const bool is_unknown = (question->family == AF_INET6 || dns_denies(question->host, ns_t_a)) &&
+                            (question->family == AF_INET || dns_denies(question->host, ns_t_aaaa));
+    return is_unknown ? -ENOENT : -ENONET;
+}
+
+static bool dns_denies_address(const struct env_address *address)
+{
+    const void *sockaddr = &address->sockaddr;
+    char name[sizeof("ip6.arpa.") + 4 * sizeof(struct in6_addr)], *end = name;
+
+    if (address->sockaddr.ss_family == AF_INET) {
+        const uint8_t *bytes = (const uint8_t *)&((const struct sockaddr_in *)sockaddr)->sin_addr;
+        sprintf(name, "%u.%u.%u.%u.in-addr.arpa.", bytes[3], bytes[2], bytes[1], bytes[0]);
+    } else {
+        const uint8_t *bytes = ((const struct sockaddr_in6 *)sockaddr)->sin6_addr.s6_addr;
+        for (size_t i = sizeof(struct in6_addr); i-- > 0;)
+            end += sprintf(end, "%x.%x.", bytes[i] & 0xfu, (unsigned)bytes[i] >> 4);
+        strcpy(end, "ip6.arpa.");
+    }
+    return dns_denies(name, ns_t_ptr);
 }
 
 static int name_look_up(const struct question *question, struct answer *answer)
@@ -91,7 +156,9 @@ static int name_look_up(const struct question *question, struct answer *answer)
         return -ENOENT;
     const int ret = getnameinfo((const struct sockaddr *)&address.sockaddr, address.bytes,
                                 answer->name, NI_MAXHOST, NULL, 0, NI_NAMEREQD);
-    return ret == 0 ? 1 : ret == EAI_NONAME ? -ENOENT : -ENONET;
+    if (ret == EAI_NONAME)
+        return !hides_dns_failures() || dns_denies_address(&address) ? -ENOENT : -ENONET;
+    return ret == 0 ? 1 : -ENONET;
 }
 
 /* --- the tables ------------------------------------------------------------------------------- */
@@ -197,12 +264,9 @@ static struct entry *queue_take(struct table *table)
     return entry;
 }
 
-/* Where nsswitch.conf has another source after DNS, a timeout is reported as an unknown name. */
 static void lookup_end_locked(struct entry *entry, int ret)
 {
     entry->took_ns = env_now_ns() - entry->begun_ns;
-    if (ret == -ENOENT && entry->good.count && entry->took_ns > TIMEOUT_NS)
-        ret = -ENONET;
     if (ret > 0 || ret == -ENOENT)
         entry->is_absent = ret < 0;
     entry->error = MIN(ret, 0);
@@ -374,5 +438,5 @@ struct env_name_state env_name_state(const char *host)
         return (struct env_name_state){ 0 };
     const uint64_t running_ns = entry->is_running ? env_now_ns() - entry->begun_ns : 0;
     return (struct env_name_state){ entry->begun_ns, MAX(entry->took_ns, running_ns), entry->error,
-                                    entry->good.count > 0 };
+                                    entry->good.count > 0, entry->is_running };
 }

@@ -20,5 +20,6 @@ struct env_name_state {
     uint64_t took_ns;  /* the latest that has ended, or the running one if that is longer */
     int error;         /* of the latest that has ended, as env_resolve */
     bool has_address;  /* from any of them */
+    bool is_running;
 };
 struct env_name_state env_name_state(const char *host) nowait;

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A pool whose names are in DNS goes on while that is down or slow, and admits the same clients."""
 import os
+import re
 import socket
 import sys
 
@@ -80,13 +81,13 @@ def access_lists_hold_without_dns(test, clinic):
     clinic.delete("v")
 
 
-def a_rule_waits_for_its_first_lookup(test, clinic):
+def a_rule_waits_for_its_first_lookup(test, clinic, name="banned"):
     dns, host = clinic.pool.dns, clinic.hosts[0]
-    dns.records["banned"] = host.address
+    dns.records[name] = host.address
     clinic.create("v", "distribute 1")
     mount = clinic.pool.mount("v", on=host)
     with dns.stopped():
-        clinic.here.gluster("volume", "set", "v", "auth.reject", "banned")
+        clinic.here.gluster("volume", "set", "v", "auth.reject", name)
         test.check(not is_admitted(clinic, host), "a new client is refused")
         test.check(is_admitted(clinic, clinic.here), "a server is admitted")
         test.equal(harness.errno_of(os.utime, mount.dir), 0, "a connected client stays")
@@ -112,6 +113,25 @@ def nfs_rules_hold_without_dns(test, clinic):
     clinic.delete("v")
 
 
+def a_later_source_hides_no_failure(test, clinic):
+    """As with Enterprise Linux's "files dns myhostname", glibc reports an unknown name at once."""
+    dns = clinic.pool.dns
+    dns.use_sources("files dns files")
+    dns.is_prompt = True
+    access_lists_hold_without_dns(test, clinic)
+    a_rule_waits_for_its_first_lookup(test, clinic, "unwelcome")
+    nfs_rules_hold_without_dns(test, clinic)
+    clinic.create("v", "distribute 1", {"auth.allow": clinic.hosts[0].name})
+    said = clinic.here.gluster("volume", "set", "v", "auth.reject", "nil," + clinic.hosts[1].name)
+    test.equal(re.findall(r"matches no client: (\S+)", said), ["nil"], "names without an address")
+    with dns.stopped():
+        clinic.see("RESOLVER_FAILING", "degraded", "s1", "cannot look up")
+    clinic.await_healthy()
+    clinic.delete("v")
+    dns.is_prompt = False
+    dns.use_sources("files dns")
+
+
 def a_dead_first_server_keeps_nobody_out(test, clinic):
     first, second = clinic.hosts
     test.run(["ip", "address", "add", SILENT + "/24", "dev", "eth0"])
@@ -133,7 +153,7 @@ def main(test):
     clinic.hosts = [shaping.new_client(clinic.pool, index) for index in range(2)]
     clinic.run_cases([connections_return_without_dns, access_lists_hold_without_dns,
                       a_rule_waits_for_its_first_lookup, nfs_rules_hold_without_dns,
-                      a_dead_first_server_keeps_nobody_out])
+                      a_later_source_hides_no_failure, a_dead_first_server_keeps_nobody_out])
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ import threading
 import harness
 
 PORT, HEADER_BYTES, TYPE_A, TYPE_PTR = 53, 12, 1, 12
-FOUND, NO_SUCH_NAME = 0x8180, 0x8183
+FOUND, FAILURE, NO_SUCH_NAME = 0x8180, 0x8182, 0x8183
 QUESTIONS_NAME = 0xc000 | HEADER_BYTES
 
 
@@ -22,15 +22,19 @@ class NameServer:
 
     def __init__(self, pool, records):
         self.records, self.address, self.is_stopped = records, pool.client.address, False
-        self.settings, switch = pool.dir + "/resolv.conf", pool.dir + "/nsswitch.conf"
+        self.is_prompt = False
+        self.settings, self.switch = pool.dir + "/resolv.conf", pool.dir + "/nsswitch.conf"
         self.configure()
-        harness.write_text(switch, "passwd: files\ngroup: files\nhosts: files dns\n")
+        self.use_sources("files dns")
         harness.write_text(pool.dir + "/hosts", "127.0.0.1 localhost\n")
         pool.test.run(["mount", "--bind", self.settings, "/etc/resolv.conf"])
-        pool.test.run(["mount", "--bind", switch, "/etc/nsswitch.conf"])
+        pool.test.run(["mount", "--bind", self.switch, "/etc/nsswitch.conf"])
         self.socket = socket.socket(type=socket.SOCK_DGRAM)
         self.socket.bind((self.address, PORT))
         threading.Thread(target=self.serve, daemon=True).start()
+
+    def use_sources(self, hosts):
+        harness.write_text(self.switch, f"passwd: files\ngroup: files\nhosts: {hosts}\n")
 
     def configure(self, first=None, timeout_s=2):
         """`first`: the address of a name server that is tried before this one."""
@@ -40,7 +44,7 @@ class NameServer:
 
     @contextlib.contextmanager
     def stopped(self):
-        """Queries get no reply."""
+        """Queries get no reply, or with `is_prompt` an error."""
         self.is_stopped = True
         try:
             yield
@@ -73,3 +77,5 @@ class NameServer:
                 query, sender = self.socket.recvfrom(512)
                 if not self.is_stopped:
                     self.socket.sendto(self.reply_to(query), sender)
+                elif self.is_prompt:
+                    self.socket.sendto(query[:2] + struct.pack(">H", FAILURE) + query[4:], sender)
