@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "core/env_internal.h"
+#include "core/env_processors.h"
 #include "core/log.h"
 
 enum {
@@ -412,10 +413,7 @@ unsigned lanes_grow(unsigned n)
 
 unsigned lanes_default(void)
 {
-    cpu_set_t ours;
-    if (sched_getaffinity(0, sizeof(ours), &ours) < 0)
-        return 1;
-    return (unsigned)MAX(1, MIN(CPU_COUNT(&ours), LANES_DEFAULT_MAX));
+    return MIN(env_processor_count(), (unsigned)LANES_DEFAULT_MAX);
 }
 
 static void lanes_end(void)

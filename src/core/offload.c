@@ -3,9 +3,8 @@
  * and nothing else, so there are no locks. */
 #include "core/offload.h"
 
-#include <sched.h>
-
 #include "core/env_internal.h"
+#include "core/env_processors.h"
 
 enum {
     LARGE_BYTES = 256 << 10, /* smaller work leaves only a busy lane */
@@ -34,17 +33,6 @@ static _Atomic uint64_t job_counts[OFFLOAD_KINDS], request_count;
 
 /* --- when ------------------------------------------------------------------------------------- */
 
-static unsigned processor_count(void)
-{
-    static _Atomic unsigned count;
-    cpu_set_t ours;
-
-    if (count == 0) /* it fails only if there are more than the set can hold */
-        count = sched_getaffinity(0, sizeof(ours), &ours) < 0 ? CPU_SETSIZE
-                                                              : (unsigned)CPU_COUNT(&ours);
-    return count;
-}
-
 /* For tests on small machines: acts as if every lane were busy and there were many processors. */
 static bool is_forced(void)
 {
@@ -57,7 +45,7 @@ static bool is_forced(void)
 
 bool offload_has_spare_processors(void)
 {
-    return env_kind() != ENV_SIM && (processor_count() >= SPARE_PROCESSORS_MIN || is_forced());
+    return env_kind() != ENV_SIM && (env_processor_count() >= SPARE_PROCESSORS_MIN || is_forced());
 }
 
 static bool needs_relief(const struct lane *lane)
@@ -103,7 +91,7 @@ bool offload_is_due(uint64_t bytes)
         return true;
     if (!overlapped_ns || env_now_ns() > overlapped_ns + RECENT_NS)
         return false;
-    return (bytes >= LARGE_BYTES && processor_count() > 1) || needs_relief(lane_self());
+    return (bytes >= LARGE_BYTES && env_processor_count() > 1) || needs_relief(lane_self());
 }
 
 /* --- workers ---------------------------------------------------------------------------------- */
@@ -111,10 +99,10 @@ bool offload_is_due(uint64_t bytes)
 /* A pool without threads is a hundred bytes. Without memory there are fewer, or none. */
 static void pools_new(void)
 {
-    const unsigned wanted = MIN(MAX(processor_count(), (unsigned)STREAM_THREADS_MIN),
+    const unsigned wanted = MIN(MAX(env_processor_count(), (unsigned)STREAM_THREADS_MIN),
                                 (unsigned)STREAM_THREADS_MAX);
 
-    (void)!pool_new("bytes", MIN(processor_count(), (unsigned)JOB_THREADS_MAX), &job_pool);
+    (void)!pool_new("bytes", MIN(env_processor_count(), (unsigned)JOB_THREADS_MAX), &job_pool);
     while (stream_thread_count < wanted &&
            pool_new("stream", 1, &stream_threads[stream_thread_count].pool) == 0)
         stream_thread_count++;

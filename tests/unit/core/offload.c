@@ -3,8 +3,12 @@
 #include "backends.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <sched.h>
+#include <sys/stat.h>
 
+#include "core/env_processors.h"
 #include "core/offload.h"
 #include "core/sync.h"
 
@@ -149,9 +153,41 @@ static void their_end_has_cancelled_the_receive(void)
     check_equal(abandoned.ret, -ECANCELED);
 }
 
+static void file_put(int dir, const char *name, const char *text)
+{
+    AUTO_FD fd = openat(dir, name, O_WRONLY | O_CREAT | O_TRUNC, 0600);
+
+    check_equal(write(fd, text, strlen(text)), (ssize_t)strlen(text));
+}
+
+static void the_lowest_cpu_quota_counts(void)
+{
+    static const char *const files[] = { "self", "cpu.max", "a/cpu.max", "a/b/cpu.max" };
+    char root[] = "/tmp/cgroup-XXXXXX", self[64];
+    AUTO_FD dir = open(mkdtemp(root), O_RDONLY | O_DIRECTORY);
+
+    snprintf(self, sizeof(self), "%s/self", root);
+    check(mkdirat(dir, "a", 0700) == 0 && mkdirat(dir, "a/b", 0700) == 0);
+    check_equal(env_processor_quota(self, root), UINT_MAX);
+    file_put(dir, "self", "1:name=systemd:/other\n0::/a/b\n");
+    file_put(dir, "a/b/cpu.max", "max 100000\n");
+    check_equal(env_processor_quota(self, root), UINT_MAX);
+    file_put(dir, "a/b/cpu.max", "800000 100000\n");
+    check_equal(env_processor_quota(self, root), 8);
+    file_put(dir, "a/cpu.max", "250000 100000\n");
+    check_equal(env_processor_quota(self, root), 3);
+    file_put(dir, "cpu.max", "50000 100000\n");
+    check_equal(env_processor_quota(self, root), 1);
+    for (unsigned i = 0; i < ARRAY_SIZE(files); i++)
+        check_equal(unlinkat(dir, files[i], 0), 0);
+    check(unlinkat(dir, "a/b", AT_REMOVEDIR) == 0 && unlinkat(dir, "a", AT_REMOVEDIR) == 0);
+    check_equal(rmdir(root), 0);
+}
+
 int main(void)
 {
     static const struct fiber_case cases[] = {
+        FIBER_CASE(the_lowest_cpu_quota_counts, PLAIN_ONLY),
         FIBER_CASE(lone_transfer_stays_on_its_lane, PLAIN_ONLY),
         FIBER_CASE(only_large_work_leaves_while_transfers_overlap, PLAIN_ONLY),
         FIBER_CASE(stream_keeps_its_thread, REAL),
