@@ -7,6 +7,8 @@
 #include "cli/parse.h"
 #include "core/bom.h"
 
+#define BLANKS " \t\r\n"
+
 enum {
     GROUP_PAIRS_MAX = 1000
 };
@@ -19,7 +21,7 @@ static void blanks_drop(char *value)
     char *to = value;
 
     for (const char *from = value; *from; from++)
-        if (!strchr(" \t\r\n", *from))
+        if (!strchr(BLANKS, *from))
             *to++ = *from;
     *to = '\0';
 }
@@ -28,17 +30,45 @@ static void blanks_drop(char *value)
 static bool has_two_words(const char *value)
 {
     for (const char *at = value; *at; at++) {
-        size_t blanks = strspn(at + 1, " \t");
-        if (blanks > 0 && !strchr(" \t,|", *at) && !strchr(",|\r\n", at[1 + blanks]))
+        size_t blanks = strspn(at + 1, BLANKS);
+        if (blanks > 0 && !strchr(BLANKS ",|", *at) && !strchr(",|", at[1 + blanks]))
             return true;
     }
     return false;
+}
+
+/* A key may be typed without its prefix. */
+static bool lists_clients(const char *key)
+{
+    static const char *const names[] = { "allow", "reject", "rpc-auth-allow", "rpc-auth-reject",
+                                         "export-dir" };
+    const char *dot = strrchr(key, '.');
+
+    for (unsigned i = 0; i < ARRAY_SIZE(names); i++)
+        if (strcmp(dot ? dot + 1 : key, names[i]) == 0)
+            return true;
+    return false;
+}
+
+/* In place. A blank or line end between two items becomes the separator: "/a(b|c),/d". */
+static void items_separate(char *list)
+{
+    bool is_enclosed = false;
+
+    for (char *at = list; *at; at++) {
+        const size_t blanks = strspn(at + 1, BLANKS);
+        is_enclosed = *at == '(' || (is_enclosed && *at != ')');
+        if (blanks > 0 && !strchr(BLANKS ",|(!", *at) && !strchr(",|()", at[1 + blanks]))
+            at[1] = is_enclosed ? '|' : ',';
+    }
 }
 
 /* false: there is no value. */
 static bool pair_add(json_t *pairs, const char *key, char *value)
 {
     if (strncmp(key, "user.", 5) != 0) { /* what users keep for themselves stays as it is */
+        if (lists_clients(key))
+            items_separate(value);
         bool joins_words = has_two_words(value);
         blanks_drop(value);
         if (joins_words)

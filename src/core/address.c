@@ -10,6 +10,9 @@
 
 #include "core/env_names.h"
 
+#define DIGITS "0123456789"
+#define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
 enum {
     RESOLVED_MAX = 16
 };
@@ -51,10 +54,11 @@ static bool same_prefix(const uint8_t a[16], const uint8_t b[16], unsigned bits)
     return rest == 0 || ((a[bits / 8] ^ b[bits / 8]) >> (8 - rest)) == 0;
 }
 
-static bool network_matches(const char *item, const char *slash, const uint8_t peer[16])
+/* *ret_bits counts within the 16 bytes. */
+static bool network_parse(const char *item, const char *slash, uint8_t bytes[16],
+                          unsigned *ret_bits)
 {
     char net[INET6_ADDRSTRLEN];
-    uint8_t bytes[16];
     unsigned width;
     char *end;
     unsigned long bits = strtoul(slash + 1, &end, 10);
@@ -65,7 +69,16 @@ static bool network_matches(const char *item, const char *slash, const uint8_t p
     net[slash - item] = '\0';
     if (!text_bytes(net, bytes, &width) || bits > width)
         return false;
-    return same_prefix(peer, bytes, (unsigned)bits + (128 - width));
+    *ret_bits = (unsigned)bits + (128 - width);
+    return true;
+}
+
+static bool network_matches(const char *item, const char *slash, const uint8_t peer[16])
+{
+    uint8_t bytes[16];
+    unsigned bits;
+
+    return network_parse(item, slash, bytes, &bits) && same_prefix(peer, bytes, bits);
 }
 
 static int host_match(const char *item, const uint8_t peer[16])
@@ -85,6 +98,52 @@ bool address_is_host_name(const char *item)
 {
     return !strpbrk(item, "/:*?[@") && item[strspn(item, "0123456789.")] &&
            strcasecmp(item, "all") != 0 && strcasecmp(item, "none") != 0;
+}
+
+static bool consists_of(const char *text, const char *characters)
+{
+    return text[strspn(text, characters)] == '\0';
+}
+
+static bool pattern_is_possible(const char *pattern)
+{
+    bool is_bracketed = false, has_hyphen = false;
+
+    for (const char *at = pattern; *at; at++) {
+        is_bracketed = *at == '[' || (is_bracketed && *at != ']');
+        has_hyphen |= *at == '-' && !is_bracketed;
+    }
+    const bool is_range = has_hyphen && strchr(pattern, '.') && !strpbrk(pattern, LETTERS);
+    return consists_of(pattern, LETTERS DIGITS "-._:*?[]!^") && !is_range;
+}
+
+/* No top-level label is a number, so whatever ends in one was meant as addresses. */
+static bool host_name_is_possible(const char *name)
+{
+    size_t end = strlen(name);
+
+    if (end == 0 || end >= ADDRESS_NAME_SIZE || strchr("-.", name[0]) || strstr(name, "..") ||
+        !consists_of(name, LETTERS DIGITS "-._"))
+        return false;
+    end -= name[end - 1] == '.';
+    const char *dot = memrchr(name, '.', end);
+    return !consists_of(dot ? dot + 1 : name, DIGITS "-.");
+}
+
+bool address_item_is_possible(const char *item)
+{
+    const char *slash = strchr(item, '/');
+    char number[INET6_ADDRSTRLEN + 1];
+    uint8_t bytes[16];
+    unsigned bits;
+
+    if (slash)
+        return network_parse(item, slash, bytes, &bits);
+    if (strpbrk(item, "*?["))
+        return pattern_is_possible(item);
+    const size_t length = strchr(item, ':') ? strcspn(item, "%") : strlen(item); /* fe80::1%eth0 */
+    snprintf(number, sizeof(number), "%.*s", (int)MIN(length, sizeof(number)), item);
+    return text_bytes(number, bytes, &bits) || host_name_is_possible(item);
 }
 
 int address_match(const char *item, const struct env_address *peer, const char *peer_text)

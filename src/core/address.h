@@ -22,6 +22,8 @@ bool address_is_unprivileged(const struct env_address *peer) nowait;
 must_check int address_match(const char *item, const struct env_address *peer,
                              const char *peer_text);
 bool address_is_host_name(const char *item) nowait;
+/* Whether any client could match it. A range such as 10.0.0.4-9 cannot, and neither can a list. */
+bool address_item_is_possible(const char *item) nowait;
 
 enum {
     ADDRESS_NAME_SIZE = 256

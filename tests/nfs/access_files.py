@@ -64,6 +64,8 @@ def entries_apply_to_every_request(test, site):
 def mistakes_change_nothing(test, site):
     for text, message in (("\n/v *(sec=krb5)", "line 2: unsupported option 'sec=krb5'"),
                           ("/v 10.0.0.0/255.0.255.0", "line 1: no prefix length in"),
+                          ("/v 10.0.0.4,10.0.0.5(ro) *(ro)", "can match '10.0.0.4,10.0.0.5'"),
+                          ("/v 10.0.0.4-9(ro) *(ro)", "line 1: no client can match '10.0.0.4-9'"),
                           ("/v s2 (ro)", "line 1: no client before '(ro)'")):
         site.write("exports", text)
         test.check(message in nfs.server_log(site.server), message)
@@ -71,10 +73,22 @@ def mistakes_change_nothing(test, site):
         test.check("EXPORTS_REJECTED" in site.server.try_gluster("health", "--json").text,
                    "health says so")
     for text, expected in (("/v 0.0.0.0/255.255.255.0(rw)", nfs.ACCES),
+                           ("# old\r/v *(ro)\r", nfs.ROFS), ("\ufeff/v s2(rw)", nfs.ACCES),
+                           ("/v *(ro,fsid=7)", nfs.ROFS),
                            ("/v s2(ro) \\\r\n 0.0.0.0/0.0.0.0(rw)\r\n", 0)):
         site.write("exports", text)
         eventually(test, site.change, expected, repr(text))
     test.check("EXPORTS_REJECTED" not in site.server.try_gluster("health").text, "it is accepted")
+
+
+def a_start_skips_an_impossible_client(test, site):
+    """Earlier releases served such a file, so an upgrade must not shut everybody out."""
+    site.write("exports", "/v 10.0.0.4-9(rw) *(ro)")
+    nfs.kill_server(site.server)
+    test.await_true(lambda: "has no effect: exports, line 1" in nfs.server_log(site.server), "log")
+    site.client = nfs.Client("s1")
+    eventually(test, site.change, nfs.ROFS, "the other items apply")
+    test.check("EXPORTS_REJECTED" in site.server.try_gluster("health", "--json").text, "health")
 
 
 def directories_confine_and_squash(test, site):
@@ -91,10 +105,10 @@ def directories_confine_and_squash(test, site):
 def scenario(test):
     site = Site(test)
     for check in (wildcards_match_names, entries_apply_to_every_request, mistakes_change_nothing,
-                  directories_confine_and_squash):
+                  a_start_skips_an_impossible_client, directories_confine_and_squash):
         with test.step(check.__name__, limit=300):
             check(test, site)
-    nfs.check_clean_stop(test, site.server)
+    nfs.check_clean_stop(test, site.server, starts=2)
 
 
 nfs.main(scenario, __doc__)

@@ -50,6 +50,8 @@ const char *volume_option_respell(const char *key, const char *value,
 must_check int volume_option_check(const struct config *config, const struct volume *volume,
                                    const char *key, const char *value,
                                    char error[VOLUME_OPTION_ERROR_SIZE]);
+/* Whether the option with this full name is an access list. */
+bool volume_option_lists_clients(const char *key) nowait;
 /* Why the option has no effect on that volume (NULL: the pool), or NULL if it has one. The option
  * must be set already. The result may point into text. */
 const char *volume_option_no_effect(const struct config *config, const struct volume *volume,

@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <sys/sysinfo.h>
 
+#include "core/address.h"
 #include "core/env.h"
 #include "mgmt/config/records/sideline.h"
 #include "mgmt/store/store.h"
@@ -151,6 +152,36 @@ static int check_scope(const struct check *check)
     if (option->op_version > check->config->op_version)
         return refuse(check, "option: %s op-version mismatch", option->key);
     return 0;
+}
+
+/* --- lists of clients ------------------------------------------------------------------------- */
+
+bool volume_option_lists_clients(const char *key)
+{
+    return option_list_has("auth.allow,auth.reject,nfs.rpc-auth-allow,nfs.rpc-auth-reject,"
+                           "nfs.export-dir",
+                           key);
+}
+
+/* Stricter than the option's type, which must still take what earlier releases have stored. */
+static int check_clients(const struct check *check)
+{
+    AUTO_FREE char *copy = strdup(check->value);
+    char *rest = copy;
+
+    for (char *items; (items = strsep(&rest, ","));) {
+        if (*items == '/') { /* "/directory(a|b)" */
+            strsep(&items, "(");
+            items = strsep(&items, ")");
+        }
+        for (const char *item; (item = strsep(&items, "|"));)
+            if (*item && !address_item_is_possible(item + (*item == '!')))
+                return refuse(check,
+                              "%s: no client can match '%.100s'. List addresses, networks such as "
+                              "192.0.2.0/29, patterns such as 192.0.2.*, or host names",
+                              check->option->key, item);
+    }
+    return copy ? 0 : -ENOMEM;
 }
 
 /* --- auth.reject ------------------------------------------------------------------------------ */
@@ -720,5 +751,7 @@ int volume_option_check(const struct config *config, const struct volume *volume
         ret = check_type(&check);
     if (ret == 0)
         ret = check_rule(&check);
+    if (ret == 0 && volume_option_lists_clients(check.option->key))
+        ret = check_clients(&check);
     return ret == 0 ? check_refused(&check) : ret;
 }

@@ -282,7 +282,8 @@ const struct finding_kind server_findings[] = {
     { "SERVER_BEHIND", SEVERITY_WARNING, SCOPE_SERVER, server_behind,
       "Check its disk, and TCP port 24008 in both directions. It then catches up by itself." },
     { "EXPORTS_REJECTED", SEVERITY_WARNING, SCOPE_DAEMON, exports_rejected,
-      "Correct the file. The earlier rules stay until a restart, and then no client is admitted." },
+      "Correct the file. The earlier rules stay until a restart. Then an item that cannot match is "
+      "skipped, and any other mistake keeps all clients out." },
     { "NFS_UNREGISTERED", SEVERITY_WARNING, SCOPE_DAEMON, nfs_unregistered,
       "If all clients name the ports and use no locks, turn nfs.register-with-portmap off." },
     { "NFS_CUT_OFF", SEVERITY_WARNING, SCOPE_DAEMON, nfs_cut_off,

@@ -382,6 +382,42 @@ static void a_server_of_the_volume_is_never_shut_out(void **state)
     }
 }
 
+static void every_client_in_a_list_must_be_possible(void **state)
+{
+    static const char *const keys[] = { "auth.allow", "auth.reject", "nfs.rpc-auth-allow",
+                                        "nfs.rpc-auth-reject", "nfs.export-dir" };
+    static const struct {
+        const char *item;
+        int ret;
+    } rows[] = {
+        { "10.7.0.4", 0 },
+        { "10.7.0.0/24", 0 },
+        { "10.7.*", 0 },
+        { "fd00::7", 0 },
+        { "fd00::/64", 0 },
+        { "3com-2.example.org.", 0 },
+        { "10-7-0-4.example", 0 },
+        { "10.7.0.4-10.7.0.9", -EINVAL },
+        { "10.7.0.4-9", -EINVAL },
+        { "10.7.*-10.8.*", -EINVAL },
+        { "10.7.0", -EINVAL },
+        { "10.7.0.0/33", -EINVAL },
+        { "a;b", -EINVAL },
+    };
+    const struct pool *pool = *state;
+    char error[VOLUME_OPTION_ERROR_SIZE], value[128];
+
+    for (unsigned k = 0; k < ARRAY_SIZE(keys); k++) {
+        for (unsigned i = 0; i < ARRAY_SIZE(rows); i++) {
+            snprintf(value, sizeof(value), strstr(keys[k], "dir") ? "/a,/b(10.9.9.9|%s)" : "%s",
+                     rows[i].item);
+            assert_int_equal(volume_option_check(pool->config, pool->one, keys[k], value, error),
+                             rows[i].ret);
+        }
+    }
+    assert_true(option_is_address_list("10.7.0.4-9")); /* a stored one still loads */
+}
+
 static void texts_that_would_break_a_file_are_refused(void **state)
 {
     static const char *const texts[] = { "a\nb", "`id`", "" };
@@ -482,6 +518,7 @@ int main(void)
         cmocka_unit_test(what_a_genuine_server_left_on_can_be_switched_off),
         cmocka_unit_test(what_is_too_long_is_named_with_its_limit),
         cmocka_unit_test(a_server_of_the_volume_is_never_shut_out),
+        cmocka_unit_test(every_client_in_a_list_must_be_possible),
         cmocka_unit_test(texts_that_would_break_a_file_are_refused),
         cmocka_unit_test(the_pool_has_keys_of_its_own),
         cmocka_unit_test(a_value_comes_from_the_volume_the_pool_or_the_table),

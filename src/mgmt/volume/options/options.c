@@ -14,6 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/address.h"
+#include "core/env_names.h"
 #include "graph/volfile.h"
 #include "mgmt/command/brick_name.h"
 #include "mgmt/feature.h"
@@ -299,6 +301,34 @@ static int set_prepare(struct change *change)
     return ret;
 }
 
+enum { NAMES_WAIT_MS = 1000, NAMES_POLL_MS = 10 };
+
+/* A client's name may not exist yet, so that is no error. A slow name server gets no warning. */
+static void unknown_names_note(struct setting *setting, const char *list)
+{
+    const uint64_t until_ns = env_now_ns() + NAMES_WAIT_MS * NS_PER_MS;
+
+    address_list_refresh(list);
+    for (char name[ADDRESS_NAME_SIZE]; address_list_next_name(&list, name);) {
+        while (env_name_state(name).is_running && env_now_ns() < until_ns)
+            env_sleep(NAMES_POLL_MS * NS_PER_MS);
+        const struct env_name_state state = env_name_state(name);
+        if (!state.is_running && state.error == -ENOENT) /* the option is set either way */
+            (void)!lines_add(&setting->notes,
+                             "Warning: this name has no address, so it matches no client: ", name);
+    }
+}
+
+static void access_lists_review(struct setting *setting)
+{
+    for_each_in(pair, setting->change.request, "pairs") {
+        const struct volume_option *option = volume_option_find(
+            json_string_value(json_array_get(pair, 0)));
+        if (option && volume_option_lists_clients(option->key))
+            unknown_names_note(setting, json_string_value(json_array_get(pair, 1)));
+    }
+}
+
 enum { SERVICES_WAIT_S = 10 };
 #define OLD_OPTIONS SERVICES_KEEP "the old options and access rules"
 
@@ -312,6 +342,8 @@ json_t *volume_set(const json_t *request, void *arg)
     if (ret == 0 && setting.change.volume) /* a mount may follow `nfs.disable off` at once */
         services_wait(setting.change.glusterd->services, setting.change.volume,
                       env_now_ns() + SERVICES_WAIT_S * NS_PER_S);
+    if (ret == 0)
+        access_lists_review(&setting);
     json_t *reply = change_answer(&setting.change, ret);
     if (ret == 0 && setting.left_out)
         json_object_set_new(reply, "message", json_string(setting.left_out));

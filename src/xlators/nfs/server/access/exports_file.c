@@ -52,8 +52,17 @@ static void load(void *arg)
     if (sum == server->table_sum)
         return;
     ret = ret ?: nfs_table_parse(exports, netgroups, error, &loading->table);
+    /* A start must not shut everybody out for a file that an earlier release has served. */
+    const bool is_flawed = ret == 0 && loading->table->has_impossible_client;
+    if (is_flawed && server->table) {
+        nfs_table_unref(TAKE(loading->table));
+        ret = -EINVAL;
+    }
     server->table_sum = ret == -ENOMEM ? 0 : sum;
-    snprintf(server->table_error, sizeof(server->table_error), "%s", ret != 0 ? error : "");
+    snprintf(server->table_error, sizeof(server->table_error), "%s",
+             ret != 0 || is_flawed ? error : "");
+    if (ret == 0 && is_flawed)
+        log_error(server->xl, 0, "an item in %s has no effect: %s", server->work_dir, error);
     if (ret != 0)
         log_error(server->xl, ret, "the access files in %s are not used, so %s: %s",
                   server->work_dir,

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/bom.h"
 #include "xlators/nfs/server/access/table.h"
 #include "xlators/nfs/server/rules.h"
 
@@ -109,6 +110,7 @@ static bool option_take(const char *word, struct nfs_terms *terms)
             return true;
         }
     return !*word || strcmp(word, "sec=sys") == 0 || strcmp(word, "no_subtree_check") == 0 ||
+           strncmp(word, "fsid=", strlen("fsid=")) == 0 ||
            id_parse(word, "anonuid=", &terms->anonymous_uid, &terms->has_uid) ||
            id_parse(word, "anongid=", &terms->anonymous_gid, &terms->has_gid);
 }
@@ -133,6 +135,14 @@ static void mask_shorten(char *mask)
         snprintf(mask, sizeof("32"), "%d", __builtin_popcount(~host_bits));
 }
 
+static void client_check(const struct parser *parser, const char *client)
+{
+    if (parser->table->has_impossible_client || address_item_is_possible(client))
+        return;
+    parser->table->has_impossible_client = true;
+    refuse(parser, "no client can match", client);
+}
+
 /* "host (rw)" would open the export to everybody, so it is refused. */
 static int client_add(struct parser *parser, struct nfs_table_entry entry, char *word)
 {
@@ -152,6 +162,8 @@ static int client_add(struct parser *parser, struct nfs_table_entry entry, char 
     const int ret = options_take(parser, options, &entry.terms);
     if (ret < 0)
         return ret;
+    if (*entry.client != '@' || strchr(entry.client, ','))
+        client_check(parser, entry.client);
     struct nfs_table_entry *entries = array_grow(table->entries, table->count, sizeof(entry));
     if (!entries)
         return -ENOMEM;
@@ -199,6 +211,8 @@ static int netgroup_parse(struct parser *parser, char *line)
             return refuse(parser, "expected (host,user,domain) in", name);
         if (strcmp(member.name, "-") == 0)
             continue;
+        if (!member.is_group)
+            client_check(parser, member.name);
         void *members = array_grow(group->members, group->count, sizeof(member));
         if (!members)
             return -ENOMEM;
@@ -208,10 +222,25 @@ static int netgroup_parse(struct parser *parser, char *line)
     return group ? 0 : -ENOMEM;
 }
 
+/* Skips a byte order mark, and takes a CR before more text for the end of a line. */
+static char *text_prepare(char *text)
+{
+    for (char *at = text; (at = strchr(at, '\r'));) {
+        char *next = at + strspn(at, BLANKS);
+        if (*next != '\n')
+            *at = '\n';
+        at = next;
+    }
+    return text + bom_bytes(text, strlen(text));
+}
+
 static int lines_parse(struct parser parser, char *text, int (*parse)(struct parser *, char *))
 {
-    int ret = text ? 0 : -ENOMEM;
+    int ret = 0;
 
+    if (!text)
+        return -ENOMEM;
+    text = text_prepare(text);
     for (char *line; ret == 0 && (line = line_next(&parser, &text));)
         ret = has_word(&line) ? parse(&parser, line) : 0;
     return ret;

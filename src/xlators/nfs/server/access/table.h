@@ -29,8 +29,9 @@ struct nfs_table {
     char *exports, *netgroups; /* the texts, into which entries and groups point */
     struct nfs_table_entry *entries;
     size_t count;
-    struct map groups;     /* name -> struct nfs_netgroup */
-    pthread_mutex_t mutex; /* of the decisions */
+    bool has_impossible_client; /* see nfs_table_parse */
+    struct map groups;          /* name -> struct nfs_netgroup */
+    pthread_mutex_t mutex;      /* of the decisions */
     struct map decisions;
 };
 
@@ -48,7 +49,8 @@ struct nfs_table_decision {
     uint64_t made_ns, lifetime_ns;
 };
 
-/* parse.c. -EINVAL: error has the file, the line and the mistake. */
+/* parse.c. -EINVAL: error has the file, the line and the mistake. An item that no client can
+ * match is such a mistake too, but earlier releases took it, so the table is still returned. */
 must_check int nfs_table_parse(const char *exports, const char *netgroups,
                                char error[NFS_TABLE_ERROR_SIZE], struct nfs_table **ret_table)
     nowait;
