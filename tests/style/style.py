@@ -81,6 +81,7 @@ OUTSIDE_ALLOWED = {
     ("src/core/pool.c", "clock_gettime"): "how long an idle worker thread stays; no fiber waits",
     ("src/mgmt/main/main.c", "setenv"): "for the children, before there is a thread",
     ("src/mgmt/main/main.c", "unsetenv"): "likewise",
+    ("src/mgmt/main/environment.c", "setenv"): "likewise",
 }
 
 # A brick's translator names no system call and no libc function that is one in disguise.

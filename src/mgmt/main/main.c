@@ -11,6 +11,7 @@
 #include "core/env.h"
 #include "core/process.h"
 #include "mgmt/main/daemon.h"
+#include "mgmt/main/environment.h"
 #include "rpc/secure/identity.h"
 
 enum {
@@ -49,7 +50,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "%s: %s\n", settings.name, error);
         return 1;
     }
-    if (identities_announce(settings.paths.work_dir) < 0)
+    if (environment_clean() < 0 || identities_announce(settings.paths.work_dir) < 0)
         return 1;
     if (process_log_open(&settings.log, settings.name, settings.command_line) < 0)
         return 1;
