@@ -136,6 +136,12 @@ int brick_parse(const char *word, bool is_new, char **ret_brick, char why[NAME_W
     const char *path = brick_path(word);
 
     why[0] = '\0';
+    if (strchr(word, '\r')) {
+        snprintf(why, NAME_WHY_BYTES,
+                 "A carriage return follows '%.*s'. Was the list saved with CRLF line ends?",
+                 (int)MIN(strcspn(word, "\r"), (size_t)WORD_SHOWN_MAX), word);
+        return -EINVAL;
+    }
     if (!path) {
         snprintf(why, NAME_WHY_BYTES,
                  "%crong brick type: %.*s, use <HOSTNAME>:<export-dir-abs-path>",

@@ -41,6 +41,9 @@ enum order_next bricks_take(struct order *order, unsigned from, unsigned to, boo
 
     order_set(order, "bricks", list);
     for (unsigned i = from; i < to; i++) {
+        const char *comma = strrchr(order->args[i], ',');
+        if (is_new && comma && !comma[1])
+            return WRONG("Separate bricks by blanks, without a comma: %s", order->args[i]);
         json_t *brick = brick_read(order->args[i], is_new);
         if (!brick)
             return ORDER_USAGE;

@@ -79,6 +79,48 @@ def help_lists_every_option_that_acts(test, pool):
 def removed_blanks_are_reported(test, pool):
     test.check("'BigServer'" in option_set(pool, "auth.ssl-allow", "Big Server").stderr, "a note")
     test.equal(option_set(pool, "auth.ssl-allow", "one, two ").stderr, "", "blanks in a list")
+    test.check("'ab'" in option_set(pool, "auth.ssl-allow", "a\nb").stderr, "a note on line ends")
+
+
+def blanks_and_line_ends_separate_clients(test, pool):
+    for key, typed, stored in (
+            ("auth.reject", "192.0.2.5\r\n192.0.2.6\n", "192.0.2.5,192.0.2.6"),
+            ("auth.reject", " 192.0.2.5 192.0.2.6 , 192.0.2.7", "192.0.2.5,192.0.2.6,192.0.2.7"),
+            ("nfs.rpc-auth-allow", "192.0.2.5\t192.0.2.*", "192.0.2.5,192.0.2.*"),
+            ("nfs.export-dir", "/a( 192.0.2.5 192.0.2.6 )\n/b", "/a(192.0.2.5|192.0.2.6),/b")):
+        test.equal(option_set(pool, key, typed).returncode, 0, repr(typed))
+        test.check("no client can match" in option_set(
+            pool, key, stored.replace(".5", ".5-9")).stderr, "a range is refused")
+        test.equal(pool[0].gluster("volume", "get", "v", key).split()[-1], stored, key)
+        pool[0].gluster("volume", "reset", "v", key)
+
+
+def brick_lists_from_files_are_explained(test, pool):
+    for first, text in ("s1:/a\r", "return follows 's1:/a'"), ("s1:/a,", "without a comma"):
+        said = pool[0].try_gluster("volume", "create", "w", first, "s1:/b", "force")
+        test.check(said.status != 0 and text in said.text and "\r" not in said.text, said.text)
+
+
+def hooks_ignore_the_callers_shell(test, pool):
+    server, seen = pool[0], pathlib.Path(test.fresh_dir("seen"), "seen")
+    folder = pathlib.Path(server.work, "hooks/1/set/pre")
+    scripts = {"S1crlf": b"#!/bin/sh\r\ntrue\r\n",
+               "S2wait": b"#!/bin/bash\n(sleep 0.3; echo late) | { read -r word\n"
+                         b'echo "$word $SITE ${SSH_AUTH_SOCK-none}" >%b; }\n' % bytes(seen)}
+    for name, text in scripts.items():
+        (folder / name).write_bytes(text)
+        (folder / name).chmod(0o755)
+    harness.write_text(profile := f"{seen.parent}/profile", "exit 1\n")
+    server.glusterd.stop()
+    prefix = server.prefix
+    server.glusterd.spawn([*prefix[1:], "env", "TMOUT=0.1", "BASH_ENV=" + profile, "PATH=/none",
+                           "SHELLOPTS=noexec", "SSH_AUTH_SOCK=/agent", "SITE=kept",
+                           cluster.program("ours", "glusterd"), "-N", "-l", server.glusterd.log])
+    test.await_true(lambda: option_set(pool, "user.hook", "1").returncode == 0, "a change")
+    test.equal(seen.exists() and seen.read_text(), "late kept none\n", "what the script saw")
+    test.check(server.glusterd.has_logged("ends in CRLF"), "the log explains the other script")
+    for name in scripts:
+        (folder / name).unlink()
 
 
 def all_means_every_host(test, pool):
@@ -124,10 +166,12 @@ def story(test):
     pool = cluster.Cluster(test, servers=1)
     pool.create("v")
     for case in (reply_names_options_without_effect, removed_blanks_are_reported,
+                 blanks_and_line_ends_separate_clients, brick_lists_from_files_are_explained,
                  help_lists_every_option_that_acts,
                  switch_that_would_do_nothing_is_refused,
                  all_means_every_host, acl_off_ends_permission_checks,
-                 group_file_may_have_a_byte_order_mark, old_volfile_may_have_a_byte_order_mark):
+                 group_file_may_have_a_byte_order_mark, old_volfile_may_have_a_byte_order_mark,
+                 hooks_ignore_the_callers_shell):
         with test.step(case.__name__, limit=300):
             case(test, pool)
 

@@ -237,9 +237,10 @@ def device_rows():
     yield device("one backup", "h:/V", ["h", "a"], "/V", options="backupvolfile-server=a")
     yield device("the list wins over the one", "h:/V", ["h", "b"], "/V",
                  options="backupvolfile-server=a,backup-volfile-servers=b")
-    for bad in ("[::1", "[]:b", "a]:b", "a[x]:b"):
+    for bad in ("[::1", "[]:b", "a]:b", "a[x]:b", "a;b"):
         yield Row("backup list " + bad, ["h:/V", "DIR", "-o", "backup-volfile-servers=" + bad],
-                  status=1, says="ERROR: Invalid backup-volfile-servers specified.. exiting\n")
+                  status=1, says="ERROR: Invalid backup-volfile-servers specified.. exiting\n",
+                  differs="the other takes it for one name" if ";" in bad else None)
     yield Row("no valid server", [",:/V", "DIR"], status=1,
               says="ERROR: No valid servers found on command line.. exiting\n")
 

@@ -29,7 +29,8 @@ def install(test, server):
     shutil.copy("/etc/hosts", etc)
     harness.write_text(etc + "/samba/smb.conf", SMB_CONF)
     harness.write_text(etc + "/fstab", "# no line end")
-    harness.write_text(etc + "/default/glusterd", f"CTDB_VOLUME=lock\nCTDB_MOUNT={server.dir}/m\n")
+    pathlib.Path(etc, "default/glusterd").write_bytes(  # as Notepad saves it
+        f"\ufeffCTDB_VOLUME=lock\r\nCTDB_MOUNT={server.dir}/m\r\n".encode())
     server.run(["mount", "-t", "overlay", "etc", "-o",
                 f"lowerdir=/etc,upperdir={etc},workdir={work}", "/etc"])
     table = pathlib.Path(ROOT, "packaging/hooks/meson.build").read_text()

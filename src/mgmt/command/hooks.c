@@ -152,6 +152,12 @@ static void script_run(const struct hooks *hooks, const char *path)
     pid_t pid;
     int ret = process_spawn(&program, &pid);
 
+    if (ret == -ENOENT && env_fstatat(AT_FDCWD, path, &(struct stat){ 0 }, 0) == 0) {
+        log_warn("hooks", 0,
+                 "cannot run %s: its first line names no existing interpreter, or ends in CRLF",
+                 path);
+        return;
+    }
     if (ret < 0) {
         if (ret != -EACCES) /* not executable: switched off */
             log_warn("hooks", ret, "cannot run %s", path);
