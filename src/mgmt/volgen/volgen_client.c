@@ -426,8 +426,8 @@ static int healer_text(const struct config *config, const struct volume *volume,
 
     volgen_init(&gen, config, volume);
     gen.is_healer = true;
-    gen.has_own_sets = gen.names_volume_id = has_own_sets;
-    gen.names_own_parts = is_served;
+    gen.has_own_sets = has_own_sets;
+    gen.names_volume_id = gen.names_own_parts = is_served;
     unsigned first = add_bricks(&gen, true);
     unsigned sets = volgen_count(&gen) - first;
     volgen_apply_table(&gen);
@@ -477,11 +477,9 @@ static int rebalancer_text(const struct config *config, const struct volume *vol
                            char **ret_text)
 {
     struct volgen gen;
-    struct volume_task task;
 
     volgen_init(&gen, config, volume);
-    gen.names_volume_id = task_get(volume, &task) && !task.is_stopped;
-    gen.names_own_parts = is_served;
+    gen.names_volume_id = gen.names_own_parts = is_served;
     add_distribute(&gen, add_bricks(&gen, true));
     put_task(&gen);
     put_background_rates(&gen, "cluster/distribute");
