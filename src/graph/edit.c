@@ -120,8 +120,8 @@ static int identity_check(const struct xlator *drawn)
         const char *next = option_set_get(&drawn->options, row->name);
         if (now && next && strcmp(now, next) != 0) {
             log_error(drawn->twin, 0,
-                      "the new volume file is another volume's: its %s is %s, not %s", row->name,
-                      next, now);
+                      "the new volume file is another volume's. This one's %s is %s: if it was "
+                      "deleted and created again, unmount it and mount again", row->name, now);
             return -EXDEV;
         }
     }
@@ -186,9 +186,7 @@ static int draw(struct edit *edit, struct volfile *volfile, const struct graph_c
     used_mark(edit->drawn);
     twins_match(edit);
     actors_cast(edit);
-    for (uint32_t i = 0; i < edit->count && ret == 0; i++)
-        ret = identity_check(edit->drawn->xlators[i]);
-    return ret ?: empties_ask(edit);
+    return empties_ask(edit);
 }
 
 static bool is_same_list(struct xlator *const *a, uint32_t a_count, struct xlator *const *b,
@@ -591,6 +589,8 @@ int graph_edit(struct graph *graph, struct volfile *volfile, const struct graph_
     graph->topology.editor = fiber_self();
     if (ret == 0)
         options_announce(edit.drawn);
+    for (uint32_t i = 0; ret == 0 && i < edit.count; i++)
+        ret = identity_check(edit.drawn->xlators[i]);
     if (ret == 0 && !is_same_shape(&edit))
         ret = shape_change(&edit);
     if (ret == 0) {

@@ -162,7 +162,7 @@ def a_thin_arbiter_stops(test, clinic):
     pool = clinic.pool
     arbiter = cluster.Brick(pool.client, test.fresh_dir("arbiter"))
     process = test.brick("ours", dir=arbiter.dir, port=thin_arbiter.PORT, volfile=(
-        thin_arbiter.VOLFILE.format(path=arbiter.dir, port=thin_arbiter.PORT)))
+        thin_arbiter.VOLFILE.format(path=arbiter.dir, port=thin_arbiter.PORT, host="client")))
     current, stale = pool.new_bricks(2)
     clinic.create("thin", "replica 2 thin-arbiter 1",
                   {"client.ta-brick-port": str(thin_arbiter.PORT)}, [current, stale, arbiter])

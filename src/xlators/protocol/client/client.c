@@ -300,6 +300,20 @@ static int login_keep(struct remote *remote, struct remote_target *target)
                ?: dict_set_str(target->options, "password", password);
 }
 
+/* The edit will be refused. The volume has probably been deleted, so calls do not wait for it. */
+static void client_before_options(struct xlator *xl, const struct option_set *set)
+{
+    struct remote *remote = xl->state;
+    const char *next = get(set, "volume-id");
+
+    HOLD(&remote->mutex);
+    const char *now = dict_get_str(remote->target.options, "volume-id");
+    if (now && next && strcmp(now, next) != 0) {
+        remote->patience_ns = 0;
+        fcond_wake_all(&remote->changed);
+    }
+}
+
 /* Another host, brick, user or kind of port: we connect again, there. */
 static int client_reconfigure(struct xlator *xl, const struct option_set *set)
 {
@@ -571,6 +585,7 @@ const struct xlator_type xlator_protocol_client = {
     .start = client_start,
     .stop = client_stop,
     .fini = client_fini,
+    .before_options = client_before_options,
     .reconfigure = client_reconfigure,
     .resume = client_resume,
     .detach = client_detach,
