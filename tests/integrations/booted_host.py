@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A client host under systemd, with Mortar's packages and further ones from Debian.
 
-It is an overlay of this host in a container, where /proc/sys and /sys are read-only and no route
+It is a minimal Debian in a container, where /proc/sys and /sys are read-only and no route
 leads out. Only the download of the packages sees this host's network."""
 import contextlib
 import os
@@ -32,8 +32,7 @@ def booted(test, packages, options=()):
     """Yields a systemd.Container. `options` are for systemd-nspawn."""
     before, system = kernel_settings(), systemd.install(test)
     install = [*deb.APT, "install", "--no-install-recommends", *packages]
-    test.run(["nsenter", f"--net=/proc/{os.getpid()}/fd/{os.environ['HOST_NETWORK']}", "chroot",
-              system.root, *install, "--download-only"], limit=900)
+    systemd.apt_install(system, "--download-only", *packages)
     harness.write_text(system.path("usr/sbin/policy-rc.d"), "#!/bin/sh\nexit 101\n")
     os.chmod(system.path("usr/sbin/policy-rc.d"), 0o755)
     os.environ["SYSTEMD_NSPAWN_UNIFIED_HIERARCHY"] = "1"

@@ -15,6 +15,7 @@ import csi_manifests
 import support
 import cluster
 import harness
+import systemd
 from csi_manifests import kubectl
 
 PODS = 10
@@ -113,8 +114,10 @@ def a_pod_stops_before_its_volume(test, host, data):
 
 def story(test):
     os.environ["PATH"] += ":/var/cache/mortar/kubernetes/bin"
-    if not all(map(shutil.which, ["systemd-nspawn", "etcd", "kube-apiserver", "kubelet"])):
-        test.skip("no systemd-nspawn, etcd, kube-apiserver or kubelet")
+    if not all(map(shutil.which, ["etcd", "kube-apiserver", "kubelet"])):
+        test.skip("no etcd, kube-apiserver or kubelet")
+        return
+    if not systemd.can_run(test):
         return
     pool = cluster.Cluster(test, servers=1)
     data = pathlib.Path(pool.create("v").bricks[0].dir)

@@ -10,7 +10,9 @@ import booted_host
 import support
 import cluster
 import machine
+import systemd
 
+PACKAGES = ["libvirt-daemon-system", "libvirt-clients", "qemu-system-x86", "dbus", "openssl"]
 DISKS = ["web", *(f"idle{number}" for number in range(5))]
 UNITS = ["gluster-vhost-user-blk@" + name for name in DISKS]
 GUEST = """i=0
@@ -72,17 +74,14 @@ def a_guest_outlives_its_disks_process(test, host, brick):
 
 
 def story(test):
-    if not shutil.which("systemd-nspawn"):
-        test.skip("no systemd-nspawn")
-        return
-    if not machine.can_run(test):
+    if not (systemd.can_run(test) and machine.can_run(test)):
         return
     support.make_private(test, "/etc/ssl")
     test.run(["sh", "-ec", "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=all -keyout "
               "glusterfs.key -out glusterfs.pem; cp glusterfs.pem glusterfs.ca"], cwd="/etc/ssl")
     volume = cluster.Cluster(test, servers=1).create("v", options={
         "auth.ssl-allow": "all", "client.ssl": "on", "server.ssl": "on"})
-    with booted_host.booted(test, ["libvirt-daemon-system", "libvirt-clients"]) as host:
+    with booted_host.booted(test, PACKAGES) as host:
         configure(test, host)
         for case in libvirt_starts_while_the_server_is_down, a_guest_outlives_its_disks_process:
             with test.step(case.__name__, limit=1800):

@@ -12,6 +12,7 @@ import harness
 import support
 
 sys.path.insert(0, support.ROOT + "/tests/packaging")
+import bare
 import systemd
 
 
@@ -57,8 +58,7 @@ def samba_share(test, node):
 
 
 def story(test):
-    if not shutil.which("systemd-nspawn"):
-        test.skip("no systemd-nspawn")
+    if not systemd.can_run(test):
         return
     with systemd.own_cgroups() as enter:
         cluster.Cluster(test, servers=2).create("v", "distribute 2")
@@ -74,4 +74,5 @@ def story(test):
 
 
 if __name__ == "__main__":
+    bare.keep_network()
     harness.main(story, __doc__)

@@ -38,6 +38,9 @@ class System:
     def mount(self, *argv):
         self.test.run(["mount", *argv])
 
+    def path(self, name):
+        return self.root + "/" + name
+
     def install(self, release=RELEASE, packages_wanted="make"):
         packages, changes, work = (self.test.fresh_dir(name) for name in ("packages", "changes", "work"))
         self.mount("-t", "overlay", "packages", "-o", "lowerdir=%s,upperdir=%s,workdir=%s"

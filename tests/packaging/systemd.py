@@ -3,7 +3,9 @@
 """The packages' units under systemd, in a container that is one server of a replica 3.
 
 An upgrade leaves the bricks running. A shutdown ends them while the network is up and before their
-disk is unmounted, so a GlusterFS client does not wait for its ping timeout."""
+disk is unmounted, so a GlusterFS client does not wait for its ping timeout.
+
+The container's root is a minimal Debian, so none of this host's units start in it."""
 import contextlib
 import os
 import pathlib
@@ -14,14 +16,15 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import bare
 import cluster
 import deb
 import harness
 
 LIMIT_S = 180
 ADDRESS = cluster.NETWORK + "3"
+PACKAGES = ["systemd", "systemd-sysv", "iproute2", "procps", "netbase", "xfsprogs"]
 UNITS = {
-    # Only these, not whatever else this host has enabled.
     "test.target": "[Unit]\nRequires=basic.target\nWants=glusterd.service test-network.service\n",
     # Ordered as ifupdown's unit is. It records what still runs when the link goes down.
     "test-network.service": f"""[Unit]
@@ -38,13 +41,21 @@ UNITS = {
 }
 
 
+def current_cgroups():
+    """The directories of our cgroups in the hierarchies that systemd manages."""
+    lines = pathlib.Path("/proc/self/cgroup").read_text(encoding="utf-8").splitlines()
+    paths = dict(line.split(":", 2)[1:] for line in lines)
+    with open("/proc/self/mounts", encoding="utf-8") as mounts:
+        return [fields[1] + paths["" if fields[2] == "cgroup2" else "name=systemd"]
+                for fields in map(str.split, mounts) if fields[1].startswith("/sys/fs/cgroup")
+                and (fields[2] == "cgroup2" or "name=systemd" in fields[3])]
+
+
 @contextlib.contextmanager
 def own_cgroups():
-    """Yields shell commands that enter new cgroups, which systemd-nspawn may then fill."""
-    with open("/proc/self/mounts", encoding="utf-8") as mounts:
-        roots = [fields[1] for fields in map(str.split, mounts)
-                 if fields[1].startswith("/sys/fs/cgroup")
-                 and (fields[2] == "cgroup2" or "name=systemd" in fields[3])]
+    """Yields shell commands that enter new cgroups, which systemd-nspawn may then fill. They are
+    below ours, so that the caller's limits hold for the container too."""
+    roots = current_cgroups()
     name = "mortar-test-" + os.urandom(4).hex()
     for root in roots:
         os.mkdir(f"{root}/{name}")
@@ -170,20 +181,37 @@ def removal_ends_every_daemon(test, _, server):
     server.power_off()
 
 
+def can_run(test):
+    if shutil.which("systemd-nspawn") and shutil.which("debootstrap"):
+        return True
+    test.skip("no systemd-nspawn or debootstrap")
+    return False
+
+
+def apt_install(system, *words):
+    """Only this sees the host's network. The program must have called bare.keep_network."""
+    system.run(["env", "DEBIAN_FRONTEND=noninteractive", *deb.APT, "install",
+                "--no-install-recommends", *words], 900, system.outside)
+
+
 def install(test):
-    system = deb.System(test)
-    for package in deb.build_packages(test):
-        shutil.copy(package, system.path("var/tmp"))
-    system.run("sh", "-c", " ".join(deb.APT) + " install /var/tmp/mortar-*.deb")
-    system.run("service", "glusterd", "stop")
-    for name in "proc", "sys", "run", "tmp", "dev":
+    """Returns a minimal Debian with systemd and Mortar's packages, in which nothing has started."""
+    system = bare.System(test)
+    system.install(packages_wanted="apt")
+    policy = system.path("usr/sbin/policy-rc.d")
+    harness.write_text(policy, "#!/bin/sh\nexit 101\n")
+    os.chmod(policy, 0o755)
+    copies = [shutil.copy(package, system.path("var/tmp")) for package in deb.build_packages(test)]
+    system.run(["apt-get", "-q", "update"], 900, system.outside)
+    apt_install(system, *PACKAGES, *(path.removeprefix(system.root) for path in copies))
+    os.unlink(policy)
+    for name in "proc", "sys":
         test.run(["umount", "-l", system.path(name)])
     return system
 
 
 def story(test):
-    if not shutil.which("systemd-nspawn"):
-        test.skip("no systemd-nspawn")
+    if not can_run(test):
         return
     with own_cgroups() as enter:
         with test.step("a pool with one server in a container", limit=1500):
@@ -203,4 +231,5 @@ def story(test):
 
 
 if __name__ == "__main__":
+    bare.keep_network()
     harness.main(story, __doc__)
