@@ -3,11 +3,12 @@
 """A pool of an earlier release is upgraded one server at a time, with heals in progress, while that
 release's clients run the chaos test's workloads. Nothing is lost, and new clients agree.
 
-The release is built from git history, once, in the build directory.
+The release is built from git history once, and kept in $MORTAR_RELEASES under its commit.
 """
 import contextlib
 import fcntl
 import os
+import shutil
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -26,6 +27,7 @@ KINDS = {"0.2": ("replica", "arbiter", "sharded"), "0.4": ("replica", "dispersed
          "0.5": ("replica", "dispersed", "sharded"), "0.6": ("replica", "dispersed", "sharded"),
          "0.7": ("replica", "dispersed", "sharded")}
 GIT = ["git", "-c", "safe.directory=*", "-C", os.path.join(HERE, "..", "..")]
+CACHE = os.path.abspath(os.environ.get("MORTAR_RELEASES") or "/var/cache/mortar/releases")
 BUILD_LIMIT_S = 3000
 QUICK_BUILD = ["-Doptimization=g", "-Ddebug=false", "-Dtests=false", "-Dwerror=false"]
 PAUSE_S, SYNCED_PER_PHASE = 0.3, 60
@@ -56,18 +58,23 @@ class Round(rounds.Round):
 
 def build_release(test, commit=RELEASE):
     """Returns its build directory, or None without the history."""
-    source = f"{harness.build_dir()}/release-{commit}"
-    if test.run([*GIT, "cat-file", "-e", commit + "^{commit}"], ok=None).status != 0:
+    found = test.run([*GIT, "rev-parse", "--verify", "--quiet", commit + "^{commit}"], ok=None)
+    if found.status != 0:
         return None
+    source = f"{CACHE}/{found.text.strip()}"
+    os.makedirs(CACHE, exist_ok=True)
     with open(source + ".lock", "wb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # other parts use it too
-        if not os.path.exists(source + "/build/build.ninja"):
-            os.makedirs(source, exist_ok=True)
+        if not os.path.exists(source + "/complete"):
+            shutil.rmtree(source, ignore_errors=True)   # a crash may have left empty files
+            os.mkdir(source)
             test.run([*GIT, "archive", "-o", source + "/source.tar", commit])
             test.run(["tar", "-xf", "source.tar"], cwd=source)
             test.run(["meson", "setup", "build", "--prefix=/usr", *QUICK_BUILD], cwd=source,
                      limit=BUILD_LIMIT_S)
-        test.run(["ninja", "-C", source + "/build", "demo"], limit=BUILD_LIMIT_S)
+            test.run(["ninja", "-C", source + "/build", "demo"], limit=BUILD_LIMIT_S)
+            test.run(["sync", "--file-system", source], limit=BUILD_LIMIT_S)
+            harness.write_text(source + "/complete", "")
     return source + "/build"
 
 
