@@ -165,18 +165,22 @@ def truncates_by_path(call):
 
 
 def compare_trees(test, what, local, mounted, unmapped):
-    """`unmapped`: the groups of callers whose truncations the mount judged by the stored group."""
-    expected, got = describe(local), describe(mounted)
+    """`unmapped`: the groups of callers whose truncations the mount judged by the stored group.
+    Returns how many files wrongly kept their set-group-ID bit for that reason."""
+    expected, got, kept = describe(local), describe(mounted), 0
     for name in sorted(expected.keys() | got.keys()):
         if name in expected and name in got and not stat.S_ISDIR(got[name][0]):
             expected[name][0] &= got[name][0] | ~SET_ID  # a mount may clear them sooner
             if got[name][2] in unmapped and not got[name][0] & stat.S_IXGRP:
+                kept += bool(got[name][0] & ~expected[name][0] & stat.S_ISGID)
                 expected[name][0] |= got[name][0] & stat.S_ISGID
         test.equal(got.get(name), expected.get(name), f"{what}: attributes of {name}")
+    return kept
 
 
 def try_tree(test, what, setting, container, paths, counts):
-    """`paths` are the local tree, and the volume's through the mount under test and another."""
+    """`paths` are the local tree, and the volume's through the mount under test and another.
+    Returns what compare_trees does."""
     rng, (local, mounted, admin) = test.random, paths
     is_mapped = setting.is_exact and callers.kernel_maps_fuse() and rng.random() < 0.4
     for root in local, admin:
@@ -201,12 +205,12 @@ def try_tree(test, what, setting, container, paths, counts):
     finally:
         for view in views:
             os.close(view)
-    compare_trees(test, what, local, mounted if "--acl" in setting.args else admin, unmapped)
+    return compare_trees(test, what, local, mounted if "--acl" in setting.args else admin, unmapped)
 
 
 def story(test):
     pool, container = cluster.Cluster(test, 1), callers.Container()
-    trees = test.number(2, 20)
+    trees, kept = test.number(2, 20), 0
     for volume, (layout, options) in VOLUMES.items():
         if not test.args.only.takes(volume):
             continue
@@ -219,12 +223,14 @@ def story(test):
                 local = test.fresh_dir("local")
                 for number in range(trees):
                     paths = [f"{root}/{name}{number}" for root in (local, mount.dir, admin.dir)]
-                    try_tree(test, f"tree {number}", setting, container, paths, counts)
+                    kept += try_tree(test, f"tree {number}", setting, container, paths, counts)
                 test.check(min(counts["ok"], counts["EACCES"] + counts["EPERM"]) > 4 * trees,
                            f"many calls are permitted, and many refused: {dict(counts)}")
             mount.umount()
         admin.umount()
         pool[0].gluster("volume", "stop", volume)
+    test.expected_failure(kept, "on an id-mapped mount, truncate(2) and O_TRUNC can keep a "
+                                "set-group-ID bit: docs/reference/containers.md")
 
 
 harness.main(story, __doc__, selection.add_argument)

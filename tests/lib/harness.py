@@ -372,6 +372,11 @@ class Test:
         self.skipped += 1
         print("skip  %s" % reason, flush=True)
 
+    def expected_failure(self, count, message):
+        """Lists a documented wrong result that the test does not fail on, also if it did not occur:
+        `count` says how often it did."""
+        print("xfail %s (seen %d times)" % (message, count), flush=True)
+
     def check(self, is_true, message):
         (self.ok if is_true else self.fail)(message)
         return bool(is_true)
