@@ -222,7 +222,7 @@ def mounts(test, case, brick):
             "dump-fuse: cannot create /dev/null")
     test.check(os.path.exists("/dev/null"), "which stays")
     refused("no /dev/fuse", case.run("glusterfs", ["-f", path, target], prefix=[
-        "unshare", "-m", "sh", "-c", "mount -t tmpfs none /dev && exec \"$@\"", "sh"]),
+        "unshare", "-m", "sh", "-c", "mount -t tmpfs -o size=1m none /dev && exec \"$@\"", "sh"]),
             "/dev/fuse is missing")
     as_user = ["setpriv", "--reuid=%d" % USER, "--regid=%d" % USER, "--clear-groups"]
     user_brick = test.fresh_dir("user-brick")
@@ -314,7 +314,7 @@ def flags(test, case, brick):
 def a_log_without_a_disk(test, case):
     """Nothing goes down for want of a log: it starts, and finds what is wrong with its volume file."""
     place = test.fresh_dir("full")
-    test.run(["mount", "-t", "tmpfs", "-o", "ro", "full", place])
+    test.run(["mount", "-t", "tmpfs", "-o", "ro,size=1m", "full", place])
     path = case.file("")
     for log in "/log", "/new/log":
         done = case.run("glusterfsd", ["-f", path, "-l" + place + log])

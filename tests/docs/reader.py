@@ -49,13 +49,14 @@ class Reader:
         for host in self.hosts.values():
             self.overlay(host, "/etc")
             host.run(["sh", "-ec", """cat >/etc/hosts; : >/etc/fstab
-                      mount -t tmpfs srv /srv; mount -t tmpfs mnt /mnt"""],
+                      mount -t tmpfs -o size=1g srv /srv; mount -t tmpfs -o size=64m mnt /mnt"""],
                      input=re.sub(r" s(\d)\n", r" server\1 s\1\n", names).encode())
 
     def overlay(self, host, path):
         """Keeps the host's changes of a directory to itself."""
         top = self.test.fresh_dir("overlay")
-        host.run(["sh", "-ec", f"""mount -t tmpfs overlay {top}; mkdir {top}/upper {top}/work
+        host.run(["sh", "-ec", f"""mount -t tmpfs -o size=256m overlay {top}
+            mkdir {top}/upper {top}/work
             mount -t overlay private {path} \
                 -o lowerdir={path},upperdir={top}/upper,workdir={top}/work"""])
 

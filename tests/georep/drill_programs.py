@@ -11,7 +11,7 @@ from pairs import trees
 Program = collections.namedtuple("Program", "create write check")
 
 PRELUDE = """
-    mount --bind "$1" /mnt; umount -l "${1%/*}"; mount -t tmpfs run /run
+    mount --bind "$1" /mnt; umount -l "${1%/*}"; mount -t tmpfs -o size=64m run /run
     cd /mnt; RANDOM=$2; PATH=$3:$PATH
     export PGHOST=/run PGDATABASE=postgres PGUSER=nobody PGDATA=/mnt/pg HOME=/run
     unprivileged() { setpriv --reuid=65534 --regid=65534 --clear-groups "$@"; }

@@ -34,7 +34,8 @@ class SiteReader(reader.Reader):
         clinic.create("data", "distribute 1", None, [clinic.disks[0].brick("data")])
         clinic.site.create("copy", bricks=[clinic.disks[1].brick("copy")])
         self.run("gluster client add client1 data")
-        self.run("gluster-join server1 TOKEN; mount -t tmpfs mnt /mnt; mkdir /mnt/data\n"
+        self.run("gluster-join server1 TOKEN; mount -t tmpfs -o size=64m mnt /mnt; "
+                 "mkdir /mnt/data\n"
                  "mount -t glusterfs server1:/data /mnt/data", "the client")
 
     def run_line(self, host, line):

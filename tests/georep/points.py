@@ -700,7 +700,7 @@ def a_failing_file_makes_points_incomplete(test, clinic):
 def a_session_without_snapshots_says_what_is_lost(test, clinic):
     folder = clinic.site.server.dir + "/plain"
     os.mkdir(folder)
-    test.run(["mount", "-t", "tmpfs", "plain", folder])
+    test.run(["mount", "-t", "tmpfs", "-o", "size=256m", "plain", folder])
     clinic.create("plain", "distribute 1", None, [clinic.disks[0].brick("plain")])
     clinic.site.create("plain", bricks=[cluster.Brick(clinic.site.server, folder + "/b")])
     session = clinic.site.session("plain", "plain")

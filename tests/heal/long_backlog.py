@@ -39,7 +39,7 @@ def main(test):
         pool = cluster.Cluster(test, 1)
         server, disk = pool[0], pool[0].dir + "/disk"
         os.mkdir(disk)
-        test.run(["mount", "-t", "tmpfs", "-o", "nr_inodes=0", "disk", disk])
+        test.run(["mount", "-t", "tmpfs", "-o", "size=1g,nr_inodes=0", "disk", disk])
         bricks = [cluster.Brick(server, f"{disk}/b{number}") for number in range(4)]
         pool.create("v", "replica 3", {"cluster.self-heal-daemon": "off"}, bricks[:3])
         server.gluster("volume", "stop", "v")

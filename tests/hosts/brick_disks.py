@@ -23,7 +23,8 @@ class Disk:
     def __init__(self, server, name, mkfs):
         self.test, self.dir = server.test, f"{server.dir}/{name}"
         self.image = self.test.fresh_dir("image") + "/image"
-        self.test.run(["mount", "-t", "tmpfs", "image", os.path.dirname(self.image)])
+        self.test.run(["mount", "-t", "tmpfs", "-o", "size=324m", "image",
+                       os.path.dirname(self.image)])
         with open(self.image, "wb") as image:
             image.truncate(320 << 20)
         self.test.run([*mkfs.split(), "-q", self.image])

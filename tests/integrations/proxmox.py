@@ -120,7 +120,7 @@ def story(test):
     pool.create("v", "replica 3")
     nodes = test.fresh_dir("nodes")
     # Immutable directories would outlast the test on a real file system.
-    test.run(["mount", "-t", "tmpfs", "nodes", nodes])
+    test.run(["mount", "-t", "tmpfs", "-o", "size=64m", "nodes", nodes])
     one, other = Storage(test, API_8, path=nodes + "/one"), Storage(test, path=nodes + "/other")
     with test.step("two nodes", limit=300):
         for storage in one, other, other:

@@ -40,7 +40,7 @@ def furnish(server, pool):
     server.run(["sh", "-ec", f"""
         mount -t overlay etc -o lowerdir=/etc,upperdir={etc},workdir={work} /etc
         for dir in /etc/ctdb/events /var/lib/ctdb /var/lib/samba /var/cache/samba /var/log/samba
-            do mount -t tmpfs -o mode=755 private $dir; done
+            do mount -t tmpfs -o mode=755,size=256m private $dir; done
         mkdir -p /etc/ctdb/events/legacy /run/ctdb /run/samba /var/lib/samba/private
         cd /var/lib/ctdb; mkdir volatile persistent state"""])
     for name in "ctdb", "samba":

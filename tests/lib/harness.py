@@ -788,13 +788,13 @@ def set_up_namespaces():
         subprocess.run(argv, check=True)
     write_text("/proc/sys/net/ipv4/ip_local_port_range", CHANCE_PORTS)
     # all of it: a glusterd listens on /run/glusterd.socket, which no network namespace hides
-    subprocess.run(["mount", "-t", "tmpfs", "private", "/run"], check=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=512m", "private", "/run"], check=True)
     os.mkdir("/run/gluster")
     if os.environ.get("MORTAR_ROUNDS") != "soak":
         shorten_glusterfs_start()
     for path in PRIVATE_DIRS:
         if os.path.isdir(path):
-            subprocess.run(["mount", "-t", "tmpfs", "private", path], check=True)
+            subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1g", "private", path], check=True)
 
 
 def tell(story, args, scratch, pipe):

@@ -184,7 +184,7 @@ def start_statd(host):
     # It writes its state number to /proc/sys/fs/nfs, which no namespace covers.
     host.statd = subprocess.Popen([
         *host.prefix, "unshare", "-m", "--propagation", "slave", "sh", "-ec",
-        'mount -t tmpfs private /proc/sys/fs; exec rpc.statd -F -L -P "$0"', state])
+        'mount -t tmpfs -o size=1m private /proc/sys/fs; exec rpc.statd -F -L -P "$0"', state])
     await_program(host, "status")
 
 

@@ -21,7 +21,8 @@ class Disk(power.Disk):
         self.name = f"{server.name}:{self.dir}"
         flags = "-m 0 -b 4096 -I 512" if kind == "ext4" else "--unsupported" * (mib < XFS_MIN_MIB)
         flags = "--mixed" * (mib < XFS_MIN_MIB) if kind == "btrfs" else flags
-        self.test.run(["sh", "-ec", f"""mount -t tmpfs image {memory}; mkdir {self.dir}
+        self.test.run(["sh", "-ec", f"""mount -t tmpfs -o size={mib + 4}m image {memory}
+                       mkdir {self.dir}
                        truncate -s {mib}M {self.image}; mkfs.{kind} -q {flags} {self.image}"""])
         self.mount()
 

@@ -20,7 +20,8 @@ class Disk:
         self.server, self.test, self.dir = server, server.test, server.dir + "/disk"
         memory = self.test.fresh_dir("image")
         self.image = memory + "/image"
-        self.test.run(["mount", "-t", "tmpfs", "image", memory])
+        # Tests keep one copy of the image beside it.
+        self.test.run(["mount", "-t", "tmpfs", "-o", f"size={2 * mib + 4}m", "image", memory])
         self.test.run(["mkfs.xfs", "-q", "-d", f"file,name={self.image},size={mib}m"])
         os.mkdir(self.dir)
         self.mount()

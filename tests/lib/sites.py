@@ -110,7 +110,7 @@ class Site:
         so it uses tar unless it is given an older program."""
         here, session = self.pool[0], self.session(primary, secondary)
         for server in here, self.server:
-            server.run(["mount", "-t", "tmpfs", "gsyncd", "/var/lib/misc"])
+            server.run(["mount", "-t", "tmpfs", "-o", "size=256m", "gsyncd", "/var/lib/misc"])
             if rsync:
                 server.run(["mount", "--bind", rsync, "/usr/bin/rsync"])
         here.run(["ssh", "-oStrictHostKeyChecking=accept-new", self.server.name, "true"])

@@ -96,7 +96,7 @@ def main(test):
     pool = cluster.Cluster(test, 2)
     pool.create("data", "replica 2", bricks=[power.Disk(one).brick("b") for one in pool.servers])
     os.mkdir(memory := pool[0].dir + "/memory")
-    test.run(["mount", "-t", "tmpfs", "memory", memory])
+    test.run(["mount", "-t", "tmpfs", "-o", "size=256m", "memory", memory])
     pool.create("plain", bricks=[cluster.Brick(pool[0], memory + "/b")])
     with test.step("changes are events", limit=400):
         check_recorded(test, pool, CHANGES)

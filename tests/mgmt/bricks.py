@@ -148,7 +148,7 @@ def disk_is_late(scene):
     scene.test.equal(late.poll(), None, "the mount waits")
     os.rename(away, scene.brick)
     machine = idler.Idler(scene.test.scratch)
-    scene.test.run(["mount", "-t", "tmpfs", "disk", scene.test.fresh_dir("disk")])
+    scene.test.run(["mount", "-t", "tmpfs", "-o", "size=1m", "disk", scene.test.fresh_dir("disk")])
     scene.test.in_time("a brick whose disk was late", [scene.await_other_pid(pid, "late")], PROMISED_S,
                        machine)
     said = late.communicate(timeout=60)[0].decode()

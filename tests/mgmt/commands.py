@@ -241,9 +241,9 @@ def figures(test, shell):
 def a_disk_is_not_mounted(test, shell):
     """The directory below it is not taken for the brick, whatever is forced."""
     disk = test.fresh_dir("disk")
-    test.run(["mount", "-t", "tmpfs", "disk", disk])
+    test.run(["mount", "-t", "tmpfs", "-o", "size=256m", "disk", disk])
     os.mkdir(disk + "/top")
-    test.run(["mount", "-t", "tmpfs", "top", disk + "/top"])
+    test.run(["mount", "-t", "tmpfs", "-o", "size=256m", "top", disk + "/top"])
     for brick, mounted in (disk + "/top", disk + "/top"), (disk + "/brick", disk):
         shell.run("volume create disk %s:%s force" % (harness.ADDRESS, brick))
         shell.run("volume start disk")

@@ -78,7 +78,8 @@ class Scene:
         os.mkdir(self.work_dir)
         test.run(["mount", "-t", "tmpfs", "-o", "size=%dm" % DISK_MB, "tmpfs", self.work_dir])
         self.home, self.mount = test.fresh_dir("bricks"), test.fresh_dir("mount")
-        test.run(["mount", "-t", "tmpfs", "tmpfs", self.home])  # hundreds of bricks go at once
+        test.run(["mount", "-t", "tmpfs", "-o", "size=512m", "tmpfs",
+                  self.home])  # hundreds of bricks go at once
         self.model = Model(test.random, self.home)
         self.worker = None
 

@@ -31,7 +31,7 @@ def install(test):
     os.chmod(scripts + "/glusterd", 0o755)
     for above, below in ((sbin, os.path.realpath("/sbin")), (scripts, "/etc/init.d")):
         test.run(["mount", "-t", "overlay", "programs", "-o", "lowerdir=%s:%s" % (above, below), below])
-    test.run(["mount", "-t", "tmpfs", "home", "/home"])
+    test.run(["mount", "-t", "tmpfs", "-o", "size=1g", "home", "/home"])
     os.environ["MORTAR_SBINDIR"] = "/usr/sbin"
 
 
@@ -113,7 +113,7 @@ def another_disk(session):
     test = session.test
     session.sees("gluster --mode=script volume stop test", "volume stop: test: success")
     right = os.getxattr(BRICK, LABEL)
-    session.types("mount -t tmpfs wrong " + BRICK)
+    session.types("mount -t tmpfs -o size=64m wrong " + BRICK)
     os.setxattr(BRICK, LABEL, bytes(range(16)))
     said = session.types("gluster volume start test", 1)
     test.equal(said.strip(), "volume start: test: failed: Volume id mismatch for brick %s. Expected "

@@ -318,7 +318,7 @@ def compare_refusals(test, glusterd):
 
 
 def story(test):
-    test.run(["mount", "-t", "tmpfs", "private", "/run"])
+    test.run(["mount", "-t", "tmpfs", "-o", "size=64m", "private", "/run"])
     os.mkdir("/run/gluster")
     glusterd = Glusterd(test)
     with test.step("volumes of every shape", limit=START_LIMIT_S + 20 * COMMAND_LIMIT_S):

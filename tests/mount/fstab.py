@@ -132,7 +132,7 @@ def it_detaches_no_mount_below_that(test, target):
     fstab("srv:v", target, "acl")
     test.run(["mount", target])
     pid = process_of(test, target)
-    test.run(["mount", "-t", "tmpfs", "inner", target + "/sub"])
+    test.run(["mount", "-t", "tmpfs", "-o", "size=1m", "inner", target + "/sub"])
     cluster.kill_mounts([pid])
     test.await_true(lambda: harness.errno_of(os.statvfs, target) == errno.ENOTCONN, "it is dead")
     text = test.run(["mount", target], ok=(1,)).text

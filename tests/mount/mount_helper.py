@@ -32,7 +32,7 @@ printf '%s\\0' "$@" >"$RECORD"
 for last in "$@"; do :; done
 [ "${RECORDER_STATUS:-0}" = 0 ] || exit "$RECORDER_STATUS"
 case ${RECORDER_MOUNT:-tmpfs} in
-tmpfs) mount -t tmpfs recorder "$last" ;;
+tmpfs) mount -t tmpfs -o size=1m recorder "$last" ;;
 dead) python3 "$RECORDER_DEAD" "$last" ;;
 esac
 """
@@ -363,7 +363,7 @@ def refusal_fixture():
     os.setxattr(os.path.join(WORK, "parent/a/brick"), "trusted.glusterfs.volume-id", b"v" * 16)
     os.symlink("/tmp", os.path.join(WORK, "link"))
     os.makedirs("/var/lib/glusterd", exist_ok=True)
-    run("mount", "-t", "tmpfs", "store", "/var/lib/glusterd")
+    run("mount", "-t", "tmpfs", "-o", "size=16m", "store", "/var/lib/glusterd")
     os.makedirs("/var/lib/glusterd/vols/T/bricks")
     for number, path in enumerate(("parent/a/brick", "remote/brick")):
         with open("/var/lib/glusterd/vols/T/bricks/h:%d" % number, "w") as file:
@@ -594,7 +594,7 @@ def recorder_install(genuine):
 def main(ours):
     report = Report()
     started = time.monotonic()
-    run("mount", "-t", "tmpfs", "mount-test", WORK)
+    run("mount", "-t", "tmpfs", "-o", "size=512m", "mount-test", WORK)
     os.mkdir(os.path.join(WORK, "m"))
     genuine = genuine_find()
     recorder_install(genuine)

@@ -21,7 +21,7 @@ def own_disk(server):
     """Each ext4 has its own hash seed, so each brick lists in another order."""
     image, directory = server.test.fresh_dir("image"), server.dir + "/disk"
     server.test.run(["sh", "-ec", f"""
-        mount -t tmpfs image {image}
+        mount -t tmpfs -o size=68m image {image}
         mkfs.ext4 -q -m0 -b4096 -I512 -N8192 {image}/disk 64M
         mkdir {directory}
         mount -o loop {image}/disk {directory}"""])

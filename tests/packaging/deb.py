@@ -34,14 +34,14 @@ class System:
     def __init__(self, test):
         self.test = test
         memory = test.fresh_dir("system")
-        self.mount("-t", "tmpfs", "memory", memory)
+        self.mount("-t", "tmpfs", "-o", "size=2g", "memory", memory)
         self.root = memory + "/root"
         for name in ("upper", "work", "root"):
             os.mkdir(memory + "/" + name)
         self.mount("-t", "overlay", "system", "-o", "lowerdir=/,upperdir=%s/upper,workdir=%s/work"
                    % (memory, memory), self.root)
         for kind, name in (("proc", "proc"), ("sysfs", "sys"), ("tmpfs", "run"), ("tmpfs", "tmp")):
-            self.mount("-t", kind, kind, self.path(name))
+            self.mount("-t", kind, *["-o", "size=512m"] * (kind == "tmpfs"), kind, self.path(name))
         self.mount("--rbind", "/dev", self.path("dev"))
         self.forget()
 

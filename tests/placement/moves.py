@@ -449,7 +449,7 @@ def a_brick_that_cannot_be_copied_is_emptied(test, clinic):
     files, old = placing.populate(mount.dir, 12, MIB // 8), placing.bricks(clinic.here, "v")
     foreign = old[2].split(":")[1] + "/.glusterfs/foreign"
     os.mkdir(foreign)
-    test.run(["mount", "-t", "tmpfs", "foreign", foreign])
+    test.run(["mount", "-t", "tmpfs", "-o", "size=1m", "foreign", foreign])
     Disk(clinic.pool[2]).add()
     drain(clinic, disks[2])
     test.equal(set(placing.bricks(clinic.here, "v")) & set(old), set(), "bricks of the old set")

@@ -22,7 +22,7 @@ def use_glusterfs_of(test, root):
     for name in "glusterd", "gluster":
         pools.write_script(f"{wrappers}/{name}", f"""
             exec unshare -m --propagation slave sh -ec '
-                mount -t tmpfs none {root}/var/tmp
+                mount -t tmpfs -o size=64m none {root}/var/tmp
                 mkdir -p {root}{test.scratch}
                 for path in {SHARED} {test.scratch}; do mount --rbind $path {root}$path; done
                 exec chroot {root} {name} "$@"' {name} "$@" """)

@@ -52,7 +52,7 @@ def converted_server_forms_a_pool(test, pool):
     pool.probe(s2)
     os.mkdir(s1.run_dir + "/out")
     # The archive's brick was on another file system, so a directory of / would be refused.
-    s1.run(["mount", "-t", "tmpfs", "disk", "/run/out"])
+    s1.run(["mount", "-t", "tmpfs", "-o", "size=256m", "disk", "/run/out"])
     s2.gluster("volume", "reset-brick", "out", "s1:/run/out", "s1:/run/out", "commit", "force")
     test.equal(pools.online(s2, "out"), 1, "the brick that was taken out")
 

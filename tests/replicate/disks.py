@@ -15,7 +15,8 @@ class Disk:
         self.test, self.dir = server.test, tempfile.mkdtemp(prefix="disk", dir=server.dir)
         memory = self.test.fresh_dir("image")
         self.image = memory + "/image"
-        self.test.run(["mount", "-t", "tmpfs", "image", memory])
+        # Tests keep up to three copies of the image beside it.
+        self.test.run(["mount", "-t", "tmpfs", "-o", f"size={4 * mib + 8}m", "image", memory])
         self.test.run(["mkfs.ext4", "-q", "-m0", "-b4096", "-I512", self.image, f"{mib}M"])
         self.mount()
         self.brick = cluster.Brick(server, self.dir + "/brick")

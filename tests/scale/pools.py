@@ -112,7 +112,7 @@ class Site:
     def bricks_in_memory(self, count):
         for server in self.pool.servers:
             if not harness.is_mount_point(server.dir):
-                self.test.run(["mount", "-t", "tmpfs", "disk", server.dir])
+                self.test.run(["mount", "-t", "tmpfs", "-o", "size=1g", "disk", server.dir])
         return self.pool.new_bricks(count)
 
     def servers(self, _, end):

@@ -36,7 +36,7 @@ def main(test):
     far, mount = distance.FarHost(pool, 5), None
     trees.fill_with_sources(home + "/tree", random.Random(1), files)
     test.run(["tar", "-cf", home + "/tree.tar", "-C", home + "/tree", "."])
-    test.run(["mount", "-t", "tmpfs", "disk", pool[0].dir])
+    test.run(["mount", "-t", "tmpfs", "-o", "size=1g", "disk", pool[0].dir])
     pool.create("one", "replica 3")
     pool.create("two", "2 x replica 3")
     for volume, is_new, command, units, limit in ROWS:

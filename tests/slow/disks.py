@@ -276,7 +276,7 @@ def main(test):
     clinics.LIMIT_S, clinics.POLL_S = 150, 1
     clinic = clinics.Clinic(test)
     for server in clinic.pool.servers:      # other tests' syncs must not count
-        test.run(["mount", "-t", "tmpfs", "disk", server.dir])
+        test.run(["mount", "-t", "tmpfs", "-o", "size=512m", "disk", server.dir])
     limping.prepare(clinic.pool, clinic.pool.servers)
     clinic.run_cases([a_forced_brick_steps_in_for_a_failed_one,
                       a_forced_brick_steps_in_for_a_full_one,

@@ -23,7 +23,8 @@ class OtherDisk:
     def __init__(self, server, kind, mib=512):
         self.server, self.dir = server, f"{server.dir}/{kind}"
         image = server.test.fresh_dir("image") + "/image"
-        server.test.run(["mount", "-t", "tmpfs", "image", os.path.dirname(image)])
+        server.test.run(["mount", "-t", "tmpfs", "-o", f"size={mib + 4}m", "image",
+                         os.path.dirname(image)])
         with open(image, "wb") as file:
             file.truncate(mib * MIB)
         server.test.run(["mkfs." + kind, "-q", image])

@@ -37,8 +37,8 @@ def start_pool(test, package, top):
     os.environ["PATH"] = f"{home}/sbin:{os.environ['PATH']}"
     for path in "/run/zfs", "/run/lock/zfs":
         os.makedirs(path)
-    test.run(["mount", "-t", "tmpfs", "private", "/var/lib"])
-    test.run(["mount", "--mkdir", "-t", "tmpfs", "disk", home + "/disk"])
+    test.run(["mount", "-t", "tmpfs", "-o", "size=256m", "private", "/var/lib"])
+    test.run(["mount", "--mkdir", "-t", "tmpfs", "-o", "size=516m", "disk", home + "/disk"])
     test.run(["truncate", "-s", "512M", home + "/disk/image"])
     subprocess.Popen(["zfs-fuse", "--no-daemon", "--no-kstat-mount", "--enable-xattr"],
                      stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)

@@ -73,7 +73,7 @@ static void enter_namespaces(char **argv)
 
 static void prepare(void)
 {
-    check_equal(system("mount -t tmpfs x /mnt && mkdir /mnt/b && ip link set lo up && "
+    check_equal(system("mount -t tmpfs -o size=1g x /mnt && mkdir /mnt/b && ip link set lo up && "
                        "ip addr add 10.77.0.1/24 dev lo"), 0);
     FILE *file = fopen("/mnt/brick.vol", "w");
     check(file && fputs(brick_volfile, file) >= 0 && fclose(file) == 0);
@@ -615,8 +615,10 @@ static void a_brick_is_found_through_glusterd(void)
 
 static void glusterd_start(void)
 {
-    check_equal(system("mount -t tmpfs x /var/lib/glusterd && mount -t tmpfs x /var/log && "
-                       "mount -t tmpfs x /run && mkdir -p /run/gluster /var/log/glusterfs/bricks"),
+    check_equal(system("mount -t tmpfs -o size=64m x /var/lib/glusterd && "
+                       "mount -t tmpfs -o size=256m x /var/log && "
+                       "mount -t tmpfs -o size=64m x /run && "
+                       "mkdir -p /run/gluster /var/log/glusterfs/bricks"),
                 0);
     check_equal(system(
                     "glusterd -N -L WARNING & "
