@@ -6,8 +6,8 @@ DESTDIR ?=
 REPO    ?= $(BUILD)/repo
 CHAOS_SECONDS ?= 3600
 
-.PHONY: all build docs deb repo rpm demo demo-cluster quick check release release-summary soak \
-    chaos bench bench-quick bench-ceiling applications scale install clean
+.PHONY: all build docs deb repo rpm demo demo-cluster quick check release release-summary queue \
+    queue-summary soak chaos bench bench-quick bench-ceiling applications scale install clean
 
 all: build
 
@@ -76,6 +76,13 @@ release: deps-soak
 
 release-summary:
 	python3 tests/run.py release --build $(BUILD) --summary
+
+# The parts outside a release's verdict, oldest result first.
+queue: deps-soak
+	python3 tests/run.py queue --build $(BUILD) $(RUN_LIMITS)
+
+queue-summary:
+	python3 tests/run.py queue --build $(BUILD) --summary
 
 # Searches with new seeds until it is interrupted.
 soak: deps-soak

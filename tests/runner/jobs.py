@@ -5,11 +5,13 @@ import shlex
 import shutil
 import sys
 
+from .parts import RECORDED_LEVELS
 from .schedule import Job
 
 CONTROL = os.path.join(os.path.dirname(os.path.abspath(__file__)), "control.py")
 # A part that takes longer is hung.
 LIMIT_S, LIMIT_FACTOR, LONG_LIMIT_S = 1200, 5, 10800
+COMPILER_MIB = 512
 
 INSTRUMENTED = ["-Dwerror=false", "-Db_lundef=false", "-Ddebug=false", "-Dc_args=-g1"]
 # gold links these large programs in a third of the time.
@@ -47,7 +49,7 @@ def build_job(base, build, parts, after):
         setup = shlex.join(["meson", "setup", folder, "--prefix=/usr", *options])
         command = f"{setup} && {command}"
     return Job(("build " + build).strip(), ["sh", "-c", command], 1, cores, LONG_LIMIT_S, env,
-               after, is_build=True)
+               after, is_build=True, memory=cores * COMPILER_MIB)
 
 
 def test_job(base, level, seed, part, after):
@@ -56,13 +58,14 @@ def test_job(base, level, seed, part, after):
             for word in shlex.split(part.run)]
     if argv[0].endswith(".py"):
         argv.insert(0, sys.executable)
-    if part.control and level in ("release", "soak"):
+    if part.control and level in RECORDED_LEVELS:
         argv = [sys.executable, CONTROL, part.control, *argv]
     env = {"MORTAR_BUILD": folder, "MORTAR_ROUNDS": "soak" if level == "soak" else "check",
            "MORTAR_SEED": str(seed), "MORTAR_TIMED": "1" if part.timed else "0",
            "PYTHONHASHSEED": "1", **BUILDS[part.build][1], **part.env}
     limit_s = LONG_LIMIT_S if level == "soak" else max(LIMIT_S, LIMIT_FACTOR * part.seconds)
-    return Job(part.name, argv, part.seconds, part.cpu, limit_s, env, after, part.alone)
+    return Job(part.name, argv, part.seconds, part.cpu, limit_s, env, after, part.alone,
+               memory=part.memory, guest=part.guest)
 
 
 def of(parts, base, level, seed):

@@ -7,8 +7,10 @@ import shlex
 import tomllib
 
 # Each level includes the parts of those before it.
-LEVELS = ["quick", "check", "area", "release", "soak"]
+LEVELS = ["quick", "check", "area", "release", "queue", "soak"]
+RECORDED_LEVELS = ("release", "queue", "soak")  # their runs are in the journal
 FUZZ_S, FUZZ_SOAK_S = 10, 60
+MEMORY_MIB, GUEST_MEMORY_MIB = 512, 3072    # of a part that declares none
 
 
 class Refused(Exception):
@@ -27,7 +29,8 @@ class Part:
     build: str = ""
     targets: tuple = ("all",)
     control: str = ""
-    rotation: str = ""
+    memory: int = MEMORY_MIB
+    guest: bool = False
     alone: bool = False
     timed: bool = False
     first: bool = False
@@ -42,9 +45,11 @@ def part_at(level, name, area, table):
     keys = {key: value for key, value in table.items() if key not in LEVELS}
     for lower in levels_up_to(level):
         keys.update(table.get(lower, {}))
+    if keys.get("guest"):
+        keys.setdefault("memory", GUEST_MEMORY_MIB)
     part = Part(name, area, **keys)
-    if part.level not in LEVELS or part.seconds <= 0 or part.cpu < 0:
-        raise ValueError("its level, seconds or cpu is invalid")
+    if part.level not in LEVELS or part.seconds <= 0 or part.cpu < 0 or part.memory <= 0:
+        raise ValueError("its level, seconds, cpu or memory is invalid")
     return part
 
 

@@ -1,66 +1,21 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""The budgets of a check and a release, and the parts that a seed selects for them.
+"""The budgets of a check and a release, and which parts a release leaves to the queue.
 
-Costs are CPU-seconds on two cores, which have 1,800 in 15 minutes and 14,400 in two hours. The
-budgets are lower, because the cores are not busy all the time.
+Costs are CPU-seconds on two cores, which have 1,800 in 15 minutes and 10,800 in 90. The budgets are
+lower, because the cores are not busy all the time.
 """
 import dataclasses
 
-from .parts import Refused
+from .parts import Refused, levels_up_to
 
 CORES = 2
-CHECK_BUDGET, RELEASE_BUDGET = 1400, 12500
+CHECK_BUDGET, RELEASE_BUDGET = 1400, 9400
 RELEASE_BUILDS = 1500   # the four builds of jobs.BUILDS
-TIMED_S = 600           # of wall time, for the parts whose time bounds are asserted
-# What one release spends on each group of variants.
-ROTATIONS = {
-    "emulated": 480,
-    "features": 230,
-    "guest": 100,
-    "integrations": 200,
-    "layouts": 110,
-    "openzfs": 420,
-    "posix": 320,
-    "sanitized": 260,
-    "upgrades": 470,
-    "variants": 300,
-}
+TIMED_SUFFIX = ", timed"
 
 
 def cost(part):
     return CORES * part.seconds if part.alone else part.cpu
-
-
-def shares(parts, size_of, budget):
-    """Divides the parts into shares that each fit the budget and are about equally large."""
-    for part in parts:
-        if size_of(part) > budget:
-            raise Refused(f"{part.name} is larger than its rotation's budget of {budget}")
-
-    def size(share):
-        return sum(map(size_of, share))
-
-    for count in range(1, len(parts) + 1):
-        result = [[] for _ in range(count)]
-        for part in sorted(parts, key=lambda part: (-size_of(part), part.name)):
-            min(result, key=size).append(part)
-        if max(map(size, result)) <= budget:
-            return result
-    return [[]]
-
-
-def rotation_shares(parts):
-    """For each rotation, its shares."""
-    for part in parts:
-        if part.rotation and (part.rotation not in ROTATIONS or part.timed):
-            raise Refused(f"{part.name}: a rotation is one of {', '.join(ROTATIONS)}, "
-                          "and its parts are not timed")
-    return [shares([part for part in parts if part.rotation == name], cost, budget)
-            for name, budget in ROTATIONS.items()]
-
-
-def timed_shares(parts):
-    return shares([part for part in parts if part.timed], lambda part: part.seconds, TIMED_S)
 
 
 def untimed(part):
@@ -72,23 +27,25 @@ def timed(part):
     return dataclasses.replace(part, alone=True) if part.timed else part
 
 
-def with_time_bounds(parts, seed):
-    """One share of the timed parts asserts its bounds. The others run like any part, except those
-    that must always run alone, which are left out."""
-    choices = timed_shares(parts)
-    share = choices[seed % len(choices)]
-    return [timed(part) if part in share else untimed(part) for part in parts
-            if part in share or not (part.timed and part.alone)]
+def is_in_release(part):
+    return part.level in levels_up_to("release") and not part.guest
 
 
-def release(parts, seed, changed=()):
-    """Consecutive seeds take consecutive shares, and so reach every part. The parts of the changed
-    areas run whatever the seed, and beyond the budget."""
-    due = [part for choices in rotation_shares(parts) for part in choices[seed % len(choices)]]
-    chosen = with_time_bounds([part for part in parts if not part.rotation or part in due], seed)
-    names = {part.name for part in chosen}
-    return chosen + [timed(part) for part in parts
-                     if part.area in changed and part.name not in names]
+def release(parts):
+    """The parts of the verdict. They share the machine, and so assert no time bounds."""
+    return [untimed(part) for part in parts if is_in_release(part)]
+
+
+def queue(parts):
+    """All other parts, and those of the verdict that have time bounds, again under another name."""
+    others = [part for part in parts if not is_in_release(part)]
+    again = [dataclasses.replace(part, name=part.name + TIMED_SUFFIX)
+             for part in parts if is_in_release(part) and part.timed]
+    return [timed(part) for part in others + again]
+
+
+def all_forms(parts):
+    return release(parts) + queue(parts)
 
 
 def check_cost(parts):
@@ -96,15 +53,7 @@ def check_cost(parts):
 
 
 def release_cost(parts):
-    """With the most expensive seed."""
-    def extra(part):
-        return cost(timed(part)) - (0 if part.alone else part.cpu)
-
-    always = [part for part in parts if not part.rotation and not (part.timed and part.alone)]
-    return (RELEASE_BUILDS + sum(map(cost, always))
-            + sum(max(sum(map(cost, share)) for share in choices)
-                  for choices in rotation_shares(parts))
-            + max(sum(map(extra, share)) for share in timed_shares(parts)))
+    return RELEASE_BUILDS + sum(map(cost, release(parts)))
 
 
 def enforce_budgets(check_parts, release_parts):

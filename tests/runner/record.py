@@ -1,20 +1,17 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""The record of a release run, which can be interrupted and resumed, also on a later commit.
+"""A release as the journal shows it. It can be interrupted and resumed, also on a later commit.
 
 A result stands until a part of its area has failed and the sources have changed since. Then the
 whole area runs again. A failure stands until the sources change, even if the part passes later.
 """
 import collections
-import fcntl
 import hashlib
-import json
 import os
 import random
-import re
 import subprocess
 
-from .parts import Refused
-from .results import FAILED, PASSED
+from .journal import suspects_line
+from .results import FAILED
 
 SEED_MAX = 1 << 30
 SOURCES = ("meson.build", "bench", "packaging", "scripts", "src", "tests")
@@ -48,61 +45,38 @@ def version(root):
             if "__pycache__" not in folder for name in names)])
 
 
-def save(path, text):
-    """Atomically, so that the run may be killed at any time."""
-    os.makedirs(os.path.dirname(path), exist_ok=True)
-    with open(path + ".new", "w", encoding="utf-8") as file:
-        file.write(text)
-        file.flush()
-        os.fsync(file.fileno())
-    os.replace(path + ".new", path)
-
-
-def keep_output(folder, label, result):
-    path = os.path.join(folder, re.sub(r"\W+", "-", f"{label} {result.name}") + ".log")
-    save(path, result.output)
-    return path
-
-
-def lock(folder):
-    """Returns a file that keeps other runs out while it is open."""
-    os.makedirs(folder, exist_ok=True)
-    file = open(os.path.join(folder, "lock"), "wb")
-    try:
-        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError as error:
-        file.close()
-        raise Refused(f"another run is using {folder}") from error
-    return file
+def result_lines(run):
+    yield f"{run['commit']} {run['verdict']}: {run['name']}" + (
+        f": seed {run['seed']}: {run['log']}" if "log" in run else "")
+    for text in run.get("expected_failures", ()):
+        yield f"{run['commit']} expected failure: {run['name']}: {text}"
 
 
 class Record:
-    def __init__(self, folder, commit):
-        self.folder, self.commit = folder, commit
-        self.path, self.seed, self.runs = os.path.join(folder, "results.json"), None, []
-        if os.path.exists(self.path):
-            with open(self.path, encoding="utf-8") as file:
-                stored = json.load(file)
-            self.seed, self.runs = stored["seed"], stored["runs"]
+    """The latest release, judged for the sources that `commit` names."""
 
-    def write(self):
-        save(self.path, json.dumps({"seed": self.seed, "runs": self.runs}, indent=1))
+    def __init__(self, journal, commit=None):
+        self.journal, self.commit = journal, commit or journal.commit
+
+    def events(self, kind):
+        """Since the release began."""
+        events = self.journal.events
+        began = [at for at, event in enumerate(events) if event["event"] == "release"]
+        return [event for event in events[began[-1]:] if event["event"] == kind] if began else []
+
+    @property
+    def seed(self):
+        return next((event["seed"] for event in self.events("release")), None)
+
+    @property
+    def runs(self):
+        return [run for run in self.events("result") if run["level"] == "release"]
 
     def begin(self, seed=None):
-        """By default the seed follows the previous one, so that the rotations advance."""
+        """By default the seed follows the previous one, so that each release tries new cases."""
         if seed is None:
             seed = random.randrange(1, SEED_MAX) if self.seed is None else self.seed + 1
-        self.seed, self.runs = seed, []
-        self.write()
-
-    def add(self, part, result):
-        run = {"name": part.name, "area": part.area, "commit": self.commit,
-               "verdict": result.verdict, "seconds": round(result.seconds),
-               "cpu": round(result.cpu)}
-        if result.verdict != PASSED:
-            run["log"] = keep_output(self.folder, f"{self.seed} {len(self.runs)}", result)
-        self.runs.append(run)
-        self.write()
+        self.journal.add("release", seed=seed)
 
     def standing(self):
         """For each part that has one, the run that counts."""
@@ -134,17 +108,18 @@ class Record:
         """It was completed, and the sources have changed since."""
         if not self.runs or self.runs[-1]["commit"] == self.commit:
             return False
-        return Record(self.folder, self.runs[-1]["commit"]).state(parts) == "green"
+        return Record(self.journal, self.runs[-1]["commit"]).state(parts) == "green"
 
     def summary(self, parts):
-        """Yields a line for each result and each earlier failure, and then the totals."""
+        """Yields a line for each result, earlier failure and crash, and then the totals."""
         standing = self.standing()
-        for name, run in sorted(standing.items(), key=lambda item: ("log" in item[1], item[0])):
-            yield f"{run['commit']} {run['verdict']}: {name}" + (
-                ": " + run["log"] if "log" in run else "")
+        for run in sorted(standing.values(), key=lambda run: ("log" in run, run["name"])):
+            yield from result_lines(run)
         for run in self.runs:
             if run["verdict"] == FAILED and run is not standing.get(run["name"]):
                 yield f"{run['commit']} failed earlier: {run['name']}: {run['log']}"
+        yield from map(suspects_line, self.events("stop") + self.events("crash"))
+        yield from self.journal.unfinished_lines()
         commits = collections.Counter(run["commit"] for run in standing.values())
         counts = [f"{count} results from {commit}" for commit, count in commits.items()]
         yield (f"release with seed {self.seed}: {self.state(parts)}; "

@@ -9,6 +9,7 @@ SUMMARY = re.compile(r"^(?:\S+: )?(\d+) passed, (\d+) failed(?:, (\d+) skipped)?
 MESON_COUNTS = [re.compile(rf"^(?:{words}):\s+(\d+)", re.MULTILINE)
                 for words in ("Ok", "Fail|Unexpected Pass|Timeout", "Skipped")]
 FAILURE = re.compile(r"^FAIL.*", re.MULTILINE)
+EXPECTED_FAILURE = re.compile(r"^xfail +(.*)", re.MULTILINE)   # see Test.expected_failure
 GLUSTERFS_MARK = "[GlusterFS "              # harness.py puts it in the line of such a failure
 CONTROL_MARK = "with GlusterFS alone: "     # control.py puts it before that run's failures
 SCRATCH = re.compile(r"/mortar-\w+-\w{8}")
@@ -16,7 +17,7 @@ SCRATCH = re.compile(r"/mortar-\w+-\w{8}")
 VAGUE = re.compile("the test itself broke|the test process died|over its time limit")
 
 # What is shown of a part that passes: what it left out, and what it measured.
-SHOWN = re.compile(r"^(?:seeds |skip |FAIL)|promised are|are allowed|grown by")
+SHOWN = re.compile(r"^(?:seeds |skip |xfail |FAIL)|promised are|are allowed|grown by")
 SHOWN_MAX = 20000       # of a failed part's output; of what came before, what follows a FAIL
 EARLY = re.compile(r"^FAIL.*(?:\n(?!FAIL).*){0,30}", re.MULTILINE)
 REASONS_MAX = 12        # lines that are repeated at the end, where a log is often read
@@ -34,6 +35,10 @@ class Result:
     cpu: float
     declared_cpu: float
     is_build: bool
+
+    @property
+    def expected_failures(self):
+        return EXPECTED_FAILURE.findall(self.output)
 
 
 def counts_of(outcome):

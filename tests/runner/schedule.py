@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Runs programs in parallel, by their declared wall and CPU time.
+"""Runs programs in parallel, by their declared wall time, CPU time and memory.
 
 Jobs start in their order while the expected demand fits the machine, so many jobs that mostly wait
 run beside a few that compute. If the processors are idle nevertheless, a further job starts.
+Memory is never overcommitted, and only one job at a time has a guest or a container.
 """
 import contextlib
 import dataclasses
 import os
+import pathlib
 import queue
 import signal
 import subprocess
@@ -19,6 +21,7 @@ IDLE_OVERCOMMIT = 2.2   # the same, while the processors are idle
 IDLE_SHARE = 0.2        # of their time, from which they count as idle
 SAMPLE_S = 1.5
 DEMAND_MIN = 0.15       # even a job that sleeps has bursts
+MEMORY_SHARE = 0.75     # of the memory, for the jobs
 STOP_S = 40             # from SIGTERM to SIGKILL
 
 
@@ -33,6 +36,8 @@ class Job:
     after: "Job | None" = None      # must have succeeded first
     alone: bool = False
     is_build: bool = False
+    memory: int = 0                 # MiB
+    guest: bool = False
 
     @property
     def demand(self):
@@ -66,6 +71,24 @@ class Processors:
             return False
         self.sampled, self.idle_s = time.monotonic(), self.read_idle_s()
         return self.idle_s - before_s > IDLE_SHARE * span_s * self.count
+
+
+def cgroup_memory_limits(root):
+    """In bytes, of our cgroup and of those above it, in either version of the hierarchy."""
+    for line in pathlib.Path(root, "proc/self/cgroup").read_text(encoding="utf-8").splitlines():
+        _, controllers, path = line.split(":", 2)
+        if controllers and "memory" not in controllers.split(","):
+            continue
+        name, own = "memory.limit_in_bytes" if controllers else "memory.max", pathlib.Path(path[1:])
+        top = pathlib.Path(root, "sys/fs/cgroup", controllers)
+        for group in own, *own.parents:
+            with contextlib.suppress(OSError, ValueError):      # no controller, or "max"
+                yield int((top / group / name).read_bytes())
+
+
+def usable_memory_mib(root="/"):
+    installed = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    return MEMORY_SHARE * (min([installed, *cgroup_memory_limits(root)]) >> 20)
 
 
 def signal_group(process, number):
@@ -129,12 +152,19 @@ def fits(job, running, capacity):
     return not running or sum(one.demand for one in [job, *running]) <= capacity
 
 
-def run(jobs, due=None):
+def host_has_room(job, running, memory_mib):
+    """A job that declares more memory than there is runs by itself."""
+    together = [job, *running]
+    return not running or (sum(one.memory for one in together) <= memory_mib
+                           and sum(one.guest for one in together) <= 1)
+
+
+def run(jobs, due=None, before_start=lambda job: None):
     """Yields an Outcome for each job that starts. Closing the generator ends those that run.
 
     A job does not start if the one before it failed, or if it is expected to end after `due`."""
     waiting, running, succeeded = list(jobs), {}, {None}
-    processors, outcomes = Processors(), queue.Queue()
+    processors, outcomes, memory_mib = Processors(), queue.Queue(), usable_memory_mib()
 
     def may_start(job):
         return job.after in succeeded and (not due or time.monotonic() + job.seconds <= due)
@@ -143,11 +173,14 @@ def run(jobs, due=None):
         while True:
             is_idle = processors.were_idle()
             for job in list(filter(may_start, waiting)):
+                if not host_has_room(job, running, memory_mib):
+                    continue
                 if not fits(job, running, OVERCOMMIT * processors.count):
                     if not (is_idle and fits(job, running, IDLE_OVERCOMMIT * processors.count)):
                         continue
                     is_idle = False
                 waiting.remove(job)
+                before_start(job)
                 with signals_deferred():
                     running[job] = start(job, outcomes)
             if not running:

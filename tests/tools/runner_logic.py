@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""The runner's decisions: budgets, rotation, what a resumed release repeats, and what is cached."""
+"""The runner's decisions: budgets, the queue, crashes, resumed releases, and what is cached."""
+import contextlib
+import io
 import os
 import pathlib
 import re
@@ -13,13 +15,17 @@ import unittest
 TESTS = pathlib.Path(__file__).resolve().parents[1]
 sys.path[1:1] = [str(TESTS), str(TESTS / "style")]
 import passed
-from runner import changes, parts, plan, record, results
+from runner import jobs, journal, parts, plan, record, results, schedule, standing_queue
 from runner.results import FAILED, GLUSTERFS, PASSED
 
 # Other distributions, GlusterFS against itself, benchmarks, and a million files.
 SOAK_ONLY = {"tests/packaging/rpms.py", "tests/packaging/debian13.py", "tests/interop/c_genuine.py",
              "bench/console_cost.py", "bench/server_cpu.py", "bench/commands.py",
              "bench/links.py", "bench/limping_disk.py", "tests/heal/long_backlog.py"}
+BOOTS = re.compile(r"(machine\.(Guest|Console)|roce\.Host|guest\.run_cases|bare\.System"
+                   r"|booted_host\.booted|\bContainer\(test)\b")
+# Options that a variable holds are taken on trust.
+UNSIZED_TMPFS = re.compile(r'-t[", ]+tmpfs\b(?![", ]+-o[", ]+([\w,="]*size=|options\b)).*')
 
 
 def part(name, cpu=1, **keys):
@@ -39,6 +45,14 @@ class Case(unittest.TestCase):
     def setUp(self):
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
+    def journal(self, commit="one"):
+        """Reads it as a new run does."""
+        return journal.Journal(self.dir, commit)
+
+    def add(self, history, name, verdict=PASSED, level="release", output="output"):
+        history.add_result(part(name), results.Result(name, verdict, [], output, 1, 1, 1, False),
+                           level, 7)
+
 
 class Declarations(unittest.TestCase):
     def test_a_level_overrides_keys_from_there_on(self):
@@ -50,7 +64,8 @@ class Declarations(unittest.TestCase):
 
     def test_mistakes_are_refused(self):
         table = {"run": "true", "level": "check", "seconds": 1, "cpu": 1}
-        for mistake in ({"level": "weekly"}, {"seconds": 0}, {"typo": 1}, {"soak": {"typo": 1}}):
+        for mistake in ({"level": "weekly"}, {"seconds": 0}, {"memory": 0}, {"typo": 1},
+                        {"soak": {"typo": 1}}):
             with self.assertRaises((TypeError, ValueError), msg=mistake):
                 parts.part_at("soak", "a", "a", {**table, **mistake})
 
@@ -60,10 +75,26 @@ class Declarations(unittest.TestCase):
                 program = shlex.split(one.run)[0]
                 self.assertTrue(not program.endswith(".py") or os.path.exists(program), one.name)
 
-    def test_releases_reach_every_program(self):
-        everything = parts.load("release")
-        reached = {name for seed in range(20) for name in programs(plan.release(everything, seed))}
+    def test_the_release_and_the_queue_reach_every_program(self):
+        reached = programs(plan.all_forms(parts.load("queue")))
         self.assertEqual(programs(parts.load("soak")) - reached - SOAK_ONLY, set())
+
+    def test_no_two_forms_have_one_name(self):
+        every = names(plan.all_forms(parts.load("soak")))
+        self.assertEqual(every, sorted(set(every)))
+
+    def test_a_program_that_boots_something_has_a_guest_part(self):
+        soak = parts.load("soak")
+        booting = {name for name in programs(soak) if name.endswith(".py")
+                   and BOOTS.search(pathlib.Path(name).read_text(encoding="utf-8"))}
+        self.assertIn("tests/packaging/systemd.py", booting)
+        self.assertEqual(booting - programs(one for one in soak if one.guest), set())
+
+    def test_every_tmpfs_has_a_size(self):
+        """machine.py mounts its own inside a guest."""
+        sources = {*TESTS.glob("*/**/*.py"), *TESTS.glob("*/**/*.c")} - {TESTS / "lib/machine.py"}
+        self.assertEqual([f"{path}: {found[0]}" for path in sources for found in
+                          UNSIZED_TMPFS.finditer(path.read_text(encoding="utf-8"))], [])
 
     def test_a_program_with_time_bounds_has_a_timed_part(self):
         soak = parts.load("soak")
@@ -86,41 +117,27 @@ class Budgets(unittest.TestCase):
     def test_a_part_that_runs_alone_costs_all_cores(self):
         self.assertEqual(plan.check_cost([part("a", 1, seconds=50, alone=True)]), 100)
 
-    def test_no_seed_costs_more_than_is_declared(self):
-        everything = parts.load("release")
-        for seed in range(40):
-            self.assertLessEqual(
-                plan.RELEASE_BUILDS + sum(map(plan.cost, plan.release(everything, seed))),
-                plan.release_cost(everything))
+    def test_the_queue_costs_a_release_nothing(self):
+        some = [part("a", 5, timed=True), part("b", 9000, level="queue"), part("c", 9, guest=True)]
+        self.assertEqual(plan.release_cost(some), plan.RELEASE_BUILDS + 5)
 
     def test_a_time_limit_takes_the_first_parts_that_fit(self):
         some = [part("long", 61), part("a", 60), part("b", 50), part("c", 20), part("d", 10)]
         self.assertEqual(names(plan.within(some, 60, cores=2)), ["a", "b", "d"])
 
 
-class Rotation(unittest.TestCase):
-    def test_consecutive_seeds_reach_every_variant_once(self):
-        variants = [part(f"v{n}", plan.ROTATIONS["posix"] // 2, rotation="posix") for n in range(6)]
-        chosen = [names(plan.release([part("always"), *variants], seed)) for seed in (41, 42, 43)]
-        self.assertEqual([len(one) for one in chosen], [3, 3, 3])
-        self.assertEqual(sorted(sum(chosen, [])), ["always"] * 3 + names(variants))
+class Selection(unittest.TestCase):
+    def test_a_part_is_in_the_release_or_in_the_queue(self):
+        some = [part(level, level=level) for level in ("quick", "area", "release", "queue")]
+        some.append(part("guest", level="area", guest=True))
+        self.assertEqual([names(plan.release(some)), names(plan.queue(some))],
+                         [["area", "quick", "release"], ["guest", "queue"]])
 
-    def test_the_order_of_declarations_does_not_matter(self):
-        everything = parts.load("release")
-        self.assertEqual(names(plan.release(everything, 5)),
-                         names(plan.release(everything[::-1], 5)))
-
-    def test_an_unknown_rotation_or_an_oversized_variant_is_refused(self):
-        for wrong in (part("a", rotation="typo"), part("a", 10000, rotation="posix")):
-            with self.assertRaises(parts.Refused):
-                plan.release([wrong], 1)
-
-    def test_time_bounds_are_asserted_alone_and_in_turn(self):
-        some = [part("a", plan.TIMED_S, timed=True),
-                part("b", plan.TIMED_S, timed=True, alone=True)]
-        self.assertEqual([[(one.name, one.timed, one.alone) for one in plan.release(some, seed)]
-                          for seed in (0, 1)],
-                         [[("a", True, True)], [("a", False, False), ("b", True, True)]])
+    def test_time_bounds_are_asserted_alone_and_in_the_queue(self):
+        some = [part("a", timed=True), part("b", timed=True, level="queue")]
+        self.assertEqual([[(one.name, one.timed, one.alone) for one in forms]
+                          for forms in (plan.release(some), plan.queue(some))],
+                         [[("a", False, False)], [("b", True, True), ("a, timed", True, True)]])
 
     def test_marked_parts_start_first_and_lone_ones_last(self):
         some = [part("lone", 99, alone=True), part("short", 2), part("long", 9),
@@ -129,32 +146,97 @@ class Rotation(unittest.TestCase):
                          ["marked", "long", "short", "lone"])
 
 
-class ChangedAreas(Case):
-    def areas(self, path):
-        return changes.areas_of(path, {one.area for one in parts.load("release")})
+class Host(Case):
+    def has_room(self, *tables):
+        """For the first part beside the others, in 4,096 MiB."""
+        common = {"run": "true", "level": "queue", "seconds": 1, "cpu": 1}
+        first, *others = [jobs.test_job("build", "queue", 1, parts.part_at(
+            "queue", "a", "a", {**common, **table}), None) for table in tables]
+        return schedule.host_has_room(first, others, 4096)
 
-    def test_their_parts_run_with_every_seed(self):
-        everything = parts.load("release")
-        wanted = {one.name for one in everything if one.area in ("georep", "jobs", "links")}
-        for seed in range(8):
-            chosen = names(plan.release(everything, seed, {"georep", "jobs", "links"}))
-            self.assertEqual((wanted - set(chosen), len(chosen)), (set(), len(set(chosen))))
+    def test_memory_is_not_overcommitted(self):
+        self.assertTrue(self.has_room({"memory": 4096 - parts.MEMORY_MIB}, {}))
+        self.assertFalse(self.has_room({"memory": 4097 - parts.MEMORY_MIB}, {}))
+        self.assertFalse(self.has_room({"guest": True}, {"memory": 2048}))
+        self.assertTrue(self.has_room({"memory": 9999}))
 
-    def test_a_path_has_the_areas_that_it_names(self):
-        self.assertEqual(self.areas("src/mgmt/features/georep/points/promote.c"),
-                         {"mgmt", "georep"})
-        self.assertEqual(self.areas("src/job/job.c"), {"jobs"})
-        self.assertEqual(self.areas("tests/parts/quota.toml"), {"quota"})
+    def test_one_guest_runs_at_a_time(self):
+        guest = {"guest": True, "memory": 1}
+        self.assertEqual([self.has_room(guest, {}), self.has_room({}, guest),
+                          self.has_room(guest, {}, guest)], [True, True, False])
 
-    def test_every_source_has_an_area(self):
-        known = {one.area for one in parts.load("release")}
-        self.assertEqual({area for value in changes.ALIASES.values() for area in value.split()}
-                         - known, set())
-        self.assertEqual([path for path in pathlib.Path("src").glob("*/**/*.c")
-                          if not changes.areas_of(path, known)], [])
+    def test_the_lowest_limit_of_a_cgroup_counts(self):
+        for line, files in (("0::/a/b", {"a/memory.max": 400 << 20, "a/b/memory.max": "max"}),
+                            ("5:pids:/\n4:memory:/a", {"memory/a/memory.limit_in_bytes": 400 << 20,
+                                                       "memory/memory.limit_in_bytes": 1 << 62})):
+            texts = {"sys/fs/cgroup/" + name: text for name, text in files.items()}
+            for name, text in {"proc/self/cgroup": line, **texts}.items():
+                (self.dir / name).parent.mkdir(parents=True, exist_ok=True)
+                (self.dir / name).write_text(f"{text}\n")
+            self.assertEqual(schedule.usable_memory_mib(self.dir), 300, line)
 
-    def test_without_history_all_have_changed(self):
-        self.assertEqual(changes.changed_areas(self.dir, [part("a/x"), part("b/y")]), {"a", "b"})
+
+class Crashes(Case):
+    def next_run(self):
+        """Returns what it prints when it begins."""
+        with contextlib.redirect_stdout(io.StringIO()) as output, self.journal("two").writing():
+            return output.getvalue()
+
+    def test_the_next_run_names_what_was_running(self):
+        history = self.journal()
+        for name in "build", "a", "b", "c":
+            history.add("start", name=name)
+        history.add("built", name="build")
+        self.add(history, "b")
+        self.assertRegex(self.next_run(), r"^one crashed after .* UTC; running then: a; c\n$")
+        self.add(self.journal(), "a")
+        self.assertEqual(self.next_run(), "")
+
+    def test_an_interruption_has_suspects_but_is_no_crash(self):
+        history = self.journal()
+        with self.assertRaises(KeyboardInterrupt), history.writing():
+            history.add("start", name="a")
+            raise KeyboardInterrupt
+        self.assertRegex(self.next_run(), r"^one was interrupted at .*; running then: a\n$")
+        self.assertEqual(standing_queue.verdicts(self.journal(), [part("a")]), [None])
+
+    def test_part_of_a_line_loses_nothing_else(self):
+        self.add(self.journal(), "a")
+        with open(self.dir / "journal", "ab") as file:
+            file.write(b'{"event": "res\0\0\xff')
+        before = (self.dir / "journal").read_bytes()
+        self.add(self.journal(), "b")
+        self.assertEqual([event["name"] for event in self.journal().events], ["a", "b"])
+        self.assertTrue((self.dir / "journal").read_bytes().startswith(before))
+
+
+class Queue(Case):
+    PARTS = [part(name) for name in "abcd"]
+
+    def order(self):
+        return "".join(one.name for one in standing_queue.oldest_first(self.journal(), self.PARTS))
+
+    def test_the_oldest_result_is_first_whichever_run_gave_it(self):
+        self.add(self.journal(), "c", level="queue")
+        self.add(self.journal(), "a", FAILED, level="soak")
+        self.add(self.journal(), "b")
+        self.assertEqual(self.order(), "dcab")
+        self.add(self.journal(), "c", level="queue")
+        self.assertEqual(self.order(), "dabc")
+
+    def test_the_suspect_of_a_crash_goes_to_the_back(self):
+        self.add(self.journal(), "b", level="queue")
+        self.journal().add("start", name="a")
+        with contextlib.redirect_stdout(io.StringIO()), self.journal().writing():
+            self.assertEqual(self.order(), "cdba")
+
+    def test_the_summary_gives_each_age(self):
+        history = self.journal()
+        self.add(history, "a", output="xfail zeros (seen 2 times)\n1 passed, 0 failed\n")
+        history.events[-1]["time"] -= 3 * standing_queue.DAY_S
+        self.assertEqual(list(standing_queue.summary(history, self.PARTS[:2])),
+                         ["never ran: b", "3.0 days ago, one passed: a",
+                          "3.0 days ago, one expected failure: a: zeros (seen 2 times)"])
 
 
 class Resuming(Case):
@@ -162,12 +244,11 @@ class Resuming(Case):
 
     def on(self, commit, **verdicts):
         """Opens the record as a new run does, and adds results."""
-        kept = record.Record(str(self.dir), commit)
+        kept = record.Record(self.journal(commit))
         if kept.seed is None:
             kept.begin(7)
         for name, verdict in verdicts.items():
-            name = name.replace("_", "/")
-            kept.add(part(name), results.Result(name, verdict, [], "output", 1, 1, 1, False))
+            self.add(kept.journal, name.replace("_", "/"), verdict)
         return kept
 
     def pending(self, commit):
@@ -205,6 +286,13 @@ class Resuming(Case):
         self.assertFalse(self.on("two", heal_a=PASSED, heal_b=PASSED)
                          .is_finished_earlier(self.PARTS))
         self.assertTrue(self.on("three").is_finished_earlier(self.PARTS))
+
+    def test_the_queue_and_the_soak_do_not_enter_the_verdict(self):
+        history = self.on("one", heal_a=PASSED, nfs_a=PASSED).journal
+        self.add(history, "heal/c", FAILED, level="queue")
+        self.add(history, "heal/b", level="soak")
+        self.assertEqual((self.pending("two"), self.on("one").state(self.PARTS)),
+                         (["heal/b", "nfs/b"], "incomplete"))
 
     def test_the_next_release_has_the_next_seed(self):
         self.on("one", heal_a=PASSED).begin()

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A release resumes, keeps to its time and names GlusterFS's failures; a soak goes on. The real
-runner runs on a small tree whose parts are shell commands."""
+"""A release resumes, keeps to its time and names GlusterFS's failures; the queue takes turns; a
+soak goes on. The real runner runs on a small tree whose parts are shell commands."""
 import json
 import os
 import re
@@ -36,6 +36,15 @@ def story(test):
     test.equal([0] * 200 + [eval(test.args.result)], test.scratch, "a long result")
 harness.main(story, "", lambda parser: parser.add_argument("result"))
 """
+KNOWN = f"""
+import sys
+sys.path.insert(0, {TESTS + "/lib"!r})
+import harness
+def story(test):
+    test.ok("the rest")
+    test.expected_failure(2, "zeros")
+harness.main(story)
+"""
 CASES = f"""
 import sys
 sys.path.insert(0, {TESTS + "/lib"!r})
@@ -67,7 +76,8 @@ class Tree:
             text += f"[{name}]\n" + "".join(f"{key} = {json.dumps(value)}\n"
                                             for key, value in keys.items())
         harness.write_text(self.dir + "/tests/parts/all.toml", text)
-        self.argv = [sys.executable, self.dir + "/tests/run.py", "release"]
+        self.argv = ["env", "MORTAR_RESULTS=" + test.fresh_dir("results"), sys.executable,
+                     self.dir + "/tests/run.py", "release"]
 
     def run(self, *args):
         """The status, the parts that were started, and the state in the summary."""
@@ -112,6 +122,58 @@ def a_killed_release_is_resumed(test):
         run.send_signal(signal.SIGTERM)
     harness.write_text(tree.dir + "/build/go", "")
     test.equal(tree.run(), (0, ["b"], "green"), "only the unfinished part runs")
+    test.check("crashed" not in tree.result.text, "an interruption is no crash")
+
+
+def results_outlive_the_tree_and_a_crash(test):
+    def checkout():
+        return Tree(test, a=PASS, b=(f"test -e build/go || kill -KILL $PPID; {PASS}",
+                                     {"alone": True}))
+
+    first, second = checkout(), checkout()
+    second.argv[1] = first.argv[1]
+    test.equal(first.run()[:2], (-signal.SIGKILL, ["a", "b"]), "the runner dies")
+    shutil.rmtree(first.dir)
+    second.run("--summary")
+    test.check("cut off by a crash: b" in second.result.text, "the summary names the suspect")
+    harness.write_text(second.dir + "/build/go", "")
+    test.equal(second.run(), (0, ["b"], "green"), "another checkout goes on")
+    test.check("running then: b\n" in second.result.text, "and names it too")
+
+
+def the_queue_takes_what_a_release_leaves(test):
+    queued = {"level": "queue", "seconds": 40, "cpu": 40 * len(os.sched_getaffinity(0))}
+    tree = Tree(test, a=PASS, b=(PASS, queued), c=("false", queued),
+                d=(PASS, {**queued, "level": "area", "guest": True}))
+    test.equal(tree.run(), (0, ["a"], "green"), "the release")
+    tree.argv[-1] = "queue"
+    test.equal([tree.run("--minutes", "1")[:2] for _ in range(4)],
+               [(0, ["b"]), (1, ["c"]), (0, ["d"]), (0, ["b"])], "runs with time for one part")
+    test.equal((tree.run("--summary")[:2], tree.last_line()),
+               ((1, []), "2 passed, 1 failed, 0 skipped"), "its summary")
+    tree.argv[-1] = "release"
+    test.equal(tree.run("--summary"), (0, [], "green"), "the verdict stands")
+    test.check("1 last failed" in tree.result.text, "and mentions the queue's failure")
+    test.equal(tree.run("--only", "c"), (1, ["c"], "red"), "a named part joins the verdict")
+
+
+def guests_and_large_parts_do_not_overlap(test):
+    exclusive = f"mkdir build/busy && sleep 0.3 && rmdir build/busy && {PASS}"
+    for keys in {"guest": True, "memory": 1}, {"memory": 1 << 30}:
+        both = (exclusive, {"level": "queue", **keys})
+        tree = Tree(test, a=both, b=both)
+        tree.argv[-1] = "queue"
+        test.equal(tree.run()[:2], (0, ["a", "b"]), str(keys))
+
+
+def an_expected_failure_is_listed(test):
+    home = test.fresh_dir("known")
+    harness.write_text(home + "/known.py", KNOWN)
+    tree = Tree(test, a=f"MORTAR_TEST_DIR={home} {sys.executable} {home}/known.py")
+    test.equal(tree.run(), (0, ["a"], "green"), "the part passes")
+    test.check("xfail zeros (seen 2 times)" in tree.result.text, "the run shows it")
+    tree.run("--summary")
+    test.check("expected failure: a: zeros (seen 2 times)" in tree.result.text, "and the summary")
 
 
 def a_failure_stands_until_the_sources_change(test):
@@ -146,14 +208,14 @@ def a_check_counts_parts_and_keeps_its_budget(test):
     test.check("1401 of 1400" in tree.result.text, tree.result.text)
 
 
-def only_timed_parts_of_a_release_assert_time_bounds(test):
-    tells = "echo timed $MORTAR_TIMED >>build/told; " + PASS
+def only_timed_parts_of_the_queue_assert_time_bounds(test):
+    tells = "echo $MORTAR_TIMED >>build/told; " + PASS
     tree = Tree(test, a=(tells, {"level": "check", "timed": True}), b=(tells, {"level": "check"}))
-    tree.run()
-    tree.argv[-1] = "check"
-    tree.run()
+    for level in "release", "check", "queue":
+        tree.argv[-1] = level
+        tree.run()
     with open(tree.dir + "/build/told", encoding="ascii") as lines:
-        test.equal(lines.read().split()[1::2], list("0100"), "in the release, then in the check")
+        test.equal(lines.read().split(), list("00001"), "in the release, the check and the queue")
 
 
 def a_soak_goes_on_with_new_seeds(test):
@@ -204,7 +266,7 @@ def a_selection_that_matches_nothing_fails(test):
     env = {"MORTAR_TEST_DIR": tree.dir}
     test.check("2 passed" in test.run([*cases, "first"], env=env).text, "one case is selected")
     for argv in ([*runner, "check", "--only", "a", "--only", "typo"],
-                 [*runner, "release", "--only", "typo"],
+                 [*runner, "release", "--only", "typo"], [*runner, "queue", "--only", "typo"],
                  [*runner, "soak", "--only", "typo"], [*runner, "quick", "--area", "typo"],
                  [*cases, "typo"], [*cases, "first|typo"],
                  [test.tool("posix-cases"), "--list", "--only", "*", "--only", "typo"]):
@@ -216,7 +278,9 @@ def scenario(test):
     for check in (limited_runs_add_up_to_one_release, a_killed_release_is_resumed,
                   a_failure_stands_until_the_sources_change, a_broken_build_fails_the_run,
                   a_check_counts_parts_and_keeps_its_budget,
-                  only_timed_parts_of_a_release_assert_time_bounds, a_soak_goes_on_with_new_seeds,
+                  results_outlive_the_tree_and_a_crash, the_queue_takes_what_a_release_leaves,
+                  guests_and_large_parts_do_not_overlap, an_expected_failure_is_listed,
+                  only_timed_parts_of_the_queue_assert_time_bounds, a_soak_goes_on_with_new_seeds,
                   a_crash_counts_against_whoever_crashed,
                   a_wrong_result_is_glusterfs_s_only_if_it_gives_the_same_alone,
                   an_area_has_the_parts_that_the_check_leaves_to_it,
