@@ -9,8 +9,21 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include "core/env_local.h"
+
+/* Not through PATH: the caller's may lack it, or lead through the mount. */
+static const char *helper_find(void)
+{
+    static const char *const places[] = { "/run/wrappers/bin/fusermount3", "/bin/fusermount3",
+                                          "/usr/local/bin/fusermount3" };
+
+    for (size_t i = 0; i < ARRAY_SIZE(places); i++)
+        if (access(places[i], X_OK) == 0)
+            return places[i];
+    return "/usr/bin/fusermount3";
+}
 
 /* The helper gets `channel`, unless that is -1, as its standard input. */
 static int helper_run(const char *option, const char *mountpoint, int channel)
@@ -24,7 +37,7 @@ static int helper_run(const char *option, const char *mountpoint, int channel)
     posix_spawn_file_actions_init(&actions);
     int ret = channel < 0 ? 0 : posix_spawn_file_actions_adddup2(&actions, channel, STDIN_FILENO);
     if (ret == 0)
-        ret = posix_spawnp(&child, argv[0], &actions, NULL, argv, environment);
+        ret = posix_spawn(&child, helper_find(), &actions, NULL, argv, environment);
     posix_spawn_file_actions_destroy(&actions);
     if (ret != 0)
         return -ret;

@@ -40,16 +40,25 @@ enum {
 };
 
 /* $1 is the process. The shell acts only while that is the owner (recovery/owner.h). It tries again
- * if the new process crashes before it has taken over. */
-static const char script[] = "trap : ABRT; read line <&3; me=$1\n"
-                             "eval \"set -- $MORTAR_RECOVERY\"; unset MORTAR_RECOVERY\n"
-                             "look() { owner=${me}e; read owner </proc/self/fd/5; }\n"
-                             "for try in 1 2 3; do\n"
-                             "look; [ $owner = ${me}r ] || break\n"
-                             "\"$@\" </dev/null >/dev/null 2>&1\n"
-                             "case $? in 134|135|137|139) ;; *) break; esac\n"
-                             "done\n"
-                             "look; case $owner in $me?) echo 1 >&4; esac";
+ * if the new process crashes before it has taken over. A status above 128 of `read` is a signal or
+ * a timeout, and not the end of the pipe. */
+static const char script[] =
+    "trap crashed=1 ABRT; me=$1\n"
+    "until [ \"$crashed\" ] || { read line <&3; [ $? -le 128 ]; }; do :; done\n"
+    "eval \"set -- $MORTAR_RECOVERY\"; unset MORTAR_RECOVERY\n"
+    "look() { owner=${me}e; read owner </proc/self/fd/5; }\n"
+    "restore() {\n"
+    "mortar_n=0\n"
+    "while eval \"mortar_kept=\\$MORTAR_KEPT_$mortar_n\"; [ \"$mortar_kept\" ]; do\n"
+    "unset MORTAR_KEPT_$mortar_n; mortar_n=$((mortar_n + 1)); command export \"$mortar_kept\"\n"
+    "done\n"
+    "}\n"
+    "for try in 1 2 3; do\n"
+    "look; [ $owner = ${me}r ] || break\n"
+    "(restore; exec \"$@\") </dev/null >/dev/null 2>&1\n"
+    "case $? in 134|135|137|139) ;; *) break; esac\n"
+    "done\n"
+    "look; case $owner in $me?) echo 1 >&4; esac";
 
 static const int crash_signals[] = { SIGABRT, SIGBUS, SIGSEGV };
 
@@ -119,35 +128,40 @@ static int shell_spawn(char **environment)
     char pid[16];
     char *argv[] = { "sh", "-c", (char *)script, "fuse-guard", pid, NULL };
     posix_spawnattr_t attr;
-    sigset_t blocked;
+    sigset_t blocked, all;
 
     snprintf(pid, sizeof(pid), "%07d", getpid());
     sigemptyset(&blocked);
     sigaddset(&blocked, SIGHUP);
     sigaddset(&blocked, SIGINT);
     sigaddset(&blocked, SIGTERM);
+    sigfillset(&all);
     posix_spawnattr_init(&attr);
+    posix_spawnattr_setsigdefault(&attr, &all);
     posix_spawnattr_setsigmask(&attr, &blocked);
-    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK);
+    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
     const int ret = posix_spawn(&guard.shell, "/bin/sh", NULL, &attr, argv, environment);
     posix_spawnattr_destroy(&attr);
     return -ret;
 }
 
+/* Shells obey variables such as TMOUT and SHELLOPTS. So the process's own travel under other names,
+ * and the script restores them only for the new process. */
 static int shell_start(void)
 {
     const char *command = guard.config->command;
-    AUTO_FREE char *variable = NULL;
-    size_t count = 0;
+    size_t count = 0, made = 0;
 
     while (command && environ[count])
         count++;
     AUTO_FREE char **environment = calloc(count + 2, sizeof(*environment));
-    if (!environment || asprintf(&environment[count], "MORTAR_RECOVERY=%s", command ?: "") < 0)
-        return -ENOMEM;
-    variable = environment[count];
-    memcpy(environment, environ, count * sizeof(*environment));
-    return shell_spawn(environment);
+    int ret = environment ? asprintf(&environment[0], "MORTAR_RECOVERY=%s", command ?: "") : -1;
+    for (; ret >= 0 && made++ < count;)
+        ret = asprintf(&environment[made], "MORTAR_KEPT_%zu=%s", made - 1, environ[made - 1]);
+    ret = ret < 0 ? -ENOMEM : shell_spawn(environment);
+    while (made > 0)
+        free(environment[--made]);
+    return ret;
 }
 
 /* It cannot log: it has none of the process's descriptors. */
