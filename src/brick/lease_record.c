@@ -41,3 +41,10 @@ bool lease_slot_is_locked(int fd, uint32_t slot)
 
     return env_flock_ofd(fd, F_OFD_GETLK, &lock) < 0 || lock.l_type != F_UNLCK;
 }
+
+bool lease_token_is_locked(int fd, uint32_t token)
+{
+    struct flock lock = { .l_type = F_WRLCK, .l_start = lease_token_offset(token), .l_len = 1 };
+
+    return token && (env_flock_ofd(fd, F_OFD_GETLK, &lock) < 0 || lock.l_type != F_UNLCK);
+}

@@ -9,14 +9,16 @@
 
 enum {
     LEASE_SLOTS = 8192,
+    LEASE_BAR_SHIFT = 8,
 };
 
 struct lease_record { /* in host byte order */
     gfid_t gfid;
     struct lease_time backing_mtime; /* at the grant */
-    uint32_t rights;                 /* enum bypass; 0: the slot is free */
+    uint32_t rights; /* enum bypass, and an enum lease_bar from LEASE_BAR_SHIFT on; 0: it is free */
     int32_t holder_pid, opener_pid;
-    uint8_t unused[20];
+    uint32_t token; /* it and the next are zero before release 0.8 */
+    gfid_t session;
 };
 static_assert(sizeof(struct lease_record) == 64, "disk size");
 
@@ -27,3 +29,5 @@ must_check int lease_records_read(int dir, const char *path, struct lease_record
 must_check int lease_slot_lock(int fd, uint32_t slot, bool is_writable);
 /* Whether that descriptor still exists anywhere. fd is another descriptor of the same file. */
 bool lease_slot_is_locked(int fd, uint32_t slot);
+/* Whether the kernel has the file in passthrough for the mount with that token. */
+bool lease_token_is_locked(int fd, uint32_t token);

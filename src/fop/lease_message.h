@@ -19,10 +19,15 @@ enum {
 enum lease_message_type {
     MESSAGE_HELLO = 1, /* client: uuid is the ticket */
     MESSAGE_WELCOME,   /* brick: uuid is the proof; carries the RPC socket */
-    MESSAGE_REQUEST,   /* client: id, rights, fd_number; uuid is the gfid */
+    MESSAGE_REQUEST,   /* client: id, rights, fd_number, token; uuid is the gfid */
     MESSAGE_GRANT,     /* brick: id, rights (0: refused), times; carries the descriptor */
     MESSAGE_RECALL,    /* brick: id */
-    MESSAGE_RETURN,    /* client: id */
+    MESSAGE_RETURN,    /* client: id; or LEASE_ID_UNLOCKED, token, and the gfid as uuid */
+};
+
+enum {
+    /* No program of that mount believes that it has a lock on the file. Older bricks ignore it. */
+    LEASE_ID_UNLOCKED = 0,
 };
 
 enum {
@@ -47,9 +52,19 @@ struct lease_message {
     uint64_t id; /* chosen by the client, unique on its channel */
     int64_t fd_number;
     gfid_t uuid;
-    struct lease_times times;
+    union {
+        struct lease_times times;
+        uint32_t token; /* of a mount, see lease_token_offset; or 0 */
+    };
 };
 static_assert(sizeof(struct lease_message) == 120, "wire size");
+
+/* A mount puts an OFD read lock on this byte of each file that it registers for passthrough. The
+ * kernel keeps that lock until it closes the file, whatever becomes of the mount's process. */
+static inline int64_t lease_token_offset(uint32_t token)
+{
+    return (INT64_C(1) << 62) + token;
+}
 
 void lease_socket_name(const gfid_t *socket_id, char ret_name[LEASE_SOCKET_NAME_SIZE]) nowait;
 /* -EBADMSG: not a packet of this protocol. */

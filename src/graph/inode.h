@@ -112,6 +112,7 @@ struct fd {
     bool got_lock_waiters;       /* lock requests made through another one were handed to it */
     _Atomic bool is_void;        /* locks that may have protected it did: it serves no more */
     _Atomic bool owes_error;     /* another descriptor's fsync has learned of lost changes */
+    bool is_left_open;           /* its program outlives us: the session ends it, not its release */
     bool is_exhausted;           /* its caller has taken the last entry of the directory */
     _Atomic uint64_t listed_brick; /* not 0: its cookies are a replica set's, from this brick */
     struct slots slots;          /* ended by xlator_type.release */

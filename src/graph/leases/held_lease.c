@@ -72,13 +72,21 @@ void held_lease_unref(struct held_lease *lease)
         hop(pool_closing(), close_descriptor, lease); /* close may start write-back */
     else
         close_descriptor(lease);
-    channel_send(lease->channel,
-                 &(struct lease_message){ .type = MESSAGE_RETURN, .id = lease->id });
+    if (!lease->is_abandoned)
+        channel_send(lease->channel,
+                     &(struct lease_message){ .type = MESSAGE_RETURN, .id = lease->id });
     HOLD(&mutex);
     LIST_REMOVE(lease, link);
     lease_count--;
     channel_free_if_unused_locked(lease->channel);
     free(lease);
+}
+
+void held_lease_abandon(struct held_lease *lease)
+{
+    if (lease)
+        lease->is_abandoned = true;
+    held_lease_unref(lease);
 }
 
 /* Returns the cache's reference, or NULL. */
@@ -292,9 +300,27 @@ struct held_lease *held_lease_request(const struct lease_request *request)
         .id = lease->id,
         .fd_number = request->fd_number,
         .uuid = request->gfid,
+        .token = request->token,
     };
     channel_send(lease->channel, &message);
     return wait_granted(lease) ? TAKE(lease) : NULL;
+}
+
+static int channel_dup(const void *owner)
+{
+    HOLD(&mutex);
+    const struct lease_channel *channel = channel_find_locked(owner, 0);
+    return channel && channel->is_connected ? env_dup(channel->socket) : -ENOTCONN;
+}
+
+int lease_channel_note_unlocked(const void *owner, const gfid_t *gfid, uint32_t token)
+{
+    const struct lease_message message = {
+        .type = MESSAGE_RETURN, .id = LEASE_ID_UNLOCKED, .uuid = *gfid, .token = token
+    };
+    AUTO_FD socket = channel_dup(owner);
+
+    return socket < 0 ? socket : lease_message_send(socket, &message, -1);
 }
 
 void held_lease_store(struct held_lease **cache, struct held_lease *lease)

@@ -26,7 +26,7 @@ struct held_lease {
     uint64_t id;
     struct lease_channel *channel;
     struct held_lease **cache; /* the pointer that a recall clears; it owns a reference */
-    bool is_answered, is_recalled, is_anonymous;
+    bool is_answered, is_recalled, is_anonymous, is_abandoned;
     bool is_idle; /* unused since the latest sweep */
     LIST_ENTRY(held_lease) link;
 };
@@ -43,11 +43,17 @@ struct lease_request {
     gfid_t gfid;
     uint32_t flags;
     unsigned rights;
+    uint32_t token;
 };
 /* The lease may have fewer rights than requested, unless it is pinned. NULL: refused. */
 struct held_lease *held_lease_request(const struct lease_request *request);
 void held_lease_unref(struct held_lease *lease); /* may wait; NULL is fine */
 AUTO_DEFINE(held_lease, held_lease_unref)
+
+/* Drops the reference without a RETURN, because the kernel goes on using the file. */
+void held_lease_abandon(struct held_lease *lease);
+/* Sends LEASE_ID_UNLOCKED. -ENOTCONN: the owner has no channel. */
+must_check int lease_channel_note_unlocked(const void *owner, const gfid_t *gfid, uint32_t token);
 
 /* Moves the caller's reference into *cache until the lease is recalled, and drops the lease that
  * was there. lease may be NULL. Only these functions may access *cache. */

@@ -27,7 +27,9 @@ struct lease_ops {
      * first translator that allows no bypass. */
     struct held_lease *(*find)(struct xlator *xl, struct fd *fd, struct lease_query *query);
     /* Requests a new lease that cannot be recalled, with exactly these rights. NULL: refused. */
-    struct held_lease *(*pin)(struct xlator *xl, struct fd *fd, unsigned rights);
+    struct held_lease *(*pin)(struct xlator *xl, struct fd *fd, unsigned rights, uint32_t token);
+    /* Sends LEASE_ID_UNLOCKED. -ENOTCONN: there is no channel. */
+    int (*note_unlocked)(struct xlator *xl, const gfid_t *gfid, uint32_t token);
 };
 
 enum { /* in place of a descriptor's number: a read lease on a file that is not open */

@@ -11,6 +11,31 @@
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static LIST_HEAD(, lease_entry) entries; /* newest first */
 static _Atomic uint64_t writers_ended;
+static _Atomic unsigned bar_count;
+
+static bool is_barring(const struct lease_entry *entry)
+{
+    return entry->bar == BAR_LOST || entry->has_refused;
+}
+
+static bool can_bar(const struct lease_entry *entry)
+{
+    return (entry->rights & BYPASS_PINNED) && (entry->rights & BYPASS_WRITE) && !entry->is_unused;
+}
+
+static void bar_set_locked(struct lease_entry *entry, enum lease_bar bar)
+{
+    assert(bar == BAR_NONE || can_bar(entry));
+    bar_count += (unsigned)(bar != BAR_NONE) - (entry->bar != BAR_NONE);
+    entry->bar = bar;
+    entry->has_refused &= bar != BAR_NONE;
+}
+
+static void unused_note_locked(struct lease_entry *entry)
+{
+    bar_set_locked(entry, BAR_NONE);
+    entry->is_unused = true;
+}
 
 static bool matches(const struct lease_entry *entry, const struct lease_filter *filter)
 {
@@ -19,6 +44,9 @@ static bool matches(const struct lease_entry *entry, const struct lease_filter *
            (!filter->holder || entry->holder == filter->holder) &&
            (!filter->holder_pid || entry->holder_pid == *filter->holder_pid) &&
            (!filter->except_pid || entry->holder_pid != *filter->except_pid) &&
+           (!filter->session || gfid_equal(&entry->session, filter->session)) &&
+           (!filter->except_session || !gfid_equal(&entry->session, filter->except_session)) &&
+           (!filter->is_barring || is_barring(entry)) &&
            (!filter->is_for_root || !entry->is_for_user) &&
            (!filter->is_pinned || (entry->rights & BYPASS_PINNED)) &&
            (!filter->rights || (entry->rights & filter->rights));
@@ -27,7 +55,9 @@ static bool matches(const struct lease_entry *entry, const struct lease_filter *
 void lease_table_add(struct lease_entry *entry)
 {
     assert(entry->rights & (BYPASS_READ | BYPASS_WRITE));
+    assert(entry->bar == BAR_NONE || can_bar(entry));
     HOLD(&mutex);
+    bar_count += entry->bar != BAR_NONE;
     LIST_INSERT_HEAD(&entries, entry, link);
 }
 
@@ -35,6 +65,7 @@ void lease_table_remove(struct lease_entry *entry)
 {
     HOLD(&mutex);
     writers_ended += (entry->rights & BYPASS_WRITE) != 0;
+    bar_set_locked(entry, BAR_NONE);
     LIST_REMOVE(entry, link);
 }
 
@@ -58,6 +89,7 @@ void lease_table_return(const void *holder, uint64_t id)
     {
         if (entry->holder == holder && entry->id == id) {
             entry->holder = NULL;
+            unused_note_locked(entry);
             return;
         }
     }
@@ -74,6 +106,119 @@ void lease_table_abandon(const void *holder)
             entry->holder = NULL;
     }
 }
+
+void lease_table_note_process(const gfid_t *session, int32_t pid)
+{
+    HOLD(&mutex);
+    for (struct lease_entry *at = LIST_FIRST(&entries); at; at = LIST_NEXT(at, link))
+        if (gfid_equal(&at->session, session))
+            at->holder_pid = pid;
+}
+
+void lease_table_note_unused(struct lease_entry *entry)
+{
+    HOLD(&mutex);
+    unused_note_locked(entry);
+}
+
+bool lease_table_is_unused(const struct lease_entry *entry)
+{
+    HOLD(&mutex);
+    return entry->is_unused;
+}
+
+/* --- bars ------------------------------------------------------------------------------------- */
+
+static bool session_parse(const char *text, gfid_t *ret_session)
+{
+    return text && gfid_parse(text, ret_session) == 0 && !gfid_is_null(ret_session);
+}
+
+void lease_table_bar(const char *session, const struct inode *inode)
+{
+    gfid_t id;
+    const struct lease_filter filter = { .inode = inode, .session = &id };
+
+    if (!session_parse(session, &id))
+        return;
+    HOLD(&mutex);
+    for (struct lease_entry *at = LIST_FIRST(&entries); at; at = LIST_NEXT(at, link))
+        if (matches(at, &filter) && can_bar(at) && at->bar == BAR_NONE)
+            bar_set_locked(at, BAR_UNTIL_RECLAIM);
+}
+
+void lease_table_decide_bars(const char *session, enum lease_bar bar)
+{
+    gfid_t id;
+
+    if (!bar_count || !session_parse(session, &id))
+        return;
+    HOLD(&mutex);
+    for (struct lease_entry *at = LIST_FIRST(&entries); at; at = LIST_NEXT(at, link))
+        if (at->bar == BAR_UNTIL_RECLAIM && gfid_equal(&at->session, &id))
+            bar_set_locked(at, bar);
+}
+
+void lease_table_note_unlocked(const gfid_t *session, uint32_t token, const gfid_t *gfid)
+{
+    HOLD(&mutex);
+    for (struct lease_entry *at = LIST_FIRST(&entries); at; at = LIST_NEXT(at, link)) {
+        if (!token || at->token != token || !gfid_equal(&at->inode->gfid, gfid))
+            continue;
+        if (gfid_equal(&at->session, session))
+            bar_set_locked(at, BAR_NONE);
+        else
+            unused_note_locked(at);
+    }
+}
+
+bool lease_table_refuses_lock(const struct inode *inode, int32_t *ret_opener_pid,
+                              bool *ret_is_first)
+{
+    if (!bar_count)
+        return false;
+    HOLD(&mutex);
+    for (struct lease_entry *at = LIST_FIRST(&entries); at; at = LIST_NEXT(at, link)) {
+        if (at->inode != inode || at->bar == BAR_NONE)
+            continue;
+        *ret_opener_pid = at->opener_pid;
+        *ret_is_first = !at->has_refused;
+        at->has_refused = true;
+        return true;
+    }
+    return false;
+}
+
+enum lease_bar lease_table_bar_of(const struct lease_entry *entry)
+{
+    HOLD(&mutex);
+    return entry->bar;
+}
+
+void lease_table_note_stored(struct lease_entry *entry, enum lease_bar bar)
+{
+    HOLD(&mutex);
+    entry->stored_bar = bar;
+}
+
+static bool bars_are_stored(void)
+{
+    HOLD(&mutex);
+    for (const struct lease_entry *at = LIST_FIRST(&entries); at; at = LIST_NEXT(at, link))
+        if (at->bar != BAR_NONE && at->stored_bar == BAR_NONE)
+            return false;
+    return true;
+}
+
+int lease_table_await_stored(uint64_t until_ns)
+{
+    for (; bar_count && !bars_are_stored(); env_sleep(POLL_NS))
+        if (env_now_ns() >= until_ns)
+            return -ETIMEDOUT;
+    return 0;
+}
+
+/* --- recalls and reports ---------------------------------------------------------------------- */
 
 /* Returns the union of the rights that are still out. */
 static unsigned mark_recalled(const struct lease_filter *filter)
@@ -147,6 +292,7 @@ unsigned lease_table_list(const struct lease_filter *filter, struct lease_info *
                 .opener_pid = entry->opener_pid,
                 .is_recalled = entry->is_recalled,
                 .has_holder = entry->holder != NULL,
+                .is_barring = is_barring(entry),
             };
         count++;
     }

@@ -5,22 +5,36 @@
  *     granted --> recall wanted --> recall sent --> without a holder --> removed
  *      add           recall           review         return, abandon
  *
- * The grantor owns each entry. Holders and everybody else refer to entries only by value. */
+ * The grantor owns each entry. Holders and everybody else refer to entries only by value.
+ *
+ * Nobody can stop a program that writes in passthrough. So if its session loses a lock on the file,
+ * the lease *bars* the file: features/locks grants no lock on it until the lease is out of use. */
 #pragma once
 
 #include "graph/bypass.h"
 
+enum lease_bar { /* stored in the journal */
+    BAR_NONE,
+    BAR_UNTIL_RECLAIM, /* the session may still get its locks back */
+    BAR_LOST,
+};
+
 struct lease_entry {
     struct inode *inode; /* referenced by the grantor */
     unsigned rights;     /* enum bypass */
-    int32_t holder_pid;  /* the mount or libgfapi process */
+    int32_t holder_pid;  /* the mount or libgfapi process; changes under the mutex */
     int32_t opener_pid;  /* the application, as its client reported it */
     bool is_for_user;    /* its opener is known not to be root */
     uint64_t id;         /* unique for its holder */
+    gfid_t session;      /* null: the client has none */
+    uint32_t token;      /* see lease_token_offset; 0: none */
 
     /* Under the table's mutex once the entry is added. */
     const void *holder; /* only compared; NULL: returned, or its holder has disconnected */
     bool is_recalled, is_recall_sent;
+    bool is_unused; /* returned, or found to be closed: it bars nothing */
+    enum lease_bar bar, stored_bar;
+    bool has_refused; /* a lock, with its bar */
     LIST_ENTRY(lease_entry) link;
 };
 
@@ -30,8 +44,10 @@ struct lease_filter {
     const gfid_t *gfid;
     const void *holder;
     const int32_t *holder_pid, *except_pid;
+    const gfid_t *session, *except_session;
     unsigned rights; /* any of these */
     bool is_pinned, is_for_root;
+    bool is_barring; /* for good, or it has refused a lock */
 };
 
 /* A copy of an entry, for reports. */
@@ -39,7 +55,7 @@ struct lease_info {
     gfid_t gfid;
     unsigned rights;
     int32_t holder_pid, opener_pid;
-    bool is_recalled, has_holder;
+    bool is_recalled, has_holder, is_barring;
 };
 
 void lease_table_add(struct lease_entry *entry) nowait;
@@ -52,6 +68,27 @@ bool lease_table_has_holder(const struct lease_entry *entry) nowait;
 void lease_table_return(const void *holder, uint64_t id) nowait;
 /* The holder has disconnected. */
 void lease_table_abandon(const void *holder) nowait;
+
+/* After a hand-over, the session and its leases belong to another process. */
+void lease_table_note_process(const gfid_t *session, int32_t pid) nowait;
+/* The grantor has found that no descriptor of the lease is left. */
+void lease_table_note_unused(struct lease_entry *entry) nowait;
+bool lease_table_is_unused(const struct lease_entry *entry) nowait;
+
+/* The session's locks on the inode, or on any if that is NULL, are no longer in force. */
+void lease_table_bar(const char *session, const struct inode *inode) nowait;
+/* Turns the session's BAR_UNTIL_RECLAIM into BAR_NONE or BAR_LOST. */
+void lease_table_decide_bars(const char *session, enum lease_bar bar) nowait;
+/* LEASE_ID_UNLOCKED. The leases of the mount's earlier sessions are out of use too. */
+void lease_table_note_unlocked(const gfid_t *session, uint32_t token, const gfid_t *gfid) nowait;
+/* Whether a lock on the inode must be refused. *ret_is_first: that bar has refused none yet. */
+bool lease_table_refuses_lock(const struct inode *inode, int32_t *ret_opener_pid,
+                              bool *ret_is_first) nowait;
+/* For the grantor, who stores each bar and then notes that. */
+enum lease_bar lease_table_bar_of(const struct lease_entry *entry) nowait;
+void lease_table_note_stored(struct lease_entry *entry, enum lease_bar bar) nowait;
+/* Waits until every bar would survive a restart of the brick. -ETIMEDOUT. */
+must_check int lease_table_await_stored(uint64_t until_ns);
 
 /* Marks the leases for recall and waits until none is left. -EBUSY at until_ns. Pinned leases
  * cannot be recalled, so for them it waits only long enough for a recent close to arrive. */

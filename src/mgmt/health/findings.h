@@ -56,7 +56,7 @@ struct finding_kind {
 };
 
 extern const struct finding_kind server_findings[], volume_findings[], layout_findings[];
-extern const struct finding_kind progress_findings[];
+extern const struct finding_kind progress_findings[], lease_findings[];
 
 /* Runs all tables, and sets the status of the report and of its volumes. */
 void findings_add(json_t *report, const struct config *config) nowait;

@@ -6,6 +6,7 @@ mgmt_sources += files(
     'file_system.c',
     'findings.c',
     'findings_layout.c',
+    'findings_leases.c',
     'findings_progress.c',
     'findings_server.c',
     'findings_volume.c',

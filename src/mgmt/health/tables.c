@@ -38,5 +38,5 @@ const struct feature volume_health = {
 };
 
 const struct feature file_system_health = {
-    .findings = { file_system_findings },
+    .findings = { file_system_findings, lease_findings },
 };

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "graph/leases/lease_table.h"
 #include "xlators/features/locks/locks.h"
 
 struct clear {
@@ -97,6 +98,10 @@ static unsigned granted_clear_locked(struct locks *locks, struct locks_inode *li
         next = TAILQ_NEXT(held, in_inode);
         if (!is_meant(clear, held))
             continue;
+        if (held_is_range(held)) {
+            lease_table_bar(held->client->session, li->inode);
+            lease_table_decide_bars(held->client->session, BAR_LOST);
+        }
         if (held_lose_locked(held, locks->losses))
             (void)journal_is_off_locked(locks, held->client); /* no restart brings it back */
         held_leave_locked(held);

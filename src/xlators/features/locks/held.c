@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/guards.h"
+#include "graph/leases/lease_table.h"
 
 struct held *held_new(enum held_kind kind, const struct call *call)
 {
@@ -505,6 +506,26 @@ static bool displaces_silent(const struct locks *locks, const struct held *want)
 /* --- granting -------------------------------------------------------------------------------- */
 enum verdict { IS_FREE, IS_TAKEN, NOT_YET };
 
+/* Whether a former holder can still write the file in passthrough (graph/leases/lease_table.h). */
+static bool is_barred_locked(struct locks *locks, const struct held *want)
+{
+    const struct inode *inode = want->inode->inode;
+    char gfid[UUID_TEXT_SIZE];
+    bool is_first;
+    int32_t pid;
+
+    if (!held_is_range(want) || want->reclaims || want->reclaims_proxied ||
+        !lease_table_refuses_lock(inode, &pid, &is_first))
+        return false;
+    if (is_first)
+        log_warn(locks->xl, 0,
+                 "granting no lock on gfid %s until process %d closes it: its mount has lost its "
+                 "locks, but it can still write in passthrough",
+                 gfid_format(&inode->gfid, gfid), pid);
+    locks->bar = (struct held){ .type = RANGE_WRITE, .end = UINT64_MAX, .pid = (uint32_t)pid };
+    return true;
+}
+
 static enum verdict judge_locked(struct locks *locks, const struct locks_inode *li,
                                  struct held *want, const struct held **ret_blocker)
 {
@@ -513,6 +534,13 @@ static enum verdict judge_locked(struct locks *locks, const struct locks_inode *
     *ret_blocker = blocker_of(li, want);
     if (*ret_blocker)
         return IS_TAKEN;
+    if (is_barred_locked(locks, want)) {
+        *ret_blocker = &locks->bar;
+        if (want->mode != HELD_WAIT)
+            return IS_TAKEN;
+        journal_poll_locked(locks);
+        return NOT_YET;
+    }
     if (held_is_range(want) && !proxied_admits_locked(locks, want))
         return NOT_YET;
     if (displaces_silent(locks, want) && !silent_are_off_locked(locks, li, want))

@@ -26,9 +26,12 @@
 #include "core/env.h"
 #include "graph/gate.h"
 #include "graph/ipc.h"
+#include "graph/leases/lease_table.h"
 
 enum {
     RETRY_MS = 60000, /* a session that could not be entered is tried again after this */
+    BAR_POLL_MS = 50,
+    BAR_STORE_MS = 5000,
 };
 
 enum ask { ASK_NOTHING, ASK_ADD, ASK_DROP };
@@ -196,12 +199,21 @@ void journal_keep_locked(struct locks *locks, struct locks_client *lc)
         ask_locked(&locks->journal, holder, ASK_ADD);
 }
 
+void journal_poll_locked(struct locks *locks)
+{
+    if (locks->journal.poll_ns)
+        return;
+    locks->journal.poll_ns = env_now_ns() + BAR_POLL_MS * NS_PER_MS;
+    fcond_wake_all(&locks->journal.changed);
+}
+
 void journal_reclaimed_locked(struct locks *locks, struct locks_client *lc)
 {
     struct holder *holder = holder_of_locked(locks, lc, false);
 
     if (!holder || !holder->may_reclaim)
         return;
+    lease_table_decide_bars(holder->session, BAR_NONE);
     may_reclaim_locked(&locks->journal, holder, false);
     if (locks->journal.reclaimers > 0)
         return;
@@ -282,7 +294,12 @@ static bool job_wait(struct locks *locks, struct job *job)
             return false;
         if (is_overdue_locked(locks))
             return true;
-        if (TAILQ_EMPTY(&locks->postponed) || !is_in_grace(journal))
+        if (journal->poll_ns) {
+            if (fcond_wait_until(&journal->changed, &locks->mutex, "a bar", journal->poll_ns) < 0) {
+                journal->poll_ns = 0;
+                return true;
+            }
+        } else if (TAILQ_EMPTY(&locks->postponed) || !is_in_grace(journal))
             fcond_wait(&journal->changed, &locks->mutex, "lock holders");
         else if (fcond_wait_until(&journal->changed, &locks->mutex, "grace",
                                   journal->grace_until_ns) == -ETIMEDOUT)
@@ -296,6 +313,9 @@ static int job_run(struct locks *locks, struct job *job)
     struct ipc_reply reply = {};
     int ret = job->ret;
 
+    /* Until then, only this journal would make the next start bar the session's files. */
+    if (job->op == IPC_HOLDER_DROP && ret == 0)
+        ret = lease_table_await_stored(env_now_ns() + BAR_STORE_MS * NS_PER_MS);
     graph_enter(locks->xl->graph); /* whoever waits for us with a lock is not inside */
     if (job->op && ret == 0)
         ret = fop_ipc(first_child(locks->xl), &call,
@@ -323,6 +343,9 @@ static bool holder_failed_locked(struct locks *locks, struct holder *holder, int
 static void holder_done_locked(struct locks *locks, struct holder *holder, int32_t op)
 {
     holder->is_listed = op == IPC_HOLDER_ADD;
+    /* A later reclaim would not cover the locks that it has had before. */
+    if (holder->is_listed ? holder->client && !holder->client->is_silent : holder->may_reclaim)
+        lease_table_decide_bars(holder->session, BAR_LOST);
     if (holder->is_listed || !holder->may_reclaim)
         return;
     log_info(locks->xl, 0, "session %s did not reclaim its locks: releasing them",
@@ -392,6 +415,7 @@ static int read_holders(struct locks *locks)
         if (!holder)
             continue;
         holder->is_listed = true;
+        lease_table_bar(session, NULL);
         may_reclaim_locked(journal, holder, true);
     }
     ipc_reply_fini(&reply);

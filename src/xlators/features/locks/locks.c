@@ -11,6 +11,7 @@
  *           A client that is silent keeps its locks until somebody wants one: then the fds that
  *           it may have protected are marked, so that nobody writes under a lock that he lost.
  *           After a restart of the brick those who had fcntl or flock locks come first (journal.c).
+ *           Nobody gets a lock on a file that a former holder can write in passthrough.
  *           An NFS client reclaims only what nobody else has had meanwhile (proxied.c).
  * Keeps:    per inode the granted and the waiting, per client all of its own; on disk which
  *           sessions have locks.
@@ -31,6 +32,7 @@
 #include "fop/lock_keys.h"
 #include "fop/migration.h"
 #include "graph/bypass.h"
+#include "graph/leases/lease_table.h"
 
 enum lk_cmd { LK_GET, LK_SET, LK_SET_WAIT, LK_GET_FD = 6 };
 enum inodelk_cmd { INODELK_GET, INODELK_SET, INODELK_SET_WAIT };
@@ -493,6 +495,18 @@ static int locks_fsetxattr(struct xlator *xl, struct call *call, const struct fs
 }
 
 /* --- ends ------------------------------------------------------------------------------------ */
+/* Before its locks cease to be in others' way. */
+static void files_bar_locked(struct locks *locks, const struct locks_client *lc)
+{
+    const uint64_t search = ++locks->searches;
+
+    for (const struct held *held = TAILQ_FIRST(&lc->all); held; held = TAILQ_NEXT(held, in_client))
+        if (held_is_range(held) && !held->wait && held->inode->search != search) {
+            held->inode->search = search;
+            lease_table_bar(lc->session, held->inode->inode);
+        }
+}
+
 static void client_leaves_locked(struct locks *locks, struct locks_client *lc)
 {
     warm_charge_locked(lc, 0);
@@ -511,6 +525,7 @@ static void locks_client_gone(struct xlator *xl, struct client *client)
     if (!lc)
         return;
     LOCKS_HOLD(locks);
+    files_bar_locked(locks, lc);
     client_leaves_locked(locks, lc);
     for (held = TAILQ_FIRST(&lc->all); held; held = next) {
         next = TAILQ_NEXT(held, in_client);
@@ -554,6 +569,7 @@ static void locks_client_silent(struct xlator *xl, struct client *client)
     LOCKS_HOLD(locks);
     if (lc->is_silent || lc->gone)
         return;
+    files_bar_locked(locks, lc);
     lc->is_silent = true;
     locks->silent_clients++;
     /* An NFS server's clients need time to reclaim their locks through the next one. */
@@ -576,6 +592,7 @@ static void locks_client_back(struct xlator *xl, struct client *client)
         return;
     lc->is_silent = false;
     locks->silent_clients--;
+    lease_table_decide_bars(lc->session, BAR_NONE);
     proxied_restored_locked(locks, lc);
     journal_keep_locked(locks, lc);
     postponed_settle_locked(locks); /* who was about to take one of its locks waits for it now */

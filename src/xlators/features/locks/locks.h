@@ -115,6 +115,7 @@ struct journal { /* journal.c */
     uint32_t count, reclaimers; /* holders; those who may still reclaim */
     uint64_t grace_until_ns;
     struct fcond changed;       /* there is something to write, to wait for, or to stop */
+    uint64_t poll_ns;           /* when to look at the postponed again; 0: never */
     bool is_running, is_stopping, is_failing;
 };
 
@@ -140,6 +141,7 @@ struct locks {
     struct journal journal;
     struct proxied proxied;
     struct warm_allowances warm;
+    struct held bar; /* what a test for a lock on a barred file finds */
     struct held_list postponed;
     uint32_t postponed_count, waits, silent_clients;
     uint64_t held_bytes;          /* of all clients */
@@ -309,6 +311,8 @@ bool journal_admits_locked(struct locks *locks, struct held *want) nowait;
 /* Whether the client could not reclaim what is taken from it now. If not, as above. */
 bool journal_is_off_locked(struct locks *locks, struct locks_client *lc) nowait;
 bool journal_may_reclaim_locked(struct locks *locks, struct locks_client *lc) nowait;
+/* Settles the postponed again soon: nothing announces the end of a bar. */
+void journal_poll_locked(struct locks *locks) nowait;
 /* It has reclaimed what it wants. */
 void journal_reclaimed_locked(struct locks *locks, struct locks_client *lc) nowait;
 /* It holds locks, or ceased to be silent or to miss some: it belongs on the journal if it may. */

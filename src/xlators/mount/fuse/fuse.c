@@ -77,6 +77,12 @@ static uint64_t threads_forget(struct fuse *fuse)
     return 2 * NS_PER_S;
 }
 
+static uint64_t bars_review(struct fuse *fuse)
+{
+    pages_review_bars(fuse);
+    return 2 * NS_PER_S;
+}
+
 void fuse_chores_start(struct fuse *fuse)
 {
     int ret = fuse_chore_start(fuse, "fuse killed readers", requests_of_killed_end);
@@ -85,6 +91,8 @@ void fuse_chores_start(struct fuse *fuse)
         ret = fuse_chore_start(fuse, "fuse open files", pages_poll);
     if (ret == 0)
         ret = fuse_chore_start(fuse, "fuse callers", threads_forget);
+    if (ret == 0)
+        ret = fuse_chore_start(fuse, "fuse bars", bars_review);
     if (ret == 0 && fuse->options.lru_limit)
         ret = fuse_chore_start(fuse, "fuse limit", limit_keep);
     if (ret < 0)
@@ -260,8 +268,10 @@ static void fuse_release_all(struct fuse *fuse)
     struct handle *handle;
 
     replaced_drop_all(fuse);
-    while ((handle = TAILQ_FIRST(&fuse->handles)))
+    while ((handle = TAILQ_FIRST(&fuse->handles))) {
+        pages_leave_open(handle);
         handle_free(fuse, handle);
+    }
     inode_table_each(fuse->xl->graph->inodes, lookups_forget, NULL);
     aliases_drop(fuse);
     inode_unref(TAKE(fuse->root));
@@ -338,6 +348,8 @@ static int fuse_init(struct xlator *xl)
 
     fuse->xl = xl;
     fuse->recovery.owner_fd = -1;
+    env_random(&fuse->token, sizeof(fuse->token));
+    fuse->token |= 1; /* 0 means none */
     fuse->is_sole_writer = option_set_get(&xl->options, "fopen-keep-cache") &&
                            !fuse->options.auto_invalidation;
     fuse->coherence.has_negative_timeout = option_set_get(&xl->options, "negative-timeout");

@@ -76,6 +76,15 @@ static bool handle_has_owner(struct handle *handle, uint64_t owner)
     return false;
 }
 
+bool handle_may_hold_lock(struct handle *handle)
+{
+    HOLD(&handle->mutex);
+    for (const struct handle_owner *at = handle->owners; at; at = at->next)
+        if (at->may_hold)
+            return true;
+    return false;
+}
+
 bool inode_was_locked(const struct fuse *fuse, struct inode *inode)
 {
     const struct inode_state *state = slot_get(&inode->slots, fuse->xl);

@@ -152,6 +152,7 @@ struct fuse_recovery {                        /* see recovery/recovery.h */
     int owner_fd;                             /* from the former process, until owner_open */
     int32_t former_pid;
     uint32_t short_lives;
+    _Atomic bool is_pinning;  /* files in passthrough may lack their new leases */
     _Atomic bool owes_syncfs; /* nobody can tell whether what preceded the crash is synced */
     LIST_HEAD(, handle) former_holders; /* under handles_mutex */
     _Atomic uint32_t former_holder_count;
@@ -177,6 +178,9 @@ struct fuse {
     bool may_vouch;      /* see vouch.h */
     bool is_sole_writer; /* fopen-keep-cache is given and auto-invalidation is off */
     _Atomic bool is_passthrough_refused;
+    uint32_t token;             /* see lease_token_offset; the same in all processes of the mount */
+    _Atomic uint64_t reviewed_sessions; /* see pages_review_bars, as the next */
+    _Atomic bool owes_lifts;
 
     pthread_mutex_t mutex;
     struct fcond changed; /* one of these: */

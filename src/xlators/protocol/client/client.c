@@ -393,8 +393,9 @@ static void client_release(struct xlator *xl, struct fd *fd, void *state)
 {
     struct remote_fd *rfd = state;
 
-    (void)fd;
     held_lease_store(&rfd->lease, NULL);
+    if (fd->is_left_open)
+        remote_fd_disown(xl->state, rfd);
     remote_fd_release(xl->state, rfd);
 }
 

@@ -93,11 +93,12 @@ static struct remote_fd *leasable(const struct remote *remote, struct fd *fd)
 
 /* rfd: the open file, or NULL for an anonymous lease. flags: as at the brick. */
 static struct held_lease *request_lease(struct remote *remote, const struct remote_fd *rfd,
-                                        const gfid_t *gfid, uint32_t flags, unsigned rights)
+                                        const gfid_t *gfid, uint32_t flags, unsigned rights,
+                                        uint32_t token)
 {
     const int64_t anonymous = flags & O_DIRECT ? LEASE_ANONYMOUS_DIRECT : LEASE_ANONYMOUS;
     struct lease_request request = {
-        .owner = remote, .gfid = *gfid, .flags = flags, .rights = rights
+        .owner = remote, .gfid = *gfid, .flags = flags, .rights = rights, .token = token
     };
     {
         HOLD(&remote->mutex);
@@ -131,7 +132,7 @@ static struct held_lease *obtain_anonymous(struct remote *remote, const gfid_t *
     struct held_lease *lease = slot_load(remote, slot, gfid, flags);
     if (lease || !may_request || !lease_demand_is_due(&slot->demand, ANONYMOUS_USES_BEFORE_LEASE))
         return lease;
-    held_lease_store(&slot->lease, request_lease(remote, NULL, gfid, flags, BYPASS_READ));
+    held_lease_store(&slot->lease, request_lease(remote, NULL, gfid, flags, BYPASS_READ, 0));
     return slot_load(remote, slot, gfid, flags);
 }
 
@@ -149,7 +150,7 @@ static struct held_lease *obtain(struct remote *remote, struct fd *fd, unsigned 
         rights &= ~(unsigned)BYPASS_WRITE;
     if (rights & right)
         held_lease_store(&rfd->lease, request_lease(remote, rfd, &rfd->gfid,
-                                                    flags_at_brick(remote, rfd->flags), rights));
+                                                    flags_at_brick(remote, rfd->flags), rights, 0));
     return held_lease_load(&rfd->lease, right, remote->generation);
 }
 
@@ -163,7 +164,8 @@ static struct held_lease *client_find(struct xlator *xl, struct fd *fd, struct l
     return rfd ? held_lease_load(&rfd->lease, query->right, remote->generation) : NULL;
 }
 
-static struct held_lease *client_pin(struct xlator *xl, struct fd *fd, unsigned rights)
+static struct held_lease *client_pin(struct xlator *xl, struct fd *fd, unsigned rights,
+                                     uint32_t token)
 {
     struct remote *remote = xl->state;
     const struct remote_fd *rfd = leasable(remote, fd);
@@ -171,10 +173,18 @@ static struct held_lease *client_pin(struct xlator *xl, struct fd *fd, unsigned 
     /* The kernel opens the backing file with the application's flags, which we cannot filter. */
     if (!rfd || (flags_at_brick(remote, fd->flags) != fd->flags && !(rights & RIGHT_MAPPED)))
         return NULL;
-    return request_lease(remote, rfd, &rfd->gfid, flags_at_brick(remote, rfd->flags), rights);
+    return request_lease(remote, rfd, &rfd->gfid, flags_at_brick(remote, rfd->flags), rights,
+                         token);
 }
 
-const struct lease_ops client_lease_ops = { .find = client_find, .pin = client_pin };
+static int client_note_unlocked(struct xlator *xl, const gfid_t *gfid, uint32_t token)
+{
+    return lease_channel_note_unlocked(xl->state, gfid, token);
+}
+
+const struct lease_ops client_lease_ops = { .find = client_find,
+                                            .pin = client_pin,
+                                            .note_unlocked = client_note_unlocked };
 
 /* --- I/O -------------------------------------------------------------------------------------- */
 

@@ -234,6 +234,8 @@ bool remote_fd_is_deferred(struct remote *remote, struct fd *fd) nowait;
 must_check int remote_fd_number(struct remote *remote, const struct call *call, enum fop op,
                                 struct fd *fd, uint32_t generation, int64_t *ret_number);
 void remote_fd_release(struct remote *remote, struct remote_fd *rfd);
+/* Before that: the brick is not to hear of it. */
+void remote_fd_disown(struct remote *remote, struct remote_fd *rfd) nowait;
 /* Opens those that have no number on a fresh connection. -ENOTCONN when it did not last. */
 must_check int remote_fds_reopen(struct remote *remote, uint32_t generation);
 /* The same for deferred opens only. The others have failed already, or are being sent. */

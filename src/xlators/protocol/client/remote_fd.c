@@ -259,6 +259,12 @@ void remote_fds_release_locked(struct remote *remote, uint32_t generation)
     }
 }
 
+void remote_fd_disown(struct remote *remote, struct remote_fd *rfd)
+{
+    HOLD(&remote->mutex);
+    rfd->generation = 0;
+}
+
 void remote_fd_release(struct remote *remote, struct remote_fd *rfd)
 {
     hold_begin(&remote->mutex);

@@ -159,6 +159,7 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
         dir_holders_add_failure(&server->delegation, answer);
         omission_report(server, answer);
         brick_identity_report(xl, answer);
+        lease_admin_report_bars(answer);
     }
     if (strcmp(what, "recall") == 0)
         return lease_admin_recall(xl, request, answer);

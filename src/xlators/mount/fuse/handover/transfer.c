@@ -47,6 +47,8 @@ static void recoveries_transfer(struct handover *state, struct fuse *fuse)
     HANDOVER(state, recoveries.latest_ns);
     HANDOVER(state, graph->subdir.is_decided);
     handover_gfid(state, &graph->subdir.gfid);
+    if (state->version >= 3)
+        HANDOVER(state, fuse->token);
 }
 
 void mount_transfer(struct handover *state, struct fuse *fuse)

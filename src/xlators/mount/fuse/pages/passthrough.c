@@ -9,7 +9,9 @@
 #include <unistd.h>
 
 #include "core/env_local.h"
+#include "graph/gate.h"
 #include "graph/leases/held_lease.h"
+#include "xlators/mount/fuse/lock.h"
 
 /* Of <linux/fuse.h> 7.40, which is newer than the oldest header that we build with. */
 struct backing_map {
@@ -46,10 +48,11 @@ static struct held_lease *pin(const struct fuse *fuse, struct fd *fd, bool is_fo
     if (!ops || !ops->pin)
         return NULL;
     if (is_for_mapping)
-        return rights & BYPASS_READ ? ops->pin(leaf, fd, rights | RIGHT_MAPPED) : NULL;
+        return rights & BYPASS_READ ? ops->pin(leaf, fd, rights | RIGHT_MAPPED, fuse->token)
+                                    : NULL;
     if ((rights & ~allowed) || (fd->flags & O_APPEND) || fd->pid < 0)
         return NULL;
-    return ops->pin(leaf, fd, rights);
+    return ops->pin(leaf, fd, rights, fuse->token);
 }
 
 static bool has_large_sectors(const struct held_lease *lease)
@@ -96,12 +99,17 @@ static int backing_register(int device, struct backing_map *map, bool keeps_set_
 }
 
 /* Returns the backing ID, or 0. The backing file stays open as long as any reader does, and the
- * kernel takes only its path, so it must not be one that the brick counts as a writer. */
+ * kernel takes only its path, so it must not be one that the brick counts as a writer. It
+ * carries the mount's token, by which the brick sees when the kernel has closed the file. */
 static int32_t backing_open(struct fuse *fuse, const struct held_lease *lease, bool keeps_set_id)
 {
     AUTO_FD fd = lease->rights & BYPASS_WRITE ? env_reopen(lease->fd, O_RDONLY | O_CLOEXEC)
                                               : env_dup(lease->fd);
-    if (fd < 0)
+    struct flock token = { .l_type = F_RDLCK,
+                           .l_start = lease_token_offset(fuse->token),
+                           .l_len = 1 };
+
+    if (fd < 0 || env_flock_ofd(fd, F_OFD_SETLK, &token) < 0)
         return 0;
     struct backing_map map = { .fd = fd };
     int id = backing_register(fuse->devices[0].fd, &map, keeps_set_id);
@@ -153,6 +161,62 @@ bool passthrough_open(struct fuse *fuse, struct handle *handle, const struct ope
     return true;
 }
 
+/* Whether a program has a lock on the file, or may have lost one without knowing it. */
+static bool may_be_locked(struct fuse *fuse, const struct inode_state *state)
+{
+    if (!state->was_locked)
+        return false;
+    HOLD(&fuse->handles_mutex);
+    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
+        if (at->inode_state == state && (at->is_lost || handle_may_hold_lock(at)))
+            return true;
+    return false;
+}
+
+void passthrough_lift_bar(struct fuse *fuse, struct inode *inode)
+{
+    struct xlator *leaf;
+
+    if (may_be_locked(fuse, slot_get(&inode->slots, fuse->xl)))
+        return;
+    bypass_allowed(fuse_child(fuse), inode, &leaf);
+    const struct lease_ops *ops = leaf->type->lease_ops;
+    if (ops && ops->note_unlocked && ops->note_unlocked(leaf, &inode->gfid, fuse->token) < 0)
+        fuse->owes_lifts = true;
+}
+
+static void inode_review(struct inode *inode, void *arg)
+{
+    struct fuse *fuse = arg;
+    const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+
+    if (state && state->opens && state->backing_id)
+        passthrough_lift_bar(fuse, inode);
+}
+
+/* A brick that has restarted does not know which files had locks, and may bar all of them. */
+void pages_review_bars(struct fuse *fuse)
+{
+    struct graph *graph = fuse->xl->graph;
+    const uint64_t sessions = graph->brick_sessions;
+
+    if (!(fuse->flags & WIRE_INIT_PASSTHROUGH) || fuse->recovery.is_pinning ||
+        (!atomic_exchange(&fuse->owes_lifts, false) && sessions == fuse->reviewed_sessions))
+        return;
+    fuse->reviewed_sessions = sessions;
+    graph_enter(graph);
+    inode_table_each(graph->inodes, inode_review, fuse);
+    graph_leave(graph);
+}
+
+void pages_leave_open(struct handle *handle)
+{
+    if (!handle->pages || !handle->inode_state->backing_id)
+        return;
+    handle->fd->is_left_open = handle_may_hold_lock(handle);
+    held_lease_abandon(TAKE(handle->lease));
+}
+
 bool passthrough_pin_again(const struct fuse *fuse, struct handle *handle)
 {
     handle->lease = pin(fuse, handle->fd, handle->is_direct);
@@ -165,10 +229,12 @@ void passthrough_release(struct fuse *fuse, struct handle *handle)
 
     AUTO(held_lease) lease = TAKE(handle->lease);
     AUTO_FD inherited = TAKE_FD(handle->inherited_lease);
+    if (state->backing_id && !fuse->stopping && (handle->is_lost || state->was_locked))
+        passthrough_lift_bar(fuse, handle->fd->inode);
     FLOCK(&state->mutex);
     assert(state->opens > 0);
     if (--state->opens == 0 && state->backing_id) {
-        /* It fails only if the connection has ended, which closes all backing files. */
+        /* If that fails, the end of the connection closes it. */
         (void)ioctl(fuse->devices[0].fd, BACKING_CLOSE, &state->backing_id);
         state->backing_id = 0;
     }

@@ -12,5 +12,8 @@
 bool passthrough_open(struct fuse *fuse, struct handle *handle, const struct opened_file *file,
                       struct fuse_open_out *reply);
 void passthrough_release(struct fuse *fuse, struct handle *handle);
+/* Tells the brick if no program of this mount relies on a lock on the file, which it may have
+ * barred (docs/spec/mortar-leases.md#locks). */
+void passthrough_lift_bar(struct fuse *fuse, struct inode *inode);
 /* After a crash. false: the brick refuses the lease that the kernel's access needs. */
 bool passthrough_pin_again(const struct fuse *fuse, struct handle *handle);

@@ -205,6 +205,9 @@ static void caches_settle(struct fuse *fuse, struct handle **pinned)
         pin_again(fuse, *pinned, deadline_ns);
         handle_let_go(fuse, *pinned);
     }
+    fuse->recovery.is_pinning = false;
+    fuse->owes_lifts = true; /* the dead process's leases keep its session */
+    pages_review_bars(fuse);
 }
 
 int fuse_recovery_serve(struct fuse *fuse)
@@ -214,6 +217,7 @@ int fuse_recovery_serve(struct fuse *fuse)
 
     if (!pinned)
         return -ENOMEM;
+    fuse->recovery.is_pinning = true;
     changes_note(fuse, NULL);
     inode_table_each(fuse->xl->graph->inodes, attributes_drop, fuse);
     const ssize_t sent = device_write(fuse, fuse->devices[0].fd,

@@ -72,8 +72,27 @@ int lease_admin_recall(struct xlator *xl, const json_t *request, json_t *answer)
     return 0;
 }
 
+/* By gfid, because this report must not wait for the disk. */
+void lease_admin_report_bars(json_t *answer)
+{
+    struct lease_info leases[HOLDERS_NAMED_MAX];
+    const unsigned count = lease_table_list(&(struct lease_filter){ .is_barring = true }, leases,
+                                            HOLDERS_NAMED_MAX);
+    json_t *bars = count ? json_array() : NULL;
+    char gfid[UUID_TEXT_SIZE];
+
+    for (unsigned i = 0; i < count && i < HOLDERS_NAMED_MAX; i++)
+        json_array_append_new(bars, json_pack("{s:s, s:i}", "gfid",
+                                              gfid_format(&leases[i].gfid, gfid), "opener",
+                                              leases[i].opener_pid));
+    if (bars)
+        json_object_set_new(answer, "barred-files", bars);
+}
+
 static const char *state_name(const struct lease_info *lease)
 {
+    if (lease->is_barring)
+        return "barring";
     if (!lease->has_holder)
         return "detached";
     return lease->is_recalled ? "recalled" : "granted";

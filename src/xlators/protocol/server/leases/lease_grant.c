@@ -96,13 +96,24 @@ static bool must_confine(const struct holder *holder, const struct lease_entry *
 
 /* --- granting --------------------------------------------------------------------------------- */
 
+/* It lasts through a hand-over, unlike the process ID. Null: the client has none. */
+static gfid_t session_id(const struct session *session)
+{
+    gfid_t id;
+
+    return session->client->session && gfid_parse(session->client->session, &id) == 0 ? id
+                                                                                      : gfid_null;
+}
+
 /* Returns the descriptor and completes the grant. */
 static int lend(struct holder *holder, const struct session *session, struct fd *fd,
-                unsigned wanted, struct lease_message *grant)
+                const struct lease_message *request, struct lease_message *grant)
 {
     const struct lease_entry lease = {
         .inode = fd->inode,
-        .rights = rights_to_grant(holder, fd, wanted),
+        .rights = rights_to_grant(holder, fd, request->rights),
+        .session = session_id(session),
+        .token = request->rights & BYPASS_PINNED ? request->token : 0,
         .holder_pid = holder->creds.pid,
         .opener_pid = fd->pid,
         .is_for_user = fd->is_for_user,
@@ -135,6 +146,9 @@ static void session_note_local(const struct holder *holder)
     struct session *session = rpc_conn_user(holder->conn);
 
     if (session) {
+        const gfid_t id = session_id(session);
+        if (session->local_pid != holder->creds.pid && !gfid_is_null(&id))
+            lease_table_note_process(&id, holder->creds.pid);
         session->local_pid = holder->creds.pid;
         session->is_local = true;
     }
@@ -167,11 +181,21 @@ static int lend_requested(struct holder *holder, const struct lease_message *req
         return -EBADF;
     session_note_local(holder);
     graph_enter(holder->xl->graph);
-    int lent = lend(holder, session, fd, request->rights, grant);
+    int lent = lend(holder, session, fd, request, grant);
     graph_leave(holder->xl->graph);
     if (lent >= 0 && (grant->rights & BYPASS_WRITE))
         cache_holders_recall_inode(session, NULL, &fd->inode->gfid);
     return lent;
+}
+
+static void unlocked_note(const struct holder *holder, const struct lease_message *message)
+{
+    const struct session *session = rpc_conn_user(holder->conn);
+
+    if (!session || holder->creds.uid != 0) /* only root gets pinned leases */
+        return;
+    const gfid_t id = session_id(session);
+    lease_table_note_unlocked(&id, message->token, &message->uuid);
 }
 
 static int serve_message(struct holder *holder)
@@ -182,7 +206,10 @@ static int serve_message(struct holder *holder)
     if (ret < 0)
         return ret == -EAGAIN ? 0 : ret;
     if (message.type == MESSAGE_RETURN) {
-        lease_table_return(holder, message.id);
+        if (message.id == LEASE_ID_UNLOCKED && message.token)
+            unlocked_note(holder, &message);
+        else
+            lease_table_return(holder, message.id);
         return 0;
     }
     if (message.type != MESSAGE_REQUEST)
@@ -251,7 +278,9 @@ static int recall_for_open(const struct call *call, const struct inode *inode)
 static int recall_for_set_id(const struct session *session, const struct inode *inode)
 {
     const int32_t pid = session->local_pid;
+    const gfid_t id = session_id(session);
     const struct lease_filter others = { .inode = inode,
+                                         .except_session = gfid_is_null(&id) ? NULL : &id,
                                          .except_pid = session->is_local ? &pid : NULL,
                                          .rights = BYPASS_WRITE,
                                          .is_pinned = true,
@@ -292,7 +321,10 @@ int lease_recall_stage(struct session *session, struct call *call, enum fop op, 
 bool lease_grant_has_writer(const struct session *session)
 {
     const int32_t pid = session->local_pid;
-    const struct lease_filter writers = { .holder_pid = &pid, .rights = BYPASS_WRITE };
+    const gfid_t id = session_id(session);
+    const struct lease_filter of_process = { .holder_pid = &pid, .rights = BYPASS_WRITE },
+                              of_session = { .session = &id, .rights = BYPASS_WRITE };
 
-    return session->is_local && lease_table_count(&writers) > 0;
+    return session->is_local && (lease_table_count(&of_process) > 0 ||
+                                 (!gfid_is_null(&id) && lease_table_count(&of_session) > 0));
 }

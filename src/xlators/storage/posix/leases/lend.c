@@ -19,6 +19,7 @@ struct loan {
     struct lease_entry entry;
     struct node *node;
     uint32_t slot; /* in the journal; also selects the locked byte */
+    struct lease_record record;
     struct loan *next;
 };
 
@@ -65,14 +66,15 @@ static struct loan *loans_take(struct posix *posix)
 }
 
 static int loan_add(struct posix *posix, const struct lease_entry *entry, uint32_t slot,
-                    struct lease_time backing_mtime)
+                    const struct lease_record *record)
 {
+    const struct lease_time backing_mtime = record->backing_mtime;
     struct node *node = node_get(posix, entry->inode);
     struct loan *loan = node ? malloc(sizeof(*loan)) : NULL;
 
     if (!loan)
         return -ENOMEM;
-    *loan = (struct loan){ .entry = *entry, .node = node, .slot = slot };
+    *loan = (struct loan){ .entry = *entry, .node = node, .slot = slot, .record = *record };
     inode_ref(entry->inode);
     if (entry->rights & BYPASS_WRITE) {
         HOLD(&node->mutex);
@@ -126,8 +128,17 @@ static bool may_still_be_mapped(const struct loan *loan, int fd)
     return env_file_has_writers(fd) && lease_table_count(&alike) == 1;
 }
 
+/* The programs of a mount that has crashed or ended go on writing. */
+static bool is_in_passthrough(const struct loan *loan, int fd)
+{
+    if (lease_table_is_unused(&loan->entry) || !lease_token_is_locked(fd, loan->entry.token))
+        return false;
+    close_anonymous_writers(loan->node);
+    return env_file_has_writers(fd);
+}
+
 /* Whether nobody has the descriptor any more. If so, the times of its writes are stored. */
-static bool loan_settle(struct posix *posix, const struct loan *loan)
+static bool loan_settle(struct posix *posix, struct loan *loan)
 {
     struct node *node;
     struct iatt stat;
@@ -139,11 +150,27 @@ static bool loan_settle(struct posix *posix, const struct loan *loan)
         return false;
     if (!(loan->entry.rights & BYPASS_WRITE))
         return true;
+    if (is_in_passthrough(loan, fd))
+        return false;
+    lease_table_note_unused(&loan->entry);
     const struct object object = object_fd(fd);
     if (may_still_be_mapped(loan, fd) || stat_iatt(posix, node, &object, &stat) < 0)
         return false;
     mdata_store(posix, node);
     return true;
+}
+
+static void bar_store(const struct posix *posix, struct loan *loan)
+{
+    const enum lease_bar bar = lease_table_bar_of(&loan->entry);
+    struct lease_record record = loan->record;
+
+    record.rights = loan->entry.rights | (uint32_t)bar << LEASE_BAR_SHIFT;
+    if (record.rights == loan->record.rights ||
+        lease_journal_write(posix, loan->slot, &record) < 0) /* the next round tries again */
+        return;
+    loan->record = record;
+    lease_table_note_stored(&loan->entry, bar);
 }
 
 static void reap_hop(void *arg)
@@ -154,6 +181,7 @@ static void reap_hop(void *arg)
     for (struct loan *loan = loans_take(posix), *next; loan; loan = next) {
         next = loan->next;
         if (lease_table_has_holder(&loan->entry) || !loan_settle(posix, loan)) {
+            bar_store(posix, loan);
             loan_push(posix, loan);
             continue;
         }
@@ -260,10 +288,12 @@ static int lend_work(const struct lending *lending)
         .rights = wanted->rights,
         .holder_pid = wanted->holder_pid,
         .opener_pid = wanted->opener_pid,
+        .token = wanted->token,
+        .session = wanted->session,
     };
     ret = lease_journal_write(lending->posix, lending->slot, &record);
     if (ret == 0)
-        ret = loan_add(lending->posix, wanted, lending->slot, record.backing_mtime);
+        ret = loan_add(lending->posix, wanted, lending->slot, &record);
     return ret < 0 ? ret : TAKE_FD(fd);
 }
 
@@ -316,14 +346,21 @@ static int adopt(struct posix *posix, uint32_t slot, const struct lease_record *
     AUTO(inode) inode = inode_get(posix->xl->graph->inodes, &record->gfid);
     if (!inode)
         return -ENOMEM;
+    const bool can_bar = (record->rights & BYPASS_PINNED) && (record->rights & BYPASS_WRITE);
+    const enum lease_bar bar = can_bar ? MIN(record->rights >> LEASE_BAR_SHIFT, (uint32_t)BAR_LOST)
+                                       : BAR_NONE;
     const struct lease_entry entry = {
         .inode = inode,
-        .rights = record->rights,
+        .rights = record->rights & RIGHTS_KNOWN,
+        .session = record->session,
+        .token = record->token,
+        .bar = bar,
+        .stored_bar = bar,
         .holder_pid = record->holder_pid,
         .opener_pid = record->opener_pid,
     };
     posix->loans->used[slot / 64] |= 1ULL << slot % 64;
-    return loan_add(posix, &entry, slot, record->backing_mtime);
+    return loan_add(posix, &entry, slot, record);
 }
 
 struct adoption {
