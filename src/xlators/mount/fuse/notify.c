@@ -9,6 +9,7 @@
 #include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/device.h"
 #include "xlators/mount/fuse/mount.h"
+#include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/traffic.h"
 
 enum {
@@ -52,9 +53,18 @@ static bool invalidate(struct fuse *fuse, struct inode *inode, int64_t offset, i
     return is_known;
 }
 
-bool kernel_forget_attributes(struct fuse *fuse, struct inode *inode)
+bool kernel_forget_attributes_at_once(struct fuse *fuse, struct inode *inode)
 {
     return invalidate(fuse, inode, -1, 0);
+}
+
+bool kernel_forget_attributes(struct fuse *fuse, struct inode *inode)
+{
+    struct pages *pages = pages_notify_begin(fuse, inode);
+    const bool is_known = kernel_forget_attributes_at_once(fuse, inode);
+
+    pages_notify_end(pages);
+    return is_known;
 }
 
 struct old_name {
@@ -102,11 +112,14 @@ static void forget_hop(void *arg)
 void kernel_forget_range(struct fuse *fuse, struct inode *inode, uint64_t offset,
                          uint64_t bytes)
 {
-    kernel_forget_range_observed(fuse, inode, offset, bytes, NULL);
+    struct pages *pages = pages_notify_begin(fuse, inode);
+
+    kernel_forget_range_at_once(fuse, inode, offset, bytes, NULL);
+    pages_notify_end(pages);
 }
 
-void kernel_forget_range_observed(struct fuse *fuse, struct inode *inode, uint64_t offset,
-                                  uint64_t bytes, _Atomic uint32_t *ret_thread)
+void kernel_forget_range_at_once(struct fuse *fuse, struct inode *inode, uint64_t offset,
+                                 uint64_t bytes, _Atomic uint32_t *ret_thread)
 {
     struct forgetting frame = { fuse, inode, offset, bytes, ret_thread };
     hop(forgetters_get(), forget_hop, &frame); /* it waits for pages that are read or written */

@@ -9,7 +9,8 @@
 
 /* It looks the name up again. Waits for the directory's lock. */
 void kernel_forget_name(struct fuse *fuse, uint64_t dir_nodeid, const char *name);
-/* It asks for the attributes again. false: it does not know the inode. */
+/* It asks for the attributes again. false: it does not know the inode. This and the next two first
+ * wait, briefly, for readers that are learning of a smaller size (pages/shortened.h). */
 bool kernel_forget_attributes(struct fuse *fuse, struct inode *inode);
 /* And drops what it has cached of the data from that offset on; its own changes are written back
  * first. */
@@ -17,9 +18,11 @@ void kernel_forget_file(struct fuse *fuse, struct inode *inode, uint64_t offset)
 /* Of so many bytes; 0: of all that follow. */
 void kernel_forget_range(struct fuse *fuse, struct inode *inode, uint64_t offset,
                          uint64_t bytes);
-/* Stores the id of the thread that does it, before that thread can block. */
-void kernel_forget_range_observed(struct fuse *fuse, struct inode *inode, uint64_t offset,
-                                  uint64_t bytes, _Atomic uint32_t *ret_thread);
+/* The exceptions, for a caller that has waited for those readers, or has a reason not to. The
+ * second stores the id of the thread that does it, unless ret_thread is NULL, before that blocks. */
+bool kernel_forget_attributes_at_once(struct fuse *fuse, struct inode *inode);
+void kernel_forget_range_at_once(struct fuse *fuse, struct inode *inode, uint64_t offset,
+                                 uint64_t bytes, _Atomic uint32_t *ret_thread);
 /* It forgets these inodes as a whole, but for those that somebody uses. They may be gone. */
 void kernel_forget_inodes(struct fuse *fuse, const uint64_t *nodeids, uint64_t count);
 /* All that nobody uses: older kernels cannot be asked for less. */

@@ -379,7 +379,7 @@ static void attr_job_run(void *arg)
     do
         env_sleep(RETRY_NS);
     while (inode->lookups > 0 && !job->fuse->stopping && env_now_ns() < until_ns &&
-           !pages_forget_attributes(job->fuse, inode));
+           !kernel_forget_attributes(job->fuse, inode));
     fuse_fiber_leave(job->fuse);
 }
 
@@ -394,7 +394,7 @@ static void recall_attributes(struct fuse *fuse, struct inode *inode,
     }
     pages_recall(fuse, inode);
     if (is_suspended(fuse, inode) ||
-        (!pages_has_readers_to_await(fuse, inode) && kernel_forget_attributes(fuse, inode)))
+        (!pages_has_readers_to_await(fuse, inode) && kernel_forget_attributes_at_once(fuse, inode)))
         return;
     struct attr_job *job = malloc(sizeof(*job));
     if (!job)

@@ -265,16 +265,19 @@ bool pages_has_readers_to_await(const struct fuse *fuse, struct inode *inode)
     return pages && shortened_has_readers(pages);
 }
 
-bool pages_forget_attributes(struct fuse *fuse, struct inode *inode)
+struct pages *pages_notify_begin(const struct fuse *fuse, struct inode *inode)
 {
     struct pages *pages = pages_of(fuse, inode);
 
-    if (!pages)
-        return kernel_forget_attributes(fuse, inode);
-    shortened_notify_begin(pages, 0, RECALL_WAIT_NS);
-    const bool is_known = kernel_forget_attributes(fuse, inode);
-    shortened_notify_end(pages);
-    return is_known;
+    if (pages)
+        shortened_notify_begin(pages, 0, RECALL_WAIT_NS);
+    return pages;
+}
+
+void pages_notify_end(struct pages *pages)
+{
+    if (pages)
+        shortened_notify_end(pages);
 }
 
 /* The previous holder may have written. */

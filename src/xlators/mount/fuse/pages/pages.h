@@ -85,9 +85,10 @@ void pages_lock_end(const struct request *req, const struct handle *handle);
 
 /* Another client has changed the file. */
 void pages_recall(struct fuse *fuse, struct inode *inode) nowait;
-/* Invalidates its attributes, after the readers that may be learning of a smaller size. It waits
- * only if there are such. Returns whether the kernel knows the inode. */
-bool pages_forget_attributes(struct fuse *fuse, struct inode *inode);
+/* Around an invalidation. The first waits only if readers may be learning of a smaller size, and
+ * the second takes its result. */
+struct pages *pages_notify_begin(const struct fuse *fuse, struct inode *inode);
+void pages_notify_end(struct pages *pages) nowait;
 bool pages_has_readers_to_await(const struct fuse *fuse, struct inode *inode) nowait;
 /* Its changes are too frequent to be recalled. */
 void pages_note_withheld(struct fuse *fuse, struct inode *inode) nowait;

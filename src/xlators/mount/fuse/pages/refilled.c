@@ -111,8 +111,8 @@ static void drop_run(void *arg)
     struct drop *drop = arg;
     struct fuse *fuse = drop->fuse;
 
-    kernel_forget_range_observed(fuse, drop->inode, drop->range.start,
-                                 drop->range.end - drop->range.start, &drop->thread);
+    kernel_forget_range_at_once(fuse, drop->inode, drop->range.start,
+                                drop->range.end - drop->range.start, &drop->thread);
     inode_unref(drop->inode);
     {
         HOLD(&fuse->mutex);
@@ -151,16 +151,19 @@ static void drop_await(struct drop *drop, bool may_be_locked)
 static void drop_pages(struct fuse *fuse, struct inode *inode, struct byte_range range,
                        bool may_be_locked)
 {
+    struct pages *pages = pages_notify_begin(fuse, inode); /* not within drop_await's limits */
     struct drop *drop = malloc(sizeof(*drop));
 
     if (!drop || fiber_start("fuse drop", drop_run, drop) < 0) { /* runs once we wait */
         free(drop);
+        pages_notify_end(pages);
         return;
     }
     *drop = (struct drop){ .fuse = fuse, .inode = inode_ref(inode), .range = range };
     fcond_init(&drop->done);
     fuse_fiber_enter(fuse);
     drop_await(drop, may_be_locked);
+    pages_notify_end(pages);
     HOLD(&fuse->mutex);
     drop->is_abandoned = true;
     if (drop->is_done)

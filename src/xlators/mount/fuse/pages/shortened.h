@@ -6,7 +6,7 @@
  * gets zeros up to the old size. So notifications wait until such readers have their data.
  *
  *     shortened_notify_begin(pages, yield_ns, limit_ns);
- *     kernel_forget_file(fuse, inode, 0);
+ *     kernel_forget_attributes_at_once(fuse, inode);
  *     shortened_notify_end(pages);
  *
  * Every wait is limited, because the other side may be held at the gate. */

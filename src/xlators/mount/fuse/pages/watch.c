@@ -44,7 +44,7 @@ static struct check check_of(struct fuse *fuse, struct inode *inode, struct page
 static void forget_from(const struct check *check, uint64_t offset)
 {
     shortened_notify_begin(check->pages, check->yield_ns, READERS_WAIT_NS);
-    kernel_forget_file(check->fuse, check->inode, offset);
+    kernel_forget_range_at_once(check->fuse, check->inode, offset, 0, NULL);
     shortened_notify_end(check->pages);
 }
 
@@ -107,7 +107,7 @@ static int size_extend(const struct check *check, struct call *call, uint64_t si
     if (ret == 0 && !size_send(check, size, truncations_ended))
         ret = -EAGAIN;
     if (ret == 0)
-        kernel_forget_file(check->fuse, check->inode, MIN(former_end, size - 1));
+        kernel_forget_range_at_once(check->fuse, check->inode, MIN(former_end, size - 1), 0, NULL);
     shortened_notify_end(check->pages);
     size_plan_end(check->size);
     return ret;
