@@ -665,6 +665,7 @@ static int request_run(struct request *req)
         caller_identify(req, runs_as_opener(req));
     if (req->in.unique & WIRE_UNIQUE_RESENT)
         recovery_undo_open(req);
+    recovery_refuse_former_holder(req);
     if (req->operation->flags & OP_EARLY)
         return req->operation->run(req);
     ledger_note_request(req);

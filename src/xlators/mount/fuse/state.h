@@ -35,6 +35,7 @@ enum {
     FUSE_REPLACED_MAX = 64,
     FUSE_TOLD_MAX = 4096,
     FUSE_CALLERS_KNOWN = 256,    /* of more we cannot tell whose they were, once they are gone */
+    FUSE_BYSTANDERS_KNOWN = 64,
     FUSE_COPY_BELOW = 32 * 1024, /* smaller WRITEs are copied out of the landing buffer */
 };
 
@@ -146,6 +147,11 @@ struct fuse_handover { /* see handover/handover.h */
     size_t waiter_count;
 };
 
+struct bystander { /* see recovery/former_holders.c */
+    int32_t process;
+    uint64_t until_ns;
+};
+
 struct fuse_recovery {                        /* see recovery/recovery.h */
     char *(*command)(const char *mountpoint); /* NULL: this process takes no part */
     struct ledger *ledger;                    /* NULL: there will be no recovery */
@@ -154,7 +160,8 @@ struct fuse_recovery {                        /* see recovery/recovery.h */
     uint32_t short_lives;
     _Atomic bool is_pinning;  /* files in passthrough may lack their new leases */
     _Atomic bool owes_syncfs; /* nobody can tell whether what preceded the crash is synced */
-    LIST_HEAD(, handle) former_holders; /* under handles_mutex */
+    LIST_HEAD(, handle) former_holders; /* under handles_mutex, as the next */
+    struct bystander bystanders[FUSE_BYSTANDERS_KNOWN];
     _Atomic uint32_t former_holder_count;
 };
 

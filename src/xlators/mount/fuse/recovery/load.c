@@ -92,6 +92,15 @@ static void handle_load(const struct load *load, const struct ledger_record *rec
     ledger_note_open(handle, record->open.opened_by);
 }
 
+/* No request would show us the writes of a former holder in passthrough. None runs yet, so the list
+ * of handles does not change. */
+static void former_holders_fence(struct fuse *fuse)
+{
+    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
+        if (at->writes_unseen && !at->is_lost && is_former_holder(fuse, at->fd->pid))
+            handle_lose(at);
+}
+
 static void losses_spread(struct fuse *fuse)
 {
     HOLD(&fuse->handles_mutex);
@@ -144,6 +153,7 @@ int fuse_recovery_load(struct fuse *fuse, struct handover *state, const struct l
     if (state->error)
         return state->error;
     losses_spread(fuse);
+    former_holders_fence(fuse);
     fuse->recovery.short_lives = ledger->short_lives;
     fuse->recovery.owes_syncfs = true;
     recoveries.count = MAX(recoveries.count + 1, 1U);

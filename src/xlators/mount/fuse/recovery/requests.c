@@ -70,13 +70,9 @@ static bool opens_for_writing(const struct request *req)
     return req->in.opcode == FUSE_OPEN && (in->flags & O_ACCMODE) != O_RDONLY;
 }
 
-/* A change that may have happened already, or whose lock is gone. A request for a lock is neither:
- * the old session has ended, so it is new to the bricks. */
-static bool is_unsafe(const struct request *req, const struct operation *common)
+static bool is_change(const struct request *req, const struct operation *common)
 {
-    if (!request_changes_inode(req) && !(common->flags & OP_NAMES))
-        return opens_for_writing(req) && is_from_former_holder(req);
-    return (req->in.unique & WIRE_UNIQUE_RESENT) || is_from_former_holder(req);
+    return request_changes_inode(req) || (common->flags & OP_NAMES);
 }
 
 static bool is_write_back(const struct request *req)
@@ -160,18 +156,13 @@ static const struct operation *handle_operation(const struct request *req, struc
     return handle->must_rewind ? &failed : NULL;
 }
 
-const struct operation *recovery_operation(const struct request *req)
+static const struct operation *operation_choose(const struct request *req, bool is_refused)
 {
-    const struct operation *common = operation_of(req->in.opcode);
     const struct fuse *fuse = req->fuse;
     const struct operation *refusal = NULL;
 
-    if (!recoveries.count || !common || (common->flags & OP_INLINE) ||
-        req->body_bytes < common->body_min)
-        return NULL;
     const struct subject_ids ids = subjects_named(req);
     const bool is_tree = nodeid_is_tree(req->in.nodeid);
-    const bool is_refused = is_unsafe(req, common);
     if (req->in.opcode == FUSE_RELEASE || req->in.opcode == FUSE_RELEASEDIR)
         return (is_tree ? nodeid_is_known(fuse, req->in.nodeid) : handle_of(ids.handles[0]) != NULL)
                    ? NULL
@@ -185,6 +176,37 @@ const struct operation *recovery_operation(const struct request *req)
     if (!nodeid_is_known(fuse, req->in.nodeid) || !nodeid_is_known(fuse, ids.other_inode))
         return &stale;
     return fence_operation(req);
+}
+
+/* NULL: the request needs no examination. */
+static const struct operation *common_operation(const struct request *req)
+{
+    const struct operation *common = recoveries.count ? operation_of(req->in.opcode) : NULL;
+
+    return !common || (common->flags & OP_INLINE) || req->body_bytes < common->body_min ? NULL
+                                                                                        : common;
+}
+
+/* A change that the dead process had read may have happened already. A request for a lock is no
+ * change: the old session has ended, so it is new to the bricks. */
+const struct operation *recovery_operation(const struct request *req)
+{
+    const struct operation *common = common_operation(req);
+
+    if (!common)
+        return NULL;
+    return operation_choose(req, is_change(req, common) && (req->in.unique & WIRE_UNIQUE_RESENT));
+}
+
+void recovery_refuse_former_holder(struct request *req)
+{
+    const struct operation *common = req->fuse->recovery.former_holder_count ? common_operation(req)
+                                                                             : NULL;
+
+    if (common && req->operation != &failed && req->operation != &failed_write &&
+        (is_change(req, common) || opens_for_writing(req)) &&
+        is_former_holder(req->fuse, (pid_t)req->in.pid))
+        req->operation = operation_choose(req, true);
 }
 
 static struct handle *handle_opened_by(struct fuse *fuse, uint64_t unique)

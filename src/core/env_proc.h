@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What /proc shows of other processes. Nothing here sends a request to a file system that they use,
+ * but each call may wait for a process that is in execve. So all of them run inside hop. */
+#pragma once
+
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "core/auto.h"
+
+struct env_lineage {
+    pid_t process, parent; /* parent 0: there is none, or it is in an outer PID namespace */
+};
+must_check int env_thread_lineage(pid_t thread, struct env_lineage *ret_lineage);
+
+/* Returns whether to stop. */
+typedef bool env_open_file_fn(int fd, uint64_t inode_number, void *arg);
+/* Returns the descriptor at which fn has stopped, or -ENOENT. It needs Linux 5.14. */
+must_check int env_open_files_each(pid_t process, env_open_file_fn *fn, void *arg);
+/* The path of that descriptor, or "". */
+void env_open_file_path(pid_t process, int fd, char *ret_path, size_t size);
