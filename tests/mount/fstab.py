@@ -3,6 +3,7 @@
 """mount(8), umount(8) and fstab with a real volume, and every way to name its server."""
 import errno
 import os
+import re
 import shutil
 import socket
 import stat
@@ -51,6 +52,33 @@ def source_stays_as_typed(test, target, source, options="defaults"):
     test.equal(mounted(test, target, "SOURCE"), source, "the mount table")
     os.makedirs(target + "/sub", exist_ok=True)
     test.run(["umount", source])
+
+
+def fuseblk_keeps_the_source_and_netdev(test, target):
+    """systemd orders a running mount by what libmount shows."""
+    if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 18):
+        test.skip("fuseblk needs Linux 6.18")
+        return
+    os.makedirs("/run/mount", exist_ok=True)
+    for source in "srv:/v", "srv:v", "srv:/v/sub":
+        fstab(source, target, "_netdev,fuseblk")
+        for _ in range(2):
+            test.run(["mount", "-a"])
+        shown = test.run(["findmnt", "--mtab", "-nro", "SOURCE,OPTIONS", target]).text.split()
+        test.equal((shown[0], "_netdev" in shown[1].split(",")), (source, True), "the mount table")
+        test.run(["umount", target])
+
+
+def the_callers_environment_changes_nothing(test, target):
+    env = {"PATH": "/nowhere", "SHELLOPTS": "errexit:nounset", "BASH_FUNC_id%%": "() { exit 1; }",
+           "BASH_FUNC_dirname%%": "() { echo /; }"}
+    shell = ["/bin/bash", "--posix"]
+    test.run([*shell, "/sbin/mount.glusterfs", "srv:/v", target], env=env)
+    test.equal(test.run([*shell, "/sbin/mount.glusterfs", "srv:/v", target], env=env,
+                        ok=None).status, 32, "it is mounted")
+    test.equal(test.run([*shell, TESTS + "/../scripts/umount.fuse.glusterfs", target],
+                        env=env).text, "", "the umount helper's output")
+    test.equal(mounted(test, target, "SOURCE"), "", "the mount table")
 
 
 def library_connects(test, transport, host):
@@ -179,7 +207,8 @@ def story(test):
         every_server_name_works(test, test.fresh_dir("target"), glusterd.socket)
     for case in (remount_changes_the_flags, options_without_effect_say_so,
                  remount_names_only_options_that_differ, mount_replaces_a_dead_mount,
-                 it_detaches_no_mount_below_that,
+                 it_detaches_no_mount_below_that, fuseblk_keeps_the_source_and_netdev,
+                 the_callers_environment_changes_nothing,
                  the_oom_score_is_lowered_unless_it_was_chosen, a_user_mounts_and_unmounts):
         with test.step(case.__name__, limit=300):
             case(test, test.fresh_dir("target"))

@@ -23,7 +23,7 @@ enum {
     DATA_SIZE = 4096
 };
 /* Of fspick(2) and fsconfig(2), which glibc declares only since 2.36. */
-enum { PICK_CLOEXEC = 1, PICK_NO_AUTOMOUNT = 4, CONFIG_RECONFIGURE = 7 };
+enum { PICK_CLOEXEC = 1, PICK_NO_AUTOMOUNT = 4, CONFIG_CREATE = 6, CONFIG_RECONFIGURE = 7 };
 #define DEVICE "/dev/fuse"
 #define TYPE "fuse.glusterfs"
 #define BLOCK_TYPE "fuseblk.glusterfs"
@@ -195,6 +195,60 @@ static int mount_dev(const char *mountpoint, uint64_t *ret_dev)
     return ret;
 }
 
+/* The child's status is an errno. */
+static int child_await(pid_t child)
+{
+    int status = 0;
+
+    while (waitpid(child, &status, 0) < 0 && errno == EINTR)
+        ;
+    return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
+}
+
+/* Makes `name`, a relative path, a symbolic link to the device. It and its directories are new, so
+ * a component such as ".." fails. */
+static bool link_make(char *name, const char *device)
+{
+    for (char *slash = strchr(name, '/'); slash; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        const int ret = mkdir(name, 0700);
+        *slash = '/';
+        if (ret < 0)
+            return false;
+    }
+    return symlink(device, name) == 0;
+}
+
+/* After fork: system calls only. The links are in a tmpfs that is attached nowhere. */
+static _Noreturn void block_mount_in_child(char *name, const char *device, const char *path,
+                                           unsigned long flags, const char *data)
+{
+    const int context = (int)syscall(SYS_fsopen, "tmpfs", 0);
+    const bool has_link = name[0] != '/' && context >= 0 &&
+                          syscall(SYS_fsconfig, context, CONFIG_CREATE, NULL, NULL, 0) == 0 &&
+                          fchdir((int)syscall(SYS_fsmount, context, 0, 0)) == 0 &&
+                          link_make(name, device);
+
+    _exit(mount(has_link ? name : device, path, BLOCK_TYPE, flags, data) < 0 ? errno : 0);
+}
+
+/* The mount table shows the path by which the device was named. If that is not the source as it was
+ * typed, libmount drops _netdev, and systemd takes the volume for a local disk. */
+static int block_mount(const struct mount_request *request, const char *device, unsigned long flags,
+                       const char *data)
+{
+    AUTO_FREE char *name = strdup(request->source);
+
+    if (!name)
+        return -ENOMEM;
+    for (size_t end = strlen(name); end > 1 && name[end - 1] == '/'; end--)
+        name[end - 1] = '\0';
+    const pid_t child = fork();
+    if (child == 0)
+        block_mount_in_child(name, device, request->path, flags, data);
+    return child < 0 ? -errno : child_await(child);
+}
+
 static int mount_call(struct mount_request *request, mode_t mode)
 {
     char data[DATA_SIZE], device[ENV_LOOP_PATH_SIZE];
@@ -210,10 +264,13 @@ static int mount_call(struct mount_request *request, mode_t mode)
     AUTO_FD loop = request->fuseblk ? env_loop_open(device) : -1;
     if (request->fuseblk && loop < 0)
         return fail(request, loop, "option fuseblk needs a loop device (modprobe loop)");
-    if (mount(request->fuseblk ? device : request->source, request->path,
-              request->fuseblk ? BLOCK_TYPE : TYPE, flags, data) == 0)
+    int ret = 0;
+    if (request->fuseblk)
+        ret = block_mount(request, device, flags, data);
+    else if (mount(request->source, request->path, TYPE, flags, data) < 0)
+        ret = -errno;
+    if (ret == 0)
         return 0;
-    int ret = -errno;
     if (ret == -EPERM)
         return fail(request, ret, "only root (CAP_SYS_ADMIN) may mount");
     if (ret == -ENODEV)
@@ -325,16 +382,6 @@ static _Noreturn void forget_in_child(const char *mountpoint)
     long fd = syscall(SYS_fspick, AT_FDCWD, mountpoint, PICK_CLOEXEC | PICK_NO_AUTOMOUNT);
     long ret = fd < 0 ? fd : syscall(SYS_fsconfig, fd, CONFIG_RECONFIGURE, NULL, NULL, 0);
     _exit(ret < 0 ? errno : 0);
-}
-
-/* The child's status is an errno. */
-static int child_await(pid_t child)
-{
-    int status = 0;
-
-    while (waitpid(child, &status, 0) < 0 && errno == EINTR)
-        ;
-    return WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
 }
 
 int mount_forget_unused(const char *mountpoint, uint64_t dev)
