@@ -143,6 +143,17 @@ class Host:
         size, *counts = map(int, self.run("stat", "-f", "-c", "%S %b %f %a %c %d", path).split())
         return [size * blocks for blocks in counts[:3]] + counts[3:]
 
+    def scope(self) -> list[str]:
+        """An OOM kill must not end the scope, in which the mount recovers. Before systemd 253 it
+        does not, and the property is refused."""
+        if not self.has_systemd:
+            return []
+        status, text = run([*self.prefix, "systemctl", "show", "--property=Version"],
+                           COMMAND_LIMIT_S)
+        version = None if status else re.search(r"\d+", text)
+        is_recent = version is not None and int(version[0]) >= 253
+        return [*SCOPE, "--property=OOMPolicy=continue"] if is_recent else SCOPE
+
     def mount(self, source: Source, path: str, flags: Sequence[str]) -> None:
         """Does nothing if it is mounted, and replaces a mount whose client has died."""
         if mount := self.mount_at(path):
@@ -159,7 +170,7 @@ class Host:
         if mount:  # only now: without a server, the dead mount shows that the volume is staged
             self.run("umount", "--lazy", "--no-canonicalize", path)
         self.run("mkdir", "-p", path)
-        status, text = run([*self.prefix, *(SCOPE if self.has_systemd else []), "mount", "-t",
+        status, text = run([*self.prefix, *self.scope(), "mount", "-t",
                             "glusterfs", "-o", ",".join(["_netdev", *flags]),
                             f"{servers}:/{source.path}", path], MOUNT_LIMIT_S)
         if status and "No such file or directory" in text:

@@ -139,6 +139,10 @@ sub mount_volume ($scfg) {
     # it ends after the guests and before the network.
     my @scope = !-d '/run/systemd/system' ? () : qw(systemd-run --scope --quiet --collect
         --property=Before=remote-fs.target --property=After=network.target);
+
+    # An OOM kill must not end the scope, in which the mount recovers. Before 253 it does not.
+    my $version = @scope && eval { run(STATUS_LIMIT_S, qw(systemctl show --property=Version)) };
+    push @scope, '--property=OOMPolicy=continue' if $version && $version =~ /(\d+)/ && $1 >= 253;
     local $ENV{MORTAR_TIMEOUT_MAX} = MOUNT_LIMIT_S - 10;
     run(MOUNT_LIMIT_S, @scope, qw(mount -t glusterfs -o), join(q{,}, @options),
         "$server:/" . setting($scfg, 'volume'), $path);
