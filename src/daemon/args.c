@@ -679,7 +679,7 @@ static const struct argp argp = {
     .options = argp_options,
     .parser = parse,
     .args_doc = "--volfile-server=SERVER [MOUNT-POINT]\n--volfile=VOLFILE [MOUNT-POINT]\n"
-                "--hand-over MOUNT-POINT...|--all",
+                "--hand-over MOUNT-POINT...|--all\n--sync DIRECTORY...",
     .doc = "Serves the volumes of a volume file, or mounts them on MOUNT-POINT.",
 };
 

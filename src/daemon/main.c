@@ -14,6 +14,7 @@
 #include "daemon/look_up.h"
 #include "daemon/recount_shards.h"
 #include "daemon/service.h"
+#include "daemon/sync.h"
 #include "georep/gsyncd.h"
 #include "rpc/georep.h"
 #include "xlators/mount/fuse/process/death.h"
@@ -51,6 +52,8 @@ int main(int argc, char **argv)
         return !mount_is_dead(argv[2]);
     if (argc > 1 && strcmp(argv[1], HAND_OVER_VERB) == 0)
         return hand_over_main(argc - 1, argv + 1);
+    if (argc > 1 && strcmp(argv[1], SYNC_VERB) == 0)
+        return sync_main(argc - 1, argv + 1);
     const enum service_origin origin = successor_detect(&argc, &argv);
     predecessor_remember(argc, argv);
     args_parse(&args, argc, argv);

@@ -14,6 +14,7 @@ daemon_sources = files(
     'main.c',
     'metrics.c',
     'recount_shards.c',
+    'sync.c',
     'reporter.c',
     'service.c',
     'source.c',

@@ -95,6 +95,16 @@ def evicted_and_older_files_survive(test, clinic):
         scene.check_after_cut()
 
 
+def our_own_command_syncs(test, clinic):
+    program = harness.program_path("ours", "glusterfs")
+    scene = Scene(clinic, "distribute 1", fuseblk=False).write(10)
+    test.equal(test.run([program, "--sync", scene.root / "dir"]).text, "", "the output")
+    scene.check_after_cut()
+    os.makedirs((local := test.fresh_dir("local")) + "/.meta")
+    test.equal([test.run([program, "--sync", path], ok=None).status
+                for path in (local, local + "/missing")], [2, 1], "other directories")
+
+
 def an_unmount_syncs(test, clinic):
     for fuseblk, command in (False, ["sh", HELPER]), (True, ["umount", "-i"]), (False, None):
         scene = Scene(clinic, "distribute 1", fuseblk=fuseblk).write(10)
@@ -157,11 +167,13 @@ def the_helper_is_silent_for_a_glusterfs_mount(test, clinic):
 
 
 def main(test):
+    os.environ["MORTAR_SBINDIR"] = os.path.dirname(harness.program_path("ours", "glusterfs"))
     if not HAS_FUSEBLK:
         test.skip("syncfs(2) needs Linux 6.18; .meta takes its place")
     clinic = clinics.Clinic(test)
     clinic.disks = [power.Disk(server) for server in clinic.pool.servers]
     clinic.run_cases([closed_and_open_files_survive, evicted_and_older_files_survive,
+                      our_own_command_syncs,
                       an_unmount_syncs, a_loss_is_reported_to_syncfs_and_to_fsync,
                       a_sync_needs_the_bricks_that_a_write_needs, restricted_mounts_can_sync,
                       the_helper_is_silent_for_a_glusterfs_mount])
