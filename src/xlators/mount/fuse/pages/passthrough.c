@@ -48,8 +48,7 @@ static struct held_lease *pin(const struct fuse *fuse, struct fd *fd, bool is_fo
     if (!ops || !ops->pin)
         return NULL;
     if (is_for_mapping)
-        return rights & BYPASS_READ ? ops->pin(leaf, fd, rights | RIGHT_MAPPED, fuse->token)
-                                    : NULL;
+        return rights & BYPASS_READ ? ops->pin(leaf, fd, rights | RIGHT_MAPPED, fuse->token) : NULL;
     if ((rights & ~allowed) || (fd->flags & O_APPEND) || fd->pid < 0)
         return NULL;
     return ops->pin(leaf, fd, rights, fuse->token);
@@ -161,14 +160,15 @@ bool passthrough_open(struct fuse *fuse, struct handle *handle, const struct ope
     return true;
 }
 
-/* Whether a program has a lock on the file, or may have lost one without knowing it. */
+/* Whether a program has a lock on the file, or may rely on one that a crash has lost. */
 static bool may_be_locked(struct fuse *fuse, const struct inode_state *state)
 {
     if (!state->was_locked)
         return false;
     HOLD(&fuse->handles_mutex);
     for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
-        if (at->inode_state == state && (at->is_lost || handle_may_hold_lock(at)))
+        if (at->inode_state == state &&
+            (at->bars_locker || (at->is_lost && at->writes_unseen) || handle_may_hold_lock(at)))
             return true;
     return false;
 }

@@ -82,9 +82,9 @@ void lease_admin_report_bars(json_t *answer)
     char gfid[UUID_TEXT_SIZE];
 
     for (unsigned i = 0; i < count && i < HOLDERS_NAMED_MAX; i++)
-        json_array_append_new(bars, json_pack("{s:s, s:i}", "gfid",
-                                              gfid_format(&leases[i].gfid, gfid), "opener",
-                                              leases[i].opener_pid));
+        json_array_append_new(bars,
+                              json_pack("{s:s, s:i}", "gfid", gfid_format(&leases[i].gfid, gfid),
+                                        "opener", leases[i].opener_pid));
     if (bars)
         json_object_set_new(answer, "barred-files", bars);
 }
