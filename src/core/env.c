@@ -70,6 +70,11 @@ const char *env_variable(const char *name)
     return getenv(name);
 }
 
+void env_variable_remove(const char *name)
+{
+    unsetenv(name);
+}
+
 /* --- clock and randomness --------------------------------------------------------------------- */
 
 uint64_t env_thread_cpu_ns(void)

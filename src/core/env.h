@@ -210,3 +210,5 @@ uint32_t env_files_max(void) nowait;
 pid_t env_pid(void) nowait;
 /* The environment variable, or NULL. */
 const char *env_variable(const char *name) nowait;
+/* Before the process has threads. */
+void env_variable_remove(const char *name) nowait;

@@ -357,6 +357,39 @@ static int answer_get(struct table *table, const struct question *question, enum
     return entry->is_absent && purpose == FOR_ACCESS ? -ENOENT : entry->error;
 }
 
+void env_names_each(void (*note)(const char *host, const char *address, void *arg), void *arg)
+{
+    const struct entry *entry;
+    char text[NI_MAXHOST];
+
+    HOLD(&mutex);
+    map_each(&by_name.entries, entry) {
+        const struct question *question = map_key(&by_name.entries, entry);
+        for (int i = 0; i < entry->good.count; i++) {
+            const struct env_address *address = &entry->good.addresses[i];
+            if (getnameinfo((const struct sockaddr *)&address->sockaddr, address->bytes, text,
+                            sizeof(text), NULL, 0, NI_NUMERICHOST) == 0)
+                note(question->host, text, arg);
+        }
+    }
+}
+
+void env_name_remember(const char *host, const char *address)
+{
+    struct question question;
+    struct env_address parsed;
+
+    if (!question_init(&question, host, AF_UNSPEC) || !number_parse(address, AF_UNSPEC, &parsed))
+        return;
+    HOLD(&mutex);
+    struct entry *entry = entry_get_locked(&by_name, &question);
+    for (int i = 0; entry && i < entry->good.count; i++)
+        if (memcmp(&entry->good.addresses[i].sockaddr, &parsed.sockaddr, parsed.bytes) == 0)
+            return;
+    if (entry && entry->good.count < ADDRESSES_MAX)
+        entry->good.addresses[entry->good.count++] = parsed;
+}
+
 static int resolve(const char *host, uint16_t port, int family, enum purpose purpose,
                    const _Atomic bool *is_given_up, struct env_address *ret_addresses, int max)
 {

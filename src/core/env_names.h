@@ -23,3 +23,9 @@ struct env_name_state {
     bool is_running;
 };
 struct env_name_state env_name_state(const char *host) nowait;
+
+/* For a process that replaces this one. `note` gets each name with each of its addresses, under a
+ * lock. A remembered address counts as the result of an earlier lookup. */
+void env_names_each(void (*note)(const char *host, const char *address, void *arg), void *arg)
+    nowait;
+void env_name_remember(const char *host, const char *address) nowait;

@@ -7,6 +7,7 @@ daemon_sources = files(
     'heal_host.c',
     'handover/channel.c',
     'handover/command.c',
+    'handover/contacts.c',
     'handover/predecessor.c',
     'handover/recovery.c',
     'handover/successor.c',

@@ -12,6 +12,7 @@
 #include "core/process.h"
 #include "core/timeout.h"
 #include "daemon/control.h"
+#include "daemon/handover/contacts.h"
 #include "daemon/handover/handover.h"
 #include "daemon/metrics.h"
 #include "daemon/source.h"
@@ -276,6 +277,7 @@ static int manager_make(struct service *service)
         .volfile_id = service->volfile_id ?: volfile_key(args),
         .is_client = args->program == PROGRAM_CLIENT,
         .patience_s = args->mount_point ? MANAGER_WAIT_S : 0,
+        .is_urgent = service->origin != ORIGIN_COMMAND,
         .brick_name = args->brick_name,
         .brick_port = args->brick_port,
         .secure_mgmt = args->secure_mgmt,
@@ -286,11 +288,23 @@ static int manager_make(struct service *service)
     bool is_unix = args->transport && strcmp(args->transport, "unix") == 0;
     int ret = manager_new(&config, &service->manager);
 
+    if (ret == 0)
+        contacts_adopt(service->contacts, service->manager);
     if (ret == 0 && here)
         manager_add_server(service->manager, here, args->server_port);
     for (unsigned i = 0; i < args->server_count && ret == 0; i++)
         manager_add_server(service->manager, args->servers[i], is_unix ? 0 : args->server_port);
     return ret;
+}
+
+/* The state that is handed over fits only the predecessor's graph. Changes follow as edits. */
+static size_t text_inherit(struct service *service)
+{
+    if (service->manager && strcmp(service->text, service->inherited_text) != 0)
+        follow_changed(&service->follow);
+    free(service->text);
+    service->text = TAKE(service->inherited_text);
+    return strlen(service->text);
 }
 
 static int graph_load(struct service *service)
@@ -302,6 +316,9 @@ static int graph_load(struct service *service)
 
     if (service->args->server_count > 0)
         ret = manager_make(service);
+    else
+        contacts_adopt(service->contacts, NULL);
+    free(TAKE(service->contacts));
     if (ret == 0)
         ret = source_read(service->args, service->manager, &service->text, &bytes, error);
     if (ret < 0) {
@@ -310,6 +327,8 @@ static int graph_load(struct service *service)
         return ret;
     }
     service->status = 1;
+    if (service->inherited_text)
+        bytes = text_inherit(service);
     ret = volfile_load(service->args, service->text, bytes, &volfile);
     if (ret == 0)
         ret = graph_make(service, volfile);
@@ -447,6 +466,7 @@ static int mount_make(struct service *service)
 
     if (may_change_process(service->args))
         fuse_recovery_enable(service->graph->top->state, recovery_command);
+    contacts_store(service);
     ret = fuse_mount(&config, service->graph, &service->fuse);
     if (ret < 0) {
         log_error("fuse", 0, "%s", config.error);
@@ -475,6 +495,7 @@ static int volfile_renew(struct service *service, char **ret_text, struct volfil
         log_error("glusterfsd", 0, "%s: keeping the current configuration", error);
         return ret;
     }
+    contacts_store(service);
     if (strcmp(*ret_text, service->text) == 0) {
         log_info("glusterfsd", 0, "No change in volfile,continuing");
         return -EALREADY;
@@ -599,6 +620,10 @@ static int service_start(struct service *service)
         ret = process_log_watch();
     if (ret == 0 && service->args->socket_file)
         ret = control_new(service, service->args->socket_file, &service->control);
+    if (service->origin == ORIGIN_HAND_OVER)
+        successor_inherit(service);
+    else if (service->origin == ORIGIN_CRASH)
+        recovery_inherit(service);
     if (ret == 0)
         ret = graph_load(service);
     if (ret == 0 && service->args->mount_point)
@@ -642,6 +667,7 @@ static void service_stop(struct service *service)
         graph_free(service->graph);
     }
     free(service->text);
+    free(service->inherited_text);
 }
 
 static void service_init(struct service *service)

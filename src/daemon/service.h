@@ -39,6 +39,8 @@ struct service {
     struct metrics *metrics; /* NULL: no --metrics-port */
     struct follow follow;    /* the volume file */
     char *text;              /* of it, as read */
+    char *inherited_text;    /* the predecessor's, until the graph is made */
+    char *contacts;          /* likewise; see handover/contacts.h */
     struct fmutex work;      /* held while somebody looks at the graph, or the stop ends it */
     _Atomic bool is_running; /* the graph serves; stays so under `work` */
     pthread_mutex_t mutex;   /* what follows */

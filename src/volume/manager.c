@@ -20,6 +20,7 @@
 enum { CONNECT_LIMIT_S = 10, ANSWER_LIMIT_S = 30 };
 enum { RECONNECT_MS = 3000, LOOK_MS = 200, RETRY_MS = 500 };
 enum { HEARTBEAT_S = 10, SILENCE_S = 30 }; /* a daemon that hangs, or whose host is cut off */
+enum { HURRIED_LIMIT_S = 2 };
 enum { DOUBT_S = 6, HINT_LIMIT_S = 2, HINT_SIZE = 320 };
 enum { SERVERS_MAX = 128, HOST_BYTES = 256 };
 
@@ -35,6 +36,8 @@ struct manager {
     struct rpc_client *client;
     struct glusterd_dial dial;
     unsigned server;          /* the one connected to, or tried last */
+    _Atomic unsigned answered; /* the one that last gave the volume file */
+    bool is_hurried;          /* in a first round with short limits */
     bool is_serving;          /* registered: again after a reconnect */
     _Atomic bool is_fetching, is_fetched; /* the first volume file */
     _Atomic bool is_ending, was_answered;
@@ -86,6 +89,17 @@ static void servers_learn(struct manager *manager, const char *text)
     }
 }
 
+void manager_servers_each(const struct manager *manager,
+                          void (*note)(const char *host, uint16_t port, void *arg), void *arg)
+{
+    const unsigned first = manager->answered, count = manager->server_count;
+
+    for (unsigned i = 0; i < count; i++) {
+        const struct volfile_server *server = &manager->servers[(first + i) % count];
+        note(server->host, server->port, arg);
+    }
+}
+
 static int server_connect(struct manager *manager, unsigned index)
 {
     const struct volfile_server *server = &manager->servers[index];
@@ -93,6 +107,7 @@ static int server_connect(struct manager *manager, unsigned index)
     manager->server = index;
     manager->dial.host = server->host;
     manager->dial.port = server->port;
+    manager->dial.limit_ns = (manager->is_hurried ? HURRIED_LIMIT_S : CONNECT_LIMIT_S) * NS_PER_S;
     return identity_connect(manager->client, &manager->dial);
 }
 
@@ -219,10 +234,13 @@ static int ask(struct manager *manager, char **ret_text)
         .delegates = true,
     };
     AUTO_FREE char *servers = NULL;
-    int ret = glusterd_getspec(manager->client, &in, due_ns(ANSWER_LIMIT_S), ret_text, &servers);
+    const uint64_t until_ns = due_ns(manager->is_hurried ? HURRIED_LIMIT_S : ANSWER_LIMIT_S);
+    int ret = glusterd_getspec(manager->client, &in, until_ns, ret_text, &servers);
 
-    if (ret == 0)
+    if (ret == 0) {
+        manager->answered = manager->server;
         servers_learn(manager, servers);
+    }
     if (ret == 0 && manager->dial.has_identity)
         identity_renew(manager->client, manager->dial.authority);
     return ret;
@@ -305,8 +323,14 @@ static int fetch_patiently(struct manager *manager, char **ret_text)
     unsigned patience_s = manager->config.patience_s;
     uint64_t until_ns = due_ns(patience_s);
     bool is_there = false, is_told = false;
-    int ret = fetch_round(manager, ret_text, &is_there);
 
+    manager->is_hurried = manager->config.is_urgent && manager->server_count > 1;
+    int ret = fetch_round(manager, ret_text, &is_there);
+    if (ret < 0 && manager->is_hurried) { /* one that was only slow may have more to say */
+        manager->is_hurried = false;
+        ret = fetch_round(manager, ret_text, &is_there);
+    }
+    manager->is_hurried = false;
     while (ret < 0 && !is_there && !manager->is_ending && env_now_ns() < until_ns) {
         if (!is_told)
             log_error(manager->config.name, ret,

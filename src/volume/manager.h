@@ -22,6 +22,7 @@ struct manager_config {       /* its texts outlive the manager */
     const char *volfile_id;
     bool is_client;           /* a mount, or a program with the library */
     unsigned patience_s;      /* the first time, while no server can be reached */
+    bool is_urgent;           /* programs wait: at first, a server that is slow is passed over */
     const char *brick_name;   /* a brick's path, and where it listens */
     uint16_t brick_port;
     enum tls_management secure_mgmt;
@@ -33,6 +34,10 @@ must_check int manager_new(const struct manager_config *config, struct manager *
 /* host: NAME, ADDRESS, [IPV6], each but a bare IPv6 address with an optional :PORT; or the path of
  * a unix socket, which may be relative if port is 0. A duplicate or empty one is ignored. */
 void manager_add_server(struct manager *manager, const char *host, uint16_t port) nowait;
+/* All that it knows, beginning with the one that has answered last. */
+void manager_servers_each(const struct manager *manager,
+                          void (*note)(const char *host, uint16_t port, void *arg), void *arg)
+    nowait;
 /* The first time from the first of the servers that gives it: waits until one can be reached,
  * patience_s at most; what one that is there says counts at once. Later from the one that we are
  * connected to; -ENOTCONN: to none now, and `changed` is called when we are again. On failure error

@@ -85,16 +85,19 @@ int channel_receive_state(int channel, struct handover *state, unsigned limit_s)
     }
 }
 
-bool *offer_transfer(struct handover *state, const struct service *service)
+void offer_transfer_head(struct handover *state, char **volfile, char **contacts)
 {
-    struct graph *graph = service->graph;
-    AUTO_FREE char *text = strdup(service->text);
+    handover_begin(state);
+    handover_text(state, volfile);
+    handover_require(state, *volfile != NULL);
+    if (state->version >= 3)
+        handover_text(state, contacts);
+}
+
+bool *offer_transfer_graph(struct handover *state, struct graph *graph)
+{
     bool *connected = calloc(graph->count, sizeof(*connected));
 
-    handover_begin(state);
-    handover_text(state, &text);
-    if (handover_has(state, text) && strcmp(text, service->text) != 0)
-        handover_fail(state, -ESTALE, "the mount does not have the current volfile");
     HANDOVER(state, graph->subdir.is_decided); /* it may have another name by now */
     handover_gfid(state, &graph->subdir.gfid);
     for (uint32_t i = 0; i < graph->count && handover_has(state, connected); i++) {

@@ -22,6 +22,8 @@ must_check int channel_expect(int channel, enum message message, unsigned limit_
 must_check int channel_send_state(int channel, const struct handover *state);
 must_check int channel_receive_state(int channel, struct handover *state, unsigned limit_s);
 
-/* What the successor must match before the mount pauses: the volfile and the connected bricks.
- * Returns a flag for each translator, owned. */
-bool *offer_transfer(struct handover *state, const struct service *service) nowait;
+/* The offer, from which the successor prepares before the mount pauses. Its head has the volfile
+ * and the text of contacts.h, as for handover_text. */
+void offer_transfer_head(struct handover *state, char **volfile, char **contacts) nowait;
+/* The rest says which bricks are connected. Returns a flag for each translator, owned. */
+bool *offer_transfer_graph(struct handover *state, struct graph *graph) nowait;

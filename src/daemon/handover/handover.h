@@ -24,12 +24,16 @@ bool may_change_process(const struct args *args);
 
 /* successor.c. Removes TAKE_OVER_OPTION or RECOVER_OPTION, and returns which was there. */
 enum service_origin successor_detect(int *argc, char ***argv);
+/* Before the volfile is fetched. A failure ends the process. */
+void successor_inherit(struct service *service);
 void successor_take_metrics(struct service *service);
 /* In place of mounting, with the graph running. A failure ends the process. */
 void successor_run(struct service *service, const struct fuse_mount_config *config);
 
 /* recovery.c, in this order. A failure ends the process. */
 void recovery_detach(void);
+/* Before the volfile is fetched. */
+void recovery_inherit(struct service *service);
 /* Starts the graph. */
 void recovery_take_over(struct service *service, const struct fuse_mount_config *config);
 void recovery_serve(struct service *service);

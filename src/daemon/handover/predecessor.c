@@ -11,6 +11,7 @@
 #include "core/env_local.h"
 #include "core/process.h"
 #include "daemon/handover/channel.h"
+#include "daemon/handover/contacts.h"
 #include "daemon/handover/handover.h"
 #include "graph/handover/translators.h"
 #include "xlators/mount/fuse/process/guard.h"
@@ -130,11 +131,13 @@ static void successor_blame(const struct successor *next, struct handover *state
     handover_fail(state, ret, "the new program failed: %s", line);
 }
 
-static int offer_send(const struct service *service, int channel)
+static int offer_send(struct service *service, int channel)
 {
     struct handover offer = { 0 };
+    AUTO_FREE char *contacts = contacts_format(service);
 
-    free(offer_transfer(&offer, service));
+    offer_transfer_head(&offer, &service->text, &contacts);
+    free(offer_transfer_graph(&offer, service->graph));
     const int ret = offer.error ?: channel_send_state(channel, &offer);
     handover_fini(&offer);
     return ret ?: channel_expect(channel, MESSAGE_READY, READY_LIMIT_S);
@@ -162,13 +165,13 @@ static _Noreturn void leave(struct service *service, const struct successor *nex
 {
     log_info("fuse", 0, "handing %s over to process %d", service->args->mount_point, next->pid);
     fuse_handover_leave(service->fuse, state);
-    log_fix_level(LOG_ERROR);                         /* the bricks are about to disconnect it */
+    log_fix_level(LOG_CRITICAL);                      /* the bricks are about to disconnect it */
     (void)!channel_send(next->channel, MESSAGE_LEFT); /* the successor may not have waited */
     const int ret = channel_expect(next->channel, MESSAGE_SERVING, SERVING_LIMIT_S);
     if (ret == 0)
         guard_dismiss();
     else /* the guard of whichever process is the owner goes on from here */
-        log_error("fuse", ret, "process %d has not begun to serve", next->pid);
+        log_critical("fuse", ret, "process %d has not begun to serve", next->pid);
     log_flush(true);
     _exit(ret < 0);
 }

@@ -9,6 +9,7 @@
 
 #include "core/env.h"
 #include "core/fiber.h"
+#include "daemon/handover/contacts.h"
 #include "daemon/handover/handover.h"
 #include "fop/cache_lease.h"
 #include "xlators/mount/fuse/process/guard.h"
@@ -81,15 +82,25 @@ static void death_await(const struct service *service, pid_t pid)
     died_ns = env_now_ns();
 }
 
-/* A private mapping: this process counts the crash in it. */
+static struct ledger head_read(const struct service *service)
+{
+    struct ledger head;
+
+    if (env_preadv(GUARD_FD_LEDGER, &(struct iovec){ &head, sizeof(head) }, 1, 0) != sizeof(head))
+        give_up(service, "its state is missing");
+    return head;
+}
+
+/* A private mapping, because this process counts the crash in it. It covers only the records in
+ * use: with strict overcommit, all of it is charged. The old process must have stopped. */
 static struct ledger *ledger_map(const struct service *service, size_t *ret_bytes)
 {
+    struct ledger head = head_read(service);
+    const uint32_t recorded = head.record_count;
+    const size_t count = MIN(recorded, (uint32_t)LEDGER_RECORDS_MAX);
     AUTO_FD fd = GUARD_FD_LEDGER;
-    struct stat st;
 
-    if (env_fstat(fd, &st) < 0 || st.st_size < (off_t)sizeof(struct ledger))
-        give_up(service, "its state is missing");
-    *ret_bytes = (size_t)st.st_size;
+    *ret_bytes = sizeof(struct ledger) + count * sizeof(struct ledger_record);
     void *map = mmap(NULL, *ret_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_NORESERVE, fd, 0);
     if (map == MAP_FAILED)
         give_up(service, strerror(errno));
@@ -107,19 +118,25 @@ static void crash_count(const struct service *service, struct ledger *ledger)
         give_up(service, "five processes in a row have died within 10 seconds of their start");
 }
 
+void recovery_inherit(struct service *service)
+{
+    service->contacts = ledger_read_contacts(GUARD_FD_LEDGER);
+}
+
 void recovery_take_over(struct service *service, const struct fuse_mount_config *config)
 {
     struct handover state = { .is_loading = true };
     struct fuse *fuse = service->graph->top->state;
     size_t bytes;
-    struct ledger *ledger = ledger_map(service, &bytes);
 
+    death_await(service, head_read(service).pid);
+    struct ledger *ledger = ledger_map(service, &bytes);
     crash_count(service, ledger);
-    death_await(service, ledger->pid);
     for (uint32_t i = 0; i < ledger->device_count; i++)
         handover_add_descriptor(&state, GUARD_FD_DEVICES + (int)i);
     handover_add_descriptor(&state, GUARD_FD_OWNER);
     fuse_recovery_enable(fuse, recovery_command);
+    contacts_store(service);
     if (fuse_recovery_load(fuse, &state, ledger, bytes) < 0)
         give_up(service, state.why);
     handover_fini(&state);

@@ -7,6 +7,7 @@
 #include "core/env.h"
 #include "core/metrics.h"
 #include "daemon/handover/channel.h"
+#include "daemon/handover/contacts.h"
 #include "daemon/handover/handover.h"
 #include "daemon/metrics.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
@@ -21,6 +22,8 @@ enum {
     PORT_ATTEMPTS = 10,
 };
 
+static struct handover offer = { .is_loading = true };
+
 enum service_origin successor_detect(int *argc, char ***argv)
 {
     char **words = *argv;
@@ -29,6 +32,7 @@ enum service_origin successor_detect(int *argc, char ***argv)
 
     if (!has_crashed && strncmp(first, TAKE_OVER_OPTION, strlen(TAKE_OVER_OPTION)) != 0)
         return ORIGIN_COMMAND;
+    env_variable_remove("MORTAR_TIMEOUT_MAX"); /* it was meant for the mount command */
     if (has_crashed)
         recovery_detach();
     (void)!chdir(strchr(first, '=') + 1); /* only relative paths need it */
@@ -70,13 +74,18 @@ static const char *bricks_await(struct service *service, const bool *wanted)
     }
 }
 
+void successor_inherit(struct service *service)
+{
+    require(&offer, channel_receive_state(CHANNEL, &offer, PREDECESSOR_LIMIT_S));
+    offer_transfer_head(&offer, &service->inherited_text, &service->contacts);
+    require(&offer, offer.error);
+}
+
 /* Returns the bricks that the predecessor is connected to, owned. */
 static bool *trial_run(struct service *service)
 {
-    struct handover offer = { .is_loading = true };
+    bool *connected = offer_transfer_graph(&offer, service->graph);
 
-    require(&offer, channel_receive_state(CHANNEL, &offer, PREDECESSOR_LIMIT_S));
-    bool *connected = offer_transfer(&offer, service);
     require(&offer, offer.error ?: graph_start(service->graph));
     const char *missing = bricks_await(service, connected);
     if (missing)
@@ -105,6 +114,7 @@ void successor_run(struct service *service, const struct fuse_mount_config *conf
     require(&state, chdir("/") < 0 ? -errno : service_graph_replace(service));
     struct fuse *fuse = service->graph->top->state;
     fuse_recovery_enable(fuse, recovery_command);
+    contacts_store(service);
     require(&state, channel_send(CHANNEL, MESSAGE_READY));
     require(&state, channel_receive_state(CHANNEL, &state, PREDECESSOR_LIMIT_S));
     require(&state, fuse_handover_transfer(fuse, &state));

@@ -25,7 +25,9 @@ struct handover {
     uint32_t version;
     int error; /* -EAGAIN: another moment may suit */
     char why[HANDOVER_WHY_SIZE];
-    uint8_t *data; /* owned */
+    gfid_t obstacle;       /* the file that `why` is about; or null */
+    bool has_loaded_error; /* a translator says so of an open file: its next fsync fails */
+    uint8_t *data;         /* owned */
     size_t size, offset;
     int *fds; /* borrowed when saving; when loading, owned until a record takes them */
     size_t fd_count, fds_taken;

@@ -14,14 +14,16 @@ void handover_drop_slot(struct handover *state, struct xlator *xl, struct fd *fd
     (void)state, (void)xl, (void)fd;
 }
 
+void handover_note_obstacle(struct handover *state, const struct inode *inode)
+{
+    if (!state->error)
+        state->obstacle = inode->gfid;
+}
+
 void handover_refuse_unsynced(struct handover *state, const struct inode *inode)
 {
-    char gfid[UUID_TEXT_SIZE];
-
-    handover_fail(state, -EBUSY,
-                  "changes to gfid %s have failed or are in doubt: its writer must "
-                  "sync it first",
-                  gfid_format(&inode->gfid, gfid));
+    handover_note_obstacle(state, inode);
+    handover_fail(state, -EBUSY, "changes to a file are in doubt until its writer syncs it");
 }
 
 static const struct handover_ops *ops_of(const struct xlator *xl)
@@ -129,7 +131,6 @@ static void opener_transfer(struct handover *state, struct fd *fd)
 
 void handover_fd(struct handover *state, const struct graph *graph, struct fd *fd)
 {
-    char gfid[UUID_TEXT_SIZE];
     uint64_t position = 0;
 
     HANDOVER(state, fd->flags);
@@ -142,10 +143,11 @@ void handover_fd(struct handover *state, const struct graph *graph, struct fd *f
     opener_transfer(state, fd);
     for (struct xlator *xl; (xl = next_owner(state, graph, &fd->slots, &position));) {
         const struct handover_ops *ops = ops_of(xl);
-        if (ops->fd)
+        if (ops->fd) {
             ops->fd(state, xl, fd);
-        else
-            handover_fail(state, -EBUSY, "process %d has gfid %s open in %s", fd->pid,
-                          gfid_format(&fd->inode->gfid, gfid), xl->type->name);
+        } else {
+            handover_note_obstacle(state, fd->inode);
+            handover_fail(state, -EBUSY, "a file is open in %s", xl->type->name);
+        }
     }
 }

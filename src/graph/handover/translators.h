@@ -40,5 +40,7 @@ void handover_fd(struct handover *state, const struct graph *graph, struct fd *f
 
 /* An `fd` hook for a slot that is only a cache. */
 void handover_drop_slot(struct handover *state, struct xlator *xl, struct fd *fd) nowait;
+/* Before a failure that this file causes. The command then names it, and who has it open. */
+void handover_note_obstacle(struct handover *state, const struct inode *inode) nowait;
 /* Fails, because the file's next fsync may have to report an error. */
 void handover_refuse_unsynced(struct handover *state, const struct inode *inode) nowait;

@@ -19,7 +19,7 @@ void kernel_forget_file(struct fuse *fuse, struct inode *inode, uint64_t offset)
 void kernel_forget_range(struct fuse *fuse, struct inode *inode, uint64_t offset,
                          uint64_t bytes);
 /* The exceptions, for a caller that has waited for those readers, or has a reason not to. The
- * second stores the id of the thread that does it, unless ret_thread is NULL, before that blocks. */
+ * second stores the id of the thread that does it before that blocks. ret_thread may be NULL. */
 bool kernel_forget_attributes_at_once(struct fuse *fuse, struct inode *inode);
 void kernel_forget_range_at_once(struct fuse *fuse, struct inode *inode, uint64_t offset,
                                  uint64_t bytes, _Atomic uint32_t *ret_thread);

@@ -97,6 +97,20 @@ void deferred_errors_free(struct write_behind *wb, struct deferred_errors *error
     free(errors);
 }
 
+int deferred_errors_restore(struct write_behind *wb, struct fd *fd,
+                            const struct deferred_errors *former)
+{
+    /* Only the operations on a file with a queue look for errors. */
+    struct deferred_errors *errors = queue_of(wb, fd->inode) ? errors_of(wb, fd) : NULL;
+
+    if (!errors)
+        return -ENOMEM;
+    HOLD(&wb->mutex);
+    for_write_set_locked(wb, errors, former->for_write);
+    errors->for_sync = former->for_sync;
+    return 0;
+}
+
 struct unreported_search {
     struct write_behind *wb;
     int error;
@@ -809,4 +823,10 @@ struct riders *queue_add_rider(struct write_behind *wb, struct queue *queue,
     }
     hurry_locked(TAILQ_LAST(&queue->chunks, chunks), DRAIN_KEEP);
     return riders_ref(riders);
+}
+
+struct inode *queues_oldest_file(struct write_behind *wb)
+{
+    HOLD(&wb->mutex);
+    return TAILQ_EMPTY(&wb->chunks) ? NULL : inode_ref(TAILQ_FIRST(&wb->chunks)->inode);
 }

@@ -85,6 +85,8 @@ must_check bool queue_attributes(struct write_behind *wb, struct queue *queue,
 struct riders *queue_add_rider(struct write_behind *wb, struct queue *queue,
                                const struct call *call, const struct attributes *set,
                                enum sync_mode sync) nowait;
+/* The file of the oldest chunk, or NULL. Owned. */
+struct inode *queues_oldest_file(struct write_behind *wb) nowait;
 /* The next write is sent directly. */
 void queue_end_stream(struct write_behind *wb, struct queue *queue) nowait;
 /* Waits for the writes that are queued now. -EINTR: call, if not NULL, is being killed.
@@ -98,3 +100,6 @@ must_check int deferred_error_take(struct write_behind *wb, struct fd *fd, enum 
 /* The failure of a held write to the file that no write or fsync has reported yet, or 0. */
 must_check int deferred_error_of_file(struct write_behind *wb, struct inode *inode) nowait;
 void deferred_errors_free(struct write_behind *wb, struct deferred_errors *errors) nowait;
+/* Those of another process, after a hand-over. -ENOMEM. */
+must_check int deferred_errors_restore(struct write_behind *wb, struct fd *fd,
+                                       const struct deferred_errors *former) nowait;

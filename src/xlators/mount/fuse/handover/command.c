@@ -2,11 +2,14 @@
 /* The ioctl that asks for a hand-over. The old process replies to a refusal, and the new one to a
  * success. */
 #include <linux/capability.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "core/env.h"
+#include "core/env_proc.h"
 #include "graph/handover/translators.h"
+#include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/callers/capabilities.h"
 #include "xlators/mount/fuse/device.h"
 #include "xlators/mount/fuse/handover/parts.h"
@@ -52,6 +55,58 @@ static void attempt(struct request *req, struct handover *state)
     handover->is_running = false;
 }
 
+struct obstacle {
+    uint64_t inode_number;
+    struct env_lineage opener;
+    char path[HANDOVER_WHY_SIZE / 2];
+};
+
+static bool is_obstacle(int fd, uint64_t inode_number, void *arg)
+{
+    const struct obstacle *obstacle = arg;
+
+    (void)fd;
+    return inode_number == obstacle->inode_number;
+}
+
+/* From /proc, because the bricks may be out of reach. */
+static void obstacle_find_hop(void *arg)
+{
+    struct obstacle *obstacle = arg;
+    const int fd = env_thread_lineage(obstacle->opener.process, &obstacle->opener)
+                       ?: env_open_files_each(obstacle->opener.process, is_obstacle, obstacle);
+
+    if (fd >= 0)
+        env_open_file_path(obstacle->opener.process, fd, obstacle->path, sizeof(obstacle->path));
+}
+
+/* 0: it is not open. */
+static pid_t opener_of(struct fuse *fuse, const gfid_t *gfid)
+{
+    HOLD(&fuse->handles_mutex);
+    for (const struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
+        if (gfid_equal(fd_gfid(at->fd), gfid))
+            return MAX(at->fd->pid, 0);
+    return 0;
+}
+
+static void obstacle_name(struct fuse *fuse, struct handover *state)
+{
+    struct obstacle obstacle = { attr_ino(fuse, &(struct iatt){ .gfid = state->obstacle }),
+                                 .opener.process = opener_of(fuse, &state->obstacle) };
+    const size_t used = strlen(state->why);
+    char gfid[UUID_TEXT_SIZE];
+
+    snprintf(obstacle.path, sizeof(obstacle.path), "gfid %s", gfid_format(&state->obstacle, gfid));
+    if (obstacle.opener.process) {
+        hop(pool_default(), obstacle_find_hop, &obstacle);
+        snprintf(state->why + used, sizeof(state->why) - used, ": %s, opened by process %d",
+                 obstacle.path, obstacle.opener.process);
+    } else {
+        snprintf(state->why + used, sizeof(state->why) - used, ": %s", obstacle.path);
+    }
+}
+
 int handover_ioctl_run(struct request *req)
 {
     const struct fuse_ioctl_in *in = request_in(req);
@@ -65,6 +120,8 @@ int handover_ioctl_run(struct request *req)
     if (mount_check(req->fuse, &state) == 0)
         attempt(req, &state);
     assert(state.error < 0);
+    if (!gfid_is_null(&state.obstacle))
+        obstacle_name(req->fuse, &state);
     log_warn(req->fuse->xl, 0, "cannot hand over %s, so this process goes on: %s",
              req->fuse->mountpoint, state.why);
     memcpy(reply.result.why, state.why, sizeof(state.why));

@@ -138,6 +138,7 @@ static void handle_transfer(struct handover *state, struct fuse *fuse, struct ha
     const unsigned depth = cookie_depth(fuse_child(fuse));
 
     id_transfer(state, &handle->id, handle);
+    state->has_loaded_error = false;
     handover_fd(state, fuse->xl->graph, handle->fd);
     owners_transfer(state, handle);
     HANDOVER(state, handle->opener.uid);
@@ -161,7 +162,11 @@ static void handle_transfer(struct handover *state, struct fuse *fuse, struct ha
     }
     if (!state->is_loading)
         return;
-    ledger_note_open(handle, 0); /* the old process has synced its changes */
+    ledger_note_open(handle, 0);   /* the old process has synced its changes */
+    if (state->has_loaded_error) { /* as with a change that has not been synced */
+        ledger_note_failed_write(handle);
+        changes_note(fuse, handle->fd->inode);
+    }
     if (handle->is_lost)
         handle_lose(handle);
 }

@@ -50,7 +50,7 @@ static bool readers_have_parked(struct fuse *fuse)
 }
 
 /* The name of a request that must end first, or NULL. */
-static const char *running_request(struct fuse *fuse, struct handover *state)
+static const char *running_request(struct fuse *fuse, struct handover *state, uint32_t *ret_thread)
 {
     const char *name = NULL;
 
@@ -61,8 +61,10 @@ static const char *running_request(struct fuse *fuse, struct handover *state)
             const bool is_command = req->in.unique == fuse->handover.command;
             if (is_command && req->interrupted)
                 handover_fail(state, -EINTR, "the command was interrupted");
-            if (!is_command && req->in.opcode != FUSE_SETLKW)
+            if (!is_command && req->in.opcode != FUSE_SETLKW) {
                 name = req->operation->name;
+                *ret_thread = req->in.pid;
+            }
         }
     }
     return name;
@@ -72,9 +74,13 @@ static int drain(struct fuse *fuse, struct handover *state, uint64_t until_ns)
 {
     for (;; env_sleep(NS_PER_MS)) {
         const bool have_parked = readers_have_parked(fuse);
-        const char *name = running_request(fuse, state);
+        uint32_t thread = 0;
+        const char *name = running_request(fuse, state, &thread);
         if (state->error || (have_parked && !name))
             return state->error;
+        if (env_now_ns() >= until_ns && thread)
+            return handover_fail(state, -EAGAIN, "it is busy: %s of process %u does not end", name,
+                                 thread);
         if (env_now_ns() >= until_ns)
             return handover_fail(state, -EAGAIN, "it is busy: %s does not end", name ?: "a reader");
     }
@@ -84,12 +90,11 @@ static int drain(struct fuse *fuse, struct handover *state, uint64_t until_ns)
 
 static int changes_sync(struct fuse *fuse, struct handover *state, uint64_t limit_ns)
 {
-    const int ret = syncfs_until(fuse, env_now_ns() + limit_ns);
+    const int ret = syncfs_for_handover(fuse, state, env_now_ns() + limit_ns);
 
     if (ret == 0)
         return 0;
-    return handover_fail(state, -EBUSY, "its changes cannot be synced (%s): try sync %s/.meta",
-                         strerror(-ret), fuse->mountpoint);
+    return handover_fail(state, -EBUSY, "its changes cannot be synced now (%s)", strerror(-ret));
 }
 
 /* Since the command came, the kernel caches nothing under a lease. What it had must expire. */

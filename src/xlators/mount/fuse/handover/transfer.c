@@ -161,6 +161,9 @@ int fuse_handover_transfer(struct fuse *fuse, struct handover *state)
     tree_transfer(state, &fuse->tree);
     aliases_transfer(state, fuse);
     forgotten_transfer(state, fuse);
+    if (state->version >= 3)
+        fuse->changes.unreported = -(int)handover_number(state,
+                                                         (uint64_t)-fuse->changes.unreported);
     handover_require(state, !state->is_loading || state->offset == state->size);
     return state->error;
 }

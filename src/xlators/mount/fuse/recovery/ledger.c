@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
@@ -14,6 +15,7 @@
 
 /* Only the pages that have had records take memory. */
 #define LEDGER_BYTES (sizeof(struct ledger) + LEDGER_RECORDS_MAX * sizeof(struct ledger_record))
+#define FILE_BYTES (LEDGER_BYTES + LEDGER_CONTACTS_SIZE)
 
 static int descriptor = -1;
 static struct ledger *_Atomic ledger;
@@ -25,9 +27,9 @@ static int ledger_map(void)
     AUTO_FD file = memfd_create("mortar-ledger", MFD_CLOEXEC);
     struct rlimit limit;
 
-    if (getrlimit(RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur < LEDGER_BYTES)
+    if (getrlimit(RLIMIT_FSIZE, &limit) == 0 && limit.rlim_cur < FILE_BYTES)
         return -EFBIG; /* ftruncate would raise a signal */
-    if (file < 0 || ftruncate(file, LEDGER_BYTES) < 0)
+    if (file < 0 || ftruncate(file, FILE_BYTES) < 0)
         return -errno;
     void *shared = mmap(NULL, LEDGER_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
     if (shared == MAP_FAILED)
@@ -58,6 +60,22 @@ void ledger_abandon(void)
 {
     owner_forbid_recovery();
     ledger = NULL;
+}
+
+void ledger_store_contacts(const char *text)
+{
+    const struct iovec iov = { (void *)(uintptr_t)text,
+                               MIN(strlen(text) + 1, (size_t)LEDGER_CONTACTS_SIZE) };
+
+    (void)env_pwritev(descriptor, &iov, 1, LEDGER_BYTES, 0); /* the command line's remain */
+}
+
+char *ledger_read_contacts(int fd)
+{
+    AUTO_FREE char *text = calloc(1, LEDGER_CONTACTS_SIZE + 1);
+    const struct iovec iov = { text, LEDGER_CONTACTS_SIZE };
+
+    return text && env_preadv(fd, &iov, 1, LEDGER_BYTES) > 0 ? TAKE(text) : NULL;
 }
 
 static struct ledger_record *record_take(struct ledger *current)

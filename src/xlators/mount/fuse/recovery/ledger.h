@@ -18,6 +18,7 @@
 enum {
     LEDGER_VERSION = 1, /* raise it with the layout: a release must read its predecessor's */
     LEDGER_RECORDS_MAX = 1 << 23,
+    LEDGER_CONTACTS_SIZE = 64 * 1024, /* a text after the records, since release 0.8 */
 };
 
 enum record_kind {
@@ -79,6 +80,11 @@ struct ledger *ledger_open(void);
 int ledger_descriptor(void) nowait;
 /* No recovery will read it, so it stops growing. */
 void ledger_abandon(void) nowait;
+
+/* For the daemon (daemon/handover/contacts.h). What does not fit is left out. */
+void ledger_store_contacts(const char *text);
+/* Of another process's ledger. Owned; NULL: there are none. */
+char *ledger_read_contacts(int fd);
 
 /* NULL: there is no ledger, or it is full and has been abandoned. */
 struct ledger_record *ledger_add(const gfid_t *gfid) nowait;

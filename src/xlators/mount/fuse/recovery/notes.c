@@ -92,6 +92,12 @@ void ledger_note_release(const struct handle *handle)
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
+void ledger_note_failed_write(struct handle *handle)
+{
+    if (handle->record)
+        handle->record->open.unsynced = handle->unsynced = 1;
+}
+
 void ledger_note_creation(struct handle *handle)
 {
     if (handle->record)

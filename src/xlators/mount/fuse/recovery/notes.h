@@ -17,6 +17,8 @@ void ledger_note_permissions(const struct inode_state *state, const struct inode
 void ledger_note_open(struct handle *handle, uint64_t unique) nowait;
 /* Its open has created or emptied the file, which counts as a change. */
 void ledger_note_creation(struct handle *handle) nowait;
+/* It was handed over with an error that no fsync has reported. */
+void ledger_note_failed_write(struct handle *handle) nowait;
 /* After a change of its owners, is_lost or owes_loss. */
 void ledger_note_handle(struct handle *handle) nowait;
 void ledger_note_release(const struct handle *handle) nowait;

@@ -16,6 +16,7 @@
 #include "core/guards.h"
 #include "fop/keys.h"
 #include "graph/gate.h"
+#include "graph/handover/translators.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
 #include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/pages/pages.h"
@@ -34,6 +35,7 @@ struct sync {
     STAILQ_HEAD(, item) items;
     size_t count;
     uint64_t begun_ns;
+    struct handover *handover; /* that it prepares; or NULL */
     bool has_unlisted;
     bool has_single_copies; /* a brick belongs to no set */
     bool has_all_bricks;    /* step 3 has succeeded on each */
@@ -60,6 +62,8 @@ static void fail(struct sync *sync, struct inode *inode, int ret)
 {
     if (is_temporary(ret)) {
         changes_note(sync->fuse, inode);
+        if (sync->handover && inode && inode != sync->fuse->root)
+            handover_note_obstacle(sync->handover, inode);
         sync->error = sync->error ?: ret;
     } else {
         sync->loss = sync->loss ?: ret;
@@ -173,7 +177,11 @@ static void writer_check(struct fd *fd, void *arg)
     const int ret = fop_flush(fuse_child(sync->fuse), &call, &(struct flush_args){ .fd = fd },
                               &out);
     flush_reply_fini(&out);
-    if (ret == -EIO || ret == -ENOSPC || ret == -EDQUOT || ret == -ENOTCONN)
+    if (ret != -EIO && ret != -ENOSPC && ret != -EDQUOT && ret != -ENOTCONN)
+        return;
+    if (sync->handover) /* the error goes along, and remains for the next syncfs in any case */
+        changes_note(sync->fuse, fd->inode);
+    else
         fail(sync, fd->inode, ret);
 }
 
@@ -285,10 +293,11 @@ static bool is_connected(struct fuse *fuse)
     return fuse->child_up;
 }
 
-static int mount_sync(struct fuse *fuse, const struct request *req, uint64_t deadline_ns)
+static int mount_sync(struct fuse *fuse, const struct request *req, uint64_t deadline_ns,
+                      struct handover *handover)
 {
     struct changes *changes = &fuse->changes;
-    struct sync sync = { fuse, .call.deadline_ns = deadline_ns };
+    struct sync sync = { fuse, .call.deadline_ns = deadline_ns, .handover = handover };
 
     FLOCK(&changes->syncing);
     sync.begun_ns = env_now_ns();
@@ -302,7 +311,7 @@ static int mount_sync(struct fuse *fuse, const struct request *req, uint64_t dea
     const int loss = changes->unreported ?: sync.loss ?: losses != changes->losses ? -EIO : 0;
     changes->losses = losses;
     changes->unreported = loss && !is_heard(req) ? loss : 0;
-    return loss ?: sync.error;
+    return loss && !handover ? loss : sync.error;
 }
 
 static int failure_log(const struct fuse *fuse, int ret)
@@ -316,7 +325,7 @@ static int failure_log(const struct fuse *fuse, int ret)
 int syncfs_run(struct request *req)
 {
     graph_leave(req->fuse->xl->graph);
-    int ret = mount_sync(req->fuse, req, 0);
+    int ret = mount_sync(req->fuse, req, 0, NULL);
     if (ret == 0 && req->fuse->recovery.owes_syncfs && is_heard(req)) {
         req->fuse->recovery.owes_syncfs = false;
         ret = -EIO;
@@ -328,10 +337,10 @@ int syncfs_run(struct request *req)
 void syncfs_at_end(struct fuse *fuse, uint64_t deadline_ns)
 {
     if (fuse->mountpoint)
-        (void)failure_log(fuse, mount_sync(fuse, NULL, deadline_ns));
+        (void)failure_log(fuse, mount_sync(fuse, NULL, deadline_ns, NULL));
 }
 
-int syncfs_until(struct fuse *fuse, uint64_t until_ns)
+int syncfs_for_handover(struct fuse *fuse, struct handover *state, uint64_t until_ns)
 {
-    return mount_sync(fuse, NULL, until_ns);
+    return mount_sync(fuse, NULL, until_ns, state);
 }

@@ -8,5 +8,5 @@
 int syncfs_run(struct request *req);
 /* Only logs a failure. deadline_ns 0: none. Call it outside the graph's gate. */
 void syncfs_at_end(struct fuse *fuse, uint64_t deadline_ns);
-/* Likewise, but returns the failure. The next syncfs still reports a loss. */
-must_check int syncfs_until(struct fuse *fuse, uint64_t until_ns);
+/* Returns only a failure that may pass. A loss is left for the next syncfs to report. */
+must_check int syncfs_for_handover(struct fuse *fuse, struct handover *state, uint64_t until_ns);
