@@ -4,6 +4,7 @@
 
 The races need a reader that is slow to run after a reply, so it has a low priority."""
 import contextlib
+import fcntl
 import os
 import subprocess
 import sys
@@ -20,6 +21,16 @@ while True:
         os.write(fd, b"x" * random.randint(1, 4000))
     os.ftruncate(fd, random.randrange(os.fstat(fd).st_size))
     time.sleep(random.choice([0, 0, 0.01, 0.05]))
+"""
+LOCKING_READER = """
+import fcntl, os, random, sys, time
+fd = os.open(sys.argv[1], os.O_RDONLY)
+while True:
+    fcntl.flock(fd, fcntl.LOCK_SH)
+    if b"\\0" in os.pread(fd, 1 << 20, 0):
+        sys.exit(1)
+    fcntl.flock(fd, fcntl.LOCK_UN)
+    time.sleep(random.choice([0, 0, 0.02]))
 """
 RANDOM_READER = """
 import os, random, sys, time
@@ -119,7 +130,20 @@ def a_reader_of_a_rotating_log_gets_no_zeros(test, volume):
                                      "end in zeros: docs/reference/caching.md")
 
 
+def readers_under_shared_locks_get_no_zeros(test, volume):
+    (_, reader), (fd, _) = open_on_mounts(volume, 2)
+    with low_priority():
+        readers = [start(volume, LOCKING_READER, reader.path / "f") for _ in range(3)]
+    for _ in range(changes_of(test)):
+        fcntl.flock(fd, fcntl.LOCK_EX)
+        os.ftruncate(fd, 0)
+        os.pwrite(fd, b"x" * test.random.choice([18, 3000, 5000, 70000, 300000]), 0)
+        fcntl.flock(fd, fcntl.LOCK_UN)
+    test.equal([one.poll() for one in readers], [None] * 3, "no reader has seen zeros")
+
+
 if __name__ == "__main__":
     support.main([a_read_after_a_change_shows_it, it_does_so_beside_readers_beyond_the_end,
                   a_read_of_several_requests_ends_with_the_file,
-                  a_reader_of_a_rotating_log_gets_no_zeros], __doc__)
+                  a_reader_of_a_rotating_log_gets_no_zeros,
+                  readers_under_shared_locks_get_no_zeros], __doc__)

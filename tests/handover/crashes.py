@@ -28,9 +28,10 @@ def close_all(fds):
             os.close(fd)
 
 
-def lock_through_a_child(fd):
-    """The file keeps the lock, but this process is not the one that has taken it."""
-    subprocess.run(["flock", str(fd)], pass_fds=[fd], check=True)
+def holder_of(test, path, *lines):
+    """Its `fd` has a lock, which a child has taken, as in a shell."""
+    return moving.Program(test, f"fd = os.open('{path}', os.O_RDWR | os.O_CREAT)",
+                          "subprocess.run(['flock', str(fd)], pass_fds=[fd], check=True)", *lines)
 
 
 def unlock(fd):
@@ -119,9 +120,9 @@ def store_in_mapping(memory, data):
 def a_former_holders_mapping_changes_nothing(test, mount, other):
     mount.hand_over()
     (other / "shared").write_bytes(b"old")
-    former = os.open(mount.dir / "shared", os.O_RDWR)
-    lock_through_a_child(former)
-    old_memory = mmap.mmap(former, 3)
+    former = holder_of(test, mount.dir / "shared", "memory = mmap.mmap(fd, 3)",
+                       "import resource; resource.setrlimit(resource.RLIMIT_CORE, (0, 0))",
+                       "child = lambda: (memory.write(b'bad'), memory.flush(), os._exit(0))")
     for step in mount.crash, mount.hand_over, mount.crash, mount.hand_over:
         step()
     with open(mount.dir / "shared", "r+b", buffering=0) as file, \
@@ -130,10 +131,10 @@ def a_former_holders_mapping_changes_nothing(test, mount, other):
         file.write(b"new")
         os.fsync(file.fileno())
         test.check(store_in_mapping(memory, b"new"), "no mapping works beside the former holder")
-        test.check(store_in_mapping(old_memory, b"bad"), "the former holder gets SIGBUS")
+        test.equal(former.errno_of("raise OSError(os.waitpid(os.fork() or child(), 0)[1], '')"),
+                   signal.SIGBUS, "the former holder's signal")
         test.equal((other / "shared").read_bytes(), b"new", "the file")
-        old_memory.close()
-        close_all([former])
+        former.end()
         test.await_true(lambda: not store_in_mapping(memory, b"end"), "mappings work again")
     test.equal((other / "shared").read_bytes(), b"end", "the file afterwards")
 
@@ -141,6 +142,7 @@ def a_former_holders_mapping_changes_nothing(test, mount, other):
 def a_former_holder_changes_no_other_file(test, mount, other):
     """As SQLite would remove or empty the journal, which is the next holder's by then."""
     journal = mount.dir / "journal"
+    stranger = moving.Program(test, prefix=["setsid", "--fork"])    # a child of init
     for lock, gives_up in (fcntl.lockf, os.close), (fcntl.flock, unlock):
         (other / "journal").write_bytes(b"old")
         fds = [os.open(mount.dir / name, os.O_RDWR) for name in ("shared", "journal")]
@@ -155,10 +157,30 @@ def a_former_holder_changes_no_other_file(test, mount, other):
                 test.equal(set(threads.map(lambda call: harness.errno_of(*call), changes)),
                            {errno.EIO}, "the changes of its threads")
             test.equal(journal.read_bytes(), b"old", "it can read, and the journal is unchanged")
-            test.run(["touch", str(journal)])
+            test.equal(test.run(["touch", str(journal)], ok=None).status, 1, "its child")
+            test.equal(stranger.errno_of(f"os.utime('{journal}')"), 0, "another process")
         test.equal(harness.errno_of(gives_up, fds[0]), errno.EIO, "it gives the lock up")
         journal.unlink()
         close_all(fds[gives_up is os.close:])
+    stranger.end()
+
+
+def a_job_stops_with_its_lock(test, mount, other):
+    """The next one waits on the same mount, and has the same file open."""
+    lock, change = mount.dir / "job", f"os.mkdir('{mount.dir}/work'); os.rmdir('{mount.dir}/work')"
+    for prefix in (["flock", lock], ["flock", "--close", lock],
+                   ["sh", "-c", f'exec 9>>{lock}; flock 9; exec setsid --fork "$@"', "-"]):
+        (other / "job").touch()
+        mount.hand_over()
+        first = moving.Program(test, change, prefix=prefix)
+        second = moving.Program(test, prefix=["flock", lock])
+        test.await_true(lambda: "SETLKW" in (mount.dir / ".meta/frames").read_text(), "it waits")
+        for step in mount.crash, mount.hand_over:
+            step()
+            test.equal([job.errno_of(change) for job in (first, second)], [errno.EIO, 0],
+                       f"the changes of both jobs after a {step.__name__}, with {prefix}")
+        first.end()
+        second.end()
 
 
 def a_renamed_subdirectory_stays_mounted(test, first, other):
@@ -192,8 +214,8 @@ def places_and_caches(test, mount, other):
     test.check((mount.dir / ".meta/version").read_text(), "it opens again")
     close_all(fds)
     test.run(["umount", bound])
-    test.equal([test.run(["sync", f"{mount.dir}/.meta"], ok=None).status for _ in range(2)], [1, 0],
-               "a sync of the mount fails once")
+    test.equal([test.run([mount.program, "--sync", mount.dir], ok=None).status for _ in range(2)],
+               [1, 0], "a sync of the mount fails once")
 
 
 def health_reports_it(test, mount, _):
@@ -264,17 +286,16 @@ def a_deliberate_end_starts_nothing(test, first, _):
 def passthrough_goes_on_unless_it_had_a_lock(test, first, _):
     brick = first.pool.create("local", "distribute 1").bricks[0]
     mount = moving.Mount(first.pool, first.pool[0], volume="local")
-    fds = []
-    for name in "plain", "locked":
+    for name in "plain", "locked", "data":
         (mount.dir / name).write_bytes(b"old")
-        fds.append(os.open(mount.dir / name, os.O_RDWR))
-    plain, locked = fds
-    lock_through_a_child(locked)
-    os.pwrite(locked, b"old", 0)
+    plain = os.open(mount.dir / "plain", os.O_RDWR)
+    writes = "os.pwrite(fd, b'old', 0)", "os.pwrite(data, b'old', 0)"
+    holder = holder_of(test, mount.dir / "locked", f"data = os.open('{mount.dir}/data', os.O_RDWR)",
+                       *writes)
     for step in mount.crash, mount.hand_over, mount.crash:
         step()
-        test.await_true(lambda: harness.errno_of(os.pwrite, locked, b"old", 0) == errno.EIO,
-                        "the holder cannot write", LIMIT_S)
+        test.await_true(lambda: set(map(holder.errno_of, writes)) == {errno.EIO},
+                        "the holder can write neither file", LIMIT_S)
         with open(mount.dir / "locked", "rb") as file:
             test.equal(harness.errno_of(fcntl.flock, file, TRY_LOCK), errno.EIO, "a new lock")
         os.pwrite(plain, b"new", 0)
@@ -283,24 +304,9 @@ def passthrough_goes_on_unless_it_had_a_lock(test, first, _):
         pid, = mount.processes()
         test.await_true(lambda: any(brick.dir in path for path in harness.opened(pid)),
                         "the new process has leases", LIMIT_S)
-    close_all(fds)
+    holder.end()
+    close_all([plain])
     (mount.dir / "locked").write_bytes(b"new")
-    mount.umount()
-
-
-def a_passthrough_writer_keeps_its_lock_until_it_is_stopped(test, first, _):
-    mount = moving.Mount(first.pool, first.pool[0], volume="local")
-    remote = first.pool.mount("local")
-    fd = os.open(mount.dir / "held", os.O_RDWR | os.O_CREAT)
-    lock_through_a_child(fd)
-    os.pwrite(fd, b"new", 0)    # after this the kernel writes without asking
-    mount.install(f'#!/bin/sh\nsleep 2; exec {mount.program} "$@"\n')
-    cluster.kill(mount.processes())
-    with open(f"{remote.dir}/held", "r+b") as file:
-        fcntl.flock(file, fcntl.LOCK_EX)
-        test.equal(harness.errno_of(os.pwrite, fd, b"bad", 0), errno.EIO, "the former holder")
-        test.equal(file.read(), b"new", "the file")
-    close_all([fd])
     mount.umount()
 
 
@@ -329,12 +335,11 @@ def story(test):
     mount, other = moving.Mount(pool), pathlib.Path(pool.mount("v").dir)
     for case in (only_files_that_may_have_lost_something_fail, places_and_caches, health_reports_it,
                  a_failed_write_reaches_nobody, a_former_holders_mapping_changes_nothing,
-                 a_former_holder_changes_no_other_file,
+                 a_former_holder_changes_no_other_file, a_job_stops_with_its_lock,
                  a_renamed_subdirectory_stays_mounted, a_wait_for_a_lock_goes_on,
                  a_change_under_way_fails, repeated_crashes_end_it,
                  a_missing_program_ends_it, a_deliberate_end_starts_nothing,
                  passthrough_goes_on_unless_it_had_a_lock,
-                 a_passthrough_writer_keeps_its_lock_until_it_is_stopped,
                  deferred_changes_fail_the_next_fsync):
         with test.step(case.__name__, limit=300):
             case(test, mount, other)

@@ -3,13 +3,43 @@
 import os
 import pathlib
 import re
+import subprocess
+import sys
 
 import cluster
 import harness
 
 
+INTERPRETER = """
+import fcntl, mmap, os, subprocess, sys
+for line in sys.stdin:
+    try:
+        exec(line)
+        print(0, flush=True)
+    except OSError as error:
+        print(error.errno, flush=True)
+"""
+
+
+class Program:
+    """Another process, so that what it loses in a crash does not stop the test's own changes."""
+
+    def __init__(self, test, *lines, prefix=()):
+        self.process = subprocess.Popen([*prefix, sys.executable, "-c", INTERPRETER], text=True,
+                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        for line in lines:
+            test.require(self.errno_of(line) == 0, line)
+
+    def errno_of(self, line):
+        print(line, file=self.process.stdin, flush=True)
+        return int(self.process.stdout.readline())
+
+    def end(self):
+        self.process.communicate()
+
+
 class Mount:
-    def __init__(self, pool, host=None, args=(), volume="v"):
+    def __init__(self, pool, host=None, args=(), volume="v", env=None):
         self.test, self.host, self.pauses_ms = pool.test, host or pool.client, []
         self.pool = pool
         self.home = pathlib.Path(self.test.fresh_dir("moving"))
@@ -19,7 +49,7 @@ class Mount:
         self.dir.mkdir()
         self.install()
         self.host.run([str(self.installed), "-s", "s1", "--volfile-id=" + volume,
-                       f"-l{self.home}/log", *args, str(self.dir)])
+                       f"-l{self.home}/log", *args, str(self.dir)], env=env)
 
     def install(self, script=None):
         self.installed.unlink(missing_ok=True)

@@ -8,6 +8,7 @@
 
 #include "fop/lock_keys.h"
 #include "graph/ipc.h"
+#include "graph/leases/lease_table.h"
 #include "xlators/features/locks/locks.h"
 
 extern const struct xlator_type xlator_features_locks;
@@ -1849,7 +1850,152 @@ static void an_administrator_clears_locks_and_who_waited_is_answered(void)
     world_free(world);
 }
 
+/* --- writers in passthrough: no lock is granted while a former holder can write --------------- */
+
+enum {
+    TOKEN = 7,
+    OPENER = 4711
+};
+enum loss {
+    LOSS_GONE,
+    LOSS_SILENT,
+    LOSS_RESTART,
+    LOSS_CLEARED,
+    LOSS_KINDS
+};
+enum relief {
+    RELIEF_CLOSED,
+    RELIEF_RETURNED,
+    RELIEF_UNLOCKED,
+    RELIEF_RECOVERED,
+    RELIEF_KINDS
+};
+
+/* Of client 0. The test is its grantor. */
+static void lease_add(struct world *world, struct lease_entry *lease, enum lease_bar stored)
+{
+    *lease = (struct lease_entry){ .inode = world->inode,
+                                   .rights = BYPASS_ALL,
+                                   .opener_pid = OPENER,
+                                   .id = 1,
+                                   .token = TOKEN,
+                                   .holder = lease,
+                                   .stored_bar = stored };
+    check_equal(gfid_parse(sessions[0], &lease->session), 0);
+    lease_table_add(lease);
+}
+
+static struct world *brick_restarts_with(struct world *world, struct lease_entry *lease)
+{
+    lease_table_remove(lease);
+    world_free(world);
+    struct fixture *fx = fixture_new(&xlator_storage_posix,
+                                     (const char *[]){ "directory", brick_path, NULL });
+    AUTO(inode) inode = fixture_inode(fx, 1);
+    lease_add(&(struct world){ .inode = inode }, lease, BAR_UNTIL_RECLAIM);
+    fixture_push(fx, &xlator_features_locks, NULL);
+    give_sessions(world = world_of(fx));
+    return world;
+}
+
+static void bar_lasts(enum loss loss, enum relief relief)
+{
+    struct lease_entry lease;
+    struct later_lk waiter;
+    struct lock found;
+    gfid_t successor;
+
+    brick_make();
+    struct world *world = brick_starts();
+    answers = 0;
+    lease_add(world, &lease, BAR_UNTIL_RECLAIM);
+    check_equal(lk(world, 0, "a", SETLK, RANGE_WRITE, 0, 1), 0);
+    if (loss == LOSS_GONE)
+        client_goes(world, 0);
+    else if (loss == LOSS_SILENT)
+        xlator_client_silent(world->fx->top, world->client[0]);
+    else if (loss == LOSS_RESTART)
+        world = brick_restarts_with(world, &lease);
+    else
+        check_cleared(world, "granted", "posix", "", "1 0");
+    check_equal(later_lk(world, &waiter, 1, "b", SETLKW, RANGE_WRITE, 0), -FOP_LATER);
+    env_sleep(3600 * NS_PER_S);
+    check_equal(gfid_parse(sessions[2], &successor), 0);
+    lease_table_note_unlocked(&successor, TOKEN + 1, &world->inode->gfid); /* another mount */
+    is_through(world, 0);                                                  /* too late */
+    check_equal(lk(world, 3, "genuine", SETLK, RANGE_READ, 0, 1), -EAGAIN);
+    check_equal(lk_through(world, world->fd[2], 2, "c", GETLK, RANGE_READ, 0, 1, &found), 0);
+    check(found.type == RANGE_WRITE && found.pid == OPENER);
+    check_equal(lease_table_count(&(struct lease_filter){ .is_barring = true }), 1);
+    check_equal(answers, 0);
+    if (relief == RELIEF_CLOSED)
+        lease_table_note_unused(&lease);
+    else if (relief == RELIEF_RETURNED)
+        lease_table_return(&lease, lease.id);
+    else
+        lease_table_note_unlocked(relief == RELIEF_UNLOCKED ? &lease.session : &successor, TOKEN,
+                                  &world->inode->gfid);
+    await_count(&answers, 1);
+    check_equal(waiter.result, 0);
+    lease_table_remove(&lease);
+    world_free(world);
+    brick_delete();
+}
+
+static void a_bar_ends_only_with_its_writer(void)
+{
+    for (enum loss loss = 0; loss < LOSS_KINDS; loss++)
+        for (enum relief relief = 0; relief < RELIEF_KINDS; relief++)
+            bar_lasts(loss, relief);
+}
+
+static void a_holder_that_returns_bars_nothing(void)
+{
+    struct lease_entry lease;
+
+    brick_make();
+    struct world *world = brick_starts();
+    lease_add(world, &lease, BAR_UNTIL_RECLAIM);
+    check_equal(lk(world, 0, "a", SETLK, RANGE_WRITE, 0, 1), 0);
+    xlator_client_silent(world->fx->top, world->client[0]);
+    xlator_client_back(world->fx->top, world->client[0]);
+    check_equal(lk(world, 1, "b", SETLK, RANGE_WRITE, 1, 1), 0);
+    check_equal(lk(world, 1, "b", SETLK, RANGE_UNLOCK, 1, 1), 0);
+    world = brick_restarts_with(world, &lease);
+    check_equal(reclaim(world, 0, "a", 0), 0);
+    is_through(world, 0);
+    check_equal(lk(world, 1, "b", SETLK, RANGE_WRITE, 1, 1), 0);
+    lease_table_remove(&lease);
+    world_free(world);
+    brick_delete();
+}
+
+static void a_bar_is_stored_before_its_session_is_forgotten(void)
+{
+    struct lease_entry lease;
+    struct later_lk waiter;
+
+    brick_make();
+    struct world *world = brick_starts();
+    answers = 0;
+    lease_add(world, &lease, BAR_NONE);
+    check_equal(lk(world, 0, "a", SETLK, RANGE_WRITE, 0, 1), 0);
+    client_goes(world, 0);
+    check_equal(later_lk(world, &waiter, 1, "b", SETLK, RANGE_WRITE, 0), -FOP_LATER);
+    env_sleep(NS_PER_S);
+    check(is_on_disk(0));
+    lease_table_note_stored(&lease, lease_table_bar_of(&lease));
+    await_count(&answers, 1);
+    check(waiter.result == -EAGAIN && !is_on_disk(0));
+    lease_table_remove(&lease);
+    world_free(world);
+    brick_delete();
+}
+
 static const struct fiber_case cases[] = {
+    FIBER_CASE(a_bar_ends_only_with_its_writer, SIM_ONLY),
+    FIBER_CASE(a_holder_that_returns_bars_nothing, SIM_ONLY),
+    FIBER_CASE(a_bar_is_stored_before_its_session_is_forgotten, SIM_ONLY),
     FIBER_CASE(one_owners_ranges_split_merge_and_change_type, ALL),
     FIBER_CASE(a_part_taken_again_stays_one_lock, REAL),
     FIBER_CASE(the_ends_of_ranges_are_exact, REAL),
