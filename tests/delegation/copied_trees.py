@@ -216,9 +216,10 @@ def the_queue_is_bounded(test, site):
 
 
 def fsync_and_umount_wait_for_the_queue(test, site):
+    env = {"MORTAR_SBINDIR": os.path.dirname(harness.program_path("ours", "glusterfs"))}
     for finish in (lambda path: sync(path + "/sub/f"), sync,
                    lambda _: test.run(["umount", site.own.dir]),
-                   lambda _: test.run([UMOUNT_HELPER, site.own.dir])):
+                   lambda _: test.run([UMOUNT_HELPER, site.own.dir], env=env)):
         with site.queued() as name:
             pass
         finish(site.own.dir + name)
