@@ -35,6 +35,7 @@ enum {
     FUSE_REPLACED_MAX = 64,
     FUSE_TOLD_MAX = 4096,
     FUSE_CALLERS_KNOWN = 256,    /* of more we cannot tell whose they were, once they are gone */
+    FUSE_BYSTANDERS_KNOWN = 64,
     FUSE_COPY_BELOW = 32 * 1024, /* smaller WRITEs are copied out of the landing buffer */
 };
 
@@ -146,14 +147,21 @@ struct fuse_handover { /* see handover/handover.h */
     size_t waiter_count;
 };
 
+struct bystander { /* see recovery/former_holders.c */
+    int32_t process;
+    uint64_t until_ns;
+};
+
 struct fuse_recovery {                        /* see recovery/recovery.h */
     char *(*command)(const char *mountpoint); /* NULL: this process takes no part */
     struct ledger *ledger;                    /* NULL: there will be no recovery */
     int owner_fd;                             /* from the former process, until owner_open */
     int32_t former_pid;
     uint32_t short_lives;
+    _Atomic bool is_pinning;  /* files in passthrough may lack their new leases */
     _Atomic bool owes_syncfs; /* nobody can tell whether what preceded the crash is synced */
-    LIST_HEAD(, handle) former_holders; /* under handles_mutex */
+    LIST_HEAD(, handle) former_holders; /* under handles_mutex, as the next */
+    struct bystander bystanders[FUSE_BYSTANDERS_KNOWN];
     _Atomic uint32_t former_holder_count;
 };
 
@@ -177,6 +185,9 @@ struct fuse {
     bool may_vouch;      /* see vouch.h */
     bool is_sole_writer; /* fopen-keep-cache is given and auto-invalidation is off */
     _Atomic bool is_passthrough_refused;
+    uint32_t token;             /* see lease_token_offset; the same in all processes of the mount */
+    _Atomic uint64_t reviewed_sessions; /* see pages_review_bars, as the next */
+    _Atomic bool owes_lifts;
 
     pthread_mutex_t mutex;
     struct fcond changed; /* one of these: */

@@ -47,6 +47,8 @@ static void recoveries_transfer(struct handover *state, struct fuse *fuse)
     HANDOVER(state, recoveries.latest_ns);
     HANDOVER(state, graph->subdir.is_decided);
     handover_gfid(state, &graph->subdir.gfid);
+    if (state->version >= 3)
+        HANDOVER(state, fuse->token);
 }
 
 void mount_transfer(struct handover *state, struct fuse *fuse)
@@ -159,6 +161,9 @@ int fuse_handover_transfer(struct fuse *fuse, struct handover *state)
     tree_transfer(state, &fuse->tree);
     aliases_transfer(state, fuse);
     forgotten_transfer(state, fuse);
+    if (state->version >= 3)
+        fuse->changes.unreported = -(int)handover_number(state,
+                                                         (uint64_t)-fuse->changes.unreported);
     handover_require(state, !state->is_loading || state->offset == state->size);
     return state->error;
 }

@@ -25,6 +25,10 @@ must_check int pages_open_begin(struct request *req, struct handle *handle,
                                 const struct opened_file *file, struct fuse_open_out *ret_out);
 /* For every handle, also one that has not begun. */
 void pages_open_end(struct fuse *fuse, struct handle *handle);
+/* Before that, at the end of the mount: a program may go on writing in passthrough. */
+void pages_leave_open(struct handle *handle);
+/* Every few seconds, outside the gate. */
+void pages_review_bars(struct fuse *fuse);
 
 struct pages_read {
     struct fill fill;
@@ -81,9 +85,10 @@ void pages_lock_end(const struct request *req, const struct handle *handle);
 
 /* Another client has changed the file. */
 void pages_recall(struct fuse *fuse, struct inode *inode) nowait;
-/* Invalidates its attributes, after the readers that may be learning of a smaller size. It waits
- * only if there are such. Returns whether the kernel knows the inode. */
-bool pages_forget_attributes(struct fuse *fuse, struct inode *inode);
+/* Around an invalidation. The first waits only if readers may be learning of a smaller size, and
+ * the second takes its result. */
+struct pages *pages_notify_begin(const struct fuse *fuse, struct inode *inode);
+void pages_notify_end(struct pages *pages) nowait;
 bool pages_has_readers_to_await(const struct fuse *fuse, struct inode *inode) nowait;
 /* Its changes are too frequent to be recalled. */
 void pages_note_withheld(struct fuse *fuse, struct inode *inode) nowait;
