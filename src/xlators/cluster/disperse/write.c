@@ -39,6 +39,8 @@ static void note_reply(struct update *update, enum fop op, void *reply)
 {
     if (!update->has_run)
         update->prestat = *fop_reply_prestat(op, reply);
+    else /* other writes report what they have allocated between the steps */
+        update->prestat.blocks += fop_reply_prestat(op, reply)->blocks - update->poststat.blocks;
     update->has_run = true;
     update->poststat = *fop_reply_poststat(op, reply);
     dict_unref(update->reply_xdata);

@@ -71,8 +71,9 @@ struct replica_burst {
     bool was_dirty;   /* an earlier burst did not finish */
     bool has_glusterfs_brick;
     bool is_suspended;
-    bool has_durable_mark; /* a new file's is not synced */
-    bool began_large;      /* otherwise the bricks record no ranges for it */
+    bool has_durable_mark;    /* a new file's is not synced */
+    bool began_large;         /* otherwise the bricks record no ranges for it */
+    uint64_t covering_commit; /* of a new block: the first that can have its mark; or 0 */
 
     /* sync.c */
     _Atomic uint64_t epoch;      /* replicate.epoch when the next was found */

@@ -47,6 +47,8 @@ static brick_set acknowledged(const struct replica_burst *burst, const struct fa
             burst->rep->can_warm[i] = burst->view.link[i].connection;
         if (level >= COMPOUND_LEVEL_BATCH)
             burst->rep->can_batch[i] = burst->view.link[i].connection;
+        if (level >= COMPOUND_LEVEL_LENGTH)
+            burst->rep->can_extend[i] = burst->view.link[i].connection;
         done |= BRICK_BIT(i);
         burst->rep->has_compounds[i] = burst->view.link[i].connection;
     }
@@ -120,6 +122,11 @@ bool compound_can_warm(const struct cluster_view *view)
 bool compound_can_batch(const struct cluster_view *view)
 {
     return have_shown(view, replicate_of(view->cluster)->can_batch);
+}
+
+bool compound_can_extend(const struct cluster_view *view)
+{
+    return have_shown(view, replicate_of(view->cluster)->can_extend);
 }
 
 static struct dict *with_second_lock(const struct dict *xdata, const struct replica_burst *burst)

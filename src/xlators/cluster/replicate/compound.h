@@ -18,6 +18,8 @@ bool compound_can_suspend(const struct cluster_view *view) nowait;
 bool compound_can_warm(const struct cluster_view *view) nowait;
 /* Whether the members, which need not be all bricks, have COMPOUND_LEVEL_BATCH. */
 bool compound_can_batch(const struct cluster_view *view) nowait;
+/* Whether every member gives a new block its length. */
+bool compound_can_extend(const struct cluster_view *view) nowait;
 /* Sends the change with the lock and the mark. NULL: no memory. */
 struct fanout *compound_send_early(struct replica_burst *burst, const struct mark_delta *delta,
                                    const struct early_change *early, struct marks *ret_marks);

@@ -262,19 +262,22 @@ static void note_removal(const struct txn *txn, struct inode *parent, const char
     stale_links_note_removal(&view, parent, name);
 }
 
-/* The same for the data of a shard's new block. */
+/* The same for the data of a shard's new block, which also gets its length. */
 static int run_mknod(struct txn *txn, const struct mknod_args *in, struct mknod_reply *out)
 {
     struct mknod_args args = *in;
+    int64_t length;
     gfid_t gfid;
 
-    if (!dict_get(in->xdata, EXPECTS_WRITE_KEY) || txn->view.call.pid < 0 ||
+    if (dict_get_int(in->xdata, EXPECTS_WRITE_KEY, &length) < 0 || txn->view.call.pid < 0 ||
         !txn->rep->cluster.eager_lock || !compound_can_warm(&txn->view) ||
         dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0)
         return txn_run(txn, FOP_MKNOD, in, out);
     AUTO(inode) inode = inode_get(txn->rep->cluster.xl->graph->inodes, &gfid);
     const struct replica_burst *data = reserve(txn, &txn->created, inode, MARK_DATA);
     AUTO(dict) xdata = data ? compound_create_request(data, NULL, in->xdata) : NULL;
+    if (xdata && length > EARLY_WRITE_FILE_BYTES_MAX && compound_can_extend(&data->view))
+        (void)!dict_set_int(xdata, NEW_LENGTH_KEY, length); /* else it begins empty */
     if (xdata)
         args.xdata = xdata;
     return txn_run(txn, FOP_MKNOD, &args, out);

@@ -6,6 +6,7 @@
  * power loss of any brick. */
 #include "cluster/held_locks.h"
 #include "fop/changed_names.h"
+#include "fop/fop_codec.h"
 #include "fop/standing.h"
 #include "xlators/cluster/replicate/compound.h"
 #include "xlators/cluster/replicate/operations.h"
@@ -284,6 +285,26 @@ static void count_content(struct replica_burst *data, struct replica_burst *meta
             dict_remove(fan->leg[i].reply.create.xdata, CONTENT_KEY);
 }
 
+/* An MKNOD with a length has changed the data. Unless every brick confirms it, the marks stay. */
+static void count_length(struct replica_burst *data, const struct fanout *fan, bool is_locked)
+{
+    const struct fanout_leg *first = &fan->leg[bricks_first(data->view.members)];
+    bool is_extended = is_locked;
+
+    if (first->op != FOP_MKNOD || !first->args ||
+        !dict_get(*fop_args_xdata(FOP_MKNOD, first->args), NEW_LENGTH_KEY))
+        return;
+    for_each_brick(i, data->view.members)
+        is_extended &= dict_get(fan->leg[i].reply.mknod.xdata, NEW_LENGTH_KEY) != NULL;
+    if (!is_extended) {
+        data->may_differ = true;
+        return;
+    }
+    data->changes++;
+    data->state->is_large = data->began_large = true;
+    data->covering_commit = data->rep->commits_begun + 1;
+}
+
 void pre_op_adopt(struct claim *data, struct claim *metadata, const struct fanout *fan)
 {
     const struct replica_burst *first = claim_burst(data);
@@ -291,6 +312,8 @@ void pre_op_adopt(struct claim *data, struct claim *metadata, const struct fanou
     struct marks marks;
     const bool is_locked = fan && compound_take_pre_op(claim_burst(data), fan, &marks);
 
+    if (fan)
+        count_length(claim_burst(data), fan, is_locked);
     if (second && fan)
         count_content(claim_burst(data), second, fan, is_locked);
     if (second) {

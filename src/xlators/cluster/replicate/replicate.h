@@ -52,6 +52,7 @@ struct replicate {
     _Atomic uint32_t can_suspend[REPLICAS_MAX];   /* by child: one of COMPOUND_LEVEL_SUSPEND */
     _Atomic uint32_t can_warm[REPLICAS_MAX];      /* by child: one of COMPOUND_LEVEL_WARM */
     _Atomic uint32_t can_batch[REPLICAS_MAX];     /* by child: one of COMPOUND_LEVEL_BATCH */
+    _Atomic uint32_t can_extend[REPLICAS_MAX];    /* by child: one of COMPOUND_LEVEL_LENGTH */
     _Atomic uint64_t batches, batched_writes;
     _Atomic uint32_t choice_minutes; /* choice.c; 0: the default */
     /* standing.c */
@@ -62,7 +63,7 @@ struct replicate {
     /* warm.c */
     struct fmutex committing;
     _Atomic uint64_t commits_begun;
-    uint64_t committed;           /* the latest that has succeeded; under `committing` */
+    _Atomic uint64_t committed;   /* the latest that has succeeded; set under `committing` */
     _Atomic unsigned marks_ahead; /* on their way to the bricks */
 
     struct {

@@ -50,6 +50,8 @@ static bool mark_sync(struct replica_burst *burst)
     struct marks marks;
 
     assert(burst->marked == burst->rep->cluster.all);
+    if (burst->covering_commit && burst->rep->committed >= burst->covering_commit)
+        burst->has_durable_mark = true;
     if (!burst->has_durable_mark)
         burst->has_durable_mark = commit_shared(burst) ||
                                   marks_add(&burst->view, burst->marked, burst->inode, &none,
@@ -63,8 +65,9 @@ bool warm_settle(struct burst *base)
     struct replica_burst *burst = (struct replica_burst *)base;
 
     post_op_sync(burst);
-    return warm_may_stay(base) && burst->has_durable_mark &&
-           (burst->began_large || !burst->state->is_large);
+    if (!warm_may_stay(base) || (!burst->began_large && burst->state->is_large))
+        return false;
+    return burst->covering_commit ? mark_sync(burst) : burst->has_durable_mark;
 }
 
 static bool has_only_our_mark(const struct marks *marks)

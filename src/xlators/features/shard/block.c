@@ -195,6 +195,32 @@ static int marker_extend(struct shard_op *op, uint64_t index, const struct iatt 
     return ret;
 }
 
+/* A write that extends a block runs alone, so a new one gets the length that the file's size gives
+ * it. 0: it lies past the end. */
+static uint64_t block_length(const struct shard_op *op, uint64_t index, const struct iatt *base)
+{
+    const uint64_t start = index * op->file->block_size;
+
+    return op->layout.is_cutting || base->size <= start
+               ? 0
+               : MIN(base->size - start, op->file->block_size);
+}
+
+/* Replicas do this within the MKNOD, under their lock. A request of its own could undo the cut of
+ * another client's truncate, which is harmless only where each write checks the size. */
+static void fragments_extend(struct shard_op *op, const gfid_t *gfid, uint64_t length)
+{
+    AUTO(inode) inode = inode_get(op->xl->graph->inodes, gfid);
+    AUTO(fd) fd = inode ? fd_anonymous(inode) : NULL;
+    const struct ftruncate_args in = { .fd = fd, .offset = length };
+
+    assert(length == op->file->block_size); /* so it cannot cut what others have written */
+    if (!fd)
+        return;
+    inode->type = S_IFREG;
+    (void)!shard_call(op, FOP_FTRUNCATE, &in, NULL); /* else the writes extend it */
+}
+
 static int block_create(struct shard_op *op, struct inode *dir, uint64_t index, const char *name,
                         gfid_t *ret_gfid)
 {
@@ -206,15 +232,19 @@ static int block_create(struct shard_op *op, struct inode *dir, uint64_t index, 
 
     if (ret == 0 && base.nlink == 0)
         ret = marker_extend(op, index, &base);
+    const enum children_hold redundancy = shard_redundancy(op->xl);
+    const uint64_t length = block_length(op, index, &base);
     ret = ret ?: shard_block_announce(op, index);
-    if (ret == 0 && shard_redundancy(op->xl) == CHILDREN_HOLD_COPIES)
-        ret = dict_set_int(xdata, EXPECTS_WRITE_KEY, 1);
+    if (ret == 0 && redundancy == CHILDREN_HOLD_COPIES)
+        ret = dict_set_int(xdata, EXPECTS_WRITE_KEY, (int64_t)MAX(length, 1));
     if (ret < 0)
         return ret;
     in.mode = S_IFREG | SHARD_BLOCK_MODE;
     ret = shard_call(op, FOP_MKNOD, &in, &out);
     *ret_gfid = out.stat.gfid;
     mknod_reply_fini(&out);
+    if (ret >= 0 && redundancy == CHILDREN_HOLD_FRAGMENTS && length == op->file->block_size)
+        fragments_extend(op, ret_gfid, length);
     return ret == -EEXIST ? block_lookup(op, dir, name, ret_gfid) : ret;
 }
 
@@ -238,6 +268,7 @@ static int block_resolve(struct shard_op *op, uint64_t index, bool create, struc
     if (!*ret_fd)
         return -ENOMEM;
     inode->type = S_IFREG;
+    op->file->blocks_found++;
     if (shard_block_remember(op, index, *ret_fd, false) == 0)
         cache_trim(op);
     return 0;

@@ -67,14 +67,15 @@ struct shard_file {
     _Atomic uint64_t block_size; /* 0: not sharded. It changes only if the gfid is used again */
     struct frwlock content;      /* exclusive for truncate and append */
     struct fmutex creating, raising, syncing, storing;
-    uint64_t raised_reach;                     /* as the latest raise found it; under raising */
-    uint64_t raises_served;                    /* under raising */
-    _Atomic bool base_is_dirty, size_is_dirty; /* since the base file's last fsync */
-    _Atomic uint64_t synced_size;              /* a size that is known to be on disk */
-    _Atomic uint64_t check_due_ns;             /* when a write fetches the attributes again */
-    _Atomic uint64_t checked_boots;            /* shard_boots before that last happened */
-    _Atomic uint64_t recalls;                  /* of its cache lease */
-    _Atomic uint64_t flags_due_ns;             /* until then, bricks are taken to have no chattr */
+    uint64_t raised_reach;                         /* as the latest raise found it; under raising */
+    uint64_t raises_served;                        /* under raising */
+    _Atomic bool base_is_dirty, size_is_dirty;     /* since the base file's last fsync */
+    _Atomic uint64_t synced_size;                  /* a size that is known to be on disk */
+    _Atomic uint64_t check_due_ns;                 /* when a write fetches the attributes again */
+    _Atomic uint64_t checked_boots;                /* shard_boots before that last happened */
+    _Atomic uint64_t recalls;                      /* of its cache lease */
+    _Atomic uint64_t blocks_found, blocks_checked; /* so far; and before the latest such fetch */
+    _Atomic uint64_t flags_due_ns; /* until then, bricks are taken to have no chattr */
     _Atomic uint64_t seen_reach;
     _Atomic int sync_error;                        /* not reported yet */
     _Atomic bool was_locked;                       /* by an application on this client */

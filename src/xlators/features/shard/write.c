@@ -141,11 +141,13 @@ static int change_block(struct shard_op *op, struct change *change, void *reply)
 static int base_check(struct shard_op *op, struct iatt *ret_stat)
 {
     const uint64_t boots = shard_boots(op->xl), recalls = op->file->recalls;
+    const uint64_t found = op->file->blocks_found;
     int ret = shard_stat_fetch(op, op->file->inode, ret_stat);
 
     if (ret < 0 || op->layout.is_cutting)
         return ret < 0 ? ret : MUST_FINISH_CUT;
     op->file->checked_boots = boots;
+    op->file->blocks_checked = found;
     op->file->check_due_ns = op->fetched_ns + SHARD_CHECK_NS;
     if (op->file->recalls != recalls) /* the reply may be older than that change */
         op->file->check_due_ns = 0;
@@ -153,14 +155,16 @@ static int base_check(struct shard_op *op, struct iatt *ret_stat)
 }
 
 /* The cached size is too large if another client has truncated the file. That has cut the blocks
- * too, so a change that did not extend its block needs no check. */
+ * too, so a change that did not extend its block needs no check. The exception is a block that was
+ * created at its full length during the truncate, so one check follows the finding of any block. */
 static int size_cover(struct shard_op *op, const struct change *change)
 {
+    const bool has_new_block = op->file->blocks_checked != op->file->blocks_found;
     uint64_t end = change->offset + change->done;
     struct iatt stat = shard_stat_cached(op);
     int ret = 0;
 
-    if (end <= stat.size && change->block_grew)
+    if (end <= stat.size && (change->block_grew || has_new_block))
         ret = base_check(op, &stat);
     op->layout.reach = op->file->seen_reach;
     if (ret == 0 && end > stat.size)

@@ -11,6 +11,7 @@
 #include "fop/content.h"
 #include "fop/fop_codec.h"
 #include "fop/lock_commands.h"
+#include "fop/range_record.h"
 #include "xlators/protocol/server/session.h"
 
 struct compound {
@@ -73,7 +74,7 @@ static int acknowledge(struct dict **xdata)
 {
     if (!*xdata)
         *xdata = dict_new();
-    return *xdata ? dict_set_int(*xdata, COMPOUND_DONE_KEY, COMPOUND_LEVEL_BATCH) : -ENOMEM;
+    return *xdata ? dict_set_int(*xdata, COMPOUND_DONE_KEY, COMPOUND_LEVEL_LENGTH) : -ENOMEM;
 }
 
 /* The client does not expect to hold the lock unless it sees the acknowledgement. */
@@ -279,6 +280,29 @@ static int lock_create_and_mark(struct compound *compound, struct call *call,
     return ret;
 }
 
+/* After the mark, so that no crash leaves copies of different lengths without one. */
+static void set_length(struct compound *compound, struct mknod_reply *out)
+{
+    int64_t length;
+
+    if (dict_get_int(compound->xdata, NEW_LENGTH_KEY, &length) < 0 || length <= 0 ||
+        out->stat.size != 0 || !gfid_equal(&out->stat.gfid, &compound->inode->gfid))
+        return;
+    AUTO(dict) xdata = dict_new();
+    if (!xdata || (dict_get(compound->xdata, RANGES_KEY) &&
+                   dict_set_int(xdata, RANGES_KEY, RANGES_BEGIN) < 0))
+        return;
+    const struct truncate_args in = { .inode = compound->inode,
+                                      .offset = (uint64_t)length,
+                                      .xdata = xdata };
+    struct truncate_reply extended = { 0 };
+    if (compound->step(compound->session, &compound->call, FOP_TRUNCATE, &in, &extended) >= 0) {
+        out->stat.size = extended.poststat.size;
+        (void)!dict_set_int(out->xdata, NEW_LENGTH_KEY, length); /* else the marks stay */
+    }
+    truncate_reply_fini(&extended);
+}
+
 /* Without the acknowledgement, the client locks the new file itself. */
 static int lock_mknod_and_mark(struct compound *compound, struct call *call,
                                const struct mknod_args *in, struct mknod_reply *out)
@@ -295,7 +319,8 @@ static int lock_mknod_and_mark(struct compound *compound, struct call *call,
         return ret;
     if (!mark.has_run)
         mark_separately(compound, &mark);
-    (void)report_marks(compound, &mark, &out->xdata);
+    if (report_marks(compound, &mark, &out->xdata) == 0 && call_mark_was_clear(&mark))
+        set_length(compound, out);
     return ret;
 }
 

@@ -27,6 +27,7 @@
 #include "xlators/storage/posix/write_edges.h"
 #include "xlators/storage/posix/writeback.h"
 #include "xlators/storage/posix/xattr.h"
+#include "xlators/storage/posix/xattrop.h"
 
 #define IS_APPEND_KEY "glusterfs.write-is-append"
 
@@ -115,6 +116,15 @@ static int stat_io(struct posix *posix, const struct io *io, struct iatt *ret_ia
     return stat_iatt(posix, io->node, &object, ret_iatt);
 }
 
+static void sectors_note(struct node *node, uint64_t blocks, uint64_t ticket)
+{
+    HOLD(&node->mutex);
+    if (ticket < node->sectors.ticket)
+        return;
+    node->sectors.newest = blocks;
+    node->sectors.ticket = ticket;
+}
+
 /* Before: what is remembered; else asked. */
 static int stat_before(struct posix *posix, const struct io *io, struct iatt *ret_iatt)
 {
@@ -123,12 +133,14 @@ static int stat_before(struct posix *posix, const struct io *io, struct iatt *re
 
 static int stat_after(struct posix *posix, const struct io *io, struct iatt *ret_iatt)
 {
-    uint64_t turn = fiber_turn();
+    const uint64_t turn = fiber_turn(), ticket = ++io->node->sectors.tickets;
     int ret = stat_io(posix, io, ret_iatt);
 
-    if (ret == 0)
-        remember(io->node, ret_iatt, turn);
-    return ret;
+    if (ret < 0)
+        return ret;
+    remember(io->node, ret_iatt, turn);
+    sectors_note(io->node, ret_iatt->blocks, ticket);
+    return 0;
 }
 
 /* stat_after for a change. `sum` applies unless the change is marked as shard's. */
@@ -476,23 +488,60 @@ static bool is_preallocated(const struct io *io, const struct writev_args *in)
     return range.is_whole;
 }
 
-/* Replicate and shard need the size, and shard the block count, exactly as the write found them.
- * Overwrites change neither, so they run in parallel. The caller shares the content lock. */
-static bool may_share_lock(struct posix *posix, const struct io *io, const struct writev_args *in)
+/* Replicate and shard need the size exactly as the write found it, so only writes inside the file
+ * run in parallel. Estimated block counts need more: no hole. The caller shares the content lock.
+ * ret_now is set for a write of shard. */
+static bool may_share_lock(struct posix *posix, const struct io *io, const struct writev_args *in,
+                           struct iatt *ret_now)
 {
     bool counts_blocks = dict_get(in->xdata, SHARD_WRITE_KEY) != NULL;
-    struct iatt now;
 
     /* A page that becomes dirty while a direct write to it is in flight undoes that write. */
     if (io->is_direct != io->node->has_direct_writes)
         return false;
     if (!counts_blocks && !dict_get(in->xdata, IS_APPEND_KEY))
         return true;
-    if ((io->flags & O_APPEND) || stat_before(posix, io, &now) < 0 ||
-        in->offset + in->payload.bytes > now.size)
+    if ((io->flags & O_APPEND) || stat_before(posix, io, ret_now) < 0 ||
+        in->offset + in->payload.bytes > ret_now->size)
         return false;
-    return !counts_blocks || now.blocks * SECTOR_BYTES >= now.size ||
-           (posix->fs_kind != ENV_FS_ZFS && has_blocks(io, in));
+    return !counts_blocks || !posix->estimates || ret_now->blocks * SECTOR_BYTES >= ret_now->size;
+}
+
+/* Returns whether other writes are running. */
+static bool sectors_begin(struct node *node, const struct iatt *now)
+{
+    HOLD(&node->mutex);
+    if (node->sectors.writes++ > 0)
+        return true;
+    node->sectors.reported = node->last_valid && !node->write_leases ? node->sectors.newest
+                                                                     : now->blocks;
+    return false;
+}
+
+/* out is NULL if the write has failed. */
+static void sectors_end(struct node *node, struct writev_reply *out)
+{
+    HOLD(&node->mutex);
+    assert(node->sectors.writes > 0);
+    node->sectors.writes--;
+    if (!out)
+        return;
+    out->prestat.blocks = node->sectors.reported;
+    out->poststat.blocks = node->sectors.reported = node->sectors.newest;
+}
+
+static int write_shared(struct posix *posix, struct call *call, const struct io *io,
+                        const struct writev_args *in, const struct iatt *now,
+                        struct writev_reply *out)
+{
+    if (posix->estimates || !dict_get(in->xdata, SHARD_WRITE_KEY))
+        return write_and_stat(posix, call, io, in, false, out);
+    const bool is_parallel = sectors_begin(io->node, now);
+    const int ret = write_and_stat(posix, call, io, in, false, out);
+    sectors_end(io->node, ret < 0 ? NULL : out);
+    if (is_parallel && now->blocks * SECTOR_BYTES < now->size)
+        count_add(&posix->parallel_sparse_writes, 1);
+    return ret;
 }
 
 static int write_in_turn(struct posix *posix, struct call *call, const struct io *io,
@@ -512,9 +561,10 @@ static int write_in_turn(struct posix *posix, struct call *call, const struct io
     if (ret < 0 && !(ret == -ENOSPC && (has_blocks(io, in) || is_preallocated(io, in))))
         return ret;
     if (!migration_is_guarded(in->xdata)) {
+        struct iatt now = { 0 };
         CHANGES(io->node);
-        if (may_share_lock(posix, io, in))
-            return write_and_stat(posix, call, io, in, false, out);
+        if (may_share_lock(posix, io, in, &now))
+            return write_shared(posix, call, io, in, &now, out);
     }
     CHANGES_ALONE(io->node); /* the size before and the write are one step */
     if (io->is_direct)
@@ -840,6 +890,8 @@ static int truncate_work(struct posix *posix, struct call *call, const struct tr
         .ret_pre = &out->prestat, .ret_post = &out->poststat, .ret_xdata = &out->xdata,
     };
     space_hop(&space);
+    if (space.ret == 0 && out->prestat.size == 0 && dict_get(in->xdata, RANGES_KEY))
+        xattrop_follow_new_block(posix, node, fd, in->xdata, &out->poststat);
     return space.ret;
 }
 POSIX_HOPPED(truncate)

@@ -31,6 +31,16 @@ enum node_desc {
     NODE_DESCS
 };
 
+/* Shard adds up the sectors between the attributes before and after each write. Writes that run
+ * together would each see those of the others, so "before" is what the previous reply has said. */
+struct sector_count {
+    uint32_t writes;   /* that are running */
+    uint64_t reported; /* while there are any */
+    uint64_t newest;   /* by the fstat that began last, which has this ticket: */
+    uint64_t ticket;
+    _Atomic uint64_t tickets;
+};
+
 struct node {
     struct inode *inode;            /* whose slot this is: not referenced by it */
     _Atomic uint32_t opens;         /* open files of clients */
@@ -60,6 +70,7 @@ struct node {
     bool last_valid;
     struct iatt last;               /* as the latest write or read of this inode left it */
     uint64_t last_turn;             /* fiber_turn() then */
+    struct sector_count sectors;
     LIST_HEAD(, open_file) glusterfs_writers; /* size_guard.c */
     struct size_readers size_readers;
 

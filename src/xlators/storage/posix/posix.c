@@ -391,6 +391,8 @@ static void posix_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "kept_inodes", "%u", posix->kept_count);
     dump_value(dump, "healed_entries", "%llu", (unsigned long long)posix->heals);
     dump_value(dump, "purged_entries", "%llu", (unsigned long long)posix->purges);
+    dump_value(dump, "parallel_sparse_writes", "%llu",
+               (unsigned long long)posix->parallel_sparse_writes);
     dump_value(dump, "shared_write_stats", "%llu", (unsigned long long)posix->shared_write_stats);
     dump_value(dump, "carried_marks", "%llu", (unsigned long long)posix->carried_marks);
     dump_value(dump, "disk_space_full", "%d", posix->is_full);

@@ -279,6 +279,21 @@ bool xattrop_run_carried(struct posix *posix, struct call *call, struct node *no
     return mark->has_run && mark->ret == 0 && call_mark_was_clear(mark);
 }
 
+void xattrop_follow_new_block(struct posix *posix, struct node *node, int fd, struct dict *xdata,
+                              const struct iatt *stat)
+{
+    const uint32_t clean = 0, dirty = htobe32(1);
+    const struct object object = object_fd(fd);
+    struct stat st;
+    struct operation operation = {
+        .posix = posix, .node = node, .object = &object, .xdata = xdata, .before = &st,
+    };
+
+    ranges_see_mark(&operation.seen, MARKS_DIRTY_XATTR, (const uint8_t *)&clean,
+                    (const uint8_t *)&dirty, sizeof(dirty));
+    (void)marks_changed(&operation, stat, env_fstat(fd, &st)); /* a failure leaves no record */
+}
+
 /* Rewriting a mark changes only the object's own ctime, which stored times hide. */
 static int stat_afterwards(const struct operation *operation, struct iatt *ret_stat)
 {

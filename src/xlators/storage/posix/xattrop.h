@@ -9,3 +9,7 @@
  * worker that holds no inode lock. */
 bool xattrop_run_carried(struct posix *posix, struct call *call, struct node *node,
                          const struct object *object);
+/* Inside hop, after a new block with one dirty mark has got its length. Its record of changed
+ * ranges begins as if that mark had been set now. */
+void xattrop_follow_new_block(struct posix *posix, struct node *node, int fd, struct dict *xdata,
+                              const struct iatt *stat);

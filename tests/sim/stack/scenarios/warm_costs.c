@@ -210,13 +210,32 @@ static void fast_scattered_writes_open_the_blocks_of_a_full_image_in_groups(void
 static void a_block_that_has_grown_is_warm_only_with_a_record_of_ranges(void)
 {
     guests_begin(replica_3);
-    struct guest *guest = guest_cold(&first, NAME_A, 2);
+    struct guest *guest = guest_cold(&first, NAME_A, 1);
 
+    guest->blocks = 2; /* past the end of the file, a block begins empty */
     for (unsigned burst = 0; burst < 2; burst++) {
         guest_stream(guest, 1);
         sleep_ms(GUEST_IDLE_MS);
         expect_marked(burst);
     }
+}
+
+static void new_blocks_stay_warm(void)
+{
+    guests_begin(replica_3);
+    struct guest *guest = guest_thin(&first, NAME_A, BLOCKS);
+
+    sleep_ms(GUEST_IDLE_MS);
+    watch(guest);
+    guest_write_all(guest);
+    sleep_ms(GUEST_IDLE_MS);
+    expect_marked(BLOCKS);
+    at_most(commits + synced_marks, 3, "syncs of marks on three bricks");
+    block_requests = 0;
+    guest_write_all(guest);
+    at_most(block_requests, 0, "locks and marks of a second visit");
+    before_serving = NULL;
+    guest_verify(guest);
 }
 
 static void a_guest_does_not_list_the_blocks_of_other_images(void)
@@ -307,6 +326,7 @@ const struct scenario warm_cost_scenarios[] = {
     { "warm-stop", a_planned_stop_leaves_nothing_to_heal },
     { "warm-rebalance", a_rebalance_moves_warm_blocks },
     { "warm-grown", a_block_that_has_grown_is_warm_only_with_a_record_of_ranges },
+    { "warm-new-blocks", new_blocks_stay_warm },
     { "unlisted-blocks", a_guest_does_not_list_the_blocks_of_other_images },
     { "warm-stream", a_stream_opens_eight_blocks_under_one_sync },
     { "warm-groups", fast_scattered_writes_open_the_blocks_of_a_full_image_in_groups },

@@ -117,6 +117,82 @@ static void a_write_does_not_go_to_a_block_that_another_client_has_removed(void)
     guest_verify(guest);
 }
 
+static void a_dead_client_costs_only_the_changed_ranges_of_new_blocks(void)
+{
+    guests_begin(replica_3);
+    struct guest *guest = guest_thin(&first, NAME_A, BLOCKS);
+
+    sleep_ms(GUEST_IDLE_MS);
+    guest_write_all(guest);
+    must(guest_sync(guest), "sync");
+    fault_crash(FIRST_CLIENT, true);
+    guest_verify(guest);
+    expect_only_partial_heals();
+}
+
+static unsigned refused_lengths;
+
+static int refuse_length(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                         void *reply)
+{
+    if (op != FOP_TRUNCATE || sim_self() != admin_server(world_seed % 3))
+        return request_serve(xl, call, op, args, reply);
+    refused_lengths++;
+    return -EIO;
+}
+
+static void a_new_block_that_one_brick_leaves_short_is_healed(void)
+{
+    guests_begin(replica_3);
+    struct guest *guest = guest_thin(&first, NAME_A, BLOCKS);
+
+    request_hook = refuse_length;
+    guest_write_all(guest);
+    must(guest_sync(guest), "sync");
+    request_hook = NULL;
+    demand(refused_lengths == BLOCKS - 1, "asking for the length of each block");
+    guest_verify(guest);
+}
+
+static struct file *truncated;
+
+/* The creator has fetched the size, and asks for the lock of /.shard. */
+static void truncate_before_creation(const struct call *call, enum fop op, const void *args)
+{
+    static struct lkowner creator;
+    static bool is_done;
+
+    (void)args;
+    if (op != FOP_ENTRYLK)
+        return;
+    if (truncated) {
+        const struct ftruncate_args in = { .fd = TAKE(truncated)->fd,
+                                           .offset = 2 * guest_block_bytes };
+        creator = call->owner;
+        must(app_run(&second, FOP_FTRUNCATE, &in), "truncate");
+        is_done = true;
+    }
+    while (!is_done && memcmp(call->owner.data, creator.data, creator.bytes) == 0)
+        sleep_ms(1);
+}
+
+/* The write does not extend its block, which is the usual sign of a truncate. */
+static void a_truncate_during_the_creation_of_a_block_is_noticed(void)
+{
+    guests_begin(replica_3);
+    struct guest *guest = guest_thin(&first, NAME_A, 3);
+
+    guest_write(guest, 1);
+    sleep_ms(GUEST_IDLE_MS);
+    truncated = open_file(&second, guest->file->object);
+    before_serving = truncate_before_creation;
+    guest_write(guest, 2);
+    must(guest_sync(guest), "sync");
+    before_serving = NULL;
+    demand(!truncated, "the truncate");
+    guest_verify(guest);
+}
+
 static void power_cut(bool is_everywhere)
 {
     for (unsigned brick = 0; brick < 3; brick++)
@@ -184,6 +260,9 @@ const struct scenario warm_fault_scenarios[] = {
     { "warm-arbiter", with_an_arbiter_an_idle_image_survives_successive_outages },
     { "warm-failed-sync", a_flush_reports_what_the_idle_sync_has_lost },
     { "warm-removed-block", a_write_does_not_go_to_a_block_that_another_client_has_removed },
+    { "warm-new-dead-client", a_dead_client_costs_only_the_changed_ranges_of_new_blocks },
+    { "warm-new-short", a_new_block_that_one_brick_leaves_short_is_healed },
+    { "warm-new-truncated", a_truncate_during_the_creation_of_a_block_is_noticed },
     { "warm-ahead-power", blocks_that_were_opened_ahead_are_marked_on_disk },
     { "warm-power", a_power_cut_at_any_time_keeps_what_was_flushed },
     { 0 },

@@ -1,0 +1,74 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""Writes into the holes of an image run in parallel, and its disk usage stays exact."""
+import glob
+import os
+import pathlib
+import sys
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [HERE + "/../lib", HERE + "/../writes"]
+import cluster
+import harness
+import healing
+from fast_paths import IMAGES, MIB, brick_counter
+
+BLOCK, BLOCKS, GROUP = 4 * MIB, 6, 4711
+MEMBER = ["setpriv", "--reuid=4712", "--regid=4712", f"--groups={GROUP}"]
+LAYOUTS = {"replicas": ("replica 3", 1), "arbiter": ("replica 3 arbiter 1", 1),
+           "fragments": ("disperse 3 redundancy 1", 2)}
+
+
+def fill_holes(test, image, seed):
+    """Writes a quarter of the image as a member of its group, and reads that back."""
+    test.run([*MEMBER, "fio", "--name=guest", f"--filename={image}", f"--size={BLOCKS * BLOCK}",
+              f"--number_ios={BLOCKS * BLOCK // 4 // 8192}", "--rw=randwrite", "--bs=8k",
+              "--iodepth=32", "--direct=1", "--ioengine=libaio", "--verify=crc32c",
+              "--verify_state_save=0", f"--randseed={seed}", "--fallocate=none", "--end_fsync=1"],
+             limit=300, cwd="/")
+
+
+def check_usage(test, volume, fragments, when):
+    root = volume.bricks[0].dir
+    stored = fragments * sum(os.stat(path).st_blocks
+                             for path in [root + "/image", *glob.glob(root + "/.shard/*")])
+    counted = os.stat(volume.dir + "/image").st_blocks
+    # No write reports the page of a block's xattrs, nor those that writeback adds for its extents.
+    test.check(0 <= stored - counted <= 24 * fragments * BLOCKS,
+               f"{when}, du has {counted} of {stored} sectors")
+
+
+def check_layout(test, pool, name):
+    layout, fragments = LAYOUTS[name]
+    volume = healing.Replicas(pool, name, layout, IMAGES)
+    image = volume.dir + "/image"
+    with open(image, "wb") as file:
+        file.truncate(BLOCKS * BLOCK)
+    os.chown(image, 0, GROUP)
+    os.chmod(image, 0o660)
+    fill_holes(test, image, 1)
+    test.equal([os.stat(path).st_size for path in glob.glob(volume.bricks[0].dir + "/.shard/*")],
+               [BLOCK // fragments] * (BLOCKS - 1), "the lengths of the new blocks")
+    test.check(brick_counter(test, volume, "parallel_sparse_writes") > 0, "parallel writes")
+    check_usage(test, volume, fragments, "after the first writes")
+    test.run(["fallocate", "--punch-hole", f"--offset={BLOCK // 2}", f"--length={3 * BLOCK}",
+              image])
+    fill_holes(test, image, 2)
+    check_usage(test, volume, fragments, "after a discard and more writes")
+    expected = pathlib.Path(image).read_bytes()
+    volume.mounts.append(pool.mount(name, "genuine"))
+    test.check(pathlib.Path(volume.mounts[-1].dir, "image").read_bytes() == expected,
+               "GlusterFS reads the same")
+    volume.await_healed()
+    volume.stop()
+
+
+def main(test):
+    pool = cluster.Cluster(test)
+    for name in LAYOUTS:
+        with test.step(name, 600):
+            check_layout(test, pool, name)
+
+
+if __name__ == "__main__":
+    harness.main(main, __doc__)
