@@ -10,7 +10,8 @@
  *                                                               random place
  *
  * Data is not: of a file that was written since its last sync each page may be as it was then, and
- * what was added may be there up to any page. Pages are saved before their first change.
+ * what was added may be there up to any page. Pages are saved before their first change. A page
+ * that was a hole needs its allocation, so it survives only with all earlier transactions.
  *
  * What is unlinked keeps a name in the attic until its transaction is committed; link counts that
  * the host asks for leave that name out. */
@@ -40,7 +41,8 @@ struct page {
     SLIST_ENTRY(page) next;
     uint64_t index;
     size_t bytes;
-    bool is_hole; /* then without data */
+    bool is_hole;         /* then without data */
+    uint64_t transaction; /* the latest before its first change */
     char data[];
 };
 
@@ -232,13 +234,14 @@ static uint64_t data_from(int fd, uint64_t offset)
     return at >= 0 ? (uint64_t)at : errno == ENXIO ? UINT64_MAX : offset;
 }
 
-static void page_save(struct node *node, int fd, uint64_t index, bool is_hole)
+static void page_save(struct node *node, int fd, uint64_t index, bool is_hole, uint64_t transaction)
 {
     struct page *page = calloc(1, sizeof(*page) + (is_hole ? 0 : PAGE_BYTES));
     if (!page)
         disk_broken("save", "a page");
     page->index = index;
     page->is_hole = is_hole;
+    page->transaction = transaction;
     page->bytes = MIN(node->size - index * PAGE_BYTES, (uint64_t)PAGE_BYTES);
     if (!is_hole && pread(fd, page->data, page->bytes, (off_t)(index * PAGE_BYTES)) < 0)
         disk_broken("read", "a page");
@@ -246,7 +249,8 @@ static void page_save(struct node *node, int fd, uint64_t index, bool is_hole)
 }
 
 /* Before bytes from offset on change: saves what a power loss may bring back of them. */
-static void node_touch(struct node *node, uint64_t size, uint64_t offset, uint64_t bytes)
+static void node_touch(struct node *node, uint64_t size, uint64_t offset, uint64_t bytes,
+                       uint64_t transaction)
 {
     uint64_t end, data_at = 0;
     int fd = -1;
@@ -263,7 +267,7 @@ static void node_touch(struct node *node, uint64_t size, uint64_t offset, uint64
             fd = node_open(node, O_RDONLY);
         if (data_at < index * PAGE_BYTES)
             data_at = data_from(fd, index * PAGE_BYTES);
-        page_save(node, fd, index, data_at >= (index + 1) * PAGE_BYTES);
+        page_save(node, fd, index, data_at >= (index + 1) * PAGE_BYTES, transaction);
     }
     if (fd >= 0)
         close(fd);
@@ -288,11 +292,13 @@ static uint64_t size_left(const struct node *node, uint64_t now)
     return MIN(now, kept ? (node->size / PAGE_BYTES + kept) * PAGE_BYTES : node->size);
 }
 
-static void node_forget(struct node *node)
+/* Returns the latest transaction that the surviving pages need. */
+static uint64_t node_forget(struct node *node)
 {
     static const char zeros[PAGE_BYTES];
     struct stat stat;
     struct page *page;
+    uint64_t needed = 0;
     uint32_t kept = sim_random(4); /* 0: nothing; 1: all; else page by page */
     if (fstat(node->fd, &stat) < 0)
         disk_broken("look at", "a file");
@@ -302,14 +308,18 @@ static void node_forget(struct node *node)
     bool is_longer = size > (uint64_t)stat.st_size; /* then what was cut off has to come back */
     int fd = node_open(node, O_RDWR);
     SLIST_FOREACH(page, &node->pages, next)
-    if (kept == 0 || is_longer || (kept > 1 && sim_random(2)))
+    if (kept == 0 || is_longer || (kept > 1 && sim_random(2))) {
         if (pwrite(fd, page->is_hole ? zeros : page->data, page->bytes,
                    (off_t)(page->index * PAGE_BYTES)) < 0)
             disk_broken("write", "a page");
+    } else if (page->is_hole) {
+        needed = MAX(needed, page->transaction);
+    }
     if (ftruncate(fd, (off_t)size) < 0)
         disk_broken("cut", "a file");
     close(fd);
     node_synced(node);
+    return needed;
 }
 
 /* --- steps ------------------------------------------------------------------------------------ */
@@ -423,7 +433,7 @@ static void before_data(struct sim_disk *disk, struct env_file_call *call)
         stat.st_dev != disk->dev)
         return;
     node_touch(node_at(disk, call->fd, call->path, 0, &stat), (uint64_t)stat.st_size, call->offset,
-               call->bytes);
+               call->bytes, disk->transaction);
 }
 
 static void before_open(struct sim_disk *disk, struct env_file_call *call)
@@ -661,10 +671,13 @@ static uint64_t transaction_left(struct sim_disk *disk)
 void sim_disk_forget(struct sim_disk *disk)
 {
     struct node *node;
+    uint64_t needed = 0;
     TAILQ_FOREACH(node, &disk->in_order, in_order)
-    if (node->is_dirty)
-        node_forget(node);
-    uint64_t left = transaction_left(disk);
+    if (node->is_dirty) {
+        const uint64_t own = node_forget(node);
+        needed = MAX(needed, own);
+    }
+    const uint64_t chosen = transaction_left(disk), left = MAX(chosen, needed);
     for (struct step *step; (step = TAILQ_LAST(&disk->steps, steps)) && step->transaction > left;
          disk->count--) {
         TAILQ_REMOVE(&disk->steps, step, next);

@@ -7,6 +7,8 @@
 #include "fop/keys.h"
 #include "fop/range_map.h"
 
+#define RANGES_REGION_BYTES ((uint64_t)64 << 20) /* a longer replica also has a record on disk */
+
 enum {
     RANGES_SMALL_FILE = 128 * 1024, /* up to this size a file or fragment has no record */
     RANGES_VERSION_RUNS_MAX = 8,

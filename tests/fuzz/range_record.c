@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A record of changed ranges, and a brick's file of them, is either refused, or within its limits
- * and covers no less when it has been written and read again. */
+/* A record of changed ranges, a region map, and a brick's file of records, is either refused, or
+ * within its limits and covers no less when it has been written and read again. */
+#include "xlators/storage/posix/ranges/region_map.h"
 #include "xlators/storage/posix/ranges/table.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -43,11 +44,30 @@ static void file_check(const uint8_t *data, size_t size)
     ranges_free(again);
 }
 
+static void map_check(const uint8_t *data, size_t size)
+{
+    __attribute__((cleanup(writer_fini))) struct writer w = { 0 };
+    struct reader r = reader_of((void *)(uintptr_t)data, size);
+    RANGE_RECORD record = { 0 };
+    struct region_map map, again;
+
+    if (region_map_read(&r, &map) < 0)
+        return;
+    region_map_write(&w, &map);
+    r = reader_of(w.data, w.used);
+    assert(w.used <= REGION_MAP_BYTES_MAX && region_map_read(&r, &again) == 0);
+    assert(memcmp(&map.changed, &again.changed, sizeof(map.changed)) == 0);
+    region_map_to_record(&map, &record);
+    range_map_sort(&record.map);
+    assert(range_map_next(&record.map, map.floor) == map.floor);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size > UINT16_MAX)
         return 0;
     reply_check(data, size);
     file_check(data, size);
+    map_check(data, size);
     return 0;
 }

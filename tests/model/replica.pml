@@ -596,12 +596,13 @@ inline lose_power(b)
 {
     power_losses++;
     reached = BIT(b);
+    pages = copy[b] & ~disk[b];
     if :: copy[b] = disk[b] :: copy[b] = disk[b] | copy[b] & 2 :: skip fi;
     disk[b] = copy[b];
     members = members & ~BIT(b);
     DROP(kept_locks, b);
     interrupted = interrupted | DIRTY & BIT(b);
-    forget_records(BIT(b));
+    restore_record(b, pages, (pages & ~copy[b]));
     intact = 0
 }
 

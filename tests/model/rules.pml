@@ -96,6 +96,12 @@
 #ifndef RANGES_CUT /* an fsync shortens the records only if the burst's copies are equal */
 #define RANGES_CUT 1
 #endif
+#ifndef REGIONS_FIRST /* a region is in the map before a change there can reach the disk */
+#define REGIONS_FIRST 1
+#endif
+#ifndef REGIONS_EPOCH /* the maps end when other software serves the brick */
+#define REGIONS_EPOCH 1
+#endif
 
 /* How many of each event a run may have. */
 #ifndef WRITES
@@ -121,6 +127,12 @@
 #endif
 #ifndef RANGES /* 1: bricks record changed ranges, and clients write early */
 #define RANGES 0
+#endif
+#ifndef REGIONS /* 1: with RANGES, the file is large enough for region maps */
+#define REGIONS 0
+#endif
+#ifndef OTHER_SERVERS /* 1: with REGIONS, a brick may come back under GlusterFS or an older release */
+#define OTHER_SERVERS 0
 #endif
 #ifndef GROWN /* 1: the run begins right after one replica has become three */
 #define GROWN 0

@@ -33,7 +33,7 @@ import uuid
 ROOT_GFID = str(uuid.UUID(int=1))
 OWN = b".glusterfs"
 MORTAR = os.path.join(OWN, b"mortar")   # what only Mortar keeps there, and its seals in unlink/
-SEALS = b"mortar-appends", b"mortar-served"
+SEALS = b"mortar-appends", b"mortar-served", b"mortar-served.regions"
 KEPT = b"mortar-kept."   # what a clean stop leaves there for the next start
 KINDS = ["root", "gfid", "handle", "dir-handle", "orphan", "nlink", "gfid2path", "stale", "mdata",
          "leftover"]

@@ -4,6 +4,8 @@
 #include <endian.h>
 
 #include "fop/cluster_keys.h"
+#include "fop/range_record.h"
+#include "graph/fanout.h"
 #include "graph/fop_call.h"
 #include "xlators/features/changelog/changelog.h"
 
@@ -12,6 +14,8 @@ enum counter {
     COUNTER_METADATA,
     COUNTERS = 3,
 };
+
+#define EXTENT_BYTES_MIN ((uint64_t)1 << 20)
 
 /* The inode's slot holds no pointer, but the number of an interval. */
 void blame_note_write(struct changelog *log, struct inode *inode, const struct interval *interval)
@@ -58,6 +62,62 @@ static bool has_earlier_write(struct changelog *log, struct inode *inode,
     return log->has_lost_writes || (first && first < interval->number);
 }
 
+/* The brick's record of changed ranges has every change that a blamed brick can lack. marks: those
+ * that the request has named. */
+static int ranges_fetch(struct changelog *log, const struct call *blamer, struct inode *inode,
+                        const struct dict *marks, struct range_record *record)
+{
+    static const uint32_t zeros[COUNTERS];
+    AUTO(dict) deltas = dict_new();
+    AUTO(dict) xdata = dict_new();
+    const struct xattrop_args in = { .inode = inode, .dict = deltas, .xdata = xdata };
+    struct xattrop_reply out = { 0 };
+    struct call call = call_clone(blamer);
+    const struct dict_value *value;
+    const char *key;
+    int ret = deltas && xdata ? dict_set_int(xdata, RANGES_KEY, RANGES_GET) : -ENOMEM;
+
+    for (uint32_t i = 0; ret == 0 && (key = dict_at(marks, i, &value)); i++)
+        ret = value->bytes == sizeof(zeros) ? dict_set_bytes(deltas, key, zeros, sizeof(zeros))
+                                            : -EINVAL;
+    if (ret == 0)
+        ret = fop_xattrop(first_child(log->xl), &call, &in, &out);
+    if (ret >= 0)
+        ret = range_record_get(out.xdata, record);
+    xattrop_reply_fini(&out);
+    return ret;
+}
+
+static void extents_from(struct extents *extents, struct range_map *map)
+{
+    const uint64_t step = MAX((uint64_t)RANGE_PAGE << map->shift, EXTENT_BYTES_MIN);
+
+    range_map_sort(map);
+    for (uint64_t at = 0; (at = range_map_next(map, at)) <= INT64_MAX; at += step) {
+        const bool is_tail = map->has_tail && at >= map->tail;
+        at -= at % step;
+        extents_add(extents, at, is_tail ? UINT64_MAX : at + step);
+        if (is_tail)
+            return;
+    }
+}
+
+/* All of the file, unless it is large and the blame has kept its record. */
+static struct extents blamed_extents(struct changelog *log, const struct call *call,
+                                     struct inode *inode, const struct dict *added,
+                                     const struct dict *xdata)
+{
+    struct extents extents = { 0 };
+    RANGE_RECORD record = { 0 };
+
+    if (dict_get(xdata, RANGES_KEY) && ranges_fetch(log, call, inode, added, &record) == 0 &&
+        record.floor > RANGES_REGION_BYTES)
+        extents_from(&extents, &record.map);
+    else
+        extents.is_all = true;
+    return extents;
+}
+
 int blame_record(struct changelog *log, struct call *call, enum fop op, const union fop_args *in,
                  union fop_reply *out)
 {
@@ -80,9 +140,16 @@ int blame_record(struct changelog *log, struct call *call, enum fop op, const un
                                : op == FOP_XATTROP ? out->xattrop.dict
                                                    : out->fxattrop.dict;
     if (interval) {
+        __attribute__((cleanup(extents_clear))) struct extents extents = { .is_all = true };
         count = 0;
-        if (adds_blame(added, marks, COUNTER_DATA) && has_earlier_write(log, inode, interval))
-            records[count++] = all[COUNTER_DATA];
+        if (adds_blame(added, marks, COUNTER_DATA) && has_earlier_write(log, inode, interval)) {
+            /* After an unfinished burst, only another brick may know of a difference. */
+            if (op == FOP_XATTROP && counter_of(marks, MARKS_DIRTY_XATTR, COUNTER_DATA) == 1 &&
+                out->xattrop.poststat.size > RANGES_REGION_BYTES)
+                extents = blamed_extents(log, call, inode, added, in->xattrop.xdata);
+            records[count] = all[COUNTER_DATA];
+            records[count++].extents = extents;
+        }
         if (adds_blame(added, marks, COUNTER_METADATA))
             records[count++] = all[COUNTER_METADATA];
         for (unsigned i = 0; i < count; i++)

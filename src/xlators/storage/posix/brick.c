@@ -14,7 +14,7 @@
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/owner.h"
-#include "xlators/storage/posix/ranges/ranges.h"
+#include "xlators/storage/posix/ranges/regions.h"
 #include "xlators/storage/posix/standing.h"
 #include "xlators/storage/posix/unlinked.h"
 
@@ -298,7 +298,8 @@ int brick_attach(struct posix *posix)
     if (ret < 0)
         return ret;
     older_writers_load(posix, &evidence);
-    ret = brick_standing_load(posix);
+    ret = evidence.has_seal ? 0 : regions_distrust(posix);
+    ret = ret ?: brick_standing_load(posix);
     if (ret == 0)
         ret = geo_void_check(posix, &evidence) ?: foreign_stay_note(posix, &evidence);
     if (ret == 0)
@@ -309,6 +310,9 @@ int brick_attach(struct posix *posix)
     if (!posix->ranges)
         return -ENOMEM;
     ranges_load(posix);
+    ret = regions_load_epoch(posix);
+    if (ret < 0)
+        return ret;
     geo_void_reset(posix);
     adopt_old_landfill(posix);
     unlinked_settle(posix);

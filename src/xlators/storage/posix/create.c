@@ -26,7 +26,7 @@
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/mdata.h"
-#include "xlators/storage/posix/ranges/ranges.h"
+#include "xlators/storage/posix/ranges/regions.h"
 #include "xlators/storage/posix/migration/migration.h"
 #include "xlators/storage/posix/migration/seal.h"
 #include "xlators/storage/posix/unlinked.h"
@@ -533,6 +533,8 @@ static int present(struct birth *birth, struct inode **ret_inode, struct iatt *r
     if (ret < 0)
         return ret;
     node_becomes(posix, node, &st);
+    if (st.st_size == 0)
+        regions_note_none(node);
     iatt_fill(posix, node, &st, ret_stat);
     parent_touch(posix, &birth->parent, birth->call, birth->xdata, ret_post);
     if (ret_inode)
@@ -667,6 +669,9 @@ static int truncate_existing(struct xlator *xl, struct call *call, const struct 
     int ret;
 
     ranges_note(xl->state, FOP_TRUNCATE, &named);
+    ret = regions_note(xl->state, FOP_TRUNCATE, &named);
+    if (ret < 0)
+        return ret;
     if ((in->flags & O_ACCMODE) != O_RDONLY) {
         ret = brick_ftruncate(xl, call, &opened, &opened_reply);
         out->stat = opened_reply.poststat;

@@ -22,7 +22,7 @@
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration/migration.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
-#include "xlators/storage/posix/ranges/ranges.h"
+#include "xlators/storage/posix/ranges/regions.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/write_edges.h"
 #include "xlators/storage/posix/writeback.h"
@@ -677,6 +677,8 @@ int brick_fsync(struct xlator *xl, struct call *call, const struct fsync_args *i
     if (ret < 0)
         return ret;
     ranges_cut(posix, &io.node->inode->gfid, in->xdata, out->prestat.size);
+    if (dict_get(in->xdata, RANGES_CUT_KEY))
+        regions_trim(posix, io.node, io.fd);
     ret = sync_file(posix, &io, in);
     return ret < 0 ? ret : stat_after(posix, &io, &out->poststat);
 }

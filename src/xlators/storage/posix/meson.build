@@ -45,6 +45,8 @@ xlator_sources += files(
     'quarantine/quarantine_keep.c',
     'ranges/changes.c',
     'ranges/marks.c',
+    'ranges/region_map.c',
+    'ranges/regions.c',
     'ranges/restart.c',
     'ranges/table.c',
     'selinux.c',

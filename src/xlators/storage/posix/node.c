@@ -2,6 +2,7 @@
 #include "xlators/storage/posix/node.h"
 
 #include <stdlib.h>
+#include "xlators/storage/posix/ranges/regions.h"
 
 struct desc *desc_new(int fd)
 {
@@ -38,6 +39,7 @@ void node_free(struct node *node)
     frwlock_fini(&node->content);
     pthread_mutex_destroy(&node->mutex);
     free(node->size_readers.list);
+    regions_free(node->regions);
     free(node);
 }
 
@@ -191,6 +193,7 @@ void node_reset(struct posix *posix, struct node *node)
         node->last_valid = false;
     }
     node->ino = 0;
+    node->knows_regions = false;
     for (int i = 0; i < NODE_DESCS; i++)
         desc_unref(taken[i]);
 }

@@ -57,6 +57,8 @@ struct node {
     _Atomic int sync_error;         /* writeback.h: for the next sync of its data */
     _Atomic bool has_lost_pages;    /* writeback.h: a sync of it has failed */
     struct frwlock content;         /* see CHANGES */
+    _Atomic bool knows_regions;     /* regions.h: its map has been looked for */
+    struct regions *_Atomic regions; /* NULL until it has had one */
 
     pthread_mutex_t mutex;          /* over what follows; never held across a wait */
     struct desc *desc[NODE_DESCS];  /* directory; anonymous reads and writes */

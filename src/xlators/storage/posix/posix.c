@@ -46,7 +46,7 @@
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration/arrivals.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
-#include "xlators/storage/posix/ranges/ranges.h"
+#include "xlators/storage/posix/ranges/regions.h"
 #include "xlators/storage/posix/snapshot/capture.h"
 #include "xlators/storage/posix/snapshot/sharing.h"
 #include "xlators/storage/posix/unlinked.h"
@@ -393,6 +393,7 @@ static void posix_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "purged_entries", "%llu", (unsigned long long)posix->purges);
     dump_value(dump, "parallel_sparse_writes", "%llu",
                (unsigned long long)posix->parallel_sparse_writes);
+    dump_value(dump, "region_syncs", "%llu", (unsigned long long)posix->region_syncs);
     dump_value(dump, "shared_write_stats", "%llu", (unsigned long long)posix->shared_write_stats);
     dump_value(dump, "carried_marks", "%llu", (unsigned long long)posix->carried_marks);
     dump_value(dump, "disk_space_full", "%d", posix->is_full);
@@ -560,6 +561,7 @@ static bool may_change(enum fop op, const void *args)
             return brick_##op(xl, call, in, out);                                                  \
         ranges_note(xl->state, FOP_##OP, in);                                                      \
         int ret = capture_enter(xl->state, call, FOP_##OP, in);                                    \
+        ret = ret ?: regions_note(xl->state, FOP_##OP, in);                                        \
         ret = ret ?: arrivals_note(xl->state, FOP_##OP, in) ?: brick_##op(xl, call, in, out);      \
         ret = arrivals_note(xl->state, FOP_##OP, in) ?: ret;                                       \
         capture_note(xl->state, call, FOP_##OP, in, ret);                                          \

@@ -5,7 +5,7 @@
 #include "fop/range_map.h"
 #include "graph/fop_call.h"
 #include "xlators/storage/posix/posix.h"
-#include "xlators/storage/posix/ranges/ranges.h"
+#include "xlators/storage/posix/ranges/regions.h"
 
 /* A whole small file at once. */
 static int put_bytes(struct xlator *xl, struct call *call, struct fd *fd,
@@ -18,7 +18,7 @@ static int put_bytes(struct xlator *xl, struct call *call, struct fd *fd,
     if (in->payload.bytes == 0)
         return 0;
     ranges_note(xl->state, FOP_WRITEV, &args);
-    int ret = brick_writev(xl, call, &args, &reply);
+    int ret = regions_note(xl->state, FOP_WRITEV, &args) ?: brick_writev(xl, call, &args, &reply);
     if (ret >= 0)
         out->stat = reply.poststat;
     writev_reply_fini(&reply);

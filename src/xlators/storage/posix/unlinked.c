@@ -38,6 +38,7 @@ static void each_unlinked(struct posix *posix, unlinked_fn *fn)
                 strcmp(entry->d_name, FOREIGN_STAY_SEAL) != 0 &&
                 strcmp(entry->d_name, CAPTURE_LOG_FILE) != 0 &&
                 strcmp(entry->d_name, SEARCH_POSITION_FILE) != 0 &&
+                strcmp(entry->d_name, REGIONS_EPOCH_FILE) != 0 &&
                 strncmp(entry->d_name, HANDOVER_PREFIX, strlen(HANDOVER_PREFIX)) != 0)
                 fn(posix, entry->d_name);
             at += entry->d_reclen;

@@ -47,7 +47,7 @@ static bool is_brick_only(const char *name)
     return is_identity(name) || begins(name, XATTR_GFID2PATH) || begins(name, XATTR_PGFID) ||
            begins(name, "trusted.glusterfs.quota.") || strcmp(name, XATTR_ORIGIN) == 0 ||
            strcmp(name, "trusted.bit-rot.bad-file") == 0 ||
-           strcmp(name, SUMS_XATTR) == 0;
+           strcmp(name, SUMS_XATTR) == 0 || strcmp(name, REGIONS_XATTR) == 0;
 }
 
 bool xattr_is_visible(const char *name, const struct call *call)
@@ -73,7 +73,8 @@ bool xattr_is_storable(const char *key)
     static const char *const spaces[] = { "user.", "trusted.", "security.", "system.posix_acl_" };
 
     if (is_identity(key) || begins(key, XATTR_GFID2PATH) || strcmp(key, XATTR_MDATA) == 0 ||
-        begins(key, XATTR_PGFID) || strcmp(key, "trusted.io-stats-dump") == 0)
+        begins(key, XATTR_PGFID) || strcmp(key, "trusted.io-stats-dump") == 0 ||
+        strcmp(key, REGIONS_XATTR) == 0)
         return false;
     for (size_t i = 0; i < ARRAY_SIZE(spaces); i++)
         if (begins(key, spaces[i]))
@@ -200,7 +201,8 @@ static int answer_list(struct answer *answer)
 static bool is_for_replicate(const char *name)
 {
     return !is_identity(name) && !begins(name, XATTR_GFID2PATH) && !is_geo_replication(name) &&
-           strcmp(name, "security.selinux") != 0 && !begins(name, "trusted.glusterfs.quota.");
+           strcmp(name, "security.selinux") != 0 && !begins(name, "trusted.glusterfs.quota.") &&
+           strcmp(name, REGIONS_XATTR) != 0;
 }
 
 /* Self-heal copies a label only under its stored name, also one of an earlier release. */
@@ -472,6 +474,8 @@ static int set_one(const struct setting *setting, const char *key, const struct 
 
     if (is_identity(key) || strcmp(key, "trusted.io-stats-dump") == 0)
         return 0; /* dropped without a word, as genuine bricks do */
+    if (strcmp(key, REGIONS_XATTR) == 0)
+        return 0; /* an older healer has found it on an older brick */
     if (strcmp(key, "set-ctime-mdata") == 0)
         return set_first_times(setting, value);
     if (strcmp(key, XATTR_MDATA) == 0)

@@ -15,7 +15,7 @@
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
-#include "xlators/storage/posix/ranges/ranges.h"
+#include "xlators/storage/posix/ranges/regions.h"
 #include "xlators/storage/posix/writeback.h"
 #include "xlators/storage/posix/xattr.h"
 #include "xlators/storage/posix/xattr_room.h"
@@ -225,6 +225,8 @@ static int operate_all(struct operation *operation, struct dict **ret_dict)
         return -ENOMEM;
     STRIPES_HELD held = inodes_lock(operation->posix, &operation->node->inode->gfid, NULL);
     list_names(operation, names);
+    if (!operation->node->knows_regions && !may_exist(operation, REGIONS_XATTR))
+        regions_note_none(operation->node);
     for (uint32_t i = 0; ret == 0 && (key = dict_at(operation->dict, i, &value)); i++) {
         if (!value->data || !xattr_is_storable(key) || value->bytes > XATTR_VALUE_BYTES_MAX)
             continue;
@@ -251,9 +253,10 @@ static int marks_changed(const struct operation *operation, const struct iatt *s
 
     if (ret < 0)
         ranges_forget(operation->posix, &operation->node->inode->gfid);
-    else
-        ranges_follow_marks(operation->posix, &file);
-    return ret;
+    const enum record_event event = ret < 0 ? RECORD_ENDED
+                                            : ranges_follow_marks(operation->posix, &file);
+    const int followed = regions_follow_marks(operation->posix, &file, operation->object, event);
+    return ret < 0 ? ret : followed;
 }
 
 static int store_carried(struct call_mark *mark, void *operation)
@@ -339,7 +342,8 @@ static int operate_and_reply(struct operation *operation, struct dict **ret_dict
                            operation->xdata, ret_xdata);
     if (ret == 0) {
         const struct marked_file file = marked_file_of(operation, ret_stat);
-        ret = ranges_answer(operation->posix, &file, *ret_xdata);
+        ret = ranges_answer(operation->posix, &file, *ret_xdata)
+                  ?: regions_answer(operation->posix, &file, *ret_xdata);
     }
     if (ret < 0 || !dict_get(operation->xdata, "dht-get-iatt-in-xattr"))
         return ret;

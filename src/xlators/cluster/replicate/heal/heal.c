@@ -108,12 +108,16 @@ static int sinks_accuse(struct heal *heal, struct heal_verdict *data)
     const brick_set losers[MARK_KINDS] = { heal_accused(&shorter, heal->present) | data->outranked,
                                            heal_accused(&stripped, heal->present) };
     struct thin_arbiter arbiter = { 0 };
-    int ret = heal_demote(heal, losers);
+    /* They have lost after an interrupted burst, whose changes the region maps have. */
+    const bool keeps_records = heal_stat(heal, source)->size > RANGES_REGION_BYTES &&
+                               heal_dirty(&data->marks);
+    int ret = heal_demote_with(heal, losers, keeps_records);
     if (ret == 0 && replicate_of(heal->cluster)->thin_arbiter_brick &&
         !(heal_is_clean(&shorter) && heal_is_clean(&stripped)))
         ret = thin_arbiter_accuse(heal, &shorter, &stripped, &arbiter);
     if (ret == 0)
-        ret = heal_mark(heal, (const struct heal_marks *[]){ &shorter, &stripped, NULL });
+        ret = heal_mark_with(heal, (const struct heal_marks *[]){ &shorter, &stripped, NULL },
+                             keeps_records);
     thin_arbiter_end(&arbiter);
     if (ret == 0)
         ret = heal_inspect_all(heal);

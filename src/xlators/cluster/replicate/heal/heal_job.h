@@ -76,6 +76,11 @@ must_check int heal_mark(struct heal *heal, const struct heal_marks *const delta
 must_check int heal_unmark(struct heal *heal, const struct heal_marks *const seen[MARK_KINDS]);
 /* Makes these bricks demote themselves, by type, unless they have. */
 must_check int heal_demote(struct heal *heal, const brick_set losers[MARK_KINDS]);
+/* The same two. keeps_records: the new marks stand for no difference that the records lack. */
+must_check int heal_mark_with(struct heal *heal, const struct heal_marks *const delta[MARK_KINDS],
+                              bool keeps_records);
+must_check int heal_demote_with(struct heal *heal, const brick_set losers[MARK_KINDS],
+                                bool keeps_records);
 /* Adds nothing, which makes the bricks drop index entries that are out of date. */
 must_check int heal_refresh_index(struct heal *heal, brick_set set, bool is_durable);
 

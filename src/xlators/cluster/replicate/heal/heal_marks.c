@@ -110,21 +110,35 @@ static struct dict *xattrop_request(bool is_durable, bool purges_names)
     return TAKE(xdata);
 }
 
-int heal_mark(struct heal *heal, const struct heal_marks *const delta[MARK_KINDS])
+int heal_mark_with(struct heal *heal, const struct heal_marks *const delta[MARK_KINDS],
+                   bool keeps_records)
 {
     AUTO(dict) xdata = xattrop_request(true, false);
 
+    if (xdata && keeps_records && dict_set_int(xdata, RANGES_KEY, RANGES_KEEP) < 0)
+        return -ENOMEM;
     return delta_send(heal, delta, 1, 0, xdata);
 }
 
-int heal_demote(struct heal *heal, const brick_set losers[MARK_KINDS])
+int heal_mark(struct heal *heal, const struct heal_marks *const delta[MARK_KINDS])
+{
+    return heal_mark_with(heal, delta, false);
+}
+
+int heal_demote_with(struct heal *heal, const brick_set losers[MARK_KINDS], bool keeps_records)
 {
     struct heal_marks delta[MARK_KINDS] = { 0 };
 
     for (unsigned type = 0; type < MARK_KINDS; type++)
         for_each_brick(i, losers[type] & ~marks_demoted(&replica_job(heal)->changelog, type))
             delta[type].dirty[i] = DIRTY_DEMOTED;
-    return heal_mark(heal, (const struct heal_marks *[]){ &delta[0], &delta[1], &delta[2] });
+    return heal_mark_with(heal, (const struct heal_marks *[]){ &delta[0], &delta[1], &delta[2] },
+                          keeps_records);
+}
+
+int heal_demote(struct heal *heal, const brick_set losers[MARK_KINDS])
+{
+    return heal_demote_with(heal, losers, false);
 }
 
 static int parts_unmark(struct heal *heal, struct heal_marks part[2][MARK_KINDS],

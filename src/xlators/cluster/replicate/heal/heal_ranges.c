@@ -103,6 +103,11 @@ static enum heal_scope scope_by_records(struct heal *heal, const struct heal_ver
     const int ret = records_gather(heal, changed, &evidence);
     if (ret < 0)
         return ret == -EIO ? SCOPE_DAMAGED : SCOPE_NO_RECORD;
+    /* A burst's loser keeps its record. Whoever demotes a new or restored copy ends it. */
+    const brick_set demoted = marks_demoted(&replica_job(heal)->changelog, MARK_DATA);
+    if (demoted && ((demoted & heal->cluster->data_bricks & ~evidence.recorded) ||
+                    evidence.floor <= RANGES_REGION_BYTES))
+        return SCOPE_NEW_COPY;
     const brick_set lost = (dirty | accusers) & heal->cluster->data_bricks & ~evidence.recorded;
     if ((lost & accusers) || (!evidence.recorded && !lost))
         return SCOPE_NO_RECORD;
@@ -121,7 +126,8 @@ int heal_find_ranges(struct heal *heal, const struct heal_verdict *verdict,
 {
     /* These two reasons last until a heal has ended. The full heal itself may remove others. */
     const bool is_demoted = marks_demoted(&replica_job(heal)->changelog, MARK_DATA);
-    if (is_demoted || heal_stat(heal, verdict->source)->size <= RANGES_SMALL_FILE) {
+    if (heal_stat(heal, verdict->source)->size <=
+        (is_demoted ? RANGES_REGION_BYTES : RANGES_SMALL_FILE)) {
         heal_scope_count(heal, HEAL_OF_DATA, is_demoted ? SCOPE_NEW_COPY : SCOPE_SMALL);
         return 0;
     }

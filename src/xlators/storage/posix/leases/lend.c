@@ -10,7 +10,7 @@
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/leases/lease_journal.h"
 #include "xlators/storage/posix/mdata.h"
-#include "xlators/storage/posix/ranges/ranges.h"
+#include "xlators/storage/posix/ranges/regions.h"
 #include "xlators/storage/posix/snapshot/capture.h"
 
 #define REAP_INTERVAL_NS (100 * NS_PER_MS)
@@ -278,7 +278,10 @@ static int lend_work(const struct lending *lending)
 {
     const struct lease_entry *wanted = lending->wanted;
     int ret = inspect_file(lending);
+    struct node *node = node_find(lending->posix, wanted->inode);
 
+    if (node && (wanted->rights & BYPASS_WRITE) && regions_are_kept(lending->posix, node))
+        ret = -EBUSY; /* its map would miss the writes */
     AUTO_FD fd = ret < 0 ? ret : open_locked(lending);
     if (fd < 0)
         return fd;

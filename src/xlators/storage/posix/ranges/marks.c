@@ -5,18 +5,22 @@
 
 #include "fop/cluster_keys.h"
 #include "fop/fragments.h"
+#include "fop/standing.h"
 #include "xlators/storage/posix/ranges/table.h"
 
 enum {
     VERSIONS_PER_CUT = 3 /* a brick that drops out is at most two versions behind */
 };
 
-static uint32_t data_counter(const uint8_t *value)
+/* Without the flag that a reboot adds to a dirty mark, which a region map must outlast. */
+static uint32_t data_counter(const uint8_t *value, bool is_dirty_mark)
 {
     uint32_t counter;
 
     memcpy(&counter, value, sizeof(counter));
-    return be32toh(counter);
+    counter = be32toh(counter);
+    return is_dirty_mark && counter % DIRTY_INTERRUPTED ? counter & ~(uint32_t)DIRTY_INTERRUPTED
+                                                        : counter;
 }
 
 static struct mark_change first_words(const uint8_t *before, const uint8_t *after)
@@ -38,9 +42,10 @@ void ranges_see_mark(struct marks_seen *seen, const char *key, const uint8_t *be
     if (bytes < sizeof(uint32_t) || strncmp(key, MARKS_PREFIX, strlen(MARKS_PREFIX)) != 0)
         return;
     const uint64_t weight = XXH3_64bits(key, strlen(key)) | 1;
-    seen->replica.is_named |= strcmp(key, MARKS_DIRTY_XATTR) == 0;
-    seen->replica.before += weight * data_counter(before);
-    seen->replica.after += weight * data_counter(after);
+    const bool is_dirty_mark = strcmp(key, MARKS_DIRTY_XATTR) == 0;
+    seen->replica.is_named |= is_dirty_mark;
+    seen->replica.before += weight * data_counter(before, is_dirty_mark);
+    seen->replica.after += weight * data_counter(after, is_dirty_mark);
 }
 
 static int64_t request_of(const struct marked_file *file)
@@ -71,21 +76,24 @@ static struct ranges_entry *record_begin_locked(struct posix *posix, const struc
     return entry;
 }
 
-/* A request with RANGES_KEY names all the marks, so its digest is complete. */
-static void replica_follow_locked(struct posix *posix, const struct marked_file *file,
+/* A request with RANGES_KEY names all the marks, so its digest is complete. Returns whether a
+ * record has begun. */
+static bool replica_follow_locked(struct posix *posix, const struct marked_file *file,
                                   struct ranges_entry *entry)
 {
     const struct mark_change *marks = &file->seen->replica;
     const int64_t request = marks->is_named ? request_of(file) : 0;
+    const bool begins = request == RANGES_BEGIN && !marks->before && marks->after;
 
-    if (request == RANGES_BEGIN && !marks->before && marks->after)
+    if (begins)
         entry = record_begin_locked(posix, file);
     if (!entry || (!request && marks->before == marks->after))
-        return;
+        return false;
     if (request && marks->after && marks->before == entry->marks)
         entry->marks = marks->after;
     else
         ranges_forget_locked(posix->ranges, entry);
+    return begins;
 }
 
 /* Versions that find no room are left out. */
@@ -171,14 +179,29 @@ static struct ranges_entry *saved_check_locked(struct ranges *ranges, struct ran
     return entry;
 }
 
-void ranges_follow_marks(struct posix *posix, const struct marked_file *file)
+static enum record_event event_of(const struct marked_file *file)
 {
+    const struct mark_change *marks = &file->seen->replica;
+    const int64_t request = request_of(file);
+
+    if (request == RANGES_FORGET_ALL)
+        return RECORD_ALL_ENDED;
+    if (request == RANGES_FORGET || request == RANGES_BLOCK || file->node->has_lost_pages)
+        return RECORD_ENDED;
+    if (request && marks->is_named)
+        return RECORD_EXPLAINED;
+    return marks->before == marks->after ? RECORD_UNTOUCHED : RECORD_ENDED;
+}
+
+enum record_event ranges_follow_marks(struct posix *posix, const struct marked_file *file)
+{
+    enum record_event event = event_of(file);
     struct ranges *ranges = posix->ranges;
     const gfid_t *gfid = &file->node->inode->gfid;
     const int64_t request = request_of(file);
 
     if (ranges->count == 0 && !is_large(file) && request != RANGES_BLOCK)
-        return;
+        return event;
     HOLD(&ranges->mutex);
     struct ranges_entry *entry = ranges_find_locked(ranges, gfid);
     if (request == RANGES_FORGET_ALL) {
@@ -188,12 +211,16 @@ void ranges_follow_marks(struct posix *posix, const struct marked_file *file)
     } else if (request == RANGES_BLOCK) {
         block_locked(ranges, gfid);
     } else if (!entry || !entry->is_blocked) {
+        const bool had_entry = entry;
         entry = saved_check_locked(ranges, entry, file->before);
+        if (had_entry && !entry)
+            event = RECORD_ENDED;
         if (file->seen->version.is_named || file->seen->dirty.is_named)
             fragment_follow_locked(posix, file, entry);
-        else
-            replica_follow_locked(posix, file, entry);
+        else if (replica_follow_locked(posix, file, entry) && event == RECORD_EXPLAINED)
+            event = RECORD_BEGUN;
     }
+    return event;
 }
 
 int ranges_answer(struct posix *posix, const struct marked_file *file, struct dict *reply)

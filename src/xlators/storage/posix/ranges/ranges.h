@@ -17,6 +17,8 @@ struct ranges *ranges_new(void) nowait;
 void ranges_free(struct ranges *ranges) nowait; /* accepts NULL */
 /* Before a change that ranges_note does not see, or when the file is deleted. */
 void ranges_forget(struct posix *posix, const gfid_t *gfid) nowait;
+/* The floor and the ranges, into a zeroed record. false: the file has none. */
+bool ranges_copy(struct posix *posix, const gfid_t *gfid, struct range_record *record) nowait;
 
 /* --- changes.c -------------------------------------------------------------------------------- */
 
@@ -57,8 +59,17 @@ struct marked_file {
     const struct iatt *stat;   /* needed with `before` */
 };
 
+/* What an XATTROP means for a replica's record, also if there is none in memory. */
+enum record_event {
+    RECORD_UNTOUCHED,
+    RECORD_BEGUN,
+    RECORD_EXPLAINED, /* it stays if it knew the marks, until they are clean */
+    RECORD_ENDED,
+    RECORD_ALL_ENDED, /* those of all files */
+};
+
 /* After an XATTROP that has stored all its keys. */
-void ranges_follow_marks(struct posix *posix, const struct marked_file *file) nowait;
+enum record_event ranges_follow_marks(struct posix *posix, const struct marked_file *file) nowait;
 /* Then adds the reply to RANGES_GET, if that was asked. */
 must_check int ranges_answer(struct posix *posix, const struct marked_file *file,
                              struct dict *reply) nowait;

@@ -127,6 +127,20 @@ void ranges_forget(struct posix *posix, const gfid_t *gfid)
     ranges_forget_locked(ranges, ranges_find_locked(ranges, gfid));
 }
 
+bool ranges_copy(struct posix *posix, const gfid_t *gfid, struct range_record *record)
+{
+    HOLD(&posix->ranges->mutex);
+    const struct ranges_entry *entry = ranges_find_locked(posix->ranges, gfid);
+
+    if (!entry || entry->is_blocked || entry->saved_ctime_ns)
+        return false;
+    record->floor = entry->cut_id ? MIN(entry->record.floor, entry->older_floor)
+                                  : entry->record.floor;
+    range_map_merge(&record->map, &entry->record.map, RANGE_SLOTS_MAX);
+    range_map_merge(&record->map, &entry->older, RANGE_SLOTS_MAX);
+    return true;
+}
+
 struct ranges *ranges_new(void)
 {
     struct ranges *ranges = calloc(1, sizeof(*ranges));

@@ -28,6 +28,7 @@ struct ranges_entry {
 struct ranges {
     pthread_mutex_t mutex;
     _Atomic uint32_t count; /* may be read without it */
+    _Atomic uint64_t epoch; /* likewise; of the region maps, or 0 if none is valid */
     uint64_t slots;
     TAILQ_HEAD(, ranges_entry) by_age;
     LIST_HEAD(, ranges_entry) buckets[RANGES_BUCKETS];

@@ -1,0 +1,364 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Heals of large files after their bricks have lost the records in memory. The guest has a counter
+ * in each region. An odd seed has one file, and an even one has shards of four regions. */
+#include <fcntl.h>
+
+#include "../survey.h"
+#include "brick/layout.h"
+#include "fop/range_record.h"
+#include "guest.h"
+#include "journal/changes.h"
+
+enum {
+    REGIONS = 4,
+    COLD_MS = 75000, /* after which an idle region has left the map */
+    DETECTION_MS = 12000,
+    WINDOW_COST = 3 * 4 * MIB, /* of the data in one region, on three bricks */
+};
+
+static uint64_t bytes_compared;
+
+static void request_note(const struct call *call, enum fop op, const void *args)
+{
+    if (call->pid == PID_SELF_HEAL && op == FOP_RCHECKSUM)
+        bytes_compared += ((const struct rchecksum_args *)args)->size;
+}
+
+static void regions_begin(struct shape shape, bool is_sharded)
+{
+    guest_block_bytes = RANGES_REGION_BYTES;
+    guest_offset = 2 * MIB; /* beyond early writes */
+    if (is_sharded)
+        plugins_enable("shard");
+    plugins_enable("write-through");
+    begin_without_heal(shape);
+    if (is_sharded)
+        set_option("features.shard-block-size", "256MB");
+    sleep_ms(2000);
+    before_serving = request_note;
+}
+
+static struct guest *guest_idle(unsigned name, unsigned regions)
+{
+    struct guest *guest = guest_cold(&first, name, regions);
+
+    sleep_ms(COLD_MS);
+    return guest;
+}
+
+static void crash_all(bool is_power_loss)
+{
+    fault_crash(FIRST_CLIENT, true);
+    for (unsigned brick = 0; brick < 3; brick++)
+        fault_crash(admin_server(brick), is_power_loss);
+}
+
+static void boot_all(void)
+{
+    for (unsigned brick = 0; brick < 3; brick++)
+        server_boot(admin_server(brick));
+    sleep_ms(DETECTION_MS);
+}
+
+static unsigned full_heals(void)
+{
+    return image_heals("new-copy") + image_heals("no-record") + image_heals("unfinished");
+}
+
+static void verify_partial(struct guest *guest, unsigned regions)
+{
+    bytes_compared = 0;
+    guest_verify(guest);
+    at_most(full_heals(), 0, "full heals");
+    demand(image_heals(NULL) > 0, "a partial heal");
+    at_most(bytes_compared, (uint64_t)regions * WINDOW_COST, "bytes compared");
+}
+
+/* Seeds 3 and 4 of four have ten times the image, and the same bound. */
+static struct guest *guest_busy(void)
+{
+    regions_begin(replica_3, world_seed % 2 == 0);
+    struct guest *guest = guest_idle(NAME_A, (world_seed - 1) % 4 < 2 ? REGIONS : 10 * REGIONS);
+
+    guest_write(guest, 2);
+    must(guest_sync(guest), "sync");
+    guest_write(guest, 2);
+    return guest;
+}
+
+static void a_guest_that_dies_with_its_server_costs_one_region(void)
+{
+    struct guest *guest = guest_busy();
+
+    fault_crash(FIRST_CLIENT, true);
+    fault_crash(admin_server(chance(3)), chance(2));
+    verify_partial(guest, 1);
+}
+
+static void a_power_cut_of_the_pool_costs_one_region(void)
+{
+    struct guest *guest = guest_busy();
+
+    crash_all(true);
+    verify_partial(guest, 1);
+}
+
+/* Its first write demotes two of the copies. */
+static void a_guest_that_restarts_before_the_heal_adds_only_its_changes(void)
+{
+    struct guest *guest = guest_busy();
+
+    crash_all(true);
+    boot_all();
+    guest->file = open_file(&second, guest->file->object);
+    guest_write(guest, 2);
+    guest_write(guest, 1);
+    must(guest_sync(guest), "sync");
+    verify_partial(guest, 2);
+}
+
+static void a_source_that_crashes_still_knows_what_the_sink_lacks(void)
+{
+    struct guest *guest = guest_busy();
+
+    crash_brick(STALE_BRICK);
+    guest_write(guest, 1);
+    must(guest_sync(guest), "sync");
+    crash_all(true);
+    verify_partial(guest, 2);
+}
+
+static void a_burst_that_never_ends_drops_its_idle_regions(void)
+{
+    regions_begin(replica_3, false);
+    struct guest *guest = guest_idle(NAME_A, 10 * REGIONS);
+
+    guest_write_all(guest);
+    for (unsigned ms = 0; ms < COLD_MS; ms += 500, sleep_ms(500)) {
+        guest_write(guest, 2);
+        must(guest_sync(guest), "sync");
+    }
+    guest_write(guest, 3);
+    crash_all(true);
+    verify_partial(guest, 2);
+}
+
+/* No cut settles it, however long ago it was. */
+static void an_idle_region_stays_while_a_brick_lacks_its_change(void)
+{
+    regions_begin(replica_3, false);
+    struct guest *guest = guest_idle(NAME_A, REGIONS);
+
+    guest_write(guest, 2);
+    crash_brick(STALE_BRICK);
+    guest_write(guest, 1);
+    for (unsigned ms = 0; ms < COLD_MS; ms += 500, sleep_ms(500)) {
+        guest_write(guest, 2);
+        must(guest_sync(guest), "sync");
+    }
+    crash_all(true);
+    verify_partial(guest, 2);
+}
+
+/* GlusterFS and earlier releases remove the epoch when they start, and write past the map. */
+static void other_software_ends_the_maps(void)
+{
+    regions_begin(replica_3, false);
+    struct guest *guest = guest_idle(NAME_A, REGIONS);
+    const unsigned brick = chance(3);
+
+    guest_write(guest, 2);
+    crash_all(true);
+    disk_remove(admin_server(brick), BRICK_UNLINK_DIR "/" REGIONS_EPOCH_FILE);
+    AUTO_FD fd = must(open(image_disk_path(brick), O_WRONLY | O_CLOEXEC), "open a copy");
+    assert(pwrite(fd, "x", 1, (off_t)3 * MIB) == 1);
+    guest_verify(guest);
+    demand(full_heals() > 0, "a full heal");
+}
+
+/* --- the journal ------------------------------------------------------------------------------ */
+
+struct reading {
+    struct graph *graph;
+    json_t *position;
+    uint64_t bytes;
+    bool has_earlier_write;
+};
+
+static void journal_skip(void *arg)
+{
+    struct reading *reading = arg;
+    AUTO(feed) feed = NULL;
+
+    must(feed_open(reading->graph, NULL, &feed), "open the journals");
+    feed_skip(feed);
+    reading->position = feed_position(feed);
+}
+
+static int record_note(void *arg, unsigned brick, const struct journal_record *record)
+{
+    const uint64_t earlier = RANGES_REGION_BYTES + guest_offset;
+    struct reading *reading = arg;
+
+    if (brick != 0 || record->kind != JOURNAL_DATA)
+        return 0;
+    demand(!record->extents.is_all, "a record with extents");
+    for (uint32_t i = 0; i < record->extents.count; i++) {
+        const struct extent extent = record->extents.list[i];
+        reading->bytes += extent.end - extent.start;
+        reading->has_earlier_write |= extent.start <= earlier && earlier < extent.end;
+    }
+    return 0;
+}
+
+static void journal_read(void *arg)
+{
+    struct reading *reading = arg;
+    AUTO(feed) feed = NULL;
+
+    must(feed_open(reading->graph, reading->position, &feed), "open the journals");
+    must(feed_read(feed, record_note, reading), "read the journals");
+}
+
+static void keep_writing(void *guest)
+{
+    for (unsigned i = 0; i < 20; i++, sleep_ms(300))
+        guest_write(guest, 2);
+}
+
+/* A reader that has skipped the first write may have read a replica that lacks it. */
+static void a_blame_repeats_only_the_changed_ranges_in_the_journal(void)
+{
+    plugins_enable("journal");
+    regions_begin(replica_3, false);
+    struct guest *guest = guest_idle(NAME_A, world_seed % 2 ? REGIONS : 10 * REGIONS);
+    struct reading reading = { .graph = survey_graph(false) };
+
+    guest_write(guest, 1);
+    run_later(0, keep_writing, guest);
+    host_call(MANAGER, journal_skip, &reading);
+    crash_brick(STALE_BRICK);
+    sleep_ms(DETECTION_MS);
+    boot_brick(STALE_BRICK);
+    host_call(MANAGER, journal_read, &reading);
+    json_decref(reading.position);
+    demand(reading.has_earlier_write, "repeating the earlier write");
+    at_most(reading.bytes, 3 * MIB, "bytes in the journal");
+}
+
+/* --- power cuts at any time ------------------------------------------------------------------- */
+
+/* Beside the counters, where only the comparison of the replicas looks. */
+static int scratch_change(const struct guest *guest)
+{
+    static uint32_t value;
+    const uint64_t offset = chance(REGIONS + 2) * RANGES_REGION_BYTES + 3 * MIB;
+    struct fd *fd = guest->file->fd;
+    struct writev_args write = { .fd = fd, .offset = offset };
+
+    value++;
+    payload_add_borrowed(&write.payload, &value, sizeof(value));
+    if (chance(4))
+        return app_run(guest->file->app, FOP_WRITEV, &write);
+    return app_run(guest->file->app, FOP_DISCARD,
+                   &(struct discard_args){ .fd = fd, .offset = offset, .size = PAGE });
+}
+
+static int random_step(struct guest *guest)
+{
+    switch (chance(8)) {
+    case 0:
+        sleep_ms(chance(4) ? chance(2000) : COLD_MS);
+        return 0;
+    case 1:
+        return guest_sync(guest);
+    case 2:
+    case 3:
+        return scratch_change(guest);
+    default:
+        return guest_try_write(guest, chance(REGIONS));
+    }
+}
+
+static void server_reboot(void *unused)
+{
+    const unsigned host = admin_server(chance(3));
+
+    (void)unused;
+    fault_crash(host, chance(3));
+    sleep_ms(chance(3000));
+    server_boot(host);
+}
+
+static bool is_cut;
+
+static void power_cut(void *unused)
+{
+    const bool is_everywhere = chance(2);
+
+    (void)unused;
+    fault_crash(FIRST_CLIENT, true);
+    for (unsigned brick = 0; brick < 3; brick++)
+        if (is_everywhere || chance(2))
+            fault_crash(admin_server(brick), true);
+    is_cut = true;
+}
+
+static void a_power_cut_at_any_time_leaves_equal_replicas(void)
+{
+    regions_begin((struct shape){ 1, 3, world_seed % 3 == 0, 0 }, world_seed % 2 == 0);
+    struct guest *guest = chance(3) ? guest_idle(NAME_A, REGIONS)
+                                    : guest_thin(&first, NAME_A, REGIONS);
+
+    sleep_ms(GUEST_IDLE_MS);
+    if (!chance(3))
+        server_boot(HEALER);
+    if (!chance(3))
+        run_later(chance(4000) * NS_PER_MS, server_reboot, NULL);
+    for (unsigned left = chance(12); !is_cut; left--) {
+        if (left == 0)
+            run_later(chance(3 * NS_PER_MS), power_cut, NULL);
+        if (random_step(guest) < 0)
+            break;
+    }
+    sleep_ms(DETECTION_MS);
+    if (chance(2)) {
+        const struct guest before = *guest; /* no later sync brings a lost write back */
+        boot_all();
+        guest->file = open_file(&second, guest->file->object);
+        for (unsigned left = chance(4); left > 0 && random_step(guest) >= 0; left--)
+            ;
+        memcpy(guest->synced, before.synced, sizeof(guest->synced));
+    }
+    guest_verify(guest);
+}
+
+/* One brick loses power before each of its system calls in turn, by the seed; then all do. */
+static void a_power_cut_at_each_step_leaves_equal_replicas(void)
+{
+    regions_begin(replica_3, world_seed % 2 == 0);
+    struct guest *guest = guest_idle(NAME_A, REGIONS);
+
+    sim_die_at(admin_server(chance(3)), 1 + world_seed / 2 % 100, true);
+    if (guest_try_write(guest, 1) >= 0 && guest_sync(guest) >= 0 &&
+        guest_try_write(guest, 2) >= 0 && scratch_change(guest) >= 0)
+        sleep_ms(chance(2) * GUEST_IDLE_MS);
+    for (unsigned brick = 0; brick < 3; brick++)
+        sim_die_at(admin_server(brick), 0, false);
+    crash_all(true);
+    guest_verify(guest);
+}
+
+const struct scenario region_scenarios[] = {
+    { "region-dead-host", a_guest_that_dies_with_its_server_costs_one_region },
+    { "region-dead-pool", a_power_cut_of_the_pool_costs_one_region },
+    { "region-restart", a_guest_that_restarts_before_the_heal_adds_only_its_changes },
+    { "region-source-crash", a_source_that_crashes_still_knows_what_the_sink_lacks },
+    { "region-trim", a_burst_that_never_ends_drops_its_idle_regions },
+    { "region-unsettled", an_idle_region_stays_while_a_brick_lacks_its_change },
+    { "region-other-server", other_software_ends_the_maps },
+    { "region-journal", a_blame_repeats_only_the_changed_ranges_in_the_journal },
+    { "region-steps", a_power_cut_at_each_step_leaves_equal_replicas },
+    { "region-power", a_power_cut_at_any_time_leaves_equal_replicas },
+    { 0 },
+};
