@@ -42,6 +42,18 @@ int env_clone_file(int from, int to)
     return ret == -ENOTTY ? -EOPNOTSUPP : ret;
 }
 
+int env_clone_range(int from, int to, uint64_t offset, uint64_t bytes)
+{
+    struct file_clone_range range = { from, offset, bytes, offset };
+
+    if (env_kind() == ENV_SIM)
+        return -EOPNOTSUPP;
+    int ret = control(to, FICLONERANGE, &range);
+    if (ret == -EINVAL && match_no_cow(from, to) == 0)
+        ret = control(to, FICLONERANGE, &range);
+    return ret == -ENOTTY ? -EOPNOTSUPP : ret;
+}
+
 int env_share_range(int from, int to, uint64_t offset, uint64_t bytes)
 {
     union {

@@ -7,6 +7,9 @@
 
 /* Gives the empty file `to` all blocks of `from`. -EOPNOTSUPP, -EXDEV: not on this file system. */
 must_check int env_clone_file(int from, int to);
+/* The same for a range, which must be aligned to blocks unless it ends with `from`. The first one
+ * must find `to` empty. */
+must_check int env_clone_range(int from, int to, uint64_t offset, uint64_t bytes);
 /* If the range has the same bytes in both files, `to` takes the blocks of `from`. */
 must_check int env_share_range(int from, int to, uint64_t offset, uint64_t bytes);
 /* Writes out the whole file system. */

@@ -2,6 +2,7 @@
 /* Copy before write. The first change to an inode copies it first, and the first change to a name
  * records what the name meant. The walk therefore finds each name and inode either unchanged or
  * saved. It checks for a record after it has read a name, because a change may come in between.
+ * A large file is cloned in the same way by regions, and the walk ends with those that are left.
  *
  * Keeps:  a record of each directory, and of each name and inode that has changed. Each is in
  *         the log before it takes effect, so that the next process can go on.
@@ -10,6 +11,7 @@
 #include "xlators/storage/posix/snapshot/capture_copy.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <search.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,6 +22,7 @@
 #include "graph/footprint.h"
 #include "job/job.h"
 #include "job/pacer.h"
+#include "xlators/storage/posix/ranges/ranges.h"
 #include "xlators/storage/posix/snapshot/capture_inode.h"
 #include "xlators/storage/posix/snapshot/capture_log.h"
 
@@ -28,12 +31,22 @@ enum {
     MANY_NAMES = 1 << 17, /* so many need 86% of the handle folders */
 };
 
+/* A large file that is cloned by regions. It changes under its stripe and `mutex`. */
+struct partial {
+    gfid_t gfid;
+    struct partial_file file;
+    struct partial *next;
+    uint64_t first_unsaved;
+    uint8_t is_saved[]; /* a bit for each region from there on */
+};
+
 struct record {
     gfid_t gfid;      /* of the inode, or of the name's directory */
     const char *name; /* "": a record of the inode, which is saved or did not exist */
     struct record *next_of_all;
     /* of an inode */
     struct record *names;
+    struct partial *partial; /* or NULL */
     bool is_dir, may_be_gone, is_queued;
     /* of a name */
     struct record *next_name;
@@ -62,6 +75,7 @@ struct copy {
     pthread_mutex_t stripes[STRIPES], mutex;
     void *tree; /* of records, for tsearch */
     struct record *records;
+    struct partial *partials; /* the newest first */
     char stray[NAME_BYTES_MAX + 1];
     struct directory *directories; /* the walk's own; parents come before their children */
     size_t directory_count, directory_room;
@@ -133,6 +147,45 @@ static int inode_apply_locked(struct copy *copy, const struct copy_event *event)
     return record ? 0 : -ENOMEM;
 }
 
+static int begun_apply_locked(struct copy *copy, const struct copy_event *event)
+{
+    const struct partial_file file = { event->size, { event->times[0], event->times[1] } };
+
+    if (file.size <= CLONE_REGION_BYTES || file.size > PARTIAL_BYTES_MAX ||
+        record_find_locked(copy, &event->gfid, ""))
+        return -EBADMSG;
+    AUTO_FREE struct partial *partial = calloc(1, sizeof(*partial) +
+                                                      partial_last_region(&file) / CHAR_BIT + 1);
+    struct record *record = partial ? record_add_locked(copy, &event->gfid, "") : NULL;
+    if (!record)
+        return -ENOMEM;
+    *partial = (struct partial){ event->gfid, file, copy->partials, .first_unsaved = 1 };
+    copy->partials = record->partial = TAKE(partial);
+    return 0;
+}
+
+static bool region_is_saved(const struct partial *partial, uint64_t region)
+{
+    return region < partial->first_unsaved ||
+           (partial->is_saved[region / CHAR_BIT] >> region % CHAR_BIT & 1);
+}
+
+static int region_apply_locked(struct copy *copy, const struct copy_event *event)
+{
+    const struct record *record = record_find_locked(copy, &event->gfid, "");
+    struct partial *partial = record ? record->partial : NULL;
+
+    if (!partial || event->region > partial_last_region(&partial->file))
+        return -EBADMSG;
+    partial->is_saved[event->region / CHAR_BIT] |= 1 << event->region % CHAR_BIT;
+    if (event->flag)
+        partial->first_unsaved = MAX(partial->first_unsaved, event->region);
+    while (partial->first_unsaved <= partial_last_region(&partial->file) &&
+           region_is_saved(partial, partial->first_unsaved))
+        partial->first_unsaved++;
+    return 0;
+}
+
 /* Whoever records a name first has read it before any change. */
 static int name_apply_locked(struct copy *copy, const struct copy_event *event)
 {
@@ -182,6 +235,10 @@ static int event_apply(struct copy *copy, const struct copy_event *event)
                                 &(struct directory){ .gfid = gfid_root });
     case COPY_INODE_SAVED:
         return inode_apply_locked(copy, event);
+    case COPY_FILE_BEGUN:
+        return begun_apply_locked(copy, event);
+    case COPY_REGION_SAVED:
+        return region_apply_locked(copy, event);
     case COPY_NAME_SAVED:
         return name_apply_locked(copy, event);
     case COPY_DIR_QUEUED:
@@ -256,6 +313,71 @@ static struct stripes stripe_lock(struct copy *copy, const gfid_t *gfid)
     return (struct stripes){ .mutex = { stripe_of(copy, gfid) } };
 }
 
+/* Under the stripe. 1: it is a large file, which has got its record. */
+static int object_save(struct copy *copy, const gfid_t *gfid, const struct object *object)
+{
+    struct partial_file file;
+    const int ret = new_inode_copy(&copy->to, gfid, object, &file);
+
+    if (ret <= 0)
+        return ret;
+    return event_record(copy,
+                        &(struct copy_event){ COPY_FILE_BEGUN, .gfid = *gfid, .size = file.size,
+                                              .times = { file.times[0], file.times[1] } })
+               ?: 1;
+}
+
+/* The first unsaved region of the file that a change of this range affects. Beyond the end it
+ * affects the last one, which can be cloned only while the file ends there. NULL: there is none. */
+static struct partial *unsaved_find(struct copy *copy, const gfid_t *gfid,
+                                    const struct data_change *range, uint64_t *ret_region)
+{
+    HOLD(&copy->mutex);
+    const struct record *record = record_find_locked(copy, gfid, "");
+    struct partial *partial = record && range->start < range->end ? record->partial : NULL;
+
+    if (!partial)
+        return NULL;
+    const uint64_t last = partial_last_region(&partial->file);
+    for (*ret_region = MAX(MIN(range->start / CLONE_REGION_BYTES, last), partial->first_unsaved);
+         *ret_region <= MIN((range->end - 1) / CLONE_REGION_BYTES, last); ++*ret_region)
+        if (!region_is_saved(partial, *ret_region))
+            return partial;
+    return NULL;
+}
+
+static const struct data_change whole_file = { .end = RANGE_END };
+
+/* 1: it has saved one region of the range, or a run of holes. 0: none was left. */
+static int region_save(struct copy *copy, const gfid_t *gfid, const struct data_change *range)
+{
+    STRIPES_HELD held = stripe_lock(copy, gfid);
+    struct copy_event event = { COPY_REGION_SAVED, .gfid = *gfid };
+    const struct partial *partial = unsaved_find(copy, gfid, range, &event.region);
+
+    if (!partial)
+        return 0;
+    AUTO(inode) inode = inode_get(copy->posix->xl->graph->inodes, gfid);
+    LOCATED located = {};
+    int ret = inode ? locate(copy->posix, inode, &located) : -ENOMEM;
+    event.flag = event.region == partial->first_unsaved;
+    assert(!region_is_saved(partial, event.region));
+    ret = ret
+              ?: new_region_clone(&copy->to, gfid, &located.object, &partial->file, event.flag,
+                                  &event.region);
+    return ret ?: event_record(copy, &event) ?: 1;
+}
+
+/* Other changes get the stripe in between. */
+static int regions_save(struct copy *copy, const gfid_t *gfid, const struct data_change *range)
+{
+    int ret = 1;
+
+    while (ret > 0)
+        ret = region_save(copy, gfid, range);
+    return ret;
+}
+
 /* A gfid that does not exist is recorded too: what gets it later is no part of the copy. */
 static int inode_save(struct copy *copy, const gfid_t *gfid)
 {
@@ -269,8 +391,8 @@ static int inode_save(struct copy *copy, const gfid_t *gfid)
     if (ret == -ESTALE || (ret == 0 && located.is_unlinked))
         return inode_record(copy, gfid, false);
     if (ret == 0)
-        ret = new_inode_copy(&copy->to, gfid, &located.object);
-    return ret < 0 ? ret : inode_record(copy, gfid, S_ISDIR(located.st.st_mode));
+        ret = object_save(copy, gfid, &located.object);
+    return ret != 0 ? MIN(ret, 0) : inode_record(copy, gfid, S_ISDIR(located.st.st_mode));
 }
 
 /* Reading the brick's handle costs a seek. A file's second link is normally that handle. If it is
@@ -317,9 +439,9 @@ static int entry_save(struct copy *copy, int dir, const char *name, const struct
 
     if (is_recorded(copy, &entry->gfid, ""))
         return 0;
-    int ret = new_inode_copy(&copy->to, &entry->gfid, &object);
-    if (ret < 0 || !(will_change || entry->is_dir))
-        return ret;
+    int ret = object_save(copy, &entry->gfid, &object);
+    if (ret != 0 || !(will_change || entry->is_dir))
+        return MIN(ret, 0);
     return inode_record(copy, &entry->gfid, entry->is_dir);
 }
 
@@ -343,8 +465,8 @@ static int name_save(struct copy *copy, const gfid_t *parent, int dir, const cha
     int ret = entry_read(copy, dir, name, &was);
     if (is_recorded(copy, parent, name))
         return 0;
-    if (ret == 0 && !gfid_is_null(&was.gfid))
-        ret = entry_save(copy, dir, name, &was, true);
+    if (ret == 0 && !gfid_is_null(&was.gfid)) /* it may be deleted */
+        ret = entry_save(copy, dir, name, &was, true) ?: regions_save(copy, &was.gfid, &whole_file);
     if (ret == -EUCLEAN)
         return stray_note(copy, name);
     return ret < 0 ? ret : name_record(copy, parent, name, &was);
@@ -395,7 +517,32 @@ struct change {
     struct footprint footprint;
     gfid_t inodes[2]; /* null: none */
     bool removes_tree;
+    struct data_change range; /* of the first inode */
 };
+
+/* The bytes that must be saved first. They include those that an extension adds. */
+static struct data_change range_at_risk(enum fop op, const union fop_args *in)
+{
+    switch (op) {
+    case FOP_WRITEV:
+    case FOP_DISCARD:
+    case FOP_ZEROFILL:
+    case FOP_COPY_FILE_RANGE:
+    case FOP_TRUNCATE:
+    case FOP_FTRUNCATE:
+        return data_change_of(op, in);
+    case FOP_FALLOCATE:
+        return data_change_of(FOP_ZEROFILL, &(struct zerofill_args){ .offset = in->fallocate.offset,
+                                                                     .size = in->fallocate.size });
+    case FOP_XATTROP:
+    case FOP_FXATTROP:
+    case FOP_SETATTR:
+    case FOP_FSETATTR:
+        return (struct data_change){ 0 };
+    default:
+        return whole_file;
+    }
+}
 
 static int change_save_name(const struct change *change, const gfid_t *parent, const char *name)
 {
@@ -421,7 +568,9 @@ static void change_save(void *arg)
 
     for (unsigned i = 0; i < ARRAY_SIZE(change->inodes) && !copy->error; i++)
         if (!gfid_is_null(&change->inodes[i]))
-            copy_fail(copy, inode_save(copy, &change->inodes[i]));
+            copy_fail(copy, inode_save(copy, &change->inodes[i])
+                                ?: regions_save(copy, &change->inodes[i],
+                                                i == 0 ? &change->range : &whole_file));
     for (unsigned i = 0; i < footprint->name_count && !copy->error; i++)
         if (footprint->parent[i] && footprint->name[i])
             copy_fail(copy,
@@ -434,11 +583,14 @@ void copy_preserve(struct copy *copy, enum fop op, const void *args)
 {
     const union fop_args *in = args;
     struct change change = { .copy = copy, .removes_tree = op == FOP_RMDIR && in->rmdir.flags };
+    uint64_t region;
 
     if (copy->log.is_void || !footprint_of(op, args, &change.footprint))
         return;
     change.inodes[0] = op == FOP_LINK ? in->link.inode->gfid : change.footprint.gfid;
-    if (change.footprint.name_count == 0 && is_recorded(copy, &change.inodes[0], ""))
+    change.range = range_at_risk(op, in);
+    if (change.footprint.name_count == 0 && is_recorded(copy, &change.inodes[0], "") &&
+        !unsaved_find(copy, &change.inodes[0], &change.range, &region))
         return;
     if (dict_get_gfid(*fop_args_xdata(op, args), "gfid-req", &change.inodes[1]) < 0)
         change.inodes[1] = gfid_null;
@@ -649,6 +801,39 @@ static void walk_advance(struct walk *walk, struct job *job)
                               });
 }
 
+struct region_step {
+    struct copy *copy;
+    const struct partial *partial;
+    int ret;
+};
+
+static void region_step_job(void *arg)
+{
+    struct region_step *step = arg;
+
+    step->ret = region_save(step->copy, &step->partial->gfid, &whole_file);
+    copy_fail(step->copy, step->ret);
+}
+
+static const struct partial *partials_first(struct copy *copy)
+{
+    HOLD(&copy->mutex);
+    return copy->partials;
+}
+
+/* After the walk of the names, which has begun every file of the copy. false: the brick stops. */
+static bool partials_complete(struct copy *copy)
+{
+    struct region_step step = { copy, partials_first(copy), 0 };
+
+    while (step.partial && goes_on(copy)) {
+        hop(pool_data(), region_step_job, &step);
+        if (step.ret == 0)
+            step.partial = step.partial->next;
+    }
+    return !step.partial || copy->error;
+}
+
 bool copy_walk(struct copy *copy, struct job *job)
 {
     if (copy->is_walked)
@@ -664,6 +849,8 @@ bool copy_walk(struct copy *copy, struct job *job)
         if (!walk.is_listed && !copy->error)
             return false;
     }
+    if (!partials_complete(copy))
+        return false;
     frwlock_write(&copy->running);
     hop(pool_default(), walked_job, copy);
     frwlock_unlock(&copy->running);
@@ -838,6 +1025,10 @@ void copy_unref(struct copy *copy)
     new_brick_close(&copy->to);
     capture_log_fini(&copy->log);
     tdestroy(copy->tree, free);
+    for (struct partial *partial = copy->partials, *next; partial; partial = next) {
+        next = partial->next;
+        free(partial);
+    }
     for (size_t i = 0; i < copy->directory_count; i++)
         free(copy->directories[i].name);
     free(copy->directories);

@@ -248,10 +248,9 @@ static int data_copy(const struct new_brick *brick, int from, int to, const stru
 }
 
 /* EAGAIN and others would be taken for states of the capture. */
-static int data_clone(const gfid_t *gfid, int from, int to)
+static int clone_result(const gfid_t *gfid, int ret)
 {
     char text[UUID_TEXT_SIZE];
-    const int ret = env_clone_file(from, to);
 
     if (ret == 0 || ret == -ENOSPC || ret == -EDQUOT)
         return ret;
@@ -259,22 +258,69 @@ static int data_clone(const gfid_t *gfid, int from, int to)
     return -EMEDIUMTYPE;
 }
 
+/* 1: only the first region. A later clone would clear set-ID bits and capabilities. */
+static int data_clone(const gfid_t *gfid, int from, int to, const struct stat *st)
+{
+    const uint64_t size = (uint64_t)st->st_size;
+
+    if (size <= CLONE_REGION_BYTES || size > PARTIAL_BYTES_MAX ||
+        (st->st_mode & (S_ISUID | S_ISGID)) ||
+        env_fgetxattr(from, "security.capability", NULL, 0) != -ENODATA)
+        return clone_result(gfid, env_clone_file(from, to));
+    return clone_result(gfid,
+                        env_clone_range(from, to, 0, CLONE_REGION_BYTES) ?: env_ftruncate(to, size))
+               ?: 1;
+}
+
+static int original_open(const struct object *object)
+{
+    assert(object->form == OBJECT_AT);
+    return env_openat(object->at, object->path, O_RDONLY | O_NOFOLLOW | O_NOATIME | O_CLOEXEC, 0);
+}
+
+int new_region_clone(const struct new_brick *brick, const gfid_t *gfid, const struct object *from,
+                     const struct partial_file *file, bool skips_holes, uint64_t *region)
+{
+    const uint64_t last = partial_last_region(file);
+    char path[COPY_PATH_SIZE];
+
+    assert(*region <= last);
+    new_handle_path(gfid, path);
+    AUTO_FD source = space_check(brick) ?: original_open(from);
+    if (source >= 0 && skips_holes) {
+        const int64_t data = env_lseek(source, (int64_t)(*region * CLONE_REGION_BYTES), SEEK_DATA);
+        if (data < 0 && data != -ENXIO)
+            return (int)data;
+        const uint64_t found = data < 0 ? last : MIN((uint64_t)data / CLONE_REGION_BYTES, last);
+        if (found > *region) {
+            *region = found - 1;
+            return 0;
+        }
+    }
+    AUTO_FD to = source < 0 ? source : env_openat(brick->store, path, O_WRONLY | O_CLOEXEC, 0);
+    if (to < 0)
+        return to;
+    const uint64_t start = *region * CLONE_REGION_BYTES;
+    const struct object target = object_fd(to);
+    return clone_result(gfid, env_clone_range(source, to, start,
+                                              MIN(file->size - start, CLONE_REGION_BYTES)))
+               ?: object_utimes(&target, file->times);
+}
+
 static int regular_copy(const struct new_brick *brick, const gfid_t *gfid, const char *path,
                         const struct object *object, const struct stat *st)
 {
-    assert(object->form == OBJECT_AT);
     AUTO_FD to = env_openat(brick->store, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    AUTO_FD from = to < 0 ? to
-                          : env_openat(object->at, object->path,
-                                       O_RDONLY | O_NOFOLLOW | O_NOATIME | O_CLOEXEC, 0);
+    AUTO_FD from = to < 0 ? to : original_open(object);
     const struct object source = object_fd(from), target = object_fd(to);
     int ret = MIN(from, 0);
 
     if (ret == 0 && st->st_size > 0)
-        ret = brick->is_full ? data_copy(brick, from, to, st) : data_clone(gfid, from, to);
+        ret = brick->is_full ? data_copy(brick, from, to, st) : data_clone(gfid, from, to, st);
     if (ret < 0)
         return ret;
-    return attributes_copy(brick, gfid, &source, st, &target) ?: new_sums_copy(brick, gfid, st, to);
+    return attributes_copy(brick, gfid, &source, st, &target)
+               ?: new_sums_copy(brick, gfid, st, to) ?: ret;
 }
 
 static int special_make(const struct new_brick *brick, const char *path, const struct object *from,
@@ -291,7 +337,8 @@ static int special_make(const struct new_brick *brick, const char *path, const s
     return env_symlinkat(text, brick->store, path);
 }
 
-static int inode_copy(const struct new_brick *brick, const gfid_t *gfid, const struct object *from)
+static int inode_copy(const struct new_brick *brick, const gfid_t *gfid, const struct object *from,
+                      struct partial_file *ret_partial)
 {
     char path[COPY_PATH_SIZE];
     const struct object to = object_at(brick->store, path);
@@ -305,6 +352,7 @@ static int inode_copy(const struct new_brick *brick, const gfid_t *gfid, const s
         ret = gfid_is_root(gfid) ? 0 : env_mkdirat(brick->store, path, 0700);
         return ret < 0 && ret != -EEXIST ? ret : attributes_copy(brick, gfid, from, &st, &to);
     }
+    *ret_partial = (struct partial_file){ (uint64_t)st.st_size, { st.st_atim, st.st_mtim } };
     new_handle_path(gfid, path);
     ret = handle_folder_make(brick, gfid);
     if (ret == 0 && S_ISREG(st.st_mode))
@@ -314,12 +362,13 @@ static int inode_copy(const struct new_brick *brick, const gfid_t *gfid, const s
     return ret;
 }
 
-int new_inode_copy(const struct new_brick *brick, const gfid_t *gfid, const struct object *from)
+int new_inode_copy(const struct new_brick *brick, const gfid_t *gfid, const struct object *from,
+                   struct partial_file *ret_partial)
 {
-    int ret = inode_copy(brick, gfid, from);
+    int ret = inode_copy(brick, gfid, from, ret_partial);
 
     if (ret == -EEXIST)
-        ret = new_inode_prune(brick, gfid) ?: inode_copy(brick, gfid, from);
+        ret = new_inode_prune(brick, gfid) ?: inode_copy(brick, gfid, from, ret_partial);
     return ret == -EEXIST ? 0 : ret;
 }
 

@@ -58,7 +58,7 @@ int copy_event_decode(struct reader *r, struct copy_event *ret_event)
     if (reader_raw(r, bytes, &data) < 0)
         return -ENODATA;
     struct reader body = reader_of(data, bytes);
-    if (reader_u32(&body, &kind) < 0 || kind < COPY_PREPARED || kind > COPY_FINISHED ||
+    if (reader_u32(&body, &kind) < 0 || kind < COPY_PREPARED || kind > COPY_REGION_SAVED ||
         reader_u32(&body, &flag) < 0 || reader_gfid(&body, &ret_event->gfid) < 0 ||
         reader_gfid(&body, &ret_event->parent) < 0 || reader_str(&body, PATH_MAX, &name) < 0 ||
         reader_u64(&body, &ret_event->names_done) < 0)

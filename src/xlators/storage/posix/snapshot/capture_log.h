@@ -17,6 +17,8 @@ enum copy_event_kind {
     COPY_DIR_BEGUN,    /* the next one of the queue: times, names_done */
     COPY_WALKED,
     COPY_FINISHED,
+    COPY_FILE_BEGUN,   /* as COPY_INODE_SAVED, but only its first region: size, times */
+    COPY_REGION_SAVED, /* gfid, region; flag: so are all before it */
 };
 
 struct copy_event {
@@ -24,7 +26,9 @@ struct copy_event {
     bool flag;
     gfid_t gfid, parent;
     const char *name;
-    uint64_t names_done;
+    union {
+        uint64_t names_done, size, region;
+    };
     struct timespec times[2];
 };
 
