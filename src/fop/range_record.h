@@ -7,11 +7,13 @@
 #include "fop/keys.h"
 #include "fop/range_map.h"
 
-#define RANGES_REGION_BYTES ((uint64_t)64 << 20) /* a longer replica also has a record on disk */
+/* 64 MiB. A longer replica also has a record on disk. */
+#define RANGES_REGION_BYTES ((uint64_t)RANGE_PAGE << RANGES_REGION_SHIFT)
 
 enum {
     RANGES_SMALL_FILE = 128 * 1024, /* up to this size a file or fragment has no record */
     RANGES_VERSION_RUNS_MAX = 8,
+    RANGES_REGION_SHIFT = 14, /* of a range_map whose bits are regions */
 };
 
 /* RANGES_KEY in an XATTROP. Without it, any change of a replica's data marks ends the record. */

@@ -78,7 +78,7 @@ static enum ranges_request ranges_request_of(const struct cluster_view *view,
     const struct replicate *rep = replicate_of(view->cluster);
     bool changes_data = delta->dirty[MARK_DATA];
 
-    if (view->call.pid == PID_SELF_HEAL || !rep->ensure_durability || rep->has_checksums ||
+    if (view->call.pid == PID_SELF_HEAL || !rep->ensure_durability ||
         !replicate_has_one_history(rep))
         return 0;
     for (unsigned i = 0; i < rep->cluster.count; i++)

@@ -3,6 +3,7 @@
  * in each region. An odd seed has one file, and an even one has shards of four regions. */
 #include <fcntl.h>
 
+#include "../bitrot.h"
 #include "../survey.h"
 #include "brick/layout.h"
 #include "fop/range_record.h"
@@ -176,6 +177,25 @@ static void other_software_ends_the_maps(void)
     demand(full_heals() > 0, "a full heal");
 }
 
+/* The first region rots on a source or on the sink, and the scrubber repairs it afterwards. */
+static void with_checksums_a_heal_compares_whole_regions(void)
+{
+    plugins_enable("bitrot");
+    regions_begin(replica_3, false);
+    struct guest *guest = guest_idle(NAME_A, world_seed % 2 ? REGIONS : 10 * REGIONS);
+
+    bitrot_damage(world_seed / 2 % 2);
+    crash_brick(STALE_BRICK);
+    guest_write(guest, 2);
+    must(guest_sync(guest), "sync");
+    crash_all(true);
+    image_heal_unchecked();
+    at_most(full_heals() + image_heals("damaged"), 0, "full heals");
+    at_most(bytes_compared, 2 * (uint64_t)WINDOW_COST, "bytes compared");
+    bitrot_await_repair();
+    guest_verify(guest);
+}
+
 /* --- the journal ------------------------------------------------------------------------------ */
 
 struct reading {
@@ -306,6 +326,8 @@ static void power_cut(void *unused)
 
 static void a_power_cut_at_any_time_leaves_equal_replicas(void)
 {
+    if (world_seed % 5 == 0)
+        plugins_enable("bitrot");
     regions_begin((struct shape){ 1, 3, world_seed % 3 == 0, 0 }, world_seed % 2 == 0);
     struct guest *guest = chance(3) ? guest_idle(NAME_A, REGIONS)
                                     : guest_thin(&first, NAME_A, REGIONS);
@@ -357,6 +379,7 @@ const struct scenario region_scenarios[] = {
     { "region-trim", a_burst_that_never_ends_drops_its_idle_regions },
     { "region-unsettled", an_idle_region_stays_while_a_brick_lacks_its_change },
     { "region-other-server", other_software_ends_the_maps },
+    { "region-checksums", with_checksums_a_heal_compares_whole_regions },
     { "region-journal", a_blame_repeats_only_the_changed_ranges_in_the_journal },
     { "region-steps", a_power_cut_at_each_step_leaves_equal_replicas },
     { "region-power", a_power_cut_at_any_time_leaves_equal_replicas },

@@ -30,7 +30,7 @@ void region_map_to_record(const struct region_map *map, struct range_record *rec
 
     record->floor = map->floor;
     record->mtime_s = map->mtime_s;
-    record->map.shift = (uint32_t)__builtin_ctzll(RANGES_REGION_BYTES / RANGE_PAGE) + map->shift;
+    record->map.shift = RANGES_REGION_SHIFT + map->shift;
     for (unsigned region = 0; region < tail; region++)
         if (region_set_has(&map->changed, region))
             range_map_add(&record->map, region_start(map, region), region_start(map, region + 1),
