@@ -107,6 +107,18 @@ static int sync_metadata(struct sync *sync, struct call *call, enum fop op, stru
     return ret == -EROFS ? 0 : ret;
 }
 
+/* Whether the file's metadata has unsynced changes in an open burst that all bricks have. */
+static bool metadata_needs_plain_sync(struct replicate *rep, struct inode *inode)
+{
+    struct claim claim = { .inode = inode, .kind = MARK_METADATA };
+
+    if (!burst_join_unsynced(&rep->cluster, &claim))
+        return false;
+    const bool is_plain = burst_has_equal_copies(claim_burst(&claim));
+    burst_leave(&claim);
+    return is_plain;
+}
+
 /* -EROFS: a read-only volume takes no marks. */
 static int sync_contents(struct sync *sync, struct call *call, enum fop op, const void *args,
                          void *reply)
@@ -124,8 +136,12 @@ static int sync_contents(struct sync *sync, struct call *call, enum fop op, cons
     }
     sync->needs_metadata = (dirty_kinds & KIND(MARK_METADATA)) &&
                            !burst_is_open(&rep->cluster, fd->inode, MARK_METADATA);
-    if (dirty_kinds & KIND(kind)) {
-        int ret = sync_burst(sync, call, kind, op, args, reply);
+    /* One full sync serves a file with clean data and its metadata. */
+    const bool is_for_metadata = !(dirty_kinds & KIND(kind)) && kind == MARK_DATA &&
+                                 !((const struct fsync_args *)args)->datasync &&
+                                 metadata_needs_plain_sync(rep, fd->inode);
+    if ((dirty_kinds & KIND(kind)) || is_for_metadata) {
+        int ret = sync_burst(sync, call, is_for_metadata ? MARK_METADATA : kind, op, args, reply);
         if (ret != -EROFS)
             return ret;
         fop_reply_fini(op, reply);

@@ -308,11 +308,20 @@ static int request_send(struct shard_op *op, const struct shard_request *request
         shard_note_begin(op);
     if (op->warms && request->fop == FOP_WRITEV)
         shard_warm_block(op, request->index, request->args);
+    const uint64_t ticket = is_change ? shard_commit_begin(op, request) : 0;
+    struct dict **xdata = fop_args_xdata(request->fop, request->args), *plain = *xdata;
+    if (ticket)
+        *xdata = op->shard->commit_request;
     *request->fd = fd;
     int ret = is_change && fd->anonymous
                   ? shard_fenced(op, shard_forward, request->fop, request->args, request->reply)
                   : shard_forward(op, request->fop, request->args, request->reply);
     *request->fd = base;
+    *xdata = plain;
+    const bool is_synced = ticket && ret >= 0 &&
+                           dict_get(*fop_reply_xdata(request->fop, request->reply), SYNC_KEY);
+    if (is_change)
+        shard_commit_end(op, is_synced ? ticket : 0, request->index);
     if (ret < 0 || !is_change)
         return ret;
     shard_note_change(op, request->index, shard_reply_stat(request->fop, request->reply, false),

@@ -297,6 +297,13 @@ static int shard_init(struct xlator *xl)
     if (!layout || !atomic || dict_set_uint(atomic, SHARD_WRITE_KEY, 4) < 0 ||
         dict_set_uint(atomic, SHARD_REPEATS_KEY, 1) < 0)
         return -ENOMEM;
+    AUTO(dict) commit = dict_copy(atomic);
+    AUTO(dict) synced = dict_new();
+    if (!commit || !synced || dict_set_int(commit, SYNC_KEY, SYNC_DATA) < 0 ||
+        dict_set_int(synced, SYNC_KEY, 1) < 0)
+        return -ENOMEM;
+    shard->commit_request = TAKE(commit);
+    shard->synced_notice = TAKE(synced);
     shard->layout_request = TAKE(layout);
     shard->atomic_request = TAKE(atomic);
     fmutex_init(&shard->listing);
@@ -341,6 +348,8 @@ static void shard_fini(struct xlator *xl)
 
     dict_unref(shard->layout_request);
     dict_unref(shard->atomic_request);
+    dict_unref(shard->commit_request);
+    dict_unref(shard->synced_notice);
     map_clear(&shard->owners, NULL);
     fmutex_fini(&shard->listing);
     pthread_mutex_destroy(&shard->mutex);

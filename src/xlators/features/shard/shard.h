@@ -6,6 +6,7 @@
 #include "core/map.h"
 #include "core/sync.h"
 #include "fop/block_numbers.h"
+#include "fop/compound.h"
 #include "fop/fop_codec.h"
 #include "fop/older_writers.h"
 #include "fop/shard_names.h"
@@ -61,6 +62,14 @@ struct shard_reliance {
     uint64_t boots; /* shard_boots when that size was learned */
 };
 
+/* While single writes and flushes alternate, each write carries the sync of its flush. */
+struct shard_commits {
+    uint64_t begun, flushed; /* changes of blocks: so far, and before the latest flush */
+    uint32_t running;
+    uint32_t streak;                /* flushes in a row that have followed a single change */
+    uint64_t carrier, synced_index; /* `begun` of the latest write with a sync; its block */
+};
+
 /* The slot of a base file's inode. */
 struct shard_file {
     struct inode *inode;
@@ -92,6 +101,7 @@ struct shard_file {
     uint64_t raises_begun, raises_ended;
     uint64_t extensions, claimed_end; /* changes past the size that are in progress; their end */
     struct shard_reliance reliance;   /* of the writes since the last fsync */
+    struct shard_commits commits;
     bool is_queued;
     TAILQ_ENTRY(shard_file) in_queue;
     void *blocks; /* tsearch(3) tree, by index */
@@ -134,6 +144,7 @@ struct shard {
     _Atomic int64_t lru_limit, deletion_rate;
     _Atomic bool has_lost_blocks;
     struct dict *layout_request, *atomic_request; /* constant xdata */
+    struct dict *commit_request, *synced_notice;  /* of a write with a sync, and of its flush */
     struct inode *_Atomic dirs[SHARD_DIRS];       /* NULL: not seen yet */
     _Atomic uint64_t clock;                       /* orders this client's events */
     _Atomic bool lacks_raise;                     /* the bricks refuse XATTROP_RAISE_AND_ADD */
@@ -318,6 +329,10 @@ must_check int shard_write_back(struct shard_op *op);
 uint64_t shard_boots(const struct xlator *xl) nowait;
 /* A dirty block no longer exists. Unless a truncate must be the cause, the next fsync fails. */
 void shard_note_gone(struct shard_op *op, uint64_t boots) nowait;
+/* Around a change of a block. The first returns a ticket if the change may carry a sync, or 0.
+ * The second takes it back if every brick has confirmed that sync. */
+uint64_t shard_commit_begin(struct shard_op *op, const struct shard_request *request) nowait;
+void shard_commit_end(struct shard_op *op, uint64_t synced_ticket, uint64_t index) nowait;
 int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_reply *out);
 must_check int shard_base_sync(struct shard_op *op);
 /* The next fsync fails if a power cut has taken that size back. */

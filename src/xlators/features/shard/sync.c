@@ -2,12 +2,14 @@
 /* FSYNC reaches every block that this client has changed, and the base file with its size. If
  * another client may have changed the file since, it reaches all blocks that may be unsynced. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 
 #include "xlators/features/shard/shard.h"
 
 enum {
     SYNCS_PARALLEL = 32,
+    STREAK_MIN = 4,     /* of commits, after which a write carries its sync */
     SURVEY_MIN = 64,    /* fewer blocks are not worth a sync of the file systems */
     PROBES_MAX = 16384, /* for a longer file, which may be mostly holes, /.shard is listed */
 };
@@ -35,6 +37,55 @@ void shard_note_gone(struct shard_op *op, uint64_t boots)
         op->file->sync_error = -EIO;
 }
 
+uint64_t shard_commit_begin(struct shard_op *op, const struct shard_request *request)
+{
+    const struct writev_args *write = request->args;
+    struct shard_commits *commits = &op->file->commits;
+    const bool may_carry = op->warms && request->fop == FOP_WRITEV && request->index > 0 &&
+                           !(write->flags & O_DSYNC);
+
+    HOLD(&op->shard->mutex);
+    const bool is_lone = commits->running++ == 0 && commits->begun == commits->flushed;
+    commits->begun++;
+    return may_carry && is_lone && commits->streak >= STREAK_MIN ? commits->begun : 0;
+}
+
+void shard_commit_end(struct shard_op *op, uint64_t synced_ticket, uint64_t index)
+{
+    struct shard_commits *commits = &op->file->commits;
+
+    HOLD(&op->shard->mutex);
+    assert(commits->running > 0);
+    commits->running--;
+    if (!synced_ticket)
+        return;
+    commits->carrier = synced_ticket;
+    commits->synced_index = index;
+}
+
+/* A flush that has the base file to sync waits for a disk anyway. */
+static void commit_count(struct shard_op *op, bool needs_base)
+{
+    struct shard_commits *commits = &op->file->commits;
+
+    HOLD(&op->shard->mutex);
+    if (needs_base || commits->begun - commits->flushed > 1)
+        commits->streak = 0;
+    else if (commits->begun > commits->flushed && commits->streak < STREAK_MIN)
+        commits->streak++;
+    commits->flushed = commits->begun;
+}
+
+/* Replicate then sends no request, but still reports what has been lost earlier. */
+static struct dict *sync_xdata_locked(const struct shard_op *op, const struct shard_block *block)
+{
+    const struct shard_commits *commits = &op->file->commits;
+    const bool is_synced = commits->carrier && commits->carrier == commits->begun &&
+                           commits->synced_index == block->index;
+
+    return is_synced ? op->shard->synced_notice : NULL;
+}
+
 /* Marks the dirty blocks clean and returns them with references. NULL: no memory. */
 static struct block_sync *dirty_take(struct shard_op *op, unsigned *ret_count)
 {
@@ -50,10 +101,13 @@ static struct block_sync *dirty_take(struct shard_op *op, unsigned *ret_count)
     TAILQ_FOREACH(block, &op->file->dirty, in_dirty)
     {
         block->is_dirty = false;
-        *next++ = (struct block_sync){ block->index,
-                                       block->boots,
-                                       { .fd = fd_ref(block->fd), .datasync = 1 } };
+        *next++ = (struct block_sync){
+            block->index,
+            block->boots,
+            { .fd = fd_ref(block->fd), .datasync = 1, .xdata = sync_xdata_locked(op, block) }
+        };
     }
+    op->file->commits.carrier = 0;
     TAILQ_INIT(&op->file->dirty);
     *ret_count = count;
     return syncs;
@@ -227,6 +281,46 @@ static int sync_base(struct shard_op *op, const struct fsync_args *in, struct fs
     return ret;
 }
 
+static bool has_dirty_blocks(const struct shard_op *op)
+{
+    HOLD(&op->shard->mutex);
+    return !TAILQ_EMPTY(&op->file->dirty);
+}
+
+struct base_sync {
+    struct shard_op op;
+    const struct fsync_args *in;
+    struct fsync_reply *out;
+    int ret;
+};
+
+static void base_sync_run(void *arg)
+{
+    struct base_sync *sync = arg;
+
+    sync->ret = sync_base(&sync->op, sync->in, sync->out, false);
+}
+
+/* Either may reach its disk first without a sync too, so their order does not matter. */
+static int sync_blocks_and_base(struct shard_op *op, const struct fsync_args *in,
+                                struct fsync_reply *out)
+{
+    const bool needs_base = !in->datasync || op->file->base_is_dirty || op->file->size_is_dirty;
+    struct base_sync base = { *op, in, out, 0 };
+    struct fgroup group;
+
+    commit_count(op, needs_base);
+    fgroup_init(&group, 0);
+    const bool is_beside = needs_base && has_dirty_blocks(op) &&
+                           fgroup_start(&group, "shard-sync", base_sync_run, &base) >= 0;
+    const int ret = sync_blocks(op);
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    if (ret < 0 && base.ret == -EIO) /* it is reported only once */
+        op->file->sync_error = base.ret;
+    return ret < 0 ? ret : is_beside ? base.ret : sync_base(op, in, out, ret > 0);
+}
+
 void shard_note_reliance(struct shard_op *op, struct shard_reliance reliance)
 {
     struct shard_reliance *noted = &op->file->reliance;
@@ -265,9 +359,7 @@ int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_r
     FLOCK(&file->syncing);
     const struct shard_reliance reliance = reliance_take(op);
     if (ret >= 0)
-        ret = sync_blocks(op);
-    if (ret >= 0)
-        ret = sync_base(op, in, out, ret > 0);
+        ret = sync_blocks_and_base(op, in, out);
     if (ret >= 0)
         ret = reliance_check(op, reliance);
     if (ret < 0 && ret != -EIO)

@@ -273,6 +273,54 @@ static void writes_and_flushes_keep_their_round_trips(void)
     at_most(trips_since(began_ns), 1, "round trips for a flush");
 }
 
+static void links_slow_down(void)
+{
+    for (unsigned brick = 0; brick < 3; brick++)
+        sim_slow(FIRST_CLIENT, admin_server(brick), TRIP_MS * NS_PER_MS, 0);
+}
+
+static void a_full_fsync_syncs_the_block_and_the_base_file_once_and_together(void)
+{
+    struct guest *guest = guest_begin_warm(replica_3, BLOCKS);
+    const struct fsync_args full = { .fd = guest->file->fd };
+
+    links_slow_down();
+    for (unsigned round = 0; round < 3; round++) {
+        guest_write(guest, 1);
+        counting_begin();
+        const uint64_t began_ns = env_now_ns();
+        must(app_run(&first, FOP_FSYNC, &full), "fsync");
+        if (round == 0)
+            continue;
+        at_most(served[FOP_FSYNC], 2 * 3, "syncs on three bricks");
+        at_most(trips_since(began_ns), 2, "round trips for the mtime and the syncs");
+    }
+}
+
+/* Every second, two commits cut the records of changed ranges, and take a second round trip. */
+static void a_commit_takes_one_round_trip_while_writes_and_flushes_alternate(void)
+{
+    struct guest *guest = guest_begin_warm(replica_3, BLOCKS);
+    unsigned quick = 0;
+
+    links_slow_down();
+    for (unsigned commit = 0; commit < 100; commit++) {
+        const uint64_t began_ns = env_now_ns();
+        guest_write(guest, 1);
+        must(guest_sync(guest), "sync");
+        quick += trips_since(began_ns) == 1;
+    }
+    demand(quick >= 85, "commits in one round trip");
+    for (unsigned round = 0; round < 2; round++) {
+        counting_begin();
+        for (unsigned write = 0; write < 8; write++)
+            guest_write(guest, 1);
+        must(guest_sync(guest), "sync");
+        at_most(served[FOP_FSYNC], (round == 0 ? 2 : 1) * 3, "syncs for eight writes and a flush");
+    }
+    guest_verify(guest);
+}
+
 /* A block of 4 GiB weighs as much as 64 of the usual size. */
 static void a_power_cut_leaves_no_more_than_the_limits(void)
 {
@@ -331,6 +379,8 @@ const struct scenario warm_cost_scenarios[] = {
     { "warm-stream", a_stream_opens_eight_blocks_under_one_sync },
     { "warm-groups", fast_scattered_writes_open_the_blocks_of_a_full_image_in_groups },
     { "warm-trips", writes_and_flushes_keep_their_round_trips },
+    { "warm-full-fsync", a_full_fsync_syncs_the_block_and_the_base_file_once_and_together },
+    { "warm-commits", a_commit_takes_one_round_trip_while_writes_and_flushes_alternate },
     { "warm-limits", a_power_cut_leaves_no_more_than_the_limits },
     { 0 },
 };

@@ -253,6 +253,25 @@ static void a_power_cut_at_any_time_keeps_what_was_flushed(void)
     guest_verify(guest);
 }
 
+/* Most writes carry their syncs. Now and then a second one comes before the flush. */
+static void a_power_cut_keeps_every_commit(void)
+{
+    static bool is_over;
+    struct guest *guest = guest_begin_warm(replica_3, BLOCKS);
+    const unsigned block = 1 + chance(BLOCKS - 1);
+
+    for (unsigned left = 5 + chance(10); !is_over; left--) {
+        if (left == 0)
+            run_later(chance(2 * NS_PER_MS), cut_later, &is_over);
+        if (guest_try_write(guest, block) < 0 ||
+            (left <= 1 && chance(2) && guest_try_write(guest, chance(2) ? block : 1) < 0) ||
+            guest_sync(guest) < 0)
+            break;
+    }
+    sleep_ms(DETECTION_MS);
+    guest_verify(guest);
+}
+
 const struct scenario warm_fault_scenarios[] = {
     { "warm-dead-client", a_dead_client_costs_only_its_changed_ranges },
     { "warm-dead-server", a_dead_server_costs_only_the_changed_ranges },
@@ -264,6 +283,7 @@ const struct scenario warm_fault_scenarios[] = {
     { "warm-new-short", a_new_block_that_one_brick_leaves_short_is_healed },
     { "warm-new-truncated", a_truncate_during_the_creation_of_a_block_is_noticed },
     { "warm-ahead-power", blocks_that_were_opened_ahead_are_marked_on_disk },
+    { "warm-commit-power", a_power_cut_keeps_every_commit },
     { "warm-power", a_power_cut_at_any_time_keeps_what_was_flushed },
     { 0 },
 };
