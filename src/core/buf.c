@@ -6,8 +6,8 @@
  *     extent      0         1                  2                      3 ...
  *     arena   | 1 MiB | 8 x 128 KiB | 128 KiB, 128 KiB, ... | 256 x 4 KiB | not used yet
  *
- * The upper half of the arena is in huge pages, two extents to a page. The two large classes come
- * from there in a process that asked for it.
+ * The upper half of the arena is in huge pages, two extents to a page. All classes but the
+ * smallest come from there in a process that asked for it.
  *
  * Free lists are last in, first out, which keeps them in the processor's cache. An extent that is
  * free as a whole serves another class when there are no fresh ones. One short mutex protects all.
@@ -42,7 +42,7 @@ enum {
     LIMIT_DEFAULT = 256, /* extents */
     HUGE_FIRST = EXTENTS_MAX / 2,
     HUGE_EXTENTS = 2, /* of one huge page */
-    HUGE_CLASS_MIN = 2,
+    HUGE_CLASS_MIN = 1,
 };
 static const uint32_t class_bytes[CLASSES] = { 4096, 32768, 131072, BUF_BYTES_MAX };
 

@@ -15,7 +15,7 @@ enum {
     ANONYMOUS_USES_BEFORE_LEASE = 8, /* without a pause of LEASE_IDLE_NS */
     SLOTS = 2048,
     PROBES = 8,
-    LARGE_IO_BYTES = 64 << 10,
+    LARGE_IO_BYTES = 8 << 10,
 };
 
 /* Counts a use. True for one caller at a time, and at most once in LEASE_RETRY_NS. */
