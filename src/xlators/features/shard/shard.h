@@ -6,6 +6,7 @@
 #include "core/map.h"
 #include "core/sync.h"
 #include "fop/block_numbers.h"
+#include "fop/compound.h"
 #include "fop/fop_codec.h"
 #include "fop/older_writers.h"
 #include "fop/shard_names.h"
@@ -61,20 +62,29 @@ struct shard_reliance {
     uint64_t boots; /* shard_boots when that size was learned */
 };
 
+/* While single writes and flushes alternate, each write carries the sync of its flush. */
+struct shard_commits {
+    uint64_t begun, flushed; /* changes of blocks: so far, and before the latest flush */
+    uint32_t running;
+    uint32_t streak;                /* flushes in a row that have followed a single change */
+    uint64_t carrier, synced_index; /* `begun` of the latest write with a sync; its block */
+};
+
 /* The slot of a base file's inode. */
 struct shard_file {
     struct inode *inode;
     _Atomic uint64_t block_size; /* 0: not sharded. It changes only if the gfid is used again */
     struct frwlock content;      /* exclusive for truncate and append */
     struct fmutex creating, raising, syncing, storing;
-    uint64_t raised_reach;                     /* as the latest raise found it; under raising */
-    uint64_t raises_served;                    /* under raising */
-    _Atomic bool base_is_dirty, size_is_dirty; /* since the base file's last fsync */
-    _Atomic uint64_t synced_size;              /* a size that is known to be on disk */
-    _Atomic uint64_t check_due_ns;             /* when a write fetches the attributes again */
-    _Atomic uint64_t checked_boots;            /* shard_boots before that last happened */
-    _Atomic uint64_t recalls;                  /* of its cache lease */
-    _Atomic uint64_t flags_due_ns;             /* until then, bricks are taken to have no chattr */
+    uint64_t raised_reach;                         /* as the latest raise found it; under raising */
+    uint64_t raises_served;                        /* under raising */
+    _Atomic bool base_is_dirty, size_is_dirty;     /* since the base file's last fsync */
+    _Atomic uint64_t synced_size;                  /* a size that is known to be on disk */
+    _Atomic uint64_t check_due_ns;                 /* when a write fetches the attributes again */
+    _Atomic uint64_t checked_boots;                /* shard_boots before that last happened */
+    _Atomic uint64_t recalls;                      /* of its cache lease */
+    _Atomic uint64_t blocks_found, blocks_checked; /* so far; and before the latest such fetch */
+    _Atomic uint64_t flags_due_ns; /* until then, bricks are taken to have no chattr */
     _Atomic uint64_t seen_reach;
     _Atomic int sync_error;                        /* not reported yet */
     _Atomic bool was_locked;                       /* by an application on this client */
@@ -91,6 +101,7 @@ struct shard_file {
     uint64_t raises_begun, raises_ended;
     uint64_t extensions, claimed_end; /* changes past the size that are in progress; their end */
     struct shard_reliance reliance;   /* of the writes since the last fsync */
+    struct shard_commits commits;
     bool is_queued;
     TAILQ_ENTRY(shard_file) in_queue;
     void *blocks; /* tsearch(3) tree, by index */
@@ -133,6 +144,7 @@ struct shard {
     _Atomic int64_t lru_limit, deletion_rate;
     _Atomic bool has_lost_blocks;
     struct dict *layout_request, *atomic_request; /* constant xdata */
+    struct dict *commit_request, *synced_notice;  /* of a write with a sync, and of its flush */
     struct inode *_Atomic dirs[SHARD_DIRS];       /* NULL: not seen yet */
     _Atomic uint64_t clock;                       /* orders this client's events */
     _Atomic bool lacks_raise;                     /* the bricks refuse XATTROP_RAISE_AND_ADD */
@@ -317,6 +329,10 @@ must_check int shard_write_back(struct shard_op *op);
 uint64_t shard_boots(const struct xlator *xl) nowait;
 /* A dirty block no longer exists. Unless a truncate must be the cause, the next fsync fails. */
 void shard_note_gone(struct shard_op *op, uint64_t boots) nowait;
+/* Around a change of a block. The first returns a ticket if the change may carry a sync, or 0.
+ * The second takes it back if every brick has confirmed that sync. */
+uint64_t shard_commit_begin(struct shard_op *op, const struct shard_request *request) nowait;
+void shard_commit_end(struct shard_op *op, uint64_t synced_ticket, uint64_t index) nowait;
 int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_reply *out);
 must_check int shard_base_sync(struct shard_op *op);
 /* The next fsync fails if a power cut has taken that size back. */

@@ -31,6 +31,16 @@ enum node_desc {
     NODE_DESCS
 };
 
+/* Shard adds up the sectors between the attributes before and after each write. Writes that run
+ * together would each see those of the others, so "before" is what the previous reply has said. */
+struct sector_count {
+    uint32_t writes;   /* that are running */
+    uint64_t reported; /* while there are any */
+    uint64_t newest;   /* by the fstat that began last, which has this ticket: */
+    uint64_t ticket;
+    _Atomic uint64_t tickets;
+};
+
 struct node {
     struct inode *inode;            /* whose slot this is: not referenced by it */
     _Atomic uint32_t opens;         /* open files of clients */
@@ -47,6 +57,8 @@ struct node {
     _Atomic int sync_error;         /* writeback.h: for the next sync of its data */
     _Atomic bool has_lost_pages;    /* writeback.h: a sync of it has failed */
     struct frwlock content;         /* see CHANGES */
+    _Atomic bool knows_regions;     /* regions.h: its map has been looked for */
+    struct regions *_Atomic regions; /* NULL until it has had one */
 
     pthread_mutex_t mutex;          /* over what follows; never held across a wait */
     struct desc *desc[NODE_DESCS];  /* directory; anonymous reads and writes */
@@ -60,6 +72,7 @@ struct node {
     bool last_valid;
     struct iatt last;               /* as the latest write or read of this inode left it */
     uint64_t last_turn;             /* fiber_turn() then */
+    struct sector_count sectors;
     LIST_HEAD(, open_file) glusterfs_writers; /* size_guard.c */
     struct size_readers size_readers;
 
