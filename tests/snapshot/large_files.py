@@ -3,6 +3,7 @@
 """A write after a snapshot waits for the clone of one region of a large file, not of all of it, and
 the snapshot still shows one instant."""
 import fcntl
+import glob
 import os
 import signal
 import subprocess
@@ -38,10 +39,14 @@ def contents(path, regions):
                                                     for region in range(regions + 1)]
 
 
-def cloned_regions(site, original, regions):
+def copies(brick):
+    return glob.glob(f"{os.path.dirname(brick.dir)}/{support.STORE}/*")
+
+
+def cloned_regions(brick, original, regions):
     gfid = os.getxattr(original, "trusted.gfid").hex()
     name = "-".join([gfid[:8], gfid[8:12], gfid[12:16], gfid[16:20], gfid[20:]])
-    path = f"{site.copies()[0]}/brick/.glusterfs/{gfid[:2]}/{gfid[2:4]}/{name}"
+    path = f"{copies(brick)[0]}/brick/.glusterfs/{gfid[:2]}/{gfid[2:4]}/{name}"
     return [region for region, page in enumerate(contents(path, regions)[2]) if any(page)]
 
 
@@ -55,9 +60,10 @@ def make_obstacle(mount, brick, names):
         os.unlink(mount.dir + "/obstacle")
 
 
-def check_size(test, site, regions):
+def check_size(test, site, regions, disk=None):
+    """disk: one without reflinks, for a full copy."""
     volume = f"v{regions}"
-    brick, = site.volume(volume, "distribute 1").bricks
+    brick, = site.volume(volume, "distribute 1", disks=disk and [disk]).bricks
     mount = site.mount(volume)
     names = ["images/" + name for name in ("written", "grown", "cut", "removed", "untouched")]
     written, grown, cut, removed, _ = paths = [f"{mount.dir}/{name}" for name in names]
@@ -69,11 +75,12 @@ def check_size(test, site, regions):
     with open(make_obstacle(mount, brick, names), "rb") as obstacle:
         fcntl.fcntl(obstacle, fcntl.F_SETLEASE, fcntl.F_WRLCK)
         command = subprocess.Popen([*site.here.prefix, cluster.program("ours", "gluster"),
-                                    "snapshot", "create", volume, volume, "no-timestamp"])
+                                    "snapshot", "create", volume, volume, "no-timestamp",
+                                    *(["force"] if disk else [])])
         test.await_true(lambda: fcntl.fcntl(obstacle, fcntl.F_GETLEASE) != fcntl.F_WRLCK and
                         "basis" in site.records(volume)[0], "the copy stalls")
         write_at(written, [2 * REGION, 3 * REGION], b"new")
-        test.equal(cloned_regions(site, f"{brick.dir}/{names[0]}", regions), [0, 2],
+        test.equal(cloned_regions(brick, f"{brick.dir}/{names[0]}", regions), [0, 2],
                    "the regions that two writes have waited for")
         write_at(grown, [regions * REGION], b"new")
         os.truncate(cut, REGION + 1)
@@ -88,7 +95,7 @@ def check_size(test, site, regions):
     snapshot.umount()
     mount.umount()
     site.snapshot("delete", volume)
-    test.await_true(lambda: not site.copies(), "its copy is deleted")
+    test.await_true(lambda: not copies(brick), "its copy is deleted")
 
 
 def main(test):
@@ -97,6 +104,8 @@ def main(test):
     for regions in 6, 60:
         with test.step(f"{regions} regions", 600):
             check_size(test, site, regions)
+    with test.step("a full copy on ext4", 600):
+        check_size(test, site, 7, support.OtherDisk(site.here, "ext4"))
 
 
 if __name__ == "__main__":

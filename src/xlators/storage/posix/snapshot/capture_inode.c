@@ -230,21 +230,42 @@ static int space_reserve(const struct new_brick *brick, int to, int64_t size)
     return ret == -EOPNOTSUPP ? 0 : ret;
 }
 
+static int extents_copy(const struct new_brick *brick, int from, int to, int64_t at, int64_t limit)
+{
+    int ret = 0;
+
+    while (ret == 0 && at < limit) {
+        const int64_t start = env_lseek(from, at, SEEK_DATA);
+        if (start == -ENXIO || start >= limit)
+            break;
+        at = start < 0 ? start : env_lseek(from, start, SEEK_HOLE);
+        ret = at < 0 ? (int)at : range_copy(brick, from, to, start, MIN(at, limit));
+    }
+    return ret < 0 ? ret : env_fsync(to, true);
+}
+
+/* A later write to the copy would clear set-ID bits and capabilities. */
+static bool goes_by_regions(int from, const struct stat *st)
+{
+    const uint64_t size = (uint64_t)st->st_size;
+
+    return size > CLONE_REGION_BYTES && size <= PARTIAL_BYTES_MAX &&
+           !(st->st_mode & (S_ISUID | S_ISGID)) &&
+           env_fgetxattr(from, "security.capability", NULL, 0) == -ENODATA;
+}
+
+/* 1: only the first region. */
 static int data_copy(const struct new_brick *brick, int from, int to, const struct stat *st)
 {
     const int64_t size = st->st_size;
+    const bool is_partial = goes_by_regions(from, st);
     int ret = env_ftruncate(to, (uint64_t)size);
 
     if (ret == 0 && st->st_blocks * S_BLKSIZE >= size && env_lseek(from, 0, SEEK_HOLE) < size)
         ret = space_reserve(brick, to, size);
-    for (int64_t end = 0; ret == 0 && end < size;) {
-        const int64_t start = env_lseek(from, end, SEEK_DATA);
-        if (start == -ENXIO)
-            break;
-        end = start < 0 ? start : env_lseek(from, start, SEEK_HOLE);
-        ret = end < 0 ? (int)end : range_copy(brick, from, to, start, MIN(end, size));
-    }
-    return ret < 0 ? ret : env_fsync(to, true);
+    if (ret == 0)
+        ret = extents_copy(brick, from, to, 0, is_partial ? (int64_t)CLONE_REGION_BYTES : size);
+    return ret < 0 ? ret : is_partial;
 }
 
 /* EAGAIN and others would be taken for states of the capture. */
@@ -258,14 +279,12 @@ static int clone_result(const gfid_t *gfid, int ret)
     return -EMEDIUMTYPE;
 }
 
-/* 1: only the first region. A later clone would clear set-ID bits and capabilities. */
+/* 1: only the first region. */
 static int data_clone(const gfid_t *gfid, int from, int to, const struct stat *st)
 {
     const uint64_t size = (uint64_t)st->st_size;
 
-    if (size <= CLONE_REGION_BYTES || size > PARTIAL_BYTES_MAX ||
-        (st->st_mode & (S_ISUID | S_ISGID)) ||
-        env_fgetxattr(from, "security.capability", NULL, 0) != -ENODATA)
+    if (!goes_by_regions(from, st))
         return clone_result(gfid, env_clone_file(from, to));
     return clone_result(gfid,
                         env_clone_range(from, to, 0, CLONE_REGION_BYTES) ?: env_ftruncate(to, size))
@@ -301,10 +320,12 @@ int new_region_clone(const struct new_brick *brick, const gfid_t *gfid, const st
     if (to < 0)
         return to;
     const uint64_t start = *region * CLONE_REGION_BYTES;
+    const uint64_t bytes = MIN(file->size - start, CLONE_REGION_BYTES);
     const struct object target = object_fd(to);
-    return clone_result(gfid, env_clone_range(source, to, start,
-                                              MIN(file->size - start, CLONE_REGION_BYTES)))
-               ?: object_utimes(&target, file->times);
+    const int ret = brick->is_full
+                        ? extents_copy(brick, source, to, (int64_t)start, (int64_t)(start + bytes))
+                        : clone_result(gfid, env_clone_range(source, to, start, bytes));
+    return ret ?: object_utimes(&target, file->times);
 }
 
 static int regular_copy(const struct new_brick *brick, const gfid_t *gfid, const char *path,
