@@ -15,13 +15,14 @@ struct interval {
     uint64_t intent_bytes; /* of that file */
     uint64_t due_ns;       /* on the wall clock: the time of its intents, if it is used */
     struct map inodes;     /* gfid: struct changed_inode */
+    struct map regions;    /* struct region_key: an intent for its data is on disk */
     struct writer names;   /* batches of ADDED and REMOVED, in order */
     size_t batch;          /* where the last of them begins */
     bool is_used, has_lost_records;
 };
 
 struct changed_inode {
-    unsigned announced; /* bits by enum journal_kind: an intent is on disk */
+    unsigned announced; /* bits by enum journal_kind: an intent for all of it is on disk */
     unsigned changed;   /* likewise: there is to be a record */
     bool is_news;       /* not all of that was a replay */
     struct extents extents;

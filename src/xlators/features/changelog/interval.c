@@ -21,9 +21,11 @@ static void interval_reset(struct interval *interval)
 {
     assert(interval->running == 0);
     map_clear(&interval->inodes, inode_fini);
+    map_clear(&interval->regions, NULL);
     writer_fini(&interval->names);
     *interval = (struct interval){ .slot = interval->slot,
-                                   .inodes = map_of(sizeof(struct changed_inode)) };
+                                   .inodes = map_of(sizeof(struct changed_inode)),
+                                   .regions = map_of(0) };
 }
 
 void intervals_init(struct changelog *log)
@@ -160,13 +162,35 @@ static void intents_write(struct changelog *log, const struct interval *interval
             &(struct job){ .log = log, .error = ret < 0 ? (int)ret : -ENOSPC });
 }
 
+struct region_key {
+    gfid_t gfid;
+    struct extent extent;
+};
+
+/* Whether it names only some data. One without an extent stands for the size. */
+static bool is_partial(const struct journal_record *intent)
+{
+    return intent->kind == JOURNAL_DATA && !intent->extents.is_all;
+}
+
+static struct region_key region_key_of(const struct journal_record *intent)
+{
+    assert(intent->extents.count <= 1);
+    return (struct region_key){ intent->gfid, intent->extents.count ? intent->extents.list[0]
+                                                                    : (struct extent){ 0 } };
+}
+
 static bool is_announced(const struct interval *interval, const struct journal_record *intent)
 {
-    const struct changed_inode *inode = intent->name ? NULL
-                                                     : map_get(&interval->inodes, &intent->gfid,
-                                                               sizeof(gfid_t));
-
-    return inode && (inode->announced & 1u << intent->kind);
+    if (intent->name)
+        return false;
+    const struct changed_inode *inode = map_get(&interval->inodes, &intent->gfid, sizeof(gfid_t));
+    if (inode && (inode->announced & 1u << intent->kind))
+        return true;
+    if (!is_partial(intent))
+        return false;
+    const struct region_key key = region_key_of(intent);
+    return map_get(&interval->regions, &key, sizeof(key));
 }
 
 static void announced_note(struct changelog *log, struct interval *interval,
@@ -175,6 +199,11 @@ static void announced_note(struct changelog *log, struct interval *interval,
     HOLD(&log->mutex);
 
     for (unsigned i = 0; i < count; i++) {
+        if (is_partial(&intents[i])) {
+            const struct region_key key = region_key_of(&intents[i]);
+            (void)map_put(&interval->regions, &key, sizeof(key)); /* or it is written again */
+            continue;
+        }
         struct changed_inode *inode = intents[i].name ? NULL
                                                       : map_put(&interval->inodes, &intents[i].gfid,
                                                                 sizeof(gfid_t));

@@ -6,6 +6,7 @@
 #include "core/env.h"
 #include "fop/fop_codec.h"
 #include "fop/migration.h"
+#include "fop/range_record.h"
 #include "fop/rename_flags.h"
 #include "fop/shard_names.h"
 #include "fop/standing.h"
@@ -96,6 +97,15 @@ static struct extent appended_extent(const struct request *request, int ret, uin
     return (struct extent){ ret < 0 ? 0 : MIN(start, request->in->writev.offset), UINT64_MAX };
 }
 
+/* An intent covers whole regions, so that most later writes of its interval need none. */
+static struct extent regions_around(struct extent extent)
+{
+    const uint64_t last_byte = (MAX(extent.end, extent.start + 1) - 1) | (RANGES_REGION_BYTES - 1);
+
+    return (struct extent){ extent.start - extent.start % RANGES_REGION_BYTES,
+                            last_byte < INT64_MAX ? last_byte + 1 : UINT64_MAX };
+}
+
 /* A failed operation may have done a part. */
 static int inode_record(struct request *request, const gfid_t *gfid)
 {
@@ -111,7 +121,10 @@ static int inode_record(struct request *request, const gfid_t *gfid)
         return blame_record(request->log, request->call, request->op, request->in, request->reply);
     if (!record.kind)
         return request_run(request);
-    record.extents.is_all = true;
+    struct extent regions = regions_around(written.extent);
+    record.extents = written.appends || written.extent.start >= INT64_MAX
+                         ? (struct extents){ .is_all = true }
+                         : (struct extents){ .list = &regions, .count = writes };
     struct interval *interval = interval_enter(request->log, &record, 1);
     if (writes)
         blame_note_write(request->log, written.inode, interval);
