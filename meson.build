@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 project('mortar', 'c',
+    version: run_command('sed', '-n', 's/^#define MORTAR_VERSION "\\(.*\\)"$/\\1/p',
+        files('src/core/version.h'), check: true).stdout().strip(),
     license: 'LGPL-2.1-or-later',
     meson_version: '>=1.0.0',
     default_options: [
