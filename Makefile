@@ -52,7 +52,7 @@ rpm:
 demo: deps-demo
 	$(MAKE) $(BUILD)/build.ninja
 	ninja -C $(BUILD) demo
-	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/demo.py
+	MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/demo.py --closing
 
 # With CONSOLE=PORT the servers keep running, and their web console is on that port.
 demo-cluster: deps-demo

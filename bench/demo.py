@@ -3,6 +3,7 @@
 """Makes a volume with gluster, mounts it, runs fio on a local directory, on the mount and through
 libgfapi and NFS, prints the table. Everything happens in namespaces and directories of its own and is
 gone afterwards; an installed GlusterFS, running or not, is left alone."""
+import argparse
 import dataclasses
 import functools
 import os
@@ -19,7 +20,7 @@ from gluster_bench.target import Target             # noqa: E402
 
 
 def synced(pattern, block, settings, target):
-    """NFS has no direct I/O on the server, and syncs each direct write of a client."""
+    """NFS has no direct I/O on the server, so only writes that wait for the disk are comparable."""
     cached = dataclasses.replace(settings, direct=False)
     job = {**suites.data_file(cached, target, "cached", parts=2), **suites.duration(settings),
            "rw": pattern, "bs": block, "sync": 1}
@@ -29,10 +30,19 @@ def synced(pattern, block, settings, target):
 SUITE = suites.Suite("demo", "fio, O_DIRECT, default options", [
     suites.load(pattern, block, depth=depth) for block, depth in (("4k", 1), ("4k", 16), ("1m", 1))
     for pattern in ("randread", "randwrite")])
-NFS_SUITE = suites.Suite("nfs", "fio, through the server's page cache, with O_SYNC", [
-    functools.partial(synced, pattern, block)
-    for block in ("4k", "1m") for pattern in ("randread", "randwrite")])
+NFS_SUITE = suites.Suite("nfs", "fio, O_SYNC: every write waits for the disk", [
+    functools.partial(synced, "randwrite", block) for block in ("4k", "1m")])
 SETTINGS = suites.Settings(size_mib=256, seconds=0.7, rounds=1)
+CLOSING = """
+Mortar created a volume on one server, mounted it, and served it in three ways:
+as a mount (FUSE), to a program without a mount (libgfapi), and over NFS. The
+tables compare them with the disk that held the volume ("local", 1.00).
+The runs are short, so a figure above 1.00 is noise, not a gain.
+The volume is gone again, and Mortar has not been installed.
+
+What to try next:
+  sudo make demo-cluster      three servers, of which one fails and is repaired
+  docs/guide/quick-start.md   install Mortar and create a volume of your own"""
 
 
 class Server:
@@ -90,16 +100,21 @@ def story(test):
         targets = [Target("local", test.fresh_dir("local"), helpers), fuse,
                    fuse.through_gfapi("libgfapi", **volumes.environment()),
                    fuse.through_gfapi("libgfapi, TCP", MORTAR_SAME_HOST="off", **volumes.environment())]
-        plan = [(SUITE, targets), (NFS_SUITE, [targets[0], fuse.through_libnfs("NFS")])]
+        plan = [(SUITE, targets), (NFS_SUITE, [targets[0], fuse, fuse.through_libnfs("NFS")])]
     with test.step("fio", limit=600):
         for suite, columns in plan:
             table = next(runner.run([suite], columns, SETTINGS))
             print("\n" + report.summary(table))
             test.equal(table.errors, {}, "every run succeeds")
         print("Each figure is one short run. gluster-bench repeats them and gives medians.")
-        print("FUSE and libgfapi run on the brick's host. Clients on other hosts use TCP.\n")
+        print("FUSE and libgfapi run on the server itself. Clients on other hosts, and NFS, use TCP.\n")
     with test.step("clean up", limit=120):
         server.end()
 
 
-harness.main(story, __doc__, leases=True)
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--closing", action="store_const", const=CLOSING,
+                        help="end with what was shown, not with the count of checks")
+
+
+harness.main(story, __doc__, add_arguments, leases=True)

@@ -649,8 +649,9 @@ def is_mount_point(path):
 class Watcher:
     """Pid 1: reads what the story says about its steps, and ends the test when one is late."""
 
-    def __init__(self, teller, pipe, scratch, limit):
+    def __init__(self, teller, pipe, scratch, limit, closing=None):
         self.teller, self.pipe, self.scratch = teller, pipe, scratch
+        self.closing = closing      # a demo's last words, in place of the counts if all has passed
         self.steps = [("the whole test", time.monotonic() + limit)]
         self.homes = {}
         self.counts = {"passed": 0, "failed": 0, "skipped": 0}
@@ -700,8 +701,10 @@ class Watcher:
             print("kept: " + self.scratch)
         else:
             shutil.rmtree(self.scratch, ignore_errors=True)
-        print("%(passed)d passed, %(failed)d failed, %(skipped)d skipped" % self.counts, flush=True)
-        return 1 if self.counts["failed"] or not sum(self.counts.values()) else 0
+        status = 1 if self.counts["failed"] or not sum(self.counts.values()) else 0
+        summary = "%(passed)d passed, %(failed)d failed, %(skipped)d skipped" % self.counts
+        print(self.closing if self.closing and not status else summary, flush=True)
+        return status
 
     def show_logs(self):
         for home, name in self.homes.items():
@@ -876,5 +879,5 @@ def main(story, description="", add_arguments=None, leases=False):
     signal.signal(signal.SIGCHLD, reap)
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(number, lambda number, _: stop(number, scratch))
-    watcher = Watcher(teller, inlet, scratch, args.limit)
+    watcher = Watcher(teller, inlet, scratch, args.limit, getattr(args, "closing", None))
     os._exit(watcher.watch())

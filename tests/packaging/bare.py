@@ -87,7 +87,7 @@ def story(test):
     with test.step("make demo", limit=1500):
         said, took_s = demonstrate(system)
         print(said[said.rfind("bench/demo.py"):], flush=True)
-        test.check(", 0 failed" in said, "it says so")
+        test.check("What to try next" in said, "it ends as it does when nothing has failed")
         test.timed(took_s <= DEMO_S_MAX, "it takes %.0f s, and %d are promised" % (took_s, DEMO_S_MAX))
         print("  %.0f s" % took_s)
 
