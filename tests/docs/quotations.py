@@ -9,6 +9,7 @@ import errno
 import os
 import pathlib
 import re
+import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -71,9 +72,14 @@ def index_lists_every_page():
         yield page.name == "index.md" or f"({page.name})" in index, f"the index lacks {page.name}"
 
 
+def chart_shows_the_benchmarks():
+    drawn = subprocess.check_output([sys.executable, ROOT / "bench/readme_chart.py"])
+    yield drawn == (ROOT / "docs/speed.svg").read_bytes(), "run bench/readme_chart.py again"
+
+
 def main():
     results = [*quoted_messages_exist(), *help_calls_no_documented_command_missing(),
-               *index_lists_every_page()]
+               *index_lists_every_page(), *chart_shows_the_benchmarks()]
     failures = [text for is_true, text in results if not is_true]
     print(*failures, f"{len(results) - len(failures)} passed, {len(failures)} failed", sep="\n")
     return bool(failures)
