@@ -40,7 +40,8 @@ def follow(test, reader):
     reader.follow("replacing.md", "Managed volumes")
     reader.run('cat /srv/disk2/*/*/hello.txt  # says "hello"', "server3")
     test.equal(HELLO.read_text(), "hello\n", "the file")
-    test.run(["umount", str(DATA)])
+    reader.follow("home-directories.md")
+    test.run(["umount", str(DATA), "/mnt/home"])
 
 
 def main(test):

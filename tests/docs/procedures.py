@@ -28,6 +28,10 @@ def prepare_disk(reader, where, disk="disk1"):
     reader.run(code.replace("every server", where).replace("disk1", disk))
 
 
+def quick_start(test, reader):
+    reader.follow("quick-start.md", "Create a volume", "Use it", "Undo a mistake", "Clean up")
+
+
 def first_volume(test, reader):
     """With the bricks that the other pages name. managed_volume.py follows the page as it is."""
     manual = blocks("first-volume.md", "Choosing the bricks yourself")
@@ -157,9 +161,9 @@ def main(test):
         test.skip("the guide's /mnt and /srv would hide this test's own files")
         return
     reader = Reader(test)
-    for procedure in (first_volume, replace_disk, replace_server_with_same_name, recover_volume,
-                      grow_and_shrink, back_up_and_restore, replace_server_with_other_name,
-                      snapshots, shadow_copies, clients):
+    for procedure in (quick_start, first_volume, replace_disk, replace_server_with_same_name,
+                      recover_volume, grow_and_shrink, back_up_and_restore,
+                      replace_server_with_other_name, snapshots, shadow_copies, clients):
         with test.step(procedure.__name__, LIMIT_S):
             procedure(test, reader)
 
