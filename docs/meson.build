@@ -6,5 +6,6 @@ install_data('gluster.rng', install_dir: get_option('datadir') / 'glusterfs')
 install_subdir('schema', install_dir: get_option('datadir') / 'glusterfs')
 install_subdir('guide', install_dir: get_option('datadir') / 'doc' / 'mortar')
 install_subdir('reference', install_dir: get_option('datadir') / 'doc' / 'mortar')
-install_data('bench.md', install_dir: get_option('datadir') / 'doc' / 'mortar')
+install_data('bench.md', 'releases.md', 'scale.md',
+    install_dir: get_option('datadir') / 'doc' / 'mortar')
 install_man('man/gluster-daemons.8', 'man/gluster-join.8', 'man/gluster-vhost-user-blk.1')

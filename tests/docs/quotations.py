@@ -13,7 +13,8 @@ import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PAGES = [*ROOT.glob("docs/guide/*.md"), *ROOT.glob("docs/reference/*.md")]
+PAGES = [*ROOT.glob("docs/guide/*.md"), *ROOT.glob("docs/reference/*.md"),
+         ROOT / "docs/releases.md", ROOT / "docs/scale.md"]
 SENTENCE = re.compile(r"^[A-Z][a-z]+ [A-Za-z]|(?<!\S)(the|is|are|not|no|cannot|has|have|of|and) ")
 VARIABLE = re.compile(r"\.\.\.|\S*[/\d]\S*|\b(?:data|nosuch|N|PATH|REASON)\b|: ")
 # Of mount, mount.nfs, QEMU, Linux and GlusterFS.

@@ -523,7 +523,7 @@ def repairs(story):
 
 
 def check_all_were_killed(test):
-    table = (ROOT / "docs/guide/jobs.md").read_text().split("## Kinds")[1]
+    table = (ROOT / "docs/reference/jobs.md").read_text().split("## Kinds")[1]
     kinds = set(re.findall("`(.*?)`", "".join(re.findall(r"(?m)^\|[^|:]*", table))))
     coded = {kind for path in ROOT.glob("src/**/*.[ch]") for kind in re.findall(
         r'(?:struct job_(?:type|report)(?: \w+ = |\))\{\s*(?:\.name = )?|#define \w+_JOB )"(.*?)"',
