@@ -29,7 +29,7 @@ remember_owner = 0
 
 
 def from_guide(language):
-    guide = pathlib.Path(support.ROOT, "docs/guide/vm-storage.md").read_text()
+    guide = pathlib.Path(support.ROOT, "docs/reference/vm-storage.md").read_text()
     return re.search(f"## vhost-user disks.*?```{language}\n(.*?)```", guide, re.S)[1]
 
 
