@@ -65,13 +65,14 @@ def check_size(test, site, regions, disk=None):
     volume = f"v{regions}"
     brick, = site.volume(volume, "distribute 1", disks=disk and [disk]).bricks
     mount = site.mount(volume)
-    names = ["images/" + name for name in ("written", "grown", "cut", "removed", "untouched")]
-    written, grown, cut, removed, _ = paths = [f"{mount.dir}/{name}" for name in names]
+    names = ["images/" + name for name in ("written", "grown", "cut", "removed", "allocated",
+                                           "punched", "untouched")]
+    written, grown, cut, removed, allocated, punched, _ = paths = [f"{mount.dir}/{name}" for name in names]
     os.mkdir(mount.dir + "/images")
     for path in paths:
         os.mknod(path)
         write_at(path, places(regions), b"old")
-    expected = [contents(path, regions) for path in paths]
+    expected, pids = [contents(path, regions) for path in paths], brick.pids()
     with open(make_obstacle(mount, brick, names), "rb") as obstacle:
         fcntl.fcntl(obstacle, fcntl.F_SETLEASE, fcntl.F_WRLCK)
         command = subprocess.Popen([*site.here.prefix, cluster.program("ours", "gluster"),
@@ -85,6 +86,10 @@ def check_size(test, site, regions, disk=None):
         write_at(grown, [regions * REGION], b"new")
         os.truncate(cut, REGION + 1)
         os.unlink(removed)
+        test.run(["fallocate", f"--offset={regions * REGION}", f"--length={PAGE}", allocated])
+        for region, mode in (1, "--punch-hole"), (2, "--zero-range"):
+            test.run(["fallocate", mode, f"--offset={region * REGION}", f"--length={PAGE}", punched])
+        test.equal(brick.pids(), pids, "the brick's process")
         brick.kill()
         test.await_true(lambda: not harness.errno_of(os.chmod, written, 0o600), "it serves again")
         write_at(written, [REGION, 2 * REGION], b"newer")
