@@ -136,8 +136,25 @@ def another_pool_with_the_same_volume_is_not_used(test, clinic):
     clinic.delete("o", running, fresh)
 
 
+def a_mount_of_a_deleted_volume_is_no_mistaken_address(test, clinic):
+    pool = clinic.pool
+    bricks = bricks_on(pool[:2], "e")
+    clinic.create("e", "distribute 2", None, bricks)
+    forgotten = pool.mount("e")
+    await_bricks(test, forgotten, 2)
+    clinic.delete("e")
+    for server in pool[:2]:
+        server.run(["rm", "-rf", f"{cluster.OWN_DIR}/e"])
+    clinic.create("e", "distribute 2", None, bricks[::-1])
+    await_log(test, forgotten, b"does not belong to the mounted volume")
+    test.check(REFUSAL not in healing.read(forgotten.log), "no brick takes it for mistaken")
+    clinic.await_healthy()
+    clinic.delete("e", forgotten)
+
+
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases([
         exchanged_fragments_are_not_used, a_reused_address_mixes_no_sets,
         a_replaced_brick_does_not_pass_for_its_successor,
-        another_pool_with_the_same_volume_is_not_used]), __doc__, clinics.add_arguments)
+        another_pool_with_the_same_volume_is_not_used,
+        a_mount_of_a_deleted_volume_is_no_mistaken_address]), __doc__, clinics.add_arguments)

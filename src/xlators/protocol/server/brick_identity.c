@@ -53,10 +53,25 @@ static bool has_newer_bricks(const struct server *server, const struct dict *req
     return text && option_parse_int(text, &epoch) == 0 && epoch > server->epochs.configured;
 }
 
+static bool names_host(const struct dict *request, const char *host)
+{
+    return strcasecmp(dict_get_str(request, "remote-host") ?: "", host) == 0;
+}
+
+/* A mount that has outlived its volume is at the right address. Its volume ID gets it refused. */
+static bool means_earlier_volume(const struct xlator *export_, const struct dict *request,
+                                 const char *host)
+{
+    const char *ours = option_set_get(&export_->options, "volume-id");
+    const char *theirs = dict_get_str(request, "volume-id");
+
+    return ours && theirs && strcasecmp(ours, theirs) != 0 && names_host(request, host);
+}
+
 static bool means_another(const struct server *server, const struct dict *request, const char *name,
                           const char *id, const char *host)
 {
-    const bool names_this_host = strcasecmp(dict_get_str(request, "remote-host") ?: "", host) == 0;
+    const bool names_this_host = names_host(request, host);
     const size_t stem = stem_length(name);
 
     if (!id) /* a thin arbiter, which serves any number of sets */
@@ -79,7 +94,8 @@ static void printable_copy(char to[IDENTITY_WORD_SIZE], const char *text)
     to[length] = '\0';
 }
 
-int brick_identity_check(struct xlator *xl, const struct dict *request, const char *address,
+int brick_identity_check(struct xlator *xl, const struct xlator *export_,
+                         const struct dict *request, const char *address,
                          char ret_why[IDENTITY_WHY_SIZE])
 {
     struct server *server = xl->state;
@@ -90,7 +106,8 @@ int brick_identity_check(struct xlator *xl, const struct dict *request, const ch
     HOLD(&xl->graph->shown);
     const char *id = option_set_get(&xl->options, "brick-id");
     const char *host = option_set_get(&xl->options, "brick-host");
-    if (!host || !means_another(server, request, name, id, host))
+    if (!host || means_earlier_volume(export_, request, host) ||
+        !means_another(server, request, name, id, host))
         return 0;
     mistaken->refused_ns = env_now_ns();
     printable_copy(mistaken->address, address);

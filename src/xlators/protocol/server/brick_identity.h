@@ -2,7 +2,7 @@
 /* Refuses a client that means another brick. Servers often use the same brick path, and addresses
  * get exchanged or reused, so neither identifies a brick (spec/mortar.md, "Identity of a brick").
  *
- *     if (brick_identity_check(xl, request, peer, why) < 0)
+ *     if (brick_identity_check(xl, export_, request, peer, why) < 0)
  *         refuse(why);
  */
 #pragma once
@@ -24,7 +24,8 @@ struct mistaken_client {
 };
 
 /* Returns 0, or -ENXIO with the reason. `request` is that of SETVOLUME. */
-must_check int brick_identity_check(struct xlator *xl, const struct dict *request,
-                                    const char *address, char ret_why[IDENTITY_WHY_SIZE]) nowait;
+must_check int brick_identity_check(struct xlator *xl, const struct xlator *export_,
+                                    const struct dict *request, const char *address,
+                                    char ret_why[IDENTITY_WHY_SIZE]) nowait;
 /* Adds "mistaken-client" to the answer while a refused client keeps trying. */
 void brick_identity_report(struct xlator *xl, json_t *answer) nowait;

@@ -79,11 +79,11 @@ static int check_volume_id(struct handshake *shake, const struct xlator *export_
 }
 
 /* Before the checks whose failure ends a mount: the client has only come to the wrong address. */
-static int check_identity(struct handshake *shake)
+static int check_identity(struct handshake *shake, const struct xlator *export_)
 {
     char why[IDENTITY_WHY_SIZE];
     const char *peer = rpc_conn_peer(shake->req->conn);
-    const int ret = brick_identity_check(shake->xl, shake->in, peer, why);
+    const int ret = brick_identity_check(shake->xl, export_, shake->in, peer, why);
 
     return ret < 0 ? refuse(shake, ret, "%s", why) : 0;
 }
@@ -396,7 +396,7 @@ static int shake_hands(struct handshake *shake)
         return refuse(shake, -ENOENT, "Brick not found");
     if (!server->child_is_up)
         return refuse(shake, -EAGAIN, "Not received child_up for this xlator");
-    int ret = check_identity(shake);
+    int ret = check_identity(shake, export_);
     if (ret == 0)
         ret = check_volume_id(shake, export_);
     if (ret == 0)
