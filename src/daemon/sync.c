@@ -11,6 +11,7 @@
 #include <sys/statfs.h>
 
 #include "core/env.h"
+#include "core/env_clone.h"
 
 enum {
     STATUS_FAILED = 1,
@@ -66,8 +67,10 @@ static int directory_sync(const char *path)
         return fail(path, STATUS_NOT_POSSIBLE, "it is not below the mount point of a volume", 0);
     if (meta < 0)
         return fail(path, STATUS_FAILED, "the mount does not answer", meta);
-    /* The directory itself reports what a delegation has lost below it. */
-    const int own = env_fsync(directory, false), all = env_fsync(meta, false);
+    /* Only syncfs makes the kernel send the pages that programs have changed through mappings.
+     * The directory itself reports what a delegation has lost below it. */
+    const int mapped = env_syncfs(directory);
+    const int own = env_fsync(directory, false) ?: mapped, all = env_fsync(meta, false);
     if (own == 0 && all == -EPERM)
         return fail(path, STATUS_NOT_POSSIBLE, "the mount runs GlusterFS", 0);
     if (own < 0 || all < 0)

@@ -3,6 +3,7 @@
 """What a mount has changed survives a power cut after syncfs, a sync of .meta, or an unmount."""
 import ctypes
 import errno
+import mmap
 import os
 import pathlib
 import re
@@ -98,8 +99,12 @@ def evicted_and_older_files_survive(test, clinic):
 def our_own_command_syncs(test, clinic):
     program = harness.program_path("ours", "glusterfs")
     scene = Scene(clinic, "distribute 1", fuseblk=False).write(10)
+    (scene.root / "mapped").write_bytes(b"old")
+    with open(scene.root / "mapped", "r+b") as file:
+        memory = mmap.mmap(file.fileno(), 0)
+    memory[:] = scene.files["mapped"] = b"new"
     test.equal(test.run([program, "--sync", scene.root / "dir"]).text, "", "the output")
-    scene.check_after_cut()
+    scene.check_after_cut(memory)
     os.makedirs((local := test.fresh_dir("local")) + "/.meta")
     test.equal([test.run([program, "--sync", path], ok=None).status
                 for path in (local, local + "/missing")], [2, 1], "other directories")
