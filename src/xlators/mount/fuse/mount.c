@@ -396,11 +396,13 @@ int mount_forget_unused(const char *mountpoint, uint64_t dev)
     return child_await(child);
 }
 
-/* After fork: system calls only. */
+/* After fork: system calls only. The kernel ignores attributes if a write has ended since it asked
+ * for them. The first reply may take seconds, so further ones follow. */
 static _Noreturn void stat_in_child(const char *mountpoint, uint64_t nodeid, uint32_t generation)
 {
     enum {
-        FUSE_HANDLE_TYPE = 0x81
+        FUSE_HANDLE_TYPE = 0x81,
+        STATS = 32,
     };
     const uint32_t handle[] = { 3 * sizeof(uint32_t), FUSE_HANDLE_TYPE, (uint32_t)(nodeid >> 32),
                                 (uint32_t)nodeid, generation };
@@ -409,8 +411,9 @@ static _Noreturn void stat_in_child(const char *mountpoint, uint64_t nodeid, uin
     (void)close_range(STDERR_FILENO + 1, ~0U, 0);
     const int root = open(mountpoint, O_RDONLY | O_DIRECTORY);
     const int fd = root < 0 ? -1 : (int)syscall(SYS_open_by_handle_at, root, handle, O_PATH);
-    const int ret = fd < 0 ? -1
-                           : statx(fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_MODE, &st);
+    int ret = MIN(fd, 0);
+    for (unsigned i = 0; ret == 0 && i < STATS; i++)
+        ret = statx(fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_MODE, &st);
     _exit(ret < 0 ? errno : 0);
 }
 
