@@ -40,7 +40,8 @@ def unlock(fd):
 
 def open_files(mount, other):
     """Returns those that must go on, and those that must fail."""
-    good, bad = ("read", "synced", "unlocked", "dsync"), ("written", "lockf", "flock", "deleted")
+    good = "read", "synced", "unlocked", "halves", "dsync"
+    bad = "written", "lockf", "flock", "deleted", "half"
     for name in good + bad:
         (other / name).write_bytes(b"old")
     fds = {name: os.open(mount.dir / name, os.O_RDWR | os.O_DSYNC * (name == "dsync"))
@@ -52,6 +53,10 @@ def open_files(mount, other):
     os.fsync(fds["synced"])
     fcntl.lockf(fds["unlocked"], fcntl.LOCK_EX)
     fcntl.lockf(fds["unlocked"], fcntl.LOCK_UN)
+    for name in "halves", "half":
+        fcntl.lockf(fds[name], fcntl.LOCK_EX, 10, 5)
+        fcntl.lockf(fds[name], fcntl.LOCK_UN, 5, 5)
+    fcntl.lockf(fds["halves"], fcntl.LOCK_UN, 5, 10)
     fcntl.lockf(fds["lockf"], fcntl.LOCK_EX)
     fcntl.flock(fds["flock"], fcntl.LOCK_EX)
     os.unlink(mount.dir / "deleted")
@@ -65,6 +70,7 @@ def only_files_that_may_have_lost_something_fail(test, mount, other):
         for lock in fcntl.lockf, fcntl.flock:
             test.equal(harness.errno_of(lock, fds[lock.__name__], fcntl.LOCK_UN), errno.EIO,
                        "an unlock")
+        harness.errno_of(fcntl.lockf, fds["half"], fcntl.LOCK_UN)
         for name in good:
             test.equal(os.pread(fds[name], 9, 0), b"old", name)
             os.pwrite(fds[name], b"old", 0)
@@ -81,7 +87,7 @@ def only_files_that_may_have_lost_something_fail(test, mount, other):
         with open(mount.dir / lock.__name__, "r+b") as file:
             test.equal(harness.errno_of(lock, file, TRY_LOCK), 0, "a new " + lock.__name__)
     close_all(fds.values())
-    test.check("5 of 10 open files fail" in mount.log(), "the log")
+    test.check("6 of 12 open files fail" in mount.log(), "the log")
 
 
 def a_failed_write_reaches_nobody(test, mount, _):

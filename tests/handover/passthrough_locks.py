@@ -141,6 +141,22 @@ def the_brick_restarts_while_the_mount_is_stopped(_, scene):
     scene.check_others_are_free()
 
 
+def a_job_under_a_lock_file_ends_with_the_mount(test, pool):
+    mount = moving.Mount(pool, pool[0])
+    job, bystander = (moving.Program(
+        test, f"fd = os.open('{mount.dir}/{name}', os.O_RDWR | os.O_CREAT)", prefix=prefix)
+        for name, prefix in (("job", ["flock", mount.dir / "job.lock"]), ("bystander", [])))
+    write = "os.pwrite(fd, b'new', 0)"
+    test.equal([one.errno_of(write) for one in (job, bystander)], [0, 0], "their writes")
+    os.kill(mount.processes()[0], signal.SIGTERM)
+    test.await_true(lambda: not mount.processes(), "the mount ends", LIMIT_S)
+    test.equal([one.errno_of(write) for one in (job, bystander)], [errno.ENOTCONN, 0],
+               "only the bystander is in passthrough")
+    job.end()
+    bystander.end()
+    test.run(["umount", "-il", mount.dir], ok=None)
+
+
 def story(test):
     harness.disown_orphans()
     pool = cluster.Cluster(test, 1)
@@ -152,6 +168,8 @@ def story(test):
             scene = Scene(test, pool, brick, remote, case.__name__)
             case(test, scene)
             scene.end()
+    with test.step("a job under a lock file", limit=300):
+        a_job_under_a_lock_file_ends_with_the_mount(test, pool)
 
 
 harness.main(story, __doc__, leases=True)

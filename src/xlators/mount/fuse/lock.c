@@ -56,15 +56,38 @@ bool handle_owner_remove(struct handle *handle, uint64_t owner)
     return was_owner;
 }
 
-void handle_owner_note(struct handle *handle, uint64_t owner, bool is_flock, bool may_hold)
+static void owner_follow(struct handle_owner *owner, const struct fuse_file_lock *lock)
+{
+    if (lock->type != F_UNLCK) {
+        owner->first = owner->may_hold ? MIN(owner->first, lock->start) : lock->start;
+        owner->last = owner->may_hold ? MAX(owner->last, lock->end) : lock->end;
+        owner->may_hold = true;
+    } else if (lock->start <= owner->first && lock->end >= owner->last) {
+        owner->may_hold = false;
+    } else if (lock->start <= owner->first) {
+        owner->first = MAX(owner->first, lock->end + 1);
+    } else if (lock->end >= owner->last) {
+        owner->last = MIN(owner->last, lock->start - 1);
+    }
+}
+
+static void owner_note_range(struct handle *handle, uint64_t owner, bool is_flock,
+                             const struct fuse_file_lock *lock)
 {
     {
         HOLD(&handle->mutex);
         for (struct handle_owner *at = handle->owners; at; at = at->next)
             if (at->owner == owner && at->is_flock == is_flock)
-                at->may_hold = may_hold;
+                owner_follow(at, lock);
     }
     ledger_note_handle(handle);
+}
+
+void handle_owner_note(struct handle *handle, uint64_t owner, bool is_flock, bool may_hold)
+{
+    const struct fuse_file_lock whole = { .end = INT64_MAX, .type = may_hold ? F_WRLCK : F_UNLCK };
+
+    owner_note_range(handle, owner, is_flock, &whole);
 }
 
 static bool handle_has_owner(struct handle *handle, uint64_t owner)
@@ -256,8 +279,8 @@ static int lock_set(struct request *req, uint32_t cmd)
     request_owner(req, in->owner);
     if (lock.type != F_UNLCK)
         ret = pages_lock_begin(req->fuse, handle) ?: lock_announce(req, handle);
-    else if (lock.start == 0 && lock.len == 0) /* before, so that it cannot undo a later grant */
-        handle_owner_note(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, false);
+    else /* before, so that it cannot undo a later grant */
+        owner_note_range(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, &in->lk);
     if (ret == 0)
         ret = lock_do(req->fuse, &req->call, handle->fd, cmd, in->lk_flags & FUSE_LK_FLOCK, &lock,
                       &unused);
@@ -265,7 +288,9 @@ static int lock_set(struct request *req, uint32_t cmd)
         return ret;
     if (lock.type != F_UNLCK) {
         handle->locker = (int32_t)in->lk.pid;
-        handle_owner_note(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, true);
+        owner_note_range(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, &in->lk);
+        if (in->lk_flags & FUSE_LK_FLOCK)
+            req->fuse->lacks_lock_files = false;
         pages_lock_end(req, handle);
     }
     ret = request_reply(req, NULL, 0);

@@ -35,6 +35,7 @@ xlator_sources += files(
     'pages/lost.c',
     'pages/mode.c',
     'pages/pages.c',
+    'pages/lock_files.c',
     'pages/passthrough.c',
     'pages/refilled.c',
     'pages/shortened.c',

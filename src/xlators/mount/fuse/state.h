@@ -64,7 +64,8 @@ struct device {
 /* An owner that took a lock through a handle and did not yet give all up (FLUSH). */
 struct handle_owner {
     bool is_flock;
-    bool may_hold; /* since a grant, it has not unlocked the whole file */
+    bool may_hold;        /* a lock between these bytes: */
+    uint64_t first, last; /* all that it was granted, less what it has unlocked at either end */
     uint64_t owner;
     struct handle_owner *next;
 };
@@ -188,6 +189,7 @@ struct fuse {
     uint32_t token;             /* see lease_token_offset; the same in all processes of the mount */
     _Atomic uint64_t reviewed_sessions; /* see pages_review_bars, as the next */
     _Atomic bool owes_lifts;
+    _Atomic bool lacks_lock_files; /* since the last search (pages/lock_files.c) */
 
     pthread_mutex_t mutex;
     struct fcond changed; /* one of these: */

@@ -12,6 +12,7 @@
 #include "graph/gate.h"
 #include "graph/leases/held_lease.h"
 #include "xlators/mount/fuse/lock.h"
+#include "xlators/mount/fuse/pages/lock_files.h"
 
 /* Of <linux/fuse.h> 7.40, which is newer than the oldest header that we build with. */
 struct backing_map {
@@ -65,13 +66,15 @@ static bool has_large_sectors(const struct held_lease *lease)
 /* In passthrough, fcntl cannot turn O_DIRECT off again. Programs that copy into a file, such as dd,
  * do that for the last partial block, so only readers and in-place writers qualify. A volume also
  * accepts direct I/O of 512 bytes on any disk, which takes the brick's help. */
-static struct held_lease *pin_for_io(const struct fuse *fuse, struct fd *fd, uint64_t file_size)
+static struct held_lease *pin_for_io(struct fuse *fuse, struct fd *fd, uint64_t file_size)
 {
     bool is_direct = fd->flags & O_DIRECT;
 
     if (is_direct && ((fd->flags & O_ACCMODE) == O_WRONLY || file_size == 0))
         return NULL;
     AUTO(held_lease) lease = pin(fuse, fd, false);
+    if (lease && (lease->rights & BYPASS_WRITE) && works_under_lock_file(fuse, fd->pid))
+        return NULL;
     return lease && is_direct && has_large_sectors(lease) ? NULL : TAKE(lease);
 }
 
