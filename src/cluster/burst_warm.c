@@ -28,7 +28,7 @@ static struct demand demand_count_locked(struct cluster *cluster)
 
     TAILQ_FOREACH(burst, &cluster->bursts, link)
     {
-        const unsigned weight = burst->inode->warm_weight;
+        const unsigned weight = MIN((unsigned)burst->inode->warm_weight, (unsigned)WARM_BLOCK_MAX);
         burst->warm_weight = weight && may_stay_locked(burst) ? weight : 0;
         demand.wanted += burst->warm_weight;
         demand.held += burst->is_settled ? MAX(weight, 1u) : 0;

@@ -10,6 +10,7 @@
 
 enum {
     WARM_UNIT_BYTES = 64 << 20, /* a block's weight is its size in these, rounded up */
+    WARM_BLOCK_MAX = 16,        /* of one block: its region map bounds the heal of a larger one */
     WARM_CLIENT_MAX = 2048,     /* weight, for each replica set */
     WARM_BRICK_MAX = 4096,      /* of all clients together */
 };

@@ -101,7 +101,7 @@ static int lock_and_mark(struct replica_burst *burst, struct early_change *early
         env_now_ns() >= atomic_exchange(&burst->state->empty_until_ns, 0))
         delta.is_durable = burst->rep->ensure_durability;
     burst->has_durable_mark = delta.is_durable;
-    burst->began_large = burst->state->is_large;
+    range_cuts_open(burst);
     delta.dirty[burst->kind] = 1;
     delta.names = burst_vouches_for_names(burst) ? NAMES_MARK_BURST : NAMES_MARK_NONE;
     delta.ranges = burst->kind == MARK_DATA ? RANGES_BEGIN : 0;
@@ -301,7 +301,8 @@ static void count_length(struct replica_burst *data, const struct fanout *fan, b
         return;
     }
     data->changes++;
-    data->state->is_large = data->began_large = true;
+    data->state->is_large = true;
+    range_cuts_open(data);
     data->covering_commit = data->rep->commits_begun + 1;
 }
 

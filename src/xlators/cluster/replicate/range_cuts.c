@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/cluster/replicate/range_cuts.h"
 
+#include "fop/fop_codec.h"
 #include "fop/fragments.h"
+#include "fop/older_writers.h"
 #include "fop/range_record.h"
 #include "xlators/cluster/replicate/burst.h"
 
 #define CUT_INTERVAL_NS NS_PER_S
+#define UNCUT_NS_MAX (60 * NS_PER_S)
 
 uint64_t range_cuts_enter(struct range_cuts *cuts)
 {
@@ -21,6 +24,31 @@ uint64_t range_cuts_enter(struct range_cuts *cuts)
 void range_cuts_leave(struct range_cuts *cuts, uint64_t era)
 {
     cuts->running[era % 2]--;
+}
+
+void range_cuts_open(struct replica_burst *burst)
+{
+    burst->began_large = burst->state->is_large;
+    burst->cuts.renew_ns = burst->began_large ? env_now_ns() + UNCUT_NS_MAX : 0;
+}
+
+/* Ending a burst costs a sync. A file that is not sharded pays it only once, when it is given a
+ * length, so that no stream has to wait. */
+void range_cuts_note_change(struct replica_burst *burst, enum fop op, const void *args, void *reply)
+{
+    const struct iatt *before = fop_reply_prestat(op, reply);
+    const struct iatt *after = fop_reply_poststat(op, reply);
+    const bool sets_length = op == FOP_TRUNCATE || op == FOP_FTRUNCATE || op == FOP_FALLOCATE;
+
+    if (!before || !after || after->size <= RANGES_REGION_BYTES)
+        return;
+    const bool is_first_length = sets_length && !burst->began_large;
+    burst->state->is_large = true;
+    if (after->size < before->size)
+        burst->cuts.renew_ns = 0;
+    if (is_first_length || (dict_get(*fop_args_xdata(op, args), SHARD_WRITE_KEY) &&
+                            env_now_ns() >= burst->cuts.renew_ns))
+        burst_retire(&burst->base);
 }
 
 bool burst_has_equal_copies(const struct replica_burst *burst)
@@ -92,6 +120,8 @@ void range_cuts_end(struct replica_burst *burst, struct cut_step *step, brick_se
     if (step->id && cuts->open) {
         cuts->era++;
         cuts->cut_ns = env_now_ns();
+        if (cuts->renew_ns)
+            cuts->renew_ns = cuts->cut_ns + UNCUT_NS_MAX;
     }
     cuts->is_taken = false;
 }

@@ -15,7 +15,15 @@ struct range_cuts {
     _Atomic bool is_taken;       /* an fsync has a step, and owns the rest */
     uint64_t open, settled;      /* the id of the latest cut, before and after that later fsync */
     uint64_t cut_ns;
+    _Atomic uint64_t renew_ns; /* a large block's burst ends then; 0: it has no region map */
 };
+
+/* With the pre-op, at which the bricks begin a record if the file is large. */
+void range_cuts_open(struct replica_burst *burst) nowait;
+/* After a successful change of data. Ends the burst of a large file if its records no longer bound
+ * a heal, so that the next one begins new records. */
+void range_cuts_note_change(struct replica_burst *burst, enum fop op, const void *args, void *reply)
+    nowait;
 
 /* Around each change of data. */
 uint64_t range_cuts_enter(struct range_cuts *cuts) nowait;

@@ -530,6 +530,8 @@ int txn_run(struct txn *txn, enum fop op, const void *args, void *reply)
     const int ret = apply(txn, op, args, reply);
     range_cuts_leave(cuts, era);
     assert_sets(txn, ret >= 0);
+    if (ret >= 0 && fop_info[op].modifies == MODIFIES_DATA && txn->claim[0].kind == MARK_DATA)
+        range_cuts_note_change(claim_burst(&txn->claim[0]), op, args, reply);
     return ret;
 }
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Bursts of an image's blocks, which begin before their first change and stay open after their
  * last (docs/spec/mortar-warm-bursts.md). */
+#include "fop/warm.h"
+
 #include "xlators/cluster/replicate/compound.h"
 
 #define GATHER_NS (50 * NS_PER_MS) /* that a commit waits for the other marks of a stream */
@@ -15,12 +17,14 @@ static bool can_keep_bursts(const struct replicate *rep)
            rep->cluster.data_bricks == rep->cluster.all;
 }
 
+/* Bricks that can extend a new block also keep region maps. */
 bool warm_may_stay(const struct burst *base)
 {
     const struct replica_burst *burst = (const struct replica_burst *)base;
 
     return burst->kind == MARK_DATA && can_keep_bursts(burst->rep) &&
-           compound_can_warm(&burst->view) && burst_has_equal_copies(burst);
+           compound_can_warm(&burst->view) && burst_has_equal_copies(burst) &&
+           (burst->inode->warm_weight <= WARM_BLOCK_MAX || compound_can_extend(&burst->view));
 }
 
 /* Any commit that has begun after the mark was set will do. If a brick has lost power in between,
@@ -84,7 +88,7 @@ int warm_lock_and_mark(struct replica_burst *burst, struct marks *ret_marks)
 
     if (!compound_can_warm(&burst->view) || burst->state->unsynced[MARK_DATA].holders)
         return -EAGAIN;
-    burst->began_large = burst->state->is_large;
+    range_cuts_open(burst);
     burst->rep->marks_ahead++;
     const bool is_locked = compound_lock_and_mark(burst, &delta, ret_marks);
     burst->rep->marks_ahead--;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Tells cluster/replicate, by inode.warm_weight, which blocks belong to an image: a file of several
- * blocks that is open and being written. Opens the blocks that a stream is about to reach. Both are
- * hints, on which no data depends (docs/spec/mortar-warm-bursts.md). */
+ * blocks or regions that is open and being written. Opens the blocks that a stream is about to
+ * reach. Both are hints, on which no data depends (docs/spec/mortar-warm-bursts.md). */
 #include "fop/warm.h"
 
 #include "xlators/features/shard/shard.h"
@@ -17,11 +17,12 @@ void shard_warm_begin(struct shard_op *op, struct fd *fd)
     const uint64_t block_size = op->file->block_size;
     const uint64_t weight = (block_size - 1) / WARM_UNIT_BYTES + 1;
 
-    op->warms = !fd->anonymous && op->caller->pid >= 0 && weight <= WARM_CLIENT_MAX &&
+    op->warms = !fd->anonymous && op->caller->pid >= 0 &&
                 shard_redundancy(op->xl) == CHILDREN_HOLD_COPIES &&
-                shard_stat_cached(op).size > block_size && shard_watch_release(op->xl, fd);
+                shard_stat_cached(op).size > MIN(block_size, (uint64_t)WARM_UNIT_BYTES) &&
+                shard_watch_release(op->xl, fd);
     if (op->warms)
-        op->file->inode->warm_weight = (uint16_t)weight;
+        op->file->inode->warm_weight = (uint16_t)MIN(weight, (uint64_t)UINT16_MAX);
 }
 
 /* NULL: it is not cached, or the file has been cooled meanwhile. */

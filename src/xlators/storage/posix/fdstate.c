@@ -12,6 +12,7 @@
 #include "xlators/storage/posix/evict.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/ranges/regions.h"
 #include "xlators/storage/posix/unlinked.h"
 
 enum { CLOSING_MAX = 64 }; /* more have to be waited for */
@@ -130,6 +131,8 @@ void open_file_release(struct posix *posix, struct fd *fd, struct open_file *fil
     else
         posix->fds_open--;
     bool is_gone = opens_end(node);
+    if (node->opens == 0)
+        regions_note_closed(node);
     if (is_gone)
         hop(pool_default(), forget_hop, file);
     /* XFS frees preallocated blocks at close, which blocks while it is frozen. */

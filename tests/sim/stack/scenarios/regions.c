@@ -196,6 +196,62 @@ static void with_checksums_a_heal_compares_whole_regions(void)
     guest_verify(guest);
 }
 
+/* --- one large block -------------------------------------------------------------------------- */
+
+static void large_blocks_begin(void)
+{
+    regions_begin(replica_3, true);
+    set_option("features.shard-block-size", "64GB");
+    sleep_ms(2000);
+}
+
+static void write_without_a_pause(struct guest *guest, unsigned ms)
+{
+    for (unsigned at = 0; at < ms; at += 500, sleep_ms(500))
+        guest_write(guest, 2);
+}
+
+/* The burst that creates the image has no record. The writer never syncs, so nothing cuts one. */
+static void a_restore_that_never_syncs_costs_its_last_minutes(void)
+{
+    large_blocks_begin();
+    struct guest *guest = guest_thin(&first, NAME_A, world_seed % 2 ? REGIONS : 10 * REGIONS);
+
+    guest_write_all(guest);
+    write_without_a_pause(guest, 2 * COLD_MS);
+    crash_all(true);
+    verify_partial(guest, 1);
+}
+
+static void a_new_image_has_a_map_at_once(void)
+{
+    large_blocks_begin();
+    struct guest *guest = guest_thin(&first, NAME_A, world_seed % 2 ? REGIONS : 10 * REGIONS);
+
+    guest_write(guest, 2);
+    must(guest_sync(guest), "sync");
+    sleep_ms(GUEST_IDLE_MS);
+    expect_marked(1); /* it is warm */
+    crash_all(true);
+    verify_partial(guest, 1);
+}
+
+static void an_image_that_grows_gets_a_map(void)
+{
+    large_blocks_begin();
+    struct guest *guest = guest_thin(&first, NAME_A, 0);
+
+    guest->blocks = world_seed % 2 ? REGIONS : 10 * REGIONS;
+    guest_write_all(guest);
+    must(guest_sync(guest), "sync");
+    for (unsigned ms = 0; ms < COLD_MS; ms += 500, sleep_ms(500)) {
+        guest_write(guest, 2);
+        must(guest_sync(guest), "sync");
+    }
+    crash_all(true);
+    verify_partial(guest, 2);
+}
+
 /* --- the journal ------------------------------------------------------------------------------ */
 
 struct reading {
@@ -266,6 +322,24 @@ static void a_blame_repeats_only_the_changed_ranges_in_the_journal(void)
     at_most(reading.bytes, 3 * MIB, "bytes in the journal");
 }
 
+static void the_intents_of_a_killed_brick_name_only_regions(void)
+{
+    plugins_enable("journal");
+    regions_begin(replica_3, false);
+    struct guest *guest = guest_idle(NAME_A, world_seed % 2 ? REGIONS : 10 * REGIONS);
+    struct reading reading = { .graph = survey_graph(false) };
+
+    host_call(MANAGER, journal_skip, &reading);
+    guest_write(guest, 1);
+    crash_brick(0);
+    boot_brick(0);
+    sleep_ms(DETECTION_MS);
+    host_call(MANAGER, journal_read, &reading);
+    json_decref(reading.position);
+    demand(reading.has_earlier_write, "a record of the write");
+    at_most(reading.bytes, RANGES_REGION_BYTES + 3 * MIB, "bytes in the journal");
+}
+
 /* --- power cuts at any time ------------------------------------------------------------------- */
 
 /* Beside the counters, where only the comparison of the replicas looks. */
@@ -329,6 +403,10 @@ static void a_power_cut_at_any_time_leaves_equal_replicas(void)
     if (world_seed % 5 == 0)
         plugins_enable("bitrot");
     regions_begin((struct shape){ 1, 3, world_seed % 3 == 0, 0 }, world_seed % 2 == 0);
+    if (world_seed % 4 == 0) {
+        set_option("features.shard-block-size", "64GB");
+        sleep_ms(2000);
+    }
     struct guest *guest = chance(3) ? guest_idle(NAME_A, REGIONS)
                                     : guest_thin(&first, NAME_A, REGIONS);
 
@@ -381,6 +459,10 @@ const struct scenario region_scenarios[] = {
     { "region-other-server", other_software_ends_the_maps },
     { "region-checksums", with_checksums_a_heal_compares_whole_regions },
     { "region-journal", a_blame_repeats_only_the_changed_ranges_in_the_journal },
+    { "region-intents", the_intents_of_a_killed_brick_name_only_regions },
+    { "region-restore", a_restore_that_never_syncs_costs_its_last_minutes },
+    { "region-new-image", a_new_image_has_a_map_at_once },
+    { "region-growth", an_image_that_grows_gets_a_map },
     { "region-steps", a_power_cut_at_each_step_leaves_equal_replicas },
     { "region-power", a_power_cut_at_any_time_leaves_equal_replicas },
     { 0 },

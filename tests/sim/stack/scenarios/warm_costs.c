@@ -325,7 +325,7 @@ static void a_commit_takes_one_round_trip_while_writes_and_flushes_alternate(voi
 static void a_power_cut_leaves_no_more_than_the_limits(void)
 {
     enum {
-        WEIGHT = 64,
+        WEIGHT = WARM_BLOCK_MAX,
         PER_CLIENT = WARM_CLIENT_MAX / WEIGHT,
         PER_BRICK = WARM_BRICK_MAX / WEIGHT
     };
@@ -335,7 +335,7 @@ static void a_power_cut_leaves_no_more_than_the_limits(void)
     client_count = CLIENTS;
     guests_begin(replica_3);
     set_option("features.shard-block-size", "4GB");
-    guest_block_bytes = (uint64_t)WEIGHT * WARM_UNIT_BYTES;
+    guest_block_bytes = (uint64_t)64 * WARM_UNIT_BYTES;
     sleep_ms(2000);
     for (unsigned i = 0; i < CLIENTS; i++) {
         apps[i] = app_new(&clients[i]);

@@ -20,6 +20,7 @@ enum {
 /* Under node.mutex. `map` and `is_live` change only under the inode's stripe too. */
 struct regions {
     struct fmutex storing; /* so that the writes that wait share the next sync */
+    bool was_closed;       /* since the map began, so its regions are not about to be used again */
     bool is_live;          /* otherwise only the regions' last use counts */
     struct region_map map;
     struct region_set wanted; /* by writes that wait */
@@ -146,6 +147,14 @@ void regions_note_none(struct node *node)
 {
     map_end(node);
     node->knows_regions = true;
+}
+
+void regions_note_closed(struct node *node)
+{
+    if (!node->regions)
+        return;
+    HOLD(&node->mutex);
+    node->regions->was_closed = true;
 }
 
 void regions_free(struct regions *regions)
@@ -459,10 +468,14 @@ void regions_trim(struct posix *posix, struct node *node, int fd)
 /* The regions of the last minute are in every version of the new map, so they are ready. */
 static void busy_regions_carry(struct node *node, struct region_map *map)
 {
-    const struct regions *regions = node->regions;
+    struct regions *regions = node->regions;
     const uint16_t now_s = clock_s();
 
     HOLD(&node->mutex);
+    if (regions->was_closed) {
+        regions->was_closed = false;
+        return;
+    }
     for (unsigned region = 0; regions->map.shift == map->shift && region < REGIONS_MAX; region++)
         region_set_put(&map->changed, region,
                        region_set_has(&regions->map.changed, region) &&

@@ -31,4 +31,6 @@ must_check int regions_answer(struct posix *posix, const struct marked_file *fil
 bool regions_are_kept(const struct posix *posix, struct node *node) nowait;
 /* The file is new, or its xattrs were listed under its stripe. Saves a search for its map. */
 void regions_note_none(struct node *node) nowait;
+/* No client has the file open any more. */
+void regions_note_closed(struct node *node) nowait;
 void regions_free(struct regions *regions) nowait; /* accepts NULL */
