@@ -63,8 +63,25 @@ def check_layout(test, pool, name):
     volume.stop()
 
 
+def check_block_sizes(test, pool):
+    key = "features.shard-block-size"
+    for name, layout, options, expected in (
+            ("full", "replica 3", {}, "64GB"),
+            ("chosen", "replica 3", {key: "4MB"}, "4MB"),
+            ("sharded", "replica 3", {"features.shard": "on"}, "64MB"),
+            ("judged", "replica 3 arbiter 1", {}, "64MB"),
+            ("coded", "disperse 3 redundancy 1", {}, "64MB")):
+        pool.create(name, layout, options)
+        pool[0].gluster("volume", "set", name, "group", "virt")
+        test.check(expected in pool[0].gluster("volume", "get", name, key).split(),
+                   f"volume {name} has blocks of {expected}")
+        pool[0].gluster("volume", "stop", name)
+
+
 def main(test):
     pool = cluster.Cluster(test)
+    with test.step("the blocks that group virt chooses", 600):
+        check_block_sizes(test, pool)
     for name in LAYOUTS:
         with test.step(name, 600):
             check_layout(test, pool, name)
