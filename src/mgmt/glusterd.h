@@ -11,12 +11,24 @@
 struct bricks;
 struct console;
 struct events;
+struct link_watch;
 struct peers;
+struct placement_work;
 struct pool;
+struct quota_watch;
 struct services;
+struct snapshot_upkeep;
 struct watchers;
 
 #define BROKER_OPTION_PREFIX "mountbroker-geo-replication."
+
+/* See health/survey_cache.h. All zeros at first. It needs no lock, as glusterd has one lane. */
+struct survey_cache {
+    struct fmutex asking; /* held by one of those who are renewing it */
+    bool has_mutex;
+    uint64_t state, began_ns;
+    char *text; /* much smaller than its JSON */
+};
 
 struct glusterd {
     struct paths paths;
@@ -27,6 +39,13 @@ struct glusterd {
     struct services *services;
     struct events *events;
     struct console *console;
+    /* Each of these four is NULL before its feature's `start` and after its `stop`. */
+    struct link_watch *link_watch;
+    struct placement_work *placement;
+    struct quota_watch *quota_watch;
+    struct snapshot_upkeep *snapshot_upkeep;
+    LIST_HEAD(, running) running_snapshots; /* that this server is creating */
+    struct survey_cache survey_cache, answers_cache;
     struct watchers *watchers; /* clients that have a volume file of ours (handshake.h) */
     struct fmutex changing; /* held by a command from its checks to its commit */
     struct fmutex hooking;  /* held while the scripts run that follow one change */

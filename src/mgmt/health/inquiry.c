@@ -148,12 +148,11 @@ static json_t *features_ask(void *arg)
 
 static json_t *answers_here(struct inquiry *inquiry, uint64_t age_max_ms)
 {
-    static struct survey_cache cache;
-
     if (inquiry->only || inquiry->config->members.count < HEALTH_SHARING_SERVERS_MIN)
         return features_ask(inquiry);
-    return survey_cache_get(&cache, survey_cache_state(inquiry->glusterd, inquiry->config),
-                            age_max_ms, features_ask, inquiry);
+    return survey_cache_get(&inquiry->glusterd->answers_cache,
+                            survey_cache_state(inquiry->glusterd, inquiry->config), age_max_ms,
+                            features_ask, inquiry);
 }
 
 json_t *health_answers_here(const json_t *request, void *arg)

@@ -508,7 +508,6 @@ static json_t *survey_make(void *arg)
 
 json_t *health_survey_here(const json_t *request, void *arg)
 {
-    static struct survey_cache cache;
     struct glusterd *glusterd = arg;
     AUTO(config) config = pool_get(glusterd->pool);
     struct survey_order order = { glusterd, config, request };
@@ -518,7 +517,7 @@ json_t *health_survey_here(const json_t *request, void *arg)
     if (field_is_known(request, "volume") || gfid_equal(&origin, &config->node) ||
         config->members.count < HEALTH_SHARING_SERVERS_MIN)
         return survey_make(&order);
-    json_t *reply = survey_cache_get(&cache, survey_cache_state(glusterd, config),
+    json_t *reply = survey_cache_get(&glusterd->survey_cache, survey_cache_state(glusterd, config),
                                      (uint64_t)MAX(field_number(request, "age-max-ms"), 0),
                                      survey_make, &order);
     field_put(reply, "began-ms", json_integer(began_ms)); /* these two compare the clocks */

@@ -56,8 +56,6 @@ json_t *survey_cache_get(struct survey_cache *cache, uint64_t state, uint64_t ag
     const uint64_t now_ms = env_now_ns() / NS_PER_MS;
     json_t *result = NULL;
 
-    if (env_kind() == ENV_SIM) /* its servers would share the cache */
-        return ask(arg);
     if (!cache->has_mutex)
         fmutex_init(&cache->asking);
     cache->has_mutex = true;

@@ -3,20 +3,11 @@
  * servers share it, so that a brick is asked equally often in a pool of any size. Commands never
  * use it.
  *
- *     static struct survey_cache cache;
- *     reply = survey_cache_get(&cache, survey_cache_state(glusterd, config), age_ms, ask, arg);
+ *     reply = survey_cache_get(cache, survey_cache_state(glusterd, config), age_ms, ask, arg);
  */
 #pragma once
 
 #include "mgmt/glusterd.h"
-
-/* All zeros at first. It needs no lock, as glusterd has one lane. */
-struct survey_cache {
-    struct fmutex asking; /* held by one of those who are renewing it */
-    bool has_mutex;
-    uint64_t state, began_ns;
-    char *text; /* much smaller than its JSON */
-};
 
 /* Changes when a local brick of the volume starts, ends or stops responding, and when trouble
  * enters or leaves its reports. 0: none is online. */

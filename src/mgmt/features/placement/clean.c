@@ -112,7 +112,7 @@ json_t *disk_discard_here(const json_t *request, void *arg)
                                  ? "it is in use"
                                  : strerror(-discard.ret));
     log_info("placement", 0, "deleting the former brick %s", discard.path);
-    placement_wake();
+    placement_wake(glusterd);
     return command_ok();
 }
 

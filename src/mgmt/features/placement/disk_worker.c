@@ -7,12 +7,12 @@
 #include "core/log.h"
 #include "job/job.h"
 #include "job/pacer.h"
-#include "mgmt/base/alarm.h"
 #include "mgmt/base/fs_detail.h"
 #include "mgmt/base/store_dir.h"
 #include "mgmt/config/records/move.h"
 #include "mgmt/config/records/placement.h"
 #include "mgmt/features/placement/move/move.h"
+#include "mgmt/features/placement/work.h"
 #include "mgmt/features/snapshots/tree.h"
 #include "rpc/json_fields.h"
 
@@ -22,8 +22,6 @@ enum {
     RETRY_MS = 100,    /* a disk may not respond */
     IDLE_S = 3600,     /* a disk may be mounted late */
 };
-
-static struct alarm worker;
 
 static bool has_prefix(const char *name, const char *prefix)
 {
@@ -113,45 +111,39 @@ static bool disks_sweep(struct glusterd *glusterd)
 
 static bool must_end(void *arg)
 {
-    (void)arg;
-    return worker.is_stopped;
+    const struct alarm *alarm = arg;
+
+    return alarm->is_stopped;
 }
 
 static void worker_run(void *arg)
 {
     static const struct job_type type = { .name = "delete-former-bricks" };
+    struct glusterd *glusterd = arg;
+    struct alarm *alarm = &glusterd->placement->disk_worker;
     struct pacer pacer;
     uint64_t rest_ns;
     JOB job = { 0 };
 
     pacer_init(&pacer);
     do {
-        if (disks_sweep(arg)) {
+        if (disks_sweep(glusterd)) {
             if (!job_is_active(&job))
                 job_begin(&job, &type, &(struct job_target){ 0 });
-            pacer_pause(&pacer,
-                        &(struct pace){ .share_percent = WORK_PERCENT, .must_end = must_end });
+            pacer_pause(&pacer, &(struct pace){ .share_percent = WORK_PERCENT,
+                                                .must_end = must_end,
+                                                .arg = alarm });
             rest_ns = RETRY_MS * NS_PER_MS;
         } else {
             job_end(&job);
             pacer_restart(&pacer);
             rest_ns = IDLE_S * NS_PER_S;
         }
-    } while (alarm_wait(&worker, env_now_ns() + rest_ns));
+    } while (alarm_wait(alarm, env_now_ns() + rest_ns));
     pacer_fini(&pacer);
 }
 
 int disk_worker_start(struct glusterd *glusterd)
 {
-    return alarm_start(&worker, "disk worker", worker_run, glusterd);
-}
-
-void disk_worker_wake(void)
-{
-    alarm_ring(&worker);
-}
-
-void disk_worker_stop(void)
-{
-    alarm_stop(&worker);
+    return alarm_start(&glusterd->placement->disk_worker, "disk worker", worker_run, glusterd);
 }

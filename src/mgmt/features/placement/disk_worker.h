@@ -8,5 +8,3 @@
 #define DISCARD_PREFIX ".discard-"
 
 must_check int disk_worker_start(struct glusterd *glusterd);
-void disk_worker_wake(void) nowait;
-void disk_worker_stop(void);

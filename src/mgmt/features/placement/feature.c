@@ -24,14 +24,8 @@ static int check_brick(struct change *change, const struct brick *brick, const c
 
 static void wake(struct glusterd *glusterd, const struct config *now)
 {
-    (void)glusterd, (void)now;
-    placement_wake();
-}
-
-static void stop(struct glusterd *glusterd)
-{
-    (void)glusterd;
-    placement_stop();
+    (void)now;
+    placement_wake(glusterd);
 }
 
 static const struct command commands[] = {
@@ -78,5 +72,5 @@ const struct feature placement_feature = {
     .events = placement_events_add,
     .start = placement_start,
     .wake = wake,
-    .stop = stop,
+    .stop = placement_stop,
 };

@@ -2,15 +2,16 @@
 /* Locks: none. glusterd has one lane, and only this fiber changes the waits. */
 #include "mgmt/features/placement/leader.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
 
 #include "core/log.h"
-#include "mgmt/base/alarm.h"
 #include "mgmt/config/records/placement.h"
 #include "mgmt/features/placement/disk_worker.h"
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/placement/placement.h"
+#include "mgmt/features/placement/work.h"
 #include "mgmt/pool/peers.h"
 
 enum {
@@ -20,17 +21,12 @@ enum {
     BACKOFF_DOUBLINGS_MAX = 8,
 };
 
-static struct {
-    struct alarm alarm;
-    bool is_started;
-    struct leader_wait *waits;
-} leader;
-
 /* --- waits ------------------------------------------------------------------------------------ */
 
-struct leader_wait *leader_wait_for(const char *subject)
+struct leader_wait *leader_wait_for(struct glusterd *glusterd, const char *subject)
 {
-    struct leader_wait *wait = leader.waits;
+    struct placement_work *work = glusterd->placement;
+    struct leader_wait *wait = work->waits;
 
     while (wait && strcmp(wait->subject, subject) != 0)
         wait = wait->next;
@@ -39,8 +35,8 @@ struct leader_wait *leader_wait_for(const char *subject)
         wait = copy ? malloc(sizeof(*wait)) : NULL;
         if (!wait)
             return NULL;
-        *wait = (struct leader_wait){ leader.waits, TAKE(copy), .since_ns = env_now_ns() };
-        leader.waits = wait;
+        *wait = (struct leader_wait){ work->waits, TAKE(copy), .since_ns = env_now_ns() };
+        work->waits = wait;
     }
     wait->is_current = true;
     return wait;
@@ -71,29 +67,34 @@ void leader_wait_fail(struct leader_wait *wait, const char *reason)
     wait->retry_ns = env_now_ns() + delay_s * NS_PER_S;
 }
 
-json_t *leader_notes(void)
+static const struct leader_wait *waits_of(const struct glusterd *glusterd)
 {
-    json_t *notes = leader.waits ? json_object() : NULL;
+    return glusterd->placement ? glusterd->placement->waits : NULL;
+}
 
-    for (const struct leader_wait *wait = leader.waits; wait; wait = wait->next)
+json_t *leader_notes(const struct glusterd *glusterd)
+{
+    json_t *notes = waits_of(glusterd) ? json_object() : NULL;
+
+    for (const struct leader_wait *wait = waits_of(glusterd); wait; wait = wait->next)
         if (wait->reason)
             json_object_set_new(notes, wait->subject, json_string(wait->reason));
     return notes;
 }
 
-json_t *leader_causes(void)
+json_t *leader_causes(const struct glusterd *glusterd)
 {
-    json_t *causes = leader.waits ? json_object() : NULL;
+    json_t *causes = waits_of(glusterd) ? json_object() : NULL;
 
-    for (const struct leader_wait *wait = leader.waits; wait; wait = wait->next)
+    for (const struct leader_wait *wait = waits_of(glusterd); wait; wait = wait->next)
         if (wait->cause)
             json_object_set_new(causes, wait->subject, json_string(wait->cause));
     return causes;
 }
 
-static void waits_expire(void)
+static void waits_expire(struct placement_work *work)
 {
-    for (struct leader_wait **link = &leader.waits, *wait; (wait = *link);) {
+    for (struct leader_wait **link = &work->waits, *wait; (wait = *link);) {
         if (wait->is_current) {
             wait->is_current = false;
             link = &wait->next;
@@ -122,45 +123,53 @@ static unsigned round_run(struct glusterd *glusterd)
         repairs |= repair_is_enabled(config->volumes[i]);
     if (repairs)
         repair_round(glusterd, config);
-    for (unsigned i = 0; i < config->volume_count && !leader.alarm.is_stopped; i++)
+    for (unsigned i = 0; i < config->volume_count && !glusterd->placement->leader.is_stopped; i++)
         if (plan_stage_get(config->volumes[i]) >= PLAN_QUEUED)
             plan_step_run(glusterd, config->volumes[i]);
     shared_trash_round(glusterd, config);
-    return leader.waits ? BUSY_ROUND_S : IDLE_ROUND_S;
+    return waits_of(glusterd) ? BUSY_ROUND_S : IDLE_ROUND_S;
 }
 
 static void leader_run(void *arg)
 {
+    struct glusterd *glusterd = arg;
+    struct placement_work *work = glusterd->placement;
+
     for (unsigned pause_s = BUSY_ROUND_S;
-         alarm_wait(&leader.alarm, env_now_ns() + pause_s * NS_PER_S); waits_expire())
-        pause_s = round_run(arg);
-    waits_expire();
+         alarm_wait(&work->leader, env_now_ns() + pause_s * NS_PER_S); waits_expire(work))
+        pause_s = round_run(glusterd);
+    waits_expire(work);
 }
 
 int placement_start(struct glusterd *glusterd)
 {
+    glusterd->placement = calloc(1, sizeof(*glusterd->placement));
+    if (!glusterd->placement)
+        return -ENOMEM;
     int ret = disk_worker_start(glusterd);
-
     ret = receiver_start(glusterd) ?: ret;
-    leader.is_started = true;
-    return alarm_start(&leader.alarm, "placement", leader_run, glusterd) ?: ret;
+    return alarm_start(&glusterd->placement->leader, "placement", leader_run, glusterd) ?: ret;
 }
 
-void placement_wake(void)
+void placement_wake(struct glusterd *glusterd)
 {
-    if (!leader.is_started)
+    struct placement_work *work = glusterd->placement;
+
+    if (!work)
         return;
-    alarm_ring(&leader.alarm);
-    receiver_wake();
-    disk_worker_wake();
+    alarm_ring(&work->leader);
+    alarm_ring(&work->receiver);
+    alarm_ring(&work->disk_worker);
 }
 
-void placement_stop(void)
+void placement_stop(struct glusterd *glusterd)
 {
-    if (!leader.is_started)
+    struct placement_work *work = glusterd->placement;
+
+    if (!work)
         return;
-    leader.is_started = false;
-    alarm_stop(&leader.alarm);
-    receiver_stop();
-    disk_worker_stop();
+    alarm_stop(&work->leader);
+    alarm_stop(&work->receiver);
+    alarm_stop(&work->disk_worker);
+    free(TAKE(glusterd->placement));
 }

@@ -24,15 +24,15 @@ struct leader_wait {
 
 /* Finds or begins the wait for a volume's or brick's name. One that a round does not ask for ends
  * with that round. NULL: no memory. */
-struct leader_wait *leader_wait_for(const char *subject) nowait;
+struct leader_wait *leader_wait_for(struct glusterd *glusterd, const char *subject) nowait;
 void leader_wait_explain(struct leader_wait *wait, const char *format, ...) printf_like(2, 3)
     nowait;
 /* Logs the reason, and delays the next attempt by more each time. */
 void leader_wait_fail(struct leader_wait *wait, const char *reason);
 /* {SUBJECT: REASON}, owned. NULL: there are none. */
-json_t *leader_notes(void) nowait;
+json_t *leader_notes(const struct glusterd *glusterd) nowait;
 /* Likewise {SUBJECT: CAUSE}. */
-json_t *leader_causes(void) nowait;
+json_t *leader_causes(const struct glusterd *glusterd) nowait;
 
 /* plan_steps.c */
 void plan_step_run(struct glusterd *glusterd, const struct volume *volume);

@@ -29,8 +29,8 @@ must_check int placement_confirm_repair(struct change *change, const struct volu
 
 /* The fiber that runs plans and repairs while this server leads the pool. */
 must_check int placement_start(struct glusterd *glusterd);
-void placement_wake(void) nowait;
-void placement_stop(void);
+void placement_wake(struct glusterd *glusterd) nowait;
+void placement_stop(struct glusterd *glusterd);
 
 /* The field "placement" of a health report, if the pool has disks. */
 json_t *placement_health_ask(const struct inquiry *inquiry);

@@ -246,7 +246,7 @@ static void last_pass_end(struct glusterd *glusterd, const char *name, struct le
 void plan_step_run(struct glusterd *glusterd, const struct volume *volume)
 {
     const enum plan_stage stage = plan_stage_get(volume);
-    struct leader_wait *wait = leader_wait_for(volume->name);
+    struct leader_wait *wait = leader_wait_for(glusterd, volume->name);
     change_fn *move_step;
 
     if (wait && move_continue(glusterd, volume, wait, &move_step)) {

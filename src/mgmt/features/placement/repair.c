@@ -310,7 +310,9 @@ static void brick_repair(const struct repairs *repairs, const struct placement_p
     json_auto_t *name = brick_name_view(brick);
     json_auto_t *subject = json_sprintf("%s%s", json_string_value(name) ?: "",
                                         is_slow ? SLOW_DISK_SUBJECT : "");
-    struct leader_wait *wait = name && subject ? leader_wait_for(json_string_value(subject)) : NULL;
+    struct leader_wait *wait = name && subject
+                                   ? leader_wait_for(repairs->glusterd, json_string_value(subject))
+                                   : NULL;
     const uint64_t delay_s = is_slow ? policy->repair_after_s : delay_s_of(repairs, policy, brick);
     const char *suspension = suspension_find(repairs)
                                  ?: obstacle_find(repairs->survey->config, volume, index);

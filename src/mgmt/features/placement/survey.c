@@ -180,7 +180,7 @@ static json_t *volume_examine(struct glusterd *glusterd, const struct config *co
                   json_integer(state.status == REBALANCE_COMPLETE ? 100 : state.percent));
     }
     if (move_stage_get(volume) >= MOVE_COPYING)
-        field_put(row, "percent", json_integer(receiver_percent()));
+        field_put(row, "percent", json_integer(receiver_percent(glusterd)));
     field_put(row, "trash",
               trash_service_is_wanted(NULL, volume)
                   ? services_inquire(glusterd->services, TRASH_SERVICE, volume, "trash-state",
@@ -219,8 +219,8 @@ json_t *disk_survey_here(const json_t *request, void *arg)
     AUTO(config) latest = pool_get(glusterd->pool);
     return json_pack("{s:i, s:b, s:I, s:O, s:O, s:b, s:o*, s:o*}", "ret", 0, "moves", true, "index",
                      latest->index == config->index ? (json_int_t)latest->index : 0, "disks", own,
-                     "volumes", volumes, "restarting", restart != NULL, "notes", leader_notes(),
-                     "causes", leader_causes());
+                     "volumes", volumes, "restarting", restart != NULL, "notes",
+                     leader_notes(glusterd), "causes", leader_causes(glusterd));
 }
 
 /* --- joined ----------------------------------------------------------------------------------- */

@@ -18,17 +18,14 @@ static bool needs_option(const struct volume *volume, const char *key, char *why
     return true;
 }
 
-static struct quota_watch *watch;
-
 static int start(struct glusterd *glusterd)
 {
-    return quota_watch_start(glusterd, &watch);
+    return quota_watch_start(glusterd, &glusterd->quota_watch);
 }
 
 static void stop(struct glusterd *glusterd)
 {
-    (void)glusterd;
-    quota_watch_stop(TAKE(watch));
+    quota_watch_stop(TAKE(glusterd->quota_watch));
 }
 
 static const struct command commands[] = {

@@ -5,6 +5,7 @@
 #include "mgmt/command/change.h"
 #include "mgmt/features/slow/sideline.h"
 #include "mgmt/features/slow/slow.h"
+#include "mgmt/health/survey.h"
 #include "rpc/json_fields.h"
 
 /* A changed volume is the change's own copy. */
@@ -20,14 +21,7 @@ static int check(struct change *change)
 
 static void survey_add(struct survey *survey, json_t *reply)
 {
-    (void)survey;
-    field_put(reply, "link", link_watch_report());
-}
-
-static void stop(struct glusterd *glusterd)
-{
-    (void)glusterd;
-    link_watch_stop();
+    field_put(reply, "link", link_watch_report(survey->glusterd->link_watch));
 }
 
 static const struct command commands[] = {
@@ -49,5 +43,5 @@ const struct feature slow_feature = {
     .review = sidelines_round,
     .report_metrics = slow_metrics_print,
     .start = link_watch_start,
-    .stop = stop,
+    .stop = link_watch_stop,
 };

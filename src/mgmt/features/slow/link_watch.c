@@ -3,6 +3,9 @@
  * only raises the suspicion. Short measurements with two other servers then decide.
  *
  * Locks: none. glusterd has one lane. */
+#include <errno.h>
+#include <stdlib.h>
+
 #include "core/env_link.h"
 #include "core/timeout.h"
 #include "mgmt/base/alarm.h"
@@ -39,9 +42,8 @@ struct symptom {
     json_t *figures; /* NULL: no finding */
 };
 
-static struct {
+struct link_watch {
     struct alarm alarm;
-    bool is_started;
     struct env_tcp_totals totals;
     json_t *waits; /* the latest counter of each brick, by path */
     struct symptom speed, loss;
@@ -49,7 +51,7 @@ static struct {
     uint64_t good_until_ns;
     json_t *packets; /* NULL: no path drops large ones */
     uint64_t discoveries, packets_due_ns;
-} watch;
+};
 
 static uint64_t after_s(int seconds)
 {
@@ -59,7 +61,7 @@ static uint64_t after_s(int seconds)
 static json_t *measure(const struct triangle *triangle, const gfid_t *from, const gfid_t *to,
                        const char *what)
 {
-    return watch.alarm.is_stopped
+    return triangle->glusterd->link_watch->alarm.is_stopped
                ? NULL
                : path_measure(triangle->glusterd, triangle->volume, from, to, what);
 }
@@ -69,12 +71,13 @@ static json_t *measure(const struct triangle *triangle, const gfid_t *from, cons
 /* What the interface carries now, in its busier direction. Negative: unknown. */
 static long long traffic_bits_per_s(const struct triangle *triangle)
 {
+    struct link_watch *watch = triangle->glusterd->link_watch;
     struct env_address peer;
     uint64_t before[2], after[2];
 
     if (path_address(triangle->glusterd, triangle->volume, &triangle->peers[0], &peer) < 0 ||
         env_link_bytes(&peer, before) < 0 ||
-        !alarm_wait(&watch.alarm, env_now_ns() + NS_PER_S / 2) || env_link_bytes(&peer, after) < 0)
+        !alarm_wait(&watch->alarm, env_now_ns() + NS_PER_S / 2) || env_link_bytes(&peer, after) < 0)
         return -1;
     return (long long)(MAX(after[0] - before[0], after[1] - before[1]) * 2 * 8);
 }
@@ -83,13 +86,15 @@ static long long traffic_bits_per_s(const struct triangle *triangle)
  * the link is only busy. */
 static long long peers_bits_per_s(const struct triangle *triangle, long long traffic)
 {
+    struct link_watch *watch = triangle->glusterd->link_watch;
+
     if (traffic < 0 ||
-        (traffic >= watch.good_bits_per_s / FACTOR && env_now_ns() < watch.good_until_ns))
+        (traffic >= watch->good_bits_per_s / FACTOR && env_now_ns() < watch->good_until_ns))
         return 0;
     json_auto_t *path = measure(triangle, &triangle->peers[0], &triangle->peers[1], "speed");
     const long long speed = field_number(path, "bits-per-second");
-    watch.good_bits_per_s = MAX(speed, traffic);
-    watch.good_until_ns = after_s(speed >= traffic / FACTOR ? KEPT_S : RETEST_S);
+    watch->good_bits_per_s = MAX(speed, traffic);
+    watch->good_until_ns = after_s(speed >= traffic / FACTOR ? KEPT_S : RETEST_S);
     return traffic < speed / FACTOR ? speed : 0;
 }
 
@@ -171,8 +176,10 @@ static void symptom_follow(struct symptom *symptom, const struct triangle *trian
 /* Once any connection of glusterd has needed small packets, all paths are tested. */
 static void packets_follow(struct triangle triangle, const struct config *config, bool is_suspect)
 {
-    if (watch.discoveries == mtu_discoveries() &&
-        (!(watch.packets || is_suspect) || env_now_ns() < watch.packets_due_ns))
+    struct link_watch *watch = triangle.glusterd->link_watch;
+
+    if (watch->discoveries == mtu_discoveries() &&
+        (!(watch->packets || is_suspect) || env_now_ns() < watch->packets_due_ns))
         return;
     json_auto_t *packets = json_pack("{s:[], s:i}", "small-packet-peers", "large-packet-peers", 0);
     for (unsigned i = 0; i < config->members.count; i++) {
@@ -187,10 +194,10 @@ static void packets_follow(struct triangle triangle, const struct config *config
         else
             field_add(packets, "large-packet-peers", field_is_known(path, "largest-packet"));
     }
-    json_decref(watch.packets);
-    watch.packets = field_count(packets, "small-packet-peers") ? TAKE(packets) : NULL;
-    watch.discoveries = mtu_discoveries();
-    watch.packets_due_ns = after_s(RETEST_S);
+    json_decref(watch->packets);
+    watch->packets = field_count(packets, "small-packet-peers") ? TAKE(packets) : NULL;
+    watch->discoveries = mtu_discoveries();
+    watch->packets_due_ns = after_s(RETEST_S);
 }
 
 /* --- rounds ----------------------------------------------------------------------------------- */
@@ -221,21 +228,23 @@ static void peers_choose(struct triangle *triangle, const struct config *config,
 static long long brick_wait_ms(struct glusterd *glusterd, const struct volume *volume,
                                unsigned brick)
 {
+    struct link_watch *watch = glusterd->link_watch;
     const char *path = volume->bricks[brick].path;
     json_auto_t *request = json_pack("{s:s, s:s}", "command", "ask", "what", "link-wait-ms");
     json_auto_t *reply = NULL;
 
-    if (watch.alarm.is_stopped ||
+    if (watch->alarm.is_stopped ||
         bricks_ask(glusterd->bricks, volume, brick, request, env_now_ns() + NS_PER_S, &reply) < 0)
         return 0;
-    const long long ms = field_number(reply, "link-wait-ms") - field_number(watch.waits, path);
-    field_add(watch.waits, path, ms);
+    const long long ms = field_number(reply, "link-wait-ms") - field_number(watch->waits, path);
+    field_add(watch->waits, path, ms);
     return MAX(ms, 0);
 }
 
 static void round_run(struct glusterd *glusterd, const struct config *config)
 {
-    const struct env_tcp_totals before = watch.totals, now = env_tcp_totals();
+    struct link_watch *watch = glusterd->link_watch;
+    const struct env_tcp_totals before = watch->totals, now = env_tcp_totals();
     const bool has_gaps = before.segments && now.gaps - before.gaps >= GAPS_MIN;
     /* A large pool's heartbeats are no traffic. */
     const bool has_traffic = now.segments - before.segments >=
@@ -243,7 +252,7 @@ static void round_run(struct glusterd *glusterd, const struct config *config)
     struct triangle triangle = { glusterd, .self = config->node };
     long long total_ms = 0, most_ms = -1;
 
-    watch.totals = now;
+    watch->totals = now;
     for (unsigned i = 0; i < config->volume_count; i++) {
         const struct volume *volume = config->volumes[i];
         for (unsigned j = 0; j < volume->brick_count; j++) {
@@ -256,48 +265,57 @@ static void round_run(struct glusterd *glusterd, const struct config *config)
             total_ms += ms;
         }
     }
-    symptom_follow(&watch.speed, &triangle, total_ms >= WAIT_MIN_MS);
-    symptom_follow(&watch.loss, &triangle, has_gaps);
+    symptom_follow(&watch->speed, &triangle, total_ms >= WAIT_MIN_MS);
+    symptom_follow(&watch->loss, &triangle, has_gaps);
     packets_follow(triangle, config, has_gaps);
 }
 
 static void watch_run(void *arg)
 {
     struct glusterd *glusterd = arg;
+    struct link_watch *watch = glusterd->link_watch;
 
-    while (alarm_wait(&watch.alarm, after_s(ROUND_S))) {
+    while (alarm_wait(&watch->alarm, after_s(ROUND_S))) {
         AUTO(config) config = pool_get(glusterd->pool);
-        if (!config_is_alone(config) || watch.speed.figures || watch.loss.figures || watch.packets)
+        if (!config_is_alone(config) || watch->speed.figures || watch->loss.figures ||
+            watch->packets)
             round_run(glusterd, config);
     }
 }
 
-json_t *link_watch_report(void)
+json_t *link_watch_report(const struct link_watch *watch)
 {
     json_t *link = json_object();
 
-    json_object_update(link, watch.speed.figures);
-    json_object_update(link, watch.loss.figures);
-    json_object_update(link, watch.packets);
+    if (!watch)
+        return link;
+    json_object_update(link, watch->speed.figures);
+    json_object_update(link, watch->loss.figures);
+    json_object_update(link, watch->packets);
     return link;
 }
 
 int link_watch_start(struct glusterd *glusterd)
 {
-    watch.speed.examine = speed_examine;
-    watch.loss.examine = loss_examine;
-    watch.waits = json_object();
-    watch.is_started = true;
-    return alarm_start(&watch.alarm, "link watch", watch_run, glusterd);
+    struct link_watch *watch = calloc(1, sizeof(*watch));
+
+    if (!watch)
+        return -ENOMEM;
+    watch->speed.examine = speed_examine;
+    watch->loss.examine = loss_examine;
+    watch->waits = json_object();
+    glusterd->link_watch = watch;
+    return alarm_start(&watch->alarm, "link watch", watch_run, glusterd);
 }
 
-void link_watch_stop(void)
+void link_watch_stop(struct glusterd *glusterd)
 {
-    if (watch.is_started)
-        alarm_stop(&watch.alarm);
-    watch.is_started = false;
-    json_decref(TAKE(watch.waits));
-    json_decref(TAKE(watch.speed.figures));
-    json_decref(TAKE(watch.loss.figures));
-    json_decref(TAKE(watch.packets));
+    if (!glusterd->link_watch)
+        return;
+    alarm_stop(&glusterd->link_watch->alarm);
+    AUTO_FREE struct link_watch *watch = TAKE(glusterd->link_watch);
+    json_decref(watch->waits);
+    json_decref(watch->speed.figures);
+    json_decref(watch->loss.figures);
+    json_decref(watch->packets);
 }

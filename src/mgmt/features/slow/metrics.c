@@ -33,8 +33,11 @@ static void syncs_print(FILE *out, const json_t *volume, const char *server)
 
 void slow_metrics_print(FILE *out, const json_t *report)
 {
-    json_auto_t *link = link_watch_report();
+    const json_t *link = NULL;
 
+    for_each_in(server, report, "servers")
+        if (command_truth(server, "local"))
+            link = json_object_get(server, "link");
     metrics_family(out, "brick_sync_median_seconds", "gauge",
                    "Median of the brick's latest syncs.");
     for_each_in(volume, report, "volumes")

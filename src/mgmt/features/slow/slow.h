@@ -25,9 +25,9 @@ command_fn path_measure_here, pool_check_network;
 /* --- link_watch.c ----------------------------------------------------------------------------- */
 
 must_check int link_watch_start(struct glusterd *glusterd);
-void link_watch_stop(void);
+void link_watch_stop(struct glusterd *glusterd);
 /* This server's "link" in the health report. */
-json_t *link_watch_report(void) nowait;
+json_t *link_watch_report(const struct link_watch *watch) nowait;
 
 /* --- findings.c, metrics.c -------------------------------------------------------------------- */
 

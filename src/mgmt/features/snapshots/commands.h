@@ -91,14 +91,15 @@ bool limit_is_enabled(const struct config *config, const char *key) nowait;
 /* import.c: NULL, or the reply that says why GlusterFS's snapshots are not taken over yet. */
 json_t *snapshots_import(struct glusterd *glusterd);
 
-/* schedule.c: takes the snapshots that are due. Returns whether there is any schedule. */
-bool schedules_run(struct glusterd *glusterd);
+/* schedule.c: takes the snapshots that are due. Returns whether there is any schedule.
+ * failures: the caller keeps it between rounds; by snapshot name, when that failed last. */
+bool schedules_run(struct glusterd *glusterd, json_t *failures);
 
 /* upkeep.c: a snapshot that is being created, and that no command runs, is resumed or given up. */
 struct running {
     LIST_ENTRY(running) link;
     char id[SNAPSHOT_ID_SIZE];
 };
-void running_begin(struct running *running, const gfid_t *id) nowait;
+void running_begin(struct glusterd *glusterd, struct running *running, const gfid_t *id) nowait;
 void running_end(struct running *running) nowait;
 bool snapshots_are_ending(void) nowait;

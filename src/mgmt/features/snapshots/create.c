@@ -395,7 +395,7 @@ static int attempt_run(struct creation *creation, change_fn *begin, change_fn *e
     struct running running;
 
     gfid_generate(&creation->id);
-    running_begin(&running, &creation->id);
+    running_begin(glusterd, &running, &creation->id);
     int ret = change_run(&operation->change, begin);
     const bool has_begun = ret == 0;
     if (ret == 0)

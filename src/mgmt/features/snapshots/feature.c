@@ -9,20 +9,8 @@
 
 static void wake(struct glusterd *glusterd, const struct config *now)
 {
-    (void)glusterd, (void)now;
-    snapshots_wake();
-}
-
-static void quiesce(struct glusterd *glusterd)
-{
-    (void)glusterd;
-    snapshots_end();
-}
-
-static void stop(struct glusterd *glusterd)
-{
-    (void)glusterd;
-    snapshots_stop();
+    (void)now;
+    snapshots_wake(glusterd);
 }
 
 static const struct command commands[] = {
@@ -58,6 +46,6 @@ const struct feature snapshots_feature = {
     .job_controls = job_controls,
     .start = snapshots_start,
     .wake = wake,
-    .quiesce = quiesce,
-    .stop = stop,
+    .quiesce = snapshots_end,
+    .stop = snapshots_stop,
 };

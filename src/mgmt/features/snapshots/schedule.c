@@ -177,8 +177,6 @@ json_t *snapshot_schedule(const json_t *request, void *arg)
 
 /* --- running them ----------------------------------------------------------------------------- */
 
-static json_t *attempts; /* by snapshot name: when it failed last. Only the upkeep fiber uses it. */
-
 static bool is_due(const struct volume *volume, const json_t *schedule)
 {
     AUTO_FREE int64_t *times = NULL;
@@ -201,14 +199,14 @@ static void schedule_trim(struct glusterd *glusterd, const json_t *schedule, siz
         snapshots_trim(glusterd, volume->name, name, periods_kept(&periods, keep));
 }
 
-static void schedule_run(struct glusterd *glusterd, const json_t *schedule)
+static void schedule_run(struct glusterd *glusterd, const json_t *schedule, json_t *failures)
 {
     const int64_t every_s = command_number(schedule, "every-s", 1);
     const int64_t now_s = env_wallclock().tv_sec;
     const char *volume = field(schedule, "volume"), *name = field(schedule, "name");
     json_auto_t *request = json_pack("{s:s++, s:s, s:s}", "name", volume, "-", name, "volume",
                                      volume, "schedule", name);
-    const int64_t failed_s = command_number(attempts, field(request, "name"), 0);
+    const int64_t failed_s = command_number(failures, field(request, "name"), 0);
 
     if (now_s >= failed_s && now_s - failed_s < MIN(every_s, RETRY_S))
         return;
@@ -217,17 +215,16 @@ static void schedule_run(struct glusterd *glusterd, const json_t *schedule)
         json_object_set_new(request, "replaces", json_true());
     json_auto_t *reply = snapshot_create(request, glusterd);
     if (step_succeeded(reply)) {
-        json_object_del(attempts, field(request, "name"));
+        json_object_del(failures, field(request, "name"));
         schedule_trim(glusterd, schedule, keep);
         return;
     }
     log_warn("snapshot", 0, "schedule %s of volume %s has failed, and will try again: %s", name,
              volume, field(reply, "message"));
-    attempts = attempts ?: json_object();
-    json_object_set_new(attempts, field(request, "name"), json_integer(now_s));
+    json_object_set_new(failures, field(request, "name"), json_integer(now_s));
 }
 
-bool schedules_run(struct glusterd *glusterd)
+bool schedules_run(struct glusterd *glusterd, json_t *failures)
 {
     AUTO(config) config = pool_get(glusterd->pool);
     bool exist = false;
@@ -238,7 +235,7 @@ bool schedules_run(struct glusterd *glusterd)
         exist |= json_array_size(schedules) > 0;
         for (size_t j = 0; j < json_array_size(schedules) && !snapshots_are_ending(); j++)
             if (volume->status == VOLUME_STARTED && is_due(volume, json_array_get(schedules, j)))
-                schedule_run(glusterd, json_array_get(schedules, j));
+                schedule_run(glusterd, json_array_get(schedules, j), failures);
     }
     return exist;
 }

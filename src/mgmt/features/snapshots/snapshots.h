@@ -28,11 +28,9 @@ must_check int snapshots_check_brick(struct change *change, const struct brick *
 
 /* A fiber that, on the pool's leader, completes what commands have left and runs the schedules. */
 must_check int snapshots_start(struct glusterd *glusterd);
-void snapshots_wake(void) nowait; /* after every change */
-void snapshots_end(void) nowait;  /* long commands give up */
-void snapshots_stop(void);
-/* One round of that fiber. Returns whether another one is needed. */
-bool snapshots_upkeep(struct glusterd *glusterd);
+void snapshots_wake(struct glusterd *glusterd) nowait; /* after every change */
+void snapshots_end(struct glusterd *glusterd) nowait;  /* long commands give up */
+void snapshots_stop(struct glusterd *glusterd);
 
 /* jobs.c */
 void snapshot_jobs_add(json_t *list, const struct config *config, const json_t *report) nowait;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The leader's part: it resumes or gives up snapshots whose command has died, has servers do the
  * work that they missed, and runs repairs and schedules. In a pool without such work it sleeps.
- * Locks: `mutex` over the rest of `upkeep`, never across a wait. */
+ * Locks: `mutex` over `is_woken` and the running snapshots, never across a wait. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -17,36 +17,37 @@ enum {
     ROUND_MS = 1000
 };
 
-static struct {
-    pthread_mutex_t mutex;
+struct snapshot_upkeep {
     struct fcond changed;
     struct fgroup fiber;
-    bool is_started, is_woken;
-    _Atomic bool is_ending;
-    LIST_HEAD(, running) running;
-} upkeep = { .mutex = PTHREAD_MUTEX_INITIALIZER };
+    bool is_woken;
+    json_t *failures; /* for schedules_run */
+};
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static _Atomic bool is_ending; /* the process */
 
 /* --- commands that are running ---------------------------------------------------------------- */
 
-void running_begin(struct running *running, const gfid_t *id)
+void running_begin(struct glusterd *glusterd, struct running *running, const gfid_t *id)
 {
-    HOLD(&upkeep.mutex);
+    HOLD(&mutex);
 
     snapshot_id_format(id, running->id);
-    LIST_INSERT_HEAD(&upkeep.running, running, link);
+    LIST_INSERT_HEAD(&glusterd->running_snapshots, running, link);
 }
 
 void running_end(struct running *running)
 {
-    HOLD(&upkeep.mutex);
+    HOLD(&mutex);
 
     LIST_REMOVE(running, link);
 }
 
-static bool is_running(const char *id)
+static bool is_running(const struct glusterd *glusterd, const char *id)
 {
-    HOLD(&upkeep.mutex);
-    const struct running *running = LIST_FIRST(&upkeep.running);
+    HOLD(&mutex);
+    const struct running *running = LIST_FIRST(&glusterd->running_snapshots);
 
     while (running && strcmp(id, running->id) != 0)
         running = LIST_NEXT(running, link);
@@ -55,8 +56,7 @@ static bool is_running(const char *id)
 
 json_t *snapshot_running_here(const json_t *request, void *arg)
 {
-    (void)arg;
-    return json_pack("{s:i, s:b}", "ret", 0, "running", is_running(field(request, "id")));
+    return json_pack("{s:i, s:b}", "ret", 0, "running", is_running(arg, field(request, "id")));
 }
 
 struct resumption {
@@ -80,8 +80,9 @@ static void resumption_start(struct glusterd *glusterd, const struct snapshot *r
     if (!resumption)
         return; /* the next round tries again */
     resumption->glusterd = glusterd;
-    running_begin(&resumption->running, &id);
-    if (fgroup_start(&upkeep.fiber, "resumed snapshot", resumption_run, resumption) < 0)
+    running_begin(glusterd, &resumption->running, &id);
+    if (fgroup_start(&glusterd->snapshot_upkeep->fiber, "resumed snapshot", resumption_run,
+                     resumption) < 0)
         resumption_run(resumption);
 }
 
@@ -122,16 +123,16 @@ static bool needs_leader(const struct snapshot *record)
     return !snapshot_is(record, SNAPSHOT_READY) || record->repair.is_queued;
 }
 
-bool snapshots_upkeep(struct glusterd *glusterd)
+static bool leader_round(struct glusterd *glusterd)
 {
     AUTO(config) config = pool_get(glusterd->pool);
     AUTO(snapshot) records = snapshots_all(config, SNAPSHOT_ANY);
     bool has_work = false;
 
-    for (struct snapshot *record = records; record && !upkeep.is_ending; record = record->next) {
+    for (struct snapshot *record = records; record && !is_ending; record = record->next) {
         AUTO_FREE char *problem = NULL;
         has_work |= needs_leader(record);
-        if (snapshot_is(record, SNAPSHOT_CREATING) && !is_running(record->id))
+        if (snapshot_is(record, SNAPSHOT_CREATING) && !is_running(glusterd, record->id))
             orphan_end(glusterd, record);
         else if (snapshot_is(record, SNAPSHOT_DELETING) &&
                  snapshot_settle(glusterd, record->id, 0, &problem) < 0 && problem)
@@ -139,7 +140,7 @@ bool snapshots_upkeep(struct glusterd *glusterd)
     }
     for (unsigned i = 0; has_work && i < config->volume_count; i++)
         repairs_run(glusterd, config->volumes[i]);
-    return schedules_run(glusterd) || has_work;
+    return schedules_run(glusterd, glusterd->snapshot_upkeep->failures) || has_work;
 }
 
 /* A follower looks again as long as there is work, because it may become the leader. */
@@ -148,7 +149,7 @@ static bool round_run(struct glusterd *glusterd)
     AUTO(config) config = pool_get(glusterd->pool);
 
     if (is_leader(glusterd, config))
-        return snapshots_upkeep(glusterd);
+        return leader_round(glusterd);
     for (unsigned i = 0; i < config->volume_count; i++) {
         AUTO(snapshot) records = snapshots_of(config->volumes[i], SNAPSHOT_ANY);
         json_auto_t *schedules = schedules_of(config->volumes[i]);
@@ -164,62 +165,73 @@ static bool round_run(struct glusterd *glusterd)
 /* --- the fiber -------------------------------------------------------------------------------- */
 
 /* A command gets the time of one round to do its work itself. */
-static bool round_await(bool has_work)
+static bool round_await(struct snapshot_upkeep *upkeep, bool has_work)
 {
-    HOLD(&upkeep.mutex);
+    HOLD(&mutex);
 
-    while (!has_work && !upkeep.is_woken && !upkeep.is_ending)
-        fcond_wait(&upkeep.changed, &upkeep.mutex, "a change");
+    while (!has_work && !upkeep->is_woken && !is_ending)
+        fcond_wait(&upkeep->changed, &mutex, "a change");
     const uint64_t until_ns = env_now_ns() + ROUND_MS * NS_PER_MS;
-    while (!upkeep.is_ending &&
-           fcond_wait_until(&upkeep.changed, &upkeep.mutex, "the next round", until_ns) == 0)
+    while (!is_ending &&
+           fcond_wait_until(&upkeep->changed, &mutex, "the next round", until_ns) == 0)
         ;
-    upkeep.is_woken = false;
-    return !upkeep.is_ending;
+    upkeep->is_woken = false;
+    return !is_ending;
 }
 
 static void upkeep_run(void *arg)
 {
-    for (bool has_work = true; round_await(has_work);) {
-        json_auto_t *error = snapshots_import(arg); /* any snapshot command shows it */
-        has_work = round_run(arg) || error;
+    struct glusterd *glusterd = arg;
+
+    for (bool has_work = true; round_await(glusterd->snapshot_upkeep, has_work);) {
+        json_auto_t *error = snapshots_import(glusterd); /* any snapshot command shows it */
+        has_work = round_run(glusterd) || error;
     }
 }
 
 int snapshots_start(struct glusterd *glusterd)
 {
-    fcond_init(&upkeep.changed);
-    fgroup_init(&upkeep.fiber, 0);
-    upkeep.is_ending = false;
-    upkeep.is_started = true;
-    return fgroup_start(&upkeep.fiber, "snapshot upkeep", upkeep_run, glusterd);
+    struct snapshot_upkeep *upkeep = calloc(1, sizeof(*upkeep));
+
+    if (!upkeep)
+        return -ENOMEM;
+    fcond_init(&upkeep->changed);
+    fgroup_init(&upkeep->fiber, 0);
+    upkeep->failures = json_object();
+    glusterd->snapshot_upkeep = upkeep;
+    return fgroup_start(&upkeep->fiber, "snapshot upkeep", upkeep_run, glusterd);
 }
 
-void snapshots_wake(void)
+void snapshots_wake(struct glusterd *glusterd)
 {
-    HOLD(&upkeep.mutex);
+    struct snapshot_upkeep *upkeep = glusterd->snapshot_upkeep;
 
-    upkeep.is_woken = true;
-    if (upkeep.is_started)
-        fcond_wake_all(&upkeep.changed);
+    if (!upkeep)
+        return;
+    HOLD(&mutex);
+    upkeep->is_woken = true;
+    fcond_wake_all(&upkeep->changed);
 }
 
-void snapshots_end(void)
+void snapshots_end(struct glusterd *glusterd)
 {
-    upkeep.is_ending = true;
-    snapshots_wake();
+    is_ending = true;
+    snapshots_wake(glusterd);
 }
 
 bool snapshots_are_ending(void)
 {
-    return upkeep.is_ending;
+    return is_ending;
 }
 
-void snapshots_stop(void)
+void snapshots_stop(struct glusterd *glusterd)
 {
-    if (!upkeep.is_started)
+    struct snapshot_upkeep *upkeep = glusterd->snapshot_upkeep;
+
+    if (!upkeep)
         return;
-    fgroup_wait(&upkeep.fiber, NULL, NULL);
-    fgroup_fini(&upkeep.fiber);
-    upkeep.is_started = false;
+    fgroup_wait(&upkeep->fiber, NULL, NULL);
+    fgroup_fini(&upkeep->fiber);
+    json_decref(upkeep->failures);
+    free(TAKE(glusterd->snapshot_upkeep));
 }

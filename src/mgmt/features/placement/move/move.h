@@ -53,7 +53,5 @@ must_check int move_read(struct glusterd *glusterd, const gfid_t *node, const st
 json_t *move_ask_brick(struct glusterd *glusterd, const struct move *move, const char *what,
                        json_t *fields);
 must_check int receiver_start(struct glusterd *glusterd);
-void receiver_wake(void) nowait;
-void receiver_stop(void);
 /* Of the move that this server receives, or 100. */
-int receiver_percent(void) nowait;
+int receiver_percent(const struct glusterd *glusterd) nowait;

@@ -21,11 +21,11 @@
 #include "mgmt/base/store_dir.h"
 #include "mgmt/config/records/move.h"
 #include "mgmt/config/volume_option.h"
-#include "mgmt/features/placement/disk_worker.h"
 #include "mgmt/features/placement/measure.h"
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/placement/move/tree.h"
 #include "mgmt/features/placement/placement.h"
+#include "mgmt/features/placement/work.h"
 #include "rpc/human.h"
 
 enum {
@@ -60,10 +60,10 @@ struct reception {
     int result;
 };
 
-static struct {
-    struct alarm alarm;
-    struct reception *current;
-} receiver;
+static bool is_stopped(const struct reception *reception)
+{
+    return reception->glusterd->placement->receiver.is_stopped;
+}
 
 /* --- on a worker ------------------------------------------------------------------------------ */
 
@@ -183,9 +183,9 @@ static int move_reload(struct reception *reception)
     AUTO(config) config = pool_get(reception->glusterd->pool);
     struct move now;
 
-    if (config->index == reception->index && !receiver.alarm.is_stopped)
+    if (config->index == reception->index && !is_stopped(reception))
         return 0;
-    if (receiver.alarm.is_stopped || !move_find(config, &now) ||
+    if (is_stopped(reception) || !move_find(config, &now) ||
         strcmp(now.id, reception->move.id) != 0)
         return -ECANCELED;
     AUTO_FREE struct disk_list *disks = disk_list_load(config);
@@ -231,7 +231,7 @@ static bool must_reload(void *arg)
     const struct reception *reception = arg;
     AUTO(config) config = pool_get(reception->glusterd->pool);
 
-    return receiver.alarm.is_stopped || config->index != reception->index;
+    return is_stopped(reception) || config->index != reception->index;
 }
 
 /* A pass over the changes must outrun the applications, and a brick's last pass holds them up. */
@@ -360,6 +360,7 @@ static unsigned turn_run(struct reception *reception)
 static bool move_receive(struct glusterd *glusterd)
 {
     static const struct job_type type = { .name = "move-brick", .unit = "bytes" };
+    struct placement_work *work = glusterd->placement;
     struct reception reception = { glusterd, .copy = { .work = -1, .blocks = -1, .similar = -1 } };
     AUTO(config) config = pool_get(glusterd->pool);
     const struct volume *volume = move_find(config, &reception.move);
@@ -375,33 +376,40 @@ static bool move_receive(struct glusterd *glusterd)
     pacer_init(&reception.pacer);
     job_begin(&reception.job, &type,
               &(struct job_target){ .volume = volume->name, .subject = reception.move.from });
-    receiver.current = &reception;
-    for (unsigned pause_ms = 0; alarm_wait(&receiver.alarm, env_now_ns() + pause_ms * NS_PER_MS) &&
+    work->reception = &reception;
+    for (unsigned pause_ms = 0; alarm_wait(&work->receiver, env_now_ns() + pause_ms * NS_PER_MS) &&
                                 move_reload(&reception) != -ECANCELED;)
         pause_ms = turn_run(&reception);
-    receiver.current = NULL;
+    work->reception = NULL;
     job_end(&reception.job);
     pacer_fini(&reception.pacer);
-    if (!receiver.alarm.is_stopped)
+    if (!is_stopped(&reception))
         period_begin(&reception, 0);
     work_run(&reception, copy_close);
-    disk_worker_wake();
+    alarm_ring(&work->disk_worker);
     return true;
 }
 
 static void receiver_run(void *arg)
 {
-    for (unsigned pause_s = 0; alarm_wait(&receiver.alarm, env_now_ns() + pause_s * NS_PER_S);)
-        pause_s = move_receive(arg) ? 0 : IDLE_S;
+    struct glusterd *glusterd = arg;
+    struct placement_work *work = glusterd->placement;
+
+    for (unsigned pause_s = 0; alarm_wait(&work->receiver, env_now_ns() + pause_s * NS_PER_S);)
+        pause_s = move_receive(glusterd) ? 0 : IDLE_S;
 }
 
 /* --- for the others --------------------------------------------------------------------------- */
 
+static struct reception *reception_of(const struct glusterd *glusterd)
+{
+    return glusterd->placement ? glusterd->placement->reception : NULL;
+}
+
 json_t *move_state_here(const json_t *request, void *arg)
 {
-    struct reception *reception = receiver.current;
+    struct reception *reception = reception_of(arg);
 
-    (void)arg;
     if (!reception || !field_is(request, "id", reception->move.id))
         return command_ok();
     if (reception->is_published)
@@ -418,22 +426,14 @@ json_t *move_state_here(const json_t *request, void *arg)
                      reception->error ? strerror(-reception->error) : NULL);
 }
 
-int receiver_percent(void)
+int receiver_percent(const struct glusterd *glusterd)
 {
-    return receiver.current ? receiver.current->percent : 100;
+    const struct reception *reception = reception_of(glusterd);
+
+    return reception ? reception->percent : 100;
 }
 
 int receiver_start(struct glusterd *glusterd)
 {
-    return alarm_start(&receiver.alarm, "move receiver", receiver_run, glusterd);
-}
-
-void receiver_wake(void)
-{
-    alarm_ring(&receiver.alarm);
-}
-
-void receiver_stop(void)
-{
-    alarm_stop(&receiver.alarm);
+    return alarm_start(&glusterd->placement->receiver, "move receiver", receiver_run, glusterd);
 }

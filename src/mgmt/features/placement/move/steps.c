@@ -157,7 +157,7 @@ static int brick_close(struct change *change, const struct move *move, unsigned 
         return -EAGAIN;
     json_auto_t *reply = clients_ask(change->glusterd, move, "pause");
     if (field_is_known(reply, "busy")) { /* the others have waited in vain */
-        struct leader_wait *wait = leader_wait_for(change->name);
+        struct leader_wait *wait = leader_wait_for(change->glusterd, change->name);
         if (wait)
             wait->failures = MAX(wait->failures, (unsigned)BUSY_DOUBLINGS);
         return refuse(change, "Client %s does not pause for the move's last pass",
