@@ -46,6 +46,8 @@ static struct {
     unsigned short random[3];
     STAILQ_HEAD(, sim_job) jobs;
     TAILQ_HEAD(, sim_real_waiter) real_waiters;
+    int64_t clock_offsets_s[SIM_HOSTS_MAX];
+    uint64_t sync_delays_ns[SIM_HOSTS_MAX];
     jmp_buf killed; /* where the loop goes on when a host dies in a job */
 } sim;
 
@@ -61,6 +63,8 @@ static int sim_probe(uint64_t seed)
         (void)jrand48(sim.random); /* the first few of neighbouring seeds are alike */
     STAILQ_INIT(&sim.jobs);
     TAILQ_INIT(&sim.real_waiters);
+    memset(sim.clock_offsets_s, 0, sizeof(sim.clock_offsets_s));
+    memset(sim.sync_delays_ns, 0, sizeof(sim.sync_delays_ns));
     sim_hosts_reset();
     sim_net_reset();
     return 0;
@@ -71,9 +75,16 @@ static uint64_t sim_now_ns(void)
     return sim.now_ns;
 }
 
+void sim_set_clock(unsigned host, int64_t offset_s)
+{
+    sim.clock_offsets_s[host] = offset_s;
+}
+
 static struct timespec sim_wallclock(void)
 {
-    return (struct timespec){ .tv_sec = EPOCH_S + (time_t)(sim.now_ns / NS_PER_S),
+    const time_t start_s = EPOCH_S + sim.clock_offsets_s[sim_self()];
+
+    return (struct timespec){ .tv_sec = start_s + (time_t)(sim.now_ns / NS_PER_S),
                               .tv_nsec = (long)(sim.now_ns % NS_PER_S) };
 }
 
@@ -264,8 +275,15 @@ static ssize_t sim_writev_file(int fd, const struct iovec *iov, int count, uint6
     return env_direct_writev_file(fd, iov, count, offset, rwf_flags);
 }
 
+void sim_slow_disk(unsigned host, uint64_t extra_ns)
+{
+    sim.sync_delays_ns[host] = extra_ns;
+}
+
 static int sim_fsync(int fd, bool data_only)
 {
+    if (sim.sync_delays_ns[sim_self()])
+        env_sleep(sim.sync_delays_ns[sim_self()]);
     sim_moment(5000);
     return env_direct_fsync(fd, data_only);
 }

@@ -35,10 +35,14 @@ void sim_kill(unsigned host);
 void sim_power_loss(unsigned host);
 /* The same before the nth call on files that the host makes from now on; 0: not any more. */
 void sim_die_at(unsigned host, uint64_t nth, bool is_power_loss) nowait;
+/* Its wall clock is ahead by so much from now on, also after a restart. */
+void sim_set_clock(unsigned host, int64_t offset_s) nowait;
 
 /* --- network ---------------------------------------------------------------------------------- */
-/* The host's own address, for volfiles: others answer it only while they listen there. */
+/* The host's first address, for volfiles: others answer it only while they listen there. */
 const char *sim_address(unsigned host, char text[SIM_ADDRESS_SIZE]) nowait;
+/* Each gets the address that the other has now. Neither may be running. */
+void sim_exchange_addresses(unsigned a, unsigned b) nowait;
 /* One direction. What is on its way is lost, and sent again after sim_mend as TCP does. */
 void sim_cut(unsigned from, unsigned to);
 void sim_mend(unsigned from, unsigned to);
@@ -64,6 +68,7 @@ void sim_set_filter(sim_filter_fn *filter) nowait;
  * on the same file system, for what may have to come back. Needs the rights of root. */
 must_check int sim_disk_open(unsigned host, const char *directory, const char *attic);
 void sim_disk_sync(unsigned host); /* sync(1) */
+void sim_slow_disk(unsigned host, uint64_t extra_ns) nowait; /* added to each fsync */
 
 /* --- faults ----------------------------------------------------------------------------------- */
 /* The host's nth call of these kinds from now on fails, with ever_after all that follow too; 0:

@@ -100,6 +100,7 @@ static struct port {
     unsigned kbit_per_s;
     uint64_t out_free_ns, in_free_ns;
 } ports[SIM_HOSTS_MAX];
+static unsigned address_numbers[SIM_HOSTS_MAX]; /* the last byte of each host's address */
 static sim_filter_fn *packet_filter;
 
 /* --- links ------------------------------------------------------------------------------------ */
@@ -233,6 +234,8 @@ void sim_net_reset(void)
     memset(links, 0, sizeof(links));
     memset(is_off, 0, sizeof(is_off));
     memset(ports, 0, sizeof(ports));
+    for (unsigned host = 0; host < SIM_HOSTS_MAX; host++)
+        address_numbers[host] = host;
     packet_filter = NULL;
     memset(sockets, 0, (size_t)sockets_end * sizeof(*sockets));
     sockets_end = 0;
@@ -303,19 +306,30 @@ const char *sim_address(unsigned host, char text[SIM_ADDRESS_SIZE])
     return inet_ntop(AF_INET, &ip, text, SIM_ADDRESS_SIZE);
 }
 
+void sim_exchange_addresses(unsigned a, unsigned b)
+{
+    const unsigned number = address_numbers[a];
+
+    assert(!sim_is_alive(a) && !sim_is_alive(b));
+    address_numbers[a] = address_numbers[b];
+    address_numbers[b] = number;
+}
+
 /* Whose address it is. Loopback and all others are the caller's own. */
 static unsigned address_host(const struct env_address *address)
 {
     const struct sockaddr_in *in = (const struct sockaddr_in *)&address->sockaddr;
     uint32_t ip = in->sin_family == AF_INET ? ntohl(in->sin_addr.s_addr) : 0;
-    uint32_t host = ip - (uint32_t)ADDRESS_NET;
-    return host < SIM_HOSTS_MAX ? host : sim_self();
+    for (unsigned host = 0; host < SIM_HOSTS_MAX; host++)
+        if (ip == ((uint32_t)ADDRESS_NET | address_numbers[host]))
+            return host;
+    return sim_self();
 }
 
 static void address_set_host(struct env_address *address, unsigned host)
 {
     struct sockaddr_in *in = (struct sockaddr_in *)&address->sockaddr;
-    in->sin_addr.s_addr = htonl((uint32_t)ADDRESS_NET | host);
+    in->sin_addr.s_addr = htonl((uint32_t)ADDRESS_NET | address_numbers[host]);
 }
 
 static struct sim_socket *listener_for(const struct env_address *address)

@@ -30,6 +30,8 @@ enum {
     BRICK_WAIT_MS = 1,
     EXIT_WRONG = 3,
     LEFT_OVER_S = 60,
+    NOTES_MAX = 40,
+    NOTE_BYTES = 200,
 };
 #define SCRATCH "/dev/shm/mortar-sim-"
 
@@ -69,6 +71,31 @@ void tell(const char *format, ...)
     vfprintf(stderr, format, args);
     fputc('\n', stderr);
     va_end(args);
+}
+
+static struct notes {
+    unsigned count;
+    char lines[NOTES_MAX][NOTE_BYTES];
+} *notes; /* shared with the seeds' processes */
+
+void world_note(const char *format, ...)
+{
+    char *line = notes->lines[notes->count++ % NOTES_MAX];
+    const int at = snprintf(line, NOTE_BYTES, "%8.3f  ", (double)env_now_ns() / (double)NS_PER_S);
+    va_list args;
+    va_start(args, format);
+    vsnprintf(line + at, NOTE_BYTES - (size_t)at, format, args);
+    va_end(args);
+    tell("%s", line + at);
+}
+
+void world_print_notes(void)
+{
+    const unsigned first = notes->count - MIN(notes->count, (unsigned)NOTES_MAX);
+    if (first > 0)
+        printf("    (%u earlier events)\n", first);
+    for (unsigned i = first; i < notes->count; i++)
+        printf("    %s\n", notes->lines[i % NOTES_MAX]);
 }
 
 _Noreturn void wrong(const char *format, ...)
@@ -217,6 +244,7 @@ int seed_run(uint64_t seed, void (*story)(void))
     int status = 0;
     current_story = story;
     *digest = *used_bricks = 0;
+    notes->count = 0;
     fflush(stdout);
     pid_t pid = fork();
     if (pid == 0)
@@ -337,9 +365,10 @@ void world_open(void)
     digest = mmap(NULL, 2 * sizeof(*digest), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1,
                   0);
     used_bricks = digest + 1;
+    notes = mmap(NULL, sizeof(*notes), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     clear_left_overs();
     snprintf(scratch, sizeof(scratch), SCRATCH "XXXXXX");
-    if (digest == MAP_FAILED || !mkdtemp(scratch) ||
+    if (digest == MAP_FAILED || notes == MAP_FAILED || !mkdtemp(scratch) ||
         flock(open(scratch, O_RDONLY | O_DIRECTORY), LOCK_EX) < 0) { /* held until we end */
         perror(scratch);
         exit(2);

@@ -44,6 +44,9 @@ must_check int seed_run(uint64_t seed, void (*story)(void));
 uint64_t seed_digest(void); /* of all that the last one did: the same when it is run again */
 _Noreturn void wrong(const char *format, ...) printf_like(1, 2);
 void tell(const char *format, ...) printf_like(1, 2); /* when loud */
+/* Tells it, and keeps it for world_print_notes. For what a person needs to understand a failure. */
+void world_note(const char *format, ...) printf_like(1, 2);
+void world_print_notes(void); /* the latest ones of the last seed, also if that has crashed */
 uint32_t chance(uint32_t below);                      /* by the seed */
 /* Runs the seeds of main's arguments, FIRST COUNT. With one number it traces that seed. */
 void seeds_run(int argc, char **argv, void (*story)(void));

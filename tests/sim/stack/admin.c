@@ -8,17 +8,39 @@
 #include "rpc/command.h"
 
 enum {
-    PATIENCE_S = 600
+    PATIENCE_S = 600,
+    SUMMARY_BYTES = 100,
 };
+
+static void summarize(const json_t *request, char text[SUMMARY_BYTES])
+{
+    const json_t *pair = json_array_get(json_object_get(request, "pairs"), 0);
+    const json_t *words = json_object_get(request, "words");
+    const char *parts[] = {
+        command_text(request, "command", NULL),     command_text(request, "verb", NULL),
+        json_string_value(json_array_get(pair, 0)), json_string_value(json_array_get(pair, 1)),
+        json_string_value(json_array_get(words, 1)), command_text(request, "brick", NULL),
+        command_text(request, "disk", NULL),
+    };
+
+    text[0] = '\0';
+    for (size_t i = 0, at = 0; i < ARRAY_SIZE(parts) && at < SUMMARY_BYTES; i++)
+        if (parts[i]) /* of a brick, only the address */
+            at += (size_t)snprintf(text + at, SUMMARY_BYTES - at, " %.*s",
+                                   (int)strcspn(parts[i], ":"), parts[i]);
+}
 
 static bool run(json_t *request)
 {
+    char summary[SUMMARY_BYTES];
+
+    summarize(request, summary);
     if (world_is_loud) {
         AUTO_FREE char *text = json_dumps(request, 0);
         tell("ADMIN: %s", text);
     }
     json_auto_t *reply = pool_command(request);
-    tell("ADMIN: %s", command_text(reply, "message", "success"));
+    world_note("ADMIN:%s: %s", summary, command_text(reply, "message", "success"));
     return command_number(reply, "ret", -1) == 0;
 }
 

@@ -11,7 +11,7 @@ enum {
     OPEN_DIRECTORIES_MAX = 16,
 };
 
-unsigned capacity_taken_percent;
+unsigned capacity_taken_percent, capacity_taken_on[HOSTS];
 static int64_t counted_bytes;
 
 /* Real block counts must not steer a seed. Larger files are sparse, with a few cells. */
@@ -24,14 +24,19 @@ static int file_count(const char *path, const struct stat *st, int type, struct 
     return FTW_CONTINUE;
 }
 
+static unsigned taken_percent(void)
+{
+    return capacity_taken_on[sim_self()] ?: capacity_taken_percent;
+}
+
 static bool is_limited(void)
 {
-    return capacity_taken_percent && sim_self() >= FIRST_SERVER && sim_self() < MANAGER;
+    return taken_percent() && sim_self() >= FIRST_SERVER && sim_self() < MANAGER;
 }
 
 static uint64_t free_bytes(void)
 {
-    counted_bytes = (int64_t)CAPACITY_BYTES * capacity_taken_percent / 100;
+    counted_bytes = (int64_t)CAPACITY_BYTES * taken_percent() / 100;
     nftw(disk_path(sim_self()), file_count, OPEN_DIRECTORIES_MAX, FTW_PHYS | FTW_ACTIONRETVAL);
     return (uint64_t)MAX(CAPACITY_BYTES - counted_bytes, 0);
 }

@@ -2,9 +2,13 @@
 /* Small disks. Other data takes a fixed part of each, and the brick's files take the rest. */
 #pragma once
 
+#include "hosts.h"
+
 enum {
     CAPACITY_BYTES = 8 << 20
 };
 
 /* Of that other data. 0: disks have their real size. */
 extern unsigned capacity_taken_percent;
+/* Not 0: for this server, in place of that. */
+extern unsigned capacity_taken_on[HOSTS];

@@ -103,7 +103,7 @@ static void wipe(unsigned host, bool has_handles)
 void disk_replace(unsigned host)
 {
     assert(!server_runs_brick(host));
-    tell("host %u gets an empty disk", host);
+    world_note("host %u gets an empty disk", host);
     if (is_open[host])
         sim_disk_sync(host);
     wipe(host, is_open[host]);
@@ -117,7 +117,7 @@ void disk_remove(unsigned host, const char *path)
 {
     char whole[PATH_BYTES];
 
-    tell("%s is deleted from the disk of host %u", path, host);
+    world_note("%s is deleted from the disk of host %u", path, host);
     sim_disk_sync(host);
     remove_tree(join(whole, disk_path(host), path));
 }
@@ -191,7 +191,7 @@ void disk_back_up(unsigned host)
 {
     char backup[PATH_BYTES];
 
-    tell("the disk of host %u is backed up", host);
+    world_note("the disk of host %u is backed up", host);
     remove_tree(join(backup, disk_work_path(host), "backup"));
     linked_count = 0;
     copy_tree(disk_path(host), backup);
@@ -202,7 +202,7 @@ void disk_restore(unsigned host)
     char backup[PATH_BYTES];
 
     disk_replace(host);
-    tell("the disk of host %u is restored", host);
+    world_note("the disk of host %u is restored", host);
     is_restored[host] = true;
     linked_count = 0;
     copy_tree(join(backup, disk_work_path(host), "backup"), disk_path(host));

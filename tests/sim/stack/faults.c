@@ -3,6 +3,7 @@
 
 #include "admin.h"
 #include "files.h"
+#include "hazards.h"
 #include "workload.h"
 
 enum {
@@ -32,7 +33,7 @@ static struct client_host *any_client(void)
 
 void fault_crash(unsigned host, bool is_power_loss)
 {
-    tell("FAULT: host %u %s", host, is_power_loss ? "loses power" : "is killed");
+    world_note("FAULT: host %u %s", host, is_power_loss ? "loses power" : "is killed");
     if (is_power_loss && host < MANAGER)
         history_note_power_loss();
     if (is_power_loss && host >= FIRST_CLIENT)
@@ -56,7 +57,7 @@ static void server_crashes_between_system_calls(void)
     unsigned host = any_server(), life = host_life(host);
     bool is_power_loss = chance(2);
 
-    tell("FAULT: host %u will %s shortly", host, is_power_loss ? "lose power" : "be killed");
+    world_note("FAULT: host %u will %s shortly", host, is_power_loss ? "lose power" : "be killed");
     if (is_power_loss)
         history_expect_power_loss(true);
     sim_die_at(host, 1 + chance(80), is_power_loss);
@@ -131,10 +132,10 @@ static void server_is_unplugged(void)
 {
     unsigned host = any_server();
 
-    tell("FAULT: host %u is unplugged", host);
+    world_note("FAULT: host %u is unplugged", host);
     host_unplug(host);
     outage();
-    tell("host %u is plugged in", host);
+    world_note("host %u is plugged in", host);
     host_plug(host);
     servers_catch_up();
 }
@@ -145,11 +146,11 @@ static void client_is_unplugged(void)
     struct client_host *client = any_client();
     unsigned host = client->program.host;
 
-    tell("FAULT: host %u is unplugged", host);
+    world_note("FAULT: host %u is unplugged", host);
     host_unplug(host);
     client_lose_glusterd(client);
     sleep_ms(chance(2) ? 2000 + chance(5000) : 9000 + chance(6000));
-    tell("host %u is plugged in", host);
+    world_note("host %u is plugged in", host);
     host_plug(host);
     sleep_ms(chance(2) * chance(10000));
     client_regain_glusterd(client);
@@ -159,7 +160,7 @@ static void client_loses_glusterd(void)
 {
     struct client_host *client = any_client();
 
-    tell("FAULT: host %u loses glusterd", client->program.host);
+    world_note("FAULT: host %u loses glusterd", client->program.host);
     client_lose_glusterd(client);
     sleep_ms(3000 + chance(12000));
     client_regain_glusterd(client);
@@ -183,10 +184,10 @@ static void links_fail(void)
 
     if (chance(3) == 0)
         servers |= 1u << any_server();
-    tell("FAULT: host %u is cut from hosts %#x, directions %u", host, servers, directions);
+    world_note("FAULT: host %u is cut from hosts %#x, directions %u", host, servers, directions);
     change_links(host, servers, directions, network_cut);
     sleep_ms(3000 + chance(8000));
-    tell("host %u reaches hosts %#x again", host, servers);
+    world_note("host %u reaches hosts %#x again", host, servers);
     change_links(host, servers, directions, network_mend);
 }
 
@@ -217,6 +218,10 @@ void faults_choose(void)
     if (focus == FOCUS_LOCKS) {
         kinds[0] = kinds[1] = client_is_unplugged;
         kinds[2] = server_crashes;
+    }
+    if (has_hazards) {
+        kinds[1] = hazard_choose();
+        kinds[3] = hazard_choose();
     }
 }
 

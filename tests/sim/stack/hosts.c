@@ -27,6 +27,7 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static LIST_HEAD(, task) calls = LIST_HEAD_INITIALIZER(calls);
 static unsigned boots[HOSTS] = { [SIM_WORLD] = 1 };
 static unsigned cuts[HOSTS][HOSTS];
+static bool has_other_address[HOSTS];
 
 int must(int ret, const char *what)
 {
@@ -155,7 +156,19 @@ void network_mend(unsigned from, unsigned to)
 
 bool network_connects(unsigned a, unsigned b)
 {
-    return !cuts[a][b] && !cuts[b][a];
+    return !cuts[a][b] && !cuts[b][a] && host_has_own_address(a) && host_has_own_address(b);
+}
+
+void hosts_exchange_addresses(unsigned a, unsigned b)
+{
+    assert(has_other_address[a] == has_other_address[b]);
+    sim_exchange_addresses(a, b);
+    has_other_address[a] = has_other_address[b] = !has_other_address[a];
+}
+
+bool host_has_own_address(unsigned host)
+{
+    return !has_other_address[host];
 }
 
 static void each_link(unsigned host, void (*fn)(unsigned from, unsigned to))

@@ -33,7 +33,11 @@ bool host_call(unsigned host, fiber_fn *fn, void *arg);
 /* Cuts nest: a direction works again when each of its cuts has been mended. */
 void network_cut(unsigned from, unsigned to);
 void network_mend(unsigned from, unsigned to);
+/* Whether two glusterds can talk. They refuse a server at another one's address. */
 bool network_connects(unsigned a, unsigned b);
+/* Until a second call undoes it, the pool knows both by the wrong address. Both must be down. */
+void hosts_exchange_addresses(unsigned a, unsigned b);
+bool host_has_own_address(unsigned host);
 /* Pulls or plugs in the host's cable. */
 void host_unplug(unsigned host);
 void host_plug(unsigned host);

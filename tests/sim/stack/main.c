@@ -6,6 +6,7 @@
  *     sim-stack dispersed FIRST COUNT   the same on dispersed volumes
  *     sim-stack delegated FIRST COUNT   the same with directory delegation, and copies of trees
  *     sim-stack trash FIRST COUNT       the same with the trash, on nearly full disks
+ *     sim-stack hazards FIRST COUNT     the same with wrong clocks, addresses and disks
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios",
  *                                       "dispersed-scenarios", "backlog-scenarios",
@@ -18,7 +19,9 @@
 #include "disks.h"
 #include "faults.h"
 #include "files.h"
+#include "hazards.h"
 #include "plugins.h"
+#include "quorum.h"
 #include "scenarios/scenarios.h"
 #include "trash.h"
 #include "trees.h"
@@ -89,6 +92,8 @@ static void run_one_of(const struct shape *shapes, unsigned count)
     workload_stop();
     faults_left = 0;
     await_quiet();
+    if (has_hazards)
+        quorum_verify();
     if (chance(20) == 0) {
         run_settle();
         upkeep_lose_directory();
@@ -146,10 +151,17 @@ static void trash_run(void)
     (chance(4) ? random_run : dispersed_run)();
 }
 
+static void hazards_run(void)
+{
+    hazards_begin();
+    (chance(4) ? random_run : dispersed_run)();
+}
+
 static const struct scenario variants[] = {
     { "dispersed", dispersed_run },
     { "delegated", delegated_run },
     { "trash", trash_run },
+    { "hazards", hazards_run },
     { 0 },
 };
 static unsigned runs, failures;
@@ -160,8 +172,9 @@ static void run_seeds(const struct scenario *scenario, uint64_t first, uint64_t 
         if (seed_run(seed, scenario->run) == 0)
             continue;
         failures++;
-        if (scenario->name)
-            printf("... in the scenario %s\n", scenario->name);
+        world_print_notes();
+        printf("... to repeat it: %s %s%s%llu\n", program_invocation_name, scenario->name ?: "",
+               scenario->name ? " " : "", (unsigned long long)seed);
     }
 }
 

@@ -107,7 +107,7 @@ const char *const *plugins_begin(void)
         for (const char *const *word = plugins[i].options; is_enabled[i] && *word; word++)
             options[count++] = *word;
         if (is_enabled[i])
-            tell("with %s", plugins[i].name);
+            world_note("with %s", plugins[i].name);
         if (is_enabled[i] && plugins[i].begin)
             plugins[i].begin();
     }

@@ -3,8 +3,11 @@
 
 #include <stdlib.h>
 
+#include "disks.h"
 #include "mgmt/volgen/volgen.h"
 #include "rpc/command.h"
+
+bool bricks_share_path;
 
 void program_override(struct program *program, const char *glob, const char *key, const char *value)
 {
@@ -19,6 +22,21 @@ static struct graph_config config_of(const struct program *program)
                                   .override_count = program->override_count };
 }
 
+/* The bricks' paths differ only in their last digit. It stays where a path is not a name. */
+static void paths_unify(char *text)
+{
+    static const char *const keys[] = { "volume", "auth", "relay" };
+    const char *path = disk_path(FIRST_SERVER);
+    const size_t stem = strlen(path) - 1;
+
+    for (char *at = text; (at = memmem(at, strlen(at), path, stem)); at += stem) {
+        const char *line = memrchr(text, '\n', (size_t)(at - text)) ?: text;
+        for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+            if (memmem(line, (size_t)(at - line), keys[i], strlen(keys[i])))
+                at[stem] = '_';
+    }
+}
+
 /* NULL: glusterd has no such volfile. */
 static char *fetch(const struct program *program)
 {
@@ -26,6 +44,8 @@ static char *fetch(const struct program *program)
 
     env_sleep(chance(NS_PER_MS));
     int ret = volgen_by_id(*program->config, program->volfile_id, program->kind != NULL, &text);
+    if (ret >= 0 && bricks_share_path)
+        paths_unify(text);
     return ret < 0 ? NULL : text;
 }
 

@@ -29,6 +29,9 @@ struct program {
     struct fmutex work; /* keeps edits and requests apart */
 };
 
+/* Bricks and clients then know every brick by the same path, as in most real pools. */
+extern bool bricks_share_path;
+
 void program_override(struct program *program, const char *glob, const char *key,
                       const char *value);
 /* Starts it on its host, which must be up. Does not wait. */

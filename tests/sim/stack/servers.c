@@ -219,7 +219,7 @@ void server_boot(unsigned host)
 {
     if (host_life(host))
         return;
-    tell("host %u boots", host);
+    world_note("host %u boots", host);
     glusterd_restart(host);
     if (host > MANAGER)
         return services_supervise(NULL);
@@ -238,7 +238,7 @@ static void brick_stop(void *graph)
 
 void server_shut_down(unsigned host)
 {
-    tell("host %u shuts down", host);
+    world_note("host %u shuts down", host);
     host_call(host, brick_stop, program_await(&servers[host].brick));
     host_crash(host, true);
 }

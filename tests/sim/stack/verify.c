@@ -16,7 +16,7 @@ enum {
 
 void run_begin(struct shape shape, bool per_server_healers)
 {
-    tell("%u sets of %u bricks, with %u arbiters", shape.sets, shape.replica, shape.arbiter);
+    world_note("%u sets of %u bricks, with %u arbiters", shape.sets, shape.replica, shape.arbiter);
     log_fix_level(log_get_level()); /* whatever the volfiles say */
     objects[ROOT].gfid = gfid_root;
     disks_begin();
@@ -86,18 +86,16 @@ static void verify_may_be_gone(unsigned object)
             wrong("a name is lost: directory #%u is gone with its %s", object, name_texts[name]);
 }
 
-static void verify_tree(struct client_host *client)
+void run_verify_tree(struct client_host *client)
 {
     struct app app = app_new(client);
     value_set reached = VALUE(ROOT);
 
-    client_await_bricks(client);
     must_succeed = true;
     verify_directory(&app, ROOT, &reached);
     for (unsigned object = ROOT; object < object_count; object++)
         if (!(reached & VALUE(object)))
             verify_may_be_gone(object);
-    plugins_verify(&app);
     must_succeed = false;
 }
 
@@ -133,5 +131,10 @@ void run_verify(void)
     replicas_compare();
     host_crash(clients[0].program.host, false);
     client_mount(&clients[0]);
-    verify_tree(&clients[0]);
+    client_await_bricks(&clients[0]);
+    run_verify_tree(&clients[0]);
+    struct app app = app_new(&clients[0]);
+    must_succeed = true;
+    plugins_verify(&app);
+    must_succeed = false;
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "admin.h"
+#include "clients.h"
 
 /* Starts the servers, creates the volume and mounts it on client_count clients. */
 void run_begin(struct shape shape, bool per_server_healers);
@@ -10,5 +11,7 @@ void run_begin(struct shape shape, bool per_server_healers);
 void run_settle(void);
 /* Waits until the blocks of open images are no longer kept marked. */
 void run_await_cold(void);
+/* Checks that this mount can list and read everything, and sees what it must. */
+void run_verify_tree(struct client_host *client);
 /* Settles, and checks that the replicas are equal and that a new mount sees what it must. */
 void run_verify(void);

@@ -226,6 +226,19 @@ void workload_stop(void)
         sleep_ms(200);
 }
 
+void workload_run(struct client_host *client, unsigned steps)
+{
+    struct worker worker = { .app = app_new(client) };
+
+    for (unsigned i = 0; i < steps; i++) {
+        if (chance(2))
+            name_step(&worker.app);
+        else
+            data_step(&worker);
+    }
+    file_close(worker.file);
+}
+
 static unsigned prepare_file(struct app *app, unsigned dir, unsigned name)
 {
     struct file *file = file_create(app, dir, name);

@@ -20,3 +20,5 @@ void workload_prepare(void);
 void workload_start(unsigned steps, void (*hook)(void));
 /* Lets them finish: each does its steps, and goes on at a slow pace until this call. */
 void workload_stop(void);
+/* One application takes so many steps, and closes its file. */
+void workload_run(struct client_host *client, unsigned steps);
