@@ -21,6 +21,8 @@ static void summarize(const json_t *request, char text[SUMMARY_BYTES])
         json_string_value(json_array_get(pair, 0)), json_string_value(json_array_get(pair, 1)),
         json_string_value(json_array_get(words, 1)), command_text(request, "brick", NULL),
         command_text(request, "disk", NULL),
+        command_text(request, "repair-after", NULL), command_text(request, "duration", NULL),
+        command_truth(request, "off") ? "off" : NULL, command_text(request, "volume", NULL),
     };
 
     text[0] = '\0';
@@ -30,7 +32,7 @@ static void summarize(const json_t *request, char text[SUMMARY_BYTES])
                                    (int)strcspn(parts[i], ":"), parts[i]);
 }
 
-static bool run(json_t *request)
+bool admin_run(json_t *request)
 {
     char summary[SUMMARY_BYTES];
 
@@ -82,12 +84,12 @@ void admin_create(struct shape shape, const char *const *options)
 
     for (; *options; options += 2)
         json_array_append_new(pairs, json_pack("[s, s]", options[0], options[1]));
-    if (!run(json_pack("{s:s, s:i, s:i, s:i, s:o, s:b}", "command", "volume-create",
+    if (!admin_run(json_pack("{s:s, s:i, s:i, s:i, s:o, s:b}", "command", "volume-create",
                        shape.redundancy ? "disperse" : "replica", shape.replica, "arbiter",
                        shape.arbiter, "redundancy", shape.redundancy, "bricks",
                        new_bricks(shape.sets * shape.replica), "force", true)) ||
-        !run(json_pack("{s:s, s:o}", "command", "volume-set", "pairs", pairs)) ||
-        !run(json_pack("{s:s}", "command", "volume-start")))
+        !admin_run(json_pack("{s:s, s:o}", "command", "volume-set", "pairs", pairs)) ||
+        !admin_run(json_pack("{s:s}", "command", "volume-start")))
         wrong("cannot create the volume");
 }
 
@@ -99,7 +101,7 @@ static bool add_bricks(unsigned count, unsigned replica, unsigned arbiter)
     json_t *names = new_bricks(count);
 
     return names &&
-           run(json_pack("{s:s, s:i, s:i, s:o, s:b}", "command", "volume-add-brick", "replica",
+           admin_run(json_pack("{s:s, s:i, s:i, s:o, s:b}", "command", "volume-add-brick", "replica",
                          replica, "arbiter", arbiter, "bricks", names, "force", true));
 }
 
@@ -121,7 +123,7 @@ bool admin_lower_replica(unsigned positions)
     for (unsigned i = 0; i < volume->brick_count; i++)
         if (positions >> i % volume->replica & 1)
             json_array_append_new(names, server_brick_name(admin_server(i)));
-    return run(json_pack("{s:s, s:i, s:o, s:s}", "command", "volume-remove-brick", "replica",
+    return admin_run(json_pack("{s:s, s:i, s:o, s:s}", "command", "volume-remove-brick", "replica",
                          (int)volume->replica - __builtin_popcount(positions), "bricks", names,
                          "verb", "force"));
 }
@@ -130,7 +132,7 @@ bool admin_replace_brick(unsigned brick)
 {
     json_auto_t *names = new_bricks(1);
 
-    return names && run(json_pack("{s:s, s:o, s:O, s:b}", "command", "volume-replace-brick",
+    return names && admin_run(json_pack("{s:s, s:o, s:O, s:b}", "command", "volume-replace-brick",
                                   "brick", server_brick_name(admin_server(brick)), "new-brick",
                                   json_array_get(names, 0), "force", true));
 }
@@ -139,20 +141,20 @@ bool admin_reset_brick(unsigned brick, const char *verb)
 {
     json_auto_t *name = server_brick_name(admin_server(brick));
 
-    return run(json_pack("{s:s, s:O, s:O, s:s, s:b}", "command", "volume-reset-brick", "brick",
+    return admin_run(json_pack("{s:s, s:O, s:O, s:s, s:b}", "command", "volume-reset-brick", "brick",
                          name, "new-brick", name, "verb", verb, "force", true));
 }
 
 bool admin_sideline(unsigned brick)
 {
-    return run(json_pack("{s:s, s:[[s, o]]}", "command", "volume-set", "pairs", "cluster.sideline",
+    return admin_run(json_pack("{s:s, s:[[s, o]]}", "command", "volume-set", "pairs", "cluster.sideline",
                          server_brick_name(admin_server(brick))));
 }
 
 void admin_end_sideline(void)
 {
     for (uint64_t since_ns = env_now_ns();
-         !run(json_pack("{s:s, s:[[s, s]]}", "command", "volume-set", "pairs", "cluster.sideline",
+         !admin_run(json_pack("{s:s, s:[[s, s]]}", "command", "volume-set", "pairs", "cluster.sideline",
                         "auto"));)
         admin_wait_to_retry(since_ns, "volume set");
 }
@@ -172,7 +174,7 @@ void admin_commit_reset(unsigned brick)
 
 bool admin_start_force(void)
 {
-    return run(json_pack("{s:s, s:b}", "command", "volume-start", "force", true));
+    return admin_run(json_pack("{s:s, s:b}", "command", "volume-start", "force", true));
 }
 
 bool admin_remove_set(unsigned set, const char *verb)
@@ -182,7 +184,7 @@ bool admin_remove_set(unsigned set, const char *verb)
 
     for (unsigned i = 0; i < replica; i++)
         json_array_append_new(names, server_brick_name(admin_server(set * replica + i)));
-    return run(json_pack("{s:s, s:o, s:s}", "command", "volume-remove-brick", "bricks", names,
+    return admin_run(json_pack("{s:s, s:o, s:s}", "command", "volume-remove-brick", "bricks", names,
                          "verb", verb));
 }
 
@@ -190,7 +192,7 @@ bool admin_remove_set(unsigned set, const char *verb)
 
 bool admin_rebalance(const char *verb)
 {
-    return run(json_pack("{s:s, s:[s, s, s]}", "command", "volume-rebalance", "words", VOLUME, verb,
+    return admin_run(json_pack("{s:s, s:[s, s, s]}", "command", "volume-rebalance", "words", VOLUME, verb,
                          strcmp(verb, "start") == 0 ? "force" : "start"));
 }
 
@@ -225,7 +227,7 @@ static json_t *heal_request(const char *verb)
 
 bool admin_heal_full(void)
 {
-    return run(heal_request("full"));
+    return admin_run(heal_request("full"));
 }
 
 /* The marks cannot always show whether a brick that was reset is needed. The administrator knows:
@@ -237,7 +239,7 @@ static void decide_if_asked(const json_t *row, unsigned brick)
     if (!command_truth(json_object_get(row, "unfilled"), "has-changes"))
         return;
     if (!disk_is_restored(host)) {
-        run(json_pack("{s:s, s:[s, s, o]}", "command", "volume-heal", "words", VOLUME,
+        admin_run(json_pack("{s:s, s:[s, s, o]}", "command", "volume-heal", "words", VOLUME,
                       "accept-brick", server_brick_name(host)));
         return;
     }

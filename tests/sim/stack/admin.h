@@ -10,6 +10,8 @@ struct shape {
     unsigned redundancy; /* not 0: the sets are dispersed, and `replica` is their size */
 };
 
+/* Any command. Takes the request. */
+bool admin_run(json_t *request);
 /* Creates and starts the volume, on the first servers. options: key, value, ..., NULL. */
 void admin_create(struct shape shape, const char *const *options);
 /* Pauses, or fails the seed if the first attempt was long ago. */

@@ -5,7 +5,6 @@
 #include <sys/xattr.h>
 
 #include "compare.h"
-#include "disks.h"
 #include "mgmt/config/records/bitrot.h"
 #include "rpc/json_fields.h"
 #include "servers.h"
@@ -68,7 +67,7 @@ static json_t *brick_rot(unsigned index)
     glob_t found;
 
     snprintf(pattern, sizeof(pattern), "%s/.glusterfs/?\?/?\?/*",
-             disk_path(server_of_brick(&pool_volume()->bricks[index])));
+             pool_volume()->bricks[index].path);
     must(-glob(pattern, 0, NULL, &found), "list the handles");
     for (size_t i = 0; i < found.gl_pathc; i++) {
         AUTO_FD fd = open(found.gl_pathv[i], O_RDWR | O_NOFOLLOW);

@@ -6,7 +6,6 @@
 #include <sys/xattr.h>
 #include <xxhash.h>
 
-#include "disks.h"
 #include "fop/migration.h"
 #include "servers.h"
 #include "xlators/cluster/disperse/disperse.h"
@@ -66,7 +65,7 @@ static struct copy copy_read(const struct set *set, unsigned index, const char *
     struct copy copy = { 0 };
     char whole[2 * PATH_BYTES];
 
-    snprintf(whole, sizeof(whole), "%s%s", disk_path(host), path);
+    snprintf(whole, sizeof(whole), "%s%s", set->bricks[index].path, path);
     AUTO_FD fd = open(whole, O_RDONLY | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &copy.stat) < 0)
         wrong("replicas differ: %s is missing on host %u", path, host);
@@ -101,7 +100,7 @@ static void compare_fragments(const struct set *set, const char *path, off_t len
 
     code_invert(set->fragments, BRICK_BIT(set->fragments) - 1, &inverse);
     for (unsigned i = 0; i < set->count; i++) {
-        snprintf(whole, sizeof(whole), "%s%s", disk_path(server_of_brick(&set->bricks[i])), path);
+        snprintf(whole, sizeof(whole), "%s%s", set->bricks[i].path, path);
         fd[i] = must(open(whole, O_RDONLY | O_CLOEXEC), "open a fragment");
         from[i] = stored[i];
         to[i] = implied[i];
@@ -162,7 +161,7 @@ static void compare_tree(const struct set *set, const char *path)
     char whole[2 * PATH_BYTES], child[PATH_BYTES];
 
     for (unsigned i = 0; i < set->count; i++) {
-        snprintf(whole, sizeof(whole), "%s%s", disk_path(server_of_brick(&set->bricks[i])), path);
+        snprintf(whole, sizeof(whole), "%s%s", set->bricks[i].path, path);
         DIR *dir = opendir(whole);
         assert(dir);
         for (const struct dirent *entry; !*found_mark && (entry = readdir(dir));) {
@@ -193,13 +192,18 @@ static void sets_compare(void)
     }
 }
 
+const char *replicas_compare_now(void)
+{
+    *found_mark = '\0';
+    sets_compare();
+    return *found_mark ? found_mark : NULL;
+}
+
 /* A client may be deleting shards in the background. */
 void replicas_compare(void)
 {
     for (unsigned tries = 0;; tries++, sleep_ms(1300)) {
-        *found_mark = '\0';
-        sets_compare();
-        if (!*found_mark)
+        if (!replicas_compare_now())
             return;
         if (tries > 2)
             wrong("marks remain: %s", found_mark);

@@ -4,3 +4,5 @@
 
 /* Fails the seed unless the bricks of each replica set are identical and carry no marks. */
 void replicas_compare(void);
+/* The same without waiting. Returns the first mark that it finds, and then compares no further. */
+const char *replicas_compare_now(void);

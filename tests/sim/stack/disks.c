@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/xattr.h>
 
+#include "mgmt/config/records/placement.h"
 #include "servers.h"
 
 enum {
@@ -17,10 +18,27 @@ enum {
 
 static char work_paths[MANAGER + 1][PATH_BYTES / 2];
 static bool is_open[MANAGER], is_restored[MANAGER];
+static char pool_directories[MANAGER][DISK_DIRECTORY_SIZE]; /* empty: the brick has the disk */
 
 const char *disk_path(unsigned host)
 {
     return world_brick_directory(host - FIRST_SERVER);
+}
+
+const char *disk_new_brick_path(unsigned host, const char *volume)
+{
+    static char path[PATH_BYTES];
+    static unsigned count;
+
+    if (!*pool_directories[host])
+        return disk_path(host);
+    snprintf(path, sizeof(path), "%s/%s-%u", pool_directories[host], volume, ++count);
+    return path;
+}
+
+static const char *brick_path(unsigned host)
+{
+    return *pool_directories[host] ? server_brick_path(host) : disk_path(host);
 }
 
 const char *disk_work_path(unsigned host)
@@ -84,10 +102,10 @@ static void wipe(unsigned host, bool has_handles)
     char store[PATH_BYTES], child[PATH_BYTES];
     const struct dirent *entry;
 
-    for (DIR *dir = opendir(disk_path(host)); (entry = next_entry(dir));)
+    for (DIR *dir = opendir(brick_path(host)); (entry = next_entry(dir));)
         if (strcmp(entry->d_name, ".glusterfs") != 0)
-            remove_tree(join(child, disk_path(host), entry->d_name));
-    join(store, disk_path(host), ".glusterfs");
+            remove_tree(join(child, brick_path(host), entry->d_name));
+    join(store, brick_path(host), ".glusterfs");
     for (DIR *dir = opendir(store); (entry = next_entry(dir));) {
         bool is_for_handles = strlen(entry->d_name) == 2;
         if (is_for_handles && !has_handles && strcmp(entry->d_name, "00") != 0)
@@ -97,12 +115,14 @@ static void wipe(unsigned host, bool has_handles)
             check(mkdir(child, 0700), "make", child);
     }
     remove_xattrs(store);
-    remove_xattrs(disk_path(host));
+    remove_xattrs(brick_path(host));
 }
 
 void disk_replace(unsigned host)
 {
     assert(!server_runs_brick(host));
+    if (*pool_directories[host] && !server_has_volume_brick(host))
+        return;
     world_note("host %u gets an empty disk", host);
     if (is_open[host])
         sim_disk_sync(host);
@@ -119,7 +139,7 @@ void disk_remove(unsigned host, const char *path)
 
     world_note("%s is deleted from the disk of host %u", path, host);
     sim_disk_sync(host);
-    remove_tree(join(whole, disk_path(host), path));
+    remove_tree(join(whole, brick_path(host), path));
 }
 
 /* --- backups ---------------------------------------------------------------------------------- */
@@ -194,7 +214,7 @@ void disk_back_up(unsigned host)
     world_note("the disk of host %u is backed up", host);
     remove_tree(join(backup, disk_work_path(host), "backup"));
     linked_count = 0;
-    copy_tree(disk_path(host), backup);
+    copy_tree(brick_path(host), backup);
 }
 
 void disk_restore(unsigned host)
@@ -205,8 +225,8 @@ void disk_restore(unsigned host)
     world_note("the disk of host %u is restored", host);
     is_restored[host] = true;
     linked_count = 0;
-    copy_tree(join(backup, disk_work_path(host), "backup"), disk_path(host));
-    remove(join(backup, disk_path(host), ".glusterfs/undo/home")); /* the copy was atomic */
+    copy_tree(join(backup, disk_work_path(host), "backup"), brick_path(host));
+    remove(join(backup, brick_path(host), ".glusterfs/undo/home")); /* the copy was atomic */
 }
 
 bool disk_is_restored(unsigned host)
@@ -215,6 +235,23 @@ bool disk_is_restored(unsigned host)
 }
 
 /* --- setting up ------------------------------------------------------------------------------- */
+
+/* `pool add-disk` would want a file system for each. */
+void disks_join_pool(struct config *config)
+{
+    for (unsigned host = FIRST_SERVER; host < MANAGER; host++) {
+        struct pool_disk disk = { .node = *server_node(host), .zone = NO_LABEL, .class = NO_LABEL };
+        wipe(host, false);
+        world_open_disk(host - FIRST_SERVER, host);
+        is_open[host] = true;
+        placement_id_generate(disk.id);
+        sim_address(host, disk.host);
+        snprintf(disk.path, sizeof(disk.path), "%s/disk", disk_path(host));
+        check(mkdir(disk.path, 0755), "make", disk.path);
+        check(mkdir(pool_disk_directory(&disk, pool_directories[host]), 0755), "make", disk.path);
+        must(pool_disk_put(config, &disk), "add a disk");
+    }
+}
 
 void disks_begin(void)
 {

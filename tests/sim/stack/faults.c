@@ -225,6 +225,13 @@ void faults_choose(void)
     }
 }
 
+void faults_include(void (*kind)(void))
+{
+    static unsigned count;
+
+    kinds[count++ % ARRAY_SIZE(kinds)] = kind;
+}
+
 static void fault_main(void *unused)
 {
     (void)unused;

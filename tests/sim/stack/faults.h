@@ -6,6 +6,8 @@
 
 /* Picks the few kinds of fault that this seed has. */
 void faults_choose(void);
+/* Replaces one of them, a different one in each call. */
+void faults_include(void (*kind)(void));
 /* Starts a random fault in the background. It repairs itself after some seconds. */
 void fault_start(uint64_t delay_ns);
 bool faults_are_over(void);

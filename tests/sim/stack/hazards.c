@@ -4,12 +4,16 @@
 #include "admin.h"
 #include "capacity.h"
 #include "faults.h"
+#include "life_cycle.h"
 
 enum {
     DAY_S = 86400
 };
 
 bool has_hazards;
+
+static bool had_wrong_clock;
+static struct disk_speed speeds[HOSTS];
 
 static unsigned any_server(void)
 {
@@ -24,7 +28,13 @@ void hazard_set_clock(unsigned host, int64_t offset_s)
         world_note("FAULT: the clock of host %u is off by %+lld s", host, (long long)offset_s);
     else
         world_note("the clock of host %u is right", host);
+    had_wrong_clock |= offset_s != 0;
     sim_set_clock(host, offset_s);
+}
+
+bool hazard_clocks_were_right(void)
+{
+    return !had_wrong_clock;
 }
 
 static int64_t any_offset_s(void)
@@ -76,12 +86,20 @@ static void addresses_are_exchanged(void)
 
 /* --- disks ------------------------------------------------------------------------------------ */
 
+struct disk_speed hazard_disk(unsigned host)
+{
+    return speeds[host];
+}
+
 void hazard_slow_disk(unsigned host, unsigned sync_ms)
 {
     if (sync_ms)
         world_note("FAULT: a sync on host %u takes %u ms", host, sync_ms);
     else
         world_note("the disk of host %u is fast", host);
+    speeds[host] = (struct disk_speed){ sync_ms,
+                                        sync_ms ? speeds[host].slow_since_ns ?: env_now_ns() : 0,
+                                        sync_ms ? 0 : env_now_ns() };
     sim_slow_disk(host, sync_ms * NS_PER_MS);
 }
 
@@ -89,7 +107,7 @@ static void disk_is_slow(void)
 {
     const unsigned host = any_server();
 
-    hazard_slow_disk(host, 50 + chance(chance(2) ? 500 : 4000));
+    hazard_slow_disk(host, 100 + chance(chance(2) ? 500 : 4000));
     sleep_ms(3000 + chance(15000));
     hazard_slow_disk(host, 0);
 }
@@ -109,7 +127,8 @@ static void disk_fills(void)
 
 void hazards_begin(void)
 {
-    has_hazards = bricks_share_path = true;
+    has_hazards = true;
+    bricks_share_path = !servers_run_features; /* placement gives each a path of its own */
     for (unsigned host = FIRST_SERVER; host < HOSTS; host++)
         if (chance(12) == 0)
             hazard_set_clock(host, any_offset_s());

@@ -12,5 +12,14 @@ void hazards_begin(void);
 void (*hazard_choose(void))(void);
 
 void hazard_set_clock(unsigned host, int64_t offset_s);
+/* Whether no clock has been wrong so far. */
+bool hazard_clocks_were_right(void);
+
+struct disk_speed {
+    unsigned sync_ms;
+    uint64_t slow_since_ns, fast_since_ns; /* 0: it is not, or has always been */
+};
+
+struct disk_speed hazard_disk(unsigned host);
 /* 0 makes the disk fast again. */
 void hazard_slow_disk(unsigned host, unsigned sync_ms);

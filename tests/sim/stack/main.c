@@ -7,6 +7,7 @@
  *     sim-stack delegated FIRST COUNT   the same with directory delegation, and copies of trees
  *     sim-stack trash FIRST COUNT       the same with the trash, on nearly full disks
  *     sim-stack hazards FIRST COUNT     the same with wrong clocks, addresses and disks
+ *     sim-stack pool FIRST COUNT        servers that watch, sideline and repair by themselves
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios",
  *                                       "dispersed-scenarios", "backlog-scenarios",
@@ -21,6 +22,7 @@
 #include "files.h"
 #include "hazards.h"
 #include "plugins.h"
+#include "pool/pool.h"
 #include "quorum.h"
 #include "scenarios/scenarios.h"
 #include "trash.h"
@@ -162,6 +164,7 @@ static const struct scenario variants[] = {
     { "delegated", delegated_run },
     { "trash", trash_run },
     { "hazards", hazards_run },
+    { "pool", pool_run },
     { 0 },
 };
 static unsigned runs, failures;

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-# The layers of glusterd that servers.c replaces, what trace.c watches, and what capacity.c limits.
+# The layers of glusterd that servers.c and life_cycle.c replace, what trace.c watches, and
+# what capacity.c limits.
 stack_wraps = []
-foreach name : ['bricks_ask', 'bricks_kick', 'bricks_state', 'bricks_wait', 'peers_call',
-                'peers_catch_up', 'peers_state', 'pool_await', 'pool_commit', 'pool_get',
-                'services_ask', 'services_wait', 'fop_call', 'env_fstatvfs', 'env_writev_file']
+foreach name : ['bricks_ask', 'bricks_calm_report', 'bricks_kick', 'bricks_report', 'bricks_state',
+                'bricks_wait', 'peers_call', 'peers_catch_up', 'peers_explain', 'peers_is_leader',
+                'peers_lag', 'peers_may_commit', 'peers_state', 'pool_await', 'pool_commit',
+                'pool_get', 'pool_status', 'services_ask', 'services_inquire', 'services_wait',
+                'fop_call', 'env_fstat', 'env_fstatat', 'env_fstatvfs', 'env_writev_file']
     stack_wraps += '-Wl,--wrap=' + name
 endforeach
 executable('sim-stack',
@@ -21,13 +24,16 @@ executable('sim-stack',
     'hosts.c',
     'georep.c',
     'journal.c',
+    'life_cycle.c',
     'main.c',
     'names.c',
     'objects.c',
     'plugins.c',
+    'pool/advice.c', 'pool/audit.c', 'pool/jobs.c', 'pool/run.c',
     'program.c',
     'quorum.c',
     'quota.c',
+    'root_times.c',
     'scenarios/backlog.c',
     'scenarios/bricks.c',
     'scenarios/bulk.c',

@@ -82,6 +82,12 @@ void plugins_enable(const char *name)
         is_enabled[i] |= strcmp(plugins[i].name, name) == 0;
 }
 
+void plugins_disable(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(plugins); i++)
+        is_enabled[i] &= strcmp(plugins[i].name, name) != 0;
+}
+
 const char *const *plugins_begin(void)
 {
     /* The real disk's free space must not steer a seed. Replica 2 is safe only with a quorum. */

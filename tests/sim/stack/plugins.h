@@ -17,6 +17,7 @@ struct plugin {
 
 void plugins_choose(void);
 void plugins_enable(const char *name);
+void plugins_disable(const char *name);
 /* Runs the begin hooks. Returns all volume options: key, value, ..., NULL. */
 const char *const *plugins_begin(void);
 /* Whether a plugin had something to do. */

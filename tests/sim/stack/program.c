@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "disks.h"
+#include "fop/warm.h"
 #include "mgmt/volgen/volgen.h"
 #include "rpc/command.h"
 
@@ -92,7 +93,7 @@ static void program_main(void *arg)
     struct graph *graph = NULL;
 
     program->text = fetch(program);
-    program->has_failed = !program->text || (program->prepare && program->prepare() < 0);
+    program->has_failed = !program->text || (program->prepare && program->prepare(program) < 0);
     if (program->has_failed)
         return;
     AUTO(volfile) volfile = parse(program->text);
@@ -117,6 +118,30 @@ void program_start(struct program *program)
     fmutex_init(&program->work);
     follow_init(&program->follow, "follow", renew, program);
     must(sim_start(program->host, "program", program_main, program), "start a program");
+}
+
+static void stop(void *arg)
+{
+    struct program *program = arg;
+
+    follow_end(&program->follow);
+    graph_ending(program->graph);
+    follow_wait(&program->follow);
+    FLOCK(&program->work);
+    struct graph *graph = TAKE(program->graph);
+    (void)!graph_ask(graph, WARM_RECALL_REQUEST, NULL, NULL);
+    graph_stop(graph);
+    graph_fini(graph);
+}
+
+void program_stop(struct program *program)
+{
+    const unsigned life = program->life;
+
+    if (program_await(program) && host_call(program->host, stop, program))
+        sleep_ms(10); /* for the questions that have waited for it */
+    if (program->life == life)
+        program->life = 0;
 }
 
 bool program_exists(const struct program *program)
@@ -167,7 +192,8 @@ static void answer(void *arg)
         ret = follow_refresh(&program->follow, env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S);
     } else if (strcmp(command, "ping") != 0) {
         FLOCK(&program->work);
-        ret = graph_ask(program->graph, command, question->request, reply);
+        ret = program->graph ? graph_ask(program->graph, command, question->request, reply)
+                             : -ENOTCONN;
     }
     question->reply = ret < 0 ? command_error(-1, -ret, "%s: %s", command, strerror(-ret)) : reply;
 }

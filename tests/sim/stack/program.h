@@ -23,7 +23,8 @@ struct program {
     unsigned life; /* of the host, when it was started */
     struct graph *graph;
     bool has_failed;
-    int (*prepare)(void); /* optional: what its supervisor does first, on its host */
+    /* Optional: what its supervisor does first, on its host. */
+    int (*prepare)(const struct program *program);
     char *text;
     struct follow follow;
     struct fmutex work; /* keeps edits and requests apart */
@@ -36,6 +37,8 @@ void program_override(struct program *program, const char *glob, const char *key
                       const char *value);
 /* Starts it on its host, which must be up. Does not wait. */
 void program_start(struct program *program);
+/* Ends it as SIGTERM does, and waits. The other programs of its host go on. */
+void program_stop(struct program *program);
 bool program_exists(const struct program *program);
 /* NULL until it serves. */
 struct graph *program_graph(const struct program *program);

@@ -5,7 +5,6 @@
 #include <endian.h>
 #include <sys/xattr.h>
 
-#include "disks.h"
 #include "fop/migration.h"
 #include "fop/trash.h"
 #include "mgmt/config/records/quota.h"
@@ -112,7 +111,7 @@ static bool row_is_right(const json_t *row, bool must_be)
         for (unsigned i = first; i < first + size; i++) {
             static struct tally tally;
             tally = (struct tally){ 0 };
-            snprintf(path, sizeof(path), "%s%s", disk_path(server_of_brick(&volume->bricks[i])),
+            snprintf(path, sizeof(path), "%s%s", volume->bricks[i].path,
                      command_text(row, "path", ""));
             tree_tally(path, &tally);
             set_bytes = MAX(set_bytes, tally.bytes);

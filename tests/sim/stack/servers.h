@@ -7,20 +7,31 @@
 #include "program.h"
 
 #define VOLUME "v"
+#define NEIGHBOUR "w" /* a second volume, which applications do not use */
+
+/* Declares what the linker puts in the place of a function of glusterd's lower layers. */
+#define REPLACE(name) __typeof__(name) __wrap_##name
 
 /* The committed configuration. */
 extern struct config *pool_config;
 /* Called after each commit. */
 extern void (*pool_changed)(void);
+/* Called before each commit, on the server that makes it. */
+extern void (*pool_changing)(const struct config *next);
 /* The longest time that a heal daemon has taken for one request of glusterd. */
 extern uint64_t longest_answer_ns;
 
 /* With per_server_healers, each brick's server runs a heal daemon beside the one on HEALER. */
 void servers_begin(bool per_server_healers);
 const struct volume *pool_volume(void);
-/* Runs a management command on MANAGER. Takes the request; the reply is the caller's. */
+/* Runs a management command on MANAGER, by default for VOLUME. Takes the request; the reply is the
+ * caller's. */
 json_t *pool_command(json_t *request);
+/* The same on any server, and for no volume by default. NULL: the server has crashed. */
+json_t *server_command(unsigned host, json_t *request);
 
+/* Of its brick of VOLUME, or of the one that it would get next. */
+const char *server_brick_path(unsigned host);
 /* "HOST:/path", as a JSON string. */
 json_t *server_brick_name(unsigned host);
 unsigned server_of_brick(const struct brick *brick);
@@ -35,6 +46,17 @@ void server_boot(unsigned host);
 /* Stops a server's brick cleanly, and then the server. */
 void server_shut_down(unsigned host);
 struct program *server_brick(unsigned host);
+/* Of any volume. */
+struct program *server_brick_of(unsigned host, const struct volume *volume);
+/* Ends the process of its brick, and starts a new one. Needs servers_run_features. */
+void server_restart_brick(unsigned host);
+/* Its glusterd returns with a new UUID and is probed, while its processes keep running. */
+void server_lose_config(unsigned host);
+/* It must be down, and then boots with that earlier configuration of the pool. */
+void server_roll_back(unsigned host, const struct config *earlier);
+const gfid_t *server_node(unsigned host);
+/* Whether it is up and connected to MANAGER, and so to the majority. */
+bool server_is_reachable(unsigned host);
 /* The heal daemon on HEALER. */
 struct program *servers_healer(void);
 /* Lets the servers that MANAGER can reach apply the committed configuration. */

@@ -4,7 +4,9 @@
 #include "admin.h"
 #include "disks.h"
 #include "faults.h"
+#include "life_cycle.h"
 #include "plugins.h"
+#include "pool/pool.h"
 
 enum {
     SETS_MAX = 3
@@ -116,6 +118,10 @@ static bool reset_brick(void)
         disk_back_up(host);
     if (plan != KEEP && !may_destroy_disk())
         plan = KEEP;
+    if (admin_server(brick) != host) { /* a repair has replaced it */
+        faults_are_suspended = false;
+        return true;
+    }
     admin_reset_brick(brick, "start");
     faults_are_suspended = false;
     if (!pool_volume()->bricks[brick].is_out)
@@ -139,7 +145,8 @@ static bool change_disk(void)
     disk_replace(host);
     pause_briefly();
     server_boot(host);
-    for (uint64_t since_ns = env_now_ns(); !admin_start_force() || !server_serves(host);)
+    for (uint64_t since_ns = env_now_ns();
+         !admin_start_force() || (server_has_volume_brick(host) && !server_serves(host));)
         admin_wait_to_retry(since_ns, "start force");
     return true;
 }
@@ -166,10 +173,17 @@ static void upkeep_main(void *unused)
         sideline,
     };
 
+    /* Placement may put a set on any servers, so there is only one. */
+    static bool (*const pool_jobs[])(void) = {
+        replace_brick, reset_brick, change_disk, sideline, pool_administer, pool_administer,
+        pool_administer, pool_administer,
+    };
+
     (void)unused;
     for (; jobs_left > 0; jobs_left--) {
         pause_briefly();
-        while (!jobs[chance(ARRAY_SIZE(jobs))]())
+        while (!(servers_run_features ? pool_jobs[chance(ARRAY_SIZE(pool_jobs))]
+                                      : jobs[chance(ARRAY_SIZE(jobs))])())
             continue;
     }
 }

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "disks.h"
+#include "pool.h"
+
+enum {
+    PLAN_LIMIT_S = 40
+};
+
+static const char *any_volume(void)
+{
+    return chance(2) ? VOLUME : NEIGHBOUR;
+}
+
+static void manage(const char *volume, bool repairs)
+{
+    json_t *delay = repairs ? json_sprintf("%us", 2 + chance(REPAIR_AFTER_MAX_S - 1))
+                            : json_string("off");
+
+    admin_run(json_pack("{s:s, s:s, s:o}", "command", "pool-manage", "volume", volume,
+                        "repair-after", delay));
+}
+
+void pool_prepare(void)
+{
+    char address[SIM_ADDRESS_SIZE];
+    json_t *bricks = json_array();
+
+    for (unsigned i = 0; i < 3; i++)
+        json_array_append_new(bricks,
+                              json_sprintf("%s:%s", sim_address(admin_server(i), address),
+                                           disk_new_brick_path(admin_server(i), NEIGHBOUR)));
+    if (!admin_run(json_pack("{s:s, s:s, s:i, s:o, s:b}", "command", "volume-create", "volume",
+                             NEIGHBOUR, "replica", 3, "bricks", bricks, "force", true)) ||
+        !admin_run(json_pack("{s:s, s:s}", "command", "volume-start", "volume", NEIGHBOUR)))
+        wrong("cannot create the second volume");
+    manage(VOLUME, chance(8));
+    if (chance(4))
+        manage(NEIGHBOUR, chance(3) == 0);
+}
+
+static void policy_change(void)
+{
+    if (chance(4))
+        manage(any_volume(), chance(3));
+    else
+        admin_run(json_pack("{s:s, s:s, s:b}", "command", "pool-manage", "volume", any_volume(),
+                            "off", true));
+}
+
+static void hold(void)
+{
+    const unsigned seconds = 5 + chance(60);
+    const uint64_t until_ns = env_now_ns() + (seconds - 1) * NS_PER_S; /* it is kept in seconds */
+
+    audit_note_hold(0);
+    if (admin_run(json_pack("{s:s, s:o}", "command", "pool-hold", "duration",
+                            json_sprintf("%us", seconds))))
+        audit_note_hold(until_ns);
+}
+
+static void option_toggle(void)
+{
+    static const char *const options[][3] = {
+        { "cluster.sideline", "auto", "off" },
+        { "performance.write-behind", "on", "off" },
+        { "performance.io-cache", "on", "off" },
+        { "cluster.relay-writes", "always", "off" },
+    };
+    const char *const *option = options[chance(ARRAY_SIZE(options))];
+
+    admin_run(json_pack("{s:s, s:s, s:[[s, s]]}", "command", "volume-set", "volume", any_volume(),
+                        "pairs", option[0], option[1 + chance(2)]));
+}
+
+static unsigned any_server(void)
+{
+    return admin_server(chance(pool_volume()->brick_count));
+}
+
+static json_t *any_used_disk(void)
+{
+    AUTO_FREE struct disk_list *disks = disk_list_load(pool_config);
+    const struct brick *brick = &pool_volume()->bricks[chance(pool_volume()->brick_count)];
+    const struct pool_disk *disk = &disks->all[disk_list_locate(disks, &brick->node, brick->path)];
+
+    return json_sprintf("%s:%s", disk->host, disk->path);
+}
+
+static bool has_plan(void)
+{
+    for (unsigned i = 0; i < pool_config->volume_count; i++)
+        if (plan_stage_get(pool_config->volumes[i]) >= PLAN_QUEUED)
+            return true;
+    return false;
+}
+
+static void drain(void)
+{
+    admin_run(json_pack("{s:s, s:s, s:o}", "command", "pool-balance", "verb", "start", "disk",
+                        any_used_disk()));
+    for (unsigned left_s = chance(PLAN_LIMIT_S); left_s > 0 && has_plan(); left_s--)
+        sleep_ms(1000);
+    for (const uint64_t since_ns = env_now_ns(); has_plan();)
+        if (!admin_run(json_pack("{s:s, s:s}", "command", "pool-balance", "verb", "stop")))
+            admin_wait_to_retry(since_ns, "pool balance stop");
+}
+
+static void repair(void)
+{
+    admin_run(json_pack("{s:s, s:o}", "command", "pool-repair", "disk", any_used_disk()));
+}
+
+static void clean(void)
+{
+    admin_run(json_pack("{s:s}", "command", "pool-clean"));
+}
+
+static void brick_restart(void)
+{
+    server_restart_brick(any_server());
+}
+
+/* Its brick then starts with another UUID than its heal daemon has. */
+static void server_restore(void)
+{
+    const unsigned host = any_server();
+
+    server_lose_config(host);
+    if (chance(2))
+        server_restart_brick(host);
+}
+
+bool pool_administer(void)
+{
+    static void (*const jobs[])(void) = {
+        policy_change, hold, option_toggle, drain, repair, clean, brick_restart, server_restore,
+    };
+
+    jobs[chance(ARRAY_SIZE(jobs))]();
+    return true;
+}
