@@ -17,12 +17,12 @@ static void summarize(const json_t *request, char text[SUMMARY_BYTES])
     const json_t *pair = json_array_get(json_object_get(request, "pairs"), 0);
     const json_t *words = json_object_get(request, "words");
     const char *parts[] = {
-        command_text(request, "command", NULL),     command_text(request, "verb", NULL),
-        json_string_value(json_array_get(pair, 0)), json_string_value(json_array_get(pair, 1)),
+        command_text(request, "command", NULL),      command_text(request, "verb", NULL),
+        json_string_value(json_array_get(pair, 0)),  json_string_value(json_array_get(pair, 1)),
         json_string_value(json_array_get(words, 1)), command_text(request, "brick", NULL),
-        command_text(request, "disk", NULL),
-        command_text(request, "repair-after", NULL), command_text(request, "duration", NULL),
-        command_truth(request, "off") ? "off" : NULL, command_text(request, "volume", NULL),
+        command_text(request, "disk", NULL),         command_text(request, "repair-after", NULL),
+        command_text(request, "duration", NULL),     command_truth(request, "off") ? "off" : NULL,
+        command_text(request, "volume", NULL),
     };
 
     text[0] = '\0';
@@ -85,9 +85,9 @@ void admin_create(struct shape shape, const char *const *options)
     for (; *options; options += 2)
         json_array_append_new(pairs, json_pack("[s, s]", options[0], options[1]));
     if (!admin_run(json_pack("{s:s, s:i, s:i, s:i, s:o, s:b}", "command", "volume-create",
-                       shape.redundancy ? "disperse" : "replica", shape.replica, "arbiter",
-                       shape.arbiter, "redundancy", shape.redundancy, "bricks",
-                       new_bricks(shape.sets * shape.replica), "force", true)) ||
+                             shape.redundancy ? "disperse" : "replica", shape.replica, "arbiter",
+                             shape.arbiter, "redundancy", shape.redundancy, "bricks",
+                             new_bricks(shape.sets * shape.replica), "force", true)) ||
         !admin_run(json_pack("{s:s, s:o}", "command", "volume-set", "pairs", pairs)) ||
         !admin_run(json_pack("{s:s}", "command", "volume-start")))
         wrong("cannot create the volume");
@@ -100,9 +100,9 @@ static bool add_bricks(unsigned count, unsigned replica, unsigned arbiter)
 {
     json_t *names = new_bricks(count);
 
-    return names &&
-           admin_run(json_pack("{s:s, s:i, s:i, s:o, s:b}", "command", "volume-add-brick", "replica",
-                         replica, "arbiter", arbiter, "bricks", names, "force", true));
+    return names && admin_run(json_pack("{s:s, s:i, s:i, s:o, s:b}", "command", "volume-add-brick",
+                                        "replica", replica, "arbiter", arbiter, "bricks", names,
+                                        "force", true));
 }
 
 bool admin_add_set(void)
@@ -124,8 +124,8 @@ bool admin_lower_replica(unsigned positions)
         if (positions >> i % volume->replica & 1)
             json_array_append_new(names, server_brick_name(admin_server(i)));
     return admin_run(json_pack("{s:s, s:i, s:o, s:s}", "command", "volume-remove-brick", "replica",
-                         (int)volume->replica - __builtin_popcount(positions), "bricks", names,
-                         "verb", "force"));
+                               (int)volume->replica - __builtin_popcount(positions), "bricks",
+                               names, "verb", "force"));
 }
 
 bool admin_replace_brick(unsigned brick)
@@ -133,29 +133,29 @@ bool admin_replace_brick(unsigned brick)
     json_auto_t *names = new_bricks(1);
 
     return names && admin_run(json_pack("{s:s, s:o, s:O, s:b}", "command", "volume-replace-brick",
-                                  "brick", server_brick_name(admin_server(brick)), "new-brick",
-                                  json_array_get(names, 0), "force", true));
+                                        "brick", server_brick_name(admin_server(brick)),
+                                        "new-brick", json_array_get(names, 0), "force", true));
 }
 
 bool admin_reset_brick(unsigned brick, const char *verb)
 {
     json_auto_t *name = server_brick_name(admin_server(brick));
 
-    return admin_run(json_pack("{s:s, s:O, s:O, s:s, s:b}", "command", "volume-reset-brick", "brick",
-                         name, "new-brick", name, "verb", verb, "force", true));
+    return admin_run(json_pack("{s:s, s:O, s:O, s:s, s:b}", "command", "volume-reset-brick",
+                               "brick", name, "new-brick", name, "verb", verb, "force", true));
 }
 
 bool admin_sideline(unsigned brick)
 {
-    return admin_run(json_pack("{s:s, s:[[s, o]]}", "command", "volume-set", "pairs", "cluster.sideline",
-                         server_brick_name(admin_server(brick))));
+    return admin_run(json_pack("{s:s, s:[[s, o]]}", "command", "volume-set", "pairs",
+                               "cluster.sideline", server_brick_name(admin_server(brick))));
 }
 
 void admin_end_sideline(void)
 {
     for (uint64_t since_ns = env_now_ns();
-         !admin_run(json_pack("{s:s, s:[[s, s]]}", "command", "volume-set", "pairs", "cluster.sideline",
-                        "auto"));)
+         !admin_run(json_pack("{s:s, s:[[s, s]]}", "command", "volume-set", "pairs",
+                              "cluster.sideline", "auto"));)
         admin_wait_to_retry(since_ns, "volume set");
 }
 
@@ -185,15 +185,15 @@ bool admin_remove_set(unsigned set, const char *verb)
     for (unsigned i = 0; i < replica; i++)
         json_array_append_new(names, server_brick_name(admin_server(set * replica + i)));
     return admin_run(json_pack("{s:s, s:o, s:s}", "command", "volume-remove-brick", "bricks", names,
-                         "verb", verb));
+                               "verb", verb));
 }
 
 /* --- tasks ------------------------------------------------------------------------------------ */
 
 bool admin_rebalance(const char *verb)
 {
-    return admin_run(json_pack("{s:s, s:[s, s, s]}", "command", "volume-rebalance", "words", VOLUME, verb,
-                         strcmp(verb, "start") == 0 ? "force" : "start"));
+    return admin_run(json_pack("{s:s, s:[s, s, s]}", "command", "volume-rebalance", "words", VOLUME,
+                               verb, strcmp(verb, "start") == 0 ? "force" : "start"));
 }
 
 static bool await(bool (*is_over)(void), unsigned limit_s)
@@ -240,7 +240,7 @@ static void decide_if_asked(const json_t *row, unsigned brick)
         return;
     if (!disk_is_restored(host)) {
         admin_run(json_pack("{s:s, s:[s, s, o]}", "command", "volume-heal", "words", VOLUME,
-                      "accept-brick", server_brick_name(host)));
+                            "accept-brick", server_brick_name(host)));
         return;
     }
     admin_reset_brick(brick, "start");

@@ -37,7 +37,7 @@ bool hazard_clocks_were_right(void)
     return !had_wrong_clock;
 }
 
-static int64_t any_offset_s(void)
+int64_t hazard_any_offset_s(void)
 {
     static const unsigned limits_s[] = { 10, 600, DAY_S, 400 * DAY_S };
     const int64_t offset_s = 1 + chance(limits_s[chance(ARRAY_SIZE(limits_s))]);
@@ -50,7 +50,7 @@ static void clock_jumps(void)
 {
     const unsigned host = chance(2) ? any_server() : MANAGER + chance(HOSTS - MANAGER);
 
-    hazard_set_clock(host, any_offset_s());
+    hazard_set_clock(host, hazard_any_offset_s());
     sleep_ms(chance(10000));
     if (chance(2))
         hazard_set_clock(host, 0);
@@ -131,7 +131,7 @@ void hazards_begin(void)
     bricks_share_path = !servers_run_features; /* placement gives each a path of its own */
     for (unsigned host = FIRST_SERVER; host < HOSTS; host++)
         if (chance(12) == 0)
-            hazard_set_clock(host, any_offset_s());
+            hazard_set_clock(host, hazard_any_offset_s());
 }
 
 void (*hazard_choose(void))(void)

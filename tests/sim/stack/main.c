@@ -8,6 +8,7 @@
  *     sim-stack trash FIRST COUNT       the same with the trash, on nearly full disks
  *     sim-stack hazards FIRST COUNT     the same with wrong clocks, addresses and disks
  *     sim-stack pool FIRST COUNT        servers that watch, sideline and repair by themselves
+ *     sim-stack expiry FIRST COUNT      the ages in the trash, under wrong clocks
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios",
  *                                       "dispersed-scenarios", "backlog-scenarios",
@@ -18,6 +19,7 @@
 #include <stdlib.h>
 
 #include "disks.h"
+#include "expiry.h"
 #include "faults.h"
 #include "files.h"
 #include "hazards.h"
@@ -165,6 +167,7 @@ static const struct scenario variants[] = {
     { "trash", trash_run },
     { "hazards", hazards_run },
     { "pool", pool_run },
+    { "expiry", expiry_run },
     { 0 },
 };
 static unsigned runs, failures;

@@ -70,13 +70,14 @@ static const char *junk_name(unsigned number)
     return name;
 }
 
-static int junk_discard(struct app *app)
+int trash_discard(struct app *app)
 {
-    const char *name = junk_name(++file_count);
+    const unsigned number = ++file_count;
+    const char *name = junk_name(number);
     const int written = app_tell(app, junk_write(app, name), "write %s", name);
     const int removed = junk_remove(app, name);
 
-    return written < 0 ? written : removed;
+    return written < 0 ? written : removed < 0 ? removed : (int)number;
 }
 
 void trash_run_churn(void (*before_file)(void))
@@ -86,7 +87,7 @@ void trash_run_churn(void (*before_file)(void))
     for (unsigned left = chance(BURST_FILES_MAX); left > 0; left--) {
         if (chance(4) == 0)
             before_file();
-        if (junk_discard(&app) < 0)
+        if (trash_discard(&app) < 0)
             return;
     }
 }
@@ -105,7 +106,7 @@ void trash_run_verify(void)
     for (unsigned number = 1; number <= file_count; number++)
         junk_remove(&app, junk_name(number)); /* what faults have left */
     for (unsigned i = 0; i < VERIFIED_FILES; i++, disks_sync())
-        must(junk_discard(&app), "write and delete a file beside a full trash");
+        must(trash_discard(&app), "write and delete a file beside a full trash");
     sleep_ms(15000);
     json_auto_t *reply = pool_command(json_pack("{s:s, s:s, s:s+}", "command", "volume-trash",
                                                 "verb", "restore", "path", "/",

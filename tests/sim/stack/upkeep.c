@@ -175,8 +175,8 @@ static void upkeep_main(void *unused)
 
     /* Placement may put a set on any servers, so there is only one. */
     static bool (*const pool_jobs[])(void) = {
-        replace_brick, reset_brick, change_disk, sideline, pool_administer, pool_administer,
-        pool_administer, pool_administer,
+        replace_brick,   reset_brick,     change_disk,     sideline,
+        pool_administer, pool_administer, pool_administer, pool_administer,
     };
 
     (void)unused;

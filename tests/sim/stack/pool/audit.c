@@ -60,7 +60,8 @@ static void repair_audit(const struct volume *volume, unsigned brick)
     struct placement_policy policy;
 
     if (!policy_get(volume, &policy) || policy.repair_after_s == 0)
-        wrong("volume %s is exempt from repair, but loses its brick on host %u", volume->name, host);
+        wrong("volume %s is exempt from repair, but loses its brick on host %u", volume->name,
+              host);
     if (env_now_ns() < hold_until_ns && hazard_clocks_were_right())
         wrong("the brick of %s on host %u is replaced during a hold", volume->name, host);
     if (!since_ns ||

@@ -122,7 +122,8 @@ static void turns_take(void)
 static void damage_leave(void)
 {
     if (chance(4) == 0)
-        admin_run(json_pack("{s:s, s:[s, s]}", "command", "volume-heal", "words", VOLUME, "disable"));
+        admin_run(
+            json_pack("{s:s, s:[s, s]}", "command", "volume-heal", "words", VOLUME, "disable"));
     if (chance(2))
         fault_crash(any_server(), false);
     applications_work();
