@@ -9,6 +9,7 @@
  *     sim-stack hazards FIRST COUNT     the same with wrong clocks, addresses and disks
  *     sim-stack pool FIRST COUNT        servers that watch, sideline and repair by themselves
  *     sim-stack expiry FIRST COUNT      the ages in the trash, under wrong clocks
+ *     sim-stack races FIRST COUNT       clients that race for names, without faults or heal
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios",
  *                                       "dispersed-scenarios", "backlog-scenarios",
@@ -18,6 +19,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "compare.h"
 #include "disks.h"
 #include "expiry.h"
 #include "faults.h"
@@ -37,6 +39,7 @@ enum {
     RUN_LIMIT_S = 1500,
     TREE_COPIES = 3,
     TRASH_BURSTS = 4,
+    RACE_STEPS = 20,
 };
 
 static unsigned faults_left, fault_odds;
@@ -161,14 +164,27 @@ static void hazards_run(void)
     (chance(4) ? random_run : dispersed_run)();
 }
 
+/* Without faults, no race among clients may leave anything to heal. */
+static void races_run(void)
+{
+    static const struct shape shapes[] = { { 1, 3, 0, 0 }, { 2, 3, 0, 0 }, { 1, 3, 1, 0 } };
+
+    client_count = CLIENTS;
+    run_begin(shapes[chance(ARRAY_SIZE(shapes))], false);
+    host_crash(HEALER, false);
+    workload_prepare();
+    workload_race(RACE_STEPS);
+    sleep_ms(1500);
+    run_await_cold();
+    replicas_compare();
+    run_verify_tree(&clients[0]);
+}
+
 static const struct scenario variants[] = {
-    { "dispersed", dispersed_run },
-    { "delegated", delegated_run },
-    { "trash", trash_run },
-    { "hazards", hazards_run },
-    { "pool", pool_run },
-    { "expiry", expiry_run },
-    { 0 },
+    { "dispersed", dispersed_run }, { "delegated", delegated_run },
+    { "trash", trash_run },         { "hazards", hazards_run },
+    { "pool", pool_run },           { "expiry", expiry_run },
+    { "races", races_run },         { 0 },
 };
 static unsigned runs, failures;
 

@@ -239,6 +239,42 @@ void workload_run(struct client_host *client, unsigned steps)
     file_close(worker.file);
 }
 
+/* On so few names, a link often meets the removal of the file's last name. */
+static void link_step(struct app *app)
+{
+    const unsigned name = 1 + chance(2);
+    const int file = name_lookup(app, ROOT, name);
+
+    if (file >= 0 && chance(2))
+        name_link(app, (unsigned)file, ROOT, 3 - name);
+    else if (file >= 0)
+        name_remove(app, ROOT, name);
+    else if (object_count <= VALUES_MAX - OBJECTS_SPARE)
+        file_close(file_create(app, ROOT, name));
+}
+
+static void racer_main(void *arg)
+{
+    struct worker *worker = arg;
+
+    for (unsigned i = 0; i < step_count; i++)
+        (worker->is_for_names ? name_step : link_step)(&worker->app);
+    workers_running--;
+}
+
+void workload_race(unsigned steps)
+{
+    const bool is_for_names = chance(2);
+
+    step_count = steps;
+    for (unsigned i = 0; i < client_count * APPS_PER_CLIENT; i++, workers_running++) {
+        workers[i].app = app_new(&clients[i / APPS_PER_CLIENT]);
+        workers[i].is_for_names = is_for_names;
+        run_later(0, racer_main, &workers[i]);
+    }
+    workload_stop();
+}
+
 static unsigned prepare_file(struct app *app, unsigned dir, unsigned name)
 {
     struct file *file = file_create(app, dir, name);

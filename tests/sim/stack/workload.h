@@ -22,3 +22,5 @@ void workload_start(unsigned steps, void (*hook)(void));
 void workload_stop(void);
 /* One application takes so many steps, and closes its file. */
 void workload_run(struct client_host *client, unsigned steps);
+/* All applications change names at once, without pauses. Waits for them. */
+void workload_race(unsigned steps);
