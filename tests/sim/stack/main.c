@@ -6,6 +6,10 @@
  *     sim-stack dispersed FIRST COUNT   the same on dispersed volumes
  *     sim-stack delegated FIRST COUNT   the same with directory delegation, and copies of trees
  *     sim-stack trash FIRST COUNT       the same with the trash, on nearly full disks
+ *     sim-stack hazards FIRST COUNT     the same with wrong clocks, addresses and disks
+ *     sim-stack pool FIRST COUNT        servers that watch, sideline and repair by themselves
+ *     sim-stack expiry FIRST COUNT      the ages in the trash, under wrong clocks
+ *     sim-stack races FIRST COUNT       clients that race for names, without faults or heal
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios",
  *                                       "dispersed-scenarios", "backlog-scenarios",
@@ -15,10 +19,15 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "compare.h"
 #include "disks.h"
+#include "expiry.h"
 #include "faults.h"
 #include "files.h"
+#include "hazards.h"
 #include "plugins.h"
+#include "pool/pool.h"
+#include "quorum.h"
 #include "scenarios/scenarios.h"
 #include "trash.h"
 #include "trees.h"
@@ -30,6 +39,7 @@ enum {
     RUN_LIMIT_S = 1500,
     TREE_COPIES = 3,
     TRASH_BURSTS = 4,
+    RACE_STEPS = 20,
 };
 
 static unsigned faults_left, fault_odds;
@@ -89,6 +99,8 @@ static void run_one_of(const struct shape *shapes, unsigned count)
     workload_stop();
     faults_left = 0;
     await_quiet();
+    if (has_hazards)
+        quorum_verify();
     if (chance(20) == 0) {
         run_settle();
         upkeep_lose_directory();
@@ -146,11 +158,33 @@ static void trash_run(void)
     (chance(4) ? random_run : dispersed_run)();
 }
 
+static void hazards_run(void)
+{
+    hazards_begin();
+    (chance(4) ? random_run : dispersed_run)();
+}
+
+/* Without faults, no race among clients may leave anything to heal. */
+static void races_run(void)
+{
+    static const struct shape shapes[] = { { 1, 3, 0, 0 }, { 2, 3, 0, 0 }, { 1, 3, 1, 0 } };
+
+    client_count = CLIENTS;
+    run_begin(shapes[chance(ARRAY_SIZE(shapes))], false);
+    host_crash(HEALER, false);
+    workload_prepare();
+    workload_race(RACE_STEPS);
+    sleep_ms(1500);
+    run_await_cold();
+    replicas_compare();
+    run_verify_tree(&clients[0]);
+}
+
 static const struct scenario variants[] = {
-    { "dispersed", dispersed_run },
-    { "delegated", delegated_run },
-    { "trash", trash_run },
-    { 0 },
+    { "dispersed", dispersed_run }, { "delegated", delegated_run },
+    { "trash", trash_run },         { "hazards", hazards_run },
+    { "pool", pool_run },           { "expiry", expiry_run },
+    { "races", races_run },         { 0 },
 };
 static unsigned runs, failures;
 
@@ -160,8 +194,9 @@ static void run_seeds(const struct scenario *scenario, uint64_t first, uint64_t 
         if (seed_run(seed, scenario->run) == 0)
             continue;
         failures++;
-        if (scenario->name)
-            printf("... in the scenario %s\n", scenario->name);
+        world_print_notes();
+        printf("... to repeat it: %s %s%s%llu\n", program_invocation_name, scenario->name ?: "",
+               scenario->name ? " " : "", (unsigned long long)seed);
     }
 }
 

@@ -82,6 +82,12 @@ void plugins_enable(const char *name)
         is_enabled[i] |= strcmp(plugins[i].name, name) == 0;
 }
 
+void plugins_disable(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(plugins); i++)
+        is_enabled[i] &= strcmp(plugins[i].name, name) != 0;
+}
+
 const char *const *plugins_begin(void)
 {
     /* The real disk's free space must not steer a seed. Replica 2 is safe only with a quorum. */
@@ -107,7 +113,7 @@ const char *const *plugins_begin(void)
         for (const char *const *word = plugins[i].options; is_enabled[i] && *word; word++)
             options[count++] = *word;
         if (is_enabled[i])
-            tell("with %s", plugins[i].name);
+            world_note("with %s", plugins[i].name);
         if (is_enabled[i] && plugins[i].begin)
             plugins[i].begin();
     }

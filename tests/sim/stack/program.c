@@ -3,8 +3,12 @@
 
 #include <stdlib.h>
 
+#include "disks.h"
+#include "fop/warm.h"
 #include "mgmt/volgen/volgen.h"
 #include "rpc/command.h"
+
+bool bricks_share_path;
 
 void program_override(struct program *program, const char *glob, const char *key, const char *value)
 {
@@ -19,6 +23,21 @@ static struct graph_config config_of(const struct program *program)
                                   .override_count = program->override_count };
 }
 
+/* The bricks' paths differ only in their last digit. It stays where a path is not a name. */
+static void paths_unify(char *text)
+{
+    static const char *const keys[] = { "volume", "auth", "relay" };
+    const char *path = disk_path(FIRST_SERVER);
+    const size_t stem = strlen(path) - 1;
+
+    for (char *at = text; (at = memmem(at, strlen(at), path, stem)); at += stem) {
+        const char *line = memrchr(text, '\n', (size_t)(at - text)) ?: text;
+        for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+            if (memmem(line, (size_t)(at - line), keys[i], strlen(keys[i])))
+                at[stem] = '_';
+    }
+}
+
 /* NULL: glusterd has no such volfile. */
 static char *fetch(const struct program *program)
 {
@@ -26,6 +45,8 @@ static char *fetch(const struct program *program)
 
     env_sleep(chance(NS_PER_MS));
     int ret = volgen_by_id(*program->config, program->volfile_id, program->kind != NULL, &text);
+    if (ret >= 0 && bricks_share_path)
+        paths_unify(text);
     return ret < 0 ? NULL : text;
 }
 
@@ -72,7 +93,7 @@ static void program_main(void *arg)
     struct graph *graph = NULL;
 
     program->text = fetch(program);
-    program->has_failed = !program->text || (program->prepare && program->prepare() < 0);
+    program->has_failed = !program->text || (program->prepare && program->prepare(program) < 0);
     if (program->has_failed)
         return;
     AUTO(volfile) volfile = parse(program->text);
@@ -97,6 +118,30 @@ void program_start(struct program *program)
     fmutex_init(&program->work);
     follow_init(&program->follow, "follow", renew, program);
     must(sim_start(program->host, "program", program_main, program), "start a program");
+}
+
+static void stop(void *arg)
+{
+    struct program *program = arg;
+
+    follow_end(&program->follow);
+    graph_ending(program->graph);
+    follow_wait(&program->follow);
+    FLOCK(&program->work);
+    struct graph *graph = TAKE(program->graph);
+    (void)!graph_ask(graph, WARM_RECALL_REQUEST, NULL, NULL);
+    graph_stop(graph);
+    graph_fini(graph);
+}
+
+void program_stop(struct program *program)
+{
+    const unsigned life = program->life;
+
+    if (program_await(program) && host_call(program->host, stop, program))
+        sleep_ms(10); /* for the questions that have waited for it */
+    if (program->life == life)
+        program->life = 0;
 }
 
 bool program_exists(const struct program *program)
@@ -147,7 +192,8 @@ static void answer(void *arg)
         ret = follow_refresh(&program->follow, env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S);
     } else if (strcmp(command, "ping") != 0) {
         FLOCK(&program->work);
-        ret = graph_ask(program->graph, command, question->request, reply);
+        ret = program->graph ? graph_ask(program->graph, command, question->request, reply)
+                             : -ENOTCONN;
     }
     question->reply = ret < 0 ? command_error(-1, -ret, "%s: %s", command, strerror(-ret)) : reply;
 }
