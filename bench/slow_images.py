@@ -80,8 +80,8 @@ class Site:
         self.new_servers(3)
         self.pool.restart_as(systems.KINDS[system])
         options = slow_disks.virt_options() | dict(one.split("=", 1) for one in self.test.args.set)
-        if system == "glusterfs":   # its users have its own group's blocks
-            options.pop("features.shard-block-size", None)
+        if system == "mortar":      # as its glusterd chooses for the group
+            options.setdefault("features.shard-block-size", "64GB")
         self.pool.create("v", "replica 3", options, [
             cluster.Brick(self.pool[n], folder + "/b") for n, folder in enumerate(folders)])
         mount = self.pool.mount("v", self.pool.kind, on=self.pool[0])

@@ -26,6 +26,8 @@ enum {
 struct leader_wait *leader_wait_for(struct glusterd *glusterd, const char *subject)
 {
     struct placement_work *work = glusterd->placement;
+    if (!work)
+        return NULL;
     struct leader_wait *wait = work->waits;
 
     while (wait && strcmp(wait->subject, subject) != 0)
