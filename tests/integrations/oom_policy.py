@@ -25,7 +25,7 @@ CALLERS = {
 
 
 def story(test):
-    test.run(["mount", "-t", "tmpfs", "private", "/run"])
+    test.run(["mount", "-t", "tmpfs", "-o", "size=16m", "private", "/run"])
     os.makedirs("/run/systemd/system")
     mocks = pathlib.Path(test.fresh_dir("mocks"))
     for version, is_known in ("252.38-1~deb12u1", False), ("253", True), ("257.4-1.fc42", True):
