@@ -67,7 +67,8 @@ def check_size(test, site, regions, disk=None):
     mount = site.mount(volume)
     names = ["images/" + name for name in ("written", "grown", "cut", "removed", "allocated",
                                            "punched", "untouched")]
-    written, grown, cut, removed, allocated, punched, _ = paths = [f"{mount.dir}/{name}" for name in names]
+    paths = [f"{mount.dir}/{name}" for name in names]
+    written, grown, cut, removed, allocated, punched, _ = paths
     os.mkdir(mount.dir + "/images")
     for path in paths:
         os.mknod(path)
@@ -88,7 +89,8 @@ def check_size(test, site, regions, disk=None):
         os.unlink(removed)
         test.run(["fallocate", f"--offset={regions * REGION}", f"--length={PAGE}", allocated])
         for region, mode in (1, "--punch-hole"), (2, "--zero-range"):
-            test.run(["fallocate", mode, f"--offset={region * REGION}", f"--length={PAGE}", punched])
+            test.run(["fallocate", mode, f"--offset={region * REGION}", f"--length={PAGE}",
+                      punched])
         test.equal(brick.pids(), pids, "the brick's process")
         brick.kill()
         test.await_true(lambda: not harness.errno_of(os.chmod, written, 0o600), "it serves again")
