@@ -41,8 +41,7 @@ uint64_t shard_commit_begin(struct shard_op *op, const struct shard_request *req
 {
     const struct writev_args *write = request->args;
     struct shard_commits *commits = &op->file->commits;
-    const bool may_carry = op->warms && request->fop == FOP_WRITEV && request->index > 0 &&
-                           !(write->flags & O_DSYNC);
+    const bool may_carry = op->warms && request->fop == FOP_WRITEV && !(write->flags & O_DSYNC);
 
     HOLD(&op->shard->mutex);
     const bool is_lone = commits->running++ == 0 && commits->begun == commits->flushed;
@@ -63,17 +62,31 @@ void shard_commit_end(struct shard_op *op, uint64_t synced_ticket, uint64_t inde
     commits->synced_index = index;
 }
 
-/* A flush that has the base file to sync waits for a disk anyway. */
-static void commit_count(struct shard_op *op, bool needs_base)
+/* needs_more: than the sync of one write, so the flush waits for a disk anyway. Returns the ticket
+ * of a write to the base file that has carried its sync, or 0. */
+static uint64_t commit_count(struct shard_op *op, bool needs_more)
 {
     struct shard_commits *commits = &op->file->commits;
 
     HOLD(&op->shard->mutex);
-    if (needs_base || commits->begun - commits->flushed > 1)
+    if (needs_more || commits->begun - commits->flushed > 1)
         commits->streak = 0;
     else if (commits->begun > commits->flushed && commits->streak < STREAK_MIN)
         commits->streak++;
     commits->flushed = commits->begun;
+    return !needs_more && commits->synced_index == 0 ? commits->carrier : 0;
+}
+
+static bool is_latest_change(const struct shard_op *op, uint64_t ticket)
+{
+    HOLD(&op->shard->mutex);
+    return ticket && ticket == op->file->commits.begun;
+}
+
+static void carrier_forget(struct shard_op *op)
+{
+    HOLD(&op->shard->mutex);
+    op->file->commits.carrier = 0;
 }
 
 /* Replicate then sends no request, but still reports what has been lost earlier. */
@@ -259,6 +272,7 @@ static int sync_foreign(struct shard_op *op)
     if (ret < 0 || seen == file->foreign_synced)
         return ret;
     file->base_is_dirty = true;
+    carrier_forget(op);
     ret = sync_all_blocks(op, shard_last_index(stat.size, file->block_size));
     if (ret == 0)
         file->foreign_synced = seen;
@@ -266,7 +280,7 @@ static int sync_foreign(struct shard_op *op)
 }
 
 static int sync_base(struct shard_op *op, const struct fsync_args *in, struct fsync_reply *out,
-                     bool has_synced_blocks)
+                     bool has_synced_blocks, uint64_t carrier)
 {
     bool has_data = atomic_exchange(&op->file->base_is_dirty, false);
     bool has_size = atomic_exchange(&op->file->size_is_dirty, false);
@@ -275,6 +289,8 @@ static int sync_base(struct shard_op *op, const struct fsync_args *in, struct fs
     args.datasync = in->datasync && !has_size; /* fdatasync does not cover an xattr */
     if (args.datasync && !has_data && has_synced_blocks)
         return 0;
+    if (args.datasync && is_latest_change(op, carrier)) /* after base_is_dirty has been cleared */
+        args.xdata = op->shard->synced_notice;
     int ret = shard_forward(op, FOP_FSYNC, &args, out);
     if (ret < 0)
         op->file->size_is_dirty = true;
@@ -298,7 +314,7 @@ static void base_sync_run(void *arg)
 {
     struct base_sync *sync = arg;
 
-    sync->ret = sync_base(&sync->op, sync->in, sync->out, false);
+    sync->ret = sync_base(&sync->op, sync->in, sync->out, false, 0);
 }
 
 /* Either may reach its disk first without a sync too, so their order does not matter. */
@@ -309,16 +325,18 @@ static int sync_blocks_and_base(struct shard_op *op, const struct fsync_args *in
     struct base_sync base = { *op, in, out, 0 };
     struct fgroup group;
 
-    commit_count(op, needs_base);
+    const bool needs_both = needs_base && has_dirty_blocks(op);
+    const uint64_t carrier = commit_count(op, needs_both || !in->datasync ||
+                                                  op->file->size_is_dirty);
     fgroup_init(&group, 0);
-    const bool is_beside = needs_base && has_dirty_blocks(op) &&
+    const bool is_beside = needs_both &&
                            fgroup_start(&group, "shard-sync", base_sync_run, &base) >= 0;
     const int ret = sync_blocks(op);
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
     if (ret < 0 && base.ret == -EIO) /* it is reported only once */
         op->file->sync_error = base.ret;
-    return ret < 0 ? ret : is_beside ? base.ret : sync_base(op, in, out, ret > 0);
+    return ret < 0 ? ret : is_beside ? base.ret : sync_base(op, in, out, ret > 0, carrier);
 }
 
 void shard_note_reliance(struct shard_op *op, struct shard_reliance reliance)

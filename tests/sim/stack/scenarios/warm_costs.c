@@ -301,12 +301,13 @@ static void a_full_fsync_syncs_the_block_and_the_base_file_once_and_together(voi
 static void a_commit_takes_one_round_trip_while_writes_and_flushes_alternate(void)
 {
     struct guest *guest = guest_begin_warm(replica_3, BLOCKS);
+    const unsigned block = world_seed % 2;
     unsigned quick = 0;
 
     links_slow_down();
     for (unsigned commit = 0; commit < 100; commit++) {
         const uint64_t began_ns = env_now_ns();
-        guest_write(guest, 1);
+        guest_write(guest, block);
         must(guest_sync(guest), "sync");
         quick += trips_since(began_ns) == 1;
     }
@@ -314,14 +315,14 @@ static void a_commit_takes_one_round_trip_while_writes_and_flushes_alternate(voi
     for (unsigned round = 0; round < 2; round++) {
         counting_begin();
         for (unsigned write = 0; write < 8; write++)
-            guest_write(guest, 1);
+            guest_write(guest, block);
         must(guest_sync(guest), "sync");
         at_most(served[FOP_FSYNC], (round == 0 ? 2 : 1) * 3, "syncs for eight writes and a flush");
     }
     guest_verify(guest);
 }
 
-/* A block of 4 GiB weighs as much as 64 of the usual size. */
+/* A block of 4 GiB has the greatest weight. */
 static void a_power_cut_leaves_no_more_than_the_limits(void)
 {
     enum {

@@ -258,7 +258,7 @@ static void a_power_cut_keeps_every_commit(void)
 {
     static bool is_over;
     struct guest *guest = guest_begin_warm(replica_3, BLOCKS);
-    const unsigned block = 1 + chance(BLOCKS - 1);
+    const unsigned block = chance(2) * chance(BLOCKS);
 
     for (unsigned left = 5 + chance(10); !is_over; left--) {
         if (left == 0)
