@@ -323,11 +323,11 @@ static int sync_blocks_and_base(struct shard_op *op, const struct fsync_args *in
 {
     const bool needs_base = !in->datasync || op->file->base_is_dirty || op->file->size_is_dirty;
     struct base_sync base = { *op, in, out, 0 };
+    const bool needs_both = needs_base && has_dirty_blocks(op);
+    const bool needs_more = needs_both || !in->datasync || op->file->size_is_dirty;
+    const uint64_t carrier = commit_count(op, needs_more);
     struct fgroup group;
 
-    const bool needs_both = needs_base && has_dirty_blocks(op);
-    const uint64_t carrier = commit_count(op, needs_both || !in->datasync ||
-                                                  op->file->size_is_dirty);
     fgroup_init(&group, 0);
     const bool is_beside = needs_both &&
                            fgroup_start(&group, "shard-sync", base_sync_run, &base) >= 0;
