@@ -121,7 +121,9 @@ class Site:
         is_rbd = isinstance(image, images.RbdImage)
         image.run(["sh", "-ec", f"rbd rm --no-progress image; rbd create --size {IMAGE_MIB}M image"
                    if is_rbd else f"rm -f image; truncate -s {IMAGE_MIB}M image; sync image"])
-        with self.disks.latency(ms):
+        # A guest keeps its image open, and the bricks forget the busy regions of a closed one.
+        held = os.devnull if is_rbd else image.directory + "/image"
+        with open(held, "r+b"), self.disks.latency(ms):
             for row, job in LOADS.items():
                 if re.search(self.test.args.only, row):
                     time.sleep(2 * (row == OVERWRITING))
