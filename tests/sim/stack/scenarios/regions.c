@@ -236,6 +236,20 @@ static void a_new_image_has_a_map_at_once(void)
     verify_partial(guest, 1);
 }
 
+/* Its map has all regions, but the records of the others know better. */
+static void a_dead_server_alone_costs_only_the_changed_ranges(void)
+{
+    large_blocks_begin();
+    struct guest *guest = guest_idle(NAME_A, world_seed % 2 ? REGIONS : 10 * REGIONS);
+
+    guest_write_all(guest);
+    must(guest_sync(guest), "sync");
+    crash_brick(STALE_BRICK);
+    guest_write(guest, 1);
+    must(guest_sync(guest), "sync");
+    verify_partial(guest, 1);
+}
+
 static void an_image_that_grows_gets_a_map(void)
 {
     large_blocks_begin();
@@ -462,6 +476,7 @@ const struct scenario region_scenarios[] = {
     { "region-intents", the_intents_of_a_killed_brick_name_only_regions },
     { "region-restore", a_restore_that_never_syncs_costs_its_last_minutes },
     { "region-new-image", a_new_image_has_a_map_at_once },
+    { "region-dead-server", a_dead_server_alone_costs_only_the_changed_ranges },
     { "region-growth", an_image_that_grows_gets_a_map },
     { "region-steps", a_power_cut_at_each_step_leaves_equal_replicas },
     { "region-power", a_power_cut_at_any_time_leaves_equal_replicas },

@@ -12,6 +12,7 @@ enum {
 
 /* What the records say together. */
 struct evidence {
+    bool uses_maps; /* otherwise a brick that has only a region map has lost its record */
     brick_set recorded;
     uint64_t floor;
     int64_t mtime_s;
@@ -68,7 +69,8 @@ static int records_gather(struct heal *heal, struct range_map *changed, struct e
         const int ret = range_record_get(heal_reply(heal, i)->xattrop.xdata, &record);
         if (ret == -EIO)
             return ret;
-        if (ret < 0)
+        if (ret < 0 || (!evidence->uses_maps &&
+                        dict_get(heal_reply(heal, i)->xattrop.xdata, RANGES_COARSE_KEY)))
             continue;
         evidence->recorded |= BRICK_BIT(i);
         evidence->floor = MIN(evidence->floor, record.floor);
@@ -96,14 +98,14 @@ static bool has_older_copy(const struct heal *heal, const struct evidence *evide
 }
 
 static enum heal_scope scope_by_records(struct heal *heal, const struct heal_verdict *verdict,
-                                        struct range_map *changed)
+                                        bool uses_maps, struct range_map *changed)
 {
     const struct heal_marks *marks = &verdict->marks;
     const brick_set dirty = heal_dirty(marks), accusers = accusers_of(heal, marks);
-    struct evidence evidence = { .floor = UINT64_MAX, .mtime_s = INT64_MAX };
+    struct evidence evidence = { uses_maps, .floor = UINT64_MAX, .mtime_s = INT64_MAX };
     const bool has_checksums = replicate_of(heal->cluster)->has_checksums;
 
-    if (has_checksums)
+    if (has_checksums && !uses_maps)
         changed->shift = RANGES_REGION_SHIFT;
     const int ret = records_gather(heal, changed, &evidence);
     if (ret < 0)
@@ -128,6 +130,19 @@ static enum heal_scope scope_by_records(struct heal *heal, const struct heal_ver
     return has_older_copy(heal, &evidence, dirty) ? SCOPE_NEW_COPY : SCOPE_RECORDED;
 }
 
+/* A map has every region that was in use, so it is the second choice. What the first attempt has
+ * added to `changed` is part of what the second one adds. */
+static enum heal_scope scope_by_records_or_maps(struct heal *heal,
+                                                const struct heal_verdict *verdict,
+                                                struct range_map *changed)
+{
+    const enum heal_scope scope = scope_by_records(heal, verdict, false, changed);
+
+    if (scope == SCOPE_RECORDED || heal_stat(heal, verdict->source)->size <= RANGES_REGION_BYTES)
+        return scope;
+    return scope_by_records(heal, verdict, true, changed);
+}
+
 int heal_find_ranges(struct heal *heal, const struct heal_verdict *verdict,
                      struct range_map *changed)
 {
@@ -140,7 +155,7 @@ int heal_find_ranges(struct heal *heal, const struct heal_verdict *verdict,
     }
     enum heal_scope scope = scope_by_marks(heal, verdict);
     if (scope == SCOPE_RECORDED)
-        scope = scope_by_records(heal, verdict, changed);
+        scope = scope_by_records_or_maps(heal, verdict, changed);
     heal_scope_count(heal, HEAL_OF_DATA, scope);
     if (scope != SCOPE_RECORDED)
         return heal_ask_ranges(heal, heal->cluster->data_bricks & heal->mortar, RANGES_FORGET);

@@ -564,5 +564,7 @@ int regions_answer(struct posix *posix, const struct marked_file *file, struct d
         return 0;
     region_map_to_record(&map, &record);
     range_record_write(&w, &record);
-    return writer_ok(&w) ? dict_set_bytes(reply, RANGES_KEY, w.data, (uint32_t)w.used) : -ENOMEM;
+    if (!writer_ok(&w) || dict_set_int(reply, RANGES_COARSE_KEY, 1) < 0)
+        return -ENOMEM;
+    return dict_set_bytes(reply, RANGES_KEY, w.data, (uint32_t)w.used);
 }
