@@ -118,6 +118,11 @@ bool env_local_is_quiet(int channel)
     return poll(&event, 1, 0) == 0;
 }
 
+bool env_is_hung_up(int fd)
+{
+    return poll(&(struct pollfd){ .fd = fd }, 1, 0) > 0;
+}
+
 int env_reopen(int fd, int flags)
 {
     char path[32];

@@ -23,6 +23,8 @@ must_check int env_local_send(int channel, const void *data, size_t bytes, int f
 ssize_t env_local_receive(int channel, void *data, size_t bytes, int *ret_fd) nowait;
 /* Whether the peer is still connected and no packet is waiting. */
 bool env_local_is_quiet(int channel) nowait;
+/* Whether poll(2) reports an error or a hang-up. */
+bool env_is_hung_up(int fd) nowait;
 
 /* Opens the file of fd again, as a new open file description. */
 must_check int env_reopen(int fd, int flags);

@@ -5,6 +5,7 @@ import errno
 import os
 import re
 import shutil
+import signal
 import socket
 import stat
 import sys
@@ -67,6 +68,20 @@ def fuseblk_keeps_the_source_and_netdev(test, target):
         shown = test.run(["findmnt", "--mtab", "-nro", "SOURCE,OPTIONS", target]).text.split()
         test.equal((shown[0], "_netdev" in shown[1].split(",")), (source, True), "the mount table")
         test.run(["umount", target])
+
+
+def an_ending_mount_leaves_its_successor_alone(test, target):
+    """The new mount gets the device number of the old one, whose process ends late."""
+    fstab("srv:/v", target)
+    test.run(["mount", target])
+    former = process_of(test, target)
+    os.kill(former, signal.SIGSTOP)
+    test.run(["umount", "-ic", target])
+    test.run(["mount", target])
+    os.kill(former, signal.SIGCONT)
+    test.await_true(lambda: not os.path.exists(f"/proc/{former}/fd/0"), "the former process ends")
+    test.equal(mounted(test, target, "SOURCE"), "srv:/v", "the new mount")
+    test.run(["umount", target])
 
 
 def the_callers_environment_changes_nothing(test, target):
@@ -208,6 +223,7 @@ def story(test):
     for case in (remount_changes_the_flags, options_without_effect_say_so,
                  remount_names_only_options_that_differ, mount_replaces_a_dead_mount,
                  it_detaches_no_mount_below_that, fuseblk_keeps_the_source_and_netdev,
+                 an_ending_mount_leaves_its_successor_alone,
                  the_callers_environment_changes_nothing,
                  the_oom_score_is_lowered_unless_it_was_chosen, a_user_mounts_and_unmounts):
         with test.step(case.__name__, limit=300):

@@ -172,7 +172,7 @@ const char *fuse_transport(const struct fuse *fuse)
 struct unmount { /* outlives its waiter: a plain umount(2) may hang */
     struct fuse *fuse;
     char *mountpoint;
-    uint64_t dev;
+    struct own_mount own;
     bool force;
     int ret;
     bool done, abandoned;
@@ -182,7 +182,7 @@ static void unmount_job(void *arg)
 {
     struct unmount *job = arg;
 
-    job->ret = mount_undo(job->mountpoint, job->dev, job->force);
+    job->ret = mount_undo(&job->own, job->force);
 }
 
 static void unmount_free(struct unmount *job)
@@ -212,9 +212,8 @@ static struct unmount *unmount_new(struct fuse *fuse, bool force)
     struct unmount *job = calloc(1, sizeof(*job));
     if (!job)
         return NULL;
-    *job = (struct unmount){
-        .fuse = fuse, .dev = fuse->mount_dev, .force = force, .mountpoint = strdup(fuse->mountpoint)
-    };
+    *job = (struct unmount){ .fuse = fuse, .own = fuse_own_mount(fuse), .force = force };
+    job->own.path = job->mountpoint = strdup(fuse->mountpoint);
     if (!job->mountpoint || fiber_start("fuse unmount", unmount_fiber, job) < 0) {
         unmount_free(job);
         return NULL;

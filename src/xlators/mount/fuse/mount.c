@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "core/env_local.h"
 #include "core/env_loop.h"
 #include "xlators/mount/fuse/fuse_wire.h"
 #include "xlators/mount/fuse/process/death.h"
@@ -338,6 +339,13 @@ int mount_clone(int fd)
  * such a call, the kernel would wait for this thread, it for an answer of the dead daemon, and the
  * connection would stay open as long as the thread has it. The child has not. */
 
+/* Once a mount is gone, the kernel gives its device number to the next one. It has ended the
+ * connection by then, so a number that was read before this returns true was still ours. */
+static bool is_connected(const struct own_mount *own)
+{
+    return own->connection >= 0 && !env_is_hung_up(own->connection);
+}
+
 /* After fork: system calls only. */
 static _Noreturn void unmount_in_child(const char *mountpoint, bool force)
 {
@@ -353,26 +361,26 @@ static _Noreturn void unmount_in_child(const char *mountpoint, bool force)
     _exit(0);
 }
 
-static bool is_mounted(const char *mountpoint, uint64_t dev)
+static bool is_mounted(const struct own_mount *own)
 {
     uint64_t now;
-    return mount_dev(mountpoint, &now) == 0 && now == dev;
+    return mount_dev(own->path, &now) == 0 && now == own->dev && is_connected(own);
 }
 
-int mount_undo(const char *mountpoint, uint64_t dev, bool force)
+int mount_undo(const struct own_mount *own, bool force)
 {
-    if (!is_mounted(mountpoint, dev))
+    if (!is_mounted(own))
         return 0; /* somebody has unmounted it: what is there now is another's */
     if (geteuid() != 0)
-        return fusermount_unmount(mountpoint, force) < 0 ? -EBUSY : 0;
+        return fusermount_unmount(own->path, force) < 0 ? -EBUSY : 0;
     pid_t child = fork();
     if (child < 0)
         return -errno;
     if (child == 0)
-        unmount_in_child(mountpoint, force);
+        unmount_in_child(own->path, force);
     while (waitpid(child, NULL, 0) < 0 && errno == EINTR)
         ;
-    return is_mounted(mountpoint, dev) ? -EBUSY : 0;
+    return is_mounted(own) ? -EBUSY : 0;
 }
 
 /* After fork: system calls only. A remount that changes nothing forgets all the same. */
@@ -384,15 +392,15 @@ static _Noreturn void forget_in_child(const char *mountpoint)
     _exit(ret < 0 ? errno : 0);
 }
 
-int mount_forget_unused(const char *mountpoint, uint64_t dev)
+int mount_forget_unused(const struct own_mount *own)
 {
-    if (!is_mounted(mountpoint, dev))
+    if (!is_mounted(own))
         return 0; /* what is there now is another's */
     pid_t child = fork();
     if (child < 0)
         return -errno;
     if (child == 0)
-        forget_in_child(mountpoint);
+        forget_in_child(own->path);
     return child_await(child);
 }
 
@@ -417,12 +425,12 @@ static _Noreturn void stat_in_child(const char *mountpoint, uint64_t nodeid, uin
     _exit(ret < 0 ? errno : 0);
 }
 
-int mount_stat_node(const char *mountpoint, uint64_t dev, uint64_t nodeid, uint32_t generation)
+int mount_stat_node(const struct own_mount *own, uint64_t nodeid, uint32_t generation)
 {
-    if (!is_mounted(mountpoint, dev))
+    if (!is_mounted(own))
         return -ENOENT;
     const pid_t child = fork();
     if (child == 0)
-        stat_in_child(mountpoint, nodeid, generation);
+        stat_in_child(own->path, nodeid, generation);
     return child < 0 ? -errno : child_await(child);
 }

@@ -25,17 +25,22 @@ must_check int mount_do(struct mount_request *request);
 /* One more descriptor of the same connection. */
 must_check int mount_clone(int fd);
 
+struct own_mount { /* what tells this process's mount from another at the same place */
+    const char *path;
+    uint64_t dev;
+    int connection;
+};
+
 /* Writes back what the kernel holds, and unmounts. 0: it is gone, or was. -EBUSY: it is in use.
  * force: requests in flight are given up, nothing is written back, the tree is detached. */
-must_check int mount_undo(const char *mountpoint, uint64_t dev, bool force);
+must_check int mount_undo(const struct own_mount *own, bool force);
 
 /* The kernel forgets all files of that mount that nobody uses, on Linux 5.2 and later. Waits until
  * data is written back. */
-must_check int mount_forget_unused(const char *mountpoint, uint64_t dev);
+must_check int mount_forget_unused(const struct own_mount *own);
 
 /* Makes the kernel fetch the attributes of an inode that it knows. Only root can. */
-must_check int mount_stat_node(const char *mountpoint, uint64_t dev, uint64_t nodeid,
-                               uint32_t generation);
+must_check int mount_stat_node(const struct own_mount *own, uint64_t nodeid, uint32_t generation);
 
 /* Words of mount(8) in options: those that are flags of mount(2) go to *flags, what is for mount(8)
  * alone is dropped, the rest is appended to data (comma before each). -E2BIG: data is too small. */

@@ -173,7 +173,8 @@ struct forgetting_all {
 static void forget_all_hop(void *arg)
 {
     struct forgetting_all *frame = arg;
-    frame->ret = mount_forget_unused(frame->fuse->mountpoint, frame->fuse->mount_dev);
+    const struct own_mount own = fuse_own_mount(frame->fuse);
+    frame->ret = mount_forget_unused(&own);
 }
 
 int kernel_forget_unused(struct fuse *fuse)

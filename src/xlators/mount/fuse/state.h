@@ -19,6 +19,7 @@
 #include "xlators/mount/fuse/fuse_wire.h"
 #include "xlators/mount/fuse/groups.h"
 #include "xlators/mount/fuse/handover/ids.h"
+#include "xlators/mount/fuse/mount.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/removed.h"
 #include "xlators/mount/fuse/sync/changes.h"
@@ -244,6 +245,13 @@ bool fuse_fiber_is_alone(struct fuse *fuse) nowait;
  * pause, in ns, or 0: that was the last time. */
 typedef uint64_t fuse_chore_fn(struct fuse *fuse);
 must_check int fuse_chore_start(struct fuse *fuse, const char *name, fuse_chore_fn *fn);
+
+static inline struct own_mount fuse_own_mount(const struct fuse *fuse)
+{
+    return (struct own_mount){ .path = fuse->mountpoint,
+                               .dev = fuse->mount_dev,
+                               .connection = fuse->device_count ? fuse->devices[0].fd : -1 };
+}
 
 /* The child: all operations go there. */
 static inline struct xlator *fuse_child(const struct fuse *fuse)

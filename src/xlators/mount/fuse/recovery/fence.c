@@ -47,8 +47,8 @@ static void announce_hop(void *arg)
     uint32_t generation;
 
     memcpy(&generation, &job->inode->gfid, sizeof(generation)); /* as in entry_out_fill */
-    job->ret = mount_stat_node(job->fuse->mountpoint, job->fuse->mount_dev,
-                               inode_nodeid(job->inode), generation);
+    const struct own_mount own = fuse_own_mount(job->fuse);
+    job->ret = mount_stat_node(&own, inode_nodeid(job->inode), generation);
 }
 
 void fence_announce(struct fuse *fuse, struct inode *inode)
