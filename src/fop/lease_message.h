@@ -33,6 +33,7 @@ enum {
 enum {
     /* Beside enum bypass: the kernel lets this open map a file that is already in passthrough. */
     RIGHT_MAPPED = 8,
+    RIGHTS_LOCK_FILE = 4, /* pinned, and nothing else: the mount has a lock on the file */
     RIGHTS_KNOWN = 15,
 };
 

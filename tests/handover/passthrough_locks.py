@@ -58,7 +58,7 @@ class Scene:
         return self.pool[0].try_gluster("health", "--json").text
 
     def await_bar(self):
-        test, named = self.test, f"process {self.holder.process.pid} has gfid"
+        test, named = self.test, f"process {self.holder.process.pid} blocks gfid"
         test.await_true(lambda: self.waiter.poll() is not None or named in self.health(), "the bar",
                         LIMIT_S)
         test.check("LOCKS_BARRED" in self.pool[0].try_gluster("health", "--json").text, "its code")
@@ -101,6 +101,12 @@ def the_mount_is_killed_with_its_guard(test, scene):
     test.run(["umount", "-il", scene.mount.dir])    # the dead mount would keep the file
 
 
+def the_mount_crashes(_, scene):
+    cluster.kill(scene.mount.processes())
+    scene.await_bar()
+    os.statvfs(scene.mount.dir)
+
+
 def the_recovery_is_slow(test, scene):
     """A reader keeps the file in passthrough after the holder has ended."""
     reader = scene.bystander
@@ -141,19 +147,32 @@ def the_brick_restarts_while_the_mount_is_stopped(_, scene):
     scene.check_others_are_free()
 
 
-def a_job_under_a_lock_file_ends_with_the_mount(test, pool):
+class JobScene(Scene):
+    """The holder writes one file, and has its lock on another that it only reads."""
+
+    locks_first = False
+
+    def writer(self, name, *lines):
+        if not lines:
+            return moving.Program(self.test)
+        lock = (f"lock = os.open('{self.mount.dir}/{name}', os.O_RDONLY | os.O_CREAT)",
+                "fcntl.flock(lock, fcntl.LOCK_EX)")
+        data = (f"fd = os.open('{self.mount.dir}/{name}.plain', os.O_RDWR | os.O_CREAT)",
+                "memory = bytearray(3)")
+        return moving.Program(self.test, *(lock + data if self.locks_first else data + lock))
+
+
+class LockedJobScene(JobScene):
+    locks_first = True
+
+
+def a_lock_file_ends_with_a_mount_that_has_no_writers(test, pool, remote):
     mount = moving.Mount(pool, pool[0])
-    job, bystander = (moving.Program(
-        test, f"fd = os.open('{mount.dir}/{name}', os.O_RDWR | os.O_CREAT)", prefix=prefix)
-        for name, prefix in (("job", ["flock", mount.dir / "job.lock"]), ("bystander", [])))
-    write = "os.pwrite(fd, b'new', 0)"
-    test.equal([one.errno_of(write) for one in (job, bystander)], [0, 0], "their writes")
+    job = moving.Program(test, f"os.close(os.open('{mount.dir}/idle', os.O_RDWR | os.O_CREAT))",
+                         f"fd = os.open('{mount.dir}/idle', os.O_RDONLY)", TRY_LOCK)
     os.kill(mount.processes()[0], signal.SIGTERM)
-    test.await_true(lambda: not mount.processes(), "the mount ends", LIMIT_S)
-    test.equal([one.errno_of(write) for one in (job, bystander)], [errno.ENOTCONN, 0],
-               "only the bystander is in passthrough")
+    test.run(["flock", "-w", str(LIMIT_S), f"{remote.dir}/idle", "true"])
     job.end()
-    bystander.end()
     test.run(["umount", "-il", mount.dir], ok=None)
 
 
@@ -168,8 +187,15 @@ def story(test):
             scene = Scene(test, pool, brick, remote, case.__name__)
             case(test, scene)
             scene.end()
-    with test.step("a job under a lock file", limit=300):
-        a_job_under_a_lock_file_ends_with_the_mount(test, pool)
+    for kind, case in ((JobScene, the_mount_is_terminated), (JobScene, the_mount_crashes),
+                       (LockedJobScene, the_mount_is_killed_with_its_guard),
+                       (LockedJobScene, the_brick_restarts_while_the_mount_is_stopped)):
+        with test.step(f"{case.__name__}, with a lock file", limit=300):
+            scene = kind(test, pool, brick, remote, f"{case.__name__}.lock")
+            case(test, scene)
+            scene.end()
+    with test.step("a lock file without writers", limit=300):
+        a_lock_file_ends_with_a_mount_that_has_no_writers(test, pool, remote)
 
 
 harness.main(story, __doc__, leases=True)

@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "core/env.h"
+#include "fop/lease_message.h"
 
 #define POLL_NS (10 * NS_PER_MS)
 #define PINNED_WAIT_NS NS_PER_S
@@ -13,14 +14,35 @@ static LIST_HEAD(, lease_entry) entries; /* newest first */
 static _Atomic uint64_t writers_ended;
 static _Atomic unsigned bar_count;
 
-static bool is_barring(const struct lease_entry *entry)
+static bool is_lock_file(const struct lease_entry *entry)
 {
-    return entry->bar == BAR_LOST || entry->has_refused;
+    return entry->rights == RIGHTS_LOCK_FILE;
+}
+
+bool lease_rights_can_bar(unsigned rights)
+{
+    return rights == RIGHTS_LOCK_FILE || ((rights & BYPASS_PINNED) && (rights & BYPASS_WRITE));
 }
 
 static bool can_bar(const struct lease_entry *entry)
 {
-    return (entry->rights & BYPASS_PINNED) && (entry->rights & BYPASS_WRITE) && !entry->is_unused;
+    return lease_rights_can_bar(entry->rights) && !entry->is_unused;
+}
+
+/* The lease whose writes the bar waits for: its own, or for a lock file any of its mount. */
+static const struct lease_entry *writer_of_locked(const struct lease_entry *entry)
+{
+    if (!is_lock_file(entry))
+        return entry;
+    for (const struct lease_entry *at = LIST_FIRST(&entries); at; at = LIST_NEXT(at, link))
+        if (at->token == entry->token && !is_lock_file(at) && can_bar(at))
+            return at;
+    return NULL;
+}
+
+static bool is_barring(const struct lease_entry *entry)
+{
+    return (entry->bar == BAR_LOST || entry->has_refused) && writer_of_locked(entry);
 }
 
 static void bar_set_locked(struct lease_entry *entry, enum lease_bar bar)
@@ -39,7 +61,8 @@ static void unused_note_locked(struct lease_entry *entry)
 
 static bool matches(const struct lease_entry *entry, const struct lease_filter *filter)
 {
-    return (!filter->inode || entry->inode == filter->inode) &&
+    return (filter->with_lock_files || !is_lock_file(entry)) &&
+           (!filter->inode || entry->inode == filter->inode) &&
            (!filter->gfid || gfid_equal(&entry->inode->gfid, filter->gfid)) &&
            (!filter->holder || entry->holder == filter->holder) &&
            (!filter->holder_pid || entry->holder_pid == *filter->holder_pid) &&
@@ -54,7 +77,7 @@ static bool matches(const struct lease_entry *entry, const struct lease_filter *
 
 void lease_table_add(struct lease_entry *entry)
 {
-    assert(entry->rights & (BYPASS_READ | BYPASS_WRITE));
+    assert((entry->rights & (BYPASS_READ | BYPASS_WRITE)) || is_lock_file(entry));
     assert(entry->bar == BAR_NONE || can_bar(entry));
     HOLD(&mutex);
     bar_count += entry->bar != BAR_NONE;
@@ -127,6 +150,12 @@ bool lease_table_is_unused(const struct lease_entry *entry)
     return entry->is_unused;
 }
 
+bool lease_table_lock_file_matters(const struct lease_entry *entry)
+{
+    HOLD(&mutex);
+    return !entry->is_unused && writer_of_locked(entry);
+}
+
 /* --- bars ------------------------------------------------------------------------------------- */
 
 static bool session_parse(const char *text, gfid_t *ret_session)
@@ -137,7 +166,7 @@ static bool session_parse(const char *text, gfid_t *ret_session)
 void lease_table_bar(const char *session, const struct inode *inode)
 {
     gfid_t id;
-    const struct lease_filter filter = { .inode = inode, .session = &id };
+    const struct lease_filter filter = { .inode = inode, .session = &id, .with_lock_files = true };
 
     if (!session_parse(session, &id))
         return;
@@ -165,7 +194,9 @@ void lease_table_note_unlocked(const gfid_t *session, uint32_t token, const gfid
     for (struct lease_entry *at = LIST_FIRST(&entries); at; at = LIST_NEXT(at, link)) {
         if (!token || at->token != token || !gfid_equal(&at->inode->gfid, gfid))
             continue;
-        if (gfid_equal(&at->session, session))
+        if (is_lock_file(at))
+            at->holder = NULL;
+        if (gfid_equal(&at->session, session) && !is_lock_file(at))
             bar_set_locked(at, BAR_NONE);
         else
             unused_note_locked(at);
@@ -179,9 +210,12 @@ bool lease_table_refuses_lock(const struct inode *inode, int32_t *ret_opener_pid
         return false;
     HOLD(&mutex);
     for (struct lease_entry *at = LIST_FIRST(&entries); at; at = LIST_NEXT(at, link)) {
-        if (at->inode != inode || at->bar == BAR_NONE)
+        const struct lease_entry *writer = at->inode == inode && at->bar != BAR_NONE
+                                               ? writer_of_locked(at)
+                                               : NULL;
+        if (!writer)
             continue;
-        *ret_opener_pid = at->opener_pid;
+        *ret_opener_pid = writer->opener_pid;
         *ret_is_first = !at->has_refused;
         at->has_refused = true;
         return true;
@@ -289,7 +323,7 @@ unsigned lease_table_list(const struct lease_filter *filter, struct lease_info *
                 .gfid = entry->inode->gfid,
                 .rights = entry->rights,
                 .holder_pid = entry->holder_pid,
-                .opener_pid = entry->opener_pid,
+                .opener_pid = (writer_of_locked(entry) ?: entry)->opener_pid,
                 .is_recalled = entry->is_recalled,
                 .has_holder = entry->holder != NULL,
                 .is_barring = is_barring(entry),

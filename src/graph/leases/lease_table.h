@@ -8,7 +8,8 @@
  * The grantor owns each entry. Holders and everybody else refer to entries only by value.
  *
  * Nobody can stop a program that writes in passthrough. So if its session loses a lock on the file,
- * the lease *bars* the file: features/locks grants no lock on it until the lease is out of use. */
+ * the lease *bars* the file: features/locks grants no lock on it until the lease is out of use.
+ * The lease of a *lock file* gives no access, and bars it while its mount has such writers. */
 #pragma once
 
 #include "graph/bypass.h"
@@ -47,7 +48,8 @@ struct lease_filter {
     const gfid_t *session, *except_session;
     unsigned rights; /* any of these */
     bool is_pinned, is_for_root;
-    bool is_barring; /* for good, or it has refused a lock */
+    bool with_lock_files; /* unlike the others, it adds matches */
+    bool is_barring;      /* for good, or it has refused a lock */
 };
 
 /* A copy of an entry, for reports. */
@@ -75,6 +77,10 @@ void lease_table_note_process(const gfid_t *session, int32_t pid) nowait;
 void lease_table_note_unused(struct lease_entry *entry) nowait;
 bool lease_table_is_unused(const struct lease_entry *entry) nowait;
 
+/* Whether its mount may still have a lock on the file, and can write any file in passthrough. */
+bool lease_table_lock_file_matters(const struct lease_entry *entry) nowait;
+
+bool lease_rights_can_bar(unsigned rights) nowait;
 /* The session's locks on the inode, or on any if that is NULL, are no longer in force. */
 void lease_table_bar(const char *session, const struct inode *inode) nowait;
 /* Turns the session's BAR_UNTIL_RECLAIM into BAR_NONE or BAR_LOST. */

@@ -16,13 +16,13 @@ static void locks_barred(struct finding *f)
     if (!out)
         return;
     for (size_t i = 0; i < json_array_size(files); i++)
-        fprintf(out, "%sprocess %lld has gfid %s", i ? ", " : "",
+        fprintf(out, "%sprocess %lld blocks gfid %s", i ? ", " : "",
                 (long long)field_number(json_array_get(files, i), "opener"),
                 field_text(json_array_get(files, i), "gfid"));
     if (fclose(out) == 0)
         finding_text(f,
-                     "Brick %s grants no locks on files that programs on its host can still write "
-                     "after their mount has lost its locks: %s.",
+                     "Brick %s grants no locks on some files, because programs on its host can "
+                     "still write after their mount has lost its locks: %s.",
                      f->name, list);
 }
 

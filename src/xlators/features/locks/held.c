@@ -519,8 +519,8 @@ static bool is_barred_locked(struct locks *locks, const struct held *want)
         return false;
     if (is_first)
         log_warn(locks->xl, 0,
-                 "granting no lock on gfid %s until process %d closes it: its mount has lost its "
-                 "locks, but it can still write in passthrough",
+                 "granting no lock on gfid %s while process %d can write in passthrough: its "
+                 "mount has lost its locks",
                  gfid_format(&inode->gfid, gfid), pid);
     locks->bar = (struct held){ .type = RANGE_WRITE, .end = UINT64_MAX, .pid = (uint32_t)pid };
     return true;

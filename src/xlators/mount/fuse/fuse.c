@@ -268,7 +268,7 @@ static void fuse_release_all(struct fuse *fuse)
 
     replaced_drop_all(fuse);
     while ((handle = TAILQ_FIRST(&fuse->handles))) {
-        pages_leave_open(handle);
+        pages_leave_open(fuse, handle);
         handle_free(fuse, handle);
     }
     inode_table_each(fuse->xl->graph->inodes, lookups_forget, NULL);
@@ -364,6 +364,7 @@ static int fuse_init(struct xlator *xl)
     }
     tree_init(&fuse->tree);
     fmutex_init(&fuse->changes.syncing);
+    fmutex_init(&fuse->lock_files.mutex);
     pthread_mutex_init(&fuse->aliases_mutex, NULL);
     group_cache_init(&fuse->groups, (uint64_t)MAX(fuse->options.gid_timeout, 0) * NS_PER_S);
     thread_cache_init(&fuse->threads);
@@ -382,6 +383,7 @@ static void fuse_fini(struct xlator *xl)
     if (fuse->recovery.owner_fd >= 0)
         env_close(fuse->recovery.owner_fd);
     fmutex_fini(&fuse->changes.syncing);
+    fmutex_fini(&fuse->lock_files.mutex);
     free(fuse->mountpoint);
     free(fuse->ring_queues);
     free(fuse->forgotten);

@@ -13,6 +13,7 @@ struct inode_state {
     _Atomic uint64_t parent_key; /* see moved.h; valid while the next is fuse->parents_epoch */
     _Atomic uint32_t parent_epoch;
     _Atomic bool was_locked;
+    _Atomic uint64_t declared_in;   /* see pages/lock_files.h */
     _Atomic bool is_lease_withheld; /* see pages/watch.h */
     bool owes_fsync;                /* a syncfs has taken its error, and set has_lost_changes */
     _Atomic uint64_t changed_ns;    /* see sync/changes.h; 0: it is synced */

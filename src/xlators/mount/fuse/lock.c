@@ -13,6 +13,7 @@
 
 #include "fop/lock_keys.h"
 #include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/pages/lock_files.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/recovery/fence.h"
 #include "xlators/mount/fuse/recovery/former_holders.h"
@@ -289,8 +290,7 @@ static int lock_set(struct request *req, uint32_t cmd)
     if (lock.type != F_UNLCK) {
         handle->locker = (int32_t)in->lk.pid;
         owner_note_range(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, &in->lk);
-        if (in->lk_flags & FUSE_LK_FLOCK)
-            req->fuse->lacks_lock_files = false;
+        lock_file_declare(req->fuse, handle);
         pages_lock_end(req, handle);
     }
     ret = request_reply(req, NULL, 0);

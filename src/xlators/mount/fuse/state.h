@@ -149,6 +149,12 @@ struct fuse_handover { /* see handover/handover.h */
     size_t waiter_count;
 };
 
+struct lock_files {               /* see pages/lock_files.h */
+    struct fmutex mutex;          /* orders declarations and their ends */
+    _Atomic bool are_needed;      /* the mount has had a writer in passthrough */
+    _Atomic uint64_t declared_in; /* the session whose brick knows all of them; or 0 */
+};
+
 struct bystander { /* see recovery/former_holders.c */
     int32_t process;
     uint64_t until_ns;
@@ -190,7 +196,7 @@ struct fuse {
     uint32_t token;             /* see lease_token_offset; the same in all processes of the mount */
     _Atomic uint64_t reviewed_sessions; /* see pages_review_bars, as the next */
     _Atomic bool owes_lifts;
-    _Atomic bool lacks_lock_files; /* since the last search (pages/lock_files.c) */
+    struct lock_files lock_files;
 
     pthread_mutex_t mutex;
     struct fcond changed; /* one of these: */

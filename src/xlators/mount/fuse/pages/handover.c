@@ -85,6 +85,7 @@ void pages_transfer_handle(struct handover *state, struct fuse *fuse, struct han
                                                                : handle->inherited_lease);
     if (!state->is_loading)
         return;
+    fuse->lock_files.are_needed |= handle->writes_unseen;
     handle->inherited_lease = lease;
     handle->inode_state = node;
     handle->pages = node->pages;

@@ -1,70 +1,76 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/mount/fuse/pages/lock_files.h"
 
-#include "core/env.h"
-#include "core/env_fs.h"
-#include "core/env_proc.h"
+#include "graph/leases/held_lease.h"
+#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/lock.h"
 
-enum {
-    ANCESTORS_MAX = 64,
-    OPENERS_MAX = 64, /* beyond that, everybody counts as working under a lock */
-};
-
-struct search {
-    pid_t thread;
-    pid_t openers[OPENERS_MAX];
-    unsigned count;
-    bool is_found;
-};
-
-static bool has_flock(struct handle *handle)
+/* Never 0. A declaration is repeated in each session, because it may end with the former. */
+static uint64_t session_number(const struct fuse *fuse)
 {
-    HOLD(&handle->mutex);
-    for (const struct handle_owner *at = handle->owners; at; at = at->next)
-        if (at->is_flock && at->may_hold)
-            return true;
-    return false;
+    return fuse->xl->graph->brick_sessions + 1;
 }
 
-static void openers_collect(struct fuse *fuse, struct search *search)
+/* A handle that writes in passthrough has a lease, which keeps its locks. */
+static bool is_undeclared(const struct fuse *fuse, struct handle *handle)
+{
+    return handle->inode_state && !(handle->writes_unseen && !handle->is_direct) &&
+           handle->inode_state->declared_in != session_number(fuse) && handle_may_hold_lock(handle);
+}
+
+static bool declare_locked(struct fuse *fuse, struct fd *fd)
+{
+    struct inode_state *state = slot_get(&fd->inode->slots, fuse->xl);
+    const uint64_t session = session_number(fuse);
+    struct xlator *leaf;
+
+    bypass_allowed(fuse_child(fuse), fd->inode, &leaf);
+    const struct lease_ops *ops = leaf->type->lease_ops;
+    struct held_lease *lease = ops && ops->pin ? ops->pin(leaf, fd, RIGHTS_LOCK_FILE, fuse->token)
+                                               : NULL;
+    if (!lease)
+        return false;
+    held_lease_abandon(lease); /* it ends with passthrough_lift_bar */
+    state->declared_in = session;
+    return true;
+}
+
+static struct fd *next_undeclared(struct fuse *fuse)
 {
     HOLD(&fuse->handles_mutex);
-    fuse->lacks_lock_files = true; /* first, so that a grant meanwhile clears it again */
-    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link)) {
-        if (at->writes_unseen || at->refs == 0 || !has_flock(at))
-            continue;
-        fuse->lacks_lock_files = false;
-        search->is_found |= search->count == OPENERS_MAX;
-        if (search->count < OPENERS_MAX)
-            search->openers[search->count++] = at->fd->pid;
+    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
+        if (at->refs > 0 && is_undeclared(fuse, at))
+            return fd_ref(at->fd);
+    return NULL;
+}
+
+bool lock_files_declare_all(struct fuse *fuse)
+{
+    struct lock_files *files = &fuse->lock_files;
+    const uint64_t session = session_number(fuse);
+
+    if (files->declared_in == session)
+        return true;
+    files->are_needed = true; /* first, so that a lock that the search misses declares itself */
+    FLOCK(&files->mutex);
+    for (;;) {
+        AUTO(fd) fd = next_undeclared(fuse);
+        if (!fd)
+            break;
+        if (!declare_locked(fuse, fd))
+            return false;
     }
+    files->declared_in = session;
+    return true;
 }
 
-static void ancestors_search(void *arg)
+void lock_file_declare(struct fuse *fuse, struct handle *handle)
 {
-    struct search *search = arg;
-    struct env_lineage lineage = { .parent = search->thread };
+    struct lock_files *files = &fuse->lock_files;
 
-    for (unsigned depth = 0; depth < ANCESTORS_MAX && lineage.parent && !search->is_found &&
-                             env_thread_lineage(lineage.parent, &lineage) == 0;
-         depth++)
-        for (unsigned i = 0; i < search->count; i++)
-            search->is_found |= env_process_has_thread(lineage.process, search->openers[i]);
-}
-
-static bool may_have_lock_files(struct fuse *fuse)
-{
-    HOLD(&fuse->handles_mutex);
-    return !fuse->lacks_lock_files;
-}
-
-bool works_under_lock_file(struct fuse *fuse, pid_t thread)
-{
-    struct search search = { .thread = thread };
-
-    if (may_have_lock_files(fuse))
-        openers_collect(fuse, &search);
-    if (search.count > 0 && !search.is_found)
-        hop(pool_default(), ancestors_search, &search);
-    return search.is_found;
+    if (!files->are_needed)
+        return;
+    FLOCK(&files->mutex);
+    if (is_undeclared(fuse, handle) && !declare_locked(fuse, handle->fd))
+        files->declared_in = 0;
 }

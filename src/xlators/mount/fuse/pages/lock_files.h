@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A job under flock(1) holds its lock on a file that it has not opened for writing, so that lock
- * ends with the mount. The job's writes must end with it, and so cannot use passthrough. */
+/* A program may write one file in passthrough under a lock on another, as a job under flock(1)
+ * does. Nobody can stop its writes, so that lock must outlast the mount too. A mount that writes in
+ * passthrough therefore declares each such lock file to the brick (docs/spec/mortar-leases.md). */
 #pragma once
 
 #include "xlators/mount/fuse/state.h"
 
-/* Whether the thread's process or an ancestor has opened such a file, and it has an flock. */
-bool works_under_lock_file(struct fuse *fuse, pid_t thread);
+/* Before a file is opened for writing in passthrough. false: the brick does not know them all. */
+bool lock_files_declare_all(struct fuse *fuse);
+/* After a grant, and before its program hears of it. */
+void lock_file_declare(struct fuse *fuse, struct handle *handle);

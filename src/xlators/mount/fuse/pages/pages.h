@@ -26,7 +26,7 @@ must_check int pages_open_begin(struct request *req, struct handle *handle,
 /* For every handle, also one that has not begun. */
 void pages_open_end(struct fuse *fuse, struct handle *handle);
 /* Before that, at the end of the mount: a program may go on writing in passthrough. */
-void pages_leave_open(struct handle *handle);
+void pages_leave_open(const struct fuse *fuse, struct handle *handle);
 /* Every few seconds, outside the gate. */
 void pages_review_bars(struct fuse *fuse);
 

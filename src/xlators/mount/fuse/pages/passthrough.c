@@ -73,7 +73,7 @@ static struct held_lease *pin_for_io(struct fuse *fuse, struct fd *fd, uint64_t 
     if (is_direct && ((fd->flags & O_ACCMODE) == O_WRONLY || file_size == 0))
         return NULL;
     AUTO(held_lease) lease = pin(fuse, fd, false);
-    if (lease && (lease->rights & BYPASS_WRITE) && works_under_lock_file(fuse, fd->pid))
+    if (lease && (lease->rights & BYPASS_WRITE) && !lock_files_declare_all(fuse))
         return NULL;
     return lease && is_direct && has_large_sectors(lease) ? NULL : TAKE(lease);
 }
@@ -178,14 +178,23 @@ static bool may_be_locked(struct fuse *fuse, const struct inode_state *state)
 
 void passthrough_lift_bar(struct fuse *fuse, struct inode *inode)
 {
+    struct inode_state *state = slot_get(&inode->slots, fuse->xl);
     struct xlator *leaf;
 
-    if (may_be_locked(fuse, slot_get(&inode->slots, fuse->xl)))
+    FLOCK(&fuse->lock_files.mutex);
+    if (may_be_locked(fuse, state))
         return;
+    state->declared_in = 0;
     bypass_allowed(fuse_child(fuse), inode, &leaf);
     const struct lease_ops *ops = leaf->type->lease_ops;
-    if (ops && ops->note_unlocked && ops->note_unlocked(leaf, &inode->gfid, fuse->token) < 0)
+    if (ops && ops->note_unlocked && ops->note_unlocked(leaf, &inode->gfid, fuse->token) < 0 &&
+        state->backing_id)
         fuse->owes_lifts = true;
+}
+
+static bool is_lock_file(const struct fuse *fuse, const struct inode_state *state)
+{
+    return fuse->lock_files.are_needed && state->was_locked;
 }
 
 static void inode_review(struct inode *inode, void *arg)
@@ -193,7 +202,7 @@ static void inode_review(struct inode *inode, void *arg)
     struct fuse *fuse = arg;
     const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
 
-    if (state && state->opens && state->backing_id)
+    if (state && ((state->opens && state->backing_id) || is_lock_file(fuse, state)))
         passthrough_lift_bar(fuse, inode);
 }
 
@@ -212,9 +221,10 @@ void pages_review_bars(struct fuse *fuse)
     graph_leave(graph);
 }
 
-void pages_leave_open(struct handle *handle)
+void pages_leave_open(const struct fuse *fuse, struct handle *handle)
 {
-    if (!handle->pages || !handle->inode_state->backing_id)
+    if (!handle->pages ||
+        !(handle->inode_state->backing_id || is_lock_file(fuse, handle->inode_state)))
         return;
     handle->fd->is_left_open = handle_may_hold_lock(handle);
     held_lease_abandon(TAKE(handle->lease));
@@ -232,7 +242,8 @@ void passthrough_release(struct fuse *fuse, struct handle *handle)
 
     AUTO(held_lease) lease = TAKE(handle->lease);
     AUTO_FD inherited = TAKE_FD(handle->inherited_lease);
-    if (state->backing_id && !fuse->stopping && (handle->is_lost || state->was_locked))
+    if (!fuse->stopping && (state->backing_id || fuse->lock_files.are_needed) &&
+        (handle->is_lost || state->was_locked))
         passthrough_lift_bar(fuse, handle->fd->inode);
     FLOCK(&state->mutex);
     assert(state->opens > 0);

@@ -84,6 +84,7 @@ static void handle_load(const struct load *load, const struct ledger_record *rec
         recovery_owe_loss(node, true);
     if (!fd->is_dir)
         pages_recover_handle(load->state, handle, node, record);
+    load->fuse->lock_files.are_needed |= handle->writes_unseen;
     node->has_lost_locks |= (marks & MARK_FLOCK) && fence_is_needed(handle);
     if (marks & (MARK_FLOCK | MARK_RANGE_LOCK | MARK_BARS_LOCKER)) {
         handle->locker = record->open.pid;

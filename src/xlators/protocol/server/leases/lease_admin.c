@@ -76,8 +76,8 @@ int lease_admin_recall(struct xlator *xl, const json_t *request, json_t *answer)
 void lease_admin_report_bars(json_t *answer)
 {
     struct lease_info leases[HOLDERS_NAMED_MAX];
-    const unsigned count = lease_table_list(&(struct lease_filter){ .is_barring = true }, leases,
-                                            HOLDERS_NAMED_MAX);
+    const struct lease_filter barring = { .is_barring = true, .with_lock_files = true };
+    const unsigned count = lease_table_list(&barring, leases, HOLDERS_NAMED_MAX);
     json_t *bars = count ? json_array() : NULL;
     char gfid[UUID_TEXT_SIZE];
 

@@ -72,6 +72,8 @@ static unsigned rights_to_grant(const struct holder *holder, const struct fd *fd
     unsigned opened = bypass_of_open(fd->flags);
     unsigned allowed = fd->flags & O_APPEND ? 0 : allowed_now(holder, fd->inode);
 
+    if (wanted == RIGHTS_LOCK_FILE) /* it gives no access */
+        return holder->creds.uid == 0 ? wanted : 0;
     if (fd->is_void || !(wanted & opened))
         return 0;
     if (!(wanted & BYPASS_PINNED))

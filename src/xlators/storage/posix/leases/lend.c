@@ -143,6 +143,8 @@ static bool loan_settle(struct posix *posix, struct loan *loan)
     struct node *node;
     struct iatt stat;
 
+    if (loan->entry.rights == RIGHTS_LOCK_FILE)
+        return !lease_table_lock_file_matters(&loan->entry);
     AUTO_FD fd = open_inode(posix, loan->entry.inode, O_RDONLY | O_NONBLOCK | O_CLOEXEC, &node);
     if (fd < 0)
         return fd == -ESTALE || fd == -ENOENT;
@@ -244,7 +246,9 @@ static int inspect_file(const struct lending *lending)
         return ret;
     /* Writes must clear set-id bits, and distribute marks migrating files with the sticky bit. */
     bool is_special = st.st_mode & (S_ISUID | S_ISGID | S_ISVTX);
-    if (!S_ISREG(st.st_mode) || (is_special && !(lending->wanted->rights & RIGHT_MAPPED)))
+    const unsigned rights = lending->wanted->rights;
+    if (!S_ISREG(st.st_mode) ||
+        (is_special && !(rights & RIGHT_MAPPED) && rights != RIGHTS_LOCK_FILE))
         return -EPERM;
     iatt_fill(lending->posix, lending->io->node, &st, &shown);
     *lending->times = (struct lease_times){
@@ -344,12 +348,14 @@ unsigned posix_bypass(struct xlator *xl, struct inode *inode, struct xlator **ch
 
 static int adopt(struct posix *posix, uint32_t slot, const struct lease_record *record)
 {
-    if (!(record->rights & (BYPASS_READ | BYPASS_WRITE)) || gfid_is_null(&record->gfid))
+    const bool can_bar = lease_rights_can_bar(record->rights & RIGHTS_KNOWN);
+
+    if (!(can_bar || (record->rights & (BYPASS_READ | BYPASS_WRITE))) ||
+        gfid_is_null(&record->gfid))
         return 0;
     AUTO(inode) inode = inode_get(posix->xl->graph->inodes, &record->gfid);
     if (!inode)
         return -ENOMEM;
-    const bool can_bar = (record->rights & BYPASS_PINNED) && (record->rights & BYPASS_WRITE);
     const enum lease_bar bar = can_bar ? MIN(record->rights >> LEASE_BAR_SHIFT, (uint32_t)BAR_LOST)
                                        : BAR_NONE;
     const struct lease_entry entry = {
@@ -411,8 +417,10 @@ void lend_stop(struct posix *posix)
     for (struct loan *loan = loans_take(posix), *next; loan; loan = next) {
         char gfid[UUID_TEXT_SIZE];
         next = loan->next;
-        log_warn(posix->xl, 0, "process %d keeps direct access to gfid %s until it closes the file",
-                 loan->entry.holder_pid, gfid_format(&loan->entry.inode->gfid, gfid));
+        if (loan->entry.rights != RIGHTS_LOCK_FILE)
+            log_warn(posix->xl, 0,
+                     "process %d keeps direct access to gfid %s until it closes the file",
+                     loan->entry.holder_pid, gfid_format(&loan->entry.inode->gfid, gfid));
         loan_free(posix, loan);
     }
     free(TAKE(posix->loans));
