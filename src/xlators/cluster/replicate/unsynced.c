@@ -4,6 +4,10 @@
 #include "graph/gate.h"
 #include "xlators/cluster/replicate/txn.h"
 
+enum {
+    LATE_HOLDER_ROUNDS = 4,
+};
+
 void unsynced_report_loss(struct replica_burst *burst, int error)
 {
     char gfid[UUID_TEXT_SIZE];
@@ -88,6 +92,21 @@ void unsynced_watch(void *cluster)
         inode_table_each(rep->cluster.xl->graph->inodes, settle_inode, rep);
 }
 
+/* Waits for holders that the burst lacks, because the alternative is to report a loss. */
+static bool return_without_reboot(struct replica_burst *burst, brick_set absent)
+{
+    struct cluster *cluster = &burst->rep->cluster;
+
+    for (unsigned round = 0; round < LATE_HOLDER_ROUNDS; round++)
+        cluster_await_bricks(cluster, absent);
+    const struct cluster_view now = view_reachable(cluster);
+    for_each_brick(i, absent)
+        if (!(now.members & BRICK_BIT(i)) ||
+            now.link[i].boot != burst->state->unsynced[burst->kind].boot[i])
+            return false;
+    return true;
+}
+
 /* A holder that is back after a reboot has lost the changes, and self-heal may have copied the loss
  * to the others, even if their dirty marks are still set: an unfinished heal leaves them. For one
  * that is disconnected, blame is enough while another holder has the old dirty mark. */
@@ -101,7 +120,8 @@ int unsynced_adopt(struct replica_burst *burst, brick_set dirty)
             suspects &= ~BRICK_BIT(i);
     brick_set intact = unsynced->holders & ~suspects & burst->sources & dirty;
     if ((suspects & burst->active) ||
-        (suspects && !(intact && blame_has_quorum(burst, ~suspects)))) {
+        (suspects && !(intact && blame_has_quorum(burst, ~suspects)) &&
+         !return_without_reboot(burst, suspects))) {
         unsynced_report_loss(burst, -EIO);
     } else if (suspects) {
         int ret = blame_all_but(burst, burst->active & ~suspects);
