@@ -107,6 +107,13 @@ int standing_store(int root, const struct standing *standing)
     return ret;
 }
 
+int standing_overwrite(int root, const struct standing *standing)
+{
+    AUTO_FD fd = env_openat(root, FILE_PATH, O_WRONLY | O_NOFOLLOW | O_CLOEXEC, 0);
+
+    return fd < 0 ? fd : contents_write(fd, standing) ?: env_fsync(fd, true);
+}
+
 /* --- what glusterd does ----------------------------------------------------------------------- */
 
 static int folders_make(int root)

@@ -13,6 +13,8 @@
 /* A missing file gives the standing of zeros, and a damaged one STANDING_SUSPECT. */
 must_check int standing_load(int root, struct standing *ret_standing);
 must_check int standing_store(int root, const struct standing *standing);
+/* The same in the present inode, which takes one flush and no journal commit. */
+must_check int standing_overwrite(int root, const struct standing *standing);
 
 /* What glusterd does to a brick that is not running. */
 

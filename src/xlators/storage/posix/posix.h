@@ -126,6 +126,7 @@ struct posix {
     gfid_t sample;                       /* geo_void.c */
     uint64_t mount_id;
     bool is_storing_standing, has_raised_stamp;
+    uint64_t standing_replace_ns;        /* until then its file is overwritten */
     struct sync_all sync_all;
     struct ageing ageing;
     struct older_writers older_writers;

@@ -6,6 +6,8 @@
 #include "brick/standing_file.h"
 #include "xlators/storage/posix/geo_void.h"
 
+#define REPLACE_INTERVAL_NS (30 * NS_PER_S)
+
 int brick_standing_load(struct posix *posix)
 {
     int ret = standing_load(posix->root_fd, &posix->standing);
@@ -25,12 +27,24 @@ struct update {
     int ret;
 };
 
+/* A busy brick gets two updates every 2 s, and a new inode costs four flushes of the disk that its
+ * users wait for. A backup from between two inodes shows by its stamp. */
+static int file_store(struct posix *posix, const struct standing *standing)
+{
+    if (env_now_ns() < posix->standing_replace_ns && standing->state == posix->standing.state &&
+        standing_overwrite(posix->root_fd, standing) == 0)
+        return 0;
+    const int ret = standing_store(posix->root_fd, standing);
+    posix->standing_replace_ns = ret < 0 ? 0 : env_now_ns() + REPLACE_INTERVAL_NS;
+    return ret;
+}
+
 static void update_store(void *arg)
 {
     struct update *update = arg;
 
     update->ret = (update->may_lose_changes ? geo_void_record(update->posix) : 0)
-                      ?: standing_store(update->posix->root_fd, &update->standing);
+                      ?: file_store(update->posix, &update->standing);
 }
 
 static unsigned excluded_count(const struct standing *standing)
