@@ -66,6 +66,20 @@ def fill(test, volume, regions):
     test.check(MAP not in os.listxattr(volume.bricks[0].dir + "/image"), "no map on a clean file")
 
 
+def check_stamps_rise_in_place(test, brick):
+    """A new inode would cost the guest's disk two journal commits. One may be due."""
+    path, versions = brick.dir + "/.glusterfs/mortar/standing", {}
+
+    def has_risen():
+        with open(path, "rb") as file:
+            contents = file.read()
+        versions[contents] = contents[:16]     # the file's identity
+        return len(versions) > 4
+
+    test.await_true(has_risen, "the standing changes")
+    test.check(len(set(versions.values())) < 4, "most versions share an inode")
+
+
 def check_size(test, pool, disks, regions):
     name = f"v{regions}"
     volume = healing.Replicas(pool, name, "replica 3", {"performance.strict-o-direct": "on"},
@@ -81,6 +95,7 @@ def check_size(test, pool, disks, regions):
     test.equal(brick_counter(test, volume, "region_syncs"), 1, "syncs for one cold region")
     test.check(MAP in os.listxattr(volume.bricks[0].dir + "/image"), "the brick has a map")
     test.check(MAP not in os.listxattr(image), "clients do not see it")
+    check_stamps_rise_in_place(test, volume.bricks[0])
     power.cut(disks)
     volume.mounts[0].kill9()
     guest.join()
