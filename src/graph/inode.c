@@ -114,7 +114,13 @@ struct shard {
 struct inode_table {
     struct shard shards[SHARDS];
     struct inode_lru lru;
+    struct losses losses;
 };
+
+struct losses *inode_table_losses(struct inode_table *table)
+{
+    return &table->losses;
+}
 
 struct inode_lru *inode_table_lru(struct inode_table *table)
 {
@@ -465,6 +471,7 @@ static struct fd *fd_make(struct inode *inode, uint32_t flags, int32_t pid)
 static void fd_enlist(struct fd *fd, struct inode *inode)
 {
     HOLD(&inode->slots.mutex);
+    fd->losses_heard = inode->losses.heard;
     LIST_INSERT_HEAD(&inode->fds, fd, of_inode);
 }
 
@@ -650,19 +657,6 @@ static void fds_visit(struct inode *inode, void *arg)
 void inode_fds_each(struct inode *inode, void (*fn)(struct fd *fd, void *arg), void *arg)
 {
     fds_visit(inode, &(struct fds_walk){ .fn = fn, .arg = arg });
-}
-
-static void fd_note_loss(struct fd *fd, void *arg)
-{
-    (void)arg;
-    fd->owes_error = !fd->anonymous;
-}
-
-int fd_report_loss(struct fd *fd, int loss)
-{
-    if (loss < 0)
-        inode_fds_each(fd->inode, fd_note_loss, NULL);
-    return atomic_exchange(&fd->owes_error, false) && loss == 0 ? -EIO : loss;
 }
 
 void fds_each_with(struct inode_table *table, const struct xlator *xl,

@@ -14,6 +14,7 @@
 
 #include "core/auto.h"
 #include "core/uuid.h"
+#include "graph/losses.h"
 
 struct client;
 struct dict;
@@ -53,10 +54,10 @@ struct inode {
     _Atomic uint32_t tracking;  /* on a brick: requests in flight, flags (migration/tracker.h) */
     _Atomic uint64_t lookups; /* a front door's count (FUSE nlookup); it holds one ref while > 0 */
     struct kernel_view kernel_view;
+    struct losses losses;
     struct slots slots;         /* ended by xlator_type.forget */
     bool owns_key;              /* fixed: inode_by_key finds it */
     _Atomic bool was_locked;       /* a brick has granted this client a lock on it */
-    _Atomic bool has_lost_changes; /* across a change of the graph: the next fsync fails */
     _Atomic uint16_t warm_weight;  /* not 0: a block of an image that is being written */
     struct inode *next;         /* in its hash chain */
     LIST_HEAD(, fd) fds;        /* open files of it, but anonymous ones; under slots.mutex */
@@ -86,6 +87,7 @@ struct dict *gfid_request(void) nowait;
  * the handle's directory on a brick, so that they do not each cost a seek. */
 struct dict *gfid_request_for_creation(void) nowait;
 uint64_t inode_table_count(struct inode_table *table) nowait;
+struct losses *inode_table_losses(struct inode_table *table) nowait;
 /* Calls fn on every inode, referenced meanwhile. Others run in between. */
 void inode_table_each(struct inode_table *table, void (*fn)(struct inode *inode, void *arg),
                       void *arg);
@@ -111,7 +113,8 @@ struct fd {
     _Atomic bool lost_locks;     /* locks taken through it went to others */
     bool got_lock_waiters;       /* lock requests made through another one were handed to it */
     _Atomic bool is_void;        /* locks that may have protected it did: it serves no more */
-    _Atomic bool owes_error;     /* another descriptor's fsync has learned of lost changes */
+    bool ignores_losses;         /* its syncs leave them for others to hear of */
+    _Atomic uint32_t losses_heard; /* its cursor in inode->losses */
     bool is_left_open;           /* its program outlives us: the session ends it, not its release */
     bool is_exhausted;           /* its caller has taken the last entry of the directory */
     _Atomic uint64_t listed_brick; /* not 0: its cookies are a replica set's, from this brick */
@@ -130,9 +133,6 @@ void fd_unref(struct fd *fd);
 AUTO_DEFINE(fd, fd_unref)
 /* Calls fn on every open file of the inode, referenced meanwhile. */
 void inode_fds_each(struct inode *inode, void (*fn)(struct fd *fd, void *arg), void *arg);
-/* Returns what an fsync of fd reports, given the loss of earlier changes that it has learned of, or
- * 0. The changes may be anybody's, so every descriptor that is open now reports the loss once. */
-must_check int fd_report_loss(struct fd *fd, int loss);
 /* Whether that client has it open. */
 must_check bool inode_is_open_by(struct inode *inode, const struct client *client) nowait;
 

@@ -15,6 +15,7 @@ graph_sources = files(
     'handover/codec.c',
     'inode.c',
     'inode_lru.c',
+    'losses.c',
     'latency.c',
     'leases/held_lease.c',
     'leases/lease_io.c',

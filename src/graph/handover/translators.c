@@ -39,7 +39,7 @@ static const struct handover_ops *ops_of(const struct xlator *xl)
         { "cluster/distribute", &distribute_handover },
         { "cluster/replicate", &replicate_handover },
         { "debug/io-stats", &cache },
-        { "features/shard", &shard_handover },
+        { "features/shard", &cache },
         { "features/snapshots", &snapshots_handover },
         { "features/trash-client", &trash_handover },
         { "performance/delegation", &delegation_handover },
@@ -99,13 +99,27 @@ static struct xlator *next_owner(struct handover *state, const struct graph *gra
     return graph->xlators[index];
 }
 
+void handover_losses(struct handover *state, struct losses *losses)
+{
+    const bool are_unheard = losses_are_unheard(losses);
+
+    if (handover_number(state, are_unheard) && !are_unheard)
+        losses_add(losses, -EIO);
+}
+
+void handover_fd_loss(struct handover *state, struct fd *fd)
+{
+    if (handover_number(state, fd_has_loss(fd)) && state->is_loading)
+        fd_owe_loss(fd);
+}
+
 void handover_inode(struct handover *state, const struct graph *graph, struct inode *inode)
 {
     uint64_t position = 0;
 
     HANDOVER(state, inode->type);
     HANDOVER(state, inode->was_locked);
-    HANDOVER(state, inode->has_lost_changes);
+    handover_losses(state, &inode->losses);
     for (struct xlator *xl; (xl = next_owner(state, graph, &inode->slots, &position));) {
         const struct handover_ops *ops = ops_of(xl);
         if (ops->inode)
@@ -138,7 +152,7 @@ void handover_fd(struct handover *state, const struct graph *graph, struct fd *f
     HANDOVER(state, fd->is_dir);
     HANDOVER(state, fd->lost_locks);
     HANDOVER(state, fd->is_void);
-    HANDOVER(state, fd->owes_error);
+    handover_fd_loss(state, fd);
     HANDOVER(state, fd->listed_brick);
     opener_transfer(state, fd);
     for (struct xlator *xl; (xl = next_owner(state, graph, &fd->slots, &position));) {

@@ -28,7 +28,7 @@ struct handover_ops {
 };
 
 extern const struct handover_ops client_handover, delegation_handover, disperse_handover,
-    distribute_handover, replicate_handover, shard_handover, snapshots_handover, trash_handover,
+    distribute_handover, replicate_handover, snapshots_handover, trash_handover,
     write_behind_handover;
 
 /* Fails if this graph can never be handed over. */
@@ -38,6 +38,10 @@ void handover_graph(struct handover *state, struct graph *graph) nowait;
 void handover_inode(struct handover *state, const struct graph *graph, struct inode *inode) nowait;
 void handover_fd(struct handover *state, const struct graph *graph, struct fd *fd) nowait;
 
+/* Whether a loss is still to be reported. The format has several places for each of these, which
+ * release 0.7 fills from separate records. They may be repeated, and one that says so suffices. */
+void handover_losses(struct handover *state, struct losses *losses) nowait;
+void handover_fd_loss(struct handover *state, struct fd *fd) nowait;
 /* An `fd` hook for a slot that is only a cache. */
 void handover_drop_slot(struct handover *state, struct xlator *xl, struct fd *fd) nowait;
 /* Before a failure that this file causes. The command then names it, and who has it open. */

@@ -23,7 +23,6 @@ struct unsynced_changes {
 struct disperse_inode {
     struct cluster_inode base;
     _Atomic unsigned writers; /* that are joining: the next burst must be exclusive */
-    _Atomic int sync_error;   /* for the next fsync to report */
     uint64_t stepped_epoch;   /* of the cluster, at this client's last checkpoint */
     uint64_t shared_until_ns; /* another client had its lock lately */
     uint64_t linked_until_ns; /* under cluster.mutex, as the next: see moves.c */

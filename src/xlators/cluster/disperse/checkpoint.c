@@ -269,7 +269,7 @@ static void report_loss(const struct disperse_burst *burst, int error)
     log_error(burst->base.cluster->xl, error,
               "unsynced changes to gfid %s may be lost: its next fsync fails",
               gfid_format(&burst->base.inode->gfid, gfid));
-    burst->state->sync_error = error;
+    inode_note_loss(burst->base.inode, error);
 }
 
 /* A brick that was dropped and not left behind can still be followed, so its reboot counts too. */

@@ -294,8 +294,8 @@ static void disperse_forget(struct xlator *xl, struct inode *inode, void *arg)
     struct disperse_inode *state = arg;
 
     (void)xl;
-    if (state->unsynced || state->sync_error)
-        inode->has_lost_changes = true;
+    if (state->unsynced)
+        inode_note_loss(inode, -EIO);
     free(state->unsynced);
     free(state);
 }

@@ -8,7 +8,7 @@ static void inode_check(struct handover *state, struct xlator *xl, struct inode 
 {
     const struct disperse_inode *file = slot_get(&inode->slots, xl);
 
-    if (file && (file->unsynced || file->sync_error))
+    if (file && file->unsynced)
         handover_refuse_unsynced(state, inode);
 }
 

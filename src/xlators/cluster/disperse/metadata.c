@@ -158,14 +158,9 @@ int disperse_sync(struct disperse *disperse, struct call *call, enum fop op, con
     if (!state)
         return -ENOMEM;
     if (dict_get(xdata, IF_UNSYNCED_KEY))
-        return has_unsynced(disperse, state) ? -ENOTCONN : atomic_exchange(&state->sync_error, 0);
+        return has_unsynced(disperse, state) ? -ENOTCONN : fd_take_loss(fd);
     int ret = sync_once(disperse, call, op, args, reply);
     if (ret == -EROFS) /* since the burst began; the next one completes it, see burst_open */
         ret = sync_once(disperse, call, op, args, reply);
-    if (ret < 0 || dict_get(xdata, ORDERING_KEY))
-        return ret;
-    ret = atomic_exchange(&state->sync_error, 0);
-    if (atomic_exchange(&fd->inode->has_lost_changes, false) && ret == 0)
-        ret = -EIO;
-    return fd_report_loss(fd, ret);
+    return ret < 0 || dict_get(xdata, ORDERING_KEY) ? ret : fd_take_loss(fd);
 }

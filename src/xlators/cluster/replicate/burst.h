@@ -31,7 +31,6 @@ struct unsynced_changes {
 struct replica_inode {
     struct cluster_inode base;
     struct unsynced_changes unsynced[MARK_KINDS];
-    _Atomic int sync_error;          /* for the next fsync to report */
     _Atomic uint64_t empty_until_ns; /* this client has just created it and not yet written */
     uint64_t shared_until_ns;        /* another client had its lock lately; its opener's */
     _Atomic bool is_large;           /* last seen above EARLY_WRITE_FILE_BYTES_MAX */

@@ -9,7 +9,7 @@ static void inode_check(struct handover *state, struct xlator *xl, struct inode 
     const struct replica_inode *replica = slot_get(&inode->slots, xl);
 
     for (unsigned kind = 0; replica && kind < MARK_KINDS; kind++)
-        if (replica->unsynced[kind].holders || replica->sync_error)
+        if (replica->unsynced[kind].holders)
             handover_refuse_unsynced(state, inode);
 }
 

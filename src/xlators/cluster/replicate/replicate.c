@@ -277,8 +277,8 @@ static void replicate_forget(struct xlator *xl, struct inode *inode, void *state
     (void)xl;
     /* If the translator is being replaced, its successor cannot tell whether these survived. */
     for (unsigned kind = 0; kind < MARK_KINDS; kind++)
-        if (replica->unsynced[kind].holders || replica->sync_error)
-            inode->has_lost_changes = true;
+        if (replica->unsynced[kind].holders)
+            inode_note_loss(inode, -EIO);
     free(state);
 }
 

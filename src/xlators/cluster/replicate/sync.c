@@ -159,19 +159,14 @@ int replicate_sync(struct replicate *rep, struct call *call, enum fop op, const 
     if (state && dict_get(*fop_args_xdata(op, args), IF_UNSYNCED_KEY)) {
         const bool is_pending = burst_has_unsynced(rep, fd->inode, MARK_ENTRY) ||
                                 burst_has_unsynced(rep, fd->inode, MARK_METADATA);
-        return is_pending ? -ENOTCONN : atomic_exchange(&state->sync_error, 0);
+        return is_pending ? -ENOTCONN : fd_take_loss(fd);
     }
     if (op == FOP_FSYNCDIR || !((const struct fsync_args *)args)->datasync)
         times_settle(rep, fd);
     int ret = state ? sync_contents(&sync, call, op, args, reply) : -ENOMEM;
     if (ret >= 0 && (sync.needs_metadata || burst_has_unsynced(rep, fd->inode, MARK_METADATA)))
         ret = sync_metadata(&sync, call, op, fd);
-    if (ret < 0 || dict_get(*fop_args_xdata(op, args), ORDERING_KEY))
-        return ret;
-    ret = atomic_exchange(&state->sync_error, 0);
-    if (atomic_exchange(&fd->inode->has_lost_changes, false) && ret == 0)
-        ret = -EIO;
-    return fd_report_loss(fd, ret);
+    return ret < 0 || dict_get(*fop_args_xdata(op, args), ORDERING_KEY) ? ret : fd_take_loss(fd);
 }
 
 int sync_exclude_absent(struct replicate *rep, struct fd *fd)

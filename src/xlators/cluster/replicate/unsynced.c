@@ -16,7 +16,7 @@ void unsynced_report_loss(struct replica_burst *burst, int error)
     log_error(burst->rep->cluster.xl, error,
               "unsynced changes to gfid %s may be lost: its next fsync fails",
               gfid_format(&burst->inode->gfid, gfid));
-    burst->state->sync_error = error;
+    inode_note_loss(burst->inode, error);
 }
 
 /* A brick that was away when the burst began has none of its changes, and no known boot. */

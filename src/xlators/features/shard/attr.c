@@ -128,6 +128,7 @@ static struct shard_file *file_get(struct xlator *xl, struct inode *inode, uint6
     fmutex_init(&file->creating);
     fmutex_init(&file->raising);
     fmutex_init(&file->syncing);
+    file->losses_heard = inode->losses.count;
     fmutex_init(&file->storing);
     TAILQ_INIT(&file->dirty);
     TAILQ_INIT(&file->warm);

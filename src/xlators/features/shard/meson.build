@@ -7,7 +7,6 @@ xlator_sources += files(
     'delete.c',
     'entry.c',
     'gap.c',
-    'handover.c',
     'leased_read.c',
     'protect.c',
     'read.c',

@@ -76,6 +76,7 @@ struct shard_file {
     _Atomic uint64_t block_size; /* 0: not sharded. It changes only if the gfid is used again */
     struct frwlock content;      /* exclusive for truncate and append */
     struct fmutex creating, raising, syncing, storing;
+    _Atomic uint32_t losses_heard;                 /* by shard_base_sync */
     uint64_t raised_reach;                         /* as the latest raise found it; under raising */
     uint64_t raises_served;                        /* under raising */
     _Atomic bool base_is_dirty, size_is_dirty;     /* since the base file's last fsync */
@@ -86,7 +87,6 @@ struct shard_file {
     _Atomic uint64_t blocks_found, blocks_checked; /* so far; and before the latest such fetch */
     _Atomic uint64_t flags_due_ns; /* until then, bricks are taken to have no chattr */
     _Atomic uint64_t seen_reach;
-    _Atomic int sync_error;                        /* not reported yet */
     _Atomic bool was_locked;                       /* by an application on this client */
     _Atomic uint64_t foreign_seen, foreign_synced; /* count changes by other clients */
     _Atomic uint64_t own_change_ns;                /* wall clock when our latest change began */

@@ -34,7 +34,15 @@ uint64_t shard_boots(const struct xlator *xl)
 void shard_note_gone(struct shard_op *op, uint64_t boots)
 {
     if (boots != shard_boots(op->xl))
-        op->file->sync_error = -EIO;
+        inode_note_loss(op->file->inode, -EIO);
+}
+
+/* A block reports its loss only once, and the data may be that of any descriptor of the file. */
+static int note_if_lost(struct shard_op *op, int ret)
+{
+    if (ret == -EIO)
+        inode_note_loss(op->file->inode, ret);
+    return ret;
 }
 
 uint64_t shard_commit_begin(struct shard_op *op, const struct shard_request *request)
@@ -175,7 +183,7 @@ int shard_write_back(struct shard_op *op)
     FLOCK(&op->file->syncing);
     int ret = sync_blocks(op);
     if (ret < 0 && ret != -FOP_OUTDATED) /* a refused block stays dirty, and nothing is lost */
-        op->file->sync_error = ret;
+        inode_note_loss(op->file->inode, ret);
     return ret;
 }
 
@@ -291,10 +299,11 @@ static int sync_base(struct shard_op *op, const struct fsync_args *in, struct fs
         return 0;
     if (args.datasync && is_latest_change(op, carrier)) /* after base_is_dirty has been cleared */
         args.xdata = op->shard->synced_notice;
+    const uint32_t heard = in->fd->losses_heard;
     int ret = shard_forward(op, FOP_FSYNC, &args, out);
     if (ret < 0)
         op->file->size_is_dirty = true;
-    return ret;
+    return in->fd->losses_heard == heard ? note_if_lost(op, ret) : ret; /* else it is noted */
 }
 
 static bool has_dirty_blocks(const struct shard_op *op)
@@ -331,11 +340,11 @@ static int sync_blocks_and_base(struct shard_op *op, const struct fsync_args *in
     fgroup_init(&group, 0);
     const bool is_beside = needs_both &&
                            fgroup_start(&group, "shard-sync", base_sync_run, &base) >= 0;
-    const int ret = sync_blocks(op);
+    const int ret = note_if_lost(op, sync_blocks(op));
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
-    if (ret < 0 && base.ret == -EIO) /* it is reported only once */
-        op->file->sync_error = base.ret;
+    if (base.ret == -EIO) /* it is reported only once */
+        return base.ret;
     return ret < 0 ? ret : is_beside ? base.ret : sync_base(op, in, out, ret > 0, carrier);
 }
 
@@ -373,28 +382,34 @@ int shard_fsync(struct shard_op *op, const struct fsync_args *in, struct fsync_r
 
     if (!in->datasync)
         shard_store_attributes(op);
-    int ret = sync_foreign(op);
+    int ret = note_if_lost(op, sync_foreign(op));
     FLOCK(&file->syncing);
     const struct shard_reliance reliance = reliance_take(op);
     if (ret >= 0)
         ret = sync_blocks_and_base(op, in, out);
-    if (ret >= 0)
-        ret = reliance_check(op, reliance);
+    const bool is_synced = ret >= 0 || ret == -EIO; /* which may be an old loss */
+    const int checked = is_synced ? note_if_lost(op, reliance_check(op, reliance)) : ret;
+    ret = ret < 0 ? ret : checked;
     if (ret < 0 && ret != -EIO)
         shard_note_reliance(op, reliance);
-    int loss = atomic_exchange(&file->sync_error, 0);
-    /* A block reports its loss only once, and the data may be that of another descriptor. */
-    int earlier = fd_report_loss(in->fd, !loss && ret == -EIO ? ret : loss);
-    ret = earlier ? earlier : ret;
+    ret = fd_take_loss(in->fd) ?: ret;
     out->prestat = out->poststat = shard_stat_cached(op);
     return ret;
 }
 
+/* It fails once for a loss that is news, and leaves that for the file's next fsync as well. */
 int shard_base_sync(struct shard_op *op)
 {
+    const struct losses *losses = &op->file->inode->losses;
     AUTO(fd) fd = fd_anonymous(op->file->inode);
 
-    return fd ? shard_call(op, FOP_FSYNC, &(struct fsync_args){ .fd = fd }, NULL) : -ENOMEM;
+    if (!fd)
+        return -ENOMEM;
+    fd->ignores_losses = true;
+    const int ret = shard_call(op, FOP_FSYNC, &(struct fsync_args){ .fd = fd }, NULL);
+    const uint32_t count = losses->count;
+    const bool is_news = atomic_exchange(&op->file->losses_heard, count) != count;
+    return is_news && losses_are_unheard(losses) ? -EIO : ret;
 }
 
 int shard_sync_size(struct shard_op *op, struct fd *fd, struct shard_reliance reliance)

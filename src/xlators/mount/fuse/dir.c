@@ -62,6 +62,7 @@ int fsyncdir_run(struct request *req)
     int ret = fop_fsyncdir(fuse_child(req->fuse), &req->call, &args, &out);
 
     fsyncdir_reply_fini(&out);
+    ret = ret < 0 ? ret : fd_take_loss(args.fd); /* if no translator has looked */
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
 

@@ -52,7 +52,7 @@ int open_reply_fill(struct request *req, struct handle *handle, const struct ope
         return ret;
     ledger_note_open(handle, req->in.unique);
     if (req->in.opcode == FUSE_CREATE || (handle->fd->flags & O_TRUNC))
-        ledger_note_creation(handle);
+        ledger_note_creation(fuse, handle);
     if ((handle->fd->flags & O_TRUNC) || ((handle->fd->flags & O_CREAT) && file->size == 0))
         handle->inode_state->no_capability_until_ns =
             env_now_ns() + (uint64_t)(fuse->options.attribute_timeout * NS_PER_S);
@@ -396,6 +396,7 @@ int fsync_run(struct request *req)
                   ?: fop_fsync(fuse_child(req->fuse), &req->call, &args, &out);
 
     fsync_reply_fini(&out);
+    ret = ret < 0 ? ret : fd_take_loss(args.fd); /* if no translator has looked */
     pages_sync_end(req->fuse, handle_of(in->fh), ret);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }

@@ -15,12 +15,10 @@ struct inode_state {
     _Atomic bool was_locked;
     _Atomic uint64_t declared_in;   /* see pages/lock_files.h */
     _Atomic bool is_lease_withheld; /* see pages/watch.h */
-    bool owes_fsync;                /* a syncfs has taken its error, and set has_lost_changes */
     _Atomic uint64_t changed_ns;    /* see sync/changes.h; 0: it is synced */
     /* It was just created or truncated, so it has no security.capability. Ends with a close. */
     _Atomic uint64_t no_capability_until_ns;
     struct ledger_record *record; /* it and the next three belong to recovery/; may be NULL */
-    _Atomic bool owes_loss;       /* the next fsync fails */
     _Atomic unsigned fences;      /* handles; see fence.h */
     bool has_lost_locks;          /* in the crash, and so all its handles fail */
 

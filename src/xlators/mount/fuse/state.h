@@ -97,7 +97,6 @@ struct handle { /* an open file or directory: fh of the protocol */
     _Atomic uint32_t unsynced;    /* changes that have ended, and that no fsync has taken on */
     _Atomic bool is_lost;         /* it fails until it is closed */
     _Atomic bool is_fenced;       /* see fence.h */
-    _Atomic bool owes_loss;       /* its next fsync fails */
     _Atomic bool must_rewind;     /* its listing was lost */
     _Atomic int32_t locker;       /* the process that was last granted a lock through it; or 0 */
     _Atomic bool bars_locker;     /* see former_holders.h, as the next */
@@ -167,7 +166,6 @@ struct fuse_recovery {                        /* see recovery/recovery.h */
     int32_t former_pid;
     uint32_t short_lives;
     _Atomic bool is_pinning;  /* files in passthrough may lack their new leases */
-    _Atomic bool owes_syncfs; /* nobody can tell whether what preceded the crash is synced */
     LIST_HEAD(, handle) former_holders; /* under handles_mutex, as the next */
     struct bystander bystanders[FUSE_BYSTANDERS_KNOWN];
     _Atomic uint32_t former_holder_count;

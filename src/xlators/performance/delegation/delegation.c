@@ -22,14 +22,18 @@ static int route(struct delegation *state, struct call *call, enum fop op, const
     return ret != NOT_ANSWERED ? ret : delegation_pass(state, call, op, args, reply);
 }
 
-/* The translators below report has_lost_changes at fsync. A program that still has the file open
+/* The translators below report a loss at fsync. A program that still has the file open
  * also learns of it from close. */
 static int delegation_any(struct xlator *xl, struct call *call, enum fop op, const void *args,
                           void *reply)
 {
-    const int ret = route(xl->state, call, op, args, reply);
+    struct delegation *state = xl->state;
+    const int ret = route(state, call, op, args, reply);
 
-    return op == FOP_FLUSH && ret >= 0 && fop_subject(op, args)->has_lost_changes ? -EIO : ret;
+    if (op != FOP_FLUSH || ret < 0 || !losses_are_unheard(&fop_subject(op, args)->losses))
+        return ret;
+    HOLD(&state->mutex);
+    return state->failures ? -EIO : ret;
 }
 
 static unsigned delegation_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A deferred change that has failed is reported by the next fsync of its inode and of each
- * directory above it. The translators below do that for an inode with has_lost_changes. */
+ * directory above it. */
 #include "core/guards.h"
 #include "xlators/performance/delegation/state.h"
 
@@ -8,14 +8,18 @@ static void mark_locked(struct delegation *state, const gfid_t *gfid)
 {
     AUTO(inode) inode = inode_get(state->xl->graph->inodes, gfid);
 
-    if (!inode || atomic_exchange(&inode->has_lost_changes, true))
+    if (!inode)
         return;
+    inode_note_loss(inode, -EIO);
+    for (unsigned i = 0; i < LOSSES_KEPT; i++)
+        if (state->lost[i] == inode)
+            return;
     struct inode **slot = &state->lost[state->lost_next++ % LOSSES_KEPT];
     inode_unref(*slot);
     *slot = TAKE(inode);
 }
 
-void losses_add(const struct job *job, int error)
+void losses_note(const struct job *job, int error)
 {
     struct delegation *state = job->state;
     const gfid_t *gfid = &job->before.gfid;

@@ -86,7 +86,7 @@ static void job_run(void *arg)
     for (unsigned attempt = 0; ret < 0 && await_retry(job, ret, attempt); attempt++)
         ret = job_send(job);
     if (ret < 0)
-        losses_add(job, ret == -FOP_OUTDATED ? -ENOTCONN : ret);
+        losses_note(job, ret == -FOP_OUTDATED ? -ENOTCONN : ret);
     fd_unref(job->fd);
     fd_unref(job->reader);
     free(job->data);

@@ -102,7 +102,7 @@ struct delegation {
     uint64_t failures;
     uint32_t lease_failures;
     char first_failure[DELEGATION_TEXT_SIZE];
-    struct inode *lost[LOSSES_KEPT]; /* keeps their has_lost_changes */
+    struct inode *lost[LOSSES_KEPT]; /* keeps their records */
     unsigned lost_next;
 };
 
@@ -164,7 +164,7 @@ void job_touch_locked(struct job *job, uint32_t added_bytes) nowait;
 void jobs_pause_locked(struct delegation *state);
 
 /* losses.c */
-void losses_add(const struct job *job, int error) nowait;
+void losses_note(const struct job *job, int error) nowait;
 /* Before the fsync of a directory: asks the bricks which directories lie above the losses. */
 must_check int losses_trace(struct delegation *state);
 

@@ -760,18 +760,13 @@ static int run_fsync(struct remote *remote, struct call *call, enum fop op, cons
     struct fd *fd = fop_subject_fd(op, args);
     unsynced_begin(remote, fd);
     int ret = run(remote, call, op, args, reply);
-    bool is_lost = unsynced_end(remote, fd, ret >= 0);
-    if (call->fail_fast) { /* changes from before the brick became a replica: the set reports it */
-        if (is_lost)
-            fd->inode->has_lost_changes = true;
-        return ret;
-    }
-    if (ret >= 0 && atomic_exchange(&fd->inode->has_lost_changes, false))
-        is_lost = true;
-    if (!is_lost)
+    unsynced_end(remote, fd, ret >= 0);
+    /* With fail_fast, changes from before the brick became a replica: the set reports it. */
+    const int loss = ret < 0 || call->fail_fast ? 0 : fd_take_loss(fd);
+    if (!loss)
         return ret;
     fop_reply_fini(op, reply);
-    return -EIO;
+    return loss;
 }
 
 /* --- locks and the end of files --------------------------------------------------------------- */

@@ -194,8 +194,7 @@ static void fd_transfer(struct handover *state, struct xlator *xl, struct fd *fd
     HANDOVER(state, rfd->is_bad);
     HANDOVER(state, rfd->was_listed);
     HANDOVER(state, rfd->has_unknown_locks);
-    HANDOVER(state, rfd->losses_before);
-    HANDOVER(state, rfd->losses);
+    unsynced_transfer_fd(state, fd, rfd, unsynced);
     locks_transfer_locked(state, remote, rfd);
 }
 

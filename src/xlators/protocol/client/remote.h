@@ -40,7 +40,6 @@ struct remote_fd {
     uint32_t renewed;       /* on which connection it got another number, once */
     struct unsynced *_Atomic written; /* its inode's, once it was written through this one */
     uint32_t losses_before; /* of those, what was lost before that */
-    uint32_t losses;        /* what its program has heard of */
     struct held_lease *lease;       /* a cache pointer of graph/leases/held_lease.h */
     struct lease_demand demand;
     uint32_t uid, gid;      /* who opened it */
@@ -306,14 +305,12 @@ must_check bool remote_lock_restore_locked(struct remote *remote, const struct r
 /* unsynced.c */
 /* The brick answered it, at that boot of its host. */
 void unsynced_note(struct remote *remote, enum fop op, const void *args, uint32_t boot) nowait;
-/* What was lost before is not its affair, if anybody has heard of it. */
-void unsynced_opened(struct remote *remote, const struct fd *fd, struct remote_fd *rfd) nowait;
 /* Whether it was written through fd, something went with the host's memory, and no fsync of fd has
  * said so. */
 must_check bool unsynced_is_lost(struct remote *remote, struct fd *fd) nowait;
-/* Around an fsync. true: it has to fail, since the brick's host had forgotten something. */
+/* Around an fsync. They note what the brick's host has forgotten. */
 void unsynced_begin(struct remote *remote, struct fd *fd) nowait;
-must_check bool unsynced_end(struct remote *remote, struct fd *fd, bool is_synced) nowait;
+void unsynced_end(struct remote *remote, struct fd *fd, bool is_synced) nowait;
 /* The host has just begun anew: names the files that this matters to. */
 /* Whether changes may not have been on the disk when the connection ended. */
 bool unsynced_is_pending(struct remote *remote, struct inode *inode) nowait;

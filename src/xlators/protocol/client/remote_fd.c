@@ -70,7 +70,6 @@ static struct remote_fd *rfd_of(struct remote *remote, const struct call *call, 
     struct remote_fd *mine = rfd_new(call->uid ? call : &opener, fd, is_dir);
     if (!mine)
         return NULL;
-    unsynced_opened(remote, fd, mine);
     hold_begin(&remote->mutex);
     rfd = slot_add(&fd->slots, remote->xl, mine);
     if (rfd == mine)

@@ -28,8 +28,9 @@ struct unsynced {
                                 * sync; 0: none */
     _Atomic uint64_t due_ns;   /* by when the latest change is on the disk in any case */
     uint32_t under_way;        /* `since` of what is being synced; remote's mutex, as all below */
-    uint32_t syncs, losses;
-    bool is_told;              /* somebody has heard of the latest loss */
+    uint32_t syncs;
+    uint32_t inherited;        /* during a hand-over: what release 0.7 has counted of its losses */
+    struct inode *inode;       /* whose slot it is */
 };
 
 /* Made when needed. NULL: no memory, and nobody hears of it. */
@@ -39,6 +40,8 @@ static struct unsynced *of_inode(struct remote *remote, struct inode *inode)
     if (unsynced)
         return unsynced;
     struct unsynced *mine = calloc(1, sizeof(*mine));
+    if (mine)
+        mine->inode = inode;
     unsynced = mine ? slot_add(&inode->slots, remote->xl, mine) : NULL;
     if (unsynced != mine)
         free(mine);
@@ -56,8 +59,23 @@ void unsynced_transfer(struct handover *state, struct xlator *xl, struct inode *
         handover_fail(state, -EAGAIN, "it is busy: a sync does not end");
     HANDOVER(state, unsynced->since);
     HANDOVER(state, unsynced->due_ns);
-    HANDOVER(state, unsynced->losses);
-    HANDOVER(state, unsynced->is_told);
+    unsynced->inherited = (uint32_t)handover_number(state, 0);
+    if (!handover_number(state, true) && unsynced->inherited && !losses_are_unheard(&inode->losses))
+        losses_add(&inode->losses, -EIO);
+}
+
+/* Two counts, which differ from the inode's if its close fails, and if its fsync does. */
+void unsynced_transfer_fd(struct handover *state, struct fd *fd, struct remote_fd *rfd,
+                          const struct unsynced *unsynced)
+{
+    const uint32_t count = fd->inode->losses.count, same = unsynced ? unsynced->inherited : 0;
+    const bool has_written_before = handover_number(state, rfd->losses_before != count) != same;
+    const bool has_loss = handover_number(state, 0) != same;
+    if (!state->is_loading)
+        return;
+    rfd->losses_before = count - has_written_before;
+    if (has_loss && unsynced)
+        fd_owe_loss(fd);
 }
 
 /* --- what changes ----------------------------------------------------------------------------- */
@@ -112,10 +130,8 @@ static bool went(const struct remote *remote, const struct unsynced *unsynced, u
 /* A loss is counted when somebody asks. What was changed since then counts on. */
 static void settle_locked(const struct remote *remote, struct unsynced *unsynced)
 {
-    if (went(remote, unsynced, unsynced->since) || went(remote, unsynced, unsynced->under_way)) {
-        unsynced->losses++;
-        unsynced->is_told = false;
-    }
+    if (went(remote, unsynced, unsynced->since) || went(remote, unsynced, unsynced->under_way))
+        inode_note_loss(unsynced->inode, -EIO);
     if (unsynced->since)
         unsynced->since = remote->boot;
     if (unsynced->under_way)
@@ -145,7 +161,7 @@ static struct unsynced *first_write(struct remote *remote, struct fd *fd, struct
         return unsynced;
     HOLD(&remote->mutex);
     settle_locked(remote, unsynced);
-    rfd->losses_before = unsynced->losses;
+    rfd->losses_before = fd->inode->losses.count;
     rfd->written = unsynced;
     return unsynced;
 }
@@ -181,15 +197,6 @@ void unsynced_note(struct remote *remote, enum fop op, const void *args, uint32_
 
 /* --- who is told ------------------------------------------------------------------------------ */
 
-void unsynced_opened(struct remote *remote, const struct fd *fd, struct remote_fd *rfd)
-{
-    struct unsynced *unsynced = fd->inode ? slot_get(&fd->inode->slots, remote->xl) : NULL;
-    if (!unsynced)
-        return;
-    HOLD(&remote->mutex);
-    rfd->losses = unsynced->losses - (unsynced->losses && !unsynced->is_told);
-}
-
 bool unsynced_is_lost(struct remote *remote, struct fd *fd)
 {
     const struct remote_fd *rfd = slot_get(&fd->slots, remote->xl);
@@ -197,16 +204,15 @@ bool unsynced_is_lost(struct remote *remote, struct fd *fd)
     HOLD(&remote->mutex);
     if (unsynced)
         settle_locked(remote, unsynced);
-    return unsynced && unsynced->losses != rfd->losses_before && unsynced->losses != rfd->losses;
+    return unsynced && fd->inode->losses.count != rfd->losses_before && fd_has_loss(fd);
 }
 
 bool unsynced_is_pending(struct remote *remote, struct inode *inode)
 {
     const struct unsynced *unsynced = slot_get(&inode->slots, remote->xl);
     HOLD(&remote->mutex);
-    return unsynced && (((unsynced->since || unsynced->under_way) &&
-                         unsynced->due_ns > remote->left_ns) ||
-                        (unsynced->losses && !unsynced->is_told));
+    return unsynced && (unsynced->since || unsynced->under_way) &&
+           unsynced->due_ns > remote->left_ns;
 }
 
 void unsynced_begin(struct remote *remote, struct fd *fd)
@@ -222,25 +228,17 @@ void unsynced_begin(struct remote *remote, struct fd *fd)
     unsynced->syncs++;
 }
 
-bool unsynced_end(struct remote *remote, struct fd *fd, bool is_synced)
+void unsynced_end(struct remote *remote, struct fd *fd, bool is_synced)
 {
-    struct remote_fd *rfd = slot_get(&fd->slots, remote->xl);
     struct unsynced *unsynced = slot_get(&fd->inode->slots, remote->xl);
     HOLD(&remote->mutex);
     if (!unsynced || !unsynced->syncs)
-        return false;
+        return;
     settle_locked(remote, unsynced);
     if (!is_synced && unsynced->under_way)
         unsynced->since = unsynced->under_way;
     if (--unsynced->syncs == 0)
         unsynced->under_way = 0;
-    bool is_news = rfd ? rfd->losses != unsynced->losses : unsynced->losses && !unsynced->is_told;
-    if (!is_synced || !is_news)
-        return false;
-    if (rfd)
-        rfd->losses = unsynced->losses;
-    unsynced->is_told = true;
-    return true;
 }
 
 void unsynced_report(struct remote *remote)

@@ -65,16 +65,16 @@ static void inode_transfer(struct handover *state, struct fuse *fuse, struct ino
     HANDOVER(state, node->parent_key);
     HANDOVER(state, node->parent_epoch);
     HANDOVER(state, node->was_locked);
-    HANDOVER(state, node->owes_fsync);
+    handover_number(state, false); /* not used any more */
     pages_transfer_inode(state, node);
-    HANDOVER(state, node->owes_loss);
+    handover_losses(state, &inode->losses);
     HANDOVER(state, node->has_lost_locks);
     if (!state->is_loading)
         return;
-    if (inode->has_lost_changes)
+    if (losses_are_unheard(&inode->losses))
         inode_retain(inode);
     ledger_note_permissions(node, inode);
-    ledger_mark(node->record, MARK_OWES_LOSS, node->owes_loss || inode->has_lost_changes);
+    ledger_note_losses(fuse, inode);
 }
 
 static void inode_save(struct handover *state, struct fuse *fuse, struct inode *inode)
@@ -102,7 +102,7 @@ static void inode_visit(struct inode *inode, void *arg)
 {
     const struct walk *walk = arg;
 
-    if (inode->lookups || inode->has_lost_changes || inode == walk->fuse->root)
+    if (inode->lookups || losses_are_unheard(&inode->losses) || inode == walk->fuse->root)
         inode_save(walk->state, walk->fuse, inode);
 }
 
@@ -153,7 +153,7 @@ static void handle_transfer(struct handover *state, struct fuse *fuse, struct ha
                       handle->fd->pid);
     pages_transfer_handle(state, fuse, handle);
     HANDOVER(state, handle->is_lost);
-    HANDOVER(state, handle->owes_loss);
+    handover_fd_loss(state, handle->fd);
     HANDOVER(state, handle->must_rewind);
     if (state->version >= 2) {
         HANDOVER(state, handle->locker);

@@ -42,7 +42,7 @@ static void recoveries_transfer(struct handover *state, struct fuse *fuse)
         fuse->recovery.former_pid = pid;
         fuse->recovery.owner_fd = owner_fd;
     }
-    HANDOVER(state, fuse->recovery.owes_syncfs);
+    handover_losses(state, inode_table_losses(graph->inodes));
     HANDOVER(state, recoveries.count);
     HANDOVER(state, recoveries.latest_ns);
     HANDOVER(state, graph->subdir.is_decided);
@@ -162,8 +162,7 @@ int fuse_handover_transfer(struct fuse *fuse, struct handover *state)
     aliases_transfer(state, fuse);
     forgotten_transfer(state, fuse);
     if (state->version >= 3)
-        fuse->changes.unreported = -(int)handover_number(state,
-                                                         (uint64_t)-fuse->changes.unreported);
+        handover_losses(state, inode_table_losses(fuse->xl->graph->inodes));
     handover_require(state, !state->is_loading || state->offset == state->size);
     return state->error;
 }

@@ -54,7 +54,8 @@ static void inode_load(const struct load *load, const struct ledger_record *reco
     ledger_note_permissions(node, inode);
     if ((record->marks & MARK_OWES_LOSS) ||
         (load->had_deferred && (S_ISDIR(inode->type) || (record->marks & MARK_CHANGED))))
-        recovery_owe_loss(node, true);
+        inode_note_loss(inode, -EIO);
+    ledger_note_losses(load->fuse, inode);
 }
 
 /* As on a brick's loss of it, an fcntl lock may have protected any descriptor of its file. The
@@ -76,12 +77,13 @@ static void handle_load(const struct load *load, const struct ledger_record *rec
     handle->must_rewind = fd->is_dir;
     handle->opener = (struct thread_ids){ record->open.uid, record->open.gid };
     handle->is_lost = record->open.unsynced || (marks & (MARK_LOST | MARK_FLOCK));
-    handle->owes_loss = marks & MARK_OWES_LOSS;
+    if (marks & MARK_OWES_LOSS)
+        fd_owe_loss(fd);
     node->was_locked |= (marks & (MARK_FLOCK | MARK_RANGE_LOCK | MARK_LOST_LOCK)) != 0;
     node->has_lost_locks |= (marks & (MARK_RANGE_LOCK | MARK_LOST_LOCK)) != 0;
     handle->unsynced = record->open.unsynced;
     if (handle->unsynced)
-        recovery_owe_loss(node, true);
+        inode_note_loss(inode, -EIO);
     if (!fd->is_dir)
         pages_recover_handle(load->state, handle, node, record);
     load->fuse->lock_files.are_needed |= handle->writes_unseen;
@@ -107,7 +109,7 @@ static void losses_spread(struct fuse *fuse)
     HOLD(&fuse->handles_mutex);
     for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link)) {
         const struct inode_state *node = slot_get(&at->fd->inode->slots, fuse->xl);
-        at->owes_loss |= node->owes_loss;
+        ledger_note_losses(fuse, at->fd->inode);
         ledger_note_handle(at);
         if (at->is_lost || node->has_lost_locks)
             handle_lose(at);
@@ -156,7 +158,7 @@ int fuse_recovery_load(struct fuse *fuse, struct handover *state, const struct l
     losses_spread(fuse);
     former_holders_fence(fuse);
     fuse->recovery.short_lives = ledger->short_lives;
-    fuse->recovery.owes_syncfs = true;
+    losses_add(inode_table_losses(graph->inodes), -EIO); /* nobody can tell what was synced */
     recoveries.count = MAX(recoveries.count + 1, 1U);
     recoveries.latest_ns = env_now_ns();
     return 0;

@@ -3,9 +3,9 @@
 
 #include <fcntl.h>
 
+#include "graph/handover/recoveries.h"
 #include "xlators/mount/fuse/callers/vouch.h"
 #include "xlators/mount/fuse/inode_state.h"
-#include "xlators/mount/fuse/recovery/recovery.h"
 
 /* --- inodes ----------------------------------------------------------------------------------- */
 
@@ -35,6 +35,14 @@ void ledger_note_permissions(const struct inode_state *state, const struct inode
     ledger_mark(record, MARK_IN_DOUBT, vouch_is_in_doubt(inode));
     atomic_store_explicit(&record->inode.owner, view->owner, memory_order_release);
     atomic_store_explicit(&record->inode.mode, view->mode ?: inode->type, memory_order_release);
+}
+
+void ledger_note_losses(const struct fuse *fuse, struct inode *inode)
+{
+    const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+
+    if (state)
+        ledger_mark(state->record, MARK_OWES_LOSS, losses_are_unheard(&inode->losses));
 }
 
 /* --- open files ------------------------------------------------------------------------------- */
@@ -79,7 +87,7 @@ void ledger_note_handle(struct handle *handle)
     ledger_mark(handle->record, MARK_LOST_LOCK,
                 handle->is_fenced && handle->inode_state->has_lost_locks);
     ledger_mark(handle->record, MARK_LOST, has_failed_for_good(handle));
-    ledger_mark(handle->record, MARK_OWES_LOSS, handle->owes_loss || handle->fd->owes_error);
+    ledger_mark(handle->record, MARK_OWES_LOSS, fd_has_loss(handle->fd));
     ledger_mark(handle->record, MARK_FLOCK, has_flock);
     ledger_mark(handle->record, MARK_RANGE_LOCK, has_range_lock);
 }
@@ -98,12 +106,20 @@ void ledger_note_failed_write(struct handle *handle)
         handle->record->open.unsynced = handle->unsynced = 1;
 }
 
-void ledger_note_creation(struct handle *handle)
+void ledger_note_creation(const struct fuse *fuse, struct handle *handle)
 {
     if (handle->record)
         handle->record->open.unsynced = handle->unsynced = 1;
-    if (handle->fd->flags & O_TRUNC)
-        recovery_owe_loss(handle->inode_state, false);
+    if (recoveries.count && (handle->fd->flags & O_TRUNC))
+        ledger_dismiss_loss(fuse, handle);
+}
+
+void ledger_dismiss_loss(const struct fuse *fuse, struct handle *handle)
+{
+    if (fd_take_loss(handle->fd) == 0)
+        return;
+    ledger_note_losses(fuse, handle->fd->inode);
+    ledger_note_handle(handle);
 }
 
 static struct handle *recorded_handle(const struct request *req)
@@ -145,8 +161,10 @@ void ledger_note_reply(struct request *req, int error)
 
     if (!handle)
         return;
-    if (error < 0)
+    if (error < 0) {
+        ledger_note_losses(req->fuse, handle->fd->inode);
         ledger_note_handle(handle);
+    }
     if (req->unsynced && error == 0 && has_synced(req))
         handle->record->open.unsynced -= req->unsynced;
     else if (req->unsynced)

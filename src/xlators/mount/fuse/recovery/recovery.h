@@ -43,5 +43,3 @@ void recovery_refuse_former_holder(struct request *req);
 void recovery_undo_open(const struct request *req);
 /* Whether the node ID stands for something. After a recovery not all of the kernel's do. */
 bool nodeid_is_known(const struct fuse *fuse, uint64_t nodeid) nowait;
-/* Sets or clears the failure of the file's next fsync, and returns what it was. */
-bool recovery_owe_loss(struct inode_state *state, bool is_owed) nowait;

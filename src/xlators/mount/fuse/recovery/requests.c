@@ -57,12 +57,6 @@ bool nodeid_is_known(const struct fuse *fuse, uint64_t nodeid)
     return id != nodeid ? id_object(id) != NULL : nodeid_inode(fuse, nodeid) != NULL;
 }
 
-bool recovery_owe_loss(struct inode_state *state, bool is_owed)
-{
-    ledger_mark(state->record, MARK_OWES_LOSS, is_owed);
-    return atomic_exchange(&state->owes_loss, is_owed);
-}
-
 static bool opens_for_writing(const struct request *req)
 {
     const struct fuse_open_in *in = request_in(req);
@@ -92,8 +86,8 @@ static const struct operation *lost_operation(const struct request *req, struct 
         return &failed;
     if (is_write_back(req))
         lost_pages_write_failed(req->fuse, handle);
-    else if (handle->unsynced && (opcode == FUSE_WRITE || opcode == FUSE_FSYNC))
-        recovery_owe_loss(handle->inode_state, false);
+    else if ((opcode == FUSE_WRITE || opcode == FUSE_FSYNC) && atomic_exchange(&handle->unsynced, 0))
+        ledger_dismiss_loss(req->fuse, handle);
     return opcode == FUSE_WRITE ? &failed_write : &failed;
 }
 
@@ -123,16 +117,6 @@ static bool locks_beside_mapping(const struct request *req, const struct handle 
            in->lk.type != F_UNLCK && has_former_holder(handle) && handle->inode_state->backing_id;
 }
 
-static bool takes_loss(const struct fuse *fuse, struct handle *handle)
-{
-    struct inode_state *state = slot_get(&handle->fd->inode->slots, fuse->xl);
-    const bool inode_owes = state && recovery_owe_loss(state, false);
-    const bool handle_owes = atomic_exchange(&handle->owes_loss, false);
-
-    ledger_note_handle(handle);
-    return inode_owes || handle_owes;
-}
-
 static const struct operation *handle_operation(const struct request *req, struct handle *handle,
                                                 bool is_refused)
 {
@@ -147,8 +131,6 @@ static const struct operation *handle_operation(const struct request *req, struc
         return lost_operation(req, handle);
     if (locks_beside_mapping(req, handle))
         return &failed;
-    if (req->in.opcode == FUSE_FSYNC || req->in.opcode == FUSE_FSYNCDIR)
-        return takes_loss(req->fuse, handle) ? &failed : NULL;
     if (req->in.opcode != FUSE_READDIR && req->in.opcode != FUSE_READDIRPLUS)
         return NULL;
     if (in->offset == 0)

@@ -18,9 +18,7 @@ struct changes {
     _Atomic uint64_t sessions;  /* the graph's brick_sessions at the first of them */
     _Atomic uint32_t reboots;   /* likewise */
 
-    struct fmutex syncing; /* one syncfs at a time; covers what follows */
-    uint64_t losses;       /* GUARD_UNSYNCED_LOST at the latest */
-    int unreported;        /* an error that only sync(2) has got */
+    struct fmutex syncing; /* one syncfs at a time */
 };
 
 /* Its data or attributes. Changes of names have OP_NAMES. */

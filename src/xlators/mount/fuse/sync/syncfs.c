@@ -13,7 +13,6 @@
 #include <stdlib.h>
 
 #include "core/env.h"
-#include "core/guards.h"
 #include "fop/keys.h"
 #include "graph/gate.h"
 #include "graph/handover/translators.h"
@@ -40,7 +39,6 @@ struct sync {
     bool has_single_copies; /* a brick belongs to no set */
     bool has_all_bricks;    /* step 3 has succeeded on each */
     int error;              /* the first; what has failed is noted again */
-    int loss;               /* the first failure that a repetition would hide */
 };
 
 struct item { /* an inode, or a brick */
@@ -66,7 +64,7 @@ static void fail(struct sync *sync, struct inode *inode, int ret)
             handover_note_obstacle(sync->handover, inode);
         sync->error = sync->error ?: ret;
     } else {
-        sync->loss = sync->loss ?: ret;
+        losses_add(inode_table_losses(sync->fuse->xl->graph->inodes), ret);
     }
 }
 
@@ -155,6 +153,7 @@ static int fsync_send(const struct sync *sync, struct inode *inode)
     if (!fd || !xdata || dict_set_int(xdata, OWN_CHANGES_KEY, 1) < 0)
         return -ENOMEM;
     fd->is_dir = !S_ISREG(inode->type);
+    fd->ignores_losses = true;
     const struct fsyncdir_args of_dir = { .fd = fd, .xdata = xdata };
     const int ret = fd->is_dir ? fop_fsyncdir(child, &call, &of_dir, &dir)
                                : fop_fsync(child, &call, &(struct fsync_args){ .fd = fd }, &file);
@@ -187,22 +186,14 @@ static void writer_check(struct fd *fd, void *arg)
 
 static void inode_sync(struct sync *sync, struct inode *inode)
 {
-    struct inode_state *state = inode_state_get(sync->fuse, inode);
-
-    if (!state) {
-        fail(sync, inode, -ENOMEM);
-        return;
-    }
     graph_enter(sync->fuse->xl->graph);
-    const bool was_owed = state->owes_fsync && atomic_exchange(&inode->has_lost_changes, false);
     const int ret = fsync_send(sync, inode);
-    state->owes_fsync = was_owed || (ret < 0 && !is_temporary(ret));
-    if (state->owes_fsync)
-        inode->has_lost_changes = true;
-    if (ret < 0)
+    if (ret == 0)
+        inode_fds_each(inode, writer_check, sync);
+    else if (is_temporary(ret))
         fail(sync, inode, ret);
     else
-        inode_fds_each(inode, writer_check, sync);
+        inode_note_loss(inode, ret);
     graph_leave(sync->fuse->xl->graph);
 }
 
@@ -215,7 +206,7 @@ static void item_sync(void *arg)
     if (sync->call.deadline_ns && env_now_ns() >= sync->call.deadline_ns)
         fail(sync, inode, -ETIMEDOUT);
     else if (!sync->has_all_bricks || item->changed_ns + SENT_NS > sync->begun_ns ||
-             inode->has_lost_changes || pages_have_writer(inode))
+              pages_have_writer(inode))
         inode_sync(sync, inode);
 }
 
@@ -297,6 +288,7 @@ static int mount_sync(struct fuse *fuse, const struct request *req, uint64_t dea
                       struct handover *handover)
 {
     struct changes *changes = &fuse->changes;
+    struct losses *losses = inode_table_losses(fuse->xl->graph->inodes);
     struct sync sync = { fuse, .call.deadline_ns = deadline_ns, .handover = handover };
 
     FLOCK(&changes->syncing);
@@ -307,11 +299,9 @@ static int mount_sync(struct fuse *fuse, const struct request *req, uint64_t dea
         return -ENOTCONN;
     if (changes->exist)
         changes_sync(&sync);
-    const uint64_t losses = guards_total(GUARD_UNSYNCED_LOST); /* also those of evicted inodes */
-    const int loss = changes->unreported ?: sync.loss ?: losses != changes->losses ? -EIO : 0;
-    changes->losses = losses;
-    changes->unreported = loss && !is_heard(req) ? loss : 0;
-    return loss && !handover ? loss : sync.error;
+    if (handover || !losses_are_unheard(losses))
+        return sync.error;
+    return is_heard(req) ? losses_take(losses, &losses->heard) : losses->error;
 }
 
 static int failure_log(const struct fuse *fuse, int ret)
@@ -325,11 +315,7 @@ static int failure_log(const struct fuse *fuse, int ret)
 int syncfs_run(struct request *req)
 {
     graph_leave(req->fuse->xl->graph);
-    int ret = mount_sync(req->fuse, req, 0, NULL);
-    if (ret == 0 && req->fuse->recovery.owes_syncfs && is_heard(req)) {
-        req->fuse->recovery.owes_syncfs = false;
-        ret = -EIO;
-    }
+    const int ret = mount_sync(req->fuse, req, 0, NULL);
     graph_enter(req->fuse->xl->graph);
     return failure_log(req->fuse, ret) ?: request_reply(req, NULL, 0);
 }
