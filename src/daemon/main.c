@@ -17,7 +17,7 @@
 #include "daemon/sync.h"
 #include "georep/gsyncd.h"
 #include "rpc/georep.h"
-#include "xlators/mount/fuse/process/death.h"
+#include "xlators/mount/fuse/host/death.h"
 
 /* glibc gives every thread a heap of its own. What is small and lives long keeps a page in each: a
  * brick whose graph is edited again and again grows. The data path allocates nothing for which

@@ -22,7 +22,7 @@
 #include "graph/statedump.h"
 #include "rpc/mgmt.h"
 #include "xlators/mount/fuse/fuse.h"
-#include "xlators/mount/fuse/recovery/owner.h"
+#include "xlators/mount/fuse/host/owner.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/nfs/server/server.h"
 

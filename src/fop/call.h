@@ -22,7 +22,7 @@ enum call_times { /* which times the brick sets from ctime (v3 credential flags)
 };
 
 /* What the kernel of a mount made by root has checked, with the caller's capabilities and id
- * mapping (v3 credential flags; mount/fuse/callers/vouch.h). */
+ * mapping (v3 credential flags; mount/fuse/permissions/vouch.h). */
 enum call_vouched {
     VOUCHED_MODE = 1 << 16, /* everything but ACLs */
     VOUCHED_ACL = 1 << 17,

@@ -41,7 +41,7 @@ void *slot_take(struct slots *slots, const struct xlator *xl) nowait;
 
 struct fd;
 
-struct kernel_view { /* the permissions that the kernel has: mount/fuse/callers/vouch.c */
+struct kernel_view { /* the permissions that the kernel has: mount/fuse/permissions/vouch.c */
     _Atomic uint64_t owner, invalidated_ns;
     _Atomic uint32_t mode, acl, witness, doubt;
 };

@@ -7,7 +7,7 @@
 
 #include "core/env_names.h"
 #include "volume/manager.h"
-#include "xlators/mount/fuse/recovery/ledger.h"
+#include "xlators/mount/fuse/host/ledger.h"
 
 static void server_print(const char *host, uint16_t port, void *out)
 {

@@ -14,7 +14,7 @@
 #include "daemon/handover/contacts.h"
 #include "daemon/handover/handover.h"
 #include "graph/handover/translators.h"
-#include "xlators/mount/fuse/process/guard.h"
+#include "xlators/mount/fuse/host/guard.h"
 
 enum {
     READY_LIMIT_S = 30,

@@ -12,8 +12,8 @@
 #include "daemon/handover/contacts.h"
 #include "daemon/handover/handover.h"
 #include "fop/cache_lease.h"
-#include "xlators/mount/fuse/process/guard.h"
-#include "xlators/mount/fuse/recovery/owner.h"
+#include "xlators/mount/fuse/host/guard.h"
+#include "xlators/mount/fuse/host/owner.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 
 #define SHORT_LIFE_NS (10 * NS_PER_S)

@@ -13,8 +13,8 @@
 
 #include "../core/backends.h"
 #include "graph/fop_call.h"
-#include "xlators/mount/fuse/device.h"
-#include "xlators/mount/fuse/request.h"
+#include "xlators/mount/fuse/kernel/device.h"
+#include "xlators/mount/fuse/kernel/request.h"
 
 enum {
     KERNEL_BYTES_MAX = (1 << 20) + 4096

@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 
 #include "fop/fop_codec.h"
-#include "xlators/mount/fuse/mount.h"
+#include "xlators/mount/fuse/host/mount.h"
 
 static gfid_t file_gfid = { .bytes = { 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16 } };
 

@@ -5,7 +5,7 @@
 #include <fcntl.h>
 
 #include "graph/latency.h"
-#include "xlators/mount/fuse/tree.h"
+#include "xlators/mount/fuse/ops/tree.h"
 
 enum { TEXT_BYTES = 4096 };
 

@@ -22,19 +22,19 @@
 #include <unistd.h>
 
 #include "core/env.h"
-#include "xlators/mount/fuse/alias.h"
-#include "xlators/mount/fuse/device.h"
 #include "xlators/mount/fuse/handover/parts.h"
-#include "xlators/mount/fuse/inode_state.h"
-#include "xlators/mount/fuse/limit.h"
-#include "xlators/mount/fuse/mount.h"
+#include "xlators/mount/fuse/host/mount.h"
+#include "xlators/mount/fuse/kernel/device.h"
+#include "xlators/mount/fuse/kernel/request.h"
+#include "xlators/mount/fuse/kernel/traffic.h"
+#include "xlators/mount/fuse/names/alias.h"
+#include "xlators/mount/fuse/names/limit.h"
+#include "xlators/mount/fuse/names/replaced.h"
+#include "xlators/mount/fuse/ops/tree.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
-#include "xlators/mount/fuse/replaced.h"
-#include "xlators/mount/fuse/request.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 #include "xlators/mount/fuse/sync/syncfs.h"
-#include "xlators/mount/fuse/traffic.h"
-#include "xlators/mount/fuse/tree.h"
 
 enum {
     UMOUNT_WAIT_MS = 10000, /* for a plain unmount, which writes back what the kernel holds */

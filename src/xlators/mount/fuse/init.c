@@ -7,11 +7,11 @@
 #include <unistd.h>
 
 #include "core/env.h"
-#include "xlators/mount/fuse/attr.h"
-#include "xlators/mount/fuse/callers/vouch.h"
-#include "xlators/mount/fuse/limit.h"
-#include "xlators/mount/fuse/lock.h"
+#include "xlators/mount/fuse/names/limit.h"
+#include "xlators/mount/fuse/ops/attr.h"
+#include "xlators/mount/fuse/ops/lock.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/permissions/vouch.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 
 enum {

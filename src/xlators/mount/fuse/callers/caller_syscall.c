@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/syscall.h>
 
-#include "xlators/mount/fuse/attr.h"
+#include "xlators/mount/fuse/ops/attr.h"
 
 #define ASLEEP_POLL_NS NS_PER_MS
 

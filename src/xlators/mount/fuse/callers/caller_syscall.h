@@ -2,7 +2,7 @@
 /* The system call that has caused a request, from /proc/PID/syscall. */
 #pragma once
 
-#include "xlators/mount/fuse/request.h"
+#include "xlators/mount/fuse/kernel/request.h"
 
 enum caller_syscall {
     CALLER_HIDDEN, /* the process cannot be examined */

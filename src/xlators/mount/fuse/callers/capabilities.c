@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "core/env.h"
-#include "xlators/mount/fuse/groups.h"
+#include "xlators/mount/fuse/host/groups.h"
 
 /* A process has every capability in a user namespace that it has created. */
 static bool shares_user_namespace(uint32_t pid)

@@ -4,7 +4,7 @@
 
 #include <linux/capability.h>
 
-#include "xlators/mount/fuse/request.h"
+#include "xlators/mount/fuse/kernel/request.h"
 
 /* Whether the caller is user 0 and has the capability in this process's user namespace. False for
  * a caller that /proc does not show. */

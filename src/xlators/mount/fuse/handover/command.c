@@ -9,10 +9,10 @@
 #include "core/env.h"
 #include "core/env_proc.h"
 #include "graph/handover/translators.h"
-#include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/callers/capabilities.h"
-#include "xlators/mount/fuse/device.h"
 #include "xlators/mount/fuse/handover/parts.h"
+#include "xlators/mount/fuse/kernel/device.h"
+#include "xlators/mount/fuse/ops/attr.h"
 
 struct reply {
     struct fuse_ioctl_out head;

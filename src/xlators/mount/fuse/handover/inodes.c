@@ -3,13 +3,13 @@
 #include "core/env.h"
 #include "graph/cookie_depth.h"
 #include "graph/handover/translators.h"
-#include "xlators/mount/fuse/callers/vouch.h"
+#include "xlators/mount/fuse/crash/fence.h"
+#include "xlators/mount/fuse/crash/former_holders.h"
+#include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/handover/parts.h"
-#include "xlators/mount/fuse/inode_state.h"
-#include "xlators/mount/fuse/lock.h"
-#include "xlators/mount/fuse/recovery/fence.h"
-#include "xlators/mount/fuse/recovery/former_holders.h"
-#include "xlators/mount/fuse/recovery/notes.h"
+#include "xlators/mount/fuse/ops/lock.h"
+#include "xlators/mount/fuse/permissions/vouch.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 struct walk {
     struct handover *state;

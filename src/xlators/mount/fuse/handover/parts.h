@@ -3,7 +3,7 @@
 #pragma once
 
 #include "xlators/mount/fuse/handover/handover.h"
-#include "xlators/mount/fuse/request.h"
+#include "xlators/mount/fuse/kernel/request.h"
 
 struct lock_waiter { /* a SETLKW that the old process has read, and the new one runs */
     uint32_t device;

@@ -11,11 +11,11 @@
 #include "graph/gate.h"
 #include "graph/halt.h"
 #include "graph/handover/translators.h"
-#include "xlators/mount/fuse/device.h"
 #include "xlators/mount/fuse/handover/parts.h"
+#include "xlators/mount/fuse/host/guard.h"
+#include "xlators/mount/fuse/host/owner.h"
+#include "xlators/mount/fuse/kernel/device.h"
 #include "xlators/mount/fuse/pages/pages.h"
-#include "xlators/mount/fuse/process/guard.h"
-#include "xlators/mount/fuse/recovery/owner.h"
 #include "xlators/mount/fuse/sync/syncfs.h"
 
 #define FIRST_SYNC_NS (60 * NS_PER_S)

@@ -7,7 +7,7 @@
 #include "graph/handover/recoveries.h"
 #include "graph/handover/translators.h"
 #include "xlators/mount/fuse/handover/parts.h"
-#include "xlators/mount/fuse/recovery/owner.h"
+#include "xlators/mount/fuse/host/owner.h"
 
 static void connection_transfer(struct handover *state, struct fuse *fuse)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/mount/fuse/names/coherence.h"
 
-#include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
 
 #define CONTENDED_NS (5 * NS_PER_S)

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "xlators/mount/fuse/attr.h"
-#include "xlators/mount/fuse/recovery/notes.h"
+#include "xlators/mount/fuse/crash/notes.h"
+#include "xlators/mount/fuse/ops/attr.h"
 
 static void forgotten_add(struct fuse *fuse, const gfid_t *gfid)
 {

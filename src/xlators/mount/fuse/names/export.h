@@ -5,7 +5,7 @@
  * mount keeps the gfids of the latest file-handle-limit forgotten inodes. */
 #pragma once
 
-#include "xlators/mount/fuse/request.h"
+#include "xlators/mount/fuse/kernel/request.h"
 
 /* NULL: the request is not such a LOOKUP. */
 const struct operation *export_operation(const struct request *req) nowait;

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "xlators/mount/fuse/attr.h"
-#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/ops/attr.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 struct search {
     const struct request *req;

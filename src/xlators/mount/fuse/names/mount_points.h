@@ -5,7 +5,7 @@
  * are unreachable, it is confirmed as the kernel knows it. The caller never sees that inode. */
 #pragma once
 
-#include "xlators/mount/fuse/request.h"
+#include "xlators/mount/fuse/kernel/request.h"
 
 /* For inode_state.name_key: identifies a name in the request's directory. */
 uint64_t mount_point_key(const struct request *req, const char *name) nowait;

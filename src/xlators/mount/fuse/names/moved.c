@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/mount/fuse/names/moved.h"
 
-#include "xlators/mount/fuse/alias.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
-#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/names/alias.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 #define WAY_MOVED UINT64_MAX
 

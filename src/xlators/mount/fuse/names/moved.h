@@ -7,7 +7,7 @@
  * alias (alias.h), which needs no move. The next lookup replaces it by the real node. */
 #pragma once
 
-#include "xlators/mount/fuse/request.h"
+#include "xlators/mount/fuse/kernel/request.h"
 
 /* The kernel now has the directory below this parent. */
 void moved_note_parent(const struct fuse *fuse, struct inode *dir, const struct inode *parent)

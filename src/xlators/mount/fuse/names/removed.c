@@ -6,8 +6,8 @@
 
 #include "fop/uncached.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
-#include "xlators/mount/fuse/inode_state.h"
-#include "xlators/mount/fuse/replaced.h"
+#include "xlators/mount/fuse/names/replaced.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 #define RETRY_NS (5 * NS_PER_S)
 

@@ -2,7 +2,7 @@
 /* RENAME_WHITEOUT, which overlayfs needs of its upper layer. */
 #pragma once
 
-#include "xlators/mount/fuse/request.h"
+#include "xlators/mount/fuse/kernel/request.h"
 
 /* Renames, and leaves a character device 0:0 under the old name. */
 must_check int whiteout_rename(struct request *req, const struct rename_args *args);

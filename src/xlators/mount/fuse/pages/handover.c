@@ -4,8 +4,8 @@
 
 #include "graph/leases/held_lease.h"
 #include "xlators/mount/fuse/handover/parts.h"
+#include "xlators/mount/fuse/host/ledger.h"
 #include "xlators/mount/fuse/pages/state.h"
-#include "xlators/mount/fuse/recovery/ledger.h"
 
 static void size_transfer(struct handover *state, struct kernel_size *size)
 {

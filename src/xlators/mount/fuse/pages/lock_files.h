@@ -4,7 +4,7 @@
  * passthrough therefore declares each such lock file to the brick (docs/spec/mortar-leases.md). */
 #pragma once
 
-#include "xlators/mount/fuse/state.h"
+#include "xlators/mount/fuse/state/state.h"
 
 /* Before a file is opened for writing in passthrough. false: the brick does not know them all. */
 bool lock_files_declare_all(struct fuse *fuse);

@@ -7,7 +7,7 @@
  * lock on the file until they are closed. Its next user then rebuilds it, as after a crash. */
 #pragma once
 
-#include "xlators/mount/fuse/state.h"
+#include "xlators/mount/fuse/state/state.h"
 
 struct lost_pages {             /* in struct pages */
     _Atomic uint32_t stored_at; /* 1 + brick_reboots at the oldest unverified write-back; or 0 */

@@ -3,7 +3,7 @@
 
 #include <fcntl.h>
 
-#include "xlators/mount/fuse/file.h"
+#include "xlators/mount/fuse/ops/file.h"
 
 /* Through its page cache the kernel appends piece by piece, and others may append in between. A
  * file that can be mapped needs that cache if the kernel cannot map without it. */

@@ -2,7 +2,7 @@
 /* Which opens use the page cache. Nothing here waits or calls the kernel. */
 #pragma once
 
-#include "xlators/mount/fuse/state.h"
+#include "xlators/mount/fuse/state/state.h"
 
 /* Whether an open with these flags gets FOPEN_DIRECT_IO. */
 bool mode_is_direct(const struct fuse *fuse, uint32_t flags, bool is_only_open) nowait;

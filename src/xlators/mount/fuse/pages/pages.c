@@ -5,8 +5,8 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
-#include "xlators/mount/fuse/notify.h"
 #include "xlators/mount/fuse/pages/mode.h"
+#include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/passthrough.h"
 #include "xlators/mount/fuse/pages/truncation.h"
 #include "xlators/mount/fuse/pages/version.h"
@@ -56,7 +56,7 @@ int pages_open_begin(struct request *req, struct handle *handle, const struct op
         return -ENOMEM;
     handle->inode_state = state;
     if (!passthrough_open(fuse, handle, file, ret_out))
-        ret_out->open_flags = state->fences || /* see recovery/fence.h */
+        ret_out->open_flags = state->fences || /* see crash/fence.h */
                                       mode_is_direct(fuse, handle->fd->flags, state->opens == 1)
                                   ? FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES
                                   : version_open(fuse, handle, file->version);

@@ -8,8 +8,8 @@
  *     pages_write_end(req, &write, ret); */
 #pragma once
 
+#include "xlators/mount/fuse/kernel/request.h"
 #include "xlators/mount/fuse/pages/refilled.h"
-#include "xlators/mount/fuse/request.h"
 
 struct opened_file { /* what an open has learned of its file; 0 where it has not */
     uint64_t size;

@@ -6,7 +6,7 @@
 
 #include "core/env.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
-#include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/state.h"
 
 /* The drop may wait for a READ, that for a change of the graph, and that for the WRITE. */

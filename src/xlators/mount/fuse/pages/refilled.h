@@ -4,7 +4,7 @@
  * So a write ends by dropping those of its pages that have been read since the previous write. */
 #pragma once
 
-#include "xlators/mount/fuse/state.h"
+#include "xlators/mount/fuse/state/state.h"
 
 enum {
     FILLED_RANGES_MAX = 6 /* more are merged */

@@ -12,7 +12,7 @@
  * Every wait is limited, because the other side may be held at the gate. */
 #pragma once
 
-#include "xlators/mount/fuse/state.h"
+#include "xlators/mount/fuse/state/state.h"
 
 struct pages;
 struct shortened_reader;

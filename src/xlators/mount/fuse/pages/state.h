@@ -2,11 +2,11 @@
 /* What the mount knows of the cached pages of a file that has been opened. Private to pages/. */
 #pragma once
 
-#include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/pages/shortened.h"
 #include "xlators/mount/fuse/pages/watch.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 struct pages {
     struct kernel_size *size;        /* in the inode_state */

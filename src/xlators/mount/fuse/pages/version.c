@@ -5,8 +5,8 @@
 
 #include "core/env.h"
 #include "fop/lease_message.h"
-#include "xlators/mount/fuse/attr.h"
-#include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/ops/attr.h"
+#include "xlators/mount/fuse/pages/notify.h"
 
 /* Two changes within one tick of a file system's clock can have the same ctime. */
 #define CLOCK_TICK_S 0.02

@@ -4,11 +4,11 @@
 #include <fcntl.h>
 
 #include "graph/gate.h"
-#include "xlators/mount/fuse/attr.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
-#include "xlators/mount/fuse/file.h"
-#include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/ops/attr.h"
+#include "xlators/mount/fuse/ops/file.h"
 #include "xlators/mount/fuse/pages/mode.h"
+#include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/truncation.h"
 #include "xlators/mount/fuse/pages/version.h"
 

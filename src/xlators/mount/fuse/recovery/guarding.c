@@ -7,10 +7,10 @@
 #include "core/env.h"
 #include "graph/handover/recoveries.h"
 #include "xlators/mount/fuse/handover/parts.h"
-#include "xlators/mount/fuse/inode_state.h"
-#include "xlators/mount/fuse/process/guard.h"
-#include "xlators/mount/fuse/recovery/owner.h"
+#include "xlators/mount/fuse/host/guard.h"
+#include "xlators/mount/fuse/host/owner.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 void fuse_recovery_enable(struct fuse *fuse, fuse_recovery_command_fn *fn)
 {

@@ -6,13 +6,13 @@
 
 #include "core/env.h"
 #include "graph/handover/recoveries.h"
-#include "xlators/mount/fuse/callers/vouch.h"
+#include "xlators/mount/fuse/crash/fence.h"
+#include "xlators/mount/fuse/crash/former_holders.h"
+#include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/handover/parts.h"
-#include "xlators/mount/fuse/inode_state.h"
-#include "xlators/mount/fuse/recovery/fence.h"
-#include "xlators/mount/fuse/recovery/former_holders.h"
-#include "xlators/mount/fuse/recovery/notes.h"
+#include "xlators/mount/fuse/permissions/vouch.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 struct load {
     struct fuse *fuse;

@@ -10,7 +10,7 @@
 
 #include "graph/handover/codec.h"
 #include "xlators/mount/fuse/fuse.h"
-#include "xlators/mount/fuse/recovery/ledger.h"
+#include "xlators/mount/fuse/host/ledger.h"
 
 struct inode_state;
 struct operation;

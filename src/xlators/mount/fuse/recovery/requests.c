@@ -6,16 +6,16 @@
 
 #include "graph/gate.h"
 #include "graph/handover/recoveries.h"
-#include "xlators/mount/fuse/alias.h"
-#include "xlators/mount/fuse/inode_state.h"
+#include "xlators/mount/fuse/crash/fence.h"
+#include "xlators/mount/fuse/crash/former_holders.h"
+#include "xlators/mount/fuse/crash/notes.h"
+#include "xlators/mount/fuse/names/alias.h"
+#include "xlators/mount/fuse/ops/subjects.h"
+#include "xlators/mount/fuse/ops/tree.h"
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/version.h"
-#include "xlators/mount/fuse/recovery/fence.h"
-#include "xlators/mount/fuse/recovery/former_holders.h"
-#include "xlators/mount/fuse/recovery/notes.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
-#include "xlators/mount/fuse/subjects.h"
-#include "xlators/mount/fuse/tree.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 static int failed_run(struct request *req)
 {
@@ -86,7 +86,8 @@ static const struct operation *lost_operation(const struct request *req, struct 
         return &failed;
     if (is_write_back(req))
         lost_pages_write_failed(req->fuse, handle);
-    else if ((opcode == FUSE_WRITE || opcode == FUSE_FSYNC) && atomic_exchange(&handle->unsynced, 0))
+    else if ((opcode == FUSE_WRITE || opcode == FUSE_FSYNC) &&
+             atomic_exchange(&handle->unsynced, 0))
         ledger_dismiss_loss(req->fuse, handle);
     return opcode == FUSE_WRITE ? &failed_write : &failed;
 }

@@ -4,14 +4,14 @@
 
 #include "core/env.h"
 #include "graph/handover/recoveries.h"
-#include "xlators/mount/fuse/device.h"
+#include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/handover/parts.h"
-#include "xlators/mount/fuse/inode_state.h"
-#include "xlators/mount/fuse/notify.h"
+#include "xlators/mount/fuse/kernel/device.h"
+#include "xlators/mount/fuse/ops/subjects.h"
+#include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/passthrough.h"
-#include "xlators/mount/fuse/recovery/fence.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
-#include "xlators/mount/fuse/subjects.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 #define REOPEN_LIMIT_NS (30 * NS_PER_S)
 #define SLOW_REFUSAL_NS NS_PER_S

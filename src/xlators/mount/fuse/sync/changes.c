@@ -2,9 +2,9 @@
 #include "xlators/mount/fuse/sync/changes.h"
 
 #include "core/env.h"
-#include "xlators/mount/fuse/inode_state.h"
-#include "xlators/mount/fuse/recovery/ledger.h"
-#include "xlators/mount/fuse/request.h"
+#include "xlators/mount/fuse/host/ledger.h"
+#include "xlators/mount/fuse/kernel/request.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 static void note(struct fuse *fuse, struct inode_state *state)
 {

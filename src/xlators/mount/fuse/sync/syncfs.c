@@ -17,8 +17,8 @@
 #include "graph/gate.h"
 #include "graph/handover/translators.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
-#include "xlators/mount/fuse/inode_state.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 #define SENT_NS (10 * NS_PER_S) /* by then, no translator holds a change to a closed file */
 
@@ -206,7 +206,7 @@ static void item_sync(void *arg)
     if (sync->call.deadline_ns && env_now_ns() >= sync->call.deadline_ns)
         fail(sync, inode, -ETIMEDOUT);
     else if (!sync->has_all_bricks || item->changed_ns + SENT_NS > sync->begun_ns ||
-              pages_have_writer(inode))
+             pages_have_writer(inode))
         inode_sync(sync, inode);
 }
 

@@ -3,7 +3,7 @@
  * umount helper uses, and at the end of the mount. */
 #pragma once
 
-#include "xlators/mount/fuse/request.h"
+#include "xlators/mount/fuse/kernel/request.h"
 
 int syncfs_run(struct request *req);
 /* Only logs a failure. deadline_ns 0: none. Call it outside the graph's gate. */

@@ -1,0 +1,173 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/mount/fuse/crash/notes.h"
+
+#include <fcntl.h>
+
+#include "graph/handover/recoveries.h"
+#include "xlators/mount/fuse/permissions/vouch.h"
+#include "xlators/mount/fuse/state/inode_state.h"
+
+/* --- inodes ----------------------------------------------------------------------------------- */
+
+/* One whose node ID is an address cannot be found again. */
+struct ledger_record *ledger_add_inode(const struct inode *inode)
+{
+    struct ledger_record *record = inode->owns_key ? ledger_add(&inode->gfid) : NULL;
+
+    if (record)
+        record->kind = RECORD_INODE;
+    return record;
+}
+
+void ledger_note_lookups(const struct inode_state *state, int64_t difference)
+{
+    if (state && state->record)
+        state->record->inode.lookups += (uint64_t)difference;
+}
+
+void ledger_note_permissions(const struct inode_state *state, const struct inode *inode)
+{
+    struct ledger_record *record = state->record;
+    const struct kernel_view *view = &inode->kernel_view;
+
+    if (!record)
+        return;
+    ledger_mark(record, MARK_IN_DOUBT, vouch_is_in_doubt(inode));
+    atomic_store_explicit(&record->inode.owner, view->owner, memory_order_release);
+    atomic_store_explicit(&record->inode.mode, view->mode ?: inode->type, memory_order_release);
+}
+
+void ledger_note_losses(const struct fuse *fuse, struct inode *inode)
+{
+    const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+
+    if (state)
+        ledger_mark(state->record, MARK_OWES_LOSS, losses_are_unheard(&inode->losses));
+}
+
+/* --- open files ------------------------------------------------------------------------------- */
+
+void ledger_note_open(struct handle *handle, uint64_t unique)
+{
+    const struct inode_state *state = handle->inode_state;
+    const struct fd *fd = handle->fd;
+    struct ledger_record *record = handle->record = ledger_add(fd_gfid(fd));
+
+    if (!record)
+        return;
+    record->open.id = handle->id;
+    record->open.opened_by = unique & ~WIRE_UNIQUE_RESENT;
+    record->open.flags = fd->flags;
+    record->open.uid = handle->opener.uid;
+    record->open.gid = handle->opener.gid;
+    record->open.backing_id = state ? state->backing_id : 0;
+    ledger_mark(record, MARK_DIRECT, handle->is_direct);
+    ledger_mark(record, MARK_KEEPS_SET_ID, state && state->backing_keeps_set_id);
+    ledger_note_handle(handle);
+    record->kind = fd->is_dir ? RECORD_DIRECTORY : RECORD_FILE;
+}
+
+static bool has_failed_for_good(const struct handle *handle)
+{
+    return handle->is_lost || handle->has_lost_pages || handle->fd->is_void ||
+           handle->fd->lost_locks;
+}
+
+void ledger_note_handle(struct handle *handle)
+{
+    bool has_flock = false, has_range_lock = false;
+
+    if (!handle->record)
+        return;
+    HOLD(&handle->mutex);
+    for (const struct handle_owner *at = handle->owners; at; at = at->next)
+        *(at->is_flock ? &has_flock : &has_range_lock) |= at->may_hold;
+    handle->record->open.pid = handle->locker ?: handle->fd->pid;
+    ledger_mark(handle->record, MARK_BARS_LOCKER, handle->bars_locker);
+    ledger_mark(handle->record, MARK_LOST_LOCK,
+                handle->is_fenced && handle->inode_state->has_lost_locks);
+    ledger_mark(handle->record, MARK_LOST, has_failed_for_good(handle));
+    ledger_mark(handle->record, MARK_OWES_LOSS, fd_has_loss(handle->fd));
+    ledger_mark(handle->record, MARK_FLOCK, has_flock);
+    ledger_mark(handle->record, MARK_RANGE_LOCK, has_range_lock);
+}
+
+void ledger_note_release(const struct handle *handle)
+{
+    if (handle->record)
+        handle->record->kind = RECORD_NONE;
+}
+
+/* --- changes ---------------------------------------------------------------------------------- */
+
+void ledger_note_failed_write(struct handle *handle)
+{
+    if (handle->record)
+        handle->record->open.unsynced = handle->unsynced = 1;
+}
+
+void ledger_note_creation(const struct fuse *fuse, struct handle *handle)
+{
+    if (handle->record)
+        handle->record->open.unsynced = handle->unsynced = 1;
+    if (recoveries.count && (handle->fd->flags & O_TRUNC))
+        ledger_dismiss_loss(fuse, handle);
+}
+
+void ledger_dismiss_loss(const struct fuse *fuse, struct handle *handle)
+{
+    if (fd_take_loss(handle->fd) == 0)
+        return;
+    ledger_note_losses(fuse, handle->fd->inode);
+    ledger_note_handle(handle);
+}
+
+static struct handle *recorded_handle(const struct request *req)
+{
+    struct handle *handle = req->subjects.handles[1] ?: req->subjects.handles[0];
+
+    return handle && handle->record ? handle : NULL;
+}
+
+static bool changes_file(uint32_t opcode)
+{
+    return opcode == FUSE_WRITE || opcode == FUSE_FALLOCATE || opcode == FUSE_SETATTR ||
+           opcode == FUSE_COPY_FILE_RANGE || opcode == WIRE_COPY_FILE_RANGE_64;
+}
+
+/* An fsync covers only the changes that have ended before it. */
+void ledger_note_request(struct request *req)
+{
+    struct handle *handle = recorded_handle(req);
+
+    if (handle && changes_file(req->in.opcode)) {
+        handle->record->open.unsynced++;
+        req->unsynced = 1;
+    } else if (handle && req->in.opcode == FUSE_FSYNC) {
+        req->unsynced = atomic_exchange(&handle->unsynced, 0);
+    }
+}
+
+static bool has_synced(const struct request *req)
+{
+    const struct fuse_write_in *in = request_in(req);
+
+    return req->in.opcode == FUSE_FSYNC || (req->in.opcode == FUSE_WRITE && (in->flags & O_DSYNC));
+}
+
+void ledger_note_reply(struct request *req, int error)
+{
+    struct handle *handle = recorded_handle(req);
+
+    if (!handle)
+        return;
+    if (error < 0) {
+        ledger_note_losses(req->fuse, handle->fd->inode);
+        ledger_note_handle(handle);
+    }
+    if (req->unsynced && error == 0 && has_synced(req))
+        handle->record->open.unsynced -= req->unsynced;
+    else if (req->unsynced)
+        handle->unsynced += req->unsynced;
+    req->unsynced = 0;
+}

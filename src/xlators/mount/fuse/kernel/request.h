@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* One request of the kernel, from its arrival to its answer.
+ *
+ *     static int statfs_run(struct request *req)
+ *     {
+ *         ...  return ret < 0 ? ret : request_reply(req, &out, sizeof(out));
+ *     }
+ *
+ * A handler runs on a fiber of its own and either answers once or returns -errno, which is then the
+ * answer. It may be run again after -EACCES/-EPERM (other groups, vouch.h), so it must fail
+ * without a trace. */
+#pragma once
+
+#include "core/dict.h"
+#include "fop/cache_lease.h"
+#include "fop/call.h"
+#include "graph/fop_call.h"
+#include "xlators/mount/fuse/kernel/ring.h"
+#include "xlators/mount/fuse/state/state.h"
+
+enum operation_flags {
+    OP_INLINE = 1,  /* by the reader itself: never waits */
+    OP_EARLY = 2,   /* does not need the child, and waits for nobody */
+    OP_GROUPS = 4,  /* what it does depends on the caller's groups */
+    OP_SIGNALS = 8, /* any signal of the caller ends the wait; others only end when it dies */
+    OP_NO_REPLY = 16,
+    OP_INODE = 32, /* names no entry: "no such file" is about the inode that the kernel knew */
+    OP_ANY_NODEID = 128, /* its nodeid need not name a live inode */
+    OP_CACHED = 256,     /* the kernel caches its reply */
+    OP_NAMES = 512,      /* it changes a directory */
+    OP_SPARE = 64, /* the kernel does well without it: after ENOSYS it does not ask again */
+};
+
+struct operation {
+    const char *name;
+    int (*run)(struct request *req);
+    uint32_t body_min; /* bytes that must be there */
+    uint32_t flags;
+};
+/* NULL: unknown. */
+const struct operation *operation_of(uint32_t opcode) nowait;
+
+struct subjects { /* see subjects.h; NULL: names none */
+    struct handle *handles[2];
+    struct inode *inodes[2];
+};
+
+struct request {
+    struct fuse *fuse;
+    struct device *device;
+    const struct operation *operation;
+    LIST_ENTRY(request) link;
+    struct call call;
+    struct call_cancel cancel;
+    struct cache_cover cover; /* see coherence.h, as the next */
+    uint64_t recalls_before, change_began_ns;
+    struct subjects subjects;
+    struct group_list *groups;
+    struct ring_entry *entry; /* came over io_uring; NULL: over the device */
+    struct buf *landed;       /* WRITE: its data */
+    void *landed_data;        /* the same in the entry, where it stays */
+    uint32_t landed_bytes;
+    uint32_t body_bytes;
+    uint32_t unsynced; /* the changes of its handle that it makes or syncs: crash/notes.c */
+    bool groups_remembered, interrupted;
+    bool has_openers_ids; /* in place of the caller's, until request_groups */
+    uint64_t way;         /* 0: by names; see alias.h */
+    bool is_abandoned;    /* its caller was killed, and answered by another fiber */
+    _Atomic bool is_at_gate; /* a wait for a lock that is about to begin, or to begin again */
+    _Atomic bool replied; /* by its handler, or for a caller that is being killed */
+    struct fuse_in_header in;
+    uint8_t body[] __attribute__((aligned(8))); /* NUL after its end */
+};
+
+/* From what a read of the device brought (bytes of device->head and device->landing). NULL and
+ * *ret: -EPROTO (malformed), -ENOMEM. */
+struct request *request_new(struct device *device, size_t bytes, int *ret);
+void request_free(struct request *req);
+/* Runs it: on this fiber when it is OP_INLINE, else on one of its own. */
+void request_start(struct request *req);
+/* From an entry of the ring: the request's first structure, and what follows it. NULL: no
+ * memory. */
+struct request *request_of_ring(struct fuse *fuse, struct ring_entry *entry,
+                                const struct fuse_in_header *in, const void *operation,
+                                uint32_t operation_bytes, void *payload, uint32_t payload_bytes);
+/* Runs it on this fiber, to its end. false: its entry was taken over meanwhile. */
+bool request_serve(struct request *req);
+/* INTERRUPT of the request with that unique: false when there is none. */
+bool request_interrupt(struct fuse *fuse, uint64_t unique);
+/* A chore: Linux tells nobody when a program is killed that waits for several requests at once, as
+ * those do who read with O_DIRECT. */
+uint64_t requests_of_killed_end(struct fuse *fuse);
+/* Wakes who waits for fuse->changed: for call_cancel_arm. */
+void request_wake(void *fuse) nowait;
+/* What the kernel still waits for gets -EINTR where it can: the mount ends. */
+void requests_cancel(struct fuse *fuse);
+
+/* 0, or -ENOENT: the kernel gave up waiting (what the answer handed over was not taken). */
+int request_reply(struct request *req, const void *data, size_t bytes);
+int request_reply_iov(struct request *req, const struct iovec *iov, int count);
+
+/* --- for handlers ----------------------------------------------------------------------------- */
+struct inode *request_inode(const struct request *req) nowait;
+/* The NUL-terminated text at *offset of the body; moves *offset behind it. NULL: malformed. */
+const char *request_text(const struct request *req, size_t *offset) nowait;
+/* The same for one component of a path: -EINVAL malformed or empty, -ENAMETOOLONG, -EPERM: it is
+ * .meta or .gfid. */
+must_check int request_name(const struct request *req, size_t *offset, const char **ret_name)
+    nowait;
+/* Likewise, of an entry of that directory; the other one's is that of the request. */
+must_check int request_name_in(const struct request *req, uint64_t parent, size_t *offset,
+                               const char **ret_name) nowait;
+static inline const void *request_in(const struct request *req)
+{
+    return req->body;
+}
+/* The caller's supplementary groups, for an operation that only sometimes depends on them. */
+void request_groups(struct request *req);
+void request_owner(struct request *req, uint64_t owner) nowait; /* lock owner of the call */
+void call_owner(struct call *call, uint64_t owner) nowait;
+
+/* The handlers: entry.c, file.c, attr.c, dir.c, lock.c, xattr.c, init.c */
+int lookup_run(struct request *req);
+int forget_run(struct request *req);
+int batch_forget_run(struct request *req);
+int readlink_run(struct request *req);
+int symlink_run(struct request *req);
+int mknod_run(struct request *req);
+int mkdir_run(struct request *req);
+int unlink_run(struct request *req);
+int rmdir_run(struct request *req);
+int rename_run(struct request *req);
+int rename2_run(struct request *req);
+int link_run(struct request *req);
+int create_run(struct request *req);
+
+int open_run(struct request *req);
+int read_run(struct request *req);
+int write_run(struct request *req);
+int flush_run(struct request *req);
+int release_run(struct request *req);
+int fsync_run(struct request *req);
+int fallocate_run(struct request *req);
+int lseek_run(struct request *req);
+int copy_file_range_run(struct request *req);
+int copy_file_range_64_run(struct request *req);
+
+int getattr_run(struct request *req);
+int statx_run(struct request *req);
+int setattr_run(struct request *req);
+int access_run(struct request *req);
+int statfs_run(struct request *req);
+
+int opendir_run(struct request *req);
+int readdir_run(struct request *req);
+int readdirplus_run(struct request *req);
+int releasedir_run(struct request *req);
+int fsyncdir_run(struct request *req);
+
+int getlk_run(struct request *req);
+int setlk_run(struct request *req);
+int setlkw_run(struct request *req);
+
+int setxattr_run(struct request *req);
+int getxattr_run(struct request *req);
+int listxattr_run(struct request *req);
+int removexattr_run(struct request *req);
+
+int init_run(struct request *req);
+int destroy_run(struct request *req);
+int interrupt_run(struct request *req);
+int unsupported_run(struct request *req); /* -ENOSYS: the kernel asks no more */

@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* GETLK, SETLK, SETLKW: fcntl(2) locks and flock(2), which is a lock of the whole file for the
+ * wire.
+ *
+ * The kernel names an owner: of fcntl locks the process's table of files, of flock and
+ * open-file-description locks the open file. The first kind ends with FLUSH of that owner, the
+ * second with RELEASE, for which a handle keeps its owners. */
+#include "xlators/mount/fuse/ops/lock.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+
+#include "fop/lock_keys.h"
+#include "xlators/mount/fuse/crash/fence.h"
+#include "xlators/mount/fuse/crash/former_holders.h"
+#include "xlators/mount/fuse/crash/notes.h"
+#include "xlators/mount/fuse/pages/lock_files.h"
+#include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/state/inode_state.h"
+
+/* --- owners ----------------------------------------------------------------------------------- */
+int handle_owner_add(struct handle *handle, uint64_t owner, bool is_flock)
+{
+    HOLD(&handle->mutex);
+    for (struct handle_owner *at = handle->owners; at; at = at->next)
+        if (at->owner == owner && at->is_flock == is_flock)
+            return 0;
+    struct handle_owner *added = malloc(sizeof(*added));
+    if (!added)
+        return -ENOMEM;
+    *added = (struct handle_owner){ .owner = owner, .is_flock = is_flock, .next = handle->owners };
+    handle->owners = added;
+    return 0;
+}
+
+static bool owner_unlink(struct handle *handle, uint64_t owner)
+{
+    HOLD(&handle->mutex);
+    for (struct handle_owner **at = &handle->owners; *at; at = &(*at)->next) {
+        struct handle_owner *found = *at;
+        if (found->owner == owner) {
+            *at = found->next;
+            free(found);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool handle_owner_remove(struct handle *handle, uint64_t owner)
+{
+    const bool was_owner = owner_unlink(handle, owner);
+
+    if (was_owner)
+        ledger_note_handle(handle);
+    return was_owner;
+}
+
+static void owner_follow(struct handle_owner *owner, const struct fuse_file_lock *lock)
+{
+    if (lock->type != F_UNLCK) {
+        owner->first = owner->may_hold ? MIN(owner->first, lock->start) : lock->start;
+        owner->last = owner->may_hold ? MAX(owner->last, lock->end) : lock->end;
+        owner->may_hold = true;
+    } else if (lock->start <= owner->first && lock->end >= owner->last) {
+        owner->may_hold = false;
+    } else if (lock->start <= owner->first) {
+        owner->first = MAX(owner->first, lock->end + 1);
+    } else if (lock->end >= owner->last) {
+        owner->last = MIN(owner->last, lock->start - 1);
+    }
+}
+
+static void owner_note_range(struct handle *handle, uint64_t owner, bool is_flock,
+                             const struct fuse_file_lock *lock)
+{
+    {
+        HOLD(&handle->mutex);
+        for (struct handle_owner *at = handle->owners; at; at = at->next)
+            if (at->owner == owner && at->is_flock == is_flock)
+                owner_follow(at, lock);
+    }
+    ledger_note_handle(handle);
+}
+
+void handle_owner_note(struct handle *handle, uint64_t owner, bool is_flock, bool may_hold)
+{
+    const struct fuse_file_lock whole = { .end = INT64_MAX, .type = may_hold ? F_WRLCK : F_UNLCK };
+
+    owner_note_range(handle, owner, is_flock, &whole);
+}
+
+static bool handle_has_owner(struct handle *handle, uint64_t owner)
+{
+    HOLD(&handle->mutex);
+    for (const struct handle_owner *at = handle->owners; at; at = at->next)
+        if (at->owner == owner)
+            return true;
+    return false;
+}
+
+bool handle_may_hold_lock(struct handle *handle)
+{
+    HOLD(&handle->mutex);
+    for (const struct handle_owner *at = handle->owners; at; at = at->next)
+        if (at->may_hold)
+            return true;
+    return false;
+}
+
+bool inode_was_locked(const struct fuse *fuse, struct inode *inode)
+{
+    const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
+    return state && state->was_locked;
+}
+
+static int inode_mark_locked(const struct fuse *fuse, struct inode *inode)
+{
+    struct inode_state *state = inode_state_get(fuse, inode);
+    if (!state)
+        return -ENOMEM;
+    state->was_locked = true;
+    return 0;
+}
+
+/* --- the operation ---------------------------------------------------------------------------- */
+/* The kernel's last byte included, OFFSET_MAX for "to the end", as start and length. */
+static void lock_read(const struct fuse_lk_in *in, struct lock *lock)
+{
+    lock->type = in->lk.type;
+    lock->whence = SEEK_SET;
+    lock->start = in->lk.start;
+    lock->len = in->lk.end >= INT64_MAX ? 0 : in->lk.end - in->lk.start + 1;
+    lock->pid = in->lk.pid;
+}
+
+static int lock_do(struct fuse *fuse, struct call *call, struct fd *fd, uint32_t cmd, bool is_flock,
+                   const struct lock *lock, struct lock *ret_lock)
+{
+    AUTO(dict) xdata = is_flock ? dict_new() : NULL;
+    struct lk_args args = {
+        .fd = fd, .cmd = cmd, .type = lock->type, .lock = *lock, .xdata = xdata
+    };
+    struct lk_reply out = {};
+
+    /* for our bricks: the wire itself does not tell flock from fcntl */
+    if (is_flock && (!xdata || dict_set_int(xdata, FLOCK_KEY, 1) < 0))
+        return -ENOLCK;
+    args.lock.owner = call->owner;
+    int ret = fop_lk(fuse_child(fuse), call, &args, &out);
+    *ret_lock = out.lock;
+    lk_reply_fini(&out);
+    return ret;
+}
+
+static bool is_open_once(struct inode *inode)
+{
+    HOLD(&inode->slots.mutex);
+    const struct fd *first = LIST_FIRST(&inode->fds);
+    return !first || !LIST_NEXT(first, of_inode);
+}
+
+/* The kernel names an open file by its address, which the next one may have before RELEASE tells of
+ * the former's end: then the locks are that one's, and go with it. */
+static bool has_successor(struct fuse *fuse, const struct handle *former, uint64_t owner)
+{
+    struct handle *handle;
+
+    if (is_open_once(former->fd->inode)) /* nearly always: all open files are a long list */
+        return false;
+    HOLD(&fuse->mutex);
+    HOLD(&fuse->handles_mutex);
+    TAILQ_FOREACH(handle, &fuse->handles, link)
+    if (handle != former && handle->fd->inode == former->fd->inode && !handle->is_unlocking &&
+        handle_has_owner(handle, owner))
+        return true;
+    return false;
+}
+
+/* In nobody's name, as RELEASE comes: whoever had the lock may be gone. */
+static void unlock(struct fuse *fuse, const struct handle *handle, uint64_t owner, bool is_flock)
+{
+    struct lock whole = { .type = F_UNLCK }, unused;
+    struct call call = {};
+
+    if (has_successor(fuse, handle, owner))
+        return;
+    call_owner(&call, owner);
+    /* a failure is the brick's loss of the file, and of its locks */
+    (void)lock_do(fuse, &call, handle->fd, LK_SET, is_flock, &whole, &unused);
+}
+
+static bool is_unlocking_locked(const struct fuse *fuse, const struct inode *inode)
+{
+    const struct handle *handle;
+
+    LIST_FOREACH(handle, &fuse->unlocking, unlocking)
+    if (handle->fd->inode == inode)
+        return true;
+    return false;
+}
+
+static bool is_left(const struct request *req)
+{
+    return __atomic_load_n(&req->cancel.cancelled, __ATOMIC_ACQUIRE) ||
+           __atomic_load_n(&req->cancel.taken_back, __ATOMIC_ACQUIRE);
+}
+
+/* close(2) does not wait for RELEASE; a program that closes and then locks, or asks who does, must
+ * not find its own former lock. -EINTR: nobody waits any more; what is being given back may itself
+ * wait for this request to end. */
+static int unlocking_wait(struct request *req, const struct inode *inode)
+{
+    struct fuse *fuse = req->fuse;
+    bool is_unlocking;
+
+    if (call_cancel_arm(&req->cancel, request_wake, fuse) < 0)
+        return -EINTR;
+    {
+        HOLD(&fuse->mutex);
+        while ((is_unlocking = is_unlocking_locked(fuse, inode)) && !fuse->stopping &&
+               !is_left(req))
+            fcond_wait(&fuse->changed, &fuse->mutex, "fuse: unlock");
+    }
+    return call_cancel_disarm(&req->cancel) || (is_unlocking && is_left(req)) ? -EINTR : 0;
+}
+
+int getlk_run(struct request *req)
+{
+    const struct fuse_lk_in *in = request_in(req);
+    struct lock lock = {}, found;
+
+    lock_read(in, &lock);
+    request_owner(req, in->owner);
+    int ret = unlocking_wait(req, handle_of(in->fh)->fd->inode);
+    if (ret == 0)
+        ret = lock_do(req->fuse, &req->call, handle_of(in->fh)->fd, LK_GET, false, &lock, &found);
+    if (ret < 0)
+        return ret;
+    struct fuse_lk_out out = { .lk = { .type = found.type, .pid = found.pid } };
+    if (found.type != F_UNLCK) {
+        out.lk.start = found.start;
+        out.lk.end = found.len ? found.start + found.len - 1 : INT64_MAX;
+    }
+    return request_reply(req, &out, sizeof(out));
+}
+
+/* Before it is granted: whatever happens then, the last close gives it back. A file that is being
+ * closed either sees our owner, or is waited for. */
+static int lock_announce(struct request *req, struct handle *handle)
+{
+    const struct fuse_lk_in *in = request_in(req);
+    int ret = unlocking_wait(req, handle->fd->inode);
+
+    if (ret == 0)
+        ret = inode_mark_locked(req->fuse, handle->fd->inode);
+    if (ret == 0)
+        ret = handle_owner_add(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK);
+    return ret < 0 ? ret : unlocking_wait(req, handle->fd->inode);
+}
+
+/* Its caller was killed meanwhile. If his FLUSH was faster, nobody else gives the lock back. */
+static void lock_left(struct request *req, struct handle *handle)
+{
+    const struct fuse_lk_in *in = request_in(req);
+
+    if (!handle_has_owner(handle, in->owner))
+        unlock(req->fuse, handle, in->owner, in->lk_flags & FUSE_LK_FLOCK);
+}
+
+static int lock_set(struct request *req, uint32_t cmd)
+{
+    const struct fuse_lk_in *in = request_in(req);
+    struct handle *handle = handle_of(in->fh);
+    struct lock lock = {}, unused;
+    int ret = 0;
+
+    lock_read(in, &lock);
+    request_owner(req, in->owner);
+    if (lock.type != F_UNLCK)
+        ret = pages_lock_begin(req->fuse, handle) ?: lock_announce(req, handle);
+    else /* before, so that it cannot undo a later grant */
+        owner_note_range(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, &in->lk);
+    if (ret == 0)
+        ret = lock_do(req->fuse, &req->call, handle->fd, cmd, in->lk_flags & FUSE_LK_FLOCK, &lock,
+                      &unused);
+    if (ret < 0)
+        return ret;
+    if (lock.type != F_UNLCK) {
+        handle->locker = (int32_t)in->lk.pid;
+        owner_note_range(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, &in->lk);
+        lock_file_declare(req->fuse, handle);
+        pages_lock_end(req, handle);
+    }
+    ret = request_reply(req, NULL, 0);
+    if (ret < 0 && lock.type != F_UNLCK)
+        lock_left(req, handle);
+    return ret;
+}
+
+int setlk_run(struct request *req)
+{
+    return lock_set(req, LK_SET);
+}
+
+int setlkw_run(struct request *req)
+{
+    const struct fuse_lk_in *in = request_in(req);
+    return lock_set(req, in->lk.type == F_UNLCK ? LK_SET : LK_SET_WAIT);
+}
+
+/* --- the last close --------------------------------------------------------------------------- */
+void handle_release(struct fuse *fuse, struct handle *handle)
+{
+    bool has_owners;
+
+    ledger_note_release(handle);
+    fence_lower(handle);
+    former_holder_remove(fuse, handle);
+    {
+        HOLD(&handle->mutex); /* a request that is under way may add one */
+        has_owners = handle->owners;
+    }
+    if (has_owners) {
+        HOLD(&fuse->mutex);
+        LIST_INSERT_HEAD(&fuse->unlocking, handle, unlocking);
+        handle->is_unlocking = true;
+    }
+    atomic_fetch_sub(&handle->refs, 1);
+}
+
+static void unlocking_end(struct fuse *fuse, struct handle *handle)
+{
+    HOLD(&fuse->mutex);
+    LIST_REMOVE(handle, unlocking);
+    fcond_wake_all(&fuse->changed);
+}
+
+void handle_unlock_all(struct fuse *fuse, struct handle *handle)
+{
+    for (const struct handle_owner *owner = handle->owners; owner; owner = owner->next)
+        unlock(fuse, handle, owner->owner, owner->is_flock);
+    if (handle->is_unlocking)
+        unlocking_end(fuse, handle);
+}

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Who holds locks through which handle, so that close(2) and the last close give them back.
+ *
+ *     handle_owner_remove(handle, owner);     // FLUSH: the process closes, all its locks are off
+ *     handle_release(fuse, handle);           // RELEASE: it is going to be closed, and then
+ *     handle_unlock_all(fuse, handle);        // flock(2) and open-file-description locks are off
+ */
+#pragma once
+
+#include "xlators/mount/fuse/kernel/request.h"
+
+enum {
+    LK_GET = 0,
+    LK_SET = 1,
+    LK_SET_WAIT = 2
+}; /* lk_args.cmd */
+
+/* true: that owner had taken locks through this handle. */
+bool handle_owner_remove(struct handle *handle, uint64_t owner) nowait;
+/* The kernel gives it back; the request that says so still holds it. From now on, who asks for a
+ * lock of the file waits until its own are given back. */
+void handle_release(struct fuse *fuse, struct handle *handle) nowait;
+/* Unlocks for the owners that are left. Nobody else holds it any more. */
+void handle_unlock_all(struct fuse *fuse, struct handle *handle);
+/* Somebody on this mount has locked the file since we know it. */
+bool inode_was_locked(const struct fuse *fuse, struct inode *inode) nowait;
+must_check int handle_owner_add(struct handle *handle, uint64_t owner, bool is_flock) nowait;
+void handle_owner_note(struct handle *handle, uint64_t owner, bool is_flock, bool may_hold) nowait;
+bool handle_may_hold_lock(struct handle *handle) nowait;

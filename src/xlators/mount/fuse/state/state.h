@@ -1,0 +1,283 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What a mount keeps: its options, the kernel connection, open handles, requests in flight.
+ *
+ *     fuse -> device[] -> reader fiber -> request -> a fiber of its own
+ *          -> handles (open files)    -> pending[] (by unique, for INTERRUPT)
+ *
+ * Locks: fuse.mutex covers the life cycle and is never held over a wait; then handles_mutex, then
+ * handle.mutex. pending[].mutex is a leaf; so is aliases_mutex. */
+#pragma once
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <sys/queue.h>
+
+#include "core/buf.h"
+#include "core/sync.h"
+#include "xlators/mount/fuse/fuse.h"
+#include "xlators/mount/fuse/host/fuse_wire.h"
+#include "xlators/mount/fuse/host/groups.h"
+#include "xlators/mount/fuse/host/mount.h"
+#include "xlators/mount/fuse/host/thread_ids.h"
+#include "xlators/mount/fuse/names/coherence.h"
+#include "xlators/mount/fuse/names/removed.h"
+#include "xlators/mount/fuse/state/ids.h"
+#include "xlators/mount/fuse/sync/changes.h"
+
+struct inode_state;
+struct ledger;
+struct ledger_record;
+struct request;
+
+enum {
+    FUSE_REQUEST_BYTES_MAX = 1 << 20, /* data of one READ or WRITE */
+    FUSE_DEVICES_MAX = 64,
+    FUSE_PENDING_BUCKETS = 64,
+    FUSE_REPLACED_MAX = 64,
+    FUSE_TOLD_MAX = 4096,
+    FUSE_CALLERS_KNOWN = 256,    /* of more we cannot tell whose they were, once they are gone */
+    FUSE_BYSTANDERS_KNOWN = 64,
+    FUSE_COPY_BELOW = 32 * 1024, /* smaller WRITEs are copied out of the landing buffer */
+};
+
+struct fuse_options {
+    char *direct_io_mode; /* NULL: auto */
+    char *idmap;          /* a boolean; NULL: where it is cheap */
+    char *mountpoint, *dump_fuse, *mountopts;
+    double attribute_timeout, entry_timeout, negative_timeout;
+    int64_t client_pid, uid_map_root, gid_timeout;
+    int64_t background_qlen, congestion_threshold, reader_threads, times_granularity;
+    int64_t lru_limit, invalidate_limit;
+    int64_t file_handle_limit, poll_usec;
+    bool read_only, keep_cache, acl, selinux, ino32, use_readdirp, no_root_squash, capability;
+    bool writeback_cache, auto_invalidation, gfid_access, passthrough, fuseblk;
+};
+
+/* One descriptor of the connection, with the fiber that reads it. */
+struct device {
+    struct fuse *fuse;
+    int fd;
+    struct lane *lane;
+    struct buf *landing;              /* where the data of the next WRITE lands */
+    uint8_t head[WIRE_WRITE_HEADERS]; /* and what stands before it */
+};
+
+/* An owner that took a lock through a handle and did not yet give all up (FLUSH). */
+struct handle_owner {
+    bool is_flock;
+    bool may_hold;        /* a lock between these bytes: */
+    uint64_t first, last; /* all that it was granted, less what it has unlocked at either end */
+    uint64_t owner;
+    struct handle_owner *next;
+};
+
+struct handle { /* an open file or directory: fh of the protocol */
+    struct fd *fd;
+    uint64_t id;           /* see state/ids.h */
+    int inherited_lease;   /* the descriptor of an earlier process's `lease`; or -1 */
+    _Atomic uint32_t refs; /* the kernel's until RELEASE, and of each request that names it */
+    pthread_mutex_t mutex;
+    struct handle_owner *owners;
+    struct thread_ids opener;
+    _Atomic uint64_t changes, flushed; /* writes, and how many a successful FLUSH has followed */
+    struct inode_state *inode_state; /* of a regular file, once its open is counted there */
+    struct pages *pages;         /* likewise; it and the next seven belong to pages/ */
+    struct held_lease *lease;    /* see passthrough.h; or NULL */
+    _Atomic uint64_t version;    /* see version.h */
+    _Atomic bool is_watched;     /* see watch.h */
+    bool is_direct;              /* opened with FOPEN_DIRECT_IO */
+    _Atomic bool was_direct;     /* a write has had O_DIRECT */
+    _Atomic bool has_failed;     /* a direct write did, since its latest truncation */
+    _Atomic bool has_lost_pages; /* see lost.h */
+    _Atomic bool writes_unseen;  /* a writer of a file in passthrough */
+    _Atomic uint64_t listed;     /* of a directory: the entries so far */
+    _Atomic uint64_t end_offset; /* of a directory: where the list ended; 0: not known */
+    unsigned cookie_depth;       /* of a directory: see graph/cookie_depth.h */
+    struct ledger_record *record; /* it and the next eight belong to recovery/; may be NULL */
+    _Atomic uint32_t unsynced;    /* changes that have ended, and that no fsync has taken on */
+    _Atomic bool is_lost;         /* it fails until it is closed */
+    _Atomic bool is_fenced;       /* see fence.h */
+    _Atomic bool must_rewind;     /* its listing was lost */
+    _Atomic int32_t locker;       /* the process that was last granted a lock through it; or 0 */
+    _Atomic bool bars_locker;     /* see former_holders.h, as the next */
+    LIST_ENTRY(handle) of_former_holders;
+    TAILQ_ENTRY(handle) link;
+    LIST_ENTRY(handle) unlocking; /* see fuse.unlocking */
+    bool is_unlocking;
+};
+
+struct ring_queue {
+    _Atomic unsigned waits; /* at present */
+    _Atomic unsigned added; /* entries, for the most of them that there were */
+};
+
+struct pending {
+    pthread_mutex_t mutex;
+    LIST_HEAD(, request) requests;
+};
+
+/* An open(2) that lost a race: see replaced.h. */
+struct replaced {
+    int32_t pid;
+    uint32_t flags;
+    uint64_t until_ns; /* 0: free */
+    struct fd *fd;     /* of its second try */
+    gfid_t refused;    /* the file of its first try, until it looks a name up */
+};
+
+struct caller { /* see requests_of_killed_end */
+    int32_t thread, process;
+    uint64_t until_ns; /* the thread's number may be another's then */
+};
+
+struct tree { /* .meta: see tree.h */
+    pthread_mutex_t mutex;
+    LIST_HEAD(, tree_node) nodes; /* that the kernel knows */
+    LIST_HEAD(, tree_file) files; /* that are open */
+};
+
+struct fuse_handover { /* see handover/handover.h */
+    void (*_Atomic run)(void *arg, struct handover *state);
+    void *arg;
+    _Atomic bool is_running, stops_readers;
+    uint32_t parked;  /* readers; under fuse.mutex */
+    uint64_t command; /* the unique of the request that has asked for it */
+    uint32_t command_device;
+    uint64_t begun_ns, paused_ns;
+    struct lock_waiter *waiters;
+    size_t waiter_count;
+};
+
+struct lock_files {               /* see pages/lock_files.h */
+    struct fmutex mutex;          /* orders declarations and their ends */
+    _Atomic bool are_needed;      /* the mount has had a writer in passthrough */
+    _Atomic uint64_t declared_in; /* the session whose brick knows all of them; or 0 */
+};
+
+struct bystander { /* see crash/former_holders.c */
+    int32_t process;
+    uint64_t until_ns;
+};
+
+struct fuse_recovery {                        /* see recovery/recovery.h */
+    char *(*command)(const char *mountpoint); /* NULL: this process takes no part */
+    struct ledger *ledger;                    /* NULL: there will be no recovery */
+    int owner_fd;                             /* from the former process, until owner_open */
+    int32_t former_pid;
+    uint32_t short_lives;
+    _Atomic bool is_pinning;  /* files in passthrough may lack their new leases */
+    LIST_HEAD(, handle) former_holders; /* under handles_mutex, as the next */
+    struct bystander bystanders[FUSE_BYSTANDERS_KNOWN];
+    _Atomic uint32_t former_holder_count;
+};
+
+struct fuse {
+    struct fuse_options options;
+    struct xlator *xl;
+    struct inode *root;
+    char *mountpoint;
+    uint64_t mount_dev; /* st_dev of the mount, to know it again */
+    void (*ended)(void *arg);
+    void *ended_arg;
+
+    uint32_t minor; /* as agreed at INIT */
+    uint64_t flags;
+    enum {
+        DIRECT_AUTO,
+        DIRECT_ALWAYS,
+        DIRECT_NEVER
+    } direct;
+    bool is_made_by_root;
+    bool may_vouch;      /* see vouch.h */
+    bool is_sole_writer; /* fopen-keep-cache is given and auto-invalidation is off */
+    _Atomic bool is_passthrough_refused;
+    uint32_t token;             /* see lease_token_offset; the same in all processes of the mount */
+    _Atomic uint64_t reviewed_sessions; /* see pages_review_bars, as the next */
+    _Atomic bool owes_lifts;
+    struct lock_files lock_files;
+
+    pthread_mutex_t mutex;
+    struct fcond changed; /* one of these: */
+    _Atomic bool up;      /* the child has served once */
+    bool child_up, mounted, ready, refused, end_seen, was_unmounted, stopping;
+    uint32_t readers;          /* fibers */
+    _Atomic uint32_t running;  /* fibers; rises without the mutex, so under any other lock */
+    struct fcond ending;       /* wakes those of chores, under mutex as well */
+    uint32_t chores;
+    uint64_t inodes_used, inodes_asked; /* see limit.c */
+    _Atomic uint64_t inodes_forgotten;
+
+    struct device devices[FUSE_DEVICES_MAX];
+    uint32_t device_count;
+    struct pending pending[FUSE_PENDING_BUCKETS];
+    pthread_mutex_t handles_mutex;
+    TAILQ_HEAD(, handle) handles;
+    _Atomic bool is_copied; /* all that is said, into the file copy (traffic.h) */
+    int copy;
+    bool ring_is_used;
+    struct ring_queue *ring_queues; /* one a processor; NULL: not used */
+    struct group_cache groups;
+    struct thread_cache threads;
+    struct recheck rechecks[RECHECKS_KEPT]; /* direct-mapped by thread; under mutex */
+    struct tree tree;
+    struct fuse_handover handover;
+    struct fuse_recovery recovery;
+    struct changes changes;
+    struct coherence coherence;
+    pthread_mutex_t aliases_mutex;
+    void *aliases; /* see alias.h; under it, as the next */
+    uint64_t alias_ways;
+    _Atomic uint32_t parents_epoch; /* see inode_state.h */
+    /* Released, but not yet without locks: who asks for one of these files waits. Under mutex. */
+    LIST_HEAD(, handle) unlocking;
+    gfid_t *forgotten; /* a ring of file_handle_limit entries (export.c); under mutex */
+    uint64_t forgotten_count;
+    struct replaced replaced[FUSE_REPLACED_MAX]; /* under mutex */
+    _Atomic unsigned replaced_count;
+    struct retry retries[RETRYING_THREADS]; /* by thread */
+    struct caller callers[FUSE_CALLERS_KNOWN]; /* of one chore */
+    _Atomic uint64_t told[FUSE_TOLD_MAX];      /* see attr_is_told */
+    _Atomic uint64_t requests, interrupts, bytes_read, bytes_written;
+};
+
+/* Fibers that the end of the mount waits for. */
+void fuse_fiber_enter(struct fuse *fuse) nowait;
+void fuse_fiber_leave(struct fuse *fuse) nowait;
+/* Whether the caller is the only one of them. */
+bool fuse_fiber_is_alone(struct fuse *fuse) nowait;
+/* Calls fn again and again until the mount ends, on a fiber of its own; it returns for how long to
+ * pause, in ns, or 0: that was the last time. */
+typedef uint64_t fuse_chore_fn(struct fuse *fuse);
+must_check int fuse_chore_start(struct fuse *fuse, const char *name, fuse_chore_fn *fn);
+
+static inline struct own_mount fuse_own_mount(const struct fuse *fuse)
+{
+    return (struct own_mount){ .path = fuse->mountpoint,
+                               .dev = fuse->mount_dev,
+                               .connection = fuse->device_count ? fuse->devices[0].fd : -1 };
+}
+
+/* The child: all operations go there. */
+static inline struct xlator *fuse_child(const struct fuse *fuse)
+{
+    return first_child(fuse->xl);
+}
+
+/* A new handle takes over the caller's reference of fd. NULL: no memory (fd is still the
+ * caller's). */
+struct handle *handle_new(struct fuse *fuse, struct fd *fd) nowait;
+/* Closes the file: may wait. Nobody else names it any more, or it was never the kernel's. */
+void handle_free(struct fuse *fuse, struct handle *handle);
+/* Some open file of that inode, referenced; NULL: it is not open. */
+struct fd *handle_fd_of(struct fuse *fuse, const struct inode *inode) nowait;
+static inline struct handle *handle_of(uint64_t fh)
+{
+    return id_object(fh);
+}
+
+/* Counts of the kernel's references to an inode (nlookup). */
+void inode_lookups_add(struct inode *inode) nowait;
+void inode_lookups_drop(struct inode *inode, uint64_t count) nowait;
+/* The kernel's number for an inode, and back. */
+uint64_t inode_nodeid(const struct inode *inode) nowait;
+struct inode *nodeid_inode(const struct fuse *fuse, uint64_t nodeid) nowait;
