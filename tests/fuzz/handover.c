@@ -2,6 +2,7 @@
 /* Whatever state a mount is given: it is refused with a reason, or it can be saved again. An
  * input that begins with `L` is the ledger of a crashed process. */
 #include "xlators/mount/fuse/handover/handover.h"
+#include "xlators/mount/fuse/fuse.h"
 
 #include <stdlib.h>
 #include <string.h>

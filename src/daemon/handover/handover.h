@@ -4,6 +4,7 @@
 #pragma once
 
 #include "daemon/service.h"
+#include "xlators/mount/fuse/fuse.h"
 #include "xlators/mount/fuse/handover/handover.h"
 
 #define HAND_OVER_VERB "--hand-over"

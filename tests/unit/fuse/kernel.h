@@ -13,6 +13,7 @@
 
 #include "../core/backends.h"
 #include "graph/fop_call.h"
+#include "xlators/mount/fuse/fuse.h"
 #include "xlators/mount/fuse/kernel/device.h"
 #include "xlators/mount/fuse/kernel/request.h"
 

@@ -9,11 +9,7 @@
  *           No names, no attributes, no data: the kernel caches, as long as the time-outs say.
  * Locks:    see state.h; none is held over a wait.
  *
- * A request's way: device.c reads it, request.c gives it a fiber and finds its handler (entry.c,
- * attr.c, file.c, dir.c, lock.c, xattr.c, init.c), the handler calls the child and replies. What is
- * below .meta is answered here (tree.c). pages/ and names/ own what the kernel caches of data and
- * of names, callers/ finds out who is calling, and process/ has the helper processes. handover/
- * and recovery/ let the mount outlive this process. */
+ * docs/translators/mount-fuse.md shows the floors. */
 #include "xlators/mount/fuse/fuse.h"
 
 #include <errno.h>
@@ -22,18 +18,20 @@
 #include <unistd.h>
 
 #include "core/env.h"
-#include "xlators/mount/fuse/handover/parts.h"
+#include "xlators/mount/fuse/dispatch.h"
 #include "xlators/mount/fuse/host/mount.h"
 #include "xlators/mount/fuse/kernel/device.h"
-#include "xlators/mount/fuse/kernel/request.h"
 #include "xlators/mount/fuse/kernel/traffic.h"
 #include "xlators/mount/fuse/names/alias.h"
-#include "xlators/mount/fuse/names/limit.h"
+#include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/replaced.h"
+#include "xlators/mount/fuse/ops/ops.h"
+#include "xlators/mount/fuse/ops/subjects.h"
 #include "xlators/mount/fuse/ops/tree.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/mount/fuse/state/inode_state.h"
+#include "xlators/mount/fuse/sync/changes.h"
 #include "xlators/mount/fuse/sync/syncfs.h"
 
 enum {
@@ -68,37 +66,6 @@ static void clones_start(struct fuse *fuse)
             return;
         }
     }
-}
-
-static uint64_t threads_forget(struct fuse *fuse)
-{
-    thread_cache_empty(&fuse->threads);
-    replaced_expire(fuse);
-    return 2 * NS_PER_S;
-}
-
-static uint64_t bars_review(struct fuse *fuse)
-{
-    pages_review_bars(fuse);
-    return 2 * NS_PER_S;
-}
-
-void fuse_chores_start(struct fuse *fuse)
-{
-    int ret = fuse_chore_start(fuse, "fuse killed readers", requests_of_killed_end);
-
-    if (ret == 0)
-        ret = fuse_chore_start(fuse, "fuse open files", pages_poll);
-    if (ret == 0)
-        ret = fuse_chore_start(fuse, "fuse callers", threads_forget);
-    if (ret == 0)
-        ret = fuse_chore_start(fuse, "fuse bars", bars_review);
-    if (ret == 0 && fuse->options.lru_limit)
-        ret = fuse_chore_start(fuse, "fuse limit", limit_keep);
-    if (ret < 0)
-        log_warn(fuse->xl, ret,
-                 "killed programs may wait for their bricks, sendfile may return old data, and "
-                 "lru-limit is not enforced");
 }
 
 static int fuse_prepare(struct fuse *fuse, const struct fuse_mount_config *config)
@@ -346,6 +313,7 @@ static int fuse_init(struct xlator *xl)
     struct fuse *fuse = xl->state;
 
     fuse->xl = xl;
+    fuse->dispatcher = &fuse_dispatcher;
     fuse->recovery.owner_fd = -1;
     env_random(&fuse->token, sizeof(fuse->token));
     fuse->token |= 1; /* 0 means none */
@@ -414,6 +382,17 @@ static void fuse_event(struct xlator *xl, struct xlator *child, enum xlator_even
         fcond_wake_all(&fuse->changed);
     }
     xlator_notify(xl, event, data);
+}
+
+static void fuse_forget(struct xlator *xl, struct inode *inode, void *slot)
+{
+    struct inode_state *state = slot;
+
+    (void)inode;
+    if (state->changed_ns)
+        changes_note(xl->state, NULL);
+    pages_free(state->pages);
+    inode_state_free(state);
 }
 
 static void fuse_dump(struct xlator *xl, struct dump *dump)
@@ -545,6 +524,6 @@ const struct xlator_type xlator_mount_fuse = {
     .init = fuse_init,
     .fini = fuse_fini,
     .event = fuse_event,
-    .forget = inode_state_forget,
+    .forget = fuse_forget,
     .dump = fuse_dump,
 };

@@ -13,22 +13,9 @@
 #pragma once
 
 #include "graph/xlator.h"
+#include "xlators/mount/fuse/host/mount.h"
 
 struct fuse;
-
-enum {
-    FUSE_ERROR_SIZE = 512
-};
-
-struct fuse_mount_config {
-    const char *mountpoint;
-    const char *source; /* shown in the mount table ("server:/volume"): --fs-display-name */
-    /* Called once, on a fiber, when the kernel ended the connection by itself (umount(8), abort);
-     * not because of fuse_unmount, which is still to be called. */
-    void (*ended)(void *arg);
-    void *arg;
-    char error[FUSE_ERROR_SIZE]; /* filled in by a fuse_mount that fails: one line */
-};
 
 /* Mounts on config->mountpoint and starts serving. config (but not its strings) may go away
  * afterwards. The options are those of graph->top, which is a mount/fuse.

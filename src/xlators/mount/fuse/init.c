@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "core/env.h"
+#include "xlators/mount/fuse/dispatch.h"
 #include "xlators/mount/fuse/names/limit.h"
-#include "xlators/mount/fuse/ops/attr.h"
 #include "xlators/mount/fuse/ops/lock.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/permissions/vouch.h"

@@ -8,8 +8,6 @@
 #include <string.h>
 #include <sys/syscall.h>
 
-#include "xlators/mount/fuse/ops/attr.h"
-
 #define ASLEEP_POLL_NS NS_PER_MS
 
 enum {

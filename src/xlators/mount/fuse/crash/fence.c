@@ -70,16 +70,10 @@ static int claim_run(struct request *req)
     return request_reply(req, &out, sizeof(out));
 }
 
-static int refuse_run(struct request *req)
-{
-    (void)req;
-    return -EIO;
-}
-
 const struct operation *fence_operation(const struct request *req)
 {
-    static const struct operation claim = { "GETXATTR", claim_run, 0, OP_EARLY },
-                                  refusal = { "REMOVEXATTR", refuse_run, 0, OP_EARLY };
+    static const struct operation claim = { "GETXATTR", claim_run, 0, .flags = OP_EARLY },
+                                  refusal = { "REMOVEXATTR", .flags = OP_EARLY, .result = -EIO };
     const struct fuse_getxattr_in *in = request_in(req);
     const bool is_question = req->in.opcode == FUSE_GETXATTR && in->size == 0;
     size_t offset = is_question ? sizeof(*in) : 0;

@@ -9,7 +9,6 @@
 #include "core/env_fs.h"
 #include "core/env_proc.h"
 #include "xlators/mount/fuse/crash/notes.h"
-#include "xlators/mount/fuse/ops/attr.h"
 
 /* A process cannot come by such a descriptor later, but its ID may go to another. */
 #define BYSTANDER_NS (2 * NS_PER_S)
@@ -45,8 +44,8 @@ static bool unlocks_all(const struct request *req)
 {
     const struct fuse_lk_in *in = request_in(req);
 
-    return (req->in.opcode == FUSE_SETLK || req->in.opcode == FUSE_SETLKW) &&
-           in->lk.type == F_UNLCK && in->lk.start == 0 && in->lk.end >= INT64_MAX;
+    return request_is(req, OP_LOCKS) && in->lk.type == F_UNLCK && in->lk.start == 0 &&
+           in->lk.end >= INT64_MAX;
 }
 
 /* After the locker's close, its children may still have the descriptor. */

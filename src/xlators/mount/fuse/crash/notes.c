@@ -4,20 +4,9 @@
 #include <fcntl.h>
 
 #include "graph/handover/recoveries.h"
-#include "xlators/mount/fuse/permissions/vouch.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
 /* --- inodes ----------------------------------------------------------------------------------- */
-
-/* One whose node ID is an address cannot be found again. */
-struct ledger_record *ledger_add_inode(const struct inode *inode)
-{
-    struct ledger_record *record = inode->owns_key ? ledger_add(&inode->gfid) : NULL;
-
-    if (record)
-        record->kind = RECORD_INODE;
-    return record;
-}
 
 void ledger_note_lookups(const struct inode_state *state, int64_t difference)
 {
@@ -32,7 +21,7 @@ void ledger_note_permissions(const struct inode_state *state, const struct inode
 
     if (!record)
         return;
-    ledger_mark(record, MARK_IN_DOUBT, vouch_is_in_doubt(inode));
+    ledger_mark(record, MARK_IN_DOUBT, view_is_in_doubt(inode));
     atomic_store_explicit(&record->inode.owner, view->owner, memory_order_release);
     atomic_store_explicit(&record->inode.mode, view->mode ?: inode->type, memory_order_release);
 }
@@ -129,18 +118,12 @@ static struct handle *recorded_handle(const struct request *req)
     return handle && handle->record ? handle : NULL;
 }
 
-static bool changes_file(uint32_t opcode)
-{
-    return opcode == FUSE_WRITE || opcode == FUSE_FALLOCATE || opcode == FUSE_SETATTR ||
-           opcode == FUSE_COPY_FILE_RANGE || opcode == WIRE_COPY_FILE_RANGE_64;
-}
-
 /* An fsync covers only the changes that have ended before it. */
 void ledger_note_request(struct request *req)
 {
     struct handle *handle = recorded_handle(req);
 
-    if (handle && changes_file(req->in.opcode)) {
+    if (handle && request_is(req, OP_CHANGES)) {
         handle->record->open.unsynced++;
         req->unsynced = 1;
     } else if (handle && req->in.opcode == FUSE_FSYNC) {

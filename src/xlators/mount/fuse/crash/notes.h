@@ -6,8 +6,6 @@
 #include "xlators/mount/fuse/host/ledger.h"
 #include "xlators/mount/fuse/kernel/request.h"
 
-/* A record for a new inode_state. */
-struct ledger_record *ledger_add_inode(const struct inode *inode) nowait;
 /* state may be NULL. */
 void ledger_note_lookups(const struct inode_state *state, int64_t difference) nowait;
 /* After a change of inode->kernel_view. */

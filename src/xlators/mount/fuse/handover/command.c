@@ -12,7 +12,6 @@
 #include "xlators/mount/fuse/callers/capabilities.h"
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/kernel/device.h"
-#include "xlators/mount/fuse/ops/attr.h"
 
 struct reply {
     struct fuse_ioctl_out head;

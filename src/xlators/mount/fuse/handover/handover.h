@@ -10,7 +10,8 @@
 #include <sys/ioctl.h>
 
 #include "graph/handover/codec.h"
-#include "xlators/mount/fuse/fuse.h"
+
+struct fuse;
 
 /* The command and the mount are of different releases, so these never change. */
 struct handover_result {
@@ -35,8 +36,4 @@ void fuse_handover_leave(struct fuse *fuse, struct handover *state);
 
 /* Saves, or loads into a graph that has not been started. Neither kernel nor bricks notice. */
 must_check int fuse_handover_transfer(struct fuse *fuse, struct handover *state);
-/* Starts a guard, which does nothing until this process is the owner (host/owner.h). */
-must_check int fuse_handover_guard(struct fuse *fuse);
-/* Makes it the owner. -EALREADY: another process was faster. */
-must_check int fuse_handover_accept(struct fuse *fuse, const struct fuse_mount_config *config);
 must_check int fuse_handover_serve(struct fuse *fuse);

@@ -8,8 +8,10 @@
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/ops/lock.h"
+#include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/permissions/vouch.h"
 #include "xlators/mount/fuse/state/inode_state.h"
+#include "xlators/mount/fuse/sync/changes.h"
 
 struct walk {
     struct handover *state;
@@ -28,7 +30,7 @@ static void permissions_transfer(struct handover *state, struct inode *inode)
     HANDOVER(state, view->witness);
     HANDOVER(state, view->doubt);
     if (state->is_loading) /* the old process may have sent one since */
-        vouch_note_invalidation(inode, env_now_ns());
+        view_note_invalidation(inode, env_now_ns());
 }
 
 static void attributes_transfer(struct handover *state, struct last_attributes *last)

@@ -15,6 +15,7 @@
 #include "xlators/mount/fuse/host/guard.h"
 #include "xlators/mount/fuse/host/owner.h"
 #include "xlators/mount/fuse/kernel/device.h"
+#include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/sync/syncfs.h"
 
@@ -26,22 +27,6 @@
 #define BETWEEN_ATTEMPTS_NS (20 * NS_PER_MS)
 
 /* --- readers and requests --------------------------------------------------------------------- */
-
-void reader_park(struct fuse *fuse)
-{
-    HOLD(&fuse->mutex);
-    fuse->handover.parked++;
-    while (fuse->handover.stops_readers)
-        fcond_wait(&fuse->changed, &fuse->mutex, "fuse: hand-over");
-    fuse->handover.parked--;
-}
-
-void readers_release(struct fuse *fuse)
-{
-    HOLD(&fuse->mutex);
-    fuse->handover.stops_readers = false;
-    fcond_wake_all(&fuse->changed);
-}
 
 static bool readers_have_parked(struct fuse *fuse)
 {

@@ -8,6 +8,8 @@
 #include "graph/handover/translators.h"
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/host/owner.h"
+#include "xlators/mount/fuse/names/alias.h"
+#include "xlators/mount/fuse/ops/tree.h"
 
 static void connection_transfer(struct handover *state, struct fuse *fuse)
 {

@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "core/env.h"
 #include "core/env_local.h"
 #include "core/env_loop.h"
 #include "xlators/mount/fuse/host/death.h"

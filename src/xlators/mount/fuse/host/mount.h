@@ -7,9 +7,25 @@
  */
 #pragma once
 
+#include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
-#include "xlators/mount/fuse/fuse.h"
+#include "core/auto.h"
+
+enum {
+    FUSE_ERROR_SIZE = 512
+};
+
+struct fuse_mount_config {
+    const char *mountpoint;
+    const char *source; /* shown in the mount table ("server:/volume"): --fs-display-name */
+    /* Called once, on a fiber, when the kernel ended the connection by itself (umount(8), abort);
+     * not because of fuse_unmount, which is still to be called. */
+    void (*ended)(void *arg);
+    void *arg;
+    char error[FUSE_ERROR_SIZE]; /* filled in by a fuse_mount that fails: one line */
+};
 
 struct mount_request {
     const char *mountpoint, *source;

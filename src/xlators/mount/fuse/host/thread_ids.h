@@ -16,12 +16,6 @@
 
 enum {
     THREADS_CACHED = 32,
-    RECHECKS_KEPT = 256,
-};
-
-struct recheck { /* when a thread was last told to repeat its permission check: vouch.c */
-    uint32_t thread;
-    uint64_t asked_ns;
 };
 
 struct thread_ids {

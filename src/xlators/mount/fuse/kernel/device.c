@@ -7,7 +7,6 @@
 #include "core/env.h"
 #include "core/env_events.h"
 #include "core/offload.h"
-#include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/kernel/request.h"
 #include "xlators/mount/fuse/kernel/traffic.h"
 
@@ -90,7 +89,7 @@ static void device_handle(struct device *device, size_t bytes)
     struct request *req = request_new(device, bytes, &ret);
 
     if (req)
-        request_start(req);
+        device->fuse->dispatcher->start(req);
     else
         log_error(device->fuse->xl, ret, "cannot process a kernel request of %zu bytes", bytes);
 }
@@ -114,6 +113,22 @@ static void device_end(struct device *device, ssize_t ret)
     }
     if (ended)
         ended(fuse->ended_arg);
+}
+
+static void reader_park(struct fuse *fuse)
+{
+    HOLD(&fuse->mutex);
+    fuse->handover.parked++;
+    while (fuse->handover.stops_readers)
+        fcond_wait(&fuse->changed, &fuse->mutex, "fuse: hand-over");
+    fuse->handover.parked--;
+}
+
+void readers_release(struct fuse *fuse)
+{
+    HOLD(&fuse->mutex);
+    fuse->handover.stops_readers = false;
+    fcond_wake_all(&fuse->changed);
 }
 
 static void device_run(void *arg)

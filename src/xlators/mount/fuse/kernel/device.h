@@ -14,3 +14,6 @@ must_check int device_start(struct fuse *fuse, int fd, struct lane *lane);
 ssize_t device_write(struct fuse *fuse, int fd, const struct iovec *iov, int count);
 /* After all readers have ended. */
 void devices_close(struct fuse *fuse);
+
+/* Lets them go on after handover.stops_readers. */
+void readers_release(struct fuse *fuse) nowait;

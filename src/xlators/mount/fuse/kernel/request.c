@@ -7,20 +7,7 @@
 #include <string.h>
 
 #include "core/env.h"
-#include "core/offload.h"
-#include "graph/gate.h"
-#include "xlators/mount/fuse/crash/notes.h"
-#include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/kernel/device.h"
-#include "xlators/mount/fuse/names/alias.h"
-#include "xlators/mount/fuse/names/coherence.h"
-#include "xlators/mount/fuse/names/export.h"
-#include "xlators/mount/fuse/ops/file_flags.h"
-#include "xlators/mount/fuse/ops/subjects.h"
-#include "xlators/mount/fuse/ops/tree.h"
-#include "xlators/mount/fuse/permissions/vouch.h"
-#include "xlators/mount/fuse/recovery/recovery.h"
-#include "xlators/mount/fuse/sync/syncfs.h"
 
 enum {
     NAME_BYTES_MAX = 255,
@@ -29,106 +16,6 @@ enum {
     REST_AFTER_NS = 10 * NS_PER_MS, /* of a large read: the kernel sends 64 requests at a time */
 };
 
-/* --- the operations of the protocol ----------------------------------------------------------- */
-#define IN(type) sizeof(struct fuse_##type)
-static const struct operation operations[] = {
-    [FUSE_LOOKUP] = { "LOOKUP", lookup_run, 2, OP_GROUPS | OP_CACHED },
-    [FUSE_FORGET] = { "FORGET", forget_run, IN(forget_in), OP_INLINE | OP_NO_REPLY },
-    [FUSE_GETATTR] = { "GETATTR", getattr_run, IN(getattr_in), OP_INODE | OP_CACHED },
-    [FUSE_SETATTR] = { "SETATTR", setattr_run, IN(setattr_in), OP_GROUPS | OP_INODE | OP_CACHED },
-    [FUSE_READLINK] = { "READLINK", readlink_run, 0, OP_GROUPS | OP_INODE },
-    [FUSE_SYMLINK] = { "SYMLINK", symlink_run, 4, OP_GROUPS | OP_CACHED | OP_NAMES },
-    [FUSE_MKNOD] = { "MKNOD", mknod_run, IN(mknod_in) + 2, OP_GROUPS | OP_CACHED | OP_NAMES },
-    [FUSE_MKDIR] = { "MKDIR", mkdir_run, IN(mkdir_in) + 2, OP_GROUPS | OP_CACHED | OP_NAMES },
-    [FUSE_UNLINK] = { "UNLINK", unlink_run, 2, OP_GROUPS | OP_NAMES },
-    [FUSE_RMDIR] = { "RMDIR", rmdir_run, 2, OP_GROUPS | OP_NAMES },
-    [FUSE_RENAME] = { "RENAME", rename_run, IN(rename_in) + 4, OP_GROUPS | OP_CACHED | OP_NAMES },
-    [FUSE_LINK] = { "LINK", link_run, IN(link_in) + 2, OP_GROUPS | OP_CACHED | OP_NAMES },
-    [FUSE_OPEN] = { "OPEN", open_run, IN(open_in), OP_GROUPS | OP_INODE },
-    [FUSE_READ] = { "READ", read_run, IN(read_in), 0 },
-    [FUSE_WRITE] = { "WRITE", write_run, IN(write_in), 0 },
-    [FUSE_STATFS] = { "STATFS", statfs_run, 0, OP_INODE },
-    [FUSE_RELEASE] = { "RELEASE", release_run, IN(release_in), 0 },
-    [FUSE_FSYNC] = { "FSYNC", fsync_run, IN(fsync_in), 0 },
-    [FUSE_SETXATTR] = { "SETXATTR", setxattr_run, WIRE_SETXATTR_IN_COMPAT + 2,
-                        OP_GROUPS | OP_INODE },
-    [FUSE_GETXATTR] = { "GETXATTR", getxattr_run, IN(getxattr_in) + 2, OP_GROUPS | OP_INODE },
-    [FUSE_LISTXATTR] = { "LISTXATTR", listxattr_run, IN(getxattr_in), OP_GROUPS | OP_INODE },
-    [FUSE_REMOVEXATTR] = { "REMOVEXATTR", removexattr_run, 2, OP_GROUPS | OP_INODE },
-    [FUSE_FLUSH] = { "FLUSH", flush_run, IN(flush_in), 0 },
-    [FUSE_INIT] = { "INIT", init_run, 16, OP_EARLY },
-    [FUSE_OPENDIR] = { "OPENDIR", opendir_run, IN(open_in), OP_GROUPS | OP_INODE },
-    [FUSE_READDIR] = { "READDIR", readdir_run, IN(read_in), 0 },
-    [FUSE_RELEASEDIR] = { "RELEASEDIR", releasedir_run, IN(release_in), 0 },
-    [FUSE_FSYNCDIR] = { "FSYNCDIR", fsyncdir_run, IN(fsync_in), 0 },
-    [FUSE_GETLK] = { "GETLK", getlk_run, IN(lk_in), 0 },
-    [FUSE_SETLK] = { "SETLK", setlk_run, IN(lk_in), 0 },
-    [FUSE_SETLKW] = { "SETLKW", setlkw_run, IN(lk_in), OP_SIGNALS },
-    [FUSE_ACCESS] = { "ACCESS", access_run, IN(access_in), OP_GROUPS | OP_INODE },
-    [FUSE_CREATE] = { "CREATE", create_run, IN(create_in) + 2, OP_GROUPS | OP_CACHED | OP_NAMES },
-    [FUSE_INTERRUPT] = { "INTERRUPT", interrupt_run, IN(interrupt_in), OP_INLINE | OP_NO_REPLY },
-    [FUSE_BMAP] = { "BMAP", unsupported_run, 0, OP_EARLY },
-    [FUSE_DESTROY] = { "DESTROY", destroy_run, 0, OP_EARLY },
-    [FUSE_IOCTL] = { "IOCTL", handover_ioctl_run, 0, OP_EARLY },
-    [FUSE_POLL] = { "POLL", unsupported_run, 0, OP_EARLY },
-    [FUSE_BATCH_FORGET] = { "BATCH_FORGET", batch_forget_run, IN(batch_forget_in),
-                            OP_INLINE | OP_NO_REPLY },
-    [FUSE_FALLOCATE] = { "FALLOCATE", fallocate_run, IN(fallocate_in), 0 },
-    [FUSE_READDIRPLUS] = { "READDIRPLUS", readdirplus_run, IN(read_in), OP_GROUPS | OP_CACHED },
-    [FUSE_RENAME2] = { "RENAME2", rename2_run, IN(rename2_in) + 4,
-                       OP_GROUPS | OP_CACHED | OP_NAMES },
-    [FUSE_LSEEK] = { "LSEEK", lseek_run, IN(lseek_in), OP_SPARE },
-    [FUSE_COPY_FILE_RANGE] = { "COPY_FILE_RANGE", copy_file_range_run, IN(copy_file_range_in), 0 },
-    [FUSE_SYNCFS] = { "SYNCFS", syncfs_run, 0, OP_ANY_NODEID },
-    [WIRE_TMPFILE] = { "TMPFILE", unsupported_run, 0, OP_EARLY },
-    [WIRE_STATX] = { "STATX", statx_run, sizeof(struct wire_statx_in), OP_INODE | OP_CACHED },
-    [WIRE_COPY_FILE_RANGE_64] = { "COPY_FILE_RANGE_64", copy_file_range_64_run,
-                                  IN(copy_file_range_in), 0 },
-};
-
-const struct operation *operation_of(uint32_t opcode)
-{
-    if (opcode >= ARRAY_SIZE(operations) || !operations[opcode].run)
-        return NULL;
-    return &operations[opcode];
-}
-
-/* --- what the kernel must be told even when it is malformed ----------------------------------- */
-int unsupported_run(struct request *req)
-{
-    (void)req;
-    return -ENOSYS; /* remembered by the kernel: it does not ask again */
-}
-
-int destroy_run(struct request *req)
-{
-    syncfs_at_end(req->fuse, 0); /* only fuseblk gets this request, and umount(2) waits for it */
-    return request_reply(req, NULL, 0);
-}
-
-/* The kernel shall say it again. Only the descriptor that brought the request may ask for it. */
-static void interrupt_again(struct request *req)
-{
-    struct fuse_out_header out = { .len = sizeof(out),
-                                   .error = -EAGAIN,
-                                   .unique = req->in.unique };
-    struct iovec iov = { .iov_base = &out, .iov_len = sizeof(out) };
-
-    for (uint32_t i = 0; i < req->fuse->device_count; i++)
-        if (device_write(req->fuse, req->fuse->devices[i].fd, &iov, 1) >= 0)
-            return;
-}
-
-int interrupt_run(struct request *req)
-{
-    const struct fuse_interrupt_in *in = request_in(req);
-
-    count_add(&req->fuse->interrupts, 1);
-    if (!request_interrupt(req->fuse, in->unique) && req->fuse->device_count > 1)
-        interrupt_again(req); /* another reader may hold it and not have come to register it */
-    return 0;
-}
-
 /* --- in flight -------------------------------------------------------------------------------- */
 static struct pending *pending_of(struct fuse *fuse, uint64_t unique)
 {
@@ -136,7 +23,7 @@ static struct pending *pending_of(struct fuse *fuse, uint64_t unique)
                           FUSE_PENDING_BUCKETS]; /* its lowest bit marks INTERRUPTs */
 }
 
-static void pending_add(struct request *req)
+void pending_add(struct request *req)
 {
     struct pending *pending = pending_of(req->fuse, req->in.unique);
 
@@ -144,7 +31,7 @@ static void pending_add(struct request *req)
     LIST_INSERT_HEAD(&pending->requests, req, link);
 }
 
-static void pending_remove(struct request *req)
+void pending_remove(struct request *req)
 {
     struct pending *pending = pending_of(req->fuse, req->in.unique);
 
@@ -245,7 +132,7 @@ static void watch_start(struct fuse *fuse, uint64_t unique, int32_t pid)
     }
 }
 
-bool request_interrupt(struct fuse *fuse, uint64_t unique)
+static bool request_interrupt(struct fuse *fuse, uint64_t unique)
 {
     struct pending *pending = pending_of(fuse, unique);
     int32_t pid = 0;
@@ -266,7 +153,30 @@ bool request_interrupt(struct fuse *fuse, uint64_t unique)
     return true;
 }
 
-static bool reads_directly(const struct request *req)
+/* The kernel shall say it again. Only the descriptor that brought the request may ask for it. */
+static void interrupt_again(struct request *req)
+{
+    struct fuse_out_header out = { .len = sizeof(out),
+                                   .error = -EAGAIN,
+                                   .unique = req->in.unique };
+    struct iovec iov = { .iov_base = &out, .iov_len = sizeof(out) };
+
+    for (uint32_t i = 0; i < req->fuse->device_count; i++)
+        if (device_write(req->fuse, req->fuse->devices[i].fd, &iov, 1) >= 0)
+            return;
+}
+
+int interrupt_run(struct request *req)
+{
+    const struct fuse_interrupt_in *in = request_in(req);
+
+    count_add(&req->fuse->interrupts, 1);
+    if (!request_interrupt(req->fuse, in->unique) && req->fuse->device_count > 1)
+        interrupt_again(req); /* another reader may hold it and not have come to register it */
+    return 0;
+}
+
+bool request_reads_directly(const struct request *req)
 {
     const struct fuse_read_in *in = request_in(req);
     return req->in.opcode == FUSE_READ && req->body_bytes >= sizeof(*in) && (in->flags & O_DIRECT);
@@ -280,7 +190,7 @@ static bool pending_next_reader(struct pending *pending, struct watch *watch)
     HOLD(&pending->mutex);
     LIST_FOREACH(req, &pending->requests, link)
     if (req->in.unique > watch->unique && (!next || req->in.unique < next->in.unique) &&
-        req->in.pid && !req->replied && reads_directly(req))
+        req->in.pid && !req->replied && request_reads_directly(req))
         next = req;
     if (next) {
         watch->unique = next->in.unique;
@@ -475,7 +385,7 @@ static int reply_write(struct request *req, int error, struct iovec *iov, int co
 {
     struct fuse_out_header out = { .len = sizeof(out), .error = error, .unique = req->in.unique };
 
-    ledger_note_reply(req, error);
+    req->fuse->dispatcher->before_reply(req, error);
     for (int i = 1; i < count; i++)
         out.len += (uint32_t)iov[i].iov_len;
     iov[0] = (struct iovec){ .iov_base = &out, .iov_len = sizeof(out) };
@@ -495,7 +405,6 @@ int request_reply_iov(struct request *req, const struct iovec *iov, int count)
 
     assert(count <= PAYLOAD_SEGS_MAX);
     memcpy(all + 1, iov, (size_t)count * sizeof(*iov));
-    changes_note_request(req);
     return reply_write(req, 0, all, count + 1);
 }
 
@@ -516,7 +425,7 @@ static int error_for_kernel(const struct request *req, int ret)
     return ret;
 }
 
-static void reply_error(struct request *req, int ret)
+void request_fail(struct request *req, int ret)
 {
     struct iovec iov[1];
     (void)reply_write(req, error_for_kernel(req, ret), iov, 1); /* -ENOENT: nobody waits any more */
@@ -531,27 +440,7 @@ void request_wake(void *arg)
     fcond_wake_all(&fuse->changed);
 }
 
-/* Until the child has come up for the first time. */
-static int gate_wait(struct request *req)
-{
-    struct fuse *fuse = req->fuse;
-
-    if (fuse->up)
-        return 0;
-    if (call_cancel_arm(&req->cancel, request_wake, fuse) < 0)
-        return -EINTR;
-    {
-        HOLD(&fuse->mutex);
-        while (!fuse->up && !fuse->stopping &&
-               !__atomic_load_n(&req->cancel.cancelled, __ATOMIC_ACQUIRE))
-            fcond_wait(&fuse->changed, &fuse->mutex, "fuse: child up");
-    }
-    if (call_cancel_disarm(&req->cancel))
-        return -EINTR;
-    return fuse->up ? 0 : -ENOTCONN;
-}
-
-static void groups_fill(struct request *req, bool fresh)
+void request_fill_groups(struct request *req, bool fresh)
 {
     group_list_unref(req->groups);
     groups_get(&req->fuse->groups, (int32_t)req->in.pid, req->in.uid, req->in.gid, fresh,
@@ -560,82 +449,8 @@ static void groups_fill(struct request *req, bool fresh)
     req->call.group_count = req->groups ? req->groups->count : 0;
 }
 
-/* An inode that went away under its name: with ESTALE the kernel looks the name up anew (it may be
- * another file's by now, as after a rename over it); ENOENT it would pass on. */
-static int error_of_inode(const struct request *req, int ret)
-{
-    return ret == -ENOENT && (req->operation->flags & OP_INODE) ? -ESTALE : ret;
-}
-
-static bool is_refusal(int ret)
-{
-    return ret == -EACCES || ret == -EPERM;
-}
-
-static int operation_run(struct request *req)
-{
-    /* root may do everything anyway, and kernel threads (pid 0) have no /proc entry */
-    const bool is_checked = (req->operation->flags & OP_GROUPS) && req->in.uid;
-
-    if (req->operation->flags & OP_NAMES)
-        req->change_began_ns = env_now_ns();
-    if (is_checked && req->in.pid)
-        groups_fill(req, false);
-    if (is_checked && vouch_comes_first(req))
-        (void)!vouch_for(req); /* else the bricks decide alone */
-    if (req->operation->flags & OP_CACHED)
-        coherence_begin(req);
-    int ret = req->operation->run(req);
-    if (is_refusal(ret) && is_checked && !req->call.vouched) {
-        const int vouched = vouch_for(req);
-        if (vouched == -ESTALE)
-            ret = vouched;
-        else if (vouched == 0)
-            ret = req->operation->run(req);
-    }
-    if (is_refusal(ret) && is_checked && req->groups_remembered) {
-        groups_fill(req, true);
-        ret = req->operation->run(req);
-    }
-    coherence_note_change(req);
-    return removed_result(req, error_of_inode(req, ret));
-}
-
-/* Through the gate: an edit of the graph may make it wait, and takes back a wait for a lock. */
-static int operation_pass(struct request *req)
-{
-    struct graph *graph = req->fuse->xl->graph;
-    bool may_wait = req->operation->flags & OP_SIGNALS;
-    struct gate_wait wait;
-    int ret;
-
-    if (may_wait)
-        gate_wait_begin(&wait, graph, &req->cancel);
-    do {
-        if (may_wait)
-            req->is_at_gate = true;
-        graph_enter(graph);
-        if (may_wait)
-            req->is_at_gate = false;
-        ret = operation_run(req);
-        graph_leave(graph);
-    } while (may_wait && gate_wait_again(&wait, ret));
-    if (may_wait)
-        gate_wait_end(&wait);
-    return ret;
-}
-
-/* No permission of the caller's counts for these, and they are the most frequent. */
-static bool runs_as_opener(const struct request *req)
-{
-    const struct handle *handle = req->subjects.handles[0];
-
-    return handle && handle->inode_state && !(req->operation->flags & OP_GROUPS) &&
-           req->in.opcode != FUSE_FALLOCATE && !req->subjects.handles[1]; /* may clear set-ID */
-}
-
 /* Where id-mapped mounts are allowed, Linux leaves the caller out: see thread_ids.h. */
-static void caller_identify(struct request *req, bool is_opener_enough)
+void request_identify(struct request *req, bool is_opener_enough)
 {
     const struct thread_ids ids = is_opener_enough
                                       ? req->subjects.handles[0]->opener
@@ -650,120 +465,9 @@ static void caller_identify(struct request *req, bool is_opener_enough)
 void request_groups(struct request *req)
 {
     if (req->has_openers_ids && req->in.pid)
-        caller_identify(req, false);
+        request_identify(req, false);
     if (!req->groups && req->in.pid)
-        groups_fill(req, false);
-}
-
-static int request_run(struct request *req)
-{
-    if (!req->operation)
-        return -ENOSYS;
-    if (req->body_bytes < req->operation->body_min)
-        return -EINVAL;
-    if (req->in.uid == UID_UNKNOWN && (req->fuse->flags & WIRE_INIT_ALLOW_IDMAP))
-        caller_identify(req, runs_as_opener(req));
-    if (req->in.unique & WIRE_UNIQUE_RESENT)
-        recovery_undo_open(req);
-    recovery_refuse_former_holder(req);
-    if (req->operation->flags & OP_EARLY)
-        return req->operation->run(req);
-    ledger_note_request(req);
-    if (reads_directly(req) && fuse_fiber_is_alone(req->fuse))
-        lane_expect_read((uint64_t)req->fuse->options.poll_usec * NS_PER_US);
-    int ret = gate_wait(req);
-    return ret < 0 ? ret : operation_pass(req);
-}
-
-/* Registers it where INTERRUPT finds it. */
-static void request_admit(struct request *req)
-{
-    static const struct operation unknown = { "unknown", unsupported_run, 0, OP_EARLY };
-
-    count_add(&req->fuse->requests, 1);
-    req->operation = export_operation(req) ?: recovery_operation(req);
-    if (!req->operation)
-        req->operation = tree_operation(req);
-    if (!req->operation)
-        req->operation = alias_operation(req);
-    if (!req->operation)
-        req->operation = file_flags_operation(req) ?: operation_of(req->in.opcode);
-    if (!req->operation)
-        req->operation = &unknown;
-    if (req->operation->flags & OP_INLINE)
-        return;
-    subjects_hold(req);
-    pending_add(req);
-    fuse_fiber_enter(req->fuse);
-}
-
-/* false: somebody else has answered for it, and has what it came with. */
-static bool request_end(struct request *req, int ret)
-{
-    struct fuse *fuse = req->fuse;
-
-    pending_remove(req); /* from here on nobody else knows it */
-    bool is_ours = !req->is_abandoned;
-    if (!req->replied)
-        reply_error(req, ret);
-    subjects_let_go(req);
-    request_free(req);
-    if (fuse_fiber_is_alone(fuse)) /* one program's next request usually follows at once */
-        lane_expect_event((uint64_t)fuse->options.poll_usec * NS_PER_US);
-    fuse_fiber_leave(fuse);
-    return is_ours;
-}
-
-static void request_fiber(void *arg)
-{
-    struct request *req = arg;
-
-    (void)request_end(req, request_run(req)); /* a descriptor serves both */
-}
-
-bool request_serve(struct request *req)
-{
-    struct ring_entry *entry = req->entry;
-
-    request_admit(req);
-    if (req->operation->flags & OP_INLINE) { /* not what the kernel sends this way */
-        reply_error(req, -ENOSYS);
-        request_free(req);
-        return true;
-    }
-    /* Any other request may drop pages, and then waits for these two. */
-    if (req->in.opcode == FUSE_READ || req->in.opcode == FUSE_WRITE)
-        return request_end(req, request_run(req));
-    struct ring_queue *queue = ring_wait_begin(entry);
-    int ret = request_run(req);
-    ring_wait_end(queue); /* somebody may have taken the entry over */
-    return request_end(req, ret);
-}
-
-static void request_run_inline(struct request *req)
-{
-    if (req->body_bytes >= req->operation->body_min)
-        (void)req->operation->run(req); /* none of them has an answer */
-    request_free(req);
-}
-
-/* With reader-thread-count, the readers have lanes of their own already. */
-static struct lane *lane_for(const struct request *req)
-{
-    const bool is_data = req->in.opcode == FUSE_READ || req->in.opcode == FUSE_WRITE;
-
-    if (!is_data || req->fuse->options.reader_threads > 1 || lane_index(lane_self()) != 0)
-        return lane_self();
-    return offload_choose_lane(req->fuse->running);
-}
-
-void request_start(struct request *req)
-{
-    request_admit(req);
-    if (req->operation->flags & OP_INLINE)
-        request_run_inline(req);
-    else if (fiber_start_on(lane_for(req), req->operation->name, request_fiber, req) < 0)
-        (void)request_end(req, -ENOMEM);
+        request_fill_groups(req, false);
 }
 
 int request_resume(struct fuse *fuse, const struct lock_waiter *waiter)
@@ -773,7 +477,7 @@ int request_resume(struct fuse *fuse, const struct lock_waiter *waiter)
     if (!req)
         return -ENOMEM;
     memcpy(req->body, &waiter->in, sizeof(waiter->in));
-    request_start(req);
+    fuse->dispatcher->start(req);
     return 0;
 }
 
@@ -781,6 +485,16 @@ int request_resume(struct fuse *fuse, const struct lock_waiter *waiter)
 struct inode *request_inode(const struct request *req)
 {
     return nodeid_inode(req->fuse, req->in.nodeid);
+}
+
+bool request_is_change(const struct request *req)
+{
+    const struct fuse_ioctl_in *ioctl = request_in(req);
+    const struct fuse_open_in *open = request_in(req);
+
+    return request_is(req, OP_CHANGES | OP_NAMES) ||
+           (req->in.opcode == FUSE_OPEN && (open->flags & O_TRUNC)) ||
+           (req->in.opcode == FUSE_IOCTL && ioctl->in_size > 0);
 }
 
 const char *request_text(const struct request *req, size_t *offset)

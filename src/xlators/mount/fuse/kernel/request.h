@@ -29,6 +29,17 @@ enum operation_flags {
     OP_CACHED = 256,     /* the kernel caches its reply */
     OP_NAMES = 512,      /* it changes a directory */
     OP_SPARE = 64, /* the kernel does well without it: after ENOSYS it does not ask again */
+
+    /* These are asked of req->kind, whoever runs it. */
+    OP_CHANGES = 1 << 10, /* a file's data or attributes */
+    OP_DATA = 1 << 11,    /* any other request may drop pages, and then waits for it */
+    OP_FRESH = 1 << 12,   /* the kernel has just refreshed the permissions, as for OP_NAMES */
+    OP_ON_WAY = 1 << 13,  /* a system call with a path may send further requests after it */
+    OP_OPENS = 1 << 14,
+    OP_CLOSES = 1 << 15,
+    OP_LISTS = 1 << 16,
+    OP_LOCKS = 1 << 17, /* or unlocks */
+    OP_RENAMES = 1 << 18,
 };
 
 struct operation {
@@ -36,9 +47,13 @@ struct operation {
     int (*run)(struct request *req);
     uint32_t body_min; /* bytes that must be there */
     uint32_t flags;
+    int result; /* of an OP_EARLY without a handler */
+    /* Where a body has its numbers: the offset and 1; 0: nowhere. */
+    uint8_t handle, other_handle, other_inode;
+    uint32_t condition; /* bits of the first word, without which there is no handle */
 };
-/* NULL: unknown. */
-const struct operation *operation_of(uint32_t opcode) nowait;
+
+#define IN(type) sizeof(struct fuse_##type)
 
 struct subjects { /* see subjects.h; NULL: names none */
     struct handle *handles[2];
@@ -48,7 +63,8 @@ struct subjects { /* see subjects.h; NULL: names none */
 struct request {
     struct fuse *fuse;
     struct device *device;
-    const struct operation *operation;
+    const struct operation *kind;      /* the row of its opcode in dispatch.c */
+    const struct operation *operation; /* what runs it: that, or one in its place */
     LIST_ENTRY(request) link;
     struct call call;
     struct call_cancel cancel;
@@ -76,17 +92,11 @@ struct request {
  * *ret: -EPROTO (malformed), -ENOMEM. */
 struct request *request_new(struct device *device, size_t bytes, int *ret);
 void request_free(struct request *req);
-/* Runs it: on this fiber when it is OP_INLINE, else on one of its own. */
-void request_start(struct request *req);
 /* From an entry of the ring: the request's first structure, and what follows it. NULL: no
  * memory. */
 struct request *request_of_ring(struct fuse *fuse, struct ring_entry *entry,
                                 const struct fuse_in_header *in, const void *operation,
                                 uint32_t operation_bytes, void *payload, uint32_t payload_bytes);
-/* Runs it on this fiber, to its end. false: its entry was taken over meanwhile. */
-bool request_serve(struct request *req);
-/* INTERRUPT of the request with that unique: false when there is none. */
-bool request_interrupt(struct fuse *fuse, uint64_t unique);
 /* A chore: Linux tells nobody when a program is killed that waits for several requests at once, as
  * those do who read with O_DIRECT. */
 uint64_t requests_of_killed_end(struct fuse *fuse);
@@ -98,6 +108,17 @@ void requests_cancel(struct fuse *fuse);
 /* 0, or -ENOENT: the kernel gave up waiting (what the answer handed over was not taken). */
 int request_reply(struct request *req, const void *data, size_t bytes);
 int request_reply_iov(struct request *req, const struct iovec *iov, int count);
+
+/* --- for dispatch ----------------------------------------------------------------------------- */
+
+void pending_add(struct request *req); /* from then on INTERRUPT finds it */
+void pending_remove(struct request *req);
+int interrupt_run(struct request *req);
+void request_identify(struct request *req, bool is_opener_enough);
+void request_fill_groups(struct request *req, bool fresh);
+bool request_reads_directly(const struct request *req) nowait;
+void request_fail(struct request *req, int ret);
+must_check int request_resume(struct fuse *fuse, const struct lock_waiter *waiter);
 
 /* --- for handlers ----------------------------------------------------------------------------- */
 struct inode *request_inode(const struct request *req) nowait;
@@ -114,59 +135,16 @@ static inline const void *request_in(const struct request *req)
 {
     return req->body;
 }
+/* Whether its opcode has any of these flags. */
+static inline bool request_is(const struct request *req, uint32_t flags)
+{
+    return req->kind->flags & flags;
+}
+
+/* Of data, attributes or names. Its body must be complete. */
+bool request_is_change(const struct request *req) nowait;
+
 /* The caller's supplementary groups, for an operation that only sometimes depends on them. */
 void request_groups(struct request *req);
 void request_owner(struct request *req, uint64_t owner) nowait; /* lock owner of the call */
 void call_owner(struct call *call, uint64_t owner) nowait;
-
-/* The handlers: entry.c, file.c, attr.c, dir.c, lock.c, xattr.c, init.c */
-int lookup_run(struct request *req);
-int forget_run(struct request *req);
-int batch_forget_run(struct request *req);
-int readlink_run(struct request *req);
-int symlink_run(struct request *req);
-int mknod_run(struct request *req);
-int mkdir_run(struct request *req);
-int unlink_run(struct request *req);
-int rmdir_run(struct request *req);
-int rename_run(struct request *req);
-int rename2_run(struct request *req);
-int link_run(struct request *req);
-int create_run(struct request *req);
-
-int open_run(struct request *req);
-int read_run(struct request *req);
-int write_run(struct request *req);
-int flush_run(struct request *req);
-int release_run(struct request *req);
-int fsync_run(struct request *req);
-int fallocate_run(struct request *req);
-int lseek_run(struct request *req);
-int copy_file_range_run(struct request *req);
-int copy_file_range_64_run(struct request *req);
-
-int getattr_run(struct request *req);
-int statx_run(struct request *req);
-int setattr_run(struct request *req);
-int access_run(struct request *req);
-int statfs_run(struct request *req);
-
-int opendir_run(struct request *req);
-int readdir_run(struct request *req);
-int readdirplus_run(struct request *req);
-int releasedir_run(struct request *req);
-int fsyncdir_run(struct request *req);
-
-int getlk_run(struct request *req);
-int setlk_run(struct request *req);
-int setlkw_run(struct request *req);
-
-int setxattr_run(struct request *req);
-int getxattr_run(struct request *req);
-int listxattr_run(struct request *req);
-int removexattr_run(struct request *req);
-
-int init_run(struct request *req);
-int destroy_run(struct request *req);
-int interrupt_run(struct request *req);
-int unsupported_run(struct request *req); /* -ENOSYS: the kernel asks no more */

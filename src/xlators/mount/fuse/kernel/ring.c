@@ -148,7 +148,7 @@ static bool entry_serve(struct ring_entry *entry)
     struct request *req = entry_request(entry);
 
     if (req)
-        return request_serve(req);
+        return entry->fuse->dispatcher->serve(req);
     memcpy(&in, entry->header.in_out, sizeof(in));
     log_error(entry->fuse->xl, 0, "cannot process a kernel request of %u bytes", in.len);
     refused.unique = in.unique;

@@ -13,21 +13,20 @@
 
 #include "xlators/mount/fuse/kernel/request.h"
 
-#define ALIAS_NODE (1ull << 62) /* no address has it; alone it is .gfid */
+enum { WAY_GFID_DIR = 1 }; /* what .gfid itself has; 0: by names from the root */
 
-static inline bool nodeid_is_alias(uint64_t nodeid)
+struct alias { /* in the tree fuse->aliases, by inode and from */
+    struct inode *inode;
+    uint64_t from, way; /* by which it was found, and of what is found in it */
+    uint64_t id, lookups;
+};
+
+/* NULL: it is .gfid. */
+static inline struct alias *alias_of(uint64_t nodeid)
 {
-    return nodeid & ALIAS_NODE;
+    return id_object(nodeid & ~ALIAS_NODE);
 }
 
-/* Whether that is the name .gfid has, which no brick may have where it is shown. */
-static inline bool name_is_gfid_dir(const struct fuse *fuse, uint64_t parent, const char *name)
-{
-    return fuse->options.gfid_access && parent == FUSE_ROOT_ID && strcmp(name, ".gfid") == 0;
-}
-
-/* NULL: an ordinary one, about what the request names from now on. */
-const struct operation *alias_operation(struct request *req) nowait;
 /* Counts a look-up of the directory by the request's way. 0: no memory. */
 uint64_t alias_get(const struct request *req, struct inode *inode) nowait;
 bool aliases_have(struct fuse *fuse, struct inode *inode, uint64_t way) nowait;
@@ -36,3 +35,5 @@ void alias_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count) nowait;
 void aliases_each(struct fuse *fuse, void (*fn)(uint64_t nodeid, void *arg), void *arg) nowait;
 /* When the kernel is gone. */
 void aliases_drop(struct fuse *fuse) nowait;
+
+void aliases_transfer(struct handover *state, struct fuse *fuse) nowait;

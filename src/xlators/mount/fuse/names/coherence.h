@@ -9,35 +9,7 @@
  * no file gets one, for as long as the changes keep reaching other directories. */
 #pragma once
 
-#include "fop/cache_lease.h"
-
-struct fuse;
-struct inode;
-struct rename_args;
-struct request;
-
-enum {
-    COHERENCE_NAMES = 1 << 16,
-    COHERENCE_DIRS = 1 << 10,
-};
-
-struct suspension {
-    _Atomic uint64_t until_ns;
-    gfid_t gfid; /* once the kernel has dropped its attributes; under the mount's mutex */
-};
-
-struct coherence { /* the tables are indexed by hash, and hold env's clock in 2^24 ns units */
-    _Atomic uint64_t recalls;
-    _Atomic uint64_t stalls, stall_end_ns; /* waits for a name to expire */
-    _Atomic uint64_t wary_until_ns, name_recalled_ns;
-    _Atomic uint32_t name_expiry[2][COHERENCE_NAMES]; /* [1]: of missing names */
-    _Atomic uint32_t misses[COHERENCE_NAMES];         /* the lowest two bits are their count */
-    _Atomic uint32_t dir_expiry[COHERENCE_DIRS];      /* the latest of their names */
-    _Atomic uint32_t contended_until[COHERENCE_DIRS];
-    _Atomic uint32_t recalled_until[COHERENCE_DIRS]; /* of files */
-    struct suspension suspensions[COHERENCE_DIRS];
-    bool has_negative_timeout; /* the option is given */
-};
+#include "xlators/mount/fuse/kernel/request.h"
 
 /* Before a handler whose reply the kernel caches. */
 void coherence_begin(struct request *req) nowait;

@@ -7,7 +7,7 @@
 
 #include "xlators/mount/fuse/kernel/request.h"
 
-/* NULL: the request is not such a LOOKUP. */
-const struct operation *export_operation(const struct request *req) nowait;
 /* Handles FORGET of an ordinary inode. */
 void export_forget(struct fuse *fuse, struct inode *inode, uint64_t count) nowait;
+
+bool export_find(struct fuse *fuse, uint64_t nodeid, gfid_t *ret_gfid) nowait;

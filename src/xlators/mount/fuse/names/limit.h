@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* lru-limit: how many files the kernel may remember that nobody has open. It knows best which it
- * needs, so there is no limit unless somebody gave one.
- *
- *     fuse_chore_start(fuse, "fuse limit", limit_keep); */
+ * needs, so there is no limit unless somebody gave one. */
 #pragma once
 
 #include "xlators/mount/fuse/state/state.h"

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/mount/fuse/names/mount_points.h"
 
-#include <errno.h>
 #include <mntent.h>
 #include <stdio.h>
 #include <string.h>
 #include <xxhash.h>
 
-#include "xlators/mount/fuse/ops/attr.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
 struct search {
@@ -57,20 +55,13 @@ static void inode_compare(struct inode *inode, void *arg)
                                   .nlink = 1 };
 }
 
-int mount_point_confirm(struct request *req, const char *name)
+bool mount_point_find(const struct request *req, const char *name, struct iatt *ret_stat)
 {
     struct search search = { req, name, .key = mount_point_key(req, name) };
-    struct fuse_entry_out out;
-    AUTO(inode) inode = NULL;
 
     hop(pool_default(), mounts_search_hop, &search);
     if (search.is_mounted) /* too rare for an index, which every LOOKUP would pay for */
         inode_table_each(req->fuse->xl->graph->inodes, inode_compare, &search);
-    if (!search.stat.mode || entry_fill(req, name, &search.stat, &out, &inode) < 0)
-        return -ENOTCONN;
-    out.entry_valid = out.attr_valid = out.entry_valid_nsec = out.attr_valid_nsec = 0;
-    const int ret = request_reply(req, &out, sizeof(out));
-    if (ret < 0)
-        nodeid_forget(req->fuse, out.nodeid, 1);
-    return ret;
+    *ret_stat = search.stat;
+    return search.stat.mode != 0;
 }

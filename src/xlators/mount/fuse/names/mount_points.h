@@ -9,5 +9,5 @@
 
 /* For inode_state.name_key: identifies a name in the request's directory. */
 uint64_t mount_point_key(const struct request *req, const char *name) nowait;
-/* For a LOOKUP that has failed with -ENOTCONN. Replies, or returns that error. */
-int mount_point_confirm(struct request *req, const char *name);
+/* For a LOOKUP that has failed with -ENOTCONN. false: nothing is mounted there. */
+bool mount_point_find(const struct request *req, const char *name, struct iatt *ret_stat);

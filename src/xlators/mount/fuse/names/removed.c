@@ -98,20 +98,12 @@ static bool has_lost_twice(struct request *req)
     return false;
 }
 
-/* Whether a system call with a path may send further requests after this one. */
-static bool is_on_the_way(uint32_t opcode)
-{
-    return opcode == FUSE_LOOKUP || opcode == FUSE_GETATTR || opcode == FUSE_GETXATTR ||
-           opcode == FUSE_READLINK;
-}
-
 /* An open directory that has been removed is empty, and has nothing to sync. */
 static int open_directory_result(struct request *req, int ret)
 {
-    const uint32_t opcode = req->in.opcode;
-    const bool lists = opcode == FUSE_READDIR || opcode == FUSE_READDIRPLUS;
+    const bool lists = request_is(req, OP_LISTS);
 
-    if ((!lists && opcode != FUSE_FSYNCDIR) || !req->subjects.handles[0] ||
+    if ((!lists && req->in.opcode != FUSE_FSYNCDIR) || !req->subjects.handles[0] ||
         !is_gone(req, req->subjects.handles[0]->fd->inode))
         return ret;
     return lists ? -ENOENT : request_reply(req, NULL, 0);
@@ -125,7 +117,7 @@ int removed_result(struct request *req, int ret)
     if (ret == -ENOENT && req->in.opcode == FUSE_LINK && req->in.pid &&
         !is_second_attempt(req, req->subjects.inodes[1]))
         ret = -ESTALE;
-    if (ret >= 0 && has_path && !is_on_the_way(req->in.opcode)) {
+    if (ret >= 0 && has_path && !request_is(req, OP_ON_WAY)) {
         retry_end(req);
         replaced_over(req);
     }

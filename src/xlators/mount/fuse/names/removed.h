@@ -7,28 +7,7 @@
  * that it last had. For regular files that a second attempt opens, see replaced.h. */
 #pragma once
 
-#include "fop/iatt.h"
-
-struct inode;
-struct request;
-
-enum {
-    RETRYING_THREADS = 256,
-    RETRY_INODES_MAX = 16,
-};
-
-struct retry { /* of a thread whose request has failed with ESTALE; under fuse->mutex */
-    _Atomic uint32_t thread;
-    uint32_t count;
-    uint64_t until_ns;
-    uint64_t keys[RETRY_INODES_MAX]; /* of the inodes that it has met since */
-};
-
-struct last_attributes { /* in an inode_state, under the inode's slots.mutex */
-    uint32_t mode, uid, gid, nsec[3];
-    int64_t sec[3];
-    uint64_t rdev, size;
-};
+#include "xlators/mount/fuse/kernel/request.h"
 
 /* The kernel is being given these attributes. */
 void removed_note_attributes(const struct request *req, struct inode *inode,

@@ -8,20 +8,26 @@
 #include <math.h>
 #include <string.h>
 #include <sys/sysmacros.h>
-#include <xxhash.h>
 
 #include "core/env.h"
 #include "core/guards.h"
 #include "graph/set_id.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
 #include "xlators/mount/fuse/crash/notes.h"
+#include "xlators/mount/fuse/names/alias.h"
 #include "xlators/mount/fuse/names/coherence.h"
+#include "xlators/mount/fuse/names/export.h"
+#include "xlators/mount/fuse/names/mount_points.h"
+#include "xlators/mount/fuse/names/moved.h"
+#include "xlators/mount/fuse/names/removed.h"
 #include "xlators/mount/fuse/names/replaced.h"
+#include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/ops/tree.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/permissions/vouch.h"
 #include "xlators/mount/fuse/state/inode_state.h"
+#include "xlators/mount/fuse/sync/changes.h"
 
 enum {
     BLOCK_BYTES = 128 * 1024
@@ -36,25 +42,12 @@ static _Atomic uint64_t *told_of(struct fuse *fuse, const struct iatt *stat)
     return &fuse->told[gfid_ino(&stat->gfid) % FUSE_TOLD_MAX];
 }
 
-uint64_t attr_digest(const struct iatt *stat)
-{
-    const uint64_t facts[] = { stat->size, (uint64_t)stat->mtime.sec, stat->mtime.nsec,
-                               (uint64_t)stat->ctime.sec, stat->ctime.nsec };
-    return XXH64(facts, sizeof(facts), gfid_ino(&stat->gfid));
-}
-
 bool attr_is_told(struct fuse *fuse, const struct iatt *stat)
 {
     return *told_of(fuse, stat) == attr_digest(stat);
 }
 
 /* --- forms ------------------------------------------------------------------------------------ */
-uint64_t attr_ino(const struct fuse *fuse, const struct iatt *stat)
-{
-    uint64_t ino = gfid_is_null(&stat->gfid) ? stat->ino : gfid_ino(&stat->gfid);
-
-    return fuse->options.ino32 ? (ino ^ ino >> 32) & 0xffffffff : ino;
-}
 
 static unsigned rdev_major(const struct iatt *stat)
 {
@@ -146,28 +139,78 @@ int attr_reply(struct request *req, const struct iatt *stat)
     return request_reply(req, &out, sizeof(out));
 }
 
+/* --- answers that name an inode --------------------------------------------------------------- */
+
+/* Counts a look-up. 0: no memory. */
+static uint64_t nodeid_get(const struct request *req, struct inode *inode,
+                           const struct inode_state *state)
+{
+    if (req->operation->flags & OP_NAMES)
+        changes_note(req->fuse, inode);
+    if (req->way && S_ISDIR(inode->type))
+        return alias_get(req, inode);
+    inode_lookups_add(inode);
+    ledger_note_lookups(state, 1);
+    return inode_nodeid(inode);
+}
+
+void nodeid_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count)
+{
+    count_add(&fuse->inodes_forgotten, 1);
+    if (!nodeid_is_known(fuse, nodeid))
+        return;
+    if (nodeid_is_tree(nodeid))
+        tree_forget(fuse, nodeid, count);
+    else if (nodeid_is_alias(nodeid))
+        alias_forget(fuse, nodeid, count);
+    else if (nodeid != FUSE_ROOT_ID)
+        export_forget(fuse, nodeid_inode(fuse, nodeid), count);
+}
+
+int entry_fill(struct request *req, const char *name, const struct iatt *stat,
+               struct fuse_entry_out *ret_entry, struct inode **ret_inode)
+{
+    if (gfid_is_null(&stat->gfid))
+        return -EIO;
+    AUTO(inode) inode = inode_get(req->fuse->xl->graph->inodes, &stat->gfid);
+    struct inode_state *state = inode ? inode_state_get(req->fuse, inode) : NULL;
+    if (!state)
+        return -ENOMEM;
+    inode->type = stat->mode & S_IFMT;
+    removed_note_attributes(req, inode, &state->last, stat);
+    if (S_ISREG(stat->mode))
+        pages_note_size(state, stat->size, true);
+    uint64_t nodeid = nodeid_get(req, inode, state);
+    if (!nodeid)
+        return -ENOMEM;
+    const bool is_named = !req->way && name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
+    if (is_named)
+        state->name_key = mount_point_key(req, name);
+    if (is_named && S_ISDIR(inode->type))
+        moved_note_parent(req->fuse, inode, request_inode(req));
+
+    vouch_note_stat(req, inode, stat);
+    ledger_note_permissions(state, inode);
+    entry_out_fill(req, name, nodeid, stat, ret_entry);
+    *ret_inode = TAKE(inode);
+    return 0;
+}
+
+int entry_reply(struct request *req, const char *name, const struct iatt *stat)
+{
+    struct fuse_entry_out out;
+    AUTO(inode) inode = NULL;
+    int ret = entry_fill(req, name, stat, &out, &inode);
+
+    if (ret < 0)
+        return ret;
+    ret = request_reply(req, &out, sizeof(out));
+    if (ret < 0)
+        nodeid_forget(req->fuse, out.nodeid, 1); /* the kernel did not take it */
+    return ret;
+}
+
 /* --- GETATTR, STATX --------------------------------------------------------------------------- */
-static int stat_by_fd(struct request *req, struct fd *fd, struct iatt *ret_stat)
-{
-    struct fstat_args args = { .fd = fd };
-    struct fstat_reply out = {};
-    int ret = fop_fstat(fuse_child(req->fuse), &req->call, &args, &out);
-
-    *ret_stat = out.stat;
-    fstat_reply_fini(&out);
-    return ret;
-}
-
-static int stat_by_inode(struct request *req, struct iatt *ret_stat)
-{
-    struct stat_args args = { .inode = request_inode(req) };
-    struct stat_reply out = {};
-    int ret = fop_stat(fuse_child(req->fuse), &req->call, &args, &out);
-
-    *ret_stat = out.stat;
-    stat_reply_fini(&out);
-    return ret;
-}
 
 /* The kernel does not always say through which handle it asks. For what was removed while it is
  * open any of them is the only way. */
@@ -178,15 +221,10 @@ static bool is_gone(int ret)
 
 static int stat_get(struct request *req, struct fd *fd, struct iatt *ret_stat)
 {
-    if (fd)
-        return stat_by_fd(req, fd, ret_stat);
-    int ret = stat_by_inode(req, ret_stat);
-    if (!is_gone(ret))
-        return ret;
-    AUTO(fd) open = replaced_fd_of(req, request_inode(req));
-    if (open)
-        return stat_by_fd(req, open, ret_stat);
-    return ret;
+    int ret = child_stat(req->fuse, &req->call, fd ? NULL : request_inode(req), fd, ret_stat);
+    AUTO(fd) open = !fd && is_gone(ret) ? replaced_fd_of(req, request_inode(req)) : NULL;
+
+    return open ? child_stat(req->fuse, &req->call, NULL, open, ret_stat) : ret;
 }
 
 int getattr_run(struct request *req)

@@ -10,9 +10,6 @@
 /* Whether this size and these times are the latest that the kernel was told of the file. Files
  * share the places where that is remembered: false may be wrong. */
 bool attr_is_told(struct fuse *fuse, const struct iatt *stat) nowait;
-/* A hash of size, mtime and ctime. */
-uint64_t attr_digest(const struct iatt *stat) nowait;
-uint64_t attr_ino(const struct fuse *fuse, const struct iatt *stat) nowait;
 /* Seconds as the kernel wants them. */
 void timeout_fill(double seconds, uint64_t *ret_seconds, uint32_t *ret_nsec) nowait;
 

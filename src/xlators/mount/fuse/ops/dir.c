@@ -13,6 +13,8 @@
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/ops/attr.h"
 #include "xlators/mount/fuse/ops/lock.h"
+#include "xlators/mount/fuse/ops/ops.h"
+#include "xlators/mount/fuse/ops/subjects.h"
 
 enum { WIRE_PER_NAME = 5 }; /* an entry with attributes beside the kernel's bare one, at most */
 enum { PLUS_ENTRIES_MAX = 10000 }; /* of a listing: the kernel keeps an inode for each */

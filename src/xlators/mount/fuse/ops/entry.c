@@ -8,8 +8,6 @@
 
 #include "fop/rename_flags.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
-#include "xlators/mount/fuse/crash/notes.h"
-#include "xlators/mount/fuse/names/alias.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/export.h"
 #include "xlators/mount/fuse/names/mount_points.h"
@@ -18,84 +16,12 @@
 #include "xlators/mount/fuse/names/whiteout.h"
 #include "xlators/mount/fuse/ops/attr.h"
 #include "xlators/mount/fuse/ops/file.h"
-#include "xlators/mount/fuse/ops/tree.h"
-#include "xlators/mount/fuse/permissions/vouch.h"
-#include "xlators/mount/fuse/recovery/recovery.h"
-#include "xlators/mount/fuse/state/inode_state.h"
+#include "xlators/mount/fuse/ops/ops.h"
+#include "xlators/mount/fuse/ops/subjects.h"
 
 enum {
     CREATE_TRIES_MAX = 16
 };
-
-/* --- answers that name an inode --------------------------------------------------------------- */
-/* Counts a look-up. 0: no memory. */
-static uint64_t nodeid_get(const struct request *req, struct inode *inode,
-                           const struct inode_state *state)
-{
-    if (req->operation->flags & OP_NAMES)
-        changes_note(req->fuse, inode);
-    if (req->way && S_ISDIR(inode->type))
-        return alias_get(req, inode);
-    inode_lookups_add(inode);
-    ledger_note_lookups(state, 1);
-    return inode_nodeid(inode);
-}
-
-void nodeid_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count)
-{
-    count_add(&fuse->inodes_forgotten, 1);
-    if (!nodeid_is_known(fuse, nodeid))
-        return;
-    if (nodeid_is_tree(nodeid))
-        tree_forget(fuse, nodeid, count);
-    else if (nodeid_is_alias(nodeid))
-        alias_forget(fuse, nodeid, count);
-    else if (nodeid != FUSE_ROOT_ID)
-        export_forget(fuse, nodeid_inode(fuse, nodeid), count);
-}
-
-int entry_fill(struct request *req, const char *name, const struct iatt *stat,
-               struct fuse_entry_out *ret_entry, struct inode **ret_inode)
-{
-    if (gfid_is_null(&stat->gfid))
-        return -EIO;
-    AUTO(inode) inode = inode_get(req->fuse->xl->graph->inodes, &stat->gfid);
-    struct inode_state *state = inode ? inode_state_get(req->fuse, inode) : NULL;
-    if (!state)
-        return -ENOMEM;
-    inode->type = stat->mode & S_IFMT;
-    removed_note_attributes(req, inode, &state->last, stat);
-    if (S_ISREG(stat->mode))
-        pages_note_size(state, stat->size, true);
-    uint64_t nodeid = nodeid_get(req, inode, state);
-    if (!nodeid)
-        return -ENOMEM;
-    const bool is_named = !req->way && name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
-    if (is_named)
-        state->name_key = mount_point_key(req, name);
-    if (is_named && S_ISDIR(inode->type))
-        moved_note_parent(req->fuse, inode, request_inode(req));
-
-    vouch_note_stat(req, inode, stat);
-    ledger_note_permissions(state, inode);
-    entry_out_fill(req, name, nodeid, stat, ret_entry);
-    *ret_inode = TAKE(inode);
-    return 0;
-}
-
-int entry_reply(struct request *req, const char *name, const struct iatt *stat)
-{
-    struct fuse_entry_out out;
-    AUTO(inode) inode = NULL;
-    int ret = entry_fill(req, name, stat, &out, &inode);
-
-    if (ret < 0)
-        return ret;
-    ret = request_reply(req, &out, sizeof(out));
-    if (ret < 0)
-        nodeid_forget(req->fuse, out.nodeid, 1); /* the kernel did not take it */
-    return ret;
-}
 
 /* --- LOOKUP, FORGET --------------------------------------------------------------------------- */
 /* "No such name", to be remembered for a while. */
@@ -108,6 +34,21 @@ static int negative_reply(struct request *req, const char *name)
         return -ENOENT;
     timeout_fill(timeout_s, &out.entry_valid, &out.entry_valid_nsec);
     return request_reply(req, &out, sizeof(out));
+}
+
+static int mount_point_confirm(struct request *req, const char *name)
+{
+    struct fuse_entry_out out;
+    AUTO(inode) inode = NULL;
+    struct iatt stat;
+
+    if (!mount_point_find(req, name, &stat) || entry_fill(req, name, &stat, &out, &inode) < 0)
+        return -ENOTCONN;
+    out.entry_valid = out.attr_valid = out.entry_valid_nsec = out.attr_valid_nsec = 0;
+    const int ret = request_reply(req, &out, sizeof(out));
+    if (ret < 0)
+        nodeid_forget(req->fuse, out.nodeid, 1);
+    return ret;
 }
 
 int lookup_run(struct request *req)
@@ -140,6 +81,39 @@ int lookup_run(struct request *req)
     if (ret >= 0)
         moved_lookup(req, &stat);
     return ret < 0 ? ret : entry_reply(req, name, &stat);
+}
+
+/* The nodeid comes from a program's handle and can be any number. */
+static int handle_lookup_run(struct request *req)
+{
+    struct inode_table *table = req->fuse->root->table;
+    uint64_t nodeid = req->in.nodeid;
+    gfid_t gfid = gfid_root;
+
+    if (nodeid != FUSE_ROOT_ID && !gfid_by_key(table, nodeid, &gfid) &&
+        !export_find(req->fuse, nodeid, &gfid))
+        return -ESTALE;
+    AUTO(inode) inode = inode_get(table, &gfid);
+    if (!inode)
+        return -ENOMEM;
+    if (inode_nodeid(inode) != nodeid)
+        return -ESTALE;
+    struct lookup_args args = { .inode = inode };
+    struct lookup_reply out = {};
+    int ret = fop_lookup(fuse_child(req->fuse), &req->call, &args, &out);
+    struct iatt stat = out.stat;
+    lookup_reply_fini(&out);
+    return ret < 0 ? ret : entry_reply(req, NULL, &stat);
+}
+
+const struct operation *export_operation(const struct request *req)
+{
+    static const struct operation by_handle = {
+        "LOOKUP", handle_lookup_run, 2, .flags = OP_GROUPS | OP_INODE | OP_ANY_NODEID | OP_CACHED
+    };
+
+    bool is_dot = req->in.opcode == FUSE_LOOKUP && strcmp((const char *)req->body, ".") == 0;
+    return is_dot ? &by_handle : NULL;
 }
 
 int forget_run(struct request *req)

@@ -11,10 +11,13 @@
 #include "core/offload.h"
 #include "fop/write_flags.h"
 #include "xlators/mount/fuse/crash/notes.h"
+#include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/replaced.h"
 #include "xlators/mount/fuse/ops/attr.h"
 #include "xlators/mount/fuse/ops/lock.h"
-#include "xlators/mount/fuse/ops/tree.h"
+#include "xlators/mount/fuse/ops/ops.h"
+#include "xlators/mount/fuse/ops/subjects.h"
+#include "xlators/mount/fuse/pages/mode.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
@@ -34,11 +37,6 @@ uint32_t fuse_child_flags(const struct fuse *fuse, uint32_t flags)
         flags = (flags & ~(uint32_t)O_ACCMODE) |
                 O_RDWR;                 /* a page that is written in part is read */
     return flags & ~(uint32_t)O_APPEND; /* the kernel knows where the end is */
-}
-
-bool fuse_cannot_read(const struct fuse *fuse, uint32_t flags)
-{
-    return (fuse->flags & FUSE_WRITEBACK_CACHE) && (flags & O_ACCMODE) == O_WRONLY;
 }
 
 int open_reply_fill(struct request *req, struct handle *handle, const struct opened_file *file,
@@ -69,14 +67,10 @@ static int privileges_settle(struct request *req, struct fd *fd, bool may_keep, 
 /* After O_TRUNC. */
 static int open_drop_privileges(struct request *req, struct fd *fd, bool may_keep)
 {
-    struct fstat_args args = { .fd = fd };
-    struct fstat_reply out = {};
-    int ret = fop_fstat(fuse_child(req->fuse), &req->call, &args, &out);
+    struct iatt stat;
 
-    if (ret == 0)
-        ret = privileges_settle(req, fd, may_keep, &out.stat);
-    fstat_reply_fini(&out);
-    return ret;
+    return child_stat(req->fuse, &req->call, NULL, fd, &stat)
+               ?: privileges_settle(req, fd, may_keep, &stat);
 }
 
 static int open_file(struct request *req, struct fd *fd)
@@ -442,13 +436,9 @@ static int zero_fill(struct request *req, struct fd *fd, uint64_t offset, uint64
 static int zero_range_keep_size(struct request *req, struct fd *fd, uint64_t offset, uint64_t size,
                                 struct iatt *ret_stat)
 {
-    struct fstat_args args = { .fd = fd };
-    struct fstat_reply out = {};
-    int ret = fop_fstat(fuse_child(req->fuse), &req->call, &args, &out);
-    uint64_t end = offset + size, inside = MIN(MAX(out.stat.size, offset), end);
+    int ret = child_stat(req->fuse, &req->call, NULL, fd, ret_stat);
+    uint64_t end = offset + size, inside = MIN(MAX(ret_stat->size, offset), end);
 
-    *ret_stat = out.stat;
-    fstat_reply_fini(&out);
     if (ret == 0 && inside > offset)
         ret = zero_fill(req, fd, offset, inside - offset, ret_stat);
     if (ret >= 0 && end > inside)
@@ -495,17 +485,6 @@ int fallocate_run(struct request *req)
 }
 
 /* --- LSEEK, COPY_FILE_RANGE ------------------------------------------------------------------- */
-/* Whoever can read and write a file can map it, and change it so that not even the kernel knows. */
-bool may_be_mapped(struct inode *inode)
-{
-    const struct fd *fd;
-
-    HOLD(&inode->slots.mutex);
-    LIST_FOREACH(fd, &inode->fds, of_inode)
-    if ((fd->flags & O_ACCMODE) == O_RDWR)
-        return true;
-    return false;
-}
 
 /* -ENXIO: none follows; the hole at the end of the file is one. */
 static int seek(struct request *req, struct fd *fd, uint64_t offset, uint32_t what,

@@ -12,12 +12,6 @@
  * the application's back. */
 uint32_t fuse_child_flags(const struct fuse *fuse, uint32_t flags) nowait;
 
-/* Who may write and not read cannot fill the pages that he writes in part. */
-bool fuse_cannot_read(const struct fuse *fuse, uint32_t flags) nowait;
-
-/* Whether it is open so that a mapping could change it. */
-bool may_be_mapped(struct inode *inode) nowait;
-
 /* Completes a new handle, and the reply that announces it. -ENOMEM. */
 must_check int open_reply_fill(struct request *req, struct handle *handle,
                                const struct opened_file *file, struct fuse_open_out *ret_out);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/ops/file_flags.h"
-
+/* lsattr and chattr. The kernel checks CAP_LINUX_IMMUTABLE, and the bricks enforce the flags. */
 #include <errno.h>
 #include <linux/fs.h>
 
 #include "fop/keys.h"
+#include "xlators/mount/fuse/ops/ops.h"
 
 union argument {
     uint32_t flags;
@@ -92,7 +92,7 @@ static int flags_run(struct request *req)
 const struct operation *file_flags_operation(const struct request *req)
 {
     static const struct operation flags = { "IOCTL", flags_run, sizeof(struct fuse_ioctl_in),
-                                            OP_INODE };
+                                            .flags = OP_INODE };
     const struct fuse_ioctl_in *in = request_in(req);
 
     if (req->in.opcode != FUSE_IOCTL || req->body_bytes < sizeof(*in))

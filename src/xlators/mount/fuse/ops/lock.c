@@ -15,6 +15,8 @@
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
 #include "xlators/mount/fuse/crash/notes.h"
+#include "xlators/mount/fuse/names/coherence.h"
+#include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/pages/lock_files.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/state/inode_state.h"
@@ -96,15 +98,6 @@ static bool handle_has_owner(struct handle *handle, uint64_t owner)
     HOLD(&handle->mutex);
     for (const struct handle_owner *at = handle->owners; at; at = at->next)
         if (at->owner == owner)
-            return true;
-    return false;
-}
-
-bool handle_may_hold_lock(struct handle *handle)
-{
-    HOLD(&handle->mutex);
-    for (const struct handle_owner *at = handle->owners; at; at = at->next)
-        if (at->may_hold)
             return true;
     return false;
 }
@@ -292,6 +285,8 @@ static int lock_set(struct request *req, uint32_t cmd)
         owner_note_range(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, &in->lk);
         lock_file_declare(req->fuse, handle);
         pages_lock_end(req, handle);
+        if (coherence_is_contended(req->fuse, &handle->fd->inode->gfid))
+            pages_raise_at_lock(req->fuse, &req->call, handle);
     }
     ret = request_reply(req, NULL, 0);
     if (ret < 0 && lock.type != F_UNLCK)

@@ -26,4 +26,3 @@ void handle_unlock_all(struct fuse *fuse, struct handle *handle);
 bool inode_was_locked(const struct fuse *fuse, struct inode *inode) nowait;
 must_check int handle_owner_add(struct handle *handle, uint64_t owner, bool is_flock) nowait;
 void handle_owner_note(struct handle *handle, uint64_t owner, bool is_flock, bool may_hold) nowait;
-bool handle_may_hold_lock(struct handle *handle) nowait;

@@ -23,3 +23,6 @@ struct subject_ids subjects_named(const struct request *req) nowait;
 void subjects_let_go(struct request *req);
 /* Gives back one reference, and closes the file after the last. handle may be NULL. */
 void handle_let_go(struct fuse *fuse, struct handle *handle);
+
+/* Closes the file: may wait. Nobody else names it any more, or it was never the kernel's. */
+void handle_free(struct fuse *fuse, struct handle *handle);

@@ -10,9 +10,9 @@
 #include <xxhash.h>
 
 #include "core/env.h"
+#include "graph/handover/codec.h"
 #include "graph/meta.h"
 #include "xlators/mount/fuse/callers/capabilities.h"
-#include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/ops/attr.h"
 #include "xlators/mount/fuse/ops/dir.h"
 #include "xlators/mount/fuse/sync/syncfs.h"
@@ -295,11 +295,6 @@ static int release_below_run(struct request *req)
     return request_reply(req, NULL, 0);
 }
 
-static int nothing_below_run(struct request *req)
-{
-    return request_reply(req, NULL, 0);
-}
-
 /* --- directories ------------------------------------------------------------------------------ */
 static int entry_add(void *arg, const char *name, mode_t mode)
 {
@@ -390,61 +385,47 @@ static int listxattr_below_run(struct request *req)
     return request_reply(req, &out, in->size ? 0 : sizeof(out));
 }
 
-static int getxattr_below_run(struct request *req)
-{
-    (void)req;
-    return -ENODATA;
-}
-
-static int refuse_run(struct request *req)
-{
-    (void)req;
-    return -EPERM;
-}
-
-#define IN(type) sizeof(struct fuse_##type)
 /* By opcode; what is not here changes something, and is refused. */
 static const struct operation operations[] = {
-    [FUSE_LOOKUP] = { "LOOKUP", lookup_below_run, 2, OP_EARLY },
-    [FUSE_GETATTR] = { "GETATTR", getattr_below_run, IN(getattr_in), OP_EARLY },
-    [WIRE_STATX] = { "STATX", statx_below_run, sizeof(struct wire_statx_in), OP_EARLY },
-    [FUSE_SETATTR] = { "SETATTR", setattr_below_run, IN(setattr_in), OP_EARLY },
-    [FUSE_READLINK] = { "READLINK", readlink_below_run, 0, OP_EARLY },
-    [FUSE_OPEN] = { "OPEN", open_below_run, IN(open_in), OP_EARLY },
-    [FUSE_READ] = { "READ", read_below_run, IN(read_in), OP_EARLY },
-    [FUSE_WRITE] = { "WRITE", write_below_run, IN(write_in), OP_EARLY },
-    [FUSE_FLUSH] = { "FLUSH", nothing_below_run, 0, OP_EARLY },
-    [FUSE_FSYNC] = { "FSYNC", nothing_below_run, 0, OP_EARLY },
-    [FUSE_FSYNCDIR] = { "FSYNCDIR", syncfs_run, 0, OP_ANY_NODEID },
-    [FUSE_ACCESS] = { "ACCESS", nothing_below_run, 0, OP_EARLY },
-    [FUSE_RELEASE] = { "RELEASE", release_below_run, IN(release_in), OP_EARLY },
-    [FUSE_OPENDIR] = { "OPENDIR", opendir_below_run, IN(open_in), OP_EARLY },
-    [FUSE_READDIR] = { "READDIR", readdir_below_run, IN(read_in), OP_EARLY },
-    [FUSE_READDIRPLUS] = { "READDIRPLUS", readdirplus_below_run, IN(read_in), OP_EARLY },
-    [FUSE_RELEASEDIR] = { "RELEASEDIR", release_below_run, IN(release_in), OP_EARLY },
-    [FUSE_STATFS] = { "STATFS", statfs_below_run, 0, OP_EARLY },
-    [FUSE_GETXATTR] = { "GETXATTR", getxattr_below_run, 0, OP_EARLY },
-    [FUSE_LISTXATTR] = { "LISTXATTR", listxattr_below_run, IN(getxattr_in), OP_EARLY },
+    [FUSE_LOOKUP] = { "LOOKUP", lookup_below_run, 2, .flags = OP_EARLY },
+    [FUSE_GETATTR] = { "GETATTR", getattr_below_run, IN(getattr_in), .flags = OP_EARLY },
+    [WIRE_STATX] = { "STATX", statx_below_run, sizeof(struct wire_statx_in), .flags = OP_EARLY },
+    [FUSE_SETATTR] = { "SETATTR", setattr_below_run, IN(setattr_in), .flags = OP_EARLY },
+    [FUSE_READLINK] = { "READLINK", readlink_below_run, 0, .flags = OP_EARLY },
+    [FUSE_OPEN] = { "OPEN", open_below_run, IN(open_in), .flags = OP_EARLY },
+    [FUSE_READ] = { "READ", read_below_run, IN(read_in), .flags = OP_EARLY },
+    [FUSE_WRITE] = { "WRITE", write_below_run, IN(write_in), .flags = OP_EARLY },
+    [FUSE_FLUSH] = { "FLUSH", .flags = OP_EARLY },
+    [FUSE_FSYNC] = { "FSYNC", .flags = OP_EARLY },
+    [FUSE_FSYNCDIR] = { "FSYNCDIR", syncfs_run, 0, .flags = OP_ANY_NODEID },
+    [FUSE_ACCESS] = { "ACCESS", .flags = OP_EARLY },
+    [FUSE_RELEASE] = { "RELEASE", release_below_run, IN(release_in), .flags = OP_EARLY },
+    [FUSE_OPENDIR] = { "OPENDIR", opendir_below_run, IN(open_in), .flags = OP_EARLY },
+    [FUSE_READDIR] = { "READDIR", readdir_below_run, IN(read_in), .flags = OP_EARLY },
+    [FUSE_READDIRPLUS] = { "READDIRPLUS", readdirplus_below_run, IN(read_in), .flags = OP_EARLY },
+    [FUSE_RELEASEDIR] = { "RELEASEDIR", release_below_run, IN(release_in), .flags = OP_EARLY },
+    [FUSE_STATFS] = { "STATFS", statfs_below_run, 0, .flags = OP_EARLY },
+    [FUSE_GETXATTR] = { "GETXATTR", .flags = OP_EARLY, .result = -ENODATA },
+    [FUSE_LISTXATTR] = { "LISTXATTR", listxattr_below_run, IN(getxattr_in), .flags = OP_EARLY },
 };
 
-static const struct operation *operation_below(uint32_t opcode)
+static const struct operation *operation_below(const struct operation *common, uint32_t opcode)
 {
-    static const struct operation refused = { "refused", refuse_run, 0, OP_EARLY };
-    const struct operation *common = operation_of(opcode);
+    static const struct operation refused = { "refused", .flags = OP_EARLY, .result = -EPERM };
 
-    if (!common || (common->flags & (OP_INLINE | OP_EARLY)))
+    if (common->flags & (OP_INLINE | OP_EARLY))
         return common; /* it is about no file */
-    if (opcode < ARRAY_SIZE(operations) && operations[opcode].run)
+    if (opcode < ARRAY_SIZE(operations) && operations[opcode].name)
         return &operations[opcode];
     return &refused;
 }
 
 const struct operation *tree_operation(const struct request *req)
 {
-    static const struct operation root_lookup = { "LOOKUP", root_lookup_run, 2, OP_EARLY };
+    static const struct operation root_lookup = { "LOOKUP", root_lookup_run, 2, .flags = OP_EARLY };
 
     if (nodeid_is_tree(req->in.nodeid))
-        return operation_below(req->in.opcode);
+        return operation_below(req->kind, req->in.opcode);
     if (req->in.opcode == FUSE_LOOKUP && req->in.nodeid == FUSE_ROOT_ID &&
         req->body_bytes == sizeof(TREE_NAME) && name_is_tree(FUSE_ROOT_ID, (const char *)req->body))
         return &root_lookup;

@@ -9,22 +9,10 @@
 
 #include "xlators/mount/fuse/kernel/request.h"
 
-#define TREE_NAME ".meta"
-#define TREE_NODE (1ull << 63) /* no address has it */
-
-static inline bool nodeid_is_tree(uint64_t nodeid)
-{
-    return nodeid & TREE_NODE;
-}
-
-/* Whether that is the tree's own name, which no brick may ever have. */
-static inline bool name_is_tree(uint64_t parent, const char *name)
-{
-    return parent == FUSE_ROOT_ID && name[0] == '.' && strcmp(name, TREE_NAME) == 0;
-}
-
 const struct operation *tree_operation(const struct request *req) nowait;
 void tree_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count) nowait;
 void tree_init(struct tree *tree) nowait;
 /* When the kernel is gone. */
 void tree_fini(struct tree *tree) nowait;
+
+void tree_transfer(struct handover *state, struct tree *tree) nowait;

@@ -14,6 +14,7 @@
 #include "xlators/mount/fuse/callers/capabilities.h"
 #include "xlators/mount/fuse/names/replaced.h"
 #include "xlators/mount/fuse/ops/attr.h"
+#include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/permissions/vouch.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
@@ -246,16 +247,13 @@ static int xattr_remove(struct request *req, const char *name)
 /* The kernel: with this ACL the file loses its set-group-id bit. */
 static int setgid_drop(struct request *req)
 {
-    struct stat_args args = { .inode = request_inode(req) };
-    struct stat_reply out = {};
-    int ret = fop_stat(fuse_child(req->fuse), &req->call, &args, &out);
-    struct setattr_args set = { .inode = args.inode,
+    struct iatt stat;
+    int ret = child_stat(req->fuse, &req->call, request_inode(req), NULL, &stat);
+    struct setattr_args set = { .inode = request_inode(req),
                                 .valid = VALID_MODE,
-                                .stat.mode = out.stat.mode & 07777 & ~(uint32_t)S_ISGID };
-    bool has = out.stat.mode & S_ISGID;
+                                .stat.mode = stat.mode & 07777 & ~(uint32_t)S_ISGID };
 
-    stat_reply_fini(&out);
-    if (ret < 0 || !has)
+    if (ret < 0 || !(stat.mode & S_ISGID))
         return ret;
     struct setattr_reply done = {};
     ret = fop_setattr(fuse_child(req->fuse), &req->call, &set, &done);

@@ -2,8 +2,8 @@
 /* What the mount knows of the kernel's pages, which stay through a hand-over. */
 #include <fcntl.h>
 
+#include "graph/handover/codec.h"
 #include "graph/leases/held_lease.h"
-#include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/host/ledger.h"
 #include "xlators/mount/fuse/pages/state.h"
 

@@ -2,7 +2,6 @@
 #include "xlators/mount/fuse/pages/lock_files.h"
 
 #include "graph/leases/held_lease.h"
-#include "xlators/mount/fuse/ops/lock.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
 /* Never 0. A declaration is repeated in each session, because it may end with the former. */

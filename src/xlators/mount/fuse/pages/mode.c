@@ -3,7 +3,22 @@
 
 #include <fcntl.h>
 
-#include "xlators/mount/fuse/ops/file.h"
+bool fuse_cannot_read(const struct fuse *fuse, uint32_t flags)
+{
+    return (fuse->flags & FUSE_WRITEBACK_CACHE) && (flags & O_ACCMODE) == O_WRONLY;
+}
+
+/* Whoever can read and write a file can map it, and change it so that not even the kernel knows. */
+bool may_be_mapped(struct inode *inode)
+{
+    const struct fd *fd;
+
+    HOLD(&inode->slots.mutex);
+    LIST_FOREACH(fd, &inode->fds, of_inode)
+    if ((fd->flags & O_ACCMODE) == O_RDWR)
+        return true;
+    return false;
+}
 
 /* Through its page cache the kernel appends piece by piece, and others may append in between. A
  * file that can be mapped needs that cache if the kernel cannot map without it. */

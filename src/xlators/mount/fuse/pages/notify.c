@@ -10,7 +10,7 @@
 #include "xlators/mount/fuse/kernel/device.h"
 #include "xlators/mount/fuse/kernel/traffic.h"
 #include "xlators/mount/fuse/pages/pages.h"
-#include "xlators/mount/fuse/permissions/vouch.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 enum {
     THREADS_MAX = 16,
@@ -47,9 +47,9 @@ static bool invalidate(struct fuse *fuse, struct inode *inode, int64_t offset, i
                                    .error = FUSE_NOTIFY_INVAL_INODE };
     struct iovec iov[] = { { &out, sizeof(out) }, { &what, sizeof(what) } };
 
-    vouch_note_invalidation(inode, UINT64_MAX);
+    view_note_invalidation(inode, UINT64_MAX);
     const bool is_known = device_write(fuse, fuse->devices[0].fd, iov, 2) != -ENOENT;
-    vouch_note_invalidation(inode, env_now_ns());
+    view_note_invalidation(inode, env_now_ns());
     return is_known;
 }
 

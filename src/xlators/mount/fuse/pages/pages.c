@@ -286,5 +286,4 @@ void pages_lock_end(const struct request *req, const struct handle *handle)
     if (handle->pages)
         shortened_remove_reader(handle->pages, req->in.pid);
     kernel_forget_file(req->fuse, handle->fd->inode, 0);
-    watch_raise_at_lock(req->fuse, &req->call, handle);
 }

@@ -18,6 +18,8 @@ struct opened_file { /* what an open has learned of its file; 0 where it has not
     bool is_contended; /* the kernel may not have accepted that size */
 };
 
+/* A hash of size, mtime and ctime. */
+uint64_t attr_digest(const struct iatt *stat) nowait;
 /* Identifies the file's content. 0: it could change without a change of its times. */
 uint64_t pages_version(const struct stat_reply *reply) nowait;
 /* Chooses passthrough, direct I/O or the page cache for a new handle. -ENOMEM. */
@@ -82,6 +84,8 @@ void pages_note_size(struct inode_state *state, uint64_t bytes, bool is_entry) n
 /* Around a request that takes a lock. -EIO if the file's users may have seen lost changes. */
 must_check int pages_lock_begin(struct fuse *fuse, const struct handle *handle);
 void pages_lock_end(const struct request *req, const struct handle *handle);
+/* After that, if others are changing the file. */
+void pages_raise_at_lock(struct fuse *fuse, const struct call *caller, const struct handle *handle);
 
 /* Another client has changed the file. */
 void pages_recall(struct fuse *fuse, struct inode *inode) nowait;
@@ -100,3 +104,10 @@ bool pages_have_passthrough_writer(const struct fuse *fuse, struct inode *inode)
 /* Completes the INIT reply. */
 void pages_init_reply(const struct fuse *fuse, struct wire_init_out *reply) nowait;
 void pages_free(struct pages *pages) nowait;
+
+void pages_transfer_inode(struct handover *state, struct inode_state *node) nowait;
+void pages_transfer_handle(struct handover *state, struct fuse *fuse, struct handle *handle) nowait;
+void pages_recover_handle(struct handover *state, struct handle *handle, struct inode_state *node,
+                          const struct ledger_record *record) nowait;
+/* After a recovered handle has been opened again. */
+void pages_reopen(struct fuse *fuse, struct handle *handle, uint64_t size) nowait;

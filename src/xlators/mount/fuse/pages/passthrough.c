@@ -11,7 +11,6 @@
 #include "core/env_local.h"
 #include "graph/gate.h"
 #include "graph/leases/held_lease.h"
-#include "xlators/mount/fuse/ops/lock.h"
 #include "xlators/mount/fuse/pages/lock_files.h"
 
 /* Of <linux/fuse.h> 7.40, which is newer than the oldest header that we build with. */

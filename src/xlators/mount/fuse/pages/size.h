@@ -5,19 +5,7 @@
  * therefore a range, beside the sizes that were sent. Nothing here waits or calls the kernel. */
 #pragma once
 
-#include <stdbool.h>
-#include <stdint.h>
-
-struct kernel_size {
-    _Atomic uint64_t not_least, most; /* the range; the complement makes a zeroed one empty */
-    _Atomic uint64_t given;           /* the latest size that the kernel was sent */
-    _Atomic uint64_t shown;           /* the same without the checks, which run at any time */
-    _Atomic uint64_t certain;         /* the kernel has at least this size */
-    _Atomic uint64_t ceiling;         /* and at most this one; unlike `most`, replies lower it */
-    _Atomic uint64_t extended;        /* and will have this one once the next thread has run */
-    _Atomic uint32_t extender;
-    _Atomic unsigned truncations_begun, truncations_ended, raises, planned_raises;
-};
+#include "xlators/mount/fuse/state/pages.h"
 
 /* A reply with an entry: the kernel may take this size. */
 void size_note_entry(struct kernel_size *size, uint64_t bytes);

@@ -5,6 +5,7 @@
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/pages/shortened.h"
+#include "xlators/mount/fuse/pages/size.h"
 #include "xlators/mount/fuse/pages/watch.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 

@@ -2,14 +2,21 @@
 #include "xlators/mount/fuse/pages/version.h"
 
 #include <math.h>
+#include <xxhash.h>
 
 #include "core/env.h"
 #include "fop/lease_message.h"
-#include "xlators/mount/fuse/ops/attr.h"
 #include "xlators/mount/fuse/pages/notify.h"
 
 /* Two changes within one tick of a file system's clock can have the same ctime. */
 #define CLOCK_TICK_S 0.02
+
+uint64_t attr_digest(const struct iatt *stat)
+{
+    const uint64_t facts[] = { stat->size, (uint64_t)stat->mtime.sec, stat->mtime.nsec,
+                               (uint64_t)stat->ctime.sec, stat->ctime.nsec };
+    return XXH64(facts, sizeof(facts), gfid_ino(&stat->gfid));
+}
 
 uint64_t pages_version(const struct stat_reply *reply)
 {

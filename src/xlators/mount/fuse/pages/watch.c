@@ -5,8 +5,6 @@
 
 #include "graph/gate.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
-#include "xlators/mount/fuse/ops/attr.h"
-#include "xlators/mount/fuse/ops/file.h"
 #include "xlators/mount/fuse/pages/mode.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/truncation.h"
@@ -136,19 +134,15 @@ void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle 
 
 /* The wait is limited, because a lock can be lost while the bricks are out of reach, and the
  * program would then be told that it has a lock which somebody else holds. */
-void watch_raise_at_lock(struct fuse *fuse, const struct call *caller, const struct handle *handle)
+void pages_raise_at_lock(struct fuse *fuse, const struct call *caller, const struct handle *handle)
 {
-    if (!handle->is_watched || handle->is_direct ||
-        !coherence_is_contended(fuse, &handle->fd->inode->gfid))
+    if (!handle->is_watched || handle->is_direct)
         return;
     const struct check check = check_of(fuse, handle->fd->inode, handle->pages);
     struct call call = { .owner = caller->owner, .deadline_ns = env_now_ns() + GRANT_LIMIT_NS };
-    struct fstat_reply out = { 0 };
-    int ret = fop_fstat(fuse_child(fuse), &call, &(struct fstat_args){ .fd = handle->fd }, &out);
-    const uint64_t size = out.stat.size;
-
-    fstat_reply_fini(&out);
-    if (ret < 0 || size_raise(&check, &call, size) < 0)
+    struct iatt stat;
+    if (child_stat(fuse, &call, NULL, handle->fd, &stat) < 0 ||
+        size_raise(&check, &call, stat.size) < 0)
         check.watch->owes_size = true;
 }
 
@@ -279,17 +273,13 @@ void watch_catch_up(const struct request *req, const struct handle *handle, stru
 
 static int stat_watched(const struct check *check, struct call *call, struct stat_reply *out)
 {
-    struct xlator *child = fuse_child(check->fuse);
-    int ret = fop_stat(child, call, &(struct stat_args){ .inode = check->inode }, out);
+    int ret = fop_stat(fuse_child(check->fuse), call, &(struct stat_args){ .inode = check->inode },
+                       out);
 
     if (ret != -ESTALE && ret != -ENOENT)
         return ret;
     AUTO(fd) fd = handle_fd_of(check->fuse, check->inode); /* it has no name any more */
-    struct fstat_reply by_fd = { 0 };
-    ret = fd ? fop_fstat(child, call, &(struct fstat_args){ .fd = fd }, &by_fd) : ret;
-    out->stat = by_fd.stat;
-    fstat_reply_fini(&by_fd);
-    return ret;
+    return fd ? child_stat(check->fuse, call, NULL, fd, &out->stat) : ret;
 }
 
 /* The kernel ignores the end of a READ that a recall has overtaken, even if nothing has changed.

@@ -32,9 +32,7 @@ void watch_open(const struct fuse *fuse, struct handle *handle, const struct ope
  * that an invalidation has overtaken, and would then end reads at the size that it had before. */
 void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle *handle,
                       uint64_t size);
-/* The same before the reply that grants a lock. */
-void watch_raise_at_lock(struct fuse *fuse, const struct call *caller, const struct handle *handle);
-/* And before the reply to the next GETATTR, if that has failed. */
+/* And before the reply to the next GETATTR, if that or pages_raise_at_lock has failed. */
 void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_t size);
 /* Gives the kernel the file's present size, if that is more than it knows. Returns it, or 0. */
 uint64_t watch_send_size(struct request *req, const struct handle *handle);

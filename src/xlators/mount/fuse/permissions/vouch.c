@@ -6,30 +6,15 @@
 #include <xxhash.h>
 
 #include "graph/fanout.h"
+#include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 #define ACL_XATTR "system.posix_acl_access"
 #define ACL_NOT_CACHED 0U
 #define ACL_ABSENT 1U
 
-/* Linux never refreshes the owner before chmod or chown, and discards a reply that overlaps a write
- * or another reply. So it may believe in a former owner for any time, who could then make the file
- * set-user-ID. After a change by another client, the new owner counts as known only to a thread
- * that has received it again, until the reply to a SETATTR, which Linux always applies.
- * kernel_view.witness is one of these values, or that thread's ID plus one. */
-#define WITNESS_EVERYBODY 0U
-#define WITNESS_NOBODY UINT32_MAX
-#define WITNESS_NEXT (UINT32_MAX - 1) /* nobody, but older replies are void: the next one counts */
-
-/* Linux also discards a reply that an invalidation overlaps, and then checks the former
- * permissions. So rights that a reply has taken away are in doubt until one check is known to have
- * begun after the last invalidation. */
-enum doubt {
-    DOUBT_NONE,
-    DOUBT_INVALIDATION,
-    DOUBT_WRITES, /* also: they may overlap every reply while the file is open */
-};
 #define CHECK_MAX_NS (10 * NS_PER_S) /* from the kernel's check to ours */
 
 /* --- the kernel's view ------------------------------------------------------------------------ */
@@ -75,16 +60,6 @@ static bool began_after_invalidation(const struct request *req, const struct ino
     return recheck->thread == req->in.pid && invalidated_ns <= recheck->asked_ns;
 }
 
-void vouch_note_invalidation(struct inode *inode, uint64_t end_ns)
-{
-    struct kernel_view *view = &inode->kernel_view;
-    uint32_t witness = view->witness;
-
-    view->invalidated_ns = end_ns;
-    if (witness != WITNESS_EVERYBODY)
-        atomic_compare_exchange_strong(&view->witness, &witness, WITNESS_NOBODY);
-}
-
 void vouch_note_stat(const struct request *req, struct inode *inode, const struct iatt *stat)
 {
     struct kernel_view *view = &inode->kernel_view;
@@ -108,13 +83,6 @@ void vouch_note_stat(const struct request *req, struct inode *inode, const struc
         view->owner = owner_of(stat);
     if (view->mode != stat->mode)
         view->mode = stat->mode;
-}
-
-bool vouch_is_in_doubt(const struct inode *inode)
-{
-    const struct kernel_view *view = &inode->kernel_view;
-
-    return view->witness != WITNESS_EVERYBODY || view->doubt != DOUBT_NONE;
 }
 
 void vouch_restore(struct inode *inode, uint64_t owner, uint32_t mode, bool is_in_doubt)
@@ -146,19 +114,10 @@ struct check {
 static int stat_current(struct check *check, struct inode *inode, struct iatt *ret_stat)
 {
     struct fuse *fuse = check->req->fuse;
-    struct stat_reply out = {};
-    int ret = fop_stat(fuse_child(fuse), &check->call, &(struct stat_args){ .inode = inode }, &out);
-
-    *ret_stat = out.stat;
-    stat_reply_fini(&out);
+    const int ret = child_stat(fuse, &check->call, inode, NULL, ret_stat);
     AUTO(fd) unlinked = ret == -ESTALE || ret == -ENOENT ? handle_fd_of(fuse, inode) : NULL;
-    if (!unlinked)
-        return MIN(ret, 0);
-    struct fstat_reply by_fd = {};
-    ret = fop_fstat(fuse_child(fuse), &check->call, &(struct fstat_args){ .fd = unlinked }, &by_fd);
-    *ret_stat = by_fd.stat;
-    fstat_reply_fini(&by_fd);
-    return MIN(ret, 0);
+
+    return unlinked ? child_stat(fuse, &check->call, NULL, unlinked, ret_stat) : ret;
 }
 
 static int outdated(struct check *check, struct inode *inode)
@@ -185,12 +144,6 @@ static int check_acl(struct check *check, struct inode *inode)
     return current == cached ? 0 : outdated(check, inode);
 }
 
-static bool has_refreshed_permissions(const struct request *req)
-{
-    return req->in.opcode == FUSE_LOOKUP || req->in.opcode == FUSE_OPEN ||
-           req->in.opcode == FUSE_OPENDIR || (req->operation->flags & OP_NAMES);
-}
-
 static int check_permissions(struct check *check, struct inode *inode, const struct iatt *stat)
 {
     struct kernel_view *view = &inode->kernel_view;
@@ -203,7 +156,7 @@ static int check_permissions(struct check *check, struct inode *inode, const str
         coherence_suspend(check->req->fuse, inode);
         return -ESTALE;
     }
-    if (has_refreshed_permissions(check->req))
+    if (request_is(check->req, OP_FRESH | OP_NAMES))
         view->doubt = DOUBT_NONE;
     return check_acl(check, inode);
 }

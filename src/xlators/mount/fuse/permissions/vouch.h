@@ -26,10 +26,7 @@ must_check int vouch_for(struct request *req);
 /* Before a reply gives the kernel these attributes. */
 void vouch_note_stat(const struct request *req, struct inode *inode, const struct iatt *stat)
     nowait;
-/* Replies to requests that the kernel has begun before end_ns may not reach its attributes. */
-void vouch_note_invalidation(struct inode *inode, uint64_t end_ns) nowait;
-/* For a recovery: whether the kernel may have other permissions than the view, and back. */
-bool vouch_is_in_doubt(const struct inode *inode) nowait;
+/* For a recovery: the reverse of view_is_in_doubt. */
 void vouch_restore(struct inode *inode, uint64_t owner, uint32_t mode, bool is_in_doubt) nowait;
 /* Before a reply gives it the access ACL in xattrs, which may be NULL or have none. */
 void vouch_note_acl(struct inode *inode, const struct dict *xattrs) nowait;

@@ -10,6 +10,7 @@
 #include "xlators/mount/fuse/crash/former_holders.h"
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/handover/parts.h"
+#include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/permissions/vouch.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/mount/fuse/state/inode_state.h"

@@ -9,16 +9,21 @@
 #pragma once
 
 #include "graph/handover/codec.h"
-#include "xlators/mount/fuse/fuse.h"
 #include "xlators/mount/fuse/host/ledger.h"
+#include "xlators/mount/fuse/host/mount.h"
 
-struct inode_state;
+struct fuse;
 struct operation;
 struct request;
 
 /* The command line that recovers, given the mount point. Owned; NULL: no memory. */
 typedef char *fuse_recovery_command_fn(const char *mountpoint);
 void fuse_recovery_enable(struct fuse *fuse, fuse_recovery_command_fn *fn);
+
+/* Starts a guard, which does nothing until this process is the owner (host/owner.h). */
+must_check int fuse_handover_guard(struct fuse *fuse);
+/* Makes it the owner. -EALREADY: another process was faster. */
+must_check int fuse_handover_accept(struct fuse *fuse, const struct fuse_mount_config *config);
 
 /* Into a graph that has not been started. `state` has the descriptors, and gets the failure. */
 must_check int fuse_recovery_load(struct fuse *fuse, struct handover *state,
@@ -41,5 +46,3 @@ const struct operation *recovery_operation(const struct request *req) nowait;
 void recovery_refuse_former_holder(struct request *req);
 /* Closes the file that a request had opened when the crash came, if it is such a one. */
 void recovery_undo_open(const struct request *req);
-/* Whether the node ID stands for something. After a recovery not all of the kernel's do. */
-bool nodeid_is_known(const struct fuse *fuse, uint64_t nodeid) nowait;

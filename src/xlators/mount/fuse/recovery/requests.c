@@ -9,30 +9,11 @@
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
 #include "xlators/mount/fuse/crash/notes.h"
-#include "xlators/mount/fuse/names/alias.h"
 #include "xlators/mount/fuse/ops/subjects.h"
-#include "xlators/mount/fuse/ops/tree.h"
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/version.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/mount/fuse/state/inode_state.h"
-
-static int failed_run(struct request *req)
-{
-    (void)req;
-    return -EIO;
-}
-
-static int stale_run(struct request *req)
-{
-    (void)req;
-    return -ESTALE;
-}
-
-static int done_run(struct request *req)
-{
-    return request_reply(req, NULL, 0);
-}
 
 /* The kernel keeps what the write has put into its pages. */
 static int failed_write_run(struct request *req)
@@ -43,30 +24,16 @@ static int failed_write_run(struct request *req)
     return -EIO;
 }
 
-static const struct operation failed_write = { "WRITE", failed_write_run, 0, OP_EARLY };
-static const struct operation failed = { "lost", failed_run, 0, OP_EARLY },
-                              stale = { "stale", stale_run, 0, OP_EARLY },
-                              done = { "RELEASE", done_run, 0, OP_EARLY };
-
-bool nodeid_is_known(const struct fuse *fuse, uint64_t nodeid)
-{
-    const uint64_t id = nodeid & ~(TREE_NODE | ALIAS_NODE);
-
-    if (!recoveries.count || id == 0)
-        return true;
-    return id != nodeid ? id_object(id) != NULL : nodeid_inode(fuse, nodeid) != NULL;
-}
+static const struct operation failed_write = { "WRITE", failed_write_run, 0, .flags = OP_EARLY };
+static const struct operation failed = { "lost", .flags = OP_EARLY, .result = -EIO },
+                              stale = { "stale", .flags = OP_EARLY, .result = -ESTALE },
+                              done = { "RELEASE", .flags = OP_EARLY };
 
 static bool opens_for_writing(const struct request *req)
 {
     const struct fuse_open_in *in = request_in(req);
 
     return req->in.opcode == FUSE_OPEN && (in->flags & O_ACCMODE) != O_RDONLY;
-}
-
-static bool is_change(const struct request *req, const struct operation *common)
-{
-    return request_changes_inode(req) || (common->flags & OP_NAMES);
 }
 
 static bool is_write_back(const struct request *req)
@@ -114,8 +81,8 @@ static bool locks_beside_mapping(const struct request *req, const struct handle 
 {
     const struct fuse_lk_in *in = request_in(req);
 
-    return (req->in.opcode == FUSE_SETLK || req->in.opcode == FUSE_SETLKW) &&
-           in->lk.type != F_UNLCK && has_former_holder(handle) && handle->inode_state->backing_id;
+    return request_is(req, OP_LOCKS) && in->lk.type != F_UNLCK && has_former_holder(handle) &&
+           handle->inode_state->backing_id;
 }
 
 static const struct operation *handle_operation(const struct request *req, struct handle *handle,
@@ -132,7 +99,7 @@ static const struct operation *handle_operation(const struct request *req, struc
         return lost_operation(req, handle);
     if (locks_beside_mapping(req, handle))
         return &failed;
-    if (req->in.opcode != FUSE_READDIR && req->in.opcode != FUSE_READDIRPLUS)
+    if (!request_is(req, OP_LISTS))
         return NULL;
     if (in->offset == 0)
         handle->must_rewind = false;
@@ -146,7 +113,7 @@ static const struct operation *operation_choose(const struct request *req, bool 
 
     const struct subject_ids ids = subjects_named(req);
     const bool is_tree = nodeid_is_tree(req->in.nodeid);
-    if (req->in.opcode == FUSE_RELEASE || req->in.opcode == FUSE_RELEASEDIR)
+    if (request_is(req, OP_CLOSES))
         return (is_tree ? nodeid_is_known(fuse, req->in.nodeid) : handle_of(ids.handles[0]) != NULL)
                    ? NULL
                    : &done;
@@ -161,33 +128,26 @@ static const struct operation *operation_choose(const struct request *req, bool 
     return fence_operation(req);
 }
 
-/* NULL: the request needs no examination. */
-static const struct operation *common_operation(const struct request *req)
+static bool needs_examination(const struct request *req)
 {
-    const struct operation *common = recoveries.count ? operation_of(req->in.opcode) : NULL;
-
-    return !common || (common->flags & OP_INLINE) || req->body_bytes < common->body_min ? NULL
-                                                                                        : common;
+    return recoveries.count && !request_is(req, OP_INLINE) &&
+           req->body_bytes >= req->kind->body_min;
 }
 
 /* A change that the dead process had read may have happened already. A request for a lock is no
  * change: the old session has ended, so it is new to the bricks. */
 const struct operation *recovery_operation(const struct request *req)
 {
-    const struct operation *common = common_operation(req);
-
-    if (!common)
+    if (!needs_examination(req))
         return NULL;
-    return operation_choose(req, is_change(req, common) && (req->in.unique & WIRE_UNIQUE_RESENT));
+    return operation_choose(req, (req->in.unique & WIRE_UNIQUE_RESENT) && request_is_change(req));
 }
 
 void recovery_refuse_former_holder(struct request *req)
 {
-    const struct operation *common = req->fuse->recovery.former_holder_count ? common_operation(req)
-                                                                             : NULL;
-
-    if (common && req->operation != &failed && req->operation != &failed_write &&
-        (is_change(req, common) || opens_for_writing(req)) &&
+    if (req->fuse->recovery.former_holder_count && needs_examination(req) &&
+        req->operation != &failed && req->operation != &failed_write &&
+        (request_is_change(req) || opens_for_writing(req)) &&
         is_former_holder(req->fuse, (pid_t)req->in.pid))
         req->operation = operation_choose(req, true);
 }
@@ -203,10 +163,9 @@ static struct handle *handle_opened_by(struct fuse *fuse, uint64_t unique)
 
 void recovery_undo_open(const struct request *req)
 {
-    const uint32_t opcode = req->in.opcode;
     struct fuse *fuse = req->fuse;
 
-    if (opcode != FUSE_OPEN && opcode != FUSE_OPENDIR && opcode != FUSE_CREATE)
+    if (!request_is(req, OP_OPENS))
         return;
     struct handle *handle = handle_opened_by(fuse, req->in.unique & ~WIRE_UNIQUE_RESENT);
     if (!handle)

@@ -12,6 +12,7 @@
 #include "xlators/mount/fuse/pages/passthrough.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/mount/fuse/state/inode_state.h"
+#include "xlators/mount/fuse/sync/changes.h"
 
 #define REOPEN_LIMIT_NS (30 * NS_PER_S)
 #define SLOW_REFUSAL_NS NS_PER_S

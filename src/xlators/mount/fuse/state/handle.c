@@ -6,11 +6,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "core/env.h"
-#include "xlators/mount/fuse/crash/fence.h"
-#include "xlators/mount/fuse/crash/former_holders.h"
-#include "xlators/mount/fuse/host/ledger.h"
-#include "xlators/mount/fuse/pages/pages.h"
+#include "graph/fop_call.h"
+#include "graph/handover/recoveries.h"
 #include "xlators/mount/fuse/state/state.h"
 
 /* --- inodes ----------------------------------------------------------------------------------- */
@@ -32,6 +29,22 @@ struct inode *nodeid_inode(const struct fuse *fuse, uint64_t nodeid)
     if (nodeid & ADDRESS_NODE)
         return id_object(nodeid & ~ADDRESS_NODE);
     return nodeid == FUSE_ROOT_ID ? fuse->root : inode_by_key(fuse->root->table, nodeid);
+}
+
+bool nodeid_is_known(const struct fuse *fuse, uint64_t nodeid)
+{
+    const uint64_t id = nodeid & ~(TREE_NODE | ALIAS_NODE);
+
+    if (!recoveries.count || id == 0)
+        return true;
+    return id != nodeid ? id_object(id) != NULL : nodeid_inode(fuse, nodeid) != NULL;
+}
+
+uint64_t attr_ino(const struct fuse *fuse, const struct iatt *stat)
+{
+    uint64_t ino = gfid_is_null(&stat->gfid) ? stat->ino : gfid_ino(&stat->gfid);
+
+    return fuse->options.ino32 ? (ino ^ ino >> 32) & 0xffffffff : ino;
 }
 
 /* The step from zero takes a reference, the step to zero gives it back; the caller holds one of its
@@ -70,23 +83,13 @@ struct handle *handle_new(struct fuse *fuse, struct fd *fd)
     return handle;
 }
 
-void handle_free(struct fuse *fuse, struct handle *handle)
+bool handle_may_hold_lock(struct handle *handle)
 {
-    {
-        HOLD(&fuse->handles_mutex);
-        TAILQ_REMOVE(&fuse->handles, handle, link);
-    }
-    ledger_remove(handle->record);
-    fence_lower(handle);
-    former_holder_remove(fuse, handle);
-    for (struct handle_owner *owner = handle->owners, *next; owner; owner = next) {
-        next = owner->next;
-        free(owner);
-    }
-    pthread_mutex_destroy(&handle->mutex);
-    pages_open_end(fuse, handle);
-    fd_unref(handle->fd);
-    free(handle);
+    HOLD(&handle->mutex);
+    for (const struct handle_owner *at = handle->owners; at; at = at->next)
+        if (at->may_hold)
+            return true;
+    return false;
 }
 
 struct fd *handle_fd_of(struct fuse *fuse, const struct inode *inode)
@@ -98,6 +101,21 @@ struct fd *handle_fd_of(struct fuse *fuse, const struct inode *inode)
     if (handle->fd->inode == inode && !handle->is_lost)
         return fd_ref(handle->fd);
     return NULL;
+}
+
+int child_stat(const struct fuse *fuse, struct call *call, struct inode *inode, struct fd *fd,
+               struct iatt *ret_stat)
+{
+    struct xlator *child = fuse_child(fuse);
+    struct fstat_reply by_fd = {};
+    struct stat_reply out = {};
+    int ret = fd ? fop_fstat(child, call, &(struct fstat_args){ .fd = fd }, &by_fd)
+                 : fop_stat(child, call, &(struct stat_args){ .inode = inode }, &out);
+
+    *ret_stat = fd ? by_fd.stat : out.stat;
+    fstat_reply_fini(&by_fd);
+    stat_reply_fini(&out);
+    return MIN(ret, 0);
 }
 
 /* --- fibers --------------------------------------------------------------------------------- */
@@ -117,55 +135,4 @@ bool fuse_fiber_is_alone(struct fuse *fuse)
 {
     HOLD(&fuse->mutex);
     return fuse->running == 1;
-}
-
-struct chore {
-    struct fuse *fuse;
-    fuse_chore_fn *fn;
-};
-
-/* false: the mount ends. */
-static bool chore_pause(struct fuse *fuse, uint64_t pause_ns)
-{
-    uint64_t until_ns = env_now_ns() + pause_ns;
-    int ret = 0;
-
-    HOLD(&fuse->mutex);
-    while (!fuse->stopping && ret == 0)
-        ret = fcond_wait_until(&fuse->ending, &fuse->mutex, "fuse: chore", until_ns);
-    return !fuse->stopping;
-}
-
-static void chore_run(void *arg)
-{
-    AUTO_FREE struct chore *chore = arg;
-    struct fuse *fuse = chore->fuse;
-
-    uint64_t pause_ns;
-
-    do
-        pause_ns = chore->fn(fuse);
-    while (pause_ns && chore_pause(fuse, pause_ns));
-    HOLD(&fuse->mutex);
-    fuse->chores--;
-    fcond_wake_all(&fuse->changed);
-}
-
-int fuse_chore_start(struct fuse *fuse, const char *name, fuse_chore_fn *fn)
-{
-    struct chore *chore = malloc(sizeof(*chore));
-    if (!chore)
-        return -ENOMEM;
-    *chore = (struct chore){ .fuse = fuse, .fn = fn };
-    {
-        HOLD(&fuse->mutex);
-        fuse->chores++;
-    }
-    int ret = fiber_start(name, chore_run, chore);
-    if (ret == 0)
-        return 0;
-    free(chore);
-    HOLD(&fuse->mutex);
-    fuse->chores--;
-    return ret;
 }

@@ -3,8 +3,7 @@
 
 #include <stdlib.h>
 
-#include "xlators/mount/fuse/crash/notes.h"
-#include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/host/ledger.h"
 
 struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode)
 {
@@ -16,23 +15,37 @@ struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode
     if (!fresh)
         return NULL;
     fmutex_init(&fresh->mutex);
-    fresh->record = ledger_add_inode(inode);
+    if (inode->owns_key) /* one whose node ID is an address cannot be found again */
+        fresh->record = ledger_add(&inode->gfid);
+    if (fresh->record)
+        fresh->record->kind = RECORD_INODE;
     state = slot_add(&inode->slots, fuse->xl, fresh);
     if (state != fresh)
-        inode_state_forget(fuse->xl, inode, fresh);
+        inode_state_free(fresh);
     return state;
 }
 
-void inode_state_forget(struct xlator *xl, struct inode *inode, void *slot)
+void inode_state_free(struct inode_state *state)
 {
-    struct inode_state *state = slot;
-
-    (void)inode;
-    if (state->changed_ns)
-        changes_note(xl->state, NULL);
     assert(state->opens == 0);
     fmutex_fini(&state->mutex);
     ledger_remove(state->record);
-    pages_free(state->pages);
     free(state);
+}
+
+void view_note_invalidation(struct inode *inode, uint64_t end_ns)
+{
+    struct kernel_view *view = &inode->kernel_view;
+    uint32_t witness = view->witness;
+
+    view->invalidated_ns = end_ns;
+    if (witness != WITNESS_EVERYBODY)
+        atomic_compare_exchange_strong(&view->witness, &witness, WITNESS_NOBODY);
+}
+
+bool view_is_in_doubt(const struct inode *inode)
+{
+    const struct kernel_view *view = &inode->kernel_view;
+
+    return view->witness != WITNESS_EVERYBODY || view->doubt != DOUBT_NONE;
 }

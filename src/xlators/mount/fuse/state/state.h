@@ -10,19 +10,19 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <string.h>
 #include <sys/queue.h>
 
 #include "core/buf.h"
 #include "core/sync.h"
-#include "xlators/mount/fuse/fuse.h"
+#include "graph/xlator.h"
 #include "xlators/mount/fuse/host/fuse_wire.h"
 #include "xlators/mount/fuse/host/groups.h"
 #include "xlators/mount/fuse/host/mount.h"
 #include "xlators/mount/fuse/host/thread_ids.h"
-#include "xlators/mount/fuse/names/coherence.h"
-#include "xlators/mount/fuse/names/removed.h"
 #include "xlators/mount/fuse/state/ids.h"
-#include "xlators/mount/fuse/sync/changes.h"
+#include "xlators/mount/fuse/state/names.h"
+#include "xlators/mount/fuse/state/pages.h"
 
 struct inode_state;
 struct ledger;
@@ -33,10 +33,10 @@ enum {
     FUSE_REQUEST_BYTES_MAX = 1 << 20, /* data of one READ or WRITE */
     FUSE_DEVICES_MAX = 64,
     FUSE_PENDING_BUCKETS = 64,
-    FUSE_REPLACED_MAX = 64,
     FUSE_TOLD_MAX = 4096,
     FUSE_CALLERS_KNOWN = 256,    /* of more we cannot tell whose they were, once they are gone */
     FUSE_BYSTANDERS_KNOWN = 64,
+    RECHECKS_KEPT = 256,
     FUSE_COPY_BELOW = 32 * 1024, /* smaller WRITEs are copied out of the landing buffer */
 };
 
@@ -116,24 +116,26 @@ struct pending {
     LIST_HEAD(, request) requests;
 };
 
-/* An open(2) that lost a race: see replaced.h. */
-struct replaced {
-    int32_t pid;
-    uint32_t flags;
-    uint64_t until_ns; /* 0: free */
-    struct fd *fd;     /* of its second try */
-    gfid_t refused;    /* the file of its first try, until it looks a name up */
-};
-
 struct caller { /* see requests_of_killed_end */
     int32_t thread, process;
     uint64_t until_ns; /* the thread's number may be another's then */
+};
+
+struct recheck { /* when a thread was last told to repeat its permission check: vouch.c */
+    uint32_t thread;
+    uint64_t asked_ns;
 };
 
 struct tree { /* .meta: see tree.h */
     pthread_mutex_t mutex;
     LIST_HEAD(, tree_node) nodes; /* that the kernel knows */
     LIST_HEAD(, tree_file) files; /* that are open */
+};
+
+struct lock_waiter { /* a SETLKW that the old process has read, and the new one runs */
+    uint32_t device;
+    struct fuse_in_header header;
+    struct fuse_lk_in in;
 };
 
 struct fuse_handover { /* see handover/handover.h */
@@ -146,12 +148,6 @@ struct fuse_handover { /* see handover/handover.h */
     uint64_t begun_ns, paused_ns;
     struct lock_waiter *waiters;
     size_t waiter_count;
-};
-
-struct lock_files {               /* see pages/lock_files.h */
-    struct fmutex mutex;          /* orders declarations and their ends */
-    _Atomic bool are_needed;      /* the mount has had a writer in passthrough */
-    _Atomic uint64_t declared_in; /* the session whose brick knows all of them; or 0 */
 };
 
 struct bystander { /* see crash/former_holders.c */
@@ -171,9 +167,28 @@ struct fuse_recovery {                        /* see recovery/recovery.h */
     _Atomic uint32_t former_holder_count;
 };
 
+struct changes { /* see sync/changes.h */
+    _Atomic bool exist;
+    _Atomic bool have_unlisted; /* of evicted inodes, or of those that cannot be opened */
+    _Atomic uint64_t sessions;  /* the graph's brick_sessions at the first of them */
+    _Atomic uint32_t reboots;   /* likewise */
+
+    struct fmutex syncing; /* one syncfs at a time */
+};
+
+/* The only way up from kernel/: see dispatch.h. */
+struct dispatcher {
+    /* Runs it: on this fiber when it is OP_INLINE, else on one of its own. */
+    void (*start)(struct request *req);
+    /* Runs it on this fiber, to its end. false: its entry was taken over meanwhile. */
+    bool (*serve)(struct request *req);
+    void (*before_reply)(struct request *req, int error);
+};
+
 struct fuse {
     struct fuse_options options;
     struct xlator *xl;
+    const struct dispatcher *dispatcher;
     struct inode *root;
     char *mountpoint;
     uint64_t mount_dev; /* st_dev of the mount, to know it again */
@@ -245,10 +260,9 @@ void fuse_fiber_enter(struct fuse *fuse) nowait;
 void fuse_fiber_leave(struct fuse *fuse) nowait;
 /* Whether the caller is the only one of them. */
 bool fuse_fiber_is_alone(struct fuse *fuse) nowait;
-/* Calls fn again and again until the mount ends, on a fiber of its own; it returns for how long to
- * pause, in ns, or 0: that was the last time. */
+/* A chore is called again and again until the mount ends, on a fiber of its own; it returns for
+ * how long to pause, in ns, or 0: that was the last time. */
 typedef uint64_t fuse_chore_fn(struct fuse *fuse);
-must_check int fuse_chore_start(struct fuse *fuse, const char *name, fuse_chore_fn *fn);
 
 static inline struct own_mount fuse_own_mount(const struct fuse *fuse)
 {
@@ -266,10 +280,13 @@ static inline struct xlator *fuse_child(const struct fuse *fuse)
 /* A new handle takes over the caller's reference of fd. NULL: no memory (fd is still the
  * caller's). */
 struct handle *handle_new(struct fuse *fuse, struct fd *fd) nowait;
-/* Closes the file: may wait. Nobody else names it any more, or it was never the kernel's. */
-void handle_free(struct fuse *fuse, struct handle *handle);
 /* Some open file of that inode, referenced; NULL: it is not open. */
 struct fd *handle_fd_of(struct fuse *fuse, const struct inode *inode) nowait;
+bool handle_may_hold_lock(struct handle *handle) nowait;
+/* By the descriptor, or by the inode if fd is NULL. */
+must_check int child_stat(const struct fuse *fuse, struct call *call, struct inode *inode,
+                          struct fd *fd, struct iatt *ret_stat);
+
 static inline struct handle *handle_of(uint64_t fh)
 {
     return id_object(fh);
@@ -281,3 +298,34 @@ void inode_lookups_drop(struct inode *inode, uint64_t count) nowait;
 /* The kernel's number for an inode, and back. */
 uint64_t inode_nodeid(const struct inode *inode) nowait;
 struct inode *nodeid_inode(const struct fuse *fuse, uint64_t nodeid) nowait;
+
+/* Whether the node ID stands for something. After a recovery not all of the kernel's do. */
+bool nodeid_is_known(const struct fuse *fuse, uint64_t nodeid) nowait;
+uint64_t attr_ino(const struct fuse *fuse, const struct iatt *stat) nowait;
+
+#define TREE_NAME ".meta"
+#define TREE_NODE (1ull << 63) /* no address has it */
+
+static inline bool nodeid_is_tree(uint64_t nodeid)
+{
+    return nodeid & TREE_NODE;
+}
+
+/* Whether that is the tree's own name, which no brick may ever have. */
+static inline bool name_is_tree(uint64_t parent, const char *name)
+{
+    return parent == FUSE_ROOT_ID && name[0] == '.' && strcmp(name, TREE_NAME) == 0;
+}
+
+#define ALIAS_NODE (1ull << 62) /* no address has it; alone it is .gfid */
+
+static inline bool nodeid_is_alias(uint64_t nodeid)
+{
+    return nodeid & ALIAS_NODE;
+}
+
+/* Whether that is the name .gfid has, which no brick may have where it is shown. */
+static inline bool name_is_gfid_dir(const struct fuse *fuse, uint64_t parent, const char *name)
+{
+    return fuse->options.gfid_access && parent == FUSE_ROOT_ID && strcmp(name, ".gfid") == 0;
+}

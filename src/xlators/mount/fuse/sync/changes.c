@@ -3,7 +3,6 @@
 
 #include "core/env.h"
 #include "xlators/mount/fuse/host/ledger.h"
-#include "xlators/mount/fuse/kernel/request.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
 static void note(struct fuse *fuse, struct inode_state *state)
@@ -31,31 +30,11 @@ void changes_note(struct fuse *fuse, struct inode *inode)
     note(fuse, is_listed ? inode_state_get(fuse, inode) : NULL);
 }
 
-bool request_changes_inode(const struct request *req)
-{
-    switch (req->in.opcode) {
-    case FUSE_WRITE:
-    case FUSE_FALLOCATE:
-    case FUSE_COPY_FILE_RANGE:
-    case WIRE_COPY_FILE_RANGE_64:
-    case FUSE_SETATTR:
-    case FUSE_SETXATTR:
-    case FUSE_REMOVEXATTR:
-        return true;
-    case FUSE_OPEN:
-        return ((const struct fuse_open_in *)request_in(req))->flags & O_TRUNC;
-    case FUSE_IOCTL:
-        return ((const struct fuse_ioctl_in *)request_in(req))->in_size > 0;
-    default:
-        return false;
-    }
-}
-
 static bool is_change(const struct request *req)
 {
     if (req->in.opcode == FUSE_RELEASE)
         return req->subjects.handles[0] && req->subjects.handles[0]->writes_unseen;
-    return request_changes_inode(req) || (req->operation->flags & OP_NAMES);
+    return request_is_change(req);
 }
 
 void changes_note_request(const struct request *req)

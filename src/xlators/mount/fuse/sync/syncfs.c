@@ -19,6 +19,7 @@
 #include "xlators/mount/fuse/callers/caller_syscall.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/state/inode_state.h"
+#include "xlators/mount/fuse/sync/changes.h"
 
 #define SENT_NS (10 * NS_PER_S) /* by then, no translator holds a change to a closed file */
 

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The state of names/. */
+#pragma once
+
+#include "fop/iatt.h"
+#include "xlators/mount/fuse/state/ids.h"
+
+enum {
+    COHERENCE_NAMES = 1 << 16,
+    COHERENCE_DIRS = 1 << 10,
+    FUSE_REPLACED_MAX = 64,
+    RETRYING_THREADS = 256,
+    RETRY_INODES_MAX = 16,
+};
+
+struct suspension {
+    _Atomic uint64_t until_ns;
+    gfid_t gfid; /* once the kernel has dropped its attributes; under the mount's mutex */
+};
+
+struct coherence { /* the tables are indexed by hash, and hold env's clock in 2^24 ns units */
+    _Atomic uint64_t recalls;
+    _Atomic uint64_t stalls, stall_end_ns; /* waits for a name to expire */
+    _Atomic uint64_t wary_until_ns, name_recalled_ns;
+    _Atomic uint32_t name_expiry[2][COHERENCE_NAMES]; /* [1]: of missing names */
+    _Atomic uint32_t misses[COHERENCE_NAMES];         /* the lowest two bits are their count */
+    _Atomic uint32_t dir_expiry[COHERENCE_DIRS];      /* the latest of their names */
+    _Atomic uint32_t contended_until[COHERENCE_DIRS];
+    _Atomic uint32_t recalled_until[COHERENCE_DIRS]; /* of files */
+    struct suspension suspensions[COHERENCE_DIRS];
+    bool has_negative_timeout; /* the option is given */
+};
+
+struct retry { /* of a thread whose request has failed with ESTALE; under fuse->mutex */
+    _Atomic uint32_t thread;
+    uint32_t count;
+    uint64_t until_ns;
+    uint64_t keys[RETRY_INODES_MAX]; /* of the inodes that it has met since */
+};
+
+struct last_attributes { /* in an inode_state, under the inode's slots.mutex */
+    uint32_t mode, uid, gid, nsec[3];
+    int64_t sec[3];
+    uint64_t rdev, size;
+};
+
+/* An open(2) that lost a race: see replaced.h. */
+struct replaced {
+    int32_t pid;
+    uint32_t flags;
+    uint64_t until_ns; /* 0: free */
+    struct fd *fd;     /* of its second try */
+    gfid_t refused;    /* the file of its first try, until it looks a name up */
+};
