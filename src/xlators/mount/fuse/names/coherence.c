@@ -394,7 +394,7 @@ static void recall_attributes(struct fuse *fuse, struct inode *inode,
     }
     pages_recall(fuse, inode);
     if (is_suspended(fuse, inode) ||
-        (!pages_has_readers_to_await(fuse, inode) && kernel_forget_attributes_at_once(fuse, inode)))
+        (!notice_would_wait(fuse, inode) && kernel_forget_attributes(fuse, inode)))
         return;
     struct attr_job *job = malloc(sizeof(*job));
     if (!job)

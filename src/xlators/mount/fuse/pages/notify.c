@@ -7,10 +7,8 @@
 
 #include "core/env.h"
 #include "xlators/mount/fuse/host/mount.h"
-#include "xlators/mount/fuse/kernel/device.h"
 #include "xlators/mount/fuse/kernel/traffic.h"
-#include "xlators/mount/fuse/pages/pages.h"
-#include "xlators/mount/fuse/state/inode_state.h"
+#include "xlators/mount/fuse/pages/state.h"
 
 enum {
     THREADS_MAX = 16,
@@ -36,133 +34,144 @@ static struct pool *forgetters_get(void)
     return forgetters;
 }
 
-/* --- what is old ------------------------------------------------------------------------------ */
-/* offset: -1 for the attributes alone, which waits for nobody. */
-static bool invalidate(struct fuse *fuse, struct inode *inode, int64_t offset, int64_t bytes)
-{
-    struct fuse_notify_inval_inode_out what = { .ino = inode_nodeid(inode),
-                                                .off = offset,
-                                                .len = bytes };
-    struct fuse_out_header out = { .len = sizeof(out) + sizeof(what),
-                                   .error = FUSE_NOTIFY_INVAL_INODE };
-    struct iovec iov[] = { { &out, sizeof(out) }, { &what, sizeof(what) } };
+/* --- messages --------------------------------------------------------------------------------- */
 
-    view_note_invalidation(inode, UINT64_MAX);
-    const bool is_known = device_write(fuse, fuse->devices[0].fd, iov, 2) != -ENOENT;
-    view_note_invalidation(inode, env_now_ns());
-    return is_known;
+struct message {
+    struct fuse *fuse;
+    int32_t code;
+    struct iovec what, more; /* more at NULL: one byte that the kernel cannot read */
+    struct inode *invalidated;
+    _Atomic uint32_t *thread;
+    ssize_t ret;
+};
+
+static void message_send(void *arg)
+{
+    struct message *message = arg;
+    const struct iovec what = message->what, more = message->more;
+    struct fuse_out_header out = { .len = (uint32_t)(sizeof(out) + what.iov_len + more.iov_len),
+                                   .error = message->code };
+    const struct iovec iov[] = { { &out, sizeof(out) }, what, more };
+    const struct iovec shown[] = { iov[0], what, { more.iov_base ?: "", more.iov_len } };
+    const int count = 1 + (what.iov_len > 0) + (more.iov_len > 0);
+
+    assert(more.iov_base || more.iov_len <= 1);
+    if (message->thread)
+        *message->thread = (uint32_t)gettid();
+    if (message->invalidated)
+        view_note_invalidation(message->invalidated, UINT64_MAX);
+    traffic_copy(message->fuse, TRAFFIC_TO_KERNEL, shown, count);
+    message->ret = env_writev(message->fuse->devices[0].fd, iov, count);
+    if (message->invalidated)
+        view_note_invalidation(message->invalidated, env_now_ns());
 }
 
-bool kernel_forget_attributes_at_once(struct fuse *fuse, struct inode *inode)
+/* --- about a file ----------------------------------------------------------------------------- */
+
+struct notice notice_begin(struct fuse *fuse, struct inode *inode, uint64_t yield_ns,
+                           uint64_t limit_ns)
 {
-    return invalidate(fuse, inode, -1, 0);
+    const struct notice notice = { fuse, inode, pages_of(fuse, inode) };
+
+    if (notice.pages)
+        shortened_notify_begin(notice.pages, yield_ns, limit_ns);
+    return notice;
+}
+
+void notice_end(const struct notice *notice)
+{
+    if (notice->pages)
+        shortened_notify_end(notice->pages);
+}
+
+bool notice_would_wait(const struct fuse *fuse, struct inode *inode)
+{
+    const struct pages *pages = pages_of(fuse, inode);
+
+    return pages && shortened_has_readers(pages);
+}
+
+/* offset: -1 for the attributes alone, which waits for nobody. */
+static bool invalidate(const struct notice *notice, int64_t offset, int64_t bytes,
+                       _Atomic uint32_t *ret_thread)
+{
+    struct fuse_notify_inval_inode_out what = { inode_nodeid(notice->inode), offset, bytes };
+    struct message message = { notice->fuse, FUSE_NOTIFY_INVAL_INODE, { &what, sizeof(what) },
+                               .invalidated = notice->inode, .thread = ret_thread };
+
+    if (offset < 0)
+        message_send(&message);
+    else /* it waits for pages that are read or written */
+        hop(forgetters_get(), message_send, &message);
+    return message.ret != -ENOENT;
+}
+
+void notice_forget_range(const struct notice *notice, uint64_t offset, uint64_t bytes,
+                         _Atomic uint32_t *ret_thread)
+{
+    invalidate(notice, (int64_t)offset, (int64_t)bytes, ret_thread);
+}
+
+/* There is no notification of a size, but a store beyond the end raises it before Linux copies the
+ * data. That copy is made to fail, because it could overwrite a newer byte of a mapping. */
+void notice_raise_size(const struct notice *notice, uint64_t size)
+{
+    struct fuse_notify_store_out where = { inode_nodeid(notice->inode), size - 1, .size = 1 };
+    struct message message = { notice->fuse, FUSE_NOTIFY_STORE, { &where, sizeof(where) },
+                               .more = { NULL, 1 } };
+
+    assert(size > 0 && notice->pages);
+    hop(forgetters_get(), message_send, &message); /* it waits for the last page; -EFAULT */
 }
 
 bool kernel_forget_attributes(struct fuse *fuse, struct inode *inode)
 {
-    struct pages *pages = pages_notify_begin(fuse, inode);
-    const bool is_known = kernel_forget_attributes_at_once(fuse, inode);
+    const struct notice notice = notice_begin(fuse, inode, 0, NOTICE_WAIT_NS);
+    const bool is_known = invalidate(&notice, -1, 0, NULL);
 
-    pages_notify_end(pages);
+    notice_end(&notice);
     return is_known;
 }
 
-struct old_name {
-    struct fuse *fuse;
-    uint64_t dir_nodeid;
-    const char *name;
-};
-
-static void forget_name_hop(void *arg)
+void kernel_forget_range(struct fuse *fuse, struct inode *inode, uint64_t offset, uint64_t bytes)
 {
-    const struct old_name *frame = arg;
-    size_t bytes = strlen(frame->name) + 1;
-    struct fuse_notify_inval_entry_out what = { .parent = frame->dir_nodeid,
-                                                .namelen = (uint32_t)bytes - 1 };
-    struct fuse_out_header out = { .len = (uint32_t)(sizeof(out) + sizeof(what) + bytes),
-                                   .error = FUSE_NOTIFY_INVAL_ENTRY };
-    struct iovec iov[] = { { &out, sizeof(out) },
-                           { &what, sizeof(what) },
-                           { (void *)(uintptr_t)frame->name, bytes } };
+    const struct notice notice = notice_begin(fuse, inode, 0, NOTICE_WAIT_NS);
 
-    (void)device_write(frame->fuse, frame->fuse->devices[0].fd, iov, 3); /* it may not know it */
+    notice_forget_range(&notice, offset, bytes, NULL);
+    notice_end(&notice);
 }
+
+/* --- those that void no reply about a file ---------------------------------------------------- */
 
 void kernel_forget_name(struct fuse *fuse, uint64_t dir_nodeid, const char *name)
 {
-    struct old_name frame = { fuse, dir_nodeid, name };
-    hop(forgetters_get(), forget_name_hop, &frame);
+    struct fuse_notify_inval_entry_out what = { dir_nodeid, .namelen = (uint32_t)strlen(name) };
+    struct message message = { fuse, FUSE_NOTIFY_INVAL_ENTRY, { &what, sizeof(what) },
+                               .more = { (void *)(uintptr_t)name, what.namelen + 1 } };
+
+    hop(forgetters_get(), message_send, &message); /* it may not know it */
 }
 
-struct forgetting {
-    struct fuse *fuse;
-    struct inode *inode;
-    uint64_t offset, bytes;
-    _Atomic uint32_t *thread;
-};
-
-static void forget_hop(void *arg)
-{
-    struct forgetting *frame = arg;
-    if (frame->thread)
-        *frame->thread = (uint32_t)gettid();
-    invalidate(frame->fuse, frame->inode, (int64_t)frame->offset, (int64_t)frame->bytes);
-}
-
-void kernel_forget_range(struct fuse *fuse, struct inode *inode, uint64_t offset,
-                         uint64_t bytes)
-{
-    struct pages *pages = pages_notify_begin(fuse, inode);
-
-    kernel_forget_range_at_once(fuse, inode, offset, bytes, NULL);
-    pages_notify_end(pages);
-}
-
-void kernel_forget_range_at_once(struct fuse *fuse, struct inode *inode, uint64_t offset,
-                                 uint64_t bytes, _Atomic uint32_t *ret_thread)
-{
-    struct forgetting frame = { fuse, inode, offset, bytes, ret_thread };
-    hop(forgetters_get(), forget_hop, &frame); /* it waits for pages that are read or written */
-}
-
-void kernel_forget_file(struct fuse *fuse, struct inode *inode, uint64_t offset)
-{
-    kernel_forget_range(fuse, inode, offset, 0);
-}
-
-struct pruning {
-    struct fuse *fuse;
-    const uint64_t *nodeids;
-    uint64_t count;
-};
-
-static void prune(struct fuse *fuse, const uint64_t *nodeids, uint32_t count)
-{
-    struct wire_notify_prune_out what = { .count = count };
-    size_t bytes = count * sizeof(*nodeids);
-    struct fuse_out_header out = { .len = (uint32_t)(sizeof(out) + sizeof(what) + bytes),
-                                   .error = WIRE_NOTIFY_PRUNE };
-    struct iovec iov[] = { { &out, sizeof(out) },
-                           { &what, sizeof(what) },
-                           { (void *)(uintptr_t)nodeids, bytes } };
-
-    (void)device_write(fuse, fuse->devices[0].fd, iov, 3); /* no memory: at the next look */
-}
-
-static void prune_hop(void *arg)
-{
-    const struct pruning *frame = arg;
-    uint64_t limit = (uint64_t)frame->fuse->options.invalidate_limit;
-    uint64_t batch = limit ? MIN(limit, (uint64_t)INODES_MAX) : INODES_MAX;
-
-    for (uint64_t done = 0; done < frame->count; done += batch)
-        prune(frame->fuse, frame->nodeids + done, (uint32_t)MIN(batch, frame->count - done));
-}
-
+/* It waits for pages that are written back. Without memory: at the next look. */
 void kernel_forget_inodes(struct fuse *fuse, const uint64_t *nodeids, uint64_t count)
 {
-    struct pruning frame = { fuse, nodeids, count };
-    hop(forgetters_get(), prune_hop, &frame); /* it waits for pages that are written back */
+    uint64_t limit = (uint64_t)fuse->options.invalidate_limit;
+    uint64_t batch = limit ? MIN(limit, (uint64_t)INODES_MAX) : INODES_MAX;
+
+    for (uint64_t done = 0; done < count; done += batch) {
+        struct wire_notify_prune_out what = { .count = (uint32_t)MIN(batch, count - done) };
+        struct iovec more = { (void *)(uintptr_t)(nodeids + done), what.count * sizeof(*nodeids) };
+        struct message message = { fuse, WIRE_NOTIFY_PRUNE, { &what, sizeof(what) }, .more = more };
+        hop(forgetters_get(), message_send, &message);
+    }
+}
+
+int kernel_resend(struct fuse *fuse)
+{
+    struct message message = { fuse, .code = WIRE_NOTIFY_RESEND };
+
+    message_send(&message);
+    return (int)MIN(message.ret, 0);
 }
 
 struct forgetting_all {
@@ -182,35 +191,4 @@ int kernel_forget_unused(struct fuse *fuse)
     struct forgetting_all frame = { .fuse = fuse };
     hop(forgetters_get(), forget_all_hop, &frame);
     return frame.ret;
-}
-
-/* --- what is new ------------------------------------------------------------------------------ */
-struct raising {
-    struct fuse *fuse;
-    struct fuse_notify_store_out where;
-};
-
-static void raise_hop(void *arg)
-{
-    struct raising *frame = arg;
-    struct fuse_out_header out = { .len = sizeof(out) + sizeof(frame->where) + 1,
-                                   .error = FUSE_NOTIFY_STORE };
-    struct iovec iov[] = { { &out, sizeof(out) },
-                           { &frame->where, sizeof(frame->where) },
-                           { NULL, 1 } };
-
-    traffic_copy(frame->fuse, TRAFFIC_TO_KERNEL,
-                 (struct iovec[]){ iov[0], iov[1], { &(char){ 0 }, 1 } }, 3);
-    (void)env_writev(frame->fuse->devices[0].fd, iov, 3); /* -EFAULT */
-}
-
-/* There is no notification of a size, but a store beyond the end raises it before Linux copies the
- * data. That copy is made to fail, because it could overwrite a newer byte of a mapping. */
-void kernel_raise_size(struct fuse *fuse, struct inode *inode, uint64_t size)
-{
-    struct raising frame = { fuse,
-                             { .nodeid = inode_nodeid(inode), .offset = size - 1, .size = 1 } };
-
-    assert(size > 0);
-    hop(forgetters_get(), raise_hop, &frame); /* it waits for the last page */
 }

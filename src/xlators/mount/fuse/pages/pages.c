@@ -11,8 +11,6 @@
 #include "xlators/mount/fuse/pages/truncation.h"
 #include "xlators/mount/fuse/pages/version.h"
 
-#define RECALL_WAIT_NS (100 * NS_PER_MS) /* another client waits meanwhile */
-
 enum {
     READ_TRIES_MAX = 4
 };
@@ -258,32 +256,10 @@ void pages_note_size(struct inode_state *state, uint64_t bytes, bool is_entry)
     (is_entry ? size_note_entry : size_note_attributes)(&state->size, bytes);
 }
 
-bool pages_has_readers_to_await(const struct fuse *fuse, struct inode *inode)
-{
-    const struct pages *pages = pages_of(fuse, inode);
-
-    return pages && shortened_has_readers(pages);
-}
-
-struct pages *pages_notify_begin(const struct fuse *fuse, struct inode *inode)
-{
-    struct pages *pages = pages_of(fuse, inode);
-
-    if (pages)
-        shortened_notify_begin(pages, 0, RECALL_WAIT_NS);
-    return pages;
-}
-
-void pages_notify_end(struct pages *pages)
-{
-    if (pages)
-        shortened_notify_end(pages);
-}
-
 /* The previous holder may have written. */
 void pages_lock_end(const struct request *req, const struct handle *handle)
 {
     if (handle->pages)
         shortened_remove_reader(handle->pages, req->in.pid);
-    kernel_forget_file(req->fuse, handle->fd->inode, 0);
+    kernel_forget_range(req->fuse, handle->fd->inode, 0, 0);
 }

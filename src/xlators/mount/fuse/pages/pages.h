@@ -89,11 +89,6 @@ void pages_raise_at_lock(struct fuse *fuse, const struct call *caller, const str
 
 /* Another client has changed the file. */
 void pages_recall(struct fuse *fuse, struct inode *inode) nowait;
-/* Around an invalidation. The first waits only if readers may be learning of a smaller size, and
- * the second takes its result. */
-struct pages *pages_notify_begin(const struct fuse *fuse, struct inode *inode);
-void pages_notify_end(struct pages *pages) nowait;
-bool pages_has_readers_to_await(const struct fuse *fuse, struct inode *inode) nowait;
 /* Its changes are too frequent to be recalled. */
 void pages_note_withheld(struct fuse *fuse, struct inode *inode) nowait;
 fuse_chore_fn pages_poll;

@@ -98,8 +98,7 @@ static bool was_read_locked(const struct fills *fills, struct byte_range range)
 /* --- dropping --------------------------------------------------------------------------------- */
 
 struct drop {
-    struct fuse *fuse;
-    struct inode *inode;
+    struct notice notice; /* with a reference to the inode; it ends if the drop is abandoned */
     struct byte_range range;
     _Atomic uint32_t thread; /* that tells the kernel */
     struct fcond done;
@@ -109,11 +108,11 @@ struct drop {
 static void drop_run(void *arg)
 {
     struct drop *drop = arg;
-    struct fuse *fuse = drop->fuse;
+    struct fuse *fuse = drop->notice.fuse;
 
-    kernel_forget_range_at_once(fuse, drop->inode, drop->range.start,
-                                drop->range.end - drop->range.start, &drop->thread);
-    inode_unref(drop->inode);
+    notice_forget_range(&drop->notice, drop->range.start, drop->range.end - drop->range.start,
+                        &drop->thread);
+    inode_unref(drop->notice.inode);
     {
         HOLD(&fuse->mutex);
         drop->is_done = true;
@@ -126,9 +125,10 @@ static void drop_run(void *arg)
 
 static bool drop_ends_soon(struct drop *drop)
 {
-    HOLD(&drop->fuse->mutex);
+    HOLD(&drop->notice.fuse->mutex);
     if (!drop->is_done)
-        (void)!fcond_wait_until(&drop->done, &drop->fuse->mutex, "pages", env_now_ns() + POLL_NS);
+        (void)!fcond_wait_until(&drop->done, &drop->notice.fuse->mutex, "pages",
+                                env_now_ns() + POLL_NS);
     return drop->is_done;
 }
 
@@ -151,19 +151,21 @@ static void drop_await(struct drop *drop, bool may_be_locked)
 static void drop_pages(struct fuse *fuse, struct inode *inode, struct byte_range range,
                        bool may_be_locked)
 {
-    struct pages *pages = pages_notify_begin(fuse, inode); /* not within drop_await's limits */
+    /* Not within drop_await's limits. */
+    const struct notice notice = notice_begin(fuse, inode, 0, NOTICE_WAIT_NS);
     struct drop *drop = malloc(sizeof(*drop));
 
     if (!drop || fiber_start("fuse drop", drop_run, drop) < 0) { /* runs once we wait */
         free(drop);
-        pages_notify_end(pages);
+        notice_end(&notice);
         return;
     }
-    *drop = (struct drop){ .fuse = fuse, .inode = inode_ref(inode), .range = range };
+    *drop = (struct drop){ .notice = notice, .range = range };
+    inode_ref(inode);
     fcond_init(&drop->done);
     fuse_fiber_enter(fuse);
     drop_await(drop, may_be_locked);
-    pages_notify_end(pages);
+    notice_end(&notice);
     HOLD(&fuse->mutex);
     drop->is_abandoned = true;
     if (drop->is_done)

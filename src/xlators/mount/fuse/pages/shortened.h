@@ -5,10 +5,6 @@
  * The kernel ignores a reply that any notification has overtaken. If it ignores both, the reader
  * gets zeros up to the old size. So notifications wait until such readers have their data.
  *
- *     shortened_notify_begin(pages, yield_ns, limit_ns);
- *     kernel_forget_attributes_at_once(fuse, inode);
- *     shortened_notify_end(pages);
- *
  * Every wait is limited, because the other side may be held at the gate. */
 #pragma once
 
@@ -38,6 +34,6 @@ bool shortened_note_read(struct pages *pages, uint32_t pid) nowait;
  * ignores the true end in the READs that it has begun by then. */
 void shortened_await_lower_reads(struct pages *pages, uint64_t offset);
 
-/* New readers go first for yield_ns. The remaining ones are then awaited for limit_ns. */
+/* Only for notice_begin and notice_end (notify.h). */
 void shortened_notify_begin(struct pages *pages, uint64_t yield_ns, uint64_t limit_ns);
 void shortened_notify_end(struct pages *pages) nowait;

@@ -43,7 +43,7 @@ void version_drop_after_reboot(struct fuse *fuse, struct inode *inode)
     struct pages *pages = pages_of(fuse, inode);
 
     if (pages && take_reboot(fuse, pages))
-        kernel_forget_file(fuse, inode, 0);
+        kernel_forget_range(fuse, inode, 0, 0);
 }
 
 uint32_t version_open(const struct fuse *fuse, struct handle *handle, uint64_t version)
@@ -87,5 +87,5 @@ void version_drop_unstored(struct fuse *fuse, struct inode *inode)
     const bool has_rebooted = pages && take_reboot(fuse, pages);
 
     if (pages && (atomic_exchange(&pages->has_unstored_pages, false) || has_rebooted))
-        kernel_forget_file(fuse, inode, 0);
+        kernel_forget_range(fuse, inode, 0, 0);
 }

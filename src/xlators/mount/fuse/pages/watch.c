@@ -30,7 +30,7 @@ struct check {
     struct pages *pages;
     struct watch *watch;
     struct kernel_size *size;
-    uint64_t yield_ns; /* see shortened_notify_begin */
+    uint64_t yield_ns; /* see notice_begin */
     bool starts_with_pause;
 };
 
@@ -39,11 +39,17 @@ static struct check check_of(struct fuse *fuse, struct inode *inode, struct page
     return (struct check){ fuse, inode, pages, &pages->watch, pages->size, 0, false };
 }
 
+static struct notice check_notice(const struct check *check)
+{
+    return notice_begin(check->fuse, check->inode, check->yield_ns, READERS_WAIT_NS);
+}
+
 static void forget_from(const struct check *check, uint64_t offset)
 {
-    shortened_notify_begin(check->pages, check->yield_ns, READERS_WAIT_NS);
-    kernel_forget_range_at_once(check->fuse, check->inode, offset, 0, NULL);
-    shortened_notify_end(check->pages);
+    const struct notice notice = check_notice(check);
+
+    notice_forget_range(&notice, offset, 0, NULL);
+    notice_end(&notice);
 }
 
 void watch_open(const struct fuse *fuse, struct handle *handle, const struct opened_file *file)
@@ -83,13 +89,12 @@ static int last_byte_exists(const struct check *check, struct call *call, uint64
     return ret;
 }
 
-/* Between shortened_notify_begin and its end. */
-static bool size_send(const struct check *check, uint64_t size, unsigned truncations_ended)
+static bool size_send(const struct notice *notice, uint64_t size, unsigned truncations_ended)
 {
-    if (!size_raise_begin(check->size, size, truncations_ended))
+    if (!size_raise_begin(notice->pages->size, size, truncations_ended))
         return false;
-    kernel_raise_size(check->fuse, check->inode, size);
-    size_raise_end(check->size, size);
+    notice_raise_size(notice, size);
+    size_raise_end(notice->pages->size, size);
     return true;
 }
 
@@ -99,14 +104,14 @@ static int size_extend(const struct check *check, struct call *call, uint64_t si
                        uint64_t certain, unsigned truncations_ended)
 {
     size_plan_begin(check->size, size);
-    shortened_notify_begin(check->pages, check->yield_ns, READERS_WAIT_NS);
+    const struct notice notice = check_notice(check);
     int ret = call ? last_byte_exists(check, call, size) : 0;
     const uint64_t former_end = MIN(certain, check->size->certain);
-    if (ret == 0 && !size_send(check, size, truncations_ended))
+    if (ret == 0 && !size_send(&notice, size, truncations_ended))
         ret = -EAGAIN;
     if (ret == 0)
-        kernel_forget_range_at_once(check->fuse, check->inode, MIN(former_end, size - 1), 0, NULL);
-    shortened_notify_end(check->pages);
+        notice_forget_range(&notice, MIN(former_end, size - 1), 0, NULL);
+    notice_end(&notice);
     size_plan_end(check->size);
     return ret;
 }
@@ -159,19 +164,16 @@ void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_
 
 uint64_t watch_send_size(struct request *req, const struct handle *handle)
 {
-    struct inode *inode = handle->fd->inode;
-    struct fstat_args args = { .fd = handle->fd };
-    struct fstat_reply out = { 0 };
-    const int ret = fop_fstat(fuse_child(req->fuse), &req->call, &args, &out);
-    const uint64_t size = out.stat.size;
+    struct iatt stat;
 
-    fstat_reply_fini(&out);
-    if (ret < 0 || size == 0)
+    if (child_stat(req->fuse, &req->call, NULL, handle->fd, &stat) < 0 || stat.size == 0)
         return 0;
-    kernel_forget_file(req->fuse, inode, size - 1);
-    size_note_entry(handle->pages->size, size); /* the caller's write excludes truncations */
-    kernel_raise_size(req->fuse, inode, size);
-    return size;
+    const struct notice notice = notice_begin(req->fuse, handle->fd->inode, 0, NOTICE_WAIT_NS);
+    notice_forget_range(&notice, stat.size - 1, 0, NULL);
+    size_note_entry(handle->pages->size, stat.size); /* the caller's write excludes truncations */
+    notice_raise_size(&notice, stat.size);
+    notice_end(&notice);
+    return stat.size;
 }
 
 static struct pages *pages_with_readers(const struct fuse *fuse, struct inode *inode)
@@ -263,9 +265,9 @@ void watch_catch_up(const struct request *req, const struct handle *handle, stru
         else
             pages->watch.dropped_for = attr_digest(stat);
     } else if (step == SIZE_RAISE) {
-        shortened_notify_begin(pages, 0, READERS_WAIT_NS);
-        size_send(&check, stat->size, begun.truncations); /* or a truncation has set the size */
-        shortened_notify_end(pages);
+        const struct notice notice = check_notice(&check);
+        size_send(&notice, stat->size, begun.truncations); /* or a truncation has set the size */
+        notice_end(&notice);
     }
     if (handle)
         protect_smaller_size(&check, req->in.pid, stat->size);

@@ -6,7 +6,6 @@
 #include "graph/handover/recoveries.h"
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/handover/parts.h"
-#include "xlators/mount/fuse/kernel/device.h"
 #include "xlators/mount/fuse/ops/subjects.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/passthrough.h"
@@ -148,7 +147,7 @@ static void pages_drop(struct inode *inode, void *arg)
     const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
 
     if (state && state->opens)
-        kernel_forget_file(fuse, inode, 0);
+        kernel_forget_range(fuse, inode, 0, 0);
 }
 
 static void fence_show(struct inode *inode, void *arg)
@@ -213,7 +212,6 @@ static void caches_settle(struct fuse *fuse, struct handle **pinned)
 
 int fuse_recovery_serve(struct fuse *fuse)
 {
-    struct fuse_out_header resend = { .len = sizeof(resend), .error = WIRE_NOTIFY_RESEND };
     AUTO_FREE struct handle **pinned = passthrough_handles(fuse);
 
     if (!pinned)
@@ -221,11 +219,7 @@ int fuse_recovery_serve(struct fuse *fuse)
     fuse->recovery.is_pinning = true;
     changes_note(fuse, NULL);
     inode_table_each(fuse->xl->graph->inodes, attributes_drop, fuse);
-    const ssize_t sent = device_write(fuse, fuse->devices[0].fd,
-                                      &(struct iovec){ &resend, sizeof(resend) }, 1);
-    if (sent < 0)
-        return (int)sent;
-    const int ret = fuse_handover_serve(fuse);
+    const int ret = kernel_resend(fuse) ?: fuse_handover_serve(fuse);
     if (ret == 0)
         caches_settle(fuse, pinned);
     return ret;
