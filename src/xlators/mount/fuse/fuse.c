@@ -314,10 +314,10 @@ static int fuse_init(struct xlator *xl)
 
     fuse->xl = xl;
     fuse->dispatcher = &fuse_dispatcher;
-    fuse->recovery.owner_fd = -1;
+    fuse->crash.owner_fd = -1;
     env_random(&fuse->token, sizeof(fuse->token));
     fuse->token |= 1; /* 0 means none */
-    fuse->is_sole_writer = option_set_get(&xl->options, "fopen-keep-cache") &&
+    fuse->pages.is_sole_writer = option_set_get(&xl->options, "fopen-keep-cache") &&
                            !fuse->options.auto_invalidation;
     fuse->coherence.has_negative_timeout = option_set_get(&xl->options, "negative-timeout");
     pthread_mutex_init(&fuse->mutex, NULL);
@@ -332,8 +332,8 @@ static int fuse_init(struct xlator *xl)
     }
     tree_init(&fuse->tree);
     fmutex_init(&fuse->changes.syncing);
-    fmutex_init(&fuse->lock_files.mutex);
-    pthread_mutex_init(&fuse->aliases_mutex, NULL);
+    fmutex_init(&fuse->pages.lock_files.mutex);
+    pthread_mutex_init(&fuse->names.aliases_mutex, NULL);
     group_cache_init(&fuse->groups, (uint64_t)MAX(fuse->options.gid_timeout, 0) * NS_PER_S);
     thread_cache_init(&fuse->threads);
     int ret = fuse_direct_parse(fuse);
@@ -348,19 +348,19 @@ static void fuse_fini(struct xlator *xl)
     if (fuse->root && fuse_drain(fuse, FINI_WAIT_MS))
         fuse_release_all(fuse);
     traffic_end(fuse);
-    if (fuse->recovery.owner_fd >= 0)
-        env_close(fuse->recovery.owner_fd);
+    if (fuse->crash.owner_fd >= 0)
+        env_close(fuse->crash.owner_fd);
     fmutex_fini(&fuse->changes.syncing);
-    fmutex_fini(&fuse->lock_files.mutex);
+    fmutex_fini(&fuse->pages.lock_files.mutex);
     free(fuse->mountpoint);
     free(fuse->ring_queues);
-    free(fuse->forgotten);
+    free(fuse->names.forgotten);
     free(fuse->handover.waiters);
     group_cache_fini(&fuse->groups);
     thread_cache_fini(&fuse->threads);
     for (int i = 0; i < FUSE_PENDING_BUCKETS; i++)
         pthread_mutex_destroy(&fuse->pending[i].mutex);
-    pthread_mutex_destroy(&fuse->aliases_mutex);
+    pthread_mutex_destroy(&fuse->names.aliases_mutex);
     pthread_mutex_destroy(&fuse->handles_mutex);
     pthread_mutex_destroy(&fuse->mutex);
 }
@@ -391,7 +391,7 @@ static void fuse_forget(struct xlator *xl, struct inode *inode, void *slot)
     (void)inode;
     if (state->changed_ns)
         changes_note(xl->state, NULL);
-    pages_free(state->pages);
+    pages_free(state->pages.file);
     inode_state_free(state);
 }
 

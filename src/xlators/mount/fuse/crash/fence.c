@@ -11,28 +11,31 @@
 
 bool fence_is_needed(const struct handle *handle)
 {
-    return handle->inode_state && !handle->is_direct && (handle->fd->flags & O_ACCMODE) != O_RDONLY;
+    return handle->inode_state && !handle->pages.is_direct &&
+           (handle->fd->flags & O_ACCMODE) != O_RDONLY;
 }
 
 void handle_lose(struct handle *handle)
 {
-    handle->is_lost = true;
-    if (fence_is_needed(handle) && !atomic_exchange(&handle->is_fenced, true))
-        handle->inode_state->fences++;
+    handle->crash.is_lost = true;
+    if (fence_is_needed(handle) && !atomic_exchange(&handle->crash.is_fenced, true))
+        handle->inode_state->crash.fences++;
     ledger_note_handle(handle);
 }
 
 void fence_lower(struct handle *handle)
 {
-    if (handle->is_fenced && atomic_exchange(&handle->is_fenced, false))
-        handle->inode_state->fences--;
+    if (!handle->crash.is_fenced || !atomic_exchange(&handle->crash.is_fenced, false))
+        return;
+    const unsigned before = handle->inode_state->crash.fences--;
+    assert(before > 0);
 }
 
 static bool is_fenced(const struct fuse *fuse, struct inode *inode)
 {
     const struct inode_state *state = inode ? slot_get(&inode->slots, fuse->xl) : NULL;
 
-    return state && state->fences > 0 && state->backing_id;
+    return state && state->crash.fences > 0 && state->pages.backing_id;
 }
 
 struct announcement {

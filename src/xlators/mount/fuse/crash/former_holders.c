@@ -8,6 +8,7 @@
 #include "core/env.h"
 #include "core/env_fs.h"
 #include "core/env_proc.h"
+#include "graph/handover/translators.h"
 #include "xlators/mount/fuse/crash/notes.h"
 
 /* A process cannot come by such a descriptor later, but its ID may go to another. */
@@ -20,24 +21,25 @@ enum {
 /* The ID of a process that has ended, as flock(1) does at once, may go to another. */
 void former_holder_add(struct fuse *fuse, struct handle *handle)
 {
-    if (handle->locker && !env_process_has_thread(handle->locker, handle->locker))
-        handle->locker = 0;
+    if (handle->crash.locker && !env_process_has_thread(handle->crash.locker, handle->crash.locker))
+        handle->crash.locker = 0;
     HOLD(&fuse->handles_mutex);
-    assert(!handle->bars_locker);
-    LIST_INSERT_HEAD(&fuse->recovery.former_holders, handle, of_former_holders);
-    handle->bars_locker = true;
-    fuse->recovery.former_holder_count++;
+    assert(!handle->crash.bars_locker);
+    LIST_INSERT_HEAD(&fuse->crash.former_holders, handle, crash.of_former_holders);
+    handle->crash.bars_locker = true;
+    fuse->crash.former_holder_count++;
 }
 
 void former_holder_remove(struct fuse *fuse, struct handle *handle)
 {
-    if (!handle->bars_locker)
+    if (!handle->crash.bars_locker)
         return;
     HOLD(&fuse->handles_mutex);
-    if (!atomic_exchange(&handle->bars_locker, false))
+    if (!atomic_exchange(&handle->crash.bars_locker, false))
         return;
-    LIST_REMOVE(handle, of_former_holders);
-    fuse->recovery.former_holder_count--;
+    LIST_REMOVE(handle, crash.of_former_holders);
+    assert(fuse->crash.former_holder_count > 0);
+    fuse->crash.former_holder_count--;
 }
 
 static bool unlocks_all(const struct request *req)
@@ -53,14 +55,14 @@ void former_holder_note_request(const struct request *req, struct handle *handle
 {
     const bool is_unlock = unlocks_all(req);
 
-    if (!handle->bars_locker || (!is_unlock && req->in.opcode != FUSE_FLUSH))
+    if (!handle->crash.bars_locker || (!is_unlock && req->in.opcode != FUSE_FLUSH))
         return;
-    const pid_t locker = handle->locker;
+    const pid_t locker = handle->crash.locker;
     const bool is_locker = locker && env_process_has_thread(locker, (pid_t)req->in.pid);
     if (is_unlock && (is_locker || !locker))
         former_holder_remove(req->fuse, handle);
     else if (is_locker)
-        handle->locker = 0;
+        handle->crash.locker = 0;
     ledger_note_handle(handle);
 }
 
@@ -86,7 +88,7 @@ static bool has_other_open_locked(const struct inquiry *inquiry, const struct in
 {
     for (const struct handle *at = TAILQ_FIRST(&inquiry->fuse->handles); at;
          at = TAILQ_NEXT(at, link))
-        if (at->fd->inode == inode && !at->bars_locker && at->refs > 0 &&
+        if (at->fd->inode == inode && !at->crash.bars_locker && at->refs > 0 &&
             is_opened_in_line(inquiry, at))
             return true;
     return false;
@@ -99,8 +101,8 @@ static bool has_had_lock(int fd, uint64_t inode_number, void *arg)
 
     (void)fd;
     HOLD(&fuse->handles_mutex);
-    for (const struct handle *at = LIST_FIRST(&fuse->recovery.former_holders); at;
-         at = LIST_NEXT(at, of_former_holders))
+    for (const struct handle *at = LIST_FIRST(&fuse->crash.former_holders); at;
+         at = LIST_NEXT(at, crash.of_former_holders))
         if (attr_ino(fuse, &(struct iatt){ .gfid = at->fd->inode->gfid }) == inode_number &&
             !has_other_open_locked(inquiry, at->fd->inode))
             return true;
@@ -110,16 +112,16 @@ static bool has_had_lock(int fd, uint64_t inode_number, void *arg)
 static bool is_locker(struct fuse *fuse, pid_t process)
 {
     HOLD(&fuse->handles_mutex);
-    for (const struct handle *at = LIST_FIRST(&fuse->recovery.former_holders); at;
-         at = LIST_NEXT(at, of_former_holders))
-        if (at->locker == process)
+    for (const struct handle *at = LIST_FIRST(&fuse->crash.former_holders); at;
+         at = LIST_NEXT(at, crash.of_former_holders))
+        if (at->crash.locker == process)
             return true;
     return false;
 }
 
 static struct bystander *bystander_of(struct fuse *fuse, pid_t process)
 {
-    return &fuse->recovery.bystanders[(uint32_t)process % FUSE_BYSTANDERS_KNOWN];
+    return &fuse->crash.bystanders[(uint32_t)process % FUSE_BYSTANDERS_KNOWN];
 }
 
 static bool is_known_bystander(struct fuse *fuse, pid_t process)
@@ -160,7 +162,26 @@ bool is_former_holder(struct fuse *fuse, pid_t thread)
 {
     struct inquiry inquiry = { .fuse = fuse, .thread = thread };
 
-    if (fuse->recovery.former_holder_count && thread > 0)
+    if (fuse->crash.former_holder_count && thread > 0)
         hop(pool_default(), inquiry_hop, &inquiry);
     return inquiry.is_holder;
+}
+
+void crash_inode_transfer(struct handover *state, struct crash_inode *own)
+{
+    HANDOVER(state, own->has_lost_locks);
+}
+
+void crash_handle_transfer(struct handover *state, struct fuse *fuse, struct handle *handle)
+{
+    struct crash_handle *own = &handle->crash;
+
+    HANDOVER(state, own->is_lost);
+    handover_fd_loss(state, handle->fd);
+    HANDOVER(state, own->must_rewind);
+    if (state->version >= 2) {
+        HANDOVER(state, own->locker);
+        if (handover_number(state, own->bars_locker) && state->is_loading)
+            former_holder_add(fuse, handle);
+    }
 }

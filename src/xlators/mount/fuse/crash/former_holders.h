@@ -13,3 +13,6 @@ void former_holder_remove(struct fuse *fuse, struct handle *handle) nowait;
 /* Removes the handle if this request of it gives the lock up. */
 void former_holder_note_request(const struct request *req, struct handle *handle) nowait;
 bool is_former_holder(struct fuse *fuse, pid_t thread);
+
+void crash_inode_transfer(struct handover *state, struct crash_inode *own) nowait;
+void crash_handle_transfer(struct handover *state, struct fuse *fuse, struct handle *handle) nowait;

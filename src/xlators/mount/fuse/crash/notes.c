@@ -10,13 +10,13 @@
 
 void ledger_note_lookups(const struct inode_state *state, int64_t difference)
 {
-    if (state && state->record)
-        state->record->inode.lookups += (uint64_t)difference;
+    if (state && state->crash.record)
+        state->crash.record->inode.lookups += (uint64_t)difference;
 }
 
 void ledger_note_permissions(const struct inode_state *state, const struct inode *inode)
 {
-    struct ledger_record *record = state->record;
+    struct ledger_record *record = state->crash.record;
     const struct kernel_view *view = &inode->kernel_view;
 
     if (!record)
@@ -31,7 +31,7 @@ void ledger_note_losses(const struct fuse *fuse, struct inode *inode)
     const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
 
     if (state)
-        ledger_mark(state->record, MARK_OWES_LOSS, losses_are_unheard(&inode->losses));
+        ledger_mark(state->crash.record, MARK_OWES_LOSS, losses_are_unheard(&inode->losses));
 }
 
 /* --- open files ------------------------------------------------------------------------------- */
@@ -40,7 +40,9 @@ void ledger_note_open(struct handle *handle, uint64_t unique)
 {
     const struct inode_state *state = handle->inode_state;
     const struct fd *fd = handle->fd;
-    struct ledger_record *record = handle->record = ledger_add(fd_gfid(fd));
+
+    assert(!handle->crash.record);
+    struct ledger_record *record = handle->crash.record = ledger_add(fd_gfid(fd));
 
     if (!record)
         return;
@@ -49,16 +51,16 @@ void ledger_note_open(struct handle *handle, uint64_t unique)
     record->open.flags = fd->flags;
     record->open.uid = handle->opener.uid;
     record->open.gid = handle->opener.gid;
-    record->open.backing_id = state ? state->backing_id : 0;
-    ledger_mark(record, MARK_DIRECT, handle->is_direct);
-    ledger_mark(record, MARK_KEEPS_SET_ID, state && state->backing_keeps_set_id);
+    record->open.backing_id = state ? state->pages.backing_id : 0;
+    ledger_mark(record, MARK_DIRECT, handle->pages.is_direct);
+    ledger_mark(record, MARK_KEEPS_SET_ID, state && state->pages.backing_keeps_set_id);
     ledger_note_handle(handle);
     record->kind = fd->is_dir ? RECORD_DIRECTORY : RECORD_FILE;
 }
 
 static bool has_failed_for_good(const struct handle *handle)
 {
-    return handle->is_lost || handle->has_lost_pages || handle->fd->is_void ||
+    return handle->crash.is_lost || handle->pages.has_lost_pages || handle->fd->is_void ||
            handle->fd->lost_locks;
 }
 
@@ -66,39 +68,39 @@ void ledger_note_handle(struct handle *handle)
 {
     bool has_flock = false, has_range_lock = false;
 
-    if (!handle->record)
+    if (!handle->crash.record)
         return;
     HOLD(&handle->mutex);
-    for (const struct handle_owner *at = handle->owners; at; at = at->next)
+    for (const struct handle_owner *at = handle->locks.owners; at; at = at->next)
         *(at->is_flock ? &has_flock : &has_range_lock) |= at->may_hold;
-    handle->record->open.pid = handle->locker ?: handle->fd->pid;
-    ledger_mark(handle->record, MARK_BARS_LOCKER, handle->bars_locker);
-    ledger_mark(handle->record, MARK_LOST_LOCK,
-                handle->is_fenced && handle->inode_state->has_lost_locks);
-    ledger_mark(handle->record, MARK_LOST, has_failed_for_good(handle));
-    ledger_mark(handle->record, MARK_OWES_LOSS, fd_has_loss(handle->fd));
-    ledger_mark(handle->record, MARK_FLOCK, has_flock);
-    ledger_mark(handle->record, MARK_RANGE_LOCK, has_range_lock);
+    handle->crash.record->open.pid = handle->crash.locker ?: handle->fd->pid;
+    ledger_mark(handle->crash.record, MARK_BARS_LOCKER, handle->crash.bars_locker);
+    ledger_mark(handle->crash.record, MARK_LOST_LOCK,
+                handle->crash.is_fenced && handle->inode_state->crash.has_lost_locks);
+    ledger_mark(handle->crash.record, MARK_LOST, has_failed_for_good(handle));
+    ledger_mark(handle->crash.record, MARK_OWES_LOSS, fd_has_loss(handle->fd));
+    ledger_mark(handle->crash.record, MARK_FLOCK, has_flock);
+    ledger_mark(handle->crash.record, MARK_RANGE_LOCK, has_range_lock);
 }
 
 void ledger_note_release(const struct handle *handle)
 {
-    if (handle->record)
-        handle->record->kind = RECORD_NONE;
+    if (handle->crash.record)
+        handle->crash.record->kind = RECORD_NONE;
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
 void ledger_note_failed_write(struct handle *handle)
 {
-    if (handle->record)
-        handle->record->open.unsynced = handle->unsynced = 1;
+    if (handle->crash.record)
+        handle->crash.record->open.unsynced = handle->crash.unsynced = 1;
 }
 
 void ledger_note_creation(const struct fuse *fuse, struct handle *handle)
 {
-    if (handle->record)
-        handle->record->open.unsynced = handle->unsynced = 1;
+    if (handle->crash.record)
+        handle->crash.record->open.unsynced = handle->crash.unsynced = 1;
     if (recoveries.count && (handle->fd->flags & O_TRUNC))
         ledger_dismiss_loss(fuse, handle);
 }
@@ -115,7 +117,7 @@ static struct handle *recorded_handle(const struct request *req)
 {
     struct handle *handle = req->subjects.handles[1] ?: req->subjects.handles[0];
 
-    return handle && handle->record ? handle : NULL;
+    return handle && handle->crash.record ? handle : NULL;
 }
 
 /* An fsync covers only the changes that have ended before it. */
@@ -124,10 +126,10 @@ void ledger_note_request(struct request *req)
     struct handle *handle = recorded_handle(req);
 
     if (handle && request_is(req, OP_CHANGES)) {
-        handle->record->open.unsynced++;
+        handle->crash.record->open.unsynced++;
         req->unsynced = 1;
     } else if (handle && req->in.opcode == FUSE_FSYNC) {
-        req->unsynced = atomic_exchange(&handle->unsynced, 0);
+        req->unsynced = atomic_exchange(&handle->crash.unsynced, 0);
     }
 }
 
@@ -149,8 +151,8 @@ void ledger_note_reply(struct request *req, int error)
         ledger_note_handle(handle);
     }
     if (req->unsynced && error == 0 && has_synced(req))
-        handle->record->open.unsynced -= req->unsynced;
+        handle->crash.record->open.unsynced -= req->unsynced;
     else if (req->unsynced)
-        handle->unsynced += req->unsynced;
+        handle->crash.unsynced += req->unsynced;
     req->unsynced = 0;
 }

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The records of the inodes that the kernel knows, and of its open files. */
-#include "core/env.h"
-#include "graph/cookie_depth.h"
 #include "graph/handover/translators.h"
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/handover/parts.h"
+#include "xlators/mount/fuse/names/removed.h"
+#include "xlators/mount/fuse/ops/dir.h"
 #include "xlators/mount/fuse/ops/lock.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/permissions/vouch.h"
@@ -19,32 +19,6 @@ struct walk {
 };
 
 /* --- inodes ----------------------------------------------------------------------------------- */
-
-static void permissions_transfer(struct handover *state, struct inode *inode)
-{
-    struct kernel_view *view = &inode->kernel_view;
-
-    HANDOVER(state, view->owner);
-    HANDOVER(state, view->mode);
-    HANDOVER(state, view->acl);
-    HANDOVER(state, view->witness);
-    HANDOVER(state, view->doubt);
-    if (state->is_loading) /* the old process may have sent one since */
-        view_note_invalidation(inode, env_now_ns());
-}
-
-static void attributes_transfer(struct handover *state, struct last_attributes *last)
-{
-    HANDOVER(state, last->mode);
-    HANDOVER(state, last->uid);
-    HANDOVER(state, last->gid);
-    HANDOVER(state, last->rdev);
-    HANDOVER(state, last->size);
-    for (size_t i = 0; i < ARRAY_SIZE(last->sec); i++) {
-        HANDOVER(state, last->sec[i]);
-        HANDOVER(state, last->nsec[i]);
-    }
-}
 
 static void inode_transfer(struct handover *state, struct fuse *fuse, struct inode *inode)
 {
@@ -62,15 +36,12 @@ static void inode_transfer(struct handover *state, struct fuse *fuse, struct ino
     }
     handover_inode(state, fuse->xl->graph, inode);
     permissions_transfer(state, inode);
-    attributes_transfer(state, &node->last);
-    HANDOVER(state, node->name_key);
-    HANDOVER(state, node->parent_key);
-    HANDOVER(state, node->parent_epoch);
+    names_inode_transfer(state, &node->names);
     HANDOVER(state, node->was_locked);
     handover_number(state, false); /* not used any more */
-    pages_transfer_inode(state, node);
+    pages_inode_transfer(state, &node->pages);
     handover_losses(state, &inode->losses);
-    HANDOVER(state, node->has_lost_locks);
+    crash_inode_transfer(state, &node->crash);
     if (!state->is_loading)
         return;
     if (losses_are_unheard(&inode->losses))
@@ -118,50 +89,19 @@ void inodes_transfer(struct handover *state, struct fuse *fuse)
 
 /* --- open files ------------------------------------------------------------------------------- */
 
-static void owners_transfer(struct handover *state, struct handle *handle)
-{
-    for (const struct handle_owner *at = handle->owners; at; at = at->next) {
-        handover_number(state, true);
-        handover_number(state, at->owner);
-        handover_number(state, at->is_flock);
-        handover_number(state, at->may_hold);
-    }
-    while (handover_number(state, false)) {
-        const uint64_t owner = handover_number(state, 0);
-        const bool is_flock = handover_number(state, 0);
-        if (handle_owner_add(handle, owner, is_flock) < 0)
-            handover_has(state, NULL);
-        handle_owner_note(handle, owner, is_flock, handover_number(state, 0));
-    }
-}
-
 static void handle_transfer(struct handover *state, struct fuse *fuse, struct handle *handle)
 {
-    const unsigned depth = cookie_depth(fuse_child(fuse));
-
     id_transfer(state, &handle->id, handle);
     state->has_loaded_error = false;
     handover_fd(state, fuse->xl->graph, handle->fd);
-    owners_transfer(state, handle);
+    locks_handle_transfer(state, handle);
     HANDOVER(state, handle->opener.uid);
     HANDOVER(state, handle->opener.gid);
     HANDOVER(state, handle->changes);
     HANDOVER(state, handle->flushed);
-    HANDOVER(state, handle->listed);
-    HANDOVER(state, handle->end_offset);
-    HANDOVER(state, handle->cookie_depth);
-    if (handover_number(state, depth) != depth && handle->listed)
-        handover_fail(state, -EBUSY, "process %d is listing a directory, and bricks were removed",
-                      handle->fd->pid);
-    pages_transfer_handle(state, fuse, handle);
-    HANDOVER(state, handle->is_lost);
-    handover_fd_loss(state, handle->fd);
-    HANDOVER(state, handle->must_rewind);
-    if (state->version >= 2) {
-        HANDOVER(state, handle->locker);
-        if (handover_number(state, handle->bars_locker) && state->is_loading)
-            former_holder_add(fuse, handle);
-    }
+    dir_handle_transfer(state, fuse, handle);
+    pages_handle_transfer(state, fuse, handle);
+    crash_handle_transfer(state, fuse, handle);
     if (!state->is_loading)
         return;
     ledger_note_open(handle, 0);   /* the old process has synced its changes */
@@ -169,7 +109,7 @@ static void handle_transfer(struct handover *state, struct fuse *fuse, struct ha
         ledger_note_failed_write(handle);
         changes_note(fuse, handle->fd->inode);
     }
-    if (handle->is_lost)
+    if (handle->crash.is_lost)
         handle_lose(handle);
 }
 
@@ -178,7 +118,7 @@ static void handles_save(struct handover *state, struct fuse *fuse)
 {
     HOLD(&fuse->handles_mutex);
     for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link)) {
-        if (at->refs == 0 || at->is_unlocking)
+        if (at->refs == 0 || at->locks.is_unlocking)
             handover_fail(state, -EAGAIN, "it is busy: a file is being closed");
         inode_save(state, fuse, at->fd->inode);
         handle_transfer(state, fuse, at);

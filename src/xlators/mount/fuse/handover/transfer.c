@@ -9,14 +9,19 @@
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/host/owner.h"
 #include "xlators/mount/fuse/names/alias.h"
+#include "xlators/mount/fuse/names/export.h"
 #include "xlators/mount/fuse/ops/tree.h"
+#include "xlators/mount/fuse/pages/pages.h"
 
 static void connection_transfer(struct handover *state, struct fuse *fuse)
 {
+    struct fuse_handover *handover = &fuse->handover;
+    struct names_mount *names = &fuse->names;
     const uint64_t count = handover_number(state, fuse->device_count);
 
     for (uint32_t i = 0; i < count && handover_require(state, i < FUSE_DEVICES_MAX); i++) {
-        const int fd = handover_descriptor(state, fuse->devices[i].fd);
+        const struct device *device = &fuse->devices[i];
+        const int fd = handover_descriptor(state, device->fd);
         if (handover_require(state, fd >= 0) && state->is_loading)
             fuse->devices[fuse->device_count++].fd = fd;
     }
@@ -26,23 +31,24 @@ static void connection_transfer(struct handover *state, struct fuse *fuse)
     HANDOVER(state, fuse->flags);
     HANDOVER(state, fuse->is_made_by_root);
     HANDOVER(state, fuse->may_vouch);
-    HANDOVER(state, fuse->is_passthrough_refused);
-    HANDOVER(state, fuse->parents_epoch);
-    HANDOVER(state, fuse->handover.command);
-    HANDOVER(state, fuse->handover.command_device);
-    HANDOVER(state, fuse->handover.paused_ns);
-    handover_require(state, fuse->mountpoint && fuse->handover.command_device < count);
+    pages_mount_transfer(state, &fuse->pages);
+    HANDOVER(state, names->parents_epoch);
+    HANDOVER(state, handover->command);
+    HANDOVER(state, handover->command_device);
+    HANDOVER(state, handover->paused_ns);
+    handover_require(state, fuse->mountpoint && handover->command_device < count);
 }
 
 static void recoveries_transfer(struct handover *state, struct fuse *fuse)
 {
+    struct crash_mount *own = &fuse->crash;
     struct graph *graph = fuse->xl->graph;
     const int32_t pid = (int32_t)handover_number(state, (uint64_t)env_pid());
     const int owner_fd = handover_descriptor(state, owner_descriptor());
 
     if (state->is_loading) {
-        fuse->recovery.former_pid = pid;
-        fuse->recovery.owner_fd = owner_fd;
+        own->former_pid = pid;
+        own->owner_fd = owner_fd;
     }
     handover_losses(state, inode_table_losses(graph->inodes));
     HANDOVER(state, recoveries.count);
@@ -59,23 +65,6 @@ void mount_transfer(struct handover *state, struct fuse *fuse)
     ids_transfer_generation(state);
     connection_transfer(state, fuse);
     recoveries_transfer(state, fuse);
-}
-
-/* The evicted inodes whose file handles are still valid (names/export.h). */
-static void forgotten_transfer(struct handover *state, struct fuse *fuse)
-{
-    const uint64_t limit = (uint64_t)fuse->options.file_handle_limit;
-    const size_t count = handover_count(state, MIN(fuse->forgotten_count, limit));
-    const uint64_t oldest = state->is_loading ? 0 : fuse->forgotten_count - count;
-
-    if (count == 0 || !handover_require(state, limit > 0))
-        return;
-    if (state->is_loading) {
-        fuse->forgotten = calloc(limit, sizeof(*fuse->forgotten));
-        fuse->forgotten_count = count;
-    }
-    for (size_t i = 0; i < count && handover_has(state, fuse->forgotten); i++)
-        handover_gfid(state, &fuse->forgotten[(oldest + i) % limit]);
 }
 
 static struct lock_waiter *waiter_add(struct handover *state, struct fuse_handover *handover)
@@ -162,7 +151,7 @@ int fuse_handover_transfer(struct fuse *fuse, struct handover *state)
     waiters_transfer(state, fuse);
     tree_transfer(state, &fuse->tree);
     aliases_transfer(state, fuse);
-    forgotten_transfer(state, fuse);
+    forgotten_transfer(state, &fuse->names, (uint64_t)fuse->options.file_handle_limit);
     if (state->version >= 3)
         handover_losses(state, inode_table_losses(fuse->xl->graph->inodes));
     handover_require(state, !state->is_loading || state->offset == state->size);

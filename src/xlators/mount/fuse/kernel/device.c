@@ -104,6 +104,7 @@ static void device_end(struct device *device, ssize_t ret)
     buf_unref(TAKE(device->landing));
     {
         HOLD(&fuse->mutex);
+        assert(fuse->readers > 0);
         fuse->readers--;
         if (!fuse->end_seen && !fuse->stopping)
             ended = fuse->ended;
@@ -155,6 +156,7 @@ static void device_run(void *arg)
 
 int device_start(struct fuse *fuse, int fd, struct lane *lane)
 {
+    assert(fuse->device_count < FUSE_DEVICES_MAX);
     struct device *device = &fuse->devices[fuse->device_count];
 
     *device = (struct device){

@@ -30,12 +30,12 @@ static struct alias *alias_new_locked(struct fuse *fuse, const struct alias *lik
         return NULL;
     *alias = *like;
     alias->id = id_new(alias);
-    if (!tsearch(alias, &fuse->aliases, alias_compare)) {
+    if (!tsearch(alias, &fuse->names.aliases, alias_compare)) {
         free(alias);
         return NULL;
     }
     inode_ref(alias->inode);
-    alias->way = WAY_GFID_DIR + ++fuse->alias_ways;
+    alias->way = WAY_GFID_DIR + ++fuse->names.alias_ways;
     return alias;
 }
 
@@ -44,8 +44,8 @@ uint64_t alias_get(const struct request *req, struct inode *inode)
     const struct alias wanted = { .inode = inode, .from = req->way };
     struct fuse *fuse = req->fuse;
 
-    HOLD(&fuse->aliases_mutex);
-    struct alias **found = tfind(&wanted, &fuse->aliases, alias_compare);
+    HOLD(&fuse->names.aliases_mutex);
+    struct alias **found = tfind(&wanted, &fuse->names.aliases, alias_compare);
     struct alias *alias = found ? *found : alias_new_locked(fuse, &wanted);
     if (!alias)
         return 0;
@@ -57,8 +57,8 @@ bool aliases_have(struct fuse *fuse, struct inode *inode, uint64_t way)
 {
     const struct alias wanted = { .inode = inode, .from = way };
 
-    HOLD(&fuse->aliases_mutex);
-    return tfind(&wanted, &fuse->aliases, alias_compare) != NULL;
+    HOLD(&fuse->names.aliases_mutex);
+    return tfind(&wanted, &fuse->names.aliases, alias_compare) != NULL;
 }
 
 static void alias_free(void *arg)
@@ -76,11 +76,11 @@ void alias_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count)
     if (!alias)
         return;
     {
-        HOLD(&fuse->aliases_mutex);
+        HOLD(&fuse->names.aliases_mutex);
         alias->lookups -= MIN(alias->lookups, count);
         if (alias->lookups > 0)
             return;
-        tdelete(alias, &fuse->aliases, alias_compare);
+        tdelete(alias, &fuse->names.aliases, alias_compare);
     }
     alias_free(alias);
 }
@@ -103,8 +103,8 @@ void aliases_each(struct fuse *fuse, void (*fn)(uint64_t nodeid, void *arg), voi
 {
     struct alias_visit visit = { fn, arg };
 
-    HOLD(&fuse->aliases_mutex);
-    twalk_r(fuse->aliases, alias_visit, &visit);
+    HOLD(&fuse->names.aliases_mutex);
+    twalk_r(fuse->names.aliases, alias_visit, &visit);
 }
 
 static void alias_save(uint64_t nodeid, void *state)
@@ -129,7 +129,7 @@ static void alias_load(struct handover *state, struct fuse *fuse, uint64_t looku
         !handover_require(state, !aliases_have(fuse, inode, like.from)))
         return;
     inode->type = S_IFDIR;
-    HOLD(&fuse->aliases_mutex);
+    HOLD(&fuse->names.aliases_mutex);
     struct alias *alias = alias_new_locked(fuse, &like);
     if (!handover_has(state, alias))
         return;
@@ -139,14 +139,16 @@ static void alias_load(struct handover *state, struct fuse *fuse, uint64_t looku
 
 void aliases_transfer(struct handover *state, struct fuse *fuse)
 {
-    if (!state->is_loading)
+    struct names_mount *own = &fuse->names;
+
+    if (own->aliases && !state->is_loading)
         aliases_each(fuse, alias_save, state);
     for (uint64_t lookups; (lookups = handover_number(state, 0));)
         alias_load(state, fuse, lookups);
-    HANDOVER(state, fuse->alias_ways);
+    HANDOVER(state, own->alias_ways);
 }
 
 void aliases_drop(struct fuse *fuse)
 {
-    tdestroy(TAKE(fuse->aliases), alias_free);
+    tdestroy(TAKE(fuse->names.aliases), alias_free);
 }

@@ -15,7 +15,7 @@
 
 enum { WAY_GFID_DIR = 1 }; /* what .gfid itself has; 0: by names from the root */
 
-struct alias { /* in the tree fuse->aliases, by inode and from */
+struct alias { /* in the tree fuse->names.aliases, by inode and from */
     struct inode *inode;
     uint64_t from, way; /* by which it was found, and of what is found in it */
     uint64_t id, lookups;

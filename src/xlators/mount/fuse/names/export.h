@@ -11,3 +11,5 @@
 void export_forget(struct fuse *fuse, struct inode *inode, uint64_t count) nowait;
 
 bool export_find(struct fuse *fuse, uint64_t nodeid, gfid_t *ret_gfid) nowait;
+
+void forgotten_transfer(struct handover *state, struct names_mount *own, uint64_t limit) nowait;

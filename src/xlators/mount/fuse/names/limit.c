@@ -62,21 +62,21 @@ uint64_t limit_keep(struct fuse *fuse)
     if (!is_limited(fuse))
         return NS_PER_S;
     /* where most of those that were asked to go have stayed, they are in use, say by inotify */
-    if (atomic_exchange(&fuse->inodes_forgotten, 0) < (fuse->inodes_asked + 1) / 2)
-        fuse->inodes_used = known;
-    fuse->inodes_asked = 0;
+    if (atomic_exchange(&fuse->names.inodes_forgotten, 0) < (fuse->names.inodes_asked + 1) / 2)
+        fuse->names.inodes_used = known;
+    fuse->names.inodes_asked = 0;
     /* those in use are counted with the others, and only anew when there are more */
-    fuse->inodes_used = MIN(fuse->inodes_used, known);
-    if (known <= limit + fuse->inodes_used)
+    fuse->names.inodes_used = MIN(fuse->names.inodes_used, known);
+    if (known <= limit + fuse->names.inodes_used)
         return NS_PER_S;
     AUTO_FREE uint64_t *nodeids = calloc(known, sizeof(*nodeids));
     struct idle idle = { .nodeids = nodeids, .room = nodeids ? known : 0 };
     inode_table_each(inodes, inode_look, &idle);
     aliases_each(fuse, idle_add, &idle);
-    fuse->inodes_used = known - idle.count;
+    fuse->names.inodes_used = known - idle.count;
     if (idle.count > limit) {
         ret = surplus_forget(fuse, &idle, limit);
-        fuse->inodes_asked = ret < 0 ? 0 : idle.count - limit;
+        fuse->names.inodes_asked = ret < 0 ? 0 : idle.count - limit;
     }
     if (ret != -ENOSYS && ret != -EPERM)
         return NS_PER_S; /* no memory for it: once more */

@@ -43,15 +43,15 @@ static void inode_compare(struct inode *inode, void *arg)
     struct search *search = arg;
     const struct inode_state *state = slot_get(&inode->slots, search->req->fuse->xl);
 
-    if (!state || state->name_key != search->key || !inode->lookups || state->opens)
+    if (!state || state->names.name_key != search->key || !inode->lookups || state->pages.opens)
         return;
     HOLD(&inode->slots.mutex);
     search->stat = (struct iatt){ .gfid = inode->gfid,
                                   .ino = gfid_ino(&inode->gfid),
-                                  .mode = state->last.mode,
-                                  .uid = state->last.uid,
-                                  .gid = state->last.gid,
-                                  .size = state->last.size,
+                                  .mode = state->names.last.mode,
+                                  .uid = state->names.last.uid,
+                                  .gid = state->names.last.gid,
+                                  .size = state->names.last.size,
                                   .nlink = 1 };
 }
 

@@ -13,8 +13,8 @@ void moved_note_parent(const struct fuse *fuse, struct inode *dir, const struct 
 
     if (!state)
         return;
-    state->parent_key = gfid_key(&parent->gfid);
-    state->parent_epoch = fuse->parents_epoch;
+    state->names.parent_key = gfid_key(&parent->gfid);
+    state->names.parent_epoch = fuse->names.parents_epoch;
 }
 
 static struct inode *known_directory(const struct fuse *fuse, const struct iatt *stat)
@@ -27,9 +27,9 @@ void moved_lookup(struct request *req, const struct iatt *stat)
     AUTO(inode) dir = req->way ? NULL : known_directory(req->fuse, stat);
     const struct inode_state *state = dir ? slot_get(&dir->slots, req->fuse->xl) : NULL;
 
-    if (state && dir->lookups > 0 && state->parent_key &&
-        state->parent_epoch == req->fuse->parents_epoch &&
-        state->parent_key != gfid_key(&request_inode(req)->gfid) &&
+    if (state && dir->lookups > 0 && state->names.parent_key &&
+        state->names.parent_epoch == req->fuse->names.parents_epoch &&
+        state->names.parent_key != gfid_key(&request_inode(req)->gfid) &&
         caller_syscall(req) == CALLER_RENAMES)
         req->way = WAY_MOVED;
 }
@@ -39,7 +39,7 @@ void moved_note_rename(struct fuse *fuse, const struct rename_args *args, const 
     AUTO(inode) dir = stat ? known_directory(fuse, stat) : NULL;
 
     if (!stat && args->oldparent != args->newparent)
-        fuse->parents_epoch++;
+        fuse->names.parents_epoch++;
     if (dir && !aliases_have(fuse, dir, WAY_MOVED)) /* or else only the alias has moved */
         moved_note_parent(fuse, dir, args->newparent);
 }

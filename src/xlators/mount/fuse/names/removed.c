@@ -5,6 +5,7 @@
 #include <fcntl.h>
 
 #include "fop/uncached.h"
+#include "graph/handover/codec.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
 #include "xlators/mount/fuse/names/replaced.h"
 #include "xlators/mount/fuse/state/inode_state.h"
@@ -15,7 +16,7 @@
 
 static struct retry *retry_slot(const struct request *req)
 {
-    return &req->fuse->retries[req->in.pid % RETRYING_THREADS];
+    return &req->fuse->names.retries[req->in.pid % RETRYING_THREADS];
 }
 
 /* Threads that the mount cannot see all have the number 0. */
@@ -171,17 +172,38 @@ bool removed_stat(struct request *req, struct iatt *ret_stat)
         return false;
     req->cover.attr_until_ns = 0; /* a path through it must fail here again */
     HOLD(&inode->slots.mutex);
-    const struct last_attributes *last = &state->last;
+    const struct last_attributes *last = &state->names.last;
     *ret_stat = (struct iatt){
         .gfid = inode->gfid,
         .mode = last->mode,
         .uid = last->uid,
         .gid = last->gid,
         .rdev = last->rdev,
-        .size = MAX(last->size, state->size.extended), /* this mount may have written since */
+        .size = MAX(last->size, state->pages.size.extended), /* this mount may have written since */
         .atime = { last->sec[0], last->nsec[0] },
         .mtime = { last->sec[1], last->nsec[1] },
         .ctime = { last->sec[2], last->nsec[2] },
     };
     return last->mode != 0;
+}
+
+static void attributes_transfer(struct handover *state, struct last_attributes *last)
+{
+    HANDOVER(state, last->mode);
+    HANDOVER(state, last->uid);
+    HANDOVER(state, last->gid);
+    HANDOVER(state, last->rdev);
+    HANDOVER(state, last->size);
+    for (size_t i = 0; i < ARRAY_SIZE(last->sec); i++) {
+        HANDOVER(state, last->sec[i]);
+        HANDOVER(state, last->nsec[i]);
+    }
+}
+
+void names_inode_transfer(struct handover *state, struct names_inode *own)
+{
+    attributes_transfer(state, &own->last);
+    HANDOVER(state, own->name_key);
+    HANDOVER(state, own->parent_key);
+    HANDOVER(state, own->parent_epoch);
 }

@@ -17,3 +17,5 @@ void removed_note_attributes(const struct request *req, struct inode *inode,
 bool removed_stat(struct request *req, struct iatt *ret_stat);
 /* After every handler. Returns the result for the kernel. */
 int removed_result(struct request *req, int ret);
+
+void names_inode_transfer(struct handover *state, struct names_inode *own) nowait;

@@ -21,16 +21,16 @@ enum {
 static struct replaced *slot_of_locked(struct fuse *fuse, int32_t pid)
 {
     for (unsigned i = 0; i < FUSE_REPLACED_MAX; i++)
-        if (fuse->replaced[i].until_ns && fuse->replaced[i].pid == pid)
-            return &fuse->replaced[i];
+        if (fuse->names.replaced[i].until_ns && fuse->names.replaced[i].pid == pid)
+            return &fuse->names.replaced[i];
     return NULL;
 }
 
 static struct replaced *slot_free_locked(struct fuse *fuse)
 {
     for (unsigned i = 0; i < FUSE_REPLACED_MAX; i++)
-        if (!fuse->replaced[i].until_ns)
-            return &fuse->replaced[i];
+        if (!fuse->names.replaced[i].until_ns)
+            return &fuse->names.replaced[i];
     return NULL;
 }
 
@@ -39,7 +39,7 @@ static void slot_end_locked(struct fuse *fuse, struct replaced *slot, struct fd 
 {
     *ret_fd = slot->fd;
     *slot = (struct replaced){};
-    fuse->replaced_count--;
+    fuse->names.replaced_count--;
 }
 
 /* Ends the first slot that is over at now_ns. false: there is none. */
@@ -49,7 +49,7 @@ static bool slot_expire(struct fuse *fuse, uint64_t now_ns)
 
     HOLD(&fuse->mutex);
     for (unsigned i = 0; i < FUSE_REPLACED_MAX; i++) {
-        struct replaced *slot = &fuse->replaced[i];
+        struct replaced *slot = &fuse->names.replaced[i];
         if (slot->until_ns && slot->until_ns <= now_ns) {
             slot_end_locked(fuse, slot, &fd);
             return true;
@@ -66,7 +66,7 @@ void replaced_drop_all(struct fuse *fuse)
 
 void replaced_expire(struct fuse *fuse)
 {
-    while (fuse->replaced_count > 0 && slot_expire(fuse, env_now_ns()))
+    while (fuse->names.replaced_count > 0 && slot_expire(fuse, env_now_ns()))
         ;
 }
 
@@ -83,7 +83,7 @@ void replaced_note(struct request *req, uint32_t flags)
         return; /* many at once: the others see ESTALE */
     if (!slot->until_ns) {
         *slot = (struct replaced){ .pid = pid, .flags = flags };
-        fuse->replaced_count++;
+        fuse->names.replaced_count++;
     }
     slot->until_ns = env_now_ns() + WAIT_NS;
 }
@@ -94,7 +94,7 @@ static bool slot_wanted(struct fuse *fuse, int32_t pid, const gfid_t *gfid, uint
 {
     AUTO(fd) former = NULL;
 
-    if (fuse->replaced_count == 0)
+    if (fuse->names.replaced_count == 0)
         return false;
     HOLD(&fuse->mutex);
     struct replaced *slot = slot_of_locked(fuse, pid);
@@ -134,7 +134,7 @@ static int file_open(struct request *req, const gfid_t *gfid, uint32_t flags)
 
 static void slot_set_refused(struct request *req, const gfid_t *gfid)
 {
-    if (req->fuse->replaced_count == 0)
+    if (req->fuse->names.replaced_count == 0)
         return;
     HOLD(&req->fuse->mutex);
     struct replaced *slot = slot_of_locked(req->fuse, (int32_t)req->in.pid);
@@ -144,7 +144,7 @@ static void slot_set_refused(struct request *req, const gfid_t *gfid)
 
 void replaced_miss(struct request *req)
 {
-    if (req->fuse->replaced_count == 0)
+    if (req->fuse->names.replaced_count == 0)
         return;
     HOLD(&req->fuse->mutex);
     struct replaced *slot = slot_of_locked(req->fuse, (int32_t)req->in.pid);
@@ -186,7 +186,7 @@ struct fd *replaced_take(struct request *req, const struct inode *inode, uint32_
     AUTO(fd) fd = NULL;
     bool is_it = false;
 
-    if (fuse->replaced_count == 0)
+    if (fuse->names.replaced_count == 0)
         return NULL;
     {
         HOLD(&fuse->mutex);
@@ -202,7 +202,7 @@ struct fd *replaced_take(struct request *req, const struct inode *inode, uint32_
 
 bool replaced_is_noted(const struct request *req)
 {
-    if (req->fuse->replaced_count == 0)
+    if (req->fuse->names.replaced_count == 0)
         return false;
     HOLD(&req->fuse->mutex);
     return slot_of_locked(req->fuse, (int32_t)req->in.pid) != NULL;
@@ -210,7 +210,7 @@ bool replaced_is_noted(const struct request *req)
 
 struct fd *replaced_peek(struct request *req, const struct inode *inode)
 {
-    if (req->fuse->replaced_count == 0)
+    if (req->fuse->names.replaced_count == 0)
         return NULL;
     HOLD(&req->fuse->mutex);
     const struct replaced *slot = slot_of_locked(req->fuse, (int32_t)req->in.pid);
@@ -229,7 +229,7 @@ void replaced_over(struct request *req)
 
 bool replaced_is_by_descriptor(struct request *req)
 {
-    if (req->fuse->replaced_count == 0)
+    if (req->fuse->names.replaced_count == 0)
         return false;
     const gfid_t *gfid = &request_inode(req)->gfid;
     HOLD(&req->fuse->mutex);

@@ -124,7 +124,7 @@ static void note_attributes(const struct request *req, const struct iatt *stat)
     if (!state)
         return;
     ledger_note_permissions(state, inode);
-    removed_note_attributes(req, inode, &state->last, stat);
+    removed_note_attributes(req, inode, &state->names.last, stat);
     if (S_ISREG(stat->mode))
         pages_note_size(state, stat->size, false);
 }
@@ -156,7 +156,7 @@ static uint64_t nodeid_get(const struct request *req, struct inode *inode,
 
 void nodeid_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count)
 {
-    count_add(&fuse->inodes_forgotten, 1);
+    count_add(&fuse->names.inodes_forgotten, 1);
     if (!nodeid_is_known(fuse, nodeid))
         return;
     if (nodeid_is_tree(nodeid))
@@ -177,7 +177,7 @@ int entry_fill(struct request *req, const char *name, const struct iatt *stat,
     if (!state)
         return -ENOMEM;
     inode->type = stat->mode & S_IFMT;
-    removed_note_attributes(req, inode, &state->last, stat);
+    removed_note_attributes(req, inode, &state->names.last, stat);
     if (S_ISREG(stat->mode))
         pages_note_size(state, stat->size, true);
     uint64_t nodeid = nodeid_get(req, inode, state);
@@ -185,7 +185,7 @@ int entry_fill(struct request *req, const char *name, const struct iatt *stat,
         return -ENOMEM;
     const bool is_named = !req->way && name && strcmp(name, ".") != 0 && strcmp(name, "..") != 0;
     if (is_named)
-        state->name_key = mount_point_key(req, name);
+        state->names.name_key = mount_point_key(req, name);
     if (is_named && S_ISDIR(inode->type))
         moved_note_parent(req->fuse, inode, request_inode(req));
 

@@ -37,6 +37,7 @@ static void chore_run(void *arg)
         pause_ns = chore->fn(fuse);
     while (pause_ns && chore_pause(fuse, pause_ns));
     HOLD(&fuse->mutex);
+    assert(fuse->chores > 0);
     fuse->chores--;
     fcond_wake_all(&fuse->changed);
 }

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "graph/cookie_depth.h"
+#include "graph/handover/codec.h"
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/ops/attr.h"
 #include "xlators/mount/fuse/ops/lock.h"
@@ -151,13 +152,13 @@ static int listing_fetch(struct listing *list, struct handle *handle, uint64_t o
                                                   (uint32_t)FUSE_REQUEST_BYTES_MAX);
     struct readdirp_args args = { .fd = handle->fd, .offset = offset, .size = size };
     struct readdirp_reply out = {};
-    int ret = cookie_check(fuse_child(list->req->fuse), offset, &handle->cookie_depth);
+    int ret = cookie_check(fuse_child(list->req->fuse), offset, &handle->dir.cookie_depth);
 
     if (ret == 0)
         ret = fop_readdirp(fuse_child(list->req->fuse), &list->req->call, &args, &out);
     if (ret >= 0)
         ret = listing_add_all(list, &out.entries);
-    handle->listed += out.entries.count;
+    handle->dir.listed += out.entries.count;
     *ret_whole = ret > 0 && out.eof;
     readdirp_reply_fini(&out);
     return ret;
@@ -170,17 +171,17 @@ static int listing_run(struct request *req, bool plus)
     uint32_t room = MIN(in->size, (uint32_t)FUSE_REQUEST_BYTES_MAX);
     bool whole = false;
 
-    if (in->offset != 0 && in->offset == handle->end_offset)
+    if (in->offset != 0 && in->offset == handle->dir.end_offset)
         return request_reply(req, NULL, 0); /* the brick has said that nothing follows */
     AUTO(buf) buf = buf_get(room ? room : 1);
     struct listing list = { .req = req, .plus = plus, .data = buf->data, .room = room };
     if (in->offset == 0)
-        handle->listed = 0;
-    list.is_long = handle->listed >= PLUS_ENTRIES_MAX;
+        handle->dir.listed = 0;
+    list.is_long = handle->dir.listed >= PLUS_ENTRIES_MAX;
     int ret = listing_fetch(&list, handle, in->offset, &whole);
     if (ret < 0)
         return ret;
-    handle->end_offset = whole && list.bytes ? list.end : 0;
+    handle->dir.end_offset = whole && list.bytes ? list.end : 0;
     ret = request_reply(req, list.data, list.bytes);
     if (ret < 0)
         listing_undo(&list);
@@ -195,4 +196,17 @@ int readdir_run(struct request *req)
 int readdirplus_run(struct request *req)
 {
     return listing_run(req, true);
+}
+
+void dir_handle_transfer(struct handover *state, struct fuse *fuse, struct handle *handle)
+{
+    const unsigned depth = cookie_depth(fuse_child(fuse));
+    struct dir_handle *own = &handle->dir;
+
+    HANDOVER(state, own->listed);
+    HANDOVER(state, own->end_offset);
+    HANDOVER(state, own->cookie_depth);
+    if (handover_number(state, depth) != depth && own->listed)
+        handover_fail(state, -EBUSY, "process %d is listing a directory, and bricks were removed",
+                      handle->fd->pid);
 }

@@ -19,3 +19,5 @@ struct listing {
 
 /* false: there is no room for it. */
 must_check bool listing_add(struct listing *list, const struct dirent_entry *entry) nowait;
+
+void dir_handle_transfer(struct handover *state, struct fuse *fuse, struct handle *handle) nowait;

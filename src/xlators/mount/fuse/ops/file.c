@@ -309,7 +309,7 @@ static int write_data(struct request *req, struct fd *fd, struct iatt *ret_stat)
     if (!through)
         return -ENOMEM;
     /* Written-back pages may have no close after them, and passthrough reads do not pass us. */
-    if ((in->write_flags & FUSE_WRITE_CACHE) || handle_of(in->fh)->inode_state->backing_id)
+    if ((in->write_flags & FUSE_WRITE_CACHE) || handle_of(in->fh)->inode_state->pages.backing_id)
         flags |= WRITE_THROUGH;
     do {
         ret = write_rest(req, through, flags, done, ret_stat);

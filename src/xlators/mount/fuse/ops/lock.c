@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "fop/lock_keys.h"
+#include "graph/handover/codec.h"
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
 #include "xlators/mount/fuse/crash/notes.h"
@@ -22,24 +23,26 @@
 #include "xlators/mount/fuse/state/inode_state.h"
 
 /* --- owners ----------------------------------------------------------------------------------- */
-int handle_owner_add(struct handle *handle, uint64_t owner, bool is_flock)
+static int handle_owner_add(struct handle *handle, uint64_t owner, bool is_flock)
 {
     HOLD(&handle->mutex);
-    for (struct handle_owner *at = handle->owners; at; at = at->next)
+    for (struct handle_owner *at = handle->locks.owners; at; at = at->next)
         if (at->owner == owner && at->is_flock == is_flock)
             return 0;
     struct handle_owner *added = malloc(sizeof(*added));
     if (!added)
         return -ENOMEM;
-    *added = (struct handle_owner){ .owner = owner, .is_flock = is_flock, .next = handle->owners };
-    handle->owners = added;
+    *added = (struct handle_owner){ .owner = owner,
+                                    .is_flock = is_flock,
+                                    .next = handle->locks.owners };
+    handle->locks.owners = added;
     return 0;
 }
 
 static bool owner_unlink(struct handle *handle, uint64_t owner)
 {
     HOLD(&handle->mutex);
-    for (struct handle_owner **at = &handle->owners; *at; at = &(*at)->next) {
+    for (struct handle_owner **at = &handle->locks.owners; *at; at = &(*at)->next) {
         struct handle_owner *found = *at;
         if (found->owner == owner) {
             *at = found->next;
@@ -79,24 +82,17 @@ static void owner_note_range(struct handle *handle, uint64_t owner, bool is_floc
 {
     {
         HOLD(&handle->mutex);
-        for (struct handle_owner *at = handle->owners; at; at = at->next)
+        for (struct handle_owner *at = handle->locks.owners; at; at = at->next)
             if (at->owner == owner && at->is_flock == is_flock)
                 owner_follow(at, lock);
     }
     ledger_note_handle(handle);
 }
 
-void handle_owner_note(struct handle *handle, uint64_t owner, bool is_flock, bool may_hold)
-{
-    const struct fuse_file_lock whole = { .end = INT64_MAX, .type = may_hold ? F_WRLCK : F_UNLCK };
-
-    owner_note_range(handle, owner, is_flock, &whole);
-}
-
 static bool handle_has_owner(struct handle *handle, uint64_t owner)
 {
     HOLD(&handle->mutex);
-    for (const struct handle_owner *at = handle->owners; at; at = at->next)
+    for (const struct handle_owner *at = handle->locks.owners; at; at = at->next)
         if (at->owner == owner)
             return true;
     return false;
@@ -165,7 +161,7 @@ static bool has_successor(struct fuse *fuse, const struct handle *former, uint64
     HOLD(&fuse->mutex);
     HOLD(&fuse->handles_mutex);
     TAILQ_FOREACH(handle, &fuse->handles, link)
-    if (handle != former && handle->fd->inode == former->fd->inode && !handle->is_unlocking &&
+    if (handle != former && handle->fd->inode == former->fd->inode && !handle->locks.is_unlocking &&
         handle_has_owner(handle, owner))
         return true;
     return false;
@@ -188,7 +184,7 @@ static bool is_unlocking_locked(const struct fuse *fuse, const struct inode *ino
 {
     const struct handle *handle;
 
-    LIST_FOREACH(handle, &fuse->unlocking, unlocking)
+    LIST_FOREACH(handle, &fuse->unlocking, locks.unlocking)
     if (handle->fd->inode == inode)
         return true;
     return false;
@@ -281,7 +277,7 @@ static int lock_set(struct request *req, uint32_t cmd)
     if (ret < 0)
         return ret;
     if (lock.type != F_UNLCK) {
-        handle->locker = (int32_t)in->lk.pid;
+        handle->crash.locker = (int32_t)in->lk.pid;
         owner_note_range(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, &in->lk);
         lock_file_declare(req->fuse, handle);
         pages_lock_end(req, handle);
@@ -315,12 +311,12 @@ void handle_release(struct fuse *fuse, struct handle *handle)
     former_holder_remove(fuse, handle);
     {
         HOLD(&handle->mutex); /* a request that is under way may add one */
-        has_owners = handle->owners;
+        has_owners = handle->locks.owners;
     }
     if (has_owners) {
         HOLD(&fuse->mutex);
-        LIST_INSERT_HEAD(&fuse->unlocking, handle, unlocking);
-        handle->is_unlocking = true;
+        LIST_INSERT_HEAD(&fuse->unlocking, handle, locks.unlocking);
+        handle->locks.is_unlocking = true;
     }
     atomic_fetch_sub(&handle->refs, 1);
 }
@@ -328,14 +324,36 @@ void handle_release(struct fuse *fuse, struct handle *handle)
 static void unlocking_end(struct fuse *fuse, struct handle *handle)
 {
     HOLD(&fuse->mutex);
-    LIST_REMOVE(handle, unlocking);
+    LIST_REMOVE(handle, locks.unlocking);
     fcond_wake_all(&fuse->changed);
 }
 
 void handle_unlock_all(struct fuse *fuse, struct handle *handle)
 {
-    for (const struct handle_owner *owner = handle->owners; owner; owner = owner->next)
+    for (const struct handle_owner *owner = handle->locks.owners; owner; owner = owner->next)
         unlock(fuse, handle, owner->owner, owner->is_flock);
-    if (handle->is_unlocking)
+    if (handle->locks.is_unlocking)
         unlocking_end(fuse, handle);
+}
+
+void locks_handle_transfer(struct handover *state, struct handle *handle)
+{
+    const struct locks_handle *own = &handle->locks;
+
+    for (const struct handle_owner *at = own->owners; at; at = at->next) {
+        handover_number(state, true);
+        handover_number(state, at->owner);
+        handover_number(state, at->is_flock);
+        handover_number(state, at->may_hold);
+    }
+    while (handover_number(state, false)) {
+        const uint64_t owner = handover_number(state, 0);
+        const bool is_flock = handover_number(state, 0);
+        if (handle_owner_add(handle, owner, is_flock) < 0)
+            handover_has(state, NULL);
+        const struct fuse_file_lock whole = { .end = INT64_MAX,
+                                              .type = handover_number(state, 0) ? F_WRLCK
+                                                                                : F_UNLCK };
+        owner_note_range(handle, owner, is_flock, &whole);
+    }
 }

@@ -24,5 +24,5 @@ void handle_release(struct fuse *fuse, struct handle *handle) nowait;
 void handle_unlock_all(struct fuse *fuse, struct handle *handle);
 /* Somebody on this mount has locked the file since we know it. */
 bool inode_was_locked(const struct fuse *fuse, struct inode *inode) nowait;
-must_check int handle_owner_add(struct handle *handle, uint64_t owner, bool is_flock) nowait;
-void handle_owner_note(struct handle *handle, uint64_t owner, bool is_flock, bool may_hold) nowait;
+
+void locks_handle_transfer(struct handover *state, struct handle *handle) nowait;

@@ -80,10 +80,10 @@ void handle_free(struct fuse *fuse, struct handle *handle)
         HOLD(&fuse->handles_mutex);
         TAILQ_REMOVE(&fuse->handles, handle, link);
     }
-    ledger_remove(handle->record);
+    ledger_remove(handle->crash.record);
     fence_lower(handle);
     former_holder_remove(fuse, handle);
-    for (struct handle_owner *owner = handle->owners, *next; owner; owner = next) {
+    for (struct handle_owner *owner = handle->locks.owners, *next; owner; owner = next) {
         next = owner->next;
         free(owner);
     }

@@ -27,8 +27,9 @@ static void fills_transfer(struct handover *state, struct fills *fills)
     HANDOVER(state, fills->ended_count);
     handover_require(state, fills->ended_count <= FILLED_RANGES_MAX);
     for (unsigned i = 0; i < fills->ended_count && !state->error; i++) {
-        HANDOVER(state, fills->ended[i].start);
-        HANDOVER(state, fills->ended[i].end);
+        struct byte_range *range = &fills->ended[i];
+        HANDOVER(state, range->start);
+        HANDOVER(state, range->end);
     }
 }
 
@@ -46,73 +47,81 @@ static void watch_transfer(struct handover *state, struct watch *watch)
     watch->has_pages = true;
 }
 
-void pages_transfer_inode(struct handover *state, struct inode_state *node)
+void pages_mount_transfer(struct handover *state, struct pages_mount *own)
 {
-    size_transfer(state, &node->size);
-    if (!handover_number(state, node->pages != NULL))
+    HANDOVER(state, own->is_passthrough_refused);
+}
+
+void pages_inode_transfer(struct handover *state, struct pages_inode *own)
+{
+    size_transfer(state, &own->size);
+    if (!handover_number(state, own->file != NULL))
         return;
-    struct pages *pages = pages_get(node);
+    struct pages *pages = pages_get(own);
     if (!handover_has(state, pages))
         return;
-    HANDOVER(state, node->backing_id);
-    HANDOVER(state, node->backing_keeps_set_id);
+    HANDOVER(state, own->backing_id);
+    HANDOVER(state, own->backing_keeps_set_id);
     HANDOVER(state, pages->cached_version);
     HANDOVER(state, pages->has_unstored_pages);
     HANDOVER(state, pages->brick_reboots);
     HANDOVER(state, pages->truncated_ns);
     HANDOVER(state, pages->truncator);
-    HANDOVER(state, pages->lost.stored_at);
-    HANDOVER(state, pages->lost.has_happened);
+    struct lost_pages *lost = &pages->lost;
+    HANDOVER(state, lost->stored_at);
+    HANDOVER(state, lost->has_happened);
     watch_transfer(state, &pages->watch);
     fills_transfer(state, &pages->fills);
 }
 
 /* The brick counts a pinned lease for as long as any process has its descriptor. */
-void pages_transfer_handle(struct handover *state, struct fuse *fuse, struct handle *handle)
+void pages_handle_transfer(struct handover *state, struct fuse *fuse, struct handle *handle)
 {
+    struct pages_handle *own = &handle->pages;
     struct inode_state *node = slot_get(&handle->fd->inode->slots, fuse->xl);
 
-    if (!handover_number(state, handle->pages != NULL) || !handover_require(state, node->pages))
+    if (!handover_number(state, own->file != NULL) || !handover_require(state, node->pages.file))
         return;
-    HANDOVER(state, handle->version);
-    HANDOVER(state, handle->is_watched);
-    HANDOVER(state, handle->is_direct);
-    HANDOVER(state, handle->was_direct);
-    HANDOVER(state, handle->has_failed);
-    HANDOVER(state, handle->has_lost_pages);
-    HANDOVER(state, handle->writes_unseen);
-    const int lease = handover_descriptor(state, handle->lease ? handle->lease->fd
-                                                               : handle->inherited_lease);
+    HANDOVER(state, own->version);
+    HANDOVER(state, own->is_watched);
+    HANDOVER(state, own->is_direct);
+    HANDOVER(state, own->was_direct);
+    HANDOVER(state, own->has_failed);
+    HANDOVER(state, own->has_lost_pages);
+    HANDOVER(state, own->writes_unseen);
+    const int lease = handover_descriptor(state,
+                                          own->lease ? own->lease->fd : own->inherited_lease);
     if (!state->is_loading)
         return;
-    fuse->lock_files.are_needed |= handle->writes_unseen;
-    handle->inherited_lease = lease;
+    fuse->pages.lock_files.are_needed |= own->writes_unseen;
+    own->inherited_lease = lease;
     handle->inode_state = node;
-    handle->pages = node->pages;
-    handle->pages->watch.readers += handle->is_watched;
-    node->opens++;
+    own->file = node->pages.file;
+    own->file->watch.readers += own->is_watched;
+    node->pages.opens++;
 }
 
 /* After a crash, the kernel may have any of the file's pages. */
 void pages_recover_handle(struct handover *state, struct handle *handle, struct inode_state *node,
                           const struct ledger_record *record)
 {
-    if (!handover_has(state, pages_get(node)))
+    if (!handover_has(state, pages_get(&node->pages)))
         return;
-    handle->pages = node->pages;
+    handle->pages.file = node->pages.file;
     handle->inode_state = node;
-    handle->is_direct = record->marks & MARK_DIRECT;
-    handle->pages->watch.has_pages = true;
-    node->size.ceiling = UINT64_MAX;
-    node->opens++;
-    node->backing_id = record->open.backing_id;
-    node->backing_keeps_set_id = record->marks & MARK_KEEPS_SET_ID;
-    handle->writes_unseen = node->backing_id && (handle->fd->flags & O_ACCMODE) != O_RDONLY;
+    handle->pages.is_direct = record->marks & MARK_DIRECT;
+    handle->pages.file->watch.has_pages = true;
+    node->pages.size.ceiling = UINT64_MAX;
+    node->pages.opens++;
+    node->pages.backing_id = record->open.backing_id;
+    node->pages.backing_keeps_set_id = record->marks & MARK_KEEPS_SET_ID;
+    handle->pages.writes_unseen = node->pages.backing_id &&
+                                  (handle->fd->flags & O_ACCMODE) != O_RDONLY;
 }
 
 void pages_reopen(struct fuse *fuse, struct handle *handle, uint64_t size)
 {
-    size_note_entry(handle->pages->size, size);
-    if (handle->is_direct || !handle->inode_state->backing_id)
+    size_note_entry(handle->pages.file->size, size);
+    if (handle->pages.is_direct || !handle->inode_state->pages.backing_id)
         watch_open(fuse, handle, &(struct opened_file){ .size = size, .is_contended = true });
 }

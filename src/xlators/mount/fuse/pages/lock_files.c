@@ -13,8 +13,9 @@ static uint64_t session_number(const struct fuse *fuse)
 /* A handle that writes in passthrough has a lease, which keeps its locks. */
 static bool is_undeclared(const struct fuse *fuse, struct handle *handle)
 {
-    return handle->inode_state && !(handle->writes_unseen && !handle->is_direct) &&
-           handle->inode_state->declared_in != session_number(fuse) && handle_may_hold_lock(handle);
+    return handle->inode_state && !(handle->pages.writes_unseen && !handle->pages.is_direct) &&
+           handle->inode_state->pages.declared_in != session_number(fuse) &&
+           handle_may_hold_lock(handle);
 }
 
 static bool declare_locked(struct fuse *fuse, struct fd *fd)
@@ -30,7 +31,7 @@ static bool declare_locked(struct fuse *fuse, struct fd *fd)
     if (!lease)
         return false;
     held_lease_abandon(lease); /* it ends with passthrough_lift_bar */
-    state->declared_in = session;
+    state->pages.declared_in = session;
     return true;
 }
 
@@ -45,7 +46,7 @@ static struct fd *next_undeclared(struct fuse *fuse)
 
 bool lock_files_declare_all(struct fuse *fuse)
 {
-    struct lock_files *files = &fuse->lock_files;
+    struct lock_files *files = &fuse->pages.lock_files;
     const uint64_t session = session_number(fuse);
 
     if (files->declared_in == session)
@@ -65,7 +66,7 @@ bool lock_files_declare_all(struct fuse *fuse)
 
 void lock_file_declare(struct fuse *fuse, struct handle *handle)
 {
-    struct lock_files *files = &fuse->lock_files;
+    struct lock_files *files = &fuse->pages.lock_files;
 
     if (!files->are_needed)
         return;

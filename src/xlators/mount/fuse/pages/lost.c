@@ -18,7 +18,7 @@ void lost_pages_write_begin(const struct fuse *fuse, const struct handle *handle
     uint32_t none = 0;
 
     if (is_shared_memory(fuse, handle))
-        atomic_compare_exchange_strong(&handle->pages->lost.stored_at, &none,
+        atomic_compare_exchange_strong(&handle->pages.file->lost.stored_at, &none,
                                        fuse->xl->graph->brick_reboots + 1);
 }
 
@@ -29,7 +29,7 @@ void lost_pages_write_failed(struct fuse *fuse, const struct handle *handle)
 
     if (!is_shared_memory(fuse, handle))
         return;
-    if (!handle->has_lost_pages) {
+    if (!handle->pages.has_lost_pages) {
         guards_count(GUARD_MAPPING_LOST);
         log_error(fuse->xl, -EIO,
                   "changes to a shared mapping of gfid %s are lost: the programs that have it open "
@@ -37,16 +37,16 @@ void lost_pages_write_failed(struct fuse *fuse, const struct handle *handle)
                   gfid_format(fd_gfid(handle->fd), gfid));
     }
     HOLD(&fuse->handles_mutex);
-    handle->pages->lost.has_happened = true;
+    handle->pages.file->lost.has_happened = true;
     TAILQ_FOREACH(other, &fuse->handles, link)
     if (other->fd->inode == handle->fd->inode)
-        other->has_lost_pages = true;
+        other->pages.has_lost_pages = true;
 }
 
 /* Most reboots lose nothing, because other bricks have the data. An fsync tells. */
 static void verify_after_reboot(struct fuse *fuse, const struct handle *handle)
 {
-    struct lost_pages *lost = &handle->pages->lost;
+    struct lost_pages *lost = &handle->pages.file->lost;
     struct fsync_reply out = { 0 };
     struct call call = { 0 };
 
@@ -62,11 +62,11 @@ static void verify_after_reboot(struct fuse *fuse, const struct handle *handle)
 
 int lost_pages_check(struct fuse *fuse, const struct handle *handle)
 {
-    const uint32_t stored_at = handle->pages ? handle->pages->lost.stored_at : 0;
+    const uint32_t stored_at = handle->pages.file ? handle->pages.file->lost.stored_at : 0;
 
     if (stored_at && stored_at != fuse->xl->graph->brick_reboots + 1)
         verify_after_reboot(fuse, handle);
-    return handle->has_lost_pages ? -EIO : 0;
+    return handle->pages.has_lost_pages ? -EIO : 0;
 }
 
 int pages_lock_begin(struct fuse *fuse, const struct handle *handle)
@@ -74,12 +74,12 @@ int pages_lock_begin(struct fuse *fuse, const struct handle *handle)
     const int ret = lost_pages_check(fuse, handle);
     const struct handle *other;
 
-    if (ret < 0 || !handle->pages || !handle->pages->lost.has_happened)
+    if (ret < 0 || !handle->pages.file || !handle->pages.file->lost.has_happened)
         return ret;
     HOLD(&fuse->handles_mutex);
     TAILQ_FOREACH(other, &fuse->handles, link)
-    if (other->fd->inode == handle->fd->inode && other->has_lost_pages)
+    if (other->fd->inode == handle->fd->inode && other->pages.has_lost_pages)
         return -EIO;
-    handle->pages->lost.has_happened = false;
+    handle->pages.file->lost.has_happened = false;
     return 0;
 }

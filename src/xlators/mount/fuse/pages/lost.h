@@ -12,7 +12,7 @@
 struct lost_pages {             /* in struct pages */
     _Atomic uint32_t stored_at; /* 1 + brick_reboots at the oldest unverified write-back; or 0 */
     _Atomic bool has_happened;
-    struct fmutex verifying;
+    transient struct fmutex verifying;
 };
 
 /* Around the write-back of mapped pages. */

@@ -21,23 +21,24 @@ void pages_free(struct pages *pages)
 {
     if (!pages)
         return;
+    assert(LIST_EMPTY(&pages->fills.running) && pages->shortened.notifiers == 0);
     fmutex_fini(&pages->lost.verifying);
     pthread_mutex_destroy(&pages->fills.mutex);
     shortened_fini(&pages->shortened);
     free(pages);
 }
 
-struct pages *pages_get(struct inode_state *state)
+struct pages *pages_get(struct pages_inode *own)
 {
-    struct pages *pages = state->pages, *fresh = pages ? NULL : calloc(1, sizeof(*fresh));
+    struct pages *pages = own->file, *fresh = pages ? NULL : calloc(1, sizeof(*fresh));
 
     if (!fresh)
         return pages;
-    fresh->size = &state->size;
+    fresh->size = &own->size;
     pthread_mutex_init(&fresh->fills.mutex, NULL);
     shortened_init(&fresh->shortened);
     fmutex_init(&fresh->lost.verifying);
-    if (atomic_compare_exchange_strong(&state->pages, &pages, fresh))
+    if (atomic_compare_exchange_strong(&own->file, &pages, fresh))
         return fresh;
     pages_free(fresh);
     return pages;
@@ -49,17 +50,18 @@ int pages_open_begin(struct request *req, struct handle *handle, const struct op
     struct fuse *fuse = req->fuse;
     struct inode_state *state = inode_state_get(fuse, handle->fd->inode);
 
-    handle->pages = state ? pages_get(state) : NULL;
-    if (!handle->pages)
+    handle->pages.file = state ? pages_get(&state->pages) : NULL;
+    if (!handle->pages.file)
         return -ENOMEM;
     handle->inode_state = state;
     if (!passthrough_open(fuse, handle, file, ret_out))
-        ret_out->open_flags = state->fences || /* see crash/fence.h */
-                                      mode_is_direct(fuse, handle->fd->flags, state->opens == 1)
+        ret_out->open_flags = state->crash.fences || /* see crash/fence.h */
+                                      mode_is_direct(fuse, handle->fd->flags,
+                                                     state->pages.opens == 1)
                                   ? FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES
                                   : version_open(fuse, handle, file->version);
-    handle->is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
-    if (handle->is_direct || !(ret_out->open_flags & WIRE_OPEN_PASSTHROUGH))
+    handle->pages.is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
+    if (handle->pages.is_direct || !(ret_out->open_flags & WIRE_OPEN_PASSTHROUGH))
         watch_open(fuse, handle, file);
     if (ret_out->open_flags & FOPEN_KEEP_CACHE)
         watch_note_pages(fuse, handle);
@@ -71,7 +73,7 @@ int pages_open_begin(struct request *req, struct handle *handle, const struct op
 
 void pages_open_end(struct fuse *fuse, struct handle *handle)
 {
-    if (!handle->pages)
+    if (!handle->pages.file)
         return;
     watch_release(handle);
     passthrough_release(fuse, handle);
@@ -99,15 +101,15 @@ void pages_read_begin(const struct request *req, struct pages_read *read)
         return;
     *read = (struct pages_read){
         .fill = { .range = { in->offset, in->offset + in->size }, .pid = req->in.pid },
-        .given_before = handle->pages->size->given,
+        .given_before = handle->pages.file->size->given,
     };
-    refilled_pages_read_begin(&handle->pages->fills, &read->fill);
+    refilled_pages_read_begin(&handle->pages.file->fills, &read->fill);
 }
 
 bool pages_read_is_outdated(const struct request *req, struct pages_read *read, uint64_t bytes)
 {
     const struct fuse_read_in *in = request_in(req);
-    struct pages *pages = handle_of(in->fh)->pages;
+    struct pages *pages = handle_of(in->fh)->pages.file;
 
     if (!is_short(in, bytes))
         return false;
@@ -125,14 +127,15 @@ int pages_read_end(const struct request *req, struct pages_read *read, int ret)
     const struct fuse_read_in *in = request_in(req);
     const struct handle *handle = handle_of(in->fh);
 
-    const bool is_protected = fills_pages(in) && shortened_note_read(handle->pages, req->in.pid);
+    const bool is_protected = fills_pages(in) &&
+                              shortened_note_read(handle->pages.file, req->in.pid);
     if (fills_pages(in))
-        refilled_pages_read_end(&handle->pages->fills, &read->fill);
+        refilled_pages_read_end(&handle->pages.file->fills, &read->fill);
     const int error = ret < 0 ? ret : lost_pages_check(req->fuse, handle);
     if (error < 0)
         return error;
     if (is_short(in, (uint64_t)ret))
-        (is_protected ? size_note_taken : size_note_end)(handle->pages->size,
+        (is_protected ? size_note_taken : size_note_end)(handle->pages.file->size,
                                                          in->offset + (uint64_t)ret);
     if (ret > 0 && fills_pages(in))
         watch_note_pages(req->fuse, handle);
@@ -152,7 +155,7 @@ bool pages_write_is_direct(const struct request *req)
 {
     const struct fuse_write_in *in = request_in(req);
 
-    return !is_write_back(in) && handle_of(in->fh)->is_direct;
+    return !is_write_back(in) && handle_of(in->fh)->pages.is_direct;
 }
 
 /* Write-backs keep their pages, and O_DIRECT promises nothing to concurrent cached readers. */
@@ -169,7 +172,7 @@ void pages_write_begin(const struct request *req, struct guarded_write *write)
     *write = (struct guarded_write){ .handle = handle,
                                      .range = { in->offset, in->offset + in->size },
                                      .pid = req->in.pid };
-    truncations_note_write(handle->pages);
+    truncations_note_write(handle->pages.file);
     if (is_write_back(in))
         lost_pages_write_begin(req->fuse, handle);
     if (may_leave_old_pages(in))
@@ -187,7 +190,7 @@ static void write_failed(struct request *req, struct handle *handle)
         return;
     }
     if (in->flags & O_DIRECT)
-        handle->has_failed = true;
+        handle->pages.has_failed = true;
     watch_send_size(req, handle);
 }
 
@@ -199,10 +202,10 @@ void pages_write_end(struct request *req, const struct guarded_write *write, int
 
     if (ret < 0 && is_write_back(in))
         lost_pages_write_failed(req->fuse, handle);
-    handle->pages->watch.was_written = true;
-    size_note_change(handle->pages->size, end, end);
-    if ((in->flags & O_DIRECT) && !handle->was_direct)
-        handle->was_direct = true;
+    handle->pages.file->watch.was_written = true;
+    size_note_change(handle->pages.file->size, end, end);
+    if ((in->flags & O_DIRECT) && !handle->pages.was_direct)
+        handle->pages.was_direct = true;
     if (ret < (int)in->size)
         write_failed(req, handle);
     if (ret > 0 && may_leave_old_pages(in))
@@ -210,15 +213,15 @@ void pages_write_end(struct request *req, const struct guarded_write *write, int
     if (ret > 0 && !pages_write_is_direct(req))
         watch_note_pages(req->fuse, handle);
     if (!is_write_back(in)) /* only now, when the new part has no old pages */
-        size_note_extender(handle->pages->size, end, req->in.pid);
+        size_note_extender(handle->pages.file->size, end, req->in.pid);
 }
 
 void pages_note_change(const struct request *req, const struct handle *handle, uint64_t file_bytes,
                        uint64_t kernel_bytes)
 {
-    handle->pages->watch.was_written = true;
-    size_note_change(handle->pages->size, file_bytes, kernel_bytes);
-    size_note_extender(handle->pages->size, kernel_bytes, req->in.pid);
+    handle->pages.file->watch.was_written = true;
+    size_note_change(handle->pages.file->size, file_bytes, kernel_bytes);
+    size_note_extender(handle->pages.file->size, kernel_bytes, req->in.pid);
 }
 
 void pages_note_flush(struct fuse *fuse, const struct handle *handle, int ret)
@@ -253,13 +256,13 @@ void pages_stat_end(const struct request *req, const struct handle *handle, stru
 
 void pages_note_size(struct inode_state *state, uint64_t bytes, bool is_entry)
 {
-    (is_entry ? size_note_entry : size_note_attributes)(&state->size, bytes);
+    (is_entry ? size_note_entry : size_note_attributes)(&state->pages.size, bytes);
 }
 
 /* The previous holder may have written. */
 void pages_lock_end(const struct request *req, const struct handle *handle)
 {
-    if (handle->pages)
-        shortened_remove_reader(handle->pages, req->in.pid);
+    if (handle->pages.file)
+        shortened_remove_reader(handle->pages.file, req->in.pid);
     kernel_forget_range(req->fuse, handle->fd->inode, 0, 0);
 }

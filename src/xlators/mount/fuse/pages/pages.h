@@ -100,8 +100,9 @@ bool pages_have_passthrough_writer(const struct fuse *fuse, struct inode *inode)
 void pages_init_reply(const struct fuse *fuse, struct wire_init_out *reply) nowait;
 void pages_free(struct pages *pages) nowait;
 
-void pages_transfer_inode(struct handover *state, struct inode_state *node) nowait;
-void pages_transfer_handle(struct handover *state, struct fuse *fuse, struct handle *handle) nowait;
+void pages_mount_transfer(struct handover *state, struct pages_mount *own) nowait;
+void pages_inode_transfer(struct handover *state, struct pages_inode *own) nowait;
+void pages_handle_transfer(struct handover *state, struct fuse *fuse, struct handle *handle) nowait;
 void pages_recover_handle(struct handover *state, struct handle *handle, struct inode_state *node,
                           const struct ledger_record *record) nowait;
 /* After a recovered handle has been opened again. */

@@ -117,7 +117,7 @@ static int32_t backing_open(struct fuse *fuse, const struct held_lease *lease, b
 
     if (id < 0 && errno != ENOMEM) { /* no privilege, or the brick is on a stacked file system */
         log_info(fuse->xl, -errno, "the kernel refuses passthrough: this process does the I/O");
-        fuse->is_passthrough_refused = true;
+        fuse->pages.is_passthrough_refused = true;
     }
     return MAX(id, 0);
 }
@@ -127,15 +127,15 @@ static void open_first(struct fuse *fuse, struct handle *handle, const struct op
     bool is_cached_reader = (handle->fd->flags & (O_ACCMODE | O_DIRECT)) == O_RDONLY;
 
     /* A file without a version may be mapped in passthrough, and cached pages would go stale. */
-    if (!(fuse->flags & WIRE_INIT_PASSTHROUGH) || fuse->is_passthrough_refused ||
+    if (!(fuse->flags & WIRE_INIT_PASSTHROUGH) || fuse->pages.is_passthrough_refused ||
         (is_cached_reader && file->version && file->size <= SMALL_FILE_BYTES))
         return;
     AUTO(held_lease) lease = pin_for_io(fuse, handle->fd, file->size);
     if (lease)
-        handle->inode_state->backing_id = backing_open(fuse, lease, file->is_for_root);
-    handle->inode_state->backing_keeps_set_id = file->is_for_root;
-    if (handle->inode_state->backing_id)
-        handle->lease = TAKE(lease);
+        handle->inode_state->pages.backing_id = backing_open(fuse, lease, file->is_for_root);
+    handle->inode_state->pages.backing_keeps_set_id = file->is_for_root;
+    if (handle->inode_state->pages.backing_id)
+        handle->pages.lease = TAKE(lease);
 }
 
 bool passthrough_open(struct fuse *fuse, struct handle *handle, const struct opened_file *file,
@@ -143,21 +143,21 @@ bool passthrough_open(struct fuse *fuse, struct handle *handle, const struct ope
 {
     struct inode_state *state = handle->inode_state;
 
-    FLOCK(&state->mutex);
-    if (state->opens++ == 0)
+    FLOCK(&state->pages.mutex);
+    if (state->pages.opens++ == 0)
         open_first(fuse, handle, file);
-    else if (state->backing_id && ((handle->fd->flags & O_ACCMODE) == O_RDONLY ||
-                                   state->backing_keeps_set_id == file->is_for_root))
-        handle->lease = pin_for_io(fuse, handle->fd, file->size);
-    if (!state->backing_id)
+    else if (state->pages.backing_id && ((handle->fd->flags & O_ACCMODE) == O_RDONLY ||
+                                         state->pages.backing_keeps_set_id == file->is_for_root))
+        handle->pages.lease = pin_for_io(fuse, handle->fd, file->size);
+    if (!state->pages.backing_id)
         return false;
-    handle->pages->cached_version = 0;
-    handle->writes_unseen = bypass_of_open(handle->fd->flags) & BYPASS_WRITE;
+    handle->pages.file->cached_version = 0;
+    handle->pages.writes_unseen = bypass_of_open(handle->fd->flags) & BYPASS_WRITE;
     reply->open_flags = WIRE_OPEN_PASSTHROUGH;
-    memcpy((char *)reply + OPEN_OUT_BACKING_ID_OFFSET, &state->backing_id, sizeof(int32_t));
-    if (!handle->lease) {
+    memcpy((char *)reply + OPEN_OUT_BACKING_ID_OFFSET, &state->pages.backing_id, sizeof(int32_t));
+    if (!handle->pages.lease) {
         reply->open_flags |= FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
-        handle->lease = pin(fuse, handle->fd, true);
+        handle->pages.lease = pin(fuse, handle->fd, true);
     }
     return true;
 }
@@ -170,7 +170,8 @@ static bool may_be_locked(struct fuse *fuse, const struct inode_state *state)
     HOLD(&fuse->handles_mutex);
     for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
         if (at->inode_state == state &&
-            (at->bars_locker || (at->is_lost && at->writes_unseen) || handle_may_hold_lock(at)))
+            (at->crash.bars_locker || (at->crash.is_lost && at->pages.writes_unseen) ||
+             handle_may_hold_lock(at)))
             return true;
     return false;
 }
@@ -180,20 +181,20 @@ void passthrough_lift_bar(struct fuse *fuse, struct inode *inode)
     struct inode_state *state = slot_get(&inode->slots, fuse->xl);
     struct xlator *leaf;
 
-    FLOCK(&fuse->lock_files.mutex);
+    FLOCK(&fuse->pages.lock_files.mutex);
     if (may_be_locked(fuse, state))
         return;
-    state->declared_in = 0;
+    state->pages.declared_in = 0;
     bypass_allowed(fuse_child(fuse), inode, &leaf);
     const struct lease_ops *ops = leaf->type->lease_ops;
     if (ops && ops->note_unlocked && ops->note_unlocked(leaf, &inode->gfid, fuse->token) < 0 &&
-        state->backing_id)
-        fuse->owes_lifts = true;
+        state->pages.backing_id)
+        fuse->pages.owes_lifts = true;
 }
 
 static bool is_lock_file(const struct fuse *fuse, const struct inode_state *state)
 {
-    return fuse->lock_files.are_needed && state->was_locked;
+    return fuse->pages.lock_files.are_needed && state->was_locked;
 }
 
 static void inode_review(struct inode *inode, void *arg)
@@ -201,7 +202,7 @@ static void inode_review(struct inode *inode, void *arg)
     struct fuse *fuse = arg;
     const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
 
-    if (state && ((state->opens && state->backing_id) || is_lock_file(fuse, state)))
+    if (state && ((state->pages.opens && state->pages.backing_id) || is_lock_file(fuse, state)))
         passthrough_lift_bar(fuse, inode);
 }
 
@@ -211,10 +212,11 @@ void pages_review_bars(struct fuse *fuse)
     struct graph *graph = fuse->xl->graph;
     const uint64_t sessions = graph->brick_sessions;
 
-    if (!(fuse->flags & WIRE_INIT_PASSTHROUGH) || fuse->recovery.is_pinning ||
-        (!atomic_exchange(&fuse->owes_lifts, false) && sessions == fuse->reviewed_sessions))
+    if (!(fuse->flags & WIRE_INIT_PASSTHROUGH) || fuse->crash.is_pinning ||
+        (!atomic_exchange(&fuse->pages.owes_lifts, false) &&
+         sessions == fuse->pages.reviewed_sessions))
         return;
-    fuse->reviewed_sessions = sessions;
+    fuse->pages.reviewed_sessions = sessions;
     graph_enter(graph);
     inode_table_each(graph->inodes, inode_review, fuse);
     graph_leave(graph);
@@ -222,34 +224,34 @@ void pages_review_bars(struct fuse *fuse)
 
 void pages_leave_open(const struct fuse *fuse, struct handle *handle)
 {
-    if (!handle->pages ||
-        !(handle->inode_state->backing_id || is_lock_file(fuse, handle->inode_state)))
+    if (!handle->pages.file ||
+        !(handle->inode_state->pages.backing_id || is_lock_file(fuse, handle->inode_state)))
         return;
     handle->fd->is_left_open = handle_may_hold_lock(handle);
-    held_lease_abandon(TAKE(handle->lease));
+    held_lease_abandon(TAKE(handle->pages.lease));
 }
 
 bool passthrough_pin_again(const struct fuse *fuse, struct handle *handle)
 {
-    handle->lease = pin(fuse, handle->fd, handle->is_direct);
-    return handle->lease || handle->is_direct;
+    handle->pages.lease = pin(fuse, handle->fd, handle->pages.is_direct);
+    return handle->pages.lease || handle->pages.is_direct;
 }
 
 void passthrough_release(struct fuse *fuse, struct handle *handle)
 {
     struct inode_state *state = handle->inode_state;
 
-    AUTO(held_lease) lease = TAKE(handle->lease);
-    AUTO_FD inherited = TAKE_FD(handle->inherited_lease);
-    if (!fuse->stopping && (state->backing_id || fuse->lock_files.are_needed) &&
-        (handle->is_lost || state->was_locked))
+    AUTO(held_lease) lease = TAKE(handle->pages.lease);
+    AUTO_FD inherited = TAKE_FD(handle->pages.inherited_lease);
+    if (!fuse->stopping && (state->pages.backing_id || fuse->pages.lock_files.are_needed) &&
+        (handle->crash.is_lost || state->was_locked))
         passthrough_lift_bar(fuse, handle->fd->inode);
-    FLOCK(&state->mutex);
-    assert(state->opens > 0);
-    if (--state->opens == 0 && state->backing_id) {
+    FLOCK(&state->pages.mutex);
+    assert(state->pages.opens > 0);
+    if (--state->pages.opens == 0 && state->pages.backing_id) {
         /* If that fails, the end of the connection closes it. */
-        (void)ioctl(fuse->devices[0].fd, BACKING_CLOSE, &state->backing_id);
-        state->backing_id = 0;
+        (void)ioctl(fuse->devices[0].fd, BACKING_CLOSE, &state->pages.backing_id);
+        state->pages.backing_id = 0;
     }
 }
 
@@ -272,6 +274,6 @@ bool pages_have_passthrough_writer(const struct fuse *fuse, struct inode *inode)
 
     if (!state)
         return false;
-    FLOCK(&state->mutex);
-    return state->backing_id && pages_have_writer(inode);
+    FLOCK(&state->pages.mutex);
+    return state->pages.backing_id && pages_have_writer(inode);
 }

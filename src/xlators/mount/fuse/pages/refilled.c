@@ -180,7 +180,7 @@ static struct byte_range last_page(const struct guarded_write *write)
     const uint64_t page = (uint64_t)getpagesize(), end = write->range.end;
     const uint64_t start = MAX((end - 1) / page * page, write->range.start);
 
-    return (struct byte_range){ write->handle->is_direct || end - start == page ? end : start,
+    return (struct byte_range){ write->handle->pages.is_direct || end - start == page ? end : start,
                                 end };
 }
 
@@ -191,7 +191,7 @@ static struct byte_range unlocked_pages(const struct guarded_write *write)
 
 void refilled_pages_write_begin(struct guarded_write *write)
 {
-    struct fills *fills = &write->handle->pages->fills;
+    struct fills *fills = &write->handle->pages.file->fills;
 
     HOLD(&fills->mutex);
     if (!write->pid || write->pid != fills->only_reader) { /* its own reads came before its write */
@@ -203,7 +203,7 @@ void refilled_pages_write_begin(struct guarded_write *write)
 
 void refilled_pages_write_end(struct fuse *fuse, const struct guarded_write *write)
 {
-    struct fills *fills = &write->handle->pages->fills;
+    struct fills *fills = &write->handle->pages.file->fills;
     struct inode *inode = write->handle->fd->inode;
     bool are_pages_read, is_last_page_read, is_exact;
 
@@ -214,7 +214,7 @@ void refilled_pages_write_end(struct fuse *fuse, const struct guarded_write *wri
         is_exact = fills->ended_count < FILLED_RANGES_MAX;
         fills->ended_count = 0;
     }
-    if (fuse->minor < UNLOCKING_MINOR && !write->handle->is_direct)
+    if (fuse->minor < UNLOCKING_MINOR && !write->handle->pages.is_direct)
         return;
     if (are_pages_read || write->were_pages_read)
         drop_pages(fuse, inode, unlocked_pages(write), false);

@@ -21,8 +21,8 @@ struct fill { /* a READ for the page cache */
 };
 
 struct fills { /* in struct pages */
-    pthread_mutex_t mutex;
-    LIST_HEAD(, fill) running;
+    transient pthread_mutex_t mutex;
+    transient LIST_HEAD(, fill) running;
     struct byte_range ended[FILLED_RANGES_MAX];
     unsigned ended_count;
     uint32_t only_reader; /* the thread behind all ended ones, or 0 */

@@ -10,26 +10,26 @@
 #include "xlators/mount/fuse/state/inode_state.h"
 
 struct pages {
-    struct kernel_size *size;        /* in the inode_state */
-    _Atomic uint64_t cached_version; /* see version.h, as the next two */
+    transient struct kernel_size *size; /* in the inode_state */
+    _Atomic uint64_t cached_version;    /* see version.h, as the next two */
     _Atomic bool has_unstored_pages;
     _Atomic uint32_t brick_reboots; /* the graph's, when the pages were last dropped for one */
-    _Atomic unsigned truncations;   /* that are running; see truncation.h */
-    _Atomic uint64_t truncated_ns;  /* when the latest one ended; 0: the kernel has completed it */
-    _Atomic uint32_t truncator;     /* its thread */
+    transient _Atomic unsigned truncations; /* that are running; see truncation.h */
+    _Atomic uint64_t truncated_ns; /* when the latest one ended; 0: the kernel has completed it */
+    _Atomic uint32_t truncator;    /* its thread */
     struct watch watch;
     struct lost_pages lost;
     struct fills fills;
-    struct shortened shortened;
+    transient struct shortened shortened;
 };
 
 /* Creates them if necessary. NULL: no memory. */
-struct pages *pages_get(struct inode_state *state) nowait;
+struct pages *pages_get(struct pages_inode *own) nowait;
 
 /* NULL: the file was never opened. */
 static inline struct pages *pages_of(const struct fuse *fuse, struct inode *inode)
 {
     const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
 
-    return state ? state->pages : NULL;
+    return state ? state->pages.file : NULL;
 }

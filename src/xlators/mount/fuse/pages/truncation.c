@@ -21,10 +21,10 @@ enum truncation_origin pages_truncation_origin(const struct request *req)
     const struct fuse_setattr_in *in = request_in(req);
     struct handle *handle = in->valid & FATTR_FH ? handle_of(in->fh) : NULL;
 
-    if (!handle || !handle->pages)
+    if (!handle || !handle->pages.file)
         return BY_PROGRAM;
-    if (!atomic_exchange(&handle->has_failed, false) &&
-        (handle->inode_state->backing_id || !size_may_be(handle->pages->size, in->size)))
+    if (!atomic_exchange(&handle->pages.has_failed, false) &&
+        (handle->inode_state->pages.backing_id || !size_may_be(handle->pages.file->size, in->size)))
         return BY_PROGRAM;
     switch (caller_syscall(req)) {
     case CALLER_TRUNCATES:
@@ -32,8 +32,8 @@ enum truncation_origin pages_truncation_origin(const struct request *req)
     case CALLER_WRITES:
         return BY_KERNEL;
     case CALLER_HIDDEN:
-        return (handle->fd->flags & O_DIRECT) || handle->was_direct ||
-                       size_looks_unchanged(handle->pages->size, in->size)
+        return (handle->fd->flags & O_DIRECT) || handle->pages.was_direct ||
+                       size_looks_unchanged(handle->pages.file->size, in->size)
                    ? BY_EITHER
                    : BY_PROGRAM;
     default:
@@ -43,17 +43,17 @@ enum truncation_origin pages_truncation_origin(const struct request *req)
 
 void pages_truncation_refused(struct request *req, const struct handle *handle, uint64_t bytes)
 {
-    size_note_attributes(handle->pages->size, bytes);
-    size_note_change(handle->pages->size, 0, watch_send_size(req, handle));
+    size_note_attributes(handle->pages.file->size, bytes);
+    size_note_change(handle->pages.file->size, 0, watch_send_size(req, handle));
 }
 
 struct pages *pages_truncate_begin(const struct request *req)
 {
     struct inode_state *state = slot_get(&request_inode(req)->slots, req->fuse->xl);
-    struct pages *pages = state ? state->pages : NULL;
+    struct pages *pages = state ? state->pages.file : NULL;
 
     if (state && req->in.opcode == FUSE_OPEN)
-        size_note_end(&state->size, 0);
+        size_note_end(&state->pages.size, 0);
     if (!pages)
         return NULL;
     const uint64_t limit_ns = env_now_ns() + WAIT_LIMIT_NS;
@@ -70,8 +70,8 @@ void pages_note_truncated(const struct request *req, uint64_t bytes)
 
     if (!state)
         return;
-    size_note_truncated(&state->size, bytes);
-    size_note_extender(&state->size, bytes, req->in.pid);
+    size_note_truncated(&state->pages.size, bytes);
+    size_note_extender(&state->pages.size, bytes, req->in.pid);
 }
 
 void pages_truncate_end(const struct request *req, struct pages *pages)

@@ -48,35 +48,35 @@ void version_drop_after_reboot(struct fuse *fuse, struct inode *inode)
 
 uint32_t version_open(const struct fuse *fuse, struct handle *handle, uint64_t version)
 {
-    const bool has_rebooted = take_reboot(fuse, handle->pages);
+    const bool has_rebooted = take_reboot(fuse, handle->pages.file);
 
     if (!fuse->options.keep_cache)
         return 0;
-    handle->version = version;
-    if (has_rebooted || handle->pages->has_unstored_pages) {
-        handle->pages->cached_version = 0;
+    handle->pages.version = version;
+    if (has_rebooted || handle->pages.file->has_unstored_pages) {
+        handle->pages.file->cached_version = 0;
         return 0;
     }
-    if (version && version == handle->pages->cached_version)
+    if (version && version == handle->pages.file->cached_version)
         return FOPEN_KEEP_CACHE;
-    handle->pages->cached_version = 0;
-    return fuse->is_sole_writer ? FOPEN_KEEP_CACHE : 0;
+    handle->pages.file->cached_version = 0;
+    return fuse->pages.is_sole_writer ? FOPEN_KEEP_CACHE : 0;
 }
 
 void version_note_read(struct handle *handle)
 {
     /* Only once: a long-lived reader must not bring back its old version after a later open. */
-    uint64_t version = atomic_exchange(&handle->version, 0);
+    uint64_t version = atomic_exchange(&handle->pages.version, 0);
 
     if (version)
-        handle->pages->cached_version = version;
+        handle->pages.file->cached_version = version;
 }
 
 void version_note_failed_write(struct fuse *fuse, const struct handle *handle)
 {
-    if (!handle->pages || handle->inode_state->backing_id)
+    if (!handle->pages.file || handle->inode_state->pages.backing_id)
         return;
-    handle->pages->has_unstored_pages = true;
+    handle->pages.file->has_unstored_pages = true;
     kernel_forget_attributes(fuse, handle->fd->inode);
     watch_note_false_pages(fuse, handle);
 }

@@ -54,25 +54,25 @@ static void forget_from(const struct check *check, uint64_t offset)
 
 void watch_open(const struct fuse *fuse, struct handle *handle, const struct opened_file *file)
 {
-    struct watch *watch = &handle->pages->watch;
+    struct watch *watch = &handle->pages.file->watch;
 
-    if (handle->inode_state->opens == 1)
-        size_note_open(handle->pages->size, file->size, !file->is_contended);
+    if (handle->inode_state->pages.opens == 1)
+        size_note_open(handle->pages.file->size, file->size, !file->is_contended);
     if (!mode_is_watched(fuse, handle->fd->flags))
         return;
     if (watch->readers++ == 0) {
         watch->version = file->version;
-        size_note_check(handle->pages->size, file->size);
+        size_note_check(handle->pages.file->size, file->size);
         watch->has_shrunk = false;
     }
     watch->due_ns = MIN(watch->due_ns ?: UINT64_MAX, env_now_ns() + POLL_NS);
-    handle->is_watched = true;
+    handle->pages.is_watched = true;
 }
 
 void watch_release(struct handle *handle)
 {
-    if (handle->is_watched && --handle->pages->watch.readers == 0)
-        handle->pages->watch.due_ns = 0;
+    if (handle->pages.is_watched && --handle->pages.file->watch.readers == 0)
+        handle->pages.file->watch.due_ns = 0;
 }
 
 /* -ENODATA if the file has been truncated meanwhile. */
@@ -131,9 +131,9 @@ static int size_raise(const struct check *check, struct call *call, uint64_t siz
 void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle *handle,
                       uint64_t size)
 {
-    const struct check check = check_of(fuse, handle->fd->inode, handle->pages);
+    const struct check check = check_of(fuse, handle->fd->inode, handle->pages.file);
 
-    if (handle->is_watched && !handle->is_direct)
+    if (handle->pages.is_watched && !handle->pages.is_direct)
         (void)size_raise(&check, call, size); /* the next attributes have it too */
 }
 
@@ -141,9 +141,9 @@ void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle 
  * program would then be told that it has a lock which somebody else holds. */
 void pages_raise_at_lock(struct fuse *fuse, const struct call *caller, const struct handle *handle)
 {
-    if (!handle->is_watched || handle->is_direct)
+    if (!handle->pages.is_watched || handle->pages.is_direct)
         return;
-    const struct check check = check_of(fuse, handle->fd->inode, handle->pages);
+    const struct check check = check_of(fuse, handle->fd->inode, handle->pages.file);
     struct call call = { .owner = caller->owner, .deadline_ns = env_now_ns() + GRANT_LIMIT_NS };
     struct iatt stat;
     if (child_stat(fuse, &call, NULL, handle->fd, &stat) < 0 ||
@@ -153,9 +153,9 @@ void pages_raise_at_lock(struct fuse *fuse, const struct call *caller, const str
 
 void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_t size)
 {
-    if (!handle->is_watched || !atomic_exchange(&handle->pages->watch.owes_size, false))
+    if (!handle->pages.is_watched || !atomic_exchange(&handle->pages.file->watch.owes_size, false))
         return;
-    const struct check check = check_of(fuse, handle->fd->inode, handle->pages);
+    const struct check check = check_of(fuse, handle->fd->inode, handle->pages.file);
     struct call call = { 0 };
 
     if (size_raise(&check, &call, size) < 0)
@@ -170,7 +170,8 @@ uint64_t watch_send_size(struct request *req, const struct handle *handle)
         return 0;
     const struct notice notice = notice_begin(req->fuse, handle->fd->inode, 0, NOTICE_WAIT_NS);
     notice_forget_range(&notice, stat.size - 1, 0, NULL);
-    size_note_entry(handle->pages->size, stat.size); /* the caller's write excludes truncations */
+    size_note_entry(handle->pages.file->size,
+                    stat.size); /* the caller's write excludes truncations */
     notice_raise_size(&notice, stat.size);
     notice_end(&notice);
     return stat.size;
@@ -222,7 +223,7 @@ static bool is_overtaken(const struct request *req, const struct check *check, b
     if (check->watch->notices != notices_before)
         return true;
     if (check->watch->wanted == 0)
-        return is_cached && state_of(check->fuse, check->inode)->is_lease_withheld &&
+        return is_cached && state_of(check->fuse, check->inode)->pages.is_lease_withheld &&
                stat->size > MAX(check->size->certain, check->size->extended);
     return stat->size >= check->size->given || (is_cached && is_reading(req));
 }
@@ -253,7 +254,7 @@ void watch_catch_up(const struct request *req, const struct handle *handle, stru
     if (!pages)
         return;
     const struct check check = check_of(req->fuse, inode, pages);
-    const bool is_cached = handle && handle->is_watched && !handle->is_direct;
+    const bool is_cached = handle && handle->pages.is_watched && !handle->pages.is_direct;
     const enum size_step step = handle ? SIZE_KEEP
                                        : size_step_for_stat(pages->size, stat->size, req->in.pid);
     if (step != SIZE_KEEP)
@@ -298,7 +299,7 @@ static void repeat_short_read(const struct check *check, uint64_t size)
 static bool needs_polling(const struct fuse *fuse, struct inode *inode, const struct watch *watch)
 {
     return watch->readers > 0 && watch->has_pages && !fuse->stopping &&
-           state_of(fuse, inode)->is_lease_withheld;
+           state_of(fuse, inode)->pages.is_lease_withheld;
 }
 
 /* The pages go before the size grows, or the old last page would supply zeros. A smaller size needs
@@ -313,7 +314,7 @@ static void check_once(const struct check *check)
 
     if (atomic_exchange(&check->watch->has_false_pages, false))
         check->watch->version = 0;
-    state_of(fuse, check->inode)->is_lease_withheld = false; /* until the reply says so */
+    state_of(fuse, check->inode)->pages.is_lease_withheld = false; /* until the reply says so */
     graph_enter(fuse->xl->graph);
     int ret = stat_watched(check, &call, &out);
     graph_leave(fuse->xl->graph);
@@ -335,7 +336,7 @@ static void check_once(const struct check *check)
     check->watch->notices++;
     size_plan_begin(check->size, size);
     const bool is_idle = !atomic_exchange(&check->watch->has_pages, false) &&
-                         state_of(fuse, check->inode)->is_lease_withheld &&
+                         state_of(fuse, check->inode)->pages.is_lease_withheld &&
                          check->watch->stats == stats;
     forget_from(check, 0);
     call = (struct call){ .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
@@ -405,14 +406,14 @@ void pages_note_withheld(struct fuse *fuse, struct inode *inode)
 
     if (!state)
         return;
-    state->is_lease_withheld = true;
-    poll_if_needed(fuse, inode, state->pages);
+    state->pages.is_lease_withheld = true;
+    poll_if_needed(fuse, inode, state->pages.file);
 }
 
 void watch_note_pages(struct fuse *fuse, const struct handle *handle)
 {
-    handle->pages->watch.has_pages = true;
-    poll_if_needed(fuse, handle->fd->inode, handle->pages);
+    handle->pages.file->watch.has_pages = true;
+    poll_if_needed(fuse, handle->fd->inode, handle->pages.file);
 }
 
 void pages_recall(struct fuse *fuse, struct inode *inode)
@@ -427,13 +428,13 @@ void pages_recall(struct fuse *fuse, struct inode *inode)
 
 void watch_note_false_pages(struct fuse *fuse, const struct handle *handle)
 {
-    handle->pages->watch.has_false_pages = true;
+    handle->pages.file->watch.has_false_pages = true;
     pages_recall(fuse, handle->fd->inode);
 }
 
 void watch_note_empty_read(struct fuse *fuse, const struct handle *handle)
 {
-    if (handle->is_watched && !handle->is_direct)
+    if (handle->pages.is_watched && !handle->pages.is_direct)
         watch_note_false_pages(fuse, handle);
 }
 
@@ -441,12 +442,13 @@ void watch_note_empty_read(struct fuse *fuse, const struct handle *handle)
  * While the lease is withheld, the changes of others do that anyway. */
 static bool is_due(const struct handle *handle, uint64_t now_ns)
 {
-    struct watch *watch = handle->is_watched ? &handle->pages->watch : NULL;
+    struct watch *watch = handle->pages.is_watched ? &handle->pages.file->watch : NULL;
 
     if (!watch || now_ns < watch->due_ns || watch->wanted > 0)
         return false;
     watch->due_ns = now_ns + POLL_NS;
-    return !atomic_exchange(&watch->was_written, false) || handle->inode_state->is_lease_withheld;
+    return !atomic_exchange(&watch->was_written, false) ||
+           handle->inode_state->pages.is_lease_withheld;
 }
 
 /* Handles that have had their turn go to the end of the list. */

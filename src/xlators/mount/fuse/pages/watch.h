@@ -9,20 +9,21 @@
 
 #include "xlators/mount/fuse/pages/pages.h"
 
-struct watch {                    /* in struct pages */
-    _Atomic uint64_t version;     /* of the pages (version.h); 0: unknown */
-    _Atomic uint64_t due_ns;      /* of the next periodic check */
-    _Atomic uint64_t dropped_for; /* the attributes for which a GETATTR has last dropped them */
-    _Atomic uint64_t wary_ns;     /* until then, the file may well shrink again */
-    _Atomic unsigned stats;       /* counts GETATTRs */
-    _Atomic unsigned readers;     /* handles that may use the pages */
-    _Atomic unsigned wanted;      /* checks; while nonzero, a fiber is making them */
-    _Atomic unsigned notices;     /* counts the invalidations that recalls and checks send */
-    _Atomic bool has_pages;       /* perhaps: some were filled since a check has dropped them */
-    _Atomic bool was_written;     /* by this mount, since the latest periodic check */
-    _Atomic bool owes_size;       /* a lock was granted, and the size could not be raised */
-    _Atomic bool has_false_pages; /* whatever the file's version is */
-    _Atomic bool has_shrunk;      /* by another client's change, while it had readers */
+struct watch {                         /* in struct pages */
+    _Atomic uint64_t version;          /* of the pages (version.h); 0: unknown */
+    transient _Atomic uint64_t due_ns; /* of the next periodic check */
+    transient _Atomic uint64_t
+        dropped_for; /* the attributes for which a GETATTR has last dropped them */
+    transient _Atomic uint64_t wary_ns; /* until then, the file may well shrink again */
+    transient _Atomic unsigned stats;   /* counts GETATTRs */
+    transient _Atomic unsigned readers; /* handles that may use the pages */
+    transient _Atomic unsigned wanted;  /* checks; while nonzero, a fiber is making them */
+    transient _Atomic unsigned notices; /* counts the invalidations that recalls and checks send */
+    _Atomic bool has_pages; /* perhaps: some were filled since a check has dropped them */
+    transient _Atomic bool was_written; /* by this mount, since the latest periodic check */
+    _Atomic bool owes_size;             /* a lock was granted, and the size could not be raised */
+    _Atomic bool has_false_pages;       /* whatever the file's version is */
+    _Atomic bool has_shrunk;            /* by another client's change, while it had readers */
 };
 
 /* For a handle that is not served by passthrough. */

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "graph/fanout.h"
+#include "graph/handover/codec.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
@@ -310,4 +311,17 @@ int vouch_for(struct request *req)
     else if (ret == -ESTALE)
         note_recheck(req);
     return ret;
+}
+
+void permissions_transfer(struct handover *state, struct inode *inode)
+{
+    struct kernel_view *view = &inode->kernel_view;
+
+    HANDOVER(state, view->owner);
+    HANDOVER(state, view->mode);
+    HANDOVER(state, view->acl);
+    HANDOVER(state, view->witness);
+    HANDOVER(state, view->doubt);
+    if (state->is_loading) /* the old process may have sent one since */
+        view_note_invalidation(inode, env_now_ns());
 }

@@ -32,3 +32,5 @@ void vouch_restore(struct inode *inode, uint64_t owner, uint32_t mode, bool is_i
 void vouch_note_acl(struct inode *inode, const struct dict *xattrs) nowait;
 /* The kernel drops its copy of an ACL that it changes. */
 void vouch_forget_acl(struct inode *inode) nowait;
+
+void permissions_transfer(struct handover *state, struct inode *inode) nowait;

@@ -16,8 +16,8 @@ void fuse_recovery_enable(struct fuse *fuse, fuse_recovery_command_fn *fn)
 {
     struct ledger *ledger = fuse->options.client_pid ? NULL : ledger_open();
 
-    fuse->recovery.command = fn;
-    fuse->recovery.ledger = ledger;
+    fuse->crash.command = fn;
+    fuse->crash.ledger = ledger;
     recoveries.has_deferred = ledger ? &ledger->has_deferred : NULL;
 }
 
@@ -33,8 +33,8 @@ static const char *obstacle(const struct fuse *fuse)
 
 static void guard_launch(struct fuse *fuse)
 {
-    AUTO_FREE char *command = fuse->recovery.ledger && owner_descriptor() >= 0
-                                  ? fuse->recovery.command(fuse->mountpoint)
+    AUTO_FREE char *command = fuse->crash.ledger && owner_descriptor() >= 0
+                                  ? fuse->crash.command(fuse->mountpoint)
                                   : NULL;
     int fds[GUARD_FD_DEVICES - GUARD_FD_OWNER + FUSE_DEVICES_MAX] = { owner_descriptor(),
                                                                       ledger_descriptor() };
@@ -49,9 +49,9 @@ static void guard_launch(struct fuse *fuse)
                  "cannot guard the connection: if this process is killed, users of "
                  "the mount may hang until `umount -f`");
     if (ret < 0 || !command)
-        fuse->recovery.ledger = NULL;
+        fuse->crash.ledger = NULL;
     else
-        fuse->recovery.ledger->guard_pid = ret;
+        fuse->crash.ledger->guard_pid = ret;
 }
 
 static int connection_save(struct fuse *fuse, struct ledger *ledger)
@@ -69,7 +69,7 @@ static int connection_save(struct fuse *fuse, struct ledger *ledger)
 /* Returns whether a recovery could use it. */
 static bool ledger_complete(struct fuse *fuse)
 {
-    struct ledger *ledger = fuse->recovery.ledger;
+    struct ledger *ledger = fuse->crash.ledger;
 
     if (ledger && obstacle(fuse))
         log_info(fuse->xl, 0, "a crash will end this mount: %s", obstacle(fuse));
@@ -81,27 +81,27 @@ static bool ledger_complete(struct fuse *fuse)
     ledger->version = LEDGER_VERSION;
     ledger->pid = env_pid();
     ledger->device_count = fuse->device_count;
-    ledger->short_lives = fuse->recovery.short_lives;
+    ledger->short_lives = fuse->crash.short_lives;
     ledger->began_ns = env_now_ns();
     return true;
 }
 
 void recovery_guard_mount(struct fuse *fuse)
 {
-    if (fuse->recovery.command)
+    if (fuse->crash.command)
         (void)!owner_open(-1, env_pid()); /* without it there is no recovery */
     guard_launch(fuse);
 }
 
 void recovery_arm_mount(struct fuse *fuse)
 {
-    if (fuse->recovery.command && ledger_complete(fuse))
+    if (fuse->crash.command && ledger_complete(fuse))
         (void)!owner_claim(env_pid(), true); /* there is no other process yet */
 }
 
 int fuse_handover_guard(struct fuse *fuse)
 {
-    const int ret = owner_open(TAKE_FD(fuse->recovery.owner_fd), fuse->recovery.former_pid);
+    const int ret = owner_open(TAKE_FD(fuse->crash.owner_fd), fuse->crash.former_pid);
 
     if (ret == 0)
         guard_launch(fuse);
@@ -110,7 +110,7 @@ int fuse_handover_guard(struct fuse *fuse)
 
 int fuse_handover_accept(struct fuse *fuse, const struct fuse_mount_config *config)
 {
-    if (!owner_claim(fuse->recovery.former_pid, ledger_complete(fuse)))
+    if (!owner_claim(fuse->crash.former_pid, ledger_complete(fuse)))
         return -EALREADY;
     fuse->ended = config->ended;
     fuse->ended_arg = config->arg;

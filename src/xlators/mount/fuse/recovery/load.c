@@ -48,9 +48,9 @@ static void inode_load(const struct load *load, const struct ledger_record *reco
         ledger_note_lookups(node, (int64_t)record->inode.lookups);
     }
     inode->type = is_root ? S_IFDIR : record->inode.mode & S_IFMT;
-    node->last = (struct last_attributes){ .mode = record->inode.mode,
-                                           .uid = owner >> 32,
-                                           .gid = (uint32_t)owner };
+    node->names.last = (struct last_attributes){ .mode = record->inode.mode,
+                                                 .uid = owner >> 32,
+                                                 .gid = (uint32_t)owner };
     vouch_restore(inode, owner, record->inode.mode, record->marks & MARK_IN_DOUBT);
     ledger_note_permissions(node, inode);
     if ((record->marks & MARK_OWES_LOSS) ||
@@ -75,22 +75,22 @@ static void handle_load(const struct load *load, const struct ledger_record *rec
         return;
     id_inherit(load->state, handle->id = record->open.id, handle);
     fd->is_dir = record->kind == RECORD_DIRECTORY;
-    handle->must_rewind = fd->is_dir;
+    handle->crash.must_rewind = fd->is_dir;
     handle->opener = (struct thread_ids){ record->open.uid, record->open.gid };
-    handle->is_lost = record->open.unsynced || (marks & (MARK_LOST | MARK_FLOCK));
+    handle->crash.is_lost = record->open.unsynced || (marks & (MARK_LOST | MARK_FLOCK));
     if (marks & MARK_OWES_LOSS)
         fd_owe_loss(fd);
     node->was_locked |= (marks & (MARK_FLOCK | MARK_RANGE_LOCK | MARK_LOST_LOCK)) != 0;
-    node->has_lost_locks |= (marks & (MARK_RANGE_LOCK | MARK_LOST_LOCK)) != 0;
-    handle->unsynced = record->open.unsynced;
-    if (handle->unsynced)
+    node->crash.has_lost_locks |= (marks & (MARK_RANGE_LOCK | MARK_LOST_LOCK)) != 0;
+    handle->crash.unsynced = record->open.unsynced;
+    if (handle->crash.unsynced)
         inode_note_loss(inode, -EIO);
     if (!fd->is_dir)
         pages_recover_handle(load->state, handle, node, record);
-    load->fuse->lock_files.are_needed |= handle->writes_unseen;
-    node->has_lost_locks |= (marks & MARK_FLOCK) && fence_is_needed(handle);
+    load->fuse->pages.lock_files.are_needed |= handle->pages.writes_unseen;
+    node->crash.has_lost_locks |= (marks & MARK_FLOCK) && fence_is_needed(handle);
     if (marks & (MARK_FLOCK | MARK_RANGE_LOCK | MARK_BARS_LOCKER)) {
-        handle->locker = record->open.pid;
+        handle->crash.locker = record->open.pid;
         former_holder_add(load->fuse, handle);
     }
     ledger_note_open(handle, record->open.opened_by);
@@ -101,7 +101,7 @@ static void handle_load(const struct load *load, const struct ledger_record *rec
 static void former_holders_fence(struct fuse *fuse)
 {
     for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
-        if (at->writes_unseen && !at->is_lost && is_former_holder(fuse, at->fd->pid))
+        if (at->pages.writes_unseen && !at->crash.is_lost && is_former_holder(fuse, at->fd->pid))
             handle_lose(at);
 }
 
@@ -112,7 +112,7 @@ static void losses_spread(struct fuse *fuse)
         const struct inode_state *node = slot_get(&at->fd->inode->slots, fuse->xl);
         ledger_note_losses(fuse, at->fd->inode);
         ledger_note_handle(at);
-        if (at->is_lost || node->has_lost_locks)
+        if (at->crash.is_lost || node->crash.has_lost_locks)
             handle_lose(at);
     }
 }
@@ -158,7 +158,7 @@ int fuse_recovery_load(struct fuse *fuse, struct handover *state, const struct l
         return state->error;
     losses_spread(fuse);
     former_holders_fence(fuse);
-    fuse->recovery.short_lives = ledger->short_lives;
+    fuse->crash.short_lives = ledger->short_lives;
     losses_add(inode_table_losses(graph->inodes), -EIO); /* nobody can tell what was synced */
     recoveries.count = MAX(recoveries.count + 1, 1U);
     recoveries.latest_ns = env_now_ns();

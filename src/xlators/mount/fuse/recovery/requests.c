@@ -54,7 +54,7 @@ static const struct operation *lost_operation(const struct request *req, struct 
     if (is_write_back(req))
         lost_pages_write_failed(req->fuse, handle);
     else if ((opcode == FUSE_WRITE || opcode == FUSE_FSYNC) &&
-             atomic_exchange(&handle->unsynced, 0))
+             atomic_exchange(&handle->crash.unsynced, 0))
         ledger_dismiss_loss(req->fuse, handle);
     return opcode == FUSE_WRITE ? &failed_write : &failed;
 }
@@ -63,7 +63,7 @@ static bool has_former_holder(const struct handle *handle)
 {
     const struct inode_state *state = handle->inode_state;
 
-    return state && state->fences > 0 && state->has_lost_locks;
+    return state && state->crash.fences > 0 && state->crash.has_lost_locks;
 }
 
 /* A former lock holder's mapping can change any page that the kernel has, so it must get none. */
@@ -82,7 +82,7 @@ static bool locks_beside_mapping(const struct request *req, const struct handle 
     const struct fuse_lk_in *in = request_in(req);
 
     return request_is(req, OP_LOCKS) && in->lk.type != F_UNLCK && has_former_holder(handle) &&
-           handle->inode_state->backing_id;
+           handle->inode_state->pages.backing_id;
 }
 
 static const struct operation *handle_operation(const struct request *req, struct handle *handle,
@@ -95,15 +95,15 @@ static const struct operation *handle_operation(const struct request *req, struc
     former_holder_note_request(req, handle);
     if (is_refused)
         handle_lose(handle);
-    if (handle->is_lost || uses_fenced_pages(req, handle))
+    if (handle->crash.is_lost || uses_fenced_pages(req, handle))
         return lost_operation(req, handle);
     if (locks_beside_mapping(req, handle))
         return &failed;
     if (!request_is(req, OP_LISTS))
         return NULL;
     if (in->offset == 0)
-        handle->must_rewind = false;
-    return handle->must_rewind ? &failed : NULL;
+        handle->crash.must_rewind = false;
+    return handle->crash.must_rewind ? &failed : NULL;
 }
 
 static const struct operation *operation_choose(const struct request *req, bool is_refused)
@@ -145,7 +145,7 @@ const struct operation *recovery_operation(const struct request *req)
 
 void recovery_refuse_former_holder(struct request *req)
 {
-    if (req->fuse->recovery.former_holder_count && needs_examination(req) &&
+    if (req->fuse->crash.former_holder_count && needs_examination(req) &&
         req->operation != &failed && req->operation != &failed_write &&
         (request_is_change(req) || opens_for_writing(req)) &&
         is_former_holder(req->fuse, (pid_t)req->in.pid))
@@ -156,7 +156,8 @@ static struct handle *handle_opened_by(struct fuse *fuse, uint64_t unique)
 {
     HOLD(&fuse->handles_mutex);
     for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
-        if (at->id < id_generation && at->record && at->record->open.opened_by == unique)
+        if (at->id < id_generation && at->crash.record &&
+            at->crash.record->open.opened_by == unique)
             return at;
     return NULL;
 }

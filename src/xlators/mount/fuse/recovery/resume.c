@@ -74,7 +74,7 @@ static int handle_reopen(const struct reopening *job, uint64_t *ret_size)
 
 static bool is_in_passthrough(const struct handle *handle)
 {
-    return handle->inode_state && handle->inode_state->backing_id;
+    return handle->inode_state && handle->inode_state->pages.backing_id;
 }
 
 /* The kernel goes on with passthrough whatever we decide, so the brick must learn of it. */
@@ -84,10 +84,10 @@ static void reopen_run(void *arg)
     struct handle *handle = job->handle;
     uint64_t size = 0;
 
-    if ((handle->is_lost && !is_in_passthrough(handle)) || handle_reopen(job, &size) < 0) {
+    if ((handle->crash.is_lost && !is_in_passthrough(handle)) || handle_reopen(job, &size) < 0) {
         handle->fd->is_void = true;
         handle_lose(handle);
-    } else if (handle->pages) {
+    } else if (handle->pages.file) {
         pages_reopen(job->fuse, handle, size);
     }
 }
@@ -99,7 +99,7 @@ static void losses_log(struct fuse *fuse)
 
     for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link)) {
         open++;
-        if (at->is_lost && ++lost <= NAMED_MAX)
+        if (at->crash.is_lost && ++lost <= NAMED_MAX)
             log_warn(fuse->xl, 0,
                      "gfid %s may have lost a write or a lock, or is gone: process %d must open it "
                      "again",
@@ -146,7 +146,7 @@ static void pages_drop(struct inode *inode, void *arg)
     struct fuse *fuse = arg;
     const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
 
-    if (state && state->opens)
+    if (state && state->pages.opens)
         kernel_forget_range(fuse, inode, 0, 0);
 }
 
@@ -159,7 +159,7 @@ bool fuse_recovery_is_urgent(struct fuse *fuse)
 {
     HOLD(&fuse->handles_mutex);
     for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
-        if (at->is_lost && at->writes_unseen && at->inode_state->was_locked)
+        if (at->crash.is_lost && at->pages.writes_unseen && at->inode_state->was_locked)
             return true;
     return false;
 }
@@ -205,8 +205,8 @@ static void caches_settle(struct fuse *fuse, struct handle **pinned)
         pin_again(fuse, *pinned, deadline_ns);
         handle_let_go(fuse, *pinned);
     }
-    fuse->recovery.is_pinning = false;
-    fuse->owes_lifts = true; /* the dead process's leases keep its session */
+    fuse->crash.is_pinning = false;
+    fuse->pages.owes_lifts = true; /* the dead process's leases keep its session */
     pages_review_bars(fuse);
 }
 
@@ -216,7 +216,7 @@ int fuse_recovery_serve(struct fuse *fuse)
 
     if (!pinned)
         return -ENOMEM;
-    fuse->recovery.is_pinning = true;
+    fuse->crash.is_pinning = true;
     changes_note(fuse, NULL);
     inode_table_each(fuse->xl->graph->inodes, attributes_drop, fuse);
     const int ret = kernel_resend(fuse) ?: fuse_handover_serve(fuse);

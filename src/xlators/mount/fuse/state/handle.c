@@ -75,7 +75,7 @@ struct handle *handle_new(struct fuse *fuse, struct fd *fd)
         return NULL;
     handle->fd = fd;
     handle->id = id_new(handle);
-    handle->inherited_lease = -1;
+    handle->pages.inherited_lease = -1;
     handle->refs = 1;
     pthread_mutex_init(&handle->mutex, NULL);
     HOLD(&fuse->handles_mutex);
@@ -86,7 +86,7 @@ struct handle *handle_new(struct fuse *fuse, struct fd *fd)
 bool handle_may_hold_lock(struct handle *handle)
 {
     HOLD(&handle->mutex);
-    for (const struct handle_owner *at = handle->owners; at; at = at->next)
+    for (const struct handle_owner *at = handle->locks.owners; at; at = at->next)
         if (at->may_hold)
             return true;
     return false;
@@ -98,7 +98,7 @@ struct fd *handle_fd_of(struct fuse *fuse, const struct inode *inode)
 
     HOLD(&fuse->handles_mutex);
     TAILQ_FOREACH(handle, &fuse->handles, link)
-    if (handle->fd->inode == inode && !handle->is_lost)
+    if (handle->fd->inode == inode && !handle->crash.is_lost)
         return fd_ref(handle->fd);
     return NULL;
 }
@@ -127,6 +127,7 @@ void fuse_fiber_enter(struct fuse *fuse)
 void fuse_fiber_leave(struct fuse *fuse)
 {
     HOLD(&fuse->mutex);
+    assert(fuse->running > 0);
     fuse->running--;
     fcond_wake_all(&fuse->changed);
 }

@@ -11,6 +11,10 @@
 
 #include "core/auto.h"
 
+/* Marks a field that a successor rebuilds, or does not need. Any other field of the mount, an inode
+ * or a handle must be in a transfer function of its struct; tests/style/bridge.py checks that. */
+#define transient
+
 struct handover;
 
 enum {

@@ -14,11 +14,11 @@ struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode
     struct inode_state *fresh = calloc(1, sizeof(*fresh));
     if (!fresh)
         return NULL;
-    fmutex_init(&fresh->mutex);
+    fmutex_init(&fresh->pages.mutex);
     if (inode->owns_key) /* one whose node ID is an address cannot be found again */
-        fresh->record = ledger_add(&inode->gfid);
-    if (fresh->record)
-        fresh->record->kind = RECORD_INODE;
+        fresh->crash.record = ledger_add(&inode->gfid);
+    if (fresh->crash.record)
+        fresh->crash.record->kind = RECORD_INODE;
     state = slot_add(&inode->slots, fuse->xl, fresh);
     if (state != fresh)
         inode_state_free(fresh);
@@ -27,9 +27,9 @@ struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode
 
 void inode_state_free(struct inode_state *state)
 {
-    assert(state->opens == 0);
-    fmutex_fini(&state->mutex);
-    ledger_remove(state->record);
+    assert(state->pages.opens == 0 && state->crash.fences == 0);
+    fmutex_fini(&state->pages.mutex);
+    ledger_remove(state->crash.record);
     free(state);
 }
 

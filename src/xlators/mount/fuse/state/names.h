@@ -2,6 +2,8 @@
 /* The state of names/. */
 #pragma once
 
+#include <pthread.h>
+
 #include "fop/iatt.h"
 #include "xlators/mount/fuse/state/ids.h"
 
@@ -51,4 +53,26 @@ struct replaced {
     uint64_t until_ns; /* 0: free */
     struct fd *fd;     /* of its second try */
     gfid_t refused;    /* the file of its first try, until it looks a name up */
+};
+
+struct names_mount {
+    _Atomic uint32_t parents_epoch; /* see names_inode */
+    transient pthread_mutex_t aliases_mutex;
+    void *aliases; /* see alias.h; under it, as the next */
+    uint64_t alias_ways;
+    gfid_t *forgotten; /* a ring of file_handle_limit entries (export.c); under fuse->mutex */
+    uint64_t forgotten_count;
+    transient struct replaced replaced[FUSE_REPLACED_MAX]; /* under fuse->mutex */
+    transient _Atomic unsigned replaced_count;
+    transient struct retry retries[RETRYING_THREADS]; /* by thread */
+    transient uint64_t inodes_used, inodes_asked;     /* see limit.c */
+    transient _Atomic uint64_t inodes_forgotten;
+};
+
+struct names_inode {
+    struct last_attributes last; /* see removed.h */
+    _Atomic uint64_t name_key;   /* see mount_points.h */
+    _Atomic uint64_t
+        parent_key; /* see moved.h; valid while the next is the mount's parents_epoch */
+    _Atomic uint32_t parent_epoch;
 };

@@ -20,13 +20,11 @@
 #include "xlators/mount/fuse/host/groups.h"
 #include "xlators/mount/fuse/host/mount.h"
 #include "xlators/mount/fuse/host/thread_ids.h"
+#include "xlators/mount/fuse/state/crash.h"
 #include "xlators/mount/fuse/state/ids.h"
 #include "xlators/mount/fuse/state/names.h"
 #include "xlators/mount/fuse/state/pages.h"
 
-struct inode_state;
-struct ledger;
-struct ledger_record;
 struct request;
 
 enum {
@@ -35,10 +33,11 @@ enum {
     FUSE_PENDING_BUCKETS = 64,
     FUSE_TOLD_MAX = 4096,
     FUSE_CALLERS_KNOWN = 256,    /* of more we cannot tell whose they were, once they are gone */
-    FUSE_BYSTANDERS_KNOWN = 64,
     RECHECKS_KEPT = 256,
     FUSE_COPY_BELOW = 32 * 1024, /* smaller WRITEs are copied out of the landing buffer */
 };
+
+enum direct_mode { DIRECT_AUTO, DIRECT_ALWAYS, DIRECT_NEVER };
 
 struct fuse_options {
     char *direct_io_mode; /* NULL: auto */
@@ -55,55 +54,48 @@ struct fuse_options {
 
 /* One descriptor of the connection, with the fiber that reads it. */
 struct device {
-    struct fuse *fuse;
+    transient struct fuse *fuse;
     int fd;
-    struct lane *lane;
-    struct buf *landing;              /* where the data of the next WRITE lands */
-    uint8_t head[WIRE_WRITE_HEADERS]; /* and what stands before it */
+    transient struct lane *lane;
+    transient struct buf *landing;              /* where the data of the next WRITE lands */
+    transient uint8_t head[WIRE_WRITE_HEADERS]; /* and what stands before it */
 };
 
 /* An owner that took a lock through a handle and did not yet give all up (FLUSH). */
 struct handle_owner {
     bool is_flock;
     bool may_hold;        /* a lock between these bytes: */
-    uint64_t first, last; /* all that it was granted, less what it has unlocked at either end */
+    transient uint64_t first,
+        last; /* all that it was granted, less what it has unlocked at either end */
     uint64_t owner;
     struct handle_owner *next;
 };
 
+struct locks_handle { /* see ops/lock.h */
+    struct handle_owner *owners; /* under the handle's mutex */
+    transient LIST_ENTRY(handle) unlocking; /* see fuse.unlocking */
+    transient bool is_unlocking;
+};
+
+struct dir_handle {
+    _Atomic uint64_t listed;     /* the entries so far */
+    _Atomic uint64_t end_offset; /* where the list ended; 0: not known */
+    unsigned cookie_depth;       /* see graph/cookie_depth.h */
+};
+
 struct handle { /* an open file or directory: fh of the protocol */
     struct fd *fd;
-    uint64_t id;           /* see state/ids.h */
-    int inherited_lease;   /* the descriptor of an earlier process's `lease`; or -1 */
-    _Atomic uint32_t refs; /* the kernel's until RELEASE, and of each request that names it */
-    pthread_mutex_t mutex;
-    struct handle_owner *owners;
+    uint64_t id;                     /* see ids.h */
+    transient _Atomic uint32_t refs; /* the kernel's until RELEASE, and of each request */
+    transient pthread_mutex_t mutex;
+    transient TAILQ_ENTRY(handle) link;
     struct thread_ids opener;
     _Atomic uint64_t changes, flushed; /* writes, and how many a successful FLUSH has followed */
-    struct inode_state *inode_state; /* of a regular file, once its open is counted there */
-    struct pages *pages;         /* likewise; it and the next seven belong to pages/ */
-    struct held_lease *lease;    /* see passthrough.h; or NULL */
-    _Atomic uint64_t version;    /* see version.h */
-    _Atomic bool is_watched;     /* see watch.h */
-    bool is_direct;              /* opened with FOPEN_DIRECT_IO */
-    _Atomic bool was_direct;     /* a write has had O_DIRECT */
-    _Atomic bool has_failed;     /* a direct write did, since its latest truncation */
-    _Atomic bool has_lost_pages; /* see lost.h */
-    _Atomic bool writes_unseen;  /* a writer of a file in passthrough */
-    _Atomic uint64_t listed;     /* of a directory: the entries so far */
-    _Atomic uint64_t end_offset; /* of a directory: where the list ended; 0: not known */
-    unsigned cookie_depth;       /* of a directory: see graph/cookie_depth.h */
-    struct ledger_record *record; /* it and the next eight belong to recovery/; may be NULL */
-    _Atomic uint32_t unsynced;    /* changes that have ended, and that no fsync has taken on */
-    _Atomic bool is_lost;         /* it fails until it is closed */
-    _Atomic bool is_fenced;       /* see fence.h */
-    _Atomic bool must_rewind;     /* its listing was lost */
-    _Atomic int32_t locker;       /* the process that was last granted a lock through it; or 0 */
-    _Atomic bool bars_locker;     /* see former_holders.h, as the next */
-    LIST_ENTRY(handle) of_former_holders;
-    TAILQ_ENTRY(handle) link;
-    LIST_ENTRY(handle) unlocking; /* see fuse.unlocking */
-    bool is_unlocking;
+    transient struct inode_state *inode_state; /* of a regular file, once its open is counted */
+    struct locks_handle locks;
+    struct dir_handle dir;
+    struct pages_handle pages;
+    struct crash_handle crash;
 };
 
 struct ring_queue {
@@ -127,9 +119,9 @@ struct recheck { /* when a thread was last told to repeat its permission check: 
 };
 
 struct tree { /* .meta: see tree.h */
-    pthread_mutex_t mutex;
+    transient pthread_mutex_t mutex;
     LIST_HEAD(, tree_node) nodes; /* that the kernel knows */
-    LIST_HEAD(, tree_file) files; /* that are open */
+    transient LIST_HEAD(, tree_file) files; /* that are open */
 };
 
 struct lock_waiter { /* a SETLKW that the old process has read, and the new one runs */
@@ -139,32 +131,16 @@ struct lock_waiter { /* a SETLKW that the old process has read, and the new one 
 };
 
 struct fuse_handover { /* see handover/handover.h */
-    void (*_Atomic run)(void *arg, struct handover *state);
-    void *arg;
-    _Atomic bool is_running, stops_readers;
-    uint32_t parked;  /* readers; under fuse.mutex */
+    transient void (*_Atomic run)(void *arg, struct handover *state);
+    transient void *arg;
+    transient _Atomic bool is_running, stops_readers;
+    transient uint32_t parked;  /* readers; under fuse.mutex */
     uint64_t command; /* the unique of the request that has asked for it */
     uint32_t command_device;
-    uint64_t begun_ns, paused_ns;
+    transient uint64_t begun_ns;
+    uint64_t paused_ns;
     struct lock_waiter *waiters;
     size_t waiter_count;
-};
-
-struct bystander { /* see crash/former_holders.c */
-    int32_t process;
-    uint64_t until_ns;
-};
-
-struct fuse_recovery {                        /* see recovery/recovery.h */
-    char *(*command)(const char *mountpoint); /* NULL: this process takes no part */
-    struct ledger *ledger;                    /* NULL: there will be no recovery */
-    int owner_fd;                             /* from the former process, until owner_open */
-    int32_t former_pid;
-    uint32_t short_lives;
-    _Atomic bool is_pinning;  /* files in passthrough may lack their new leases */
-    LIST_HEAD(, handle) former_holders; /* under handles_mutex, as the next */
-    struct bystander bystanders[FUSE_BYSTANDERS_KNOWN];
-    _Atomic uint32_t former_holder_count;
 };
 
 struct changes { /* see sync/changes.h */
@@ -186,73 +162,56 @@ struct dispatcher {
 };
 
 struct fuse {
-    struct fuse_options options;
-    struct xlator *xl;
-    const struct dispatcher *dispatcher;
-    struct inode *root;
+    transient struct fuse_options options;
+    transient struct xlator *xl;
+    transient const struct dispatcher *dispatcher;
+    transient struct inode *root;
     char *mountpoint;
     uint64_t mount_dev; /* st_dev of the mount, to know it again */
-    void (*ended)(void *arg);
-    void *ended_arg;
+    transient void (*ended)(void *arg);
+    transient void *ended_arg;
 
     uint32_t minor; /* as agreed at INIT */
     uint64_t flags;
-    enum {
-        DIRECT_AUTO,
-        DIRECT_ALWAYS,
-        DIRECT_NEVER
-    } direct;
+    transient enum direct_mode direct;
     bool is_made_by_root;
     bool may_vouch;      /* see vouch.h */
-    bool is_sole_writer; /* fopen-keep-cache is given and auto-invalidation is off */
-    _Atomic bool is_passthrough_refused;
     uint32_t token;             /* see lease_token_offset; the same in all processes of the mount */
-    _Atomic uint64_t reviewed_sessions; /* see pages_review_bars, as the next */
-    _Atomic bool owes_lifts;
-    struct lock_files lock_files;
 
-    pthread_mutex_t mutex;
-    struct fcond changed; /* one of these: */
-    _Atomic bool up;      /* the child has served once */
-    bool child_up, mounted, ready, refused, end_seen, was_unmounted, stopping;
-    uint32_t readers;          /* fibers */
-    _Atomic uint32_t running;  /* fibers; rises without the mutex, so under any other lock */
-    struct fcond ending;       /* wakes those of chores, under mutex as well */
-    uint32_t chores;
-    uint64_t inodes_used, inodes_asked; /* see limit.c */
-    _Atomic uint64_t inodes_forgotten;
+    transient pthread_mutex_t mutex;
+    transient struct fcond changed; /* one of these: */
+    transient _Atomic bool up;      /* the child has served once */
+    transient bool child_up, mounted, ready, refused, end_seen, was_unmounted, stopping;
+    transient uint32_t readers;          /* fibers */
+    transient _Atomic uint32_t
+        running; /* fibers; rises without the mutex, so under any other lock */
+    transient struct fcond ending;       /* wakes those of chores, under mutex as well */
+    transient uint32_t chores;
 
     struct device devices[FUSE_DEVICES_MAX];
     uint32_t device_count;
-    struct pending pending[FUSE_PENDING_BUCKETS];
-    pthread_mutex_t handles_mutex;
+    transient struct pending pending[FUSE_PENDING_BUCKETS];
+    transient pthread_mutex_t handles_mutex;
     TAILQ_HEAD(, handle) handles;
-    _Atomic bool is_copied; /* all that is said, into the file copy (traffic.h) */
-    int copy;
-    bool ring_is_used;
-    struct ring_queue *ring_queues; /* one a processor; NULL: not used */
-    struct group_cache groups;
-    struct thread_cache threads;
-    struct recheck rechecks[RECHECKS_KEPT]; /* direct-mapped by thread; under mutex */
+    transient _Atomic bool is_copied; /* all that is said, into the file copy (traffic.h) */
+    transient int copy;
+    transient bool ring_is_used;
+    transient struct ring_queue *ring_queues; /* one a processor; NULL: not used */
+    transient struct group_cache groups;
+    transient struct thread_cache threads;
+    transient struct recheck rechecks[RECHECKS_KEPT]; /* direct-mapped by thread; under mutex */
     struct tree tree;
     struct fuse_handover handover;
-    struct fuse_recovery recovery;
-    struct changes changes;
-    struct coherence coherence;
-    pthread_mutex_t aliases_mutex;
-    void *aliases; /* see alias.h; under it, as the next */
-    uint64_t alias_ways;
-    _Atomic uint32_t parents_epoch; /* see inode_state.h */
+    struct pages_mount pages;
+    struct names_mount names;
+    struct crash_mount crash;
+    transient struct changes changes;
+    transient struct coherence coherence;
     /* Released, but not yet without locks: who asks for one of these files waits. Under mutex. */
-    LIST_HEAD(, handle) unlocking;
-    gfid_t *forgotten; /* a ring of file_handle_limit entries (export.c); under mutex */
-    uint64_t forgotten_count;
-    struct replaced replaced[FUSE_REPLACED_MAX]; /* under mutex */
-    _Atomic unsigned replaced_count;
-    struct retry retries[RETRYING_THREADS]; /* by thread */
-    struct caller callers[FUSE_CALLERS_KNOWN]; /* of one chore */
-    _Atomic uint64_t told[FUSE_TOLD_MAX];      /* see attr_is_told */
-    _Atomic uint64_t requests, interrupts, bytes_read, bytes_written;
+    transient LIST_HEAD(, handle) unlocking;
+    transient struct caller callers[FUSE_CALLERS_KNOWN]; /* of one chore */
+    transient _Atomic uint64_t told[FUSE_TOLD_MAX];      /* see attr_is_told */
+    transient _Atomic uint64_t requests, interrupts, bytes_read, bytes_written;
 };
 
 /* Fibers that the end of the mount waits for. */

@@ -11,7 +11,7 @@ static void note(struct fuse *fuse, struct inode_state *state)
 
     if (state) {
         state->changed_ns = env_now_ns() ?: 1;
-        ledger_mark(state->record, MARK_CHANGED, true);
+        ledger_mark(state->crash.record, MARK_CHANGED, true);
     } else {
         changes->have_unlisted = true;
     }
@@ -33,7 +33,7 @@ void changes_note(struct fuse *fuse, struct inode *inode)
 static bool is_change(const struct request *req)
 {
     if (req->in.opcode == FUSE_RELEASE)
-        return req->subjects.handles[0] && req->subjects.handles[0]->writes_unseen;
+        return req->subjects.handles[0] && req->subjects.handles[0]->pages.writes_unseen;
     return request_is_change(req);
 }
 

@@ -238,7 +238,7 @@ static void passthrough_note(struct fuse *fuse)
     HOLD(&fuse->handles_mutex);
     TAILQ_FOREACH(handle, &fuse->handles, link)
     {
-        if (handle->writes_unseen)
+        if (handle->pages.writes_unseen)
             changes_note(fuse, handle->fd->inode);
     }
 }

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The state of crash/ and recovery/. */
+#pragma once
+
+#include <stdbool.h>
+#include <sys/queue.h>
+
+#include "xlators/mount/fuse/state/ids.h"
+
+#define FUSE_BYSTANDERS_KNOWN 64
+
+struct bystander { /* see crash/former_holders.c */
+    int32_t process;
+    uint64_t until_ns;
+};
+
+struct crash_mount {                                    /* see recovery/recovery.h */
+    transient char *(*command)(const char *mountpoint); /* NULL: this process takes no part */
+    transient struct ledger *ledger;                    /* NULL: there will be no recovery */
+    int owner_fd; /* from the former process, until owner_open */
+    int32_t former_pid;
+    transient uint32_t short_lives;
+    transient _Atomic bool is_pinning; /* files in passthrough may lack their new leases */
+    transient LIST_HEAD(, handle) former_holders; /* under handles_mutex, as the next */
+    transient struct bystander bystanders[FUSE_BYSTANDERS_KNOWN];
+    transient _Atomic uint32_t former_holder_count;
+};
+
+struct crash_inode {
+    transient struct ledger_record *record; /* may be NULL */
+    transient _Atomic unsigned fences;      /* handles; see fence.h */
+    bool has_lost_locks;                    /* in the crash, and so all its handles fail */
+};
+
+struct crash_handle {
+    transient struct ledger_record *record; /* may be NULL */
+    transient _Atomic uint32_t unsynced;    /* changes that have ended, and no fsync has taken on */
+    _Atomic bool is_lost;                   /* it fails until it is closed */
+    transient _Atomic bool is_fenced;       /* see fence.h */
+    _Atomic bool must_rewind;               /* its listing was lost */
+    _Atomic int32_t locker;   /* the process that was last granted a lock through it; or 0 */
+    _Atomic bool bars_locker; /* see former_holders.h, as the next */
+    transient LIST_ENTRY(handle) of_former_holders;
+};
