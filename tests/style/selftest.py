@@ -51,6 +51,9 @@ LENGTH, DOOR = "functions of at most", "core/env.h"
 RATCHET_TAG = GOOD["tests/style/ratchet.txt"]
 USES_TRASH = C_TAG + '#include "mgmt/features/trash/t.h"\n'
 EXCEPTION = {"tests/style/floors.txt": RATCHET_TAG + "pool/b.c features/trash/t.h\n"}
+BRIDGE = "src/xlators/mount/fuse/"
+HANDLE = C_TAG + "#pragma once\n#define transient\nstruct handle {\n    %s;\n};\n"
+TRANSFER = {BRIDGE + "ops/b.c": C_TAG + "void b_transfer(struct handle *h)\n{\n    f(h->a);\n}\n"}
 CASES = (
     # what is spoilt, {path: text}, the checks that must fail (a part of each one's name)
     ("nothing", {}, ()),
@@ -87,6 +90,11 @@ CASES = (
     ("a folder without a floor", {"src/mgmt/features/x/b.c": C_TAG}, ("floors",)),
     ("an exception", {"src/mgmt/pool/b.c": USES_TRASH, **EXCEPTION}, ()),
     ("an exception that is not needed", EXCEPTION, ("floors",)),
+    ("the bridge includes upward", {
+        BRIDGE + "state/b.c": C_TAG + '#include "xlators/mount/fuse/ops/b.h"\n'}, ("from above",)),
+    ("a field that is not handed over", {BRIDGE + "state/s.h": HANDLE % "int a, b", **TRANSFER},
+     ("drops no field",)),
+    ("a transient one", {BRIDGE + "state/s.h": HANDLE % "int a; transient int b", **TRANSFER}, ()),
     ("own header second", {"src/core/a.c": C_TAG + '#include <errno.h>\n#include "core/a.h"\n'},
      ("own header",)),
     ("no pragma", {"src/core/b.h": C_TAG + "int b(void);\n"}, ("#pragma",)),

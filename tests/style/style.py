@@ -17,6 +17,7 @@ import shlex
 import subprocess
 import sys
 
+import bridge
 import passed
 
 COLUMNS_MAX = 100           # of C; tables and generators of it get a little more
@@ -535,6 +536,8 @@ CHECKS = (
     ("no words about the workplace", workplace),
     ("a folder includes only what it knows", include_rules),
     ("glusterd keeps to its floors", floors),
+    ("the FUSE bridge includes nothing from above", bridge.floors),
+    ("a hand-over drops no field", bridge.transfers),
     ("a .c includes its own header first", own_header_first),
     ("#pragma once", pragma_once),
     ("headers stand alone", headers_alone),
