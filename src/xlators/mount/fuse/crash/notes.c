@@ -91,7 +91,7 @@ void ledger_note_release(const struct handle *handle)
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
-void ledger_note_failed_write(struct handle *handle)
+void ledger_note_change(struct handle *handle)
 {
     if (handle->crash.record)
         handle->crash.record->open.unsynced = handle->crash.unsynced = 1;
@@ -99,8 +99,7 @@ void ledger_note_failed_write(struct handle *handle)
 
 void ledger_note_creation(const struct fuse *fuse, struct handle *handle)
 {
-    if (handle->crash.record)
-        handle->crash.record->open.unsynced = handle->crash.unsynced = 1;
+    ledger_note_change(handle);
     if (recoveries.count && (handle->fd->flags & O_TRUNC))
         ledger_dismiss_loss(fuse, handle);
 }

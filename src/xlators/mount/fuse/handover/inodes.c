@@ -106,7 +106,7 @@ static void handle_transfer(struct handover *state, struct fuse *fuse, struct ha
         return;
     ledger_note_open(handle, 0);   /* the old process has synced its changes */
     if (state->has_loaded_error) { /* as with a change that has not been synced */
-        ledger_note_failed_write(handle);
+        ledger_note_change(handle);
         changes_note(fuse, handle->fd->inode);
     }
     if (handle->crash.is_lost)

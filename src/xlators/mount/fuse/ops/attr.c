@@ -227,21 +227,26 @@ static int stat_get(struct request *req, struct fd *fd, struct iatt *ret_stat)
     return open ? child_stat(req->fuse, &req->call, NULL, open, ret_stat) : ret;
 }
 
+static int stat_for_kernel(struct request *req, bool may_use_fd, struct iatt *ret_stat)
+{
+    const struct handle *handle = req->subjects.handles[0];
+    const struct pages_stat begun = pages_stat_begin(req);
+    int ret = stat_get(req, handle && may_use_fd ? handle->fd : NULL, ret_stat);
+
+    if (ret == 0)
+        pages_stat_end(req, handle, begun, ret_stat);
+    return !handle && is_gone(ret) && removed_stat(req, ret_stat) ? 0 : ret;
+}
+
+/* Attributes from a descriptor with locks are not cached, so that a cached read notices their
+ * loss. A direct read notices it anyway, and io_submit would wait for each GETATTR. */
 int getattr_run(struct request *req)
 {
-    const struct fuse_getattr_in *in = request_in(req);
-    struct fd *fd = in->getattr_flags & FUSE_GETATTR_FH ? handle_of(in->fh)->fd : NULL;
-    const struct pages_stat begun = pages_stat_begin(req);
+    const struct handle *handle = req->subjects.handles[0];
     struct iatt stat;
-    /* Attributes from a descriptor with locks are not cached, so that a cached read notices their
-     * loss. A direct read notices it anyway, and io_submit would wait for each GETATTR. */
-    int ret = stat_get(req, fd && (fd->flags & O_DIRECT) ? NULL : fd, &stat);
 
-    if (ret >= 0)
-        pages_stat_end(req, fd ? handle_of(in->fh) : NULL, begun, &stat);
-    else if (!fd && is_gone(ret) && removed_stat(req, &stat))
-        ret = 0;
-    return ret < 0 ? ret : attr_reply(req, &stat);
+    return stat_for_kernel(req, handle && !(handle->fd->flags & O_DIRECT), &stat)
+               ?: attr_reply(req, &stat);
 }
 
 static struct wire_sx_time sx_time(const struct iatt_time *time)
@@ -283,17 +288,9 @@ int statx_reply(struct request *req, const struct iatt *stat)
 
 int statx_run(struct request *req)
 {
-    const struct wire_statx_in *in = request_in(req);
-    struct fd *fd = in->getattr_flags & FUSE_GETATTR_FH ? handle_of(in->fh)->fd : NULL;
-    const struct pages_stat begun = pages_stat_begin(req);
     struct iatt stat;
-    int ret = stat_get(req, fd, &stat);
 
-    if (ret >= 0)
-        pages_stat_end(req, fd ? handle_of(in->fh) : NULL, begun, &stat);
-    else if (!fd && is_gone(ret) && removed_stat(req, &stat))
-        ret = 0;
-    return ret < 0 ? ret : statx_reply(req, &stat);
+    return stat_for_kernel(req, true, &stat) ?: statx_reply(req, &stat);
 }
 
 /* --- SETATTR ---------------------------------------------------------------------------------- */

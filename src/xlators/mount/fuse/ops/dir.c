@@ -13,7 +13,6 @@
 #include "graph/handover/codec.h"
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/ops/attr.h"
-#include "xlators/mount/fuse/ops/lock.h"
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/ops/subjects.h"
 
@@ -46,14 +45,6 @@ int opendir_run(struct request *req)
     if (ret < 0)
         handle_free(req->fuse, handle);
     return ret;
-}
-
-int releasedir_run(struct request *req)
-{
-    const struct fuse_release_in *in = request_in(req);
-
-    handle_release(req->fuse, handle_of(in->fh));
-    return request_reply(req, NULL, 0);
 }
 
 int fsyncdir_run(struct request *req)
@@ -164,8 +155,9 @@ static int listing_fetch(struct listing *list, struct handle *handle, uint64_t o
     return ret;
 }
 
-static int listing_run(struct request *req, bool plus)
+int readdir_run(struct request *req)
 {
+    const bool plus = req->in.opcode == FUSE_READDIRPLUS;
     const struct fuse_read_in *in = request_in(req);
     struct handle *handle = handle_of(in->fh);
     uint32_t room = MIN(in->size, (uint32_t)FUSE_REQUEST_BYTES_MAX);
@@ -186,16 +178,6 @@ static int listing_run(struct request *req, bool plus)
     if (ret < 0)
         listing_undo(&list);
     return ret;
-}
-
-int readdir_run(struct request *req)
-{
-    return listing_run(req, false);
-}
-
-int readdirplus_run(struct request *req)
-{
-    return listing_run(req, true);
 }
 
 void dir_handle_transfer(struct handover *state, struct fuse *fuse, struct handle *handle)

@@ -17,8 +17,10 @@
 #include "xlators/mount/fuse/ops/lock.h"
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/ops/subjects.h"
+#include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/mode.h"
 #include "xlators/mount/fuse/pages/notify.h"
+#include "xlators/mount/fuse/pages/version.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
 enum {
@@ -376,7 +378,8 @@ int flush_run(struct request *req)
     flush_reply_fini(&out);
     if (ret >= 0)
         handle->flushed = changes;
-    pages_note_flush(req->fuse, handle, ret);
+    else
+        version_note_failed_write(req->fuse, handle);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }
 
@@ -386,7 +389,7 @@ int fsync_run(struct request *req)
     struct fsync_args args = { .fd = handle_of(in->fh)->fd,
                                .datasync = in->fsync_flags & FUSE_FSYNC_FDATASYNC };
     struct fsync_reply out = {};
-    int ret = pages_sync_begin(req->fuse, handle_of(in->fh))
+    int ret = lost_pages_check(req->fuse, handle_of(in->fh))
                   ?: fop_fsync(fuse_child(req->fuse), &req->call, &args, &out);
 
     fsync_reply_fini(&out);

@@ -37,8 +37,6 @@ int statfs_run(struct request *req);
 
 int opendir_run(struct request *req);
 int readdir_run(struct request *req);
-int readdirplus_run(struct request *req);
-int releasedir_run(struct request *req);
 int fsyncdir_run(struct request *req);
 
 int getlk_run(struct request *req);

@@ -344,8 +344,9 @@ static bool entry_list(struct listing *list, const char *parent, const struct tr
     return listing_add(list, entry);
 }
 
-static int list_below(struct request *req, bool plus)
+static int readdir_below_run(struct request *req)
 {
+    const bool plus = req->in.opcode == FUSE_READDIRPLUS;
     const struct fuse_read_in *in = request_in(req);
     const struct tree_file *file = file_of(in->fh);
     const char *parent = node_of(req->in.nodeid)->path;
@@ -357,16 +358,6 @@ static int list_below(struct request *req, bool plus)
     while (at < file->bytes && entry_list(&list, parent, file, &at)) {
     }
     return request_reply(req, list.data, list.bytes);
-}
-
-static int readdir_below_run(struct request *req)
-{
-    return list_below(req, false);
-}
-
-static int readdirplus_below_run(struct request *req)
-{
-    return list_below(req, true);
 }
 
 /* --- the rest --------------------------------------------------------------------------------- */
@@ -402,7 +393,7 @@ static const struct operation operations[] = {
     [FUSE_RELEASE] = { "RELEASE", release_below_run, IN(release_in), .flags = OP_EARLY },
     [FUSE_OPENDIR] = { "OPENDIR", opendir_below_run, IN(open_in), .flags = OP_EARLY },
     [FUSE_READDIR] = { "READDIR", readdir_below_run, IN(read_in), .flags = OP_EARLY },
-    [FUSE_READDIRPLUS] = { "READDIRPLUS", readdirplus_below_run, IN(read_in), .flags = OP_EARLY },
+    [FUSE_READDIRPLUS] = { "READDIRPLUS", readdir_below_run, IN(read_in), .flags = OP_EARLY },
     [FUSE_RELEASEDIR] = { "RELEASEDIR", release_below_run, IN(release_in), .flags = OP_EARLY },
     [FUSE_STATFS] = { "STATFS", statfs_below_run, 0, .flags = OP_EARLY },
     [FUSE_GETXATTR] = { "GETXATTR", .flags = OP_EARLY, .result = -ENODATA },

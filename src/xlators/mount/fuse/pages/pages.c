@@ -224,17 +224,6 @@ void pages_note_change(const struct request *req, const struct handle *handle, u
     size_note_extender(handle->pages.file->size, kernel_bytes, req->in.pid);
 }
 
-void pages_note_flush(struct fuse *fuse, const struct handle *handle, int ret)
-{
-    if (ret < 0)
-        version_note_failed_write(fuse, handle);
-}
-
-int pages_sync_begin(struct fuse *fuse, const struct handle *handle)
-{
-    return lost_pages_check(fuse, handle);
-}
-
 void pages_sync_end(struct fuse *fuse, const struct handle *handle, int ret)
 {
     if (ret < 0)

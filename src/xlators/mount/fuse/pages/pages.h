@@ -50,10 +50,7 @@ void pages_write_end(struct request *req, const struct guarded_write *write, int
 /* After fallocate or a copy: the file has at least file_bytes, and the kernel kernel_bytes. */
 void pages_note_change(const struct request *req, const struct handle *handle, uint64_t file_bytes,
                        uint64_t kernel_bytes) nowait;
-/* After a FLUSH that entered the graph. */
-void pages_note_flush(struct fuse *fuse, const struct handle *handle, int ret);
-/* -EIO if the handle may have seen changes to a mapping that are lost. */
-must_check int pages_sync_begin(struct fuse *fuse, const struct handle *handle);
+/* After an fsync. */
 void pages_sync_end(struct fuse *fuse, const struct handle *handle, int ret);
 
 enum truncation_origin {
