@@ -166,4 +166,5 @@ def add_arguments(parser):
     parser.add_argument("--server-down", action="store_true")
 
 
-harness.main(story, __doc__, add_arguments)
+if __name__ == "__main__":
+    harness.main(story, __doc__, add_arguments)

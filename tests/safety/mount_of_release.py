@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""This program takes over a mount of release 0.7, by a hand-over and after a crash."""
+"""This program takes over a mount of release 0.7, by a hand-over under load and after a crash."""
 import errno
 import fcntl
 import os
+import pathlib
+import runpy
 import sys
 
 TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
@@ -46,6 +48,23 @@ def volume_moves(test, pool, build, volume):
     mount.umount()
 
 
+def programs_go_on(test, pool, build, volume):
+    mount, other = old_mount(pool, build, volume), pathlib.Path(pool.mount(volume).dir)
+    workloads = runpy.run_path(TESTS + "/handover/workloads.py")    # chaos has one too
+    stop = workloads["FORK"].Event()
+    programs = workloads["start_programs"](mount.dir, other, stop)
+    try:
+        test.await_true(lambda: int((other / "flock").read_text()) >= 10, "they are at work", 120)
+        for _ in range(2):
+            mount.hand_over()
+    finally:
+        stop.set()
+    for program in programs:
+        program.join()
+        test.equal(program.exitcode, 0, program.name)
+    mount.umount()
+
+
 def story(test):
     harness.disown_orphans()
     build = test.args.release_build or rolling_upgrade.build_release(
@@ -58,6 +77,8 @@ def story(test):
         with test.step(layout, limit=300):
             pool.create(volume, layout)
             volume_moves(test, pool, build, volume)
+        with test.step(layout + " under load", limit=300):
+            programs_go_on(test, pool, build, volume)
 
 
 harness.main(story, __doc__, lambda parser: parser.add_argument(
