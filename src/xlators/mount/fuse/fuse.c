@@ -19,7 +19,6 @@
 
 #include "core/env.h"
 #include "xlators/mount/fuse/dispatch.h"
-#include "xlators/mount/fuse/host/mount.h"
 #include "xlators/mount/fuse/kernel/device.h"
 #include "xlators/mount/fuse/kernel/traffic.h"
 #include "xlators/mount/fuse/names/alias.h"

@@ -120,11 +120,11 @@ static void waiters_collect(struct handover *state, struct fuse *fuse)
 
 static void waiters_transfer(struct handover *state, struct fuse *fuse)
 {
-    const size_t count = handover_count(state, fuse->handover.waiter_count);
+    struct fuse_handover *own = &fuse->handover;
+    const size_t count = handover_count(state, own->waiter_count);
 
     for (size_t i = 0; i < count; i++) {
-        struct lock_waiter *waiter = state->is_loading ? waiter_add(state, &fuse->handover)
-                                                       : &fuse->handover.waiters[i];
+        struct lock_waiter *waiter = state->is_loading ? waiter_add(state, own) : &own->waiters[i];
         if (!waiter)
             return;
         HANDOVER(state, waiter->device);

@@ -25,6 +25,7 @@
 #include "xlators/mount/fuse/ops/tree.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/pages/size.h"
 #include "xlators/mount/fuse/permissions/vouch.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 #include "xlators/mount/fuse/sync/changes.h"
@@ -126,17 +127,7 @@ static void note_attributes(const struct request *req, const struct iatt *stat)
     ledger_note_permissions(state, inode);
     removed_note_attributes(req, inode, &state->names.last, stat);
     if (S_ISREG(stat->mode))
-        pages_note_size(state, stat->size, false);
-}
-
-int attr_reply(struct request *req, const struct iatt *stat)
-{
-    struct fuse_attr_out out = {};
-
-    timeout_fill(coherence_attr_timeout(req, &stat->gfid), &out.attr_valid, &out.attr_valid_nsec);
-    attr_fill(req->fuse, stat, &out.attr);
-    note_attributes(req, stat);
-    return request_reply(req, &out, sizeof(out));
+        size_note_attributes(&state->pages.size, stat->size);
 }
 
 /* --- answers that name an inode --------------------------------------------------------------- */
@@ -179,7 +170,7 @@ int entry_fill(struct request *req, const char *name, const struct iatt *stat,
     inode->type = stat->mode & S_IFMT;
     removed_note_attributes(req, inode, &state->names.last, stat);
     if (S_ISREG(stat->mode))
-        pages_note_size(state, stat->size, true);
+        size_note_entry(&state->pages.size, stat->size);
     uint64_t nodeid = nodeid_get(req, inode, state);
     if (!nodeid)
         return -ENOMEM;
@@ -227,28 +218,6 @@ static int stat_get(struct request *req, struct fd *fd, struct iatt *ret_stat)
     return open ? child_stat(req->fuse, &req->call, NULL, open, ret_stat) : ret;
 }
 
-static int stat_for_kernel(struct request *req, bool may_use_fd, struct iatt *ret_stat)
-{
-    const struct handle *handle = req->subjects.handles[0];
-    const struct pages_stat begun = pages_stat_begin(req);
-    int ret = stat_get(req, handle && may_use_fd ? handle->fd : NULL, ret_stat);
-
-    if (ret == 0)
-        pages_stat_end(req, handle, begun, ret_stat);
-    return !handle && is_gone(ret) && removed_stat(req, ret_stat) ? 0 : ret;
-}
-
-/* Attributes from a descriptor with locks are not cached, so that a cached read notices their
- * loss. A direct read notices it anyway, and io_submit would wait for each GETATTR. */
-int getattr_run(struct request *req)
-{
-    const struct handle *handle = req->subjects.handles[0];
-    struct iatt stat;
-
-    return stat_for_kernel(req, handle && !(handle->fd->flags & O_DIRECT), &stat)
-               ?: attr_reply(req, &stat);
-}
-
 static struct wire_sx_time sx_time(const struct iatt_time *time)
 {
     return (struct wire_sx_time){ .sec = time->sec, .nsec = time->nsec };
@@ -276,7 +245,7 @@ static void statx_fill(struct fuse *fuse, const struct iatt *stat, struct wire_s
     out->rdev_minor = rdev_minor(stat);
 }
 
-int statx_reply(struct request *req, const struct iatt *stat)
+static int statx_reply(struct request *req, const struct iatt *stat)
 {
     struct wire_statx_out out = {};
 
@@ -286,11 +255,33 @@ int statx_reply(struct request *req, const struct iatt *stat)
     return request_reply(req, &out, sizeof(out));
 }
 
-int statx_run(struct request *req)
+int attr_reply(struct request *req, const struct iatt *stat)
 {
-    struct iatt stat;
+    struct fuse_attr_out out = {};
 
-    return stat_for_kernel(req, true, &stat) ?: statx_reply(req, &stat);
+    if (req->in.opcode == WIRE_STATX)
+        return statx_reply(req, stat);
+    timeout_fill(coherence_attr_timeout(req, &stat->gfid), &out.attr_valid, &out.attr_valid_nsec);
+    attr_fill(req->fuse, stat, &out.attr);
+    note_attributes(req, stat);
+    return request_reply(req, &out, sizeof(out));
+}
+
+int getattr_run(struct request *req)
+{
+    const struct handle *handle = req->subjects.handles[0];
+    const struct pages_stat begun = pages_stat_begin(req);
+    struct iatt stat;
+    /* Attributes from a descriptor with locks are not cached, so that a cached read notices their
+     * loss. A direct read notices it anyway, and io_submit would wait for each GETATTR. */
+    const bool by_fd = handle && (req->in.opcode == WIRE_STATX || !(handle->fd->flags & O_DIRECT));
+    int ret = stat_get(req, by_fd ? handle->fd : NULL, &stat);
+
+    if (ret >= 0)
+        pages_stat_end(req, handle, begun, &stat);
+    else if (!handle && is_gone(ret) && removed_stat(req, &stat))
+        ret = 0;
+    return ret < 0 ? ret : attr_reply(req, &stat);
 }
 
 /* --- SETATTR ---------------------------------------------------------------------------------- */

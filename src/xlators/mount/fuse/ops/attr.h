@@ -23,8 +23,7 @@ void nodeid_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count) nowait;
 must_check int entry_fill(struct request *req, const char *name, const struct iatt *stat,
                           struct fuse_entry_out *ret_entry, struct inode **ret_inode);
 int entry_reply(struct request *req, const char *name, const struct iatt *stat);
-int attr_reply(struct request *req, const struct iatt *stat);
-int statx_reply(struct request *req, const struct iatt *stat);
+int attr_reply(struct request *req, const struct iatt *stat); /* also to STATX */
 
 /* What the kernel leaves to us (HANDLE_KILLPRIV_V2): the mode without set-user-id and set-group-id,
  * as Linux does it. */

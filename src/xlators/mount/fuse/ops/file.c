@@ -571,14 +571,9 @@ int copy_file_range_run(struct request *req)
 {
     int ret = copy_range(req);
     struct fuse_write_out out = { .size = (uint32_t)ret };
+    struct wire_copy_file_range_out wide = { .bytes_copied = (uint64_t)ret };
 
-    return ret < 0 ? ret : request_reply(req, &out, sizeof(out));
-}
-
-int copy_file_range_64_run(struct request *req)
-{
-    int ret = copy_range(req);
-    struct wire_copy_file_range_out out = { .bytes_copied = (uint64_t)ret };
-
+    if (ret >= 0 && req->in.opcode == WIRE_COPY_FILE_RANGE_64)
+        return request_reply(req, &wide, sizeof(wide));
     return ret < 0 ? ret : request_reply(req, &out, sizeof(out));
 }

@@ -24,12 +24,6 @@ static int gfid_dir_getattr_run(struct request *req)
     return attr_reply(req, &stat);
 }
 
-static int gfid_dir_statx_run(struct request *req)
-{
-    struct iatt stat = iatt_virtual(GFID_DIR_INO, S_IFDIR | 0555);
-    return statx_reply(req, &stat);
-}
-
 static int file_lookup_run(struct request *req)
 {
     gfid_t gfid;
@@ -56,7 +50,8 @@ static const struct operation refused = { "refused", .flags = OP_EARLY, .result 
 static const struct operation operations[] = {
     [FUSE_LOOKUP] = { "LOOKUP", file_lookup_run, 2, .flags = OP_GROUPS },
     [FUSE_GETATTR] = { "GETATTR", gfid_dir_getattr_run, IN(getattr_in), .flags = OP_EARLY },
-    [WIRE_STATX] = { "STATX", gfid_dir_statx_run, sizeof(struct wire_statx_in), .flags = OP_EARLY },
+    [WIRE_STATX] = { "STATX", gfid_dir_getattr_run, sizeof(struct wire_statx_in),
+                     .flags = OP_EARLY },
     [FUSE_ACCESS] = { "ACCESS", .flags = OP_EARLY },
     [FUSE_STATFS] = { "STATFS", statfs_run, 0, .flags = OP_INODE }, /* the root's */
     [FUSE_OPENDIR] = { "OPENDIR", .flags = OP_EARLY, .result = -EOPNOTSUPP },

@@ -258,9 +258,11 @@ static void lock_left(struct request *req, struct handle *handle)
         unlock(req->fuse, handle, in->owner, in->lk_flags & FUSE_LK_FLOCK);
 }
 
-static int lock_set(struct request *req, uint32_t cmd)
+int setlk_run(struct request *req)
 {
     const struct fuse_lk_in *in = request_in(req);
+    const uint32_t cmd = request_is(req, OP_SIGNALS) && in->lk.type != F_UNLCK ? LK_SET_WAIT
+                                                                               : LK_SET;
     struct handle *handle = handle_of(in->fh);
     struct lock lock = {}, unused;
     int ret = 0;
@@ -288,17 +290,6 @@ static int lock_set(struct request *req, uint32_t cmd)
     if (ret < 0 && lock.type != F_UNLCK)
         lock_left(req, handle);
     return ret;
-}
-
-int setlk_run(struct request *req)
-{
-    return lock_set(req, LK_SET);
-}
-
-int setlkw_run(struct request *req)
-{
-    const struct fuse_lk_in *in = request_in(req);
-    return lock_set(req, in->lk.type == F_UNLCK ? LK_SET : LK_SET_WAIT);
 }
 
 /* --- the last close --------------------------------------------------------------------------- */

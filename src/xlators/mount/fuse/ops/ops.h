@@ -27,10 +27,8 @@ int fsync_run(struct request *req);
 int fallocate_run(struct request *req);
 int lseek_run(struct request *req);
 int copy_file_range_run(struct request *req);
-int copy_file_range_64_run(struct request *req);
 
 int getattr_run(struct request *req);
-int statx_run(struct request *req);
 int setattr_run(struct request *req);
 int access_run(struct request *req);
 int statfs_run(struct request *req);
@@ -41,7 +39,6 @@ int fsyncdir_run(struct request *req);
 
 int getlk_run(struct request *req);
 int setlk_run(struct request *req);
-int setlkw_run(struct request *req);
 
 int setxattr_run(struct request *req);
 int getxattr_run(struct request *req);

@@ -179,14 +179,6 @@ static int getattr_below_run(struct request *req)
     return ret < 0 ? ret : attr_reply(req, &stat);
 }
 
-static int statx_below_run(struct request *req)
-{
-    struct iatt stat;
-    int ret = stat_get(req, &stat);
-
-    return ret < 0 ? ret : statx_reply(req, &stat);
-}
-
 /* `echo 1 > measure_latency` empties it first. */
 static int setattr_below_run(struct request *req)
 {
@@ -380,7 +372,7 @@ static int listxattr_below_run(struct request *req)
 static const struct operation operations[] = {
     [FUSE_LOOKUP] = { "LOOKUP", lookup_below_run, 2, .flags = OP_EARLY },
     [FUSE_GETATTR] = { "GETATTR", getattr_below_run, IN(getattr_in), .flags = OP_EARLY },
-    [WIRE_STATX] = { "STATX", statx_below_run, sizeof(struct wire_statx_in), .flags = OP_EARLY },
+    [WIRE_STATX] = { "STATX", getattr_below_run, sizeof(struct wire_statx_in), .flags = OP_EARLY },
     [FUSE_SETATTR] = { "SETATTR", setattr_below_run, IN(setattr_in), .flags = OP_EARLY },
     [FUSE_READLINK] = { "READLINK", readlink_below_run, 0, .flags = OP_EARLY },
     [FUSE_OPEN] = { "OPEN", open_below_run, IN(open_in), .flags = OP_EARLY },

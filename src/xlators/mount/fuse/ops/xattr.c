@@ -13,7 +13,6 @@
 #include "graph/xattr.h"
 #include "xlators/mount/fuse/callers/capabilities.h"
 #include "xlators/mount/fuse/names/replaced.h"
-#include "xlators/mount/fuse/ops/attr.h"
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/permissions/vouch.h"
 #include "xlators/mount/fuse/state/inode_state.h"

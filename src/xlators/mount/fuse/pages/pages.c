@@ -243,11 +243,6 @@ void pages_stat_end(const struct request *req, const struct handle *handle, stru
     watch_catch_up(req, handle, begun, stat);
 }
 
-void pages_note_size(struct inode_state *state, uint64_t bytes, bool is_entry)
-{
-    (is_entry ? size_note_entry : size_note_attributes)(&state->pages.size, bytes);
-}
-
 /* The previous holder may have written. */
 void pages_lock_end(const struct request *req, const struct handle *handle)
 {

@@ -75,8 +75,6 @@ struct pages_stat {
 struct pages_stat pages_stat_begin(const struct request *req) nowait;
 void pages_stat_end(const struct request *req, const struct handle *handle, struct pages_stat begun,
                     const struct iatt *stat);
-/* The kernel is being given a regular file's size, in an entry or as the request's attributes. */
-void pages_note_size(struct inode_state *state, uint64_t bytes, bool is_entry) nowait;
 
 /* Around a request that takes a lock. -EIO if the file's users may have seen lost changes. */
 must_check int pages_lock_begin(struct fuse *fuse, const struct handle *handle);
