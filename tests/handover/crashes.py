@@ -307,8 +307,8 @@ def passthrough_goes_on_unless_it_had_a_lock(test, first, _):
         os.pwrite(plain, b"new", 0)
         os.fsync(plain)
         test.equal((mount.dir / "plain").read_bytes(), b"new", "another open")
-        test.await_true(lambda: len(mount.processes()) == 1, "the fence's helper ends", LIMIT_S)
-        pid, = mount.processes()
+        pid, = test.await_true(lambda: len(pids := mount.processes()) == 1 and pids,
+                               "the fence's helper ends", LIMIT_S)
         test.await_true(lambda: any(brick.dir in path for path in harness.opened(pid)),
                         "the new process has leases", LIMIT_S)
     holder.end()
