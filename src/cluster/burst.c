@@ -80,7 +80,7 @@ static void move_locked(struct burst *burst, enum burst_event event)
     const enum burst_phase next = transitions[burst->phase][event];
 
     assert(next);
-    assert(TAILQ_EMPTY(&burst->claims) || (event != ON_SUSPENDED && event != ON_CLAIM));
+    assert(TAILQ_EMPTY(&burst->claims) || event != ON_SUSPENDED);
     assert(TAILQ_EMPTY(&burst->claims) || (event != ON_IDLE && event != ON_SETTLED));
     burst->phase = next;
 }
@@ -521,21 +521,32 @@ static struct burst *burst_new_locked(struct cluster *cluster, struct cluster_in
     return burst;
 }
 
-/* Returns an open burst, or one for the caller to open or resume. NULL: no memory. */
-static struct burst *find_locked(struct cluster *cluster, struct cluster_inode *state,
-                                 const struct claim *claim)
+/* A client that has needed the turn once, as for an fsync, will probably need it again. */
+static struct burst *join_suspended_locked(struct burst *burst, struct claim *claim)
 {
+    claim->is_partial = claim->part && !burst->prefers_turns;
+    if (!claim->is_partial) {
+        move_locked(burst, ON_CLAIM);
+        burst->opened_ns = env_now_ns();
+        burst->prefers_turns = false;
+    }
+    return burst;
+}
+
+/* Returns an open burst, or one for the caller to open, resume or lock a part of. NULL: no
+ * memory. */
+static struct burst *find_locked(struct cluster *cluster, struct cluster_inode *state,
+                                 struct claim *claim)
+{
+    claim->is_partial = false;
     for (;;) {
         struct burst *burst = state->burst[claim->kind];
         if (burst && burst->is_outdated && !burst_is_closing(burst))
             retire_locked(burst);
         if (admits_claims_locked(burst))
             return burst;
-        if (burst && burst->phase == BURST_SUSPENDED && !must_end_locked(burst)) {
-            move_locked(burst, ON_CLAIM);
-            burst->opened_ns = env_now_ns();
-            return burst;
-        }
+        if (burst && burst->phase == BURST_SUSPENDED && !must_end_locked(burst))
+            return join_suspended_locked(burst, claim);
         if (burst)
             fcond_wait(&state->changed, &cluster->mutex, "a pre-op or post-op");
         else if (cluster->burst_count >= count_max_locked(cluster))
@@ -550,13 +561,14 @@ static bool is_blocked_locked(const struct claim *claim)
     const struct claim *earlier = TAILQ_FIRST(&claim->burst->claims);
 
     for (; earlier != claim; earlier = TAILQ_NEXT(earlier, link))
-        if (earlier->start < claim->end && claim->start < earlier->end &&
-            !(earlier->is_shared && claim->is_shared))
+        if ((earlier->is_partial && !claim->is_partial) ||
+            (earlier->start < claim->end && claim->start < earlier->end &&
+             !(earlier->is_shared && claim->is_shared)))
             return true;
     return false;
 }
 
-/* Returns whether the caller must open or resume the burst. No memory: claim->burst is NULL. */
+/* Returns whether the caller must get a lock first. No memory: claim->burst is NULL. */
 static bool enqueue(struct cluster *cluster, struct cluster_inode *state, struct claim *claim)
 {
     HOLD(&cluster->mutex);
@@ -564,6 +576,7 @@ static bool enqueue(struct cluster *cluster, struct cluster_inode *state, struct
     if (!claim->burst)
         return false;
     const bool is_open = claim->burst->phase == BURST_OPEN;
+    claim->burst->prefers_turns |= !claim->part;
     TAILQ_INSERT_TAIL(&claim->burst->claims, claim, link);
     while (is_blocked_locked(claim))
         fcond_wait(&state->changed, &cluster->mutex, "an overlapping change");
@@ -579,12 +592,31 @@ static void publish(struct burst *burst)
     wake_closer_locked(burst);
 }
 
+/* Otherwise it leaves the burst, and will ask for the turn. */
+static bool lock_part(struct claim *claim)
+{
+    struct burst *burst = claim->burst;
+
+    if (!burst->cluster->ops->part_lock(claim)) {
+        burst_leave(claim);
+        claim->part = NULL;
+        return false;
+    }
+    HOLD(&burst->cluster->mutex);
+    burst->opened_ns = env_now_ns();
+    return true;
+}
+
 int burst_join(struct cluster *cluster, struct claim *claim)
 {
     struct cluster_inode *state = cluster_inode_of(cluster, claim->inode);
 
     assert(!claim->burst);
     while (state && enqueue(cluster, state, claim)) {
+        if (claim->is_partial && lock_part(claim))
+            return 0;
+        if (claim->is_partial)
+            continue;
         const bool is_new = !burst_has_opened(claim->burst);
         const int ret = is_new ? cluster->ops->burst_open(claim) : 0;
         if (is_new ? ret >= 0 : cluster->ops->burst_resume(claim->burst)) {
@@ -685,6 +717,26 @@ void burst_leave(struct claim *claim)
         fcond_wake_all(&burst->state->changed);
     else if (burst_is_closing(burst) || burst->phase == BURST_SUSPENDING)
         wake_closer_locked(burst);
+}
+
+void burst_pass_on(struct claim *claim, struct claim *heir)
+{
+    struct burst *burst = claim->burst;
+
+    *heir = (struct claim){
+        .inode = burst->inode, .kind = claim->kind, .is_partial = claim->is_partial, .burst = burst
+    };
+    {
+        HOLD(&burst->cluster->mutex);
+        TAILQ_INSERT_AFTER(&burst->claims, claim, heir, link);
+    }
+    burst_leave(claim);
+}
+
+void burst_prefer_turns(struct burst *burst)
+{
+    HOLD(&burst->cluster->mutex);
+    burst->prefers_turns = true;
 }
 
 bool burst_is_open(struct cluster *cluster, struct inode *inode, unsigned kind)

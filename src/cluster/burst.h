@@ -5,6 +5,7 @@
  *       first change     one round trip each   in the background, when idle or contended
  *
  * Between two changes a burst may be suspended, so that another client's burst has a turn.
+ * A partial claim needs no turn: it runs in the suspended burst, under a lock of its own.
  * A warm burst, of a block of an open image, only syncs when it is idle (burst_warm.c).
  * This layer decides when a burst begins and ends. The translator locks and marks. */
 #pragma once
@@ -23,7 +24,9 @@ struct claim {
     uint64_t start, end; /* bytes or name hashes; end is exclusive */
     bool is_shared;      /* it does not wait for other shared claims */
     bool is_advance;     /* it only opens the burst, for a change that may never come */
+    bool is_partial;     /* set by burst_join: it has a lock on its part, and not the turn */
     void *context;       /* for cluster_ops.burst_open */
+    void *part;          /* for cluster_ops.part_lock; NULL: it needs the turn */
     struct burst *burst;
     TAILQ_ENTRY(claim) link;
 };
@@ -37,13 +40,13 @@ struct cluster_inode {
     _Atomic uint64_t lock_changes_ended;
 };
 
-/* Only an open burst admits claims. burst.c has the table of transitions. */
+/* An open burst admits claims, and a suspended one partial claims. burst.c has the transitions. */
 enum burst_phase {
     BURST_OPENING = 1,       /* its first claim locks and marks */
     BURST_OPEN,              /* it has the turn */
     BURST_SUSPENDING,        /* it gives the turn away once its claims have left */
-    BURST_SUSPENDED,         /* it has no claims, and keeps its mark */
-    BURST_RESUMING,          /* a new claim takes the turn back */
+    BURST_SUSPENDED,         /* it keeps its mark */
+    BURST_RESUMING,          /* a new claim takes the turn back, after the partial ones */
     BURST_SETTLING,          /* it is warm and idle, and its closer syncs it */
     BURST_CLOSING,           /* retired with the turn; it ends once its claims have left */
     BURST_CLOSING_SUSPENDED, /* the same, but it may not have the turn */
@@ -72,8 +75,9 @@ struct burst {
     bool is_contended;           /* somebody wants its lock */
     bool is_turn_wanted;         /* somebody wants only a turn */
     bool is_busy;                /* it has had an operation since then */
+    bool prefers_turns;          /* its next claim takes the turn, even if it could be partial */
     bool is_outdated;            /* it ends with the next wave, or before its next use */
-    uint64_t opened_ns, used_ns; /* opened_ns: when its latest turn began */
+    uint64_t opened_ns, used_ns; /* opened_ns: when it last got the turn or a part lock */
     uint64_t awaited_sync;       /* it is due, and waits until cluster.syncs_ended is this; or 0 */
 
     /* And these, for a block of an image. */
@@ -116,6 +120,10 @@ must_check bool burst_join_idle(struct cluster *cluster, struct claim *claim) no
  * left it. Returns whether there was one. */
 must_check bool burst_seize(struct cluster *cluster, struct claim *claim) nowait;
 void burst_leave(struct claim *claim) nowait;
+/* Leaves, but `heir` keeps the burst from closing or resuming until it leaves too. */
+void burst_pass_on(struct claim *claim, struct claim *heir) nowait;
+/* Part locks would only cost the suspended burst requests. */
+void burst_prefer_turns(struct burst *burst) nowait;
 /* Admits no more claims. */
 void burst_retire(struct burst *burst) nowait;
 /* Whether this client has a burst of that kind open, and the turn. */

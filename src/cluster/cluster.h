@@ -87,6 +87,8 @@ struct cluster_ops {
     bool (*burst_suspend)(struct burst *burst);
     /* With it: takes the turn back. false: the burst must end. burst_close does this itself. */
     bool (*burst_resume)(struct burst *burst);
+    /* For claims that have a part: locks it while the burst is suspended. false: take the turn. */
+    bool (*part_lock)(struct claim *claim);
     /* Optional: whether closing the open burst would cost a sync. Never waits. */
     bool (*burst_needs_sync)(const struct burst *burst);
     /* With it: syncs all open bursts at once. */

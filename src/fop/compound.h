@@ -25,5 +25,6 @@ enum sync_mode {
 enum suspend_mode {
     SUSPEND_NONE,
     SUSPEND_PASS,
-    SUSPEND_TOGGLE
+    SUSPEND_TOGGLE,
+    SUSPEND_PART
 };

@@ -75,6 +75,8 @@ static void run(enum fop op, struct dict *xdata)
         args.writev = (struct writev_args){ .fd = &fd, .xdata = xdata };
     else if (op == FOP_SETATTR)
         args.setattr = (struct setattr_args){ .inode = &inode, .xdata = xdata };
+    else if (op == FOP_STAT)
+        args.stat = (struct stat_args){ .inode = &inode, .xdata = xdata };
     else if (op == FOP_MKNOD)
         args.mknod = (struct mknod_args){ .parent = &inode, .mode = S_IFREG, .xdata = xdata };
     else
@@ -83,8 +85,8 @@ static void run(enum fop op, struct dict *xdata)
     int ret = compound_call(step, &session, &(struct call){ 0 }, op, &args, &reply);
     bool is_acknowledged = dict_get(*fop_reply_xdata(op, &reply), COMPOUND_DONE_KEY);
     assert(brick.is_locked == (is_acknowledged && dict_get_str(xdata, COMPOUND_LOCK_KEY)));
-    assert(!is_acknowledged ||
-           (brick.is_marked && (ret >= 0 || op == FOP_WRITEV || op == FOP_SETATTR)));
+    assert(!is_acknowledged || ((brick.is_marked || op == FOP_STAT) &&
+                                (ret >= 0 || op == FOP_WRITEV || op == FOP_SETATTR)));
     fop_reply_fini(op, &reply);
 }
 
@@ -121,6 +123,9 @@ static int one_input(const uint8_t *data, size_t size)
     memset(&brick, 0, sizeof(brick));
     brick.failures = data[1];
     run(FOP_MKNOD, xdata);
+    memset(&brick, 0, sizeof(brick));
+    brick.failures = data[1];
+    run(FOP_STAT, xdata);
     return 0;
 }
 

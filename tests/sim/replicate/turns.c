@@ -223,7 +223,7 @@ static void appends_in_turn_wait_for_no_sync(void)
 
 static void creates_in_turn_wait_for_no_sync(void)
 {
-    expect_turns_to_take(create, 5);
+    expect_turns_to_take(create, 2);
 }
 
 static void changes_of_mode_in_turn_wait_for_no_sync(void)

@@ -4,7 +4,7 @@
 #include "core/guards.h"
 #include "fop/changed_names.h"
 #include "fop/standing.h"
-#include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/part_lock.h"
 
 bool blame_has_quorum(const struct replica_burst *burst, brick_set survivors)
 {
@@ -77,7 +77,6 @@ static int blame_missing(struct replica_burst *burst, brick_set survivors)
     brick_set missing = 0;
     int error = -ENOTCONN;
 
-    FLOCK(&burst->blaming);
     while (blame_has_quorum(burst, survivors)) {
         if (missing && burst->kind == MARK_DATA)
             sources_note_blame(burst->rep, burst->state, missing);
@@ -95,8 +94,13 @@ int blame_all_but(struct replica_burst *burst, brick_set survivors)
 {
     if ((survivors | burst->blamed) == burst->rep->cluster.all)
         return 0;
+    struct blame_lock lock;
+
     guards_count(GUARD_COPY_BLAMED);
-    int ret = blame_missing(burst, survivors);
+    fmutex_lock(&burst->blaming);
+    const int ret = blame_missing(burst, blame_lock_take(&lock, burst, survivors));
+    blame_lock_release(&lock);
+    fmutex_unlock(&burst->blaming);
     if (ret < 0)
         burst_retire(&burst->base);
     return ret;
@@ -125,11 +129,14 @@ static int write_demotion(struct replica_burst *burst, brick_set losers, brick_s
 int blame_demote(struct replica_burst *burst, brick_set losers)
 {
     brick_set recorded = 0;
+    struct blame_lock lock;
     int ret = -ENOTCONN;
 
     fmutex_lock(&burst->blaming);
-    if (burst->sources & burst->active & ~losers)
+    const brick_set bricks = blame_lock_take(&lock, burst, burst->active);
+    if (burst->sources & bricks & ~losers)
         ret = write_demotion(burst, losers & burst->active, &recorded);
+    blame_lock_release(&lock);
     fmutex_unlock(&burst->blaming);
     guards_count(GUARD_COPY_DEMOTED);
     return ret == 0 ? 0 : blame_all_but(burst, recorded);

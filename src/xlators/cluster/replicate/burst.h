@@ -151,6 +151,8 @@ must_check int blame_demote(struct replica_burst *burst, brick_set losers);
 
 /* --- turn.c ----------------------------------------------------------------------------------- */
 
+/* Whether every brick has the burst's lock, its mark and all changes, as far as it knows. */
+bool turn_is_intact(const struct replica_burst *burst) nowait;
 /* For struct cluster_ops. */
 bool turn_suspend(struct burst *base);
 /* Takes a new burst's lock, past the suspended ones. */

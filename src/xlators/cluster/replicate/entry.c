@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Changes to directories. They run in the bursts of their parents, so that two clients never change
- * one directory at the same time and all bricks agree on the winner of a race. */
+ * one name at the same time and all bricks agree on the winner of a race. */
 #include <fcntl.h>
 
 #include "cluster/sideline.h"
@@ -73,6 +73,19 @@ static void claim_names(struct txn *txn, const struct entries *entries)
     }
 }
 
+/* Two moves between directories could each put one below the other, so they take turns. */
+static void offer_names(struct txn *txn, const struct entries *entries, const struct inode *victim)
+{
+    struct inode *parent = entries->parent[0];
+    struct claim *claim = txn->claim;
+
+    if (parent != entries->parent[entries->count - 1] || parent == victim)
+        return;
+    while (claim->inode != parent)
+        claim++;
+    part_offer_names(&txn->part, claim, entries->name[0], entries->name[1]);
+}
+
 static int begin(struct txn *txn, struct call *call, enum fop op, const struct entries *entries,
                  struct inode **victim)
 {
@@ -87,6 +100,7 @@ static int begin(struct txn *txn, struct call *call, enum fop op, const struct e
         txn_claim(txn, *victim, MARK_ENTRY, 0, UINT64_MAX);
     txn->victim = *victim == entries->parent[0] ? NULL : *victim;
     claim_names(txn, entries);
+    offer_names(txn, entries, *victim);
     return txn_begin(txn, call);
 }
 

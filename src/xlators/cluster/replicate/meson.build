@@ -36,6 +36,7 @@ xlator_sources += files(
     'marks.c',
     'names.c',
     'options.c',
+    'part_lock.c',
     'policy.c',
     'post_op.c',
     'pre_op.c',

@@ -4,6 +4,7 @@
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/part_lock.h"
 #include "xlators/cluster/replicate/standing.h"
 
 /* Otherwise any brick may be the only one that has a change. */
@@ -117,6 +118,7 @@ const struct cluster_ops replicate_cluster_ops = {
     .burst_close = post_op_run,
     .burst_suspend = turn_suspend,
     .burst_resume = pre_op_resume,
+    .part_lock = part_lock,
     .burst_needs_sync = post_op_needs_sync,
     .sync_all = shared_sync_run,
     .burst_may_stay = warm_may_stay,

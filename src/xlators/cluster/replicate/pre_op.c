@@ -174,11 +174,11 @@ static int find_sources(struct replica_burst *burst, struct marks *marks)
     for_each_brick(i, burst->marked & marks->known)
         marks->dirty[i][burst->kind]--; /* our own */
     brick_set dirty = marks_dirty(marks, burst->kind);
-    burst->sources = sources_of(rep, marks, burst->kind);
+    burst->sources = sources_of(rep, marks, burst->kind) & ~burst->blamed;
     if (!burst->sources)
         return sources_missing(rep, &burst->inode->gfid, marks->known);
     burst->view.essential = burst->sources;
-    burst->active = marks->known;
+    burst->active = marks->known & ~burst->blamed; /* by a partial claim */
     burst->demoted = marks_demoted(marks, burst->kind);
     burst->judges = marks_sources(rep, marks, MARK_METADATA);
     if (burst->kind == MARK_DATA && !burst->judges && marks->known == rep->cluster.all)

@@ -53,7 +53,8 @@ struct replicate {
     _Atomic uint32_t can_warm[REPLICAS_MAX];      /* by child: one of COMPOUND_LEVEL_WARM */
     _Atomic uint32_t can_batch[REPLICAS_MAX];     /* by child: one of COMPOUND_LEVEL_BATCH */
     _Atomic uint32_t can_extend[REPLICAS_MAX];    /* by child: one of COMPOUND_LEVEL_LENGTH */
-    _Atomic uint64_t batches, batched_writes;
+    _Atomic uint32_t no_part_locks[REPLICAS_MAX]; /* by child: one that ignored a part lock */
+    _Atomic uint64_t batches, batched_writes, part_locks;
     _Atomic uint32_t choice_minutes; /* choice.c; 0: the default */
     /* standing.c */
     struct fmutex reading;

@@ -16,7 +16,7 @@ static struct dict *request_of(enum suspend_mode mode)
 }
 
 /* A suspended lock tells other clients that its mark hides no difference between the copies. */
-static bool may_suspend(const struct replica_burst *burst)
+bool turn_is_intact(const struct replica_burst *burst)
 {
     const struct cluster *cluster = &burst->rep->cluster;
     const brick_set current = burst->sources | ~marks_storing(burst->rep, burst->kind);
@@ -34,7 +34,7 @@ bool turn_suspend(struct burst *base)
     struct cluster_lock turn = burst->lock;
 
     assert(!burst->is_suspended);
-    if (!xdata || !may_suspend(burst))
+    if (!xdata || !turn_is_intact(burst))
         return false;
     assert(!burst->blamed);
     times_align(burst);

@@ -32,8 +32,8 @@ void txn_claim(struct txn *txn, struct inode *inode, enum mark_kind kind, uint64
 
 void txn_end(struct txn *txn)
 {
-    for (unsigned i = 0; i < txn->count; i++)
-        burst_leave(&txn->claim[i]);
+    for (struct claim *claim = txn->claim; claim < txn->claim + txn->count; claim++)
+        (claim->burst && claim->is_partial ? part_leave : burst_leave)(claim);
     txn->early.is_in_doubt |= txn->early.replies != NULL;
     fanout_free(TAKE(txn->early.replies));
     txn->early.is_sent = false;

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/part_lock.h"
 
 enum {
     TXN_CLAIMS_MAX = 3
@@ -20,6 +21,7 @@ struct txn {
     struct replicate *rep;
     struct claim claim[TXN_CLAIMS_MAX]; /* in gfid order, which is the order of locking */
     unsigned count;
+    struct part part;         /* of the one claim that may be partial */
     struct inode *victim;     /* a claimed directory that the operation removes, or NULL */
     bool is_stable;           /* the operation leaves nothing to sync */
     bool may_retract;         /* the caller removes a contested link, and tries again */
@@ -55,7 +57,7 @@ must_check int txn_run(struct txn *txn, enum fop op, const void *args, void *rep
  * itself, except for operations that create a name, which the caller may be able to remove. */
 void txn_revoke(struct txn *txn);
 /* The transaction may be begun again afterwards. */
-void txn_end(struct txn *txn) nowait;
+void txn_end(struct txn *txn);
 
 typedef int txn_body_fn(struct txn *txn, enum fop op, const void *args, void *reply);
 /* Begin, fence, body, end; again after a loss of quorum, if the operation can be repeated. */

@@ -129,6 +129,13 @@ static void claim_range(struct txn *txn, struct inode *inode, uint64_t offset, u
     txn_claim(txn, inode, MARK_DATA, offset, offset + MIN(bytes, UINT64_MAX - offset));
 }
 
+/* A failed write-back is reported only during a turn, and rescuing a bad block needs one too. */
+static bool may_lock_range(const struct txn *txn, const struct writev_args *in)
+{
+    return !txn->is_stable && !txn->rep->has_checksums && !dict_get(in->xdata, SYNC_KEY) &&
+           !dict_get(in->xdata, CONTENT_KEY);
+}
+
 int replicate_write(struct replicate *rep, struct call *call, enum fop op, const void *args,
                     void *reply)
 {
@@ -147,6 +154,8 @@ int replicate_write(struct replicate *rep, struct call *call, enum fop op, const
         return txn_transact(&txn, call, run_append, op, args, reply);
     }
     claim_range(&txn, in->fd->inode, in->offset, in->payload.bytes);
+    if (may_lock_range(&txn, in))
+        part_offer_range(&txn.part, &txn.claim[0]);
     if (txn.claim[0].end <= EARLY_WRITE_FILE_BYTES_MAX) {
         txn.early = (struct early_change){ .call = call, .op = op, .args = in };
         txn.claim[0].context = &txn.early;

@@ -24,6 +24,8 @@ void contention_note_locked(struct locks *locks, struct held *held, const struct
     uint64_t *next_ns = wants_turn ? &held->next_turn_notice_ns : &held->next_notice_ns;
     uint64_t now_ns = env_now_ns();
 
+    if (held->suspend == SUSPEND_PART) /* it ends with its one change */
+        return;
     if (held->kind == HELD_INODELK && held->start == 0)
         held->is_contended = held->client->has_contended = true;
     if (!(locks->notifies_contention || held->is_suspended) || held_is_range(held) ||

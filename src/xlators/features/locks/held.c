@@ -202,7 +202,7 @@ static struct held *blocker_of(const struct locks_inode *li, const struct held *
     TAILQ_FOREACH (held, &li->granted, in_inode)
         if (!held->client->is_silent && conflict(held, want))
             return held;
-    return NULL;
+    return want->suspend == SUSPEND_PART ? part_yields_to_locked(want) : NULL;
 }
 
 static void notify_blockers_locked(struct locks *locks, const struct held *want)
@@ -819,7 +819,8 @@ static int take_locked(struct locks *locks, struct held *want, struct wait *wait
     if (want->mode != HELD_TEST && want->suspend != SUSPEND_TOGGLE &&
         !client_has_room_locked(lc, 3))
         return -ENOLCK;
-    if (want->suspend == SUSPEND_TOGGLE && !suspended_find_locked(want))
+    if ((want->suspend == SUSPEND_TOGGLE && !suspended_find_locked(want)) ||
+        (want->suspend == SUSPEND_PART && !part_has_burst_locked(want)))
         return -EINVAL;
     if (want->reclaims &&
         (!journal_may_reclaim_locked(locks, lc) || !proxied_may_restore_locked(locks, want)))

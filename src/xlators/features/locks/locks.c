@@ -283,10 +283,11 @@ static int unlock_exact(struct xlator *xl, struct inode *inode, const struct hel
                                                      .end = UINT64_MAX });
         return 0;
     }
+    struct room room = { .kind = held->kind, .domain = held->domain, .end = UINT64_MAX };
+    if (!held->suspend) /* otherwise a part lock may be waiting behind a request that has gone */
+        room = (struct room){ held->kind, held->domain, held->name, held->start, held->end };
     held_leave_locked(held);
-    locks_grant_locked(locks, li, (struct room){ .kind = held->kind, .domain = held->domain,
-                                                 .name = held->name, .start = held->start,
-                                                 .end = held->end });
+    locks_grant_locked(locks, li, room);
     held_free(held);
     return 0;
 }

@@ -245,6 +245,9 @@ void warm_observe(struct locks *locks, const char *what, const struct json_t *re
 enum suspend_mode suspend_mode_of(const struct dict *xdata) nowait;
 /* The suspended lock that want resumes, or NULL. */
 struct held *suspended_find_locked(const struct held *want) nowait;
+/* For a part lock: whether its owner has a suspended lock; the waiter that goes first, or NULL. */
+bool part_has_burst_locked(const struct held *want) nowait;
+struct held *part_yields_to_locked(const struct held *want) nowait;
 int64_t suspended_count(struct xlator *xl, struct inode *inode, const char *domain) nowait;
 /* After an operation that may have synced a file. Returns the result that its caller gets. */
 int suspended_share_error(struct xlator *xl, const struct call *call, enum fop op, const void *args,

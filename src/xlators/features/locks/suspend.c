@@ -16,7 +16,7 @@ enum suspend_mode suspend_mode_of(const struct dict *xdata)
 {
     int64_t mode = 0;
 
-    if (dict_get_int(xdata, SUSPEND_KEY, &mode) < 0 || mode < 0 || mode > SUSPEND_TOGGLE)
+    if (dict_get_int(xdata, SUSPEND_KEY, &mode) < 0 || mode < 0 || mode > SUSPEND_PART)
         return SUSPEND_NONE;
     return (enum suspend_mode)mode;
 }
@@ -30,6 +30,28 @@ struct held *suspended_find_locked(const struct held *want)
             !held->name && !want->name && lkowner_equal(&held->owner, &want->owner))
             return held;
     }
+    return NULL;
+}
+
+bool part_has_burst_locked(const struct held *want)
+{
+    for_each_granted(held, want->inode)
+    {
+        if (held->is_suspended && held->kind == want->kind && held->client == want->client &&
+            held->domain == want->domain && lkowner_equal(&held->owner, &want->owner))
+            return true;
+    }
+    return false;
+}
+
+/* Part locks overlap in time, so a client that wants the turn might never find it free. A healer
+ * is not waited for: it needs the bursts to end, which wait for their part locks. */
+struct held *part_yields_to_locked(const struct held *want)
+{
+    for (struct held *earlier = TAILQ_FIRST(&want->inode->waiting); earlier && earlier != want;
+         earlier = TAILQ_NEXT(earlier, in_inode))
+        if (earlier->suspend && earlier->suspend != SUSPEND_PART && held_conflicts(earlier, want))
+            return earlier;
     return NULL;
 }
 

@@ -29,22 +29,24 @@ static int set_one_lock(struct compound *compound, const char *start_key, uint32
     enum fop op = dict_get(compound->xdata, start_key) ? FOP_INODELK : FOP_ENTRYLK;
     union fop_args args;
     union fop_reply reply;
-    int64_t start;
+    int64_t start, length = 0;
 
+    (void)!dict_get_int(compound->xdata, COMPOUND_LENGTH_KEY, &length); /* else to the end */
     if (op == FOP_ENTRYLK)
         args.entrylk = (struct entrylk_args){
             .inode = compound->inode,
             .cmd = type == RANGE_UNLOCK ? ENTRY_CMD_UNLOCK : ENTRY_CMD_TRY,
             .type = RANGE_WRITE,
+            .name = dict_get_str(compound->xdata, COMPOUND_NAME_KEY),
             .domain = compound->domain,
             .xdata = compound->xdata,
         };
-    else if (dict_get_int(compound->xdata, start_key, &start) == 0 && start >= 0)
+    else if (dict_get_int(compound->xdata, start_key, &start) == 0 && start >= 0 && length >= 0)
         args.inodelk = (struct inodelk_args){
             .inode = compound->inode,
             .cmd = LOCK_CMD_TRY,
             .type = type,
-            .lock = { .type = type, .start = (uint64_t)start },
+            .lock = { .type = type, .start = (uint64_t)start, .len = (uint64_t)length },
             .domain = compound->domain,
             .xdata = compound->xdata,
         };
@@ -85,15 +87,15 @@ static int unlock_on_failure(struct compound *compound, int ret)
     return ret;
 }
 
-static int lock_and_mark(struct compound *compound, const struct xattrop_args *in,
-                         struct xattrop_reply *out)
+/* An XATTROP or STAT. */
+static int lock_and_run(struct compound *compound, enum fop op, const void *args, void *reply)
 {
     int ret = set_lock(compound, RANGE_WRITE);
 
     if (ret < 0)
         return ret;
-    ret = compound->step(compound->session, &compound->call, FOP_XATTROP, in, out);
-    return unlock_on_failure(compound, ret < 0 ? ret : acknowledge(&out->xdata));
+    ret = compound->step(compound->session, &compound->call, op, args, reply);
+    return unlock_on_failure(compound, ret < 0 ? ret : acknowledge(fop_reply_xdata(op, reply)));
 }
 
 static int mark_and_unlock(struct compound *compound, const struct xattrop_args *in,
@@ -349,7 +351,7 @@ int compound_call(stage_fn *step, struct session *session, struct call *call, en
                   const void *args, void *reply)
 {
     if (op != FOP_XATTROP && op != FOP_CREATE && op != FOP_WRITEV && op != FOP_SETATTR &&
-        op != FOP_FSETATTR && op != FOP_MKNOD)
+        op != FOP_FSETATTR && op != FOP_MKNOD && op != FOP_STAT)
         return step(session, call, op, args, reply);
     struct dict *xdata = *fop_args_xdata(op, args);
     const char *lock = dict_get_str(xdata, COMPOUND_LOCK_KEY);
@@ -369,8 +371,8 @@ int compound_call(stage_fn *step, struct session *session, struct call *call, en
         return lock_create_and_mark(&compound, call, args, reply);
     if (op == FOP_MKNOD)
         return lock_mknod_and_mark(&compound, call, args, reply);
-    if (op == FOP_XATTROP)
-        return lock ? lock_and_mark(&compound, args, reply)
+    if (op == FOP_XATTROP || op == FOP_STAT)
+        return lock ? lock_and_run(&compound, op, args, reply)
                     : mark_and_unlock(&compound, args, reply);
     return lock_mark_and_change(&compound, call, op, args, reply);
 }

@@ -44,7 +44,8 @@ static const struct stage_row {
     [STAGE_STANDING] = { "standing", standing_stage,
         .any = CHANGES | OP(IPC) },
     [STAGE_COMPOUND] = { "compound", compound_stage,
-        .any = OP(XATTROP) | OP(CREATE) | OP(MKNOD) | OP(WRITEV) | OP(SETATTR) | OP(FSETATTR) },
+        .any = OP(XATTROP) | OP(CREATE) | OP(MKNOD) | OP(WRITEV) | OP(SETATTR) | OP(FSETATTR),
+        .mortar = OP(STAT) },
     [STAGE_FOLLOW_UP] = { "follow-up", follow_up_stage,
         .mortar = OP(WRITEV) | OP(MKDIR) },
     /* Before the cache and migration, which must see the data that it writes back. */
