@@ -747,6 +747,16 @@ bool burst_is_open(struct cluster *cluster, struct inode *inode, unsigned kind)
     return state && admits_claims_locked(state->burst[kind]);
 }
 
+bool burst_is_shared(struct cluster *cluster, struct inode *inode, unsigned kind)
+{
+    const struct cluster_inode *state = slot_get(&inode->slots, cluster->xl);
+
+    HOLD(&cluster->mutex);
+    const struct burst *burst = state ? state->burst[kind] : NULL;
+    return burst && (burst->phase == BURST_SUSPENDING || burst->phase == BURST_SUSPENDED ||
+                     burst->phase == BURST_RESUMING);
+}
+
 struct burst *burst_await_closed_locked(struct cluster *cluster, struct cluster_inode *state,
                                         unsigned kind)
 {

@@ -38,6 +38,7 @@ struct cluster_inode {
     uint64_t owner;                        /* shared by its bursts */
     LIST_HEAD(, lock_change) lock_changes; /* under cluster.mutex; see held_locks.h */
     _Atomic uint64_t lock_changes_ended;
+    _Atomic uint64_t in_order_until_ns; /* an application's lock has met a conflict lately */
 };
 
 /* An open burst admits claims, and a suspended one partial claims. burst.c has the transitions. */
@@ -126,6 +127,8 @@ void burst_pass_on(struct claim *claim, struct claim *heir) nowait;
 void burst_prefer_turns(struct burst *burst) nowait;
 /* Admits no more claims. */
 void burst_retire(struct burst *burst) nowait;
+/* Whether this client has a burst of that kind, and has given the turn to another. */
+bool burst_is_shared(struct cluster *cluster, struct inode *inode, unsigned kind) nowait;
 /* Whether this client has a burst of that kind open, and the turn. */
 bool burst_is_open(struct cluster *cluster, struct inode *inode, unsigned kind) nowait;
 /* Waits while the inode's burst is closing. Returns the burst that it then has, or NULL. */

@@ -2,10 +2,12 @@
 /* On a full link, a write's payload goes to the bricks before its transaction begins: to one of
  * them, which passes it on, or to each. The transaction is the same either way. It sends every
  * brick a WRITE, and protocol/client supplies the payload wherever it has not arrived. */
+#include "cluster/burst.h"
 #include "xlators/cluster/replicate/operations.h"
 
 enum {
-    RELAYED_BYTES_MIN = 64 << 10
+    RELAYED_BYTES_MIN = 64 << 10,
+    SHARED_BYTES_MIN = 16 << 10 /* for interleaved records, which cannot be merged */
 };
 
 static_assert((int)REPLICAS_MAX <= (int)PUSH_BRICKS_MAX, "a push can reach every replica");
@@ -57,6 +59,15 @@ static void push_to_each(struct xlator *xl, struct push *push)
     fgroup_fini(&group);
 }
 
+static bool is_worth_a_push(struct replicate *rep, const struct writev_args *in)
+{
+    const uint32_t bytes = in->payload.bytes;
+
+    if (bytes >= (rep->relay.mode == BULK_ALWAYS ? 1 : RELAYED_BYTES_MIN))
+        return true;
+    return bytes >= SHARED_BYTES_MIN && burst_is_shared(&rep->cluster, in->fd->inode, MARK_DATA);
+}
+
 bool relay_push(struct replicate *rep, const struct call *call, const struct writev_args *in,
                 struct push *ret_push)
 {
@@ -65,8 +76,7 @@ bool relay_push(struct replicate *rep, const struct call *call, const struct wri
     const uint32_t bytes = in->payload.bytes;
     struct push *push = ret_push;
 
-    if (mode == BULK_OFF || bytes < (mode == BULK_ALWAYS ? 1 : RELAYED_BYTES_MIN) ||
-        bytes > PAYLOAD_BYTES_MAX)
+    if (mode == BULK_OFF || bytes > PAYLOAD_BYTES_MAX || !is_worth_a_push(rep, in))
         return false;
     *push = (struct push){ .payload = &in->payload };
     targets_choose(rep, push);
