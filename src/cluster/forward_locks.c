@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Locks and leases of applications and of translators above. One is granted when a quorum grants it
  * and no brick reports a conflict. Bricks are asked one by one in child order, so that the first
- * settles every race and clients cannot deadlock. A translator's lock is first tried on all. An
- * application's lock is tried on all after the first, or at once if it is a downgrade. */
+ * settles every race and clients cannot deadlock. Any lock is first tried on all, but an
+ * application's lock on a contended file only after the first has granted it. */
 #include <endian.h>
 
 #include "cluster/burst.h"
@@ -11,10 +11,12 @@
 #include "cluster/sideline.h"
 #include "fop/lock_keys.h"
 
-/* A later brick may not have processed an unlock that the first one already has. */
+/* A later brick may not have processed an unlock that the first one already has, or may have
+ * granted the lock to a rival that is about to give it back. */
 enum {
-    CONFLICT_RETRIES = 6
+    CONFLICT_RETRIES = 8
 };
+#define CONTENDED_NS (5 * NS_PER_S)
 
 enum action {
     ACTION_TEST,
@@ -322,6 +324,21 @@ static int take_or_wait(struct taking *taking, const struct fanout *before)
     return ret;
 }
 
+/* One round trip for a lock that is free. Returns whether the first brick has refused it. */
+static bool try_all(struct taking *taking, struct cluster_inode *state)
+{
+    const struct cluster_view *view = taking->view;
+    AUTO(fanout) fan = view_fanout(view, view->members, FOP_LK, taking->later_args);
+    const brick_set busy = legs_failed_with(fan, -EAGAIN);
+
+    taking->granted = legs_succeeded(fan);
+    if (taking->granted)
+        fanout_take(fan, bricks_first(taking->granted), taking->reply);
+    if (busy)
+        state->in_order_until_ns = env_now_ns() + CONTENDED_NS;
+    return busy & BRICK_BIT(bricks_first(view->members));
+}
+
 static int take_application_lock(struct cluster_view *view, const struct lk_args *in,
                                  const struct lk_args *unlock, struct lk_reply *out)
 {
@@ -337,11 +354,11 @@ static int take_application_lock(struct cluster_view *view, const struct lk_args
     if (!change.state)
         return -ENOMEM;
     attempt.cmd = LOCK_CMD_TRY;
-    if (is_downgrade(view, in, before)) {
-        try_others(&taking);
-        out->lock = in->lock;
-    }
-    int ret = take_or_wait(&taking, before);
+    /* Under contention, a try would get in the way of the waiter whose turn it is. */
+    const bool is_refused = (env_now_ns() >= change.state->in_order_until_ns ||
+                             is_downgrade(view, in, before)) &&
+                            try_all(&taking, change.state);
+    int ret = is_refused && in->cmd != LOCK_CMD_WAIT ? -EAGAIN : take_or_wait(&taking, before);
     const brick_set granted = taking.granted;
     view->call.cancel = NULL;
     if (ret == 0 && cluster->ops->confirm_lock)

@@ -341,6 +341,7 @@ static json_t *clear_locks(const json_t *request, void *arg)
     json_t *with_gfid = json_copy((json_t *)(uintptr_t)request);
     json_object_set_new(with_gfid, "gfid", json_string(gfid_format(&gfid, text)));
     json_t *answer = ask(control, "clear-locks", with_gfid);
+    json_decref(ask(control, "reset-caches", with_gfid));
     json_decref(with_gfid);
     return answer;
 }

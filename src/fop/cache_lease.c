@@ -12,6 +12,14 @@ void cache_cover_lower(_Atomic uint64_t *until_ns, uint64_t limit_ns)
         ;
 }
 
+void cache_cover_raise(_Atomic uint64_t *since_ns, uint64_t limit_ns)
+{
+    uint64_t before_ns = *since_ns;
+
+    while (before_ns < limit_ns && !atomic_compare_exchange_weak(since_ns, &before_ns, limit_ns))
+        continue;
+}
+
 uint32_t cache_bucket(const gfid_t *gfid)
 {
     uint64_t words[2];

@@ -81,10 +81,14 @@ struct cache_notice {
  * Each brick that contributes to the reply lowers the times. */
 struct cache_cover {
     _Atomic uint64_t name_until_ns, attr_until_ns;
+    /* Of a granted LK: no other client has changed the file since then. Each brick raises it.
+     * 0 and UINT64_MAX: unknown. */
+    _Atomic uint64_t unchanged_since_ns;
 };
 #define CACHE_UNLEASED UINT64_MAX /* the initial value: no brick grants leases */
 
 void cache_cover_lower(_Atomic uint64_t *until_ns, uint64_t limit_ns) nowait;
+void cache_cover_raise(_Atomic uint64_t *since_ns, uint64_t limit_ns) nowait;
 
 uint32_t cache_bucket(const gfid_t *gfid) nowait;
 /* Each bucket has a lease on its inodes and a lease on the names in its directories. */

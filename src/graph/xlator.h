@@ -232,7 +232,7 @@ struct graph {
     _Atomic bool is_ending;            /* soon: no edit waits, no lock is granted */
     _Atomic uint64_t brick_sessions;   /* begun so far: with each, unsynced data may be lost */
     _Atomic uint32_t brick_reboots;    /* seen so far: with each, data that was read may be lost */
-    _Atomic uint32_t cache_epoch;      /* advanced by options that invalidate client caches */
+    _Atomic uint32_t cache_epoch;      /* advanced by what invalidates all client caches */
     struct topology topology;
     struct subdir_binding subdir;      /* under `shown` until it is decided */
     const char *command_line;          /* of the process, to be shown; or NULL */

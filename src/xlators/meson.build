@@ -49,6 +49,7 @@ xlator_sources = files(
     'features/locks/proxied.c',
     'features/locks/suspend.c',
     'features/locks/warm.c',
+    'features/locks/wide.c',
     'features/read-only/read-only.c',
     'features/thin-arbiter/thin-arbiter.c',
     'features/upcall/upcall.c',

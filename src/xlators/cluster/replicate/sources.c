@@ -430,8 +430,8 @@ static bool was_clean(struct replicate *rep, const struct replica_inode *state)
            sources == rep->cluster.data_bricks;
 }
 
-/* A check through a descriptor with locks always asks the bricks, and brings no cache lease.
- * QEMU locks its images, so without one every read would need another check. */
+/* A check through a descriptor whose locks are in doubt asks the bricks, and brings no cache lease.
+ * QEMU locks its images, so without one every read could need another check. */
 static void lease_obtain(struct replicate *rep, struct replica_inode *state, struct inode *inode)
 {
     {

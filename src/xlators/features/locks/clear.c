@@ -136,6 +136,8 @@ int locks_ask(struct xlator *xl, const char *what, const json_t *request, json_t
         return ret;
     AUTO(inode) inode = inode_find(xl->graph->inodes, &gfid);
     struct locks_inode *li = inode ? slot_get(&inode->slots, xl) : NULL;
+    if (li && clear.files && clear.granted)
+        wide_recall_all(locks, &(struct call){ 0 }, li, 0);
     if (li) {
         LOCKS_HOLD(locks);
         if (clear.waiting)
@@ -143,6 +145,8 @@ int locks_ask(struct xlator *xl, const char *what, const json_t *request, json_t
         if (clear.granted)
             granted = granted_clear_locked(locks, li, &clear);
     }
+    if (granted > 0 && clear.files) /* a holder's cache would not show it the loss */
+        xl->graph->cache_epoch++;
     if (granted + blocked > 0)
         log_warn(xl, 0, "locks of gfid %s were cleared: %u granted, %u blocked",
                  text_of(request, "gfid"), granted, blocked);

@@ -52,8 +52,8 @@ void contention_note_locked(struct locks *locks, struct held *held, const struct
     *next_ns = now_ns + (uint64_t)locks->contention_delay_s * NS_PER_S;
 }
 
-/* Without memory, the client learns of it at its next renewal. */
-void contention_recall_warm_locked(struct locks_client *lc)
+/* Without memory, the client learns of it at its next renewal or from the next notice. */
+void contention_notify_locked(struct locks_client *lc, const gfid_t *gfid, const char *domain)
 {
     struct notice *notice = malloc(sizeof(*notice));
 
@@ -61,9 +61,9 @@ void contention_recall_warm_locked(struct locks_client *lc)
         return;
     notice->holder = lc->identity;
     notice->upcall = (struct upcall){
-        .gfid = gfid_root,
+        .gfid = *gfid,
         .contention = CONTENTION_INODELK,
-        .domain = WARM_KEY,
+        .domain = domain,
         .name = "",
         .clients = &notice->holder,
         .client_count = 1,

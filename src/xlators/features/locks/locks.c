@@ -138,8 +138,7 @@ static int check_lk(const struct lk_args *in, struct held *want)
     return 0;
 }
 
-static int locks_lk(struct xlator *xl, struct call *call, const struct lk_args *in,
-                    struct lk_reply *out)
+int locks_lk(struct xlator *xl, struct call *call, const struct lk_args *in, struct lk_reply *out)
 {
     struct held *want = held_new(kind_of(in), call);
     if (!want)
@@ -786,7 +785,7 @@ const struct xlator_type xlator_features_locks = {
     .any = locks_forward,
     .bypass = bypass_always,
     .fops = {
-        .lk = locks_lk,
+        .lk = wide_lk,
         .flush = locks_flush,
         .inodelk = locks_inodelk,
         .finodelk = locks_finodelk,

@@ -38,11 +38,13 @@ struct held {
     uint64_t next_notice_ns;     /* granted: no contention notice before this time */
     uint64_t next_turn_notice_ns; /* the same for a request to suspend it */
     uint64_t closing_until_ns;   /* granted: see closing.c */
+    uint64_t recalled_ns;        /* wide: when its holder was first asked to narrow it, or 0 */
     enum held_kind kind;
     enum held_mode mode;
     enum suspend_mode suspend;   /* of its request */
     bool is_suspended;           /* it blocks only requests with SUSPEND_NONE */
     bool is_contended;           /* and its client has not polled since (warm.c) */
+    bool is_wide;                /* its holder may need less (wide.c) */
     int sync_error;              /* that another client got meanwhile; for its next FSYNC */
     struct locks_client *client;
     const struct locks_client *asked_by; /* before a handover; only for comparison */
@@ -108,6 +110,8 @@ struct locks_inode { /* in the inode's slot; every lock, held or waited for, ref
     uint32_t domain_count;
     bool is_mixed;   /* somebody vague locked it */
     uint64_t search; /* the latest look at all waiters that met it */
+    int deciding;    /* wide.c: requests that are neither answered nor queued yet */
+    uint64_t narrow_until_ns; /* no lock is widened before then */
 };
 
 struct journal { /* journal.c */
@@ -230,7 +234,8 @@ void closing_await(struct xlator *xl, const struct call *call, const struct held
 
 /* contention.c: queues a notice for the holder; sends and frees a list of them. */
 void contention_note_locked(struct locks *locks, struct held *held, const struct held *want) nowait;
-void contention_recall_warm_locked(struct locks_client *lc) nowait;
+void contention_notify_locked(struct locks_client *lc, const gfid_t *gfid, const char *domain)
+    nowait; /* a recall; the domain is a constant */
 void contention_send(struct xlator *xl, struct notice *notices) nowait;
 
 /* warm.c */
@@ -240,6 +245,12 @@ int warm_renew(struct xlator *xl, const struct call *call, const struct dict *re
 void warm_charge_locked(struct locks_client *lc, uint32_t weight) nowait;
 /* Before a snapshot or a planned stop, has the clients end their warm bursts. */
 void warm_observe(struct locks *locks, const char *what, const struct json_t *request);
+
+/* wide.c: LK, around locks_lk of locks.c. */
+fop_lk_fn wide_lk, locks_lk;
+/* Waits a short time for the file's wide locks to be narrowed, and widens none for bar_ns. */
+void wide_recall_all(struct locks *locks, const struct call *call, struct locks_inode *li,
+                     uint64_t bar_ns);
 
 /* suspend.c */
 enum suspend_mode suspend_mode_of(const struct dict *xdata) nowait;
@@ -292,6 +303,8 @@ bool proxied_may_restore_locked(struct locks *locks, const struct held *want) no
 /* Whether a request that no lock blocks may be answered now. If not, the postponed are settled when
  * it may. */
 bool proxied_admits_locked(struct locks *locks, const struct held *want) nowait;
+/* Whether an NFS client may have a lock on the file, or may reclaim one. */
+bool proxied_concerns_locked(struct locks *locks, const gfid_t *gfid) nowait;
 void proxied_granted_locked(struct locks *locks, const struct held *want) nowait;
 void proxied_unlocked_locked(struct locks *locks, const struct locks_inode *li,
                              const struct lkowner *owner) nowait;

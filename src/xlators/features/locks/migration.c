@@ -6,17 +6,21 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/env.h"
 #include "fop/migration.h"
 #include "xlators/features/locks/locks.h"
 
-/* GlusterFS clients do not know the protocol, and a silent client would not take part. */
+#define MIGRATING_NS (3600 * NS_PER_S) /* for which no lock of the file is widened */
+
+/* GlusterFS clients do not know the protocol, and a silent client would not take part. The holder
+ * of a wide lock would go on changing its ranges after it has copied them. */
 static bool can_all_move(const struct held_list *list)
 {
     unsigned count = 0;
 
     for (const struct held *held = TAILQ_FIRST(list); held; held = TAILQ_NEXT(held, in_inode))
-        if (held_is_range(held) &&
-            (held->client->is_vague || held->client->is_silent || ++count > MIGRATION_LOCKS_MAX))
+        if (held_is_range(held) && (held->client->is_vague || held->client->is_silent ||
+                                    held->is_wide || ++count > MIGRATION_LOCKS_MAX))
             return false;
     return true;
 }
@@ -44,7 +48,11 @@ int locks_ipc(struct xlator *xl, struct call *call, const struct ipc_args *in,
     if (dict_get_gfid(in->xdata, MIGRATION_GFID_KEY, &gfid) < 0)
         return -EINVAL;
     AUTO(inode) inode = inode_find(xl->graph->inodes, &gfid);
-    struct locks_inode *li = inode ? slot_get(&inode->slots, xl) : NULL;
+    struct locks_inode *li = inode ? locks_inode_of(xl, inode) : NULL;
+    if (inode && !li)
+        return -ENOMEM;
+    if (li)
+        wide_recall_all(locks, call, li, MIGRATING_NS);
     LOCKS_HOLD(locks);
     if (li && (!can_all_move(&li->granted) || !can_all_move(&li->waiting)))
         return -EBUSY;

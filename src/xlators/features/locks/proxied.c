@@ -232,6 +232,17 @@ bool proxied_admits_locked(struct locks *locks, const struct held *want)
     return admits;
 }
 
+bool proxied_concerns_locked(struct locks *locks, const gfid_t *gfid)
+{
+    const uint64_t file = file_hash(gfid);
+
+    for (const struct proxied_record *record = LIST_FIRST(bucket_of(&locks->proxied, file)); record;
+         record = LIST_NEXT(record, in_bucket))
+        if (record->name.file == file)
+            return true;
+    return locks->proxied.is_unread;
+}
+
 void proxied_granted_locked(struct locks *locks, const struct held *want)
 {
     struct proxied *proxied = &locks->proxied;

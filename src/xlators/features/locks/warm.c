@@ -95,7 +95,7 @@ static void refuse_until(struct locks *locks, uint64_t until_ns)
     locks->warm.refuses_until_ns = until_ns;
     LIST_FOREACH(lc, &locks->warm.clients, in_warm)
     {
-        contention_recall_warm_locked(lc);
+        contention_notify_locked(lc, &gfid_root, WARM_KEY);
     }
 }
 

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "core/guards.h"
+#include "fop/cache_lease.h"
 #include "fop/lock_keys.h"
 #include "xlators/features/shard/shard.h"
 
@@ -32,6 +33,8 @@ int shard_lk(struct xlator *xl, struct call *call, const struct lk_args *in, str
     }
     if (in->lock.type == RANGE_UNLOCK) /* as QEMU does when it hands the image to another host */
         shard_cool_file(xl, in->fd->inode);
+    if (call->cover) /* the file's lease does not cover its other blocks */
+        call->cover->unchanged_since_ns = UINT64_MAX;
     return fop_lk(first_child(xl), call, in, out);
 }
 

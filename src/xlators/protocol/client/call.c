@@ -798,13 +798,13 @@ static bool is_flush_needless(struct remote *remote, const struct flush_args *ar
 /* Who has no locks has nothing to tell the brick that could not wait: where that is away or does
  * not answer, close(2) succeeds, and with it every fork that closes files. */
 static int run_flush(struct remote *remote, const struct call *caller,
-                     const struct flush_args *args, struct flush_reply *reply)
+                     const struct flush_args *args, struct flush_reply *reply, bool ends_wide_lock)
 {
     struct call call = *caller;
     struct visit visit = remote_visit(remote);
     enum fate fate = UNSENT;
     int ret = 0;
-    if (remote_locks_flushed(remote, &call, args->fd))
+    if (remote_locks_flushed(remote, &call, args->fd) || ends_wide_lock)
         return run_lock(remote, &call, FOP_FLUSH, args, reply);
     if (is_flush_needless(remote, args))
         return 0;
@@ -842,6 +842,18 @@ static void watch_locks(struct remote *remote)
         rpc_client_stay_heard(remote->rpc);
 }
 
+static int send_lock(struct remote *remote, struct call *call, enum fop op, const void *args,
+                     void *reply, bool ends_wide_lock)
+{
+    if (op == FOP_FLUSH)
+        return run_flush(remote, call, args, reply, ends_wide_lock);
+    if (is_giving_up(op, args))
+        remote_lock_dropped(remote, call, args);
+    else
+        watch_locks(remote);
+    return end_lock(remote, args, run_lock(remote, call, op, args, reply));
+}
+
 int remote_any(struct xlator *xl, struct call *call, enum fop op, const void *args, void *reply)
 {
     struct remote *remote = xl->state;
@@ -867,13 +879,11 @@ int remote_any(struct xlator *xl, struct call *call, enum fop op, const void *ar
         !dict_get(*fop_args_xdata(op, args), ORDERING_KEY))
         return run_fsync(remote, call, op, args, reply);
     if (op == FOP_FLUSH)
-        return end_flush(remote, args, reply, run_flush(remote, call, args, reply));
-    if (op == FOP_LK && is_giving_up(op, args))
-        remote_lock_dropped(remote, call, args);
-    else if (op == FOP_LK)
-        watch_locks(remote);
-    else if (fop_info[op].class_ == CLASS_LOCK)
+        return end_flush(remote, args, reply,
+                         wide_locks_call(remote, call, op, args, reply, send_lock));
+    if (op == FOP_LK)
+        return wide_locks_call(remote, call, op, args, reply, send_lock);
+    if (fop_info[op].class_ == CLASS_LOCK)
         remote_watch_closely(remote);
-    return op == FOP_LK ? end_lock(remote, args, run_lock(remote, call, op, args, reply))
-                        : run(remote, call, op, args, reply);
+    return run(remote, call, op, args, reply);
 }

@@ -192,6 +192,7 @@ static int client_init(struct xlator *xl)
     remote->epoch = remote->first_epoch;
     pthread_mutex_init(&remote->mutex, NULL);
     fcond_init(&remote->changed);
+    fcond_init(&remote->wide.ended);
     TAILQ_INIT(&remote->appends);
     gfid_generate(&remote->session);
     int ret = check_transport(xl);
@@ -246,6 +247,7 @@ static void client_stop(struct xlator *xl)
         while (remote->connector_runs || remote->pause.is_running)
             fcond_wait(&remote->changed, &remote->mutex, "connector's end");
     }
+    wide_locks_stop(remote);
     bulk_channel_stop(&remote->bulk.channel);
     cache_drain(remote->cache);
     lease_channels_stop(remote);
@@ -432,6 +434,7 @@ static void client_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "total_bytes_read", "%lu", (unsigned long)stats.received_bytes);
     dump_value(dump, "total_bytes_written", "%lu", (unsigned long)stats.sent_bytes);
     dump_value(dump, "ping-usec", "%lu", (unsigned long)(stats.last_ping_ns / NS_PER_US));
+    wide_locks_dump(remote, dump);
     remote_bulk_dump(remote, dump);
     cache_dump(remote->cache, dump);
 }

@@ -763,12 +763,16 @@ static void tell_upcall(struct remote *remote, uint32_t procedure, struct reader
     struct upcall upcall;
     int ret = upcall_read(body, procedure, &upcall);
 
-    if (ret == 0)
+    if (ret == 0 && upcall.contention && strcmp(upcall.domain, WIDE_KEY) == 0) {
+        HOLD(&remote->mutex);
+        wide_locks_end_locked(remote, &upcall.gfid, NULL);
+    } else if (ret == 0) {
         xlator_notify(remote->xl, EVENT_UPCALL, &upcall);
-    else if (ret == -EOPNOTSUPP)
+    } else if (ret == -EOPNOTSUPP) {
         log_debug(remote->xl, 0, "ignoring the brick's callback %u", procedure);
-    else
+    } else {
         log_warn(remote->xl, ret, "the brick's callback %u is malformed", procedure);
+    }
 }
 
 void remote_callback(struct rpc_client *rpc, const struct rpc_header *header, struct reader *body)

@@ -74,6 +74,7 @@ static void doubts_transfer_locked(struct handover *state, struct remote *remote
     if (!state->is_loading) {
         remote_doubts_save_locked(state, remote);
         left_locks_save_locked(state, remote);
+        wide_locks_save_locked(state, remote);
     }
     while (handover_number(state, false)) {
         owner_transfer(state, &owner);

@@ -157,3 +157,39 @@ int known_locks_list(struct remote *remote, const struct fgetxattr_args *in,
         list[count++] = encode(lock);
     return dict_set_bytes(out->dict, MIGRATION_LOCKS_KEY, list, count * sizeof(*list));
 }
+
+static bool is_owners(const struct remote_lock *lock, const gfid_t *gfid,
+                      const struct lkowner *owner)
+{
+    return !lock->is_flock && lkowner_equal(&lock->owner, owner) &&
+           gfid_equal(&lock->rfd->gfid, gfid);
+}
+
+static int start_compare(const void *a, const void *b)
+{
+    const uint64_t first = be64toh(((const struct migration_lock *)a)->start);
+    const uint64_t second = be64toh(((const struct migration_lock *)b)->start);
+
+    return (first > second) - (first < second);
+}
+
+struct dict *known_locks_of_owner_locked(struct remote *remote, const gfid_t *gfid,
+                                         const struct lkowner *owner)
+{
+    const struct remote_lock *first = LIST_FIRST(remote_locks_bucket(remote, gfid));
+    size_t count = 0;
+
+    for (const struct remote_lock *lock = first; lock; lock = LIST_NEXT(lock, link))
+        count += is_owners(lock, gfid, owner);
+    AUTO_FREE struct migration_lock *list = calloc(count + 1, sizeof(*list));
+    AUTO(dict) dict = list ? dict_new() : NULL;
+    if (!dict || count == 0)
+        return TAKE(dict);
+    count = 0;
+    for (const struct remote_lock *lock = first; lock; lock = LIST_NEXT(lock, link))
+        if (is_owners(lock, gfid, owner))
+            list[count++] = encode(lock);
+    qsort(list, count, sizeof(*list), start_compare);
+    return dict_set_bytes(dict, MIGRATION_LOCKS_KEY, list, count * sizeof(*list)) == 0 ? TAKE(dict)
+                                                                                       : NULL;
+}

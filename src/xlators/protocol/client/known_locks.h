@@ -9,3 +9,6 @@ must_check int known_locks_list(struct remote *remote, const struct fgetxattr_ar
                                 struct fgetxattr_reply *out) nowait;
 /* Before the brick leaves the graph: voids descriptors whose locks no staying brick knows of. */
 must_check int known_locks_leave(struct remote *remote);
+/* A new dictionary with the owner's fcntl locks, in order. NULL: no memory. */
+struct dict *known_locks_of_owner_locked(struct remote *remote, const gfid_t *gfid,
+                                         const struct lkowner *owner) nowait;

@@ -132,6 +132,16 @@ bool remote_lock_granted(struct remote *remote, const struct call *call, const s
     return true;
 }
 
+void remote_lock_set_locked(struct remote *remote, const struct call *call,
+                            const struct lk_args *in, struct remote_fd *rfd)
+{
+    struct remote_lock want = remote_lock_wanted(call, in, remote->era);
+    want.rfd = rfd;
+    make_room_locked(remote, &want, &rfd->gfid);
+    if (want.type != RANGE_UNLOCK)
+        lock_add_locked(remote, &want, want.start, want.end);
+}
+
 void remote_lock_dropped(struct remote *remote, const struct call *call, const struct lk_args *in)
 {
     struct remote_lock want = remote_lock_wanted(call, in, 0);
@@ -171,6 +181,7 @@ void remote_locks_released_locked(struct remote *remote, const struct remote_fd 
         if (lock->rfd == rfd)
             lock_free_locked(lock);
     }
+    wide_locks_released_locked(remote, rfd);
 }
 
 bool remote_fd_has_locks_locked(struct remote *remote, const struct remote_fd *rfd)
@@ -398,6 +409,7 @@ void remote_lock_undo_locked(struct remote *remote, const struct lkowner *owner,
         if (lkowner_equal(&request->owner, owner) && gfid_equal(&request->gfid, gfid))
             request->is_undone = true;
     left_locks_undo_locked(remote, owner, gfid);
+    wide_locks_end_locked(remote, gfid, owner);
 }
 
 /* Through any open file: where there is none, no lock is left either. */
@@ -433,6 +445,15 @@ void remote_doubt_add_locked(struct remote *remote, const struct lkowner *owner,
     remote->doubt_count++;
 }
 
+void remote_owner_settle_locked(struct remote *remote, const struct lkowner *owner,
+                                const gfid_t *gfid)
+{
+    if (remote->generation)
+        settle_locked(remote, owner, gfid, remote->generation);
+    else
+        remote_doubt_add_locked(remote, owner, gfid);
+}
+
 int remote_lock_end(struct remote *remote, struct lock_request *request, enum fop op,
                     uint32_t generation, int ret)
 {
@@ -444,10 +465,7 @@ int remote_lock_end(struct remote *remote, struct lock_request *request, enum fo
                    generation == remote->generation;
     if (!remote->has_session || !(has_left || ret == -ENOTCONN) || is_late)
         return ret; /* a brick of others ends locks with their connection */
-    if (remote->generation)
-        settle_locked(remote, &request->owner, &request->gfid, remote->generation);
-    else
-        remote_doubt_add_locked(remote, &request->owner, &request->gfid);
+    remote_owner_settle_locked(remote, &request->owner, &request->gfid);
     return ret;
 }
 

@@ -32,4 +32,5 @@ xlator_sources += files(
     'secure.c',
     'unsynced.c',
     'upcall.c',
+    'wide_locks.c',
 )

@@ -13,6 +13,7 @@
 #include "rpc/mgmt.h"
 #include "xlators/protocol/client/bulk.h"
 #include "xlators/protocol/client/pause.h"
+#include "xlators/protocol/client/wide_locks.h"
 
 enum { FOP_PROGRAM = 1298437, FOP_VERSION = 400, FD_ANONYMOUS = -2, FD_NONE = -1 };
 enum { OFFERED_MAX = 64 * 1024 * 8 }; /* numbers from here on do not fit into a handshake */
@@ -42,6 +43,7 @@ struct remote_fd {
     uint32_t losses_before; /* of those, what was lost before that */
     struct held_lease *lease;       /* a cache pointer of graph/leases/held_lease.h */
     struct lease_demand demand;
+    _Atomic uint64_t served_at;     /* the cache's count of resets when the brick last served it */
     uint32_t uid, gid;      /* who opened it */
     uint32_t group_count, groups[];
 };
@@ -162,6 +164,7 @@ struct remote {
     LIST_HEAD(, lock_request) lock_requests;
     LIST_HEAD(, lock_doubt) doubts;   /* whose locks the brick may not have as we know them */
     unsigned doubt_count;
+    struct wide_locks wide;
     TAILQ_HEAD(, append) appends;     /* without an answer, the oldest first */
     uint64_t append_count;
     uint32_t numbers_generation;      /* the brick keeps the files that have numbers of it */
@@ -268,6 +271,12 @@ void remote_lock_begin(struct remote *remote, struct lock_request *request, cons
                        const struct fd *fd, const void *args) nowait;
 int remote_lock_end(struct remote *remote, struct lock_request *request, enum fop op,
                     uint32_t generation, int ret) nowait;
+/* The same without a request. */
+void remote_owner_settle_locked(struct remote *remote, const struct lkowner *owner,
+                                const gfid_t *gfid) nowait;
+/* Records a lock or unlock that the brick need not hear of. */
+void remote_lock_set_locked(struct remote *remote, const struct call *call,
+                            const struct lk_args *in, struct remote_fd *rfd) nowait;
 /* An owner's late lock is about to be given back. */
 void remote_lock_undo_locked(struct remote *remote, const struct lkowner *owner,
                              const gfid_t *gfid) nowait;

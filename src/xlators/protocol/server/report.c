@@ -166,7 +166,9 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
     if (strcmp(what, PAUSE_REQUEST) == 0)
         return pause_ask(server, request, answer);
     if (strcmp(what, "reset-caches") == 0) {
-        cache_holders_reset(xl);
+        const char *text = json_string_value(json_object_get(request, "gfid"));
+        gfid_t gfid;
+        cache_holders_reset(xl, text && gfid_parse(text, &gfid) == 0 ? &gfid : NULL);
         return 0;
     }
     if (strcmp(what, "rdma-port") == 0)

@@ -307,7 +307,7 @@ static bool needs_polling(const struct fuse *fuse, struct inode *inode, const st
 static void check_once(const struct check *check)
 {
     struct fuse *fuse = check->fuse;
-    struct cache_cover cover = { CACHE_UNLEASED, CACHE_UNLEASED };
+    struct cache_cover cover = { CACHE_UNLEASED, CACHE_UNLEASED, 0 };
     struct call call = { .cover = &cover, .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     struct stat_reply out = { 0 };
     const unsigned truncations = check->size->truncations_ended, stats = check->watch->stats;

@@ -79,6 +79,8 @@ bool cache_permits_locked(const struct cache_request *req, const struct cache_no
     return (node->stat.mode & needed) == needed;
 }
 
+/* A lock is lost only with the connection or through clear-locks, and both reset the cache. So a
+ * descriptor with locks has to reach the brick once after each reset. */
 bool cache_must_ask_about(const struct cache_request *req, struct fd *fd)
 {
     struct remote *remote = req->cache->remote;
@@ -88,7 +90,38 @@ bool cache_must_ask_about(const struct cache_request *req, struct fd *fd)
     if (!rfd)
         return false;
     HOLD(&remote->mutex);
-    return rfd->is_bad || remote_fd_has_locks_locked(remote, rfd);
+    return rfd->is_bad || ((fd->is_void || rfd->served_at != req->cache->resets) &&
+                           remote_fd_has_locks_locked(remote, rfd));
+}
+
+void cache_note_served(const struct cache_request *req, struct fd *fd)
+{
+    struct remote *remote = req->cache->remote;
+    struct remote_fd *rfd = fd && remote->uses_locks ? slot_get(&fd->slots, remote->xl) : NULL;
+
+    if (rfd)
+        rfd->served_at = req->resets;
+}
+
+/* Tells the frontend since when no other client can have changed the file. */
+static void note_locked(const struct cache_request *req, struct fd *fd)
+{
+    struct cache *cache = req->cache;
+
+    cache_note_served(req, fd);
+    if (!req->call->cover)
+        return;
+    HOLD(&cache->mutex);
+    const struct cache_node *node = cache_node_find(&cache->store, fd_gfid(fd));
+    const bool is_leased = node && node->has_lease && node->has_stat &&
+                           cache_may_serve_locked(req) && env_now_ns() < cache->until_ns;
+    cache_cover_raise(&req->call->cover->unchanged_since_ns,
+                      is_leased ? node->leased_ns : UINT64_MAX);
+}
+
+static bool takes_lock(enum fop op, const struct lk_args *in)
+{
+    return op == FOP_LK && in->cmd != LK_GETLK && in->lock.type != RANGE_UNLOCK;
 }
 
 static int serve(struct cache_request *req, enum fop op, const void *args, void *reply)
@@ -146,6 +179,8 @@ int cache_call(struct cache *cache, struct call *call, enum fop op, const void *
     if (ret != CACHE_MISS)
         return ret;
     ret = cache_forward(&req, op, args, reply);
+    if (ret >= 0 && takes_lock(op, args))
+        note_locked(&req, fop_subject_fd(op, args));
     if ((call->times & TIMES_ATIME) && fop_subject(op, args))
         cache_forget_inode(cache, &fop_subject(op, args)->gfid);
     return ret;

@@ -21,6 +21,7 @@ void cache_clear_locked(struct cache *cache)
 {
     cache_store_clear(&cache->store);
     change_clock_tick_all(&cache->clock);
+    cache->resets++;
 }
 
 void cache_connect(struct cache *cache, const struct dict *reply, uint32_t generation)
@@ -159,7 +160,7 @@ bool cache_begin(struct cache *cache, struct call *call, struct cache_request *r
 
     HOLD(&cache->mutex);
     *ret_req = (struct cache_request){ cache, call, cache->clock.now, env_now_ns(),
-                                       .generation = 0 };
+                                       .resets = cache->resets };
     if (!cache->generation)
         return false;
     bool is_usable = generation == cache->generation && !cache->is_suspended &&
@@ -170,6 +171,15 @@ bool cache_begin(struct cache *cache, struct call *call, struct cache_request *r
     if (is_leased && is_usable)
         ret_req->generation = generation;
     return is_leased;
+}
+
+struct cache_term cache_term(struct cache *cache)
+{
+    HOLD(&cache->mutex);
+    const bool is_leased = cache->is_wanted && (cache->flags & CACHE_GRANTS) &&
+                           !cache->is_suspended;
+
+    return (struct cache_term){ is_leased ? cache->generation : 0, cache->resets, cache->until_ns };
 }
 
 static bool is_same_connection_locked(const struct cache_request *req)

@@ -41,7 +41,7 @@ struct cache {
     uint32_t generation; /* the connection that granted the leases; 0: its brick has none */
     uint32_t epoch, flags;
     uint64_t connected_ns, until_ns, renew_ns;
-    _Atomic uint64_t grace_ns;
+    _Atomic uint64_t grace_ns, resets;
     bool has_kernel, is_wanted;
     bool is_suspended; /* for the rest of the connection */
     bool is_stopping, has_timer;
@@ -68,6 +68,7 @@ struct cache_request {
     struct cache *cache;
     struct call *call;
     uint64_t began, now_ns;
+    uint64_t resets;
     uint32_t generation;   /* 0: nothing may be served or stored */
     bool wants_only_names; /* of a listing: no attributes or cookies are stored */
     bool is_guess;         /* of a listing: nobody has asked for it */
@@ -87,6 +88,8 @@ bool cache_permits_locked(const struct cache_request *req, const struct cache_no
                           uint32_t access) nowait;
 /* Whether the brick may know something about the descriptor that would fail the operation. */
 bool cache_must_ask_about(const struct cache_request *req, struct fd *fd) nowait;
+/* The brick has served the request through the descriptor, which may be NULL. */
+void cache_note_served(const struct cache_request *req, struct fd *fd) nowait;
 static inline int cache_forward(const struct cache_request *req, enum fop op, const void *args,
                                 void *reply)
 {

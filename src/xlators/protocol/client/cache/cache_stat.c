@@ -179,6 +179,8 @@ static int forward_uncovered(const struct cache_request *req, const struct query
 {
     int ret = cache_forward(req, query->op, query->args, reply);
 
+    if (ret >= 0)
+        cache_note_served(req, fop_subject_fd(query->op, query->args));
     if (!req->call->cover || ret == -ENOTCONN)
         return ret;
     HOLD(&req->cache->mutex);

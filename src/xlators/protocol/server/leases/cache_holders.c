@@ -324,7 +324,7 @@ void cache_holders_recall(struct session *session, const struct call *call,
     waiter_wait(holders, &waiter);
 }
 
-/* Repeats the latest confirmation with a new epoch. The empty recall behind it is acknowledged. */
+/* Repeats the latest confirmation with a new epoch. The recall behind it is acknowledged. */
 static void reset_locked(const struct server *server, struct cache_holder *holder,
                          struct cache_recall *marker)
 {
@@ -339,7 +339,7 @@ static void reset_locked(const struct server *server, struct cache_holder *holde
         notify_locked(holder, marker);
 }
 
-void cache_holders_reset(struct xlator *xl)
+void cache_holders_reset(struct xlator *xl, const gfid_t *gfid)
 {
     struct server *server = xl->state;
     struct cache_holders *holders = &server->cache;
@@ -353,6 +353,8 @@ void cache_holders_reset(struct xlator *xl)
             if (one->graph_epoch == xl->graph->cache_epoch || env_now_ns() >= one->until_ns)
                 continue;
             struct cache_recall marker = { .id = holders->started_ns + ++holders->recalls };
+            if (gfid)
+                marker.change[marker.count++].gfid = *as_seen_by(one, gfid);
             reset_locked(server, one, &marker);
             expect_locked(&waiter, one, marker.id);
         }

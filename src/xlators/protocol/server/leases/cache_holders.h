@@ -69,8 +69,9 @@ void cache_holders_recall(struct session *session, const struct call *call,
 /* Puts a change of the inode on the clock and recalls it. */
 void cache_holders_recall_inode(struct session *session, const struct call *call,
                                 const gfid_t *gfid);
-/* After a change of options: has every holder drop its cache, and waits until each has done so or
- * expired. Call outside the graph's gate. */
-void cache_holders_reset(struct xlator *server);
+/* After a change of options, or clear-locks: has every holder drop its cache, and waits until each
+ * has done so or expired. Unless gfid is NULL, their kernels forget that inode at once too. Call
+ * outside the graph's gate. */
+void cache_holders_reset(struct xlator *server, const gfid_t *gfid);
 
 extern const struct rpc_program server_cache_program;
