@@ -273,6 +273,7 @@ int setlk_run(struct request *req)
         ret = pages_lock_begin(req->fuse, handle) ?: lock_announce(req, handle);
     else /* before, so that it cannot undo a later grant */
         owner_note_range(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, &in->lk);
+    coherence_begin(req);
     if (ret == 0)
         ret = lock_do(req->fuse, &req->call, handle->fd, cmd, in->lk_flags & FUSE_LK_FLOCK, &lock,
                       &unused);

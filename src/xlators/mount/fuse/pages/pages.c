@@ -61,6 +61,8 @@ int pages_open_begin(struct request *req, struct handle *handle, const struct op
                                   ? FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES
                                   : version_open(fuse, handle, file->version);
     handle->pages.is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
+    if (!(ret_out->open_flags & (FOPEN_DIRECT_IO | FOPEN_KEEP_CACHE | WIRE_OPEN_PASSTHROUGH)))
+        handle->pages.dropped_ns = env_now_ns();
     if (handle->pages.is_direct || !(ret_out->open_flags & WIRE_OPEN_PASSTHROUGH))
         watch_open(fuse, handle, file);
     if (ret_out->open_flags & FOPEN_KEEP_CACHE)
@@ -206,6 +208,8 @@ void pages_write_end(struct request *req, const struct guarded_write *write, int
     size_note_change(handle->pages.file->size, end, end);
     if ((in->flags & O_DIRECT) && !handle->pages.was_direct)
         handle->pages.was_direct = true;
+    if (in->flags & O_DIRECT)
+        handle->pages.file->bypassed_ns = env_now_ns();
     if (ret < (int)in->size)
         write_failed(req, handle);
     if (ret > 0 && may_leave_old_pages(in))
@@ -243,10 +247,25 @@ void pages_stat_end(const struct request *req, const struct handle *handle, stru
     watch_catch_up(req, handle, begun, stat);
 }
 
-/* The previous holder may have written. */
+static bool is_unchanged_since_drop(const struct request *req, const struct pages *pages)
+{
+    const uint64_t since_ns = req->cover.unchanged_since_ns;
+
+    return pages && since_ns && since_ns < pages->dropped_ns &&
+           pages->bypassed_ns < pages->dropped_ns && !pages->has_unstored_pages;
+}
+
+/* The previous holder may have written, unless the mount has had the file's lease all along. */
 void pages_lock_end(const struct request *req, const struct handle *handle)
 {
-    if (handle->pages.file)
-        shortened_remove_reader(handle->pages.file, req->in.pid);
+    struct pages *pages = handle->pages.file;
+    const uint64_t now_ns = env_now_ns();
+
+    if (pages)
+        shortened_remove_reader(pages, req->in.pid);
+    if (is_unchanged_since_drop(req, pages))
+        return;
     kernel_forget_range(req->fuse, handle->fd->inode, 0, 0);
+    if (pages)
+        pages->dropped_ns = now_ns;
 }

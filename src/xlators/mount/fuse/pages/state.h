@@ -17,6 +17,8 @@ struct pages {
     transient _Atomic unsigned truncations; /* that are running; see truncation.h */
     _Atomic uint64_t truncated_ns; /* when the latest one ended; 0: the kernel has completed it */
     _Atomic uint32_t truncator;    /* its thread */
+    transient _Atomic uint64_t dropped_ns;  /* an open or a lock has dropped all that were older */
+    transient _Atomic uint64_t bypassed_ns; /* when the latest write with O_DIRECT ended */
     struct watch watch;
     struct lost_pages lost;
     struct fills fills;

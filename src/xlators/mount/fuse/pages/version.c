@@ -70,6 +70,9 @@ void version_note_read(struct handle *handle)
 
     if (version)
         handle->pages.file->cached_version = version;
+    /* The kernel has completed that open by now. */
+    if (handle->pages.dropped_ns > handle->pages.file->dropped_ns)
+        handle->pages.file->dropped_ns = handle->pages.dropped_ns;
 }
 
 void version_note_failed_write(struct fuse *fuse, const struct handle *handle)

@@ -42,10 +42,12 @@ struct pages_inode {
 };
 
 struct pages_handle {
-    struct pages *file;          /* of a regular file, once its open is counted */
-    struct held_lease *lease;    /* see passthrough.h; or NULL */
-    int inherited_lease;         /* the descriptor of an earlier process's `lease`; or -1 */
-    _Atomic uint64_t version;    /* see version.h */
+    struct pages *file;       /* of a regular file, once its open is counted */
+    struct held_lease *lease; /* see passthrough.h; or NULL */
+    int inherited_lease;      /* the descriptor of an earlier process's `lease`; or -1 */
+    _Atomic uint64_t version; /* see version.h */
+    /* When its open told the kernel to drop the pages; or 0. */
+    transient uint64_t dropped_ns;
     _Atomic bool is_watched;     /* see watch.h */
     bool is_direct;              /* opened with FOPEN_DIRECT_IO */
     _Atomic bool was_direct;     /* a write has had O_DIRECT */
