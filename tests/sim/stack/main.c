@@ -252,6 +252,8 @@ int main(int argc, char **argv)
         run_named(link_fault_scenarios, "link-faults", name, first, count);
         run_named(sideline_scenarios, "sidelines", name, first, count);
         run_named(partial_heal_scenarios, "partial-heals", name, first, count);
+        run_named(shared_part_scenarios, "part-locks", name, first, count);
+        run_named(wide_lock_scenarios, "wide-locks", name, first, count);
     }
     world_close();
     printf("%u passed, %u failed\n", runs - failures, failures);

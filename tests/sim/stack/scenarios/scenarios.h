@@ -13,4 +13,4 @@ extern const struct scenario brick_scenarios[], lock_scenarios[], name_scenarios
     backlog_scenarios[], changed_name_scenarios[], changed_range_scenarios[], fill_scenarios[],
     pace_scenarios[], long_task_scenarios[], large_image_scenarios[], warm_cost_scenarios[],
     warm_fault_scenarios[], link_share_scenarios[], link_fault_scenarios[], sideline_scenarios[],
-    partial_heal_scenarios[], region_scenarios[];
+    partial_heal_scenarios[], region_scenarios[], shared_part_scenarios[], wide_lock_scenarios[];
