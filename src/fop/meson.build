@@ -10,6 +10,7 @@ keys_header = custom_target('keys-header', input: ['keys.py', 'keys.def'], outpu
 xattr_rules = custom_target('xattr-rules', input: ['keys.py', 'keys.def'],
     output: 'xattr_rules_table.h', capture: true, command: [python, '@INPUT@', 'rules'])
 fop_lib = static_library('fop',
+    'acl.c',
     'batch.c',
     'block_numbers.c',
     'cache_lease.c', 'call.c',

@@ -13,7 +13,6 @@ xlator_sources = files(
     'debug/sink/sink.c',
     'debug/trace/trace.c',
     'features/access-control/access-control.c',
-    'features/access-control/acl.c',
     'features/arbiter/arbiter.c',
     'features/barrier/barrier.c',
     'features/index/backlog.c',

@@ -11,7 +11,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "xlators/features/access-control/acl.h"
+#include "fop/acl.h"
 
 extern const struct xlator_type xlator_features_access_control;
 

@@ -18,7 +18,7 @@
 #include "fop/open_flags.h"
 #include "fop/rename_flags.h"
 #include "graph/fop_call.h"
-#include "xlators/features/access-control/acl.h"
+#include "fop/acl.h"
 
 #define ACL_ACCESS "system.posix_acl_access"
 #define ACL_DEFAULT "system.posix_acl_default"

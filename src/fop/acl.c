@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/features/access-control/acl.h"
+#include "fop/acl.h"
 
 #include <endian.h>
 #include <string.h>
