@@ -98,6 +98,18 @@ bool gids_find(struct gids_cache *cache, uint32_t uid, uint64_t lifetime_ns, str
     return find_locked(cache, uid, lifetime_ns, ret_gids);
 }
 
+uint64_t gids_time_left_ns(struct gids_cache *cache, uint32_t uid, const struct gids *gids,
+                           uint64_t lifetime_ns)
+{
+    const uint32_t slot = uid % GIDS_CACHED;
+
+    HOLD(&cache->mutex);
+    const uint64_t since_ns = cache->entries[slot].since_ns;
+    if (cache->entries[slot].uid != uid || cache->entries[slot].gids != gids || since_ns == 0)
+        return 0;
+    return lifetime_ns - MIN(env_now_ns() - since_ns, lifetime_ns);
+}
+
 static bool is_asked_locked(const struct gids_cache *cache, uint32_t uid)
 {
     const struct gids_question *other;

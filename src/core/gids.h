@@ -42,4 +42,7 @@ must_check bool gids_find(struct gids_cache *cache, uint32_t uid, uint64_t lifet
 /* Asks the host's user database, at most once in a lifetime: may wait. Referenced. Who asks while
  * the same question is open shares its answer. */
 struct gids *gids_of(struct gids_cache *cache, uint32_t uid, uint64_t lifetime_ns);
+/* For how much longer gids_find returns this list, which may be NULL. 0: it no longer does. */
+uint64_t gids_time_left_ns(struct gids_cache *cache, uint32_t uid, const struct gids *gids,
+                           uint64_t lifetime_ns) nowait;
 void gids_unref(struct gids *gids) nowait;

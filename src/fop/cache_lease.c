@@ -121,3 +121,31 @@ int cache_renewal_read(struct reader *r, struct cache_renewal *ret_renewal)
         ret = reader_u32(r, &ret_renewal->epoch);
     return ret < 0 ? ret : reader_u32(r, &ret_renewal->flags);
 }
+
+void cache_identity_write(struct writer *w, const struct cache_identity *identity)
+{
+    writer_u32(w, identity->valid_ms);
+    writer_u32(w, identity->uid);
+    writer_u32(w, identity->gid);
+    writer_u32(w, identity->replaces_groups);
+    writer_u32(w, identity->group_count);
+    for (uint32_t i = 0; i < identity->group_count; i++)
+        writer_u32(w, identity->groups[i]);
+}
+
+int cache_identity_read(struct reader *r, struct cache_identity *ret_identity)
+{
+    uint32_t replaces_groups = 0;
+    int ret = reader_u32(r, &ret_identity->valid_ms) ?: reader_u32(r, &ret_identity->uid);
+
+    ret = ret ?: reader_u32(r, &ret_identity->gid) ?: reader_u32(r, &replaces_groups);
+    ret = ret ?: reader_u32(r, &ret_identity->group_count);
+    if (ret < 0)
+        return ret;
+    if (ret_identity->group_count > CACHE_GROUPS_MAX)
+        return -E2BIG;
+    ret_identity->replaces_groups = replaces_groups != 0;
+    for (uint32_t i = 0; ret == 0 && i < ret_identity->group_count; i++)
+        ret = reader_u32(r, &ret_identity->groups[i]);
+    return ret;
+}

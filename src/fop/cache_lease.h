@@ -19,18 +19,22 @@ enum {
     CACHE_LEASES = 2 * CACHE_BUCKETS, /* lease numbers are below this */
     CACHE_CHANGES_MAX = 6,            /* a rename: two names, two parents and two inodes */
     CACHE_KNOWS_WITHHELD = 1,         /* in place of the epoch in a RENEW call */
+    CACHE_GROUPS_MAX = 512,
 };
 
 enum cache_procedure {
     CACHE_RENEW = 1,  /* also the callback that confirms it */
     CACHE_RECALL = 2, /* a callback, and the call that acknowledges it */
     CACHE_RETURN = 3,
+    CACHE_IDENTIFY = 4,
 };
 
 enum cache_flags {
     CACHE_GRANTS = 1,
-    CACHE_DATA = 2,     /* opens and reads need not reach the brick */
-    CACHE_SQUASHES = 4, /* the brick may judge a caller as somebody else */
+    CACHE_DATA = 2,          /* opens and reads need not reach the brick */
+    CACHE_SQUASHES = 4,      /* the brick may judge a caller as somebody else */
+    CACHE_KEEPS_CALLERS = 8, /* it judges each by the request's user and groups */
+    CACHE_MAPS_CALLERS = 16, /* it judges each as CACHE_IDENTIFY says */
 };
 
 enum cache_grant { /* a byte of CACHE_GRANT_KEY */
@@ -67,6 +71,14 @@ struct cache_renewal {
     uint64_t sent_ns; /* the client's clock, echoed */
     uint32_t epoch;   /* callback: when it changes, the client drops everything */
     uint32_t flags;   /* callback: enum cache_flags. Call: 1 if a kernel caches behind the client */
+};
+
+/* As whom a brick judges a caller. */
+struct cache_identity {
+    uint32_t valid_ms; /* from the request on; 0: the rest says nothing */
+    uint32_t uid, gid;
+    bool replaces_groups; /* otherwise those of each request count */
+    uint32_t group_count, groups[CACHE_GROUPS_MAX];
 };
 
 /* The data of EVENT_CACHE_RECALL. A handler that must wait starts a leg in the group. The change is
@@ -114,3 +126,5 @@ void cache_ack_write(struct writer *w, const struct cache_ack *ack) nowait;
 must_check int cache_ack_read(struct reader *r, struct cache_ack *ret_ack) nowait;
 void cache_renewal_write(struct writer *w, const struct cache_renewal *renewal) nowait;
 must_check int cache_renewal_read(struct reader *r, struct cache_renewal *ret_renewal) nowait;
+void cache_identity_write(struct writer *w, const struct cache_identity *identity) nowait;
+must_check int cache_identity_read(struct reader *r, struct cache_identity *ret_identity) nowait;

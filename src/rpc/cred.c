@@ -207,6 +207,11 @@ static void write_groups_and_owner(struct writer *w, const struct rpc_cred *cred
     writer_opaque(w, cred->lk_owner_bytes ? cred->lk_owner : pid, owner_bytes);
 }
 
+uint32_t rpc_groups_room(uint32_t lk_owner_bytes)
+{
+    return RPC_LK_OWNER_MAX - MIN(MAX(lk_owner_bytes, 4U), (uint32_t)RPC_LK_OWNER_MAX);
+}
+
 static void write_cred(struct writer *w, const struct rpc_cred *cred)
 {
     size_t at = w->used;

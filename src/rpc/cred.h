@@ -66,6 +66,8 @@ must_check int rpc_decode_call(struct reader *r, struct rpc_header *ret_header,
 /* Groups that do not fit are left out; without a lock owner the pid stands in, little-endian. */
 void rpc_encode_call(struct writer *w, uint32_t xid, uint32_t program, uint32_t version,
                      uint32_t procedure, const struct rpc_cred *cred) nowait;
+/* So many groups fit into a v3 credential with such a lock owner, and into one without any. */
+uint32_t rpc_groups_room(uint32_t lk_owner_bytes) nowait;
 /* 24 bytes; PROG_MISMATCH gets its low and high (0, 0) as well. */
 void rpc_encode_reply(struct writer *w, uint32_t xid, enum rpc_accept accept) nowait;
 /* RPC_PROG_MISMATCH, with the one version that is served. */

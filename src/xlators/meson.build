@@ -107,6 +107,7 @@ xlator_sources = files(
     'protocol/server/later.c',
     'protocol/server/leases/cache_grant.c',
     'protocol/server/leases/cache_holders.c',
+    'protocol/server/leases/cache_identity.c',
     'protocol/server/leases/lease_admin.c',
     'protocol/server/leases/lease_grant.c',
     'protocol/server/leases/same_host.c',

@@ -34,6 +34,21 @@ static void check_ack(struct reader r)
         assert(ack.released[i] < CACHE_LEASES);
 }
 
+static void check_identity(struct reader r)
+{
+    struct writer w = writer_into(NULL, 0);
+    struct cache_identity identity = { 0 }, again = { 0 };
+
+    if (cache_identity_read(&r, &identity) < 0)
+        return;
+    assert(identity.group_count <= CACHE_GROUPS_MAX);
+    cache_identity_write(&w, &identity);
+    r = reader_of(w.data, w.used);
+    assert(cache_identity_read(&r, &again) == 0 && again.group_count == identity.group_count);
+    assert(memcmp(again.groups, identity.groups, sizeof(again.groups)) == 0);
+    writer_fini(&w);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     AUTO_FREE uint8_t *copy = malloc(size + 1);
@@ -42,6 +57,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     assert((cache_renewal_read(&r, &renewal) == 0) == (size >= 16));
     check_ack(reader_of(copy, size));
+    check_identity(reader_of(copy, size));
     check_recall(reader_of(copy, size));
     return 0;
 }

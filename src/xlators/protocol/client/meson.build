@@ -2,6 +2,7 @@
 xlator_sources += files(
     'bulk.c',
     'cache/cache.c',
+    'cache/cache_access.c',
     'cache/cache_change.c',
     'cache/cache_data.c',
     'cache/cache_lease.c',

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/protocol/client/cache/cache.h"
 
-#include <unistd.h>
-
 #include "fop/fop_codec.h"
 #include "xlators/protocol/client/cache/cache_parts.h"
 
@@ -27,6 +25,7 @@ void cache_free(struct cache *cache)
         return;
     assert(cache->fibers == 0);
     cache_store_clear(&cache->store);
+    cache_callers_clear_locked(cache);
     for (unsigned i = 0; i < cache->key_count; i++)
         free(cache->key[i]);
     pthread_mutex_destroy(&cache->mutex);
@@ -54,29 +53,6 @@ struct cache_node *cache_find_locked(const struct cache_request *req, const gfid
                                   : NULL;
 
     return node && node->has_stat && cache_is_fresh(req, &node->object, age_ns) ? node : NULL;
-}
-
-/* Supplementary groups and ACLs are left to the brick, which may know other groups than we do. */
-bool cache_permits_locked(const struct cache_request *req, const struct cache_node *node,
-                          uint32_t access)
-{
-    struct cache *cache = req->cache;
-    const struct call *call = req->call;
-    bool is_squashed = cache->flags & CACHE_SQUASHES;
-    uint32_t owner = access << 6, group = access << 3;
-
-    if (call->uid == 0 && !is_squashed)
-        return true;
-    if (node && call->uid == node->stat.uid && !is_squashed)
-        return node->stat.mode & owner;
-    uint64_t acl_key = cache_key_bit_locked(cache, ACL_XATTR);
-    cache->common_keys |= acl_key;
-    if (!node || !(node->known_keys & acl_key) || dict_get(node->xattrs, ACL_XATTR))
-        return false;
-    uint32_t needed = is_squashed                   ? owner | group | access
-                      : call->gid == node->stat.gid ? group
-                                                    : group | access;
-    return (node->stat.mode & needed) == needed;
 }
 
 /* A lock is lost only with the connection or through clear-locks, and both reset the cache. So a

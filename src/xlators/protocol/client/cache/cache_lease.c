@@ -20,6 +20,7 @@ struct recall_job {
 void cache_clear_locked(struct cache *cache)
 {
     cache_store_clear(&cache->store);
+    cache_callers_clear_locked(cache);
     change_clock_tick_all(&cache->clock);
     cache->resets++;
 }
@@ -117,6 +118,7 @@ static void read_policy_locked(struct cache *cache)
     cache->is_wanted = cache->has_kernel || policy->metadata_age_ns || policy->missing_age_ns ||
                        policy->data_age_ns || policy->reads_replicas;
     cache_keys_want_locked(cache, policy->xattrs);
+    cache->common_keys |= cache_key_bit_locked(cache, ACL_XATTR); /* for cache_permits_locked */
     cache_store_trim(&cache->store, policy->bytes_max);
 }
 

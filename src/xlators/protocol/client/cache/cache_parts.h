@@ -8,6 +8,7 @@
  *   cache_written.c the data of small files that this client has written
  *   cache_prefetch.c when missed lookups fetch a directory
  *   cache_xattr_list.c all xattrs of an inode
+ *   cache_access.c  whom the cache may serve
  *
  * Locks: opening (across waits), then mutex, then the graph's `shown` and the RPC client's. */
 #pragma once
@@ -25,6 +26,7 @@
 
 enum {
     CACHE_KEYS_MAX = 64,
+    CACHE_CALLERS_MAX = 64,
     CACHE_PAGE_BYTES = 128 * 1024,
     CACHE_MISS = -4092, /* no errno */
 };
@@ -56,6 +58,10 @@ struct cache {
     uint64_t migrated_ns;    /* when a file last left the brick; 0: never */
     uint64_t hits, misses, recalls;
 
+    /* cache_access.c */
+    struct cache_caller *callers[CACHE_CALLERS_MAX];
+    uint64_t caller_serial;
+
     /* cache_prefetch.c */
     int32_t guess_debt;     /* prefetched entries, less what lookups have earned */
     unsigned guess_hits;    /* prefetched entries that were used; halved with each page */
@@ -83,9 +89,6 @@ static inline bool cache_is_fresh(const struct cache_request *req,
 /* The node if it has attributes that are younger than age_ns, and the leases are in force. */
 struct cache_node *cache_find_locked(const struct cache_request *req, const gfid_t *gfid,
                                      uint64_t age_ns) nowait;
-/* Whether the brick would certainly grant this access (R_OK or X_OK). node may be NULL. */
-bool cache_permits_locked(const struct cache_request *req, const struct cache_node *node,
-                          uint32_t access) nowait;
 /* Whether the brick may know something about the descriptor that would fail the operation. */
 bool cache_must_ask_about(const struct cache_request *req, struct fd *fd) nowait;
 /* The brick has served the request through the descriptor, which may be NULL. */
@@ -95,6 +98,12 @@ static inline int cache_forward(const struct cache_request *req, enum fop op, co
 {
     return remote_any(req->cache->remote->xl, req->call, op, args, reply);
 }
+
+/* cache_access.c */
+/* Whether the brick would certainly grant this access (R_OK or X_OK). node may be NULL. */
+bool cache_permits_locked(const struct cache_request *req, const struct cache_node *node,
+                          uint32_t access) nowait;
+void cache_callers_clear_locked(struct cache *cache) nowait;
 
 /* cache_lease.c */
 /* Renews the leases if that is due. false: the brick grants none, or this client wants none. */

@@ -3,6 +3,7 @@
 
 #include "core/guards.h"
 #include "graph/bypass.h"
+#include "xlators/protocol/server/leases/cache_identity.h"
 #include "xlators/protocol/server/session.h"
 
 enum {
@@ -84,11 +85,13 @@ static uint32_t flags_of(const struct session *session)
         return 0;
     if (session_squashes(session))
         flags |= CACHE_SQUASHES;
+    flags |= session_squashes(session) || server->manage_gids ? CACHE_MAPS_CALLERS
+                                                              : CACHE_KEEPS_CALLERS;
     for (struct xlator *xl = session->export_;; xl = first_child(xl)) {
         if (must_see_reads(xl, root))
             flags &= ~(uint32_t)CACHE_DATA;
         if (has_other_superuser(xl))
-            flags |= CACHE_SQUASHES;
+            flags = (flags | CACHE_SQUASHES) & ~(uint32_t)(CACHE_KEEPS_CALLERS | CACHE_MAPS_CALLERS);
         if (xl->child_count != 1)
             return strcmp(xl->type->name, "storage/posix") == 0 ? flags : 0;
     }
@@ -329,11 +332,13 @@ static void reset_locked(const struct server *server, struct cache_holder *holde
                          struct cache_recall *marker)
 {
     const bool squashes = server->root_squash || server->all_squash;
-    const struct cache_renewal renewal = { holder->renewed_ns, ++holder->epoch,
-                                           holder->flags | (squashes ? CACHE_SQUASHES : 0) };
+    struct cache_renewal renewal = { holder->renewed_ns, ++holder->epoch,
+                                     holder->flags | (squashes ? CACHE_SQUASHES : 0) };
     uint8_t room[sizeof(renewal)];
     struct writer body = writer_into(room, sizeof(room));
 
+    if ((squashes || server->manage_gids) && (renewal.flags & CACHE_KEEPS_CALLERS))
+        renewal.flags = (renewal.flags & ~(uint32_t)CACHE_KEEPS_CALLERS) | CACHE_MAPS_CALLERS;
     cache_renewal_write(&body, &renewal);
     if (holder->conn && send_locked(holder, CACHE_RENEW, &body) == 0)
         notify_locked(holder, marker);
@@ -475,11 +480,12 @@ static void serve_cache(struct rpc_request *req)
     rpc_reply_send(req, NULL);
 }
 
-/* Inline, so that each takes effect before the requests that the client sent after it. */
+/* Those of leases are inline, so that each takes effect before the client's next request. */
 static const struct rpc_procedure procedures[] = {
     [CACHE_RENEW] = { "RENEW", serve_cache, .flags = RPC_INLINE | RPC_GIVES_BACK },
     [CACHE_RECALL] = { "ACKNOWLEDGE", serve_cache, .flags = RPC_INLINE | RPC_GIVES_BACK },
     [CACHE_RETURN] = { "RETURN", serve_cache, .flags = RPC_INLINE | RPC_GIVES_BACK },
+    [CACHE_IDENTIFY] = { "IDENTIFY", cache_identity_serve, .flags = 0 },
 };
 
 const struct rpc_program server_cache_program = {
