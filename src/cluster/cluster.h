@@ -107,7 +107,8 @@ struct cluster_ops {
 
     /* The bricks that have every name of the open directory. */
     int (*list_sources)(struct cluster *cluster, struct fd *fd, brick_set *ret_sources);
-    /* The brick to list, of a set that is not empty. Never waits. */
+    /* The brick to list, of a set that is not empty. Each has its own order of names, so the choice
+     * must not depend on the host. Never waits. */
     unsigned (*choose)(const struct cluster *cluster, const gfid_t *gfid, brick_set set);
     /* A STAT with current attributes. */
     int (*stat)(struct cluster *cluster, struct call *call, const struct stat_args *in,

@@ -11,16 +11,21 @@
 
 #define REMOVAL_NS (2 * NS_PER_S) /* from its first brick to its last */
 
+unsigned disperse_choose_listed(const struct cluster *cluster, const gfid_t *gfid, brick_set set)
+{
+    (void)cluster;
+    for (uint64_t skip = gfid_ino(gfid) % bricks_count(set); skip > 0; skip--)
+        set &= set - 1;
+    return bricks_first(set);
+}
+
 unsigned disperse_choose(const struct cluster *cluster, const gfid_t *gfid, brick_set set)
 {
     brick_set local = 0;
 
     for_each_brick(i, set)
         local |= xlator_link(cluster->xl->children[i]).is_local ? BRICK_BIT(i) : 0;
-    set = local ? local : set;
-    for (uint64_t skip = gfid_ino(gfid) % bricks_count(set); skip > 0; skip--)
-        set &= set - 1;
-    return bricks_first(set);
+    return disperse_choose_listed(cluster, gfid, local ?: set);
 }
 
 static const struct iatt *stat_of(const struct fanout *fan, unsigned brick)

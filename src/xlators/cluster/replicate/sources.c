@@ -41,7 +41,8 @@ int sources_missing(const struct replicate *rep, const gfid_t *gfid, brick_set k
     return -ENOTCONN;
 }
 
-unsigned sources_choose(const struct replicate *rep, const gfid_t *gfid, brick_set set)
+static unsigned choose(const struct replicate *rep, const gfid_t *gfid, brick_set set,
+                       bool prefers_local)
 {
     brick_set preferred = rep->read_preference, local = 0;
 
@@ -49,7 +50,7 @@ unsigned sources_choose(const struct replicate *rep, const gfid_t *gfid, brick_s
         set &= rep->cluster.data_bricks;
     if (set & preferred)
         return bricks_first(preferred);
-    for_each_brick(i, rep->choose_local ? set : 0)
+    for_each_brick(i, prefers_local ? set : 0)
         if (xlator_link(rep->cluster.xl->children[i]).is_local)
             local |= BRICK_BIT(i);
     if (local)
@@ -58,6 +59,11 @@ unsigned sources_choose(const struct replicate *rep, const gfid_t *gfid, brick_s
     for (; skip > 0; skip--)
         set &= set - 1;
     return bricks_first(set);
+}
+
+unsigned sources_choose(const struct replicate *rep, const gfid_t *gfid, brick_set set)
+{
+    return choose(rep, gfid, set, rep->choose_local);
 }
 
 static const struct iatt *stat_of(const struct fanout *fan, unsigned child)
@@ -520,12 +526,16 @@ bool sources_are_equal(struct replicate *rep, const struct readv_args *in, brick
            env_now_ns() < state->cache_lease_until_ns;
 }
 
-unsigned sources_choose_latest(struct replicate *rep, struct inode *inode, brick_set set)
+static brick_set latest_of(struct replicate *rep, struct inode *inode, brick_set set)
 {
     const struct replica_inode *state = slot_get(&inode->slots, rep->cluster.xl);
-    const brick_set current = set & rep->cluster.data_bricks & ~(state ? state->lagging : 0);
 
-    return sources_choose(rep, &inode->gfid, current ?: set);
+    return set & rep->cluster.data_bricks & ~(state ? state->lagging : 0) ?: set;
+}
+
+unsigned sources_choose_latest(struct replicate *rep, struct inode *inode, brick_set set)
+{
+    return sources_choose(rep, &inode->gfid, latest_of(rep, inode, set));
 }
 
 /* A reader of the journals may have passed the record of a change that is still on its way. */
@@ -533,7 +543,7 @@ unsigned sources_choose_listed(struct replicate *rep, const gfid_t *dir, brick_s
 {
     AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, dir);
 
-    return inode ? sources_choose_latest(rep, inode, set) : sources_choose(rep, dir, set);
+    return choose(rep, dir, inode ? latest_of(rep, inode, set) : set, false);
 }
 
 int sources_find_dirty(struct replicate *rep, struct fd *fd, unsigned *ret_kinds)
