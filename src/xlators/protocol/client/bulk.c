@@ -215,15 +215,6 @@ static int push_and_write(struct attempt *attempt, const struct writev_args *in)
     return push.targets[0].has_payload ? write_pushed(attempt, in, &push.label) : -ENOMSG;
 }
 
-/* The other replicas' links set the pace for a brick on this host too. */
-static int write_beside_push(struct attempt *attempt, const struct writev_args *args)
-{
-    struct writev_args in = *args;
-    AUTO(dict) xdata = in.xdata = dict_copy(args->xdata);
-
-    return attempt_send(attempt, xdata && dict_set_int(xdata, LINK_FULL_KEY, 1) == 0 ? &in : args);
-}
-
 int attempt_write(struct attempt *attempt, const struct writev_args *in)
 {
     struct remote *remote = attempt->remote;
@@ -233,7 +224,7 @@ int attempt_write(struct attempt *attempt, const struct writev_args *in)
     if (in->offset == BATCH_OFFSET) /* small writes, which must not wait behind large ones */
         return attempt_send(attempt, in);
     if (!may_take_bulk(attempt, in->payload.bytes))
-        return attempt->call->push ? write_beside_push(attempt, in) : attempt_send(attempt, in);
+        return attempt_send(attempt, in);
     writes_update(remote);
     if (is_pushed(remote, attempt->call->push, &in->payload))
         ret = write_pushed(attempt, in, &attempt->call->push->label);

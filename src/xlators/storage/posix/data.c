@@ -620,8 +620,8 @@ int brick_writev(struct xlator *xl, struct call *call, const struct writev_args 
      * this on each of their blocks. */
     if (ret > 0 && io.node->has_old_mtime && !io.is_direct)
         store_times(posix, io.node);
-    if (ret > 0 && !io.is_direct && dict_get(in->xdata, LINK_FULL_KEY))
-        writeback_follow_stream(posix, io.fd, in->offset, (uint64_t)ret);
+    if (ret > 0 && !io.is_direct)
+        writeback_follow_stream(posix, io.fd, in->offset, (uint64_t)ret, out->prestat.size);
     if (ret < 0 || !in->xdata)
         return ret;
     int answer = answer_write(posix, call, &io, in, out);

@@ -6,6 +6,7 @@
 #define STREAM_STEP_BYTES ((uint64_t)4 << 20)
 
 enum {
+    STREAM_WRITE_BYTES_MIN = 64 << 10, /* unless it appends */
     STREAM_STEPS_COVERED = 8,
     STREAM_STEPS_MAX = 2,  /* that run at once */
     TAIL_BYTES_MAX = 4096, /* FUSE cuts it off a write from unaligned memory; it is not pushed */
@@ -75,11 +76,13 @@ static void step_run(void *arg)
     posix_fiber_ends(step->posix);
 }
 
-void writeback_follow_stream(struct posix *posix, int fd, uint64_t offset, uint64_t bytes)
+void writeback_follow_stream(struct posix *posix, int fd, uint64_t offset, uint64_t bytes,
+                             uint64_t size)
 {
+    const bool is_stream = bytes >= STREAM_WRITE_BYTES_MIN || offset == size;
     const uint64_t start = offset + TAIL_BYTES_MAX;
     const uint64_t end = (start + bytes) / STREAM_STEP_BYTES * STREAM_STEP_BYTES;
-    const bool is_due = end > start && posix->stream_steps < STREAM_STEPS_MAX;
+    const bool is_due = is_stream && end > start && posix->stream_steps < STREAM_STEPS_MAX;
     struct stream_step *step = is_due ? malloc(sizeof(*step)) : NULL;
 
     if (!step)

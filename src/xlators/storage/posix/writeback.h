@@ -12,6 +12,7 @@ must_check int writeback_sync_metadata(struct node *node, int fd);
 void writeback_note_failure(struct node *node, int fd);
 /* Before self-heal compares the range. Pages that were in use at the failure may be free now. */
 void writeback_drop_doubted(const struct node *node, int fd, uint64_t offset, uint64_t bytes);
-/* After a buffered write of a stream that its link limits: the disk works meanwhile, and not only
- * at the final sync. */
-void writeback_follow_stream(struct posix *posix, int fd, uint64_t offset, uint64_t bytes);
+/* After a buffered write to a file that had `size` bytes. If it is part of a stream, the disk works
+ * meanwhile, and not only at the final sync. */
+void writeback_follow_stream(struct posix *posix, int fd, uint64_t offset, uint64_t bytes,
+                             uint64_t size);

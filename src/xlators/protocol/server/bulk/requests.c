@@ -23,7 +23,6 @@ int server_bulk_write(struct session *session, struct call *call, struct writev_
     if (ret < 0 || in->payload.bytes > 0 || label.bytes > INT64_MAX - in->offset)
         return -EINVAL;
     dict_remove(in->xdata, BULK_PAYLOAD_KEY);
-    (void)!dict_set_int(in->xdata, LINK_FULL_KEY, 1); /* only a hint */
     payload_fini(&in->payload);
     const int charge = bulk_store_take(&bulk->store, &session->ticket, label.number, &in->payload);
     const bool is_whole = charge > 0 && payload_matches(&in->payload, &label);
