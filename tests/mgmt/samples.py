@@ -66,6 +66,9 @@ both peer probe HOST
 both peer probe 10.77.0.99
 xml volume create v HOST:/run/b/v
 text volume create w HOST:/run/b/w
+# 10.3 leaves new volumes at 100 links
+ours volume reset v storage.max-hardlinks
+ours volume reset w storage.max-hardlinks
 both volume create v HOST:/run/b/x
 both volume create x HOST:/run/b/v
 both volume create x HOST:/run/b/v/below

@@ -67,7 +67,7 @@ def the_session(session):
         "Snapshot Count: 0", "Number of Bricks: 1", "Transport-type: tcp", "Bricks:",
         "Brick1: " + NAME, "Options Reconfigured:", "nfs.ports-insecure: 1", "auth.allow: all",
         "nfs.rpc-auth-allow: *", "storage.fips-mode-rchecksum: on", "transport.address-family: inet",
-        "nfs.disable: off"], "volume info")
+        "nfs.disable: off", "storage.max-hardlinks: 0"], "volume info")
     said = session.types("service glusterd status")
     for process in ("glusterd -p /run/glusterd.pid", "glusterfsd -s %s --volfile-id test.%s.home-test"
                     % (harness.ADDRESS, harness.ADDRESS)):

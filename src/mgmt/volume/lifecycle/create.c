@@ -127,6 +127,9 @@ static struct volume *volume_make(const struct change *change)
         return NULL;
     volume->id = change->id;
     volume->transport = (enum volume_transport)transport_of(change);
+    /* Stored, because bricks of earlier releases must agree about it. */
+    if (volume_set_option(volume, "storage.max-hardlinks", "0") < 0)
+        return NULL;
     return volume_login_create(volume) < 0 ? NULL : TAKE(volume);
 }
 
