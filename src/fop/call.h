@@ -17,6 +17,7 @@ enum call_pid { /* internal callers, spec/wire.md 1.5 */
 enum call_times { /* which times the brick sets from ctime (v3 credential flags) */
     TIMES_CTIME = 1, TIMES_MTIME = 2, TIMES_ATIME = 4,
     TIMES_PARENT_CTIME = 8, TIMES_PARENT_MTIME = 16, TIMES_PARENT_ATIME = 32,
+    TIMES_RELATIME = 64, /* of OPEN: the atime, unless the brick keeps it; since 0.8 */
     TIMES_OF_NAME = TIMES_CTIME | TIMES_PARENT_CTIME | TIMES_PARENT_MTIME,
     TIMES_OF_NEW = TIMES_OF_NAME | TIMES_MTIME | TIMES_ATIME,
 };

@@ -52,6 +52,7 @@ xlator_sources = files(
     'features/read-only/read-only.c',
     'features/thin-arbiter/thin-arbiter.c',
     'features/upcall/upcall.c',
+    'features/utime/relatime.c',
     'features/utime/utime.c',
     'features/worm/flags.c',
     'features/worm/protection.c',

@@ -127,6 +127,8 @@ static int read_only_any(struct xlator *xl, struct call *call, enum fop op, cons
         return -EROFS;
     if (state->frozen && is_frozen_out(call, op, args))
         return -EROFS;
+    if ((state->on || state->frozen) && (call->times & TIMES_RELATIME))
+        return -EROFS;
     return fop_call(first_child(xl), call, op, args, reply);
 }
 

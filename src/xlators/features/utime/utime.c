@@ -3,16 +3,19 @@
  * times (spec/wire.md 1.5 flags, spec/disk.md 1.7).
  * Promises: an operation carries ctime_sec/nsec and the flags of the times that it changes; nothing
  *           else about it changes. Internal callers' own stamps (flags already set) are left alone.
- * Keeps:    nothing.
- * Locks:    none. */
+ *           With noatime, relatime.h raises an access time once a day.
+ * Keeps:    what relatime.h does.
+ * Locks:    likewise. */
 #include <fcntl.h>
 
 #include "core/env.h"
 #include "graph/bypass.h"
 #include "graph/fop_call.h"
+#include "xlators/features/utime/relatime.h"
 
 struct utime {
     _Atomic bool noatime; /* live */
+    struct relatime relatime;
 };
 
 enum {
@@ -76,8 +79,8 @@ static bool is_stamped(enum fop op)
     }
 }
 
-static int utime_any(struct xlator *xl, struct call *call, enum fop op, const void *args,
-                     void *reply)
+static int call_stamped(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                        void *reply)
 {
     if (!is_stamped(op) || call->times || call->ctime_sec)
         return fop_call(first_child(xl), call, op, args, reply);
@@ -91,6 +94,33 @@ static int utime_any(struct xlator *xl, struct call *call, enum fop op, const vo
     return ret;
 }
 
+static int utime_any(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                     void *reply)
+{
+    struct utime *utime = xl->state;
+    const int ret = call_stamped(xl, call, op, args, reply);
+
+    if (ret >= 0 && utime->noatime)
+        relatime_follow(&utime->relatime, call, op, args, reply);
+    return ret;
+}
+
+static int utime_init(struct xlator *xl)
+{
+    relatime_init(&((struct utime *)xl->state)->relatime, xl);
+    return 0;
+}
+
+static void utime_quiesce(struct xlator *xl)
+{
+    relatime_drain(&((struct utime *)xl->state)->relatime);
+}
+
+static void utime_fini(struct xlator *xl)
+{
+    relatime_fini(&((struct utime *)xl->state)->relatime);
+}
+
 /* The brick derives mtime from leased writes, but not atime from leased reads. */
 static unsigned utime_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)
 {
@@ -102,7 +132,7 @@ static unsigned utime_bypass(struct xlator *xl, struct inode *inode, struct xlat
 
 static const struct option utime_options[] = {
     OPTION_BOOL(struct utime, noatime, "noatime", .fallback = "on", .flags = OPTION_LIVE,
-                .help = "Reads do not change the access time."),
+                .help = "Reads change the access time only once a day."),
     OPTION_END,
 };
 
@@ -112,6 +142,10 @@ const struct xlator_type xlator_features_utime = {
     .options = utime_options,
     .children_min = 1,
     .children_max = 1,
+    .init = utime_init,
+    .quiesce = utime_quiesce,
+    .stop = utime_quiesce,
+    .fini = utime_fini,
     .bypass = utime_bypass,
     .any = utime_any,
 };

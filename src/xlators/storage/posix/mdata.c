@@ -447,6 +447,7 @@ void mdata_touch(struct posix *posix, struct node *node, const struct call *call
 {
     /* A read that is part of a copy may come with the stamp of the write. */
     uint32_t said = call->times & (times == TIMES_ATIME ? TIMES_ATIME : TIMES_OWN);
+    said |= call->times & TIMES_RELATIME ? TIMES_ATIME : 0;
     struct stamp stamp = stamp_of(posix, call, xdata, said, times);
     node_stamp(posix, node, &stamp);
 }

@@ -131,6 +131,17 @@ static int probe(struct cache_request *req, enum fop op, const void *args, void 
     return op == FOP_LOOKUP ? cache_probe_name(req, args, reply) : -EAGAIN;
 }
 
+/* The file's data stays: it may have been read ahead for the very program that is reading it. */
+static void follow_access_time(const struct cache_request *req, const struct inode *inode)
+{
+    const struct iatt_time now = { (int64_t)req->call->ctime_sec, req->call->ctime_nsec };
+
+    HOLD(&req->cache->mutex);
+    struct cache_node *node = cache_node_find(&req->cache->store, &inode->gfid);
+    if (node && node->stat.atime.sec < now.sec)
+        node->stat.atime = now;
+}
+
 /* Heal and migration have to see what is on the brick. */
 static bool is_internal(const struct call *call)
 {
@@ -159,5 +170,7 @@ int cache_call(struct cache *cache, struct call *call, enum fop op, const void *
         note_locked(&req, fop_subject_fd(op, args));
     if ((call->times & TIMES_ATIME) && fop_subject(op, args))
         cache_forget_inode(cache, &fop_subject(op, args)->gfid);
+    if ((call->times & TIMES_RELATIME) && ret >= 0)
+        follow_access_time(&req, fop_subject(op, args));
     return ret;
 }
