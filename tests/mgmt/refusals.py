@@ -30,7 +30,8 @@ GOOD = {"bool": "on", "int": "1", "size": "1MB", "percent": "50%", "percent-or-s
         "time": "1", "str": "text", "path": "/tmp", "xlator": "v-client-0", "any": "any",
         "internet-address-list": "10.1.2.3,host", "client-auth-addr": "10.1.2.3",
         "priority-list": "a:1"}
-ALWAYS = ("nfs.disable", "transport.address-family", "storage.fips-mode-rchecksum")   # are set
+ALWAYS = ("nfs.disable", "transport.address-family", "storage.fips-mode-rchecksum",   # are set
+          "storage.max-hardlinks")
 NUMBERS = ("int", "size", "time")
 
 

@@ -121,8 +121,9 @@ static void create_makes_and_labels_the_brick(void)
     check(strcmp(volume->bricks[0].mount_dir, place("b1") + strlen("/dev/shm")) == 0);
     check(gfid_equal(&volume->bricks[0].node, &doubles.now->node));
     check(volume->username && volume->password && strcmp(volume->username, volume->password) != 0);
-    check_equal(volume->options.count, 3);
+    check_equal(volume->options.count, 4);
     check(strcmp(volume->options.pairs[0].key, "storage.fips-mode-rchecksum") == 0);
+    check(strcmp(volume_option(volume, "storage.max-hardlinks"), "0") == 0);
     check(strcmp(volume->options.pairs[2].key, "nfs.disable") == 0);
     stage_end();
 }
