@@ -35,7 +35,7 @@ enum env_fs_kind env_fs_kind(int fd)
     return fs.f_type == ZFS_MAGIC ? ENV_FS_ZFS : ENV_FS_OTHER;
 }
 
-/* Before Linux 5.17 it ignored errors of the journal. */
+/* Before Linux 5.17 it ignored errors of the journal. tmpfs has nothing to write. */
 bool env_syncfs_is_reliable(int fd)
 {
     struct utsname system;
@@ -46,7 +46,7 @@ bool env_syncfs_is_reliable(int fd)
     return uname(&system) == 0 && strverscmp(system.release, "5.17") >= 0 &&
            fstatfs(fd, &fs) == 0 &&
            (fs.f_type == XFS_SUPER_MAGIC || fs.f_type == EXT4_SUPER_MAGIC ||
-            (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC);
+            (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC || fs.f_type == TMPFS_MAGIC);
 }
 
 /* XFS, ext4 and the simulator's disks commit their journals in order, and tmpfs has nothing to
