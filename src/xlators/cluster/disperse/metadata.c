@@ -148,6 +148,13 @@ static bool has_unsynced(struct disperse *disperse, struct disperse_inode *state
            (burst && (burst->is_unsynced[PART_CONTENTS] || burst->is_unsynced[PART_METADATA]));
 }
 
+/* The end of a burst syncs it, or else leaves `unsynced`. */
+static bool is_at_rest(struct disperse *disperse, struct disperse_inode *state)
+{
+    HOLD(&disperse->cluster.mutex);
+    return !burst_await_closed_locked(&disperse->cluster, &state->base, 0) && !state->unsynced;
+}
+
 int disperse_sync(struct disperse *disperse, struct call *call, enum fop op, const void *args,
                   void *reply)
 {
@@ -159,7 +166,8 @@ int disperse_sync(struct disperse *disperse, struct call *call, enum fop op, con
         return -ENOMEM;
     if (dict_get(xdata, IF_UNSYNCED_KEY))
         return has_unsynced(disperse, state) ? -ENOTCONN : fd_take_loss(fd);
-    int ret = sync_once(disperse, call, op, args, reply);
+    const bool is_synced = dict_get(xdata, BRICKS_SYNCED_KEY) && is_at_rest(disperse, state);
+    int ret = is_synced ? 0 : sync_once(disperse, call, op, args, reply);
     if (ret == -EROFS) /* since the burst began; the next one completes it, see burst_open */
         ret = sync_once(disperse, call, op, args, reply);
     return ret < 0 || dict_get(xdata, ORDERING_KEY) ? ret : fd_take_loss(fd);
