@@ -181,16 +181,17 @@ bool cache_permits_locked(const struct cache_request *req, const struct cache_no
         return false;
     if (keeps_user && req->call->uid == node->stat.uid)
         return node->stat.mode & access << 6;
-    if (!(node->known_keys & cache_key_bit_locked(req->cache, ACL_XATTR)))
-        return false;
+    const bool knows_acl = node->known_keys & cache_key_bit_locked(req->cache, ACL_XATTR);
     const struct dict_value *acl = dict_get(node->xattrs, ACL_XATTR);
-    if (!acl && mode_permits_anyway(req, &node->stat, access))
+    if (knows_acl && !acl && mode_permits_anyway(req, &node->stat, access))
         return true;
-    if (!identify_locked(req, &who) || (acl && (!acl->data || who.uid == UID_UNKNOWN)))
+    if (!identify_locked(req, &who))
         return false;
     /* As in features/access-control, the mode alone decides for the owner. */
-    const bool uses_acl = acl && who.uid != node->stat.uid;
-    const struct acl_subject subject = { &node->stat, uses_acl ? acl->data : NULL,
-                                         uses_acl ? acl->bytes : 0 };
+    if (who.uid == node->stat.uid)
+        return node->stat.mode & access << 6;
+    if (!knows_acl || (acl && (!acl->data || who.uid == UID_UNKNOWN)))
+        return false;
+    const struct acl_subject subject = { &node->stat, acl ? acl->data : NULL, acl ? acl->bytes : 0 };
     return acl_permits(&subject, &who, 0, access);
 }
