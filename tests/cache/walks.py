@@ -103,6 +103,8 @@ def access_times_stay(test, volume):
     rest = read_first_half(reader.path / "tree/d0")
     test.check(guesses(reader)[0] > 0, "it reads ahead")
     test.equal(set(times().values()), {1000 * 10**9}, "on the bricks")
+    test.equal({(reader.path / "tree/d0" / name).stat().st_atime for name in rest}, {1000},
+               "of the files that were only read ahead")
     volume.set("ctime.noatime", "off")
     age()
     reader = volume.mount()
