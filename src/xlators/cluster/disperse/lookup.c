@@ -429,7 +429,9 @@ int disperse_lookup(struct disperse *disperse, struct call *call, enum fop op, c
 int disperse_sources(struct disperse *disperse, int32_t pid, struct inode *inode, enum part part,
                      brick_set *ret_sources)
 {
-    const bool uses_cache = pid >= 0 && S_ISDIR(inode->type);
+    const bool is_dir = S_ISDIR(inode->type);
+    const bool uses_cache = pid >= 0 && (is_dir || part == PART_METADATA);
+    const struct stat_args in = { .inode = inode };
     INQUIRY inquiry = { .disperse = disperse,
                         .call = &(struct call){ .pid = uses_cache ? 0 : PID_SELF_HEAL },
                         .op = FOP_STAT };
@@ -437,7 +439,13 @@ int disperse_sources(struct disperse *disperse, int32_t pid, struct inode *inode
     const brick_set all = disperse->cluster.all;
     struct survey survey;
 
-    int ret = inquiry_send(&inquiry, &(struct stat_args){ .inode = inode });
+    int ret = inquiry_send(&inquiry, &in);
+    if (ret == 0 && uses_cache && !is_dir && legs_succeeded(inquiry.fan) != inquiry.view.members) {
+        inquiry_fini(&inquiry);
+        inquiry.fan = NULL;
+        inquiry.call->pid = PID_SELF_HEAL;
+        ret = inquiry_send(&inquiry, &in);
+    }
     if (ret < 0)
         return ret;
     const struct fanout *fan = inquiry.fan;
