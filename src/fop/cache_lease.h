@@ -35,6 +35,7 @@ enum cache_flags {
     CACHE_SQUASHES = 4,      /* the brick may judge a caller as somebody else */
     CACHE_KEEPS_CALLERS = 8, /* it judges each by the request's user and groups */
     CACHE_MAPS_CALLERS = 16, /* it judges each as CACHE_IDENTIFY says */
+    CACHE_ARBITER = 32,      /* opens need not reach the brick, and it has no data */
 };
 
 enum cache_grant { /* a byte of CACHE_GRANT_KEY */

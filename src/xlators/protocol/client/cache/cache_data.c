@@ -75,6 +75,16 @@ static void timer_run(void *arg)
     cache_fiber_end(cache);
 }
 
+/* An arbiter does not know a file's size, and is never read. */
+static bool is_worth_deferring(const struct cache *cache, const struct iatt *stat, bool is_dir)
+{
+    if (is_dir)
+        return S_ISDIR(stat->mode) && (cache->flags & (CACHE_DATA | CACHE_ARBITER));
+    if (cache->flags & CACHE_ARBITER)
+        return S_ISREG(stat->mode) && !(stat->mode & S_ISVTX) && cache->policy.small_file_bytes;
+    return is_cacheable(cache, stat) && is_small(cache, stat->size);
+}
+
 static bool may_defer(const struct cache_request *req, const struct inode *inode, bool is_dir,
                       bool commit)
 {
@@ -85,8 +95,7 @@ static bool may_defer(const struct cache_request *req, const struct inode *inode
     if (!node || !cache->policy.defers_opens || cache->removals ||
         req->now_ns + 2 * DEFER_NS > cache->until_ns || !cache_permits_locked(req, node, R_OK))
         return false;
-    if (is_dir ? !S_ISDIR(node->stat.mode) || !(cache->flags & CACHE_DATA)
-               : !is_cacheable(cache, &node->stat) || !is_small(cache, node->stat.size))
+    if (!is_worth_deferring(cache, &node->stat, is_dir))
         return false;
     if (!commit)
         return true;

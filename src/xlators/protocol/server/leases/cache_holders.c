@@ -88,8 +88,10 @@ static uint32_t flags_of(const struct session *session)
     flags |= session_squashes(session) || server->manage_gids ? CACHE_MAPS_CALLERS
                                                               : CACHE_KEEPS_CALLERS;
     for (struct xlator *xl = session->export_;; xl = first_child(xl)) {
-        if (must_see_reads(xl, root))
-            flags &= ~(uint32_t)CACHE_DATA;
+        if (strcmp(xl->type->name, "features/arbiter") == 0)
+            flags = flags & CACHE_DATA ? (flags & ~(uint32_t)CACHE_DATA) | CACHE_ARBITER : flags;
+        else if (must_see_reads(xl, root))
+            flags &= ~(uint32_t)(CACHE_DATA | CACHE_ARBITER);
         if (has_other_superuser(xl))
             flags = (flags | CACHE_SQUASHES) & ~(uint32_t)(CACHE_KEEPS_CALLERS | CACHE_MAPS_CALLERS);
         if (xl->child_count != 1)
