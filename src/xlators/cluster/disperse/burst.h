@@ -77,6 +77,10 @@ struct disperse_burst {
     _Atomic uint64_t polled_ns; /* when a write last asked whether others want the lock */
     uint8_t *stripe;            /* the last one that was written in part, or NULL */
     uint64_t stripe_offset;
+
+    /* lookup.c; under the cluster's mutex */
+    unsigned stats; /* since the latest change */
+    uint64_t stats_generation;
 };
 
 static inline struct disperse_burst *claim_burst(const struct claim *claim)

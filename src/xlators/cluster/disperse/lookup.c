@@ -11,6 +11,10 @@
 
 #define REMOVAL_NS (2 * NS_PER_S) /* from its first brick to its last */
 
+enum {
+    STATS_BEFORE_END = 8 /* they cost about twice as much as ending a burst and opening another */
+};
+
 unsigned disperse_choose_listed(const struct cluster *cluster, const gfid_t *gfid, brick_set set)
 {
     (void)cluster;
@@ -129,6 +133,23 @@ static void inquiry_repeat(struct inquiry *inquiry, const struct disperse_burst 
     inquiry->fan = view_fanout(&inquiry->view, burst->view.members, inquiry->op, &inquiry->in);
 }
 
+/* No cache keeps a file that has a burst's mark, so the kernel asks before each read, and the reads
+ * keep the burst open. One that has nothing to sync is cheap to end. */
+static void end_if_only_read(struct disperse_burst *burst)
+{
+    bool is_due;
+
+    {
+        HOLD(&burst->base.cluster->mutex);
+        if (burst->lock.is_shared || burst->sent || burst->stats_generation != burst->generation)
+            burst->stats = 0;
+        burst->stats_generation = burst->generation;
+        is_due = ++burst->stats == STATS_BEFORE_END;
+    }
+    if (is_due)
+        burst_retire(&burst->base);
+}
+
 static int answer_locked(struct inquiry *inquiry, struct claim *claim, void *reply)
 {
     const struct disperse *disperse = inquiry->disperse;
@@ -237,6 +258,8 @@ static int answer(struct inquiry *inquiry, brick_set holders, void *reply)
         int ret = claim_join(disperse, &claim, ACCESS_READ);
         if (ret == 0)
             ret = answer_locked(inquiry, &claim, reply);
+        if (ret == 0 && inquiry->call->pid >= 0)
+            end_if_only_read(claim_burst(&claim));
         burst_leave(&claim);
         return ret == -EIO ? answer_damaged(inquiry, inode, &survey, reply) : ret;
     }
