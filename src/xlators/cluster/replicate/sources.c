@@ -217,11 +217,14 @@ void sources_note_blame(struct replicate *rep, struct replica_inode *state, bric
     state->missed_ns = env_now_ns();
 }
 
+/* No cache answers this key. An arbiter always counts as behind, but is never read. */
 int sources_ask_healed(struct replicate *rep, struct inode *inode, struct dict *xdata)
 {
     const struct replica_inode *state = inode ? slot_get(&inode->slots, rep->cluster.xl) : NULL;
 
-    return state && state->missed ? dict_set_uint(xdata, HEALED_CTIME_XATTR, 0) : 0;
+    return state && (state->missed & rep->cluster.data_bricks)
+               ? dict_set_uint(xdata, HEALED_CTIME_XATTR, 0)
+               : 0;
 }
 
 static brick_set healed_since(const struct fanout *fan, brick_set holders, uint64_t ctime_ns)
