@@ -36,6 +36,7 @@ enum cache_flags {
     CACHE_KEEPS_CALLERS = 8, /* it judges each by the request's user and groups */
     CACHE_MAPS_CALLERS = 16, /* it judges each as CACHE_IDENTIFY says */
     CACHE_ARBITER = 32,      /* opens need not reach the brick, and it has no data */
+    CACHE_FINDS_NAMES = 64,  /* it answers COOKIE_BEFORE_KEY */
 };
 
 enum cache_grant { /* a byte of CACHE_GRANT_KEY */

@@ -7,6 +7,7 @@ xlator_sources += files(
     'cache/cache_data.c',
     'cache/cache_lease.c',
     'cache/cache_list.c',
+    'cache/cache_list_patch.c',
     'cache/cache_prefetch.c',
     'cache/cache_stat.c',
     'cache/cache_store.c',

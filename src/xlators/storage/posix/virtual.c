@@ -186,26 +186,40 @@ static int get_node_uuid(const struct query *query)
     return uuid ? answer_text(query, uuid) : -ENODATA;
 }
 
-/* --- names without regard to case ------------------------------------------------------------- */
-static int find_name(int dir, const char *wanted, char found[NAME_BYTES_MAX + 1])
+/* --- searches in a directory ------------------------------------------------------------------ */
+struct found_name {
+    char text[NAME_BYTES_MAX + 1];
+    uint64_t own_offset, previous_offset; /* at which it, and the entry before it, are listed */
+};
+
+static int find_name(const struct query *query, int (*compare)(const char *, const char *),
+                     struct found_name *found)
 {
     union {
         struct dirent64 alignment;
         char bytes[8192];
     } buffer;
-    ssize_t ret;
+    AUTO(desc) dir = NULL;
 
-    AUTO_FD fd = env_openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    if (!S_ISDIR(query->st->st_mode))
+        return -ENOTDIR;
+    ssize_t ret = dir_get(query->posix, query->node->inode, &dir);
+    if (ret < 0)
+        return (int)ret;
+    AUTO_FD fd = env_openat(dir->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     if (fd < 0)
         return fd;
     while ((ret = env_getdents(fd, buffer.bytes, sizeof(buffer.bytes))) > 0)
         for (ssize_t at = 0; at < ret;) {
             struct dirent64 *entry = (struct dirent64 *)(void *)(buffer.bytes + at);
-            if (strcasecmp(entry->d_name, wanted) == 0 && strcmp(entry->d_name, HANDLE_DIR) != 0) {
-                strncpy(found, entry->d_name, NAME_BYTES_MAX);
-                found[NAME_BYTES_MAX] = '\0';
+            if (compare(entry->d_name, query->argument) == 0 &&
+                strcmp(entry->d_name, HANDLE_DIR) != 0) {
+                strncpy(found->text, entry->d_name, NAME_BYTES_MAX);
+                found->text[NAME_BYTES_MAX] = '\0';
                 return 0;
             }
+            found->previous_offset = found->own_offset;
+            found->own_offset = (uint64_t)entry->d_off;
             at += entry->d_reclen;
         }
     return ret < 0 ? (int)ret : -ENODATA;
@@ -213,18 +227,21 @@ static int find_name(int dir, const char *wanted, char found[NAME_BYTES_MAX + 1]
 
 static int get_real_filename(const struct query *query)
 {
-    char found[NAME_BYTES_MAX + 1];
+    struct found_name found = { 0 };
+    const int ret = find_name(query, strcasecmp, &found) ?: answer_text(query, found.text);
 
-    if (!S_ISDIR(query->st->st_mode))
-        return -ENOTDIR;
-    AUTO(desc) dir = NULL;
-    int ret = dir_get(query->posix, query->node->inode, &dir);
-    if (ret == 0)
-        ret = find_name(dir->fd, query->argument, found);
-    if (ret < 0)
-        return ret;
-    ret = answer_text(query, found);
     return ret < 0 ? ret : ret + 1; /* the NUL counts here */
+}
+
+static int get_cookie_before(const struct query *query)
+{
+    struct found_name found = { 0 };
+    int ret = find_name(query, strcmp, &found);
+    const uint64_t cookie = htobe64(found.previous_offset);
+
+    if (ret == 0)
+        ret = dict_set_bytes(query->dict, query->name, &cookie, sizeof(cookie));
+    return ret < 0 ? ret : (int)sizeof(cookie);
 }
 
 static int get_blocks(const struct query *query)
@@ -399,6 +416,7 @@ static const struct {
     { "glusterfs.ancestry.path", get_ancestry },
     { NAMES_XATTR, get_names },
     { BLOCKS_KEY, get_blocks },
+    { COOKIE_BEFORE_KEY, get_cookie_before },
     { "glusterfs.posix.acl", get_access_acl },
     { "glusterfs.posix.default_acl", get_default_acl },
     { "glusterfs.get_real_filename:", get_real_filename },

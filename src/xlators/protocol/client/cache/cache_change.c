@@ -186,6 +186,8 @@ static void follow_name_locked(const struct change *change, unsigned index, cons
     if (dir) {
         dir->listing_version++;
         cache_name_put(&cache->store, dir, name, meaning_of(change, index, victim));
+        if (!change->footprint->removes)
+            cache_listing_note_added_locked(cache, dir, name);
     } else if ((dir = cache_node_find(&cache->store, &parent->gfid))) {
         cache_name_forget(&cache->store, dir, name);
         if (grant == CACHE_WITHHELD) /* while names are served, the old lease is not given up */

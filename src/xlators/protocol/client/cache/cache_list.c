@@ -5,8 +5,7 @@
 #include "xlators/protocol/client/cache/cache_parts.h"
 
 enum {
-    ENTRY_WIRE_BYTES = 200, /* and its name */
-    FILL_PAGES_MAX = 4,
+    FILL_PAGES_MAX = 4
 };
 
 /* --- storing ---------------------------------------------------------------------------------- */
@@ -230,7 +229,7 @@ static int answer_locked(const struct cache_request *req, const struct readdirp_
         return CACHE_MISS;
     const struct cache_entry *entry = entry_after_locked(req, dir, in->offset);
     for (; entry && entry->name[0]; entry = entry_after_locked(req, dir, entry->cookie)) {
-        bytes += ENTRY_WIRE_BYTES + strlen(entry->name);
+        bytes += CACHE_ENTRY_WIRE_BYTES + strlen(entry->name);
         if ((bytes > in->size && out->entries.count > 0) ||
             !add_entry_locked(req, entry, keys, &out->entries))
             break;
@@ -253,7 +252,7 @@ static int shorten(struct readdirp_reply *out, uint32_t size)
     uint32_t count = 0;
 
     for (; *at; at = &(*at)->next, count++) {
-        bytes += ENTRY_WIRE_BYTES + strlen((*at)->name);
+        bytes += CACHE_ENTRY_WIRE_BYTES + strlen((*at)->name);
         if (bytes > size && count > 0)
             break;
     }
@@ -276,22 +275,57 @@ static bool is_rewind(const struct cache *cache, const struct readdirp_args *in)
     return rfd && atomic_exchange(&rfd->was_listed, true);
 }
 
+/* Whether the page from here on lacks only the attributes of its first entry. */
+static bool lacks_one_inode_locked(const struct cache_request *req, const struct readdirp_args *in,
+                                   uint64_t keys, uint32_t page_bytes)
+{
+    struct cache_node *dir = cache_node_find(&req->cache->store, &in->fd->inode->gfid);
+    const struct cache_entry *entry = dir && cache_may_serve_locked(req)
+                                          ? entry_after_locked(req, dir, in->offset)
+                                          : NULL;
+
+    for (uint64_t bytes = 0; entry && entry->name[0];) {
+        entry = entry_after_locked(req, dir, entry->cookie);
+        if (!entry)
+            break;
+        bytes += CACHE_ENTRY_WIRE_BYTES + strlen(entry->name);
+        if (!entry->name[0] || bytes >= page_bytes)
+            return true;
+        const struct cache_node *node = cache_find_locked(req, &entry->gfid,
+                                                          req->cache->policy.metadata_age_ns);
+        if (!node || (keys & ~node->known_keys))
+            break;
+    }
+    return false;
+}
+
+static bool keys_of(struct cache *cache, const struct dict *xdata, uint64_t *ret_keys)
+{
+    HOLD(&cache->mutex);
+    return cache_keys_of_locked(cache, xdata, ret_keys);
+}
+
 int cache_readdirp(struct cache_request *req, const struct readdirp_args *in,
                    struct readdirp_reply *out)
 {
     struct cache *cache = req->cache;
     struct readdirp_args larger = *in;
-    bool is_cacheable = !cache_must_ask_about(req, in->fd);
     uint64_t keys = 0;
+    const bool is_cacheable = !cache_must_ask_about(req, in->fd) &&
+                              keys_of(cache, in->xdata, &keys);
+    const bool may_answer = is_cacheable && !is_rewind(cache, in);
     int ret = CACHE_MISS;
 
+    if (may_answer && in->offset == 0)
+        cache_listing_patch(req, in->fd->inode, keys);
     {
         HOLD(&cache->mutex);
-        is_cacheable = is_cacheable && cache_keys_of_locked(cache, in->xdata, &keys);
-        if (is_cacheable && !is_rewind(cache, in))
+        if (may_answer)
             ret = answer_locked(req, in, keys, out);
         if (cache->policy.metadata_age_ns)
             larger.size = MAX(in->size, cache->policy.listing_bytes);
+        if (ret == CACHE_MISS && may_answer && lacks_one_inode_locked(req, in, keys, larger.size))
+            larger.size = CACHE_FEW_ENTRIES_BYTES;
     }
     if (ret != CACHE_MISS) {
         if (ret > 0)

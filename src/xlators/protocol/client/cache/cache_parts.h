@@ -8,6 +8,7 @@
  *   cache_written.c the data of small files that this client has written
  *   cache_prefetch.c when missed lookups fetch a directory
  *   cache_xattr_list.c all xattrs of an inode
+ *   cache_list_patch.c a large listing that gains a name
  *   cache_access.c  whom the cache may serve
  *
  * Locks: opening (across waits), then mutex, then the graph's `shown` and the RPC client's. */
@@ -28,6 +29,8 @@ enum {
     CACHE_KEYS_MAX = 64,
     CACHE_CALLERS_MAX = 64,
     CACHE_PAGE_BYTES = 128 * 1024,
+    CACHE_ENTRY_WIRE_BYTES = 200,   /* and its name */
+    CACHE_FEW_ENTRIES_BYTES = 2048, /* at least four */
     CACHE_MISS = -4092, /* no errno */
 };
 
@@ -177,6 +180,13 @@ int cache_readdirp(struct cache_request *req, const struct readdirp_args *in,
 int cache_fetch_page(struct cache_request *req, struct inode *dir, struct readdirp_args *in,
                      uint64_t keys);
 int cache_fill_listing(struct cache_request *req, const struct readdirp_args *args);
+
+/* cache_list_patch.c */
+/* After this client's change has raised the listing's version. */
+void cache_listing_note_added_locked(struct cache *cache, struct cache_node *dir, const char *name)
+    nowait;
+/* Before a listing begins. Without success, its entries stay outdated. */
+void cache_listing_patch(struct cache_request *req, struct inode *dir, uint64_t keys);
 
 /* cache_prefetch.c */
 /* Counts a lookup that missed, and fetches a part of the directory if that is likely to pay.

@@ -156,7 +156,7 @@ static struct cache_item *item_new(struct cache_store *store, struct cache_node 
     item->node = node;
     item->index = index;
     item->bytes = (uint32_t)bytes;
-    if (kind == KIND_NAME || kind == KIND_ENTRY)
+    if (kind == KIND_NAME || kind == KIND_ENTRY || kind == KIND_ADDED)
         LIST_INSERT_HEAD(&node->names, item, of_node);
     else
         LIST_INSERT_HEAD(&node->items, item, of_node);

@@ -11,6 +11,7 @@ enum cache_kind {
     KIND_NODE,
     KIND_NAME,    /* struct cache_name */
     KIND_ENTRY,   /* struct cache_entry; the index is the cookie before it */
+    KIND_ADDED,   /* see cache_list_patch.c */
     KIND_PAGE,    /* file data; the index is the page number */
     KIND_LINK,    /* a symlink's target */
     KIND_XATTRS,  /* all of them; see cache_xattr_list.c */

@@ -79,7 +79,7 @@ static uint32_t flags_of(const struct session *session)
 {
     const struct server *server = session->server->state;
     AUTO(inode) root = inode_get(session->server->graph->inodes, &gfid_root);
-    uint32_t flags = CACHE_GRANTS | CACHE_DATA;
+    uint32_t flags = CACHE_GRANTS | CACHE_DATA | CACHE_FINDS_NAMES;
 
     if (!server->cache_lease || !root)
         return 0;
