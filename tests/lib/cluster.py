@@ -308,10 +308,10 @@ class Cluster:
         self[0].gluster("volume", "start", name)
         return Volume(name, bricks)
 
-    def admit_all(self, volume):
+    def admit_all(self, volume, hosts=None):
         self[0].gluster("pool", "secure")
         self[0].gluster("pool", "secure", "enforce")
-        for host in self.client, *self.servers:
+        for host in hosts or (self.client, *self.servers):
             if token := invite(self[0], host.name, volume):
                 host.run([program("ours", "gluster-join"), "--group=nogroup", self[0].name, token])
 

@@ -21,6 +21,7 @@ import shaping
 
 TUNSETIFF, TAP_WITHOUT_HEADER = 0x400454ca, 0x1002
 IP, TCP, MTU = 14, 34, 65000
+GLUSTERD_PORTS = {24007, 24008}     # a member of the pool talks to it all the time
 
 
 class FarHost:
@@ -32,7 +33,7 @@ class FarHost:
         self.set_delay(delay_ms)
         pool.test.run(["sh", "-ec", f"""
             ip link delete to-{self.host.name}; ip link set near netns {self.host.holder.pid}
-            ip link set far mtu {MTU} master eth0 up"""])
+            ip link set far name to-{self.host.name} mtu {MTU} master eth0 up"""])
         self.host.run(["sh", "-ec", f"""ip link set near name eth0 mtu {MTU} up
                        ip address add {self.host.address}/24 dev eth0"""])
         for server in pool.servers:
@@ -55,7 +56,8 @@ def tap(name):
 
 def has_data(frame):
     return (frame[12:15] == b"\x08\x00\x45" and frame[IP + 9] == 6
-            and len(frame) > TCP + (frame[TCP + 12] >> 4) * 4)
+            and len(frame) > TCP + (frame[TCP + 12] >> 4) * 4
+            and GLUSTERD_PORTS.isdisjoint(struct.unpack_from("!2H", frame, TCP)))
 
 
 def send(fd, frame):
