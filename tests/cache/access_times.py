@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A file that is read has an access time of the last day on every host, and no other trace of it."""
+"""A file that is read gets an access time within the last day, and no other change."""
 import os
 import time
 
@@ -45,7 +45,7 @@ def every_frontend_raises_old_times(test, volume):
 
 def other_uses_leave_them(test, volume):
     recent = int(time.time()) - DAY_S // 2
-    times = dict.fromkeys(("noatime", "ro", "flag", "stat", "written", "frozen", "worm", "last"), OLD)
+    times = dict.fromkeys("noatime ro flag stat written frozen worm last".split(), OLD)
     top = plant(volume, times | {"recent": recent})
     for name, args in ("noatime", ["--fuse-mountopts=nodev,noatime"]), ("ro", ["--read-only"]):
         (volume.mount(args=args).path / name).read_text()

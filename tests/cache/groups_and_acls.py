@@ -50,8 +50,8 @@ def give_users_to_the_server(volume):
     (home / "passwd").write_text("root:x:0:0::/:/bin/sh\n" + "".join(
         f"u{uid}:x:{uid}:{uid}::/:/bin/false\n" for uid in SERVER_GROUPS))
     (home / "group").write_text("".join(
-        f"g{gid}:x:{gid}:{','.join(f'u{uid}' for uid, own in SERVER_GROUPS.items() if gid in own)}\n"
-        for gid in (PROJECT, GUESTS)))
+        f"g{gid}:x:{gid}:" + ",".join(f"u{uid}" for uid, own in SERVER_GROUPS.items() if gid in own)
+        + "\n" for gid in (PROJECT, GUESTS)))
     for name in "passwd", "group":
         volume.server.run(["mount", "--bind", str(home / name), "/etc/" + name])
     return home / "group"

@@ -29,7 +29,7 @@ def story(test):
             mounts.pop(0).umount()
             on_disks, on_hosts = ({tuple(os.listdir(place.dir + "/set")) for place in places}
                                   for places in (bricks, mounts))
-            test.equal((len(on_disks), len(on_hosts)), (3, 1), "orders on the disks, and on the hosts")
+            test.equal((len(on_disks), len(on_hosts)), (3, 1), "orders on the disks and the hosts")
             test.equal(sorted(on_hosts.pop()), sorted(NAMES), "the names")
 
 

@@ -695,7 +695,7 @@ static void profile_is_switched_by_two_options(void)
     check(json_is_array(json_object_get(brick, "intervals")));
     json_decref(reply);
     expect("volume-profile", profile("stop"), NULL);
-    check_equal(volume_now("v")->options.count, 3);
+    check_equal(volume_now("v")->options.count, 4);
     stage_end();
 }
 

@@ -21,7 +21,8 @@ must_check int disperse_damage_error(struct disperse *disperse, struct inode *in
 /* One brick of a set that is not empty: a local one, or one by gfid. */
 unsigned disperse_choose(const struct cluster *cluster, const gfid_t *gfid, brick_set set) nowait;
 /* The same on every host. */
-unsigned disperse_choose_listed(const struct cluster *cluster, const gfid_t *gfid, brick_set set) nowait;
+unsigned disperse_choose_listed(const struct cluster *cluster, const gfid_t *gfid, brick_set set)
+    nowait;
 
 /* read.c */
 disperse_fn disperse_read, disperse_seek, disperse_inquire, disperse_on_all, disperse_open,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Raises the access time of a regular file that is opened or read, if it is over a day old. A second
- * OPEN carries that to all bricks in the background. It needs no lock and changes no ctime, so a
- * brick that is down misses it until the file's next day of use.
+/* Raises the access time of a regular file that is opened or read, if it is over a day old. A
+ * second OPEN carries that to all bricks in the background. It needs no lock and changes no ctime.
+ * A brick that is down misses it until the file's next day of use.
  * Keeps:    which files the latest replies have shown with an old access time. A lost entry delays
  *           the update until the next reply.
  * Locks:    one mutex, for the count of updates. */

@@ -148,7 +148,7 @@ static int worm_any(struct xlator *xl, struct call *call, enum fop op, const voi
 
     if (!worm->on && !worm->file_level && !worm->has_flags)
         return fop_call(first_child(xl), call, op, args, reply);
-    if (worm->file_level && (call->times & TIMES_RELATIME)) /* the atime is the end of a retention */
+    if (worm->file_level && (call->times & TIMES_RELATIME)) /* the atime ends a retention */
         return -EROFS;
     const bool sets_flags = may_set_flags(op, args);
     const int ret = request_run(xl, call, op, args, reply);

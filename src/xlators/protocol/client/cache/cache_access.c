@@ -157,7 +157,7 @@ static bool identify_locked(const struct cache_request *req, struct call *ret_wh
     return ret_who->group_count <= rpc_groups_room(call->owner.bytes);
 }
 
-/* Of an inode without an ACL, for a caller whose groups, or with squashing whose user, may be any. */
+/* Of an inode without an ACL, whatever the caller's groups are, and with squashing its user. */
 static bool mode_permits_anyway(const struct cache_request *req, const struct iatt *stat,
                                 uint32_t access)
 {
@@ -192,6 +192,7 @@ bool cache_permits_locked(const struct cache_request *req, const struct cache_no
         return node->stat.mode & access << 6;
     if (!knows_acl || (acl && (!acl->data || who.uid == UID_UNKNOWN)))
         return false;
-    const struct acl_subject subject = { &node->stat, acl ? acl->data : NULL, acl ? acl->bytes : 0 };
+    const struct acl_subject subject = { &node->stat, acl ? acl->data : NULL,
+                                         acl ? acl->bytes : 0 };
     return acl_permits(&subject, &who, 0, access);
 }

@@ -31,7 +31,7 @@ enum {
     CACHE_PAGE_BYTES = 128 * 1024,
     CACHE_ENTRY_WIRE_BYTES = 200,   /* and its name */
     CACHE_FEW_ENTRIES_BYTES = 2048, /* at least four */
-    CACHE_MISS = -4092, /* no errno */
+    CACHE_MISS = -4092,             /* no errno */
 };
 
 struct cache {

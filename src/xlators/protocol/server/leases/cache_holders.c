@@ -93,7 +93,8 @@ static uint32_t flags_of(const struct session *session)
         else if (must_see_reads(xl, root))
             flags &= ~(uint32_t)(CACHE_DATA | CACHE_ARBITER);
         if (has_other_superuser(xl))
-            flags = (flags | CACHE_SQUASHES) & ~(uint32_t)(CACHE_KEEPS_CALLERS | CACHE_MAPS_CALLERS);
+            flags = (flags | CACHE_SQUASHES) &
+                    ~(uint32_t)(CACHE_KEEPS_CALLERS | CACHE_MAPS_CALLERS);
         if (xl->child_count != 1)
             return strcmp(xl->type->name, "storage/posix") == 0 ? flags : 0;
     }
