@@ -156,8 +156,11 @@ static int fsync_send(const struct sync *sync, struct inode *inode)
     fd->is_dir = !S_ISREG(inode->type);
     fd->ignores_losses = true;
     const struct fsyncdir_args of_dir = { .fd = fd, .xdata = xdata };
+    const bool says_synced = !fd->is_dir && sync->has_all_bricks &&
+                             dict_set_int(xdata, BRICKS_SYNCED_KEY, 1) == 0;
+    const struct fsync_args of_file = { .fd = fd, .xdata = says_synced ? xdata : NULL };
     const int ret = fd->is_dir ? fop_fsyncdir(child, &call, &of_dir, &dir)
-                               : fop_fsync(child, &call, &(struct fsync_args){ .fd = fd }, &file);
+                               : fop_fsync(child, &call, &of_file, &file);
     fsync_reply_fini(&file);
     fsyncdir_reply_fini(&dir);
     return ret == -ENOENT || ret == -ESTALE ? 0 : MIN(ret, 0); /* it has been deleted */
