@@ -24,7 +24,8 @@ int lease_message_decode(const void *data, size_t bytes, struct lease_message *r
         return -EBADMSG;
     memcpy(&message, data, sizeof(message));
     if (message.type < MESSAGE_HELLO || message.type > MESSAGE_RETURN ||
-        message.rights > RIGHTS_KNOWN || message.fd_number < 0)
+        (message.rights > RIGHTS_KNOWN && message.rights != RIGHTS_INHERITED_LOCK_FILE) ||
+        message.fd_number < 0)
         return -EBADMSG;
     *ret_message = message;
     return 0;

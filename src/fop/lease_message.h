@@ -35,6 +35,8 @@ enum {
     RIGHT_MAPPED = 8,
     RIGHTS_LOCK_FILE = 4, /* pinned, and nothing else: the mount has a lock on the file */
     RIGHTS_KNOWN = 15,
+    /* In a request: a lock file whose lease replaces all that earlier sessions have of it. */
+    RIGHTS_INHERITED_LOCK_FILE = 16 | RIGHTS_LOCK_FILE,
 };
 
 struct lease_time {

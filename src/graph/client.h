@@ -25,6 +25,10 @@ struct client {
     char kind[24];              /* what it says it is: fuse, gfapi, glustershd, ...; or "" */
     const char *session;        /* uuid text by which it comes back, or NULL: it cannot */
     char session_text[UUID_TEXT_SIZE];
+    gfid_t lineage;             /* see graph/lineage.h, as the next two; or null */
+    uint32_t generation;
+    _Atomic bool has_successor;
+    _Atomic uint32_t file_locks; /* of fcntl and flock, granted or awaited */
 };
 
 struct client *client_new(const char *uid, const char *address) nowait;
@@ -36,4 +40,11 @@ AUTO_DEFINE(client, client_unref)
 static inline bool client_is_glusterfs(const struct client *client)
 {
     return client && !client->can.resume;
+}
+
+/* Whether `former` is a crashed process of heir's mount. Either may be NULL. */
+static inline bool client_precedes(const struct client *former, const struct client *heir)
+{
+    return former && heir && former->has_successor && former->generation < heir->generation &&
+           gfid_equal(&former->lineage, &heir->lineage);
 }

@@ -15,6 +15,7 @@ graph_sources = files(
     'handover/codec.c',
     'inode.c',
     'inode_lru.c',
+    'lineage.c',
     'losses.c',
     'latency.c',
     'leases/held_lease.c',

@@ -18,6 +18,7 @@
 #include "fop/fop_types.h" /* generated: enum fop, X_args, X_reply, struct fops */
 #include "graph/client.h"
 #include "graph/inode.h"
+#include "graph/lineage.h"
 #include "graph/topology.h"
 
 struct graph;
@@ -234,6 +235,7 @@ struct graph {
     _Atomic uint32_t brick_reboots;    /* seen so far: with each, data that was read may be lost */
     _Atomic uint32_t cache_epoch;      /* advanced by what invalidates all client caches */
     struct topology topology;
+    struct lineage lineage;
     struct subdir_binding subdir;      /* under `shown` until it is decided */
     const char *command_line;          /* of the process, to be shown; or NULL */
     const char *client_kind;           /* what bricks are told that we are; NULL: a mount */

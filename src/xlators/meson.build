@@ -41,6 +41,7 @@ xlator_sources = files(
     'features/locks/name_fence.c',
     'features/locks/handover.c',
     'features/locks/held.c',
+    'features/locks/inherit.c',
     'features/locks/journal.c',
     'features/locks/locks.c',
     'features/locks/migration.c',

@@ -203,6 +203,18 @@ void lease_table_note_unlocked(const gfid_t *session, uint32_t token, const gfid
     }
 }
 
+void lease_table_note_inherited(const gfid_t *session, uint32_t token, const gfid_t *gfid)
+{
+    const struct lease_filter earlier = { .gfid = gfid,
+                                          .except_session = session,
+                                          .with_lock_files = true };
+
+    HOLD(&mutex);
+    for (struct lease_entry *at = LIST_FIRST(&entries); at; at = LIST_NEXT(at, link))
+        if (token && at->token == token && matches(at, &earlier))
+            unused_note_locked(at);
+}
+
 bool lease_table_refuses_lock(const struct inode *inode, int32_t *ret_opener_pid,
                               bool *ret_is_first)
 {

@@ -87,6 +87,8 @@ void lease_table_bar(const char *session, const struct inode *inode) nowait;
 void lease_table_decide_bars(const char *session, enum lease_bar bar) nowait;
 /* LEASE_ID_UNLOCKED. The leases of the mount's earlier sessions are out of use too. */
 void lease_table_note_unlocked(const gfid_t *session, uint32_t token, const gfid_t *gfid) nowait;
+/* The session has the mount's locks on the file, and leases of its own. */
+void lease_table_note_inherited(const gfid_t *session, uint32_t token, const gfid_t *gfid) nowait;
 /* Whether a lock on the inode must be refused. *ret_is_first: that bar has refused none yet. */
 bool lease_table_refuses_lock(const struct inode *inode, int32_t *ret_opener_pid,
                               bool *ret_is_first) nowait;

@@ -10,6 +10,7 @@
 #include "servers.h"
 
 struct client_host clients[CLIENTS];
+struct lineage client_lineages[CLIENTS];
 unsigned client_count = 2;
 bool clients_delegate, clients_trash, must_succeed;
 
@@ -31,6 +32,7 @@ void client_mount(struct client_host *client)
         .mount = ++mounts,
     };
     client->program.outages = outages;
+    client->program.lineage = &client_lineages[client - clients];
     if (clients_delegate || clients_trash)
         snprintf(client->program.volfile_id, sizeof(client->program.volfile_id), VOLUME "%s",
                  clients_trash ? TRASHING_SUFFIX : DELEGATING_SUFFIX);

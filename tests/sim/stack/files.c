@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "core/buf.h"
+#include "fop/keys.h"
 #include "names.h"
 
 uint64_t cell_distance = 4096;
@@ -285,7 +286,8 @@ int file_lock(struct file *file)
         return ret;
     for (struct file *other = files; other; other = other->next) {
         if (other->object != file->object || other->app == file->app || !other->is_locked ||
-            other->is_fenced || !file_is_open(other) || !object_must_exist(file->object))
+            other->is_fenced || !(file_is_open(other) || other->outlasts_mount) ||
+            !object_must_exist(file->object))
             continue;
         if (!was_disturbed(other) && !was_disturbed(file))
             wrong("two lock holders: applications %d and %d on #%u", other->app->call.pid,
@@ -306,4 +308,30 @@ int file_unlock(struct file *file)
     if (ret < 0)
         writes_end(file, ret);
     return ret;
+}
+
+int file_inherit(struct file *file, struct file *former, uint64_t length)
+{
+    const struct call *call = &file->app->call;
+    struct dict *xdata = dict_new(); /* never freed: a request may outlast its caller */
+    const struct lk_args args = {
+        .fd = file->fd,
+        .cmd = LOCK_TRY,
+        .type = RANGE_WRITE,
+        .lock = { .type = RANGE_WRITE, .len = length, .owner = call->owner },
+        .xdata = xdata,
+    };
+
+    must(dict_set_int(xdata, INHERIT_KEY, 1), "make a request");
+    const int ret = app_tell(file->app, file_run(file, FOP_LK, &args), "inherit #%u", file->object);
+    if (ret < 0)
+        return ret;
+    if (former->is_fenced)
+        wrong("two lock holders: application %d inherits #%u after another got its lock", call->pid,
+              file->object);
+    file->is_locked = file->outlasts_mount = true;
+    file->granted = former->granted;
+    file->disturbances = former->disturbances;
+    former->is_locked = false;
+    return 0;
 }

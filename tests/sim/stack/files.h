@@ -14,6 +14,7 @@ struct file {
     bool is_locked; /* from the grant until the unlock begins */
     bool is_fenced; /* another application got the lock meanwhile */
     bool has_fenced_write;
+    bool outlasts_mount; /* its application relies on the lock after a crash of its client */
     uint64_t granted;      /* tick */
     unsigned disturbances; /* when it asked for the lock */
 };
@@ -44,3 +45,5 @@ int file_sync(struct file *file);
 /* An exclusive fcntl lock on the whole file; does not wait. */
 int file_lock(struct file *file);
 int file_unlock(struct file *file);
+/* Requests the first `length` bytes, or with 0 all, of the lock that `former` had in a crash. */
+int file_inherit(struct file *file, struct file *former, uint64_t length);

@@ -251,6 +251,7 @@ int main(int argc, char **argv)
         run_named(link_share_scenarios, "link-shares", name, first, count);
         run_named(link_fault_scenarios, "link-faults", name, first, count);
         run_named(sideline_scenarios, "sidelines", name, first, count);
+        run_named(successor_scenarios, "successors", name, first, count);
         run_named(partial_heal_scenarios, "partial-heals", name, first, count);
         run_named(shared_part_scenarios, "part-locks", name, first, count);
         run_named(wide_lock_scenarios, "wide-locks", name, first, count);

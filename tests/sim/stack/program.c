@@ -99,6 +99,8 @@ static void program_main(void *arg)
     AUTO(volfile) volfile = parse(program->text);
     must(graph_new(volfile, &config, &graph), "build a graph");
     graph->client_kind = program->kind;
+    if (program->lineage)
+        graph->lineage = *program->lineage;
     graph->topology.refresh = refresh;
     graph->topology.refresh_arg = program;
     program->has_failed = graph_init(graph) < 0 || graph_start(graph) < 0;

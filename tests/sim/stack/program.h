@@ -18,6 +18,7 @@ struct program {
     struct config *const *config; /* of the glusterd from which it fetches */
     struct graph_override overrides[PROGRAM_OVERRIDES_MAX];
     unsigned override_count;
+    const struct lineage *lineage; /* optional: of a mount that has a guard */
     unsigned outages; /* above 0: it cannot reach its glusterd */
 
     unsigned life; /* of the host, when it was started */

@@ -156,7 +156,8 @@ struct domain *domain_intern_locked(struct locks_inode *li, const char *name)
 static bool same_owner(const struct held *a, const struct held *b)
 {
     return lkowner_equal(&a->owner, &b->owner) &&
-           (a->client == b->client || owner_is_proxied(&a->owner));
+           (a->client == b->client || owner_is_proxied(&a->owner) ||
+            (held_is_range(a) && client_precedes(a->client->identity, b->client->identity)));
 }
 
 /* Where waiters of that owner are. */
@@ -299,6 +300,12 @@ bool client_has_room_locked(const struct locks_client *lc, uint32_t more)
            lc->bytes < MAX(left / 4, (uint64_t)HELD_BYTES_ALWAYS);
 }
 
+static void file_locks_add(const struct held *held, int change)
+{
+    if (held_is_range(held) && held->client->identity)
+        held->client->identity->file_locks += (uint32_t)change;
+}
+
 static void enter_locked(struct held *held, struct held_list *list)
 {
     uint64_t bytes = held_bytes(held);
@@ -306,6 +313,7 @@ static void enter_locked(struct held *held, struct held_list *list)
     TAILQ_INSERT_TAIL(list, held, in_inode);
     TAILQ_INSERT_TAIL(&held->client->all, held, in_client);
     held->client->count++;
+    file_locks_add(held, 1);
     held->client->bytes += bytes;
     held->client->locks->held_bytes += bytes;
     held->inode->is_mixed |= held->client->is_vague;
@@ -322,6 +330,7 @@ static void leave_locked(struct held *held, struct held_list *list)
     TAILQ_REMOVE(list, held, in_inode);
     TAILQ_REMOVE(&held->client->all, held, in_client);
     held->client->count--;
+    file_locks_add(held, -1);
     held->client->bytes -= bytes;
     held->client->locks->held_bytes -= bytes;
     if (held->domain)
@@ -365,7 +374,9 @@ void held_move_locked(struct held *held, struct locks_client *to, struct fd *fd)
         held->asked_by = held->asked_by ?: from;
         fd->got_lock_waiters = true;
     }
+    file_locks_add(held, -1);
     held->client = to;
+    file_locks_add(held, 1);
     held->fd = fd;
 }
 
@@ -535,6 +546,8 @@ static enum verdict judge_locked(struct locks *locks, const struct locks_inode *
     if (*ret_blocker)
         return IS_TAKEN;
     if (is_barred_locked(locks, want)) {
+        /* The bar is stored. In the journal, the holder would bar all its files after a restart. */
+        (void)silent_are_off_locked(locks, li, want);
         *ret_blocker = &locks->bar;
         if (want->mode != HELD_WAIT)
             return IS_TAKEN;

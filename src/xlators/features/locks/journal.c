@@ -148,6 +148,11 @@ static bool is_entered_locked(struct journal *journal, struct holder *holder)
     return false;
 }
 
+bool journal_has_entered_locked(struct locks *locks, struct locks_client *lc)
+{
+    return is_entered_locked(&locks->journal, holder_of_locked(locks, lc, true));
+}
+
 bool journal_admits_locked(struct locks *locks, struct held *want)
 {
     struct journal *journal = &locks->journal;
@@ -157,7 +162,7 @@ bool journal_admits_locked(struct locks *locks, struct held *want)
     if (!journal->is_running || want->reclaims)
         return true;
     if (want->reclaims_proxied) /* it is no new lock */
-        return is_entered_locked(journal, holder_of_locked(locks, want->client, true));
+        return journal_has_entered_locked(locks, want->client);
     if (is_in_grace(journal)) {
         if (TAILQ_EMPTY(&locks->postponed))
             fcond_wake_all(&journal->changed); /* the fiber sees to its end from now on */
@@ -166,7 +171,7 @@ bool journal_admits_locked(struct locks *locks, struct held *want)
     if (want->mode == HELD_TEST)
         return true;
     if (journal->reclaimers == 0)
-        return is_entered_locked(journal, holder_of_locked(locks, want->client, true));
+        return journal_has_entered_locked(locks, want->client);
     strike_reclaimers_locked(journal);
     return false;
 }
@@ -241,7 +246,8 @@ void journal_gone_locked(struct locks *locks, struct locks_client *lc)
     if (!holder)
         return;
     holder->client = NULL;
-    if (holder->is_listed && holder->ask != ASK_DROP && has_ranges_locked(lc))
+    if (holder->is_listed && holder->ask != ASK_DROP && has_ranges_locked(lc) &&
+        !lc->identity->has_successor)
         may_reclaim_locked(journal, holder, true);
     else if (!holder->may_reclaim && (holder->is_listed || holder->is_in_job))
         ask_locked(journal, holder, ASK_DROP);

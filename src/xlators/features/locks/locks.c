@@ -155,6 +155,8 @@ int locks_lk(struct xlator *xl, struct call *call, const struct lk_args *in, str
         held_free(want);
         return ret;
     }
+    if (want->type != RANGE_UNLOCK && want->mode == HELD_NOW && dict_get(in->xdata, INHERIT_KEY))
+        return inherit_take(xl, call, want);
     if (want->type != RANGE_UNLOCK)
         closing_await(xl, call, want);
     if (want->mode == HELD_TEST)

@@ -82,7 +82,7 @@ STAILQ_HEAD(wait_list, wait);
 
 struct locks_client { /* in the client's slot */
     struct locks *locks;
-    const struct client *identity; /* NULL: calls without a client */
+    struct client *identity;       /* NULL: calls without a client */
     const char *uid, *session;
     struct held_list all, waiting[OWNER_BUCKETS]; /* waiting: by owner */
     uint32_t count, waits;
@@ -288,6 +288,9 @@ bool handover_is_missed(const struct held *want) nowait;
 /* locks.c: makes the fd's release drop the locks that were taken through it. */
 must_check int locks_mark_fd(struct xlator *xl, struct fd *fd, struct client *client) nowait;
 
+/* inherit.c: answers a request with INHERIT_KEY, and consumes want. -ENOLCK: it is refused. */
+must_check int inherit_take(struct xlator *xl, const struct call *call, struct held *want);
+
 /* clear.c */
 int locks_ask(struct xlator *xl, const char *what, const struct json_t *request,
               struct json_t *answer);
@@ -324,6 +327,8 @@ void journal_fini(struct locks *locks) nowait;
 /* Whether want, a lock of fcntl or flock, may be answered now. If not, the journal's fiber sees to
  * it, and settles the postponed when it is so. */
 bool journal_admits_locked(struct locks *locks, struct held *want) nowait;
+/* The same for a lock that is not new. */
+bool journal_has_entered_locked(struct locks *locks, struct locks_client *lc) nowait;
 /* Whether the client could not reclaim what is taken from it now. If not, as above. */
 bool journal_is_off_locked(struct locks *locks, struct locks_client *lc) nowait;
 bool journal_may_reclaim_locked(struct locks *locks, struct locks_client *lc) nowait;

@@ -19,6 +19,7 @@
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/expiry.h"
 #include "xlators/protocol/client/leased_io.h"
+#include "xlators/protocol/client/lineage.h"
 #include "xlators/protocol/client/remote.h"
 
 enum { PROC_RELEASE = 41, PROC_RELEASEDIR = 42 };
@@ -492,6 +493,8 @@ static int send_request(struct remote *remote, struct call *call, enum fop op, c
     *ret_fate = ANSWERED;
     if (op == FOP_RENAME && !remote->has_session && rename_flags(args))
         return -EINVAL; /* a brick of others would not see them */
+    if (op == FOP_LK && remote_lineage_refuses(remote, args))
+        return -ENOLCK;
     if (op == FOP_FGETXATTR)
         renew_descriptor(remote, args);
     int ret = fd_numbers(remote, call, op, args, visit->generation, numbers);

@@ -29,6 +29,7 @@
 #include "xlators/protocol/client/idle.h"
 #include "xlators/protocol/client/known_locks.h"
 #include "xlators/protocol/client/leased_io.h"
+#include "xlators/protocol/client/lineage.h"
 #include "xlators/protocol/client/rdma.h"
 #include "xlators/protocol/client/remote.h"
 
@@ -248,6 +249,7 @@ static void client_stop(struct xlator *xl)
             fcond_wait(&remote->changed, &remote->mutex, "connector's end");
     }
     wide_locks_stop(remote);
+    remote_lineage_leave(remote);
     bulk_channel_stop(&remote->bulk.channel);
     cache_drain(remote->cache);
     lease_channels_stop(remote);
@@ -593,6 +595,7 @@ const struct xlator_type xlator_protocol_client = {
     .reconfigure = client_reconfigure,
     .resume = client_resume,
     .detach = client_detach,
+    .ask = remote_lineage_ask,
     .link = remote_link,
     .disconnect = remote_disconnect,
     .release = client_release,

@@ -36,6 +36,7 @@
 #include "xlators/protocol/client/expiry.h"
 #include "xlators/protocol/client/handover.h"
 #include "xlators/protocol/client/idle.h"
+#include "xlators/protocol/client/lineage.h"
 #include "xlators/protocol/client/rdma.h"
 #include "xlators/protocol/client/remote.h"
 #include "xlators/protocol/client/secure.h"
@@ -169,6 +170,8 @@ static int setvolume_dict(struct remote *remote, const struct remote_target *tar
     if (ret == 0 && recoveries.count)
         ret = dict_set_uint(dict, RECOVERIES_KEY, recoveries.count)
                   ?: dict_set_uint(dict, RECOVERED_KEY, env_now_ns() - recoveries.latest_ns);
+    if (ret == 0)
+        ret = remote_lineage_describe(remote, dict);
     if (ret == 0 && subdir)
         ret = dict_set_str(dict, SUBDIR_GFID_KEY, gfid_format(subdir, text));
     if (ret == 0)
@@ -305,6 +308,7 @@ static void note_session(struct remote *remote, const struct dict *answer, uint3
 {
     const char *session = dict_get_str(answer, SESSION_KEY);
     note_boot(remote, answer);
+    remote_lineage_note(remote, answer);
     cache_connect(remote->cache, answer, generation);
     remote_bulk_connected(remote, answer, generation);
     remote_expiry_connected(remote, answer);
@@ -344,6 +348,7 @@ static void stop_serving_locked(struct remote *remote)
 {
     if (remote->generation) {
         remote->generation = 0;
+        remote_lineage_count_locked(remote, remote->is_idle);
         remote->left_ns = env_now_ns();
         remote->silent_ns = rpc_client_silent_since(remote->rpc);
         remote_patience_set_locked(remote);
@@ -405,8 +410,9 @@ static int setvolume(struct remote *remote, const struct remote_target *target, 
     return keep_volume_id(remote, answer);
 }
 
-/* -EREMOTEIO: it refuses to hear it; -EAGAIN: just now. */
-static int say_once(struct remote *remote, uint64_t until_ns, uint32_t generation)
+/* -EAGAIN: it cannot hear it just now. */
+int remote_set_lock_version(struct remote *remote, uint32_t version, uint64_t until_ns,
+                            uint32_t generation)
 {
     const struct rpc_cred cred = { .flavor = RPC_AUTH_V3, .pid = (int32_t)env_pid() };
     AUTO(rpc_call) call =
@@ -416,7 +422,7 @@ static int say_once(struct remote *remote, uint64_t until_ns, uint32_t generatio
     call->until_ns = until_ns;
     call->generation = generation;
     writer_str(rpc_call_writer(call), remote->identity);
-    writer_u32(rpc_call_writer(call), 1);
+    writer_u32(rpc_call_writer(call), version);
     int ret = rpc_call_run(call);
     return ret == -EREMOTEIO && call->accept == RPC_SYSTEM_ERR ? -EAGAIN : ret;
 }
@@ -428,7 +434,7 @@ static int say_reclaimed(struct remote *remote, uint64_t until_ns, uint32_t gene
     struct moments moments = { 0 };
     int ret;
 
-    while ((ret = say_once(remote, until_ns, generation)) == -EAGAIN)
+    while ((ret = remote_set_lock_version(remote, 1, until_ns, generation)) == -EAGAIN)
         if (remote_wait_moment(&nobody, false, &moments) < 0)
             return -ENOTCONN;
     return ret == -EREMOTEIO ? 0 : ret; /* it does not care */
@@ -524,6 +530,7 @@ static int begin_serving(struct remote *remote, uint32_t generation)
     remote_epoch_announce_locked(remote, generation);
     remote_fds_release_locked(remote, generation); /* from here on who closes one says it himself */
     remote_doubts_settle_locked(remote, generation);
+    remote_lineage_count_locked(remote, true);
     remote->generation = generation;
     fcond_wake_all(&remote->changed);
     return 0;
@@ -555,6 +562,8 @@ static int handshake(struct remote *remote, const struct remote_target *target,
         ret = begin_serving(remote, generation);
     }
     remote_session_change_end(remote);
+    if (ret == 0)
+        remote_lineage_settle(remote);
     remote->skips_rdma = remote->is_rdma && (ret == -ETIMEDOUT || ret == -ENOTCONN);
     if (ret == 0)
         log_info(remote->xl, 0, "connected to %s, brick %s, over %s", rpc_client_peer(remote->rpc),

@@ -172,7 +172,7 @@ static struct held_lease *client_pin(struct xlator *xl, struct fd *fd, unsigned 
 
     /* The kernel opens the backing file with the application's flags, which we cannot filter. */
     if (!rfd || (flags_at_brick(remote, fd->flags) != fd->flags && !(rights & RIGHT_MAPPED) &&
-                 rights != RIGHTS_LOCK_FILE))
+                 (rights & RIGHTS_KNOWN) != RIGHTS_LOCK_FILE))
         return NULL;
     return request_lease(remote, rfd, &rfd->gfid, flags_at_brick(remote, rfd->flags), rights,
                          token);

@@ -25,6 +25,7 @@ xlator_sources += files(
     'known_locks.c',
     'leased_io.c',
     'left_lock.c',
+    'lineage.c',
     'locks.c',
     'names.c',
     'pause.c',

@@ -171,6 +171,10 @@ struct remote {
     int64_t epoch, announced_epoch;   /* epoch.h: of the graph, and as the brick has it */
     bool takes_epoch;                 /* the brick understands announcements */
     struct remote_pause pause;
+    struct remote_lineage {           /* lineage.h */
+        uint64_t share;               /* of the graph's lineage.boots */
+        _Atomic bool is_older;        /* as of the latest handshake */
+    } lineage;
     bool is_stopping, connector_runs;
     bool is_frozen, is_session_changing; /* handover.h */
     bool child_is_down;               /* the brick said so (CHILD_DOWN callback) */
@@ -198,6 +202,9 @@ must_check int remote_wait_serving(struct remote *remote, const struct call *cal
 /* Lets one pass. -ENOTCONN: it went on for too long; -EINTR as above. */
 must_check int remote_wait_moment(const struct call *call, bool can_interrupt,
                                   struct moments *moments);
+/* SET_LK_VER. -EREMOTEIO: the brick refuses to hear it. */
+must_check int remote_set_lock_version(struct remote *remote, uint32_t version, uint64_t until_ns,
+                                       uint32_t generation);
 /* What serves now, if anything does. */
 struct visit remote_visit(const struct remote *remote) nowait;
 /* From now on pings at least once a second and drops a connection that is silent for 3.5 s: another

@@ -202,6 +202,19 @@ static void read_identity(const struct handshake *shake, struct session *session
     session->client->session = gfid_format(&name, session->client->session_text);
 }
 
+static void read_lineage(const struct dict *in, struct client *client)
+{
+    int64_t generation;
+    gfid_t secret;
+
+    if (!client->session || gfid_parse(dict_get_str(in, LINEAGE_KEY) ?: "", &secret) < 0 ||
+        gfid_is_null(&secret) || dict_get_int(in, GENERATION_KEY, &generation) < 0 ||
+        generation < 0 || generation > UINT32_MAX)
+        return;
+    client->lineage = secret;
+    client->generation = (uint32_t)generation;
+}
+
 /* What the client says it is, for people to read: letters, digits and the like. */
 static void word_copy(char *to, size_t size, const char *word)
 {
@@ -274,6 +287,7 @@ static int make_session(struct handshake *shake, struct xlator *export_, const c
             return -ENOMEM;
     }
     read_identity(shake, shake->session);
+    read_lineage(shake->in, client);
     client_describe(client, shake->in);
     routes_init(&shake->session->routes, client);
     ret = client_is_glusterfs(client) ? placement_join(shake->session) : 0;
@@ -317,8 +331,11 @@ static int find_former(struct handshake *shake)
     if (!fresh->client->can.resume)
         return 0;
     graph_leave(shake->xl->graph); /* what the former connection has in flight may have to enter */
-    struct session *session = sessions_claim(shake->xl, fresh);
+    int ret = sessions_succeed(shake->xl, fresh);
+    struct session *session = ret < 0 ? NULL : sessions_claim(shake->xl, fresh);
     graph_enter(shake->xl->graph);
+    if (ret < 0)
+        return refuse(shake, ret, "requests of the mount's crashed process are still running");
     if (!session)
         return refuse(shake, -ESTALE, "this client already has a newer connection");
     if (session != fresh) {
@@ -326,6 +343,8 @@ static int find_former(struct handshake *shake)
         session->client->trusted = fresh->client->trusted;
         session->client->can.follow_topology = fresh->client->can.follow_topology;
         memcpy(session->version, fresh->version, sizeof(fresh->version)); /* after a hand-over */
+        if (gfid_is_null(&session->client->lineage)) /* likewise */
+            read_lineage(shake->in, session->client);
         session->rules = fresh->rules;
         session->rights = fresh->rights;
         free(session->confinement);
@@ -342,10 +361,14 @@ static int find_former(struct handshake *shake)
     }
     if (session->client->gone)
         return refuse(shake, -ENOTCONN, "the brick is no longer exported");
+    if (session->client->has_successor)
+        return refuse(shake, -ESTALE, "another process has taken this mount over");
     struct server *server = shake->xl->state;
     count_add(&server->resumed, shake->is_resumed);
     char token[UUID_TEXT_SIZE];
-    int ret = dict_set_str(shake->out, BOOT_KEY, server->boot);
+    ret = dict_set_str(shake->out, BOOT_KEY, server->boot);
+    if (ret == 0 && !gfid_is_null(&session->client->lineage))
+        ret = dict_set_int(shake->out, LINEAGE_KEY, 1);
     if (ret == 0)
         ret = dict_set_str(shake->out, RESUME_TOKEN_KEY,
                            gfid_format(&session->identity.token, token));
@@ -576,7 +599,7 @@ static void serve_ping(struct rpc_request *req)
 }
 
 /* Nothing to a genuine client; one that can come back says so that it has asked again for all its
- * locks. */
+ * locks, or for those of its predecessors. */
 static void serve_set_lk_ver(struct rpc_request *req)
 {
     struct session *session = rpc_conn_user(req->conn);
@@ -590,7 +613,10 @@ static void serve_set_lk_ver(struct rpc_request *req)
         rpc_reply_error(req, RPC_GARBAGE_ARGS);
         return;
     }
-    if (session && session->client->can.resume) {
+    if (session && session->client->generation && version == LINEAGE_SETTLED) {
+        AUTO(session) heir = session_ref(session);
+        sessions_end_predecessors(heir->server, heir);
+    } else if (session && session->client->can.resume) {
         AUTO(session) held = session_ref(session);
         held->epoch.is_reclaiming = false;
         xlator_client_reclaimed(held->export_, held->client);

@@ -111,9 +111,11 @@ struct session {
     TAILQ_ENTRY(session) link;
     struct rpc_conn *conn;         /* NULL: it is away */
     bool is_claimed, is_away, is_evicted;
+    bool is_settled;               /* its successor has inherited all that it wants */
     enum { HEARD, UNHEARD, SILENT } silence; /* UNHEARD: those below are to be told */
     uint64_t yield_ns;             /* UNHEARD: not before this time */
     uint64_t due_ns;               /* away: when it ends */
+    uint64_t heir_due_ns;          /* away: until when its locks keep it for a successor */
     uint64_t left_ns;              /* when its latest connection ended */
 };
 

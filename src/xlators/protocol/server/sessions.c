@@ -15,6 +15,8 @@
 
 #define KEEPER_TICK_NS (250 * NS_PER_MS) /* while there is something to look at */
 #define STUCK_NS NS_PER_S
+#define SUCCESSION_NS (3 * NS_PER_S)
+#define SUCCESSION_POLL_NS (20 * NS_PER_MS)
 #define MISSED_BEAT_NS (2500 * NS_PER_MS) /* clients send a heartbeat every 2 s */
 
 static struct sessions *sessions_of(const struct xlator *xl)
@@ -219,6 +221,74 @@ struct session *sessions_claim(struct xlator *xl, struct session *fresh)
     return former;
 }
 
+/* --- a mount's processes ---------------------------------------------------------------------- */
+static bool is_earlier(const struct session *session, const struct session *heir)
+{
+    return session->export_ == heir->export_ &&
+           session->client->generation < heir->client->generation &&
+           gfid_equal(&session->client->lineage, &heir->client->lineage);
+}
+
+/* Returns whether it is still to be waited for. One that goes on talking from another address is
+ * a clone of the heir's machine. */
+static bool succeed_locked(struct session *former, const struct session *heir, uint64_t began_ns)
+{
+    if (!same_host(&former->identity.host, &heir->identity.host) && is_heard_locked(former))
+        return rpc_conn_heard_ns(former->conn) <= began_ns;
+    former->client->has_successor = true;
+    if (former->conn)
+        rpc_conn_close(former->conn);
+    return former->conn || former->is_claimed || former->refs > 1 ||
+           lease_grant_has_own_writer(former);
+}
+
+static bool succeed_all(struct sessions *all, const struct session *heir, uint64_t began_ns)
+{
+    struct session *session;
+    bool is_busy = false;
+
+    HOLD(&all->mutex);
+    TAILQ_FOREACH (session, &all->list, link)
+        if (is_earlier(session, heir))
+            is_busy |= succeed_locked(session, heir, began_ns);
+    return !is_busy;
+}
+
+int sessions_succeed(struct xlator *xl, const struct session *heir)
+{
+    const uint64_t began_ns = env_now_ns();
+
+    while (heir->client->generation && !succeed_all(sessions_of(xl), heir, began_ns)) {
+        if (env_now_ns() >= began_ns + SUCCESSION_NS)
+            return -EAGAIN;
+        env_sleep(SUCCESSION_POLL_NS);
+    }
+    return 0;
+}
+
+/* Returns whether there are any. */
+static bool predecessors_settle(struct sessions *all, const struct session *heir)
+{
+    struct session *session;
+    bool any = false;
+
+    HOLD(&all->mutex);
+    TAILQ_FOREACH (session, &all->list, link)
+        if (is_earlier(session, heir) && session->client->has_successor)
+            any = session->is_settled = true;
+    if (any)
+        fcond_wake_all(&all->changed);
+    return any;
+}
+
+void sessions_end_predecessors(struct xlator *xl, const struct session *heir)
+{
+    const uint64_t until_ns = env_now_ns() + SUCCESSION_NS;
+
+    while (predecessors_settle(sessions_of(xl), heir) && env_now_ns() < until_ns)
+        env_sleep(SUCCESSION_POLL_NS);
+}
+
 /* --- coming and going ------------------------------------------------------------------------- */
 /* Last in the list of those that are away. */
 static void go_away_locked(struct sessions *all, struct session *session, bool was_cut_off)
@@ -272,12 +342,14 @@ void sessions_leave(struct xlator *xl, struct session *session)
     HOLD(&all->mutex);
     const bool returns = atomic_compare_exchange_strong(&session->epoch.pause_confirmed,
                                                         &(uint64_t){ PAUSE_RECONNECTING }, 0);
+    const bool is_guarded = !gfid_is_null(&session->client->lineage);
     bool is_cut_off = returns || was_cut_off(session);
     /* The shorter term does not apply to applications' locks. */
-    if (session->has_internal_locks || returns)
+    if (session->has_internal_locks || returns || is_guarded)
         session->yield_ns = rpc_conn_heard_ns(session->conn) + SESSION_TERM_NS;
     rpc_conn_unref(TAKE(session->conn));
     session->left_ns = env_now_ns();
+    session->heir_due_ns = is_guarded ? session->left_ns + SESSION_AWAY_NS : 0;
     go_away_locked(all, session, is_cut_off);
 }
 
@@ -308,7 +380,7 @@ void sessions_end_silent(struct xlator *xl, const struct client *client)
     HOLD(&all->mutex);
     TAILQ_FOREACH (session, &all->list, link)
         if (session->client == client && !session->conn && session->silence == SILENT)
-            session->due_ns = env_now_ns();
+            session->due_ns = session->heir_due_ns = env_now_ns();
     fcond_wake_all(&all->changed);
 }
 
@@ -338,11 +410,18 @@ static uint64_t term_end_locked(const struct session *session)
     return session->has_internal_locks ? heard_ns + SESSION_RESTING_TERM_NS : UINT64_MAX;
 }
 
-/* A crashed mount's programs go on writing in passthrough. Its lease ends when the next process has
- * stopped those that had a lock, and has taken a lease of its own. */
+static bool awaits_heir(const struct session *session, uint64_t now)
+{
+    return now < session->heir_due_ns && session->client->file_locks > 0;
+}
+
+/* Without a lineage, a crashed mount's programs go on writing in passthrough. Its lease ends when
+ * the next process has stopped those that had a lock, and has taken a lease of its own. */
 static bool is_due(const struct session *session, uint64_t now)
 {
-    return now >= session->due_ns &&
+    if (session->is_settled) /* its kernel may still be sending to other bricks */
+        return now >= session->left_ns + SESSION_LINGER_NS;
+    return now >= session->due_ns && !awaits_heir(session, now) &&
            (!session->has_locked || now >= session->left_ns + SESSION_TERM_NS ||
             !lease_grant_has_writer(session));
 }
@@ -362,7 +441,9 @@ static enum task task_locked(const struct sessions *all, const struct session *s
         return END;
     if (session->has_internal_locks)
         return RELEASE;
-    return session->silence == UNHEARD && now >= session->yield_ns ? TELL : NOTHING;
+    const bool is_unheard = session->silence == UNHEARD ||
+                            (session->silence == HEARD && awaits_heir(session, now));
+    return is_unheard && now >= session->yield_ns ? TELL : NOTHING;
 }
 
 /* Its locks and files go; only then may its client begin anew. */

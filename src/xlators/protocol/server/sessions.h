@@ -10,6 +10,8 @@
  *   conn ---> SERVED --- end of stream ---> away, for a moment ------------------> ended
  *     ^          `--- cut off, or silent --> away, its locks yield, for minutes ---^
  *     `---------------- claimed by the next connection ---'
+ *
+ * A mount that has locks and may get a successor always counts as cut off.
  */
 #pragma once
 
@@ -74,6 +76,11 @@ void sessions_stop(struct xlator *xl);
  * NULL: a later connection of the client is here already. fresh stays the caller's unless it is
  * what comes back. */
 struct session *sessions_claim(struct xlator *xl, struct session *fresh);
+/* Closes the connections of the crashed processes of heir's mount (graph/lineage.h), and waits
+ * until nothing that they have begun can change a file. -EAGAIN: that takes too long. */
+must_check int sessions_succeed(struct xlator *xl, const struct session *heir);
+/* Ends their sessions, and waits a few seconds at most for that. */
+void sessions_end_predecessors(struct xlator *xl, const struct session *heir);
 /* Waits for the requests of a client that cannot come back: its locks guard what they write. */
 void sessions_drain(struct xlator *xl, struct session *session);
 /* Serves that connection from now on; NULL: it is away. */

@@ -113,7 +113,7 @@ static int lend(struct holder *holder, const struct session *session, struct fd 
 {
     const struct lease_entry lease = {
         .inode = fd->inode,
-        .rights = rights_to_grant(holder, fd, request->rights),
+        .rights = rights_to_grant(holder, fd, request->rights & RIGHTS_KNOWN),
         .session = session_id(session),
         .token = request->rights & BYPASS_PINNED ? request->token : 0,
         .holder_pid = holder->creds.pid,
@@ -139,6 +139,8 @@ static int lend(struct holder *holder, const struct session *session, struct fd 
         lease_table_return(holder, lease.id);
         return -EPERM;
     }
+    if (request->rights == RIGHTS_INHERITED_LOCK_FILE)
+        lease_table_note_inherited(&lease.session, lease.token, &fd->inode->gfid);
     grant->rights = lease.rights;
     return TAKE_FD(lent);
 }
@@ -329,4 +331,14 @@ bool lease_grant_has_writer(const struct session *session)
 
     return session->is_local && (lease_table_count(&of_process) > 0 ||
                                  (!gfid_is_null(&id) && lease_table_count(&of_session) > 0));
+}
+
+bool lease_grant_has_own_writer(const struct session *session)
+{
+    const gfid_t id = session_id(session);
+    struct lease_filter filter = { .session = &id, .rights = BYPASS_WRITE };
+    const unsigned all = session->is_local ? lease_table_count(&filter) : 0;
+
+    filter.is_pinned = true;
+    return all > lease_table_count(&filter);
 }

@@ -12,3 +12,5 @@ void lease_grant_serve(struct xlator *xl, int socket, struct rpc_conn *conn);
 stage_fn lease_recall_stage;
 /* Whether the client can write without the brick. Its locks must not go to others meanwhile. */
 bool lease_grant_has_writer(const struct session *session) nowait;
+/* The same without passthrough. A dead process has such a lease until its writes have ended. */
+bool lease_grant_has_own_writer(const struct session *session) nowait;
