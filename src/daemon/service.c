@@ -332,6 +332,9 @@ static int graph_load(struct service *service)
     ret = volfile_load(service->args, service->text, bytes, &volfile);
     if (ret == 0)
         ret = graph_make(service, volfile);
+    if (ret == 0 && service->origin == ORIGIN_COMMAND && service->args->mount_point &&
+        may_change_process(service->args))
+        fuse_recovery_enable(service->graph->top->state, recovery_command);
     if (ret == 0 && service->origin == ORIGIN_COMMAND)
         ret = graph_start(service->graph);
     if (ret == 0 && service->manager)
@@ -464,8 +467,6 @@ static int mount_make(struct service *service)
     if (ret < 0)
         return ret;
 
-    if (may_change_process(service->args))
-        fuse_recovery_enable(service->graph->top->state, recovery_command);
     contacts_store(service);
     ret = fuse_mount(&config, service->graph, &service->fuse);
     if (ret < 0) {

@@ -5,6 +5,8 @@
 
 #include "graph/inode.h"
 
+_Atomic uint32_t *losses_shared_count;
+
 void losses_add(struct losses *losses, int error)
 {
     assert(error < 0);
@@ -25,6 +27,8 @@ int losses_take(struct losses *losses, _Atomic uint32_t *cursor)
 
 void inode_note_loss(struct inode *inode, int error)
 {
+    if (losses_shared_count)
+        ++*losses_shared_count;
     losses_add(&inode->losses, error);
     losses_add(inode_table_losses(inode->table), error);
 }

@@ -33,6 +33,8 @@ static inline bool losses_are_unheard(const struct losses *losses)
 
 /* For the inode's descriptors, and for the next syncfs. */
 void inode_note_loss(struct inode *inode, int error) nowait;
+/* NULL, or where that also counts, in memory that outlasts the process. */
+extern _Atomic uint32_t *losses_shared_count;
 /* Whether its next fsync fails, and a way to make it so for this descriptor alone. */
 bool fd_has_loss(const struct fd *fd) nowait;
 void fd_owe_loss(struct fd *fd) nowait;

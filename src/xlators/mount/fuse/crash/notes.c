@@ -4,6 +4,7 @@
 #include <fcntl.h>
 
 #include "graph/handover/recoveries.h"
+#include "xlators/mount/fuse/crash/stored.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
 /* --- inodes ----------------------------------------------------------------------------------- */
@@ -66,21 +67,17 @@ static bool has_failed_for_good(const struct handle *handle)
 
 void ledger_note_handle(struct handle *handle)
 {
-    bool has_flock = false, has_range_lock = false;
-
     if (!handle->crash.record)
         return;
     HOLD(&handle->mutex);
-    for (const struct handle_owner *at = handle->locks.owners; at; at = at->next)
-        *(at->is_flock ? &has_flock : &has_range_lock) |= at->may_hold;
     handle->crash.record->open.pid = handle->crash.locker ?: handle->fd->pid;
     ledger_mark(handle->crash.record, MARK_BARS_LOCKER, handle->crash.bars_locker);
     ledger_mark(handle->crash.record, MARK_LOST_LOCK,
                 handle->crash.is_fenced && handle->inode_state->crash.has_lost_locks);
     ledger_mark(handle->crash.record, MARK_LOST, has_failed_for_good(handle));
     ledger_mark(handle->crash.record, MARK_OWES_LOSS, fd_has_loss(handle->fd));
-    ledger_mark(handle->crash.record, MARK_FLOCK, has_flock);
-    ledger_mark(handle->crash.record, MARK_RANGE_LOCK, has_range_lock);
+    if (handle->crash.has_unknown_locks)
+        ledger_mark(handle->crash.record, MARK_RANGE_LOCK, true);
 }
 
 void ledger_note_release(const struct handle *handle)
@@ -97,9 +94,14 @@ void ledger_note_change(struct handle *handle)
         handle->crash.record->open.unsynced = handle->crash.unsynced = 1;
 }
 
-void ledger_note_creation(const struct fuse *fuse, struct handle *handle)
+/* Write-behind may hold the attributes of a file that was created exclusively. */
+void ledger_note_creation(const struct request *req, struct handle *handle)
 {
-    ledger_note_change(handle);
+    const struct fuse *fuse = req->fuse;
+
+    if (!fuse->crash.ledger || fuse->crash.ledger->has_deferred || (handle->fd->flags & O_EXCL) ||
+        !stored_note_change(req, handle))
+        ledger_note_change(handle);
     if (recoveries.count && (handle->fd->flags & O_TRUNC))
         ledger_dismiss_loss(fuse, handle);
 }
@@ -124,6 +126,8 @@ void ledger_note_request(struct request *req)
 {
     struct handle *handle = recorded_handle(req);
 
+    if (stored_note_request(req, handle))
+        return;
     if (handle && request_is(req, OP_CHANGES)) {
         handle->crash.record->open.unsynced++;
         req->unsynced = 1;
@@ -148,6 +152,12 @@ void ledger_note_reply(struct request *req, int error)
     if (error < 0) {
         ledger_note_losses(req->fuse, handle->fd->inode);
         ledger_note_handle(handle);
+    }
+    if (error == 0 && req->in.opcode == FUSE_FSYNC)
+        stored_note_sync(req, handle);
+    if (error == 0 && req->stamp && !has_synced(req) && !stored_note_change(req, handle)) {
+        handle->crash.record->open.unsynced++;
+        req->unsynced = 1;
     }
     if (req->unsynced && error == 0 && has_synced(req))
         handle->crash.record->open.unsynced -= req->unsynced;

@@ -94,7 +94,7 @@ static void handle_transfer(struct handover *state, struct fuse *fuse, struct ha
     id_transfer(state, &handle->id, handle);
     state->has_loaded_error = false;
     handover_fd(state, fuse->xl->graph, handle->fd);
-    locks_handle_transfer(state, handle);
+    locks_handle_transfer(state, fuse, handle);
     HANDOVER(state, handle->opener.uid);
     HANDOVER(state, handle->opener.gid);
     HANDOVER(state, handle->changes);

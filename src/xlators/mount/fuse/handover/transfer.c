@@ -57,6 +57,10 @@ static void recoveries_transfer(struct handover *state, struct fuse *fuse)
     handover_gfid(state, &graph->subdir.gfid);
     if (state->version >= 3)
         HANDOVER(state, fuse->token);
+    if (state->version >= 4)
+        handover_gfid(state, &graph->lineage.secret);
+    if (state->is_loading)
+        graph->lineage.generation = recoveries.count;
 }
 
 void mount_transfer(struct handover *state, struct fuse *fuse)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* What a crash must not take with it: a record for each inode and each open file, in an unnamed
+/* What a crash must not take with it: a record for each inode, open file and lock, in an unnamed
  * file that the guard holds. The process maps it, so a change is one store. It can die between any
  * two stores, so a record says too much rather than too little, and its kind is written last.
  *
@@ -16,7 +16,7 @@
 #include "core/uuid.h"
 
 enum {
-    LEDGER_VERSION = 1, /* raise it with the layout: a release must read its predecessor's */
+    LEDGER_VERSION = 2, /* raise it with the layout: a release must read its predecessor's */
     LEDGER_RECORDS_MAX = 1 << 23,
     LEDGER_CONTACTS_SIZE = 64 * 1024, /* a text after the records, since release 0.8 */
 };
@@ -26,6 +26,8 @@ enum record_kind {
     RECORD_INODE,
     RECORD_FILE,
     RECORD_DIRECTORY,
+    RECORD_LOCK, /* since version 2, as the next */
+    RECORD_STORED,
 };
 
 enum record_mark {
@@ -33,7 +35,7 @@ enum record_mark {
     MARK_CHANGED = 1 << 1,   /* of an inode: by this process */
     MARK_IN_DOUBT = 1 << 2,  /* likewise: the kernel may have other permissions (vouch.h) */
     MARK_LOST = 1 << 3,      /* this and the rest are of an open file */
-    MARK_FLOCK = 1 << 4,
+    MARK_FLOCK = 1 << 4,     /* it may have a lock that has no record, as the next */
     MARK_RANGE_LOCK = 1 << 5,
     MARK_DIRECT = 1 << 6,
     MARK_KEEPS_SET_ID = 1 << 7,
@@ -56,6 +58,16 @@ struct ledger_record {
             int32_t pid; /* of its locker, or else its opener */
             int32_t backing_id;
         } open;
+        struct { /* see crash/lock_ranges.h */
+            uint64_t open_id, owner;
+            _Atomic uint64_t start, end;
+            int32_t pid;
+            uint16_t type, is_flock;
+        } lock;
+        struct { /* see crash/stored.h */
+            uint64_t open_id;
+            _Atomic uint64_t stamp;
+        } stored;
         struct ledger_record *next_free;
     };
 };
@@ -69,7 +81,8 @@ struct ledger {
     _Atomic uint32_t has_deferred; /* see graph/handover/recoveries.h */
     uint32_t connection_bytes;
     uint64_t began_ns;
-    uint8_t connection[PATH_MAX + 216]; /* in the hand-over's encoding */
+    uint8_t connection[PATH_MAX + 212]; /* in the hand-over's encoding */
+    _Atomic uint32_t losses;            /* see graph/losses.h; since version 2 */
     struct ledger_record records[];
 };
 static_assert(sizeof(struct ledger_record) == 64 && sizeof(struct ledger) % 64 == 0, "the layout");

@@ -78,6 +78,8 @@ struct request {
     uint32_t landed_bytes;
     uint32_t body_bytes;
     uint32_t unsynced; /* the changes of its handle that it makes or syncs: crash/notes.c */
+    uint32_t stored_count; /* see crash/stored.c, as the next */
+    uint64_t stamp;
     bool groups_remembered, interrupted;
     bool has_openers_ids; /* in place of the caller's, until request_groups */
     uint64_t way;         /* 0: by names; see alias.h */

@@ -10,6 +10,7 @@
 #include "core/env.h"
 #include "core/offload.h"
 #include "fop/write_flags.h"
+#include "xlators/mount/fuse/crash/lock_ranges.h"
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/replaced.h"
@@ -52,7 +53,7 @@ int open_reply_fill(struct request *req, struct handle *handle, const struct ope
         return ret;
     ledger_note_open(handle, req->in.unique);
     if (req->in.opcode == FUSE_CREATE || (handle->fd->flags & O_TRUNC))
-        ledger_note_creation(fuse, handle);
+        ledger_note_creation(req, handle);
     if ((handle->fd->flags & O_TRUNC) || ((handle->fd->flags & O_CREAT) && file->size == 0))
         handle->inode_state->no_capability_until_ns =
             env_now_ns() + (uint64_t)(fuse->options.attribute_timeout * NS_PER_S);
@@ -360,10 +361,9 @@ int write_run(struct request *req)
 /* --- FLUSH, FSYNC ----------------------------------------------------------------------------- */
 /* close(2). The graph hears of it where it means something: after writes, and when the closing
  * process may hold locks. */
-int flush_run(struct request *req)
+static int flush_do(struct request *req, struct handle *handle)
 {
     const struct fuse_flush_in *in = request_in(req);
-    struct handle *handle = handle_of(in->fh);
     struct flush_args args = { .fd = handle->fd };
     struct flush_reply out = {};
 
@@ -372,7 +372,8 @@ int flush_run(struct request *req)
     if (handle->inode_state)
         handle->inode_state->no_capability_until_ns = 0;
     if (!had_locks && changes == handle->flushed && !inode_was_locked(req->fuse, handle->fd->inode))
-        return request_reply(req, NULL, 0);
+        return 0;
+    lock_ranges_note_flush(req->fuse, handle, in->lock_owner);
     request_owner(req, in->lock_owner);
     int ret = fop_flush(fuse_child(req->fuse), &req->call, &args, &out);
     flush_reply_fini(&out);
@@ -380,7 +381,17 @@ int flush_run(struct request *req)
         handle->flushed = changes;
     else
         version_note_failed_write(req->fuse, handle);
-    return ret < 0 ? ret : request_reply(req, NULL, 0);
+    return ret;
+}
+
+/* A file that has failed in a crash still releases its locks. */
+int flush_run(struct request *req)
+{
+    const struct fuse_flush_in *in = request_in(req);
+    struct handle *handle = handle_of(in->fh);
+    const int ret = flush_do(req, handle);
+
+    return handle->crash.is_lost ? -EIO : ret < 0 ? ret : request_reply(req, NULL, 0);
 }
 
 int fsync_run(struct request *req)

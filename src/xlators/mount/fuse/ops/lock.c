@@ -15,6 +15,7 @@
 #include "graph/handover/codec.h"
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
+#include "xlators/mount/fuse/crash/lock_ranges.h"
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/ops/ops.h"
@@ -39,7 +40,7 @@ static int handle_owner_add(struct handle *handle, uint64_t owner, bool is_flock
     return 0;
 }
 
-static bool owner_unlink(struct handle *handle, uint64_t owner)
+bool handle_owner_remove(struct handle *handle, uint64_t owner)
 {
     HOLD(&handle->mutex);
     for (struct handle_owner **at = &handle->locks.owners; *at; at = &(*at)->next) {
@@ -51,42 +52,6 @@ static bool owner_unlink(struct handle *handle, uint64_t owner)
         }
     }
     return false;
-}
-
-bool handle_owner_remove(struct handle *handle, uint64_t owner)
-{
-    const bool was_owner = owner_unlink(handle, owner);
-
-    if (was_owner)
-        ledger_note_handle(handle);
-    return was_owner;
-}
-
-static void owner_follow(struct handle_owner *owner, const struct fuse_file_lock *lock)
-{
-    if (lock->type != F_UNLCK) {
-        owner->first = owner->may_hold ? MIN(owner->first, lock->start) : lock->start;
-        owner->last = owner->may_hold ? MAX(owner->last, lock->end) : lock->end;
-        owner->may_hold = true;
-    } else if (lock->start <= owner->first && lock->end >= owner->last) {
-        owner->may_hold = false;
-    } else if (lock->start <= owner->first) {
-        owner->first = MAX(owner->first, lock->end + 1);
-    } else if (lock->end >= owner->last) {
-        owner->last = MIN(owner->last, lock->start - 1);
-    }
-}
-
-static void owner_note_range(struct handle *handle, uint64_t owner, bool is_flock,
-                             const struct fuse_file_lock *lock)
-{
-    {
-        HOLD(&handle->mutex);
-        for (struct handle_owner *at = handle->locks.owners; at; at = at->next)
-            if (at->owner == owner && at->is_flock == is_flock)
-                owner_follow(at, lock);
-    }
-    ledger_note_handle(handle);
 }
 
 static bool handle_has_owner(struct handle *handle, uint64_t owner)
@@ -115,32 +80,58 @@ static int inode_mark_locked(const struct fuse *fuse, struct inode *inode)
 
 /* --- the operation ---------------------------------------------------------------------------- */
 /* The kernel's last byte included, OFFSET_MAX for "to the end", as start and length. */
-static void lock_read(const struct fuse_lk_in *in, struct lock *lock)
+static struct range_lock lock_read(const struct fuse_lk_in *in)
 {
-    lock->type = in->lk.type;
-    lock->whence = SEEK_SET;
-    lock->start = in->lk.start;
-    lock->len = in->lk.end >= INT64_MAX ? 0 : in->lk.end - in->lk.start + 1;
-    lock->pid = in->lk.pid;
+    return (struct range_lock){ .owner = in->owner,
+                                .start = in->lk.start,
+                                .end = MIN(in->lk.end, (uint64_t)INT64_MAX),
+                                .type = in->lk.type,
+                                .pid = (int32_t)in->lk.pid,
+                                .is_flock = in->lk_flags & FUSE_LK_FLOCK };
 }
 
-static int lock_do(struct fuse *fuse, struct call *call, struct fd *fd, uint32_t cmd, bool is_flock,
-                   const struct lock *lock, struct lock *ret_lock)
+enum {
+    LK_INHERIT = LK_SET_WAIT + 1 /* LK_SET with INHERIT_KEY */
+};
+
+/* ret_lock may be NULL. */
+static int lock_do(struct fuse *fuse, struct call *call, struct fd *fd, uint32_t cmd,
+                   const struct range_lock *lock, struct lock *ret_lock)
 {
-    AUTO(dict) xdata = is_flock ? dict_new() : NULL;
+    const bool inherits = cmd == LK_INHERIT;
+    AUTO(dict) xdata = lock->is_flock || inherits ? dict_new() : NULL;
     struct lk_args args = {
-        .fd = fd, .cmd = cmd, .type = lock->type, .lock = *lock, .xdata = xdata
+        .fd = fd,
+        .cmd = inherits ? LK_SET : cmd,
+        .type = lock->type,
+        .lock = { .type = lock->type,
+                  .whence = SEEK_SET,
+                  .start = lock->start,
+                  .len = lock->end == INT64_MAX ? 0 : lock->end - lock->start + 1,
+                  .pid = (uint32_t)lock->pid },
+        .xdata = xdata,
     };
     struct lk_reply out = {};
 
     /* for our bricks: the wire itself does not tell flock from fcntl */
-    if (is_flock && (!xdata || dict_set_int(xdata, FLOCK_KEY, 1) < 0))
+    if (lock->is_flock && (!xdata || dict_set_int(xdata, FLOCK_KEY, 1) < 0))
         return -ENOLCK;
+    if (inherits && (!xdata || dict_set_int(xdata, INHERIT_KEY, 1) < 0))
+        return -ENOLCK;
+    call_owner(call, lock->owner);
     args.lock.owner = call->owner;
     int ret = fop_lk(fuse_child(fuse), call, &args, &out);
-    *ret_lock = out.lock;
+    if (ret_lock)
+        *ret_lock = out.lock;
     lk_reply_fini(&out);
     return ret;
+}
+
+int lock_inherit(struct fuse *fuse, struct call *call, struct handle *handle,
+                 const struct range_lock *lock)
+{
+    return handle_owner_add(handle, lock->owner, lock->is_flock)
+               ?: lock_do(fuse, call, handle->fd, LK_INHERIT, lock, NULL);
 }
 
 static bool is_open_once(struct inode *inode)
@@ -168,16 +159,16 @@ static bool has_successor(struct fuse *fuse, const struct handle *former, uint64
 }
 
 /* In nobody's name, as RELEASE comes: whoever had the lock may be gone. */
-static void unlock(struct fuse *fuse, const struct handle *handle, uint64_t owner, bool is_flock)
+static void unlock(struct fuse *fuse, struct handle *handle, uint64_t owner, bool is_flock)
 {
-    struct lock whole = { .type = F_UNLCK }, unused;
+    const struct range_lock whole = { owner, 0, INT64_MAX, F_UNLCK, 0, is_flock };
     struct call call = {};
 
     if (has_successor(fuse, handle, owner))
         return;
-    call_owner(&call, owner);
+    lock_ranges_note(fuse, handle, &whole);
     /* a failure is the brick's loss of the file, and of its locks */
-    (void)lock_do(fuse, &call, handle->fd, LK_SET, is_flock, &whole, &unused);
+    (void)lock_do(fuse, &call, handle->fd, LK_SET, &whole, NULL);
 }
 
 static bool is_unlocking_locked(const struct fuse *fuse, const struct inode *inode)
@@ -218,13 +209,12 @@ static int unlocking_wait(struct request *req, const struct inode *inode)
 int getlk_run(struct request *req)
 {
     const struct fuse_lk_in *in = request_in(req);
-    struct lock lock = {}, found;
+    const struct range_lock lock = lock_read(in);
+    struct lock found = {};
 
-    lock_read(in, &lock);
-    request_owner(req, in->owner);
     int ret = unlocking_wait(req, handle_of(in->fh)->fd->inode);
     if (ret == 0)
-        ret = lock_do(req->fuse, &req->call, handle_of(in->fh)->fd, LK_GET, false, &lock, &found);
+        ret = lock_do(req->fuse, &req->call, handle_of(in->fh)->fd, LK_GET, &lock, &found);
     if (ret < 0)
         return ret;
     struct fuse_lk_out out = { .lk = { .type = found.type, .pid = found.pid } };
@@ -264,24 +254,24 @@ int setlk_run(struct request *req)
     const uint32_t cmd = request_is(req, OP_SIGNALS) && in->lk.type != F_UNLCK ? LK_SET_WAIT
                                                                                : LK_SET;
     struct handle *handle = handle_of(in->fh);
-    struct lock lock = {}, unused;
+    const struct range_lock lock = lock_read(in);
     int ret = 0;
 
-    lock_read(in, &lock);
-    request_owner(req, in->owner);
     if (lock.type != F_UNLCK)
         ret = pages_lock_begin(req->fuse, handle) ?: lock_announce(req, handle);
     else /* before, so that it cannot undo a later grant */
-        owner_note_range(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, &in->lk);
+        lock_ranges_note(req->fuse, handle, &lock);
     coherence_begin(req);
     if (ret == 0)
-        ret = lock_do(req->fuse, &req->call, handle->fd, cmd, in->lk_flags & FUSE_LK_FLOCK, &lock,
-                      &unused);
+        ret = lock_do(req->fuse, &req->call, handle->fd, cmd, &lock, NULL);
+    if (lock.type == F_UNLCK && handle->crash.is_lost) /* it releases them, and fails as ever */
+        return -EIO;
     if (ret < 0)
         return ret;
     if (lock.type != F_UNLCK) {
-        handle->crash.locker = (int32_t)in->lk.pid;
-        owner_note_range(handle, in->owner, in->lk_flags & FUSE_LK_FLOCK, &in->lk);
+        handle->crash.locker = lock.pid;
+        ledger_note_handle(handle);
+        lock_ranges_note(req->fuse, handle, &lock);
         lock_file_declare(req->fuse, handle);
         pages_lock_end(req, handle);
         if (coherence_is_contended(req->fuse, &handle->fd->inode->gfid))
@@ -328,7 +318,8 @@ void handle_unlock_all(struct fuse *fuse, struct handle *handle)
         unlocking_end(fuse, handle);
 }
 
-void locks_handle_transfer(struct handover *state, struct handle *handle)
+/* Before version 4, there is only a flag for each owner that may hold a lock. */
+void locks_handle_transfer(struct handover *state, struct fuse *fuse, struct handle *handle)
 {
     const struct locks_handle *own = &handle->locks;
 
@@ -336,16 +327,16 @@ void locks_handle_transfer(struct handover *state, struct handle *handle)
         handover_number(state, true);
         handover_number(state, at->owner);
         handover_number(state, at->is_flock);
-        handover_number(state, at->may_hold);
     }
     while (handover_number(state, false)) {
-        const uint64_t owner = handover_number(state, 0);
-        const bool is_flock = handover_number(state, 0);
-        if (handle_owner_add(handle, owner, is_flock) < 0)
+        struct range_lock whole = { .end = INT64_MAX, .type = RANGE_UNKNOWN };
+        whole.owner = handover_number(state, 0);
+        whole.is_flock = handover_number(state, 0);
+        if (handle_owner_add(handle, whole.owner, whole.is_flock) < 0)
             handover_has(state, NULL);
-        const struct fuse_file_lock whole = { .end = INT64_MAX,
-                                              .type = handover_number(state, 0) ? F_WRLCK
-                                                                                : F_UNLCK };
-        owner_note_range(handle, owner, is_flock, &whole);
+        if (state->version < 4 && handover_number(state, 0))
+            lock_ranges_note(fuse, handle, &whole);
     }
+    if (state->version >= 4)
+        lock_ranges_transfer(state, fuse, handle);
 }

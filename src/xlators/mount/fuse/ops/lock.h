@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "xlators/mount/fuse/crash/lock_ranges.h"
 #include "xlators/mount/fuse/kernel/request.h"
 
 enum {
@@ -25,4 +26,8 @@ void handle_unlock_all(struct fuse *fuse, struct handle *handle);
 /* Somebody on this mount has locked the file since we know it. */
 bool inode_was_locked(const struct fuse *fuse, struct inode *inode) nowait;
 
-void locks_handle_transfer(struct handover *state, struct handle *handle) nowait;
+/* After a crash: asks the bricks for a lock that the dead process had (graph/lineage.h). */
+must_check int lock_inherit(struct fuse *fuse, struct call *call, struct handle *handle,
+                            const struct range_lock *lock);
+
+void locks_handle_transfer(struct handover *state, struct fuse *fuse, struct handle *handle) nowait;

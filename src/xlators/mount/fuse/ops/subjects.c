@@ -7,6 +7,7 @@
 #include "graph/gate.h"
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
+#include "xlators/mount/fuse/crash/lock_ranges.h"
 #include "xlators/mount/fuse/host/ledger.h"
 #include "xlators/mount/fuse/ops/lock.h"
 #include "xlators/mount/fuse/pages/pages.h"
@@ -80,6 +81,8 @@ void handle_free(struct fuse *fuse, struct handle *handle)
         HOLD(&fuse->handles_mutex);
         TAILQ_REMOVE(&fuse->handles, handle, link);
     }
+    lock_ranges_drop(fuse, handle);
+    ledger_remove(handle->crash.stored);
     ledger_remove(handle->crash.record);
     fence_lower(handle);
     former_holder_remove(fuse, handle);

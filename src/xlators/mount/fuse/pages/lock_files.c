@@ -18,7 +18,7 @@ static bool is_undeclared(const struct fuse *fuse, struct handle *handle)
            handle_may_hold_lock(handle);
 }
 
-static bool declare_locked(struct fuse *fuse, struct fd *fd)
+static bool declare_locked(struct fuse *fuse, struct fd *fd, unsigned rights)
 {
     struct inode_state *state = slot_get(&fd->inode->slots, fuse->xl);
     const uint64_t session = session_number(fuse);
@@ -26,8 +26,7 @@ static bool declare_locked(struct fuse *fuse, struct fd *fd)
 
     bypass_allowed(fuse_child(fuse), fd->inode, &leaf);
     const struct lease_ops *ops = leaf->type->lease_ops;
-    struct held_lease *lease = ops && ops->pin ? ops->pin(leaf, fd, RIGHTS_LOCK_FILE, fuse->token)
-                                               : NULL;
+    struct held_lease *lease = ops && ops->pin ? ops->pin(leaf, fd, rights, fuse->token) : NULL;
     if (!lease)
         return false;
     held_lease_abandon(lease); /* it ends with passthrough_lift_bar */
@@ -57,7 +56,7 @@ bool lock_files_declare_all(struct fuse *fuse)
         AUTO(fd) fd = next_undeclared(fuse);
         if (!fd)
             break;
-        if (!declare_locked(fuse, fd))
+        if (!declare_locked(fuse, fd, RIGHTS_LOCK_FILE))
             return false;
     }
     files->declared_in = session;
@@ -71,6 +70,13 @@ void lock_file_declare(struct fuse *fuse, struct handle *handle)
     if (!files->are_needed)
         return;
     FLOCK(&files->mutex);
-    if (is_undeclared(fuse, handle) && !declare_locked(fuse, handle->fd))
+    if (is_undeclared(fuse, handle) && !declare_locked(fuse, handle->fd, RIGHTS_LOCK_FILE))
         files->declared_in = 0;
+}
+
+void lock_file_inherit(struct fuse *fuse, struct handle *handle)
+{
+    FLOCK(&fuse->pages.lock_files.mutex);
+    if (handle->inode_state->pages.declared_in != session_number(fuse))
+        (void)declare_locked(fuse, handle->fd, RIGHTS_INHERITED_LOCK_FILE); /* or it stays barred */
 }

@@ -10,3 +10,5 @@
 bool lock_files_declare_all(struct fuse *fuse);
 /* After a grant, and before its program hears of it. */
 void lock_file_declare(struct fuse *fuse, struct handle *handle);
+/* After a crash that has cost the file no lock: the dead process's leases no longer bar it. */
+void lock_file_inherit(struct fuse *fuse, struct handle *handle);

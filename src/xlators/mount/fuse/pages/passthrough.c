@@ -233,7 +233,8 @@ void pages_leave_open(const struct fuse *fuse, struct handle *handle)
 
 bool passthrough_pin_again(const struct fuse *fuse, struct handle *handle)
 {
-    handle->pages.lease = pin(fuse, handle->fd, handle->pages.is_direct);
+    if (!handle->pages.lease)
+        handle->pages.lease = pin(fuse, handle->fd, handle->pages.is_direct);
     return handle->pages.lease || handle->pages.is_direct;
 }
 

@@ -18,7 +18,11 @@ void fuse_recovery_enable(struct fuse *fuse, fuse_recovery_command_fn *fn)
 
     fuse->crash.command = fn;
     fuse->crash.ledger = ledger;
-    recoveries.has_deferred = ledger ? &ledger->has_deferred : NULL;
+    if (!ledger)
+        return;
+    recoveries.has_deferred = &ledger->has_deferred;
+    losses_shared_count = &ledger->losses;
+    gfid_generate(&fuse->xl->graph->lineage.secret); /* a successor loads its predecessor's */
 }
 
 /* Only the kernel knows which requests a dead process had read. */

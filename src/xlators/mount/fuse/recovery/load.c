@@ -6,12 +6,14 @@
 
 #include "core/env.h"
 #include "graph/handover/recoveries.h"
-#include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
+#include "xlators/mount/fuse/crash/lock_ranges.h"
 #include "xlators/mount/fuse/crash/notes.h"
+#include "xlators/mount/fuse/crash/stored.h"
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/permissions/vouch.h"
+#include "xlators/mount/fuse/recovery/locks.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
@@ -59,8 +61,6 @@ static void inode_load(const struct load *load, const struct ledger_record *reco
     ledger_note_losses(load->fuse, inode);
 }
 
-/* As on a brick's loss of it, an fcntl lock may have protected any descriptor of its file. The
- * holder of a flock may yet change the pages that the next one reads. */
 static void handle_load(const struct load *load, const struct ledger_record *record)
 {
     const uint32_t creating = O_CREAT | O_EXCL | O_TRUNC, marks = record->marks;
@@ -77,49 +77,80 @@ static void handle_load(const struct load *load, const struct ledger_record *rec
     fd->is_dir = record->kind == RECORD_DIRECTORY;
     handle->crash.must_rewind = fd->is_dir;
     handle->opener = (struct thread_ids){ record->open.uid, record->open.gid };
-    handle->crash.is_lost = record->open.unsynced || (marks & (MARK_LOST | MARK_FLOCK));
+    handle->crash.is_lost = record->open.unsynced || (marks & MARK_LOST);
     if (marks & MARK_OWES_LOSS)
         fd_owe_loss(fd);
-    node->was_locked |= (marks & (MARK_FLOCK | MARK_RANGE_LOCK | MARK_LOST_LOCK)) != 0;
-    node->crash.has_lost_locks |= (marks & (MARK_RANGE_LOCK | MARK_LOST_LOCK)) != 0;
+    node->was_locked |= (marks & MARK_LOST_LOCK) != 0;
+    node->crash.has_lost_locks |= (marks & MARK_LOST_LOCK) != 0;
     handle->crash.unsynced = record->open.unsynced;
     if (handle->crash.unsynced)
         inode_note_loss(inode, -EIO);
     if (!fd->is_dir)
         pages_recover_handle(load->state, handle, node, record);
     load->fuse->pages.lock_files.are_needed |= handle->pages.writes_unseen;
-    node->crash.has_lost_locks |= (marks & MARK_FLOCK) && fence_is_needed(handle);
-    if (marks & (MARK_FLOCK | MARK_RANGE_LOCK | MARK_BARS_LOCKER)) {
+    if (marks & (MARK_FLOCK | MARK_RANGE_LOCK | MARK_BARS_LOCKER))
         handle->crash.locker = record->open.pid;
+    if (marks & MARK_BARS_LOCKER)
         former_holder_add(load->fuse, handle);
-    }
+    if (marks & (MARK_FLOCK | MARK_RANGE_LOCK))
+        recovery_fail_holder(load->fuse, handle, !(marks & MARK_RANGE_LOCK));
     ledger_note_open(handle, record->open.opened_by);
 }
 
-/* No request would show us the writes of a former holder in passthrough. None runs yet, so the list
- * of handles does not change. */
-static void former_holders_fence(struct fuse *fuse)
+/* NULL: the file was being opened or closed. */
+static struct handle *file_named(uint64_t open_id)
 {
-    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
-        if (at->pages.writes_unseen && !at->crash.is_lost && is_former_holder(fuse, at->fd->pid))
-            handle_lose(at);
+    struct handle *handle = id_inherited(open_id);
+
+    return handle && handle->inode_state ? handle : NULL;
 }
 
-static void losses_spread(struct fuse *fuse)
+static void lock_load(const struct load *load, const struct ledger_record *record)
 {
-    HOLD(&fuse->handles_mutex);
-    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link)) {
-        const struct inode_state *node = slot_get(&at->fd->inode->slots, fuse->xl);
-        ledger_note_losses(fuse, at->fd->inode);
-        ledger_note_handle(at);
-        if (at->crash.is_lost || node->crash.has_lost_locks)
-            handle_lose(at);
+    const struct range_lock lock = { record->lock.owner, record->lock.start,
+                                     record->lock.end,   record->lock.type,
+                                     record->lock.pid,   record->lock.is_flock };
+    struct handle *handle = file_named(record->lock.open_id);
+
+    if (!handover_require(load->state, range_lock_is_valid(&lock)) || !handle)
+        return;
+    handle->inode_state->was_locked = true;
+    if (!handle->crash.bars_locker)
+        handle->crash.locker = handle->fd->pid;
+    lock_ranges_note(load->fuse, handle, &lock);
+}
+
+static void stored_load(const struct ledger_record *record)
+{
+    struct handle *handle = file_named(record->stored.open_id);
+
+    if (handle)
+        stored_set(handle, record->stored.stamp);
+}
+
+static void records_load(const struct load *load, const struct ledger *ledger)
+{
+    for (uint32_t i = 0; i < ledger->record_count && !load->state->error; i++) {
+        const struct ledger_record *record = &ledger->records[i];
+        if (record->kind == RECORD_INODE)
+            inode_load(load, record);
+        else if (record->kind == RECORD_FILE || record->kind == RECORD_DIRECTORY)
+            handle_load(load, record);
+        else
+            handover_require(load->state, record->kind <= RECORD_STORED);
+    }
+    for (uint32_t i = 0; i < ledger->record_count && !load->state->error; i++) {
+        const struct ledger_record *record = &ledger->records[i];
+        if (record->kind == RECORD_LOCK)
+            lock_load(load, record);
+        else if (record->kind == RECORD_STORED)
+            stored_load(record);
     }
 }
 
 static void connection_load(struct fuse *fuse, struct handover *state, const struct ledger *ledger)
 {
-    if (ledger->version != LEDGER_VERSION)
+    if (ledger->version < 1 || ledger->version > LEDGER_VERSION)
         handover_fail(state, -EPROTONOSUPPORT,
                       "the state has version %u, and this program reads %d", ledger->version,
                       LEDGER_VERSION);
@@ -145,22 +176,19 @@ int fuse_recovery_load(struct fuse *fuse, struct handover *state, const struct l
     connection_load(fuse, state, ledger);
     handover_require(state,
                      ledger->record_count <= (bytes - sizeof(*ledger)) / sizeof(*ledger->records));
-    for (uint32_t i = 0; i < ledger->record_count && !state->error; i++) {
-        const struct ledger_record *record = &ledger->records[i];
-        if (record->kind == RECORD_INODE)
-            inode_load(&load, record);
-        else if (record->kind == RECORD_FILE || record->kind == RECORD_DIRECTORY)
-            handle_load(&load, record);
-        else
-            handover_require(state, record->kind == RECORD_NONE);
-    }
+    records_load(&load, ledger);
     if (state->error)
         return state->error;
-    losses_spread(fuse);
-    former_holders_fence(fuse);
+    recovery_fail_writers(fuse, load.had_deferred);
+    recovery_spread_losses(fuse);
+    fuse->crash.former_losses = ledger->losses;
+    if (fuse->crash.ledger) /* the stamps stay valid, should this process crash too */
+        fuse->crash.ledger->losses = ledger->losses;
     fuse->crash.short_lives = ledger->short_lives;
     losses_add(inode_table_losses(graph->inodes), -EIO); /* nobody can tell what was synced */
     recoveries.count = MAX(recoveries.count + 1, 1U);
     recoveries.latest_ns = env_now_ns();
+    graph->lineage.generation = recoveries.count;
+    graph->lineage.is_inheriting = true;
     return 0;
 }

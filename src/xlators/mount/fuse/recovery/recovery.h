@@ -2,7 +2,7 @@
 /* The mount's side of a recovery from a crash (docs/spec/mortar-handover.md). daemon/handover/ has
  * the process's side.
  *
- *     any process:  fuse_recovery_enable, before it mounts or takes over
+ *     any process:  fuse_recovery_enable, before it starts its graph
  *     the new one:  fuse_recovery_load, fuse_handover_guard, fuse_handover_accept, then with the
  *                   graph running fuse_recovery_reopen and fuse_recovery_serve
  */

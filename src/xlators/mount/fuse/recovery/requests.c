@@ -9,6 +9,7 @@
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
 #include "xlators/mount/fuse/crash/notes.h"
+#include "xlators/mount/fuse/crash/stored.h"
 #include "xlators/mount/fuse/ops/subjects.h"
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/version.h"
@@ -85,6 +86,13 @@ static bool locks_beside_mapping(const struct request *req, const struct handle 
            handle->inode_state->pages.backing_id;
 }
 
+static bool releases_locks(const struct request *req)
+{
+    const struct fuse_lk_in *in = request_in(req);
+
+    return req->in.opcode == FUSE_FLUSH || (request_is(req, OP_LOCKS) && in->lk.type == F_UNLCK);
+}
+
 static const struct operation *handle_operation(const struct request *req, struct handle *handle,
                                                 bool is_refused)
 {
@@ -95,6 +103,8 @@ static const struct operation *handle_operation(const struct request *req, struc
     former_holder_note_request(req, handle);
     if (is_refused)
         handle_lose(handle);
+    if (releases_locks(req) && !handle->fd->is_void)
+        return NULL;
     if (handle->crash.is_lost || uses_fenced_pages(req, handle))
         return lost_operation(req, handle);
     if (locks_beside_mapping(req, handle))
@@ -134,13 +144,22 @@ static bool needs_examination(const struct request *req)
            req->body_bytes >= req->kind->body_min;
 }
 
+/* The bricks have ended the dead process's requests, so none of those can follow the repetition. */
+static bool may_repeat(const struct request *req)
+{
+    return request_is(req, OP_CHANGES) && !nodeid_is_tree(req->in.nodeid) &&
+           subjects_named(req).handle_count == 1 && stored_stamp(req->fuse, 0) &&
+           stored_is_direct_change(req, handle_of(subjects_named(req).handles[0]));
+}
+
 /* A change that the dead process had read may have happened already. A request for a lock is no
- * change: the old session has ended, so it is new to the bricks. */
+ * change: the ledger has the lock, or it has ended with the old session. */
 const struct operation *recovery_operation(const struct request *req)
 {
     if (!needs_examination(req))
         return NULL;
-    return operation_choose(req, (req->in.unique & WIRE_UNIQUE_RESENT) && request_is_change(req));
+    return operation_choose(req, (req->in.unique & WIRE_UNIQUE_RESENT) && request_is_change(req) &&
+                                     !may_repeat(req));
 }
 
 void recovery_refuse_former_holder(struct request *req)

@@ -5,16 +5,21 @@
 #include "core/env.h"
 #include "graph/handover/recoveries.h"
 #include "xlators/mount/fuse/crash/fence.h"
+#include "xlators/mount/fuse/crash/notes.h"
+#include "xlators/mount/fuse/crash/stored.h"
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/ops/subjects.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/passthrough.h"
+#include "xlators/mount/fuse/recovery/locks.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 #include "xlators/mount/fuse/sync/changes.h"
 
 #define REOPEN_LIMIT_NS (30 * NS_PER_S)
 #define SLOW_REFUSAL_NS NS_PER_S
+#define LATE_BRICKS_NS (3 * NS_PER_S)
+#define LATE_BRICKS_POLL_NS (20 * NS_PER_MS)
 
 enum {
     LEGS_MAX = 32,
@@ -24,8 +29,17 @@ enum {
 struct reopening {
     struct fuse *fuse;
     struct handle *handle;
-    uint64_t deadline_ns;
+    uint64_t began_ns;
+    void (*run)(const struct reopening *job);
 };
+
+static struct call opener_call(const struct reopening *job)
+{
+    return (struct call){ .pid = job->handle->fd->pid,
+                          .uid = job->handle->opener.uid,
+                          .gid = job->handle->opener.gid,
+                          .deadline_ns = job->began_ns + REOPEN_LIMIT_NS };
+}
 
 /* The bricks let a deleted file go with the old session, even if they still find it. */
 static int file_find(struct fuse *fuse, struct call *call, struct inode *inode, uint64_t *ret_size)
@@ -60,10 +74,7 @@ static int file_open(struct fuse *fuse, struct call *call, struct fd *fd, uint64
 static int handle_reopen(const struct reopening *job, uint64_t *ret_size)
 {
     const struct handle *handle = job->handle;
-    struct call call = { .pid = handle->fd->pid,
-                         .uid = handle->opener.uid,
-                         .gid = handle->opener.gid,
-                         .deadline_ns = job->deadline_ns };
+    struct call call = opener_call(job);
     int ret = file_open(job->fuse, &call, handle->fd, ret_size);
 
     if ((ret != -EACCES && ret != -EPERM) || !job->fuse->is_made_by_root)
@@ -78,18 +89,61 @@ static bool is_in_passthrough(const struct handle *handle)
 }
 
 /* The kernel goes on with passthrough whatever we decide, so the brick must learn of it. */
-static void reopen_run(void *arg)
+static void reopen_run(const struct reopening *job)
 {
-    AUTO_FREE struct reopening *job = arg;
     struct handle *handle = job->handle;
+    struct call call = opener_call(job);
     uint64_t size = 0;
 
-    if ((handle->crash.is_lost && !is_in_passthrough(handle)) || handle_reopen(job, &size) < 0) {
+    if ((handle->crash.is_lost && !is_in_passthrough(handle) && !handle->crash.range_count) ||
+        handle_reopen(job, &size) < 0) {
         handle->fd->is_void = true;
         handle_lose(handle);
     } else if (handle->pages.file) {
         pages_reopen(job->fuse, handle, size);
     }
+    recovery_inherit_locks(job->fuse, &call, handle);
+}
+
+static bool has_stamp(const struct reopening *job, uint64_t stamp)
+{
+    return stored_stamp(job->fuse, job->fuse->crash.former_losses) == stamp;
+}
+
+/* Whether the changes that the dead process had acknowledged are on the disks (crash/stored.h). */
+static bool stored_sync(const struct reopening *job, uint64_t stamp)
+{
+    struct fd *fd = job->handle->fd;
+    struct call call = opener_call(job);
+    struct fsync_reply out = { 0 };
+
+    while (!has_stamp(job, stamp) && env_now_ns() < job->began_ns + LATE_BRICKS_NS)
+        env_sleep(LATE_BRICKS_POLL_NS);
+    if (!has_stamp(job, stamp))
+        return false;
+    fd->ignores_losses = true; /* they are for its program */
+    const int ret = fop_fsync(fuse_child(job->fuse), &call, &(struct fsync_args){ .fd = fd }, &out);
+    fd->ignores_losses = false;
+    fsync_reply_fini(&out);
+    return ret >= 0 && has_stamp(job, stamp);
+}
+
+static void sync_run(const struct reopening *job)
+{
+    struct handle *handle = job->handle;
+    const uint64_t stamp = stored_get(handle);
+    char gfid[UUID_TEXT_SIZE];
+
+    if (!stamp)
+        return;
+    if (handle->crash.is_lost ? !handle->crash.unsynced : !stored_sync(job, stamp)) {
+        log_warn(job->fuse->xl, 0, "unsynced changes to gfid %s may be lost: its next fsync fails",
+                 gfid_format(fd_gfid(handle->fd), gfid));
+        inode_note_loss(handle->fd->inode, -EIO);
+    }
+    ledger_note_losses(job->fuse, handle->fd->inode);
+    ledger_note_handle(handle);
+    stored_set(handle, 0);
 }
 
 static void losses_log(struct fuse *fuse)
@@ -109,26 +163,42 @@ static void losses_log(struct fuse *fuse)
              fuse->mountpoint, recoveries.count, lost, open);
 }
 
-/* No request runs yet, so the list of handles does not change. */
-void fuse_recovery_reopen(struct fuse *fuse)
+static void leg_run(void *arg)
 {
-    const uint64_t deadline_ns = env_now_ns() + REOPEN_LIMIT_NS;
+    AUTO_FREE struct reopening *job = arg;
+
+    job->run(job);
+}
+
+/* No request runs yet, so the list of handles does not change. */
+static void handles_run(struct fuse *fuse, void (*run)(const struct reopening *job))
+{
+    const uint64_t began_ns = env_now_ns();
     struct fgroup legs;
 
     fgroup_init(&legs, LEGS_MAX);
     for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link)) {
-        struct reopening *job = malloc(sizeof(*job));
-        if (!job) {
-            at->fd->is_void = true;
-            handle_lose(at);
+        struct reopening job = { fuse, at, began_ns, run }, *copy = malloc(sizeof(*copy));
+        if (copy)
+            *copy = job;
+        if (copy && fgroup_start(&legs, "fuse reopen", leg_run, copy) == 0)
             continue;
-        }
-        *job = (struct reopening){ fuse, at, deadline_ns };
-        if (fgroup_start(&legs, "fuse reopen", reopen_run, job) < 0)
-            reopen_run(job);
+        free(copy);
+        run(&job);
     }
     fgroup_wait(&legs, NULL, NULL);
     fgroup_fini(&legs);
+}
+
+void fuse_recovery_reopen(struct fuse *fuse)
+{
+    handles_run(fuse, reopen_run);
+    recovery_spread_losses(fuse);
+    recovery_forget_lost_locks(fuse);
+    recovery_inherit_leases(fuse);
+    if (!fuse_recovery_is_urgent(fuse)) /* otherwise the old locks stay until the fences are up */
+        lineage_settle(fuse->xl->graph);
+    handles_run(fuse, sync_run);
     losses_log(fuse);
 }
 
@@ -205,6 +275,7 @@ static void caches_settle(struct fuse *fuse, struct handle **pinned)
         pin_again(fuse, *pinned, deadline_ns);
         handle_let_go(fuse, *pinned);
     }
+    lineage_settle(fuse->xl->graph);
     fuse->crash.is_pinning = false;
     fuse->pages.owes_lifts = true; /* the dead process's leases keep its session */
     pages_review_bars(fuse);

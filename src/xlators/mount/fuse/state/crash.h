@@ -2,6 +2,7 @@
 /* The state of crash/ and recovery/. */
 #pragma once
 
+#include <pthread.h>
 #include <stdbool.h>
 #include <sys/queue.h>
 
@@ -20,6 +21,7 @@ struct crash_mount {                                    /* see recovery/recovery
     int owner_fd; /* from the former process, until owner_open */
     int32_t former_pid;
     transient uint32_t short_lives;
+    transient uint32_t former_losses; /* the ledger's count at the latest crash */
     transient _Atomic bool is_pinning; /* files in passthrough may lack their new leases */
     transient LIST_HEAD(, handle) former_holders; /* under handles_mutex, as the next */
     transient struct bystander bystanders[FUSE_BYSTANDERS_KNOWN];
@@ -30,6 +32,8 @@ struct crash_inode {
     transient struct ledger_record *record; /* may be NULL */
     transient _Atomic unsigned fences;      /* handles; see fence.h */
     bool has_lost_locks;                    /* in the crash, and so all its handles fail */
+    transient pthread_mutex_t mutex;        /* of the next; only the ledger's is taken under it */
+    transient struct lock_range *ranges;    /* handed over with their handles */
 };
 
 struct crash_handle {
@@ -41,4 +45,8 @@ struct crash_handle {
     _Atomic int32_t locker;   /* the process that was last granted a lock through it; or 0 */
     _Atomic bool bars_locker; /* see former_holders.h, as the next */
     transient LIST_ENTRY(handle) of_former_holders;
+    transient _Atomic uint32_t range_count; /* see lock_ranges.h, as the next */
+    _Atomic bool has_unknown_locks;
+    transient struct ledger_record *stored; /* see stored.h; under the handle's mutex, as the next */
+    transient uint32_t stored_count;
 };

@@ -83,13 +83,9 @@ struct handle *handle_new(struct fuse *fuse, struct fd *fd)
     return handle;
 }
 
-bool handle_may_hold_lock(struct handle *handle)
+bool handle_may_hold_lock(const struct handle *handle)
 {
-    HOLD(&handle->mutex);
-    for (const struct handle_owner *at = handle->locks.owners; at; at = at->next)
-        if (at->may_hold)
-            return true;
-    return false;
+    return handle->crash.range_count > 0 || handle->crash.has_unknown_locks;
 }
 
 struct fd *handle_fd_of(struct fuse *fuse, const struct inode *inode)

@@ -15,6 +15,7 @@ struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode
     if (!fresh)
         return NULL;
     fmutex_init(&fresh->pages.mutex);
+    pthread_mutex_init(&fresh->crash.mutex, NULL);
     if (inode->owns_key) /* one whose node ID is an address cannot be found again */
         fresh->crash.record = ledger_add(&inode->gfid);
     if (fresh->crash.record)
@@ -27,7 +28,8 @@ struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode
 
 void inode_state_free(struct inode_state *state)
 {
-    assert(state->pages.opens == 0 && state->crash.fences == 0);
+    assert(state->pages.opens == 0 && state->crash.fences == 0 && !state->crash.ranges);
+    pthread_mutex_destroy(&state->crash.mutex);
     fmutex_fini(&state->pages.mutex);
     ledger_remove(state->crash.record);
     free(state);

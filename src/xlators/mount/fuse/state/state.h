@@ -64,9 +64,6 @@ struct device {
 /* An owner that took a lock through a handle and did not yet give all up (FLUSH). */
 struct handle_owner {
     bool is_flock;
-    bool may_hold;        /* a lock between these bytes: */
-    transient uint64_t first,
-        last; /* all that it was granted, less what it has unlocked at either end */
     uint64_t owner;
     struct handle_owner *next;
 };
@@ -241,7 +238,7 @@ static inline struct xlator *fuse_child(const struct fuse *fuse)
 struct handle *handle_new(struct fuse *fuse, struct fd *fd) nowait;
 /* Some open file of that inode, referenced; NULL: it is not open. */
 struct fd *handle_fd_of(struct fuse *fuse, const struct inode *inode) nowait;
-bool handle_may_hold_lock(struct handle *handle) nowait;
+bool handle_may_hold_lock(const struct handle *handle) nowait;
 /* By the descriptor, or by the inode if fd is NULL. */
 must_check int child_stat(const struct fuse *fuse, struct call *call, struct inode *inode,
                           struct fd *fd, struct iatt *ret_stat);
