@@ -34,12 +34,18 @@ def holder_of(test, path, *lines):
                           "subprocess.run(['flock', str(fd)], pass_fds=[fd], check=True)", *lines)
 
 
+def lose_locks(mount, name, volume="v"):
+    """The bricks then have nothing that the next process could inherit."""
+    mount.pool[0].gluster("volume", "clear-locks", volume, "/" + name, "kind", "granted", "posix")
+
+
 def unlock(fd):
     fcntl.flock(fd, fcntl.LOCK_UN)
 
 
 def open_files(mount, other):
-    """Returns those that must go on, and those that must fail."""
+    """Returns those that must go on, and those that must fail. This process loses a write, so its
+    locks do not save its files."""
     good = "read", "synced", "unlocked", "halves", "dsync"
     bad = "written", "lockf", "flock", "deleted", "half"
     for name in good + bad:
@@ -129,6 +135,7 @@ def a_former_holders_mapping_changes_nothing(test, mount, other):
     former = holder_of(test, mount.dir / "shared", "memory = mmap.mmap(fd, 3)",
                        "import resource; resource.setrlimit(resource.RLIMIT_CORE, (0, 0))",
                        "child = lambda: (memory.write(b'bad'), memory.flush(), os._exit(0))")
+    lose_locks(mount, "shared")
     for step in mount.crash, mount.hand_over, mount.crash, mount.hand_over:
         step()
     with open(mount.dir / "shared", "r+b", buffering=0) as file, \
@@ -156,6 +163,7 @@ def a_former_holder_changes_no_other_file(test, mount, other):
                    (os.truncate, journal, 0), (os.open, journal, os.O_RDWR),
                    (os.pwrite, fds[1], b"bad", 0), (os.mkdir, mount.dir / "made"))
         lock(fds[0], fcntl.LOCK_EX)
+        lose_locks(mount, "shared")
         for step in mount.crash, mount.hand_over, mount.crash:
             mount.hand_over()
             step()
@@ -181,6 +189,7 @@ def a_job_stops_with_its_lock(test, mount, other):
         first = moving.Program(test, change, prefix=prefix)
         second = moving.Program(test, prefix=["flock", lock])
         test.await_true(lambda: "SETLKW" in (mount.dir / ".meta/frames").read_text(), "it waits")
+        lose_locks(mount, "job")
         for step in mount.crash, mount.hand_over:
             step()
             test.equal([job.errno_of(change) for job in (first, second)], [errno.EIO, 0],
@@ -289,7 +298,7 @@ def a_deliberate_end_starts_nothing(test, first, _):
                    "recoveries, and the mount")
 
 
-def passthrough_goes_on_unless_it_had_a_lock(test, first, _):
+def passthrough_goes_on_unless_it_has_lost_a_lock(test, first, _):
     brick = first.pool.create("local", "distribute 1").bricks[0]
     mount = moving.Mount(first.pool, first.pool[0], volume="local")
     for name in "plain", "locked", "data":
@@ -298,6 +307,7 @@ def passthrough_goes_on_unless_it_had_a_lock(test, first, _):
     writes = "os.pwrite(fd, b'old', 0)", "os.pwrite(data, b'old', 0)"
     holder = holder_of(test, mount.dir / "locked", f"data = os.open('{mount.dir}/data', os.O_RDWR)",
                        *writes)
+    lose_locks(mount, "locked", "local")
     for step in mount.crash, mount.hand_over, mount.crash:
         step()
         test.await_true(lambda: set(map(holder.errno_of, writes)) == {errno.EIO},
@@ -314,6 +324,19 @@ def passthrough_goes_on_unless_it_had_a_lock(test, first, _):
     holder.end()
     close_all([plain])
     (mount.dir / "locked").write_bytes(b"new")
+    mount.umount()
+
+
+def a_small_file_in_passthrough_stays_open(test, first, _):
+    """The cache would defer its next open, which then could get no lease."""
+    mount = moving.Mount(first.pool, first.pool[0], volume="local")
+    with open(mount.dir / "small", "wb", buffering=0) as writer:
+        writer.write(b"old")
+        reader = os.open(mount.dir / "small", os.O_RDONLY)
+    for _ in range(2):
+        mount.crash()
+        mount.hand_over()
+    test.equal([harness.errno_of(call, reader) for call in (os.fsync, os.close)], [0, 0], "its end")
     mount.umount()
 
 
@@ -346,8 +369,8 @@ def story(test):
                  a_renamed_subdirectory_stays_mounted, a_wait_for_a_lock_goes_on,
                  a_change_under_way_fails, repeated_crashes_end_it,
                  a_missing_program_ends_it, a_deliberate_end_starts_nothing,
-                 passthrough_goes_on_unless_it_had_a_lock,
-                 deferred_changes_fail_the_next_fsync):
+                 passthrough_goes_on_unless_it_has_lost_a_lock,
+                 a_small_file_in_passthrough_stays_open, deferred_changes_fail_the_next_fsync):
         with test.step(case.__name__, limit=300):
             case(test, mount, other)
 

@@ -18,6 +18,7 @@ import moving
 LIMIT_S = 120
 SESSION_TERM_S = 8
 TRY_LOCK = "fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)"
+RELOCK = "fcntl.flock(globals().get('lock', fd), fcntl.LOCK_EX | fcntl.LOCK_NB)"
 
 
 class Scene:
@@ -101,10 +102,19 @@ def the_mount_is_killed_with_its_guard(test, scene):
     test.run(["umount", "-il", scene.mount.dir])    # the dead mount would keep the file
 
 
-def the_mount_crashes(_, scene):
-    cluster.kill(scene.mount.processes())
-    scene.await_bar()
-    os.statvfs(scene.mount.dir)
+def the_mount_crashes(test, scene):
+    for _ in range(2):
+        scene.mount.crash()
+        scene.check_held()
+        test.equal([scene.holder.errno_of(line) for line in ("os.write(fd, b'new')", RELOCK)],
+                   [0, 0], "the holder goes on")
+    test.check("LOCKS_BARRED" not in scene.health(), "no finding")
+
+
+def the_successor_is_terminated(test, scene):
+    the_mount_crashes(test, scene)
+    scene.mount.hand_over()
+    the_mount_is_terminated(test, scene)
 
 
 def the_recovery_is_slow(test, scene):
@@ -181,13 +191,13 @@ def story(test):
     pool = cluster.Cluster(test, 1)
     brick, remote = pool.create("v").bricks[0], pool.mount("v")
     for case in (the_mount_is_terminated, the_mount_is_killed_with_its_guard, the_recovery_is_slow,
-                 the_mount_is_stopped_after_a_hand_over, the_brick_restarts,
-                 the_brick_restarts_while_the_mount_is_stopped):
+                 the_successor_is_terminated, the_mount_is_stopped_after_a_hand_over,
+                 the_brick_restarts, the_brick_restarts_while_the_mount_is_stopped):
         with test.step(case.__name__, limit=300):
             scene = Scene(test, pool, brick, remote, case.__name__)
             case(test, scene)
             scene.end()
-    for kind, case in ((JobScene, the_mount_is_terminated), (JobScene, the_mount_crashes),
+    for kind, case in ((JobScene, the_mount_is_terminated), (JobScene, the_successor_is_terminated),
                        (LockedJobScene, the_mount_is_killed_with_its_guard),
                        (LockedJobScene, the_brick_restarts_while_the_mount_is_stopped)):
         with test.step(f"{case.__name__}, with a lock file", limit=300):
