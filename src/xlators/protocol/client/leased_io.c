@@ -169,10 +169,16 @@ static struct held_lease *client_pin(struct xlator *xl, struct fd *fd, unsigned 
 {
     struct remote *remote = xl->state;
     const struct remote_fd *rfd = leasable(remote, fd);
+    const uint32_t generation = remote->generation;
+    int64_t number;
 
     /* The kernel opens the backing file with the application's flags, which we cannot filter. */
     if (!rfd || (flags_at_brick(remote, fd->flags) != fd->flags && !(rights & RIGHT_MAPPED) &&
                  (rights & RIGHTS_KNOWN) != RIGHTS_LOCK_FILE))
+        return NULL;
+    /* The cache may have deferred the open, and a lease needs the brick's descriptor. */
+    if (generation && remote_fd_is_deferred(remote, fd) &&
+        remote_fd_number(remote, &(struct call){ 0 }, FOP_FSTAT, fd, generation, &number) < 0)
         return NULL;
     return request_lease(remote, rfd, &rfd->gfid, flags_at_brick(remote, rfd->flags), rights,
                          token);
