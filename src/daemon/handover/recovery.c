@@ -19,7 +19,7 @@
 #define SHORT_LIFE_NS (10 * NS_PER_S)
 #define DEATH_LIMIT_NS (10 * NS_PER_S)
 #define DEATH_POLL_NS (10 * NS_PER_MS)
-/* By then the kernel's leased names have expired, and the bricks have dropped the old session. */
+/* By then the kernel's leased names have expired, and older bricks have dropped the old locks. */
 #define QUIET_NS (CACHE_KERNEL_NS + CACHE_MARGIN_NS + 100 * NS_PER_MS)
 
 enum {

@@ -545,19 +545,18 @@ static enum verdict judge_locked(struct locks *locks, const struct locks_inode *
     *ret_blocker = blocker_of(li, want);
     if (*ret_blocker)
         return IS_TAKEN;
+    if (held_is_range(want) && !proxied_admits_locked(locks, want))
+        return NOT_YET;
+    if (displaces_silent(locks, want) && !silent_are_off_locked(locks, li, want))
+        return NOT_YET;
+    /* Last: a holder that stayed in the journal would bar all its files after a restart. */
     if (is_barred_locked(locks, want)) {
-        /* The bar is stored. In the journal, the holder would bar all its files after a restart. */
-        (void)silent_are_off_locked(locks, li, want);
         *ret_blocker = &locks->bar;
         if (want->mode != HELD_WAIT)
             return IS_TAKEN;
         journal_poll_locked(locks);
         return NOT_YET;
     }
-    if (held_is_range(want) && !proxied_admits_locked(locks, want))
-        return NOT_YET;
-    if (displaces_silent(locks, want) && !silent_are_off_locked(locks, li, want))
-        return NOT_YET;
     return IS_FREE;
 }
 

@@ -147,8 +147,8 @@ static void successors_meet_faults(void)
     begin_guarded();
     disturbance_begin();
     for (unsigned crash = 0; crash < 5; crash++) {
-        const unsigned brick = world_seed % 3 ? (unsigned)chance(3) : 0, fault = (unsigned)chance(3);
-        const unsigned object = holder->object;
+        const unsigned brick = world_seed % 3 ? (unsigned)chance(3) : 0;
+        const unsigned fault = (unsigned)chance(3), object = holder->object;
         if (fault == 0)
             crash_brick(brick);
         if (fault == 1)

@@ -87,7 +87,8 @@ static void ranges_cut(struct lock_range **at, const struct range_lock *lock)
         struct range_lock old = range->lock;
         const bool overlaps = is_owners(range, lock) && old.start <= lock->end &&
                               lock->start <= old.end;
-        const bool has_head = old.start < lock->start, has_tail = old.end > lock->end;
+        const bool has_head = old.start < lock->start;
+        const bool has_tail = old.end > lock->end;
 
         if (overlaps && !has_head && !has_tail) {
             range_remove(at);

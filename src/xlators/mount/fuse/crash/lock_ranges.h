@@ -3,8 +3,8 @@
  * can inherit them. They follow the brick's rules: one owner's ranges do not overlap, and each ends
  * with the open file through which it was taken.
  *
- * Note a grant before its reply, and an unlock before it is sent. The ledger then never lacks a lock
- * that a program relies on. One that it has in excess makes the file fail. */
+ * Note a grant before its reply, and an unlock before it is sent. The ledger then never lacks a
+ * lock that a program relies on. One that it has in excess makes the file fail. */
 #pragma once
 
 #include "graph/handover/codec.h"

@@ -18,15 +18,21 @@ static bool is_undeclared(const struct fuse *fuse, struct handle *handle)
            handle_may_hold_lock(handle);
 }
 
-static bool declare_locked(struct fuse *fuse, struct fd *fd, unsigned rights)
+static struct held_lease *lease_request(const struct fuse *fuse, struct fd *fd, unsigned rights)
 {
-    struct inode_state *state = slot_get(&fd->inode->slots, fuse->xl);
-    const uint64_t session = session_number(fuse);
     struct xlator *leaf;
 
     bypass_allowed(fuse_child(fuse), fd->inode, &leaf);
     const struct lease_ops *ops = leaf->type->lease_ops;
-    struct held_lease *lease = ops && ops->pin ? ops->pin(leaf, fd, rights, fuse->token) : NULL;
+    return ops && ops->pin ? ops->pin(leaf, fd, rights, fuse->token) : NULL;
+}
+
+static bool declare_locked(struct fuse *fuse, struct fd *fd, unsigned rights)
+{
+    struct inode_state *state = slot_get(&fd->inode->slots, fuse->xl);
+    const uint64_t session = session_number(fuse);
+    struct held_lease *lease = lease_request(fuse, fd, rights);
+
     if (!lease)
         return false;
     held_lease_abandon(lease); /* it ends with passthrough_lift_bar */
@@ -74,9 +80,12 @@ void lock_file_declare(struct fuse *fuse, struct handle *handle)
         files->declared_in = 0;
 }
 
+/* A refusal leaves the file barred. A writer has a lease of its own, and so returns this one. */
 void lock_file_inherit(struct fuse *fuse, struct handle *handle)
 {
     FLOCK(&fuse->pages.lock_files.mutex);
-    if (handle->inode_state->pages.declared_in != session_number(fuse))
-        (void)declare_locked(fuse, handle->fd, RIGHTS_INHERITED_LOCK_FILE); /* or it stays barred */
+    if (is_undeclared(fuse, handle))
+        (void)declare_locked(fuse, handle->fd, RIGHTS_INHERITED_LOCK_FILE);
+    else
+        held_lease_unref(lease_request(fuse, handle->fd, RIGHTS_INHERITED_LOCK_FILE));
 }

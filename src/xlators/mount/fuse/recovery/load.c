@@ -107,9 +107,10 @@ static struct handle *file_named(uint64_t open_id)
 
 static void lock_load(const struct load *load, const struct ledger_record *record)
 {
-    const struct range_lock lock = { record->lock.owner, record->lock.start,
-                                     record->lock.end,   record->lock.type,
-                                     record->lock.pid,   record->lock.is_flock };
+    const struct range_lock lock = {
+        record->lock.owner, record->lock.start, record->lock.end,
+        record->lock.type,  record->lock.pid,   record->lock.is_flock
+    };
     struct handle *handle = file_named(record->lock.open_id);
 
     if (!handover_require(load->state, range_lock_is_valid(&lock)) || !handle)

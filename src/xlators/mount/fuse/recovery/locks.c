@@ -72,9 +72,11 @@ static void writers_hop(void *arg)
 
     for_each_handle(at, fuse)
     {
-        AUTO_FREE struct range_lock *all = at->crash.range_count ? lock_ranges_copy(fuse, at) : NULL;
+        if (!at->crash.range_count)
+            continue;
+        AUTO_FREE struct range_lock *all = lock_ranges_copy(fuse, at);
         bool fails = false;
-        if (!all && at->crash.range_count)
+        if (!all)
             recovery_fail_holder(fuse, at, false);
         for (const struct range_lock *lock = all; lock && lock->type != F_UNLCK; lock++) {
             if (lock == all || lock->pid != lock[-1].pid)

@@ -47,6 +47,6 @@ struct crash_handle {
     transient LIST_ENTRY(handle) of_former_holders;
     transient _Atomic uint32_t range_count; /* see lock_ranges.h, as the next */
     _Atomic bool has_unknown_locks;
-    transient struct ledger_record *stored; /* see stored.h; under the handle's mutex, as the next */
+    transient struct ledger_record *stored; /* stored.h; under the handle's mutex, as the next */
     transient uint32_t stored_count;
 };
