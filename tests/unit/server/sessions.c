@@ -6,6 +6,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "fop/fop_codec.h"
@@ -68,12 +69,14 @@ static const struct xlator_type listener = {
 
 static struct fixture *fx;
 static char path[64];
+static int generation; /* of the lineage in the next handshake; -1: it has none */
 
 static void brick_start(void)
 {
     static unsigned number;
     snprintf(path, sizeof(path), "/tmp/mortar-sessions-%d-%u", getpid(), number++);
     memset(&heard, 0, sizeof(heard));
+    generation = -1;
     fx = fixture_new(&xlator_features_locks, NULL);
     fixture_push(fx, &listener, NULL);
     fixture_push(fx, &xlator_protocol_server, (const char *[]){
@@ -122,6 +125,10 @@ static const char *say_who(struct rpc_client *client, const char *uuid, unsigned
     check_equal(dict_set_str(in, "fops-version", "1298437"), 0);
     check_equal(dict_set_str(in, "mortar.session", uuid), 0);
     check_equal(dict_set_uint(in, "mortar.turn", turn), 0);
+    if (generation >= 0) {
+        check_equal(dict_set_str(in, "mortar.lineage", ANNE), 0);
+        check_equal(dict_set_int(in, "mortar.generation", generation), 0);
+    }
     if (files >= 0) {
         check_equal(dict_set_uint(in, "mortar.life", life), 0);
         check_equal(dict_set_bytes(in, "mortar.files", &bits, 1), 0);
@@ -325,6 +332,29 @@ static void what_was_in_flight_ends_first(void)
     brick_stop();
 }
 
+static void a_successor_follows_its_predecessors_requests(void)
+{
+    brick_start();
+    fx->answer = work_slowly;
+    struct rpc_client *former = come(), *heir = come(), *late = come();
+    generation = 0;
+    check_text(say_who(former, ANNE, 1, 0, -1), "new");
+    ended = 0;
+    check_equal(fiber_start("statfs", asks_statfs, former), 0);
+    while (!is_working)
+        env_sleep(NS_PER_MS);
+    generation = 1;
+    check_text(say_who(heir, BEN, 1, 0, -1), "new");
+    check(!is_working);
+    await_count(&ended, 1);
+    generation = 0;
+    check_equal(atoi(say_who(late, ANNE, 2, 1, 0)), ESTALE);
+    rpc_client_free(former);
+    rpc_client_free(heir);
+    rpc_client_free(late);
+    brick_stop();
+}
+
 /* --- silence ---------------------------------------------------------------------------------- */
 
 static void who_is_silent_with_a_lock_is_told_of(void)
@@ -525,6 +555,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(who_stays_away_loses_its_locks_within_two_seconds, ALL),
     FIBER_CASE(an_older_connection_does_not_take_over, ALL),
     FIBER_CASE(what_was_in_flight_ends_first, ALL),
+    FIBER_CASE(a_successor_follows_its_predecessors_requests, ALL),
     FIBER_CASE(who_is_silent_with_a_lock_is_told_of, SIM_ONLY),
     FIBER_CASE(who_was_silent_before_it_closed_was_cut_off, SIM_ONLY),
     FIBER_CASE(who_is_heard_keeps_its_connection, SIM_ONLY),
