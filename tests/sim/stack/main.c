@@ -10,6 +10,7 @@
  *     sim-stack pool FIRST COUNT        servers that watch, sideline and repair by themselves
  *     sim-stack expiry FIRST COUNT      the ages in the trash, under wrong clocks
  *     sim-stack races FIRST COUNT       clients that race for names, without faults or heal
+ *     sim-stack mounts FIRST COUNT      the FUSE bridge under a model of Linux
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios",
  *                                       "dispersed-scenarios", "backlog-scenarios",
@@ -25,6 +26,7 @@
 #include "faults.h"
 #include "files.h"
 #include "hazards.h"
+#include "mounts/scenarios.h"
 #include "plugins.h"
 #include "pool/pool.h"
 #include "quorum.h"
@@ -224,6 +226,8 @@ int main(int argc, char **argv)
         run_seeds(&(struct scenario){ .run = random_run }, first, count);
     if (name)
         run_named(variants, "variants", name, first, count);
+    if (name)
+        run_named(mount_scenarios, "mounts", name, first, count);
     for (size_t i = 0; name && i < ARRAY_SIZE(tables); i++)
         run_named(tables[i], "scenarios", name, first, count);
     if (name)

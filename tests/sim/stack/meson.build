@@ -9,6 +9,15 @@ foreach name : ['bricks_ask', 'bricks_calm_report', 'bricks_kick', 'bricks_repor
                 'fop_call', 'env_fstat', 'env_fstatat', 'env_fstatvfs', 'env_writev_file']
     stack_wraps += '-Wl,--wrap=' + name
 endforeach
+# What mounts/ puts in the place of /dev/fuse and /proc, and the guards that it can take away.
+foreach name : ['env_openat', 'env_poll', 'env_readv', 'env_readv_ready', 'env_writev', 'gettid',
+                'hop', 'id_inherited', 'pool_new', 'pages_lock_end', 'refilled_pages_write_end',
+                'truncations_await', 'shortened_add_reader', 'shortened_await_lower_reads',
+                'watch_note_empty_read', 'watch_raise_size', 'pages_raise_at_lock',
+                'caller_await_progress', 'watch_catch_up', 'size_outdates_read',
+                'refilled_pages_await_reads']
+    stack_wraps += '-Wl,--wrap=' + name
+endforeach
 executable('sim-stack',
     'admin.c',
     'bitrot.c',
@@ -27,6 +36,8 @@ executable('sim-stack',
     'journal.c',
     'life_cycle.c',
     'main.c',
+    'mounts/contents.c', 'mounts/guards.c', 'mounts/machine.c', 'mounts/names.c',
+    'mounts/scenarios.c',
     'names.c',
     'objects.c',
     'plugins.c',
@@ -71,5 +82,6 @@ executable('sim-stack',
     'verify.c',
     'workload.c',
     '../world.c',
+    link_with: sim_linux,
     link_args: stack_wraps,
     dependencies: [mgmt, georep, journal, volume])

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* A model of Linux's side of a FUSE mount with one directory: names, attributes, sizes, pages and
+ * flock. It follows the protocol's documentation and what conformance.c observes of the real
+ * kernel. Its threads are fibers of the simulator.
+ *
+ *     struct linux_mount *mount = linux_mount_new(&config);
+ *     struct linux_thread *thread = linux_thread_new(mount);
+ *     ret = linux_open(thread, "f", O_RDONLY, &file);      // a server must be reading the device
+ *
+ * Not modelled: the write-back cache, writable mappings, O_DIRECT, passthrough, xattrs, listings,
+ * signals, and a reader that is preempted between finding a page and copying it. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+#include <sys/uio.h>
+
+#include "xlators/mount/fuse/host/fuse_wire.h"
+
+enum {
+    LINUX_PAGE = 4096,
+    LINUX_FILE_PAGES = 48, /* no file is larger */
+    LINUX_FILE_BYTES = LINUX_FILE_PAGES * LINUX_PAGE,
+};
+
+struct linux_config {
+    unsigned ahead_pages;   /* read beyond what a program asks for */
+    unsigned request_pages; /* at most, in one READ */
+    bool drops_refilled;    /* a write drops the pages that were replaced during it, as in 7.3 */
+    uint64_t (*lag_ns)(void); /* for which a thread waits for a processor; NULL: never */
+};
+
+struct linux_mount;
+struct linux_file;
+
+struct linux_thread {
+    struct linux_mount *mount;
+    uint32_t pid;  /* above those of the real host */
+    long syscall;  /* the number of its current or latest one */
+    bool is_runnable; /* it waits for a processor */
+};
+
+/* --- the device and /proc --------------------------------------------------------------------- */
+
+struct linux_mount *linux_mount_new(const struct linux_config *config);
+/* Negotiates with the server. */
+int linux_init(struct linux_thread *thread);
+void linux_device_await(struct linux_mount *mount);
+/* -EAGAIN: there is no request. */
+ssize_t linux_device_read(struct linux_mount *mount, const struct iovec *iov, int count);
+/* A reply or a notification. Those that need a page or the directory wait for it, as `thread`. */
+ssize_t linux_device_write(struct linux_thread *thread, const struct iovec *iov, int count);
+/* Before the fibers of a host are killed. */
+void linux_forget_host(struct linux_mount *mount, unsigned host);
+/* The bytes that READs have asked for, and the count of requests with an opcode. */
+uint64_t linux_fetched_bytes(const struct linux_mount *mount);
+uint64_t linux_request_count(const struct linux_mount *mount, uint32_t opcode);
+
+struct linux_thread *linux_thread_new(struct linux_mount *mount);
+/* NULL: it is none of the model's. */
+struct linux_thread *linux_thread_find(uint32_t pid);
+
+/* --- system calls: they return a count, 0 or -errno ------------------------------------------- */
+
+int linux_open(struct linux_thread *thread, const char *name, int flags,
+               struct linux_file **ret_file);
+/* close(dup(fd)). */
+int linux_flush(struct linux_thread *thread, struct linux_file *file);
+int linux_close(struct linux_thread *thread, struct linux_file *file);
+int linux_pread(struct linux_thread *thread, struct linux_file *file, void *bytes, size_t count,
+                uint64_t offset);
+/* Reads as splice(2) and mappings do, without refreshing the attributes. */
+int linux_splice(struct linux_thread *thread, struct linux_file *file, void *bytes, size_t count,
+                 uint64_t offset);
+int linux_pwrite(struct linux_thread *thread, struct linux_file *file, const void *bytes,
+                 size_t count, uint64_t offset);
+int linux_ftruncate(struct linux_thread *thread, struct linux_file *file, uint64_t size);
+int linux_fchmod(struct linux_thread *thread, struct linux_file *file, uint32_t mode);
+int linux_set_mtime(struct linux_thread *thread, struct linux_file *file, uint64_t sec,
+                    uint32_t nsec);
+int linux_fstat(struct linux_thread *thread, struct linux_file *file, struct fuse_attr *ret_attr);
+/* type: F_RDLCK, F_WRLCK or F_UNLCK. Waits for it. */
+int linux_flock(struct linux_thread *thread, struct linux_file *file, uint32_t type);
+int linux_stat(struct linux_thread *thread, const char *name, struct fuse_attr *ret_attr);
+int linux_link(struct linux_thread *thread, const char *from, const char *to);
+int linux_unlink(struct linux_thread *thread, const char *name);
+int linux_rename(struct linux_thread *thread, const char *from, const char *to);
+/* Of the root, with a result of up to `bytes`. */
+int linux_ioctl(struct linux_thread *thread, uint32_t command, void *result, uint32_t bytes);
+/* Drops a page of the file unless it is in use, as memory pressure does. */
+void linux_evict(struct linux_file *file, unsigned index);
