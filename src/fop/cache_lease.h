@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 
 #include "core/env.h"
+#include "fop/content_stamp.h"
 #include "fop/keys.h"
 #include "rpc/xdr.h"
 
@@ -98,8 +99,10 @@ struct cache_cover {
     /* Of a granted LK: no other client has changed the file since then. Each brick raises it.
      * 0 and UINT64_MAX: unknown. */
     _Atomic uint64_t unchanged_since_ns;
+    struct content_stamps *stamps; /* each brick adds its own; NULL: nobody wants them */
 };
 #define CACHE_UNLEASED UINT64_MAX /* the initial value: no brick grants leases */
+#define CACHE_COVER_NONE { .name_until_ns = CACHE_UNLEASED, .attr_until_ns = CACHE_UNLEASED }
 
 void cache_cover_lower(_Atomic uint64_t *until_ns, uint64_t limit_ns) nowait;
 void cache_cover_raise(_Atomic uint64_t *since_ns, uint64_t limit_ns) nowait;

@@ -108,6 +108,7 @@ xlator_sources = files(
     'protocol/server/subdir_root.c',
     'protocol/server/later.c',
     'protocol/server/leases/cache_grant.c',
+    'protocol/server/leases/content_counts.c',
     'protocol/server/leases/cache_holders.c',
     'protocol/server/leases/cache_identity.c',
     'protocol/server/leases/lease_admin.c',

@@ -15,7 +15,7 @@ foreach name : ['env_openat', 'env_poll', 'env_readv', 'env_readv_ready', 'env_w
                 'truncations_await', 'shortened_add_reader', 'shortened_await_lower_reads',
                 'watch_note_empty_read', 'watch_raise_size', 'pages_raise_at_lock',
                 'caller_await_progress', 'watch_catch_up', 'size_outdates_read',
-                'refilled_pages_await_reads']
+                'refilled_pages_await_reads', 'kept_doubt', 'kept_note_truncated']
     stack_wraps += '-Wl,--wrap=' + name
 endforeach
 executable('sim-stack',
@@ -37,7 +37,7 @@ executable('sim-stack',
     'life_cycle.c',
     'main.c',
     'mounts/contents.c', 'mounts/guards.c', 'mounts/machine.c', 'mounts/names.c',
-    'mounts/scenarios.c',
+    'mounts/kept.c', 'mounts/scenarios.c',
     'names.c',
     'objects.c',
     'plugins.c',

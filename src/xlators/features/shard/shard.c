@@ -241,6 +241,19 @@ static bool is_void(const struct fd *fd)
     return fd && fd->is_void;
 }
 
+/* The bricks' stamps say nothing of the file's other blocks. */
+static int serve_stat(struct shard_op *op, enum fop fop, const void *args, void *reply)
+{
+    struct content_stamps *stamps = op->caller->cover ? op->caller->cover->stamps : NULL;
+    const int ret = shard_with_stat(op, fop, args, reply);
+    struct inode *inode = ret >= 0 && stamps ? fop_subject(fop, args) : NULL;
+    const struct shard_file *file = inode ? slot_get(&inode->slots, op->xl) : NULL;
+
+    if (file && file->block_size && fop_reply_stat(fop, reply)->size > file->block_size)
+        stamps->has_gap = true;
+    return ret;
+}
+
 static int shard_any(struct xlator *xl, struct call *call, enum fop fop, const void *args,
                      void *reply)
 {
@@ -270,6 +283,7 @@ static int shard_any(struct xlator *xl, struct call *call, enum fop fop, const v
                    : serve_copy(&op, args, reply);
     case FOP_STAT:
     case FOP_FSTAT:
+        return serve_stat(&op, fop, args, reply);
     case FOP_SETATTR:
     case FOP_FSETATTR:
         return shard_with_stat(&op, fop, args, reply);

@@ -33,8 +33,10 @@ GUARD(shortened_await_lower_reads, (struct pages *pages, uint64_t offset), (page
 GUARD(truncations_await, (struct pages *pages), (pages))
 GUARD(watch_catch_up,
       (const struct request *req, const struct handle *handle, struct pages_stat begun,
-       const struct iatt *stat),
-      (req, handle, begun, stat))
+       const struct kept_look *look, const struct iatt *stat),
+      (req, handle, begun, look, stat))
+GUARD(kept_doubt, (struct pages *pages, uint64_t offset), (pages, offset))
+GUARD(kept_note_truncated, (struct pages *pages, uint64_t size), (pages, size))
 GUARD(watch_note_empty_read, (struct fuse *fuse, const struct handle *handle), (fuse, handle))
 GUARD(watch_raise_size,
       (struct fuse *fuse, struct call *call, const struct handle *handle, uint64_t size),

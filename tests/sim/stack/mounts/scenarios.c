@@ -268,6 +268,7 @@ const struct scenario mount_scenarios[] = {
     { "mount-one-writer", one_writer_run },
     { "mount-locks", locks_run },
     { "mount-rotated-log", rotated_log_run },
+    { "mount-kept-pages", mount_kept_pages_run },
     { "mount-names", mount_names_run },
     { 0 },
 };

@@ -6,5 +6,6 @@
 
 extern const struct scenario mount_scenarios[];
 
-/* names.c */
+/* kept.c, names.c */
+void mount_kept_pages_run(void);
 void mount_names_run(void);

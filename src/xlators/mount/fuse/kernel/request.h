@@ -81,6 +81,7 @@ struct request {
     uint32_t stored_count; /* see crash/stored.c, as the next */
     uint64_t stamp;
     bool groups_remembered, interrupted;
+    bool holds_mtime;     /* see pages/held_mtime.h */
     bool has_openers_ids; /* in place of the caller's, until request_groups */
     uint64_t way;         /* 0: by names; see alias.h */
     bool is_abandoned;    /* its caller was killed, and answered by another fiber */

@@ -77,7 +77,7 @@ static void contend(struct fuse *fuse, const gfid_t *dir, uint64_t now_ns)
 void coherence_begin(struct request *req)
 {
     req->recalls_before = req->fuse->coherence.recalls;
-    req->cover = (struct cache_cover){ CACHE_UNLEASED, CACHE_UNLEASED, 0 };
+    req->cover = (struct cache_cover)CACHE_COVER_NONE;
     req->call.cover = &req->cover;
 }
 

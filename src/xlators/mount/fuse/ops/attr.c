@@ -23,6 +23,7 @@
 #include "xlators/mount/fuse/names/replaced.h"
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/ops/tree.h"
+#include "xlators/mount/fuse/pages/held_mtime.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/pages/size.h"
@@ -113,21 +114,23 @@ void entry_out_fill(const struct request *req, const char *name, uint64_t nodeid
     attr_fill(req->fuse, stat, &ret_entry->attr);
 }
 
-/* Not of .meta or .gfid. */
-static void note_attributes(const struct request *req, const struct iatt *stat)
+/* Not of .meta or .gfid. attr may be NULL. Returns whether the kernel may cache them. */
+static bool note_attributes(const struct request *req, const struct iatt *stat,
+                            struct fuse_attr *attr)
 {
     struct inode *inode = nodeid_is_tree(req->in.nodeid) ? NULL : request_inode(req);
     struct inode_state *state = inode ? slot_get(&inode->slots, req->fuse->xl) : NULL;
 
     if (!inode || !gfid_equal(&stat->gfid, &inode->gfid))
-        return;
+        return true;
     vouch_note_stat(req, inode, stat);
     if (!state)
-        return;
+        return true;
     ledger_note_permissions(state, inode);
     removed_note_attributes(req, inode, &state->names.last, stat);
     if (S_ISREG(stat->mode))
         size_note_attributes(&state->pages.size, stat->size);
+    return !held_mtime_apply(req, inode, stat, attr);
 }
 
 /* --- answers that name an inode --------------------------------------------------------------- */
@@ -183,6 +186,8 @@ int entry_fill(struct request *req, const char *name, const struct iatt *stat,
     vouch_note_stat(req, inode, stat);
     ledger_note_permissions(state, inode);
     entry_out_fill(req, name, nodeid, stat, ret_entry);
+    if (held_mtime_apply(req, inode, stat, &ret_entry->attr))
+        ret_entry->attr_valid = ret_entry->attr_valid_nsec = 0;
     *ret_inode = TAKE(inode);
     return 0;
 }
@@ -251,7 +256,8 @@ static int statx_reply(struct request *req, const struct iatt *stat)
 
     timeout_fill(coherence_attr_timeout(req, &stat->gfid), &out.attr_valid, &out.attr_valid_nsec);
     statx_fill(req->fuse, stat, &out);
-    note_attributes(req, stat);
+    if (!note_attributes(req, stat, NULL))
+        out.attr_valid = out.attr_valid_nsec = 0;
     return request_reply(req, &out, sizeof(out));
 }
 
@@ -263,7 +269,8 @@ int attr_reply(struct request *req, const struct iatt *stat)
         return statx_reply(req, stat);
     timeout_fill(coherence_attr_timeout(req, &stat->gfid), &out.attr_valid, &out.attr_valid_nsec);
     attr_fill(req->fuse, stat, &out.attr);
-    note_attributes(req, stat);
+    if (!note_attributes(req, stat, &out.attr))
+        out.attr_valid = out.attr_valid_nsec = 0;
     return request_reply(req, &out, sizeof(out));
 }
 
@@ -271,14 +278,19 @@ int getattr_run(struct request *req)
 {
     const struct handle *handle = req->subjects.handles[0];
     const struct pages_stat begun = pages_stat_begin(req);
+    struct kept_look look;
     struct iatt stat;
     /* Attributes from a descriptor with locks are not cached, so that a cached read notices their
      * loss. A direct read notices it anyway, and io_submit would wait for each GETATTR. */
     const bool by_fd = handle && (req->in.opcode == WIRE_STATX || !(handle->fd->flags & O_DIRECT));
-    int ret = stat_get(req, by_fd ? handle->fd : NULL, &stat);
 
+    pages_look_begin(req->fuse, request_inode(req), &req->call, &look);
+    if (!look.kept) /* it has no pages */
+        req->call.cover->stamps = NULL;
+    int ret = stat_get(req, by_fd ? handle->fd : NULL, &stat);
+    kept_look_end(&req->call, &look, ret < 0 ? NULL : &stat);
     if (ret >= 0)
-        pages_stat_end(req, handle, begun, &stat);
+        pages_stat_end(req, handle, begun, &look, &stat);
     else if (!handle && is_gone(ret) && removed_stat(req, &stat))
         ret = 0;
     return ret < 0 ? ret : attr_reply(req, &stat);

@@ -230,7 +230,7 @@ int symlink_run(struct request *req)
 }
 
 static int create_reply_send(struct request *req, const char *name, const struct iatt *stat,
-                             struct handle *handle)
+                             struct handle *handle, const struct kept_look *look)
 {
     struct {
         struct fuse_entry_out entry;
@@ -242,7 +242,9 @@ static int create_reply_send(struct request *req, const char *name, const struct
     if (ret < 0)
         return ret;
     fd_bind(handle->fd, inode); /* the leaf has done it, or nobody */
-    const struct opened_file file = { .size = stat->size, .is_for_root = req->in.uid == 0 };
+    const struct opened_file file = { .size = stat->size,
+                                      .look = look,
+                                      .is_for_root = req->in.uid == 0 };
     ret = open_reply_fill(req, handle, &file, &out.open);
     if (ret == 0)
         ret = request_reply(req, &out, sizeof(out));
@@ -294,12 +296,15 @@ int create_run(struct request *req)
 
     replaced_over(req);
     AUTO(fd) fd = NULL;
+    struct kept_look look;
     unsigned tries = 0;
+    pages_look_begin(req->fuse, NULL, &req->call, &look);
     do { /* again if another client's file had the name, and was removed before it was open */
         fd_unref(fd);
         fd = fd_new(NULL, fuse_child_flags(req->fuse, in->flags), req->call.pid);
         ret = fd ? create_file(req, name, fd, &stat) : -ENOMEM;
     } while (ret == -ESTALE && fd->inode && !req->call.vouched && ++tries < CREATE_TRIES_MAX);
+    kept_look_end(&req->call, &look, ret < 0 ? NULL : &stat);
     if (ret < 0)
         return ret;
     struct handle *handle = handle_new(req->fuse, fd);
@@ -308,7 +313,7 @@ int create_run(struct request *req)
     (void)TAKE(fd); /* the handle's now */
     handle->opener = (struct thread_ids){ req->in.uid, req->in.gid };
     handle->changes++; /* close must wait for held attributes, which arrive without the handle */
-    ret = create_reply_send(req, name, &stat, handle);
+    ret = create_reply_send(req, name, &stat, handle, &look);
     if (ret < 0)
         handle_free(req->fuse, handle);
     return ret;

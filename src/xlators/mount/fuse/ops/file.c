@@ -68,15 +68,19 @@ static int privileges_settle(struct request *req, struct fd *fd, bool may_keep, 
 }
 
 /* After O_TRUNC. */
-static int open_drop_privileges(struct request *req, struct fd *fd, bool may_keep)
+static int open_drop_privileges(struct request *req, struct fd *fd, bool may_keep,
+                                struct kept_look *ret_look)
 {
     struct iatt stat;
 
-    return child_stat(req->fuse, &req->call, NULL, fd, &stat)
-               ?: privileges_settle(req, fd, may_keep, &stat);
+    pages_look_begin(req->fuse, fd->inode, &req->call, ret_look);
+    const int ret = child_stat(req->fuse, &req->call, NULL, fd, &stat);
+    kept_look_end(&req->call, ret_look, ret < 0 ? NULL : &stat);
+    ret_look->bytes = 0; /* the kernel drops them all */
+    return ret ?: privileges_settle(req, fd, may_keep, &stat);
 }
 
-static int open_file(struct request *req, struct fd *fd)
+static int open_file(struct request *req, struct fd *fd, struct kept_look *ret_look)
 {
     const struct fuse_open_in *in = request_in(req);
     struct open_args args = { .inode = fd->inode, .fd = fd, .flags = fd->flags };
@@ -86,7 +90,7 @@ static int open_file(struct request *req, struct fd *fd)
     open_reply_fini(&out);
     bool may_keep = !(in->open_flags & FUSE_OPEN_KILL_SUIDGID);
     if (ret >= 0 && (!may_keep || (in->flags & O_TRUNC)))
-        ret = open_drop_privileges(req, fd, may_keep);
+        ret = open_drop_privileges(req, fd, may_keep, ret_look);
     return ret;
 }
 
@@ -95,6 +99,7 @@ struct revalidation {
     struct inode *inode;
     struct call call;
     bool is_valid;
+    struct kept_look *look;
     struct opened_file file;
 };
 
@@ -104,7 +109,10 @@ static void revalidate_leg(void *arg)
     struct stat_args args = { .inode = leg->inode };
     struct stat_reply out = {};
 
-    if (fop_stat(fuse_child(leg->fuse), &leg->call, &args, &out) >= 0) {
+    pages_look_begin(leg->fuse, leg->inode, &leg->call, leg->look);
+    const int ret = fop_stat(fuse_child(leg->fuse), &leg->call, &args, &out);
+    kept_look_end(&leg->call, leg->look, ret < 0 ? NULL : &out.stat);
+    if (ret >= 0) {
         leg->is_valid = attr_is_told(leg->fuse, &out.stat);
         leg->file = (struct opened_file){ .size = out.stat.size,
                                           .version = pages_version(&out) };
@@ -115,18 +123,22 @@ static void revalidate_leg(void *arg)
 /* Close-to-open: the kernel reads up to the size that it remembers, which another host may have
  * changed. The question travels beside the OPEN. Making the kernel forget each time would cost a
  * round trip, and void the answers that other openers are waiting for. */
-static int open_revalidated(struct request *req, struct fd *fd, struct opened_file *ret_file)
+static int open_revalidated(struct request *req, struct fd *fd, struct opened_file *ret_file,
+                            struct kept_look *ret_look)
 {
-    struct revalidation leg = { .fuse = req->fuse, .inode = fd->inode, .call = req->call };
+    struct revalidation leg = {
+        .fuse = req->fuse, .inode = fd->inode, .call = req->call, .look = ret_look
+    };
+    struct kept_look unused;
     struct fgroup group;
 
     if (fd->flags & O_TRUNC)
-        return open_file(req, fd);
+        return open_file(req, fd, ret_look);
     const bool was_contended = coherence_is_contended(req->fuse, &fd->inode->gfid);
     fgroup_init(&group, 0);
     int ret = fgroup_start(&group, "fuse revalidate", revalidate_leg, &leg);
     if (ret == 0)
-        ret = open_file(req, fd);
+        ret = open_file(req, fd, &unused);
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
     *ret_file = leg.file;
@@ -150,10 +162,10 @@ static int open_reply_send(struct request *req, struct handle *handle,
 }
 
 static int open_new(struct request *req, uint32_t flags, struct fd **ret_fd,
-                    struct opened_file *ret_file)
+                    struct opened_file *ret_file, struct kept_look *ret_look)
 {
     AUTO(fd) fd = fd_new(request_inode(req), flags, req->call.pid);
-    int ret = fd ? open_revalidated(req, fd, ret_file) : -ENOMEM;
+    int ret = fd ? open_revalidated(req, fd, ret_file, ret_look) : -ENOMEM;
 
     if (ret == -ESTALE || ret == -ENOENT)
         replaced_note(req, flags);
@@ -168,20 +180,21 @@ static int open_answer(struct request *req)
     uint32_t flags = fuse_child_flags(req->fuse, in->flags);
     const bool is_by_descriptor = replaced_is_by_descriptor(req);
     struct opened_file file = {};
+    struct kept_look look = {};
     AUTO(fd) found = replaced_peek(req, request_inode(req));
     AUTO(fd) fd = replaced_take(req, request_inode(req), flags);
     int ret = 0;
 
     if (!fd)
         ret = is_by_descriptor ? replaced_open_unlinked(req, flags, &fd)
-                               : open_new(req, flags, &fd, &file);
+                               : open_new(req, flags, &fd, &file, &look);
     if ((ret == -ESTALE || ret == -ENOENT) && found) /* it was opened with other flags */
         ret = replaced_open_again(req, found->inode, flags, &fd);
     /* After EACCES, the mount may vouch for the caller and run this again. */
     if (ret == (is_by_descriptor ? -EACCES : -ESTALE))
         replaced_note_refused(req, flags);
     if (ret == -EACCES && fuse_cannot_read(req->fuse, in->flags))
-        ret = open_new(req, in->flags, &fd, &file);
+        ret = open_new(req, in->flags, &fd, &file, &look);
     if (ret < 0)
         return ret;
     struct handle *handle = handle_new(req->fuse, fd);
@@ -190,6 +203,7 @@ static int open_answer(struct request *req)
     (void)TAKE(fd); /* the handle's now */
     handle->opener = (struct thread_ids){ req->in.uid, req->in.gid };
     file.is_for_root = req->in.uid == 0;
+    file.look = &look;
     return open_reply_send(req, handle, &file);
 }
 

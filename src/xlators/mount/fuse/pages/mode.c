@@ -41,12 +41,11 @@ static bool needs_direct_flag(const struct fuse *fuse, uint32_t flags)
                                   (fuse->flags & FUSE_WRITEBACK_CACHE));
 }
 
-/* The kernel drops the pages that a write has filled as soon as it sees the new mtime, so filling
- * them only costs an allocation and a copy. That is, unless somebody has them mapped. */
+/* Filling the pages costs an allocation and a copy: see read_back.h. */
 static bool only_writes(const struct fuse *fuse, uint32_t flags)
 {
     return (flags & O_ACCMODE) == O_WRONLY && (fuse->flags & FUSE_AUTO_INVAL_DATA) &&
-           (fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP);
+           (fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP) && fuse->pages.fill_credit <= 0;
 }
 
 bool mode_is_direct(const struct fuse *fuse, uint32_t flags, bool is_only_open)
@@ -63,4 +62,9 @@ bool mode_is_watched(const struct fuse *fuse, uint32_t flags)
 {
     return (fuse->flags & FUSE_AUTO_INVAL_DATA) && !(fuse->flags & FUSE_WRITEBACK_CACHE) &&
            (flags & O_ACCMODE) != O_WRONLY && !(flags & O_DIRECT);
+}
+
+bool mode_keeps_pages(const struct fuse *fuse)
+{
+    return fuse->options.keep_cache && mode_is_watched(fuse, O_RDONLY);
 }

@@ -8,6 +8,8 @@
 bool mode_is_direct(const struct fuse *fuse, uint32_t flags, bool is_only_open) nowait;
 /* Whether the mount keeps its pages current (watch.h). */
 bool mode_is_watched(const struct fuse *fuse, uint32_t flags) nowait;
+/* Whether pages may survive a change of the attributes (kept.h). */
+bool mode_keeps_pages(const struct fuse *fuse) nowait;
 
 /* Who may write and not read cannot fill the pages that he writes in part. */
 bool fuse_cannot_read(const struct fuse *fuse, uint32_t flags) nowait;

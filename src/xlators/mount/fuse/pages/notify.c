@@ -110,6 +110,8 @@ void notice_forget_range(const struct notice *notice, uint64_t offset, uint64_t 
                          _Atomic uint32_t *ret_thread)
 {
     invalidate(notice, (int64_t)offset, (int64_t)bytes, ret_thread);
+    if (notice->pages && offset == 0 && bytes == 0)
+        notice->pages->kept.filled_bytes = 0;
 }
 
 /* There is no notification of a size, but a store beyond the end raises it before Linux copies the

@@ -8,6 +8,7 @@
 #include "xlators/mount/fuse/pages/mode.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/passthrough.h"
+#include "xlators/mount/fuse/pages/read_back.h"
 #include "xlators/mount/fuse/pages/truncation.h"
 #include "xlators/mount/fuse/pages/version.h"
 
@@ -24,6 +25,7 @@ void pages_free(struct pages *pages)
     assert(LIST_EMPTY(&pages->fills.running) && pages->shortened.notifiers == 0);
     fmutex_fini(&pages->lost.verifying);
     pthread_mutex_destroy(&pages->fills.mutex);
+    pthread_mutex_destroy(&pages->kept.mutex);
     shortened_fini(&pages->shortened);
     free(pages);
 }
@@ -36,6 +38,7 @@ struct pages *pages_get(struct pages_inode *own)
         return pages;
     fresh->size = &own->size;
     pthread_mutex_init(&fresh->fills.mutex, NULL);
+    pthread_mutex_init(&fresh->kept.mutex, NULL);
     shortened_init(&fresh->shortened);
     fmutex_init(&fresh->lost.verifying);
     if (atomic_compare_exchange_strong(&own->file, &pages, fresh))
@@ -44,9 +47,18 @@ struct pages *pages_get(struct pages_inode *own)
     return pages;
 }
 
-int pages_open_begin(struct request *req, struct handle *handle, const struct opened_file *file,
+void pages_look_begin(const struct fuse *fuse, struct inode *inode, struct call *call,
+                      struct kept_look *look)
+{
+    kept_look_begin(inode ? pages_of(fuse, inode) : NULL, call, look);
+    if (!mode_keeps_pages(fuse))
+        call->cover->stamps = NULL;
+}
+
+int pages_open_begin(struct request *req, struct handle *handle, const struct opened_file *found,
                      struct fuse_open_out *ret_out)
 {
+    struct opened_file copy = *found, *file = &copy;
     struct fuse *fuse = req->fuse;
     struct inode_state *state = inode_state_get(fuse, handle->fd->inode);
 
@@ -59,7 +71,7 @@ int pages_open_begin(struct request *req, struct handle *handle, const struct op
                                       mode_is_direct(fuse, handle->fd->flags,
                                                      state->pages.opens == 1)
                                   ? FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES
-                                  : version_open(fuse, handle, file->version);
+                                  : version_open(fuse, handle, file);
     handle->pages.is_direct = ret_out->open_flags & FOPEN_DIRECT_IO;
     if (!(ret_out->open_flags & (FOPEN_DIRECT_IO | FOPEN_KEEP_CACHE | WIRE_OPEN_PASSTHROUGH)))
         handle->pages.dropped_ns = env_now_ns();
@@ -67,6 +79,9 @@ int pages_open_begin(struct request *req, struct handle *handle, const struct op
         watch_open(fuse, handle, file);
     if (ret_out->open_flags & FOPEN_KEEP_CACHE)
         watch_note_pages(fuse, handle);
+    else
+        kept_note_open(handle, file->look);
+    read_back_note_open(fuse, handle, file->size);
     /* Pages are kept if the file is as an earlier open found it, and that has set the size. */
     if (file->is_contended && !(ret_out->open_flags & FOPEN_KEEP_CACHE))
         watch_raise_size(fuse, &req->call, handle, file->size);
@@ -77,6 +92,7 @@ void pages_open_end(struct fuse *fuse, struct handle *handle)
 {
     if (!handle->pages.file)
         return;
+    kept_note_release(handle);
     watch_release(handle);
     passthrough_release(fuse, handle);
 }
@@ -139,8 +155,10 @@ int pages_read_end(const struct request *req, struct pages_read *read, int ret)
     if (is_short(in, (uint64_t)ret))
         (is_protected ? size_note_taken : size_note_end)(handle->pages.file->size,
                                                          in->offset + (uint64_t)ret);
-    if (ret > 0 && fills_pages(in))
+    if (ret > 0 && fills_pages(in)) {
+        kept_note_fill(handle, (uint64_t)ret);
         watch_note_pages(req->fuse, handle);
+    }
     if (ret == 0) /* the check waits for the pages of this READ */
         watch_note_empty_read(req->fuse, handle);
     return 0;
@@ -175,6 +193,7 @@ void pages_write_begin(const struct request *req, struct guarded_write *write)
                                      .range = { in->offset, in->offset + in->size },
                                      .pid = req->in.pid };
     truncations_note_write(handle->pages.file);
+    kept_note_change(handle->pages.file);
     if (is_write_back(in))
         lost_pages_write_begin(req->fuse, handle);
     if (may_leave_old_pages(in))
@@ -196,6 +215,21 @@ static void write_failed(struct request *req, struct handle *handle)
     watch_send_size(req, handle);
 }
 
+/* An append may land elsewhere than in the pages that the kernel has changed. */
+static void write_note_kept(const struct request *req, const struct handle *handle, int ret)
+{
+    const struct fuse_write_in *in = request_in(req);
+
+    kept_note_change(handle->pages.file);
+    if (is_write_back(in))
+        return;
+    if (handle->pages.is_direct || (in->flags & (O_DIRECT | O_APPEND)))
+        kept_doubt(handle->pages.file, in->offset);
+    else if (ret > 0)
+        kept_note_fill(handle, (uint64_t)ret);
+    read_back_note_write(req->fuse, handle, in->size);
+}
+
 void pages_write_end(struct request *req, const struct guarded_write *write, int ret)
 {
     const struct fuse_write_in *in = request_in(req);
@@ -205,6 +239,7 @@ void pages_write_end(struct request *req, const struct guarded_write *write, int
     if (ret < 0 && is_write_back(in))
         lost_pages_write_failed(req->fuse, handle);
     handle->pages.file->watch.was_written = true;
+    write_note_kept(req, handle, ret);
     size_note_change(handle->pages.file->size, end, end);
     if ((in->flags & O_DIRECT) && !handle->pages.was_direct)
         handle->pages.was_direct = true;
@@ -224,6 +259,7 @@ void pages_note_change(const struct request *req, const struct handle *handle, u
                        uint64_t kernel_bytes)
 {
     handle->pages.file->watch.was_written = true;
+    kept_doubt(handle->pages.file, 0);
     size_note_change(handle->pages.file->size, file_bytes, kernel_bytes);
     size_note_extender(handle->pages.file->size, kernel_bytes, req->in.pid);
 }
@@ -238,13 +274,16 @@ void pages_sync_end(struct fuse *fuse, const struct handle *handle, int ret)
 
 /* --- attributes and locks --------------------------------------------------------------------- */
 
-void pages_stat_end(const struct request *req, const struct handle *handle, struct pages_stat begun,
-                    const struct iatt *stat)
+void pages_stat_end(struct request *req, const struct handle *handle, struct pages_stat begun,
+                    const struct kept_look *look, const struct iatt *stat)
 {
     version_drop_unstored(req->fuse, request_inode(req));
     if (handle)
         watch_raise_if_owed(req->fuse, handle, stat->size);
-    watch_catch_up(req, handle, begun, stat);
+    const bool is_kept = watch_keep(req->fuse, request_inode(req), look);
+    watch_catch_up(req, handle, begun, is_kept ? NULL : look, stat);
+    if (is_kept)
+        held_mtime_decide(req, pages_of(req->fuse, request_inode(req)), stat);
 }
 
 static bool is_unchanged_since_drop(const struct request *req, const struct pages *pages)

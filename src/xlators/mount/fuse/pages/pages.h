@@ -9,11 +9,13 @@
 #pragma once
 
 #include "xlators/mount/fuse/kernel/request.h"
+#include "xlators/mount/fuse/pages/kept.h"
 #include "xlators/mount/fuse/pages/refilled.h"
 
 struct opened_file { /* what an open has learned of its file; 0 where it has not */
     uint64_t size;
     uint64_t version; /* see pages_version */
+    const struct kept_look *look;
     bool is_for_root;
     bool is_contended; /* the kernel may not have accepted that size */
 };
@@ -22,6 +24,9 @@ struct opened_file { /* what an open has learned of its file; 0 where it has not
 uint64_t attr_digest(const struct iatt *stat) nowait;
 /* Identifies the file's content. 0: it could change without a change of its times. */
 uint64_t pages_version(const struct stat_reply *reply) nowait;
+/* As kept_look_begin. inode may be NULL. */
+void pages_look_begin(const struct fuse *fuse, struct inode *inode, struct call *call,
+                      struct kept_look *look) nowait;
 /* Chooses passthrough, direct I/O or the page cache for a new handle. -ENOMEM. */
 must_check int pages_open_begin(struct request *req, struct handle *handle,
                                 const struct opened_file *file, struct fuse_open_out *ret_out);
@@ -73,8 +78,8 @@ struct pages_stat {
 };
 /* Around the request behind a GETATTR or STATX. `handle` is the request's, or NULL. */
 struct pages_stat pages_stat_begin(const struct request *req) nowait;
-void pages_stat_end(const struct request *req, const struct handle *handle, struct pages_stat begun,
-                    const struct iatt *stat);
+void pages_stat_end(struct request *req, const struct handle *handle, struct pages_stat begun,
+                    const struct kept_look *look, const struct iatt *stat);
 
 /* Around a request that takes a lock. -EIO if the file's users may have seen lost changes. */
 must_check int pages_lock_begin(struct fuse *fuse, const struct handle *handle);

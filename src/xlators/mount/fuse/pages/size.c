@@ -131,6 +131,13 @@ void size_raise_end(struct kernel_size *size, uint64_t bytes)
     assert(before > 0);
 }
 
+uint64_t size_known(const struct kernel_size *size)
+{
+    const uint64_t certain = size->certain, extended = size->extended;
+
+    return certain > extended ? certain : extended;
+}
+
 bool size_may_be(const struct kernel_size *size, uint64_t bytes)
 {
     return ~size->not_least <= bytes && bytes <= size->most;

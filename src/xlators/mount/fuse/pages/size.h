@@ -44,6 +44,8 @@ void size_plan_end(struct kernel_size *size);
 bool size_raise_begin(struct kernel_size *size, uint64_t bytes, unsigned truncations_ended);
 void size_raise_end(struct kernel_size *size, uint64_t bytes);
 
+/* The kernel has at least this size, or will have after this mount's own changes. */
+uint64_t size_known(const struct kernel_size *size);
 bool size_may_be(const struct kernel_size *size, uint64_t bytes);
 /* Whether a program has little reason to truncate to this size, having seen no larger one. */
 bool size_looks_unchanged(const struct kernel_size *size, uint64_t bytes);

@@ -2,6 +2,8 @@
 /* What the mount knows of the cached pages of a file that has been opened. Private to pages/. */
 #pragma once
 
+#include "xlators/mount/fuse/pages/held_mtime.h"
+#include "xlators/mount/fuse/pages/kept.h"
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/pages/shortened.h"
@@ -19,6 +21,9 @@ struct pages {
     _Atomic uint32_t truncator;    /* its thread */
     transient _Atomic uint64_t dropped_ns;  /* an open or a lock has dropped all that were older */
     transient _Atomic uint64_t bypassed_ns; /* when the latest write with O_DIRECT ended */
+    transient _Atomic uint64_t written_ns;  /* see read_back.h */
+    transient struct kept kept;
+    transient struct held_mtime held;
     struct watch watch;
     struct lost_pages lost;
     struct fills fills;

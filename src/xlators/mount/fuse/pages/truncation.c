@@ -61,6 +61,8 @@ struct pages *pages_truncate_begin(const struct request *req)
     while (pages->size->raises > 0 && env_now_ns() < limit_ns)
         env_sleep(NS_PER_MS);
     pages->truncations++;
+    if (req->in.opcode == FUSE_OPEN)
+        kept_note_truncated(pages, 0);
     return pages;
 }
 
@@ -70,6 +72,8 @@ void pages_note_truncated(const struct request *req, uint64_t bytes)
 
     if (!state)
         return;
+    if (state->pages.file)
+        kept_note_truncated(state->pages.file, bytes);
     size_note_truncated(&state->pages.size, bytes);
     size_note_extender(&state->pages.size, bytes, req->in.pid);
 }

@@ -46,8 +46,9 @@ void version_drop_after_reboot(struct fuse *fuse, struct inode *inode)
         kernel_forget_range(fuse, inode, 0, 0);
 }
 
-uint32_t version_open(const struct fuse *fuse, struct handle *handle, uint64_t version)
+uint32_t version_open(struct fuse *fuse, struct handle *handle, struct opened_file *file)
 {
+    const uint64_t version = file->version;
     const bool has_rebooted = take_reboot(fuse, handle->pages.file);
 
     if (!fuse->options.keep_cache)
@@ -60,6 +61,10 @@ uint32_t version_open(const struct fuse *fuse, struct handle *handle, uint64_t v
     if (version && version == handle->pages.file->cached_version)
         return FOPEN_KEEP_CACHE;
     handle->pages.file->cached_version = 0;
+    if (file->look && watch_keep(fuse, handle->fd->inode, file->look)) {
+        handle->pages.version = file->version = 0;
+        return FOPEN_KEEP_CACHE;
+    }
     return fuse->pages.is_sole_writer ? FOPEN_KEEP_CACHE : 0;
 }
 
@@ -80,6 +85,7 @@ void version_note_failed_write(struct fuse *fuse, const struct handle *handle)
     if (!handle->pages.file || handle->inode_state->pages.backing_id)
         return;
     handle->pages.file->has_unstored_pages = true;
+    kept_doubt(handle->pages.file, 0);
     kernel_forget_attributes(fuse, handle->fd->inode);
     watch_note_false_pages(fuse, handle);
 }

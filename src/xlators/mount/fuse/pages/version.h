@@ -6,8 +6,9 @@
 
 #include "xlators/mount/fuse/pages/state.h"
 
-/* Returns FOPEN_KEEP_CACHE or 0. */
-uint32_t version_open(const struct fuse *fuse, struct handle *handle, uint64_t version) nowait;
+/* Returns FOPEN_KEEP_CACHE or 0. Pages that only the stamps vouch for (kept.h) have no version: the
+ * attributes may show a change before the stamps do. */
+uint32_t version_open(struct fuse *fuse, struct handle *handle, struct opened_file *file);
 /* A READ proves that the kernel has completed the open, and with it dropped the older pages. */
 void version_note_read(struct handle *handle) nowait;
 /* The kernel keeps the bytes of a write that has failed, at once or later. The writer may have a

@@ -21,7 +21,8 @@
 #define GRANT_LIMIT_NS NS_PER_S /* far less than a silent client keeps a lock */
 
 enum {
-    POLLED_MAX = 128 /* files in each POLL_NS */
+    POLLED_MAX = 128,            /* files in each POLL_NS */
+    BYTES_PER_CHECK = 16 * 1024, /* that are worth it, while nobody is seen to use them */
 };
 
 struct check {
@@ -106,7 +107,7 @@ static int size_extend(const struct check *check, struct call *call, uint64_t si
     size_plan_begin(check->size, size);
     const struct notice notice = check_notice(check);
     int ret = call ? last_byte_exists(check, call, size) : 0;
-    const uint64_t former_end = MIN(certain, check->size->certain);
+    const uint64_t former_end = MIN(certain, size_known(check->size));
     if (ret == 0 && !size_send(&notice, size, truncations_ended))
         ret = -EAGAIN;
     if (ret == 0)
@@ -126,6 +127,30 @@ static int size_raise(const struct check *check, struct call *call, uint64_t siz
     if (size == 0 || (size <= certain && may_be_mapped(check->inode)))
         return 0;
     return size_extend(check, call, size, certain, truncations);
+}
+
+static bool keep(const struct check *check, struct call *call, const struct kept_look *look)
+{
+    assert(look->bytes > 0);
+    if (look->bytes != KEPT_ALL) {
+        check->watch->notices++;
+        forget_from(check, look->bytes);
+    }
+    kept_note_dropped(check->pages, look);
+    if (look->now.size <= size_known(check->size))
+        return true;
+    truncations_await(check->pages);
+    check->watch->notices++;
+    return size_extend(check, call, look->now.size, size_known(check->size),
+                       look->truncations_ended) == 0;
+}
+
+bool watch_keep(struct fuse *fuse, struct inode *inode, const struct kept_look *look)
+{
+    if (look->bytes == 0)
+        return false;
+    const struct check check = check_of(fuse, inode, pages_of(fuse, inode));
+    return keep(&check, &(struct call){ 0 }, look);
 }
 
 void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle *handle,
@@ -191,6 +216,7 @@ struct pages_stat pages_stat_begin(const struct request *req)
     if (!pages)
         return (struct pages_stat){ 0 };
     pages->watch.stats++;
+    pages->watch.idle_checks = 0;
     shortened_remove_reader(pages, req->in.pid);
     return (struct pages_stat){ pages->watch.notices, pages->size->truncations_ended };
 }
@@ -228,6 +254,14 @@ static bool is_overtaken(const struct request *req, const struct check *check, b
     return stat->size >= check->size->given || (is_cached && is_reading(req));
 }
 
+/* The new mtime would drop the pages, but a reply with the old one may overtake it. */
+static bool may_lose_to_held(const struct check *check, const struct kept_look *look)
+{
+    return look->before.stamps.count > 0 && check->pages->kept.filled_bytes > 0 &&
+           look->now.mtime_ns != state_of(check->fuse, check->inode)->pages.mtime_ns &&
+           look->now.size >= check->size->given;
+}
+
 /* A file that has just shrunk may do so again before the READ. The kernel takes the reply itself if
  * the last notification is older than the request. */
 static void protect_smaller_size(const struct check *check, uint32_t pid, uint64_t size)
@@ -245,7 +279,7 @@ static void protect_smaller_size(const struct check *check, uint32_t pid, uint64
 /* stat(2) shows a reply's size even if the kernel has ignored it, and a mapping then raises SIGBUS
  * below that size. Requests with a handle come from reads, which use the kernel's own size. */
 void watch_catch_up(const struct request *req, const struct handle *handle, struct pages_stat begun,
-                    const struct iatt *stat)
+                    const struct kept_look *look, const struct iatt *stat)
 {
     struct inode *inode = request_inode(req);
     struct pages *pages = pages_with_readers(req->fuse, inode);
@@ -259,8 +293,12 @@ void watch_catch_up(const struct request *req, const struct handle *handle, stru
                                        : size_step_for_stat(pages->size, stat->size, req->in.pid);
     if (step != SIZE_KEEP)
         truncations_await(pages);
-    if (step == SIZE_REFRESH || is_overtaken(req, &check, is_cached, begun.notices, stat)) {
+    if (step == SIZE_REFRESH ||
+        (look && ((is_cached && may_lose_to_held(&check, look)) ||
+                  is_overtaken(req, &check, is_cached, begun.notices, stat)))) {
         forget_from(&check, 0);
+        if (look)
+            kept_note_dropped(pages, look);
         if (size_raise(&check, &call, stat->size) < 0)
             pages->watch.owes_size = true;
         else
@@ -302,21 +340,46 @@ static bool needs_polling(const struct fuse *fuse, struct inode *inode, const st
            state_of(fuse, inode)->pages.is_lease_withheld;
 }
 
+/* Pages that nobody is seen to use are given up in the end, and the checks with them. */
+static bool check_keeps(const struct check *check, const struct kept_look *look)
+{
+    struct call call = { .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
+    struct watch *watch = check->watch;
+
+    watch->idle_checks += look->bytes != KEPT_ALL;
+    if (look->bytes == 0 || watch->idle_checks > check->pages->kept.filled_bytes / BYTES_PER_CHECK)
+        return false;
+    watch->version = 0; /* see version_open */
+    graph_enter(check->fuse->xl->graph);
+    const bool is_kept = keep(check, &call, look);
+    graph_leave(check->fuse->xl->graph);
+    if (is_kept) {
+        repeat_short_read(check, look->now.size);
+        size_note_check(check->size, look->now.size);
+    }
+    return is_kept;
+}
+
 /* The pages go before the size grows, or the old last page would supply zeros. A smaller size needs
  * no message: the kernel learns it from a short READ (see watch_note_empty_read). */
 static void check_once(const struct check *check)
 {
     struct fuse *fuse = check->fuse;
-    struct cache_cover cover = { CACHE_UNLEASED, CACHE_UNLEASED, 0 };
+    struct cache_cover cover = CACHE_COVER_NONE;
     struct call call = { .cover = &cover, .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     struct stat_reply out = { 0 };
+    struct kept_look look;
     const unsigned truncations = check->size->truncations_ended, stats = check->watch->stats;
 
-    if (atomic_exchange(&check->watch->has_false_pages, false))
+    if (atomic_exchange(&check->watch->has_false_pages, false)) {
         check->watch->version = 0;
+        kept_doubt(check->pages, 0);
+    }
     state_of(fuse, check->inode)->pages.is_lease_withheld = false; /* until the reply says so */
     graph_enter(fuse->xl->graph);
+    pages_look_begin(fuse, check->inode, &call, &look);
     int ret = stat_watched(check, &call, &out);
+    kept_look_end(&call, &look, ret < 0 ? NULL : &out.stat);
     graph_leave(fuse->xl->graph);
     const uint64_t version = ret < 0 ? 0 : pages_version(&out), size = out.stat.size;
     stat_reply_fini(&out);
@@ -329,6 +392,8 @@ static void check_once(const struct check *check)
         repeat_short_read(check, size);
         return;
     }
+    if (check_keeps(check, &look))
+        return;
     if (size < check->size->given) { /* a running READ may be about to tell the kernel */
         check->watch->has_shrunk = true;
         refilled_pages_await_reads(&check->pages->fills, UINT64_MAX, READERS_WAIT_NS);
@@ -339,6 +404,7 @@ static void check_once(const struct check *check)
                          state_of(fuse, check->inode)->pages.is_lease_withheld &&
                          check->watch->stats == stats;
     forget_from(check, 0);
+    kept_note_dropped(check->pages, &look);
     call = (struct call){ .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     graph_enter(fuse->xl->graph);
     /* An idle opener's READ would delay the writer. Its first reader corrects a wrong size. */
@@ -413,6 +479,7 @@ void pages_note_withheld(struct fuse *fuse, struct inode *inode)
 void watch_note_pages(struct fuse *fuse, const struct handle *handle)
 {
     handle->pages.file->watch.has_pages = true;
+    handle->pages.file->watch.idle_checks = 0;
     poll_if_needed(fuse, handle->fd->inode, handle->pages.file);
 }
 

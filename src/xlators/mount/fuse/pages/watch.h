@@ -19,6 +19,7 @@ struct watch {                         /* in struct pages */
     transient _Atomic unsigned readers; /* handles that may use the pages */
     transient _Atomic unsigned wanted;  /* checks; while nonzero, a fiber is making them */
     transient _Atomic unsigned notices; /* counts the invalidations that recalls and checks send */
+    transient _Atomic unsigned idle_checks; /* in a row, that have kept pages */
     _Atomic bool has_pages; /* perhaps: some were filled since a check has dropped them */
     transient _Atomic bool was_written; /* by this mount, since the latest periodic check */
     _Atomic bool owes_size;             /* a lock was granted, and the size could not be raised */
@@ -37,10 +38,12 @@ void watch_raise_size(struct fuse *fuse, struct call *call, const struct handle 
 void watch_raise_if_owed(struct fuse *fuse, const struct handle *handle, uint64_t size);
 /* Gives the kernel the file's present size, if that is more than it knows. Returns it, or 0. */
 uint64_t watch_send_size(struct request *req, const struct handle *handle);
+/* If the look keeps some pages, this drops the others, raises the size and returns true. */
+bool watch_keep(struct fuse *fuse, struct inode *inode, const struct kept_look *look);
 /* Before the reply to a GETATTR. If the kernel may ignore the reply, this drops old pages and
- * raises the size, so that the next read sees the change. */
+ * raises the size, so that the next read sees the change. look is NULL if watch_keep has done so. */
 void watch_catch_up(const struct request *req, const struct handle *handle, struct pages_stat begun,
-                    const struct iatt *stat);
+                    const struct kept_look *look, const struct iatt *stat);
 /* The kernel takes a smaller size from the first of several READs to end early. If that one lies
  * beyond the end, the size is too large and the last page supplies zeros, until it is dropped. */
 void watch_note_empty_read(struct fuse *fuse, const struct handle *handle) nowait;

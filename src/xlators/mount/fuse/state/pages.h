@@ -27,6 +27,7 @@ struct pages_mount {
     transient bool is_sole_writer; /* fopen-keep-cache is given and auto-invalidation is off */
     transient _Atomic uint64_t reviewed_sessions; /* see pages_review_bars, as the next */
     transient _Atomic bool owes_lifts;
+    transient _Atomic int64_t fill_credit; /* in bytes; see read_back.h */
     transient struct lock_files lock_files;
 };
 
@@ -34,6 +35,7 @@ struct pages_inode {
     struct kernel_size size;                  /* of a regular file */
     struct pages *_Atomic file;               /* NULL until the first open */
     transient _Atomic uint64_t declared_in;   /* see lock_files.h */
+    transient _Atomic uint64_t mtime_ns;      /* the kernel's, probably; see held_mtime.h */
     transient _Atomic bool is_lease_withheld; /* see watch.h */
     transient struct fmutex mutex;            /* what follows; see passthrough.h */
     transient _Atomic unsigned opens;

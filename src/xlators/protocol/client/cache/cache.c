@@ -148,13 +148,15 @@ static bool is_internal(const struct call *call)
     return call->pid < 0 && call->pid != PID_NO_ROOT_SQUASH;
 }
 
-int cache_call(struct cache *cache, struct call *call, enum fop op, const void *args, void *reply)
+static int dispatch(struct cache *cache, struct call *call, enum fop op, const void *args,
+                    void *reply, struct content_stamp *stamp)
 {
     struct cache_request req;
     struct footprint footprint;
     bool is_leased = cache_begin(cache, call, &req);
     int ret = CACHE_MISS;
 
+    req.stamp = stamp;
     if (footprint_of(op, args, &footprint))
         return cache_change(&req, &footprint, op, args, reply);
     if (op == FOP_FLUSH && remote_fd_is_deferred(cache->remote, fop_subject_fd(op, args)))
@@ -172,5 +174,17 @@ int cache_call(struct cache *cache, struct call *call, enum fop op, const void *
         cache_forget_inode(cache, &fop_subject(op, args)->gfid);
     if ((call->times & TIMES_RELATIME) && ret >= 0)
         follow_access_time(&req, fop_subject(op, args));
+    return ret;
+}
+
+int cache_call(struct cache *cache, struct call *call, enum fop op, const void *args, void *reply)
+{
+    const bool has_stat = op == FOP_STAT || op == FOP_FSTAT || op == FOP_LOOKUP || op == FOP_CREATE;
+    struct content_stamps *stamps = has_stat && call->cover ? call->cover->stamps : NULL;
+    struct content_stamp stamp = { 0 };
+    const int ret = dispatch(cache, call, op, args, reply, stamps ? &stamp : NULL);
+
+    if (stamps && ret >= 0)
+        content_stamps_add(stamps, &stamp);
     return ret;
 }

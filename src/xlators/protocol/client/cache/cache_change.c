@@ -122,6 +122,8 @@ static void follow_inode_locked(const struct change *change)
         node->known_keys = 0;
     else /* the file system updates ACLs and removes capabilities by itself */
         forget_keys_locked(cache, node, node->xattrs, "trusted.");
+    if (change->req->call->pid < 0 && fop_info[op].modifies != MODIFIES_METADATA)
+        node->stamp = (struct content_stamp){ 0 }; /* the brick has counted it */
     if (op == FOP_WRITEV)
         cache_store_written_locked(change->req, node, change->args, change->reply,
                                    (uint32_t)change->ret);
@@ -254,6 +256,7 @@ static void follow_named_inode_locked(const struct change *change, const struct 
 
     change_clock_tick(&cache->clock, cache_inode_lease(&stat->gfid));
     cache_cover_attr_locked(change->req, node);
+    cache_take_stamp_locked(change->req, node, *fop_reply_xdata(change->op, change->reply));
     if (node)
         node->listing_version++;
     if (!node && (node = cache_node_find(&cache->store, &stat->gfid)))

@@ -41,6 +41,7 @@ void cache_connect(struct cache *cache, const struct dict *reply, uint32_t gener
     cache->generation = has_leases ? generation : 0;
     cache->flags = (uint32_t)flags;
     cache->epoch = 0;
+    cache->has_stamps = false;
     cache->until_ns = MIN(cache->until_ns, 1); /* nonzero: it has had leases */
     cache->renew_ns = 0;
     cache->is_suspended = cache->is_stopping;

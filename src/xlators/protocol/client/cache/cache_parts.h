@@ -48,6 +48,7 @@ struct cache {
     uint64_t connected_ns, until_ns, renew_ns;
     _Atomic uint64_t grace_ns, resets;
     bool has_kernel, is_wanted;
+    bool has_stamps;   /* the brick has given one on this connection */
     bool is_suspended; /* for the rest of the connection */
     bool is_stopping, has_timer;
     unsigned fibers, removals;
@@ -78,6 +79,7 @@ struct cache_request {
     struct call *call;
     uint64_t began, now_ns;
     uint64_t resets;
+    struct content_stamp *stamp; /* gets that of the reply; or NULL */
     uint32_t generation;   /* 0: nothing may be served or stored */
     bool wants_only_names; /* of a listing: no attributes or cookies are stored */
     bool is_guess;         /* of a listing: nobody has asked for it */
@@ -156,6 +158,9 @@ static inline bool cache_is_granted(const struct dict *xdata, uint32_t index)
 {
     return cache_grant_of(xdata, index) == CACHE_GRANTED;
 }
+/* Takes the stamp of a reply about one inode. node may be NULL. */
+void cache_take_stamp_locked(const struct cache_request *req, struct cache_node *node,
+                             const struct dict *xdata) nowait;
 bool cache_is_plain_name(const struct inode *dir, const char *name) nowait;
 /* Stores attributes that the brick has granted. NULL: they were not stored. */
 struct cache_node *cache_store_stat_locked(const struct cache_request *req, const struct iatt *stat,

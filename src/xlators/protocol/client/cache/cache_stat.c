@@ -30,6 +30,21 @@ enum cache_grant cache_grant_of(const struct dict *xdata, uint32_t index)
                                                            : CACHE_NOT_GRANTED;
 }
 
+void cache_take_stamp_locked(const struct cache_request *req, struct cache_node *node,
+                             const struct dict *xdata)
+{
+    const struct dict_value *grants = dict_get(xdata, CACHE_GRANT_KEY);
+    struct content_stamp stamp = { 0 };
+
+    if (grants && grants->data && grants->bytes >= STAMP_WIRE_OFFSET + STAMP_WIRE_BYTES)
+        stamp = content_stamp_read((const uint8_t *)grants->data + STAMP_WIRE_OFFSET);
+    req->cache->has_stamps |= stamp.origin != 0;
+    if (node)
+        node->stamp = stamp;
+    if (req->stamp)
+        *req->stamp = stamp;
+}
+
 /* The brick has special rules for the others. */
 bool cache_is_plain_name(const struct inode *dir, const char *name)
 {
@@ -72,8 +87,10 @@ struct cache_node *cache_store_stat_locked(const struct cache_request *req, cons
         cache_node_drop_data(store, node);
     cache_node_set_xattrs(store, node, TAKE(values), keys);
     node->stat = *stat;
-    if (!node->has_lease)
+    if (!node->has_lease) {
         node->leased_ns = env_now_ns();
+        node->stamp = (struct content_stamp){ 0 };
+    }
     node->has_lease = true;
     node->has_stat = !may_roll_back(req->cache, stat, node->xattrs);
     node->object.stored_ns = req->now_ns;
@@ -113,6 +130,7 @@ static void store_reply(const struct cache_request *req, const struct query *que
         cache_cover_name_locked(req, dir);
     if (ret >= 0 && cache_is_granted(xdata, 1))
         node = cache_store_stat_locked(req, stat, xdata, keys);
+    cache_take_stamp_locked(req, node, xdata);
     if (node && dict_get(xdata, LOOKUP_CONTENT_KEY))
         cache_store_content_locked(req, node, dict_get(xdata, LOOKUP_CONTENT_KEY));
     if (ret >= 0)
@@ -222,6 +240,7 @@ static int fetch_for_kernel(const struct cache_request *req, const struct query 
         node = cache_store_stat_locked(req, stat, NULL, 0);
     if (node && !S_ISDIR(stat->mode)) /* a rollback would change it without a recall */
         node->has_stat = false;
+    cache_take_stamp_locked(req, node, xdata);
     if (query->name)
         cache_cover_name_locked(req, dir);
     cache_cover_attr_locked(req, node);
@@ -233,14 +252,23 @@ static int fetch_for_kernel(const struct cache_request *req, const struct query 
 
 /* --- answering -------------------------------------------------------------------------------- */
 
+/* Listings have no stamps. A large file's is worth a request. */
+static bool lacks_stamp_locked(const struct cache_request *req, const struct cache_node *node)
+{
+    return req->stamp && req->cache->has_stamps && !node->stamp.origin &&
+           S_ISREG(node->stat.mode) && node->stat.size > CACHE_PAGE_BYTES;
+}
+
 static int answer_stat_locked(const struct cache_request *req, const struct query *query,
                               struct cache_node *node, void *reply)
 {
-    if (!node || (query->keys & ~node->known_keys) ||
+    if (!node || (query->keys & ~node->known_keys) || lacks_stamp_locked(req, node) ||
         cache_keys_copy(req->cache, node->xattrs, query->keys, fop_reply_xdata(query->op, reply)) <
             0)
         return CACHE_MISS;
     *fop_reply_stat(query->op, reply) = node->stat;
+    if (req->stamp)
+        *req->stamp = node->stamp;
     cache_cover_attr_locked(req, node);
     return 0;
 }
@@ -347,7 +375,7 @@ int cache_stat(struct cache_request *req, enum fop op, const void *args, void *r
         return forward_uncovered(req, &query, reply);
     int ret = answer(req, &query, reply);
     if (!query.is_cacheable && req->call->cover && holds_fragments(req->cache) &&
-        (!S_ISREG(query.inode->type) || op == FOP_FSTAT))
+        (!S_ISREG(query.inode->type) || op == FOP_FSTAT || req->stamp))
         return fetch_for_kernel(req, &query, reply);
     if (!query.is_cacheable)
         return forward_uncovered(req, &query, reply);

@@ -5,6 +5,7 @@
 
 #include <sys/queue.h>
 
+#include "fop/content_stamp.h"
 #include "fop/iatt.h"
 
 enum cache_kind {
@@ -35,6 +36,7 @@ struct cache_node {
     bool has_unread_data; /* it came with a lookup */
     bool is_guessed;      /* it came with a prefetched page, and has not been looked up */
     uint32_t xattr_bytes;
+    struct content_stamp stamp; /* true while the lease is held */
     uint64_t known_keys; /* bits of cache->key: each is in xattrs, or the inode does not have it */
     struct dict *xattrs;
     uint64_t leased_ns;                       /* since when has_lease has been true */

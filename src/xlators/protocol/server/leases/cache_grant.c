@@ -58,19 +58,37 @@ static bool may_grant_locked(const struct session *session)
 }
 
 /* Writes on a leased descriptor do not pass through the brick. */
+static bool may_have_unseen_writer(const struct iatt *stat, const struct moment *began)
+{
+    const struct lease_filter writers = { .gfid = &stat->gfid, .rights = BYPASS_WRITE };
+
+    return S_ISREG(stat->mode) && (lease_table_count(&writers) > 0 ||
+                                   lease_table_writers_ended() != began->write_leases_ended);
+}
+
+/* Returns the length of the grants with the stamp, if the inode gets one. stat may be NULL. */
+static uint32_t add_stamp_locked(struct session *session, const struct iatt *stat,
+                                 const struct moment *began, uint8_t *grants, uint32_t count)
+{
+    if (!stat || !S_ISREG(stat->mode) || !may_grant_locked(session) ||
+        !session->cache->has_kernel || may_have_unseen_writer(stat, began))
+        return count;
+    const struct content_stamp stamp = content_stamp_locked(session, &stat->gfid);
+    content_stamp_write(&stamp, grants + STAMP_WIRE_OFFSET);
+    return STAMP_WIRE_OFFSET + STAMP_WIRE_BYTES;
+}
+
 static enum cache_grant grant_inode_locked(struct session *session, const struct iatt *stat,
                                            const struct moment *began)
 {
     struct cache_holders *holders = cache_holders_of(session);
-    const struct lease_filter writers = { .gfid = &stat->gfid, .rights = BYPASS_WRITE };
 
     if (cache_holder_is_denied_locked(session, &stat->gfid, false, true))
         return CACHE_WITHHELD;
     if (gfid_is_null(&stat->gfid) || stat->nlink == 0 || holders->blind_changes ||
         !change_clock_is_quiet(&holders->clock, cache_inode_lease(&stat->gfid), began->clock))
         return CACHE_NOT_GRANTED;
-    if (S_ISREG(stat->mode) && (lease_table_count(&writers) > 0 ||
-                                lease_table_writers_ended() != began->write_leases_ended))
+    if (may_have_unseen_writer(stat, began))
         return CACHE_NOT_GRANTED;
     cache_holder_grant_locked(session->cache, &stat->gfid, false);
     new_inode_note_grant(&holders->new_inodes, &stat->gfid, session->cache);
@@ -108,16 +126,17 @@ static void grant_stat(struct session *session, enum fop op, const void *args, v
                        const struct moment *began)
 {
     const struct lookup_args *lookup = args;
-    uint8_t grants[2] = { 0 };
+    const struct iatt *stat = ret >= 0 ? fop_reply_stat(op, reply) : NULL;
+    uint8_t grants[STAMP_WIRE_OFFSET + STAMP_WIRE_BYTES] = { 0 };
 
     HOLD(&cache_holders_of(session)->mutex);
     if (!may_grant_locked(session))
         return;
     if (op == FOP_LOOKUP && lookup->name[0])
         grants[0] = grant_name_locked(session, &lookup->parent->gfid, lookup->name, began);
-    if (ret >= 0)
-        grants[1] = grant_inode_locked(session, fop_reply_stat(op, reply), began);
-    put_grants(op, reply, grants, sizeof(grants));
+    if (stat)
+        grants[1] = grant_inode_locked(session, stat, began);
+    put_grants(op, reply, grants, add_stamp_locked(session, stat, began, grants, 2));
 }
 
 static int read_leased(struct session *session, struct call *call, enum fop op, const void *args,
@@ -260,7 +279,7 @@ static void grant_changed_locked(struct session *session, const struct name_clai
 {
     const struct footprint *footprint = claim->footprint;
     const struct iatt *stat = fop_reply_stat(op, reply);
-    uint8_t grants[3] = { 0 };
+    uint8_t grants[STAMP_WIRE_OFFSET + STAMP_WIRE_BYTES] = { 0 };
 
     if (!session->cache)
         return;
@@ -269,7 +288,7 @@ static void grant_changed_locked(struct session *session, const struct name_clai
         grants[1] = grant_inode_locked(session, stat, began);
     if (op == FOP_MKDIR && grants[1] == CACHE_GRANTED)
         grants[2] = grant_name_locked(session, &stat->gfid, "", began);
-    put_grants(op, reply, grants, sizeof(grants));
+    put_grants(op, reply, grants, add_stamp_locked(session, stat, began, grants, 3));
     /* The client drops its whole cache if a removal comes without this key. */
     if (footprint->removes && !claim->is_blind && reply_xdata(op, reply))
         (void)!dict_set_gfid(reply_xdata(op, reply), CACHE_VICTIM_KEY, &claim->victim);
@@ -316,6 +335,12 @@ static bool has_changed_nothing(int ret)
            ret == -EPERM || ret == -EROFS || ret == -EISDIR || ret == -ENOTDIR || ret == -EREMCHG;
 }
 
+/* Also with its own gfid: a resent CREATE opens the file, which others may have written since. */
+static bool may_have_truncated(const struct create_args *in)
+{
+    return (in->flags & (O_TRUNC | O_EXCL)) == O_TRUNC;
+}
+
 static int change_names(struct session *session, struct call *call, enum fop op, const void *args,
                         void *reply, const struct footprint *footprint)
 {
@@ -328,6 +353,8 @@ static int change_names(struct session *session, struct call *call, enum fop op,
     int ret = footprint->removes && !claim.is_blind
                   ? remove_recalled(&claim, call, op, args, reply)
                   : apply_noting_new(&claim, call, op, args, reply);
+    if (ret >= 0 && op == FOP_CREATE && may_have_truncated(args))
+        content_note_rewrite(session, call, &fop_reply_stat(op, reply)->gfid);
     if (!has_changed_nothing(ret))
         list_changes(&claim, fop_reply_stat(op, reply), &changes);
     {
@@ -359,6 +386,7 @@ static int serve_ipc(struct session *session, struct call *call, const struct ip
 
     if (out->xdata && dict_get_gfid(out->xdata, CACHE_CHANGED_KEY, &gfid) == 0) {
         dict_remove(out->xdata, CACHE_CHANGED_KEY);
+        content_note_rewrite(session, NULL, &gfid);
         cache_holders_recall_inode(session, call, &gfid);
     }
     return ret;
@@ -376,7 +404,10 @@ int cache_grant_stage(struct session *session, struct call *call, enum fop op, c
                              : stage_next(STAGE_CACHE_GRANT, session, call, op, args, reply);
     if (footprint.name_count > 0)
         return change_names(session, call, op, args, reply, &footprint);
+    const struct content_change change = content_change_begin(session, call, op, args,
+                                                              &footprint.gfid);
     int ret = stage_next(STAGE_CACHE_GRANT, session, call, op, args, reply);
+    content_change_end(session, &change, args, reply, ret, &footprint.gfid);
     cache_holders_recall_inode(session, call, &footprint.gfid);
     return ret;
 }

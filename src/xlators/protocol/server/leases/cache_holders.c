@@ -35,6 +35,7 @@ void cache_holders_init(struct cache_holders *holders)
     pthread_mutex_init(&holders->mutex, NULL);
     fcond_init(&holders->claim_ended);
     holders->started_ns = env_now_ns();
+    env_random(&holders->contents.origin, sizeof(holders->contents.origin));
 }
 
 void cache_holders_fini(struct cache_holders *holders)

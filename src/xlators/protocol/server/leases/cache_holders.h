@@ -11,6 +11,7 @@
 #include "fop/cache_lease.h"
 #include "graph/change_clock.h"
 #include "xlators/protocol/server/leases/contended.h"
+#include "xlators/protocol/server/leases/content_counts.h"
 #include "xlators/protocol/server/leases/new_inodes.h"
 
 struct call;
@@ -44,6 +45,7 @@ struct cache_holders {
     uint64_t started_ns;
     uint64_t recalls, expiries, withheld;
     struct new_inodes new_inodes;
+    struct content_counts contents;
 };
 
 void cache_holders_init(struct cache_holders *holders) nowait;

@@ -187,8 +187,10 @@ static int lend_requested(struct holder *holder, const struct lease_message *req
     graph_enter(holder->xl->graph);
     int lent = lend(holder, session, fd, request, grant);
     graph_leave(holder->xl->graph);
-    if (lent >= 0 && (grant->rights & BYPASS_WRITE))
+    if (lent >= 0 && (grant->rights & BYPASS_WRITE)) {
+        content_note_rewrite(session, NULL, &fd->inode->gfid);
         cache_holders_recall_inode(session, NULL, &fd->inode->gfid);
+    }
     return lent;
 }
 
