@@ -76,7 +76,8 @@ class Shared:
 
 def own_writes_keep_pages(test, volume):
     shared = Shared(test, volume)
-    with fetching(test, shared.mount, 0, "own writes"), shared.opened() as fd, as_member():
+    most = 4 * PAGE     # a write may drop its own pages (refilled.h); the reads take 200 MiB
+    with fetching(test, shared.mount, most, "own writes"), shared.opened() as fd, as_member():
         mtimes, wrong = [os.fstat(fd).st_mtime_ns], 0
         for _ in range(50):
             at, data = test.random.randrange(SIZE - PAGE), test.random.randbytes(PAGE)

@@ -50,8 +50,11 @@ struct pages *pages_get(struct pages_inode *own)
 void pages_look_begin(const struct fuse *fuse, struct inode *inode, struct call *call,
                       struct kept_look *look)
 {
-    kept_look_begin(inode ? pages_of(fuse, inode) : NULL, call, look);
-    if (!mode_keeps_pages(fuse))
+    struct pages *pages = inode ? pages_of(fuse, inode) : NULL;
+
+    kept_look_begin(pages, call, look);
+    /* Keeping takes notifications, which endanger the readers of a file that may shrink again. */
+    if (!mode_keeps_pages(fuse) || (pages && env_now_ns() < pages->watch.wary_ns))
         call->cover->stamps = NULL;
 }
 

@@ -254,6 +254,21 @@ static bool is_overtaken(const struct request *req, const struct check *check, b
     return stat->size >= check->size->given || (is_cached && is_reading(req));
 }
 
+/* If the file has shrunk since the stat, it may still be larger than the kernel knows. */
+static int raise_for_reply(const struct check *check, uint64_t size)
+{
+    struct call call = { 0 };
+    struct iatt stat;
+    const int ret = size_raise(check, &call, size);
+    const unsigned truncations = check->size->truncations_ended;
+
+    if (ret != -ENODATA || child_stat(check->fuse, &call, check->inode, NULL, &stat) < 0)
+        return ret;
+    if (stat.size > check->size->certain) /* a reader's READ corrects it */
+        (void)size_extend(check, NULL, stat.size, check->size->certain, truncations);
+    return ret;
+}
+
 /* The new mtime would drop the pages, but a reply with the old one may overtake it. */
 static bool may_lose_to_held(const struct check *check, const struct kept_look *look)
 {
@@ -283,7 +298,6 @@ void watch_catch_up(const struct request *req, const struct handle *handle, stru
 {
     struct inode *inode = request_inode(req);
     struct pages *pages = pages_with_readers(req->fuse, inode);
-    struct call call = { 0 };
 
     if (!pages)
         return;
@@ -299,7 +313,7 @@ void watch_catch_up(const struct request *req, const struct handle *handle, stru
         forget_from(&check, 0);
         if (look)
             kept_note_dropped(pages, look);
-        if (size_raise(&check, &call, stat->size) < 0)
+        if (raise_for_reply(&check, stat->size) < 0)
             pages->watch.owes_size = true;
         else
             pages->watch.dropped_for = attr_digest(stat);
