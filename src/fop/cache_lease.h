@@ -102,7 +102,10 @@ struct cache_cover {
     struct content_stamps *stamps; /* each brick adds its own; NULL: nobody wants them */
 };
 #define CACHE_UNLEASED UINT64_MAX /* the initial value: no brick grants leases */
-#define CACHE_COVER_NONE { .name_until_ns = CACHE_UNLEASED, .attr_until_ns = CACHE_UNLEASED }
+#define CACHE_COVER_NONE                                                                           \
+    {                                                                                              \
+        .name_until_ns = CACHE_UNLEASED, .attr_until_ns = CACHE_UNLEASED                           \
+    }
 
 void cache_cover_lower(_Atomic uint64_t *until_ns, uint64_t limit_ns) nowait;
 void cache_cover_raise(_Atomic uint64_t *since_ns, uint64_t limit_ns) nowait;

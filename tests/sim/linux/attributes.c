@@ -53,7 +53,7 @@ static void node_offer(struct linux_thread *thread, struct node *node, const str
 }
 
 struct node *node_of_entry(struct linux_thread *thread, const struct fuse_entry_out *entry,
-                      uint64_t asked_at)
+                           uint64_t asked_at)
 {
     struct node *node = node_by_id(thread->mount, entry->nodeid);
 
@@ -141,9 +141,9 @@ static int attributes_set(struct linux_thread *thread, struct node *node, struct
 int linux_ftruncate(struct linux_thread *thread, struct linux_file *file, uint64_t size)
 {
     thread->syscall = SYS_ftruncate;
-    return attributes_set(
-        thread, file->node,
-        (struct fuse_setattr_in){ .valid = FATTR_SIZE | FATTR_FH, .fh = file->fh, .size = size });
+    return attributes_set(thread, file->node,
+                          (struct fuse_setattr_in){
+                              .valid = FATTR_SIZE | FATTR_FH, .fh = file->fh, .size = size });
 }
 
 int linux_fchmod(struct linux_thread *thread, struct linux_file *file, uint32_t mode)
@@ -157,7 +157,7 @@ int linux_set_mtime(struct linux_thread *thread, struct linux_file *file, uint64
                     uint32_t nsec)
 {
     thread->syscall = SYS_utimensat;
-    return attributes_set(
-        thread, file->node,
-        (struct fuse_setattr_in){ .valid = FATTR_MTIME, .mtime = sec, .mtimensec = nsec });
+    return attributes_set(thread, file->node,
+                          (struct fuse_setattr_in){
+                              .valid = FATTR_MTIME, .mtime = sec, .mtimensec = nsec });
 }

@@ -25,9 +25,9 @@ enum {
 };
 
 struct linux_config {
-    unsigned ahead_pages;   /* read beyond what a program asks for */
-    unsigned request_pages; /* at most, in one READ */
-    bool drops_refilled;    /* a write drops the pages that were replaced during it, as in 7.3 */
+    unsigned ahead_pages;     /* read beyond what a program asks for */
+    unsigned request_pages;   /* at most, in one READ */
+    bool drops_refilled;      /* a write drops the pages that were replaced during it, as in 7.3 */
     uint64_t (*lag_ns)(void); /* for which a thread waits for a processor; NULL: never */
 };
 
@@ -36,8 +36,8 @@ struct linux_file;
 
 struct linux_thread {
     struct linux_mount *mount;
-    uint32_t pid;  /* above those of the real host */
-    long syscall;  /* the number of its current or latest one */
+    uint32_t pid;     /* above those of the real host */
+    long syscall;     /* the number of its current or latest one */
     bool is_runnable; /* it waits for a processor */
 };
 

@@ -3,7 +3,7 @@
  * new one is looked up under it. The kernel checks permissions itself. */
 #include "parts.h"
 
-enum walk { /* bits */
+enum walk {          /* bits */
     WALK_LOCKED = 1, /* the caller has the directory's lock */
     WALK_FRESH = 2,  /* nothing cached counts */
 };

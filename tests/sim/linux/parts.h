@@ -105,8 +105,14 @@ struct question {
     uint64_t nodeid;
     struct iovec in[3];
 };
-#define PART(object) { &(object), sizeof(object) }
-#define TEXT(text) { (void *)(uintptr_t)(text), strlen(text) + 1 }
+#define PART(object)                                                                               \
+    {                                                                                              \
+        &(object), sizeof(object)                                                                  \
+    }
+#define TEXT(text)                                                                                 \
+    {                                                                                              \
+        (void *)(uintptr_t)(text), strlen(text) + 1                                                \
+    }
 /* Queues the request. The exchange is freed after its `finish`, or a FORGET's once it is read. */
 void exchange_send(struct linux_thread *thread, struct exchange *exchange,
                    const struct question *question);
@@ -118,7 +124,7 @@ uint64_t expiry_of(uint64_t sec, uint32_t nsec);
 struct node *node_by_id(const struct linux_mount *mount, uint64_t id);
 /* The inode of a reply, with a reference. asked_at: the clock before the request; 0: it counts. */
 struct node *node_of_entry(struct linux_thread *thread, const struct fuse_entry_out *entry,
-                      uint64_t asked_at);
+                           uint64_t asked_at);
 void node_put(struct linux_thread *thread, struct node *node);
 /* Voids the replies that are under way, and makes these attributes stale. */
 void node_note_change(struct linux_mount *mount, struct node *node, unsigned stale);

@@ -21,7 +21,7 @@ static int device, root, files[SLOTS];
 /* An exit flushes the open files, and would wait for this process's own replies. */
 static void real_end(int status)
 {
-    umount2(MOUNT_POINT, MNT_FORCE);
+    close(device);
     _exit(status);
 }
 

@@ -306,7 +306,10 @@ static void changes_of_names_hold_the_directory(void)
     run(STAT("n"));
 }
 
-#define SCRIPT(function) { #function, function }
+#define SCRIPT(function)                                                                           \
+    {                                                                                              \
+#function, function                                                                        \
+    }
 
 const struct script scripts[] = {
     SCRIPT(new_mtime_drops_pages),

@@ -50,9 +50,9 @@ static struct fuse_attr attr_of(uint64_t id)
 
 static int attr_fill(uint64_t id, struct reply *reply)
 {
-    reply->attr = (struct fuse_attr_out){
-        .attr_valid = id == FUSE_ROOT_ID ? LONG_S : served.attr_timeout_s, .attr = attr_of(id)
-    };
+    reply->attr = (struct fuse_attr_out){ .attr_valid = id == FUSE_ROOT_ID ? LONG_S
+                                                                           : served.attr_timeout_s,
+                                          .attr = attr_of(id) };
     return sizeof(reply->attr);
 }
 

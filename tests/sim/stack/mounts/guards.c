@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* MORTAR_SIM_WITHOUT=NAME takes one of the bridge's guards away, to show that the model needs it. */
+/* MORTAR_SIM_WITHOUT=NAME takes one of the bridge's guards away, to show that it is needed. */
 #include <stdlib.h>
 
 #include "xlators/mount/fuse/callers/caller_syscall.h"

@@ -170,8 +170,10 @@ int __wrap_env_openat(int dir, const char *path, int flags, mode_t mode)
     const char *task = machine_count && strncmp(path, "/proc/", strlen("/proc/")) == 0
                            ? strstr(path, "/task/")
                            : NULL;
-    const struct linux_thread *thread =
-        task ? linux_thread_find((uint32_t)strtoul(task + strlen("/task/"), NULL, 10)) : NULL;
+    const struct linux_thread *thread = task ? linux_thread_find(
+                                                   (uint32_t)strtoul(task + strlen("/task/"), NULL,
+                                                                     10))
+                                             : NULL;
 
     return thread ? proc_open(thread, path) : __real_env_openat(dir, path, flags, mode);
 }

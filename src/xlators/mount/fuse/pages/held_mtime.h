@@ -10,9 +10,9 @@
 
 #include "xlators/mount/fuse/kernel/request.h"
 
-struct held_mtime { /* in struct pages */
-    _Atomic uint64_t latest_ns; /* the true one */
-    _Atomic uint64_t replies;   /* that were held since it has changed */
+struct held_mtime {                               /* in struct pages */
+    _Atomic uint64_t latest_ns;                   /* the true one */
+    _Atomic uint64_t replies;                     /* that were held since it has changed */
     _Atomic uint64_t permissions, permissions_ns; /* a digest, and when it has last changed */
 };
 

@@ -34,7 +34,7 @@ struct kept { /* in struct pages */
 
 struct kept_look {
     struct kept_basis before, now;
-    uint64_t bytes; /* the pages below are current; KEPT_ALL: all of them */
+    uint64_t bytes;             /* the pages below are current; KEPT_ALL: all of them */
     unsigned truncations_ended; /* see size_raise_begin */
     struct kept *kept;
     struct cache_cover cover; /* for a call that has none */

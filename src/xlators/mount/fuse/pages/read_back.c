@@ -29,6 +29,7 @@ void read_back_note_open(struct fuse *fuse, const struct handle *handle, uint64_
     const uint64_t written_ns = atomic_exchange(&handle->pages.file->written_ns, 0);
     const int64_t before = fuse->pages.fill_credit;
     if (written_ns && env_now_ns() < written_ns + RECENT_NS)
-        fuse->pages.fill_credit = MIN(
-            MAX(before, 0) + CREDIT_FACTOR * (int64_t)MIN(size, (uint64_t)CREDIT_MAX), CREDIT_MAX);
+        fuse->pages.fill_credit = MIN(MAX(before, 0) +
+                                          CREDIT_FACTOR * (int64_t)MIN(size, (uint64_t)CREDIT_MAX),
+                                      CREDIT_MAX);
 }

@@ -41,7 +41,7 @@ uint64_t watch_send_size(struct request *req, const struct handle *handle);
 /* If the look keeps some pages, this drops the others, raises the size and returns true. */
 bool watch_keep(struct fuse *fuse, struct inode *inode, const struct kept_look *look);
 /* Before the reply to a GETATTR. If the kernel may ignore the reply, this drops old pages and
- * raises the size, so that the next read sees the change. look is NULL if watch_keep has done so. */
+ * raises the size, so that the next read sees the change. look is NULL after watch_keep. */
 void watch_catch_up(const struct request *req, const struct handle *handle, struct pages_stat begun,
                     const struct kept_look *look, const struct iatt *stat);
 /* The kernel takes a smaller size from the first of several READs to end early. If that one lies

@@ -80,9 +80,9 @@ struct cache_request {
     uint64_t began, now_ns;
     uint64_t resets;
     struct content_stamp *stamp; /* gets that of the reply; or NULL */
-    uint32_t generation;   /* 0: nothing may be served or stored */
-    bool wants_only_names; /* of a listing: no attributes or cookies are stored */
-    bool is_guess;         /* of a listing: nobody has asked for it */
+    uint32_t generation;         /* 0: nothing may be served or stored */
+    bool wants_only_names;       /* of a listing: no attributes or cookies are stored */
+    bool is_guess;               /* of a listing: nobody has asked for it */
 };
 
 /* cache.c */
