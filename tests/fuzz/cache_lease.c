@@ -2,6 +2,21 @@
 /* A cache lease message is either refused, or within its limits and the same when written again. */
 #include "fop/cache_lease.h"
 
+static void check_stamps(const uint8_t *data, size_t size)
+{
+    struct content_stamps stamps = { 0 };
+    uint8_t again[STAMP_WIRE_BYTES];
+
+    for (; size >= STAMP_WIRE_BYTES; size -= STAMP_WIRE_BYTES, data += STAMP_WIRE_BYTES) {
+        const struct content_stamp stamp = content_stamp_read(data);
+        content_stamp_write(&stamp, again);
+        assert(memcmp(again, data, sizeof(again)) == 0);
+        content_stamps_add(&stamps, &stamp);
+    }
+    assert(content_stamps_compare(&stamps, &stamps) ==
+           (stamps.count > 0 && !stamps.has_gap ? STAMPS_UNCHANGED : STAMPS_REWRITTEN));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void check_recall(struct reader r)
@@ -59,5 +74,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_ack(reader_of(copy, size));
     check_identity(reader_of(copy, size));
     check_recall(reader_of(copy, size));
+    check_stamps(copy, size);
     return 0;
 }
