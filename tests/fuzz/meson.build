@@ -56,6 +56,7 @@ fuzz_targets = {
     'vhost_ring': [vhost_device],
     'volgen': [mgmt, graph, fop, rpc, core],
     'volfile': [graph, fop, rpc, core],
+    'wide_ranges': [fop, rpc, core],
 }
 
 foreach name, needs : fuzz_targets
