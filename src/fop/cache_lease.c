@@ -100,7 +100,7 @@ int cache_ack_read(struct reader *r, struct cache_ack *ret_ack)
 
     for (uint32_t i = 0; ret == 0 && i < ret_ack->count; i++) {
         ret = reader_u32(r, &ret_ack->released[i]);
-        if (ret == 0 && ret_ack->released[i] >= CACHE_LEASES)
+        if (ret == 0 && ret_ack->released[i] >= 2 * CACHE_LEASES)
             ret = -EBADMSG;
     }
     return ret;

@@ -38,12 +38,19 @@ enum cache_flags {
     CACHE_MAPS_CALLERS = 16, /* it judges each as CACHE_IDENTIFY says */
     CACHE_ARBITER = 32,      /* opens need not reach the brick, and it has no data */
     CACHE_FINDS_NAMES = 64,  /* it answers COOKIE_BEFORE_KEY */
+    CACHE_WEAKENS = 256,     /* an acknowledgement may keep a lease's weak form */
 };
 
 enum cache_grant { /* a byte of CACHE_GRANT_KEY */
     CACHE_NOT_GRANTED,
     CACHE_GRANTED,
     CACHE_WITHHELD, /* other clients keep changing the object */
+    CACHE_ACCESS,   /* only the weak form of a directory's inode lease */
+};
+
+enum cache_wish { /* the value of CACHE_GRANT_KEY in a request */
+    CACHE_WANTS_LEASES = 1,
+    CACHE_TAKES_ACCESS = 2,
 };
 
 enum cache_change_kind {
@@ -56,6 +63,7 @@ struct cache_change {
     enum cache_change_kind kind;
     gfid_t gfid;      /* of a name: its directory */
     const char *name; /* borrowed; NULL for CHANGE_INODE */
+    bool spares_weak; /* within a brick: it does not recall weak leases */
 };
 
 struct cache_recall {
@@ -67,7 +75,7 @@ struct cache_recall {
 struct cache_ack {
     uint64_t id;
     uint32_t count;
-    uint32_t released[CACHE_CHANGES_MAX]; /* lease numbers */
+    uint32_t released[CACHE_CHANGES_MAX]; /* lease numbers; cache_weak_lease: that form is kept */
 };
 
 struct cache_renewal {
@@ -89,7 +97,8 @@ struct cache_identity {
 struct cache_notice {
     const struct cache_change *change;
     struct fgroup *pending;
-    bool is_withheld; /* no group: changes of this file go on, but will not be recalled */
+    bool is_withheld;     /* no group: changes of this file go on, but will not be recalled */
+    bool needs_additions; /* the kernel may have missing names of the bucket; a handler clears it */
 };
 
 /* Until when every change by another client to a reply's name, or attributes, will be recalled.
@@ -100,12 +109,13 @@ struct cache_cover {
      * 0 and UINT64_MAX: unknown. */
     _Atomic uint64_t unchanged_since_ns;
     struct content_stamps *stamps; /* each brick adds its own; NULL: nobody wants them */
+    /* The caller can do with a directory's old times, size and link count, and may have got them. */
+    bool takes_old_times;
+    _Atomic bool has_old_times;
 };
 #define CACHE_UNLEASED UINT64_MAX /* the initial value: no brick grants leases */
-#define CACHE_COVER_NONE                                                                           \
-    {                                                                                              \
-        .name_until_ns = CACHE_UNLEASED, .attr_until_ns = CACHE_UNLEASED                           \
-    }
+#define CACHE_COVER_INIT                                                                           \
+    ((struct cache_cover){ .name_until_ns = CACHE_UNLEASED, .attr_until_ns = CACHE_UNLEASED })
 
 void cache_cover_lower(_Atomic uint64_t *until_ns, uint64_t limit_ns) nowait;
 void cache_cover_raise(_Atomic uint64_t *since_ns, uint64_t limit_ns) nowait;
@@ -119,6 +129,12 @@ static inline uint32_t cache_inode_lease(const gfid_t *gfid)
 static inline uint32_t cache_names_lease(const gfid_t *dir)
 {
     return 2 * cache_bucket(dir) + 1;
+}
+/* The weak form of a lease. That of an inode lease, the access lease, covers a directory without its
+ * times, size and link count. That of a names lease covers only names that exist. */
+static inline uint32_t cache_weak_lease(uint32_t lease)
+{
+    return CACHE_LEASES + lease;
 }
 static inline uint32_t cache_lease_of(const struct cache_change *change)
 {

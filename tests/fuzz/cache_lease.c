@@ -46,7 +46,7 @@ static void check_ack(struct reader r)
         return;
     assert(ack.count <= CACHE_CHANGES_MAX);
     for (uint32_t i = 0; i < ack.count; i++)
-        assert(ack.released[i] < CACHE_LEASES);
+        assert(ack.released[i] < 2 * CACHE_LEASES);
 }
 
 static void check_identity(struct reader r)

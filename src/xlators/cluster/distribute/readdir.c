@@ -134,7 +134,7 @@ static int read_ahead(struct reading *reading)
         return -ENOMEM;
     open_window(dht, listing, &open, reading->index, fan);
     for (uint32_t n = 0; n < count; n++) {
-        covers[n] = (struct cache_cover)CACHE_COVER_NONE;
+        covers[n] = CACHE_COVER_INIT;
         fan->leg[n].call.cover = &covers[n];
         if (fan->leg[n].ret >= 0)
             fop_readdirp_start(fan, n, dht->subvol[reading->index + n]->xl, &args);

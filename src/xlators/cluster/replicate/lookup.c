@@ -29,7 +29,7 @@ int replicate_stat(struct replicate *rep, struct call *call, enum fop op, const 
     AUTO(dict) xdata = marks_request(rep, *fop_args_xdata(op, args));
     struct sources_stamp stamp = sources_stamp(rep);
     struct cluster_view view = view_connected(&rep->cluster, call);
-    struct cache_cover cover = CACHE_COVER_NONE;
+    struct cache_cover cover = CACHE_COVER_INIT;
     union fop_args in;
 
     if (!xdata || sources_ask_healed(rep, fop_subject(op, args), xdata) < 0)
@@ -148,7 +148,7 @@ int replicate_lookup_name(struct replicate *rep, struct call *call, const struct
     AUTO(dict) xdata = marks_request(rep, args->xdata);
     struct sources_stamp stamp = sources_stamp(rep);
     struct cluster_view view = view_connected(&rep->cluster, call);
-    struct cache_cover cover = CACHE_COVER_NONE;
+    struct cache_cover cover = CACHE_COVER_INIT;
     struct lookup_args in = *args;
 
     if (!xdata)

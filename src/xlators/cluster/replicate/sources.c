@@ -304,6 +304,9 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set hold
         apply_split_brain(rep, fan, &any, readable);
     const brick_set lagging = find_lagging(rep, fan, readable[MARK_DATA] & holders, dirty_kinds,
                                            any.mode);
+    const struct cache_cover *cover = fan->leg[bricks_first(holders)].call.cover;
+    if (cover && cover->has_old_times)
+        stamp.epoch = 0; /* not for listings: the dirty marks for names may be old too */
     store(rep, state, &any, stamp, readable, dirty_kinds, lagging);
     brick_set content = contents ? contents : readable[MARK_DATA];
     brick_set metadata = readable[MARK_METADATA];

@@ -19,6 +19,7 @@
 #include "fop/rename_flags.h"
 #include "graph/fop_call.h"
 #include "fop/acl.h"
+#include "fop/cache_lease.h"
 
 #define ACL_ACCESS "system.posix_acl_access"
 #define ACL_DEFAULT "system.posix_acl_default"
@@ -54,7 +55,11 @@ static int stat_of(struct xlator *xl, struct call *call, struct inode *inode, st
 {
     struct stat_reply reply = {};
     struct call check = *call;
+    struct cache_cover cover = CACHE_COVER_INIT;
     check.checks_access = true;
+    cover.takes_old_times = true; /* in a client: only the owner and the mode count */
+    if (inode && S_ISDIR(inode->type))
+        check.cover = &cover;
     int ret = fop_stat(first_child(xl), &check, &(struct stat_args){ .inode = inode }, &reply);
 
     *ret_stat = reply.stat;

@@ -15,6 +15,7 @@ enum {
     PROGRESS_TICKS = 3,   /* of user and system time, which are rounded separately */
     USER_TIME_FIELD = 12, /* after the name, in /proc/PID/stat */
     ARGUMENTS_READ = 4,
+    QUICK_READS_MAX = 3,
     NOT_READ = -2, /* -1 is a thread outside any call */
 };
 
@@ -145,6 +146,43 @@ bool caller_creates_name(const struct request *req, const char *name)
         caller->text[end - 1] = '\0';
     const char *slash = strrchr(caller->text, '/');
     return strcmp(slash ? slash + 1 : caller->text, name) == 0;
+}
+
+/* None of these numbers is that of a stat call in a 32-bit program. */
+static bool only_walks(long number)
+{
+    switch (number) {
+#ifdef SYS_open
+    case SYS_open:
+    case SYS_creat:
+    case SYS_unlink:
+    case SYS_rename:
+#endif
+#ifdef SYS_renameat
+    case SYS_renameat:
+#endif
+#ifdef SYS_openat2
+    case SYS_openat2:
+#endif
+    case SYS_openat:
+    case SYS_unlinkat:
+    case SYS_renameat2:
+        return true;
+    default:
+        return new_path_argument(number) >= 0;
+    }
+}
+
+/* A pause would cost more than a request on a fast network. A worker of io_uring shows the call
+ * during which it was started, but no program counter, which is the last field. */
+bool caller_only_walks(const struct request *req)
+{
+    struct caller_state caller = { .pid = req->in.pid, .file = "syscall", .text = "running" };
+
+    for (unsigned i = 0; i < QUICK_READS_MAX && caller.text[0] == 'r'; i++)
+        hop(pool_default(), caller_read_hop, &caller);
+    const char *last = strrchr(caller.text, ' ');
+    return last && strtoul(last, NULL, 16) != 0 && only_walks(strtol(caller.text, NULL, 10));
 }
 
 struct caller_file {

@@ -51,6 +51,11 @@ static _Atomic uint32_t *dir_expiry_of(struct fuse *fuse, const gfid_t *dir)
     return &fuse->coherence.dir_expiry[cache_bucket(dir) % COHERENCE_DIRS];
 }
 
+static _Atomic uint32_t *missing_expiry_of(struct fuse *fuse, const gfid_t *dir)
+{
+    return &fuse->coherence.missing_expiry[cache_bucket(dir) % COHERENCE_DIRS];
+}
+
 static void postpone(_Atomic uint32_t *expiry, uint32_t tick, uint64_t now_ns)
 {
     uint32_t before = *expiry;
@@ -77,7 +82,7 @@ static void contend(struct fuse *fuse, const gfid_t *dir, uint64_t now_ns)
 void coherence_begin(struct request *req)
 {
     req->recalls_before = req->fuse->coherence.recalls;
-    req->cover = (struct cache_cover)CACHE_COVER_NONE;
+    req->cover = CACHE_COVER_INIT;
     req->call.cover = &req->cover;
 }
 
@@ -90,6 +95,11 @@ static bool is_leased(const struct request *req, uint64_t until_ns)
 static bool follows_leases(double timeout_s)
 {
     return timeout_s * NS_PER_S <= CACHE_KERNEL_NS;
+}
+
+void coherence_take_old_times(struct request *req)
+{
+    req->cover.takes_old_times = follows_leases(req->fuse->options.attribute_timeout);
 }
 
 static double covered(const struct request *req, uint64_t until_ns, double timeout_s)
@@ -175,6 +185,8 @@ double coherence_name_timeout(const struct request *req, const char *name, uint3
     /* Stored before `covered` reads the count of recalls, so one of the two sees the other. */
     postpone(expiry_of(fuse, dir, name, is_missing), tick_of(now_ns + CACHE_KERNEL_NS), now_ns);
     postpone(dir_expiry_of(fuse, dir), tick_of(now_ns + CACHE_KERNEL_NS), now_ns);
+    if (is_missing)
+        postpone(missing_expiry_of(fuse, dir), tick_of(now_ns + CACHE_KERNEL_NS), now_ns);
     return follows_leases(timeout_s) ? covered(req, until_ns, timeout_s) : timeout_s;
 }
 
@@ -299,8 +311,7 @@ static int name_job_start(struct fuse *fuse, const struct inode *dir,
 
 /* An added name can only contradict a negative entry. Dropping a positive one for no reason would
  * detach what is mounted on it, for example when self-heal creates a directory on one brick. */
-static void recall_name(struct fuse *fuse, const struct inode *dir,
-                        const struct cache_notice *notice)
+static void recall_name(struct fuse *fuse, const struct inode *dir, struct cache_notice *notice)
 {
     const struct cache_change *change = notice->change;
     uint64_t now_ns = env_now_ns();
@@ -310,6 +321,10 @@ static void recall_name(struct fuse *fuse, const struct inode *dir,
 
     fuse->coherence.name_recalled_ns = now_ns;
     contend(fuse, &dir->gfid, now_ns);
+    fuse->coherence.recalls++; /* for a request that has just found the directory uncontended */
+    notice->needs_additions = has_long_timeouts ||
+                              now_ns < time_of(*missing_expiry_of(fuse, &dir->gfid), now_ns) +
+                                           CACHE_MARGIN_NS;
     if (change->kind == CHANGE_NAME_REMOVED)
         expiry_ns = MAX(expiry_ns,
                         time_of(*expiry_of(fuse, &dir->gfid, change->name, false), now_ns));
@@ -405,7 +420,7 @@ static void recall_attributes(struct fuse *fuse, struct inode *inode,
         attr_job_run(job);
 }
 
-void coherence_recall(struct fuse *fuse, const struct cache_notice *notice)
+void coherence_recall(struct fuse *fuse, struct cache_notice *notice)
 {
     fuse->coherence.recalls += !notice->is_withheld;
     AUTO(inode) inode = inode_find(fuse->xl->graph->inodes, &notice->change->gfid);

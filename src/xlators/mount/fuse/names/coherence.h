@@ -13,6 +13,8 @@
 
 /* Before a handler whose reply the kernel caches. */
 void coherence_begin(struct request *req) nowait;
+/* Lets the reply have a directory's old times. The kernel then gets no timeout for them. */
+void coherence_take_old_times(struct request *req) nowait;
 /* The timeouts of the reply, in seconds. Ask after counting the kernel's reference to the inode.
  * name is an entry of the request's directory, or NULL; mode is 0 if it is missing. */
 double coherence_attr_timeout(const struct request *req, const gfid_t *gfid) nowait;
@@ -29,4 +31,4 @@ void coherence_note_rename(struct fuse *fuse, const struct rename_args *args, bo
 bool coherence_is_contended(struct fuse *fuse, const gfid_t *file) nowait;
 
 /* EVENT_CACHE_RECALL. */
-void coherence_recall(struct fuse *fuse, const struct cache_notice *notice);
+void coherence_recall(struct fuse *fuse, struct cache_notice *notice);

@@ -274,6 +274,18 @@ int attr_reply(struct request *req, const struct iatt *stat)
     return request_reply(req, &out, sizeof(out));
 }
 
+/* The kernel sends the same GETATTR for stat and for a check of permissions. */
+static int stat_for_caller(struct request *req, struct iatt *ret_stat)
+{
+    coherence_take_old_times(req);
+    const int ret = stat_get(req, NULL, ret_stat);
+
+    if (!req->cover.has_old_times || (ret >= 0 && caller_only_walks(req)))
+        return ret;
+    coherence_begin(req);
+    return stat_get(req, NULL, ret_stat);
+}
+
 int getattr_run(struct request *req)
 {
     const struct handle *handle = req->subjects.handles[0];
@@ -287,7 +299,9 @@ int getattr_run(struct request *req)
     pages_look_begin(req->fuse, request_inode(req), &req->call, &look);
     if (!look.kept) /* it has no pages */
         req->call.cover->stamps = NULL;
-    int ret = stat_get(req, by_fd ? handle->fd : NULL, &stat);
+    int ret = !handle && req->in.opcode == FUSE_GETATTR
+                  ? stat_for_caller(req, &stat)
+                  : stat_get(req, by_fd ? handle->fd : NULL, &stat);
     kept_look_end(&req->call, &look, ret < 0 ? NULL : &stat);
     if (ret >= 0)
         pages_stat_end(req, handle, begun, &look, &stat);

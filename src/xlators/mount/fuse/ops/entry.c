@@ -64,6 +64,7 @@ int lookup_run(struct request *req)
         return -ENOMEM;
     struct lookup_args args = { .parent = request_inode(req), .name = name, .xdata = xdata };
     struct lookup_reply out = {};
+    coherence_take_old_times(req);
     ret = fop_lookup(fuse_child(req->fuse), &req->call, &args, &out);
     struct iatt stat = out.stat;
     lookup_reply_fini(&out);

@@ -7,7 +7,7 @@
 
 void kept_look_begin(struct pages *pages, struct call *call, struct kept_look *look)
 {
-    *look = (struct kept_look){ .cover = CACHE_COVER_NONE };
+    *look = (struct kept_look){ .cover = CACHE_COVER_INIT };
     call->cover = call->cover ?: &look->cover;
     call->cover->stamps = &look->now.stamps;
     if (!pages)

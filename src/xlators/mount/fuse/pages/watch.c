@@ -379,7 +379,7 @@ static bool check_keeps(const struct check *check, const struct kept_look *look)
 static void check_once(const struct check *check)
 {
     struct fuse *fuse = check->fuse;
-    struct cache_cover cover = CACHE_COVER_NONE;
+    struct cache_cover cover = CACHE_COVER_INIT;
     struct call call = { .cover = &cover, .deadline_ns = env_now_ns() + STAT_LIMIT_NS };
     struct stat_reply out = { 0 };
     struct kept_look look;

@@ -197,6 +197,10 @@ static void follow_name_locked(const struct change *change, unsigned index, cons
     }
     if (index > 0 && parent == change->footprint->parent[0])
         return;
+    if (dir && dir->has_access && change->ret >= 0) {
+        change_clock_tick(&cache->clock, cache_inode_lease(&parent->gfid));
+        return;
+    }
     dir = take_over_locked(change, &parent->gfid);
     if (dir)
         set_stat(dir, parent_stat(change, index));

@@ -11,6 +11,8 @@
 struct recall_job {
     struct cache *cache;
     uint32_t generation;
+    bool has_kernel;
+    uint64_t weakens_until_ns[CACHE_CHANGES_MAX]; /* the kernel gets no missing names before */
     struct cache_recall recall;
     uint8_t body[]; /* holds the names */
 };
@@ -247,8 +249,9 @@ void cache_forget_inode(struct cache *cache, const gfid_t *gfid)
     drop_locked(cache, &(struct cache_change){ .gfid = *gfid });
 }
 
-/* Gives up a whole bucket's lease, unless the kernel may still rely on it. */
-static bool release_locked(struct cache *cache, const struct cache_change *change)
+/* Gives up a whole bucket's lease. If the kernel may still rely on it, it stays, or its weak form. */
+static void release_locked(struct cache *cache, const struct cache_change *change, bool may_weaken,
+                           struct cache_ack *ack)
 {
     struct cache_store *store = &cache->store;
     uint32_t bucket = cache_bucket(&change->gfid);
@@ -257,12 +260,14 @@ static bool release_locked(struct cache *cache, const struct cache_change *chang
 
     while ((node = cache_bucket_next(store, bucket, node)))
         kernel_ns = MAX(kernel_ns, change->name ? node->kernel_names_ns : node->kernel_attr_ns);
-    if (kernel_ns && env_now_ns() < kernel_ns + CACHE_KERNEL_NS + CACHE_MARGIN_NS)
-        return false;
+    const bool is_used = kernel_ns && env_now_ns() < kernel_ns + CACHE_KERNEL_NS + CACHE_MARGIN_NS;
+    if (is_used && !may_weaken)
+        return;
     while ((node = cache_bucket_next(store, bucket, node)))
         (change->name ? cache_node_drop_names : cache_node_drop_inode)(store, node);
-    change_clock_tick(&cache->clock, cache_lease_of(change));
-    return true;
+    const uint32_t lease = cache_lease_of(change);
+    change_clock_tick(&cache->clock, lease);
+    ack->released[ack->count++] = is_used ? cache_weak_lease(lease) : lease;
 }
 
 /* Sent under the mutex, so that no request that begins later can overtake it. */
@@ -276,8 +281,9 @@ static void acknowledge(const struct recall_job *job)
         return; /* the brick waits for the term instead */
     HOLD(&cache->mutex);
     for (uint32_t i = 0; i < job->recall.count; i++)
-        if (release_locked(cache, &job->recall.change[i]))
-            ack.released[ack.count++] = cache_lease_of(&job->recall.change[i]);
+        release_locked(cache, &job->recall.change[i],
+                       (cache->flags & CACHE_WEAKENS) && env_now_ns() < job->weakens_until_ns[i],
+                       &ack);
     cache_ack_write(rpc_call_writer(call), &ack);
     (void)rpc_call_send(call);
 }
@@ -309,8 +315,15 @@ static void recall_run(void *arg)
     drop_from_other_replicas(job->cache->remote->xl, &job->recall);
     fgroup_init(&pending, 0);
     for (uint32_t i = 0; i < job->recall.count; i++) {
-        struct cache_notice notice = { .change = &job->recall.change[i], .pending = &pending };
+        const uint64_t until_ns = env_now_ns() + CACHE_KERNEL_NS;
+        struct cache_notice notice = { .change = &job->recall.change[i],
+                                       .pending = &pending,
+                                       .needs_additions = job->has_kernel };
         xlator_notify(job->cache->remote->xl, EVENT_CACHE_RECALL, &notice);
+        job->weakens_until_ns[i] = notice.change->kind == CHANGE_NAME_ADDED &&
+                                           !notice.needs_additions
+                                       ? until_ns
+                                       : 0;
     }
     cache_open_deferred(job->cache, true);
     fgroup_wait(&pending, NULL, NULL);
@@ -344,6 +357,7 @@ static int recall(struct cache *cache, struct reader *body)
     HOLD(&cache->mutex);
     job->cache = cache;
     job->generation = cache->generation;
+    job->has_kernel = cache->has_kernel;
     cache->recalls++;
     for (uint32_t i = 0; i < job->recall.count; i++) {
         const struct cache_change *change = &job->recall.change[i];

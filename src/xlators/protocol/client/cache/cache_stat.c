@@ -9,6 +9,7 @@
 #include "xlators/protocol/client/cache/cache_parts.h"
 
 #define LOOKUP_CONTENT_KEY "glusterfs.content"
+#define ACCESS_AGE_NS NS_PER_S /* then the inode's lease may be available again */
 
 struct query {
     enum fop op;
@@ -92,6 +93,7 @@ struct cache_node *cache_store_stat_locked(const struct cache_request *req, cons
         node->stamp = (struct content_stamp){ 0 };
     }
     node->has_lease = true;
+    node->has_access = false;
     node->has_stat = !may_roll_back(req->cache, stat, node->xattrs);
     node->object.stored_ns = req->now_ns;
     return node;
@@ -107,6 +109,18 @@ struct cache_node *cache_store_dir_locked(const struct cache_request *req, const
     if (node)
         node->has_names_lease = true;
     return node;
+}
+
+static void store_access_locked(const struct cache_request *req, const struct iatt *stat,
+                                const struct dict *xattrs, uint64_t keys)
+{
+    struct cache_node *node = S_ISDIR(stat->mode) ? cache_store_stat_locked(req, stat, xattrs, keys)
+                                                  : NULL;
+
+    if (!node)
+        return;
+    node->has_lease = node->has_stat = false;
+    node->has_access = true;
 }
 
 static void store_reply(const struct cache_request *req, const struct query *query, uint64_t keys,
@@ -131,6 +145,8 @@ static void store_reply(const struct cache_request *req, const struct query *que
     if (ret >= 0 && cache_is_granted(xdata, 1))
         node = cache_store_stat_locked(req, stat, xdata, keys);
     cache_take_stamp_locked(req, node, xdata);
+    if (ret >= 0 && cache_grant_of(xdata, 1) == CACHE_ACCESS)
+        store_access_locked(req, stat, xdata, keys);
     if (node && dict_get(xdata, LOOKUP_CONTENT_KEY))
         cache_store_content_locked(req, node, dict_get(xdata, LOOKUP_CONTENT_KEY));
     if (ret >= 0)
@@ -139,6 +155,13 @@ static void store_reply(const struct cache_request *req, const struct query *que
 }
 
 /* --- asking the brick ------------------------------------------------------------------------- */
+
+static bool holds_fragments(const struct cache *cache)
+{
+    const struct xlator *xl = cache->remote->xl;
+
+    return xl->parent_count == 1 && xl->parents[0]->type->children_hold == CHILDREN_HOLD_FRAGMENTS;
+}
 
 static uint64_t keys_to_fetch(struct cache_request *req, const struct query *query,
                               uint64_t *ret_content_bytes)
@@ -164,6 +187,9 @@ static int fetch(struct cache_request *req, const struct query *query, void *rep
     if (!request ||
         (content_bytes && dict_set_uint(request, LOOKUP_CONTENT_KEY, content_bytes) < 0))
         return -ENOMEM;
+    /* A dispersed set's marks change with each name, and that would recall an access lease. */
+    if (!holds_fragments(req->cache))
+        (void)!dict_set_uint(request, CACHE_GRANT_KEY, CACHE_TAKES_ACCESS); /* else it gets none */
     memcpy(&in, query->args, fop_info[query->op].args_size);
     *fop_args_xdata(query->op, &in) = request;
     int ret = cache_forward(req, query->op, &in, reply);
@@ -205,13 +231,6 @@ static int forward_uncovered(const struct cache_request *req, const struct query
     cache_cover_attr_locked(req, NULL);
     cache_cover_name_locked(req, NULL);
     return ret;
-}
-
-static bool holds_fragments(const struct cache *cache)
-{
-    const struct xlator *xl = cache->remote->xl;
-
-    return xl->parent_count == 1 && xl->parents[0]->type->children_hold == CHILDREN_HOLD_FRAGMENTS;
 }
 
 /* For marks of fragments that must come from the brick. Leases still let the kernel keep names and
@@ -259,6 +278,28 @@ static bool lacks_stamp_locked(const struct cache_request *req, const struct cac
            S_ISREG(node->stat.mode) && node->stat.size > CACHE_PAGE_BYTES;
 }
 
+/* Also finds a directory that has only an access lease. */
+static struct cache_node *find_access_locked(const struct cache_request *req, const gfid_t *gfid)
+{
+    const uint64_t age_ns = req->cache->policy.metadata_age_ns;
+    struct cache_node *node = cache_find_locked(req, gfid, age_ns);
+
+    if (node || !cache_may_serve_locked(req))
+        return node;
+    node = cache_node_find(&req->cache->store, gfid);
+    return node && node->has_access &&
+                   cache_is_fresh(req, &node->object, MIN(age_ns, (uint64_t)ACCESS_AGE_NS))
+               ? node
+               : NULL;
+}
+
+static struct cache_node *find_stat_locked(const struct cache_request *req, const gfid_t *gfid)
+{
+    return req->call->cover && req->call->cover->takes_old_times
+               ? find_access_locked(req, gfid)
+               : cache_find_locked(req, gfid, req->cache->policy.metadata_age_ns);
+}
+
 static int answer_stat_locked(const struct cache_request *req, const struct query *query,
                               struct cache_node *node, void *reply)
 {
@@ -269,7 +310,9 @@ static int answer_stat_locked(const struct cache_request *req, const struct quer
     *fop_reply_stat(query->op, reply) = node->stat;
     if (req->stamp)
         *req->stamp = node->stamp;
-    cache_cover_attr_locked(req, node);
+    if (node->has_access)
+        req->call->cover->has_old_times = true;
+    cache_cover_attr_locked(req, node->has_access ? NULL : node);
     return 0;
 }
 
@@ -306,7 +349,7 @@ static int resolve_locked(const struct cache_request *req, struct cache_node *di
         return cache_is_fresh(req, &item->object, policy->missing_age_ns) ? -ENOENT : CACHE_MISS;
     if (stored->state == NAME_PRESENT &&
         cache_is_fresh(req, &item->object, policy->metadata_age_ns))
-        *ret_node = cache_find_locked(req, &stored->gfid, policy->metadata_age_ns);
+        *ret_node = find_stat_locked(req, &stored->gfid);
     return *ret_node ? 0 : CACHE_MISS;
 }
 
@@ -352,10 +395,7 @@ static int answer(const struct cache_request *req, struct query *query, void *re
     if (query->name)
         ret = answer_name_locked(req, query, reply);
     else
-        ret = answer_stat_locked(req, query,
-                                 cache_find_locked(req, &query->inode->gfid,
-                                                   cache->policy.metadata_age_ns),
-                                 reply);
+        ret = answer_stat_locked(req, query, find_stat_locked(req, &query->inode->gfid), reply);
     cache->hits += ret != CACHE_MISS;
     return ret;
 }
@@ -413,7 +453,7 @@ static int answer_xattr(const struct cache_request *req, const struct inode *ino
 
     HOLD(&cache->mutex);
     uint64_t key = cache->policy.metadata_age_ns ? cache_key_bit_locked(cache, name) : 0;
-    struct cache_node *node = cache_find_locked(req, &inode->gfid, cache->policy.metadata_age_ns);
+    struct cache_node *node = find_access_locked(req, &inode->gfid);
     if (!key || !node || (strncmp(name, "user.", 5) == 0 && !cache_permits_locked(req, node, R_OK)))
         return CACHE_MISS;
     const int listed = node->known_keys & key

@@ -387,7 +387,7 @@ void cache_node_drop_inode(struct cache_store *store, struct cache_node *node)
 {
     cache_node_drop_data(store, node);
     cache_node_set_xattrs(store, node, NULL, 0);
-    node->has_lease = node->has_stat = false;
+    node->has_lease = node->has_stat = node->has_access = false;
     node->listing_version++; /* ".." changes when the directory moves */
 }
 

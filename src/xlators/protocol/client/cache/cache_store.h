@@ -33,6 +33,7 @@ struct cache_node {
     struct iatt stat; /* the gfid is always valid */
     bool has_stat;
     bool has_lease, has_names_lease;
+    bool has_access;      /* an access lease in place of has_lease: the times may be old */
     bool has_unread_data; /* it came with a lookup */
     bool is_guessed;      /* it came with a prefetched page, and has not been looked up */
     uint32_t xattr_bytes;

@@ -97,7 +97,7 @@ bool cache_keys_of_locked(struct cache *cache, const struct dict *xdata, uint64_
 struct dict *cache_keys_request(const struct cache *cache, const struct dict *xdata, uint64_t keys)
 {
     AUTO(dict) request = dict_copy(xdata);
-    int ret = request ? dict_set_uint(request, CACHE_GRANT_KEY, 1) : -ENOMEM;
+    int ret = request ? dict_set_uint(request, CACHE_GRANT_KEY, CACHE_WANTS_LEASES) : -ENOMEM;
 
     FOR_EACH_KEY(i, keys)
     {

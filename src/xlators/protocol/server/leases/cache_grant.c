@@ -6,13 +6,18 @@
 #include <fcntl.h>
 
 #include "fop/call_victim.h"
+#include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "graph/footprint.h"
 #include "graph/leases/lease_table.h"
 #include "xlators/protocol/server/session.h"
 
+enum {
+    XATTROP_ADD = 0 /* of 32-bit words */
+};
+
 struct moment { /* when a request began */
-    uint64_t clock, write_leases_ended;
+    uint64_t clock, access_clock, write_leases_ended;
 };
 
 /* The names of an entry operation in flight. No other may change them, so the inode that it is
@@ -29,7 +34,8 @@ struct name_claim {
 static struct moment moment_now(struct cache_holders *holders)
 {
     HOLD(&holders->mutex);
-    return (struct moment){ holders->clock.now, lease_table_writers_ended() };
+    return (struct moment){ holders->clock.now, holders->access_clock.now,
+                            lease_table_writers_ended() };
 }
 
 /* Without memory the client takes nothing as granted. */
@@ -95,6 +101,25 @@ static enum cache_grant grant_inode_locked(struct session *session, const struct
     return CACHE_GRANTED;
 }
 
+/* The other clock tells whether the directory is being removed just now. */
+static bool grant_access_locked(struct session *session, const struct iatt *stat,
+                                const struct dict *request, const struct moment *began)
+{
+    struct cache_holders *holders = cache_holders_of(session);
+    const uint32_t key = cache_inode_lease(&stat->gfid);
+    int64_t wish = 0;
+
+    if (!S_ISDIR(stat->mode) || dict_get_int(request, CACHE_GRANT_KEY, &wish) < 0 ||
+        wish != CACHE_TAKES_ACCESS || gfid_is_null(&stat->gfid) || stat->nlink == 0 ||
+        holders->blind_changes || holders->clock.all_changed > began->clock ||
+        !change_clock_is_quiet(&holders->clock, key, holders->clock.now) ||
+        !change_clock_is_quiet(&holders->access_clock, key, began->access_clock))
+        return false;
+    cache_holder_grant_access_locked(session->cache, &stat->gfid);
+    new_inode_note_grant(&holders->new_inodes, &stat->gfid, session->cache);
+    return true;
+}
+
 static enum cache_grant grant_name_locked(struct session *session, const gfid_t *dir,
                                           const char *name, const struct moment *began)
 {
@@ -136,6 +161,9 @@ static void grant_stat(struct session *session, enum fop op, const void *args, v
         grants[0] = grant_name_locked(session, &lookup->parent->gfid, lookup->name, began);
     if (stat)
         grants[1] = grant_inode_locked(session, stat, began);
+    if (stat && grants[1] != CACHE_GRANTED &&
+        grant_access_locked(session, stat, *fop_args_xdata(op, args), began))
+        grants[1] = CACHE_ACCESS;
     put_grants(op, reply, grants, add_stamp_locked(session, stat, began, grants, 2));
 }
 
@@ -298,7 +326,9 @@ static void add_change(struct cache_recall *changes, enum cache_change_kind kind
                        const gfid_t *gfid, const char *name)
 {
     assert(changes->count < CACHE_CHANGES_MAX);
-    changes->change[changes->count++] = (struct cache_change){ kind, *gfid, name };
+    /* Of inodes, only times, sizes and link counts change. The victim has been recalled. */
+    changes->change[changes->count++] = (struct cache_change){ kind, *gfid, name,
+                                                               kind != CHANGE_NAME_REMOVED };
 }
 
 static void list_changes(const struct name_claim *claim, const struct iatt *stat,
@@ -324,8 +354,10 @@ static void unclaim_locked(struct cache_holders *holders, struct name_claim *cla
     holders->blind_changes -= claim->is_blind;
     if (claim->is_blind)
         change_clock_tick_all(&holders->clock);
-    if (!gfid_is_null(&claim->victim))
-        change_clock_end(&holders->clock, cache_inode_lease(&claim->victim));
+    if (gfid_is_null(&claim->victim))
+        return;
+    change_clock_end(&holders->clock, cache_inode_lease(&claim->victim));
+    change_clock_tick(&holders->access_clock, cache_inode_lease(&claim->victim));
 }
 
 /* Errors that a brick finds before it changes anything. */
@@ -392,6 +424,25 @@ static int serve_ipc(struct session *session, struct call *call, const struct ip
     return ret;
 }
 
+/* Whether it only reads replicate's marks, or begins or ends a burst of changes of names. */
+static bool marks_only_names(const struct xattrop_args *in)
+{
+    static const uint8_t zeros[3 * sizeof(uint32_t)]; /* for data, metadata and names */
+    const struct dict_value *value;
+    const char *key;
+
+    if (in->op != XATTROP_ADD)
+        return false;
+    for (uint32_t i = 0; (key = dict_at(in->dict, i, &value)); i++) {
+        const size_t free_bytes = strcmp(key, MARKS_DIRTY_XATTR) == 0 ? sizeof(uint32_t) : 0;
+        if (strncmp(key, MARKS_PREFIX, strlen(MARKS_PREFIX)) != 0 || !value->data ||
+            value->bytes != sizeof(zeros) ||
+            memcmp(value->data, zeros, sizeof(zeros) - free_bytes) != 0)
+            return false;
+    }
+    return true;
+}
+
 int cache_grant_stage(struct session *session, struct call *call, enum fop op, const void *args,
                       void *reply)
 {
@@ -408,6 +459,9 @@ int cache_grant_stage(struct session *session, struct call *call, enum fop op, c
                                                               &footprint.gfid);
     int ret = stage_next(STAGE_CACHE_GRANT, session, call, op, args, reply);
     content_change_end(session, &change, args, reply, ret, &footprint.gfid);
-    cache_holders_recall_inode(session, call, &footprint.gfid);
+    const struct cache_change recalled = {
+        .gfid = footprint.gfid, .spares_weak = op == FOP_XATTROP && marks_only_names(args)
+    };
+    cache_holders_recall_change(session, call, &recalled);
     return ret;
 }

@@ -97,7 +97,7 @@ static uint32_t flags_of(const struct session *session)
             flags = (flags | CACHE_SQUASHES) &
                     ~(uint32_t)(CACHE_KEEPS_CALLERS | CACHE_MAPS_CALLERS);
         if (xl->child_count != 1)
-            return strcmp(xl->type->name, "storage/posix") == 0 ? flags : 0;
+            return strcmp(xl->type->name, "storage/posix") == 0 ? flags | CACHE_WEAKENS : 0;
     }
 }
 
@@ -136,6 +136,24 @@ void cache_holder_grant_locked(struct cache_holder *holder, const gfid_t *gfid, 
     const uint32_t lease = lease_of(holder, gfid, is_names);
 
     holder->leases[lease / 64] |= 1ULL << lease % 64;
+}
+
+void cache_holder_grant_access_locked(struct cache_holder *holder, const gfid_t *dir)
+{
+    const uint32_t weak = cache_weak_lease(lease_of(holder, dir, false));
+
+    holder->leases[weak / 64] |= 1ULL << weak % 64;
+}
+
+static void release(struct cache_holder *holder, uint32_t number)
+{
+    const uint32_t lease = number % CACHE_LEASES, weak = cache_weak_lease(lease);
+
+    holder->leases[lease / 64] &= ~(1ULL << lease % 64);
+    if (number == weak)
+        holder->leases[weak / 64] |= 1ULL << weak % 64;
+    else
+        holder->leases[weak / 64] &= ~(1ULL << weak % 64);
 }
 
 bool cache_holder_is_denied_locked(const struct session *session, const gfid_t *gfid, bool is_names,
@@ -209,7 +227,9 @@ static void select_held(struct cache_holders *holders, const struct cache_holder
         if (!change.name && new_inode_is_unknown_to(&holders->new_inodes, &change.gfid, holder))
             continue;
         change.gfid = *as_seen_by(holder, &change.gfid);
-        if (has_lease(holder, cache_lease_of(&change)))
+        const uint32_t lease = cache_lease_of(&change);
+        if (has_lease(holder, lease) ||
+            (!change.spares_weak && has_lease(holder, cache_weak_lease(lease))))
             ret_held->change[ret_held->count++] = change;
     }
 }
@@ -371,20 +391,29 @@ void cache_holders_reset(struct xlator *xl, const gfid_t *gfid)
     waiter_wait(holders, &waiter);
 }
 
-void cache_holders_recall_inode(struct session *session, const struct call *call,
-                                const gfid_t *gfid)
+void cache_holders_recall_change(struct session *session, const struct call *call,
+                                 const struct cache_change *change)
 {
     struct cache_holders *holders = cache_holders_of(session);
-    const struct cache_recall changes = { .count = 1, .change[0].gfid = *gfid };
+    const struct cache_recall changes = { .count = 1, .change[0] = *change };
+    const gfid_t *gfid = &change->gfid;
 
     {
         HOLD(&holders->mutex);
         change_clock_tick(&holders->clock, cache_inode_lease(gfid));
+        if (!change->spares_weak)
+            change_clock_tick(&holders->access_clock, cache_inode_lease(gfid));
         if (session->cache)
             contended_note_own_change(&session->cache->contended,
                                       lease_of(session->cache, gfid, false), env_now_ns());
     }
     cache_holders_recall(session, call, &changes);
+}
+
+void cache_holders_recall_inode(struct session *session, const struct call *call,
+                                const gfid_t *gfid)
+{
+    cache_holders_recall_change(session, call, &(struct cache_change){ .gfid = *gfid });
 }
 
 /* --- the RPC program -------------------------------------------------------------------------- */
@@ -448,7 +477,7 @@ static int acknowledge(struct session *session, struct rpc_request *req)
         return ret;
     holder->unacknowledged -= holder->unacknowledged > 0;
     for (uint32_t i = 0; i < ack.count; i++)
-        holder->leases[ack.released[i] / 64] &= ~(1ULL << ack.released[i] % 64);
+        release(holder, ack.released[i]);
     for (struct recall_wait *wait = LIST_FIRST(&holder->waits); wait;
          wait = LIST_NEXT(wait, of_holder)) {
         if (wait->id == ack.id) {

@@ -32,14 +32,15 @@ struct cache_holder {
     bool has_kernel, knows_withheld;
     struct contended_leases contended;
     LIST_HEAD(, recall_wait) waits;
-    uint64_t leases[CACHE_LEASES / 64];
+    uint64_t leases[2 * CACHE_LEASES / 64]; /* with their weak forms */
 };
 
 struct cache_holders {
     pthread_mutex_t mutex; /* everything here, in the holders, and session->cache */
     LIST_HEAD(, cache_holder) list;
     struct change_clock clock;
-    LIST_HEAD(, name_claim) claims; /* cache_grant.c, as the next two */
+    struct change_clock access_clock; /* only the changes that end access leases */
+    LIST_HEAD(, name_claim) claims;   /* cache_grant.c, as the next two */
     struct fcond claim_ended;
     unsigned blind_changes;
     uint64_t started_ns;
@@ -59,6 +60,7 @@ void cache_holder_disconnect(struct session *session) nowait;
 
 void cache_holder_grant_locked(struct cache_holder *holder, const gfid_t *gfid, bool is_names)
     nowait;
+void cache_holder_grant_access_locked(struct cache_holder *holder, const gfid_t *dir) nowait;
 /* Whether the session's holder is not to get this lease now; see contended.h. */
 bool cache_holder_is_denied_locked(const struct session *session, const gfid_t *gfid, bool is_names,
                                    bool is_wanted) nowait;
@@ -71,6 +73,9 @@ void cache_holders_recall(struct session *session, const struct call *call,
 /* Puts a change of the inode on the clock and recalls it. */
 void cache_holders_recall_inode(struct session *session, const struct call *call,
                                 const gfid_t *gfid);
+/* The same for a change that need not end access leases. */
+void cache_holders_recall_change(struct session *session, const struct call *call,
+                                 const struct cache_change *change);
 /* After a change of options, or clear-locks: has every holder drop its cache, and waits until each
  * has done so or expired. Unless gfid is NULL, their kernels forget that inode at once too. Call
  * outside the graph's gate. */
