@@ -682,6 +682,22 @@ bool burst_join_idle(struct cluster *cluster, struct claim *claim)
     return true;
 }
 
+bool burst_join_suspended(struct cluster *cluster, struct claim *claim)
+{
+    const struct cluster_inode *state = slot_get(&claim->inode->slots, cluster->xl);
+
+    assert(!claim->burst && claim->start == claim->end); /* so it need not wait for other claims */
+    HOLD(&cluster->mutex);
+    struct burst *burst = state ? state->burst[claim->kind] : NULL;
+    if (!burst || burst->phase != BURST_SUSPENDED || burst->is_outdated || burst->prefers_turns ||
+        must_end_locked(burst))
+        return false;
+    claim->burst = burst;
+    claim->is_partial = true;
+    TAILQ_INSERT_TAIL(&burst->claims, claim, link);
+    return true;
+}
+
 bool burst_seize(struct cluster *cluster, struct claim *claim)
 {
     HOLD(&cluster->mutex);

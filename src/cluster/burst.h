@@ -117,6 +117,8 @@ bool bursts_have_room(struct cluster *cluster) nowait;
 must_check bool burst_join_unsynced(struct cluster *cluster, struct claim *claim) nowait;
 /* Joins the inode's burst only if it is open and has no other claim. */
 must_check bool burst_join_idle(struct cluster *cluster, struct claim *claim) nowait;
+/* Joins the inode's burst as a partial claim, only if it would admit one now. Locks nothing. */
+must_check bool burst_join_suspended(struct cluster *cluster, struct claim *claim) nowait;
 /* Retires the inode's burst if it is idle and needs no sync. It does not close before the claim has
  * left it. Returns whether there was one. */
 must_check bool burst_seize(struct cluster *cluster, struct claim *claim) nowait;

@@ -35,6 +35,9 @@ struct replica_inode {
     uint64_t shared_until_ns;        /* another client had its lock lately; its opener's */
     _Atomic bool is_large;           /* last seen above EARLY_WRITE_FILE_BYTES_MAX */
 
+    /* early_lock.c */
+    _Atomic uint64_t new_name;     /* 1 + the hash of the latest that this client has made; or 0 */
+    struct early_lock *early_lock; /* that a change may still take over, or NULL */
     /* choice.c */
     brick_set choice;
     uint64_t choice_until_ns;

@@ -9,6 +9,7 @@
 #include "fop/name_hash.h"
 #include "fop/rename_flags.h"
 #include "xlators/cluster/replicate/compound.h"
+#include "xlators/cluster/replicate/early_lock.h"
 #include "xlators/cluster/replicate/heal/heal.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/txn.h"
@@ -327,6 +328,9 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
             claim_burst(&txn->claim[i])->has_lost_mark = true;
     if (ret >= 0 && creates_inode(op))
         note_created(txn, fop_reply_stat(op, reply));
+    if (ret >= 0 && op != FOP_UNLINK && op != FOP_RMDIR)
+        early_lock_expect(burst_of(txn, entries->parent[entries->count - 1]),
+                          entries->name[entries->count - 1]);
     /* After a lost connection others may have found the name and be using it. */
     if (txn->is_contested || (ret < 0 && txn->applied && (creates_inode(op) || op == FOP_LINK) &&
                               !cluster_is_quorum(&txn->rep->cluster, txn->applied) &&

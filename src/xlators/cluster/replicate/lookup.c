@@ -6,6 +6,7 @@
 #include "fop/fop_codec.h"
 #include "fop/lock_keys.h"
 #include "xlators/cluster/replicate/burst.h"
+#include "xlators/cluster/replicate/early_lock.h"
 #include "xlators/cluster/replicate/operations.h"
 
 static int check_quorum(struct replicate *rep, const struct fanout *fan)
@@ -184,7 +185,10 @@ int replicate_lookup(struct replicate *rep, struct call *call, enum fop op, cons
         return replicate_stat(rep, call, op, args, reply);
     if (names_is_private(call, in->parent, in->name))
         return -EPERM;
+    const bool is_locking = call->pid >= 0 && early_lock_start(rep, in->parent, in->name);
     int ret = replicate_lookup_name(rep, call, in, false, reply);
+    if (is_locking && ret != -ENOENT)
+        early_lock_cancel(rep, in->parent);
     if (ret == -ESTALE && names_restore(rep, in->parent))
         ret = replicate_lookup_name(rep, call, in, true, reply);
     return ret;

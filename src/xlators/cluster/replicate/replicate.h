@@ -54,7 +54,7 @@ struct replicate {
     _Atomic uint32_t can_batch[REPLICAS_MAX];     /* by child: one of COMPOUND_LEVEL_BATCH */
     _Atomic uint32_t can_extend[REPLICAS_MAX];    /* by child: one of COMPOUND_LEVEL_LENGTH */
     _Atomic uint32_t no_part_locks[REPLICAS_MAX]; /* by child: one that ignored a part lock */
-    _Atomic uint64_t batches, batched_writes, part_locks;
+    _Atomic uint64_t batches, batched_writes, part_locks, early_locks;
     _Atomic uint32_t choice_minutes; /* choice.c; 0: the default */
     /* standing.c */
     struct fmutex reading;
