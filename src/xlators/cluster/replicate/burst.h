@@ -163,6 +163,9 @@ must_check int turn_lock(struct replica_burst *burst);
 /* Resumes the lock and reads the marks, as turn_discount leaves them. -ESTALE: every brick has
  * deleted the inode. */
 must_check int turn_resume(struct replica_burst *burst, struct marks *ret_marks);
+/* Like marks_add followed by turn_discount, in one request. */
+must_check int turn_mark_directory(struct replica_burst *burst, struct mark_delta delta,
+                                   struct marks *ret_marks);
 /* Takes the marks of suspended bursts off those of a pre-op, if all these bursts are intact. */
 void turn_discount(struct replica_burst *burst, struct marks *marks);
 

@@ -30,7 +30,9 @@ static int mark_dirty(struct replica_burst *burst, struct mark_delta delta, stru
     bool is_optimistic = burst->kind == MARK_ENTRY && burst->has_glusterfs_brick &&
                          view->members == burst->rep->cluster.all;
     delta.dirty[burst->kind] = !is_optimistic;
-    int ret = marks_add(view, view->members, burst->inode, &delta, ret_marks);
+    int ret = burst->kind == MARK_ENTRY && !burst->has_glusterfs_brick
+                  ? turn_mark_directory(burst, delta, ret_marks)
+                  : marks_add(view, view->members, burst->inode, &delta, ret_marks);
     burst->marked = is_optimistic ? 0 : ret_marks->known;
     /* Deleting must work on a brick that has no room for a mark. The marks then no longer show
      * which bricks an interrupted change may have reached. */

@@ -89,15 +89,40 @@ static bool discount(const struct replica_burst *burst, const struct fanout *fan
     return true;
 }
 
+static void discount_opened(struct replica_burst *burst, const struct fanout *fan,
+                            struct marks *marks)
+{
+    if (discount(burst, fan, marks)) /* this client may not have run a compound yet */
+        for_each_brick(i, marks->known)
+            burst->rep->can_suspend[i] = burst->view.link[i].connection;
+}
+
+int turn_mark_directory(struct replica_burst *burst, struct mark_delta delta,
+                        struct marks *ret_marks)
+{
+    const brick_set members = burst->view.members;
+    AUTO(dict) xdata = dict_new();
+
+    assert(burst->kind == MARK_ENTRY && !delta.xdata);
+    if (xdata && dict_set_str(xdata, SUSPENDED_COUNT_KEY, burst->lock.domain) == 0)
+        delta.xdata = xdata;
+    AUTO(fanout) fan = marks_fanout(&burst->view, members, burst->inode, &delta);
+    *ret_marks = (struct marks){ 0 };
+    for_each_brick(i, legs_succeeded(fan))
+        marks_parse(burst->rep, ret_marks, i, fan->leg[i].reply.xattrop.dict);
+    burst->marked = ret_marks->known;
+    if (ret_marks->dirty[0][MARK_ENTRY] > 1)
+        discount_opened(burst, fan, ret_marks);
+    return ret_marks->known == members ? 0 : legs_error(fan, members);
+}
+
 void turn_discount(struct replica_burst *burst, struct marks *marks)
 {
     if (marks->known != burst->rep->cluster.all || marks->dirty[0][burst->kind] <= 1 ||
         burst->has_glusterfs_brick)
         return;
     AUTO(fanout) fan = inspect(burst);
-    if (discount(burst, fan, marks)) /* this client may not have run a compound yet */
-        for_each_brick(i, marks->known)
-            burst->rep->can_suspend[i] = burst->view.link[i].connection;
+    discount_opened(burst, fan, marks);
 }
 
 /* The bricks that have fewer marks than bursts, because the directory was removed and put back. */
