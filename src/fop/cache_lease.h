@@ -109,7 +109,7 @@ struct cache_cover {
      * 0 and UINT64_MAX: unknown. */
     _Atomic uint64_t unchanged_since_ns;
     struct content_stamps *stamps; /* each brick adds its own; NULL: nobody wants them */
-    /* The caller can do with a directory's old times, size and link count, and may have got them. */
+    /* The caller can do with a directory's old times, size and link count; and has got them. */
     bool takes_old_times;
     _Atomic bool has_old_times;
 };
@@ -130,8 +130,8 @@ static inline uint32_t cache_names_lease(const gfid_t *dir)
 {
     return 2 * cache_bucket(dir) + 1;
 }
-/* The weak form of a lease. That of an inode lease, the access lease, covers a directory without its
- * times, size and link count. That of a names lease covers only names that exist. */
+/* The weak form of a lease. That of an inode lease, the access lease, covers a directory without
+ * its times, size and link count. That of a names lease covers only names that exist. */
 static inline uint32_t cache_weak_lease(uint32_t lease)
 {
     return CACHE_LEASES + lease;

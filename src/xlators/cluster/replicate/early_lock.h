@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A name is looked up before it is created. In a shared directory its part lock is tried during
- * that lookup, which saves the creation a round trip (docs/spec/mortar-replication.md#part-locks). */
+ * that lookup, which saves a round trip (docs/spec/mortar-replication.md#part-locks). */
 #pragma once
 
 #include "xlators/cluster/replicate/burst.h"

@@ -249,7 +249,7 @@ void cache_forget_inode(struct cache *cache, const gfid_t *gfid)
     drop_locked(cache, &(struct cache_change){ .gfid = *gfid });
 }
 
-/* Gives up a whole bucket's lease. If the kernel may still rely on it, it stays, or its weak form. */
+/* Gives up a whole bucket's lease. While the kernel may rely on it, at most weakens it. */
 static void release_locked(struct cache *cache, const struct cache_change *change, bool may_weaken,
                            struct cache_ack *ack)
 {
