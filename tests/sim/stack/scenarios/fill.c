@@ -190,6 +190,20 @@ static void nor_does_the_death_of_the_daemon(void)
     fill_disturbed(healer_die, false);
 }
 
+/* Without a replica, nothing has marked what the old brick has not synced. */
+static void a_first_replica_gets_nothing_that_its_source_can_lose(void)
+{
+    begin(one_brick);
+    bulk_directory = make_directory(ROOT);
+    bulk_create(0, world_seed % 2 ? FILES : 1, 3000);
+    demand(admin_raise_replica(2, 0), "add-brick");
+    run_settle();
+    fault_crash(admin_server(0), true);
+    boot_brick(0);
+    run_settle();
+    replicas_compare();
+}
+
 /* --- beside a full brick ---------------------------------------------------------------------- */
 
 static int refuse_stale_writes(struct xlator *xl, struct call *call, enum fop op, const void *args,
@@ -245,6 +259,7 @@ const struct scenario fill_scenarios[] = {
     { "fill-write-cut-off", also_from_a_client_that_cannot_reach_it },
     { "fill-power-cut", a_power_cut_at_any_step_leaves_no_file_unfilled },
     { "fill-daemon-dies", nor_does_the_death_of_the_daemon },
+    { "fill-unsynced-source", a_first_replica_gets_nothing_that_its_source_can_lose },
     { "fill-beside-full", a_full_brick_keeps_nothing_from_the_new_one },
     { 0 },
 };

@@ -164,12 +164,20 @@ static void copy_run(void *arg)
         heal_unlock(&fill->whole);
 }
 
+/* A clean replica is on its disk. But a single source may have had no replica until now, and then
+ * no mark has covered what it has not synced. */
+static brick_set unsynced_of(const struct heal *heal, brick_set sink)
+{
+    return heal->settings.count == 2 ? heal->settings.all : sink;
+}
+
 static void commit_run(void *arg)
 {
     struct file_fill *fill = arg;
 
     if (fill->ret == 0 && fill->syncs_itself)
-        fill->ret = heal_send(fill->heal, fill->sink, FOP_FSYNC, fsync, .fd = fill->heal->fd);
+        fill->ret = heal_send(fill->heal, unsynced_of(fill->heal, fill->sink), FOP_FSYNC, fsync,
+                              .fd = fill->heal->fd);
     fill->ret = fill->ret ?: mark_with_locks(fill, COMPOUND_UNLOCK_KEY, -DIRTY_DEMOTED);
     if (fill->ret == 0) {
         fill->whole.held = fill->attributes.held = 0;
@@ -180,9 +188,9 @@ static void commit_run(void *arg)
 
 /* --- the batch -------------------------------------------------------------------------------- */
 
-static int sink_sync(struct heal *dir, brick_set sink)
+static int bricks_sync(struct heal *dir, brick_set bricks)
 {
-    return heal_send(dir, sink, FOP_IPC, ipc, .op = SYNC_ALL);
+    return heal_send(dir, bricks, FOP_IPC, ipc, .op = SYNC_ALL);
 }
 
 static void fill_init(struct file_fill *fill, const struct heal *dir, brick_set sink,
@@ -208,11 +216,12 @@ int small_files_end(struct heal *dir, struct small_files *files)
     for (unsigned i = 0; i < count; i++)
         fill_init(&fills[i], dir, files->sink, &files->list[i]);
     heal_each_run(fills, count, sizeof(*fills), copy_run);
-    const bool shares_sync = count >= SHARED_SYNC_FILES_MIN && sink_sync(dir, files->sink) == 0;
+    const bool shares_sync = count >= SHARED_SYNC_FILES_MIN &&
+                             bricks_sync(dir, unsynced_of(dir, files->sink)) == 0;
     for (unsigned i = 0; i < count; i++)
         fills[i].syncs_itself = !shares_sync;
     heal_each_run(fills, count, sizeof(*fills), commit_run);
     for (unsigned i = 0; i < count; i++)
         heal_free(fills[i].heal);
-    return shares_sync ? sink_sync(dir, files->sink) : 0;
+    return shares_sync ? bricks_sync(dir, files->sink) : 0;
 }
