@@ -268,6 +268,14 @@ static int leave_open(struct entry_txn *txn, int error)
     return error;
 }
 
+/* Whether enough bricks have refused because of the names that they have. Those names stay, whatever
+ * a lost brick has done. */
+static bool is_refused(struct entry_txn *txn, const struct fanout *fan, int error)
+{
+    return (error == -ENOTEMPTY || error == -EEXIST) && !legs_succeeded(fan) &&
+           burst_is_viable(claim_burst(&txn->claim[0]), legs_failed_with(fan, error));
+}
+
 static int judge(struct entry_txn *txn, struct fanout *fan, void *reply)
 {
     const brick_set done = legs_succeeded(fan), lost = legs_failed_with(fan, -ENOTCONN);
@@ -277,7 +285,7 @@ static int judge(struct entry_txn *txn, struct fanout *fan, void *reply)
         return -ENOMEM;
     if (!burst_is_viable(claim_burst(&txn->claim[0]), done)) {
         if (lost || (done && error == -FOP_OUTDATED))
-            return leave_open(txn, -ENOTCONN);
+            return leave_open(txn, is_refused(txn, fan, error) ? error : -ENOTCONN);
         if (done && !((creates_inode(txn->op) || txn->op == FOP_LINK) && undo_creation(txn, done)))
             return leave_open(txn, -EIO);
         for (unsigned i = 0; done && i < txn->count; i++)

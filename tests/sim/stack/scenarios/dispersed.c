@@ -2,6 +2,7 @@
 /* Scenarios on dispersed volumes. With 3+1, two bricks against two leave no version on k. */
 #include "../bitrot.h"
 #include "../compare.h"
+#include "../trace.h"
 #include "steps.h"
 
 static void drain_set(unsigned set)
@@ -205,7 +206,34 @@ static void a_write_into_a_bad_block_outlasts_a_crash(void)
     run_verify();
 }
 
+static void first_brick_crash(void *unused)
+{
+    (void)unused;
+    crash_brick(0);
+}
+
+static void crash_in_rmdir(const struct call *call, enum fop op, const void *args)
+{
+    (void)call, (void)args;
+    if (op != FOP_RMDIR || sim_self() != admin_server(0))
+        return;
+    before_serving = NULL;
+    run_later(0, first_brick_crash, NULL);
+    sleep_ms(100);
+}
+
+static void a_refusal_by_enough_bricks_stands_if_another_dies(void)
+{
+    begin((struct shape){ 1, 3, 0, 1 });
+    make_file(make_directory(ROOT), NAME_A, 0);
+    before_serving = crash_in_rmdir;
+    demand(name_remove(&first, ROOT, NAME_P) == -ENOTEMPTY && !before_serving, "the refusal");
+    boot_brick(0);
+    run_verify();
+}
+
 const struct scenario dispersed_scenarios[] = {
+    { "refusal-beside-crash", a_refusal_by_enough_bricks_stands_if_another_dies },
     { "revived-linkto", a_revived_linkto_file_is_healed },
     { "backup-before-migration", a_backup_is_stale_after_a_file_has_moved_away_and_back },
     { "prepared-version", a_brick_with_a_prepared_version_is_not_given_up },
