@@ -7,6 +7,7 @@
 #include <xxhash.h>
 
 #include "fop/migration.h"
+#include "history.h"
 #include "servers.h"
 #include "xlators/cluster/disperse/disperse.h"
 
@@ -59,6 +60,19 @@ static uint64_t hash_data(int fd)
     return hash;
 }
 
+/* A commit cuts a fragment's tail of zeros without a sync, and the simulated disk can lose that
+ * although it keeps later changes of the xattrs. */
+static void zero_tail_ignore(const struct set *set, int fd, struct copy *copy)
+{
+    const off_t length = (off_t)fragment_length(be64toh(copy->marks[2]), set->fragments);
+    char byte = 0;
+
+    for (off_t at = length; at < copy->stat.st_size && pread(fd, &byte, 1, at) == 1; at++)
+        if (byte)
+            return;
+    copy->stat.st_size = MIN(copy->stat.st_size, length);
+}
+
 static struct copy copy_read(const struct set *set, unsigned index, const char *path)
 {
     unsigned host = server_of_brick(&set->bricks[index]);
@@ -71,14 +85,16 @@ static struct copy copy_read(const struct set *set, unsigned index, const char *
         wrong("replicas differ: %s is missing on host %u", path, host);
     if (fgetxattr(fd, "trusted.gfid", &copy.gfid, sizeof(copy.gfid)) < 0)
         wrong("replicas differ: %s has no gfid on host %u", path, host);
-    copy.is_link = !set->fragments && copy.stat.st_mode == (S_IFREG | S_ISVTX) &&
-                   fgetxattr(fd, LINKTO_XATTR, NULL, 0) > 0;
     copy.is_sealed = fgetxattr(fd, MIGRATION_XATTR, NULL, 0) > 0;
     check_unmarked(host, path, fd, set->fragments ? FRAGMENT_DIRTY_XATTR : "dirty");
     fgetxattr(fd, FRAGMENT_VERSION_XATTR, copy.marks, 2 * sizeof(copy.marks[0]));
     fgetxattr(fd, FRAGMENT_SIZE_XATTR, &copy.marks[2], sizeof(copy.marks[2]));
+    copy.is_link = copy.stat.st_mode == (S_IFREG | S_ISVTX) && !copy.marks[2] &&
+                   fgetxattr(fd, LINKTO_XATTR, NULL, 0) > 0;
     for (unsigned i = 0; i < set->count; i++)
         check_unmarked(host, path, fd, set->bricks[i].id);
+    if (S_ISREG(copy.stat.st_mode) && set->fragments && history_has_power_loss())
+        zero_tail_ignore(set, fd, &copy);
     if (S_ISREG(copy.stat.st_mode))
         copy.hash = hash_data(fd);
     return copy;
@@ -148,8 +164,9 @@ static bool compare_copies(const struct set *set, const char *path)
                   (first.hash != other.hash && !set->fragments)))
             what = first.stat.st_size != other.stat.st_size ? "size" : "data";
         if (what)
-            wrong("replicas differ: the %s of %s/ on hosts %u and %u", what, path,
-                  server_of_brick(&set->bricks[0]), server_of_brick(&set->bricks[i]));
+            wrong("replicas differ: the %s of %s/ on hosts %u and %u (%lld and %lld bytes)", what,
+                  path, server_of_brick(&set->bricks[0]), server_of_brick(&set->bricks[i]),
+                  (long long)first.stat.st_size, (long long)other.stat.st_size);
     }
     if (set->fragments && S_ISREG(first.stat.st_mode) && first.marks[2])
         compare_fragments(set, path, first.stat.st_size);
