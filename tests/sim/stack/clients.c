@@ -12,7 +12,7 @@
 struct client_host clients[CLIENTS];
 struct lineage client_lineages[CLIENTS];
 unsigned client_count = 2;
-bool clients_delegate, clients_trash, must_succeed;
+bool clients_delegate, clients_trash, must_succeed, must_have_quorum;
 
 void clients_notify(void)
 {
@@ -162,17 +162,19 @@ void app_release(struct app *app, struct fd *fd, unsigned mount)
 
 int app_tell(const struct app *app, int ret, const char *format, ...)
 {
+    const bool is_wrong = (must_succeed && ret < 0 && ret != -ENOENT) ||
+                          (must_have_quorum && (outcome_of(ret) == OUTCOME_OPEN || ret == -EROFS));
     char text[128];
     va_list args;
 
-    if (!world_is_loud && (ret >= 0 || !must_succeed))
+    if (!world_is_loud && !is_wrong)
         return ret;
     va_start(args, format);
     vsnprintf(text, sizeof(text), format, args);
     va_end(args);
     tell("APP %d on host %u: %s: %s", app->call.pid, app->client->program.host, text,
          ret < 0 ? strerror(-ret) : "done");
-    if (ret < 0 && ret != -ENOENT && must_succeed)
+    if (is_wrong)
         wrong("unavailable: %s: %s", text, strerror(-ret));
     return ret;
 }

@@ -26,6 +26,8 @@ extern bool clients_delegate; /* they get performance/delegation if the volume h
 extern bool clients_trash;    /* likewise features/trash-client */
 /* Set when nothing is allowed to fail any more. */
 extern bool must_succeed;
+/* Set while operations may be refused, but must find enough bricks. */
+extern bool must_have_quorum;
 
 /* Starts the client unless it is running. Does not wait for bricks. */
 void client_mount(struct client_host *client);

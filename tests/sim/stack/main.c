@@ -11,6 +11,9 @@
  *     sim-stack expiry FIRST COUNT      the ages in the trash, under wrong clocks
  *     sim-stack races FIRST COUNT       clients that race for names, without faults or heal
  *     sim-stack mounts FIRST COUNT      the FUSE bridge under a model of Linux
+ *     sim-stack strikes FIRST COUNT     crashes that are aimed at requests of clients and of heal
+ *     sim-stack tolerance FIRST COUNT   one failure at a time, which no application may notice
+ *     sim-stack trash-rush FIRST COUNT  clients that write and delete at once on full disks
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios",
  *                                       "dispersed-scenarios", "backlog-scenarios",
@@ -31,6 +34,8 @@
 #include "pool/pool.h"
 #include "quorum.h"
 #include "scenarios/scenarios.h"
+#include "strikes.h"
+#include "tolerance.h"
 #include "trash.h"
 #include "trees.h"
 #include "upkeep.h"
@@ -186,7 +191,9 @@ static const struct scenario variants[] = {
     { "dispersed", dispersed_run }, { "delegated", delegated_run },
     { "trash", trash_run },         { "hazards", hazards_run },
     { "pool", pool_run },           { "expiry", expiry_run },
-    { "races", races_run },         { 0 },
+    { "races", races_run },         { "strikes", strikes_run },
+    { "tolerance", tolerance_run }, { "trash-rush", trash_rush_run },
+    { 0 },
 };
 static unsigned runs, failures;
 

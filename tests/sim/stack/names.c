@@ -121,8 +121,10 @@ int name_link(struct app *app, unsigned file, unsigned dir, unsigned name)
                                     .newparent = app_inode(app, dir),
                                     .newname = name_texts[name] };
     struct update *update = name_update(app, dir, name, VALUE(file));
-    int ret = app_run(app, FOP_LINK, &args);
 
+    objects[file].links++;
+    int ret = app_run(app, FOP_LINK, &args);
+    objects[file].links -= outcome_of(ret) == OUTCOME_REFUSED;
     app_tell(app, ret, "link #%u as #%u/%s", file, dir, name_texts[name]);
     /* A repeated link that finds the same file under the name counts as a success. */
     name_update_end(update, dir, name, outcome_of(ret),

@@ -20,6 +20,7 @@ struct object {
     unsigned parent;      /* at creation; directories keep theirs */
     struct update *birth; /* NULL: the root */
     unsigned removals;    /* finished operations that may have taken one of its names */
+    unsigned links;       /* that may have been made */
     struct variable names[NAMES];
     struct variable cells[CELLS + 1];
     unsigned values_used;

@@ -59,6 +59,11 @@ static void print_details(FILE *out, enum fop op, const void *args, const union 
         print_marks(out, op == FOP_XATTROP ? reply->xattrop.dict : reply->fxattrop.dict);
     } else if (op == FOP_STAT || op == FOP_FSTAT) {
         print_marks(out, *fop_reply_xdata(op, reply));
+    } else if (op == FOP_WRITEV) {
+        const struct writev_args *in = args;
+        fprintf(out, " %llu+%u", (unsigned long long)in->offset, (unsigned)in->payload.bytes);
+    } else if (op == FOP_FTRUNCATE) {
+        fprintf(out, " %llu", (unsigned long long)((const struct ftruncate_args *)args)->offset);
     } else if (op == FOP_INODELK) {
         fprintf(out, " %s %s", lock->domain, lock->type == RANGE_UNLOCK ? "unlock" : "lock");
     } else if (op == FOP_RENAME) {

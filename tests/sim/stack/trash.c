@@ -2,6 +2,7 @@
 #include "trash.h"
 
 #include <fcntl.h>
+#include <stdlib.h>
 
 #include "capacity.h"
 #include "rpc/command.h"
@@ -11,9 +12,11 @@ enum {
     FILE_BYTES = 64 << 10,
     BURST_FILES_MAX = 16,
     VERIFIED_FILES = 40,
+    RUSH_S = 6,
+    RUSH_APPS = 4,
 };
 
-static unsigned file_count;
+static unsigned file_count, rushers;
 
 void trash_run_begin(void)
 {
@@ -73,7 +76,7 @@ static const char *junk_name(unsigned number)
 int trash_discard(struct app *app)
 {
     const unsigned number = ++file_count;
-    const char *name = junk_name(number);
+    AUTO_FREE char *name = strdup(junk_name(number));
     const int written = app_tell(app, junk_write(app, name), "write %s", name);
     const int removed = junk_remove(app, name);
 
@@ -114,4 +117,46 @@ void trash_run_verify(void)
     if (command_number(reply, "bytes", 0) != FILE_BYTES)
         wrong("the newest deletion is not restored: %s", json_dumps(reply, 0));
     must(junk_remove(&app, junk_name(file_count)), "delete the restored file");
+}
+
+/* --- a rush ----------------------------------------------------------------------------------- */
+
+static void removal_check(const struct call *call, enum fop op, const void *args)
+{
+    const struct unlink_args *in = args;
+
+    (void)call;
+    if (op == FOP_UNLINK && gfid_is_root(&in->parent->gfid) && strstr(in->name, JUNK_PREFIX))
+        wrong("%s is deleted for good, although older entries could give way", in->name);
+}
+
+static void rusher_main(void *client)
+{
+    const uint64_t until_ns = env_now_ns() + RUSH_S * NS_PER_S;
+    struct app app = app_new(client);
+
+    for (const unsigned pause_ms = 100 + chance(400); env_now_ns() < until_ns; disks_sync()) {
+        must(trash_discard(&app), "write and delete a file");
+        sleep_ms(chance(pause_ms));
+    }
+    rushers--;
+}
+
+void trash_rush_run(void)
+{
+    const unsigned latency_ms = chance(60);
+
+    clients_trash = true;
+    client_count = CLIENTS;
+    capacity_taken_percent = 88 + chance(3);
+    run_begin(chance(2) ? one_brick : replica_3, false);
+    trash_run_prepare();
+    world_note("host %u is %u ms away", FIRST_CLIENT, latency_ms);
+    for (unsigned host = FIRST_SERVER; host < MANAGER; host++)
+        sim_slow(FIRST_CLIENT, host, latency_ms * NS_PER_MS, 0);
+    before_serving = removal_check;
+    for (; rushers < RUSH_APPS; rushers++)
+        run_later(0, rusher_main, &clients[rushers % CLIENTS]);
+    while (rushers > 0)
+        sleep_ms(200);
 }

@@ -16,3 +16,7 @@ int trash_discard(struct app *app);
 void trash_run_churn(void (*before_file)(void));
 /* On the healed volume: no write lacks space, and the newest deletion comes back. */
 void trash_run_verify(void);
+
+/* A whole run without faults, in which all clients write and delete at once. Their files cannot
+ * fill the disks, so there is always an older entry to give way, and each deletion must be kept. */
+void trash_rush_run(void);

@@ -52,7 +52,15 @@ static void verify_file(struct app *app, unsigned object)
     file_close(file);
 }
 
-static void verify_directory(struct app *app, unsigned dir, value_set *reached)
+/* An interrupted rename must not become a link. On a dispersed volume a power cut can do that. */
+static void verify_name_count(unsigned object, unsigned count)
+{
+    if (count > objects[object].links + 1 && !(pool_volume()->disperse && history_has_power_loss()))
+        wrong("a name is wrong: #%u has %u names after %u links", object, count,
+              objects[object].links);
+}
+
+static void verify_directory(struct app *app, unsigned dir, unsigned reached[VALUES_MAX])
 {
     int listed = must(directory_list(app, dir), "list a directory");
 
@@ -67,9 +75,8 @@ static void verify_directory(struct app *app, unsigned dir, value_set *reached)
         if (is_listed != (object >= 0))
             wrong("a name is wrong: #%u/%s is %s", dir, name_texts[name],
                   is_listed ? "listed but not found" : "found but not listed");
-        if (object < 0 || (*reached & VALUE(object)))
+        if (object < 0 || reached[object]++)
             continue;
-        *reached |= VALUE(object);
         if (objects[object].is_dir)
             verify_directory(app, (unsigned)object, reached);
         else
@@ -89,13 +96,15 @@ static void verify_may_be_gone(unsigned object)
 void run_verify_tree(struct client_host *client)
 {
     struct app app = app_new(client);
-    value_set reached = VALUE(ROOT);
+    unsigned reached[VALUES_MAX] = { [ROOT] = 1 };
 
     must_succeed = true;
-    verify_directory(&app, ROOT, &reached);
+    verify_directory(&app, ROOT, reached);
     for (unsigned object = ROOT; object < object_count; object++)
-        if (!(reached & VALUE(object)))
+        if (!reached[object])
             verify_may_be_gone(object);
+        else if (!objects[object].is_dir)
+            verify_name_count(object, reached[object]);
     must_succeed = false;
 }
 

@@ -239,6 +239,16 @@ void workload_run(struct client_host *client, unsigned steps)
     file_close(worker.file);
 }
 
+void workload_rewrite(struct client_host *client)
+{
+    struct app app = app_new(client);
+    struct file *file = file_open(&app, first_file);
+
+    if (file && file_write(file, chance(CELLS)) >= 0 && file_write(file, OWNER) >= 0 && chance(2))
+        file_sync(file);
+    file_close(file);
+}
+
 /* On so few names, a link often meets the removal of the file's last name. */
 static void link_step(struct app *app)
 {

@@ -22,5 +22,7 @@ void workload_start(unsigned steps, void (*hook)(void));
 void workload_stop(void);
 /* One application takes so many steps, and closes its file. */
 void workload_run(struct client_host *client, unsigned steps);
+/* One application changes the data and the owner of the shared file. */
+void workload_rewrite(struct client_host *client);
 /* All applications change names at once, without pauses. Waits for them. */
 void workload_race(unsigned steps);
