@@ -148,12 +148,12 @@ static int step_begin(struct shortage *shortage)
 }
 
 /* Large files are freed in the background. Not to wait for that would delete too much. Fast writers
- * hide the gain, so a loss counts as a change too. */
+ * hide the gain, so a loss counts as a change too, and so does a gain that they take again. */
 static int step_settle(struct shortage *shortage)
 {
     const int64_t before = shortage->free, deleted = shortage->deleted;
     uint64_t rose_ns = env_now_ns(), settle_ns = 0, late_ms = 0;
-    bool has_changed;
+    bool has_changed = false;
 
     if (deleted == 0)
         return 0;
@@ -167,7 +167,7 @@ static int step_settle(struct shortage *shortage)
             return ret;
         rose_ns = shortage->free > most ? env_now_ns() : rose_ns;
         most = MAX(most, shortage->free);
-        has_changed = llabs(shortage->free - before) > deleted / NOISE_DIVISOR;
+        has_changed |= llabs(shortage->free - before) > deleted / NOISE_DIVISOR;
         const bool is_plausible = has_changed ||
                                   may_be_hidden(shortage, shortage->in_vain + deleted);
         const uint64_t wait_ms = (is_plausible ? QUIET_MS : FIRST_CHANGE_MS) +
