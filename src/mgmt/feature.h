@@ -51,7 +51,7 @@ struct feature {
     /* In the prepare function of `peer detach`, while the server is still a member. */
     int (*detach)(struct change *change, const gfid_t *node, const char *host);
     /* On every connected server, before the command of a committed change replies. */
-    void (*settle)(void);
+    void (*settle)(struct glusterd *glusterd);
 
     /* --- bricks, daemons and volfiles --- */
     /* May refuse a new brick of this server. `real` is its resolved path. Runs on a worker. */
@@ -59,7 +59,7 @@ struct feature {
     /* Before a brick's directory is used. `error` has BRICKS_ERROR_SIZE bytes. */
     int (*prepare_brick)(const struct paths *paths, const struct volume *volume, unsigned index,
                          char *error);
-    void (*brick_started)(const struct volume *volume, const char *path);
+    void (*brick_started)(struct glusterd *glusterd, const struct volume *volume, const char *path);
     const struct service_kind *service; /* one daemon for glusterd to supervise */
     /* Adds layers below write-behind, for a client that has VOLGEN_TRASHING. Must not wait. */
     void (*client_layers)(struct volgen *gen, bool is_trusted);

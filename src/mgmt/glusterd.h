@@ -10,6 +10,7 @@
 
 struct bricks;
 struct console;
+struct definition_writer;
 struct events;
 struct link_watch;
 struct peers;
@@ -39,7 +40,8 @@ struct glusterd {
     struct services *services;
     struct events *events;
     struct console *console;
-    /* Each of these four is NULL before its feature's `start` and after its `stop`. */
+    /* Each of these five is NULL before its feature's `start` and after its `stop`. */
+    struct definition_writer *definition_writer;
     struct link_watch *link_watch;
     struct placement_work *placement;
     struct quota_watch *quota_watch;

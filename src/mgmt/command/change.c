@@ -241,18 +241,18 @@ static int change_try(struct change *change, change_fn *prepare, bool is_rehears
     return ret;
 }
 
-static void features_settle(void)
+static void features_settle(struct glusterd *glusterd)
 {
     for_each_feature(feature)
         if (feature->settle)
-            feature->settle();
+            feature->settle(glusterd);
 }
 
 json_t *change_settle_here(const json_t *request, void *arg)
 {
     (void)request;
     brick_pending_settle(arg);
-    features_settle();
+    features_settle(arg);
     return command_ok();
 }
 
@@ -362,7 +362,7 @@ int change_run(struct change *change, change_fn *prepare)
     if (ret == 0 && has_peers(change->glusterd))
         change_settle(change);
     else if (ret == 0)
-        features_settle();
+        features_settle(change->glusterd);
     return ret;
 }
 

@@ -400,7 +400,7 @@ static int daemon_start(struct daemon *daemon)
     if (ret == 0)
         ret = peers_new(glusterd, &callbacks, &glusterd->peers);
     if (ret == 0)
-        ret = bricks_new(&glusterd->paths, &glusterd->bricks);
+        ret = bricks_new(glusterd, &glusterd->bricks);
     if (ret == 0)
         ret = services_new(&glusterd->paths, &glusterd->services);
     if (ret == 0)

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "mgmt/glusterd.h"
 #include "mgmt/process/bricks/brick_keeper.h"
 
 enum {
@@ -71,14 +72,15 @@ static void mounts_run(void *arg)
     bricks_unref(bricks);
 }
 
-int bricks_new(const struct paths *paths, struct bricks **ret_bricks)
+int bricks_new(struct glusterd *glusterd, struct bricks **ret_bricks)
 {
     struct bricks *bricks = calloc(1, sizeof(*bricks));
     if (!bricks)
         return -ENOMEM;
 
     bricks->refs = 1;
-    bricks->paths = paths;
+    bricks->glusterd = glusterd;
+    bricks->paths = &glusterd->paths;
     pthread_mutex_init(&bricks->mutex, NULL);
     fcond_init(&bricks->changed);
     TAILQ_INIT(&bricks->keepers);

@@ -11,13 +11,13 @@
 #include "mgmt/process/server_quorum.h"
 
 struct bricks;
-struct paths;
+struct glusterd;
 
 enum { BRICKS_ERROR_SIZE = 512 };
 /* A removed replica serves this much longer: clients need its vote until they have switched. */
 enum { REPLICA_LINGER_S = 2 };
 
-must_check int bricks_new(const struct paths *paths, struct bricks **ret_bricks);
+must_check int bricks_new(struct glusterd *glusterd, struct bricks **ret_bricks);
 /* We are ending: who waits here is let go, nothing is started any more. The processes serve on, and
  * are taken over by the next glusterd. */
 void bricks_end(struct bricks *bricks) nowait;

@@ -7,22 +7,16 @@
 #include "mgmt/features/recovery/recover.h"
 #include "mgmt/features/recovery/writer.h"
 
-static void brick_started(const struct volume *volume, const char *path)
+static void brick_started(struct glusterd *glusterd, const struct volume *volume, const char *path)
 {
     if (!volume_is_snapshot(volume))
-        definitions_renew(path);
+        definitions_renew(glusterd, path);
 }
 
 static void wake(struct glusterd *glusterd, const struct config *now)
 {
-    (void)glusterd, (void)now;
-    definitions_wake();
-}
-
-static void stop(struct glusterd *glusterd)
-{
-    (void)glusterd;
-    definitions_stop();
+    (void)now;
+    definitions_wake(glusterd);
 }
 
 static const struct command commands[] = {
@@ -42,5 +36,5 @@ const struct feature recovery_feature = {
     .brick_started = brick_started,
     .start = definitions_start,
     .wake = wake,
-    .stop = stop,
+    .stop = definitions_stop,
 };

@@ -26,6 +26,7 @@ enum {
 /* A brick of this server. */
 struct target {
     TAILQ_ENTRY(target) link;
+    struct definition_writer *writer;
     struct volume *volume; /* as of the latest visit */
     unsigned index;
     bool is_configured, is_busy, is_current;
@@ -34,15 +35,16 @@ struct target {
     int error;        /* of the latest attempt */
 };
 
-static struct {
+struct definition_writer {
+    struct glusterd *glusterd;
     pthread_mutex_t mutex;
     struct fcond progress;
     struct alarm alarm;
-    _Atomic bool is_running;
+    unsigned flushers;
     uint64_t requested, flushed;
     json_t *started; /* the paths of bricks that have started, as keys */
     TAILQ_HEAD(, target) targets;
-} writer = { .mutex = PTHREAD_MUTEX_INITIALIZER };
+};
 
 static const char *target_path(const struct target *target)
 {
@@ -124,13 +126,14 @@ static void store_job(void *arg)
 static void store_run(void *arg)
 {
     struct target *target = arg;
+    struct definition_writer *writer = target->writer;
 
     hop(pool_default(), store_job, target);
-    HOLD(&writer.mutex);
+    HOLD(&writer->mutex);
     target->is_current = target->error == 0;
     target->has_changed &= !target->is_current;
     target->is_busy = false;
-    fcond_wake_all(&writer.progress);
+    fcond_wake_all(&writer->progress);
 }
 
 /* Until a restore has exchanged it, the directory has files that the volume no longer has. */
@@ -145,16 +148,17 @@ static bool awaits_restore(const struct volume *volume, const struct brick *bric
     return false;
 }
 
-static bool start_take(const char *path)
+static bool start_take(struct definition_writer *writer, const char *path)
 {
-    HOLD(&writer.mutex);
+    HOLD(&writer->mutex);
 
-    return json_object_del(writer.started, path) == 0;
+    return json_object_del(writer->started, path) == 0;
 }
 
 static void target_visit(struct target *target, const struct volume *volume, unsigned index)
 {
     const struct brick *brick = &volume->bricks[index];
+    struct definition_writer *writer = target->writer;
 
     if (target->volume != volume) {
         target->has_changed |= !definitions_equal(target->volume, volume);
@@ -162,54 +166,55 @@ static void target_visit(struct target *target, const struct volume *volume, uns
         target->volume = volume_ref(volume);
         target->index = index;
     }
-    if (start_take(brick->path) || target->has_changed)
+    if (start_take(writer, brick->path) || target->has_changed)
         target->is_current = false;
     if (target->is_current || brick->is_out || awaits_restore(volume, brick))
         return;
     target->is_busy = true;
-    if (fgroup_start(&writer.alarm.fiber, "store a definition", store_run, target) < 0)
+    if (fgroup_start(&writer->alarm.fiber, "store a definition", store_run, target) < 0)
         store_run(target);
     const uint64_t until_ns = env_now_ns() + STALL_S * NS_PER_S;
-    HOLD(&writer.mutex);
+    HOLD(&writer->mutex);
     while (target->is_busy &&
-           fcond_wait_until(&writer.progress, &writer.mutex, "a brick's disk", until_ns) == 0) {
+           fcond_wait_until(&writer->progress, &writer->mutex, "a brick's disk", until_ns) == 0) {
     }
 }
 
 /* --- rounds ----------------------------------------------------------------------------------- */
 
 /* Moves it to the end, so that the next round finds each one at the head. NULL: no memory. */
-static struct target *target_get(const struct volume *volume, unsigned index)
+static struct target *target_get(struct definition_writer *writer, const struct volume *volume,
+                                 unsigned index)
 {
-    struct target *target = TAILQ_FIRST(&writer.targets);
+    struct target *target = TAILQ_FIRST(&writer->targets);
 
     while (target && strcmp(target_path(target), volume->bricks[index].path) != 0)
         target = TAILQ_NEXT(target, link);
     if (target) {
-        TAILQ_REMOVE(&writer.targets, target, link);
+        TAILQ_REMOVE(&writer->targets, target, link);
     } else {
         target = malloc(sizeof(*target));
         if (!target)
             return NULL;
-        *target = (struct target){ .volume = volume_ref(volume), .index = index };
+        *target = (struct target){ .writer = writer, .volume = volume_ref(volume), .index = index };
     }
-    TAILQ_INSERT_TAIL(&writer.targets, target, link);
+    TAILQ_INSERT_TAIL(&writer->targets, target, link);
     return target;
 }
 
 /* Frees those that no round has met since the last call. Returns whether any has work left. */
-static bool targets_sweep(void)
+static bool targets_sweep(struct definition_writer *writer)
 {
     bool has_work = false;
 
-    for (struct target *target = TAILQ_FIRST(&writer.targets), *next; target; target = next) {
+    for (struct target *target = TAILQ_FIRST(&writer->targets), *next; target; target = next) {
         next = TAILQ_NEXT(target, link);
         if (target->is_configured || target->is_busy) {
             has_work |= !target->is_current;
             target->is_configured = false;
             continue;
         }
-        TAILQ_REMOVE(&writer.targets, target, link);
+        TAILQ_REMOVE(&writer->targets, target, link);
         volume_unref(target->volume);
         free(target);
     }
@@ -217,17 +222,17 @@ static bool targets_sweep(void)
 }
 
 /* Returns whether work is left. */
-static bool round_run(struct glusterd *glusterd)
+static bool round_run(struct definition_writer *writer)
 {
-    AUTO(config) config = pool_get(glusterd->pool);
+    AUTO(config) config = pool_get(writer->glusterd->pool);
     bool has_skipped = false;
 
-    for (unsigned i = 0; i < config->volume_count && !writer.alarm.is_stopped; i++) {
+    for (unsigned i = 0; i < config->volume_count && !writer->alarm.is_stopped; i++) {
         const struct volume *volume = config->volumes[i];
         for (unsigned j = 0; j < volume->brick_count; j++) {
             if (!gfid_equal(&volume->bricks[j].node, &config->node))
                 continue;
-            struct target *target = target_get(volume, j);
+            struct target *target = target_get(writer, volume, j);
             if (target)
                 target->is_configured = true;
             if (target && !target->is_busy)
@@ -236,71 +241,97 @@ static bool round_run(struct glusterd *glusterd)
                 has_skipped = true;
         }
     }
-    return targets_sweep() || has_skipped;
+    return targets_sweep(writer) || has_skipped;
 }
 
 static void writer_run(void *arg)
 {
+    struct definition_writer *writer = arg;
     uint64_t requested, until_ns;
 
     do {
         {
-            HOLD(&writer.mutex);
-            requested = writer.requested;
+            HOLD(&writer->mutex);
+            requested = writer->requested;
         }
-        until_ns = round_run(arg) ? env_now_ns() + RETRY_S * NS_PER_S : UINT64_MAX;
-        HOLD(&writer.mutex);
-        writer.flushed = requested;
-        fcond_wake_all(&writer.progress);
-    } while (alarm_wait(&writer.alarm, until_ns));
+        until_ns = round_run(writer) ? env_now_ns() + RETRY_S * NS_PER_S : UINT64_MAX;
+        HOLD(&writer->mutex);
+        writer->flushed = requested;
+        fcond_wake_all(&writer->progress);
+    } while (alarm_wait(&writer->alarm, until_ns));
 }
 
 int definitions_start(struct glusterd *glusterd)
 {
-    fcond_init(&writer.progress);
-    TAILQ_INIT(&writer.targets);
-    writer.started = json_object();
-    const int ret = alarm_start(&writer.alarm, "definitions", writer_run, glusterd);
-    writer.is_running = true;
-    return writer.started ? ret : -ENOMEM;
+    struct definition_writer *writer = calloc(1, sizeof(*writer));
+
+    if (!writer)
+        return -ENOMEM;
+    writer->glusterd = glusterd;
+    pthread_mutex_init(&writer->mutex, NULL);
+    fcond_init(&writer->progress);
+    TAILQ_INIT(&writer->targets);
+    writer->started = json_object();
+    glusterd->definition_writer = writer;
+    const int ret = alarm_start(&writer->alarm, "definitions", writer_run, writer);
+    return writer->started ? ret : -ENOMEM;
 }
 
-void definitions_stop(void)
+static void flushers_release(struct definition_writer *writer)
 {
-    if (!writer.is_running)
+    HOLD(&writer->mutex);
+
+    writer->flushed = writer->requested;
+    fcond_wake_all(&writer->progress);
+    while (writer->flushers > 0)
+        fcond_wait(&writer->progress, &writer->mutex, "the last flush");
+}
+
+void definitions_stop(struct glusterd *glusterd)
+{
+    AUTO_FREE struct definition_writer *writer = TAKE(glusterd->definition_writer);
+
+    if (!writer)
         return;
-    writer.is_running = false;
-    alarm_stop(&writer.alarm);
-    targets_sweep();
-    HOLD(&writer.mutex);
-    json_decref(TAKE(writer.started));
+    alarm_stop(&writer->alarm);
+    flushers_release(writer);
+    targets_sweep(writer);
+    assert(TAILQ_EMPTY(&writer->targets));
+    json_decref(writer->started);
 }
 
-void definitions_wake(void)
+void definitions_wake(struct glusterd *glusterd)
 {
-    if (writer.is_running)
-        alarm_ring(&writer.alarm);
+    if (glusterd->definition_writer)
+        alarm_ring(&glusterd->definition_writer->alarm);
 }
 
-void definitions_flush(void)
+void definitions_flush(struct glusterd *glusterd)
 {
-    if (!writer.is_running)
+    struct definition_writer *writer = glusterd->definition_writer;
+
+    if (!writer)
         return;
     const uint64_t until_ns = env_now_ns() + FLUSH_LIMIT_S * NS_PER_S;
-    HOLD(&writer.mutex);
-    const uint64_t request = ++writer.requested;
+    HOLD(&writer->mutex);
+    const uint64_t request = ++writer->requested;
 
-    alarm_ring(&writer.alarm);
-    while (writer.flushed < request &&
-           fcond_wait_until(&writer.progress, &writer.mutex, "the definitions", until_ns) == 0) {
+    alarm_ring(&writer->alarm);
+    writer->flushers++;
+    while (writer->flushed < request &&
+           fcond_wait_until(&writer->progress, &writer->mutex, "the definitions", until_ns) == 0) {
     }
+    writer->flushers--;
+    fcond_wake_all(&writer->progress);
 }
 
-void definitions_renew(const char *path)
+void definitions_renew(struct glusterd *glusterd, const char *path)
 {
-    {
-        HOLD(&writer.mutex);
-        json_object_set_new(writer.started, path, json_true());
+    struct definition_writer *writer = glusterd->definition_writer;
+
+    if (writer) {
+        HOLD(&writer->mutex);
+        json_object_set_new(writer->started, path, json_true());
     }
-    definitions_flush();
+    definitions_flush(glusterd);
 }

@@ -180,7 +180,7 @@ static int keeper_renew(struct keeper *keeper, const struct volume *volume, unsi
     keeper->may_have_strays = true; /* until the new process is found */
     for_each_feature(feature)
         if (ret == 0 && feature->brick_started)
-            feature->brick_started(volume, path);
+            feature->brick_started(keeper->bricks->glusterd, volume, path);
     *ret_is_new = ret == 0;
     if (ret < 0 && ret != -EIO)
         return ret;

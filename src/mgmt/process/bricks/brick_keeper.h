@@ -40,6 +40,7 @@ struct keeper {
 
 struct bricks {
     _Atomic unsigned refs;
+    struct glusterd *glusterd;
     const struct paths *paths;
     pthread_mutex_t mutex;
     struct fcond changed; /* anything below, or of a keeper */
