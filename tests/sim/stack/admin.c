@@ -22,7 +22,7 @@ static void summarize(const json_t *request, char text[SUMMARY_BYTES])
         json_string_value(json_array_get(words, 1)), command_text(request, "brick", NULL),
         command_text(request, "disk", NULL),         command_text(request, "repair-after", NULL),
         command_text(request, "duration", NULL),     command_truth(request, "off") ? "off" : NULL,
-        command_text(request, "volume", NULL),
+        command_text(request, "name", NULL),         command_text(request, "volume", NULL),
     };
 
     text[0] = '\0';
@@ -34,6 +34,7 @@ static void summarize(const json_t *request, char text[SUMMARY_BYTES])
 
 bool admin_run(json_t *request)
 {
+    static json_t *last_note; /* retries would push everything else out of the history */
     char summary[SUMMARY_BYTES];
 
     summarize(request, summary);
@@ -42,7 +43,10 @@ bool admin_run(json_t *request)
         tell("ADMIN: %s", text);
     }
     json_auto_t *reply = pool_command(request);
-    world_note("ADMIN:%s: %s", summary, command_text(reply, "message", "success"));
+    json_t *note = json_sprintf("ADMIN:%s: %s", summary, command_text(reply, "message", "success"));
+    (json_equal(note, last_note) ? tell : world_note)("%s", json_string_value(note));
+    json_decref(last_note);
+    last_note = note;
     return command_number(reply, "ret", -1) == 0;
 }
 
@@ -62,6 +66,12 @@ unsigned admin_server(unsigned brick)
 {
     assert(brick < pool_volume()->brick_count);
     return server_of_brick(&pool_volume()->bricks[brick]);
+}
+
+static json_t *brick_name(unsigned brick)
+{
+    return json_sprintf("%s:%s", pool_volume()->bricks[brick].host,
+                        pool_volume()->bricks[brick].path);
 }
 
 /* Puts empty disks into servers that are not in use. NULL: there are too few. */
@@ -122,7 +132,7 @@ bool admin_lower_replica(unsigned positions)
 
     for (unsigned i = 0; i < volume->brick_count; i++)
         if (positions >> i % volume->replica & 1)
-            json_array_append_new(names, server_brick_name(admin_server(i)));
+            json_array_append_new(names, brick_name(i));
     return admin_run(json_pack("{s:s, s:i, s:o, s:s}", "command", "volume-remove-brick", "replica",
                                (int)volume->replica - __builtin_popcount(positions), "bricks",
                                names, "verb", "force"));
@@ -133,13 +143,13 @@ bool admin_replace_brick(unsigned brick)
     json_auto_t *names = new_bricks(1);
 
     return names && admin_run(json_pack("{s:s, s:o, s:O, s:b}", "command", "volume-replace-brick",
-                                        "brick", server_brick_name(admin_server(brick)),
+                                        "brick", brick_name(brick),
                                         "new-brick", json_array_get(names, 0), "force", true));
 }
 
 bool admin_reset_brick(unsigned brick, const char *verb)
 {
-    json_auto_t *name = server_brick_name(admin_server(brick));
+    json_auto_t *name = brick_name(brick);
 
     return admin_run(json_pack("{s:s, s:O, s:O, s:s, s:b}", "command", "volume-reset-brick",
                                "brick", name, "new-brick", name, "verb", verb, "force", true));
@@ -148,7 +158,7 @@ bool admin_reset_brick(unsigned brick, const char *verb)
 bool admin_sideline(unsigned brick)
 {
     return admin_run(json_pack("{s:s, s:[[s, o]]}", "command", "volume-set", "pairs",
-                               "cluster.sideline", server_brick_name(admin_server(brick))));
+                               "cluster.sideline", brick_name(brick)));
 }
 
 void admin_end_sideline(void)
@@ -167,7 +177,8 @@ void admin_await_stop(unsigned host)
 
 void admin_commit_reset(unsigned brick)
 {
-    for (uint64_t since_ns = env_now_ns(); pool_volume()->bricks[brick].is_out;)
+    for (uint64_t since_ns = env_now_ns();
+         brick < pool_volume()->brick_count && pool_volume()->bricks[brick].is_out;)
         if (!admin_reset_brick(brick, "commit"))
             admin_wait_to_retry(since_ns, "reset-brick commit");
 }
@@ -183,7 +194,7 @@ bool admin_remove_set(unsigned set, const char *verb)
     json_t *names = json_array();
 
     for (unsigned i = 0; i < replica; i++)
-        json_array_append_new(names, server_brick_name(admin_server(set * replica + i)));
+        json_array_append_new(names, brick_name(set * replica + i));
     return admin_run(json_pack("{s:s, s:o, s:s}", "command", "volume-remove-brick", "bricks", names,
                                "verb", verb));
 }
@@ -240,7 +251,7 @@ static void decide_if_asked(const json_t *row, unsigned brick)
         return;
     if (!disk_is_restored(host)) {
         admin_run(json_pack("{s:s, s:[s, s, o]}", "command", "volume-heal", "words", VOLUME,
-                            "accept-brick", server_brick_name(host)));
+                            "accept-brick", brick_name(brick)));
         return;
     }
     admin_reset_brick(brick, "start");

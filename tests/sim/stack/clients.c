@@ -36,7 +36,7 @@ void client_mount(struct client_host *client)
     if (clients_delegate || clients_trash)
         snprintf(client->program.volfile_id, sizeof(client->program.volfile_id), VOLUME "%s",
                  clients_trash ? TRASHING_SUFFIX : DELEGATING_SUFFIX);
-    program_override(&client->program, "*-client-*", "remote-port", "49152");
+    program_find_bricks(&client->program);
     host_boot(host);
     program_start(&client->program);
     program_await(&client->program);

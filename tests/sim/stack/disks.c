@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/xattr.h>
 
+#include "dns.h"
 #include "mgmt/config/records/placement.h"
 #include "servers.h"
 
@@ -245,7 +246,7 @@ void disks_join_pool(struct config *config)
         world_open_disk(host - FIRST_SERVER, host);
         is_open[host] = true;
         placement_id_generate(disk.id);
-        sim_address(host, disk.host);
+        snprintf(disk.host, sizeof(disk.host), "%s", dns_name(host));
         snprintf(disk.path, sizeof(disk.path), "%s/disk", disk_path(host));
         check(mkdir(disk.path, 0755), "make", disk.path);
         check(mkdir(pool_disk_directory(&disk, pool_directories[host]), 0755), "make", disk.path);

@@ -249,6 +249,13 @@ void fault_start(uint64_t delay_ns)
     run_later(delay_ns + chance(chance(2) ? NS_PER_MS : 20 * NS_PER_MS), fault_main, NULL);
 }
 
+void faults_strike_server(uint64_t delay_ns)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
+        kinds[i] = i % 2 ? server_crashes : server_crashes_between_system_calls;
+    fault_start(delay_ns);
+}
+
 bool faults_are_over(void)
 {
     return faults_running == 0;

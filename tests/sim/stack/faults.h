@@ -10,6 +10,8 @@ void faults_choose(void);
 void faults_include(void (*kind)(void));
 /* Starts a random fault in the background. It repairs itself after some seconds. */
 void fault_start(uint64_t delay_ns);
+/* The same, after making crashes of servers the only kind. */
+void faults_strike_server(uint64_t delay_ns);
 bool faults_are_over(void);
 /* While this is set, fault_start does nothing. */
 extern bool faults_are_suspended;

@@ -8,6 +8,7 @@
 #include "mgmt/pool/peers.h"
 #include "mgmt/process/bricks.h"
 #include "mgmt/process/services/services.h"
+#include "pool/processes.h"
 #include "rpc/brick_report.h"
 #include "servers.h"
 
@@ -20,12 +21,13 @@ bool servers_run_features;
 
 /* --- the life cycle --------------------------------------------------------------------------- */
 
-extern const struct feature events_feature, placement_feature, quota_feature, slow_feature,
-    snapshots_feature;
+extern const struct feature events_feature, placement_feature, quota_feature, recovery_feature,
+    slow_feature, snapshots_feature;
 
 /* The others use the real host, or keep their state for the whole process. All are surveyed. */
 static const struct feature *const running[] = {
-    &slow_feature, &quota_feature, &snapshots_feature, &placement_feature, &events_feature,
+    &slow_feature,      &quota_feature,    &snapshots_feature,
+    &placement_feature, &recovery_feature, &events_feature,
 };
 
 struct turn {
@@ -35,6 +37,7 @@ struct turn {
 
 static void start_main(void *glusterd)
 {
+    port_mapper_start(glusterd);
     for (size_t i = 0; i < ARRAY_SIZE(running); i++)
         if (running[i]->open)
             must(running[i]->open(glusterd), "open a feature");

@@ -1,12 +1,14 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-# The layers of glusterd that servers.c and life_cycle.c replace, what trace.c watches, and
-# what capacity.c limits.
+# The layers of glusterd that servers.c, life_cycle.c and pool/ replace, what trace.c watches, what
+# capacity.c limits, and the name service.
 stack_wraps = []
 foreach name : ['bricks_ask', 'bricks_calm_report', 'bricks_kick', 'bricks_report', 'bricks_state',
                 'bricks_wait', 'peers_call', 'peers_catch_up', 'peers_explain', 'peers_is_leader',
                 'peers_lag', 'peers_may_commit', 'peers_state', 'pool_await', 'pool_commit',
                 'pool_get', 'pool_status', 'services_ask', 'services_inquire', 'services_wait',
-                'fop_call', 'env_fstat', 'env_fstatat', 'env_fstatvfs', 'env_writev_file']
+                'fop_call', 'env_fstat', 'env_fstatat', 'env_fstatvfs', 'env_writev_file',
+                'bricks_port_wait', 'env_clone_file', 'env_clone_range', 'env_resolve',
+                'env_resolve_unless', 'slot_probe']
     stack_wraps += '-Wl,--wrap=' + name
 endforeach
 # What mounts/ puts in the place of /dev/fuse and /proc, and the guards that it can take away.
@@ -26,6 +28,7 @@ executable('sim-stack',
     'clients.c',
     'compare.c',
     'disks.c',
+    'dns.c',
     'expiry.c',
     'faults.c',
     'files.c',
@@ -41,7 +44,8 @@ executable('sim-stack',
     'names.c',
     'objects.c',
     'plugins.c',
-    'pool/advice.c', 'pool/audit.c', 'pool/jobs.c', 'pool/run.c',
+    'pool/advice.c', 'pool/audit.c', 'pool/definitions.c', 'pool/heal_daemon.c', 'pool/jobs.c',
+    'pool/processes.c', 'pool/reflinks.c', 'pool/run.c', 'pool/snapshots.c',
     'program.c',
     'quorum.c',
     'quota.c',
@@ -84,6 +88,7 @@ executable('sim-stack',
     'verify.c',
     'workload.c',
     '../world.c',
+    '../../../src/daemon/heal_graphs.c',
     link_with: sim_linux,
     link_args: stack_wraps,
     dependencies: [mgmt, georep, journal, volume])

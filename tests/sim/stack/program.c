@@ -5,6 +5,7 @@
 
 #include "disks.h"
 #include "fop/warm.h"
+#include "life_cycle.h"
 #include "mgmt/volgen/volgen.h"
 #include "rpc/command.h"
 
@@ -14,6 +15,21 @@ void program_override(struct program *program, const char *glob, const char *key
 {
     assert(program->override_count < PROGRAM_OVERRIDES_MAX);
     program->overrides[program->override_count++] = (struct graph_override){ glob, key, value };
+}
+
+void program_find_bricks(struct program *program)
+{
+    if (!servers_run_features)
+        program_override(program, "*-client-*", "remote-port", BRICK_PORT);
+}
+
+void program_brick_id(const struct volume *volume, unsigned index, char id[PROGRAM_ID_SIZE])
+{
+    char dashes[180];
+
+    brick_dashes(&volume->bricks[index], dashes, sizeof(dashes));
+    snprintf(id, PROGRAM_ID_SIZE, "%.32s.%.32s.%s", volume->name, volume->bricks[index].host,
+             dashes);
 }
 
 static struct graph_config config_of(const struct program *program)
@@ -109,6 +125,8 @@ static void program_main(void *arg)
         return;
     program->graph = graph;
     follow_begin(&program->follow);
+    if (program->started)
+        program->started(program);
 }
 
 void program_start(struct program *program)

@@ -7,14 +7,17 @@
 #include "mgmt/config/config.h"
 #include "volume/follow.h"
 
+#define BRICK_PORT "49152" /* of every brick, unless the servers have port mappers */
+
 enum {
-    PROGRAM_OVERRIDES_MAX = 4
+    PROGRAM_OVERRIDES_MAX = 4,
+    PROGRAM_ID_SIZE = 256,
 };
 
 struct program {
     unsigned host;
     const char *kind; /* as --process-name; NULL: a mount */
-    char volfile_id[256];
+    char volfile_id[PROGRAM_ID_SIZE];
     struct config *const *config; /* of the glusterd from which it fetches */
     struct graph_override overrides[PROGRAM_OVERRIDES_MAX];
     unsigned override_count;
@@ -24,8 +27,9 @@ struct program {
     unsigned life; /* of the host, when it was started */
     struct graph *graph;
     bool has_failed;
-    /* Optional: what its supervisor does first, on its host. */
+    /* Optional: what its supervisor does before and after the start, on its host. */
     int (*prepare)(const struct program *program);
+    void (*started)(const struct program *program);
     char *text;
     struct follow follow;
     struct fmutex work; /* keeps edits and requests apart */
@@ -36,6 +40,9 @@ extern bool bricks_share_path;
 
 void program_override(struct program *program, const char *glob, const char *key,
                       const char *value);
+/* For a client of the volume: names BRICK_PORT if it cannot ask for ports. */
+void program_find_bricks(struct program *program);
+void program_brick_id(const struct volume *volume, unsigned index, char id[PROGRAM_ID_SIZE]);
 /* Starts it on its host, which must be up. Does not wait. */
 void program_start(struct program *program);
 /* Ends it as SIGTERM does, and waits. The other programs of its host go on. */

@@ -2,6 +2,8 @@
 /* Keeps the real clock out of a seed. A new brick's root has no stored times yet, so it reports
  * those of its directory, and heal compares them with the other bricks'. Whether two were equal
  * would depend on the kernel's ticks. */
+#include "disks.h"
+#include "life_cycle.h"
 #include "servers.h"
 
 __typeof__(env_fstat) __real_env_fstat;
@@ -43,8 +45,21 @@ int __wrap_env_fstat(int fd, struct stat *ret_stat)
     return times_fix(__real_env_fstat(fd, ret_stat), ret_stat);
 }
 
+/* A disk of the pool is a mount point, so what lies above it has another device. */
+static bool is_above_disk(const struct stat *st)
+{
+    struct stat above;
+
+    return servers_run_features && sim_self() >= FIRST_SERVER && sim_self() < MANAGER &&
+           stat(disk_path(sim_self()), &above) == 0 && above.st_ino == st->st_ino;
+}
+
 REPLACE(env_fstatat);
 int __wrap_env_fstatat(int dir, const char *path, struct stat *ret_stat, int flags)
 {
-    return times_fix(__real_env_fstatat(dir, path, ret_stat, flags), ret_stat);
+    const int ret = __real_env_fstatat(dir, path, ret_stat, flags);
+
+    if (ret == 0 && S_ISDIR(ret_stat->st_mode) && is_above_disk(ret_stat))
+        ret_stat->st_dev++;
+    return times_fix(ret, ret_stat);
 }

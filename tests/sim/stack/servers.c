@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "disks.h"
+#include "dns.h"
 #include "fop/warm.h"
 #include "hazards.h"
 #include "life_cycle.h"
@@ -11,6 +12,7 @@
 #include "mgmt/command/dispatch.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/records/placement.h"
+#include "mgmt/config/records/snapshot.h"
 #include "mgmt/config/task.h"
 #include "mgmt/features/trash/trash.h"
 #include "mgmt/pool/peers.h"
@@ -19,36 +21,23 @@
 #include "mgmt/process/bricks/brick_standing.h"
 #include "mgmt/process/services/heal_service.h"
 #include "mgmt/process/services/services.h"
-
-#define BRICK_PORT "49152"
-
-enum {
-    VOLUMES = 2
-};
-
-static const char *const volume_names[VOLUMES] = { VOLUME, NEIGHBOUR };
-static const char *const brick_ports[VOLUMES] = { BRICK_PORT, "49154" };
-
-/* What a server runs for one volume. */
-struct tenant {
-    struct program brick, healer;
-    char brick_node[UUID_TEXT_SIZE], healer_node[UUID_TEXT_SIZE]; /* when each was started */
-    uint64_t linger_ns; /* until when a removed brick serves */
-    uint64_t started_ns;
-    unsigned starts;
-    bool is_stopping;
-};
+#include "pool/processes.h"
 
 struct server {
     struct glusterd glusterd;
     gfid_t node, former_node;
     struct config *config; /* what it has applied */
-    struct tenant tenants[VOLUMES];
+    /* Unless pool/processes.c supervises it: */
+    struct program brick, healer;
+    uint64_t linger_ns; /* until when a removed brick serves */
+    uint64_t started_ns;
+    unsigned starts;
 };
 
 struct config *pool_config;
 void (*pool_changed)(void);
 void (*pool_changing)(const struct config *next);
+void (*pool_stepping)(const json_t *request);
 uint64_t longest_answer_ns;
 
 static struct server servers[MANAGER + 1];
@@ -79,9 +68,14 @@ const gfid_t *server_node(unsigned host)
     return &servers[host].node;
 }
 
-static struct tenant *tenant_of(unsigned host, const struct volume *volume)
+struct glusterd *server_glusterd(unsigned host)
 {
-    return &servers[host].tenants[volume && strcmp(volume->name, NEIGHBOUR) == 0];
+    return &servers[host].glusterd;
+}
+
+struct config *const *server_config(unsigned host)
+{
+    return &servers[host].config;
 }
 
 /* -1: the server has no brick of the volume. */
@@ -102,9 +96,7 @@ const char *server_brick_path(unsigned host)
 
 json_t *server_brick_name(unsigned host)
 {
-    char address[SIM_ADDRESS_SIZE];
-
-    return json_sprintf("%s:%s", sim_address(host, address), server_brick_path(host));
+    return json_sprintf("%s:%s", dns_name(host), server_brick_path(host));
 }
 
 bool server_has_volume_brick(unsigned host)
@@ -114,12 +106,12 @@ bool server_has_volume_brick(unsigned host)
 
 bool server_runs_brick(unsigned host)
 {
-    return program_exists(&servers[host].tenants[0].brick);
+    return program_exists(server_brick(host));
 }
 
 bool server_serves(unsigned host)
 {
-    return program_await(&servers[host].tenants[0].brick);
+    return program_await(server_brick(host));
 }
 
 bool server_is_current(unsigned host)
@@ -137,26 +129,20 @@ static int wanted_brick(unsigned host, const struct volume *volume)
     return index >= 0 && brick_is_wanted(volume, (unsigned)index) ? index : -1;
 }
 
-static const struct volume *tenant_volume(const struct program *program)
+static const struct volume *applied_volume(unsigned host)
 {
-    const struct server *server = &servers[program->host];
-
-    return config_volume(server->config, volume_names[program >= &server->tenants[1].brick]);
+    return config_volume(servers[host].config, VOLUME);
 }
 
 /* Empty if no brick is wanted. */
 static void wanted_id(const struct program *program, char id[sizeof(program->volfile_id)])
 {
-    const struct volume *volume = tenant_volume(program);
+    const struct volume *volume = applied_volume(program->host);
     const int index = wanted_brick(program->host, volume);
-    char dashes[128];
 
     id[0] = '\0';
-    if (index < 0)
-        return;
-    brick_dashes(&volume->bricks[index], dashes, sizeof(dashes));
-    snprintf(id, sizeof(program->volfile_id), "%.32s.%.32s.%s", volume->name,
-             volume->bricks[index].host, dashes);
+    if (index >= 0)
+        program_brick_id(volume, (unsigned)index, id);
 }
 
 static bool is_unwanted(const struct program *brick)
@@ -170,35 +156,32 @@ static bool is_unwanted(const struct program *brick)
 static int check_standing(const struct program *brick)
 {
     AUTO(config) config = config_ref(servers[brick->host].config);
-    const struct volume *volume = tenant_volume(brick);
+    const struct volume *volume = applied_volume(brick->host);
     int index = brick_index(volume, brick->host);
 
     char error[BRICKS_ERROR_SIZE];
     return index < 0 ? -ENOENT : brick_standing_check(volume, (unsigned)index, error);
 }
 
-static void tenant_start(struct server *server, struct tenant *tenant)
+static void processes_start(struct server *server)
 {
-    const struct volume *volume = tenant_volume(&tenant->brick);
+    const struct volume *volume = applied_volume(server->brick.host);
 
-    if (tenant->is_stopping || wanted_brick(tenant->brick.host, volume) < 0)
+    if (wanted_brick(server->brick.host, volume) < 0)
         return;
-    if (program_exists(&tenant->brick)) {
-        program_notify(&tenant->brick);
+    if (program_exists(&server->brick)) {
+        program_notify(&server->brick);
     } else {
-        wanted_id(&tenant->brick, tenant->brick.volfile_id);
-        gfid_format(&server->node, tenant->brick_node);
-        tenant->brick.prepare = check_standing;
-        tenant->started_ns = env_now_ns();
-        tenant->starts++;
-        program_start(&tenant->brick);
+        wanted_id(&server->brick, server->brick.volfile_id);
+        server->brick.prepare = check_standing;
+        server->started_ns = env_now_ns();
+        server->starts++;
+        program_start(&server->brick);
     }
-    if (program_exists(&tenant->healer)) {
-        program_notify(&tenant->healer);
-    } else if (has_healers && heal_service_is_wanted(server->config, volume)) {
-        gfid_format(&server->node, tenant->healer_node);
-        program_start(&tenant->healer);
-    }
+    if (program_exists(&server->healer))
+        program_notify(&server->healer);
+    else if (has_healers && heal_service_is_wanted(server->config, volume))
+        program_start(&server->healer);
 }
 
 static void glusterd_restart(unsigned host)
@@ -222,40 +205,20 @@ static void processes_stop(unsigned host)
     glusterd_restart(host);
 }
 
-static void brick_end(struct tenant *tenant)
-{
-    if (tenant->is_stopping)
-        return;
-    tenant->is_stopping = true;
-    program_stop(&tenant->brick);
-    tenant->is_stopping = false;
-}
-
-/* A glusterd that runs features must outlive its bricks. */
 static void server_supervise(void *arg)
 {
     struct server *server = arg;
     unsigned host = (unsigned)(server - servers);
 
-    for (struct tenant *tenant = server->tenants; tenant < server->tenants + VOLUMES; tenant++) {
-        if (is_unwanted(&tenant->brick) && env_now_ns() < tenant->linger_ns)
-            run_later(tenant->linger_ns - env_now_ns(), server_supervise, server);
-        else if (servers_run_features && is_unwanted(&tenant->brick))
-            brick_end(tenant);
-        else if (is_unwanted(&tenant->brick))
-            processes_stop(host);
-        else if (program_exists(&tenant->brick) && tenant->brick.has_failed)
-            servers_run_features ? brick_end(tenant) : processes_stop(host);
-    }
-    for (unsigned i = 0; i < VOLUMES && host_life(host); i++)
-        tenant_start(server, &server->tenants[i]);
-}
-
-void server_restart_brick(unsigned host)
-{
-    world_note("the brick of host %u is restarted", host);
-    brick_end(&servers[host].tenants[0]);
-    server_supervise(&servers[host]);
+    if (servers_run_features)
+        return processes_follow(host);
+    if (is_unwanted(&server->brick) && env_now_ns() < server->linger_ns)
+        run_later(server->linger_ns - env_now_ns(), server_supervise, server);
+    else if (is_unwanted(&server->brick) ||
+             (program_exists(&server->brick) && server->brick.has_failed))
+        processes_stop(host);
+    if (host_life(host))
+        processes_start(server);
 }
 
 static void service_supervise(struct program *service, bool is_wanted)
@@ -276,7 +239,7 @@ static void services_supervise(void *unused)
     struct volume_task task;
 
     (void)unused;
-    service_supervise(&healer, heal_service_is_wanted(pool_config, volume));
+    service_supervise(&healer, !servers_run_features && heal_service_is_wanted(pool_config, volume));
     service_supervise(&keeper, trash_service_is_wanted(pool_config, volume));
     service_supervise(&rebalancer, task_get(volume, &task) && !task.is_stopped);
 }
@@ -296,12 +259,9 @@ static void server_apply(void *arg)
     if (!server_is_reachable(host) || server->config->index == pool_config->index)
         return;
     const struct config *before = server->config;
-    for (unsigned i = 0; i < VOLUMES; i++) {
-        const struct volume *volume = config_volume(before, volume_names[i]);
-        if (wanted_brick(host, volume) >= 0 &&
-            config_volume(pool_config, volume_names[i])->brick_count < volume->brick_count)
-            server->tenants[i].linger_ns = env_now_ns() + REPLICA_LINGER_S * NS_PER_S;
-    }
+    const struct volume *volume = applied_volume(host);
+    if (wanted_brick(host, volume) >= 0 && pool_volume()->brick_count < volume->brick_count)
+        server->linger_ns = env_now_ns() + REPLICA_LINGER_S * NS_PER_S;
     server->config = config_copy(pool_config);
     server->config->node = server->node;
     run_later(0, server_supervise, server);
@@ -338,18 +298,13 @@ static void brick_stop(void *graph)
 void server_shut_down(unsigned host)
 {
     world_note("host %u shuts down", host);
-    host_call(host, brick_stop, program_await(&servers[host].tenants[0].brick));
+    host_call(host, brick_stop, program_await(server_brick(host)));
     host_crash(host, true);
 }
 
 struct program *server_brick(unsigned host)
 {
-    return &servers[host].tenants[0].brick;
-}
-
-struct program *server_brick_of(unsigned host, const struct volume *volume)
-{
-    return &tenant_of(host, volume)->brick;
+    return servers_run_features ? process_of_volume(host, VOLUME) : &servers[host].brick;
 }
 
 void server_roll_back(unsigned host, const struct config *earlier)
@@ -394,17 +349,35 @@ static void commit(const struct config *next)
         struct volume *volume = volume_copy(next->volumes[i]);
         volume->version++;
         must(config_put_volume(pool_config, volume), "commit");
-        for (unsigned j = 0; j < volume->brick_count; j++)
+        for (unsigned j = 0; j < volume->brick_count && !servers_run_features; j++)
             if (brick_index(volume, server_of_brick(&volume->bricks[j])) != (int)j)
                 wrong("a simulated server cannot run two bricks of one volume");
     }
     servers[MANAGER].config = pool_config;
     tell("configuration %llu is committed", (unsigned long long)pool_config->index);
     features_follow(MANAGER, &servers[MANAGER].glusterd, before, pool_config);
+    if (servers_run_features)
+        run_later(0, server_supervise, &servers[MANAGER]);
     servers_catch_up();
     run_later(0, services_supervise, NULL);
     if (pool_changed)
         pool_changed();
+}
+
+static int brick_of_node(const struct volume *volume, const gfid_t *node)
+{
+    for (unsigned i = 0; i < volume->brick_count; i++)
+        if (gfid_equal(&volume->bricks[i].node, node))
+            return (int)i;
+    return -1;
+}
+
+static void entry_hand_over(struct snapshot_entry *entry, const void *arg)
+{
+    const struct server *server = arg;
+
+    if (gfid_equal(&entry->node, &server->former_node))
+        entry->node = server->node;
 }
 
 /* As `peer probe` does for a server with a known name. */
@@ -420,11 +393,10 @@ void server_lose_config(unsigned host)
     gfid_generate(&server->node);
     gfid_format(&server->node, server->glusterd.paths.node);
     AUTO(config) next = config_copy(pool_config);
-    for (unsigned i = 0; i < next->volume_count; i++) {
-        const int index = brick_index(next->volumes[i], host);
-        if (index >= 0)
+    for (unsigned i = 0; i < next->volume_count; i++)
+        for (int index; (index = brick_of_node(next->volumes[i], &server->former_node)) >= 0;)
             config_edit_volume(next, next->volumes[i]->name)->bricks[index].node = server->node;
-    }
+    must(snapshots_edit_entries(next, entry_hand_over, server), "hand over the copies");
     must(pool_disks_hand_over(next, &server->former_node, &server->node), "hand over the disks");
     for (unsigned i = 0; i < next->members.count; i++)
         if (gfid_equal(&next->members.list[i].node, &server->former_node))
@@ -482,6 +454,8 @@ int __wrap_peers_call(struct peers *peers, const gfid_t *node, const json_t *req
     (void)peers, (void)until_ns;
     assert(step);
     step->request = json_deep_copy(request);
+    if (pool_stepping)
+        pool_stepping(request);
     if (!network_connects(sim_self(), host) || !host_call(host, step_serve, step) ||
         !network_connects(sim_self(), host))
         return -ENOTCONN;
@@ -512,12 +486,14 @@ REPLACE(bricks_wait);
 int __wrap_bricks_wait(struct bricks *bricks, const struct volume *volume, uint64_t until_ns,
                        char error[BRICKS_ERROR_SIZE])
 {
-    const struct program *brick = server_brick_of(sim_self(), volume);
+    const struct program *brick = &server_self()->brick;
 
     (void)bricks;
     snprintf(error, BRICKS_ERROR_SIZE, "the brick of host %u does not follow", sim_self());
-    while (is_unwanted(brick) ||
-           (wanted_brick(sim_self(), tenant_volume(brick)) >= 0 && !program_graph(brick))) {
+    while (servers_run_features
+               ? !processes_are_settled(volume)
+               : is_unwanted(brick) || (wanted_brick(sim_self(), applied_volume(sim_self())) >= 0 &&
+                                        !program_graph(brick))) {
         if (env_now_ns() > until_ns)
             return -ETIMEDOUT;
         sleep_ms(10);
@@ -537,16 +513,18 @@ void __wrap_bricks_state(struct bricks *bricks, const struct volume *volume, uns
                          struct brick_state *ret_state)
 {
     bool is_local = server_of_brick(&volume->bricks[index]) == sim_self();
-    const struct tenant *tenant = tenant_of(sim_self(), volume);
-    const bool is_online = is_local && program_graph(&tenant->brick);
+    const struct server *server = server_self();
+    const bool is_online = is_local && program_graph(&server->brick);
 
     (void)bricks;
+    if (servers_run_features && is_local)
+        return process_state(volume, index, ret_state);
     *ret_state = (struct brick_state){
         .is_local = is_local,
         .is_online = is_online,
         .has_trouble = is_online && hazard_disk(sim_self()).slow_since_ns,
-        .pid = is_online ? (pid_t)tenant->starts : -1,
-        .since_ns = tenant->started_ns,
+        .pid = is_online ? (pid_t)server->starts : -1,
+        .since_ns = server->started_ns,
     };
 }
 
@@ -557,7 +535,9 @@ int __wrap_bricks_ask(struct bricks *bricks, const struct volume *volume, unsign
     (void)bricks, (void)until_ns;
     if (server_of_brick(&volume->bricks[index]) != sim_self())
         return -ENOTCONN;
-    return program_ask(server_brick_of(sim_self(), volume), request, ret_reply);
+    return program_ask(servers_run_features ? process_of_brick(volume, index)
+                                            : &server_self()->brick,
+                       request, ret_reply);
 }
 
 REPLACE(services_wait);
@@ -565,6 +545,8 @@ void __wrap_services_wait(struct services *services, const struct volume *volume
 {
     (void)services, (void)volume, (void)until_ns;
     sleep_ms(1);
+    if (servers_run_features)
+        heal_daemon_follow();
     program_await(&healer);
 }
 
@@ -572,14 +554,14 @@ REPLACE(services_ask);
 int __wrap_services_ask(struct services *services, const char *kind, const struct volume *volume,
                         const json_t *request, uint64_t until_ns, json_t **ret_reply)
 {
-    struct program *own = &tenant_of(sim_self(), volume)->healer;
+    struct program *own = &server_self()->healer;
 
     (void)services, (void)until_ns;
     if (strcmp(kind, TRASH_SERVICE) == 0)
         return program_ask(&keeper, request, ret_reply);
     assert(strcmp(kind, "shd") == 0);
-    if (servers_run_features && (sim_self() != MANAGER || strcmp(volume->name, VOLUME) != 0))
-        return program_ask(own, request, ret_reply);
+    if (servers_run_features)
+        return heal_daemon_ask(volume, request, ret_reply);
     const uint64_t start_ns = env_now_ns();
     const int ret = program_ask(program_graph(own) ? own : &healer, request, ret_reply);
     longest_answer_ns = MAX(longest_answer_ns, env_now_ns() - start_ns);
@@ -621,31 +603,26 @@ static void service_init(struct program *program, unsigned host, const char *kin
 {
     *program = (struct program){ .host = host, .kind = kind, .config = config };
     snprintf(program->volfile_id, sizeof(program->volfile_id), "%s", id);
-    program_override(program, "*-client-*", "remote-port",
-                     brick_ports[strcmp(id, "shd/" NEIGHBOUR) == 0]);
+    program_find_bricks(program);
 }
 
-static void tenant_init(unsigned host, unsigned index)
+static void processes_init(struct server *server, unsigned host)
 {
-    struct config *const *config = &servers[host].config;
-    struct tenant *tenant = &servers[host].tenants[index];
-    char id[16];
+    const char *node = server->glusterd.paths.node;
 
-    tenant->brick = (struct program){ .host = host, .kind = "brick", .config = config };
-    program_override(&tenant->brick, "*-posix", "glusterd-uuid", tenant->brick_node);
-    program_override(&tenant->brick, "*-server", "listen-port", brick_ports[index]);
-    program_override(&tenant->brick, "*-server", "relay-port", brick_ports[index]);
-    snprintf(id, sizeof(id), "shd/%s", volume_names[index]);
-    service_init(&tenant->healer, host, "glustershd", id, config);
-    program_override(&tenant->healer, "*-replicate-*", "node-uuid", tenant->healer_node);
-    program_override(&tenant->healer, "*-disperse-*", "node-uuid", tenant->healer_node);
+    server->brick = (struct program){ .host = host, .kind = "brick", .config = &server->config };
+    program_override(&server->brick, "*-posix", "glusterd-uuid", node);
+    program_override(&server->brick, "*-server", "listen-port", BRICK_PORT);
+    program_override(&server->brick, "*-server", "relay-port", BRICK_PORT);
+    service_init(&server->healer, host, "glustershd", "shd/" VOLUME, &server->config);
+    program_override(&server->healer, "*-replicate-*", "node-uuid", node);
+    program_override(&server->healer, "*-disperse-*", "node-uuid", node);
 }
 
 static void server_init(unsigned host)
 {
     struct server *server = &servers[host];
     struct paths *paths = &server->glusterd.paths;
-    char address[SIM_ADDRESS_SIZE];
 
     gfid_generate(&server->node);
     gfid_format(&server->node, paths->node);
@@ -655,11 +632,9 @@ static void server_init(unsigned host)
     fmutex_init(&server->glusterd.hooking);
     fmutex_init(&server->glusterd.preparing);
     server->glusterd.is_settled = true;
-    must(member_add_name(members_add(&pool_config->members, &server->node),
-                         sim_address(host, address)),
+    must(member_add_name(members_add(&pool_config->members, &server->node), dns_name(host)),
          "add a server");
-    for (unsigned i = 0; i < VOLUMES; i++)
-        tenant_init(host, i);
+    processes_init(server, host);
 }
 
 /* One trash daemon, beside the heal daemon, stands for that of whichever server leads. */
@@ -698,11 +673,6 @@ void servers_begin(bool per_server_healers)
     for (unsigned host = FIRST_SERVER; host < FIRST_CLIENT; host++)
         host_boot(host);
     service_init(&healer, HEALER, "glustershd", "shd/" VOLUME, &pool_config);
-    if (servers_run_features) { /* it is MANAGER's, which has no bricks to heal */
-        const char *node = servers[MANAGER].glusterd.paths.node;
-        program_override(&healer, "*-replicate-*", "node-uuid", node);
-        program_override(&healer, "*-disperse-*", "node-uuid", node);
-    }
     for (unsigned host = FIRST_SERVER; host <= MANAGER; host++)
         features_start(host, &servers[host].glusterd);
     keeper_init();

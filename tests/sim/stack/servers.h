@@ -6,6 +6,8 @@
 
 #include "program.h"
 
+struct glusterd;
+
 #define VOLUME "v"
 #define NEIGHBOUR "w" /* a second volume, which applications do not use */
 
@@ -18,6 +20,8 @@ extern struct config *pool_config;
 extern void (*pool_changed)(void);
 /* Called before each commit, on the server that makes it. */
 extern void (*pool_changing)(const struct config *next);
+/* Called before a server sends a step to another. May wait. */
+extern void (*pool_stepping)(const json_t *request);
 /* The longest time that a heal daemon has taken for one request of glusterd. */
 extern uint64_t longest_answer_ns;
 
@@ -30,7 +34,7 @@ json_t *pool_command(json_t *request);
 /* The same on any server, and for no volume by default. NULL: the server has crashed. */
 json_t *server_command(unsigned host, json_t *request);
 
-/* Of its brick of VOLUME, or of the one that it would get next. */
+/* Of its first brick of VOLUME, or of the one that it would get next. */
 const char *server_brick_path(unsigned host);
 /* "HOST:/path", as a JSON string. */
 json_t *server_brick_name(unsigned host);
@@ -46,10 +50,9 @@ void server_boot(unsigned host);
 /* Stops a server's brick cleanly, and then the server. */
 void server_shut_down(unsigned host);
 struct program *server_brick(unsigned host);
-/* Of any volume. */
-struct program *server_brick_of(unsigned host, const struct volume *volume);
-/* Ends the process of its brick, and starts a new one. Needs servers_run_features. */
-void server_restart_brick(unsigned host);
+struct glusterd *server_glusterd(unsigned host);
+/* Where it keeps the configuration that it has applied. */
+struct config *const *server_config(unsigned host);
 /* Its glusterd returns with a new UUID and is probed, while its processes keep running. */
 void server_lose_config(unsigned host);
 /* It must be down, and then boots with that earlier configuration of the pool. */

@@ -9,6 +9,7 @@
 
 #include "disks.h"
 #include "files.h"
+#include "life_cycle.h"
 #include "mgmt/config/records/served.h"
 #include "mgmt/features/snapshots/tree.h"
 #include "servers.h"
@@ -22,13 +23,14 @@ enum {
 };
 
 struct taken {
-    char name[8];
+    char name[SNAPSHOT_NAME_MAX + 1];
     uint64_t begun;
+    bool was_checked[VALUES_MAX];
     value_set allowed[VALUES_MAX][VARIABLES]; /* empty: not checked */
     unsigned found[VALUES_MAX][VARIABLES];
 };
 
-static struct taken taken[ATTEMPTS];
+static struct taken *taken[ATTEMPTS];
 static unsigned taken_count;
 static bool is_taking, must_stop;
 
@@ -44,14 +46,29 @@ static bool is_checked(unsigned object)
     return object == ROOT || (object_is_established(object) && object_must_exist(object));
 }
 
-static void take(struct taken *one)
+struct taken *taken_begin(const char *name)
 {
-    bool was_checked[VALUES_MAX] = { false };
+    struct taken *one = calloc(1, sizeof(*one));
 
+    assert(one);
     for (unsigned object = ROOT; object < object_count; object++)
-        was_checked[object] = is_checked(object);
-    snprintf(one->name, sizeof(one->name), "s%u", taken_count);
+        one->was_checked[object] = is_checked(object);
+    snprintf(one->name, sizeof(one->name), "%s", name);
     one->begun = history_now();
+    return one;
+}
+
+void taken_end(struct taken *one)
+{
+    for (unsigned object = ROOT; object < object_count; object++)
+        for (unsigned i = 0; one->was_checked[object] && is_checked(object) && i < VARIABLES; i++)
+            if ((i < NAMES) == objects[object].is_dir)
+                one->allowed[object][i] = variable_allowed(variable_of(object, i), one->begun);
+}
+
+static void take(void)
+{
+    struct taken *one = taken_begin((char[]){ 's', (char)('0' + taken_count), '\0' });
     json_auto_t *reply = pool_command(json_pack("{s:s, s:s, s:s, s:b, s:b}", "command", "snapshot",
                                                 "verb", "create", "name", one->name, "no-timestamp",
                                                 true, "force", true));
@@ -62,11 +79,8 @@ static void take(struct taken *one)
         wrong("unavailable: %s", field(reply, "message"));
     if (command_number(reply, "ret", -1) < 0)
         return;
-    for (unsigned object = ROOT; object < object_count; object++)
-        for (unsigned i = 0; was_checked[object] && is_checked(object) && i < VARIABLES; i++)
-            if ((i < NAMES) == objects[object].is_dir)
-                one->allowed[object][i] = variable_allowed(variable_of(object, i), one->begun);
-    taken_count++;
+    taken_end(one);
+    taken[taken_count++] = one;
 }
 
 static void taker_main(void *unused)
@@ -76,7 +90,7 @@ static void taker_main(void *unused)
         sleep_ms(20);
     for (unsigned i = 0; i < ATTEMPTS && !must_stop; i++) {
         sleep_ms(chance(2) ? chance(100) : chance(3000));
-        take(&taken[taken_count]);
+        take();
     }
     is_taking = false;
 }
@@ -93,7 +107,7 @@ bool snapshots_plugin_take(void)
     taker_stop();
     const unsigned before = taken_count;
     if (before < ATTEMPTS)
-        take(&taken[before]);
+        take();
     return taken_count > before;
 }
 
@@ -145,7 +159,8 @@ static unsigned cell_read(struct app *app, unsigned object, unsigned cell)
     return MIN(found[0], (uint32_t)UNREAD);
 }
 
-static void read_all(struct config *const *config, const struct taken *one,
+/* From the snapshot, or from the volume that has been restored from it. */
+static void read_all(struct config *const *config, const struct taken *one, bool is_restored,
                      unsigned found[VALUES_MAX][VARIABLES])
 {
     static unsigned mounts = 1 << 20;
@@ -155,9 +170,10 @@ static void read_all(struct config *const *config, const struct taken *one,
     host_crash(host, false);
     *client = (struct client_host){ .program = { .host = host, .config = config },
                                     .mount = ++mounts };
-    snprintf(client->program.volfile_id, sizeof(client->program.volfile_id), "/snaps/%s/" VOLUME,
-             one->name);
-    program_override(&client->program, "*-client-*", "remote-port", PORT);
+    snprintf(client->program.volfile_id, PROGRAM_ID_SIZE,
+             is_restored ? VOLUME : "/snaps/%.200s/" VOLUME, one->name);
+    if (!servers_run_features)
+        program_override(&client->program, "*-client-*", "remote-port", PORT);
     host_boot(host);
     program_start(&client->program);
     program_await(&client->program);
@@ -175,14 +191,11 @@ static void bricks_start(struct config *const *config, const struct volume *volu
     for (unsigned i = 0; i < volume->brick_count; i++) {
         const struct brick *brick = &volume->bricks[i];
         struct program *program = calloc(1, sizeof(*program)); /* runs until its host crashes */
-        char dashes[200];
         assert(program);
         *program = (struct program){ .host = server_of_brick(brick),
                                      .kind = "brick",
                                      .config = config };
-        brick_dashes(brick, dashes, sizeof(dashes));
-        snprintf(program->volfile_id, sizeof(program->volfile_id), "%.32s.%.20s.%s", volume->name,
-                 brick->host, dashes);
+        program_brick_id(volume, i, program->volfile_id);
         program_override(program, "*-server", "listen-port", PORT);
         host_crash(program->host, false);
         host_boot(program->host);
@@ -243,16 +256,30 @@ static void check(const struct taken *one, unsigned again[VALUES_MAX][VARIABLES]
         }
 }
 
+void taken_verify(struct taken *one, struct config *const *config)
+{
+    read_all(config, one, false, one->found);
+    taken_verify_again(one, config, false);
+}
+
+void taken_verify_again(const struct taken *one, struct config *const *config, bool is_restored)
+{
+    static unsigned again[VALUES_MAX][VARIABLES];
+
+    memset(again, 0, sizeof(again));
+    read_all(config, one, is_restored, again);
+    check(one, again);
+}
+
 /* A simulated server runs one brick, so each snapshot's bricks take the place of the others. */
 void snapshots_plugin_verify(struct app *app)
 {
     static struct config *configs[ATTEMPTS];
-    static unsigned again[VALUES_MAX][VARIABLES];
 
     (void)app;
     taker_stop();
     for (unsigned i = 0; i < taken_count; i++) {
-        AUTO(snapshot) record = snapshot_named(pool_config, taken[i].name);
+        AUTO(snapshot) record = snapshot_named(pool_config, taken[i]->name);
         configs[i] = config_copy(pool_config);
         record->active = ANSWER_YES;
         for_each_entry(entry, record) /* as `activate` does for a server that was away */
@@ -263,9 +290,6 @@ void snapshots_plugin_verify(struct app *app)
         bricks_start(&configs[i], volume);
         if (volume->type == VOLUME_DISPERSE)
             healer_start(&configs[i], volume);
-        memset(again, 0, sizeof(again));
-        read_all(&configs[i], &taken[i], taken[i].found);
-        read_all(&configs[i], &taken[i], again);
-        check(&taken[i], again);
+        taken_verify(taken[i], &configs[i]);
     }
 }

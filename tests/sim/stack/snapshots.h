@@ -4,6 +4,14 @@
 
 #include "clients.h"
 
+/* What one snapshot may show. The first two calls bracket its creation. */
+struct taken *taken_begin(const char *name);
+void taken_end(struct taken *one);
+/* Reads it on two new mounts, which replace that of the second client. It must be served. */
+void taken_verify(struct taken *one, struct config *const *config);
+/* Afterwards: a further mount must find the same, in the snapshot or in the restored volume. */
+void taken_verify_again(const struct taken *one, struct config *const *config, bool is_restored);
+
 void snapshots_plugin_begin(void);
 /* For scenarios: takes one now, and no more at random times. Returns whether it was taken. */
 bool snapshots_plugin_take(void);

@@ -97,6 +97,8 @@ static bool may_destroy_disk(void)
 {
     if (volume_set_size(pool_volume()) - pool_volume()->arbiter < 2)
         return false;
+    if (servers_run_features && admin_set_count() > 1) /* a server may have a brick of each */
+        return false;
     faults_are_suspended = true;
     while (!faults_are_over())
         sleep_ms(250);
@@ -127,7 +129,8 @@ static bool reset_brick(void)
     if (!pool_volume()->bricks[brick].is_out)
         return true;
     pause_briefly();
-    admin_await_stop(host);
+    if (plan != KEEP || !servers_run_features)
+        admin_await_stop(host);
     if (plan != KEEP)
         (plan == EMPTY ? disk_replace : disk_restore)(host);
     admin_commit_reset(brick);
@@ -173,7 +176,7 @@ static void upkeep_main(void *unused)
         sideline,
     };
 
-    /* Placement may put a set on any servers, so there is only one. */
+    /* Placement decides on the sets. */
     static bool (*const pool_jobs[])(void) = {
         replace_brick,   reset_brick,     change_disk,     sideline,
         pool_administer, pool_administer, pool_administer, pool_administer,

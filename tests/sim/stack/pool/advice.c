@@ -2,6 +2,7 @@
 #include <fnmatch.h>
 
 #include "compare.h"
+#include "dns.h"
 #include "hazards.h"
 #include "pool.h"
 #include "rpc/json_fields.h"
@@ -58,10 +59,8 @@ void health_verify(void)
 
 static unsigned host_named(const char *name)
 {
-    char address[SIM_ADDRESS_SIZE];
-
     for (unsigned host = FIRST_SERVER; host <= MANAGER; host++)
-        if (strcmp(name, sim_address(host, address)) == 0)
+        if (strcmp(name, dns_name(host)) == 0)
             return host;
     wrong("health names an unknown server: '%s'", name);
 }
@@ -95,6 +94,8 @@ static void finding_follow(const json_t *finding)
         heal(volume, "enable");
     else if (advises(finding, "gluster volume heal " VOLUME " accept-brick *"))
         admin_sees_healed(); /* which chooses the brick */
+    else if (advises(finding, "gluster snapshot repair *"))
+        pool_snapshots_repair();
     else if (advises(finding, "gluster pool clean"))
         admin_run(json_pack("{s:s}", "command", "pool-clean"));
 }

@@ -5,23 +5,31 @@
 #include "mgmt/config/records/sideline.h"
 #include "mgmt/config/volume_option.h"
 #include "pool.h"
+#include "processes.h"
 
 enum {
     SAMPLE_MS = 100,
     NOTICED_S = 15, /* by when heal daemons have reconnected, and the leader has asked them */
     SIDELINE_AFTER_S = 30,
+    BRICKS_SEEN_MAX = 64,
 };
 
-/* Of each server's brick of each volume. */
+/* Of each brick that there has been. */
 static struct condition {
+    const char *path;
     uint64_t well_since_ns;    /* 0: it is not */
     uint64_t trouble_since_ns; /* 0: none since it was well for long enough to be noticed */
-} conditions[2][MANAGER];
+} conditions[BRICKS_SEEN_MAX];
 static uint64_t hold_until_ns;
 
 static struct condition *condition_of(const struct volume *volume, unsigned brick)
 {
-    return &conditions[strcmp(volume->name, VOLUME) != 0][server_of_brick(&volume->bricks[brick])];
+    struct condition *at = conditions;
+
+    while (at->path && strcmp(at->path, volume->bricks[brick].path) != 0)
+        assert(++at < conditions + BRICKS_SEEN_MAX);
+    at->path = at->path ?: strdup(volume->bricks[brick].path);
+    return at;
 }
 
 static bool is_sidelined(const struct volume *volume, unsigned brick)
@@ -35,9 +43,9 @@ static void brick_sample(const struct volume *volume, unsigned brick)
     struct condition *condition = condition_of(volume, brick);
     const uint64_t now_ns = env_now_ns();
 
-    if (!server_is_reachable(host) || !program_graph(server_brick_of(host, volume)) ||
+    if (!server_is_reachable(host) || !program_graph(process_of_brick(volume, brick)) ||
         is_sidelined(volume, brick)) {
-        *condition = (struct condition){ 0, condition->trouble_since_ns ?: now_ns };
+        *condition = (struct condition){ condition->path, 0, condition->trouble_since_ns ?: now_ns };
         return;
     }
     condition->well_since_ns = condition->well_since_ns ?: now_ns;
@@ -89,7 +97,7 @@ static void volume_audit(const struct volume *before, const struct volume *after
     if (!has_plan && (plan_stage_get(after) >= PLAN_QUEUED || after->status != before->status ||
                       after->brick_count != before->brick_count))
         wrong("volume %s is moved, resized or stopped without a command", before->name);
-    for (unsigned i = 0; i < MIN(before->brick_count, after->brick_count); i++) {
+    for (unsigned i = 0; i < before->brick_count && after->brick_count == before->brick_count; i++) {
         const unsigned host = server_of_brick(&before->bricks[i]);
         if (strcmp(before->bricks[i].path, after->bricks[i].path) != 0) {
             world_note("LEADER: the brick of %s goes from host %u to host %u", before->name, host,
@@ -107,6 +115,7 @@ static void volume_audit(const struct volume *before, const struct volume *after
 
 static void change_audit(const struct config *next)
 {
+    pool_snapshots_audit(next);
     if (sim_self() == MANAGER)
         return;
     for (unsigned i = 0; i < pool_config->volume_count; i++) {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "disks.h"
+#include "dns.h"
 #include "pool.h"
+#include "processes.h"
 
 enum {
     PLAN_LIMIT_S = 40
@@ -22,12 +24,11 @@ static void manage(const char *volume, bool repairs)
 
 void pool_prepare(void)
 {
-    char address[SIM_ADDRESS_SIZE];
     json_t *bricks = json_array();
 
     for (unsigned i = 0; i < 3; i++)
         json_array_append_new(bricks,
-                              json_sprintf("%s:%s", sim_address(admin_server(i), address),
+                              json_sprintf("%s:%s", dns_name(admin_server(i)),
                                            disk_new_brick_path(admin_server(i), NEIGHBOUR)));
     if (!admin_run(json_pack("{s:s, s:s, s:i, s:o, s:b}", "command", "volume-create", "volume",
                              NEIGHBOUR, "replica", 3, "bricks", bricks, "force", true)) ||
@@ -117,7 +118,7 @@ static void clean(void)
 
 static void brick_restart(void)
 {
-    server_restart_brick(any_server());
+    process_restart(any_server(), VOLUME);
 }
 
 /* Its brick then starts with another UUID than its heal daemon has. */
@@ -127,7 +128,17 @@ static void server_restore(void)
 
     server_lose_config(host);
     if (chance(2))
-        server_restart_brick(host);
+        process_restart(host, VOLUME);
+}
+
+void pool_interfere(void)
+{
+    if (pool_has_snapshots && chance(2))
+        pool_snapshots_administer();
+    else if (chance(2))
+        manage(VOLUME, false);
+    else
+        (chance(2) ? hold : policy_change)();
 }
 
 bool pool_administer(void)
@@ -136,6 +147,9 @@ bool pool_administer(void)
         policy_change, hold, option_toggle, drain, repair, clean, brick_restart, server_restore,
     };
 
-    jobs[chance(ARRAY_SIZE(jobs))]();
+    if (pool_has_snapshots && chance(3) == 0)
+        pool_snapshots_administer();
+    else
+        jobs[chance(ARRAY_SIZE(jobs))]();
     return true;
 }

@@ -17,6 +17,22 @@ void pool_run(void);
 void pool_prepare(void);
 /* One random job of the administrator. false: not now. */
 bool pool_administer(void);
+/* One that takes away the reason for what the leader may be doing. */
+void pool_interfere(void);
+
+/* snapshots.c */
+extern bool pool_has_snapshots;
+void pool_snapshots_begin(void);
+void pool_snapshots_administer(void);
+void pool_snapshots_repair(void);
+/* Before each commit. Fails the seed if the leader deletes one that is to be kept. */
+void pool_snapshots_audit(const struct config *next);
+void pool_snapshots_unschedule(void);
+/* On the healthy pool: reads each snapshot. Then it may restore one, amid faults. */
+void pool_snapshots_verify(void);
+
+/* definitions.c. On the healthy pool: each brick stores its volume's present definition. */
+void definitions_verify(void);
 
 /* audit.c: fails the seed at any automatic change that breaks a promise. */
 void audit_begin(void);

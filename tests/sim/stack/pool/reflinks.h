@@ -1,0 +1,8 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Disks that can clone files, as schedules and recovery points demand. The clones are copies. */
+#pragma once
+
+#include <stdbool.h>
+
+/* Set before run_begin. */
+extern bool disks_can_clone;
