@@ -191,7 +191,8 @@ static uint64_t next_lacking(const struct disperse_burst *burst, const struct la
     if (!lack->changed || offset >= end)
         return offset;
     const uint64_t found = range_map_next(lack->changed, offset / data_count);
-    return found < end / data_count ? MAX(offset, (found - found % RANGE_PAGE) * data_count) : end;
+    const uint64_t page = found - found % RANGE_PAGE; /* the sinks were cut there, too */
+    return page < end / data_count ? MAX(offset, page * data_count) : end;
 }
 
 struct cursor {

@@ -64,6 +64,17 @@ static void shut_down(unsigned brick)
 
 /* --- partial heals ---------------------------------------------------------------------------- */
 
+/* No write changes the last page of a fragment, but the heal cuts the sink before it. */
+static void a_truncate_to_whole_stripes_keeps_the_last_page(void)
+{
+    image_begin(either_shape(), SIZE);
+    crash_brick(STALE_BRICK);
+    image_truncate(MISSED + 2 * PAGE);
+    image_sync();
+    image_rest();
+    image_expect_partial(COST_MAX + head_cost());
+}
+
 /* Seeds 3 and 4 of four have an arbiter and shards. */
 static void one_write_costs_the_same_in_ten_times_the_file(void)
 {
@@ -622,6 +633,7 @@ static void a_dropped_range_is_noticed(void)
 const struct scenario changed_range_scenarios[] = {
     { "range-cost", one_write_costs_the_same_in_ten_times_the_file },
     { "range-kinds", every_kind_of_change_is_recorded },
+    { "range-last-page", a_truncate_to_whole_stripes_keeps_the_last_page },
     { "range-unsynced", a_sink_loses_unsynced_writes },
     { "range-restart", a_clean_restart_keeps_the_record },
     { "range-endless-burst", a_burst_that_never_ends_keeps_a_short_record },
