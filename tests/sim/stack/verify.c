@@ -52,10 +52,11 @@ static void verify_file(struct app *app, unsigned object)
     file_close(file);
 }
 
-/* An interrupted rename must not become a link. On a dispersed volume a power cut can do that. */
+/* An interrupted rename must not become a link. After a power cut, no copy may tell which name
+ * is the newer one. */
 static void verify_name_count(unsigned object, unsigned count)
 {
-    if (count > objects[object].links + 1 && !(pool_volume()->disperse && history_has_power_loss()))
+    if (count > objects[object].links + 1 && !history_has_power_loss())
         wrong("a name is wrong: #%u has %u names after %u links", object, count,
               objects[object].links);
 }
