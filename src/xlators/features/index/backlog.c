@@ -47,44 +47,81 @@ static bool is_in_use_or_removed(struct xlator *xl, struct inode *inode, struct 
     return is_so;
 }
 
-static bool waits_for_heal(struct xlator *xl, int dir, const char *name, const gfid_t *gfid,
-                           struct dict *request)
+struct scan {
+    struct xlator *xl;
+    struct dict *request;
+    int64_t links;                  /* without those that do not wait; or -errno */
+    gfid_t suspects[EXACT_MAX + 1]; /* were not in use */
+    unsigned count;
+    bool is_listed; /* whether the index still has the suspect that is being checked */
+    unsigned checked;
+};
+
+static struct kind *pending_of(struct xlator *xl)
 {
-    AUTO(inode) inode = inode_get(xl->graph->inodes, gfid);
-    struct index_inode *cached = inode ? index_inode_get(xl, inode) : NULL;
+    return &((struct index *)xl->state)->kinds[KIND_PENDING];
+}
+
+static void suspects_find(void *arg)
+{
+    struct scan *scan = arg;
+    const struct index *index = scan->xl->state;
+
+    scan->links = kind_count(pending_of(scan->xl));
+    if (scan->links <= 0 || !index->watch64 || index->watch_pending) /* not a dispersed brick */
+        return;
+    AUTO_FD dir = env_openat(pending_of(scan->xl)->dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    struct dir_reader reader = { .fd = dir };
+    for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));) {
+        gfid_t *gfid = &scan->suspects[scan->count];
+        if (gfid_parse(entry->d_name, gfid) < 0)
+            continue;
+        AUTO(inode) inode = inode_get(scan->xl->graph->inodes, gfid);
+        if (inode && is_in_use_or_removed(scan->xl, inode, scan->request))
+            scan->links--;
+        else if (++scan->count > EXACT_MAX)
+            return;
+    }
+    scan->links = reader.error ?: (int64_t)scan->count;
+}
+
+static void listing_check(void *arg)
+{
+    struct scan *scan = arg;
+    char name[UUID_TEXT_SIZE];
     struct stat st;
+
+    gfid_format(&scan->suspects[scan->checked], name);
+    scan->is_listed = env_fstatat(pending_of(scan->xl)->dir, name, &st, AT_SYMLINK_NOFOLLOW) !=
+                      -ENOENT;
+}
+
+/* Its burst may have been beginning or ending. A worker must not wait for this lock, because the
+ * holder needs a worker too. */
+static bool waits_for_heal(struct scan *scan)
+{
+    AUTO(inode) inode = inode_get(scan->xl->graph->inodes, &scan->suspects[scan->checked]);
+    struct index_inode *cached = inode ? index_inode_get(scan->xl, inode) : NULL;
 
     if (!cached)
         return true;
-    if (is_in_use_or_removed(xl, inode, request))
-        return false;
-    FLOCK(&cached->order); /* the burst may have been beginning or ending */
-    return env_fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) != -ENOENT &&
-           !is_in_use_or_removed(xl, inode, request);
+    FLOCK(&cached->order);
+    hop(pool_default(), listing_check, scan);
+    return scan->is_listed && !is_in_use_or_removed(scan->xl, inode, scan->request);
 }
 
 int64_t backlog_count(struct xlator *xl)
 {
-    struct index *index = xl->state;
-    struct kind *kind = &index->kinds[KIND_PENDING];
-    int64_t links = kind_count(kind), waiting = 0;
-
-    if (links <= 0 || !index->watch64 || index->watch_pending) /* not a dispersed brick */
-        return links;
     AUTO(dict) request = dict_new();
+    struct scan scan = { .xl = xl, .request = request };
+
     if (!request || dict_set_int(request, FRAGMENT_DIRTY_XATTR, 0) < 0 ||
         dict_set_int(request, LOCK_COUNT_KEY, 0) < 0)
         return -ENOMEM;
-    AUTO_FD dir = env_openat(kind->dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-    struct dir_reader reader = { .fd = dir };
-    for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));) {
-        gfid_t gfid;
-        if (gfid_parse(entry->d_name, &gfid) < 0)
-            continue;
-        if (!waits_for_heal(xl, dir, entry->d_name, &gfid, request))
-            links--;
-        else if (++waiting > EXACT_MAX)
-            return MAX(links, waiting);
-    }
-    return reader.error ?: waiting;
+    hop(pool_default(), suspects_find, &scan);
+    if (scan.count > EXACT_MAX)
+        return MAX(scan.links, (int64_t)scan.count);
+    for (; scan.links > 0 && scan.checked < scan.count; scan.checked++)
+        scan.links -= !waits_for_heal(&scan);
+    return scan.links;
 }

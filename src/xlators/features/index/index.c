@@ -24,38 +24,44 @@
 /* --- what others ask ------------------------------------------------------------------------- */
 struct counting {
     struct kind *kind;
-    struct xlator *backlog_of; /* NULL: files in use count too */
     int64_t count;
 };
 
 static void count_links(void *arg)
 {
     struct counting *counting = arg;
-    counting->count = counting->backlog_of ? backlog_count(counting->backlog_of)
-                                           : kind_count(counting->kind);
+    counting->count = kind_count(counting->kind);
+}
+
+/* backlog_of NULL: files in use count too. */
+static int64_t count_get(struct kind *kind, struct xlator *backlog_of)
+{
+    struct counting counting = { .kind = kind };
+    if (!kind_may_have_links(kind))
+        return 0;
+    if (backlog_of)
+        return backlog_count(backlog_of);
+    hop(pool_default(), count_links, &counting);
+    return counting.count;
 }
 
 static int put_count(struct kind *kind, struct xlator *backlog_of, const char *key,
                      struct dict *dict)
 {
-    struct counting counting = { .kind = kind, .backlog_of = backlog_of };
-    if (kind_may_have_links(kind))
-        hop(pool_default(), count_links, &counting);
-    return counting.count < 0 ? (int)counting.count : dict_set_int(dict, key, counting.count);
+    const int64_t count = count_get(kind, backlog_of);
+    return count < 0 ? (int)count : dict_set_int(dict, key, count);
 }
 
 static int index_ask(struct xlator *xl, const char *what, const json_t *request, json_t *answer)
 {
     struct index *index = xl->state;
-    struct counting counting = { .kind = &index->kinds[KIND_PENDING], .backlog_of = xl };
 
     if (strcmp(what, "pending-count") != 0)
         return leaving_ask(xl, what, request, answer);
-    if (kind_may_have_links(counting.kind))
-        hop(pool_default(), count_links, &counting);
-    if (counting.count < 0)
-        return (int)counting.count;
-    return json_object_set_new(answer, "count", json_integer(counting.count)) < 0 ? -ENOMEM : 0;
+    const int64_t count = count_get(&index->kinds[KIND_PENDING], xl);
+    if (count < 0)
+        return (int)count;
+    return json_object_set_new(answer, "count", json_integer(count)) < 0 ? -ENOMEM : 0;
 }
 
 static struct kind *kind_of_key(struct index *index, const char *key, bool *ret_is_count)

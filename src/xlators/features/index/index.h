@@ -72,7 +72,7 @@ must_check int keeper_start(struct xlator *xl);
 void keeper_stop(struct xlator *xl);
 void keeper_wake(struct keeper *keeper) nowait;
 
-/* backlog.c: how many entries wait for self-heal, or -errno. On a worker. */
+/* backlog.c: how many entries wait for self-heal, or -errno. */
 must_check int64_t backlog_count(struct xlator *xl);
 
 /* unsynced_blocks.c */
