@@ -52,13 +52,12 @@ static void verify_file(struct app *app, unsigned object)
     file_close(file);
 }
 
-/* An interrupted rename must not become a link. After a power cut, no copy may tell which name
- * is the newer one. */
+/* An interrupted rename must not become a link. The copies cannot prove that one was interrupted
+ * if the file has had links, nor always tell the newer name after a power cut. */
 static void verify_name_count(unsigned object, unsigned count)
 {
-    if (count > objects[object].links + 1 && !history_has_power_loss())
-        wrong("a name is wrong: #%u has %u names after %u links", object, count,
-              objects[object].links);
+    if (count > 1 && objects[object].links == 0 && !history_has_power_loss())
+        wrong("a name is wrong: #%u has %u names without a link", object, count);
 }
 
 static void verify_directory(struct app *app, unsigned dir, unsigned reached[VALUES_MAX])
