@@ -2,6 +2,7 @@
 /* Makes a volume equal to one of its recovery points, with a worker and an agent in one process.
  * Its own changes are in the journals too, so it can be killed and run again. */
 #include <fcntl.h>
+#include <stdlib.h>
 
 #include "fop/geo_mark.h"
 #include "georep/files.h"
@@ -97,25 +98,28 @@ static json_t *failure_report(const struct sync *sync)
 /* The end of the process cleans up. */
 json_t *revert_run(const json_t *request, void *arg)
 {
-    static struct revert revert;
+    struct revert *revert = calloc(1, sizeof(*revert));
     char error[CLIENT_ERROR_SIZE];
     json_t *position = NULL;
 
     (void)arg;
-    revert.volume = revert.snapshot = (struct volume_client){
+    if (!revert)
+        return command_error(-1, ENOMEM, "%s", strerror(ENOMEM));
+    revert->volume = revert->snapshot = (struct volume_client){
         .kind = "gsyncd", .socket = field_text(request, "socket"), .copies_volume = true
     };
-    revert.volume.volume = field_text(request, "volume");
-    revert.snapshot.volume = field_text(request, "snapshot");
-    if (volume_client_open(&revert.volume, error) < 0 ||
-        volume_client_open(&revert.snapshot, error) < 0)
+    revert->volume.volume = field_text(request, "volume");
+    revert->snapshot.volume = field_text(request, "snapshot");
+    if (volume_client_open(&revert->volume, error) < 0 ||
+        volume_client_open(&revert->snapshot, error) < 0)
         return command_error(-1, EIO, "%s", error);
-    int ret = sides_connect(&revert, field_number(request, "token"));
-    ret = ret ?: files_revert(&revert, json_object_get(request, "position"));
+    int ret = sides_connect(revert, field_number(request, "token"));
+    ret = ret ?: files_revert(revert, json_object_get(request, "position"));
     if (ret < 0)
-        return command_error(-1, -ret, "%s", ret == -EHOSTDOWN ? revert.sync.why : strerror(-ret));
-    if (revert.sync.failures.count > 0)
-        return failure_report(&revert.sync);
-    (void)!feed_tell(revert.volume.graph, revert.sync.why, &position); /* or a failback compares */
+        return command_error(-1, -ret, "%s", ret == -EHOSTDOWN ? revert->sync.why : strerror(-ret));
+    if (revert->sync.failures.count > 0)
+        return failure_report(&revert->sync);
+    /* Without a position, a failback compares. */
+    (void)!feed_tell(revert->volume.graph, revert->sync.why, &position);
     return json_pack("{s:i, s:o*}", "ret", 0, "position", position);
 }
