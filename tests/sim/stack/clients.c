@@ -12,6 +12,7 @@
 struct client_host clients[CLIENTS];
 struct lineage client_lineages[CLIENTS];
 unsigned client_count = 2;
+const char *clients_volume = VOLUME;
 bool clients_delegate, clients_trash, must_succeed, must_have_quorum;
 
 void clients_notify(void)
@@ -28,14 +29,15 @@ void client_mount(struct client_host *client)
     if (host_life(host))
         return;
     *client = (struct client_host){
-        .program = { .host = host, .volfile_id = VOLUME, .config = &pool_config },
+        .program = { .host = host, .config = &pool_config },
         .mount = ++mounts,
     };
     client->program.outages = outages;
     client->program.lineage = &client_lineages[client - clients];
-    if (clients_delegate || clients_trash)
-        snprintf(client->program.volfile_id, sizeof(client->program.volfile_id), VOLUME "%s",
-                 clients_trash ? TRASHING_SUFFIX : DELEGATING_SUFFIX);
+    snprintf(client->program.volfile_id, PROGRAM_ID_SIZE, "%s%s", clients_volume,
+             clients_trash      ? TRASHING_SUFFIX
+             : clients_delegate ? DELEGATING_SUFFIX
+                                : "");
     program_find_bricks(&client->program);
     host_boot(host);
     program_start(&client->program);

@@ -8,7 +8,8 @@
  *     sim-stack trash FIRST COUNT       the same with the trash, on nearly full disks
  *     sim-stack hazards FIRST COUNT     the same with wrong clocks, addresses and disks
  *     sim-stack pool FIRST COUNT        servers that watch, sideline and repair by themselves
- *     sim-stack expiry FIRST COUNT      the ages in the trash, under wrong clocks
+ *     sim-stack sites FIRST COUNT       recovery points, failover and failback
+ *     sim-stack expiry FIRST COUNT      the trash, the quarantine and retention, under wrong clocks
  *     sim-stack races FIRST COUNT       clients that race for names, without faults or heal
  *     sim-stack mounts FIRST COUNT      the FUSE bridge under a model of Linux
  *     sim-stack strikes FIRST COUNT     crashes that are aimed at requests of clients and of heal
@@ -34,6 +35,7 @@
 #include "pool/pool.h"
 #include "quorum.h"
 #include "scenarios/scenarios.h"
+#include "sites/sites.h"
 #include "strikes.h"
 #include "tolerance.h"
 #include "trash.h"
@@ -193,7 +195,7 @@ static const struct scenario variants[] = {
     { "pool", pool_run },           { "expiry", expiry_run },
     { "races", races_run },         { "strikes", strikes_run },
     { "tolerance", tolerance_run }, { "trash-rush", trash_rush_run },
-    { 0 },
+    { "sites", sites_run },         { 0 },
 };
 static unsigned runs, failures;
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 # The layers of glusterd that servers.c, life_cycle.c and pool/ replace, what trace.c watches, what
-# capacity.c limits, and the name service.
+# capacity.c limits, the name service, and the processes that sites/ does without.
 stack_wraps = []
 foreach name : ['bricks_ask', 'bricks_calm_report', 'bricks_kick', 'bricks_report', 'bricks_state',
                 'bricks_wait', 'peers_call', 'peers_catch_up', 'peers_explain', 'peers_is_leader',
@@ -8,7 +8,9 @@ foreach name : ['bricks_ask', 'bricks_calm_report', 'bricks_kick', 'bricks_repor
                 'pool_get', 'pool_status', 'services_ask', 'services_inquire', 'services_wait',
                 'fop_call', 'env_fstat', 'env_fstatat', 'env_fstatvfs', 'env_writev_file',
                 'bricks_port_wait', 'env_clone_file', 'env_clone_range', 'env_resolve',
-                'env_resolve_unless', 'slot_probe']
+                'env_resolve_unless', 'slot_probe', 'geo_program_ask', 'geo_program_run',
+                'glusterd_ask', 'glusterd_await', 'link_fini', 'link_init', 'process_spawn',
+                'volume_client_close', 'volume_client_open']
     stack_wraps += '-Wl,--wrap=' + name
 endforeach
 # What mounts/ puts in the place of /dev/fuse and /proc, and the guards that it can take away.
@@ -77,6 +79,7 @@ executable('sim-stack',
     'scenarios/wide_locks.c',
     'scenarios/successors.c',
     'servers.c',
+    'sites/points.c', 'sites/programs.c', 'sites/run.c', 'sites/worker.c',
     'snapshots.c',
     'strikes.c',
     'survey.c',

@@ -117,6 +117,7 @@ static void program_main(void *arg)
     graph->client_kind = program->kind;
     if (program->lineage)
         graph->lineage = *program->lineage;
+    graph->copies_volume = program->copies_volume;
     graph->topology.refresh = refresh;
     graph->topology.refresh_arg = program;
     program->has_failed = graph_init(graph) < 0 || graph_start(graph) < 0;

@@ -14,6 +14,7 @@
 #include "mgmt/config/records/placement.h"
 #include "mgmt/config/records/snapshot.h"
 #include "mgmt/config/task.h"
+#include "mgmt/features/georep/georep.h"
 #include "mgmt/features/trash/trash.h"
 #include "mgmt/pool/peers.h"
 #include "mgmt/pool/pool.h"
@@ -22,6 +23,7 @@
 #include "mgmt/process/services/heal_service.h"
 #include "mgmt/process/services/services.h"
 #include "pool/processes.h"
+#include "sites/sites.h"
 
 struct server {
     struct glusterd glusterd;
@@ -559,6 +561,8 @@ int __wrap_services_ask(struct services *services, const char *kind, const struc
     (void)services, (void)until_ns;
     if (strcmp(kind, TRASH_SERVICE) == 0)
         return program_ask(&keeper, request, ret_reply);
+    if (strcmp(kind, GEO_SERVICE) == 0)
+        return worker_ask(volume, request, ret_reply);
     assert(strcmp(kind, "shd") == 0);
     if (servers_run_features)
         return heal_daemon_ask(volume, request, ret_reply);
@@ -582,11 +586,13 @@ static void command_run(void *arg)
 
 json_t *server_command(unsigned host, json_t *request)
 {
-    struct step step = { .request = request };
+    AUTO_FREE struct step *step = calloc(1, sizeof(*step)); /* outlives a caller that crashes */
 
-    host_call(host, command_run, &step);
+    assert(step);
+    step->request = request;
+    host_call(host, command_run, step);
     json_decref(request);
-    return step.reply;
+    return step->reply;
 }
 
 json_t *pool_command(json_t *request)

@@ -159,8 +159,7 @@ static unsigned cell_read(struct app *app, unsigned object, unsigned cell)
     return MIN(found[0], (uint32_t)UNREAD);
 }
 
-/* From the snapshot, or from the volume that has been restored from it. */
-static void read_all(struct config *const *config, const struct taken *one, bool is_restored,
+static void read_all(struct config *const *config, const struct taken *one, const char *volume,
                      unsigned found[VALUES_MAX][VARIABLES])
 {
     static unsigned mounts = 1 << 20;
@@ -170,8 +169,8 @@ static void read_all(struct config *const *config, const struct taken *one, bool
     host_crash(host, false);
     *client = (struct client_host){ .program = { .host = host, .config = config },
                                     .mount = ++mounts };
-    snprintf(client->program.volfile_id, PROGRAM_ID_SIZE,
-             is_restored ? VOLUME : "/snaps/%.200s/" VOLUME, one->name);
+    snprintf(client->program.volfile_id, PROGRAM_ID_SIZE, volume ? "%s" : "/snaps/%.200s/" VOLUME,
+             volume ?: one->name);
     if (!servers_run_features)
         program_override(&client->program, "*-client-*", "remote-port", PORT);
     host_boot(host);
@@ -256,18 +255,18 @@ static void check(const struct taken *one, unsigned again[VALUES_MAX][VARIABLES]
         }
 }
 
-void taken_verify(struct taken *one, struct config *const *config)
+void taken_verify(struct taken *one, struct config *const *config, const char *volume)
 {
-    read_all(config, one, false, one->found);
-    taken_verify_again(one, config, false);
+    read_all(config, one, volume, one->found);
+    taken_verify_again(one, config, volume);
 }
 
-void taken_verify_again(const struct taken *one, struct config *const *config, bool is_restored)
+void taken_verify_again(const struct taken *one, struct config *const *config, const char *volume)
 {
     static unsigned again[VALUES_MAX][VARIABLES];
 
     memset(again, 0, sizeof(again));
-    read_all(config, one, is_restored, again);
+    read_all(config, one, volume, again);
     check(one, again);
 }
 
@@ -290,6 +289,6 @@ void snapshots_plugin_verify(struct app *app)
         bricks_start(&configs[i], volume);
         if (volume->type == VOLUME_DISPERSE)
             healer_start(&configs[i], volume);
-        taken_verify(taken[i], &configs[i]);
+        taken_verify(taken[i], &configs[i], NULL);
     }
 }

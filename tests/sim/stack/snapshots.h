@@ -7,10 +7,11 @@
 /* What one snapshot may show. The first two calls bracket its creation. */
 struct taken *taken_begin(const char *name);
 void taken_end(struct taken *one);
-/* Reads it on two new mounts, which replace that of the second client. It must be served. */
-void taken_verify(struct taken *one, struct config *const *config);
-/* Afterwards: a further mount must find the same, in the snapshot or in the restored volume. */
-void taken_verify_again(const struct taken *one, struct config *const *config, bool is_restored);
+/* Reads it on two new mounts, which replace that of the second client. volume: one that has been
+ * made from it, or NULL for the served snapshot itself. */
+void taken_verify(struct taken *one, struct config *const *config, const char *volume);
+/* Afterwards: a further mount must find the same. */
+void taken_verify_again(const struct taken *one, struct config *const *config, const char *volume);
 
 void snapshots_plugin_begin(void);
 /* For scenarios: takes one now, and no more at random times. Returns whether it was taken. */

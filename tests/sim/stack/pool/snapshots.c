@@ -169,7 +169,7 @@ static void snapshot_verify(const struct snapshot *record)
     world_note("snapshot %s is read", record->name);
     if (record->active != ANSWER_YES && !snapshot_run("activate", record->name, NULL))
         wrong("a snapshot is unreadable: %s cannot be activated", record->name);
-    taken_verify(taken_of(record), &pool_config);
+    taken_verify(taken_of(record), &pool_config, NULL);
     snapshot_run("deactivate", record->name, NULL);
 }
 
@@ -195,7 +195,7 @@ static void restore_verify(const struct snapshot *record)
     work_await();
     health_follow_advice();
     definitions_verify();
-    taken_verify_again(taken_of(record), &pool_config, true);
+    taken_verify_again(taken_of(record), &pool_config, VOLUME);
 }
 
 void pool_snapshots_verify(void)
