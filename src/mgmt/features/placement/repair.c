@@ -252,13 +252,30 @@ static void snapshots_queue(struct glusterd *glusterd, const struct volume *volu
 
 /* --- a round ---------------------------------------------------------------------------------- */
 
+/* Why the leader's decision no longer holds, or NULL. */
+static const char *objection_find(const struct change *change, const struct volume *volume,
+                                  unsigned brick)
+{
+    struct placement_policy policy;
+
+    if (repair_hold_get(change->next) > 0)
+        return "Repairs are suspended by 'gluster pool hold'";
+    if (!policy_get(volume, &policy) ||
+        policy.repair_after_s != (uint64_t)field_number(change->request, "repair-after"))
+        return "The volume's repair-after has changed";
+    return obstacle_find(change->next, volume, brick);
+}
+
 /* The checks of replace-brick can take long. */
 int placement_confirm_repair(struct change *change, const struct volume *volume, unsigned brick)
 {
     if (!field_is_known(change->request, "repair"))
         return 0;
-    if (field_is(change->request, "repair", "automatic") && repair_hold_get(change->next) > 0)
-        return refuse(change, "Repairs are suspended by 'gluster pool hold'");
+    const char *objection = field_is(change->request, "repair", "automatic")
+                                ? objection_find(change, volume, brick)
+                                : NULL;
+    if (objection)
+        return refuse(change, "%s", objection);
     if (command_truth(change->request, "slow"))
         return is_sidelined_as_slow(volume, brick) ? 0 : refuse(change, "It is in use again");
     AUTO(disk_survey)
@@ -283,7 +300,13 @@ static void brick_replace(const struct repairs *repairs, const struct volume *vo
                                      json_sprintf("automatic repair: volume replace-brick %s %s %s",
                                                   volume->name, json_string_value(old) ?: "",
                                                   json_string_value(name) ?: ""));
+    struct placement_policy policy = { 0 };
+    const bool is_managed = policy_get(volume, &policy);
 
+    assert(is_managed);
+    assert(repairs->is_requested || policy.repair_after_s > 0);
+    assert(!volume->bricks[brick].is_out && !brick_is_quorum_alone(volume, brick));
+    field_put(request, "repair-after", json_integer((json_int_t)policy.repair_after_s));
     field_put(request, "repair", json_string(repairs->is_requested ? "requested" : "automatic"));
     log_info("placement", 0, "%s", field_text(request, "line"));
     leader_wait_explain(wait, "It is being replaced");
