@@ -77,9 +77,13 @@ must_check int snapshot_abort(struct glusterd *glusterd, const char *id);
  * gone. -EAGAIN: more time is needed. Otherwise *ret_problem (free it) says what is in the way. */
 must_check int snapshot_settle(struct glusterd *glusterd, const char *id, uint64_t until_ns,
                                char **ret_problem);
-/* Deletes the oldest until `keep` are left. schedule NULL: of all snapshots of the volume. */
+#define KEEP_ALL SIZE_MAX
+/* How many snapshots are to stay by that configuration; at least 1. */
+typedef size_t keep_count_fn(const struct config *config, const struct volume *volume,
+                             const char *schedule);
+/* Deletes the oldest until so many are left. schedule NULL: of all snapshots of the volume. */
 void snapshots_trim(struct glusterd *glusterd, const char *volume, const char *schedule,
-                    size_t keep);
+                    keep_count_fn *keep_count);
 
 /* limits.c */
 int64_t limit_hard(const struct config *config, const struct volume *volume) nowait;

@@ -450,13 +450,21 @@ static int name_make(struct creation *creation, bool has_stamp)
     return 0;
 }
 
+static size_t soft_limit_count(const struct config *config, const struct volume *volume,
+                               const char *schedule)
+{
+    (void)schedule;
+    return limit_is_enabled(config, AUTO_DELETE) ? (size_t)MAX(limit_soft(config, volume), 1)
+                                                 : KEEP_ALL;
+}
+
 static void limits_apply(struct glusterd *glusterd, json_t *reply)
 {
     AUTO(config) config = pool_get(glusterd->pool);
     const struct volume *volume = config_volume(config, field(reply, "volume"));
 
     if (volume && limit_is_enabled(config, AUTO_DELETE))
-        snapshots_trim(glusterd, volume->name, NULL, (size_t)MAX(limit_soft(config, volume), 1));
+        snapshots_trim(glusterd, volume->name, NULL, soft_limit_count);
     else if (volume && (int64_t)snapshot_count(volume) > limit_soft(config, volume))
         json_object_set_new(reply, "soft-limit", json_true());
     if (!limit_is_enabled(config, ACTIVATE_ON_CREATE))

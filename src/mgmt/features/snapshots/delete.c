@@ -147,19 +147,19 @@ static int delete_prepare(struct change *change)
     return ret;
 }
 
-json_t *snapshot_delete(const json_t *request, void *arg)
+static json_t *deletion_run(struct operation *operation, change_fn *prepare)
 {
     const uint64_t until_ns = env_now_ns() + AWAIT_LIMIT_S * NS_PER_S;
-    OPERATION operation = operation_of(arg, request);
-    int ret = change_run(&operation.change, delete_prepare);
+    struct glusterd *glusterd = operation->change.glusterd;
+    int ret = change_run(&operation->change, prepare);
 
     if (ret < 0)
-        return operation_answer(&operation, ret);
+        return operation_answer(operation, ret);
     json_t *names = json_array(), *details = json_array(), *notes = NULL;
-    for_each_snapshot(record, operation.record) {
+    for_each_snapshot(record, operation->record) {
         AUTO_FREE char *problem = NULL;
-        if (env_now_ns() < until_ns && snapshot_settle(arg, record->id, until_ns, &problem) < 0 &&
-            problem && !notes)
+        if (env_now_ns() < until_ns &&
+            snapshot_settle(glusterd, record->id, until_ns, &problem) < 0 && problem && !notes)
             notes = json_sprintf("Some space will be freed later. %s", problem);
         json_array_append_new(names, json_string(record->name));
         json_array_append_new(details,
@@ -169,22 +169,66 @@ json_t *snapshot_delete(const json_t *request, void *arg)
                      "notes", notes);
 }
 
-void snapshots_trim(struct glusterd *glusterd, const char *name, const char *schedule, size_t keep)
+json_t *snapshot_delete(const json_t *request, void *arg)
+{
+    OPERATION operation = operation_of(arg, request);
+
+    return deletion_run(&operation, delete_prepare);
+}
+
+/* --- trimming --------------------------------------------------------------------------------- */
+
+struct trimming {
+    struct operation operation;
+    const char *schedule;
+    keep_count_fn *keep_count;
+};
+
+static bool is_counted(const struct snapshot *record, const char *schedule)
+{
+    return !snapshot_is_geo(record) && (!schedule || strcmp(record->schedule ?: "", schedule) == 0);
+}
+
+/* The administrator may have raised the count, or deleted a newer snapshot, in the meantime. */
+static int trim_prepare(struct change *change)
+{
+    const struct trimming *trimming = container_of(operation_in(change), struct trimming,
+                                                   operation);
+    const int ret = operation_find(operation_in(change), "");
+
+    if (ret < 0)
+        return ret;
+    struct snapshot *oldest = trimming->operation.record;
+    const struct volume *volume = config_volume(change->next, oldest->volume);
+    const size_t keep = trimming->keep_count(change->next, volume, trimming->schedule);
+    AUTO(snapshot) records = snapshots_reverse(snapshots_of(volume, SNAPSHOT_READY));
+    size_t newer = 0;
+
+    assert(keep > 0);
+    for (const struct snapshot *at = records; at && strcmp(at->id, oldest->id) != 0; at = at->next)
+        newer += is_counted(at, trimming->schedule);
+    if (newer < keep || !is_counted(oldest, trimming->schedule))
+        return refuse(change, "It is to be kept now");
+    return deleting_set(change, oldest);
+}
+
+void snapshots_trim(struct glusterd *glusterd, const char *name, const char *schedule,
+                    keep_count_fn *keep_count)
 {
     AUTO(config) config = pool_get(glusterd->pool);
     const struct volume *volume = config_volume(config, name);
     AUTO(snapshot)
     records = volume ? snapshots_reverse(snapshots_of(volume, SNAPSHOT_READY)) : NULL;
+    const size_t keep = volume ? keep_count(config, volume, schedule) : KEEP_ALL;
     size_t newer = 0;
 
-    assert(keep > 0);
     for_each_snapshot(record, records) {
-        if (snapshot_is_geo(record))
-            continue;
-        if ((schedule && strcmp(record->schedule ?: "", schedule) != 0) || ++newer <= keep)
+        if (!is_counted(record, schedule) || ++newer <= keep)
             continue;
         json_auto_t *request = json_pack("{s:s}", "name", record->name);
-        json_auto_t *reply = snapshot_delete(request, glusterd);
+        struct trimming trimming = { operation_of(glusterd, request), schedule, keep_count };
+        json_auto_t *reply = deletion_run(&trimming.operation, trim_prepare);
+        operation_fini(&trimming.operation);
         log_info("snapshot", 0, "deleting %s, because %zu newer ones are kept: %s", record->name,
                  keep, command_text(reply, "message", "done"));
     }

@@ -185,18 +185,21 @@ static bool is_due(const struct volume *volume, const json_t *schedule)
     return times && periods_is_due(&periods, env_wallclock().tv_sec);
 }
 
-static void schedule_trim(struct glusterd *glusterd, const json_t *schedule, size_t keep)
+static size_t schedule_keep_count(const struct config *config, const struct volume *volume,
+                                  const char *name)
 {
-    AUTO(config) config = pool_get(glusterd->pool);
-    const struct volume *volume = config_volume(config, field(schedule, "volume"));
-    const char *name = field(schedule, "name");
-    AUTO_FREE int64_t *times = NULL;
+    json_auto_t *schedules = schedules_of(volume);
 
-    if (!volume)
-        return;
-    const struct periods periods = periods_of(volume, name, schedule, &times);
-    if (times)
-        snapshots_trim(glusterd, volume->name, name, periods_kept(&periods, keep));
+    (void)config;
+    for (size_t i = 0; i < json_array_size(schedules); i++) {
+        const json_t *schedule = json_array_get(schedules, i);
+        AUTO_FREE int64_t *times = NULL;
+        if (!field_is(schedule, "name", name))
+            continue;
+        const struct periods periods = periods_of(volume, name, schedule, &times);
+        return times ? periods_kept(&periods, (size_t)field_number(schedule, "keep")) : KEEP_ALL;
+    }
+    return KEEP_ALL;
 }
 
 static void schedule_run(struct glusterd *glusterd, const json_t *schedule, json_t *failures)
@@ -216,7 +219,7 @@ static void schedule_run(struct glusterd *glusterd, const json_t *schedule, json
     json_auto_t *reply = snapshot_create(request, glusterd);
     if (step_succeeded(reply)) {
         json_object_del(failures, field(request, "name"));
-        schedule_trim(glusterd, schedule, keep);
+        snapshots_trim(glusterd, volume, name, schedule_keep_count);
         return;
     }
     log_warn("snapshot", 0, "schedule %s of volume %s has failed, and will try again: %s", name,
