@@ -13,6 +13,7 @@
 #include "mgmt/command/hooks.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/command/topology_change.h"
+#include "mgmt/config/topology.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/feature.h"
 #include "mgmt/pool/peers.h"
@@ -216,6 +217,25 @@ bool change_next_volume(const struct change *change, struct volume_pair *pair)
     return true;
 }
 
+static bool has_whole_sets(const struct volume *volume)
+{
+    return volume->brick_count > 0 && volume->brick_count % MAX(volume_set_size(volume), 1u) == 0;
+}
+
+/* What no command and no automatic action may do to a volume. Bricks tell outdated clients by the
+ * two epochs. */
+static void volumes_assert(const struct change *change)
+{
+    for_each_changed_volume(pair, change) {
+        if (!pair.before || !pair.after || !gfid_equal(&pair.before->id, &pair.after->id))
+            continue;
+        assert(has_whole_sets(pair.after) || !has_whole_sets(pair.before));
+        assert(volume_topology_epoch(pair.after) >= volume_topology_epoch(pair.before));
+        assert(volume_restored_epoch(pair.after) == volume_restored_epoch(pair.before) ||
+               pair.before->status != VOLUME_STARTED);
+    }
+}
+
 static int change_try(struct change *change, change_fn *prepare, bool is_rehearsal)
 {
     FLOCK(&change->glusterd->changing);
@@ -230,6 +250,8 @@ static int change_try(struct change *change, change_fn *prepare, bool is_rehears
         ret = change->last_step(change);
     if (ret == 0)
         ret = topology_change_prepare(change);
+    if (ret == 0 && !change->is_adoption)
+        volumes_assert(change);
     if (ret == 0 && !is_rehearsal)
         ret = pool_commit(change->glusterd->pool, change->next);
     if (ret < 0 || is_rehearsal)

@@ -137,6 +137,7 @@ static int decision_prepare(struct change *change)
         return -ESTALE;
     assert(decision->record.state != SIDELINE_OUT ||
            sideline_choice(change->volume, decision->brick) < 0);
+    assert(decision->record.state != SIDELINE_OUT || sideline_is_allowed(change->volume));
     return sideline_record_put(change->volume, decision->brick, decision->record);
 }
 
