@@ -17,41 +17,71 @@ enum {
     ROUNDS = 6,
 };
 
-static struct deletion {
+/* What must be kept for MAX_AGE. */
+static struct item {
     int number;
     uint64_t began_ns;
-} deletions[ROUNDS];
-static unsigned deletion_count;
+} items[ROUNDS];
+static unsigned item_count;
 
-/* HEALER runs the trash daemon. */
-static void clock_jumps(void)
+static struct item *item_add(int number)
 {
-    const unsigned hosts[] = { HEALER, HEALER, FIRST_CLIENT, admin_server(0) };
-
-    hazard_set_clock(hosts[chance(ARRAY_SIZE(hosts))], chance(4) ? hazard_any_offset_s() : 0);
+    items[item_count] = (struct item){ number, env_now_ns() };
+    world_note("item %u begins to age", item_count);
+    return &items[item_count++];
 }
 
-static void daemon_boots_with_another_clock(void)
+/* Expiry may be late: a clock that is up to an hour ahead is not corrected. */
+static bool is_young(const struct item *item)
 {
-    fault_crash(HEALER, true);
-    hazard_set_clock(HEALER, chance(2) ? hazard_any_offset_s() : 0);
-    sleep_ms(chance(5000));
-    server_boot(HEALER);
+    return env_now_ns() < item->began_ns + (MAX_AGE_S - ROUNDING_S) * NS_PER_S;
 }
 
-/* No power cut may undo it. */
-static void file_delete(void)
+/* No power cut may undo an item. */
+static void disks_sync(void)
 {
-    struct app app = app_new(&clients[0]);
-    struct deletion *deletion = &deletions[deletion_count++];
-
-    client_await_bricks(&clients[0]);
-    deletion->began_ns = env_now_ns();
-    deletion->number = must(trash_discard(&app), "write and delete a file");
-    world_note(JUNK_PREFIX "%d is deleted", deletion->number);
     sleep_ms(2000);
     for (unsigned i = 0; i < pool_volume()->brick_count; i++)
         sim_disk_sync(admin_server(i));
+}
+
+/* --- faults ----------------------------------------------------------------------------------- */
+
+/* Who counts the ages. HEALER runs the trash daemon. */
+static unsigned owner_host(void)
+{
+    return clients_trash ? HEALER : admin_server(0);
+}
+
+static void clock_jumps(void)
+{
+    const int64_t offset_s = chance(4) ? hazard_any_offset_s() : 0;
+    const unsigned hosts[] = { owner_host(), owner_host(), FIRST_CLIENT, admin_server(0) };
+
+    if (chance(4) == 0) /* so that no replica can outvote a wrong one */
+        for (unsigned i = 0; i < pool_volume()->brick_count; i++)
+            hazard_set_clock(admin_server(i), offset_s);
+    hazard_set_clock(hosts[chance(ARRAY_SIZE(hosts))], offset_s);
+}
+
+static void owner_boots_with_another_clock(void)
+{
+    fault_crash(owner_host(), true);
+    hazard_set_clock(owner_host(), chance(2) ? hazard_any_offset_s() : 0);
+    sleep_ms(chance(5000));
+    server_boot(owner_host());
+}
+
+/* --- the trash -------------------------------------------------------------------------------- */
+
+static void file_delete(void)
+{
+    struct app app = app_new(&clients[0]);
+
+    client_await_bricks(&clients[0]);
+    struct item *item = item_add(0);
+    item->number = must(trash_discard(&app), "write and delete a file");
+    disks_sync();
 }
 
 static json_t *trash_list(void)
@@ -75,36 +105,131 @@ static bool is_listed(const json_t *list, int number)
     return false;
 }
 
-/* Expiry may be late: a clock that is up to an hour ahead is not corrected. */
 static void trash_verify(void)
 {
     json_auto_t *list = trash_list();
 
-    for (const struct deletion *at = deletions; at < deletions + deletion_count; at++) {
-        const unsigned age_s = (unsigned)((env_now_ns() - at->began_ns) / NS_PER_S);
-        if (age_s + ROUNDING_S < MAX_AGE_S && !is_listed(list, at->number))
-            wrong(JUNK_PREFIX "%d has expired within %u of " MAX_AGE " s", at->number, age_s);
+    for (const struct item *at = items; at < items + item_count; at++)
+        if (is_young(at) && !is_listed(list, at->number))
+            wrong(JUNK_PREFIX "%d has expired within " MAX_AGE " s", at->number);
+}
+
+static void trash_begin(void)
+{
+    set_option("features.trash-max-age", MAX_AGE);
+    trash_run_prepare();
+}
+
+/* --- the quarantine --------------------------------------------------------------------------- */
+
+static void quarantine_begin(void)
+{
+    set_option("storage.quarantine-time", MAX_AGE);
+}
+
+static unsigned quarantined_count(void)
+{
+    for (const uint64_t since_ns = env_now_ns();; admin_wait_to_retry(since_ns, "the list")) {
+        json_auto_t *reply = pool_command(json_pack("{s:s, s:[s, s, s]}", "command", "volume-heal",
+                                                    "words", VOLUME, "quarantine", "list"));
+        const json_t *brick = json_array_get(json_object_get(reply, "bricks"), 0);
+        if (command_number(brick, "error", -1) == 0)
+            return (unsigned)field_count(brick, "entries");
     }
 }
 
+/* The first brick misses a removal, and heal then discards its copy. */
+static void file_quarantine(void)
+{
+    run_settle();
+    client_await_bricks(&clients[0]);
+    first = app_new(&clients[0]);
+    make_file(ROOT, NAME_A, 0);
+    sleep_ms(2000);
+    crash_brick(0);
+    must(name_remove(&first, ROOT, NAME_A), "remove a file");
+    item_add(0);
+    boot_brick(0);
+    run_settle();
+    disks_sync();
+}
+
+static void quarantine_verify(void)
+{
+    const unsigned count = quarantined_count();
+    unsigned young = 0;
+
+    for (const struct item *at = items; at < items + item_count; at++)
+        young += is_young(at);
+    if (count < young)
+        wrong("the quarantine has %u of the %u files that are younger than " MAX_AGE " s", count,
+              young);
+}
+
+/* --- retention -------------------------------------------------------------------------------- */
+
+static void retention_begin(void)
+{
+    set_option("features.worm-file-level", "on");
+    set_option("features.default-retention-period", MAX_AGE);
+    set_option("features.auto-commit-period", "86400");
+}
+
+static void file_retain(void)
+{
+    if (item_count == FILE_NAMES)
+        return;
+    client_await_bricks(&clients[0]);
+    first = app_new(&clients[0]);
+    const unsigned object = make_file(ROOT, item_count, 0);
+    const struct setattr_args seal = { .inode = app_inode(&first, object),
+                                       .stat.mode = 0444,
+                                       .valid = VALID_MODE };
+    item_add((int)item_count);
+    must(app_run(&first, FOP_SETATTR, &seal), "commit a file");
+    disks_sync();
+}
+
+static void retention_verify(void)
+{
+    struct app app = app_new(&clients[0]);
+
+    for (const struct item *at = items; at < items + item_count; at++)
+        if (is_young(at) && name_remove(&app, ROOT, (unsigned)at->number) >= 0 && is_young(at))
+            wrong("%s is released within " MAX_AGE " s", name_texts[at->number]);
+}
+
+/* --- a run ------------------------------------------------------------------------------------ */
+
+static const struct keeper {
+    const char *name;
+    void (*begin)(void), (*add)(void), (*verify)(void);
+} keepers[] = {
+    { "the trash", trash_begin, file_delete, trash_verify },
+    { "the quarantine", quarantine_begin, file_quarantine, quarantine_verify },
+    { "retention", retention_begin, file_retain, retention_verify },
+};
+
 void expiry_run(void)
 {
-    static const struct shape shapes[] = { { 1, 3, 0, 0 }, { 2, 1, 0, 0 }, { 1, 3, 0, 1 } };
+    static const struct shape shapes[] = { { 1, 3, 0, 0 }, { 1, 3, 0, 1 }, { 2, 1, 0, 0 } };
+    const struct keeper *keeper = &keepers[chance(ARRAY_SIZE(keepers))];
+    const bool needs_heal = keeper->add == file_quarantine;
 
-    clients_trash = true;
+    world_note("with %s", keeper->name);
+    clients_trash = keeper == keepers;
     capacity_taken_percent = 1; /* nothing may expire for lack of space */
     faults_choose();
     faults_include(clock_jumps);
-    faults_include(chance(2) ? clock_jumps : daemon_boots_with_another_clock);
-    run_begin(shapes[chance(ARRAY_SIZE(shapes))], false);
-    set_option("features.trash-max-age", MAX_AGE);
-    trash_run_prepare();
+    faults_include(chance(2) ? clock_jumps : owner_boots_with_another_clock);
+    run_begin(shapes[chance(ARRAY_SIZE(shapes) - needs_heal)], false);
+    keeper->begin();
     for (unsigned round = 0; round < ROUNDS; round++) {
         if (round == 0 || chance(2))
-            file_delete();
+            keeper->add();
         for (fault_start(0); !faults_are_over();)
             sleep_ms(250);
         sleep_ms(8000 + chance(8000));
-        trash_verify();
+        keeper->verify();
     }
 }

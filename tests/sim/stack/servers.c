@@ -457,7 +457,7 @@ int __wrap_peers_call(struct peers *peers, const gfid_t *node, const json_t *req
     assert(step);
     step->request = json_deep_copy(request);
     if (pool_stepping)
-        pool_stepping(request);
+        pool_stepping(json_object_get(request, "request"));
     if (!network_connects(sim_self(), host) || !host_call(host, step_serve, step) ||
         !network_connects(sim_self(), host))
         return -ENOTCONN;

@@ -4,6 +4,7 @@
 
 #include "admin.h"
 #include "mgmt/config/records/placement.h"
+#include "scenarios/scenarios.h"
 
 enum {
     REPAIR_AFTER_MAX_S = 8
@@ -30,6 +31,9 @@ void pool_snapshots_audit(const struct config *next);
 void pool_snapshots_unschedule(void);
 /* On the healthy pool: reads each snapshot. Then it may restore one, amid faults. */
 void pool_snapshots_verify(void);
+
+/* interference.c */
+extern const struct scenario interference_scenarios[];
 
 /* definitions.c. On the healthy pool: each brick stores its volume's present definition. */
 void definitions_verify(void);

@@ -22,6 +22,8 @@ enum {
     NEW_FILES = 3,
 };
 
+static bool holds_deletes; /* by the latest command's message */
+
 static const struct volume *secondary(void)
 {
     return config_volume(pool_config, NEIGHBOUR);
@@ -38,8 +40,23 @@ static bool geo_run(const char *volume, const char *verb, json_t *fields)
 
     json_object_update_new(request, fields);
     json_auto_t *reply = site_command(request);
-    world_note("ADMIN: %s %s: %s", verb, volume, command_text(reply, "message", "success"));
+    const char *message = command_text(reply, "message", "success");
+    world_note("ADMIN: %s %s: %.*s", verb, volume, (int)strcspn(message, "\n"), message);
+    holds_deletes = strstr(message, "deletes were held");
     return geo_succeeded(reply);
+}
+
+/* As health advises. A power cut can look like the loss of a brick's files. */
+static void deletes_allow(const char *volume)
+{
+    json_auto_t *sessions = geo_sessions(config_volume(pool_config, volume));
+    const json_t *session = json_array_get(sessions, 0);
+
+    if (session)
+        geo_run(volume, "config",
+                json_pack("{s:s, s:s, s:s, s:s}", "key", "allow_deletes", "value", "now", "host",
+                          field_text(session, "host"), "secondary",
+                          field_text(session, "secondary")));
 }
 
 static void geo_insist(const char *volume, const char *verb, json_t *fields)
@@ -47,6 +64,10 @@ static void geo_insist(const char *volume, const char *verb, json_t *fields)
     for (const uint64_t since_ns = env_now_ns(); !geo_run(volume, verb, json_deep_copy(fields));) {
         if (env_now_ns() > since_ns + LIMIT_S * NS_PER_S)
             wrong("unavailable: %s never succeeds", verb);
+        if (holds_deletes) {
+            deletes_allow(VOLUME);
+            deletes_allow(NEIGHBOUR);
+        }
         sleep_ms(5000);
     }
     json_decref(fields);

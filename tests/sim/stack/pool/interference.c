@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The administrator withdraws a permission while the leader is acting on it. */
+#include "capacity.h"
+#include "life_cycle.h"
+#include "mgmt/config/records/snapshot.h"
+#include "pool.h"
+#include "reflinks.h"
+#include "scenarios/steps.h"
+
+static const char *step_key, *step_value;
+static json_t *command;
+static bool has_interfered;
+
+static void command_main(void *unused)
+{
+    (void)unused;
+    demand(admin_run(command), "the command");
+    has_interfered = true;
+}
+
+static void on_step(const json_t *request)
+{
+    if (sim_self() == MANAGER || !field_is(request, step_key, step_value))
+        return;
+    pool_stepping = NULL;
+    run_later(0, command_main, NULL);
+    sleep_ms(500);
+}
+
+/* The audit judges what the leader commits afterwards. Takes the request. */
+static void interfere_at(const char *key, const char *value, json_t *request)
+{
+    step_key = key;
+    step_value = value;
+    command = request;
+    pool_stepping = on_step;
+    sleep_ms(40000);
+    demand(has_interfered, "the interference");
+}
+
+static void audited_begin(void)
+{
+    servers_run_features = disks_can_clone = true;
+    capacity_taken_percent = 1;
+    begin(replica_3);
+    audit_begin();
+    pool_snapshots_begin();
+    make_file(ROOT, NAME_A, 0);
+}
+
+static void a_volume_that_becomes_exempt_keeps_its_brick(void)
+{
+    audited_begin();
+    demand(admin_run(json_pack("{s:s, s:s}", "command", "pool-manage", "repair-after", "2s")),
+           "pool manage");
+    crash_brick(0);
+    interfere_at("command", "brick-prepare",
+                 world_seed % 2 ? json_pack("{s:s, s:s}", "command", "pool-manage", "repair-after",
+                                            "off")
+                                : json_pack("{s:s, s:b}", "command", "pool-manage", "off", true));
+}
+
+static json_t *schedule_request(int keep)
+{
+    return json_pack("{s:s, s:s, s:s, s:i, s:i, s:b}", "command", "snapshot", "verb", "schedule",
+                     "name", "often", "every-s", 15, "keep", keep, "off", keep == 0);
+}
+
+static void a_schedule_that_changes_deletes_nothing_by_its_old_count(void)
+{
+    audited_begin();
+    demand(admin_run(schedule_request(1)), "snapshot schedule");
+    while (snapshot_count(pool_volume()) == 0)
+        sleep_ms(500);
+    interfere_at("verb", "finish", schedule_request(world_seed % 2 ? 5 : 0));
+}
+
+const struct scenario interference_scenarios[] = {
+    { "exempt-during-repair", a_volume_that_becomes_exempt_keeps_its_brick },
+    { "schedule-during-snapshot", a_schedule_that_changes_deletes_nothing_by_its_old_count },
+    { 0 },
+};
