@@ -45,6 +45,7 @@ struct disperse_burst {
     brick_set full;     /* have had no space for the mark */
     bool has_leaving;   /* a brick has refused the mark, because it may be replaced */
     bool is_sound;      /* the opening has succeeded */
+    bool is_doubtful;   /* fewer than k bricks are deciding the names of an interrupted directory */
     bool has_recovered; /* the opening has found an interrupted burst, or bricks that differ */
 
     /* These change only while no change is in flight. */

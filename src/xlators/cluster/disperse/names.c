@@ -22,13 +22,31 @@ static int bricks_with_inode(const struct heal *entry, unsigned brick, brick_set
     return ret;
 }
 
+/* A brick that is away may have replaced that file, and freed the fragment that it needs. Stale
+ * bricks must not then make a majority for its name. Returns the brick, or -errno. */
+static int readable_confirm(const struct disperse *disperse, const struct heal *entry,
+                            unsigned brick)
+{
+    const brick_set away = disperse->cluster.all & ~entry->up;
+    brick_set present;
+
+    if (!away || !S_ISREG(heal_stat(entry, brick)->mode))
+        return (int)brick;
+    const int ret = bricks_with_inode(entry, brick, &present);
+    if (ret < 0)
+        return ret;
+    return is_decodable(disperse, present) ? (int)brick : -ENOTCONN;
+}
+
 /* The brick that has the right inode under the name, or -ENOENT. Current bricks differ only in
  * changes that were never synced, so either side is right. Without k that agree, the name stays if
  * its inode can be read: it may be all that a rename has left. -ENOTCONN: bricks that are away may
  * make the file readable, and a client that has it open could then sync it without a name. A
  * directory may hold the only name of a file that was moved. */
-static int winner_of(const struct disperse *disperse, const struct heal *entry, brick_set current)
+static int winner_of(const struct disperse_burst *burst, const struct heal *entry)
 {
+    const struct disperse *disperse = burst->disperse;
+    const brick_set current = burst->current;
     const brick_set named = entry->present & current, away = disperse->cluster.all & ~entry->up;
     unsigned most = 0;
     int winner = -ENOENT;
@@ -38,7 +56,7 @@ static int winner_of(const struct disperse *disperse, const struct heal *entry, 
     for_each_brick(i, named) {
         const brick_set holders = heal_holders(entry, &heal_stat(entry, i)->gfid) & current;
         if (holders == current || is_decodable(disperse, holders))
-            return (int)i;
+            return burst->is_doubtful ? readable_confirm(disperse, entry, i) : (int)i;
     }
     for_each_brick(i, named) {
         const uint32_t mode = heal_stat(entry, i)->mode;
@@ -114,7 +132,7 @@ static int repair_name(const struct repair *repair, const char *name)
         ret = heal_inspect(entry, name);
     if (ret < 0)
         return ret;
-    const int winner = winner_of(repair->burst->disperse, entry, repair->burst->current);
+    const int winner = winner_of(repair->burst, entry);
     if (winner < 0 && winner != -ENOENT)
         return winner;
     const gfid_t gfid = winner < 0 ? gfid_null : heal_stat(entry, (unsigned)winner)->gfid;

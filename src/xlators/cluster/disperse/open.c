@@ -263,8 +263,10 @@ static int recover(struct disperse_burst *burst, const struct survey *survey,
 
     if (verdict->needs_recovery)
         ret = recover_file(burst, verdict);
+    burst->is_doubtful = was_running && is_short;
     if (ret >= 0 && burst->type == S_IFDIR && (was_running || is_short))
         ret = repair_directory(burst, is_short ? survey->known & ~burst->current : 0);
+    burst->is_doubtful = false;
     if (ret >= 0 && (survey_dirty(survey, 1) || survey_differs(survey)))
         ret = recover_metadata(burst, survey);
     burst->has_recovered = ret > 0 || was_running || verdict->needs_recovery ||

@@ -232,7 +232,31 @@ static void a_refusal_by_enough_bricks_stands_if_another_dies(void)
     run_verify();
 }
 
+/* The second brick keeps the rename and so has freed its fragment of the old file. In most seeds
+ * the third loses it, and returns together with the first, which has neither file. */
+static void a_stale_brick_does_not_help_to_undo_a_replacement(void)
+{
+    begin((struct shape){ 1, 3, 0, 1 });
+    const unsigned dir = make_directory(ROOT);
+    sleep_ms(3000);
+    crash_brick(0);
+    make_file(dir, NAME_A, 0);
+    make_file(ROOT, NAME_B, 0);
+    sleep_ms(3000);
+    must(name_rename(&first, ROOT, NAME_B, dir, NAME_A), "rename");
+    sim_disk_sync(admin_server(1));
+    fault_crash(FIRST_CLIENT, true);
+    fault_crash(admin_server(1), true);
+    fault_crash(admin_server(2), true);
+    boot_brick(0);
+    boot_brick(2);
+    name_create(&second, dir, NAME_P, NULL);
+    boot_brick(1);
+    run_verify();
+}
+
 const struct scenario dispersed_scenarios[] = {
+    { "replacement-beside-stale", a_stale_brick_does_not_help_to_undo_a_replacement },
     { "refusal-beside-crash", a_refusal_by_enough_bricks_stands_if_another_dies },
     { "revived-linkto", a_revived_linkto_file_is_healed },
     { "backup-before-migration", a_backup_is_stale_after_a_file_has_moved_away_and_back },
