@@ -96,6 +96,8 @@ static void finding_follow(const json_t *finding)
         admin_sees_healed(); /* which chooses the brick */
     else if (advises(finding, "gluster snapshot repair *"))
         pool_snapshots_repair();
+    else if (advises(finding, "gluster pool balance"))
+        admin_run(json_pack("{s:s, s:s}", "command", "pool-balance", "verb", "start"));
     else if (advises(finding, "gluster pool clean"))
         admin_run(json_pack("{s:s}", "command", "pool-clean"));
 }
