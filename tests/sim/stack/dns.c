@@ -32,6 +32,11 @@ void dns_outage_end(void)
         world_note("the name service works");
 }
 
+bool dns_hides(unsigned server, unsigned host)
+{
+    return outages && known_in_life[host][server] != host_life(host);
+}
+
 REPLACE(env_resolve);
 int __wrap_env_resolve(const char *name, uint16_t port, int family,
                        struct env_address *ret_addresses, int max)
@@ -39,12 +44,11 @@ int __wrap_env_resolve(const char *name, uint16_t port, int family,
     char address[SIM_ADDRESS_SIZE];
 
     for (unsigned host = FIRST_SERVER; dns_is_used && name && host <= MANAGER; host++) {
-        unsigned *life = &known_in_life[sim_self()][host];
         if (strcmp(name, dns_name(host)) != 0)
             continue;
-        if (outages && *life != host_life(sim_self()))
+        if (dns_hides(host, sim_self()))
             return -ENONET;
-        *life = host_life(sim_self());
+        known_in_life[sim_self()][host] = host_life(sim_self());
         return __real_env_resolve(sim_address(host, address), port, family, ret_addresses, max);
     }
     return __real_env_resolve(name, port, family, ret_addresses, max);

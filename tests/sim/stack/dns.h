@@ -9,6 +9,8 @@ extern bool dns_is_used;
 
 /* By which the pool knows a server. */
 const char *dns_name(unsigned host);
+/* Whether a lookup of that server's name on the host would fail now. */
+bool dns_hides(unsigned server, unsigned host);
 /* Outages nest. */
 void dns_outage_begin(void);
 void dns_outage_end(void);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The administrator's commands run on MANAGER, so any other server commits only by itself. Whether
  * a change has dropped the last copy of something shows in the reads that follow. */
+#include "dns.h"
 #include "hazards.h"
 #include "mgmt/config/records/sideline.h"
 #include "mgmt/config/volume_option.h"
@@ -43,8 +44,9 @@ static void brick_sample(const struct volume *volume, unsigned brick)
     struct condition *condition = condition_of(volume, brick);
     const uint64_t now_ns = env_now_ns();
 
+    /* It is dead if no heal daemon reaches it, not even its own server's. */
     if (!server_is_reachable(host) || !program_graph(process_of_brick(volume, brick)) ||
-        is_sidelined(volume, brick)) {
+        dns_hides(host, host) || is_sidelined(volume, brick)) {
         *condition = (struct condition){ condition->path, 0, condition->trouble_since_ns ?: now_ns };
         return;
     }

@@ -73,6 +73,35 @@ static void option_toggle(void)
                         "pairs", option[0], option[1 + chance(2)]));
 }
 
+/* The plugins need theirs on VOLUME to stay as they are. */
+static void feature_toggle(void)
+{
+    const bool is_on = chance(2);
+    const unsigned choice = chance(3);
+
+    if (choice == 0)
+        admin_run(json_pack("{s:s, s:s, s:s, s:[]}", "command", "volume-quota", "volume", NEIGHBOUR,
+                            "verb", is_on ? "enable" : "disable", "paths"));
+    else
+        admin_run(json_pack("{s:s, s:s, s:[[s, s]]}", "command", "volume-set", "volume",
+                            choice == 1 ? NEIGHBOUR : any_volume(), "pairs",
+                            choice == 1 ? "changelog.changelog" : "features.uss",
+                            is_on ? "on" : "off"));
+}
+
+/* The heal daemons drop it and take it again, and must go on with VOLUME. */
+static void neighbour_restart(void)
+{
+    admin_run(json_pack("{s:s, s:s, s:b}", "command", "volume-stop", "volume", NEIGHBOUR, "force",
+                        true));
+    sleep_ms(chance(20000));
+    for (const uint64_t since_ns = env_now_ns();
+         config_volume(pool_config, NEIGHBOUR)->status != VOLUME_STARTED;)
+        if (!admin_run(json_pack("{s:s, s:s, s:b}", "command", "volume-start", "volume", NEIGHBOUR,
+                                 "force", true)))
+            admin_wait_to_retry(since_ns, "volume start");
+}
+
 static unsigned any_server(void)
 {
     return admin_server(chance(pool_volume()->brick_count));
@@ -144,7 +173,8 @@ void pool_interfere(void)
 bool pool_administer(void)
 {
     static void (*const jobs[])(void) = {
-        policy_change, hold, option_toggle, drain, repair, clean, brick_restart, server_restore,
+        policy_change, hold,  option_toggle, feature_toggle, neighbour_restart,
+        drain,         repair, clean,        brick_restart,  server_restore,
     };
 
     if (pool_has_snapshots && chance(3) == 0)
