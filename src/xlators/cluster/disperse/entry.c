@@ -268,8 +268,8 @@ static int leave_open(struct entry_txn *txn, int error)
     return error;
 }
 
-/* Whether enough bricks have refused because of the names that they have. Those names stay, whatever
- * a lost brick has done. */
+/* Whether enough bricks have refused because of the names that they have. Those names stay,
+ * whatever a lost brick has done. */
 static bool is_refused(struct entry_txn *txn, const struct fanout *fan, int error)
 {
     return (error == -ENOTEMPTY || error == -EEXIST) && !legs_succeeded(fan) &&

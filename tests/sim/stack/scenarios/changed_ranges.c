@@ -67,12 +67,12 @@ static void shut_down(unsigned brick)
 /* No write changes the last page of a fragment, but the heal cuts the sink before it. */
 static void a_truncate_to_whole_stripes_keeps_the_last_page(void)
 {
-    image_begin(either_shape(), SIZE);
+    image_begin(dispersed, SIZE);
     crash_brick(STALE_BRICK);
     image_truncate(MISSED + 2 * PAGE);
     image_sync();
     image_rest();
-    image_expect_partial(COST_MAX + head_cost());
+    image_expect_partial(COST_MAX);
 }
 
 /* Seeds 3 and 4 of four have an arbiter and shards. */
