@@ -175,9 +175,18 @@ static void retention_begin(void)
     set_option("features.auto-commit-period", "86400");
 }
 
+/* Otherwise a heal may copy an earlier date to the other bricks: docs/reference/clocks.md. */
+static bool bricks_agree_on_time(void)
+{
+    for (unsigned i = 1; i < pool_volume()->brick_count; i++)
+        if (hazard_clock_offset_s(admin_server(i)) != hazard_clock_offset_s(admin_server(0)))
+            return false;
+    return true;
+}
+
 static void file_retain(void)
 {
-    if (item_count == FILE_NAMES)
+    if (item_count == FILE_NAMES || !bricks_agree_on_time())
         return;
     client_await_bricks(&clients[0]);
     first = app_new(&clients[0]);

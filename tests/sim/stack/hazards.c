@@ -13,6 +13,7 @@ enum {
 bool has_hazards;
 
 static bool had_wrong_clock;
+static int64_t offsets_s[HOSTS];
 static struct disk_speed speeds[HOSTS];
 
 static unsigned any_server(void)
@@ -29,7 +30,13 @@ void hazard_set_clock(unsigned host, int64_t offset_s)
     else
         world_note("the clock of host %u is right", host);
     had_wrong_clock |= offset_s != 0;
+    offsets_s[host] = offset_s;
     sim_set_clock(host, offset_s);
+}
+
+int64_t hazard_clock_offset_s(unsigned host)
+{
+    return offsets_s[host];
 }
 
 bool hazard_clocks_were_right(void)

@@ -14,6 +14,7 @@ void (*hazard_choose(void))(void);
 /* From a second to over a year, in either direction. */
 int64_t hazard_any_offset_s(void);
 void hazard_set_clock(unsigned host, int64_t offset_s);
+int64_t hazard_clock_offset_s(unsigned host);
 /* Whether no clock has been wrong so far. */
 bool hazard_clocks_were_right(void);
 
