@@ -44,6 +44,7 @@ uint64_t longest_answer_ns;
 
 static struct server servers[MANAGER + 1];
 static struct program healer, rebalancer, keeper;
+static bool is_ending_rebalancer;
 static bool has_healers;
 
 const struct volume *pool_volume(void)
@@ -235,15 +236,35 @@ static void service_supervise(struct program *service, bool is_wanted)
         program_start(service);
 }
 
+/* As on glusterd's SIGTERM, it closes its transactions. Health does not wait for their heal. */
+static void rebalancer_end(void)
+{
+    if (is_ending_rebalancer || !program_exists(&rebalancer))
+        return;
+    is_ending_rebalancer = true;
+    program_stop(&rebalancer);
+    is_ending_rebalancer = false;
+}
+
+static bool rebalancer_is_wanted(void)
+{
+    struct volume_task task;
+
+    return task_get(pool_volume(), &task) && !task.is_stopped;
+}
+
 static void services_supervise(void *unused)
 {
     const struct volume *volume = pool_volume();
-    struct volume_task task;
 
     (void)unused;
-    service_supervise(&healer, !servers_run_features && heal_service_is_wanted(pool_config, volume));
+    service_supervise(&healer,
+                      !servers_run_features && heal_service_is_wanted(pool_config, volume));
     service_supervise(&keeper, trash_service_is_wanted(pool_config, volume));
-    service_supervise(&rebalancer, task_get(volume, &task) && !task.is_stopped);
+    if (servers_run_features && !rebalancer_is_wanted())
+        rebalancer_end();
+    if (!is_ending_rebalancer)
+        service_supervise(&rebalancer, rebalancer_is_wanted());
 }
 
 /* --- the log ---------------------------------------------------------------------------------- */

@@ -137,6 +137,21 @@ static bool reset_brick(void)
     return true;
 }
 
+void upkeep_reinstall(void)
+{
+    if (!may_destroy_disk())
+        return;
+    const unsigned brick = any_brick(), host = admin_server(brick);
+    server_lose_config(host);
+    admin_reset_brick(brick, "start");
+    faults_are_suspended = false;
+    if (!pool_volume()->bricks[brick].is_out)
+        return;
+    admin_await_stop(host);
+    disk_replace(host);
+    admin_commit_reset(brick);
+}
+
 /* A disk dies, and the server comes back with a new one. */
 static bool change_disk(void)
 {

@@ -4,12 +4,14 @@
 #include "compare.h"
 #include "dns.h"
 #include "hazards.h"
+#include "mgmt/config/task.h"
 #include "pool.h"
 #include "rpc/json_fields.h"
 
 enum {
     ADVICE_LIMIT_S = 300,
     PAUSE_MS = 4000,
+    BURST_END_MS = 1300,
 };
 
 /* Changes with every crash, boot and commit. */
@@ -22,6 +24,19 @@ static uint64_t pool_state(void)
     return state;
 }
 
+/* A rebalance reports its end while its last transactions are still open. */
+static const char *mark_find(void)
+{
+    const uint64_t state = pool_state();
+    const char *mark = replicas_compare_now();
+    struct volume_task task;
+
+    if (!mark || !strstr(mark, ".dirty ") || !task_get(pool_volume(), &task))
+        return mark;
+    sleep_ms(BURST_END_MS);
+    return state == pool_state() ? replicas_compare_now() : NULL;
+}
+
 static void healthy_verify(unsigned asked)
 {
     static uint64_t noted_state;
@@ -32,7 +47,7 @@ static void healthy_verify(unsigned asked)
     for (unsigned host = FIRST_SERVER; host < MANAGER; host++)
         if (!server_is_current(host))
             wrong("HEALTHY, but host %u lacks the configuration", host);
-    const char *mark = replicas_compare_now();
+    const char *mark = mark_find();
     if (mark)
         wrong("HEALTHY, but %s", mark);
 }

@@ -135,8 +135,8 @@ static bool is_part_of_change(const json_t *request)
 /* The leader has decided, and asks other servers for their part before it commits. */
 static void on_step(const json_t *request)
 {
-    if (sim_self() == MANAGER || interferences_left == 0 ||
-        !is_part_of_change(request) || chance(3))
+    if (sim_self() == MANAGER || interferences_left == 0 || !is_part_of_change(request) ||
+        chance(3))
         return;
     interferences_left--;
     interferences_running++;
@@ -167,6 +167,8 @@ static void turns_take(void)
 /* No fault undoes these. */
 static void damage_leave(void)
 {
+    if (chance(3) == 0)
+        return upkeep_reinstall();
     if (chance(4) == 0)
         admin_run(
             json_pack("{s:s, s:[s, s]}", "command", "volume-heal", "words", VOLUME, "disable"));
