@@ -143,8 +143,8 @@ bool admin_replace_brick(unsigned brick)
     json_auto_t *names = new_bricks(1);
 
     return names && admin_run(json_pack("{s:s, s:o, s:O, s:b}", "command", "volume-replace-brick",
-                                        "brick", brick_name(brick),
-                                        "new-brick", json_array_get(names, 0), "force", true));
+                                        "brick", brick_name(brick), "new-brick",
+                                        json_array_get(names, 0), "force", true));
 }
 
 bool admin_reset_brick(unsigned brick, const char *verb)

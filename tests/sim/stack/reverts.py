@@ -19,6 +19,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 PROGRAM = "tests/sim/stack/sim-stack"
 BATCH = 4
 REPLICATE = "src/xlators/cluster/replicate/"
+REPAIR = "src/mgmt/features/placement/repair.c"
 
 
 @dataclasses.dataclass
@@ -26,28 +27,33 @@ class Fix:
     commit: str
     run: str
     limit: int      # of seeds
+    sign: str       # in the failure's message
     reverted: tuple[str, ...] = ()
     edits: tuple[tuple[str, str, str], ...] = ()    # file, old text, new text
 
 
 FIXES = [
-    Fix("882de90e", "hazards", 200, edits=(
+    Fix("882de90e", "hazards", 200, "differ", edits=(
         ("src/xlators/protocol/server/brick_identity.c", "if (!host ||", "if (true ||"),)),
-    Fix("14a68690", "hazards", 400, tuple(
+    Fix("14a68690", "hazards", 400, "unavailable", tuple(
         REPLICATE + "heal/" + name for name in ("heal_partial.c", "heal_entry.c", "heal_job.h"))),
-    Fix("6640095b", "pool", 200, ("src/cluster/heal/heal_daemon.c",)),
-    Fix("26b542bd", "pool", 200, ("src/mgmt/features/placement/repair.c",), (
-        ("src/mgmt/features/placement/repair.c", "leader_wait_for(json",
-         "leader_wait_for(repairs->glusterd, json"),)),
-    Fix("da591bfb", "races", 200, (REPLICATE + "entry.c",)),
-    Fix("f327fbe0", "strikes", 1000, edits=(
+    Fix("6640095b", "pool", 200, "lead to HEALTHY", ("src/cluster/heal/heal_daemon.c",)),
+    Fix("26b542bd", "pool", 200, "without a command", (REPAIR,), (
+        (REPAIR, "leader_wait_for(json", "leader_wait_for(repairs->glusterd, json"),
+        (REPAIR, "assert(!volume->bricks[brick]", "//"))),
+    Fix("da591bfb", "races", 200, "marks remain", (REPLICATE + "entry.c",)),
+    Fix("f327fbe0", "strikes", 1000, "2 names", edits=(
         (REPLICATE + "heal/heal_rename.c", "if (!lacking ||", "if (true ||"),)),
-    Fix("3fd8bb78", "strikes", 1000, edits=(
+    Fix("3fd8bb78", "strikes", 1000, "marks remain", edits=(
         (REPLICATE + "heal/heal_marks.c", "if (accuses_all_others(",
          "if (false && accuses_all_others("),)),
-    Fix("0acd31ed", "tolerance", 200, (REPLICATE + "sources.c",)),
-    Fix("d5af737d", "tolerance", 200, (REPLICATE + "txn.c",)),
-    Fix("dd47804a", "trash-rush", 200, ("src/xlators/features/trash/reclaim.c",)),
+    Fix("0acd31ed", "tolerance", 200, "unavailable", (REPLICATE + "sources.c",)),
+    Fix("d5af737d", "tolerance", 200, "unavailable", (REPLICATE + "txn.c",)),
+    Fix("dd47804a", "trash-rush", 200, "for good", ("src/xlators/features/trash/reclaim.c",)),
+    Fix("07a914d9", "expiry", 100, "younger", edits=(
+        ("src/xlators/storage/posix/ageing.c", "if (!census)", "if (true)"),)),
+    Fix("af94a9e1", "sites", 60, "has expired", edits=(
+        ("src/mgmt/features/georep/points/retention.c", "age_correct(ages, until_s)", "until_s"),)),
 ]
 
 
@@ -97,10 +103,10 @@ def failures(program, run, first, count):
 
 
 def first_failure(program, fix, control):
-    """A seed counts only if it passes with the fix."""
+    """A seed counts only if it shows the fault itself, and passes with the fix."""
     for first in range(1, fix.limit + 1, BATCH):
         for failure in failures(program, fix.run, first, BATCH):
-            if not any(failures(control, fix.run, failure[1], 1)):
+            if fix.sign in failure[0] and not any(failures(control, fix.run, failure[1], 1)):
                 return failure[0]
     return None
 

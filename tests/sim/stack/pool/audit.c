@@ -47,7 +47,8 @@ static void brick_sample(const struct volume *volume, unsigned brick)
     /* It is dead if no heal daemon reaches it, not even its own server's. */
     if (!server_is_reachable(host) || !program_graph(process_of_brick(volume, brick)) ||
         dns_hides(host, host) || is_sidelined(volume, brick)) {
-        *condition = (struct condition){ condition->path, 0, condition->trouble_since_ns ?: now_ns };
+        *condition = (struct condition){ condition->path, 0,
+                                         condition->trouble_since_ns ?: now_ns };
         return;
     }
     condition->well_since_ns = condition->well_since_ns ?: now_ns;
@@ -99,7 +100,8 @@ static void volume_audit(const struct volume *before, const struct volume *after
     if (!has_plan && (plan_stage_get(after) >= PLAN_QUEUED || after->status != before->status ||
                       after->brick_count != before->brick_count))
         wrong("volume %s is moved, resized or stopped without a command", before->name);
-    for (unsigned i = 0; i < before->brick_count && after->brick_count == before->brick_count; i++) {
+    for (unsigned i = 0; i < before->brick_count && after->brick_count == before->brick_count;
+         i++) {
         const unsigned host = server_of_brick(&before->bricks[i]);
         if (strcmp(before->bricks[i].path, after->bricks[i].path) != 0) {
             world_note("LEADER: the brick of %s goes from host %u to host %u", before->name, host,

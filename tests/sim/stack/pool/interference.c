@@ -55,9 +55,9 @@ static void a_volume_that_becomes_exempt_keeps_its_brick(void)
            "pool manage");
     crash_brick(0);
     interfere_at("command", "brick-prepare",
-                 world_seed % 2 ? json_pack("{s:s, s:s}", "command", "pool-manage", "repair-after",
-                                            "off")
-                                : json_pack("{s:s, s:b}", "command", "pool-manage", "off", true));
+                 world_seed % 2
+                     ? json_pack("{s:s, s:s}", "command", "pool-manage", "repair-after", "off")
+                     : json_pack("{s:s, s:b}", "command", "pool-manage", "off", true));
 }
 
 static json_t *schedule_request(int keep)

@@ -92,8 +92,8 @@ static void feature_toggle(void)
 /* The heal daemons drop it and take it again, and must go on with VOLUME. */
 static void neighbour_restart(void)
 {
-    admin_run(json_pack("{s:s, s:s, s:b}", "command", "volume-stop", "volume", NEIGHBOUR, "force",
-                        true));
+    admin_run(
+        json_pack("{s:s, s:s, s:b}", "command", "volume-stop", "volume", NEIGHBOUR, "force", true));
     sleep_ms(chance(20000));
     for (const uint64_t since_ns = env_now_ns();
          config_volume(pool_config, NEIGHBOUR)->status != VOLUME_STARTED;)
@@ -173,8 +173,8 @@ void pool_interfere(void)
 bool pool_administer(void)
 {
     static void (*const jobs[])(void) = {
-        policy_change, hold,  option_toggle, feature_toggle, neighbour_restart,
-        drain,         repair, clean,        brick_restart,  server_restore,
+        policy_change, hold,   option_toggle, feature_toggle, neighbour_restart,
+        drain,         repair, clean,         brick_restart,  server_restore,
     };
 
     if (pool_has_snapshots && chance(3) == 0)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A point must show what the primary's snapshot that was sent for it may show, and must stay for
  * the retention unless newer ones thin it out. */
-#include "../snapshots.h"
 #include "mgmt/features/georep/points/points.h"
+#include "../snapshots.h"
 #include "sites.h"
 
 enum {

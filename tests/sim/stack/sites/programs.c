@@ -45,7 +45,7 @@ json_t *__wrap_glusterd_await(const char *socket, json_t *request)
 static struct site_client {
     struct program program;
     struct site_client *next;
-} *site_clients;
+} * site_clients;
 
 void site_clients_notify(void)
 {
