@@ -4,7 +4,6 @@
 #include "compare.h"
 #include "dns.h"
 #include "hazards.h"
-#include "mgmt/config/task.h"
 #include "pool.h"
 #include "rpc/json_fields.h"
 
@@ -24,14 +23,13 @@ static uint64_t pool_state(void)
     return state;
 }
 
-/* A rebalance reports its end while its last transactions are still open. */
+/* A rebalance that has just ended, or a deletion of shards, may still have transactions open. */
 static const char *mark_find(void)
 {
     const uint64_t state = pool_state();
     const char *mark = replicas_compare_now();
-    struct volume_task task;
 
-    if (!mark || !strstr(mark, ".dirty ") || !task_get(pool_volume(), &task))
+    if (!mark || !strstr(mark, ".dirty "))
         return mark;
     sleep_ms(BURST_END_MS);
     return state == pool_state() ? replicas_compare_now() : NULL;
