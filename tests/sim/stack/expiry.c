@@ -173,20 +173,22 @@ static void retention_begin(void)
     set_option("features.worm-file-level", "on");
     set_option("features.default-retention-period", MAX_AGE);
     set_option("features.auto-commit-period", "86400");
+    sleep_ms(35000); /* until its first health check, a new brick believes its clock */
 }
 
-/* Otherwise a heal may copy an earlier date to the other bricks: docs/reference/clocks.md. */
-static bool bricks_agree_on_time(void)
+/* Otherwise a heal may copy an earlier date to the other bricks, or a new file counts as idle and
+ * takes no writes: docs/reference/clocks.md. */
+static bool clocks_agree(void)
 {
-    for (unsigned i = 1; i < pool_volume()->brick_count; i++)
-        if (hazard_clock_offset_s(admin_server(i)) != hazard_clock_offset_s(admin_server(0)))
+    for (unsigned i = 0; i < pool_volume()->brick_count; i++)
+        if (hazard_clock_offset_s(admin_server(i)) != hazard_clock_offset_s(FIRST_CLIENT))
             return false;
     return true;
 }
 
 static void file_retain(void)
 {
-    if (item_count == FILE_NAMES || !bricks_agree_on_time())
+    if (item_count == FILE_NAMES || !clocks_agree())
         return;
     client_await_bricks(&clients[0]);
     first = app_new(&clients[0]);
