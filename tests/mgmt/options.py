@@ -225,14 +225,14 @@ def is_checked_again(world):
     return latest() != before
 
 
-def atime_after_read(world):
-    path = world.path()
+def read_raises_recent_atime(world):
+    path, recent = world.path(), int(time.time()) - 3600
     with open(path, "w", encoding="ascii") as out:
         out.write("x")
-    os.utime(path, (1000, 1000))
+    os.utime(path, (recent, recent))
     read(path)
     time.sleep(1.1)                                         # the kernel believes attributes for 1 s
-    return os.stat(path).st_atime
+    return os.stat(path).st_atime > recent
 
 
 def as_member(world):
@@ -374,7 +374,7 @@ FILES = [
     ("storage.node-uuid-pathinfo", "on",
      lambda w: re.search(r":[0-9a-f-]{36}:", xattr(w, "trusted.glusterfs.pathinfo"))),
     ("storage.health-check-interval", "1", is_checked_again),
-    ("ctime.noatime", "off", lambda w: atime_after_read(w) > 1000),
+    ("ctime.noatime", "off", read_raises_recent_atime),
     ("network.remote-dio", "on", lambda w: not is_direct_on_brick(w)),
     ("network.ping-timeout", "17",
      lambda w: "ping_timeout = 17\n" in read(w.meta + "/graphs/active/v-client-0/private")),
