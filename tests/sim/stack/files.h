@@ -14,7 +14,7 @@ struct file {
     bool is_locked; /* from the grant until the unlock begins */
     bool is_fenced; /* another application got the lock meanwhile */
     bool has_fenced_write;
-    bool outlasts_mount; /* its application relies on the lock after a crash of its client */
+    bool outlasts_mount;   /* its application relies on the lock after a crash of its client */
     uint64_t granted;      /* tick */
     unsigned disturbances; /* when it asked for the lock */
 };

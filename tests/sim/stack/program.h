@@ -22,8 +22,8 @@ struct program {
     struct graph_override overrides[PROGRAM_OVERRIDES_MAX];
     unsigned override_count;
     const struct lineage *lineage; /* optional: of a mount that has a guard */
-    bool copies_volume; /* see struct graph */
-    unsigned outages;   /* above 0: it cannot reach its glusterd */
+    bool copies_volume;            /* see struct graph */
+    unsigned outages;              /* above 0: it cannot reach its glusterd */
 
     unsigned life; /* of the host, when it was started */
     struct graph *graph;

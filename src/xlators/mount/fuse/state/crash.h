@@ -21,7 +21,7 @@ struct crash_mount {                                    /* see recovery/recovery
     int owner_fd; /* from the former process, until owner_open */
     int32_t former_pid;
     transient uint32_t short_lives;
-    transient uint32_t former_losses; /* the ledger's count at the latest crash */
+    transient uint32_t former_losses;  /* the ledger's count at the latest crash */
     transient _Atomic bool is_pinning; /* files in passthrough may lack their new leases */
     transient LIST_HEAD(, handle) former_holders; /* under handles_mutex, as the next */
     transient struct bystander bystanders[FUSE_BYSTANDERS_KNOWN];
