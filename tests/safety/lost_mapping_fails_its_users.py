@@ -42,8 +42,10 @@ def scenario(test, site):
     store_and_cut(2, disks)
     error, new = lock(old), os.open(root + "/shm", os.O_RDWR)
     if error:
-        test.equal([error, lock(new), harness.errno_of(os.fsync, old)], [errno.EIO] * 3,
-                   "locks through an old and a new descriptor, and fsync")
+        test.equal([error, lock(new)], [errno.EIO] * 2, "locks through an old and a new descriptor")
+        # If the kernel wrote the page back during the cut, it repeats the error of that write.
+        error = harness.errno_of(os.fsync, old)
+        test.check(error in (errno.EIO, errno.ENOTCONN), f"fsync fails: {error}")
     else:   # a delayed sync came before the cut
         test.equal(memory[0], 2, "the memory, since no error was reported")
     memory.close()
