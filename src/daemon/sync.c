@@ -48,7 +48,7 @@ static int meta_open(int top)
 {
     struct stat st;
 
-    return env_fstatat(top, ".meta/graphs/active", &st, 0)
+    return env_fstatat(top, ".meta/graphs/active", &st, AT_SYMLINK_NOFOLLOW)
                ?: env_openat(top, ".meta", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
 }
 

@@ -84,14 +84,14 @@ static uint64_t node_number(const struct tree_node *node)
 }
 
 /* Counts a look-up of it. NULL: no memory. */
-static struct tree_node *node_get(struct tree *tree, const char *path)
+static struct tree_node *node_get(struct tree *tree, const char *path, bool must_be_new)
 {
     size_t bytes = strlen(path) + 1;
     struct tree_node *node;
 
     HOLD(&tree->mutex);
     LIST_FOREACH(node, &tree->nodes, link)
-        if (strcmp(node->path, path) == 0) {
+        if (!must_be_new && strcmp(node->path, path) == 0) {
             node->lookups++;
             return node;
         }
@@ -139,7 +139,8 @@ static int node_reply(struct request *req, const char *path, mode_t mode)
 {
     struct iatt stat = iatt_virtual(path_ino(path), mode);
     struct fuse_entry_out out;
-    struct tree_node *node = node_get(&req->fuse->tree, path);
+    /* The kernel keeps a link's target, which changes with the graph. */
+    struct tree_node *node = node_get(&req->fuse->tree, path, S_ISLNK(mode));
     if (!node)
         return -ENOMEM;
 
@@ -436,7 +437,7 @@ void tree_transfer(struct handover *state, struct tree *tree)
     for (uint64_t lookups; (lookups = handover_number(state, 0));) {
         AUTO_FREE char *path = NULL;
         handover_text(state, &path);
-        struct tree_node *node = path ? node_get(tree, path) : NULL;
+        struct tree_node *node = path ? node_get(tree, path, true) : NULL;
         if (!handover_has(state, node))
             return;
         node->lookups = lookups;
