@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A flush reports the writes with O_DIRECT that a power cut has taken, also if their mount crashes
-first or afterwards."""
+"""A flush reports the writes with O_DIRECT that a power cut has taken, and the changes of closed
+files and directories, also if their mount crashes first or afterwards."""
 import contextlib
 import errno
 import os
@@ -30,6 +30,24 @@ def writer_of(test, path):
                           "os.fsync(fd)", "page[:3] = b'new'", f"os.pwrite(fd, page, {OFFSET})")
 
 
+def change_and_close(mount, name):
+    """Returns the files and the directory that have unsynced changes, and a file without any."""
+    top = mount.dir / name
+    top.mkdir()
+    (top / "buffered").write_bytes(b"new")
+    writer_of(mount.test, top / "direct").end()
+    (top / "synced").write_bytes(b"new")
+    mount.test.equal(flushes(top / "synced"), [0, 0], "flushes before the cut")
+    return [top / "buffered", top / "direct", top, top / "synced"]
+
+
+def flushes(path):
+    fd = os.open(path, os.O_RDONLY)
+    errors = [harness.errno_of(os.fsync, fd) for _ in range(2)]
+    os.close(fd)
+    return errors
+
+
 def is_connected(mount):
     with contextlib.suppress(OSError):
         return harness.bricks_connected(str(mount.dir)) == 3
@@ -50,20 +68,28 @@ def story(test):
         for name, (layout, options) in VOLUMES.items():
             clinic.create(name, layout, options, [one.brick(name) for one in disks])
         mounts = [moving.Mount(clinic.pool, volume=name) for name in VOLUMES]
-        test.run(["sync", "-f", *(disk.dir for disk in disks)])
+        closed = [change_and_close(mount, "closed") for mount in mounts]
+        harmless = [change_and_close(mount, "harmless") for mount in mounts]
+        test.run(["sync", "-f", *(disk.dir for disk in disks)])    # the mounts cannot know
         early = [writer_of(test, mount.dir / "early") for mount in mounts]
         crash_all(mounts)
+        for path in sum(harmless, []):
+            test.equal(flushes(path), [0, 0], f"flushes of {path} on the same bricks")
         late = [writer_of(test, mount.dir / "late") for mount in mounts]
         power.cut(disks)
         power.restore(disks)
         test.await_true(lambda: all(map(is_connected, mounts)), "all bricks are connected", 90)
         crash_all(mounts)
-    for name, mount, safe, lost in zip(VOLUMES, mounts, early, late):
+    for name, mount, safe, lost, paths in zip(VOLUMES, mounts, early, late, closed):
         with test.step(name, limit=300):
             test.equal([lost.errno_of("os.fsync(fd)") for _ in range(2)], [errno.EIO, 0],
                        "flushes of the lost write")
             test.equal(safe.errno_of("os.fsync(fd)"), 0, "a flush of what the recovery has synced")
             test.equal(pathlib.Path(mount.dir, "early").read_bytes()[OFFSET:][:3], b"new", "that")
+            test.equal(flushes(paths[0]), [errno.EIO, 0], "flushes of a closed file")
+            mount.hand_over()
+            test.equal(list(map(flushes, paths[1:])), [[errno.EIO, 0]] * 2 + [[0, 0]],
+                       "flushes of the others, after a hand-over")
             safe.end()
             lost.end()
             mount.umount()

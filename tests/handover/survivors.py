@@ -105,14 +105,54 @@ def direct_writes_go_on(test, mount, other):
     test.equal([at for at, data in latest.items() if image[at:at + PAGE] != data], [], "old pages")
 
 
+def direct_writes_outlast_a_restart_of(brick, test, mount, other):
+    """Nothing is synced, and the writes reach different sets of bricks."""
+    (other / "restart").write_bytes(b"")
+    write = "os.pwrite(fd, page, 0)"
+    writer = moving.Program(test, f"fd = os.open('{mount.dir}/restart', os.O_RDWR | os.O_DIRECT)",
+                            f"page = mmap.mmap(-1, {PAGE})", write)
+    count = harness.bricks_connected(str(mount.dir))
+    mount.pool[0].gluster("volume", "reset-brick", "v", brick.name, "start")
+    test.await_true(lambda: harness.bricks_connected(str(mount.dir)) < count, "the brick is gone")
+    test.equal(writer.errno_of(write), 0, "a write without the brick")
+    mount.pool[0].gluster("volume", "start", "v", "force")
+    mount.crash()
+    test.equal([writer.errno_of(line) for line in (write, "os.fsync(fd)", "os.fsync(fd)")],
+               [0, errno.EIO, 0], "a write and two flushes")
+    writer.end()
+
+
+def two_upgrades_take_turns(test, mount, other):
+    """Linux releases a shared flock before its upgrade waits."""
+    (other / "upgraded").write_bytes(b"")
+    holders = [moving.Program(test, f"fd = os.open('{top}/upgraded', os.O_RDWR)",
+                              "fcntl.flock(fd, fcntl.LOCK_SH)") for top in (mount.dir, other)]
+    upgrade = "fcntl.flock(fd, fcntl.LOCK_EX); fcntl.flock(fd, fcntl.LOCK_UN)"
+    with ThreadPoolExecutor() as threads:
+        test.equal(list(threads.map(lambda one: one.errno_of(upgrade), holders)), [0, 0], "both")
+    for holder in holders:
+        holder.end()
+
+
+def the_active_graph_follows_a_hand_over(test, mount, _):
+    for step in mount.hand_over, mount.hand_over:
+        test.check(os.path.isdir(mount.dir / ".meta/graphs/active"), "the link leads to a graph")
+        test.run([mount.program, "--sync", mount.dir])
+        step()
+
+
 def story(test):
     harness.disown_orphans()
-    pool, _ = cluster.from_arguments(test)
+    pool, volume = cluster.from_arguments(test)
     mount = moving.Mount(pool, pool[0] if test.args.leases else None)
     other = pathlib.Path(pool.mount("v").dir)
-    for case in ranges_survive, a_job_goes_on, a_lost_write_bars_the_holder, direct_writes_go_on:
+    for case in (the_active_graph_follows_a_hand_over, two_upgrades_take_turns, ranges_survive,
+                 a_job_goes_on, a_lost_write_bars_the_holder, direct_writes_go_on):
         with test.step(case.__name__, limit=300):
             case(test, mount, other)
+    if not test.args.leases:
+        with test.step("direct writes outlast a brick's restart", limit=300):
+            direct_writes_outlast_a_restart_of(volume.bricks[-1], test, mount, other)
     mount.umount()
 
 

@@ -7,6 +7,7 @@ xlator_sources += files(
     'crash/lock_ranges.c',
     'crash/notes.c',
     'crash/stored.c',
+    'crash/unsynced.c',
     'dispatch.c',
     'fuse.c',
     'handover/command.c',

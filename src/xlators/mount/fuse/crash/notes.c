@@ -5,6 +5,7 @@
 
 #include "graph/handover/recoveries.h"
 #include "xlators/mount/fuse/crash/stored.h"
+#include "xlators/mount/fuse/crash/unsynced.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
 /* --- inodes ----------------------------------------------------------------------------------- */
@@ -80,8 +81,9 @@ void ledger_note_handle(struct handle *handle)
         ledger_mark(handle->crash.record, MARK_RANGE_LOCK, true);
 }
 
-void ledger_note_release(const struct handle *handle)
+void ledger_note_release(const struct fuse *fuse, struct handle *handle)
 {
+    unsynced_add(fuse, handle->fd->inode, stored_get(handle));
     if (handle->crash.record)
         handle->crash.record->kind = RECORD_NONE;
 }
@@ -108,6 +110,7 @@ void ledger_note_creation(const struct request *req, struct handle *handle)
 
 void ledger_dismiss_loss(const struct fuse *fuse, struct handle *handle)
 {
+    unsynced_inherit(fuse, handle->fd->inode, 0);
     if (fd_take_loss(handle->fd) == 0)
         return;
     ledger_note_losses(fuse, handle->fd->inode);
@@ -126,6 +129,7 @@ void ledger_note_request(struct request *req)
 {
     struct handle *handle = recorded_handle(req);
 
+    unsynced_note_request(req, handle);
     if (stored_note_request(req, handle))
         return;
     if (handle && request_is(req, OP_CHANGES)) {
@@ -147,6 +151,7 @@ void ledger_note_reply(struct request *req, int error)
 {
     struct handle *handle = recorded_handle(req);
 
+    unsynced_note_reply(req, handle, error);
     if (!handle)
         return;
     if (error < 0) {

@@ -22,7 +22,7 @@ void ledger_dismiss_loss(const struct fuse *fuse, struct handle *handle) nowait;
 void ledger_note_change(struct handle *handle) nowait;
 /* After a change of its locker, is_lost or its cursor of losses. */
 void ledger_note_handle(struct handle *handle) nowait;
-void ledger_note_release(const struct handle *handle) nowait;
+void ledger_note_release(const struct fuse *fuse, struct handle *handle) nowait;
 
 void ledger_note_request(struct request *req) nowait;
 void ledger_note_reply(struct request *req, int error) nowait;

@@ -13,7 +13,7 @@ uint64_t stored_stamp(const struct fuse *fuse, uint32_t losses)
     return boots && !lineage->older_bricks ? boots + losses : 0;
 }
 
-static uint64_t stamp_now(const struct fuse *fuse)
+uint64_t stored_stamp_now(const struct fuse *fuse)
 {
     return fuse->crash.ledger ? stored_stamp(fuse, fuse->crash.ledger->losses) : 0;
 }
@@ -35,7 +35,7 @@ bool stored_note_request(struct request *req, struct handle *handle)
     const bool is_direct = stored_is_direct_change(req, handle);
 
     if (is_direct || request_is(req, OP_OPENS))
-        req->stamp = stamp_now(req->fuse);
+        req->stamp = stored_stamp_now(req->fuse);
     if (handle && req->in.opcode == FUSE_FSYNC) {
         HOLD(&handle->mutex);
         req->stored_count = handle->crash.stored_count;
@@ -63,24 +63,29 @@ static void stamp_set_locked(struct handle *handle, uint64_t stamp)
 
 bool stored_note_change(const struct request *req, struct handle *handle)
 {
-    if (!req->stamp || req->stamp != stamp_now(req->fuse))
+    if (!req->stamp)
         return false;
+    const uint64_t stamp = req->stamp == stored_stamp_now(req->fuse) ? req->stamp : STAMP_UNKNOWN;
     HOLD(&handle->mutex);
-    if (!stamp_locked(handle))
-        stamp_set_locked(handle, req->stamp);
-    if (stamp_locked(handle) != req->stamp)
-        return false;
+    const uint64_t former = stamp_locked(handle);
+    if (former != stamp)
+        stamp_set_locked(handle, former ? STAMP_UNKNOWN : stamp);
+    if (handle->crash.latest_stamp != stamp)
+        handle->crash.count_before_latest = handle->crash.stored_count;
+    handle->crash.latest_stamp = stamp;
     handle->crash.stored_count++;
-    return true;
+    return stamp_locked(handle) != 0;
 }
 
-/* Under constant writes the stamp stays, which is harmless while it is the current one. Once it is
- * not, no change is counted here, and so the next sync removes it. */
+/* Under constant writes no sync covers all changes, but one soon covers those of older stamps. */
 void stored_note_sync(const struct request *req, struct handle *handle)
 {
     HOLD(&handle->mutex);
     if (req->stored_count == handle->crash.stored_count)
         stamp_set_locked(handle, 0);
+    else if (stamp_locked(handle) &&
+             (int32_t)(req->stored_count - handle->crash.count_before_latest) >= 0)
+        stamp_set_locked(handle, handle->crash.latest_stamp);
 }
 
 void stored_set(struct handle *handle, uint64_t stamp)

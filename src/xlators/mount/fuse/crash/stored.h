@@ -5,13 +5,22 @@
  *
  * So the ledger has a *stamp* for each open file with such unsynced changes: a digest of the
  * connected bricks, their hosts' boots and the losses so far. A successor syncs the file, and notes
- * a loss unless it then has the same stamp. A change under a second stamp counts as unsafe. */
+ * a loss unless it then has the same stamp. Changes under two stamps leave one that never matches. */
 #pragma once
 
 #include "xlators/mount/fuse/kernel/request.h"
 
+/* How long a successor waits for the bricks that a stamp names. */
+#define LATE_BRICKS_NS (3 * NS_PER_S)
+#define LATE_BRICKS_POLL_NS (20 * NS_PER_MS)
+
+enum {
+    STAMP_UNKNOWN = 1
+};
+
 /* 0: some brick would let a dead process's request overtake its successor's. */
 uint64_t stored_stamp(const struct fuse *fuse, uint32_t losses) nowait;
+uint64_t stored_stamp_now(const struct fuse *fuse) nowait;
 /* Whether it is a WRITE or FALLOCATE of that kind, which can also be repeated. */
 bool stored_is_direct_change(const struct request *req, const struct handle *handle) nowait;
 

@@ -4,6 +4,7 @@
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
 #include "xlators/mount/fuse/crash/notes.h"
+#include "xlators/mount/fuse/crash/unsynced.h"
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/names/removed.h"
 #include "xlators/mount/fuse/ops/dir.h"
@@ -52,6 +53,7 @@ static void inode_transfer(struct handover *state, struct fuse *fuse, struct ino
 
 static void inode_save(struct handover *state, struct fuse *fuse, struct inode *inode)
 {
+    unsynced_settle(fuse, inode); /* the hand-over has synced it */
     handover_number(state, true);
     handover_gfid(state, &inode->gfid);
     inode_transfer(state, fuse, inode);

@@ -50,6 +50,7 @@ struct ledger_record {
         struct {
             _Atomic uint64_t lookups, owner;
             _Atomic uint32_t mode;
+            _Atomic uint64_t stamp; /* see crash/unsynced.h; since version 2 */
         } inode;
         struct {
             uint64_t id, opened_by;

@@ -28,7 +28,7 @@ enum operation_flags {
     OP_ANY_NODEID = 128, /* its nodeid need not name a live inode */
     OP_CACHED = 256,     /* the kernel caches its reply */
     OP_NAMES = 512,      /* it changes a directory */
-    OP_SPARE = 64, /* the kernel does well without it: after ENOSYS it does not ask again */
+    OP_SPARE = 64,       /* the kernel does well without it: after ENOSYS it does not ask again */
 
     /* These are asked of req->kind, whoever runs it. */
     OP_CHANGES = 1 << 10, /* a file's data or attributes */
@@ -77,16 +77,17 @@ struct request {
     void *landed_data;        /* the same in the entry, where it stays */
     uint32_t landed_bytes;
     uint32_t body_bytes;
-    uint32_t unsynced; /* the changes of its handle that it makes or syncs: crash/notes.c */
+    uint32_t unsynced;     /* the changes of its handle that it makes or syncs: crash/notes.c */
+    uint32_t change_count; /* see crash/unsynced.c */
     uint32_t stored_count; /* see crash/stored.c, as the next */
     uint64_t stamp;
     bool groups_remembered, interrupted;
-    bool holds_mtime;     /* see pages/held_mtime.h */
-    bool has_openers_ids; /* in place of the caller's, until request_groups */
-    uint64_t way;         /* 0: by names; see alias.h */
-    bool is_abandoned;    /* its caller was killed, and answered by another fiber */
+    bool holds_mtime;        /* see pages/held_mtime.h */
+    bool has_openers_ids;    /* in place of the caller's, until request_groups */
+    uint64_t way;            /* 0: by names; see alias.h */
+    bool is_abandoned;       /* its caller was killed, and answered by another fiber */
     _Atomic bool is_at_gate; /* a wait for a lock that is about to begin, or to begin again */
-    _Atomic bool replied; /* by its handler, or for a caller that is being killed */
+    _Atomic bool replied;    /* by its handler, or for a caller that is being killed */
     struct fuse_in_header in;
     uint8_t body[] __attribute__((aligned(8))); /* NUL after its end */
 };

@@ -12,6 +12,7 @@
 #include "graph/cookie_depth.h"
 #include "graph/handover/codec.h"
 #include "xlators/mount/fuse/crash/notes.h"
+#include "xlators/mount/fuse/crash/unsynced.h"
 #include "xlators/mount/fuse/ops/attr.h"
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/ops/subjects.h"
@@ -53,9 +54,12 @@ int fsyncdir_run(struct request *req)
     struct fsyncdir_args args = { .fd = handle_of(in->fh)->fd,
                                   .datasync = in->fsync_flags & FUSE_FSYNC_FDATASYNC };
     struct fsyncdir_reply out = {};
-    int ret = fop_fsyncdir(fuse_child(req->fuse), &req->call, &args, &out);
 
+    unsynced_verify(req->fuse, args.fd->inode);
+    int ret = fop_fsyncdir(fuse_child(req->fuse), &req->call, &args, &out);
     fsyncdir_reply_fini(&out);
+    if (ret >= 0)
+        unsynced_settle(req->fuse, args.fd->inode);
     ret = ret < 0 ? ret : fd_take_loss(args.fd); /* if no translator has looked */
     return ret < 0 ? ret : request_reply(req, NULL, 0);
 }

@@ -12,6 +12,7 @@
 #include "fop/write_flags.h"
 #include "xlators/mount/fuse/crash/lock_ranges.h"
 #include "xlators/mount/fuse/crash/notes.h"
+#include "xlators/mount/fuse/crash/unsynced.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/replaced.h"
 #include "xlators/mount/fuse/ops/attr.h"
@@ -414,10 +415,13 @@ int fsync_run(struct request *req)
     struct fsync_args args = { .fd = handle_of(in->fh)->fd,
                                .datasync = in->fsync_flags & FUSE_FSYNC_FDATASYNC };
     struct fsync_reply out = {};
+
+    unsynced_verify(req->fuse, args.fd->inode);
     int ret = lost_pages_check(req->fuse, handle_of(in->fh))
                   ?: fop_fsync(fuse_child(req->fuse), &req->call, &args, &out);
-
     fsync_reply_fini(&out);
+    if (ret >= 0)
+        unsynced_settle(req->fuse, args.fd->inode);
     ret = ret < 0 ? ret : fd_take_loss(args.fd); /* if no translator has looked */
     pages_sync_end(req->fuse, handle_of(in->fh), ret);
     return ret < 0 ? ret : request_reply(req, NULL, 0);

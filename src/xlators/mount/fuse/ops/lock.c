@@ -248,6 +248,32 @@ static void lock_left(struct request *req, struct handle *handle)
         unlock(req->fuse, handle, in->owner, in->lk_flags & FUSE_LK_FLOCK);
 }
 
+static bool has_shared_flock(const struct fuse *fuse, const struct handle *handle)
+{
+    AUTO_FREE struct range_lock *all = handle->crash.range_count ? lock_ranges_copy(fuse, handle)
+                                                                 : NULL;
+
+    for (const struct range_lock *lock = all; lock && lock->type != F_UNLCK; lock++)
+        if (lock->is_flock && lock->type == F_RDLCK)
+            return true;
+    return false;
+}
+
+/* As in Linux, a shared flock is released before its upgrade waits: two upgrades would otherwise
+ * wait for each other. */
+static int lock_request(struct request *req, struct handle *handle, uint32_t cmd,
+                        const struct range_lock *lock)
+{
+    if (cmd == LK_SET_WAIT && lock->is_flock && lock->type == F_WRLCK &&
+        has_shared_flock(req->fuse, handle)) {
+        const int ret = lock_do(req->fuse, &req->call, handle->fd, LK_SET, lock, NULL);
+        if (ret != -EAGAIN)
+            return ret;
+        unlock(req->fuse, handle, lock->owner, true);
+    }
+    return lock_do(req->fuse, &req->call, handle->fd, cmd, lock, NULL);
+}
+
 int setlk_run(struct request *req)
 {
     const struct fuse_lk_in *in = request_in(req);
@@ -263,7 +289,7 @@ int setlk_run(struct request *req)
         lock_ranges_note(req->fuse, handle, &lock);
     coherence_begin(req);
     if (ret == 0)
-        ret = lock_do(req->fuse, &req->call, handle->fd, cmd, &lock, NULL);
+        ret = lock_request(req, handle, cmd, &lock);
     if (lock.type == F_UNLCK && handle->crash.is_lost) /* it releases them, and fails as ever */
         return -EIO;
     if (ret < 0)
@@ -288,7 +314,7 @@ void handle_release(struct fuse *fuse, struct handle *handle)
 {
     bool has_owners;
 
-    ledger_note_release(handle);
+    ledger_note_release(fuse, handle);
     fence_lower(handle);
     former_holder_remove(fuse, handle);
     {

@@ -10,6 +10,7 @@
 #include "xlators/mount/fuse/crash/lock_ranges.h"
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/crash/stored.h"
+#include "xlators/mount/fuse/crash/unsynced.h"
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/permissions/vouch.h"
@@ -20,7 +21,7 @@
 struct load {
     struct fuse *fuse;
     struct handover *state;
-    bool had_deferred;
+    bool had_deferred, has_stamps;
 };
 
 /* Owned. NULL: a failure. */
@@ -59,6 +60,8 @@ static void inode_load(const struct load *load, const struct ledger_record *reco
         (load->had_deferred && (S_ISDIR(inode->type) || (record->marks & MARK_CHANGED))))
         inode_note_loss(inode, -EIO);
     ledger_note_losses(load->fuse, inode);
+    if (load->has_stamps)
+        unsynced_inherit(load->fuse, inode, record->inode.stamp);
 }
 
 static void handle_load(const struct load *load, const struct ledger_record *record)
@@ -173,7 +176,7 @@ int fuse_recovery_load(struct fuse *fuse, struct handover *state, const struct l
     fuse->root = inode_get(graph->inodes, &gfid_root);
     if (!handover_has(state, fuse->root) || !handover_require(state, bytes >= sizeof(*ledger)))
         return state->error;
-    const struct load load = { fuse, state, ledger->has_deferred };
+    const struct load load = { fuse, state, ledger->has_deferred, ledger->version >= 2 };
     connection_load(fuse, state, ledger);
     handover_require(state,
                      ledger->record_count <= (bytes - sizeof(*ledger)) / sizeof(*ledger->records));

@@ -18,8 +18,6 @@
 
 #define REOPEN_LIMIT_NS (30 * NS_PER_S)
 #define SLOW_REFUSAL_NS NS_PER_S
-#define LATE_BRICKS_NS (3 * NS_PER_S)
-#define LATE_BRICKS_POLL_NS (20 * NS_PER_MS)
 
 enum {
     LEGS_MAX = 32,

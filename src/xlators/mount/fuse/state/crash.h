@@ -29,11 +29,13 @@ struct crash_mount {                                    /* see recovery/recovery
 };
 
 struct crash_inode {
-    transient struct ledger_record *record; /* may be NULL */
-    transient _Atomic unsigned fences;      /* handles; see fence.h */
-    bool has_lost_locks;                    /* in the crash, and so all its handles fail */
-    transient pthread_mutex_t mutex;        /* of the next; only the ledger's is taken under it */
-    transient struct lock_range *ranges;    /* handed over with their handles */
+    transient struct ledger_record *record;  /* may be NULL */
+    transient _Atomic unsigned fences;       /* handles; see fence.h */
+    bool has_lost_locks;                     /* in the crash, and so all its handles fail */
+    transient pthread_mutex_t mutex;         /* of the next; only the ledger's is taken under it */
+    transient struct lock_range *ranges;     /* handed over with their handles */
+    transient _Atomic uint32_t change_count; /* see unsynced.h, as the next */
+    transient _Atomic uint64_t inherited_stamp;
 };
 
 struct crash_handle {
@@ -49,4 +51,6 @@ struct crash_handle {
     _Atomic bool has_unknown_locks;
     transient struct ledger_record *stored; /* stored.h; under the handle's mutex, as the next */
     transient uint32_t stored_count;
+    transient uint32_t count_before_latest; /* later changes have the latest stamp */
+    transient uint64_t latest_stamp;
 };
