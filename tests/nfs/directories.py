@@ -29,19 +29,19 @@ def own_disk(server):
 
 
 @contextlib.contextmanager
-def own_brick_down(volume, directory):
-    """A server lists from its own bricks, and does so again once it has reconnected."""
+def listed_brick_down(volume, directory):
+    """The servers list from the first brick, and do so again once they have reconnected."""
     client = nfs.Client("s1")
     usual = client.page(directory)
     with volume.outage(0):
         yield
-    volume.await_true(lambda: client.page(directory) == usual, "s1 lists from its brick again")
+    volume.await_true(lambda: client.page(directory) == usual, "s1 lists from that brick again")
 
 
 def listings_move_to_another_brick(test, volume, directory):
     client = nfs.Client("s1")
     listings = [Listing(client, directory, pages) for pages in (1, 2, 5)]
-    with own_brick_down(volume, directory):
+    with listed_brick_down(volume, directory):
         test.equal(Listing(client, directory, 0).finish(), NAMES, "a new listing")
         while running := [one for one in listings if not one.is_at_end]:
             for listing in running:
@@ -60,7 +60,7 @@ def another_server_continues_a_listing(test, _, directory):
 def lost_listing_fails(test, volume, directory):
     listing = Listing(nfs.Client("s1"), directory, 3)
     listing.client = nfs.Client("s3")
-    with own_brick_down(volume, directory):
+    with listed_brick_down(volume, directory):
         test.equal(listing.finish(), nfs.IO, "neither the brick nor the history is there")
     harness.wait_for(lambda: listing.finish() != nfs.IO, nfs.LIMIT_S)
     test.equal(listing.finish(), NAMES, "it goes on when the brick is back")
@@ -112,8 +112,8 @@ def scenario(test):
     disks = [own_disk(server) for server in pool.servers]
     bricks = [cluster.Brick(server, f"{disk}/b{number}") for number in range(test.args.sets)
               for server, disk in zip(pool.servers, disks)]
-    volume = healing.Replicas(pool, "v", f"{test.args.sets} x replica 3", nfs.EXPORTED,
-                              bricks=bricks)
+    volume = healing.Replicas(pool, "v", f"{test.args.sets} x replica 3",
+                              {**nfs.EXPORTED, "cluster.read-subvolume-index": "0"}, bricks=bricks)
     os.mkdir(volume.dir + "/d")
     for name in NAMES:
         os.mknod(f"{volume.dir}/d/{name}")
