@@ -43,14 +43,17 @@ def start_mount(test, brick):
 
 
 def users_get_errors(test, brick, number):
-    mount = start_mount(test, brick)
+    mount, other = start_mount(test, brick), start_mount(test, brick)
     fd = os.open(mount.dir + "/file", os.O_RDWR)
     with ThreadPoolExecutor() as threads:
         calls = [threads.submit(os.pread, fd, 1, 0)]
 
         def lock_until_stuck():
-            """Each lock that is granted drops the file's pages."""
+            """A lock that is granted after another mount's write drops the file's pages."""
             while not calls[0].done():
+                writer = os.open(other.dir + "/file", os.O_WRONLY | os.O_SYNC)
+                os.write(writer, b"new")
+                os.close(writer)
                 fcntl.lockf(fd, fcntl.LOCK_EX)
                 fcntl.lockf(fd, fcntl.LOCK_UN)
 
@@ -66,6 +69,7 @@ def users_get_errors(test, brick, number):
     with contextlib.suppress(OSError):
         os.close(fd)
     mount.await_end()
+    other.umount()
     test.await_true(lambda: not guards(), "no process is left", LIMIT_S)
 
 
