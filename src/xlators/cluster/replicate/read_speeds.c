@@ -61,8 +61,7 @@ static unsigned choose_locked(struct read_speeds *speeds, brick_set sources, bri
     for_each_brick(i, fast & preferred ?: fast) {
         const struct read_speed *speed = &speeds->bricks[i];
         /* Flows take turns on a connection, so the others' bytes count for little. */
-        const uint64_t ahead = speed->flow_bytes[flow % READ_FLOW_BUCKETS] +
-                               speed->queued_bytes / 8;
+        const uint64_t ahead = speed->flow_bytes[flow % FLOW_BUCKETS] + speed->queued_bytes / 8;
         const double finish = (double)(ahead + bytes) * (cost_of(speed) ?: 1);
         if (finish < earliest) {
             earliest = finish;
@@ -82,7 +81,7 @@ unsigned read_speeds_begin(struct read_speeds *speeds, brick_set sources, brick_
     if (!speed->queued_bytes)
         speed->changed_ns = env_now_ns();
     speed->queued_bytes += bytes;
-    speed->flow_bytes[flow % READ_FLOW_BUCKETS] += bytes;
+    speed->flow_bytes[flow % FLOW_BUCKETS] += bytes;
     return brick;
 }
 
@@ -95,7 +94,7 @@ void read_speeds_end(struct read_speeds *speeds, unsigned brick, uint64_t flow, 
     const uint64_t now_ns = env_now_ns();
     assert(speed->queued_bytes >= bytes);
     speed->queued_bytes -= bytes;
-    speed->flow_bytes[flow % READ_FLOW_BUCKETS] -= bytes;
+    speed->flow_bytes[flow % FLOW_BUCKETS] -= bytes;
     speed->bytes += MAX(delivered_bytes, 1u); /* a brick that fails counts as slow */
     speed->ns += now_ns - speed->changed_ns;
     speed->changed_ns = now_ns;

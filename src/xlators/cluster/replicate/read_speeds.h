@@ -3,16 +3,13 @@
 #pragma once
 
 #include "cluster/cluster.h"
-
-enum {
-    READ_FLOW_BUCKETS = 31
-};
+#include "core/flow_window.h"
 
 struct read_speeds {
     pthread_mutex_t mutex;
     struct read_speed {
         uint64_t queued_bytes;
-        uint32_t flow_bytes[READ_FLOW_BUCKETS]; /* the same, by flow */
+        uint32_t flow_bytes[FLOW_BUCKETS]; /* the same, by flow */
         uint64_t bytes, ns;  /* recent deliveries, and the time for which the brick had work */
         uint64_t changed_ns; /* of the latest delivery, or when the brick got work again */
     } bricks[CLUSTER_BRICKS_MAX];
