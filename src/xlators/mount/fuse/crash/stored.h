@@ -5,7 +5,7 @@
  *
  * So the ledger has a *stamp* for each open file with such unsynced changes: a digest of the
  * connected bricks, their hosts' boots and the losses so far. A successor syncs the file, and notes
- * a loss unless it then has the same stamp. Changes under two stamps leave one that never matches. */
+ * a loss unless it then has the same stamp. Changes under two stamps leave STAMP_UNKNOWN. */
 #pragma once
 
 #include "xlators/mount/fuse/kernel/request.h"
