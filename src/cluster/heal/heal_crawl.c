@@ -86,6 +86,16 @@ static bool is_left_alone(const struct crawl *crawl, const struct heal *heal)
            heal_locked_bricks(heal);
 }
 
+/* A brick counts the locks after it has read the marks, and a burst may end in between. */
+static int inode_inspect(const struct crawl *crawl, struct heal *heal)
+{
+    const int ret = heal_inspect(heal, NULL);
+    const bool is_in_doubt = ret == 0 && crawl->is_listing && heal_locked_bricks(heal) &&
+                             !crawl->healer->ops->may_be_running(heal);
+
+    return is_in_doubt ? heal_inspect(heal, NULL) : ret;
+}
+
 /* A server that reboots loses a burst's lock and its unsynced changes, and no mark shows that until
  * the client notices. An inspection is not atomic, so one missing lock proves nothing. */
 static bool has_lost_lock(const struct crawl *crawl, struct heal *heal)
@@ -170,7 +180,7 @@ static int index_entry_visit(struct walk *walk, const char *name)
         walk->busy_samples += crawl->samples_dirty && strcmp(walk->index, INDEX_DIRTY) == 0;
         return 0;
     }
-    ret = heal_inspect(heal, NULL);
+    ret = inode_inspect(crawl, heal);
     if (ret == 0 && !(heal->present & BRICK_BIT(crawl->brick)) && !crawl->only &&
         heal->healer->ops->heals_nameless) {
         if (!heal->present)
@@ -207,7 +217,7 @@ static int unindexed_visit(struct walk *walk, const gfid_t *gfid, bool is_full, 
     if (ret < 0)
         return ret;
 
-    ret = heal_inspect(heal, NULL);
+    ret = inode_inspect(walk->crawl, heal);
     bool has_children = is_directory(heal);
     bool is_marked = heal->healer->ops->accuses(heal, walk->crawl->brick);
     is_marked |= heal->healer->ops->is_dirty(heal, walk->crawl->brick) &&

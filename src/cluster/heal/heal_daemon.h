@@ -80,7 +80,7 @@ struct heal_ops {
     bool (*is_needed)(const struct heal *heal);
     bool (*accuses)(const struct heal *heal, unsigned brick);  /* it shows another to be stale */
     bool (*is_dirty)(const struct heal *heal, unsigned brick); /* it has an unfinished change */
-    bool (*may_be_running)(const struct heal *heal);           /* one burst explains all marks */
+    bool (*may_be_running)(const struct heal *heal);           /* open bursts explain the marks */
     bool (*lacks_source)(const struct heal *heal);     /* unreadable until a brick returns */
     bool (*lacks_redundancy)(const struct heal *heal); /* it needs all its current bricks */
     /* Whether it cannot be healed without an administrator. May send requests. */

@@ -448,17 +448,23 @@ int heal_inspect_all(struct heal *heal)
     return ret == 0 && heal->present != heal->up ? -ENOENT : ret;
 }
 
-brick_set heal_locked_bricks(const struct heal *heal)
+int64_t heal_lock_count(const struct heal *heal, unsigned brick)
 {
     static const char *const keys[] = { "glusterfs.inodelk-count", "glusterfs.entrylk-count" };
-    brick_set locked = 0;
-    int64_t locks;
+    int64_t total = 0, locks;
 
-    for_each_brick(i, heal->present) {
-        for (unsigned k = 0; k < ARRAY_SIZE(keys); k++)
-            if (dict_get_int(heal_xattrs(heal, i), keys[k], &locks) == 0 && locks > 0)
-                locked |= BRICK_BIT(i);
-    }
+    for (unsigned k = 0; k < ARRAY_SIZE(keys); k++)
+        if (dict_get_int(heal_xattrs(heal, brick), keys[k], &locks) == 0 && locks > 0)
+            total += MIN(locks, INT32_MAX);
+    return total;
+}
+
+brick_set heal_locked_bricks(const struct heal *heal)
+{
+    brick_set locked = 0;
+
+    for_each_brick(i, heal->present)
+        locked |= heal_lock_count(heal, i) > 0 ? BRICK_BIT(i) : 0;
     return locked;
 }
 

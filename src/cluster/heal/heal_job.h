@@ -136,6 +136,8 @@ static inline const struct dict *heal_xattrs(const struct heal *heal, unsigned b
 }
 /* Whether it found a lock that a client or a healer holds. */
 brick_set heal_locked_bricks(const struct heal *heal) nowait;
+/* Granted and waiting ones, on a brick that has the inode. */
+int64_t heal_lock_count(const struct heal *heal, unsigned brick) nowait;
 /* Long loops end with -ECANCELED when this holds. */
 bool heal_must_yield(const struct heal *heal) nowait;
 

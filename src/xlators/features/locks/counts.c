@@ -91,7 +91,8 @@ static void reply_counts(struct xlator *xl, struct inode *inode, const struct di
             reply_put(xdata, key, count_locks(xl, inode, HELD_ENTRYLK, wanted));
         else if (strcmp(key, "glusterfs.posixlk-count") == 0)
             reply_put(xdata, key, count_locks(xl, inode, HELD_POSIX, domains_from(NULL)));
-        else if (strcmp(key, SUSPENDED_COUNT_KEY) == 0)
+        else if (strcmp(key, SUSPENDED_COUNT_KEY) == 0 ||
+                 strcmp(key, SUSPENDED_METADATA_COUNT_KEY) == 0)
             reply_put(xdata, key, suspended_count(xl, inode, dict_get_str(request, key)));
         else if (strncmp(key, DOMAIN_PREFIX, strlen(DOMAIN_PREFIX)) == 0)
             reply_put(xdata, key,

@@ -1,12 +1,21 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The decisions that the heal daemon leaves to cluster/replicate. */
 #include <limits.h>
+#include <stdio.h>
 
+#include "fop/cluster_keys.h"
 #include "xlators/cluster/replicate/heal/heal_fill.h"
 
 static struct dict *request_marks(const struct heal *heal, const struct dict *xdata)
 {
-    return marks_request(replicate_of(heal->cluster), xdata);
+    AUTO(dict) request = marks_request(replicate_of(heal->cluster), xdata);
+    char metadata[DICT_KEY_BYTES_MAX]; /* a truncated domain counts no locks */
+
+    snprintf(metadata, sizeof(metadata), "%s" METADATA_DOMAIN_SUFFIX, heal->xl->name);
+    if (!request || dict_set_str(request, SUSPENDED_COUNT_KEY, heal->xl->name) < 0 ||
+        dict_set_str(request, SUSPENDED_METADATA_COUNT_KEY, metadata) < 0)
+        return NULL;
+    return TAKE(request);
 }
 
 static bool is_mark(const struct heal *heal, const char *key)
@@ -30,12 +39,35 @@ static bool is_dirty(const struct heal *heal, unsigned brick)
     return false;
 }
 
+static int64_t suspended_locks(const struct heal *heal, unsigned brick, enum mark_kind kind)
+{
+    const char *key = kind == MARK_METADATA ? SUSPENDED_METADATA_COUNT_KEY : SUSPENDED_COUNT_KEY;
+    int64_t count;
+
+    return dict_get_int(heal_xattrs(heal, brick), key, &count) == 0 ? MAX(count, 0) : 0;
+}
+
+/* Each open burst has one dirty mark and a lock. Of each kind, at most one is not suspended. */
+static bool has_surplus_marks(const struct heal *heal, unsigned brick)
+{
+    int64_t total = 0;
+    bool is_shared = false;
+
+    for (unsigned kind = 0; kind < MARK_KINDS; kind++) {
+        const int64_t marks = replica_job(heal)->marks[kind].dirty[brick];
+        if (marks - 1 > suspended_locks(heal, brick, kind))
+            return true;
+        total += marks;
+        is_shared |= marks > 1;
+    }
+    return is_shared && total > heal_lock_count(heal, brick);
+}
+
 static bool may_be_running(const struct heal *heal)
 {
     for_each_brick(i, heal->present)
-        for (unsigned type = 0; type < MARK_KINDS; type++)
-            if (accuses(heal, i) || replica_job(heal)->marks[type].dirty[i] > 1)
-                return false;
+        if (accuses(heal, i) || has_surplus_marks(heal, i))
+            return false;
     return true;
 }
 

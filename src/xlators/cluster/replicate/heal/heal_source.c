@@ -140,6 +140,15 @@ static brick_set preferred_of(const struct heal *heal, enum mark_kind type, bric
     return marks_narrow(&replica_job(heal)->changelog, type, set, size);
 }
 
+/* Without the keys that only some releases' bricks add to their reply. */
+static uint32_t xattr_count(const struct heal *heal, unsigned brick)
+{
+    const struct dict *xattrs = heal_xattrs(heal, brick);
+
+    return dict_count(xattrs) - (dict_get(xattrs, SUSPENDED_COUNT_KEY) != NULL) -
+           (dict_get(xattrs, SUSPENDED_METADATA_COUNT_KEY) != NULL);
+}
+
 /* Among the preferred sources. Only a tie is left to the time of the last change. */
 static bool is_better(const struct heal *heal, enum mark_kind type, unsigned a, unsigned b,
                       brick_set sources)
@@ -154,9 +163,7 @@ static bool is_better(const struct heal *heal, enum mark_kind type, unsigned a, 
         COMPARE(bricks_count(like_a), bricks_count(like_b)),
         COMPARE(arbiter >> b & 1, arbiter >> a & 1),
         /* The root of an emptied brick is the newest, but bare. */
-        gfid_is_root(&of_a->gfid)
-            ? COMPARE(dict_count(heal_xattrs(heal, a)), dict_count(heal_xattrs(heal, b)))
-            : 0,
+        gfid_is_root(&of_a->gfid) ? COMPARE(xattr_count(heal, a), xattr_count(heal, b)) : 0,
         may_differ ? iatt_time_compare(of_a->ctime, of_b->ctime) : 0,
         COMPARE(heal->local >> a & 1, heal->local >> b & 1),
     };
