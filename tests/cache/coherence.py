@@ -4,6 +4,7 @@
 default options."""
 import concurrent.futures
 import contextlib
+import fcntl
 import itertools
 import os
 import signal
@@ -274,6 +275,64 @@ def writes_on_a_leased_descriptor_show_at_once(test, volume):
     test.equal(stale, [], "stale reads")
 
 
+@contextlib.contextmanager
+def writing_meanwhile(path):
+    done = threading.Event()
+
+    def write(fd):
+        while not done.wait(0.0002):
+            os.pwrite(fd, b"x", 0)
+
+    with open(path, "r+b", 0) as file, concurrent.futures.ThreadPoolExecutor(1) as threads:
+        for _ in range(10):     # on the brick's host, these obtain a descriptor lease
+            os.pwrite(file.fileno(), b"x", 0)
+        writer = threads.submit(write, file.fileno())
+        try:
+            yield
+        finally:
+            done.set()
+            writer.result()
+
+
+def check_reads_beside_a_writer(test, mine, theirs, read):
+    """Linux ignores the reply to a read's GETATTR if a write on its mount overtakes it."""
+    size, stale = 200000, []
+    mine.write_bytes(bytes(size))
+    with writing_meanwhile(mine), open(mine, "rb", 0) as file:
+        for number in range(test.number(200, 2000)):
+            data = b"%08d" % number
+            for at in size // 2, size + len(data) * number:
+                os.pread(file.fileno(), len(data), at - len(data))
+                with open(theirs, "r+b", 0) as writer:
+                    os.pwrite(writer.fileno(), data, at)
+                stale += [(number, at)] * (read(file.fileno(), len(data), at) != data)
+    test.equal(stale, [], f"stale reads by {read.__name__}")
+
+
+def own_leased_writes_hide_no_change(test, volume):
+    volume.set("performance.kernel-passthrough", "off")
+    mine, theirs = (volume.mount(on=volume.server).path / "f" for _ in range(2))
+    check_reads_beside_a_writer(test, mine, theirs, os.pread)
+
+
+def own_writes_hide_no_change_when_leases_are_off(test, volume):
+    volume.set("performance.cache-lease", "off")
+    mine, theirs = volume.mount().path / "f", volume.mount().path / "f"
+
+    def new_open(_, count, at):
+        with open(mine, "rb", 0) as file:
+            return os.pread(file.fileno(), count, at)
+
+    def new_lock(fd, count, at):
+        fcntl.lockf(fd, fcntl.LOCK_SH, count, at)
+        data = os.pread(fd, count, at)
+        fcntl.lockf(fd, fcntl.LOCK_UN, count, at)
+        return data
+
+    for read in new_open, new_lock:
+        check_reads_beside_a_writer(test, mine, theirs, read)
+
+
 def close_to_open_holds_without_leases(test, volume):
     if test.args.brick == "ours":
         volume.set("performance.cache-lease", "off")
@@ -300,5 +359,7 @@ support.main([
     stopped_holder_delays_briefly_and_serves_nothing_stale,
     cut_off_holder_delays_briefly_and_serves_nothing_stale,
     writes_on_a_leased_descriptor_show_at_once,
+    own_leased_writes_hide_no_change,
+    own_writes_hide_no_change_when_leases_are_off,
     close_to_open_holds_without_leases,
 ], __doc__, leases=True)

@@ -57,8 +57,9 @@ void watch_open(const struct fuse *fuse, struct handle *handle, const struct ope
 {
     struct watch *watch = &handle->pages.file->watch;
 
-    if (handle->inode_state->pages.opens == 1)
-        size_note_open(handle->pages.file->size, file->size, !file->is_contended);
+    if (handle->inode_state->pages.opens == 1) /* a file can grow without a recall */
+        size_note_open(handle->pages.file->size, file->size,
+                       !file->is_contended && file->size <= handle->pages.file->size->most);
     if (!mode_is_watched(fuse, handle->fd->flags))
         return;
     if (watch->readers++ == 0) {
@@ -72,8 +73,12 @@ void watch_open(const struct fuse *fuse, struct handle *handle, const struct ope
 
 void watch_release(struct handle *handle)
 {
-    if (handle->pages.is_watched && --handle->pages.file->watch.readers == 0)
-        handle->pages.file->watch.due_ns = 0;
+    struct watch *watch = &handle->pages.file->watch;
+
+    if (handle->pages.is_watched && --watch->readers == 0)
+        watch->due_ns = 0;
+    if (watch->readers > 0 && (handle->fd->flags & O_ACCMODE) != O_RDONLY)
+        watch->writer_ns = env_now_ns() + REQUEST_AGE_NS;
 }
 
 /* -ENODATA if the file has been truncated meanwhile. */
@@ -235,6 +240,22 @@ static bool is_reading(const struct request *req)
     return syscall != CALLER_HIDDEN && syscall != CALLER_SEEKS && syscall != CALLER_WRITES;
 }
 
+/* No recall announces a change while the file has no lease. A read then depends on the reply to its
+ * own GETATTR, which any write of this mount may overtake, even one that has not begun yet. Where
+ * replies get no timeout, so may an older reply to another reader. */
+static bool may_miss_change(const struct request *req, const struct check *check,
+                            const struct iatt *stat)
+{
+    const uint64_t digest = attr_digest(stat);
+
+    if ((digest == check->watch->version || digest == check->watch->dropped_for) &&
+        stat->size <= size_known(check->size))
+        return false;
+    return (req->cover.attr_until_ns == 0 || env_now_ns() < check->watch->writer_ns ||
+            pages_have_writer(check->inode)) &&
+           (stat->size >= check->size->given || is_reading(req));
+}
+
 /* While a check is under way, it or a recall may overtake the reply, and may have done so before
  * the request was read. So may the next check after changes that were not recalled. But a reply
  * with a smaller size is given up in advance only once, and only if a READ will follow. */
@@ -309,6 +330,7 @@ void watch_catch_up(const struct request *req, const struct handle *handle, stru
         truncations_await(pages);
     if (step == SIZE_REFRESH ||
         (look && ((is_cached && may_lose_to_held(&check, look)) ||
+                  (is_cached && may_miss_change(req, &check, stat)) ||
                   is_overtaken(req, &check, is_cached, begun.notices, stat)))) {
         forget_from(&check, 0);
         if (look)

@@ -15,6 +15,8 @@ struct watch {                         /* in struct pages */
     transient _Atomic uint64_t
         dropped_for; /* the attributes for which a GETATTR has last dropped them */
     transient _Atomic uint64_t wary_ns; /* until then, the file may well shrink again */
+    /* Until then, a writer that has closed the file may have overtaken a GETATTR. */
+    transient _Atomic uint64_t writer_ns;
     transient _Atomic unsigned stats;   /* counts GETATTRs */
     transient _Atomic unsigned readers; /* handles that may use the pages */
     transient _Atomic unsigned wanted;  /* checks; while nonzero, a fiber is making them */
