@@ -24,6 +24,12 @@ enum ranges_request {
     RANGES_FORGET,
     RANGES_FORGET_ALL, /* of all files */
     RANGES_BLOCK,      /* forget it, and begin none until RANGES_FORGET */
+    RANGES_GET_READ,   /* RANGES_GET with what geo-replication has read, and never a region map */
+};
+
+/* RANGES_READ_KEY in an FSTAT, as big-endian words. */
+struct ranges_read {
+    uint64_t start, end;
 };
 
 /* RANGES_CUT_KEY in an FSYNC, as big-endian words. */

@@ -129,10 +129,12 @@ static bool is_set(const struct dict *reply, const char *key)
 static void brick_tell(void *arg)
 {
     struct feed_brick *brick = arg;
+    AUTO(dict) request = dict_new();
     AUTO(dict) reply = NULL;
     int64_t since_ns = 0, is_whole = 0;
 
-    brick->error = brick_call(brick, JOURNAL_TELL, NULL, &reply);
+    brick->error = request ? dict_set_int(request, RANGES_READ_KEY, 1) : -ENOMEM;
+    brick->error = brick->error ?: brick_call(brick, JOURNAL_TELL, request, &reply);
     if (brick->error == 0 &&
         (journal_cursor_parse(dict_get_str(reply, JOURNAL_FIRST_KEY), &brick->first) < 0 ||
          journal_cursor_parse(dict_get_str(reply, JOURNAL_END_KEY), &brick->end) < 0 ||

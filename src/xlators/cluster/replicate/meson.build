@@ -6,6 +6,7 @@ xlator_sources += files(
     'choice.c',
     'clone.c',
     'compound.c',
+    'copied_read.c',
     'early_lock.c',
     'early_setattr.c',
     'entry.c',

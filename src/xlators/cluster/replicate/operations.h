@@ -55,6 +55,13 @@ bool sources_are_equal(struct replicate *rep, const struct readv_args *in, brick
 /* Whether every copy still has every acknowledged write. false: only a full check can tell. */
 must_check bool recheck_is_clean(struct replicate *rep, struct fd *fd);
 
+/* --- copied_read.c: reads of geo-replication -------------------------------------------------- */
+
+bool read_is_copied(const struct replicate *rep, const struct call *call, enum fop op) nowait;
+/* Sends such a read to one brick. -EAGAIN: the other bricks do not confirm its reply. */
+must_check int copied_read(struct replicate *rep, struct call *call, unsigned brick, enum fop op,
+                           const void *args, void *reply);
+
 /* --- choice.c: reading one side of a split-brain ---------------------------------------------- */
 
 /* child: the name of a subvolume, or "none". -EINVAL: it is neither, or there is no split-brain. */

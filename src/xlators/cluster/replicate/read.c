@@ -30,11 +30,21 @@ int replicate_read(struct replicate *rep, struct call *call, enum fop op, const 
         return ret;
     direct.fail_fast = true;
     direct.connection = 0;
-    if (op == FOP_READV && (ret = spread_read(rep, &direct, args, sources, reply)) != -EAGAIN)
+    const bool is_copied = read_is_copied(rep, call, op);
+    if (op == FOP_READV && !is_copied &&
+        (ret = spread_read(rep, &direct, args, sources, reply)) != -EAGAIN)
         return ret;
     for (;;) {
         unsigned child = sources_choose_latest(rep, inode, sources);
-        ret = fop_call(rep->cluster.xl->children[child], &direct, op, args, reply);
+        ret = is_copied ? copied_read(rep, &direct, child, op, args, reply)
+                        : fop_call(rep->cluster.xl->children[child], &direct, op, args, reply);
+        if (ret == -EAGAIN && is_copied) { /* unconfirmed */
+            sources &= ~BRICK_BIT(child);
+            fop_reply_fini(op, reply);
+            if (sources)
+                continue;
+            ret = -ENOTCONN;
+        }
         if (ret != -ENOTCONN && !error_is_read_failure(ret))
             return ret;
         if (ret == -ENOTCONN) /* the retry checks the marks, which may have changed meanwhile */

@@ -62,8 +62,9 @@ static bool has_earlier_write(struct changelog *log, struct inode *inode,
     return log->has_lost_writes || (first && first < interval->number);
 }
 
-/* The brick's record of changed ranges has every change that a blamed brick can lack. marks: those
- * that the request has named. */
+/* The brick's changed ranges have every change that a blamed brick can lack. Of a change that only
+ * that brick has, a reader can have copied no more than it has announced. marks: those that the
+ * request has named. */
 static int ranges_fetch(struct changelog *log, const struct call *blamer, struct inode *inode,
                         const struct dict *marks, struct range_record *record)
 {
@@ -75,7 +76,7 @@ static int ranges_fetch(struct changelog *log, const struct call *blamer, struct
     struct call call = call_clone(blamer);
     const struct dict_value *value;
     const char *key;
-    int ret = deltas && xdata ? dict_set_int(xdata, RANGES_KEY, RANGES_GET) : -ENOMEM;
+    int ret = deltas && xdata ? dict_set_int(xdata, RANGES_KEY, RANGES_GET_READ) : -ENOMEM;
 
     for (uint32_t i = 0; ret == 0 && (key = dict_at(marks, i, &value)); i++)
         ret = value->bytes == sizeof(zeros) ? dict_set_bytes(deltas, key, zeros, sizeof(zeros))
@@ -143,8 +144,7 @@ int blame_record(struct changelog *log, struct call *call, enum fop op, const un
         __attribute__((cleanup(extents_clear))) struct extents extents = { .is_all = true };
         count = 0;
         if (adds_blame(added, marks, COUNTER_DATA) && has_earlier_write(log, inode, interval)) {
-            /* After an unfinished burst, only another brick may know of a difference. */
-            if (op == FOP_XATTROP && counter_of(marks, MARKS_DIRTY_XATTR, COUNTER_DATA) == 1 &&
+            if (op == FOP_XATTROP && !log->has_older_reader &&
                 out->xattrop.poststat.size > RANGES_REGION_BYTES)
                 extents = blamed_extents(log, call, inode, added, in->xattrop.xdata);
             records[count] = all[COUNTER_DATA];

@@ -14,6 +14,7 @@
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/ranges/ranges.h"
 #include "xlators/storage/posix/xattr.h"
 #include "xlators/storage/posix/xattrop.h"
 
@@ -110,6 +111,7 @@ int brick_fstat(struct xlator *xl, struct call *call, const struct fstat_args *i
     ret = stat_iatt(posix, io.node, &object, &out->stat);
     if (ret < 0 || !in->xdata)
         return ret;
+    ranges_note_read(posix, fd_gfid(in->fd), in->xdata); /* before the marks are read */
     return xattr_answer(posix, call, io.node, &object, in->xdata, &out->xdata);
 }
 

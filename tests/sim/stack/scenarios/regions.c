@@ -7,6 +7,7 @@
 #include "../survey.h"
 #include "brick/layout.h"
 #include "fop/range_record.h"
+#include "georep/files.h"
 #include "guest.h"
 #include "journal/changes.h"
 
@@ -271,6 +272,8 @@ static void an_image_that_grows_gets_a_map(void)
 struct reading {
     struct graph *graph;
     json_t *position;
+    gfid_t file;
+    uint32_t counter;
     uint64_t bytes;
     bool has_earlier_write;
 };
@@ -333,6 +336,56 @@ static void a_blame_repeats_only_the_changed_ranges_in_the_journal(void)
     host_call(MANAGER, journal_read, &reading);
     json_decref(reading.position);
     demand(reading.has_earlier_write, "repeating the earlier write");
+    at_most(reading.bytes, 3 * MIB, "bytes in the journal");
+}
+
+static void write_unconfirmed(void *guest)
+{
+    (void)guest_try_write(guest, 1);
+}
+
+/* As geo-replication does, until it gets the counter that only one brick has. */
+static void unconfirmed_copy(void *arg)
+{
+    struct reading *reading = arg;
+    AUTO(fd) fd = geo_file_of(reading->graph, &reading->file);
+    uint32_t value = 0;
+
+    must(geo_file_read(fd, reading->graph, RANGES_REGION_BYTES + guest_offset, &value,
+                       sizeof(value)),
+         "read the counter");
+    demand(value == reading->counter, "reading the write that only one brick has");
+}
+
+/* The secondary has a write that has reached only the brick that dies with the guest. */
+static void a_guest_that_dies_with_its_server_repeats_only_what_was_written_or_copied(void)
+{
+    plugins_enable("journal");
+    regions_begin(replica_3, false);
+    set_option("cluster.read-subvolume-index", "2");
+    struct guest *guest = guest_idle(NAME_A, world_seed % 2 ? REGIONS : 10 * REGIONS);
+    struct reading reading = { .graph = survey_graph(true),
+                               .file = guest->file->fd->inode->gfid,
+                               .counter = guest->written[1] + 1 };
+
+    guest_write(guest, 2);
+    must(guest_sync(guest), "sync");
+    guest_write(guest, 2);
+    for (unsigned brick = 0; brick < 2; brick++)
+        network_cut(FIRST_CLIENT, admin_server(brick));
+    must(sim_start(FIRST_CLIENT, "write", write_unconfirmed, guest), "begin a write");
+    sleep_ms(100);
+    host_call(MANAGER, journal_skip, &reading);
+    host_call(MANAGER, unconfirmed_copy, &reading);
+    fault_crash(FIRST_CLIENT, true);
+    fault_crash(admin_server(2), true);
+    sleep_ms(2 * COLD_MS);
+    guest->file = open_file(&second, guest->file->object);
+    guest_write(guest, 2);
+    must(guest_sync(guest), "sync");
+    host_call(MANAGER, journal_read, &reading);
+    json_decref(reading.position);
+    demand(reading.has_earlier_write, "repeating what was copied");
     at_most(reading.bytes, 3 * MIB, "bytes in the journal");
 }
 
@@ -473,6 +526,8 @@ const struct scenario region_scenarios[] = {
     { "region-other-server", other_software_ends_the_maps },
     { "region-checksums", with_checksums_a_heal_compares_whole_regions },
     { "region-journal", a_blame_repeats_only_the_changed_ranges_in_the_journal },
+    { "region-journal-dead-host",
+      a_guest_that_dies_with_its_server_repeats_only_what_was_written_or_copied },
     { "region-intents", the_intents_of_a_killed_brick_name_only_regions },
     { "region-restore", a_restore_that_never_syncs_costs_its_last_minutes },
     { "region-new-image", a_new_image_has_a_map_at_once },

@@ -67,6 +67,22 @@ void ranges_note(struct posix *posix, enum fop op, const void *args)
     ranges_recount_locked(ranges, entry);
 }
 
+void ranges_note_read(struct posix *posix, const gfid_t *gfid, const struct dict *xdata)
+{
+    struct ranges *ranges = posix->ranges;
+    struct ranges_read range;
+
+    if (ranges->count == 0 || words_get(xdata, RANGES_READ_KEY, &range, sizeof(range)) < 0 ||
+        range.start >= MIN(range.end, (uint64_t)INT64_MAX))
+        return;
+    HOLD(&ranges->mutex);
+    struct ranges_entry *entry = ranges_find_locked(ranges, gfid);
+    if (!entry || entry->is_blocked)
+        return;
+    range_map_add(&entry->read, range.start, range.end, ranges_slots_max_locked(ranges));
+    ranges_recount_locked(ranges, entry);
+}
+
 void ranges_cut(struct posix *posix, const gfid_t *gfid, const struct dict *xdata, uint64_t size)
 {
     struct ranges *ranges = posix->ranges;

@@ -223,12 +223,22 @@ enum record_event ranges_follow_marks(struct posix *posix, const struct marked_f
     return event;
 }
 
+static void record_write_with_reads(struct writer *w, const struct ranges_entry *entry)
+{
+    RANGE_RECORD record = { .floor = entry->record.floor, .mtime_s = entry->record.mtime_s };
+
+    range_map_merge(&record.map, &entry->record.map, RANGE_SLOTS_MAX);
+    range_map_merge(&record.map, &entry->read, RANGE_SLOTS_MAX);
+    range_record_write(w, &record);
+}
+
 int ranges_answer(struct posix *posix, const struct marked_file *file, struct dict *reply)
 {
     __attribute__((cleanup(writer_fini))) struct writer w = { 0 };
     struct ranges *ranges = posix->ranges;
+    const int64_t request = request_of(file);
 
-    if (request_of(file) != RANGES_GET || !file->before ||
+    if ((request != RANGES_GET && request != RANGES_GET_READ) || !file->before ||
         !(file->seen->replica.is_named || file->seen->version.is_named))
         return 0;
     if (file->node->has_lost_pages)
@@ -238,6 +248,9 @@ int ranges_answer(struct posix *posix, const struct marked_file *file, struct di
     if (!entry || entry->is_blocked || entry->saved_ctime_ns)
         return 0;
     ranges_join_locked(ranges, entry);
-    range_record_write(&w, &entry->record);
+    if (request == RANGES_GET_READ)
+        record_write_with_reads(&w, entry);
+    else
+        range_record_write(&w, &entry->record);
     return writer_ok(&w) ? dict_set_bytes(reply, RANGES_KEY, w.data, (uint32_t)w.used) : -ENOMEM;
 }

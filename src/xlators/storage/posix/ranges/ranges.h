@@ -30,6 +30,8 @@ struct data_change {
 struct data_change data_change_of(enum fop op, const void *args) nowait;
 /* Before any operation that may change something. */
 void ranges_note(struct posix *posix, enum fop op, const void *args) nowait;
+/* Carries out RANGES_READ_KEY if an FSTAT has it. */
+void ranges_note_read(struct posix *posix, const gfid_t *gfid, const struct dict *xdata) nowait;
 /* Carries out RANGES_CUT_KEY if an FSYNC has it. size: before this call. */
 void ranges_cut(struct posix *posix, const gfid_t *gfid, const struct dict *xdata, uint64_t size)
     nowait;
@@ -70,7 +72,7 @@ enum record_event {
 
 /* After an XATTROP that has stored all its keys. */
 enum record_event ranges_follow_marks(struct posix *posix, const struct marked_file *file) nowait;
-/* Then adds the reply to RANGES_GET, if that was asked. */
+/* Then adds the reply to RANGES_GET or RANGES_GET_READ, if that was asked. */
 must_check int ranges_answer(struct posix *posix, const struct marked_file *file,
                              struct dict *reply) nowait;
 

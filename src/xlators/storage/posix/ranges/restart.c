@@ -34,6 +34,7 @@ static int entry_read_locked(struct reader *r, struct ranges *ranges)
     if (reader_u64(r, &entry->marks) < 0 || reader_u64(r, &entry->saved_ctime_ns) < 0 ||
         entry->saved_ctime_ns == 0)
         return -EBADMSG;
+    range_map_add(&entry->read, 0, RANGE_END, RANGE_SLOTS_MIN); /* the reads were not saved */
     const int ret = range_record_read(r, &entry->record);
     ranges_recount_locked(ranges, entry);
     return ret;

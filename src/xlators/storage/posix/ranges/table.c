@@ -28,6 +28,8 @@ void ranges_remove_locked(struct ranges *ranges, struct ranges_entry *entry)
     ranges->slots -= entry->counted_slots;
     range_record_fini(&entry->record);
     range_map_clear(&entry->older);
+    range_map_clear(&entry->read);
+    range_map_clear(&entry->older_read);
     free(entry);
 }
 
@@ -84,19 +86,26 @@ uint32_t ranges_slots_max_locked(const struct ranges *ranges)
 void ranges_recount_locked(struct ranges *ranges, struct ranges_entry *entry)
 {
     ranges->slots -= entry->counted_slots;
-    entry->counted_slots = entry->record.map.slots + entry->older.slots;
+    entry->counted_slots = entry->record.map.slots + entry->older.slots + entry->read.slots +
+                           entry->older_read.slots;
     ranges->slots += entry->counted_slots;
+}
+
+static void maps_join(struct range_map *newer, struct range_map *older, uint32_t slots_max)
+{
+    range_map_merge(older, newer, slots_max);
+    range_map_clear(newer);
+    *newer = *older;
+    *older = (struct range_map){ 0 };
 }
 
 void ranges_join_locked(struct ranges *ranges, struct ranges_entry *entry)
 {
     if (!entry->cut_id)
         return;
-    range_map_merge(&entry->older, &entry->record.map, ranges_slots_max_locked(ranges));
-    range_map_clear(&entry->record.map);
-    entry->record.map = entry->older;
+    maps_join(&entry->record.map, &entry->older, ranges_slots_max_locked(ranges));
+    maps_join(&entry->read, &entry->older_read, ranges_slots_max_locked(ranges));
     entry->record.floor = MIN(entry->record.floor, entry->older_floor);
-    entry->older = (struct range_map){ 0 };
     entry->cut_id = 0;
     ranges_recount_locked(ranges, entry);
 }
@@ -105,10 +114,14 @@ void ranges_cut_locked(struct ranges *ranges, struct ranges_entry *entry, struct
                        uint64_t floor)
 {
     assert(cut.id && floor > RANGES_SMALL_FILE);
-    if (entry->cut_id == cut.settled)
+    if (entry->cut_id == cut.settled) {
         range_map_clear(&entry->older);
-    else
+        range_map_clear(&entry->older_read);
+    } else {
         ranges_join_locked(ranges, entry);
+    }
+    entry->older_read = entry->read;
+    entry->read = (struct range_map){ 0 };
     entry->older = entry->record.map;
     entry->older_floor = entry->record.floor;
     entry->record.map = (struct range_map){ 0 };

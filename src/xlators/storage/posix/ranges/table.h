@@ -12,8 +12,9 @@ enum {
 
 struct ranges_entry {
     gfid_t gfid;
-    struct range_record record; /* its map and floor are of the time since the latest cut */
-    struct range_map older;     /* from before that cut */
+    struct range_record record;        /* its map and floor are of the time since the latest cut */
+    struct range_map older;            /* from before that cut */
+    struct range_map read, older_read; /* by geo-replication, after and before that cut */
     uint64_t older_floor, cut_id;
     uint64_t marks;          /* as last seen: a replica's digest, or a fragment's version */
     uint64_t saved_ctime_ns; /* if not 0, a file with a later ctime has changed unrecorded */
