@@ -55,6 +55,7 @@ xlator_sources = files(
     'features/upcall/upcall.c',
     'features/utime/relatime.c',
     'features/utime/utime.c',
+    'features/worm/copies.c',
     'features/worm/flags.c',
     'features/worm/protection.c',
     'features/worm/retention.c',

@@ -370,7 +370,7 @@ int heal_walk(struct heal *heal, unsigned brick, const char *path, size_t bytes,
 static struct dict *lookup_request(const struct heal *heal, bool is_named)
 {
     static const char *const keys[] = { "list-xattr", "glusterfs.inodelk-count",
-                                        "glusterfs.entrylk-count" };
+                                        "glusterfs.entrylk-count", RETENTION_LEFT_KEY };
     AUTO(dict) xdata = is_named ? gfid_request() : dict_new();
     int ret = xdata ? 0 : -ENOMEM;
 

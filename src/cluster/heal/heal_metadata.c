@@ -4,6 +4,7 @@
 
 #include "cluster/heal/heal_daemon.h"
 #include "fop/keys.h"
+#include "fop/retention_left.h"
 #include "fop/xattr_rules.h"
 
 /* Replicas with a vote record a loss one by one, so heals in between could erase every record. The
@@ -56,14 +57,22 @@ bool heal_metadata_matches(const struct heal *heal, unsigned a, unsigned b)
                       of_a->gid == of_b->gid && heal_xattrs_match(heal, a, b));
 }
 
+static int attributes_set(struct heal *heal, unsigned source, brick_set sinks, int32_t valid)
+{
+    AUTO(dict) xdata = NULL;
+
+    return retention_left_pass(heal_xattrs(heal, source), &xdata)
+               ?: heal_send(heal, sinks, FOP_SETATTR, setattr, .inode = heal->inode,
+                            .stat = *heal_stat(heal, source), .valid = valid, .xdata = xdata);
+}
+
 int heal_times(struct heal *heal, unsigned source, brick_set sinks)
 {
     const struct iatt *stat = heal_stat(heal, source);
 
     if (S_ISREG(stat->mode) && !(heal->cluster->data_bricks & BRICK_BIT(source)))
         return 0; /* writes do not update an arbiter's times */
-    return heal_send(heal, sinks, FOP_SETATTR, setattr, .inode = heal->inode, .stat = *stat,
-                     .valid = VALID_ATIME | VALID_MTIME | VALID_CTIME);
+    return attributes_set(heal, source, sinks, VALID_ATIME | VALID_MTIME | VALID_CTIME);
 }
 
 static int xattrs_remove_extra(struct heal *heal, unsigned source, unsigned sink)
@@ -108,8 +117,7 @@ int heal_metadata(struct heal *heal, unsigned source, brick_set sinks)
             continue;
         int ret = xattrs_remove_extra(heal, source, sink);
         if (ret == 0) /* before the xattrs: a change of owner clears security.capability */
-            ret = heal_send(heal, BRICK_BIT(sink), FOP_SETATTR, setattr, .inode = heal->inode,
-                            .stat = *stat, .valid = valid);
+            ret = attributes_set(heal, source, BRICK_BIT(sink), valid);
         if (ret == 0)
             ret = xattrs_copy(heal, source, sink);
         if (ret < 0)
@@ -123,8 +131,7 @@ int heal_attributes(struct heal *heal, unsigned source, brick_set sinks)
     for_each_brick(i, sinks)
         if (!heal_xattrs_match(heal, source, i))
             return heal_metadata(heal, source, sinks) ?: heal_times(heal, source, sinks);
-    return heal_send(heal, sinks, FOP_SETATTR, setattr, .inode = heal->inode,
-                     .stat = *heal_stat(heal, source),
-                     .valid = VALID_UID | VALID_GID | VALID_MODE | VALID_ATIME | VALID_MTIME |
+    return attributes_set(heal, source, sinks,
+                          VALID_UID | VALID_GID | VALID_MODE | VALID_ATIME | VALID_MTIME |
                               VALID_CTIME);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "expiry.h"
 
+#include "admin.h"
 #include "capacity.h"
 #include "faults.h"
 #include "hazards.h"
@@ -13,7 +14,8 @@
 
 enum {
     MAX_AGE_S = 120,
-    ROUNDING_S = 2, /* ages are whole seconds */
+    ROUNDING_S = 2,        /* ages are whole seconds */
+    TOLERATED_SKEW_S = 30, /* within which a brick takes the writer's time for a retention */
     ROUNDS = 6,
 };
 
@@ -172,23 +174,24 @@ static void retention_begin(void)
 {
     set_option("features.worm-file-level", "on");
     set_option("features.default-retention-period", MAX_AGE);
-    set_option("features.auto-commit-period", "86400");
+    set_option("features.auto-commit-period", "0");
     sleep_ms(35000); /* until its first health check, a new brick believes its clock */
 }
 
-/* Otherwise a heal may copy an earlier date to the other bricks, or a new file counts as idle and
- * takes no writes: docs/reference/clocks.md. */
-static bool clocks_agree(void)
+/* Of the writer's clock from that of a brick. */
+static int64_t largest_skew_s(void)
 {
+    int64_t skew_s = 0;
+
     for (unsigned i = 0; i < pool_volume()->brick_count; i++)
-        if (hazard_clock_offset_s(admin_server(i)) != hazard_clock_offset_s(FIRST_CLIENT))
-            return false;
-    return true;
+        skew_s = MAX(skew_s, llabs(hazard_clock_offset_s(admin_server(i)) -
+                                   hazard_clock_offset_s(FIRST_CLIENT)));
+    return skew_s;
 }
 
 static void file_retain(void)
 {
-    if (item_count == FILE_NAMES || !clocks_agree())
+    if (item_count == FILE_NAMES)
         return;
     client_await_bricks(&clients[0]);
     first = app_new(&clients[0]);
@@ -196,13 +199,26 @@ static void file_retain(void)
     const struct setattr_args seal = { .inode = app_inode(&first, object),
                                        .stat.mode = 0444,
                                        .valid = VALID_MODE };
-    item_add((int)item_count);
+    struct item *item = item_add((int)item_count);
+    item->began_ns -= (uint64_t)MIN(largest_skew_s(), TOLERATED_SKEW_S) * NS_PER_S;
     must(app_run(&first, FOP_SETATTR, &seal), "commit a file");
     disks_sync();
 }
 
+/* New bricks have never shown the times of the commit. */
+static void files_move(void)
+{
+    static bool have_moved;
+
+    if (have_moved || chance(2) || !(have_moved = admin_add_set()))
+        return;
+    if (admin_rebalance("start"))
+        (void)admin_await_task(20);
+}
+
 static void retention_verify(void)
 {
+    files_move();
     struct app app = app_new(&clients[0]);
 
     for (const struct item *at = items; at < items + item_count; at++)

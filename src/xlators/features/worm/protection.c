@@ -16,7 +16,7 @@ static struct dict *question_new(void)
 {
     static const char *const names[] = {
         FILE_FLAGS_XATTR,     WORM_STATE_XATTR,        WORM_START_XATTR, WORM_TERMS_XATTR,
-        SHARD_BLOCK_SIZE_KEY, (FRAGMENT_CONFIG_XATTR), LINKTO_XATTR,
+        SHARD_BLOCK_SIZE_KEY, (FRAGMENT_CONFIG_XATTR), LINKTO_XATTR,     WORM_CARRIED_XATTR,
     };
     AUTO(dict) xdata = dict_new();
 

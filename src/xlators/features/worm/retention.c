@@ -18,7 +18,6 @@ enum {
     STATE_RETAINED = 2,
     STATE_ENTERPRISE = 8,
     WRITE_BITS = 0222,
-    SKEW_S_MAX = 30,
 };
 
 /* The client's time is the same on all bricks, so they agree. It counts only if it is near ours. */
@@ -27,7 +26,7 @@ int64_t retention_now(const struct call *call)
     const uint64_t own_s = (uint64_t)env_wallclock().tv_sec;
     const uint64_t skew_s = MAX(own_s, call->ctime_sec) - MIN(own_s, call->ctime_sec);
 
-    return (int64_t)(call->ctime_sec && skew_s <= SKEW_S_MAX ? call->ctime_sec : own_s);
+    return (int64_t)(call->ctime_sec && skew_s <= RETENTION_SKEW_S_MAX ? call->ctime_sec : own_s);
 }
 
 bool retention_holds(const struct worm_request *request, const struct protection *protection)
@@ -39,10 +38,11 @@ bool retention_holds(const struct worm_request *request, const struct protection
 bool retention_owns_xattr(const char *name)
 {
     return strcmp(name, WORM_STATE_XATTR) == 0 || strcmp(name, WORM_START_XATTR) == 0 ||
-           strcmp(name, WORM_TERMS_XATTR) == 0 || strcmp(name, WORM_FILE_XATTR) == 0;
+           strcmp(name, WORM_TERMS_XATTR) == 0 || strcmp(name, WORM_FILE_XATTR) == 0 ||
+           strcmp(name, WORM_CARRIED_XATTR) == 0;
 }
 
-static int64_t time_add(int64_t time_s, int64_t span_s)
+int64_t retention_time_add(int64_t time_s, int64_t span_s)
 {
     int64_t sum;
 
@@ -83,16 +83,17 @@ static int terms_put(struct dict *xattrs, const char *name, struct retention_ter
 
 static int64_t start_of(const struct protection *protection)
 {
-    return time_add(protection->until_s, -protection->terms.period_s);
+    return retention_time_add(protection->until_s, -protection->terms.period_s);
 }
 
 /* No write can have left an mtime after the ctime, and only a wrong clock one far in the future. */
 static int64_t written_at(const struct worm_request *request, const struct protection *protection)
 {
     const struct iatt *stat = &protection->stat;
-    const int64_t latest_s = time_add(request->now_s + SKEW_S_MAX, protection->terms.auto_commit_s);
+    const int64_t latest_s = retention_time_add(request->now_s + RETENTION_SKEW_S_MAX,
+                                                protection->terms.auto_commit_s);
 
-    return stat->mtime.sec > time_add(stat->ctime.sec, SKEW_S_MAX) ||
+    return stat->mtime.sec > retention_time_add(stat->ctime.sec, RETENTION_SKEW_S_MAX) ||
                    brick_age_correct(request->xl, stat->mtime.sec) > latest_s
                ? 0
                : stat->mtime.sec;
@@ -104,20 +105,18 @@ static void idleness_derive(const struct worm_request *request, int64_t start_s,
 {
     const struct retention_terms *terms = &protection->terms;
     const int64_t used_s = MAX(start_s, written_at(request, protection));
-    const int64_t commit_s = time_add(used_s, terms->auto_commit_s);
-    const int64_t counted_s = time_add(brick_age_correct(request->xl, used_s),
-                                       terms->auto_commit_s);
+    const int64_t commit_s = retention_time_add(used_s, terms->auto_commit_s);
+    const int64_t counted_s = retention_time_add(brick_age_correct(request->xl, used_s),
+                                                 terms->auto_commit_s);
 
     protection->is_committed = terms->auto_commit_s > 0 &&
                                request->now_s > MIN(commit_s, counted_s);
-    if (!protection->is_committed)
-        return;
-    protection->until_s = time_add(commit_s, terms->period_s);
-    protection->counted_s = time_add(counted_s, terms->period_s);
+    protection->until_s = retention_time_add(commit_s, terms->period_s);
+    protection->counted_s = retention_time_add(counted_s, terms->period_s);
 }
 
-void retention_derive(const struct worm_request *request, const struct dict *xattrs,
-                      struct protection *protection)
+static void dates_derive(const struct worm_request *request, const struct dict *xattrs,
+                         struct protection *protection)
 {
     struct retention_terms *terms = &protection->terms;
     int64_t start_s;
@@ -130,8 +129,9 @@ void retention_derive(const struct worm_request *request, const struct dict *xat
             return;
         protection->until_s = protection->stat.atime.sec;
         if (terms->period_s > 0)
-            protection->counted_s = time_add(brick_age_correct(request->xl, start_of(protection)),
-                                             terms->period_s);
+            protection->counted_s = retention_time_add(brick_age_correct(request->xl,
+                                                                         start_of(protection)),
+                                                       terms->period_s);
         return;
     }
     if (dict_get_int(xattrs, WORM_START_XATTR, &start_s) < 0)
@@ -139,6 +139,14 @@ void retention_derive(const struct worm_request *request, const struct dict *xat
     terms_parse(dict_get_str(xattrs, WORM_TERMS_XATTR), terms);
     protection->has_start = true;
     idleness_derive(request, start_s, protection);
+}
+
+void retention_derive(const struct worm_request *request, const struct dict *xattrs,
+                      struct protection *protection)
+{
+    dates_derive(request, xattrs, protection);
+    protection->was_carried = dict_get(xattrs, WORM_CARRIED_XATTR);
+    protection->counted_s = MAX(protection->counted_s, copies_counted_until(request->xl, xattrs));
 }
 
 static int start_put(struct dict *xattrs, int64_t start_s)
@@ -164,13 +172,10 @@ int retention_create(const struct worm_request *request)
     return ret ?: worm_forward(request, &args);
 }
 
-static int xattrs_store(const struct worm_request *request, struct inode *inode,
-                        struct dict *xattrs)
+int worm_store_xattrs(const struct worm_request *request, struct inode *inode, struct dict *xattrs)
 {
     struct setxattr_reply out = { 0 };
-    struct call root = { .is_admitted = request->call->is_admitted,
-                         .ctime_sec = request->call->ctime_sec,
-                         .ctime_nsec = request->call->ctime_nsec };
+    struct call root = worm_own_call(request);
     const int ret = fop_setxattr(first_child(request->xl), &root,
                                  &(struct setxattr_args){ .inode = inode, .dict = xattrs }, &out);
 
@@ -185,7 +190,7 @@ static int state_store(const struct worm_request *request, struct inode *inode,
 
     terms.flags |= STATE_COMMITTED | STATE_RETAINED;
     const int ret = xattrs ? terms_put(xattrs, WORM_STATE_XATTR, terms) : -ENOMEM;
-    return ret ?: xattrs_store(request, inode, xattrs);
+    return ret ?: worm_store_xattrs(request, inode, xattrs);
 }
 
 /* An mtime that a program has set, as `cp -a` does, says nothing about the last write. */
@@ -194,7 +199,7 @@ static int idleness_restart(const struct worm_request *request, struct inode *in
     AUTO(dict) xattrs = dict_new();
     const int ret = xattrs ? start_put(xattrs, request->now_s) : -ENOMEM;
 
-    return ret ?: xattrs_store(request, inode, xattrs);
+    return ret ?: worm_store_xattrs(request, inode, xattrs);
 }
 
 /* A committed file can only lose its write bits, and get another date. */
@@ -225,8 +230,11 @@ int retention_setattr(const struct worm_request *request, struct inode *inode,
         return -EROFS;
     const bool seals = (*valid & VALID_MODE) && !(to->mode & WRITE_BITS);
     const bool sets_date = protection->is_committed && (*valid & VALID_ATIME);
-    if (request->call->pid == PID_SELF_HEAL) /* it copies the state */
-        return worm_forward(request, &args);
+    /* It copies the state. Only the pool's own healers can bring an earlier date: copies.c. */
+    if (request->call->pid == PID_SELF_HEAL)
+        return sets_date && to->atime.sec < protection->stat.atime.sec
+                   ? -EROFS
+                   : worm_forward(request, &args);
     if (!seals && !sets_date) {
         const bool restarts = (*valid & VALID_MTIME) && protection->has_start &&
                               !protection->is_committed;
@@ -237,15 +245,17 @@ int retention_setattr(const struct worm_request *request, struct inode *inode,
     const bool is_retained = retention_holds(request, protection);
     struct retention_terms terms = is_retained ? protection->terms : terms_of_volume(request->worm);
     if (!sets_date)
-        to->atime = (struct iatt_time){ .sec = is_retained
-                                                   ? protection->until_s
-                                                   : time_add(request->now_s, terms.period_s) };
+        to->atime = (struct iatt_time){ .sec = is_retained ? protection->until_s
+                                                           : retention_time_add(request->now_s,
+                                                                                terms.period_s) };
     /* An extension keeps its start, which the present clock might put too early. */
     const bool extends = is_retained && to->atime.sec >= protection->until_s;
     const int64_t from_s = MAX(extends ? start_of(protection) : request->now_s, 0);
     if (sets_date)
         terms.period_s = MAX(to->atime.sec, from_s) - from_s;
     *valid |= VALID_ATIME;
-    const int ret = worm_forward(request, &args);
-    return ret < 0 ? ret : state_store(request, inode, terms);
+    int ret = worm_forward(request, &args);
+    if (ret >= 0)
+        ret = state_store(request, inode, terms);
+    return ret >= 0 && protection->was_carried && !extends ? copies_forget(request, inode) : ret;
 }

@@ -119,8 +119,17 @@ static bool is_upkeep(const struct call *call, enum fop op, const union fop_args
 static int request_run(struct xlator *xl, struct call *call, enum fop op, const void *args,
                        void *reply)
 {
-    const struct worm *worm = xl->state;
+    struct worm *worm = xl->state;
 
+    if (worm->file_level && (op == FOP_LOOKUP || op == FOP_SETATTR) &&
+        dict_get(*fop_args_xdata(op, args), RETENTION_LEFT_KEY)) {
+        const struct worm_request request = { xl, worm, call, op, args, reply, retention_now(call) };
+        if (op == FOP_LOOKUP)
+            return copies_report(&request);
+        const int ret = is_exempt(call, op) ? copies_receive(&request) : 0;
+        if (ret < 0)
+            return ret;
+    }
     if (is_exempt(call, op) || rules_is_linkto_work(op, args))
         return fop_call(first_child(xl), call, op, args, reply);
     if (worm->on && op_unwrites(op, args) && !is_upkeep(call, op, args))

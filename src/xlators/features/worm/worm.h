@@ -10,6 +10,10 @@
 #define WORM_START_XATTR "trusted.start_time"
 #define WORM_FILE_XATTR "trusted.worm_file"
 
+enum {
+    RETENTION_SKEW_S_MAX = 30, /* clocks that are this close count as equal */
+};
+
 struct worm {
     /* Live options. */
     _Atomic bool on, file_level, has_flags, is_deletable, is_enterprise;
@@ -39,6 +43,7 @@ struct protection { /* of one inode; all zero: none */
     bool is_committed; /* it never changes again */
     int64_t until_s;   /* and cannot be removed before this date, */
     int64_t counted_s; /* nor before this one, when the brick has counted the whole period */
+    bool was_carried;  /* it has WORM_CARRIED_XATTR */
     bool has_start;    /* it is committed when idle */
     struct retention_terms terms;
 };
@@ -47,6 +52,23 @@ static inline int worm_forward(const struct worm_request *request, const void *a
 {
     return fop_call(first_child(request->xl), request->call, request->op, args, request->reply);
 }
+
+/* For the brick's own changes on behalf of the request. */
+static inline struct call worm_own_call(const struct worm_request *request)
+{
+    return (struct call){ .is_admitted = request->call->is_admitted,
+                          .ctime_sec = request->call->ctime_sec,
+                          .ctime_nsec = request->call->ctime_nsec };
+}
+
+/* copies.c: RETENTION_LEFT_KEY */
+/* Runs a LOOKUP that has it. */
+must_check int copies_report(const struct worm_request *request);
+/* Before a SETATTR of one of the pool's own clients. */
+must_check int copies_receive(const struct worm_request *request);
+/* When the brick will have counted the time that came with the file, or 0. */
+int64_t copies_counted_until(struct xlator *xl, const struct dict *xattrs) nowait;
+must_check int copies_forget(const struct worm_request *request, struct inode *inode);
 
 /* protection.c. Of an entry of `inode`, or with a NULL name of the inode itself. What does not
  * exist has no protection. */
@@ -65,6 +87,9 @@ must_check int flags_check(struct inode *inode, const struct protection *protect
                            const char *letters);
 
 /* retention.c */
+int64_t retention_time_add(int64_t time_s, int64_t span_s) nowait; /* it saturates */
+must_check int worm_store_xattrs(const struct worm_request *request, struct inode *inode,
+                                 struct dict *xattrs);
 int64_t retention_now(const struct call *call) nowait;
 bool retention_holds(const struct worm_request *request, const struct protection *protection)
     nowait;

@@ -5,6 +5,7 @@
 
 #include "fop/cluster_keys.h"
 #include "fop/fragments.h"
+#include "fop/retention_left.h"
 #include "xlators/cluster/distribute/rebalance/migrate.h"
 
 #define ACL_XATTR "system.posix_acl_access"
@@ -37,7 +38,7 @@ static bool has_foreign_locks(const struct dict *counts)
 static struct fanout *read_all(struct migration *migration, struct subvol *subvol)
 {
     static const char *const keys[] = { "list-xattr", "security.selinux", TIMES_XATTR,
-                                        LOCK_COUNT_KEY };
+                                        LOCK_COUNT_KEY, RETENTION_LEFT_KEY };
     AUTO(dict) xdata = dict_new();
     const struct lookup_args args = { .inode = migration->inode, .name = "", .xdata = xdata };
 
@@ -132,7 +133,8 @@ int migration_copy_attributes(struct migration *migration, const struct lookup_r
     AUTO(dict) set = dict_new();
     AUTO(dict) remove = dict_new();
     bool sets_mode = !S_ISREG(source->stat.mode) && !S_ISLNK(source->stat.mode);
-    const struct setattr_args attributes = {
+    AUTO(dict) retention = NULL;
+    struct setattr_args attributes = {
         .inode = migration->inode,
         .stat = source->stat,
         .valid = VALID_UID | VALID_GID | VALID_ATIME | VALID_MTIME | (sets_mode ? VALID_MODE : 0),
@@ -148,6 +150,9 @@ int migration_copy_attributes(struct migration *migration, const struct lookup_r
         ret = dht_xattrs_diff(source->xdata, have->leg[i].reply.lookup.xdata, set, remove);
     if (ret == 0 && S_ISREG(source->stat.mode))
         ret = mask_acl(set);
+    if (ret == 0)
+        ret = retention_left_pass(source->xdata, &retention);
+    attributes.xdata = retention;
     if (ret == 0)
         ret = subvol_bricks_run(migration->target, &migration->call, FOP_SETATTR, &attributes);
     /* Stored times only move forward. They may be in memory only, so a failure means nothing. */
