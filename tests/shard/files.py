@@ -11,6 +11,7 @@ import signal
 import struct
 import sys
 import threading
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import cluster
@@ -178,6 +179,19 @@ def overwriting_a_block_changes_the_mtime(test, scene):
         scene.wait(lambda: os.path.getmtime(scene.two + "/f") > 1, "others see it before close")
 
 
+def an_earlier_writer_that_closes_last_leaves_the_mtime(test, scene):
+    write(scene.one + "/f", b"old", 2 * BLOCK)
+    with opened(scene.one + "/f", os.O_SYNC) as fd:
+        os.pwrite(fd, b"1", BLOCK)
+        os.utime(scene.two + "/f", (1, later := int(time.time()) + 20))
+        os.pwrite(fd, b"2", BLOCK)
+    for mount in scene.one, scene.two:
+        test.equal(int(os.path.getmtime(mount + "/f")), later, "a slightly later mtime stays")
+    os.utime(scene.two + "/f", (1, later + 3600))
+    write(scene.one + "/f", b"3", BLOCK)
+    test.check(os.path.getmtime(scene.two + "/f") < later + 3600, "one in the future does not")
+
+
 def blocks_live_as_long_as_their_file(test, scene):
     write(scene.one + "/f", b"kept", BLOCK)
     os.link(scene.one + "/f", scene.one + "/link")
@@ -335,7 +349,7 @@ def writers_survive_rebalance(test, scene):
 
 
 OF_OUR_SERVERS = [writers_survive_brick_failures, blocks_are_freed_after_an_outage,
-                  writers_survive_rebalance]
+                  writers_survive_rebalance, an_earlier_writer_that_closes_last_leaves_the_mtime]
 CHECKS = [older_files_stay_whole, random_changes_match_a_local_file,
           size_is_right_under_concurrent_writers, appends_are_neither_lost_nor_torn,
           write_after_anothers_truncate_is_kept, overwriting_a_block_changes_the_mtime,

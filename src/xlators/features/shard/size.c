@@ -296,22 +296,27 @@ static int mtime_store(const struct shard_op *op)
     struct shard_file *file = op->file;
     struct call writer;
     const struct iatt_time mtime = mtime_pending(op, &writer);
-    const struct setattr_args in = {
-        .inode = file->inode,
-        .stat.mtime = mtime,
-        .valid = VALID_MTIME,
-    };
     struct shard_op stamped = *op;
+    struct setattr_reply out = { 0 };
 
     if (!mtime.sec)
         return 0;
+    AUTO(dict) xdata = dict_new();
+    if (!xdata || dict_set_int(xdata, WRITTEN_AT_KEY, 1) < 0)
+        return -ENOMEM;
+    const struct setattr_args in = {
+        .inode = file->inode, .stat.mtime = mtime, .valid = VALID_MTIME, .xdata = xdata
+    };
     stamped.caller = &writer;
     stamped.root.times = 0;
     stamped.root.ctime_sec = (uint64_t)mtime.sec;
     stamped.root.ctime_nsec = mtime.nsec;
-    int ret = shard_call(&stamped, FOP_SETATTR, &in, NULL);
+    int ret = shard_call(&stamped, FOP_SETATTR, &in, &out);
+    const bool is_superseded = ret >= 0 && iatt_time_compare(out.poststat.mtime, mtime) > 0;
+    const struct iatt_time stored = is_superseded ? out.poststat.mtime : mtime;
+    setattr_reply_fini(&out);
     HOLD(&op->shard->mutex);
-    file->stat.mtime = file->stat.ctime = mtime;
+    file->stat.mtime = file->stat.ctime = stored;
     if (ret != -ENOTCONN && ret != -FOP_OUTDATED && file->mtime.sec == mtime.sec &&
         file->mtime.nsec == mtime.nsec)
         file->mtime = (struct iatt_time){ 0 };

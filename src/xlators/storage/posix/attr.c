@@ -177,6 +177,9 @@ static int change_attributes(struct change *change, struct iatt *ret_pre, struct
     if (!xattrop_run_carried(change->posix, change->call, change->node, change->object))
         return -FOP_DECLINED;
     iatt_fill(change->posix, change->node, &change->before, ret_pre);
+    if (change->valid == VALID_MTIME && dict_get(change->xdata, WRITTEN_AT_KEY) &&
+        mdata_outlasts_write(ret_pre->mtime, change->stat->mtime))
+        change->stat = ret_pre;
     int ret = apply_change(change);
     if (ret < 0)
         return ret == -ENOENT ? -ESTALE : ret;

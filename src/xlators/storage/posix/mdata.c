@@ -397,10 +397,16 @@ static void stamp_time(struct iatt_time *time, const struct stamp *stamp, bool i
 
 /* Backups compare mtimes by the second, so they would miss a step of a nanosecond. The margin is
  * longer than any delay by which one client's writes overtake each other on some replicas only. */
+enum { MARGIN_S = 30 };
+
+bool mdata_outlasts_write(struct iatt_time stored, struct iatt_time written)
+{
+    return is_later(stored, written) &&
+           (stored.sec <= MARGIN_S || stored.sec - MARGIN_S <= written.sec);
+}
+
 static bool has_slow_clock(const struct node *node, const struct stamp *stamp)
 {
-    enum { MARGIN_S = 30 };
-
     return S_ISREG(node->inode->type) && !stamp->only_raises &&
            node->mdata.mtime.sec > MARGIN_S && node->mdata.mtime.sec - MARGIN_S > stamp->now.sec;
 }

@@ -56,3 +56,5 @@ void mdata_store_all(struct posix *posix);
 bool mdata_get(struct posix *posix, struct node *node, struct mdata *ret_mdata) nowait;
 /* Carries out ALIGN_TIMES_KEY if the xdata have it. */
 void mdata_align(struct posix *posix, struct node *node, const struct dict *xdata);
+/* Whether a write at that time leaves the stored mtime as it is. */
+bool mdata_outlasts_write(struct iatt_time stored, struct iatt_time written) nowait;
