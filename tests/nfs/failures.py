@@ -53,14 +53,21 @@ class Writer:
         return harness.wait_for(lambda: self.committed >= goal, nfs.LIMIT_S)[0]
 
 
-def state_survives(test, root, name, fault):
+def state_survives(test, root, name, fault, may_move):
+    """A listing that moves to another brick goes on with new cookies, in that brick's order. The
+    gfid selects the brick, so several directories are listed."""
+    def seen(entries):
+        return sorted((one.name, one.fileid, one.handle) for one in entries) if may_move else entries
+
     client = HardClient("s1")
-    home = client.mkdir(root, name)
-    files = [client.create(home, str(number)) for number in range(20)]
-    entries, verifier = client.list(home), client.write(files[0], b"unstable")
+    homes = [client.mkdir(root, f"{name} {number}") for number in range(6)]
+    files = [client.create(home, str(number)) for home in homes for number in range(20)]
+    listings, verifier = [client.list(home) for home in homes], client.write(files[0], b"unstable")
     fault()
     nfs.eventually(test, lambda: client.commit(files[0]) != verifier, True, "a new verifier")
-    test.equal(client.list(home, entries[9].cookie), entries[10:], "the same cookies and handles")
+    for home, entries in zip(homes, listings):
+        test.equal(seen(client.list(home, entries[9].cookie)), seen(entries[10:]),
+                   "a cookie leads to the same names and handles")
     return files
 
 
@@ -138,7 +145,8 @@ def scenario(test):
     root, kill_brick, rounds = nfs.mount("s1", "/v"), volume.bricks[-1].kill, test.number(1, 8)
     for name, fault in (("the server", kill_server), ("a brick", kill_brick)):
         with test.step(name + " is killed", limit=200):
-            files = state_survives(test, root, name, fault)
+            may_move = fault is kill_brick and len(volume.bricks) > 1
+            files = state_survives(test, root, name, fault, may_move)
     if len(pool.servers) == len(volume.bricks) == 3:
         with test.step("quorum is lost between a change and its sync", limit=200):
             finished_change_is_not_repeated(test, pool, root)
