@@ -57,7 +57,8 @@ def state_survives(test, root, name, fault, may_move):
     """A listing that moves to another brick goes on with new cookies, in that brick's order. The
     gfid selects the brick, so several directories are listed."""
     def seen(entries):
-        return sorted((one.name, one.fileid, one.handle) for one in entries) if may_move else entries
+        names = sorted((one.name, one.fileid, one.handle) for one in entries)
+        return names if may_move else entries
 
     client = HardClient("s1")
     homes = [client.mkdir(root, f"{name} {number}") for number in range(6)]

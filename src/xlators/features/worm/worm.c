@@ -123,7 +123,8 @@ static int request_run(struct xlator *xl, struct call *call, enum fop op, const 
 
     if (worm->file_level && (op == FOP_LOOKUP || op == FOP_SETATTR) &&
         dict_get(*fop_args_xdata(op, args), RETENTION_LEFT_KEY)) {
-        const struct worm_request request = { xl, worm, call, op, args, reply, retention_now(call) };
+        const int64_t now_s = retention_now(call);
+        const struct worm_request request = { xl, worm, call, op, args, reply, now_s };
         if (op == FOP_LOOKUP)
             return copies_report(&request);
         const int ret = is_exempt(call, op) ? copies_receive(&request) : 0;
