@@ -33,16 +33,22 @@ static void note_permissions(struct held_mtime *held, const struct iatt *stat, b
         held->permissions_ns = env_now_ns();
 }
 
+bool held_permissions_are_new(struct pages *pages, const struct iatt *stat)
+{
+    if (!pages)
+        return false;
+    note_permissions(&pages->held, stat, false);
+    const uint64_t changed_ns = pages->held.permissions_ns;
+    return changed_ns && env_now_ns() < changed_ns + NEW_PERMISSIONS_NS;
+}
+
 /* The kernel checks permissions with the attributes that it has stored. */
 static bool may_void(const struct inode *inode, struct pages *pages, const struct iatt *stat)
 {
     const struct kernel_view *view = &inode->kernel_view;
 
-    note_permissions(&pages->held, stat, false);
-    const uint64_t changed_ns = pages->held.permissions_ns;
-    return view->mode == stat->mode && view->owner == ((uint64_t)stat->uid << 32 | stat->gid) &&
-           !view_is_in_doubt(inode) &&
-           (!changed_ns || env_now_ns() >= changed_ns + NEW_PERMISSIONS_NS);
+    return !held_permissions_are_new(pages, stat) && view->mode == stat->mode &&
+           view->owner == ((uint64_t)stat->uid << 32 | stat->gid) && !view_is_in_doubt(inode);
 }
 
 static bool is_for_read(const struct request *req)

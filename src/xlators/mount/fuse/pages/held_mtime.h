@@ -16,6 +16,8 @@ struct held_mtime {                               /* in struct pages */
     _Atomic uint64_t permissions, permissions_ns; /* a digest, and when it has last changed */
 };
 
+/* Whether the kernel may not have taken this mode and owner yet. Accepts NULL. */
+bool held_permissions_are_new(struct pages *pages, const struct iatt *stat) nowait;
 /* Before the reply to a GETATTR or STATX, if the pages are current. */
 void held_mtime_decide(struct request *req, struct pages *pages, const struct iatt *stat);
 /* For every reply with the attributes of an inode. attr may be NULL. Returns whether the reply must

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "xlators/mount/fuse/callers/caller_syscall.h"
 #include "xlators/mount/fuse/pages/mode.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/passthrough.h"
@@ -280,6 +281,11 @@ void pages_sync_end(struct fuse *fuse, const struct handle *handle, int ret)
 void pages_stat_end(struct request *req, const struct handle *handle, struct pages_stat begun,
                     const struct kept_look *look, const struct iatt *stat)
 {
+    /* After a notification the kernel would judge by the old mode. The open sees to the pages. */
+    if (!handle && req->in.uid &&
+        held_permissions_are_new(pages_of(req->fuse, request_inode(req)), stat) &&
+        caller_only_walks(req))
+        return;
     version_drop_unstored(req->fuse, request_inode(req));
     if (handle)
         watch_raise_if_owed(req->fuse, handle, stat->size);
