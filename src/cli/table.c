@@ -6,6 +6,7 @@
 
 #include "cli/console.h"
 #include "cli/data/data.h"
+#include "cli/data/du.h"
 #include "cli/events.h"
 #include "cli/health/health.h"
 #include "cli/jobs.h"
@@ -479,6 +480,17 @@ static const struct order_kind kinds[] = {
       .json = trash_json,
       .show_xml = trash_xml,
       .element = "volTrash" },
+    { .pattern = "volume du <VOLNAME> [<PATH>] [list-cnt <N>]",
+      .list = HELP_NONE,
+      .help = "list the largest directories, and how much of each is a year old",
+      .command = "volume-du",
+      .flags = ORDER_XML_FAILS | ORDER_NO_INITIAL,
+      .parse = volume_du_parse,
+      .failed = "volume du: failed$M",
+      .show = du_show,
+      .json = du_json,
+      .show_xml = derived_xml,
+      .element = "volDu" },
 
     /* --- bitrot and quota -------------------------------------------------------------------- */
     { .pattern = "volume bitrot <VOLNAME> scrub {pause|resume|status|ondemand}",
@@ -940,7 +952,7 @@ void help_general(void)
         const char *line, *help;
     } rows[] = {
         { "peer help", "commands for the servers of the pool; see also pool help and client help" },
-        { "volume help", "commands for volumes; see also volume trash" },
+        { "volume help", "commands for volumes; see also volume trash and volume du" },
         { "volume bitrot help", "commands for bitrot detection" },
         { "volume quota help", "commands for directory quotas" },
         { "snapshot help", "commands for snapshots; see also snapshot schedule and repair" },

@@ -6,7 +6,8 @@ foreach floor : ['base', 'config', 'volgen', 'store', 'pool', 'process', 'comman
 endforeach
 foreach feature : ['bitrot', 'console', 'delegation', 'events', 'floating', 'georep', 'jobs',
                    'journal', 'placement', 'quota', 'recovery', 'restart', 'secure', 'slow',
-                   'snapshots', 'trash']
+                   'snapshots', 'trash',
+                   'du']
     subdir('features' / feature)
 endforeach
 options_table = custom_target('options-table',

@@ -227,12 +227,14 @@ def trash(test, cli, pool):
     test.run(["sh", "-ec", "echo 1 >12; rm 12; echo 2 >12"], cwd=volume.dir)
     entry, = cli.run("trash", "volume trash bin restore /12")["entries"]
     test.equal((entry["path"], entry["failure"]), ("/12", "File exists"), "a refused restore")
+    test.equal(cli.run("du", "volume du bin /.trashcan")["files"], 1, "du of the trash")
 
 
 def jobs_without_a_server(test, cli, volume):
     listing = cli.run("jobs", "jobs")
     test.equal(listing["incomplete"][0], "Server s2 did not list its jobs.", "what may be missing")
     cli.run("failure", "jobs none")
+    test.check(cli.run("du", "volume du " + NAME)["warnings"], "du warns of the absent brick")
     write(volume.dir + "/missed", b"1")
     heal, = cli.until("jobs", "jobs " + NAME,
                       lambda report: any(job["pending"] for job in report["jobs"]))["jobs"]

@@ -21,6 +21,7 @@ fuzz_targets = {
     'dict': [rpc, core],
     'dict_legacy': [rpc, core],
     'distribute': [xlators],
+    'du': [mgmt, graph, fop, rpc, core],
     'floating': [mgmt, graph, fop, rpc, core],
     'definition': [mgmt, graph, fop, rpc, core],
     'fop_args': [sample, graph, fop, rpc, core],

@@ -17,7 +17,7 @@ PROGRAMS = {
     "0.5": ["safety/rolling_upgrade.py --release 0.5", "links/full_links.py --only previous"],
     "0.6": ["safety/rolling_upgrade.py --release 0.6"],
     "0.7": ["safety/rolling_upgrade.py --release 0.7", "safety/mount_of_release.py",
-            "safety/crash_on_bricks_of_release.py"],
+            "safety/crash_on_bricks_of_release.py", "jobs/du_older.py"],
 }
 
 

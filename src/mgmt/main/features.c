@@ -24,6 +24,7 @@
     X(secure_feature) \
     X(recovery_feature) \
     X(restart_feature) \
+    X(du_feature) \
     X(jobs_feature) \
     X(console_feature) \
     X(events_feature)

@@ -39,6 +39,7 @@
 #include "brick/changed_paths.h"
 #include "graph/footprint.h"
 #include "xlators/storage/posix/brick.h"
+#include "xlators/storage/posix/du/du.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/health.h"
@@ -531,6 +532,8 @@ static int posix_ask(struct xlator *xl, const char *what, const struct json_t *r
                             json_integer((env_now_ns() - posix->refused_ns) / NS_PER_S));
         return 0;
     }
+    if (strcmp(what, DU_REQUEST) == 0)
+        return du_ask(posix, request, answer);
     if (strcmp(what, "snapshot") == 0)
         return capture_ask(xl->state, request, answer);
     if (strcmp(what, CHANGED_PATHS_REQUEST) == 0) {

@@ -130,6 +130,7 @@ struct posix {
     struct sync_all sync_all;
     struct ageing ageing;
     struct older_writers older_writers;
+    LIST_HEAD(, du_job) du_jobs;         /* du/du.c */
 
     /* fibers of its own (health.c, mdata.c) */
     bool stopping;

@@ -205,6 +205,27 @@ static void fragment_scale(const struct object *object, struct census_record *re
                         (size + SECTOR_BYTES - 1) / SECTOR_BYTES * SECTOR_BYTES);
 }
 
+uint64_t census_file_bytes(struct posix *posix, const struct object *object, const struct stat *st)
+{
+    struct census_record record = { 0 };
+    struct iatt stat;
+
+    if (posix->estimates)
+        best_effort(object_gfid(object, &record.gfid)); /* without one it has no estimate */
+    iatt_from_stat(&stat, st, &record.gfid);
+    block_estimates_apply(posix->estimates, &stat);
+    record.size = stat.size;
+    record.bytes = stat.blocks * SECTOR_BYTES;
+    if (S_ISREG(st->st_mode))
+        shard_size_read(object, SHARD_FILE_SIZE_KEY, &record);
+    if (record.is_sharded) /* features/shard keeps its count within these bounds */
+        return MIN(MAX(record.bytes, (uint64_t)SECTOR_BYTES),
+                   (record.size + SECTOR_BYTES - 1) / SECTOR_BYTES * SECTOR_BYTES);
+    if (S_ISREG(st->st_mode))
+        fragment_scale(object, &record);
+    return record.bytes;
+}
+
 static void blames_read(const struct object *object, const char *list, size_t bytes,
                         struct census_record *record)
 {

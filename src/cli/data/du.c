@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "cli/data/du.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cli/health/terminal.h"
+#include "cli/names.h"
+#include "rpc/human.h"
+#include "rpc/json_fields.h"
+
+enum order_next volume_du_parse(struct order *order)
+{
+    unsigned count = order->count;
+    uint64_t rows;
+
+    if (!volume_take(order))
+        return ORDER_USAGE;
+    if (count >= 3 && strcmp(order->args[count - 2], "list-cnt") == 0) {
+        if (number_parse(order->args[count - 1], &rows) < 0)
+            return WRONG("list-cnt must be a number");
+        order_set(order, "count", json_integer((json_int_t)MIN(rows, (uint64_t)INT64_MAX)));
+        count -= 2;
+    }
+    if (count > 2)
+        return ORDER_USAGE;
+    order_set(order, "path", json_string(count > 1 ? order->args[1] : "/"));
+    return ORDER_SEND;
+}
+
+/* Control characters become \xHH too, so that a path can be read and given to the command again.
+ * The result is the caller's. NULL: no memory. */
+static char *path_escape(const char *path)
+{
+    char *text = malloc(strlen(path) * strlen("\\xHH") + 1), *end = text;
+
+    for (const unsigned char *at = (const unsigned char *)path; text && *at; at++) {
+        if (at[0] == 0xc2 && at[1] < 0xa0)
+            end += sprintf(end, "\\xc2\\x%02x", *++at);
+        else if (*at < ' ' || *at == 0x7f)
+            end += sprintf(end, "\\x%02x", *at);
+        else
+            *end++ = (char)*at;
+    }
+    if (text)
+        *end = '\0';
+    return text;
+}
+
+static void row_show(struct grid *grid, const json_t *row)
+{
+    AUTO_FREE char *path = path_escape(field_text(row, "path"));
+    const struct human size = human_bytes(field_number(row, "bytes"));
+    const struct human unchanged = human_bytes(field_number(row, "unchanged-bytes"));
+    char files[24];
+
+    snprintf(files, sizeof(files), "%lld", field_number(row, "files"));
+    grid_row(grid,
+             (const char *[]){ size.text, unchanged.text, files, path ?: field_text(row, "path") });
+}
+
+static void warnings_show(const struct order *order)
+{
+    fflush(stdout);
+    for_each_in(warning, order->reply, "warnings")
+        complain("Warning: %s", json_string_value(warning) ?: "");
+}
+
+int du_show(const struct order *order)
+{
+    struct grid grid = grid_begin("SIZE>|UNCHANGED FOR A YEAR>|FILES>|DIRECTORY");
+
+    row_show(&grid, order->reply);
+    for_each_in(row, order->reply, "directories")
+        row_show(&grid, row);
+    grid_end(&grid);
+    warnings_show(order);
+    return 0;
+}
+
+static const struct view_field directory_json[] = {
+    FIELD(TEXT, "path", "path"),
+    FIELD(COUNT, "bytes", "bytes"),
+    FIELD(COUNT, "unchangedBytes", "unchanged-bytes"),
+    FIELD(COUNT, "files", "files"),
+    { 0 },
+};
+
+const struct view_field du_json[] = {
+    FIELD(TEXT, "path", "path"),
+    FIELD(COUNT, "bytes", "bytes"),
+    FIELD(COUNT, "unchangedBytes", "unchanged-bytes"),
+    FIELD(COUNT, "files", "files"),
+    ITEMS("directories", "directory", "directories", directory_json),
+    FIELD(TEXTS, "warnings", "warnings"),
+    { 0 },
+};

@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "mgmt/features/du/du.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "mgmt/command/ask.h"
+#include "mgmt/command/brick_steps.h"
+#include "mgmt/command/progress.h"
+#include "mgmt/features/du/merge.h"
+#include "mgmt/pool/pool.h"
+#include "mgmt/volume/bricks/rebalance.h"
+#include "rpc/human.h"
+#include "rpc/json_fields.h"
+
+enum {
+    ROWS_DEFAULT = 20,
+    ROWS_MAX = 1000,
+    YEAR_S = 365 * 24 * 3600,
+    PAUSE_MS_MAX = 100,
+    STALL_LIMIT_S = 60,
+    PAGES_SHARE = 16, /* one page of all sets together takes this fraction of the memory */
+};
+
+struct source {
+    struct du_run *run;
+    unsigned set;
+    json_t *request, *reply;
+    long long entries;
+    uint64_t moved_ns; /* when it last made progress, or was not needed */
+};
+
+struct du_run {
+    struct glusterd *glusterd;
+    const struct volume *volume;
+    json_int_t id;
+    unsigned sets, *bricks;
+    struct source *sources;
+    struct du_merge *merge;
+    json_t *warnings;
+};
+
+#define for_each_source(source, run)                                                               \
+    for (struct source *source = (run)->sources; source < (run)->sources + (run)->sets; source++)
+
+/* --- requests to the bricks ------------------------------------------------------------------- */
+
+static void source_ask(void *arg)
+{
+    struct source *source = arg;
+    const struct du_run *run = source->run;
+
+    source->reply = server_ask_brick(run->glusterd, run->volume, run->bricks[source->set],
+                                     source->request, env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+}
+
+/* `fields` may be NULL. */
+static void sources_ask(struct du_run *run, const char *verb, json_t *fields)
+{
+    struct fgroup group;
+
+    fgroup_init(&group, 0);
+    for_each_source(source, run)
+    {
+        json_decref(TAKE(source->reply));
+        source->request = json_pack("{s:s, s:s, s:s, s:I, s:b}", "command", "ask", "what",
+                                    DU_REQUEST, "verb", verb, "id", run->id, "take",
+                                    du_merge_has_room(run->merge, source->set));
+        if (fields)
+            json_object_update(source->request, fields);
+        if (fgroup_start(&group, "du", source_ask, source) < 0)
+            source_ask(source);
+    }
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    for_each_source(source, run) json_decref(TAKE(source->request));
+}
+
+static json_t *source_failure(const struct source *source, int error)
+{
+    const struct brick *brick = &source->run->volume->bricks[source->run->bricks[source->set]];
+    const char *text = error == EBUSY       ? "is already running too many of these commands"
+                       : error == ETIMEDOUT ? "makes no progress. See 'gluster health'"
+                       : error == ENOTCONN || error == ESRCH || error == EAGAIN
+                           ? "has stopped or does not respond. Run the command again"
+                           : NULL;
+
+    return command_error(-1, error, "Brick %s:%s %s%s", brick->host, brick->path,
+                         text ?: "cannot read the directory: ", text ? "" : strerror(error));
+}
+
+/* 0 or an errno. */
+static int source_error(struct source *source)
+{
+    const long long entries = field_number(source->reply, "entries");
+
+    if (command_number(source->reply, "ret", -1) < 0)
+        return (uint8_t)field_number(source->reply, "errno") ?: ENOTCONN;
+    if (entries != source->entries || !du_merge_awaits(source->run->merge, source->set) ||
+        field_count(source->reply, "events") > 0)
+        source->moved_ns = env_now_ns();
+    source->entries = entries;
+    return env_now_ns() > source->moved_ns + STALL_LIMIT_S * NS_PER_S ? ETIMEDOUT : 0;
+}
+
+/* NULL: all are well. */
+static struct source *source_failed(struct du_run *run, int *ret_error)
+{
+    for_each_source(source, run) if ((*ret_error = source_error(source))) return source;
+    return NULL;
+}
+
+static long long sources_sum(const struct du_run *run, const char *key)
+{
+    uint64_t sum = 0;
+
+    for_each_source(source, run)
+        sum = MIN(sum + (uint64_t)MAX(field_number(source->reply, key), 0), (uint64_t)INT64_MAX);
+    return (long long)sum;
+}
+
+/* --- the result ------------------------------------------------------------------------------- */
+
+/* A set that was added lately may lack the directory. 0: some set has it. */
+static int top_error(const struct du_run *run)
+{
+    int error = ENOENT;
+
+    for_each_source(source, run)
+    {
+        if (!field_number(source->reply, "top-errno"))
+            return 0;
+        if (field_number(source->reply, "top-errno") == ENOTDIR)
+            error = ENOTDIR;
+    }
+    return error;
+}
+
+static bool is_rebalancing(struct glusterd *glusterd, const struct volume *volume)
+{
+    struct volume_task task;
+
+    return task_get(volume, &task) && task.kind != REBALANCE_LAYOUT &&
+           task_status(glusterd, volume) == REBALANCE_RUNNING;
+}
+
+/* Whether a task that moves files has begun since. */
+static bool has_new_task(const struct du_run *run)
+{
+    AUTO(config) config = pool_get(run->glusterd->pool);
+    const struct volume *now = config_volume(config, run->volume->name);
+    struct volume_task before = { 0 }, after = { 0 };
+
+    task_get(run->volume, &before);
+    return !now || now->brick_count != run->volume->brick_count ||
+           (task_get(now, &after) && !gfid_equal(&before.id, &after.id));
+}
+
+static void warnings_add(const struct du_run *run, bool was_rebalancing)
+{
+    const long long skipped = sources_sum(run, "skipped");
+    const long long repeated = sources_sum(run, "repeated-bytes");
+
+    if (was_rebalancing || has_new_task(run) || sources_sum(run, "migrating") > 0)
+        json_array_append_new(run->warnings,
+                              json_string("Files are moving between bricks, so some may be missing "
+                                          "or counted twice."));
+    if (sources_sum(run, "doubtful") > 0)
+        json_array_append_new(
+            run->warnings,
+            json_string(
+                "Some entries await heal after a crash, so their figures may be out of date."));
+    if (skipped > 0)
+        json_array_append_new(
+            run->warnings,
+            json_sprintf("Left out, because they are unreadable, too deep or on another file "
+                         "system: %s.",
+                         human_count(skipped, "entry", "entries").text));
+    if (repeated > 0)
+        json_array_append_new(run->warnings,
+                              json_sprintf("Too many files have hard links, so a size may be too "
+                                           "high by up to %lld bytes (%s).",
+                                           repeated, human_bytes(repeated).text));
+}
+
+static json_t *result_of(const struct du_run *run, bool was_rebalancing)
+{
+    const int error = top_error(run);
+
+    warnings_add(run, was_rebalancing);
+    const char *doubt = json_string_value(json_array_get(run->warnings, 0));
+    if (error == ENOENT)
+        return command_error(-1, error, "The volume has no such directory%s%s", doubt ? ". " : "",
+                             doubt ?: "");
+    if (error)
+        return command_error(-1, error,
+                             "The path is not a directory. Symbolic links are not followed");
+    json_t *result = du_merge_result(run->merge);
+    field_put(result, "ret", json_integer(0));
+    field_put(result, "warnings", json_incref(run->warnings));
+    return result;
+}
+
+/* --- the command ------------------------------------------------------------------------------ */
+
+/* Returns whether a brick was waiting for its page to be taken. */
+static bool pages_add(struct du_run *run)
+{
+    bool was_full = false;
+
+    for_each_source(source, run) if (du_merge_has_room(run->merge, source->set))
+    {
+        du_merge_add(run->merge, source->set, json_object_get(source->reply, "events"));
+        json_object_del(source->reply, "events");
+        was_full |= command_truth(source->reply, "full");
+    }
+    return was_full;
+}
+
+static json_t *walks_follow(struct du_run *run, bool was_rebalancing)
+{
+    unsigned pause_ms = 1;
+    int ret;
+
+    for (;;) {
+        const struct source *failed = source_failed(run, &ret);
+        if (failed)
+            return source_failure(failed, ret);
+        pause_ms = pages_add(run) ? pause_ms / 2 : MIN(2 * pause_ms + 1, (unsigned)PAUSE_MS_MAX);
+        ret = du_merge_run(run->merge);
+        if (ret == 0)
+            return result_of(run, was_rebalancing);
+        if (ret > 0)
+            ret = progress_note("Read %lld entries", sources_sum(run, "entries"));
+        if (ret < 0)
+            return command_error(-1, -ret, "%s", strerror(-ret));
+        env_sleep(pause_ms * NS_PER_MS);
+        sources_ask(run, "poll", NULL);
+    }
+}
+
+static json_t *walks_run(struct du_run *run, const char *path, json_int_t memory)
+{
+    const json_int_t page = MAX(MIN(memory / PAGES_SHARE / run->sets, DU_PAGE_MAX), 1);
+    const bool was_rebalancing = is_rebalancing(run->glusterd, run->volume);
+    json_auto_t *fields = json_pack("{s:s, s:I, s:I, s:I}", "path", path, "before",
+                                    (json_int_t)env_wallclock().tv_sec - YEAR_S, "memory", memory,
+                                    "page", page);
+
+    env_random(&run->id, sizeof(run->id));
+    for (unsigned i = 0; i < run->sets; i++)
+        run->sources[i] = (struct source){ run, i, .moved_ns = env_now_ns() };
+    sources_ask(run, "start", fields);
+    json_t *result = walks_follow(run, was_rebalancing);
+    sources_ask(run, "stop", NULL);
+    for_each_source(source, run) json_decref(source->reply);
+    return result;
+}
+
+static json_t *request_run(struct glusterd *glusterd, const struct volume *volume,
+                           const json_t *request)
+{
+    const char *text = command_text(request, "path", "/");
+    const int64_t rows = command_number(request, "count", ROWS_DEFAULT);
+    const int64_t memory = command_number(request, "memory", DU_MEMORY_MAX);
+    const unsigned sets = volume->brick_count / volume_set_size(volume);
+    AUTO_FREE char *path = malloc(PATH_MAX);
+    const int ret = path ? du_path_parse(text, path) : -ENOMEM;
+
+    if (ret < 0)
+        return command_error(-1, -ret, "%s",
+                             ret == -EINVAL ? "Give a path from the volume's root, without '..'"
+                                            : strerror(-ret));
+    if (rows < 1 || rows > ROWS_MAX)
+        return command_error(-1, EINVAL, "list-cnt must be from 1 to %d", ROWS_MAX);
+    if (memory < DU_MEMORY_MIN || memory > DU_MEMORY_MAX)
+        return command_error(-1, EINVAL, "memory must be from %d to %d", DU_MEMORY_MIN,
+                             DU_MEMORY_MAX);
+    AUTO_FREE unsigned *bricks = calloc(sets, sizeof(*bricks));
+    AUTO_FREE struct source *sources = calloc(sets, sizeof(*sources));
+    AUTO(du_merge) merge = du_merge_new(sets, path, (unsigned)rows);
+    json_auto_t *warnings = json_array();
+    if (!bricks || !sources || !merge || !warnings)
+        return NULL;
+    json_auto_t *chosen = du_sources_choose(glusterd, volume, bricks, warnings);
+    if (command_number(chosen, "ret", -1) < 0)
+        return TAKE(chosen);
+    struct du_run run = { glusterd, volume, 0, sets, bricks, sources, merge, warnings };
+    return walks_run(&run, text, memory);
+}
+
+json_t *volume_du(const json_t *request, void *arg)
+{
+    struct glusterd *glusterd = arg;
+    AUTO(config) config = pool_get(glusterd->pool);
+    const char *name = field_text(request, "volume");
+    const struct volume *volume = config_volume(config, name);
+
+    if (!volume)
+        return command_error(-1, ERROR_NO_VOLUME, "Volume %s does not exist", name);
+    if (volume->status != VOLUME_STARTED)
+        return command_error(-1, ERROR_NOT_STARTED, "Volume %s is not started", name);
+    return request_run(glusterd, volume, request);
+}

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Walks a tree of the brick and produces the events of fop/du.h. A file counts once in each
+ * directory below which it has a name, as with `du -s` of that directory.
+ *
+ * Promises: it changes nothing, access times included, and follows no symbolic link.
+ * Keeps:    two descriptors, and what `memory` allows for names and hard links.
+ * All but du_walk_new run inside hop. */
+#pragma once
+
+#include "fop/du.h"
+#include "xlators/storage/posix/posix.h"
+
+struct du_walk;
+
+struct du_counts {
+    uint64_t entries;        /* read so far */
+    uint64_t skipped;        /* unreadable, too deep, or on another file system */
+    uint64_t migrating;      /* files that neither of two sets may count */
+    uint64_t doubtful;       /* replicas that a reboot may have left incomplete */
+    uint64_t repeated_bytes; /* of hard links that may have been counted more than once */
+    int top_error;           /* -ENOENT or -ENOTDIR: the stream is that of an empty directory */
+};
+
+/* `path` is from du_path_parse. Files with an mtime before before_s are unchanged. NULL: no memory.
+ */
+struct du_walk *du_walk_new(struct posix *posix, const char *path, int64_t before_s, size_t memory);
+/* Does a bounded piece of work and appends its events. 1: there is more. 0: it has ended. */
+must_check int du_walk_step(struct du_walk *walk, struct json_t *events);
+struct du_counts du_walk_counts(const struct du_walk *walk) nowait;
+void du_walk_free(struct du_walk *walk);
