@@ -92,6 +92,7 @@ static void run_one_of(const struct shape *shapes, unsigned count)
     if (clients_trash)
         trash_run_prepare();
     workload_prepare();
+    plugins_prepare();
     if (clients_delegate)
         trees_prepare();
     faults_left = 1 + chance(is_long ? 8 : 4);

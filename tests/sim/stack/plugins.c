@@ -3,6 +3,7 @@
 
 #include "bitrot.h"
 #include "bulk_links.h"
+#include "du.h"
 #include "files.h"
 #include "georep.h"
 #include "journal.h"
@@ -55,6 +56,7 @@ static const struct plugin plugins[] = {
         .begin = bulk_links_begin,
         .verify = bulk_links_check,
     },
+    { .name = "du", .one_in = 6, .prepare = du_prepare, .operate = du_operate, .verify = du_check },
     { .name = "write-through", .one_in = 4, .options = { "performance.write-behind", "off" } },
     { .name = "shared-sync", .one_in = 2, .options = { "cluster.shared-sync-threshold", "1" } },
     { .name = "io-cache", .one_in = 8, .options = { "performance.io-cache", "on" } },
@@ -119,6 +121,15 @@ const char *const *plugins_begin(void)
     }
     assert(count < OPTIONS_MAX);
     return options;
+}
+
+void plugins_prepare(void)
+{
+    struct app app = app_new(&clients[0]);
+
+    for (size_t i = 0; i < ARRAY_SIZE(plugins); i++)
+        if (is_enabled[i] && plugins[i].prepare)
+            plugins[i].prepare(&app);
 }
 
 /* A random plugin if it is enabled, and otherwise one without hooks. */

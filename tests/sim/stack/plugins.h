@@ -10,6 +10,7 @@ struct plugin {
     const char *options[9]; /* for `volume set`: key, value, ... */
     /* Any of these may be NULL. */
     void (*begin)(void);              /* before the volume is created */
+    void (*prepare)(struct app *app); /* before the faults, in the runs that have random ones */
     void (*operate)(struct app *app); /* one more kind of step for applications */
     bool (*administer)(void);         /* one more job for the administrator; false: not now */
     void (*verify)(struct app *app);  /* on the healed volume */
@@ -20,6 +21,7 @@ void plugins_enable(const char *name);
 void plugins_disable(const char *name);
 /* Runs the begin hooks. Returns all volume options: key, value, ..., NULL. */
 const char *const *plugins_begin(void);
+void plugins_prepare(void);
 /* Whether a plugin had something to do. */
 bool plugins_operate(struct app *app);
 bool plugins_administer(void);
