@@ -62,27 +62,65 @@ static struct kind *pending_of(struct xlator *xl)
     return &((struct index *)xl->state)->kinds[KIND_PENDING];
 }
 
-static void suspects_find(void *arg)
+struct listing {
+    struct scan *scan;
+    struct dir_reader reader;
+    gfid_t batch[EXACT_MAX + 1];
+    unsigned count;
+};
+
+static void listing_read(void *arg)
 {
-    struct scan *scan = arg;
+    struct listing *listing = arg;
+    const struct dirent64 *entry;
+
+    listing->count = 0;
+    while (listing->count < ARRAY_SIZE(listing->batch) &&
+           (entry = dir_reader_next(&listing->reader)))
+        listing->count += gfid_parse(entry->d_name, &listing->batch[listing->count]) == 0;
+    if (listing->count < ARRAY_SIZE(listing->batch) && listing->reader.fd >= 0)
+        env_close(TAKE_FD(listing->reader.fd));
+}
+
+static void listing_begin(void *arg)
+{
+    struct listing *listing = arg;
+    struct scan *scan = listing->scan;
     const struct index *index = scan->xl->state;
 
     scan->links = kind_count(pending_of(scan->xl));
     if (scan->links <= 0 || !index->watch64 || index->watch_pending) /* not a dispersed brick */
         return;
-    AUTO_FD dir = env_openat(pending_of(scan->xl)->dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-    struct dir_reader reader = { .fd = dir };
-    for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));) {
-        gfid_t *gfid = &scan->suspects[scan->count];
-        if (gfid_parse(entry->d_name, gfid) < 0)
-            continue;
-        AUTO(inode) inode = inode_get(scan->xl->graph->inodes, gfid);
+    listing->reader.fd = env_openat(pending_of(scan->xl)->dir, ".",
+                                    O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    listing_read(listing);
+    if (listing->count == 0)
+        scan->links = listing->reader.error;
+}
+
+/* Only the listing runs on a worker. A STAT can wait for a lock whose holder needs a worker too. */
+static void suspects_find(struct scan *scan)
+{
+    struct listing listing = { scan, .reader.fd = -1 };
+
+    hop(pool_default(), listing_begin, &listing);
+    if (listing.count == 0)
+        return;
+    for (unsigned i = 0; i < listing.count && scan->count <= EXACT_MAX;) {
+        AUTO(inode) inode = inode_get(scan->xl->graph->inodes, &listing.batch[i]);
         if (inode && is_in_use_or_removed(scan->xl, inode, scan->request))
             scan->links--;
-        else if (++scan->count > EXACT_MAX)
-            return;
+        else
+            scan->suspects[scan->count++] = listing.batch[i];
+        if (++i == listing.count && listing.reader.fd >= 0 && scan->count <= EXACT_MAX) {
+            hop(pool_default(), listing_read, &listing);
+            i = 0;
+        }
     }
-    scan->links = reader.error ?: (int64_t)scan->count;
+    if (listing.reader.fd >= 0)
+        env_close(listing.reader.fd);
+    if (scan->count <= EXACT_MAX)
+        scan->links = listing.reader.error ?: (int64_t)scan->count;
 }
 
 static void listing_check(void *arg)
@@ -118,7 +156,7 @@ int64_t backlog_count(struct xlator *xl)
     if (!request || dict_set_int(request, FRAGMENT_DIRTY_XATTR, 0) < 0 ||
         dict_set_int(request, LOCK_COUNT_KEY, 0) < 0)
         return -ENOMEM;
-    hop(pool_default(), suspects_find, &scan);
+    suspects_find(&scan);
     if (scan.count > EXACT_MAX)
         return MAX(scan.links, (int64_t)scan.count);
     for (; scan.links > 0 && scan.checked < scan.count; scan.checked++)
