@@ -233,11 +233,17 @@ static void failures_excuse(void *ret_are_excused)
     *(bool *)ret_are_excused = are_excused;
 }
 
+static void clock_read(void *ret_s)
+{
+    *(int64_t *)ret_s = env_wallclock().tv_sec;
+}
+
 void georep_await_checkpoint(void)
 {
-    const int64_t checkpoint_s = env_wallclock().tv_sec;
+    int64_t checkpoint_s;
     bool is_excused = false;
 
+    host_call(MANAGER, clock_read, &checkpoint_s); /* the worker's clock may be wrong */
     for (unsigned i = 0; session.clean_s <= checkpoint_s; i++) {
         if (i == CATCH_UP_S && session.holds_deletes && !allows_deletes_s &&
             session.synced_s > checkpoint_s)
