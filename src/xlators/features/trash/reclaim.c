@@ -64,6 +64,7 @@ struct shortage {
     int64_t size, free, needed;
     int64_t due, deleted; /* in this step */
     int64_t in_vain;      /* deleted since the free space last changed */
+    unsigned vain_steps;  /* that have deleted it */
     bool is_probed;
 };
 
@@ -129,10 +130,16 @@ static bool may_be_hidden(const struct shortage *shortage, int64_t deleted)
     return shortage->free == 0 && deleted < part_of(shortage, RESERVES_PERCENT);
 }
 
-static bool is_fruitless(const struct shortage *shortage)
+static bool seems_fruitless(const struct shortage *shortage)
 {
     return shortage->in_vain >= MAX(part_of(shortage, PROBE_PERCENT), 1) &&
            !may_be_hidden(shortage, shortage->in_vain);
+}
+
+/* One step proves nothing: a writer may have taken just what was freed, before the first look. */
+static bool is_fruitless(const struct shortage *shortage)
+{
+    return seems_fruitless(shortage) && shortage->vain_steps > 1;
 }
 
 static int step_begin(struct shortage *shortage)
@@ -144,6 +151,8 @@ static int step_begin(struct shortage *shortage)
     if (all <= (shortage->is_probed ? margin / 2 : margin) || is_fruitless(shortage))
         return OVER;
     shortage->due = shortage->in_vain ? probe : shortage->is_probed ? all : MIN(all, probe);
+    if (seems_fruitless(shortage))
+        shortage->due = 1; /* a single entry */
     return 0;
 }
 
@@ -177,6 +186,7 @@ static int step_settle(struct shortage *shortage)
             break;
     }
     shortage->in_vain = has_changed ? 0 : shortage->in_vain + deleted;
+    shortage->vain_steps = has_changed ? 0 : shortage->vain_steps + 1;
     shortage->reclaimer->has_room |= has_changed;
     shortage->is_probed = true;
     shortage->deleted = 0;
