@@ -106,6 +106,7 @@ struct fd {
     _Atomic uint32_t refs;
     uint32_t flags;              /* open flags, Linux numbers */
     int32_t pid;
+    uint32_t uid;                /* on a brick: of whoever opened it */
     bool anonymous;              /* stands for "any descriptor of this inode" (wire: -2) */
     bool is_dir;
     bool is_for_user;            /* on a brick: opened by somebody other than root */

@@ -6,6 +6,7 @@ graph_gen = custom_target('graph-gen',
 graph_sources = files(
     'bypass.c',
     'cache_policy.c',
+    'client_label.c',
     'dump.c',
     'empty.c',
     'fanout.c',

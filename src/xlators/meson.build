@@ -48,6 +48,7 @@ xlator_sources = files(
     'features/locks/posix.c',
     'features/locks/proxied.c',
     'features/locks/suspend.c',
+    'features/locks/waits.c',
     'features/locks/warm.c',
     'features/locks/wide.c',
     'features/read-only/read-only.c',
@@ -131,6 +132,10 @@ xlator_sources = files(
     'protocol/server/stages.c',
     'protocol/server/standing.c',
     'protocol/server/tidings.c',
+    'protocol/server/top/meter.c',
+    'protocol/server/top/paths.c',
+    'protocol/server/top/records.c',
+    'protocol/server/top/report.c',
     'protocol/server/trash_guard.c',
 )
 subdir('features/bitrot')

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/lock_waits.h"
 #include "graph/leases/lease_table.h"
 #include "xlators/features/locks/locks.h"
 
@@ -127,6 +128,8 @@ int locks_ask(struct xlator *xl, const char *what, const json_t *request, json_t
     gfid_t gfid;
 
     warm_observe(locks, what, request);
+    if (strcmp(what, LOCK_WAITS_REQUEST) == 0)
+        return waits_report(locks, request, answer);
     if (strcmp(what, "clear-locks") != 0)
         return -EOPNOTSUPP;
     int ret = clear_parse(request, &clear);

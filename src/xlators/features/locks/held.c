@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/env.h"
 #include "core/guards.h"
 #include "graph/leases/lease_table.h"
 
@@ -18,6 +19,7 @@ struct held *held_new(enum held_kind kind, const struct call *call)
     held->owner = call->owner;
     held->pid = (uint32_t)call->pid;
     held->caller_pid = call->pid;
+    held->caller_uid = call->uid;
     return held;
 }
 
@@ -204,6 +206,11 @@ static struct held *blocker_of(const struct locks_inode *li, const struct held *
         if (!held->client->is_silent && conflict(held, want))
             return held;
     return want->suspend == SUSPEND_PART ? part_yields_to_locked(want) : NULL;
+}
+
+const struct held *held_blocker_locked(const struct held *want)
+{
+    return blocker_of(want->inode, want);
 }
 
 static void notify_blockers_locked(struct locks *locks, const struct held *want)
@@ -425,6 +432,8 @@ static void queue_locked(struct locks *locks, struct held *want, struct wait *wa
     wait->want = want;
     wait->out = want->out;
     enter_locked(want, &want->inode->waiting);
+    wait->since_ns = env_now_ns();
+    TAILQ_INSERT_TAIL(&locks->queued, wait, in_queued);
     TAILQ_INSERT_TAIL(waiting_of(want->client, &want->owner), want, in_waiting);
     want->client->waits++;
     locks->waits++;
@@ -437,6 +446,7 @@ static void unqueue_locked(struct locks *locks, struct held *want, int result)
 
     postpone_locked(locks, want, false);
     TAILQ_REMOVE(waiting_of(want->client, &want->owner), want, in_waiting);
+    TAILQ_REMOVE(&locks->queued, wait, in_queued);
     want->client->waits--;
     locks->waits--;
     leave_locked(want, &want->inode->waiting);

@@ -658,6 +658,7 @@ static int locks_init(struct xlator *xl)
     pthread_mutex_init(&locks->mutex, NULL);
     locks_client_init(&locks->internal, locks, "", NULL);
     TAILQ_INIT(&locks->postponed);
+    TAILQ_INIT(&locks->queued);
     STAILQ_INIT(&locks->answers);
     TAILQ_INIT(&locks->journal.holders);
     fcond_init(&locks->journal.changed);

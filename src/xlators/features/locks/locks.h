@@ -54,6 +54,7 @@ struct held {
     uint64_t start, end;
     uint32_t pid;
     int32_t caller_pid;          /* of the call that asked */
+    uint32_t caller_uid;
     struct fd *fd;               /* fcntl, flock: through which it was taken; its end ends them */
     struct domain *domain;       /* inodelk, entrylk */
     char *name;                  /* entrylk: NULL is the whole directory */
@@ -70,6 +71,8 @@ TAILQ_HEAD(held_list, held);
 /* Who waits. A fiber that is parked, or a call that holds none: both are told by `later`. */
 struct wait {
     STAILQ_ENTRY(wait) next;     /* decided: to be answered when the mutex is free */
+    TAILQ_ENTRY(wait) in_queued;
+    uint64_t since_ns;           /* when it was queued */
     struct locks *locks;
     struct held *want;           /* while it is queued */
     struct call_later *later;
@@ -147,6 +150,7 @@ struct locks {
     struct warm_allowances warm;
     struct held bar; /* what a test for a lock on a barred file finds */
     struct held_list postponed;
+    TAILQ_HEAD(, wait) queued;    /* all who wait, the oldest first */
     uint32_t postponed_count, waits, silent_clients;
     uint64_t held_bytes;          /* of all clients */
     struct wait_list answers;     /* decided while the mutex is held */
@@ -176,6 +180,7 @@ static inline bool held_is_range(const struct held *held) /* what applications l
 struct held *held_new(enum held_kind kind, const struct call *call) nowait; /* NULL: no memory */
 bool held_conflicts(const struct held *held, const struct held *want) nowait;
 void held_free(struct held *held) nowait;
+const struct held *held_blocker_locked(const struct held *want) nowait; /* NULL: none */
 void held_lock(const struct held *held, struct lock *ret_lock) nowait; /* as the wire says it */
 
 /* The inode's and client's state, made at first use. NULL: no memory. */
@@ -290,6 +295,10 @@ must_check int locks_mark_fd(struct xlator *xl, struct fd *fd, struct client *cl
 
 /* inherit.c: answers a request with INHERIT_KEY, and consumes want. -ENOLCK: it is refused. */
 must_check int inherit_take(struct xlator *xl, const struct call *call, struct held *want);
+
+/* waits.c: answers LOCK_WAITS_REQUEST. */
+must_check int waits_report(struct locks *locks, const struct json_t *request,
+                            struct json_t *answer);
 
 /* clear.c */
 int locks_ask(struct xlator *xl, const char *what, const struct json_t *request,

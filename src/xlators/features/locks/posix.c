@@ -25,6 +25,7 @@ static struct held *piece_of(struct held *want, const struct held *from, uint64_
     piece->owner = from->owner;
     piece->type = from->type;
     piece->pid = from->pid;
+    piece->caller_uid = from->caller_uid;
     piece->fd = from->fd;
     piece->start = start;
     piece->end = end;

@@ -74,6 +74,17 @@ void later_take_back(struct later_lane lanes[LANES_MAX], const struct rpc_conn *
     }
 }
 
+void later_each(struct later_lane lanes[LANES_MAX], void (*fn)(struct later *later))
+{
+    struct later *later;
+
+    for (unsigned i = 0; i < lanes_count(); i++) {
+        HOLD(&lanes[i].begun_mutex);
+        TAILQ_FOREACH (later, &lanes[i].begun, link)
+            fn(later);
+    }
+}
+
 /* --- the fiber that serves those who were answered -------------------------------------------- */
 static struct later *next_answered(struct later_lane *lane)
 {

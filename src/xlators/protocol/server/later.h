@@ -58,3 +58,5 @@ void later_end(struct later *later) nowait;
 
 /* Cancels all waits that came by that connection. */
 void later_take_back(struct later_lane lanes[LANES_MAX], const struct rpc_conn *conn) nowait;
+/* Calls fn, which must not wait, on each request between later_begin and later_end. */
+void later_each(struct later_lane lanes[LANES_MAX], void (*fn)(struct later *later));

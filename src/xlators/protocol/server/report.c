@@ -13,6 +13,7 @@
 #include "rpc/conn_flows.h"
 #include "rpc/json_name.h"
 #include "rpc/rdma.h"
+#include "rpc/top_wire.h"
 #include "xlators/protocol/server/compat/omission.h"
 #include "xlators/protocol/server/leases/lease_admin.h"
 #include "xlators/protocol/server/pause.h"
@@ -185,6 +186,8 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
     if (strcmp(what, BUSY_TIME_REQUEST) == 0)
         return json_object_set_new(answer, what, json_integer(busy_time_total(&server->busy)))
                    ? -ENOMEM : 0;
+    if (strcmp(what, TOP_REQUEST) == 0)
+        return top_meter_ask(&server->top, serve_count_waiting, request, answer);
     if (strcmp(what, "metrics") == 0)
         return metrics(server, answer);
     for (size_t i = 0; i < ARRAY_SIZE(reports); i++) {

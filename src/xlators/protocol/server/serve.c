@@ -38,6 +38,8 @@ struct serving {
     struct fd *fds[2];
     struct fd *opened;
     bool has_place; /* reserved in the table of fds */
+    struct top_meter *meter; /* NULL: it was refused before it could count */
+    uint64_t began_ns;       /* from top_meter_begin */
     union fop_args args;
     union fop_reply reply;
 };
@@ -133,6 +135,7 @@ static int make_fd(struct serving *serving, struct fd **at)
     (*at)->client = serving->session->client;
     (*at)->is_dir = serving->op == FOP_OPENDIR;
     (*at)->is_for_user = serving->call.uid != 0;
+    (*at)->uid = serving->call.uid;
     return 0;
 }
 
@@ -361,8 +364,17 @@ static int keep_fd(struct serving *serving)
     return 0;
 }
 
+static void meter_count(const struct serving *serving, int ret)
+{
+    if (serving->meter && top_meter_is_on(serving->meter))
+        top_meter_count(serving->meter, &(struct top_request){ &serving->call, serving->op,
+                                                               &serving->args, serving->began_ns,
+                                                               ret });
+}
+
 static void answer(struct rpc_request *req, struct serving *serving, int ret)
 {
+    meter_count(serving, ret);
     if (ret >= 0)
         map_reply(serving);
     fop_encode_reply(serving->op, ret, &serving->reply, rpc_reply_begin(req));
@@ -495,6 +507,10 @@ static bool serving_init(struct serving *serving, struct rpc_request *req, int *
     count_add(&((struct server *)session->server->state)->requests, 1);
     /* first of what may wait: a RELEASE that follows at once may not overtake it */
     *ret_result = resolve(serving);
+    if (*ret_result == 0) {
+        serving->meter = &((struct server *)session->server->state)->top;
+        serving->began_ns = top_meter_begin(serving->meter);
+    }
     if (*ret_result == 0)
         *ret_result = rights_renew(serving, req);
     if (*ret_result == 0 && session->rights.is_client)
@@ -655,6 +671,16 @@ static void locking_end(struct later *later, int ret)
     serving_fini(&locking->serving);
     free(locking);
     rpc_request_drop(req);
+}
+
+static void locking_count(struct later *later)
+{
+    meter_count(&container_of(later, struct locking, later)->serving, -FOP_LATER);
+}
+
+void serve_count_waiting(struct xlator *xl)
+{
+    later_each(((struct server *)xl->state)->later, locking_count);
 }
 
 /* Who only unlocks has nothing that others wait for, and need not be heard. */

@@ -227,6 +227,7 @@ static int server_init(struct xlator *xl)
     int ret = check_transport(xl);
 
     later_lanes_init(server->later);
+    top_meter_init(&server->top, xl);
     keyring_init(&server->keyring);
     if (ret < 0)
         return ret;
@@ -335,6 +336,7 @@ static void server_stop(struct xlator *xl)
     same_host_stop(xl);
     sessions_stop(xl);
     tidings_stop(&server->tidings);
+    top_meter_stop(&server->top);
 }
 
 static void server_fini(struct xlator *xl)
@@ -346,6 +348,7 @@ static void server_fini(struct xlator *xl)
     relay_fini(&server->bulk.relay);
     bulk_store_fini(&server->bulk.store);
     later_lanes_fini(server->later);
+    top_meter_fini(&server->top);
     sessions_fini(&server->kept);
     trackers_clear(&server->trackers);
     placement_fini(&server->placement);
@@ -397,6 +400,7 @@ static void server_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "child_up", "%d", server->child_is_up);
     server_rdma_dump(xl, dump);
     server_bulk_dump(&server->bulk, dump);
+    top_meter_dump(&server->top, dump);
     cache_holders_dump(&server->cache, dump);
     lease_admin_dump(dump);
 }

@@ -24,6 +24,7 @@
 #include "xlators/protocol/server/stages.h"
 #include "xlators/protocol/server/standing.h"
 #include "xlators/protocol/server/tidings.h"
+#include "xlators/protocol/server/top/meter.h"
 
 struct server {
     /* options */
@@ -57,6 +58,7 @@ struct server {
     struct epochs epochs;
     struct stamp_clock stamp;
     struct busy_time busy;
+    struct top_meter top;
     struct server_bulk bulk;
     struct cache_holders cache;
     struct dir_holders delegation;
@@ -144,6 +146,7 @@ int server_ask(struct xlator *xl, const char *what, const struct json_t *request
 extern const struct rpc_program server_fop_program;       /* serve.c */
 void serve_refused(struct rpc_request *req) nowait;       /* rpc_server_config.refuse */
 stage_fn reply_cache_stage;
+void serve_count_waiting(struct xlator *xl);              /* for top_meter_ask */
 extern const struct rpc_program server_handshake_program; /* handshake.c */
 
 /* false: its options decide who a caller is, whatever the client's kernel has permitted. */
