@@ -42,6 +42,7 @@ libssl = dependency('libssl', version: '>=3.0')
 jansson = dependency('jansson', version: '>=2.13')
 libxml2 = dependency('libxml-2.0')
 libedit = dependency('libedit')
+ncurses = dependency('ncursesw')
 libmicrohttpd = dependency('libmicrohttpd')
 # Static where possible, so that the packages install on a Debian 12 without backports.
 # Only the tested release: later ones change who frees the entries of an event.

@@ -16,6 +16,7 @@
 #include "cli/secure.h"
 #include "cli/show.h"
 #include "cli/snapshot/snapshot.h"
+#include "cli/top/top.h"
 #include "core/nearest.h"
 #include "core/paths.h"
 
@@ -721,6 +722,13 @@ static const struct order_kind kinds[] = {
       .json = jobs_json,
       .show_xml = derived_xml,
       .element = "jobs" },
+    { .pattern = "top [<VOLNAME>] [by {process|client|user|directory}] "
+                 "[sort {load|operations|read|written|waiting}]",
+      .list = HELP_MONITORING,
+      .flags = ORDER_IS_LOCAL,
+      .help = "show who keeps the bricks busy, and who waits for whose lock",
+      .command = "top",
+      .run = top_run },
     MONITORING(webhook, "add", " <URL> [severity <LEVEL>] [ca <FILE>] [token <TOKEN>]",
                "post this server's events to a URL"),
     MONITORING_HELP("webhook"),
@@ -956,7 +964,7 @@ void help_general(void)
         { "volume bitrot help", "commands for bitrot detection" },
         { "volume quota help", "commands for directory quotas" },
         { "snapshot help", "commands for snapshots; see also snapshot schedule and repair" },
-        { "global help", "other commands; see also health, jobs and console help" },
+        { "global help", "other commands; see also health, top, jobs and console help" },
     };
 
     for (unsigned i = 0; i < ARRAY_SIZE(rows); i++)

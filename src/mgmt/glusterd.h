@@ -19,6 +19,7 @@ struct pool;
 struct quota_watch;
 struct services;
 struct snapshot_upkeep;
+struct user_names;
 struct watchers;
 
 #define BROKER_OPTION_PREFIX "mountbroker-geo-replication."
@@ -40,6 +41,7 @@ struct glusterd {
     struct services *services;
     struct events *events;
     struct console *console;
+    struct user_names *user_names; /* of features/top; NULL while that is not open */
     /* Each of these five is NULL before its feature's `start` and after its `stop`. */
     struct definition_writer *definition_writer;
     struct link_watch *link_watch;

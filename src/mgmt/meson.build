@@ -6,7 +6,7 @@ foreach floor : ['base', 'config', 'volgen', 'store', 'pool', 'process', 'comman
 endforeach
 foreach feature : ['bitrot', 'console', 'delegation', 'events', 'floating', 'georep', 'jobs',
                    'journal', 'placement', 'quota', 'recovery', 'restart', 'secure', 'slow',
-                   'snapshots', 'trash',
+                   'snapshots', 'top', 'trash',
                    'du']
     subdir('features' / feature)
 endforeach

@@ -60,7 +60,7 @@ KNOWS_RPC = ("protocol", "nfs")             # translators that speak to the netw
 # glusterd.h and feature.h. Nothing includes a feature from above: main/features.c lists their tables.
 FLOORS = ("base", "config", "", "volgen", "store", "pool", "process", "command", "volume", "health",
           *("features/" + name for name in """delegation secure journal quota snapshots bitrot georep
-            trash du recovery floating restart placement slow events jobs console""".split()),
+            trash du recovery floating restart placement slow events jobs top console""".split()),
           "main")
 FLOOR_EXCEPTIONS = "tests/style/floors.txt"
 FLOOR_EXCEPTIONS_MAX = 12    # only goes down

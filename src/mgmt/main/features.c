@@ -26,6 +26,7 @@
     X(restart_feature) \
     X(du_feature) \
     X(jobs_feature) \
+    X(top_feature) \
     X(console_feature) \
     X(events_feature)
 /* clang-format on */

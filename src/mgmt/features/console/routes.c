@@ -11,6 +11,7 @@
 #include "mgmt/features/events/monitor.h"
 #include "mgmt/features/jobs/jobs.h"
 #include "mgmt/features/quota/monitoring.h"
+#include "mgmt/features/top/top.h"
 #include "mgmt/pool/pool.h"
 #include "mgmt/volume/view.h"
 #include "rpc/json_fields.h"
@@ -20,6 +21,7 @@ enum {
     REPORT_AGE_MAX_MS = 2500,
     QUIET_REPORT_AGE_MAX_MS = 8500, /* every third refresh of a page */
     FILES_AGE_MAX_S = 5,
+    TOP_AGE_MAX_MS = 800,
     EVENTS_MAX = 500,
 };
 
@@ -122,6 +124,22 @@ static json_t *job_list_serve(const struct api_call *call)
     return report;
 }
 
+static json_t *top_serve(const struct api_call *call)
+{
+    struct site *site = call->site;
+    const char *name = call->volume ? call->volume->name : "";
+    FLOCK(&site->measuring);
+
+    if (!site->top || !field_is(site->top, "volume", name) ||
+        env_now_ns() - site->top_ns > TOP_AGE_MAX_MS * NS_PER_MS) {
+        json_decref(TAKE(site->top));
+        site->top = top_report(site->glusterd, call->config, call->volume);
+        field_put(site->top, "volume", json_string(name));
+        site->top_ns = env_now_ns();
+    }
+    return json_incref(site->top);
+}
+
 static const struct route {
     const char *path;
     json_t *(*serve)(const struct api_call *call);
@@ -135,6 +153,7 @@ static const struct route {
     { "/api/volume", volume_serve, ACCESS_LOCAL, true },
     { "/api/files", files_serve, ACCESS_FULL, true },
     { "/api/quota", quota_serve, ACCESS_FULL, true },
+    { "/api/top", top_serve, ACCESS_FULL, false },
 };
 
 bool site_needs_token(const struct site *site)
@@ -186,12 +205,15 @@ void site_init(struct site *site, struct glusterd *glusterd, struct charts *char
     *site = (struct site){ .glusterd = glusterd, .charts = charts };
     fmutex_init(&site->listing);
     fmutex_init(&site->surveying);
+    fmutex_init(&site->measuring);
 }
 
 void site_fini(struct site *site)
 {
     fmutex_fini(&site->listing);
     fmutex_fini(&site->surveying);
+    fmutex_fini(&site->measuring);
     json_decref(site->files);
     json_decref(site->jobs);
+    json_decref(site->top);
 }

@@ -18,6 +18,10 @@ struct site {
     struct fmutex surveying; /* what follows: the latest list of jobs */
     json_t *jobs;
     uint64_t jobs_ns;
+
+    struct fmutex measuring; /* what follows: the latest reply of `top` */
+    json_t *top;
+    uint64_t top_ns;
 };
 
 /* The caller fills in `access`. */

@@ -6,9 +6,11 @@ import {POINTS} from './charts.js';
 import {element, h, update} from './dom.js';
 import * as format from './format.js';
 import {PAGES} from './pages.js';
+import {noteTop} from './top.js';
 import {badge, icon} from './widgets.js';
 
 const POLL_MS = 3000;
+const TOP_POLL_MS = 1000;
 const THEMES = ['auto', 'light', 'dark'];
 const PAGE_NAMES = /** @type {(keyof PAGES)[]} */ (Object.keys(PAGES));
 
@@ -22,7 +24,7 @@ const state = {
   events: [],
   /**
    * What only the current page needs.
-   * @type {Pick<View, 'charts' | 'options' | 'files' | 'limits' | 'jobs'>}
+   * @type {Pick<View, 'charts' | 'options' | 'files' | 'limits' | 'jobs' | 'top'>}
    */
   details: {},
   /** @type {number | null} */
@@ -105,6 +107,10 @@ function draw() {
 async function detailsFor(pool) {
   const {volume: name, query} = state.route;
   const volume = pool.report.volumes.find(one => one.name === name);
+  if (state.page === 'top' && pool.hasToken) {
+    const only = query.get('volume') || null;
+    return {top: noteTop(await api.get('top', {volume: only}), only)};
+  }
   const hasCharts = volume || state.page === 'overview';
   const [charts, info, heal, quota, jobs] = await Promise.all([
     hasCharts ? api.get('charts', {volume: name, range: query.get('range')}) : undefined,
@@ -126,7 +132,7 @@ async function refresh() {
         pool.lastEvent === state.pool?.lastEvent ? state.events : await api.get('events');
     Object.assign(state, {pool, events, connection: 'connected', updated: new Date()});
     draw();
-    const details = await detailsFor(pool).catch(() => state.details);
+    const details = await detailsFor(pool).catch(() => ({...state.details, top: undefined}));
     if (number === state.refreshes) {
       state.details = details;
     }
@@ -134,7 +140,7 @@ async function refresh() {
     state.connection = error instanceof api.NeedsToken ? 'locked' : 'lost';
   }
   if (number === state.refreshes && state.connection !== 'locked' && !document.hidden) {
-    state.timer = setTimeout(refresh, POLL_MS);
+    state.timer = setTimeout(refresh, state.page === 'top' ? TOP_POLL_MS : POLL_MS);
   }
   draw();
 }

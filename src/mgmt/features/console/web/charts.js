@@ -96,7 +96,7 @@ function timeAt(charts, index) {
 }
 
 /** @param {ChartKind} kind @param {Charts} charts @param {number | null} cursor */
-function chart(kind, charts, cursor) {
+export function chart(kind, charts, cursor) {
   const names = Object.keys(kind.lines);
   const index = cursor ?? POINTS - 1;
   const peak = Math.max(kind.least, ...names.flatMap(name => charts.series[name].map(Number)));

@@ -16,6 +16,7 @@ import {element, h} from './dom.js';
 import * as format from './format.js';
 import {jobsPage} from './jobs.js';
 import {quotaCard} from './quota.js';
+import {topPage} from './top.js';
 import {
   badge,
   card,
@@ -342,6 +343,7 @@ export const PAGES = {
   servers,
   volumes,
   clients,
+  top: topPage,
   jobs: jobsPage,
   events
 };

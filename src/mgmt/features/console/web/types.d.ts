@@ -158,6 +158,39 @@ interface Job {
   'seconds-left': number|null;
 }
 
+type TopList = 'processes'|'clients'|'users'|'directories';
+type TopFigure = 'load'|'operations'|'read'|'written'|'waiting';
+type TopFigures = Record<TopFigure, number>;
+
+interface TopParty {
+  client: string|null;
+  user: string|null;
+  process: string|null;
+  pid: number|null;
+  job: string|null;
+}
+
+interface TopRow extends TopParty, TopFigures {
+  volume: string|null;
+  directory: string|null;
+  remainder: boolean;
+}
+
+interface TopLock {
+  volume: string;
+  path: string;
+  internal: boolean;
+  seconds: number;
+  waiter: TopParty|null;
+  holder: TopParty|null;
+}
+
+interface Top extends Record<TopList, TopRow[]> {
+  total: TopFigures;
+  locks: TopLock[];
+  incomplete: string[];
+}
+
 interface Route {
   page: string;
   volume: string|null;
@@ -175,6 +208,7 @@ interface View {
   files?: HealFile[];
   limits?: QuotaLimit[];
   jobs?: {jobs: Job[], incomplete: string[]};
+  top?: Top;
   /** The point of the charts that the pointer or the arrow keys have chosen. */
   cursor: number|null;
 }

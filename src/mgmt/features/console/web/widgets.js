@@ -18,6 +18,7 @@ const ICONS = {
   events: CIRCLE + 'M12 7v5l3.2 2',
   theme: CIRCLE + 'v18M12 8.5l4.5-4.2M12 14l7.5-7M12 19.5l8.8-8.2',
   jobs: 'M20 12a8 8 0 1 1-3-6.2M18 2v4.5h-4.5',
+  top: 'M4 6h16M4 12h10M4 18h5',
   copy: 'M9 9h11v11H9zM15 5V4H4v11h1',
 };
 

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The table of `gluster top`. */
+#include "mgmt/feature.h"
+
+#include "mgmt/features/top/top.h"
+
+/* Without COMMAND_READS: it names users and files, so the TCP port does not serve it. */
+static const struct command commands[] = {
+    { "top", top_command, COMMAND_HINTED },
+    { 0 },
+};
+
+static const struct command steps[] = {
+    { "top-survey", top_survey_here, COMMAND_READS },
+    { 0 },
+};
+
+const struct feature top_feature = {
+    .commands = commands,
+    .steps = steps,
+    .open = user_names_open,
+    .close = user_names_close,
+};
