@@ -8,6 +8,7 @@
 #include "mgmt/features/console/traffic.h"
 #include "mgmt/features/events/health_events.h"
 #include "mgmt/features/events/webhooks.h"
+#include "mgmt/features/top/top.h"
 #include "mgmt/health/event.h"
 #include "small_stack.h"
 
@@ -66,6 +67,13 @@ static void as_traffic(const json_t *before, const json_t *now)
         assert(is_known ? sums[i] >= 0 : sums[i] == 0);
 }
 
+static void as_top_sources(const json_t *sources)
+{
+    json_auto_t *report = top_merge(sources);
+
+    assert(report && command_number(json_object_get(report, "total"), "load", -1) >= 0);
+}
+
 static int one_input(const uint8_t *data, size_t size)
 {
     AUTO_FREE char *text = strndup(size ? (const char *)data : "", size);
@@ -83,6 +91,7 @@ static int one_input(const uint8_t *data, size_t size)
         assert(settings.delivered >= 0 && delivery_secret_is_valid(settings.receiver.secret));
     as_health_state(json_array_get(json, 0), json_array_get(json, 1));
     as_traffic(json_array_get(json, 0), json_array_get(json, 1));
+    as_top_sources(json);
     return 0;
 }
 

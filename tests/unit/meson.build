@@ -33,7 +33,7 @@ unit_tests = {
     'graph': [['change_clock', 'edit', 'fanout', 'graph', 'inode', 'layers', 'volfile'],
               [fixture, sample, xlators, graph, fop, rpc, core]],
     'job': [['job'], [job]],
-    'server': [['auth', 'fdtable', 'gids', 'serve', 'sessions', 'stages'],
+    'server': [['auth', 'fdtable', 'gids', 'serve', 'sessions', 'stages', 'top_records'],
                [fixture, sample, xlators, graph, fop, rpc, core]],
     'mgmt': [['log', 'pool'], [fake_store, mgmt, rpc, core]],
     'nfs': [['server'], [nfs]],
@@ -92,7 +92,7 @@ test('mgmt/crash', executable('unit-mgmt-crash', 'mgmt' / 'crash.c',
 
 # The management daemon's parts.
 foreach name : ['brick_process', 'checks', 'handshake_request', 'health_events', 'messages',
-                'planner', 'settings', 'periods', 'tree_copy', 'verdicts']
+                'planner', 'settings', 'periods', 'top', 'tree_copy', 'verdicts']
     test('mgmt/' + name, executable('unit-mgmt-' + name, 'mgmt' / name + '.c',
             dependencies: [cmocka, mgmt]),
         suite: ['unit', 'mgmt'], timeout: 120)

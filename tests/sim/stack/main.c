@@ -15,6 +15,7 @@
  *     sim-stack strikes FIRST COUNT     crashes that are aimed at requests of clients and of heal
  *     sim-stack tolerance FIRST COUNT   one failure at a time, which no application may notice
  *     sim-stack trash-rush FIRST COUNT  clients that write and delete at once on full disks
+ *     sim-stack watched FIRST COUNT     random seeds while somebody runs `gluster top`
  *     sim-stack SEED                    runs one and prints every step
  *     sim-stack SCENARIO FIRST COUNT    runs a directed scenario, or all of a group: "scenarios",
  *                                       "dispersed-scenarios", "backlog-scenarios",
@@ -35,6 +36,7 @@
 #include "pool/pool.h"
 #include "quorum.h"
 #include "scenarios/scenarios.h"
+#include "scenarios/top.h"
 #include "sites/sites.h"
 #include "strikes.h"
 #include "tolerance.h"
@@ -174,6 +176,12 @@ static void hazards_run(void)
     (chance(4) ? random_run : dispersed_run)();
 }
 
+static void watched_run(void)
+{
+    top_watch_begin();
+    (chance(4) ? random_run : dispersed_run)();
+}
+
 /* Without faults, no race among clients may leave anything to heal. */
 static void races_run(void)
 {
@@ -191,12 +199,19 @@ static void races_run(void)
 }
 
 static const struct scenario variants[] = {
-    { "dispersed", dispersed_run }, { "delegated", delegated_run },
-    { "trash", trash_run },         { "hazards", hazards_run },
-    { "pool", pool_run },           { "expiry", expiry_run },
-    { "races", races_run },         { "strikes", strikes_run },
-    { "tolerance", tolerance_run }, { "trash-rush", trash_rush_run },
-    { "sites", sites_run },         { 0 },
+    { "dispersed", dispersed_run },
+    { "delegated", delegated_run },
+    { "trash", trash_run },
+    { "hazards", hazards_run },
+    { "pool", pool_run },
+    { "expiry", expiry_run },
+    { "races", races_run },
+    { "strikes", strikes_run },
+    { "tolerance", tolerance_run },
+    { "trash-rush", trash_rush_run },
+    { "sites", sites_run },
+    { "watched", watched_run },
+    { 0 },
 };
 static unsigned runs, failures;
 
@@ -270,6 +285,7 @@ int main(int argc, char **argv)
         run_named(partial_heal_scenarios, "partial-heals", name, first, count);
         run_named(shared_part_scenarios, "part-locks", name, first, count);
         run_named(wide_lock_scenarios, "wide-locks", name, first, count);
+        run_named(top_scenarios, "top", name, first, count);
     }
     world_close();
     printf("%u passed, %u failed\n", runs - failures, failures);
