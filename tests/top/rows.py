@@ -57,9 +57,9 @@ def runaways(test, pool, mount):
                 test.timed(took < 3, f"within 3 s: {took}")
             test.equal(report["directories"][0]["directory"], "/projects/" + name,
                        "the first directory")
-            test.equal({row["user"] for row in report["users"]} - {"root"}, {"daemon", "bin"},
-                       "the users")
-        test.equal(schema_errors("gluster", report), [], "violations of the schema")
+            test.equal({row["user"] for row in report["users"] if not row["job"]} - {"root"},
+                       {"daemon", "bin"}, "the users")
+        test.equal(schema_errors("top", report), [], "violations of the schema")
 
 
 @contextlib.contextmanager
@@ -108,7 +108,7 @@ def locks(test, pool, mount):
         lock, report = await_row(test, pool[2], "a wait", view="locks", path="/shared/locked")
         test.equal({(lock[party]["user"], lock[party]["pid"]) for party in ("waiter", "holder")},
                    {("daemon", one), ("bin", other)}, "the waiter and the holder")
-        test.equal(schema_errors("gluster", report), [], "violations of the schema")
+        test.equal(schema_errors("top", report), [], "violations of the schema")
         text = pool[0].gluster("top", "v", "by", "user")
         test.check(re.search(rf"\w+@{HOST} {lock['waiter']['pid']} +\w+@{HOST} "
                              rf"{lock['holder']['pid']} +/shared/locked", text), text)
