@@ -6,6 +6,8 @@
 #include <fcntl.h>
 #include <jansson.h>
 
+#include "graph/client.h"
+
 extern const struct xlator_type xlator_features_barrier;
 
 static const enum fop held[] = { FOP_UNLINK, FOP_RMDIR, FOP_RENAME, FOP_TRUNCATE, FOP_FTRUNCATE,
@@ -34,6 +36,7 @@ struct caller {
     enum fop op;
     uint32_t flags; /* of a write, an open, a create */
     unsigned *answered;
+    struct client *client;
 };
 
 static void call_fiber(void *arg)
@@ -43,6 +46,7 @@ static void call_fiber(void *arg)
     struct some_args some;
     union fop_reply reply = { 0 };
 
+    call.client = caller->client;
     some_args_init(&some, caller->fx, caller->op);
     if (caller->op == FOP_WRITEV)
         some.args.writev.flags = caller->flags;
@@ -68,7 +72,7 @@ static void settle(void)
 static bool passes(struct fixture *fx, enum fop op, uint32_t flags)
 {
     unsigned answered = 0;
-    struct caller caller = { fx, op, flags, &answered };
+    struct caller caller = { fx, op, flags, &answered, NULL };
 
     fixture_forget(fx);
     check_equal(order(fx, true), 0);
@@ -114,7 +118,7 @@ static void it_comes_down_by_itself(void)
     struct fixture *fx = fixture_new(&xlator_features_barrier,
                                      (const char *[]){ "barrier-timeout", "30", NULL });
     unsigned answered = 0;
-    struct caller caller = { fx, FOP_FSYNC, 0, &answered };
+    struct caller caller = { fx, FOP_FSYNC, 0, &answered, NULL };
 
     check_equal(order(fx, true), 0);
     check_equal(fiber_start("caller", call_fiber, &caller), 0);
@@ -131,10 +135,32 @@ static void it_comes_down_by_itself(void)
     fixture_free(fx);
 }
 
+static void a_crashed_process_is_not_held(void)
+{
+    struct fixture *fx = fixture_new(&xlator_features_barrier, NULL);
+    AUTO(client) client = client_new("crashed", "host");
+    unsigned answered = 0;
+    struct caller crashed = { fx, FOP_FSYNC, 0, &answered, client };
+    struct caller other = { fx, FOP_FSYNC, 0, &answered, NULL };
+
+    check_equal(order(fx, true), 0);
+    check_equal(fiber_start("caller", call_fiber, &crashed), 0);
+    check_equal(fiber_start("caller", call_fiber, &other), 0);
+    env_sleep(NS_PER_S);
+    check_equal(answered, 0);
+    client->has_successor = true;
+    env_sleep(NS_PER_S);
+    check_equal(answered, 1);
+    check_equal(order(fx, false), 0); /* it was still up */
+    await_count(&answered, 2);
+    fixture_free(fx);
+}
+
 static const struct fiber_case cases[] = {
     FIBER_CASE(only_promises_of_safety_are_held_back, PLAIN_ONLY | SIM_ONLY),
     FIBER_CASE(it_says_when_nothing_changes, PLAIN_ONLY),
     FIBER_CASE(it_comes_down_by_itself, SIM_ONLY),
+    FIBER_CASE(a_crashed_process_is_not_held, SIM_ONLY),
 };
 
 int main(void)

@@ -14,9 +14,10 @@
 #include "core/env.h"
 #include "core/sync.h"
 #include "graph/bypass.h"
+#include "graph/client.h"
 #include "graph/fop_call.h"
 
-enum { LOOK_MS = 250 }; /* whether the brick is ending */
+enum { LOOK_MS = 250 }; /* whether the brick is ending, or the client has crashed */
 
 struct barrier {
     bool wanted;                 /* options */
@@ -41,19 +42,26 @@ static bool must_go_on(const struct xlator *xl)
     return xl->graph->is_stopping || xl->graph->is_ending;
 }
 
-static void hold_back(struct xlator *xl)
+/* It will hear no answer, and its successor is admitted only when its requests have ended. */
+static bool has_crashed(const struct client *client)
+{
+    return client && client->has_successor;
+}
+
+static void hold_back(struct xlator *xl, const struct client *client)
 {
     struct barrier *barrier = xl->state;
 
     HOLD(&barrier->mutex);
     barrier->held++;
-    while (barrier->is_up && env_now_ns() < barrier->until_ns && !must_go_on(xl)) {
+    while (barrier->is_up && env_now_ns() < barrier->until_ns && !must_go_on(xl) &&
+           !has_crashed(client)) {
         uint64_t until_ns = MIN(barrier->until_ns, env_now_ns() + LOOK_MS * NS_PER_MS);
         int ret = fcond_wait_until(&barrier->down, &barrier->mutex, "barrier", until_ns);
         (void)ret; /* woken or late: look again */
     }
     barrier->held--;
-    if (!barrier->is_up)
+    if (!barrier->is_up || has_crashed(client))
         return;
     if (!must_go_on(xl))
         log_warn(xl, 0, "the barrier timed out: releasing %u replies",
@@ -67,7 +75,7 @@ static int pass(struct xlator *xl, const struct call *call, int ret)
 
     if (atomic_load_explicit(&barrier->is_up, memory_order_relaxed) && ret >= 0) {
         call_step_aside(call); /* all else of its client passes, however much is held back */
-        hold_back(xl);
+        hold_back(xl, call->client);
     }
     return ret;
 }
