@@ -11,7 +11,6 @@
 #include "core/fiber.h"
 #include "daemon/handover/contacts.h"
 #include "daemon/handover/handover.h"
-#include "fop/cache_lease.h"
 #include "xlators/mount/fuse/host/guard.h"
 #include "xlators/mount/fuse/host/owner.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
@@ -19,8 +18,6 @@
 #define SHORT_LIFE_NS (10 * NS_PER_S)
 #define DEATH_LIMIT_NS (10 * NS_PER_S)
 #define DEATH_POLL_NS (10 * NS_PER_MS)
-/* By then the kernel's leased names have expired, and older bricks have dropped the old locks. */
-#define QUIET_NS (CACHE_KERNEL_NS + CACHE_MARGIN_NS + 100 * NS_PER_MS)
 
 enum {
     SHORT_LIVES_MAX = 5,
@@ -157,11 +154,8 @@ void recovery_take_over(struct service *service, const struct fuse_mount_config 
 void recovery_serve(struct service *service)
 {
     struct fuse *fuse = service->graph->top->state;
-    const uint64_t now_ns = env_now_ns();
 
-    if (now_ns < died_ns + QUIET_NS && !fuse_recovery_is_urgent(fuse))
-        env_sleep(died_ns + QUIET_NS - now_ns);
-    fuse_recovery_reopen(fuse);
+    fuse_recovery_reopen(fuse, died_ns);
     has_started = true;
     service->fuse = fuse;
     const int ret = fuse_recovery_serve(fuse);

@@ -28,9 +28,7 @@ must_check int fuse_handover_accept(struct fuse *fuse, const struct fuse_mount_c
 /* Into a graph that has not been started. `state` has the descriptors, and gets the failure. */
 must_check int fuse_recovery_load(struct fuse *fuse, struct handover *state,
                                   const struct ledger *ledger, size_t bytes);
-/* Whether a writer in passthrough must be stopped before the bricks release its lock. */
-bool fuse_recovery_is_urgent(struct fuse *fuse) nowait;
-void fuse_recovery_reopen(struct fuse *fuse);
+void fuse_recovery_reopen(struct fuse *fuse, uint64_t died_ns);
 /* The process that has crashed must have stopped for good. */
 must_check int fuse_recovery_serve(struct fuse *fuse);
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "fop/cache_lease.h"
 #include "graph/handover/recoveries.h"
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/notes.h"
@@ -16,6 +17,8 @@
 #include "xlators/mount/fuse/state/inode_state.h"
 #include "xlators/mount/fuse/sync/changes.h"
 
+/* By then the kernel's leased names have expired, and older bricks have dropped the old locks. */
+#define QUIET_NS (CACHE_KERNEL_NS + CACHE_MARGIN_NS + 100 * NS_PER_MS)
 #define REOPEN_LIMIT_NS (30 * NS_PER_S)
 #define SLOW_REFUSAL_NS NS_PER_S
 
@@ -188,13 +191,27 @@ static void handles_run(struct fuse *fuse, void (*run)(const struct reopening *j
     fgroup_fini(&legs);
 }
 
-void fuse_recovery_reopen(struct fuse *fuse)
+/* Whether a writer in passthrough must be stopped before the bricks release its lock. */
+static bool is_urgent(struct fuse *fuse)
 {
+    HOLD(&fuse->handles_mutex);
+    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
+        if (at->crash.is_lost && at->pages.writes_unseen && at->inode_state->was_locked)
+            return true;
+    return false;
+}
+
+void fuse_recovery_reopen(struct fuse *fuse, uint64_t died_ns)
+{
+    const uint64_t now_ns = env_now_ns();
+
+    if (now_ns < died_ns + QUIET_NS && !is_urgent(fuse))
+        env_sleep(died_ns + QUIET_NS - now_ns);
     handles_run(fuse, reopen_run);
     recovery_spread_losses(fuse);
     recovery_forget_lost_locks(fuse);
     recovery_inherit_leases(fuse);
-    if (!fuse_recovery_is_urgent(fuse)) /* otherwise the old locks stay until the fences are up */
+    if (!is_urgent(fuse)) /* otherwise the old locks stay until the fences are up */
         lineage_settle(fuse->xl->graph);
     handles_run(fuse, sync_run);
     losses_log(fuse);
@@ -221,15 +238,6 @@ static void pages_drop(struct inode *inode, void *arg)
 static void fence_show(struct inode *inode, void *arg)
 {
     fence_announce(arg, inode);
-}
-
-bool fuse_recovery_is_urgent(struct fuse *fuse)
-{
-    HOLD(&fuse->handles_mutex);
-    for (struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
-        if (at->crash.is_lost && at->pages.writes_unseen && at->inode_state->was_locked)
-            return true;
-    return false;
 }
 
 /* Owned, with a reference for each, and ended by NULL. */
