@@ -165,7 +165,7 @@ static void open_files_check(struct fuse *fuse)
 {
     HOLD(&fuse->handles_mutex);
     for (const struct handle *at = TAILQ_FIRST(&fuse->handles); at; at = TAILQ_NEXT(at, link))
-        pages_recall(fuse, at->fd->inode);
+        pages_take_over(fuse, at->fd->inode);
 }
 
 /* The waiters come first, because the kernel may have queued their interrupts. */

@@ -89,6 +89,10 @@ void pages_raise_at_lock(struct fuse *fuse, const struct call *caller, const str
 
 /* Another client has changed the file. */
 void pages_recall(struct fuse *fuse, struct inode *inode) nowait;
+/* In a new process, before it reads requests: the file may have changed without a recall. */
+void pages_take_over(struct fuse *fuse, struct inode *inode) nowait;
+/* Whether it has an open that reads through the cache. */
+bool pages_have_readers(const struct fuse *fuse, struct inode *inode) nowait;
 /* Its changes are too frequent to be recalled. */
 void pages_note_withheld(struct fuse *fuse, struct inode *inode) nowait;
 fuse_chore_fn pages_poll;

@@ -62,7 +62,7 @@ bool refilled_pages_has_reader(struct fills *fills, uint32_t pid, uint64_t offse
 {
     HOLD(&fills->mutex);
     for (const struct fill *at = LIST_FIRST(&fills->running); at; at = LIST_NEXT(at, link))
-        if (at->pid == pid && at->range.start >= offset)
+        if ((at->pid == pid || pid == ANY_READER) && at->range.start >= offset)
             return true;
     return false;
 }

@@ -6,6 +6,8 @@
 
 #include "xlators/mount/fuse/state/state.h"
 
+#define ANY_READER UINT32_MAX /* in the place of a thread */
+
 enum {
     FILLED_RANGES_MAX = 6 /* more are merged */
 };

@@ -86,6 +86,11 @@ void shortened_add_reader(struct pages *pages, uint32_t pid)
         env_sleep(STEP_NS);
 }
 
+void shortened_add_unknown_readers(struct pages *pages)
+{
+    (void)try_add(&pages->shortened, ANY_READER); /* otherwise they have been overtaken already */
+}
+
 bool shortened_has_readers(const struct pages *pages)
 {
     return pages->shortened.reader_count > 0;
@@ -129,8 +134,10 @@ static bool peek(struct pages *pages, uint64_t offset, struct shortened_reader *
 static void await_reader(struct pages *pages, const struct shortened_reader *seen,
                          uint64_t until_ns)
 {
-    env_sleep(seen->pid ? STEP_NS : HIDDEN_STEP_NS);
-    caller_await_progress(seen->pid, until_ns);
+    const uint32_t pid = seen->pid == ANY_READER ? 0 : seen->pid;
+
+    env_sleep(pid ? STEP_NS : HIDDEN_STEP_NS);
+    caller_await_progress(pid, until_ns);
     env_sleep(STEP_NS);
     if (refilled_pages_has_reader(&pages->fills, seen->pid, 0))
         return;

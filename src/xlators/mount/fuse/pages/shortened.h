@@ -25,6 +25,8 @@ void shortened_fini(struct shortened *shortened) nowait;
 
 /* Before the reply to a thread's GETATTR whose size may be below the kernel's. */
 void shortened_add_reader(struct pages *pages, uint32_t pid);
+/* In a new process, which cannot know whose READs the kernel has queued. */
+void shortened_add_unknown_readers(struct pages *pages) nowait;
 /* A thread that sends a GETATTR or takes a lock has finished its previous read. */
 void shortened_remove_reader(struct pages *pages, uint32_t pid) nowait;
 bool shortened_has_readers(const struct pages *pages) nowait;

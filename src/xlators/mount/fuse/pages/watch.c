@@ -529,6 +529,21 @@ void pages_recall(struct fuse *fuse, struct inode *inode)
     check_start(fuse, inode, pages, false);
 }
 
+/* A READ that has waited in the kernel may be about to tell it a smaller size. */
+void pages_take_over(struct fuse *fuse, struct inode *inode)
+{
+    struct pages *pages = pages_with_readers(fuse, inode);
+
+    if (pages)
+        shortened_add_unknown_readers(pages);
+    pages_recall(fuse, inode);
+}
+
+bool pages_have_readers(const struct fuse *fuse, struct inode *inode)
+{
+    return pages_with_readers(fuse, inode) != NULL;
+}
+
 void watch_note_false_pages(struct fuse *fuse, const struct handle *handle)
 {
     handle->pages.file->watch.has_false_pages = true;

@@ -217,11 +217,12 @@ void fuse_recovery_reopen(struct fuse *fuse, uint64_t died_ns)
     losses_log(fuse);
 }
 
+/* It would void the READs that are waiting, so a file with readers is left to pages_drop. */
 static void attributes_drop(struct inode *inode, void *arg)
 {
     struct fuse *fuse = arg;
 
-    if (inode->lookups || inode == fuse->root)
+    if ((inode->lookups || inode == fuse->root) && !pages_have_readers(fuse, inode))
         kernel_forget_attributes(fuse, inode);
 }
 
