@@ -335,7 +335,10 @@ void watch_catch_up(const struct request *req, const struct handle *handle, stru
         forget_from(&check, 0);
         if (look)
             kept_note_dropped(pages, look);
-        if (raise_for_reply(&check, stat->size) < 0)
+        const int ret = raise_for_reply(&check, stat->size);
+        if (ret == -EAGAIN) /* the reply is ignored too, so the truncation must give the size */
+            truncations_await(pages);
+        if (ret < 0)
             pages->watch.owes_size = true;
         else
             pages->watch.dropped_for = attr_digest(stat);
