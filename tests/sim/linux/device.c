@@ -35,6 +35,15 @@ struct linux_thread *linux_thread_find(uint32_t pid)
     return pid - FIRST_PID < thread_count ? threads[pid - FIRST_PID] : NULL;
 }
 
+uint64_t linux_open_inode_number(const struct linux_thread *thread, unsigned nth)
+{
+    for (const struct linux_file *at = LIST_FIRST(&thread->mount->files); at;
+         at = LIST_NEXT(at, link))
+        if (at->opener == thread && nth-- == 0)
+            return at->node->attr.ino;
+    return 0;
+}
+
 void mount_wait(struct linux_mount *mount)
 {
     assert(mount->waiter_count < WAITERS_MAX);
@@ -126,6 +135,7 @@ void exchange_send(struct linux_thread *thread, struct exchange *exchange,
     exchange->body = zeroed(bytes);
     gather((struct iovec[]){ PART(exchange->header), in[0], in[1], in[2] }, 4, 0, exchange->body,
            bytes);
+    exchange->sent_ns = env_now_ns();
     mount->requests[question->opcode]++;
     TAILQ_INSERT_TAIL(&mount->exchanges, exchange, link);
     mount_wake(mount);
@@ -185,6 +195,16 @@ ssize_t linux_device_read(struct linux_mount *mount, const struct iovec *iov, in
     return (ssize_t)done;
 }
 
+uint64_t linux_oldest_request_ns(const struct linux_mount *mount)
+{
+    uint64_t oldest_ns = 0;
+
+    for (const struct exchange *at = TAILQ_FIRST(&mount->exchanges); at; at = TAILQ_NEXT(at, link))
+        if (at->header.opcode != FUSE_SETLKW)
+            oldest_ns = MIN(oldest_ns ?: UINT64_MAX, at->sent_ns);
+    return oldest_ns;
+}
+
 uint64_t linux_fetched_bytes(const struct linux_mount *mount)
 {
     return mount->fetched_bytes;
@@ -225,6 +245,28 @@ static int notify_node(struct linux_thread *thread, int code, const union notifi
     return code == FUSE_NOTIFY_STORE ? -EFAULT : 0;
 }
 
+/* They come before the unread ones, in any order, and a reply to the old number finds nothing. */
+static void resend(struct linux_mount *mount)
+{
+    struct exchange *next;
+
+    for (struct exchange *at = TAILQ_FIRST(&mount->exchanges); at; at = next) {
+        uint8_t coin;
+        next = TAILQ_NEXT(at, link);
+        if (!at->is_read)
+            continue;
+        at->is_read = false;
+        at->header.unique |= WIRE_UNIQUE_RESENT;
+        memcpy(at->body, &at->header, sizeof(at->header));
+        env_random(&coin, sizeof(coin));
+        if (coin % 2)
+            continue;
+        TAILQ_REMOVE(&mount->exchanges, at, link);
+        TAILQ_INSERT_HEAD(&mount->exchanges, at, link);
+    }
+    mount_wake(mount);
+}
+
 static int notify(struct linux_thread *thread, int code, const struct iovec *iov, int count)
 {
     union notification body = { 0 };
@@ -236,7 +278,10 @@ static int notify(struct linux_thread *thread, int code, const struct iovec *iov
         return name_invalidate(thread, body.entry.text);
     if (code == FUSE_NOTIFY_INVAL_INODE || code == FUSE_NOTIFY_STORE)
         return notify_node(thread, code, &body);
-    return -EINVAL;
+    if (code != WIRE_NOTIFY_RESEND)
+        return -EINVAL;
+    resend(thread->mount);
+    return 0;
 }
 
 ssize_t linux_device_write(struct linux_thread *thread, const struct iovec *iov, int count)
@@ -278,7 +323,8 @@ int linux_init(struct linux_thread *thread)
     struct wire_init_in in = { .major = 7,
                                .minor = 45,
                                .flags = OFFERED_FLAGS,
-                               .flags2 = WIRE_INIT_DIRECT_IO_ALLOW_MMAP >> 32 };
+                               .flags2 = (WIRE_INIT_DIRECT_IO_ALLOW_MMAP | WIRE_INIT_HAS_RESEND) >>
+                                         32 };
     struct wire_init_out out = { 0 };
     const uint32_t modelled = FUSE_ASYNC_READ | FUSE_AUTO_INVAL_DATA | FUSE_ATOMIC_O_TRUNC;
     const int ret = ask(thread, &(struct question){ FUSE_INIT, 0, { PART(in) } }, &out,
@@ -305,10 +351,20 @@ int linux_ioctl(struct linux_thread *thread, uint32_t command, void *result, uin
 int linux_flock(struct linux_thread *thread, struct linux_file *file, uint32_t type)
 {
     struct fuse_lk_in in = { .fh = file->fh,
-                             .owner = (uintptr_t)file,
+                             .owner = file->lock_owner,
                              .lk = { .end = INT64_MAX, .type = type, .pid = thread->pid },
                              .lk_flags = FUSE_LK_FLOCK };
 
     thread->syscall = SYS_flock;
+    return ask(thread, &(struct question){ FUSE_SETLKW, file->node->id, { PART(in) } }, NULL, 0);
+}
+
+int linux_lockf(struct linux_thread *thread, struct linux_file *file, uint32_t type)
+{
+    struct fuse_lk_in in = { .fh = file->fh,
+                             .owner = thread->pid,
+                             .lk = { .end = INT64_MAX, .type = type, .pid = thread->pid } };
+
+    thread->syscall = SYS_fcntl;
     return ask(thread, &(struct question){ FUSE_SETLKW, file->node->id, { PART(in) } }, NULL, 0);
 }

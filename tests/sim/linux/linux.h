@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A model of Linux's side of a FUSE mount with one directory: names, attributes, sizes, pages and
- * flock. It follows the protocol's documentation and what conformance.c observes of the real
+ * locks. It follows the protocol's documentation and what conformance.c observes of the real
  * kernel. Its threads are fibers of the simulator.
  *
  *     struct linux_mount *mount = linux_mount_new(&config);
  *     struct linux_thread *thread = linux_thread_new(mount);
  *     ret = linux_open(thread, "f", O_RDONLY, &file);      // a server must be reading the device
  *
- * Not modelled: the write-back cache, writable mappings, O_DIRECT, passthrough, xattrs, listings,
- * signals, and a reader that is preempted between finding a page and copying it. */
+ * Not modelled: the write-back cache, writable mappings, asynchronous I/O, passthrough, xattrs,
+ * listings, signals, and a reader that is preempted between finding a page and copying it. */
 #pragma once
 
 #include <stdbool.h>
@@ -20,7 +20,7 @@
 
 enum {
     LINUX_PAGE = 4096,
-    LINUX_FILE_PAGES = 48, /* no file is larger */
+    LINUX_FILE_PAGES = 48, /* only direct I/O goes beyond */
     LINUX_FILE_BYTES = LINUX_FILE_PAGES * LINUX_PAGE,
 };
 
@@ -53,6 +53,8 @@ ssize_t linux_device_read(struct linux_mount *mount, const struct iovec *iov, in
 ssize_t linux_device_write(struct linux_thread *thread, const struct iovec *iov, int count);
 /* Before the fibers of a host are killed. */
 void linux_forget_host(struct linux_mount *mount, unsigned host);
+/* When the oldest request without a reply was made, waits for locks aside. 0: there is none. */
+uint64_t linux_oldest_request_ns(const struct linux_mount *mount);
 /* The bytes that READs have asked for, and the count of requests with an opcode. */
 uint64_t linux_fetched_bytes(const struct linux_mount *mount);
 uint64_t linux_request_count(const struct linux_mount *mount, uint32_t opcode);
@@ -60,6 +62,8 @@ uint64_t linux_request_count(const struct linux_mount *mount, uint32_t opcode);
 struct linux_thread *linux_thread_new(struct linux_mount *mount);
 /* NULL: it is none of the model's. */
 struct linux_thread *linux_thread_find(uint32_t pid);
+/* Each thread is a process, and has the files that it has opened. 0: it has no nth one. */
+uint64_t linux_open_inode_number(const struct linux_thread *thread, unsigned nth);
 
 /* --- system calls: they return a count, 0 or -errno ------------------------------------------- */
 
@@ -75,6 +79,10 @@ int linux_splice(struct linux_thread *thread, struct linux_file *file, void *byt
                  uint64_t offset);
 int linux_pwrite(struct linux_thread *thread, struct linux_file *file, const void *bytes,
                  size_t count, uint64_t offset);
+/* Of whole pages. */
+int linux_punch(struct linux_thread *thread, struct linux_file *file, uint64_t offset,
+                uint64_t bytes);
+int linux_fsync(struct linux_thread *thread, struct linux_file *file);
 int linux_ftruncate(struct linux_thread *thread, struct linux_file *file, uint64_t size);
 int linux_fchmod(struct linux_thread *thread, struct linux_file *file, uint32_t mode);
 int linux_set_mtime(struct linux_thread *thread, struct linux_file *file, uint64_t sec,
@@ -82,6 +90,8 @@ int linux_set_mtime(struct linux_thread *thread, struct linux_file *file, uint64
 int linux_fstat(struct linux_thread *thread, struct linux_file *file, struct fuse_attr *ret_attr);
 /* type: F_RDLCK, F_WRLCK or F_UNLCK. Waits for it. */
 int linux_flock(struct linux_thread *thread, struct linux_file *file, uint32_t type);
+/* The same with fcntl, for the whole file. The thread's close releases it. */
+int linux_lockf(struct linux_thread *thread, struct linux_file *file, uint32_t type);
 int linux_stat(struct linux_thread *thread, const char *name, struct fuse_attr *ret_attr);
 int linux_link(struct linux_thread *thread, const char *from, const char *to);
 int linux_unlink(struct linux_thread *thread, const char *name);

@@ -124,9 +124,18 @@ static struct linux_file *file_new(struct linux_thread *thread, struct node *nod
 {
     struct linux_file *file = zeroed(sizeof(*file));
 
-    *file = (struct linux_file){ node, out->fh, flags & ~(O_CREAT | O_EXCL | O_TRUNC),
-                                 out->open_flags & FOPEN_DIRECT_IO };
+    *file = (struct linux_file){
+        .node = node,
+        .fh = out->fh,
+        .lock_owner = thread->mount->unique << 32 | thread->pid,
+        .flags = flags & ~(O_CREAT | O_EXCL | O_TRUNC),
+        .is_direct = out->open_flags & FOPEN_DIRECT_IO,
+        .has_parallel_writes = out->open_flags & FOPEN_PARALLEL_DIRECT_WRITES,
+        .opener = thread,
+    };
+    LIST_INSERT_HEAD(&thread->mount->files, file, link);
     node->refs++;
+    node->cached_opens += !file->is_direct;
     if (flags & O_TRUNC) {
         node_note_change(thread->mount, node, STALE_SIZE | STALE_TIMES);
         node->attr.size = 0;
@@ -229,10 +238,12 @@ int linux_flush(struct linux_thread *thread, struct linux_file *file)
 int linux_close(struct linux_thread *thread, struct linux_file *file)
 {
     struct fuse_release_in in = { .fh = file->fh, .flags = (uint32_t)file->flags };
-    const int ret = linux_flush(thread, file);
 
+    LIST_REMOVE(file, link);
+    const int ret = linux_flush(thread, file);
     for (unsigned i = 0; i < LINUX_FILE_PAGES; i++) /* its READs hold it open */
         thread_await_clear(thread, &file->node->pages[i].is_locked);
+    file->node->cached_opens -= !file->is_direct;
     ask(thread, &(struct question){ FUSE_RELEASE, file->node->id, { PART(in) } }, NULL, 0);
     node_put(thread, file->node);
     free(file);

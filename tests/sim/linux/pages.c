@@ -71,6 +71,8 @@ void cache_store_nothing(struct linux_thread *thread, struct node *node, uint64_
 {
     if (offset + bytes > node->attr.size)
         note_written(thread->mount, node, offset + bytes);
+    if (offset >= LINUX_FILE_BYTES)
+        return;
     page_lock(thread, &node->pages[offset / LINUX_PAGE]);
     page_unlock(thread->mount, &node->pages[offset / LINUX_PAGE]);
 }
@@ -193,11 +195,26 @@ int linux_splice(struct linux_thread *thread, struct linux_file *file, void *byt
     return read_cached(thread, file, bytes, count, offset);
 }
 
+/* It goes by neither the pages nor the size. */
+static int read_directly(struct linux_thread *thread, const struct linux_file *file, void *bytes,
+                         size_t count, uint64_t offset)
+{
+    struct fuse_read_in in = { .fh = file->fh,
+                               .offset = offset,
+                               .size = (uint32_t)count,
+                               .read_flags = FUSE_READ_LOCKOWNER,
+                               .lock_owner = thread->pid,
+                               .flags = (uint32_t)file->flags };
+
+    return ask(thread, &(struct question){ FUSE_READ, file->node->id, { PART(in) } }, bytes, count);
+}
+
 int linux_pread(struct linux_thread *thread, struct linux_file *file, void *bytes, size_t count,
                 uint64_t offset)
 {
-    assert(!file->is_direct);
     thread->syscall = SYS_pread64;
+    if (file->is_direct)
+        return read_directly(thread, file, bytes, count, offset);
     const int ret = node_refresh(thread, file->node, file, STALE_SIZE, NULL);
     return ret < 0 ? ret : read_cached(thread, file, bytes, count, offset);
 }
@@ -265,16 +282,22 @@ static int write_cached(struct linux_thread *thread, const struct linux_file *fi
     return done > 0 ? (int)done : ret;
 }
 
+static bool writes_in_parallel(const struct linux_file *file, uint64_t end)
+{
+    return file->is_direct && file->has_parallel_writes && !(file->flags & O_APPEND) &&
+           file->node->cached_opens == 0 && end <= file->node->attr.size;
+}
+
 int linux_pwrite(struct linux_thread *thread, struct linux_file *file, const void *bytes,
                  size_t count, uint64_t offset)
 {
     struct node *node = file->node;
 
     thread->syscall = SYS_pwrite64;
-    lock_take(thread, &node->lock, true);
+    lock_take(thread, &node->lock, !writes_in_parallel(file, offset + count));
     if (file->flags & O_APPEND)
         offset = node->attr.size;
-    assert(offset + count <= LINUX_FILE_BYTES);
+    assert(file->is_direct || offset + count <= LINUX_FILE_BYTES);
     if (file->is_direct)
         cache_drop(thread, node, offset, offset + count);
     const int ret = file->is_direct ? write_send(thread, file, bytes, count, offset)
@@ -282,5 +305,39 @@ int linux_pwrite(struct linux_thread *thread, struct linux_file *file, const voi
     note_written(thread->mount, node, ret > 0 ? offset + (uint64_t)ret : 0);
     node->is_resizing = false;
     lock_drop(thread, &node->lock);
+    return ret;
+}
+
+int linux_punch(struct linux_thread *thread, struct linux_file *file, uint64_t offset,
+                uint64_t bytes)
+{
+    struct fuse_fallocate_in in = { .fh = file->fh,
+                                    .offset = offset,
+                                    .length = bytes,
+                                    .mode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE };
+    struct node *node = file->node;
+
+    assert(offset % LINUX_PAGE == 0 && bytes % LINUX_PAGE == 0);
+    thread->syscall = SYS_fallocate;
+    lock_take(thread, &node->lock, true);
+    const int ret = ask(thread, &(struct question){ FUSE_FALLOCATE, node->id, { PART(in) } }, NULL,
+                        0);
+    if (ret == 0) {
+        cache_drop(thread, node, offset, offset + bytes);
+        node->stale |= STALE_SIZE | STALE_TIMES;
+    }
+    lock_drop(thread, &node->lock);
+    return ret;
+}
+
+int linux_fsync(struct linux_thread *thread, struct linux_file *file)
+{
+    struct fuse_fsync_in in = { .fh = file->fh };
+
+    thread->syscall = SYS_fsync;
+    lock_take(thread, &file->node->lock, true);
+    const int ret = ask(thread, &(struct question){ FUSE_FSYNC, file->node->id, { PART(in) } },
+                        NULL, 0);
+    lock_drop(thread, &file->node->lock);
     return ret;
 }

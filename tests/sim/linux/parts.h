@@ -36,7 +36,7 @@ struct shared_lock {
 struct node { /* an inode */
     LIST_ENTRY(node) link;
     uint64_t id, lookups;
-    unsigned refs;
+    unsigned refs, cached_opens;
     struct fuse_attr attr;
     uint64_t changed_at; /* on the mount's clock: replies to earlier requests are ignored */
     uint64_t valid_until_ns;
@@ -56,9 +56,11 @@ struct name {
 
 struct linux_file {
     struct node *node;
-    uint64_t fh;
+    uint64_t fh, lock_owner;
     int flags;
-    bool is_direct;
+    bool is_direct, has_parallel_writes;
+    const struct linux_thread *opener;
+    LIST_ENTRY(linux_file) link;
 };
 
 struct exchange { /* a request and its reply */
@@ -67,6 +69,7 @@ struct exchange { /* a request and its reply */
     uint8_t *body;
     void *reply;
     size_t room;
+    uint64_t sent_ns;
     int ret; /* the reply's bytes, or its error */
     bool is_read, is_done;
     /* Of one that nobody waits for: runs as the reply is written. */
@@ -80,6 +83,7 @@ struct linux_mount {
     struct node *root;
     LIST_HEAD(, node) nodes;
     LIST_HEAD(, name) names;
+    LIST_HEAD(, linux_file) files;
     TAILQ_HEAD(, exchange) exchanges;
     struct waiter {
         struct fiber *fiber;

@@ -14,7 +14,9 @@ foreach name : ['bricks_ask', 'bricks_calm_report', 'bricks_kick', 'bricks_repor
     stack_wraps += '-Wl,--wrap=' + name
 endforeach
 # What mounts/ puts in the place of /dev/fuse and /proc, and the guards that it can take away.
-foreach name : ['env_openat', 'env_poll', 'env_readv', 'env_readv_ready', 'env_writev', 'gettid',
+foreach name : ['env_open_files_each', 'env_process_has_thread', 'env_thread_lineage',
+                'guard_start', 'ledger_add', 'owner_claim', 'owner_descriptor', 'owner_open',
+                'env_openat', 'env_poll', 'env_readv', 'env_readv_ready', 'env_writev', 'gettid',
                 'hop', 'id_inherited', 'pool_new', 'pages_lock_end', 'refilled_pages_write_end',
                 'truncations_await', 'shortened_add_reader', 'shortened_await_lower_reads',
                 'watch_note_empty_read', 'watch_raise_size', 'pages_raise_at_lock',
@@ -44,6 +46,8 @@ executable('sim-stack',
     'main.c',
     'mounts/contents.c', 'mounts/guards.c', 'mounts/machine.c', 'mounts/names.c',
     'mounts/kept.c', 'mounts/scenarios.c',
+    'mounts/crashes/appends.c', 'mounts/crashes/blocks.c', 'mounts/crashes/locks.c',
+    'mounts/crashes/storm.c', 'mounts/ownership.c',
     'names.c',
     'objects.c',
     'plugins.c',

@@ -19,6 +19,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 PROGRAM = "tests/sim/stack/sim-stack"
 BATCH = 4
 REPLICATE = "src/xlators/cluster/replicate/"
+FUSE = "src/xlators/mount/fuse/"
 REPAIR = "src/mgmt/features/placement/repair.c"
 
 
@@ -54,6 +55,17 @@ FIXES = [
         ("src/xlators/storage/posix/ageing.c", "if (!census)", "if (true)"),)),
     Fix("af94a9e1", "sites", 60, "has expired", edits=(
         ("src/mgmt/features/georep/points/retention.c", "age_correct(ages, until_s)", "until_s"),)),
+    Fix("9cacf604", "crash-names", 200, "cannot change a name", edits=(
+        (FUSE + "recovery/requests.c", "!may_repeat(req)", "false"),)),
+    Fix("e500e5f7", "crash-locks", 400, "former one", edits=(
+        (FUSE + "crash/former_holders.c", "return inquiry.is_holder;", "return false;"),)),
+    Fix("f1f3b370", "crash-locks", 200, "two holders", edits=(
+        ("src/xlators/protocol/server/sessions.c", "is_guarded = !gfid",
+         "is_guarded = false && !gfid"),)),
+    Fix("4c1f5d2b", "crash-image", 400, "block is wrong", edits=(
+        (FUSE + "recovery/resume.c", "!stored_sync(job, stamp)", "false"),)),
+    Fix("b28c5625", "crash-files", 3000, "block is wrong", edits=(
+        (FUSE + "recovery/load.c", "if (load->has_stamps)", "if (false)"),)),
 ]
 
 

@@ -20,10 +20,13 @@ enum action {
     DO_READ,
     DO_SPLICE,
     DO_WRITE,
+    DO_PUNCH,
+    DO_FSYNC,
     DO_TRUNCATE,
     DO_CHMOD,
     DO_FSTAT,
     DO_FLOCK,
+    DO_LOCKF,
     DO_STAT,
     DO_LINK,
     DO_UNLINK,
@@ -79,6 +82,8 @@ void run_until(uint32_t opcode, struct step step);
 void run_blocked(struct step step);
 /* Sends the reply, and serves until both steps have ended. */
 void resume(void);
+/* As after a crash: has the held request sent again, and holds its new reply instead. */
+void resend(void);
 /* For the systems: sends a notification. */
 int notification_send(const struct step *step, int (*send)(const struct iovec *iov, int count));
 

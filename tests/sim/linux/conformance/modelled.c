@@ -58,6 +58,10 @@ static int call(struct linux_thread *thread, struct step *step)
         return linux_splice(thread, file, step->data, step->count, offset);
     case DO_WRITE:
         return linux_pwrite(thread, file, step->data, step->count, offset);
+    case DO_PUNCH:
+        return linux_punch(thread, file, offset, step->count);
+    case DO_FSYNC:
+        return linux_fsync(thread, file);
     case DO_TRUNCATE:
         return linux_ftruncate(thread, file, offset);
     case DO_CHMOD:
@@ -68,6 +72,8 @@ static int call(struct linux_thread *thread, struct step *step)
         return linux_stat(thread, step->name, &step->attr);
     case DO_FLOCK:
         return linux_flock(thread, file, F_WRLCK);
+    case DO_LOCKF:
+        return linux_lockf(thread, file, F_WRLCK);
     case DO_LINK:
         return linux_link(thread, step->name, step->other);
     case DO_UNLINK:

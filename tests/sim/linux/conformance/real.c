@@ -100,6 +100,10 @@ static ssize_t call(struct step *step)
         return splice_file(step);
     case DO_WRITE:
         return pwrite(fd, step->data, step->count, step->offset);
+    case DO_PUNCH:
+        return fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, step->offset, step->count);
+    case DO_FSYNC:
+        return fsync(fd);
     case DO_TRUNCATE:
         return ftruncate(fd, step->offset);
     case DO_CHMOD:
@@ -109,6 +113,8 @@ static ssize_t call(struct step *step)
         return stat_file(step);
     case DO_FLOCK:
         return flock(fd, LOCK_EX);
+    case DO_LOCKF:
+        return lockf(fd, F_LOCK, 0);
     case DO_LINK:
         return linkat(root, step->name, root, step->other, 0);
     case DO_UNLINK:

@@ -306,6 +306,78 @@ static void changes_of_names_hold_the_directory(void)
     run(STAT("n"));
 }
 
+static void unanswered_requests_are_resent(void)
+{
+    begin();
+    run_until(FUSE_WRITE, WRITE(P, 10));
+    resend();
+    resend();
+    resume();
+    run_until(FUSE_SETLKW, STEP(DO_LOCKF));
+    resend();
+    resume();
+    run_until(FUSE_OPEN, OPEN(1, O_RDONLY));
+    resend();
+    resume();
+}
+
+static void resent_requests_keep_their_age_and_pages(void)
+{
+    begin();
+    run(DROP_PAGES);
+    run_until(FUSE_READ, STEP(DO_SPLICE, .count = 10));
+    run_blocked(DROP_ATTRIBUTES);
+    change('b', 5);
+    resend();
+    resume();
+    run(DROP_PAGES);
+    run_until(FUSE_WRITE, WRITE(10, 10));
+    run_blocked(DROP_PAGES);
+    resend();
+    resume();
+}
+
+static void punch_drops_its_pages(void)
+{
+    begin();
+    change('b', SIZE);
+    run(STEP(DO_PUNCH, .offset = P, .count = P));
+    run(SPLICE);
+    run(READ);
+}
+
+static void direct_read_ignores_pages_and_size(void)
+{
+    begin();
+    served.open_flags |= FOPEN_DIRECT_IO;
+    run(OPEN(1, O_RDWR | O_DIRECT));
+    change('b', SIZE + P);
+    run(DROP_ATTRIBUTES);
+    run(STEP(DO_READ, .slot = 1, .count = DATA_BYTES));
+    run(SPLICE);
+}
+
+static void overlap(struct step step)
+{
+    run_until(FUSE_WRITE, WRITE(0, P));
+    run_blocked(step);
+    resume();
+}
+
+static void only_direct_overwrites_run_in_parallel(void)
+{
+    change('a', SIZE);
+    served.open_flags |= FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
+    run(OPEN(0, O_RDWR | O_DIRECT));
+    overlap(WRITE(P, P));
+    overlap(WRITE(3 * P, P));
+    overlap(STEP(DO_PUNCH, .offset = P, .count = P));
+    overlap(STEP(DO_FSYNC));
+    served.open_flags = FOPEN_KEEP_CACHE;
+    run(OPEN(1, O_RDONLY));
+    overlap(WRITE(P, P));
+}
+
 #define SCRIPT(function)                                                                           \
     {                                                                                              \
 #function, function                                                                        \
@@ -334,5 +406,10 @@ const struct script scripts[] = {
     SCRIPT(lookups_carry_attributes),
     SCRIPT(names_are_cached),
     SCRIPT(changes_of_names_hold_the_directory),
+    SCRIPT(unanswered_requests_are_resent),
+    SCRIPT(resent_requests_keep_their_age_and_pages),
+    SCRIPT(punch_drops_its_pages),
+    SCRIPT(direct_read_ignores_pages_and_size),
+    SCRIPT(only_direct_overwrites_run_in_parallel),
     { 0 },
 };

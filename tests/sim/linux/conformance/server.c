@@ -32,6 +32,7 @@ struct served served;
 static const struct system *kernel;
 static FILE *out;
 static struct reply held;
+static uint32_t paused_opcode;
 static struct step paused, blocked;
 
 /* --- requests --------------------------------------------------------------------------------- */
@@ -89,7 +90,7 @@ static int serve_read(const struct fuse_read_in *in, struct reply *reply)
 {
     const uint64_t bytes = MIN(served.size - MIN(served.size, in->offset), (uint64_t)in->size);
 
-    fprintf(out, "  READ %u at %lu\n", in->size, in->offset);
+    fprintf(out, "  READ %u at %lu, flags %#x\n", in->size, in->offset, in->read_flags);
     memcpy(reply->data, served.data + in->offset, bytes);
     return (int)bytes;
 }
@@ -103,6 +104,13 @@ static int serve_write(const struct fuse_write_in *in, struct reply *reply)
     resize(MAX(served.size, in->offset + in->size));
     reply->write.size = in->size;
     return sizeof(reply->write);
+}
+
+static int serve_punch(const struct fuse_fallocate_in *in)
+{
+    fprintf(out, "  FALLOCATE %#x, %lu at %lu\n", in->mode, in->length, in->offset);
+    memset(served.data + in->offset, 0, in->length);
+    return 0;
 }
 
 static int serve_setattr(const struct fuse_setattr_in *in, struct reply *reply)
@@ -138,6 +146,9 @@ static int serve(const struct fuse_in_header *in, struct reply *reply)
 {
     const void *body = in + 1;
 
+    if (in->unique & WIRE_UNIQUE_RESENT)
+        fprintf(out, "  again, %s number:\n",
+                in->unique == (held.header.unique | WIRE_UNIQUE_RESENT) ? "the same" : "another");
     switch (in->opcode) {
     case FUSE_INIT:
         reply->init = (struct wire_init_out){
@@ -164,6 +175,8 @@ static int serve(const struct fuse_in_header *in, struct reply *reply)
         return serve_read(body, reply);
     case FUSE_WRITE:
         return serve_write(body, reply);
+    case FUSE_FALLOCATE:
+        return serve_punch(body);
     case FUSE_SETATTR:
         return serve_setattr(body, reply);
     case FUSE_LOOKUP:
@@ -173,6 +186,7 @@ static int serve(const struct fuse_in_header *in, struct reply *reply)
     case FUSE_RENAME:
         return serve_names(in->opcode, body, reply);
     case FUSE_SETLKW:
+    case FUSE_FSYNC:
     case FUSE_FLUSH:
         fprintf(out, "  request %u\n", in->opcode);
         return 0;
@@ -261,7 +275,7 @@ static void serve_until(const struct step *step, uint32_t opcode)
 
 static void start(struct step *step)
 {
-    step->data = malloc(DATA_BYTES);
+    step->data = aligned_alloc(LINUX_PAGE, DATA_BYTES);
     assert(step->data);
     memset(step->data, step->flags, DATA_BYTES);
     kernel->start(step);
@@ -277,6 +291,7 @@ void run(struct step step)
 void run_until(uint32_t opcode, struct step step)
 {
     paused = step;
+    paused_opcode = opcode;
     blocked = (struct step){ .is_done = true };
     start(&paused);
     serve_until(&paused, opcode);
@@ -290,6 +305,17 @@ void run_blocked(struct step step)
     for (unsigned i = 0; i < BLOCKED_MOMENTS; i++)
         serve_next(0);
     fprintf(out, "action %d %s\n", step.action, blocked.is_done ? "does not wait" : "waits");
+}
+
+void resend(void)
+{
+    struct fuse_out_header notice = { .len = sizeof(notice), .error = WIRE_NOTIFY_RESEND };
+    const bool was_resent = held.header.unique & WIRE_UNIQUE_RESENT;
+
+    fprintf(out, "resend: %d\n", kernel->send(&(struct iovec){ &notice, sizeof(notice) }, 1));
+    if (!was_resent)
+        fprintf(out, "old reply: %d\n", kernel->send(&(struct iovec){ &held, held.header.len }, 1));
+    serve_until(&paused, paused_opcode);
 }
 
 void resume(void)

@@ -6,23 +6,34 @@
 
 #include "../verify.h"
 #include "core/env_events.h"
+#include "core/env_fs.h"
+#include "core/env_proc.h"
 #include "mgmt/volgen/volgen.h"
+#include "ownership.h"
 #include "xlators/mount/fuse/fuse.h"
 #include "xlators/mount/fuse/handover/handover.h"
 #include "xlators/mount/fuse/kernel/device.h"
 #include "xlators/mount/fuse/ops/ops.h"
+#include "xlators/mount/fuse/recovery/recovery.h"
 
 #define ORIGINAL(name) __typeof__(name) __real_##name, __wrap_##name
 
 ORIGINAL(env_openat);
+ORIGINAL(env_open_files_each);
 ORIGINAL(env_poll);
+ORIGINAL(env_process_has_thread);
 ORIGINAL(env_readv);
 ORIGINAL(env_readv_ready);
+ORIGINAL(env_thread_lineage);
 ORIGINAL(env_writev);
 ORIGINAL(gettid);
 ORIGINAL(hop);
 ORIGINAL(id_inherited);
 ORIGINAL(pool_new);
+
+enum {
+    FIRST_DEVICE = 1 << 30 /* above all real descriptors */
+};
 
 struct machine machines[CLIENTS];
 unsigned machine_count;
@@ -103,17 +114,60 @@ int __wrap_env_poll(int fd, short events, uint64_t until_ns)
     return events;
 }
 
-/* The numbers are the first words of the body, such as a READ's offset and size. */
+static void maybe_die(void)
+{
+    struct machine *machine = machine_here();
+
+    if (machine->messages_left > 0 && --machine->messages_left == 0)
+        machine_kill(machine);
+}
+
+/* Other requests may have an address there, which would differ in the next run. */
 static ssize_t device_read(int fd, const struct iovec *iov, int count)
 {
     const ssize_t ret = linux_device_read(kernel_of(fd), iov, count);
     const struct fuse_in_header *in = iov[0].iov_base;
     const struct fuse_read_in *body = (const void *)(in + 1);
 
-    if (ret > 0)
+    if (ret > 0 && (in->opcode == FUSE_READ || in->opcode == FUSE_WRITE))
         tell("FUSE %lu: opcode %u of thread %u: %lu %u", in->unique, in->opcode, in->pid,
              body->offset, body->size);
+    else if (ret > 0)
+        tell("FUSE %lu: opcode %u of thread %u", in->unique, in->opcode, in->pid);
+    maybe_die();
     return ret;
+}
+
+struct notification {
+    struct linux_thread *thread;
+    struct iovec iov[3];
+    int count;
+    ssize_t ret;
+};
+
+static void notification_main(void *arg)
+{
+    struct notification *own = arg;
+
+    own->ret = linux_device_write(own->thread, own->iov, own->count);
+}
+
+/* A thread that waits in the kernel completes its work there, even if its process is killed. */
+static ssize_t notify_from_world(struct linux_thread *thread, const struct iovec *iov, int count)
+{
+    AUTO_FREE struct notification *own = malloc(sizeof(*own));
+
+    assert(own && count <= (int)ARRAY_SIZE(own->iov));
+    *own = (struct notification){ thread, .count = count };
+    for (int i = 0; i < count; i++) {
+        void *copy = iov[i].iov_base ? malloc(iov[i].iov_len) : NULL;
+        own->iov[i] = (struct iovec){ copy ? memcpy(copy, iov[i].iov_base, iov[i].iov_len) : NULL,
+                                      iov[i].iov_len };
+    }
+    host_call(SIM_WORLD, notification_main, own);
+    for (int i = 0; i < count; i++)
+        free(own->iov[i].iov_base);
+    return own->ret;
 }
 
 static ssize_t device_write_traced(struct linux_thread *thread, const struct iovec *iov, int count)
@@ -121,11 +175,15 @@ static ssize_t device_write_traced(struct linux_thread *thread, const struct iov
     const struct fuse_out_header *out = iov[0].iov_base;
     const int64_t *words = count > 1 ? iov[1].iov_base : NULL;
 
+    maybe_die();
     if (out->unique)
         tell("FUSE %lu: result %d, %zu bytes", out->unique, out->error, out->len - sizeof(*out));
     else
         tell("FUSE notification %d at %ld", out->error, words ? words[1] : 0);
-    return linux_device_write(thread, iov, count);
+    const ssize_t ret = (worker_here() ? notify_from_world : linux_device_write)(thread, iov,
+                                                                                 count);
+    maybe_die();
+    return ret;
 }
 
 ssize_t __wrap_env_readv_ready(int fd, const struct iovec *iov, int count)
@@ -178,6 +236,32 @@ int __wrap_env_openat(int dir, const char *path, int flags, mode_t mode)
     return thread ? proc_open(thread, path) : __real_env_openat(dir, path, flags, mode);
 }
 
+bool __wrap_env_process_has_thread(pid_t process, pid_t thread)
+{
+    return linux_thread_find((uint32_t)process) ? process == thread
+                                                : __real_env_process_has_thread(process, thread);
+}
+
+int __wrap_env_thread_lineage(pid_t thread, struct env_lineage *ret_lineage)
+{
+    if (!linux_thread_find((uint32_t)thread))
+        return __real_env_thread_lineage(thread, ret_lineage);
+    *ret_lineage = (struct env_lineage){ .process = thread };
+    return 0;
+}
+
+int __wrap_env_open_files_each(pid_t process, env_open_file_fn *fn, void *arg)
+{
+    const struct linux_thread *thread = linux_thread_find((uint32_t)process);
+
+    if (!thread)
+        return __real_env_open_files_each(process, fn, arg);
+    for (unsigned fd = 0; linux_open_inode_number(thread, fd); fd++)
+        if (fn((int)fd, linux_open_inode_number(thread, fd), arg))
+            return (int)fd;
+    return -ENOENT;
+}
+
 /* The other machines' IDs are of an earlier generation too, after one has been handed over. */
 void *__wrap_id_inherited(uint64_t id)
 {
@@ -224,7 +308,15 @@ static struct fuse *fuse_new(struct machine *machine)
          "add the bridge");
     must(graph_init(machine->graph), "initialize a mount");
     fuse_handover_enable(machine->graph->top->state, predecessor_run, machine->graph->top->state);
+    if (machine->host == FIRST_CLIENT)
+        ownership_enable(machine->graph->top->state);
     return machine->graph->top->state;
+}
+
+static void become_owner(struct fuse *fuse)
+{
+    must(fuse_handover_guard(fuse), "start a guard");
+    must(fuse_handover_accept(fuse, &(struct fuse_mount_config){ 0 }), "become the owner");
 }
 
 static void connect_all(struct graph *graph)
@@ -244,7 +336,10 @@ static void mount_main(void *arg)
     fuse->root = inode_get(machine->graph->inodes, &gfid_root);
     fuse->mountpoint = strdup("/modelled");
     must(device_start(fuse, machine->device, lane_self()), "read the device");
+    if (machine->host == FIRST_CLIENT)
+        recovery_guard_mount(fuse);
     fuse_chores_start(fuse);
+    machine->is_serving = true;
 }
 
 static void successor_main(void *arg)
@@ -255,8 +350,58 @@ static void successor_main(void *arg)
     if (fuse_handover_transfer(fuse, &saved) < 0)
         wrong("cannot take over: %s", saved.why);
     handover_fini(&saved);
+    become_owner(fuse);
     connect_all(machine->graph);
     must(fuse_handover_serve(fuse), "serve after a hand-over");
+    machine->is_serving = true;
+}
+
+/* As daemon/handover/recovery.c does. */
+static void recovery_main(void *arg)
+{
+    struct machine *machine = arg;
+    struct handover state = { .is_loading = true };
+    struct fuse *fuse = fuse_new(machine);
+
+    handover_add_descriptor(&state, machine->device);
+    if (ownership_load_ledger(fuse, &state) < 0)
+        wrong("cannot recover: %s", state.why);
+    handover_fini(&state);
+    become_owner(fuse);
+    must(graph_start(machine->graph), "start a mount");
+    while (!fuse->child_up)
+        sleep_ms(1);
+    fuse_recovery_reopen(fuse, machine->died_ns);
+    must(fuse_recovery_serve(fuse), "serve after a crash");
+    world_note("mount %u has recovered", machine->index);
+    machine->is_serving = true;
+}
+
+static void process_end(struct machine *machine)
+{
+    assert(machine->host == FIRST_CLIENT);
+    machine->is_serving = false;
+    machine->messages_left = 0;
+    linux_forget_host(machine->kernel, machine->host);
+    LIST_INIT(&workers[machine->index]);
+    ownership_note_death();
+    host_crash(machine->host, false);
+}
+
+void machine_kill(struct machine *machine)
+{
+    if (!host_life(machine->host))
+        return;
+    world_note("FAULT: mount %u crashes", machine->index);
+    machine->died_ns = env_now_ns();
+    process_end(machine);
+}
+
+void machine_recover(struct machine *machine)
+{
+    assert(!host_life(machine->host));
+    host_boot(machine->host);
+    must(sim_start(machine->host, "recovery", recovery_main, machine), "start a fiber");
 }
 
 static void wake_reader(void *kernel)
@@ -282,9 +427,7 @@ void machine_hand_over(struct machine *machine)
     for (has_left = false; !has_left; sleep_ms(25))
         run_later(0, wake_reader, machine->kernel);
     world_note("mount %u is handed over", machine->index);
-    linux_forget_host(machine->kernel, machine->host);
-    LIST_INIT(&workers[machine->index]);
-    host_crash(machine->host, false);
+    process_end(machine);
     host_boot(machine->host);
     host_call(machine->host, successor_main, machine);
 }
@@ -317,7 +460,7 @@ void machines_begin(struct shape shape, unsigned count, bool has_lags)
         *machine = (struct machine){ .index = machine_count,
                                      .host = FIRST_CLIENT + machine_count,
                                      .kernel = linux_mount_new(&config),
-                                     .device = memfd_create("fuse", MFD_CLOEXEC) };
+                                     .device = FIRST_DEVICE + (int)machine_count };
         machine_count++;
         host_boot(machine->host);
         host_call(machine->host, mount_main, machine);

@@ -6,6 +6,7 @@
 
 #include "../plugins.h"
 #include "contents.h"
+#include "crashes/storm.h"
 
 enum {
     TURNS = 30,
@@ -106,6 +107,10 @@ static void begin_sharing(unsigned count, unsigned chosen_habits)
     world_note("habits %#x", habits);
     for (unsigned i = 0; i < count; i++)
         users[i] = user_open(&machines[i], O_RDWR | O_CREAT);
+}
+
+static void maybe_hand_over(void)
+{
     if (chance(4) == 0)
         run_later(chance(NS_PER_S), hand_over, &machines[0]);
 }
@@ -211,6 +216,7 @@ static void take_turns(unsigned favourite)
 static void turns_run(void)
 {
     begin_sharing(CLIENTS, 1 + chance(HABITS - 1));
+    maybe_hand_over();
     for (unsigned i = 0; i < CLIENTS; i++)
         start_background(i, chance(3));
     if (chance(4) == 0) {
@@ -223,6 +229,7 @@ static void turns_run(void)
 static void one_writer_run(void)
 {
     begin_sharing(2, 1 + chance(HABITS - 1));
+    maybe_hand_over();
     start_background(0, 1 + chance(3));
     start_background(1, chance(2));
     take_turns(8);
@@ -233,6 +240,7 @@ static void locks_run(void)
     struct user *writer = &users[1];
 
     begin_sharing(2, LOCKS);
+    maybe_hand_over();
     start_background(0, 3);
     for (unsigned turn = 0; turn < TURNS; turn++) {
         must(linux_flock(writer->thread, writer->file, F_WRLCK), "lock");
@@ -252,6 +260,7 @@ static void rotated_log_run(void)
 
     contents_tolerate_zeros = !getenv("MORTAR_SIM_STRICT");
     begin_sharing(2, READS);
+    maybe_hand_over();
     start_background(0, 1 + chance(2));
     for (unsigned turn = 0; turn < TURNS; turn++) {
         for (unsigned i = 1 + chance(6); i > 0; i--)
@@ -262,6 +271,62 @@ static void rotated_log_run(void)
     }
     end_sharing();
 }
+
+/* The mount that crashes only reads, so none of its calls may fail or show anything old. */
+static void crash_readers_run(void)
+{
+    struct user *writer = &users[1];
+    const unsigned kinds = 3 + chance(8);
+
+    begin_sharing(2, 1 + chance(HABITS - 1));
+    start_background(0, 1 + chance(3));
+    storm_start(STORM_CALM);
+    for (unsigned turn = 0; turn < TURNS || !storm_is_over(); turn++) {
+        change(writer, kinds);
+        contents_publish(writer);
+        if (machines[0].is_serving)
+            look(&users[0]);
+        sleep_ms(chance(machines[0].is_serving ? 30 : 600));
+    }
+    end_sharing();
+}
+
+static void read_all(void *user)
+{
+    contents_check_read(user, 0, LINUX_FILE_BYTES);
+}
+
+/* A READ waits for the new process, while another mount shortens the file. */
+static void crash_shortened_run(void)
+{
+    contents_tolerate_zeros = false;
+    begin_sharing(2, READS);
+    contents_write(&users[1], 0, span);
+    contents_publish(&users[1]);
+    contents_settle();
+    read_all(&users[0]);
+    for (unsigned i = 0; i < LINUX_FILE_PAGES; i++)
+        linux_evict(users[0].file, i);
+    machine_kill(&machines[0]);
+    storm_spawn(read_all, &users[0]);
+    contents_truncate(&users[1], chance(span));
+    contents_publish(&users[1]);
+    machine_recover(&machines[0]);
+    storm_await();
+    end_sharing();
+}
+
+const struct scenario mount_crash_scenarios[] = {
+    { "crash-appends", crash_appends_run },
+    { "crash-files", crash_files_run },
+    { "crash-held-image", crash_held_image_run },
+    { "crash-image", crash_image_run },
+    { "crash-locks", crash_locks_run },
+    { "crash-names", crash_names_run },
+    { "crash-readers", crash_readers_run },
+    { "crash-shortened", crash_shortened_run },
+    { 0 },
+};
 
 const struct scenario mount_scenarios[] = {
     { "mount-turns", turns_run },

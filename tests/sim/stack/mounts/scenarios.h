@@ -4,8 +4,15 @@
 
 #include "../scenarios/scenarios.h"
 
-extern const struct scenario mount_scenarios[];
+extern const struct scenario mount_scenarios[], mount_crash_scenarios[];
 
 /* kept.c, names.c */
 void mount_kept_pages_run(void);
 void mount_names_run(void);
+void crash_names_run(void);
+/* crashes/ */
+void crash_appends_run(void);
+void crash_files_run(void);
+void crash_held_image_run(void);
+void crash_image_run(void);
+void crash_locks_run(void);
