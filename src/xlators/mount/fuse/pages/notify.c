@@ -68,13 +68,12 @@ static void message_send(void *arg)
 
 /* --- about a file ----------------------------------------------------------------------------- */
 
-struct notice notice_begin(struct fuse *fuse, struct inode *inode, uint64_t yield_ns,
-                           uint64_t limit_ns)
+struct notice notice_begin(struct fuse *fuse, struct inode *inode, uint64_t limit_ns)
 {
     const struct notice notice = { fuse, inode, pages_of(fuse, inode) };
 
     if (notice.pages)
-        shortened_notify_begin(notice.pages, yield_ns, limit_ns);
+        shortened_notify_begin(notice.pages, limit_ns);
     return notice;
 }
 
@@ -128,7 +127,7 @@ void notice_raise_size(const struct notice *notice, uint64_t size)
 
 bool kernel_forget_attributes(struct fuse *fuse, struct inode *inode)
 {
-    const struct notice notice = notice_begin(fuse, inode, 0, NOTICE_WAIT_NS);
+    const struct notice notice = notice_begin(fuse, inode, NOTICE_WAIT_NS);
     const bool is_known = invalidate(&notice, -1, 0, NULL);
 
     notice_end(&notice);
@@ -137,7 +136,7 @@ bool kernel_forget_attributes(struct fuse *fuse, struct inode *inode)
 
 void kernel_forget_range(struct fuse *fuse, struct inode *inode, uint64_t offset, uint64_t bytes)
 {
-    const struct notice notice = notice_begin(fuse, inode, 0, NOTICE_WAIT_NS);
+    const struct notice notice = notice_begin(fuse, inode, NOTICE_WAIT_NS);
 
     notice_forget_range(&notice, offset, bytes, NULL);
     notice_end(&notice);

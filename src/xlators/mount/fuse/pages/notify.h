@@ -18,9 +18,8 @@ struct notice {
 };
 
 #define NOTICE_WAIT_NS (100 * NS_PER_MS) /* the usual limit: another client may wait meanwhile */
-/* New readers go first for yield_ns. The remaining ones are then awaited for limit_ns. */
-struct notice notice_begin(struct fuse *fuse, struct inode *inode, uint64_t yield_ns,
-                           uint64_t limit_ns);
+/* Readers are awaited for limit_ns, and new ones wait until the end. */
+struct notice notice_begin(struct fuse *fuse, struct inode *inode, uint64_t limit_ns);
 void notice_end(const struct notice *notice) nowait;
 bool notice_would_wait(const struct fuse *fuse, struct inode *inode) nowait;
 /* The kernel drops so many cached bytes; 0: all that follow. Its own changes are written back

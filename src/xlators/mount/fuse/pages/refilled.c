@@ -152,7 +152,7 @@ static void drop_pages(struct fuse *fuse, struct inode *inode, struct byte_range
                        bool may_be_locked)
 {
     /* Not within drop_await's limits. */
-    const struct notice notice = notice_begin(fuse, inode, 0, NOTICE_WAIT_NS);
+    const struct notice notice = notice_begin(fuse, inode, NOTICE_WAIT_NS);
     struct drop *drop = malloc(sizeof(*drop));
 
     if (!drop || fiber_start("fuse drop", drop_run, drop) < 0) { /* runs once we wait */

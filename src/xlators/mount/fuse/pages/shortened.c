@@ -162,12 +162,10 @@ void shortened_await_lower_reads(struct pages *pages, uint64_t offset)
     refilled_pages_await_reads(&pages->fills, offset, LOWER_READS_LIMIT_NS);
 }
 
-void shortened_notify_begin(struct pages *pages, uint64_t yield_ns, uint64_t limit_ns)
+void shortened_notify_begin(struct pages *pages, uint64_t limit_ns)
 {
     struct shortened *shortened = &pages->shortened;
 
-    if (shortened_has_readers(pages))
-        await_readers(pages, UINT64_MAX, yield_ns);
     {
         HOLD(&shortened->mutex);
         shortened->notifiers++;

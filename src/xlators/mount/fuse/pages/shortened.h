@@ -37,5 +37,5 @@ bool shortened_note_read(struct pages *pages, uint32_t pid) nowait;
 void shortened_await_lower_reads(struct pages *pages, uint64_t offset);
 
 /* Only for notice_begin and notice_end (notify.h). */
-void shortened_notify_begin(struct pages *pages, uint64_t yield_ns, uint64_t limit_ns);
+void shortened_notify_begin(struct pages *pages, uint64_t limit_ns);
 void shortened_notify_end(struct pages *pages) nowait;

@@ -15,7 +15,6 @@
 #define PAUSE_NS (20 * NS_PER_MS)      /* between the checks of a file that keeps changing */
 #define READERS_WAIT_NS (NS_PER_S / 2) /* not long, because mappings depend on the checks */
 #define REQUEST_AGE_NS NS_PER_S        /* the kernel has not begun a request earlier than this */
-#define YIELD_NS (100 * NS_PER_MS)     /* for which a check lets new readers go first */
 #define SHRINKING_NS (5 * NS_PER_S)
 #define STAT_LIMIT_NS (2 * NS_PER_S)
 #define GRANT_LIMIT_NS NS_PER_S /* far less than a silent client keeps a lock */
@@ -31,18 +30,17 @@ struct check {
     struct pages *pages;
     struct watch *watch;
     struct kernel_size *size;
-    uint64_t yield_ns; /* see notice_begin */
     bool starts_with_pause;
 };
 
 static struct check check_of(struct fuse *fuse, struct inode *inode, struct pages *pages)
 {
-    return (struct check){ fuse, inode, pages, &pages->watch, pages->size, 0, false };
+    return (struct check){ fuse, inode, pages, &pages->watch, pages->size, false };
 }
 
 static struct notice check_notice(const struct check *check)
 {
-    return notice_begin(check->fuse, check->inode, check->yield_ns, READERS_WAIT_NS);
+    return notice_begin(check->fuse, check->inode, READERS_WAIT_NS);
 }
 
 static void forget_from(const struct check *check, uint64_t offset)
@@ -198,7 +196,7 @@ uint64_t watch_send_size(struct request *req, const struct handle *handle)
 
     if (child_stat(req->fuse, &req->call, NULL, handle->fd, &stat) < 0 || stat.size == 0)
         return 0;
-    const struct notice notice = notice_begin(req->fuse, handle->fd->inode, 0, NOTICE_WAIT_NS);
+    const struct notice notice = notice_begin(req->fuse, handle->fd->inode, NOTICE_WAIT_NS);
     notice_forget_range(&notice, stat.size - 1, 0, NULL);
     size_note_entry(handle->pages.file->size,
                     stat.size); /* the caller's write excludes truncations */
@@ -494,7 +492,6 @@ static void check_start(struct fuse *fuse, struct inode *inode, struct pages *pa
         return;
     }
     *check = check_of(fuse, inode_ref(inode), pages);
-    check->yield_ns = YIELD_NS;
     check->starts_with_pause = starts_with_pause;
     fuse_fiber_enter(fuse);
 }
