@@ -13,8 +13,9 @@ struct version {
     uint64_t size;
     uint32_t mode;
     const struct machine *shortener;
-    unsigned first_with_data; /* the version that has made the latest change of data */
-    uint64_t mtime_ns;        /* as a stat has shown it; or 0 */
+    const struct machine *overlapper; /* its write began inside the file, and extended it */
+    unsigned first_with_data;         /* the version that has made the latest change of data */
+    uint64_t mtime_ns;                /* as a stat has shown it; or 0 */
 };
 
 bool contents_tolerate_zeros = true;
@@ -80,8 +81,10 @@ void user_close(struct user *user)
 void contents_write(struct user *user, uint64_t offset, uint32_t bytes)
 {
     offset = user->flags & O_APPEND ? contents_size() : offset;
-    const struct version *version = version_begin(user, MAX(contents_size(), offset + bytes));
+    struct version *version = version_begin(user, MAX(contents_size(), offset + bytes));
 
+    if (offset < version[-1].size && version->size > version[-1].size)
+        version->overlapper = user->machine;
     world_note("version %u: mount %u writes %u at %lu with flags %#o", latest, user->machine->index,
                bytes, offset, user->flags);
     memset(version->data + offset, 1 + (int)(latest % UINT8_MAX), bytes);
@@ -150,6 +153,16 @@ static bool may_have_zeros(const struct user *user, unsigned first, uint64_t off
     return false;
 }
 
+/* Write-behind holds a write back behind one that it overlaps, and later ones may pass it. */
+static bool may_be_gap(const struct user *user, unsigned first, uint64_t offset)
+{
+    for (const struct version *at = &versions[first + 1]; at <= &versions[latest]; at++)
+        if (at->overlapper && at->overlapper != user->machine && offset >= at[-1].size &&
+            offset < at->size)
+            return true;
+    return false;
+}
+
 static void check_data(const struct user *user, unsigned first, const uint8_t *data,
                        uint64_t offset, uint32_t wanted, uint32_t bytes)
 {
@@ -164,7 +177,8 @@ static void check_data(const struct user *user, unsigned first, const uint8_t *d
               user->machine->index, first, latest);
     for (uint64_t at = offset; at < offset + bytes; at++) {
         const uint8_t byte = data[at - offset];
-        if (!has_byte(first, at, byte) && (byte || !may_have_zeros(user, first, at)))
+        if (!has_byte(first, at, byte) &&
+            (byte || !(may_have_zeros(user, first, at) || may_be_gap(user, first, at))))
             wrong("a read has %s: %u at %lu of %lu on mount %u, in versions %u to %u",
                   byte ? "old data" : "zeros", byte, at, offset + bytes, user->machine->index,
                   first, latest);
