@@ -95,6 +95,8 @@ void version_drop_unstored(struct fuse *fuse, struct inode *inode)
     struct pages *pages = pages_of(fuse, inode);
     const bool has_rebooted = pages && take_reboot(fuse, pages);
 
-    if (pages && (atomic_exchange(&pages->has_unstored_pages, false) || has_rebooted))
-        kernel_forget_range(fuse, inode, 0, 0);
+    if (!pages || (!atomic_exchange(&pages->has_unstored_pages, false) && !has_rebooted))
+        return;
+    kernel_forget_range(fuse, inode, 0, 0);
+    pages->watch.owes_size = true; /* the kernel will ignore the reply */
 }
