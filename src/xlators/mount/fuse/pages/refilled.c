@@ -62,7 +62,7 @@ bool refilled_pages_has_reader(struct fills *fills, uint32_t pid, uint64_t offse
 {
     HOLD(&fills->mutex);
     for (const struct fill *at = LIST_FIRST(&fills->running); at; at = LIST_NEXT(at, link))
-        if (at->pid == pid && at->range.start >= offset)
+        if ((at->pid == pid || pid == ANY_READER) && at->range.start >= offset)
             return true;
     return false;
 }
@@ -152,7 +152,7 @@ static void drop_pages(struct fuse *fuse, struct inode *inode, struct byte_range
                        bool may_be_locked)
 {
     /* Not within drop_await's limits. */
-    const struct notice notice = notice_begin(fuse, inode, 0, NOTICE_WAIT_NS);
+    const struct notice notice = notice_begin(fuse, inode, NOTICE_WAIT_NS);
     struct drop *drop = malloc(sizeof(*drop));
 
     if (!drop || fiber_start("fuse drop", drop_run, drop) < 0) { /* runs once we wait */

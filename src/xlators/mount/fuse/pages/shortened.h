@@ -25,6 +25,8 @@ void shortened_fini(struct shortened *shortened) nowait;
 
 /* Before the reply to a thread's GETATTR whose size may be below the kernel's. */
 void shortened_add_reader(struct pages *pages, uint32_t pid);
+/* In a new process, which cannot know whose READs the kernel has queued. */
+void shortened_add_unknown_readers(struct pages *pages) nowait;
 /* A thread that sends a GETATTR or takes a lock has finished its previous read. */
 void shortened_remove_reader(struct pages *pages, uint32_t pid) nowait;
 bool shortened_has_readers(const struct pages *pages) nowait;
@@ -35,5 +37,5 @@ bool shortened_note_read(struct pages *pages, uint32_t pid) nowait;
 void shortened_await_lower_reads(struct pages *pages, uint64_t offset);
 
 /* Only for notice_begin and notice_end (notify.h). */
-void shortened_notify_begin(struct pages *pages, uint64_t yield_ns, uint64_t limit_ns);
+void shortened_notify_begin(struct pages *pages, uint64_t limit_ns);
 void shortened_notify_end(struct pages *pages) nowait;
