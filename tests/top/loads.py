@@ -60,6 +60,14 @@ def making_directories():
         time.sleep(0.002)
 
 
+def making_temporary_files():
+    for number in itertools.count():
+        with open(str(number), "wb") as file:
+            file.write(b"x")
+        os.unlink(str(number))
+        time.sleep(0.002)
+
+
 def forking():
     for number in itertools.count():
         os.spawnlp(os.P_WAIT, "mkdir", "mkdir", "-p", f"{number}/inner")

@@ -45,13 +45,14 @@ def runaways(test, pool, mount):
         test.await_true(lambda: pids <= {row["pid"] for row in
                                          monitoring.ask(pool[0], "top")["processes"]},
                         "each busy process has a row", pause_s=0.5)
-        for name, function in ("loop", loads.making_directories), ("forks", loads.forking):
+        for name, function in (("loop", loads.making_directories), ("forks", loads.forking),
+                               ("temporary", loads.making_temporary_files)):
             with running(function, home(mount, "projects/" + name), DAEMON) as pid:
                 began = time.monotonic()
                 _, report = await_row(
                     test, pool[1], name, first=True, client=HOST, address=pool.client.address,
                     user="daemon", volume="v", directory="/projects/" + name,
-                    pid=pid if name == "loop" else None)
+                    pid=None if name == "forks" else pid)
                 took = time.monotonic() - began
                 print(f"  {name}: the first row after {took:.1f} s")
                 test.timed(took < 3, f"within 3 s: {took}")

@@ -176,10 +176,12 @@ static int index_entry_visit(struct walk *walk, const char *name)
     int ret = job_new(crawl, &gfid, &heal);
     if (ret < 0 || !(heal->up & BRICK_BIT(crawl->brick)))
         return ret < 0 ? ret : -ENOTCONN;
-    if (crawl->expects_busy && is_busy_here(crawl, heal)) {
-        walk->busy_samples += crawl->samples_dirty && strcmp(walk->index, INDEX_DIRTY) == 0;
+    const bool is_busy = crawl->expects_busy && is_busy_here(crawl, heal);
+    /* A temporary file stays in the index until its burst ends, although it has been removed. */
+    if (crawl->samples_dirty && strcmp(walk->index, INDEX_DIRTY) == 0)
+        walk->busy_samples += is_busy || !heal->present;
+    if (is_busy)
         return 0;
-    }
     ret = inode_inspect(crawl, heal);
     if (ret == 0 && !(heal->present & BRICK_BIT(crawl->brick)) && !crawl->only &&
         heal->healer->ops->heals_nameless) {

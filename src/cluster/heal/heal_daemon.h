@@ -199,7 +199,7 @@ struct crawl {
     bool heals_ancestry; /* create missing inodes by their path */
     bool is_listing;     /* it reports, and heals nothing */
     bool expects_busy;   /* most index entries are likely to be of running transactions */
-    bool samples_dirty;  /* leave the dirty index once many of its entries have been such */
+    bool samples_dirty;  /* leave the dirty index once many entries have been such, or removed */
     bool visits_twice;   /* crawl_stage: also the dirty entries that the pending index has */
     brick_set ignored;   /* pending entries that blame only these bricks may be left out */
     /* With this, the crawl begins there, and pauses once until_ns has passed. */
