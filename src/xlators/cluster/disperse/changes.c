@@ -6,6 +6,7 @@
 
 #include "fop/bitrot.h"
 #include "fop/fop_codec.h"
+#include "fop/older_writers.h"
 #include "xlators/cluster/disperse/burst.h"
 
 enum {
@@ -22,6 +23,7 @@ struct ticket {
     uint64_t size_before;
     brick_set targets;
     bool is_after_rewrite; /* of the bad blocks in its way */
+    bool is_summed;        /* features/shard adds up the blocks that it allocates */
 };
 
 /* Runs a checkpoint when nothing is in flight. The caller has set is_settling. */
@@ -81,6 +83,8 @@ static int ticket_take(struct disperse_burst *burst, const struct data_change *c
         .generation = burst->generation,
         .size_before = burst->next_size,
         .targets = burst_active(burst),
+        .is_summed = change->op == FOP_WRITEV && !change->is_exact && !burst->has_shrunk &&
+                     dict_get(change->xdata, SHARD_WRITE_KEY),
     };
     if (burst->sent == 1)
         burst->first_sent_ns = env_now_ns();
@@ -155,6 +159,19 @@ static enum fate await_earlier(struct disperse_burst *burst, const struct ticket
     return FATE_DONE;
 }
 
+/* A later write may have extended the fragment first, and reported its blocks. If this change's
+ * smaller sizes bounded the counts, a sum would get some of those blocks again. */
+static void stat_scale(const struct disperse *disperse, const struct ticket *ticket,
+                       struct iatt *stat, uint64_t size)
+{
+    const bool is_overtaken = stat->size > fragment_length(size, disperse->data_count);
+    const uint64_t blocks = stat->blocks * disperse->data_count;
+
+    marks_scale(disperse, stat, size);
+    if (ticket->is_summed && is_overtaken)
+        stat->blocks = blocks;
+}
+
 static int take_reply(struct disperse_burst *burst, const struct ticket *ticket, struct fanout *fan,
                       void *reply)
 {
@@ -164,8 +181,8 @@ static int take_reply(struct disperse_burst *burst, const struct ticket *ticket,
     fanout_take(fan, brick, reply);
     burst->disperse->has_foreign_readers = dict_get(*fop_reply_xdata(op, reply),
                                                     FOREIGN_READERS_KEY);
-    marks_scale(burst->disperse, fop_reply_prestat(op, reply), ticket->size_before);
-    marks_scale(burst->disperse, fop_reply_poststat(op, reply), ticket->request.size);
+    stat_scale(burst->disperse, ticket, fop_reply_prestat(op, reply), ticket->size_before);
+    stat_scale(burst->disperse, ticket, fop_reply_poststat(op, reply), ticket->request.size);
     if (ticket->request.number >= CHANGES_DUE || burst->logged_bytes >= LOGGED_BYTES_DUE)
         burst_retire(&burst->base);
     view_await_cache_leases(&burst->view, legs_succeeded(fan));
