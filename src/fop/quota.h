@@ -12,7 +12,7 @@ enum quota_kind {
 };
 
 enum {
-    QUOTA_LIMITS_MAX = 3000,     /* directories of one volume */
+    QUOTA_LIMITS_MAX = 3000,     /* directories, users and groups of one volume */
     QUOTA_BOUNDS_CACHE_MS = 100, /* a client uses a reply of QUOTA_BOUNDS_XATTR for so long */
     QUOTA_RESERVATION_S = 10,    /* a brick keeps a reservation that is not renewed */
     QUOTA_SETTLING_S = 2,        /* the longest wait for a count */
@@ -84,6 +84,11 @@ void quota_replies_add(struct quota_replies *replies, const char *brick_id,
  * `reserved` is what the fullest may have missed. false: no reply tells. */
 must_check bool quota_replies_usage(const struct quota_replies *replies,
                                     struct quota_report *ret_usage) nowait;
+
+static inline bool quota_is_limited(const struct quota_limit *limit)
+{
+    return limit->hard[QUOTA_BYTES] || limit->hard[QUOTA_OBJECTS];
+}
 
 /* Saturating arithmetic, since the figures come from peers. */
 static inline uint64_t quota_add(uint64_t a, uint64_t b)

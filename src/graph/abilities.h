@@ -11,6 +11,7 @@ struct abilities {
     bool obey_standing;           /* it leaves an unfilled brick out of its quorum */
     _Atomic bool follow_topology; /* it repeats a request after -FOP_OUTDATED */
     bool reserve_quota;           /* it reserves space before it writes */
+    bool reserve_for_owners;      /* also under the limits of users and groups */
     bool finish_truncate;         /* it notices an unfinished truncate of a sharded file */
     bool notice_blame; /* it stops reading a connected brick that another client blames */
 };

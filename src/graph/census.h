@@ -26,9 +26,11 @@ struct census_record {
     uint32_t name_count; /* 0 for the root, and for the directories that hold Mortar's own files */
     struct census_name *names;
     uint64_t size, bytes; /* as clients see them: st_size, and st_blocks in bytes */
-    uint16_t blames;      /* the quota_replica_bit of each replica that has missed a change */
-    bool is_sharded;      /* both figures are the whole file's */
-    bool is_estimate;     /* `bytes` may yet change without an operation */
+    uint32_t uid, gid;
+    uint16_t blames;   /* the quota_replica_bit of each replica that has missed a change */
+    bool is_sharded;   /* both figures are the whole file's */
+    bool is_estimate;  /* `bytes` may yet change without an operation */
+    bool passes_group; /* a set-group-ID directory */
     bool is_linkto;
     bool is_sealed;   /* a linkto file with data, in the middle of a migration */
     bool is_unlinked; /* `names` has its last name */
@@ -89,13 +91,18 @@ bool census_is_filled(struct census *census) nowait;
  * charges it at once from now on. Returns the size of a record then, and otherwise 0. */
 uint32_t census_charge_records(struct census *census) nowait;
 /* Grows whenever an inode is found to have come or gone without an operation: in a crash, or
- * by hand. */
+ * by hand. Also when an option has changed the root's owner. */
 uint64_t census_repairs(struct census *census) nowait;
 
 /* Carries totals over the brick's inodes from a clean stop, after the last change, to the next
  * start. The result is the caller's, and NULL if the inodes may have changed in between. */
 must_check int census_totals_put(struct census *census, const void *data, size_t bytes);
 uint8_t *census_totals_take(struct census *census, size_t *ret_bytes) nowait;
+/* Keeps estimates for the time after a crash. What is appended is not synced, so the end of the
+ * result may be torn. The result is the caller's, and NULL if there is none. */
+must_check int census_estimates_put(struct census *census, const void *data, size_t bytes,
+                                    bool appends);
+uint8_t *census_estimates_get(struct census *census, size_t *ret_bytes);
 
 struct census_walker {
     const _Atomic bool *is_cancelled;

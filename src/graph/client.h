@@ -15,6 +15,7 @@ struct client {
     _Atomic bool gone;          /* its connection ended: new locks are refused */
     _Atomic bool is_away;       /* it is between two connections: nobody hears an answer */
     bool trusted;               /* authenticated with the volume's own user name */
+    _Atomic bool has_subdir;    /* it has mounted only a part of the volume */
     struct abilities can;
     uint64_t glusterfs_process; /* the same in all graphs of a GlusterFS client; else 0 */
     _Atomic uint64_t listed_ns; /* when it last opened a directory (posix/compat/size_readers.h) */

@@ -36,16 +36,36 @@ static enum order_next paths_take(struct order *order, unsigned end)
     return ORDER_SEND;
 }
 
+static bool names_owners(const struct order *order)
+{
+    return order->count > 2 && quota_is_owner_type(order->args[2]);
+}
+
+static enum order_next subjects_take(struct order *order, unsigned end)
+{
+    return names_owners(order) ? quota_owners_take(order, end) : paths_take(order, end);
+}
+
+/* The usage shows only GlusterFS's forms. */
+static enum order_next miscounted(const struct order *order, const char *rest)
+{
+    return names_owners(order) ? WRONG("Please enter %s {<name>|default}%s", order->args[2], rest)
+                               : ORDER_USAGE;
+}
+
 static enum order_next limit_take(struct order *order, bool is_usage)
 {
+    const unsigned at = 3 + names_owners(order);
     uint64_t limit;
 
-    if (order->count < 4 || order->count > 5 || paths_take(order, 3) != ORDER_SEND)
+    if (order->count < at + 1 || order->count > at + 2)
+        return miscounted(order, " <limit> [<percent>]");
+    if (subjects_take(order, at) != ORDER_SEND)
         return ORDER_USAGE;
-    int ret = is_usage ? quantity_size(order->args[3], &limit)
-                       : number_parse(order->args[3], &limit);
+    int ret = is_usage ? quantity_size(order->args[at], &limit)
+                       : number_parse(order->args[at], &limit);
     if (ret == -EINVAL && is_usage)
-        return WRONG("'%s' is not " SIZE_FORMS, order->args[3]);
+        return WRONG("'%s' is not " SIZE_FORMS, order->args[at]);
     if (ret < 0 || limit == 0 || limit > INT64_MAX)
         return WRONG(is_usage ? "Please enter an integer value in the range of (1 - "
                                 "9223372036854775807)"
@@ -54,7 +74,7 @@ static enum order_next limit_take(struct order *order, bool is_usage)
     if (is_usage)
         order_repeat_size(order, "limit-usage", limit);
     order_set(order, "limit", json_integer((json_int_t)limit));
-    return order->count == 5 ? percent_take(order, order->args[4]) : ORDER_SEND;
+    return order->count == at + 2 ? percent_take(order, order->args[at + 1]) : ORDER_SEND;
 }
 
 static enum order_next arguments_take(struct order *order, const char *verb)
@@ -64,11 +84,12 @@ static enum order_next arguments_take(struct order *order, const char *verb)
     if (strncmp(verb, "limit-", 6) == 0)
         return limit_take(order, strcmp(verb, "limit-usage") == 0);
     if (strncmp(verb, "list", 4) == 0)
-        return paths_take(order, order->count);
+        return subjects_take(order, order->count);
+    if (strncmp(verb, "remove", 6) == 0)
+        return order->count == 3u + names_owners(order) ? subjects_take(order, order->count)
+                                                        : miscounted(order, "");
     if (order->count != 3)
         return ORDER_USAGE;
-    if (strncmp(verb, "remove", 6) == 0)
-        return paths_take(order, 3);
     const char *value = order->args[2];
     order_set(order, "value", json_string(value));
     if (strcmp(verb, "default-soft-limit") == 0)

@@ -7,3 +7,11 @@
 
 parse_fn volume_quota_parse, volume_inode_quota_parse;
 show_fn quota_show, quota_xml;
+
+/* owners.c */
+/* Whether the word is "user" or "group". */
+bool quota_is_owner_type(const char *word);
+/* Takes the type from the third argument, and names or IDs from the fourth up to `end`. */
+enum order_next quota_owners_take(struct order *order, unsigned end);
+/* Gives each row of the reply a "name" if it has one, and a "label" for the first column. */
+void quota_owners_name(const struct order *order, json_t *rows);

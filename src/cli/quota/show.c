@@ -76,18 +76,18 @@ static bool remarks_print(const json_t *row)
     return !failure;
 }
 
-static void header_print(bool has_objects)
+static void header_print(const char *title, bool has_objects)
 {
-    say("                  Path                   Hard-limit  %s  Available  Soft-limit exceeded? "
+    say("                  %-22s Hard-limit  %s  Available  Soft-limit exceeded? "
         "Hard-limit exceeded?",
-        has_objects ? " Soft-limit      Files       Dirs   " : "Soft-limit      Used");
+        title, has_objects ? " Soft-limit      Files       Dirs   " : "Soft-limit      Used");
     ruler_print(has_objects ? OBJECTS_RULER : BYTES_RULER);
 }
 
 static void row_print(const json_t *row, bool has_objects)
 {
     const struct cells cells = cells_of(row, !has_objects);
-    const char *path = command_text(row, "path", "");
+    const char *path = command_text(row, "label", command_text(row, "path", ""));
     const bool has_limit = json_object_get(row, "hard") != NULL;
 
     if (has_objects && has_limit)
@@ -95,14 +95,14 @@ static void row_print(const json_t *row, bool has_objects)
             cells.soft, cells.files, cells.dirs, cells.available, cells.soft_exceeded,
             cells.hard_exceeded);
     else if (has_objects)
-        say("%-40s %9s %9s %10s %10s %11s %15s %20s", path, UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN,
-            UNKNOWN, UNKNOWN, UNKNOWN);
+        say("%-40s %9s %9s %10s %10s %11s %15s %20s", path, UNKNOWN, UNKNOWN, cells.files,
+            cells.dirs, UNKNOWN, UNKNOWN, UNKNOWN);
     else if (has_limit)
         say("%-40s %7s %7s(%s) %8s %7s %15s %20s", path, cells.hard, cells.percent, cells.soft,
             cells.used, cells.available, cells.soft_exceeded, cells.hard_exceeded);
     else
-        say("%-40s %7s %9s %10s %7s %15s %20s", path, UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN,
-            UNKNOWN);
+        say("%-40s %7s %9s %10s %7s %15s %20s", path, UNKNOWN, UNKNOWN, cells.used, UNKNOWN,
+            UNKNOWN, UNKNOWN);
 }
 
 static const char *none_text(const struct order *order, char *text, size_t size)
@@ -123,13 +123,13 @@ static void limits_print(const struct order *order, const json_t *rows)
         if (!remarks_print(json_array_get(rows, i)))
             continue;
         if (!has_header)
-            header_print(is_objects(order));
+            header_print("Path", is_objects(order));
         has_header = true;
         row_print(json_array_get(rows, i), is_objects(order));
     }
 }
 
-static void verified_print(const json_t *rows, long long files)
+static void verified_print(const json_t *rows, long long files, long long owners)
 {
     size_t corrected = 0;
 
@@ -144,6 +144,9 @@ static void verified_print(const json_t *rows, long long files)
     }
     if (files > 0)
         say("The usage of %lld sharded file%s was corrected", files, files == 1 ? "" : "s");
+    if (owners > 0)
+        say("A brick's usage was corrected for %lld %s", owners,
+            owners == 1 ? "user or group" : "users and groups");
     say("volume quota : success: %zu recounted, %zu corrected", json_array_size(rows), corrected);
 }
 
@@ -163,6 +166,22 @@ static const struct view_field limit_json[] = {
     { 0 },
 };
 
+static const struct view_field owner_json[] = {
+    FIELD(COUNT, "id", "id"),
+    FIELD(TEXT, "name", "name"),
+    FIELD(COUNT, "hardLimit", "hard"),
+    FIELD(COUNT, "softLimit", "soft"),
+    FIELD(REAL, "softLimitPercent", "soft-percent"),
+    FIELD(COUNT, "used", "used"),
+    FIELD(COUNT, "available", "available"),
+    FIELD(COUNT, "files", "files"),
+    FIELD(COUNT, "directories", "dirs"),
+    FIELD(BOOL, "softLimitExceeded", "soft-exceeded"),
+    FIELD(BOOL, "hardLimitExceeded", "hard-exceeded"),
+    FIELD(BOOL, "provisional", "provisional"),
+    { 0 },
+};
+
 static const struct view_field verified_json[] = {
     FIELD(TEXT, "path", "path"),
     FIELD(COUNT, "bytes", "bytes"),
@@ -172,34 +191,94 @@ static const struct view_field verified_json[] = {
     { 0 },
 };
 
+/* The named rows of a listing of users or groups, or NULL. Remarks go to stderr once for all. */
+static const json_t *owners_of(const struct order *order)
+{
+    json_t *rows = json_object_get(order->reply, "owners");
+    bool is_provisional = command_truth(order->reply, "provisional"), is_unknown = false;
+
+    if (!rows)
+        return NULL;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        is_provisional |= command_truth(row, "provisional");
+        is_unknown |= json_object_get(row, "id") && !json_object_get(row, "used");
+    }
+    if (command_truth(order->reply, "partial"))
+        complain("There are too many users or groups: some are missing");
+    else if (is_unknown)
+        complain("The usage is unknown, because bricks do not respond");
+    else if (is_provisional)
+        complain("The usage is provisional while the bricks recount or await heal");
+    quota_owners_name(order, rows);
+    return rows;
+}
+
+/* An earlier glusterd ignores the owners in a request, and lists the directories. */
+static bool is_misunderstood(const struct order *order)
+{
+    if (!json_object_get(order->request, "owner-type") || !json_object_get(order->reply, "limits"))
+        return false;
+    complain("glusterd runs an earlier version of Mortar, which does not count by user and group");
+    return true;
+}
+
+static int owners_show(const struct order *order, const json_t *rows)
+{
+    const char *type = order_text(order, "owner-type");
+
+    if (order->cli->is_json)
+        return cli_json_print(json_pack("{s:b, s:s, s:b, s:o}", "success", true, "type", type,
+                                        "partial", command_truth(order->reply, "partial"), "owners",
+                                        view_list(owner_json, rows)));
+    header_print(strcmp(type, "user") == 0 ? "User" : "Group", is_objects(order));
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        row_print(json_array_get(rows, i), is_objects(order));
+    return 0;
+}
+
 int quota_show(const struct order *order)
 {
+    const json_t *owners = owners_of(order);
     const json_t *limits = json_object_get(order->reply, "limits");
     const json_t *verified = json_object_get(order->reply, "verified");
     const long long files = number_of(order->reply, "files-corrected");
+    const long long corrected = number_of(order->reply, "owners-corrected");
 
+    if (is_misunderstood(order))
+        return 1;
+    if (owners)
+        return owners_show(order, owners);
     if (order->cli->is_json && limits)
         return cli_json_print(
             json_pack("{s:b, s:o}", "success", true, "limits", view_list(limit_json, limits)));
     if (order->cli->is_json && verified)
-        return cli_json_print(json_pack("{s:b, s:o, s:I}", "success", true, "verified",
+        return cli_json_print(json_pack("{s:b, s:o, s:I, s:I}", "success", true, "verified",
                                         view_list(verified_json, verified), "shardedFilesCorrected",
-                                        files));
+                                        files, "ownersCorrected", corrected));
     if (limits)
         limits_print(order, limits);
     else if (verified)
-        verified_print(verified, files);
+        verified_print(verified, files, corrected);
     else
         say("volume quota : success");
     return 0;
 }
 
-static void row_xml(struct xml *xml, const json_t *row, bool has_objects)
+/* type: of an owner, or NULL. */
+static void row_xml(struct xml *xml, const json_t *row, const char *type, bool has_objects)
 {
     const struct cells cells = cells_of(row, false);
 
     xml_open(xml, "limit");
-    xml_text(xml, "path", "%s", command_text(row, "path", ""));
+    if (!type)
+        xml_text(xml, "path", "%s", command_text(row, "path", ""));
+    else if (json_object_get(row, "id"))
+        xml_text(xml, type, "%lld", number_of(row, "id"));
+    else
+        xml_text(xml, type, "default");
+    if (type)
+        xml_text(xml, "name", "%s", command_text(row, "name", ""));
     xml_text(xml, "hard_limit", "%s", cells.hard);
     xml_text(xml, "soft_limit_percent", "%s", cells.percent);
     xml_text(xml, "soft_limit_value", "%s", cells.soft);
@@ -215,14 +294,14 @@ static void row_xml(struct xml *xml, const json_t *row, bool has_objects)
     xml_close(xml);
 }
 
-static int limits_xml(const struct order *order, const json_t *rows)
+static int limits_xml(const struct order *order, const json_t *rows, const char *type)
 {
     struct xml *xml = xml_new(order->reply, NULL);
 
     xml_open(xml, "volQuota");
     for (size_t i = 0; i < json_array_size(rows); i++)
-        if (remarks_print(json_array_get(rows, i)))
-            row_xml(xml, json_array_get(rows, i), is_objects(order));
+        if (type || remarks_print(json_array_get(rows, i)))
+            row_xml(xml, json_array_get(rows, i), type, is_objects(order));
     return xml_print(xml);
 }
 
@@ -231,10 +310,15 @@ int quota_xml(const struct order *order)
 {
     const json_t *rows = json_object_get(order->reply, "limits");
     const long long ret = number_of(order->reply, "ret");
+    const json_t *owners = owners_of(order);
     char text[512];
 
+    if (is_misunderstood(order))
+        return 1;
+    if (owners)
+        return limits_xml(order, owners, order_text(order, "owner-type"));
     if (json_array_size(rows) > 0)
-        return limits_xml(order, rows);
+        return limits_xml(order, rows, NULL);
     json_auto_t *reply = json_pack("{s:i, s:I, s:s}", "ret", ret < 0 || rows ? -1 : 0, "errno",
                                    (json_int_t)number_of(order->reply, "errno"), "message",
                                    rows ? none_text(order, text, sizeof(text))

@@ -52,14 +52,15 @@ void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbite
 
 /* --- quota ------------------------------------------------------------------------------------ */
 
-static void limits_put(struct volgen *gen)
+static void limits_put(struct volgen *gen, const char *prefix,
+                       int (*get)(const struct volume *volume, struct quota_limits *ret_limits))
 {
-    char value[LIMITS_PER_OPTION * (UUID_TEXT_SIZE + QUOTA_LIMIT_TEXT_SIZE)], key[32];
+    char value[LIMITS_PER_OPTION * (UUID_TEXT_SIZE + QUOTA_LIMIT_TEXT_SIZE)], key[40];
     char gfid[UUID_TEXT_SIZE], text[QUOTA_LIMIT_TEXT_SIZE];
     QUOTA_LIMITS limits = { 0 };
     size_t bytes = 0;
 
-    gen->error = gen->error ?: quota_limits_get(gen->volume, &limits);
+    gen->error = gen->error ?: get(gen->volume, &limits);
     for (size_t i = 0; i < limits.count; i++) {
         struct quota_limit *limit = &limits.list[i];
         if (!quota_counts_objects(gen->volume))
@@ -68,7 +69,7 @@ static void limits_put(struct volgen *gen)
                                   gfid_format(&limit->gfid, gfid), quota_limit_format(limit, text));
         if ((i + 1) % LIMITS_PER_OPTION != 0 && i + 1 < limits.count)
             continue;
-        snprintf(key, sizeof(key), "limits-%zu", i / LIMITS_PER_OPTION);
+        snprintf(key, sizeof(key), "%s-%zu", prefix, i / LIMITS_PER_OPTION);
         volgen_put(gen, key, "%s", value);
         bytes = 0;
     }
@@ -101,7 +102,8 @@ void quota_volgen_brick(struct volgen *gen, bool is_arbiter)
         volgen_is_on(gen, "features.shard") || gen->volume->type == VOLUME_DISPERSE)
         volgen_put(gen, "partial", "on");
     data_bricks_put(gen);
-    limits_put(gen);
+    limits_put(gen, "limits", quota_limits_get);
+    limits_put(gen, "owner-limits", quota_owner_limits_get);
 }
 
 /* GlusterFS's clients load it too, and it does nothing there. */
@@ -114,5 +116,7 @@ void quota_volgen_client(struct volgen *gen)
     volgen_put(gen, "sets", "%s-dht", gen->volume->name);
     if (volgen_is_on(gen, "features.shard"))
         volgen_put(gen, "sharded", "on");
+    if (quota_owner_limit_count(gen->volume) > 0)
+        volgen_put(gen, "owners", "on");
     data_bricks_put(gen);
 }

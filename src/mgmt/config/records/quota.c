@@ -9,10 +9,11 @@
 
 #define OWNED_LINE "mortar-quota" /* the limits are in the configuration */
 #define LIMIT_PREFIX "mortar-quota-"
+#define OWNER_PREFIX "mortar-owner-quota-" /* which no earlier release takes for a directory */
 #define VERSION_LINE "quota-version"
 
 enum {
-    KEY_SIZE = sizeof(LIMIT_PREFIX) + UUID_TEXT_SIZE,
+    KEY_SIZE = sizeof(OWNER_PREFIX) + UUID_TEXT_SIZE,
     LINES_MAX = 4000, /* of all kinds; the configuration takes 4,096 */
     SOFT_PERCENT_DEFAULT = 80,
 };
@@ -38,21 +39,28 @@ void quota_limits_fini(struct quota_limits *limits)
     *limits = (struct quota_limits){ 0 };
 }
 
+static bool has_prefix(const char *key, const char *prefix)
+{
+    return strncmp(key, prefix, strlen(prefix)) == 0;
+}
+
 static bool is_limit_line(const char *key)
 {
-    return strncmp(key, LIMIT_PREFIX, strlen(LIMIT_PREFIX)) == 0;
+    return has_prefix(key, LIMIT_PREFIX) || has_prefix(key, OWNER_PREFIX);
 }
 
 static char *key_of(const gfid_t *gfid, char key[KEY_SIZE])
 {
     char text[UUID_TEXT_SIZE];
 
-    snprintf(key, KEY_SIZE, LIMIT_PREFIX "%s", gfid_format(gfid, text));
+    snprintf(key, KEY_SIZE, "%s%s", quota_owner_of(gfid, NULL) ? OWNER_PREFIX : LIMIT_PREFIX,
+             gfid_format(gfid, text));
     return key;
 }
 
-int quota_limits_get(const struct volume *volume, struct quota_limits *ret_limits)
+static int limits_get(const struct volume *volume, bool of_owners, struct quota_limits *ret_limits)
 {
+    const char *prefix = of_owners ? OWNER_PREFIX : LIMIT_PREFIX;
     const unsigned lines = quota_is_on(volume) ? volume->others.count : 0;
     struct quota_limits limits = { .list = calloc(lines + 1, sizeof(*limits.list)) };
 
@@ -61,12 +69,33 @@ int quota_limits_get(const struct volume *volume, struct quota_limits *ret_limit
     for (unsigned i = 0; i < lines && limits.count < QUOTA_LIMITS_MAX; i++) {
         const struct option_pair *line = &volume->others.pairs[i];
         struct quota_limit *limit = &limits.list[limits.count];
-        limits.count += is_limit_line(line->key) &&
-                        gfid_parse(line->key + strlen(LIMIT_PREFIX), &limit->gfid) == 0 &&
+        limits.count += has_prefix(line->key, prefix) &&
+                        gfid_parse(line->key + strlen(prefix), &limit->gfid) == 0 &&
+                        quota_owner_of(&limit->gfid, NULL) == of_owners &&
                         quota_limit_parse(line->value, limit) > 0;
     }
     *ret_limits = limits;
     return 0;
+}
+
+int quota_limits_get(const struct volume *volume, struct quota_limits *ret_limits)
+{
+    return limits_get(volume, false, ret_limits);
+}
+
+int quota_owner_limits_get(const struct volume *volume, struct quota_limits *ret_limits)
+{
+    return limits_get(volume, true, ret_limits);
+}
+
+size_t quota_owner_limit_count(const struct volume *volume)
+{
+    const unsigned lines = quota_is_on(volume) ? volume->others.count : 0;
+    size_t count = 0;
+
+    for (unsigned i = 0; i < lines; i++)
+        count += has_prefix(volume->others.pairs[i].key, OWNER_PREFIX);
+    return count;
 }
 
 struct quota_limit quota_limit_get(const struct volume *volume, const gfid_t *gfid)

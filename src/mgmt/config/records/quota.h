@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A volume's quota limits in the configuration: one line of its `info` file for each directory. */
+/* A volume's quota limits in the configuration: one line of its `info` file for each directory,
+ * user and group. */
 #pragma once
 
-#include "fop/quota.h"
+#include "fop/quota_owner.h"
 #include "mgmt/config/config.h"
 
 struct quota_limits {
@@ -19,7 +20,11 @@ bool quota_awaits_import(const struct volume *volume) nowait;
 /* None while quota is off. */
 must_check int quota_limits_get(const struct volume *volume, struct quota_limits *ret_limits)
     nowait;
-/* One without a hard limit if the directory has none. */
+/* The same for users and groups, with their defaults. */
+must_check int quota_owner_limits_get(const struct volume *volume, struct quota_limits *ret_limits)
+    nowait;
+size_t quota_owner_limit_count(const struct volume *volume) nowait;
+/* One without a hard limit if the directory or owner has none. */
 struct quota_limit quota_limit_get(const struct volume *volume, const gfid_t *gfid) nowait;
 /* One without a hard limit is removed. -E2BIG: the volume has QUOTA_LIMITS_MAX. */
 must_check int quota_limit_put(struct volume *volume, const struct quota_limit *limit) nowait;

@@ -6,9 +6,13 @@
 #include "mgmt/command/older_servers.h"
 #include "mgmt/command/recall.h"
 #include "mgmt/command/servers.h"
+#include "mgmt/command/support.h"
 #include "mgmt/config/topology.h"
 #include "mgmt/config/volume_option.h"
 #include "mgmt/features/quota/quota.h"
+
+#define OWNERS_STEP "quota-owners-supported"
+#define OWNERS_FEATURE "limits for users and groups"
 
 static const char *const settings[] = { "features.quota-deem-statfs", "features.default-soft-limit",
                                         "features.alert-time", "features.soft-timeout",
@@ -97,10 +101,44 @@ static const char *path_of(const struct change *change)
     return json_string_value(json_array_get(json_object_get(change->request, "paths"), 0)) ?: "";
 }
 
+static bool is_for_owner(const json_t *request)
+{
+    return owner_type_of(request) != -ENOENT;
+}
+
+static int owner_limit_find(struct change *change, struct quota_limit *ret_limit)
+{
+    struct quota_owner owner;
+    gfid_t gfid;
+
+    if (!owner_at(change->request, 0, &gfid) || !quota_owner_of(&gfid, &owner))
+        return refuse(change, "Name a user or a group");
+    if (owner.id == 0)
+        return refuse(change, "The %s with ID 0 cannot have a limit",
+                      quota_owner_names[owner.type]);
+    *ret_limit = quota_limit_get(change->volume, &gfid);
+    return 0;
+}
+
+/* Clients ask for these limits only if their volfile says that there are some, so the first one
+ * ends the older graphs. Later ones can be set while a server is down. */
+static int owner_limit_prepare(struct change *change)
+{
+    if (quota_owner_limit_count(change->volume) > 0)
+        return servers_refuse_older(change, json_pack("{s:s}", "command", OWNERS_STEP),
+                                    "setting " OWNERS_FEATURE);
+    return servers_confirm_feature(change, OWNERS_STEP, OWNERS_FEATURE)
+               ?: bricks_confirm_feature(change, "quota-owners", OWNERS_FEATURE)
+               ?: volume_topology_raise_same_bricks(change->volume);
+}
+
 static int limit_find(struct change *change, struct quota_limit *ret_limit)
 {
     const char *path = path_of(change);
     gfid_t gfid;
+
+    if (is_for_owner(change->request))
+        return owner_limit_find(change, ret_limit);
     int ret = *path == '/' ? quota_resolve(change->glusterd, change->volume, path, &gfid) : -EINVAL;
 
     if (ret == 0) {
@@ -124,6 +162,8 @@ static int limit_set(struct change *change)
     if (hard <= 0 || soft < QUOTA_SOFT_DEFAULT || soft > 100)
         return refuse(change, "The limit must be positive, and the percentage from 0 to 100");
     int ret = limit_find(change, &limit);
+    if (ret == 0 && is_for_owner(change->request))
+        ret = owner_limit_prepare(change);
     if (ret < 0)
         return ret;
     limit.hard[kind] = (uint64_t)hard;
@@ -131,7 +171,8 @@ static int limit_set(struct change *change)
         limit.soft[kind] = (int)soft;
     ret = quota_limit_put(change->volume, &limit);
     return ret == -E2BIG
-               ? refuse(change, "A volume can have limits on %d directories", QUOTA_LIMITS_MAX)
+               ? refuse(change, "A volume can have limits on %d directories, users and groups",
+                        QUOTA_LIMITS_MAX)
                : ret;
 }
 
@@ -143,6 +184,8 @@ static int limit_remove(struct change *change)
 
     if (ret < 0)
         return ret;
+    if (!limit.hard[kind] && is_for_owner(change->request))
+        return refuse(change, "No such limit is set. Reason : %s", strerror(ENODATA));
     if (!limit.hard[kind])
         return refuse(change, "Limit not set on %s. Reason : %s", path_of(change),
                       strerror(ENODATA));
@@ -254,6 +297,8 @@ static json_t *read_serve(struct glusterd *glusterd, const json_t *request)
     const char *obstacle = obstacle_of(volume, request);
     if (obstacle)
         return command_error(status, ERROR_MANAGEMENT, "%s", obstacle);
+    if (is_list && is_for_owner(request))
+        return owner_list(glusterd, volume, request, kind_of(request));
     if (is_list)
         return quota_list(glusterd, volume, paths, kind_of(request));
     return strcmp(verb_of(request), "verify") == 0

@@ -35,6 +35,7 @@ static const struct command commands[] = {
 
 static const struct command steps[] = {
     { "quota-supported", supported_here, COMMAND_READS },
+    { "quota-owners-supported", supported_here, COMMAND_READS },
     { 0 },
 };
 

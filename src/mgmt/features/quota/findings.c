@@ -28,9 +28,60 @@ static void quota_soft_limit(struct finding *f)
         finding_fix(f, NULL, "gluster volume quota %s limit-usage <PATH> <SIZE>", f->name);
 }
 
+static const json_t *owners_of(const struct finding *f)
+{
+    return json_object_get(json_object_get(f->volume, "quota"), "owners");
+}
+
+static void owners_report(struct finding *f, const char *users_key, const char *groups_key,
+                          const char *state)
+{
+    const long long users = command_number(owners_of(f), users_key, 0);
+    const long long groups = command_number(owners_of(f), groups_key, 0);
+
+    if (users <= 0 && groups <= 0)
+        return;
+    finding_text(f, "%s%s%s of volume %s %s %s.",
+                 users > 0 ? human_count(users, "user", "users").text : "",
+                 users > 0 && groups > 0 ? " and " : "",
+                 groups > 0 ? human_count(groups, "group", "groups").text : "", f->name,
+                 users + groups == 1 ? "is" : "are", state);
+    finding_fix(f, NULL, "gluster volume quota %s limit-usage %s <NAME> <SIZE>", f->name,
+                users > 0 ? "user" : "group");
+}
+
+static void quota_owner_full(struct finding *f)
+{
+    owners_report(f, "users-full", "groups-full", "at the quota limit");
+}
+
+static void quota_owner_soft_limit(struct finding *f)
+{
+    owners_report(f, "users-above-soft-limit", "groups-above-soft-limit",
+                  "above the soft quota limit");
+}
+
+static void quota_too_many_owners(struct finding *f)
+{
+    if (!command_truth(owners_of(f), "too-many"))
+        return;
+    finding_text(f, "A brick of volume %s has more users or groups than quota can count.", f->name);
+    finding_fix(f, NULL, "gluster volume quota %s verify", f->name);
+}
+
+static void quota_old_brick(struct finding *f)
+{
+    if (command_truth(owners_of(f), "old-brick"))
+        finding_text(f, "A brick of volume %s is too old for the limits of users and groups.",
+                     f->name);
+}
+
 static void quota_recount(struct finding *f)
 {
-    directories_report(f, "recounting", "being recounted for quota");
+    if (!directories_report(f, "recounting", "being recounted for quota") &&
+        command_truth(owners_of(f), "recounting"))
+        finding_text(f, "The users and groups of volume %s are being recounted for quota.",
+                     f->name);
 }
 
 static void quota_not_imported(struct finding *f)
@@ -54,14 +105,21 @@ static void quota_old_client(struct finding *f)
 }
 
 #define WHICH "`gluster volume quota VOLUME list` and `list-objects` show which."
+#define WHO "`gluster volume quota VOLUME list user` shows who; likewise `list-objects`, `group`."
 
 const struct finding_kind quota_findings[] = {
     { "QUOTA_NOT_IMPORTED", SEVERITY_WARNING, SCOPE_VOLUME, quota_not_imported,
       "The command imports them, or says what prevents it." },
+    { "QUOTA_OLD_BRICK", SEVERITY_WARNING, SCOPE_VOLUME, quota_old_brick,
+      "They can be exceeded. Upgrade its server, and restart the brick." },
+    { "QUOTA_TOO_MANY_OWNERS", SEVERITY_WARNING, SCOPE_VOLUME, quota_too_many_owners,
+      "Under a default limit, the others get no space. First give files to fewer owners." },
     { "QUOTA_OLD_CLIENT", SEVERITY_NOTICE, SCOPE_VOLUME, quota_old_client,
       "It gets EDQUOT. Mount the volume there with this release." },
     { "QUOTA_FULL", SEVERITY_NOTICE, SCOPE_VOLUME, quota_full, WHICH },
     { "QUOTA_SOFT_LIMIT", SEVERITY_NOTICE, SCOPE_VOLUME, quota_soft_limit, WHICH },
+    { "QUOTA_OWNER_FULL", SEVERITY_NOTICE, SCOPE_VOLUME, quota_owner_full, WHO },
+    { "QUOTA_OWNER_SOFT_LIMIT", SEVERITY_NOTICE, SCOPE_VOLUME, quota_owner_soft_limit, WHO },
     { "QUOTA_RECOUNT", SEVERITY_NOTICE, SCOPE_VOLUME, quota_recount,
       "Until it ends, the limits there can be exceeded." },
     { 0 },

@@ -51,24 +51,36 @@ static json_t *path_of(const struct quota_usage *usage)
                        : json_sprintf("<gfid:%s>", gfid_format(&usage->limit.gfid, gfid));
 }
 
-static json_t *row_of(const struct volume *volume, const struct quota_usage *usage,
-                      enum quota_kind kind)
+json_t *quota_row(const struct volume *volume, const struct quota_usage *usage,
+                  enum quota_kind kind)
 {
     const uint64_t hard = usage->limit.hard[kind], used = quota_used(usage, kind);
     const uint64_t soft = quota_soft_value(volume, &usage->limit, kind);
-    json_t *row = json_pack("{s:o, s:I, s:f, s:I, s:b}", "path", path_of(usage), "hard",
-                            (json_int_t)hard, "soft-percent",
-                            quota_soft_percent(volume, &usage->limit, kind), "soft",
-                            (json_int_t)soft, "provisional", !usage->is_exact);
+    json_t *row = json_pack("{s:b}", "provisional", !usage->is_exact);
 
+    if (hard)
+        json_object_update_new(row, json_pack("{s:I, s:f, s:I}", "hard", (json_int_t)hard,
+                                              "soft-percent",
+                                              quota_soft_percent(volume, &usage->limit, kind),
+                                              "soft", (json_int_t)soft));
     if (usage->is_complete)
+        json_object_update_new(row, json_pack("{s:I, s:I, s:I}", "used", (json_int_t)used, "files",
+                                              (json_int_t)usage->files, "dirs",
+                                              (json_int_t)usage->dirs));
+    if (hard && usage->is_complete)
         json_object_update_new(row,
-                               json_pack("{s:I, s:I, s:I, s:I, s:b, s:b}", "used", (json_int_t)used,
-                                         "files", (json_int_t)usage->files, "dirs",
-                                         (json_int_t)usage->dirs, "available",
+                               json_pack("{s:I, s:b, s:b}", "available",
                                          (json_int_t)quota_subtract(hard, used), "soft-exceeded",
                                          used > soft, "hard-exceeded", used >= hard));
     return row;
+}
+
+static json_t *row_of(const struct volume *volume, const struct quota_usage *usage,
+                      enum quota_kind kind)
+{
+    json_auto_t *row = quota_row(volume, usage, kind);
+
+    return json_object_set_new(row, "path", path_of(usage)) < 0 ? NULL : TAKE(row);
 }
 
 /* Appends the rows of the limits that are of this kind, and whose directories exist. */
@@ -150,7 +162,9 @@ json_t *quota_verify(struct glusterd *glusterd, const struct volume *volume)
     const int files = quota_shards_recount(glusterd, volume, until_ns, error);
     if (files < 0)
         return shards_failure(files, error);
-    int ret = survey_await(glusterd, volume, NULL, is_recounting, until_ns, &survey);
+    const int owners = owners_await_recount(glusterd, volume, until_ns);
+    int ret = owners < 0 ? owners
+                         : survey_await(glusterd, volume, NULL, is_recounting, until_ns, &survey);
     if (ret == -ETIMEDOUT)
         return command_error(-1, ERROR_MANAGEMENT,
                              "The recount goes on. 'gluster volume quota %s list' shows when it "
@@ -162,7 +176,7 @@ json_t *quota_verify(struct glusterd *glusterd, const struct volume *volume)
         if (!survey.list[i].is_missing)
             ret = json_array_append_new(rows, verdict_of(&survey.list[i]));
     }
-    return ret < 0
-               ? NULL
-               : json_pack("{s:i, s:O, s:i}", "ret", 0, "verified", rows, "files-corrected", files);
+    return ret < 0 ? NULL
+                   : json_pack("{s:i, s:O, s:i, s:i}", "ret", 0, "verified", rows,
+                               "files-corrected", files, "owners-corrected", owners);
 }

@@ -5,6 +5,8 @@ mgmt_sources += files(
     'findings.c',
     'listing.c',
     'monitoring.c',
+    'owner_listing.c',
+    'owner_survey.c',
     'shards.c',
     'survey.c',
     'takeover.c',

@@ -18,6 +18,7 @@ struct question {
     struct quota_inquiry *inquiry;
     const struct volume *volume;
     struct quota_survey survey;
+    struct owner_survey owners; /* only if some have limits */
 };
 
 struct quota_inquiry {
@@ -37,6 +38,29 @@ static void question_run(void *arg)
     /* Without memory the survey stays empty. */
     (void)!quota_survey(inquiry->glusterd, question->volume, NULL, inquiry->with_paths,
                         inquiry->until_ns, &question->survey);
+}
+
+static void owners_run(void *arg)
+{
+    struct question *question = arg;
+    const struct quota_inquiry *inquiry = question->inquiry;
+
+    if (owner_survey(inquiry->glusterd, question->volume, QUOTA_ALL_OWNERS, false,
+                     inquiry->until_ns, &question->owners) < 0)
+        owner_survey_fini(&question->owners);
+}
+
+static void owners_start(struct question *question)
+{
+    if (quota_owner_limit_count(question->volume) > 0 &&
+        fgroup_start(&question->inquiry->legs, "quota-owners", owners_run, question) < 0)
+        owners_run(question);
+}
+
+static void question_fini(struct question *question)
+{
+    quota_survey_fini(&question->survey);
+    owner_survey_fini(&question->owners);
 }
 
 static struct quota_inquiry *inquiry_start(struct glusterd *glusterd, const struct config *config,
@@ -60,6 +84,7 @@ static struct quota_inquiry *inquiry_start(struct glusterd *glusterd, const stru
         *question = (struct question){ .inquiry = inquiry, .volume = volume };
         if (fgroup_start(&inquiry->legs, "quota-survey", question_run, question) < 0)
             question_run(question);
+        owners_start(question);
     }
     return inquiry;
 }
@@ -68,35 +93,92 @@ static void inquiry_free(struct quota_inquiry *inquiry)
 {
     fgroup_fini(&inquiry->legs);
     for (size_t i = 0; i < inquiry->count; i++)
-        quota_survey_fini(&inquiry->questions[i].survey);
+        question_fini(&inquiry->questions[i]);
     free(inquiry);
 }
 
 /* --- health ----------------------------------------------------------------------------------- */
 
+enum state {
+    STATE_BELOW,
+    STATE_SOFT,
+    STATE_FULL,
+    STATES,
+};
+
+static enum state state_of(const struct volume *volume, const struct quota_usage *usage)
+{
+    enum state state = STATE_BELOW;
+
+    for (int kind = 0; kind < QUOTA_KINDS; kind++) {
+        if (usage->limit.hard[kind] && quota_used(usage, kind) >= usage->limit.hard[kind])
+            return STATE_FULL;
+        if (usage->limit.hard[kind] &&
+            quota_used(usage, kind) > quota_soft_value(volume, &usage->limit, kind))
+            state = STATE_SOFT;
+    }
+    return state;
+}
+
+/* What anybody may know about the limited owners of one type. */
+struct tally {
+    int counts[STATES];
+    double fullest;
+};
+
+static struct tally tally_of(const struct question *question, enum quota_owner_type type)
+{
+    const struct quota_survey *owners = &question->owners.owners;
+    struct tally tally = { 0 };
+    struct quota_owner owner;
+
+    for (size_t i = 0; i < owners->count; i++) {
+        const struct quota_usage *usage = &owners->list[i];
+        if (!quota_is_limited(&usage->limit) || !quota_owner_of(&usage->limit.gfid, &owner) ||
+            owner.type != type)
+            continue;
+        tally.counts[state_of(question->volume, usage)]++;
+        for (int kind = 0; kind < QUOTA_KINDS; kind++)
+            if (usage->limit.hard[kind])
+                tally.fullest = MAX(tally.fullest, (double)quota_used(usage, kind) /
+                                                       (double)usage->limit.hard[kind]);
+    }
+    return tally;
+}
+
+static json_t *owners_summary(const struct question *question)
+{
+    const struct owner_survey *survey = &question->owners;
+    const struct quota_usage *state = &survey->nobody;
+    const struct tally users = tally_of(question, QUOTA_USER);
+    const struct tally groups = tally_of(question, QUOTA_GROUP);
+
+    if (quota_owner_limit_count(question->volume) == 0)
+        return NULL;
+    return json_pack("{s:i, s:i, s:i, s:i, s:b, s:b, s:b}", "users-full", users.counts[STATE_FULL],
+                     "groups-full", groups.counts[STATE_FULL], "users-above-soft-limit",
+                     users.counts[STATE_SOFT], "groups-above-soft-limit", groups.counts[STATE_SOFT],
+                     "recounting", state->is_complete && !state->is_exact && !state->is_settling,
+                     "too-many", survey->is_overflown, "old-brick", survey->has_old_brick);
+}
+
 static json_t *summary_of(const struct question *question)
 {
-    int full = 0, soft = 0, recounting = 0;
+    const char *refused = question->survey.refused[0] ? question->survey.refused
+                                                      : question->owners.owners.refused;
+    int counts[STATES] = { 0 }, recounting = 0;
 
     for (size_t i = 0; i < question->survey.count; i++) {
         const struct quota_usage *usage = &question->survey.list[i];
-        bool is_full = false, is_soft = false;
-        for (int kind = 0; kind < QUOTA_KINDS; kind++) {
-            if (!usage->limit.hard[kind])
-                continue;
-            is_full |= quota_used(usage, kind) >= usage->limit.hard[kind];
-            is_soft |= quota_used(usage, kind) >
-                       quota_soft_value(question->volume, &usage->limit, kind);
-        }
-        full += is_full;
-        soft += is_soft && !is_full;
+        counts[state_of(question->volume, usage)]++;
         recounting += usage->is_complete && !usage->is_exact && !usage->is_settling;
     }
-    return json_pack("{s:b, s:I, s:i, s:i, s:i, s:s*}", "imported",
+    return json_pack("{s:b, s:I, s:i, s:i, s:i, s:s*, s:o*}", "imported",
                      !quota_awaits_import(question->volume), "directories",
-                     (json_int_t)question->survey.count, "full", full, "above-soft-limit", soft,
-                     "recounting", recounting, "refused-client",
-                     question->survey.refused[0] ? question->survey.refused : NULL);
+                     (json_int_t)question->survey.count, "full", counts[STATE_FULL],
+                     "above-soft-limit", counts[STATE_SOFT], "recounting", recounting,
+                     "refused-client", *refused ? refused : NULL, "owners",
+                     owners_summary(question));
 }
 
 json_t *quota_health_ask(const struct inquiry *inquiry, const struct volume *volume)
@@ -104,9 +186,13 @@ json_t *quota_health_ask(const struct inquiry *inquiry, const struct volume *vol
     struct quota_inquiry own = { .glusterd = inquiry->glusterd, .until_ns = inquiry->until_ns };
     struct question question = { .inquiry = &own, .volume = volume };
 
+    fgroup_init(&own.legs, 0);
+    owners_start(&question);
     question_run(&question);
+    fgroup_wait(&own.legs, NULL, NULL);
+    fgroup_fini(&own.legs);
     json_t *fields = json_pack("{s:o}", "quota", summary_of(&question));
-    quota_survey_fini(&question.survey);
+    question_fini(&question);
     return fields;
 }
 
@@ -135,6 +221,35 @@ static void figures_print(FILE *out, const char *name, const struct question *qu
     }
 }
 
+/* The page needs no authentication, so it names no owner. That also bounds its size. */
+static void owners_print(FILE *out, const struct quota_inquiry *inquiry, bool is_ratio)
+{
+    static const char *const states[STATES] = { "below", "soft", "full" };
+    const char *name = is_ratio ? "quota_owner_fullest_ratio" : "quota_owners";
+    bool has_family = false;
+
+    for (size_t i = 0; i < inquiry->count; i++) {
+        const struct question *question = &inquiry->questions[i];
+        if (!question->owners.nobody.is_complete)
+            continue;
+        if (!has_family)
+            metrics_family(out, name, "gauge",
+                           is_ratio ? "The largest part of a limit that a user or group has used."
+                                    : "Users or groups with a limit, by how full they are.");
+        has_family = true;
+        for (int type = 0; type < QUOTA_OWNER_TYPES; type++) {
+            const struct tally tally = tally_of(question, type);
+            if (is_ratio)
+                fprintf(out, "mortar_%s{volume=\"%s\",type=\"%s\"} %g\n", name,
+                        question->volume->name, quota_owner_names[type], tally.fullest);
+            for (int state = 0; !is_ratio && state < STATES; state++)
+                fprintf(out, "mortar_%s{volume=\"%s\",type=\"%s\",state=\"%s\"} %d\n", name,
+                        question->volume->name, quota_owner_names[type], states[state],
+                        tally.counts[state]);
+        }
+    }
+}
+
 void quota_metrics_page(FILE *out, struct glusterd *glusterd, uint64_t until_ns)
 {
     static const struct {
@@ -160,6 +275,8 @@ void quota_metrics_page(FILE *out, struct glusterd *glusterd, uint64_t until_ns)
             for (size_t i = 0; i < inquiry->count; i++)
                 figures_print(out, rows[kind][figure].name, &inquiry->questions[i], kind, figure);
         }
+    owners_print(out, inquiry, false);
+    owners_print(out, inquiry, true);
     inquiry_free(inquiry);
 }
 

@@ -7,7 +7,7 @@
 #include "mgmt/command/change.h"
 #include "mgmt/config/records/quota.h"
 
-/* A limited directory, over all bricks. */
+/* A limited directory, a user or a group, over all bricks. */
 struct quota_usage {
     struct quota_limit limit;
     char *path; /* escaped as by name_to_json; NULL: unknown */
@@ -47,12 +47,46 @@ must_check int quota_resolve(struct glusterd *glusterd, const struct volume *vol
 uint64_t quota_soft_value(const struct volume *volume, const struct quota_limit *limit,
                           enum quota_kind kind) nowait;
 
+/* owner_survey.c */
+enum {
+    QUOTA_ALL_OWNERS = (1 << QUOTA_OWNER_TYPES) - 1,
+};
+struct owner_survey {
+    struct quota_survey owners; /* without paths; the limits have the defaults filled in */
+    struct quota_usage nobody;  /* the state of the bricks, with the figures of an absent owner */
+    size_t corrected;           /* the most owners that a brick's latest recount has corrected */
+    bool is_overflown;          /* a brick has more owners than it can count */
+    bool has_old_brick;         /* one of an earlier release, which counts none */
+};
+void owner_survey_fini(struct owner_survey *survey) nowait;
+#define OWNER_SURVEY __attribute__((cleanup(owner_survey_fini))) struct owner_survey
+/* Those that have files or a limit of their own. types: a bit for each enum quota_owner_type.
+ * is_fresh: the bricks first read the files whose usage can drift. */
+must_check int owner_survey(struct glusterd *glusterd, const struct volume *volume, unsigned types,
+                            bool is_fresh, uint64_t until_ns, struct owner_survey *ret_survey);
+/* The limits that apply to an owner. */
+struct quota_limit owner_limit_of(const struct volume *volume, const gfid_t *gfid) nowait;
+
+/* owner_listing.c */
+/* The type in a request's "owner-type". -ENOENT: it is about directories. -EINVAL. */
+must_check int owner_type_of(const json_t *request) nowait;
+/* The owner at this place of its "ids". false: there is none, or the request is malformed. */
+must_check bool owner_at(const json_t *request, size_t index, gfid_t *ret_gfid) nowait;
+json_t *owner_list(struct glusterd *glusterd, const struct volume *volume, const json_t *request,
+                   enum quota_kind kind);
+/* Waits for the running recounts. Returns how many owners they corrected. -ETIMEDOUT. */
+must_check int owners_await_recount(struct glusterd *glusterd, const struct volume *volume,
+                                    uint64_t until_ns);
+
 /* command.c */
 command_fn volume_quota;
 
 /* listing.c: list, list-objects and verify */
 json_t *quota_list(struct glusterd *glusterd, const struct volume *volume, const json_t *paths,
                    enum quota_kind kind);
+/* A row of a listing, without what it is about. */
+json_t *quota_row(const struct volume *volume, const struct quota_usage *usage,
+                  enum quota_kind kind) nowait;
 json_t *quota_verify(struct glusterd *glusterd, const struct volume *volume);
 
 /* shards.c */

@@ -69,7 +69,8 @@ static void gfid_append(json_t *gfids, const struct quota_usage *usage)
 /* A directory in the trash may come back. A tenth is left as room for new limits. */
 static bool trash_keeps_limits(const struct volume *volume, size_t count)
 {
-    return trash_is_on(volume) && count <= QUOTA_LIMITS_MAX / 10 * 9;
+    return trash_is_on(volume) &&
+           count + quota_owner_limit_count(volume) <= QUOTA_LIMITS_MAX / 10 * 9;
 }
 
 static void removed_forget(struct glusterd *glusterd, const struct volume *volume,
@@ -90,19 +91,25 @@ static void alert_log(const struct volume *volume, const struct quota_usage *usa
     const long long used = (long long)quota_used(usage, kind);
     const long long hard = (long long)usage->limit.hard[kind];
     const bool is_bytes = kind == QUOTA_BYTES;
+    struct quota_owner owner;
+    char who[32] = "";
 
+    if (quota_owner_of(&usage->limit.gfid, &owner))
+        snprintf(who, sizeof(who), "%s %u", quota_owner_names[owner.type], owner.id);
     log_warn("quota", 0, "Usage crossed soft limit: %s of %s used by %s on volume %s",
              (is_bytes ? human_bytes(used) : human_count(used, "object", "objects")).text,
              (is_bytes ? human_bytes(hard) : human_count(hard, "object", "objects")).text,
-             usage->path, volume->name);
+             usage->path ?: who, volume->name);
 }
 
 static void alerts_log(struct quota_watch *watch, const struct volume *volume,
-                       const struct quota_survey *survey)
+                       const struct quota_survey *survey, bool of_owners)
 {
     const char *interval = volume_option(volume, "features.alert-time");
-    char id[UUID_TEXT_SIZE], gfid[UUID_TEXT_SIZE], key[UUID_TEXT_SIZE + 16];
-    const json_t *before = json_object_get(watch->alerted, gfid_format(&volume->id, id));
+    char id[UUID_TEXT_SIZE + 16], gfid[UUID_TEXT_SIZE], key[UUID_TEXT_SIZE + 16];
+
+    snprintf(id, sizeof(id), "%s%s", gfid_format(&volume->id, gfid), of_owners ? "/owners" : "");
+    const json_t *before = json_object_get(watch->alerted, id);
     json_t *now = json_object();
     uint64_t interval_ns;
 
@@ -111,7 +118,7 @@ static void alerts_log(struct quota_watch *watch, const struct volume *volume,
     for (size_t i = 0; i < survey->count; i++)
         for (int kind = 0; kind < QUOTA_KINDS; kind++) {
             const struct quota_usage *usage = &survey->list[i];
-            if (!usage->limit.hard[kind] || !usage->path ||
+            if (!usage->limit.hard[kind] || (!usage->path && !of_owners) ||
                 quota_used(usage, kind) <= quota_soft_value(volume, &usage->limit, kind))
                 continue;
             snprintf(key, sizeof(key), "%s/%d", gfid_format(&usage->limit.gfid, gfid), kind);
@@ -131,8 +138,18 @@ static void usage_watch(struct quota_watch *watch, const struct volume *volume)
 
     if (quota_survey(watch->glusterd, volume, NULL, true, env_now_ns() + 2 * NS_PER_S, &survey) < 0)
         return;
-    alerts_log(watch, volume, &survey);
+    alerts_log(watch, volume, &survey, false);
     removed_forget(watch->glusterd, volume, &survey);
+}
+
+static void owners_watch(struct quota_watch *watch, const struct volume *volume)
+{
+    OWNER_SURVEY survey = { 0 };
+
+    if (quota_owner_limit_count(volume) > 0 &&
+        owner_survey(watch->glusterd, volume, QUOTA_ALL_OWNERS, false, env_now_ns() + 2 * NS_PER_S,
+                     &survey) == 0)
+        alerts_log(watch, volume, &survey.owners, true);
 }
 
 static void conf_follow(struct quota_watch *watch, const struct volume *volume)
@@ -156,6 +173,8 @@ static void volume_watch(struct quota_watch *watch, const struct config *config,
         (void)change_volume(watch->glusterd, volume, NULL, quota_import);
     else if (tick % TICKS_PER_SURVEY == 0)
         usage_watch(watch, volume);
+    else if (tick % TICKS_PER_SURVEY == 1)
+        owners_watch(watch, volume);
 }
 
 static void watch_run(void *arg)

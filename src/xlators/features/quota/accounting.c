@@ -60,7 +60,11 @@ static int serve_change(const struct request *request, const gfid_t *gfid)
 {
     const struct quota *quota = request->ledger->xl->state;
     AUTO(item) item = item_get(request->ledger, gfid, false);
+    ADMISSION admission = admission_of(request);
+    uint32_t ids[QUOTA_OWNER_TYPES];
 
+    if (quota_chown_of(request->op, request->args, ids) && admit_chown(&admission, item, ids) < 0)
+        return -EDQUOT;
     if (request->op == FOP_TRUNCATE)
         item_extend(request->ledger, item, quota_in_file(quota, request->args->truncate.offset), 0);
     if (request->op == FOP_FTRUNCATE)
@@ -126,9 +130,9 @@ static bool changes_charge(const struct request *request)
     case FOP_OPEN:
         return in->open.flags & O_TRUNC;
     case FOP_SETATTR:
-        return in->setattr.valid & VALID_MODE;
+        return in->setattr.valid & (VALID_MODE | VALID_UID | VALID_GID);
     case FOP_FSETATTR:
-        return in->fsetattr.valid & VALID_MODE;
+        return in->fsetattr.valid & (VALID_MODE | VALID_UID | VALID_GID);
     case FOP_XATTROP:
         return has_charged_xattr(in->xattrop.dict) ||
                changes_file_size(request, in->xattrop.op, in->xattrop.dict);
@@ -183,15 +187,22 @@ struct item *item_named(struct ledger *ledger, struct inode *parent, const char 
     return ret < 0 ? NULL : item_get(ledger, &stat.gfid, false);
 }
 
-/* Distribute makes linkto files and missing directories for what exists already. A client that
- * reserves may do so before the brick has recognized it. */
-static bool is_repair(const struct request *request)
+/* The ADMIT_ bits of the limits that do not apply to a creation. Distribute makes linkto files and,
+ * as root, missing directories for what exists already. A client that reserves may do so before the
+ * brick has recognized it. The trash's own names are part of a deletion. */
+static unsigned exemption_of(const struct request *request)
 {
     const struct client *client = request->call->client;
 
-    return dict_get(xdata_of(request), LINKTO_XATTR) ||
-           dict_get(xdata_of(request), "glusterfs-internal-fop") || request->call->pid < 0 ||
-           (client && client->can.reserve_quota && request->op != FOP_CREATE);
+    if (dict_get(xdata_of(request), LINKTO_XATTR) ||
+        dict_get(xdata_of(request), "glusterfs-internal-fop") || request->call->pid < 0)
+        return ADMIT_ALL;
+    if (!client || !client->can.reserve_quota || request->op == FOP_CREATE)
+        return dict_get(xdata_of(request), TRASH_KEY) ? ADMIT_OWNERS : 0;
+    const bool spares_owners = client->can.reserve_for_owners ||
+                               dict_get(xdata_of(request), TRASH_KEY) ||
+                               (request->op == FOP_MKDIR && request->call->uid == 0);
+    return spares_owners ? ADMIT_ALL : ADMIT_DIRECTORIES;
 }
 
 /* With O_EXCL, nobody has to look whether the name exists. -EEXIST: the long way must decide. */
@@ -221,7 +232,7 @@ static int serve_creation(const struct request *request, struct inode *parent, c
     struct ledger *ledger = request->ledger;
     const struct census_name gained = census_name_of(&parent->gfid, name);
     ADMISSION admission = admission_of(request);
-    const bool is_refused = !is_repair(request) && admit_creation(&admission, parent) < 0;
+    const bool is_refused = admit_creation(&admission, parent, exemption_of(request)) < 0;
     gfid_t gfid = gfid_null;
 
     FLOCK(name_stripe(ledger, &parent->gfid, name));

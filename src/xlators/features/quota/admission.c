@@ -5,25 +5,42 @@
 #include <stdio.h>
 
 #include "core/env.h"
+#include "fop/trash.h"
 #include "xlators/features/quota/ledger.h"
 
 #define WAIT_NS (2 * NS_PER_S) /* longer waits would hold up the brick's graph edits */
 #define POLL_NS (20 * NS_PER_MS)
 #define LOG_NS (60 * NS_PER_S)
 
-/* Heal and rebalance are never refused. */
-static bool is_exempt(const struct admission *admission)
+static unsigned class_of(const gfid_t *limit)
 {
-    struct client *client = admission->call->client;
-
-    return !client || (admission->call->pid < 0 && client->trusted) ||
-           slot_get(&client->slots, admission->ledger->xl);
+    return quota_owner_of(limit, NULL) ? ADMIT_OWNERS : ADMIT_DIRECTORIES;
 }
 
-/* Any other one may have a grant from before its connection. */
-static bool is_old(const struct admission *admission)
+/* The ADMIT_ bits of the limits under which the client cannot reserve. Under the others it may have
+ * a grant from before its connection. */
+static unsigned old_classes(const struct admission *admission)
 {
-    return !admission->call->client->can.reserve_quota;
+    const struct abilities *can = &admission->call->client->can;
+
+    return (can->reserve_quota ? 0 : ADMIT_DIRECTORIES) |
+           (can->reserve_for_owners ? 0 : ADMIT_OWNERS);
+}
+
+/* Those that the brick has to check. Heal and rebalance are never refused. */
+static unsigned checked_classes(const struct admission *admission)
+{
+    const struct call *call = admission->call;
+    struct client *client = call->client;
+    unsigned classes = admission->ledger->owners.has_limits ? ADMIT_ALL : ADMIT_DIRECTORIES;
+
+    if (!client || (call->pid < 0 && client->trusted))
+        return 0;
+    if (call->pid == PID_SELF_HEAL && client->can.reserve_quota)
+        classes &= ~(unsigned)ADMIT_OWNERS;
+    return slot_get(&client->slots, admission->ledger->xl)
+               ? classes & old_classes(admission) & ADMIT_OWNERS
+               : classes;
 }
 
 static int old_refuse_locked(const struct admission *admission)
@@ -49,6 +66,8 @@ static int counter_check_locked(const struct admission *admission, struct counte
     const struct quota *quota = admission->ledger->xl->state;
     const int64_t used[QUOTA_KINDS] = { counter->used.bytes,
                                         counter->used.files + counter->used.dirs };
+    const struct counter *witness = counter_witness_locked(admission->ledger, counter);
+    const bool is_old = old_classes(admission) & class_of(&counter->limit.gfid);
     uint64_t promised[QUOTA_KINDS];
     int ret = 0;
 
@@ -60,12 +79,12 @@ static int counter_check_locked(const struct admission *admission, struct counte
         const uint64_t unused = quota_subtract(hard, (uint64_t)MAX(used[kind], 0));
         if (!hard || !need)
             continue;
-        if (is_old(admission) && quota->is_partial)
+        if (is_old && quota->is_partial)
             return old_refuse_locked(admission);
-        const bool awaits_count = may_wait && counter_is_settling(counter);
-        if (need > unused && !(is_old(admission) ? awaits_count : counter_is_estimate(counter)))
+        const bool awaits_count = may_wait && counter_is_settling(witness);
+        if (need > unused && !(is_old ? awaits_count : counter_is_estimate(witness)))
             return -EDQUOT;
-        if (is_old(admission) && (awaits_count || quota_add(need, promised[kind]) > unused))
+        if (is_old && (awaits_count || quota_add(need, promised[kind]) > unused))
             ret = -EAGAIN;
     }
     return ret;
@@ -78,7 +97,12 @@ static int take_once(struct admission *admission, bool may_wait)
 
     HOLD(&ledger->mutex);
     for (size_t i = 0; i < limits->count; i++) {
-        struct counter *counter = counter_find_locked(ledger, &limits->list[i]);
+        const bool is_owner = class_of(&limits->list[i]) == ADMIT_OWNERS;
+        struct counter *counter = is_owner ? owner_get_locked(ledger, &limits->list[i])
+                                           : counter_find_locked(ledger, &limits->list[i]);
+        if (is_owner && !counter &&
+            (admission->need[QUOTA_BYTES] || admission->need[QUOTA_OBJECTS]))
+            return -EDQUOT;
         int ret = counter ? counter_check_locked(admission, counter, may_wait) : 0;
         if (ret < 0)
             return ret;
@@ -125,45 +149,101 @@ void admission_fini(struct admission *admission)
     gfids_fini(&admission->limits);
 }
 
-/* The brick cannot tell which limits are above the file that a shard belongs to. */
-static bool is_limited_shard_locked(const struct ledger *ledger, const struct item *file)
+/* The brick cannot tell which limits apply to the file that a shard belongs to. */
+static bool is_limited_shard_locked(const struct ledger *ledger, const struct item *file,
+                                    unsigned classes)
 {
-    bool limits_bytes = false;
+    bool limits_bytes = (classes & ADMIT_OWNERS) && ledger->owners.limits_bytes;
 
     if (!item_is_shard_locked(file))
         return false;
-    for (size_t i = 0; i < ledger->count && !limits_bytes; i++)
+    for (size_t i = 0; (classes & ADMIT_DIRECTORIES) && i < ledger->count && !limits_bytes; i++)
         limits_bytes = ledger->counters[i]->limit.hard[QUOTA_BYTES];
     return limits_bytes;
+}
+
+/* Leaves, of the limits above an inode and those of these owners, the given classes. */
+static int limits_choose_locked(struct admission *admission, unsigned classes,
+                                const uint32_t ids[QUOTA_OWNER_TYPES])
+{
+    if (!(classes & ADMIT_DIRECTORIES))
+        gfids_fini(&admission->limits);
+    return classes & ADMIT_OWNERS
+               ? owners_add_limited_locked(admission->ledger, ids, &admission->limits)
+               : 0;
 }
 
 int admit_growth(struct admission *admission, struct item *file, const struct quota_extent *extent)
 {
     struct ledger *ledger = admission->ledger;
     const struct quota *quota = ledger->xl->state;
+    unsigned classes = checked_classes(admission);
     uint64_t need;
 
-    if (quota->data_bricks > 1 && admission->call->client && !is_old(admission))
-        return 0; /* whole stripes would make an overwrite look like growth */
-    if (!file || is_exempt(admission) || item_limits(ledger, file, &admission->limits) < 0)
+    if (classes && quota->data_bricks > 1) /* whole stripes make an overwrite look like growth */
+        classes &= old_classes(admission);
+    if (!file || !classes || item_limits(ledger, file, &admission->limits) < 0)
         return 0;
     {
         HOLD(&ledger->mutex);
+        const uint32_t ids[QUOTA_OWNER_TYPES] = { file->record.uid, file->record.gid };
         need = quota_extent_growth(extent, file->record.size, file->record.bytes);
-        if (need && is_old(admission) && is_limited_shard_locked(ledger, file))
+        if (need && is_limited_shard_locked(ledger, file, classes & old_classes(admission)))
             return old_refuse_locked(admission);
+        if (limits_choose_locked(admission, classes, ids) < 0)
+            return 0;
     }
     return take(admission, need, 0);
 }
 
-int admit_creation(struct admission *admission, struct inode *parent)
+int admit_creation(struct admission *admission, struct inode *parent, unsigned exempt)
 {
-    if (is_exempt(admission))
+    const unsigned classes = checked_classes(admission) & ~exempt;
+    uint32_t ids[QUOTA_OWNER_TYPES];
+
+    if (!classes)
         return 0;
     AUTO(item) dir = item_get(admission->ledger, &parent->gfid, false);
-    if (!dir || item_limits(admission->ledger, dir, &admission->limits) < 0)
+    if (!dir || item_limits(admission->ledger, dir, &admission->limits) < 0 ||
+        !gfids_contain(&admission->limits, &quota_whole_gfid))
         return 0;
+    {
+        HOLD(&admission->ledger->mutex);
+        owners_of_child(&dir->record, admission->call, ids);
+        if (limits_choose_locked(admission, classes, ids) < 0)
+            return 0;
+    }
     return take(admission, 1, 1);
+}
+
+/* Distribute creates a missing directory as root, and then gives it its owner. */
+static bool is_made_for_another(const struct census_record *record)
+{
+    return record->is_linkto ||
+           (S_ISDIR(record->type) && (record->uid == 0 || trash_is_inner(&record->gfid)));
+}
+
+int admit_chown(struct admission *admission, struct item *item,
+                const uint32_t ids[QUOTA_OWNER_TYPES])
+{
+    uint64_t bytes;
+
+    if (!item || !(checked_classes(admission) & ADMIT_OWNERS) ||
+        !(old_classes(admission) & ADMIT_OWNERS) || admission->call->pid < 0)
+        return 0;
+    {
+        HOLD(&admission->ledger->mutex);
+        const struct census_record *record = &item->record;
+        const uint32_t gained[QUOTA_OWNER_TYPES] = {
+            ids[QUOTA_USER] == record->uid ? QUOTA_ANY_ID : ids[QUOTA_USER],
+            ids[QUOTA_GROUP] == record->gid ? QUOTA_ANY_ID : ids[QUOTA_GROUP],
+        };
+        if (!record->type || is_made_for_another(record) || item_is_shard_locked(item) ||
+            limits_choose_locked(admission, ADMIT_OWNERS, gained) < 0)
+            return 0;
+        bytes = record->bytes;
+    }
+    return take(admission, bytes, 1);
 }
 
 int admit_arrival(struct admission *admission, struct inode *inode, const char *name,
@@ -174,7 +254,8 @@ int admit_arrival(struct admission *admission, struct inode *inode, const char *
     struct gfids *gained = &admission->limits;
     uint64_t bytes;
 
-    if (is_exempt(admission) || !is_old(admission) || admission->call->pid < 0)
+    if (!(checked_classes(admission) & ADMIT_DIRECTORIES) ||
+        !(old_classes(admission) & ADMIT_DIRECTORIES) || admission->call->pid < 0)
         return 0;
     AUTO(item) dir = item_get(ledger, &parent->gfid, false);
     AUTO(item)

@@ -6,9 +6,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "fop/content.h"
 #include "fop/fop_codec.h"
 #include "fop/holes.h"
 #include "fop/rename_flags.h"
+#include "fop/trash.h"
 #include "graph/fanout.h"
 
 enum {
@@ -226,6 +228,49 @@ static int serve_growth(const struct request *request, const struct quota_extent
     return ret;
 }
 
+/* Whether a chown to these owners would take the file from one limit to another. */
+static bool changes_limits(const struct request *request, struct fd *fd,
+                           const uint32_t ids[QUOTA_OWNER_TYPES])
+{
+    AUTO(scope) own = NULL;
+    AUTO(scope) named = NULL;
+    struct quota_owner owner;
+
+    if (scope_get(request->enforcer, request->call, fd->inode, fd, &own) < 0)
+        return true;
+    size_t kept = 0, count = 0;
+    for (size_t i = 0; i < own->count; i++)
+        if (quota_owner_of(&own->accounts[i]->gfid, &owner) && ids[owner.type] != QUOTA_ANY_ID) {
+            kept += ids[owner.type] == owner.id;
+            count++;
+        }
+    return kept != count ||
+           scope_of_owners(request->enforcer, request->call, fd->inode, fd, ids, &named) < 0 ||
+           named->count != kept;
+}
+
+/* A write may carry a chown (fop/content.h). If that is left out, the caller sends it by itself. */
+static int serve_write(const struct request *request, const struct quota_extent *extent)
+{
+    const struct quota *quota = request->enforcer->xl->state;
+    union fop_args args = { .writev = request->args->writev };
+    uint32_t ids[QUOTA_OWNER_TYPES];
+    struct request plain = *request;
+    struct content content;
+
+    if (!quota->limits_owners || content_get(args.writev.xdata, &content) < 0 ||
+        !quota_chown_ids(content.valid, &content.stat, ids) ||
+        !changes_limits(request, extent->fd, ids))
+        return serve_growth(request, extent);
+    AUTO(dict) xdata = dict_copy(args.writev.xdata);
+    if (!xdata)
+        return -ENOMEM;
+    dict_remove(xdata, CONTENT_KEY);
+    args.writev.xdata = xdata;
+    plain.args = &args;
+    return serve_growth(&plain, extent);
+}
+
 /* A copy may be short. Its length says little, since the source can end sooner or have holes. */
 static int serve_copy(const struct request *request, struct quota_extent extent)
 {
@@ -263,11 +308,21 @@ static void offer_restrict(const struct claim *claim, struct dict *xdata)
         dict_remove(xdata, EXPECTS_WRITE_KEY);
 }
 
+/* The trash's own names are part of a deletion, so no limit of their owner refuses them. */
+static int creation_scope(const struct request *request, struct inode *parent,
+                          struct scope **ret_scope)
+{
+    if (dict_get(*fop_args_xdata(request->op, request->args), TRASH_KEY) &&
+        trash_owns(&parent->gfid))
+        return scope_get(request->enforcer, request->call, parent, NULL, ret_scope);
+    return scope_of_child(request->enforcer, request->call, parent, ret_scope);
+}
+
 static int serve_creation(const struct request *request, struct inode *parent, const char *name)
 {
     CLAIM claim = claim_of(request);
     struct iatt stat;
-    int ret = scope_get(request->enforcer, request->call, parent, NULL, &claim.scope);
+    int ret = creation_scope(request, parent, &claim.scope);
 
     if (ret == 0)
         ret = claim_take(&claim, creation_bytes(request), 1, true);
@@ -278,7 +333,7 @@ static int serve_creation(const struct request *request, struct inode *parent, c
     ret = forward(request);
     if (ret >= 0 && request->op == FOP_CREATE && request->args->create.fd->inode &&
         fop_reply_stat(request->op, request->reply)->nlink == 1)
-        scope_inherit(request->enforcer, request->args->create.fd->inode, parent);
+        scope_inherit(request->enforcer, request->call, request->args->create.fd->inode, parent);
     if (ret >= 0 && request->op == FOP_CREATE)
         offer_restrict(&claim, *fop_reply_xdata(request->op, request->reply));
     return ret;
@@ -374,6 +429,66 @@ static int serve_rename(const struct request *request, const struct rename_args 
     return ret;
 }
 
+/* --- owners ----------------------------------------------------------------------------------- */
+
+/* The inode must fit under the limits of the owners that it gains. */
+static int chown_claim(const struct request *request, const uint32_t ids[QUOTA_OWNER_TYPES],
+                       struct claim *claim)
+{
+    struct inode *inode = fop_subject(request->op, request->args);
+    struct fd *fd = request->op == FOP_FSETATTR ? request->args->fsetattr.fd : NULL;
+    AUTO(scope) named = NULL;
+    struct iatt stat;
+
+    int ret = scope_of_owners(request->enforcer, request->call, inode, fd, ids, &named);
+    if (ret < 0 || named->count == 0 || scope_is_known(request->enforcer, inode, named))
+        return ret;
+    ret = fd ? stat_fetch(request, FOP_FSTAT, &(struct fstat_args){ .fd = fd }, &stat)
+             : stat_fetch(request, FOP_STAT, &(struct stat_args){ .inode = inode }, &stat);
+    if (ret < 0)
+        return ret;
+    claim->scope = scope_without_owners(named, (const uint32_t[]){ stat.uid, stat.gid });
+    const uint64_t bytes = S_ISDIR(stat.mode) ? 0 : stat.blocks * SECTOR_BYTES;
+    return claim->scope ? claim_take(claim, bytes, 1, true) : -ENOMEM;
+}
+
+static bool passes_group(const struct iatt *stat)
+{
+    return S_ISDIR(stat->mode) && (stat->mode & S_ISGID);
+}
+
+static int serve_setattr(const struct request *request)
+{
+    struct inode *inode = fop_subject(request->op, request->args);
+    CLAIM claim = claim_of(request);
+    uint32_t ids[QUOTA_OWNER_TYPES];
+    const bool is_chown = quota_chown_of(request->op, request->args, ids);
+
+    int ret = is_chown && !trash_is_inner(&inode->gfid) ? chown_claim(request, ids, &claim) : 0;
+    if (ret < 0)
+        return ret;
+    ret = forward(request);
+    const struct iatt *before = fop_reply_prestat(request->op, request->reply);
+    const struct iatt *after = fop_reply_poststat(request->op, request->reply);
+    if (is_chown && (ret < 0 || before->uid != after->uid || before->gid != after->gid))
+        scope_forget(request->enforcer, inode);
+    if (ret >= 0 && (passes_group(before) != passes_group(after) ||
+                     (passes_group(after) && before->gid != after->gid)))
+        scopes_expire(request->enforcer);
+    return ret;
+}
+
+static int serve_getxattr(const struct request *request)
+{
+    const char *name = fop_subject_name(request->op, request->args);
+    union fop_reply *out = request->reply;
+
+    if (!own_usage_is_named(name))
+        return forward(request);
+    return own_usage_get(request->enforcer, request->call, name,
+                         request->op == FOP_GETXATTR ? &out->getxattr.dict : &out->fgetxattr.dict);
+}
+
 /* --- statfs ----------------------------------------------------------------------------------- */
 
 /* The limit with the least free space decides, and the disks' free space still bounds it. */
@@ -401,6 +516,8 @@ static void statfs_bound(const struct request *request, struct inode *inode, str
     if (scope_get(request->enforcer, request->call, inode, NULL, &scope) < 0)
         return;
     for (size_t i = 0; i < scope->count; i++) {
+        if (quota_owner_of(&scope->accounts[i]->gfid, NULL))
+            continue;
         if (account_usage(request->enforcer, scope->accounts[i], &report) < 0)
             return;
         figures_bound(quota_add(report.hard[QUOTA_BYTES], unit - 1) / unit,
@@ -427,11 +544,17 @@ int enforcer_serve(struct enforcer *enforcer, struct call *call, enum fop op, co
 {
     const struct request request = { enforcer, call, op, args, reply };
     const union fop_args *in = args;
+    const struct quota *quota = enforcer->xl->state;
     struct quota_extent extent;
 
-    if (quota_extent_of(enforcer->xl->state, op, args, &extent))
+    if (quota_extent_of(quota, op, args, &extent))
         return op == FOP_COPY_FILE_RANGE ? serve_copy(&request, extent)
+               : op == FOP_WRITEV        ? serve_write(&request, &extent)
                                          : serve_growth(&request, &extent);
+    if ((op == FOP_SETATTR || op == FOP_FSETATTR) && quota->limits_owners)
+        return serve_setattr(&request);
+    if (op == FOP_GETXATTR || op == FOP_FGETXATTR)
+        return serve_getxattr(&request);
     if (quota_op_creates(op))
         return serve_creation(&request, fop_subject(op, args), fop_subject_name(op, args));
     if (op == FOP_LINK)
@@ -477,11 +600,12 @@ void enforcer_free(struct enforcer *enforcer)
 {
     if (!enforcer)
         return;
+    for (size_t i = 0; i < PROSPECT_SLOTS; i++)
+        scope_unref(enforcer->prospects[i].scope);
     for (size_t i = 0; i < ACCOUNT_BUCKETS; i++)
         for (struct account *account; (account = enforcer->accounts[i]) != NULL;) {
             enforcer->accounts[i] = account->next;
-            fmutex_fini(&account->renewing);
-            free(account);
+            account_unref(account);
         }
     fmutex_fini(&enforcer->flushing);
     pthread_mutex_destroy(&enforcer->mutex);

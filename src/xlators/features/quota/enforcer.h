@@ -12,7 +12,8 @@
 #include "xlators/features/quota/quota.h"
 
 enum {
-    ACCOUNT_BUCKETS = 256
+    ACCOUNT_BUCKETS = 256,
+    PROSPECT_SLOTS = 1024,
 };
 
 /* What the client knows of an inode. Under enforcer->mutex. */
@@ -27,9 +28,18 @@ struct subject {
     uint64_t advance_end;    /* where the last of them ends */
 };
 
-/* One limit. It lives as long as the enforcer, and is under its mutex. */
+/* The limits that would apply to a caller's new inode, or after a chown. Under enforcer->mutex. */
+struct prospect {
+    gfid_t dir; /* null for a chown */
+    uint32_t ids[QUOTA_OWNER_TYPES];
+    struct scope *scope;
+    uint64_t until_ns, epoch;
+};
+
+/* One limit. It is under the enforcer's mutex. The table and each scope have a reference. */
 struct account {
     struct account *next;
+    _Atomic unsigned refs;
     gfid_t gfid;
     uint64_t hard[QUOTA_KINDS];
     uint64_t left[QUOTA_KINDS], flying[QUOTA_KINDS]; /* of the grant: unused, and in requests */
@@ -53,6 +63,8 @@ struct enforcer {
     struct xlator *xl;
     pthread_mutex_t mutex;
     struct account *accounts[ACCOUNT_BUCKETS];
+    size_t account_count, sweep_count; /* at the latter, the unused ones are dropped */
+    struct prospect prospects[PROSPECT_SLOTS];
     uint64_t epoch;                  /* advances when this client moves a name between limits */
     TAILQ_HEAD(, subject) unflushed; /* sharded files whose usage the bricks may not know yet */
     size_t unflushed_count;
@@ -76,8 +88,24 @@ AUTO_DEFINE(scope, scope_unref)
 /* fd may be NULL. */
 must_check int scope_get(struct enforcer *enforcer, struct call *call, struct inode *inode,
                          struct fd *fd, struct scope **ret_scope);
-/* A new file has the limits of its directory. */
-void scope_inherit(struct enforcer *enforcer, struct inode *file, struct inode *dir) nowait;
+/* Whether all these limits are known to apply to the inode. Sends no request. */
+bool scope_is_known(struct enforcer *enforcer, struct inode *inode, const struct scope *scope)
+    nowait;
+/* The limits of a new inode that this caller makes in `dir`. */
+must_check int scope_of_child(struct enforcer *enforcer, struct call *call, struct inode *dir,
+                              struct scope **ret_scope);
+/* The limits of these owners. An ID may be QUOTA_ANY_ID. The inode only selects a brick. */
+must_check int scope_of_owners(struct enforcer *enforcer, struct call *call, struct inode *inode,
+                               struct fd *fd, const uint32_t ids[QUOTA_OWNER_TYPES],
+                               struct scope **ret_scope);
+/* Gives the caller's new file the limits of scope_of_child. */
+void scope_inherit(struct enforcer *enforcer, const struct call *call, struct inode *file,
+                   struct inode *dir) nowait;
+void scope_forget(struct enforcer *enforcer, struct inode *inode) nowait;
+/* Leaves out the limits of these owners. NULL: no memory. */
+struct scope *scope_without_owners(const struct scope *scope, const uint32_t ids[QUOTA_OWNER_TYPES])
+    nowait;
+void account_unref(struct account *account) nowait;
 /* The limits that only the first scope has. NULL: no memory. */
 struct scope *scope_without(const struct scope *scope, const struct scope *except) nowait;
 /* Writes that advance through a file ask for space in order. Otherwise a later one could get the
@@ -93,6 +121,9 @@ void subjects_flush(struct enforcer *enforcer);
 /* The usage under a limit, over all bricks. */
 must_check int account_usage(struct enforcer *enforcer, struct account *account,
                              struct quota_report *ret_report);
+/* The same for an owner, as this caller and without a reservation. -EACCES: it may not see that. */
+must_check int owner_usage(struct enforcer *enforcer, const struct call *call, const gfid_t *owner,
+                           struct quota_report *ret_report);
 /* Takes `need` from every limit, or from none. Without may_wait it fails with -EDQUOT at once,
  * also if the space is only reserved. */
 must_check int grants_take(struct enforcer *enforcer, const struct call *call,
@@ -103,3 +134,9 @@ uint64_t grants_spare(struct enforcer *enforcer, const struct scope *scope) nowa
 /* After the request has ended. */
 void grants_settle(struct enforcer *enforcer, const struct scope *scope,
                    const uint64_t need[QUOTA_KINDS]) nowait;
+
+/* own_usage.c */
+/* Whether this is one of the xattrs that show an owner's usage. */
+bool own_usage_is_named(const char *name) nowait;
+must_check int own_usage_get(struct enforcer *enforcer, const struct call *call, const char *name,
+                             struct dict **ret_dict);

@@ -15,6 +15,7 @@
 enum {
     SHARE = 4, /* a grant is at most this fraction of the free space */
     BACKOFF_MS_MAX = 64,
+    QUOTA_LACKING = 128, /* a flag of a sum: it leaves out a set that does not know the limit */
 };
 
 static const uint64_t spare_min[QUOTA_KINDS] = { 1 << 20, 16 };
@@ -42,13 +43,14 @@ static struct xlator *set_at(const struct xlator *sets, uint32_t index)
 }
 
 /* A replica that is down is skipped. The only brick of a set is waited for, if may_wait. */
-static struct fanout *bricks_ask(struct xlator *sets, const struct getxattr_args *in, bool may_wait)
+static struct fanout *bricks_ask(struct xlator *sets, const struct call *call,
+                                 const struct getxattr_args *in, bool may_wait)
 {
     unsigned legs = 0;
 
     for (uint32_t i = 0; i < sets->child_count; i++)
         legs += MAX(set_at(sets, i)->child_count, 1u);
-    struct fanout *fan = fanout_new(&(struct call){ 0 }, legs);
+    struct fanout *fan = fanout_new(call, legs);
     if (!fan)
         return NULL;
     for (uint32_t i = 0, leg = 0; i < sets->child_count; i++) {
@@ -106,8 +108,10 @@ static int set_add(struct quota_report *total, uint64_t unhealed[QUOTA_KINDS],
         record_note(quota, &report);
         quota_replies_add(&replies, brick, &report);
     }
-    if (2 * replies.count < replies.set_size || !quota_replies_usage(&replies, &report))
+    if (2 * replies.count < replies.set_size || !quota_replies_usage(&replies, &report)) {
+        total->flags |= QUOTA_LACKING;
         return lacking ? 0 : -ENOTCONN;
+    }
     total->bytes = quota_add(total->bytes, report.bytes);
     total->files = quota_add(total->files, report.files);
     total->held = quota_add(total->held, report.held);
@@ -118,32 +122,76 @@ static int set_add(struct quota_report *total, uint64_t unhealed[QUOTA_KINDS],
     return 0;
 }
 
+static int sets_add(struct enforcer *enforcer, const struct fanout *fan,
+                    struct quota_report *ret_report)
+{
+    struct xlator *sets = sets_of(enforcer);
+    uint64_t unhealed[QUOTA_KINDS] = { 0 };
+    int ret = 0;
+
+    *ret_report = (struct quota_report){ 0 };
+    for (uint32_t i = 0, leg = 0; ret == 0 && i < sets->child_count; i++) {
+        ret = set_add(ret_report, unhealed, &fan->leg[leg], set_at(sets, i), enforcer->xl->state);
+        leg += MAX(set_at(sets, i)->child_count, 1u);
+    }
+    for (int kind = 0; kind < QUOTA_KINDS; kind++)
+        ret_report->reserved[kind] = quota_add(ret_report->reserved[kind], unhealed[kind]);
+    return ret;
+}
+
+/* Sends every brick a GETXATTR of `name`, with the bound under the same key. NULL: no memory. */
+static struct fanout *bound_send(struct enforcer *enforcer, const struct call *call,
+                                 const char *name, const struct quota_bound *bound, bool may_wait)
+{
+    AUTO(inode) root = inode_get(enforcer->xl->graph->inodes, &gfid_root);
+    AUTO(dict) xdata = dict_new();
+
+    if (!root || !xdata || quota_bounds_put(xdata, name, bound, 1) < 0)
+        return NULL;
+    const struct getxattr_args in = { .inode = root, .name = name, .xdata = xdata };
+    return bricks_ask(sets_of(enforcer), call, &in, may_wait);
+}
+
 /* Replaces this client's reservation by `amount`. Without ret_report nobody waits for a brick. */
 static int bricks_reserve(struct enforcer *enforcer, const struct account *account,
                           const uint64_t amount[QUOTA_KINDS], struct quota_report *ret_report)
 {
     const struct quota_bound bound = { account->gfid,
                                        { amount[QUOTA_BYTES], amount[QUOTA_OBJECTS] } };
-    struct quota *quota = enforcer->xl->state;
-    struct xlator *sets = sets_of(enforcer);
-    AUTO(inode) root = inode_get(enforcer->xl->graph->inodes, &gfid_root);
-    AUTO(dict) xdata = dict_new();
+    AUTO(fanout)
+    fan = bound_send(enforcer, &(struct call){ 0 }, QUOTA_RESERVE_XATTR, &bound,
+                     ret_report != NULL);
 
-    if (!root || !xdata || quota_bounds_put(xdata, QUOTA_RESERVE_XATTR, &bound, 1) < 0)
-        return -ENOMEM;
-    const struct getxattr_args in = { .inode = root, .name = QUOTA_RESERVE_XATTR, .xdata = xdata };
-    AUTO(fanout) fan = bricks_ask(sets, &in, ret_report != NULL);
     if (!fan || !ret_report)
         return fan ? 0 : -ENOMEM;
-    *ret_report = (struct quota_report){ 0 };
-    uint64_t unhealed[QUOTA_KINDS] = { 0 };
-    int ret = 0;
-    for (uint32_t i = 0, leg = 0; ret == 0 && i < sets->child_count; i++) {
-        ret = set_add(ret_report, unhealed, &fan->leg[leg], set_at(sets, i), quota);
-        leg += MAX(set_at(sets, i)->child_count, 1u);
+    return sets_add(enforcer, fan, ret_report);
+}
+
+/* A brick of an earlier release has no figures, and a sum without it would be wrong. */
+int owner_usage(struct enforcer *enforcer, const struct call *call, const gfid_t *owner,
+                struct quota_report *ret_report)
+{
+    const struct call own = call_clone(call);
+    struct quota_report brick;
+    uint64_t flags = 0;
+
+    subjects_flush(enforcer);
+    AUTO(fanout)
+    fan = bound_send(enforcer, &own, QUOTA_USAGE_XATTR, &(struct quota_bound){ .gfid = *owner },
+                     true);
+    if (!fan)
+        return -ENOMEM;
+    for (uint32_t i = 0; i < fan->count; i++) {
+        const int ret = fan->leg[i].ret;
+        if (ret == -EACCES || ret == -EOVERFLOW)
+            return ret;
+        if (ret >= 0 && quota_report_get(fan->leg[i].reply.getxattr.dict, &brick))
+            flags |= brick.flags & QUOTA_ESTIMATED;
     }
-    for (int kind = 0; kind < QUOTA_KINDS; kind++)
-        ret_report->reserved[kind] = quota_add(ret_report->reserved[kind], unhealed[kind]);
+    const int ret = sets_add(enforcer, fan, ret_report);
+    if (ret == 0 && (ret_report->flags & QUOTA_LACKING))
+        return -EOPNOTSUPP;
+    ret_report->flags |= flags;
     return ret;
 }
 
@@ -181,8 +229,8 @@ int account_usage(struct enforcer *enforcer, struct account *account,
     return account_return(enforcer, account, ret_report);
 }
 
-/* Waits for an account with an idle reservation. NULL: the fiber ends, and must not touch the
- * enforcer again. */
+/* Waits for an account with an idle reservation, and references it. NULL: the fiber ends, and must
+ * not touch the enforcer again. */
 static struct account *idle_await(struct enforcer *enforcer)
 {
     HOLD(&enforcer->mutex);
@@ -191,8 +239,10 @@ static struct account *idle_await(struct enforcer *enforcer)
         for (size_t i = 0; i < ACCOUNT_BUCKETS; i++)
             for (struct account *account = enforcer->accounts[i]; account;
                  account = account->next) {
-                if (account->is_reserved && env_now_ns() >= account->used_ns + IDLE_NS)
+                if (account->is_reserved && env_now_ns() >= account->used_ns + IDLE_NS) {
+                    account->refs++;
                     return account;
+                }
                 has_any |= account->is_reserved;
             }
         if (has_any)
@@ -214,6 +264,7 @@ static void return_fiber(void *arg)
         if (!enforcer->is_stopping)
             (void)!account_usage(enforcer, account, NULL); /* else it expires */
         graph_leave(enforcer->xl->graph);
+        account_unref(account);
     }
 }
 

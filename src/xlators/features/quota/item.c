@@ -81,6 +81,15 @@ void items_release(struct ledger *ledger, enum item_list list)
         item_put(item);
 }
 
+static bool is_charged_to(const struct item *item, const gfid_t *limit)
+{
+    struct quota_owner owner;
+
+    if (!quota_owner_of(limit, &owner))
+        return gfids_contain(&item->limits, limit);
+    return owner.id == (owner.type == QUOTA_USER ? item->record.uid : item->record.gid);
+}
+
 uint64_t items_held_locked(const struct ledger *ledger, const gfid_t *limit)
 {
     const struct item *item;
@@ -88,7 +97,7 @@ uint64_t items_held_locked(const struct ledger *ledger, const gfid_t *limit)
 
     TAILQ_FOREACH(item, &ledger->lists[LIST_HELD], links[LIST_HELD])
     {
-        if (gfids_contain(&item->limits, limit) && is_held(item))
+        if (is_charged_to(item, limit) && is_held(item))
             bytes = quota_add(bytes, item->record.bytes);
     }
     return bytes;
@@ -214,6 +223,14 @@ static bool is_boundary_locked(const struct ledger *ledger, const gfid_t *dir)
     return counter_find_locked(ledger, dir) || transfers_have_root_locked(ledger, dir);
 }
 
+static int boundaries_add_locked(const struct ledger *ledger, const gfid_t *dir,
+                                 struct gfids *limits)
+{
+    const int ret = is_boundary_locked(ledger, dir) ? gfids_add(limits, dir) : 0;
+
+    return ret == 0 && gfid_is_root(dir) ? gfids_add(limits, &quota_whole_gfid) : ret;
+}
+
 /* Adds what a directory contributes. Returns 1 if its parent, then in *at, has more. */
 static int ancestor_visit(struct ledger *ledger, const struct item *dir, struct gfids *limits,
                           gfid_t *at)
@@ -223,7 +240,7 @@ static int ancestor_visit(struct ledger *ledger, const struct item *dir, struct 
         return 0;
     if (dir->generation == ledger->generation)
         return gfids_add_all(limits, &dir->limits);
-    int ret = is_boundary_locked(ledger, at) ? gfids_add(limits, at) : 0;
+    int ret = boundaries_add_locked(ledger, at, limits);
     if (ret < 0 || dir->record.name_count == 0)
         return ret;
     *at = dir->record.names[0].parent;
@@ -246,12 +263,7 @@ static int own_limit_add(struct ledger *ledger, const struct census_record *reco
 {
     HOLD(&ledger->mutex);
     *ret_generation = ledger->generation;
-    if (ledger->count == 0)
-        return 0;
-    if (S_ISDIR(record->type) && is_boundary_locked(ledger, &record->gfid) &&
-        gfids_add(limits, &record->gfid) < 0)
-        return -ENOMEM;
-    return 1;
+    return S_ISDIR(record->type) ? boundaries_add_locked(ledger, &record->gfid, limits) : 0;
 }
 
 /* The result is valid if ledger->generation is still *ret_generation. */
@@ -260,8 +272,6 @@ static int limits_resolve(struct ledger *ledger, const struct census_record *rec
 {
     gfids_fini(limits);
     int ret = own_limit_add(ledger, record, limits, ret_generation);
-    if (ret <= 0)
-        return ret;
     for (uint32_t i = 0; ret >= 0 && i < record->name_count; i++)
         if (i == 0 || !gfid_equal(&record->names[i].parent, &record->names[i - 1].parent))
             ret = ancestors_visit(ledger, record->names[i].parent, limits);
@@ -483,6 +493,8 @@ void item_created(struct ledger *ledger, struct item *item, const struct census_
         .gfid = item->inode->gfid,
         .type = S_IFREG,
         .name_count = 1,
+        .uid = stat->uid,
+        .gid = stat->gid,
     };
 
     FLOCK(&item->mutex);
@@ -548,7 +560,8 @@ void item_extend(struct ledger *ledger, struct item *item, uint64_t offset, uint
         return;
     {
         HOLD(&ledger->mutex);
-        if (limits.count == 0 && !item_is_shard_locked(item))
+        const size_t directories = limits.count - gfids_contain(&limits, &quota_whole_gfid);
+        if (directories == 0 && !ledger->owners.limits_bytes && !item_is_shard_locked(item))
             return;
     }
     offset /= quota_in_file(ledger->xl->state, 1);

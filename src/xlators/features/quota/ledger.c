@@ -65,9 +65,16 @@ static struct counter **counter_search(struct counter **counters, size_t count, 
 
 struct counter *counter_find_locked(const struct ledger *ledger, const gfid_t *gfid)
 {
+    if (quota_owner_of(gfid, NULL))
+        return owner_find_locked(ledger, gfid);
     struct counter **found = counter_search(ledger->counters, ledger->count, gfid);
-
     return found ? *found : NULL;
+}
+
+const struct counter *counter_witness_locked(const struct ledger *ledger,
+                                             const struct counter *counter)
+{
+    return quota_owner_of(&counter->limit.gfid, NULL) ? ledger->owners.whole : counter;
 }
 
 bool counter_next(struct ledger *ledger, bool (*is_wanted)(struct counter *counter),
@@ -113,10 +120,10 @@ static bool is_far(int64_t change, uint64_t hard)
     return hard && (uint64_t)llabs(change) > hard / UNSAVED_PARTS;
 }
 
-void counter_charge_locked(struct ledger *ledger, struct counter *counter,
-                           const struct census_record *record, int sign, int recount_sign)
+static void counter_add_locked(struct ledger *ledger, struct counter *counter, struct usage charge,
+                               int sign, int recount_sign)
 {
-    const struct usage charge = charge_of(record), *used = &counter->used, *saved = &counter->saved;
+    const struct usage *used = &counter->used, *saved = &counter->saved;
     const uint64_t *hard = counter->limit.hard;
 
     usage_add(&counter->used, charge, sign);
@@ -126,6 +133,23 @@ void counter_charge_locked(struct ledger *ledger, struct counter *counter,
          is_far(used->files + used->dirs - saved->files - saved->dirs, hard[QUOTA_OBJECTS]))) {
         ledger->must_save = true;
         fcond_wake_all(&ledger->changed);
+    }
+}
+
+void counter_charge_locked(struct ledger *ledger, struct counter *counter,
+                           const struct census_record *record, int sign, int recount_sign)
+{
+    const uint32_t ids[QUOTA_OWNER_TYPES] = { record->uid, record->gid };
+    const struct usage charge = charge_of(record);
+
+    counter_add_locked(ledger, counter, charge, sign, recount_sign);
+    if (counter != ledger->owners.whole || usage_is_zero(&charge))
+        return;
+    for (int type = 0; type < QUOTA_OWNER_TYPES; type++) {
+        const gfid_t gfid = quota_owner_gfid(type, ids[type]);
+        struct counter *owner = owner_count_locked(ledger, &gfid);
+        if (owner)
+            counter_add_locked(ledger, owner, charge, sign, recount_sign);
     }
 }
 
@@ -158,8 +182,7 @@ void ledger_doubt(struct ledger *ledger, bool must_complete)
         counter_doubt_locked(ledger, ledger->counters[i]);
 }
 
-/* client: NULL for all. */
-static void counter_unreserve(struct counter *counter, const struct client *client)
+void counter_unreserve(struct counter *counter, const struct client *client)
 {
     struct reservation *next = LIST_FIRST(&counter->reservations);
 
@@ -195,6 +218,7 @@ void reservations_drop(struct ledger *ledger, const struct client *client)
     HOLD(&ledger->mutex);
     for (size_t i = 0; i < ledger->count; i++)
         counter_unreserve(ledger->counters[i], client);
+    owners_unreserve_locked(ledger, client);
 }
 
 static void counters_free(struct counter **counters, size_t count)
@@ -265,6 +289,7 @@ static void counters_exchange(struct ledger *ledger, struct counter ***counters,
     }
     ledger->counters = fresh;
     ledger->count = fresh_count;
+    ledger->owners.whole = counter_find_locked(ledger, &quota_whole_gfid);
     ledger->generation++;
     for (size_t i = 0; i < fresh_count; i++)
         if (!fresh[i]->generation)
@@ -275,15 +300,43 @@ static void counters_exchange(struct ledger *ledger, struct counter ***counters,
     *count = old_count;
 }
 
-int ledger_configure(struct ledger *ledger, const struct option_set *set)
+/* The limits in the options whose names have this prefix. */
+static int counters_read(const struct option_set *set, const char *prefix,
+                         struct counter **counters, size_t *count)
 {
-    struct counter **counters = calloc(QUOTA_LIMITS_MAX, sizeof(struct counter *));
-    size_t count = 0;
     int ret = counters ? 0 : -ENOMEM;
 
     for (unsigned i = 0; ret == 0 && i < set->count; i++)
-        if (strncmp(set->pairs[i].key, "limits-", strlen("limits-")) == 0)
-            ret = counters_parse(set->pairs[i].value, counters, &count);
+        if (strncmp(set->pairs[i].key, prefix, strlen(prefix)) == 0)
+            ret = counters_parse(set->pairs[i].value, counters, count);
+    return ret;
+}
+
+static int whole_add(struct counter **counters, size_t *count)
+{
+    for (size_t i = 0; i < *count; i++)
+        if (quota_owner_of(&counters[i]->limit.gfid, NULL) ||
+            gfid_equal(&counters[i]->limit.gfid, &quota_whole_gfid))
+            return -EINVAL;
+    struct counter *whole = calloc(1, sizeof(*whole));
+    if (!whole)
+        return -ENOMEM;
+    whole->limit.gfid = quota_whole_gfid;
+    whole->is_published = true;
+    counters[(*count)++] = whole;
+    return 0;
+}
+
+int ledger_configure(struct ledger *ledger, const struct option_set *set)
+{
+    struct counter **counters = calloc(QUOTA_LIMITS_MAX + 1, sizeof(struct counter *));
+    struct counter **owners = calloc(QUOTA_LIMITS_MAX, sizeof(struct counter *));
+    size_t count = 0, owner_count = 0;
+    const int ret = counters_read(set, "limits-", counters, &count)
+                        ?: whole_add(counters, &count)
+                        ?: counters_read(set, "owner-limits-", owners, &owner_count)
+                        ?: owners_configure(ledger, owners, owner_count);
+
     if (ret == 0) {
         qsort(counters, count, sizeof(struct counter *), counter_compare);
         counters_exchange(ledger, &counters, &count);
@@ -291,6 +344,7 @@ int ledger_configure(struct ledger *ledger, const struct option_set *set)
         log_error(ledger->xl, ret, "cannot read the quota limits from the volume file");
     }
     counters_free(counters, count);
+    counters_free(owners, owner_count);
     return ret;
 }
 
@@ -309,6 +363,7 @@ int ledger_new(struct xlator *xl, struct ledger **ret_ledger)
     for (size_t i = 0; i < ITEM_LISTS; i++)
         TAILQ_INIT(&ledger->lists[i]);
     TAILQ_INIT(&ledger->transfers);
+    owners_init(ledger);
     int ret = ledger_configure(ledger, &xl->options);
     if (ret < 0)
         ledger_free(ledger);
@@ -322,6 +377,7 @@ void ledger_free(struct ledger *ledger)
     if (!ledger)
         return;
     transfers_free(ledger);
+    owners_free(ledger);
     counters_free(ledger->counters, ledger->count);
     gfids_fini(&ledger->withdrawn);
     for (size_t i = 0; i < NAME_STRIPES; i++)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The brick's role: one counter for each limited directory.
+/* The brick's role: one counter for each limited directory, and for each user and group.
  *
  * An item remembers what its inode was charged. It is loaded before an operation changes the inode,
  * and brought up to date afterwards; the difference goes to the counters of every limit above one
@@ -11,6 +11,7 @@
  * Locks: names[] (two in address order), an item's mutex, those of its ancestors, ledger->mutex. */
 #pragma once
 
+#include "core/map.h"
 #include "core/sync.h"
 #include "graph/census.h"
 #include "graph/client.h"
@@ -58,6 +59,16 @@ static inline bool counter_is_estimate(const struct counter *counter)
     return counter->awaited_recount || counter->transfers > 0;
 }
 
+static inline bool usage_equal(const struct usage *a, const struct usage *b)
+{
+    return a->bytes == b->bytes && a->files == b->files && a->dirs == b->dirs;
+}
+
+static inline bool usage_is_zero(const struct usage *usage)
+{
+    return !usage->bytes && !usage->files && !usage->dirs;
+}
+
 struct gfids {
     gfid_t *list;
     size_t count;
@@ -90,6 +101,20 @@ struct item {
     TAILQ_ENTRY(item) links[ITEM_LISTS];
 };
 
+/* See owners.c. Under ledger->mutex. */
+struct owners {
+    struct counter *whole; /* of quota_whole_gfid; it is among ledger->counters */
+    struct map map;        /* of struct owner, by gfid */
+    size_t counts[QUOTA_OWNER_TYPES];
+    struct quota_limit defaults[QUOTA_OWNER_TYPES];
+    LIST_HEAD(, owner) touched; /* those that are unsaved, or have promised space */
+    size_t corrected;           /* by the latest recount */
+    size_t logged;              /* records in the file of estimates; 0: it must be replaced */
+    _Atomic bool has_limits;
+    bool limits_bytes;
+    bool is_overflown; /* an owner without a counter may have files */
+};
+
 struct ledger {
     struct xlator *xl;
     struct census *census;
@@ -98,6 +123,7 @@ struct ledger {
     pthread_mutex_t mutex;
     struct counter **counters; /* in gfid order */
     size_t count;
+    struct owners owners;
     struct gfids withdrawn; /* limits whose xattrs are still to be removed */
     uint64_t generation;    /* advances when the limits above some inode may have changed */
     TAILQ_HEAD(, item) lists[ITEM_LISTS];
@@ -127,6 +153,9 @@ must_check int ledger_new(struct xlator *xl, struct ledger **ret_ledger);
 void ledger_free(struct ledger *ledger);
 must_check int ledger_configure(struct ledger *ledger, const struct option_set *set);
 struct counter *counter_find_locked(const struct ledger *ledger, const gfid_t *gfid) nowait;
+/* The counter that knows whether this one is exact, and which replicas are blamed. */
+const struct counter *counter_witness_locked(const struct ledger *ledger,
+                                             const struct counter *counter) nowait;
 /* Copies the first counter after *at for which is_wanted holds, and moves *at to it. */
 bool counter_next(struct ledger *ledger, bool (*is_wanted)(struct counter *counter),
                   struct counter *at) nowait;
@@ -144,10 +173,42 @@ void ledger_doubt(struct ledger *ledger, bool must_complete) nowait;
 /* What is reserved or admitted. Drops the expired reservations, and that of `replaced`. */
 void counter_promised_locked(struct counter *counter, const struct client *replaced,
                              uint64_t ret_sum[QUOTA_KINDS]) nowait;
+/* client: NULL for all. */
+void counter_unreserve(struct counter *counter, const struct client *client) nowait;
 void reservations_drop(struct ledger *ledger, const struct client *client) nowait;
 bool gfids_contain(const struct gfids *gfids, const gfid_t *gfid) nowait;
 must_check int gfids_add(struct gfids *gfids, const gfid_t *gfid) nowait; /* unless it is there */
 void gfids_fini(struct gfids *gfids) nowait;
+
+/* owners.c */
+void owners_init(struct ledger *ledger) nowait;
+/* limits: all that users and groups have. */
+must_check int owners_configure(struct ledger *ledger, struct counter *const *limits, size_t count)
+    nowait;
+void owners_free(struct ledger *ledger) nowait;
+struct counter *owner_find_locked(const struct ledger *ledger, const gfid_t *gfid) nowait;
+/* Adds the counter if it is missing. NULL: there are too many, so the usage is unknown. */
+struct counter *owner_get_locked(struct ledger *ledger, const gfid_t *gfid) nowait;
+/* The same for a counter that is about to be charged. */
+struct counter *owner_count_locked(struct ledger *ledger, const gfid_t *gfid) nowait;
+/* With the defaults filled in. */
+struct quota_limit owner_limit_locked(const struct ledger *ledger, const gfid_t *gfid) nowait;
+/* The counter after this one, or the first after NULL. */
+struct counter *owner_next_locked(const struct ledger *ledger, const struct counter *counter)
+    nowait;
+/* Adds those of these owners that have a limit. An ID may be QUOTA_ANY_ID. */
+must_check int owners_add_limited_locked(const struct ledger *ledger,
+                                         const uint32_t ids[QUOTA_OWNER_TYPES], struct gfids *gfids)
+    nowait;
+/* The owners that the brick gives to a new inode in this directory. */
+void owners_of_child(const struct census_record *dir, const struct call *call,
+                     uint32_t ret_ids[QUOTA_OWNER_TYPES]) nowait;
+void owners_unreserve_locked(struct ledger *ledger, const struct client *client) nowait;
+void owners_recount_begin_locked(struct ledger *ledger) nowait;
+void owners_recount_end_locked(struct ledger *ledger, bool is_complete) nowait;
+/* Calls fn for each counter that has changed since the last time, and drops the unused ones. */
+void owners_sweep_locked(struct ledger *ledger, void (*fn)(const struct counter *, void *),
+                         void *arg) nowait;
 
 /* item.c. Failures start a recount; they never fail an operation. */
 /* A loaded item and a reference to its inode, or NULL. is_new: assume that it does not exist. */
@@ -192,11 +253,19 @@ struct admission {
     uint64_t need[QUOTA_KINDS];
     bool is_taken;
 };
+enum {
+    ADMIT_DIRECTORIES = 1,
+    ADMIT_OWNERS = 2,
+    ADMIT_ALL = ADMIT_DIRECTORIES | ADMIT_OWNERS,
+};
 void admission_fini(struct admission *admission) nowait;
 #define ADMISSION __attribute__((cleanup(admission_fini))) struct admission
 must_check int admit_growth(struct admission *admission, struct item *file,
                             const struct quota_extent *extent);
-must_check int admit_creation(struct admission *admission, struct inode *parent);
+/* exempt: ADMIT_ bits of the limits that do not apply. */
+must_check int admit_creation(struct admission *admission, struct inode *parent, unsigned exempt);
+must_check int admit_chown(struct admission *admission, struct item *item,
+                           const uint32_t ids[QUOTA_OWNER_TYPES]);
 /* The inode gets a name in `parent`. name: the one that it has in `inode`, or NULL for itself. */
 must_check int admit_arrival(struct admission *admission, struct inode *inode, const char *name,
                              struct inode *parent);

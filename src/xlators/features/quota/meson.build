@@ -6,6 +6,8 @@ xlator_sources += files(
     'grant.c',
     'item.c',
     'ledger.c',
+    'own_usage.c',
+    'owners.c',
     'quota.c',
     'recount.c',
     'report.c',

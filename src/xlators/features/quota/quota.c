@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* features/quota: limits on the bytes and the objects below a directory. It has two roles, and does
- * nothing without one. On a brick it counts (ledger.h). On a client it enforces (enforcer.h), so
- * the bricks of a replica set never disagree about a request.
+/* features/quota: limits on the bytes and the objects below a directory, or of a user or group. It
+ * has two roles, and does nothing without one. On a brick it counts (ledger.h). On a client it
+ * enforces (enforcer.h), so the bricks of a replica set never disagree about a request.
  * Promises: unless a recount is pending, a limit's usage is what du reports for its files. A
  *           request that would exceed a limit fails with -EDQUOT and reaches no brick.
  * Keeps:    counters in memory, which outlast a clean stop (saved.c). */
@@ -113,6 +113,22 @@ bool quota_op_creates(enum fop op)
 {
     return op == FOP_CREATE || op == FOP_MKNOD || op == FOP_MKDIR || op == FOP_SYMLINK ||
            op == FOP_PUT;
+}
+
+bool quota_chown_ids(int32_t valid, const struct iatt *stat, uint32_t ret_ids[QUOTA_OWNER_TYPES])
+{
+    ret_ids[QUOTA_USER] = valid & VALID_UID ? stat->uid : QUOTA_ANY_ID;
+    ret_ids[QUOTA_GROUP] = valid & VALID_GID ? stat->gid : QUOTA_ANY_ID;
+    return ret_ids[QUOTA_USER] != QUOTA_ANY_ID || ret_ids[QUOTA_GROUP] != QUOTA_ANY_ID;
+}
+
+bool quota_chown_of(enum fop op, const void *args, uint32_t ret_ids[QUOTA_OWNER_TYPES])
+{
+    const union fop_args *in = args;
+
+    if (op == FOP_SETATTR)
+        return quota_chown_ids(in->setattr.valid, &in->setattr.stat, ret_ids);
+    return op == FOP_FSETATTR && quota_chown_ids(in->fsetattr.valid, &in->fsetattr.stat, ret_ids);
 }
 
 static int quota_any(struct xlator *xl, struct call *call, enum fop op, const void *args,
@@ -246,6 +262,7 @@ static void quota_dump(struct xlator *xl, struct dump *dump)
     HOLD(&ledger->mutex);
     dump_value(dump, "recounts", "%llu", (unsigned long long)ledger->recount);
     dump_value(dump, "transferred_inodes", "%llu", (unsigned long long)ledger->transferred_ever);
+    dump_value(dump, "owners", "%zu", ledger->owners.map.count);
 }
 
 #define FIXED "it decides what the translator is"
@@ -260,6 +277,7 @@ static const struct option quota_options[] = {
     OPTION_INT(struct quota, volume_version, "volume-version", .fallback = "0",
                .flags = OPTION_LIVE, .help = "Tells glusterd which change the limits are from."),
     OPTION_GLOB(OPT_STR, "limits-*", .help = "GFID=BYTES:PERCENT:OBJECTS:PERCENT,..."),
+    OPTION_GLOB(OPT_STR, "owner-limits-*", .help = "The same for users and groups."),
     OPTION_BOOL(struct quota, is_arbiter, "arbiter", .fallback = "off", .fixed_because = FIXED,
                 .help = "This brick stores no data."),
     OPTION_INT(struct quota, data_bricks, "data-bricks", .fallback = "1", .min = 1,
@@ -271,6 +289,8 @@ static const struct option quota_options[] = {
                .help = "Enforce the limits. The subvolumes of this volume are the replica sets."),
     OPTION_BOOL(struct quota, has_shards, "sharded", .fallback = "off", .flags = OPTION_LIVE,
                 .help = "Have shard store a file's usage before its data."),
+    OPTION_BOOL(struct quota, limits_owners, "owners", .fallback = "off", .flags = OPTION_LIVE,
+                .help = "Users or groups have limits, so ask the bricks for those too."),
     OPTION_BOOL(struct quota, deems_statfs, "deem-statfs", .fallback = "on", .flags = OPTION_LIVE,
                 .help = "Report a directory's limit as its size in statfs."),
     OPTION_BOOL(struct quota, is_enabled, "enable", .fallback = "off", .fixed_because = FIXED,

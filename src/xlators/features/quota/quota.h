@@ -2,7 +2,7 @@
 /* What the translator's two roles share. See quota.c. */
 #pragma once
 
-#include "fop/quota.h"
+#include "fop/quota_owner.h"
 #include "graph/fop_call.h"
 
 struct enforcer;
@@ -10,7 +10,7 @@ struct ledger;
 
 struct quota {
     bool is_server, is_enabled, is_arbiter;
-    _Atomic bool deems_statfs, has_shards, is_partial;
+    _Atomic bool deems_statfs, has_shards, is_partial, limits_owners;
     _Atomic int64_t volume_version;
     int64_t data_bricks;           /* a byte of a fragment stands for so many of its file */
     _Atomic uint32_t record_bytes; /* of census_charge_records; on a client, the largest seen */
@@ -41,6 +41,10 @@ uint64_t quota_extent_growth(const struct quota_extent *extent, uint64_t size, u
     nowait;
 /* Whether the operation makes a new inode under a name. */
 bool quota_op_creates(enum fop op) nowait;
+/* The owners that a SETATTR or FSETATTR names, or QUOTA_ANY_ID. false: there are none. */
+bool quota_chown_of(enum fop op, const void *args, uint32_t ret_ids[QUOTA_OWNER_TYPES]) nowait;
+bool quota_chown_ids(int32_t valid, const struct iatt *stat, uint32_t ret_ids[QUOTA_OWNER_TYPES])
+    nowait;
 
 /* Its block count is an estimate for a while after a write, and an overwrite can raise it. */
 static inline bool quota_may_be_compressed(const struct iatt *stat)

@@ -99,6 +99,7 @@ static void recount_begin(struct ledger *ledger)
     ledger->is_recounting = true;
     ledger->cursor = gfid_null;
     ledger->horizon = 0;
+    owners_recount_begin_locked(ledger);
     for (size_t i = 0; i < ledger->count; i++) {
         struct counter *counter = ledger->counters[i];
         counter->recounted = (struct usage){ 0 };
@@ -111,6 +112,7 @@ static void recount_end(struct ledger *ledger, bool is_complete)
 {
     HOLD(&ledger->mutex);
     ledger->is_recounting = ledger->is_completing = false;
+    owners_recount_end_locked(ledger, is_complete);
     for (size_t i = 0; i < ledger->count; i++) {
         struct counter *counter = ledger->counters[i];
         if (is_complete && counter->is_in_recount) {

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "fop/acl.h"
 #include "fop/fop_codec.h"
 #include "fop/quarantine.h"
 #include "xlators/features/quota/ledger.h"
@@ -40,27 +41,70 @@ static uint64_t flags_of(const struct ledger *ledger, const struct counter *coun
 /* What a running recount has found so far is a lower bound. */
 static struct quota_report report_of(const struct ledger *ledger, const struct counter *counter)
 {
-    const bool is_estimate = counter->is_doubted;
-    const struct usage floor = is_estimate && counter->is_in_recount ? counter->recounted
-                                                                     : (struct usage){ 0 };
+    const struct counter *witness = counter_witness_locked(ledger, counter);
+    const struct usage floor = witness->is_doubted && witness->is_in_recount ? counter->recounted
+                                                                             : (struct usage){ 0 };
 
     return (struct quota_report){
         .hard = { counter->limit.hard[QUOTA_BYTES], counter->limit.hard[QUOTA_OBJECTS] },
         .bytes = (uint64_t)MAX(MAX(counter->used.bytes, floor.bytes), 0),
         .files = (uint64_t)MAX(MAX(counter->used.files, floor.files), 0),
         .dirs = (uint64_t)MAX(MAX(counter->used.dirs, floor.dirs), 0),
-        .flags = flags_of(ledger, counter),
+        .flags = flags_of(ledger, witness),
     };
 }
 
 /* --- clients ---------------------------------------------------------------------------------- */
 
-static int bounds_get(struct ledger *ledger, struct inode *inode, struct dict *dict)
+static int owners_add_locked(const struct ledger *ledger, const struct call *call,
+                             const struct census_record *record, const struct dict *xdata,
+                             struct gfids *limits)
+{
+    uint32_t ids[QUOTA_OWNER_TYPES] = { QUOTA_ANY_ID, QUOTA_ANY_ID };
+    struct quota_bound named;
+    struct quota_owner owner;
+    int64_t query;
+
+    if (dict_get_int(xdata, QUOTA_OWNERS_KEY, &query) < 0)
+        return 0;
+    if (query == QUOTA_OF_FILE && !S_ISDIR(record->type)) {
+        ids[QUOTA_USER] = record->uid;
+        ids[QUOTA_GROUP] = record->gid;
+    } else if (query == QUOTA_OF_CHILD) {
+        owners_of_child(record, call, ids);
+    } else if (query == QUOTA_OF_NAMED) {
+        gfids_fini(limits);
+        for (size_t i = 0; i < QUOTA_OWNER_TYPES; i++)
+            if (quota_bound_get(xdata, QUOTA_BOUNDS_XATTR, i, &named) &&
+                quota_owner_of(&named.gfid, &owner))
+                ids[owner.type] = owner.id;
+    }
+    return owners_add_limited_locked(ledger, ids, limits);
+}
+
+/* false: it has none. */
+static bool limit_get_locked(const struct ledger *ledger, const gfid_t *gfid,
+                             struct quota_limit *ret_limit)
+{
+    if (quota_owner_of(gfid, NULL)) {
+        *ret_limit = owner_limit_locked(ledger, gfid);
+        return quota_is_limited(ret_limit);
+    }
+    const struct counter *counter = counter_find_locked(ledger, gfid);
+    if (counter)
+        *ret_limit = counter->limit;
+    return counter && counter != ledger->owners.whole;
+}
+
+static int bounds_get(struct ledger *ledger, const struct call *call, struct inode *inode,
+                      const struct dict *xdata, struct dict *dict)
 {
     __attribute__((cleanup(gfids_fini))) struct gfids limits = { 0 };
     AUTO(item) item = item_get(ledger, &inode->gfid, false);
     int ret = item ? item_limits(ledger, item, &limits) : -EIO;
-    AUTO_FREE struct quota_bound *bounds = calloc(limits.count + 1, sizeof(*bounds));
+    AUTO_FREE struct quota_bound *bounds = calloc(limits.count + QUOTA_OWNER_TYPES,
+                                                  sizeof(*bounds));
+    struct quota_limit limit;
     size_t count = 0;
 
     if (ret < 0 || !bounds)
@@ -68,14 +112,27 @@ static int bounds_get(struct ledger *ledger, struct inode *inode, struct dict *d
     HOLD(&ledger->mutex);
     if (!item->record.type)
         return -ESTALE;
+    if (owners_add_locked(ledger, call, &item->record, xdata, &limits) < 0)
+        return -ENOMEM;
     for (size_t i = 0; i < limits.count; i++) {
-        const struct counter *counter = counter_find_locked(ledger, &limits.list[i]);
-        if (!counter)
+        if (!limit_get_locked(ledger, &limits.list[i], &limit))
             continue;
-        bounds[count].gfid = counter->limit.gfid;
-        memcpy(bounds[count++].amount, counter->limit.hard, sizeof(counter->limit.hard));
+        bounds[count].gfid = limit.gfid;
+        memcpy(bounds[count++].amount, limit.hard, sizeof(limit.hard));
     }
     return quota_bounds_put(dict, QUOTA_BOUNDS_XATTR, bounds, count);
+}
+
+/* An owner whose usage is unknown gets no space. */
+static int uncounted_report_locked(const struct ledger *ledger, const struct quota_limit *limit,
+                                   struct dict *dict)
+{
+    const struct counter full = { .limit = *limit,
+                                  .used = { .bytes = (int64_t)limit->hard[QUOTA_BYTES],
+                                            .files = (int64_t)limit->hard[QUOTA_OBJECTS] } };
+    const struct quota_report report = report_of(ledger, &full);
+
+    return quota_report_put(dict, &report);
 }
 
 static int reserve(struct ledger *ledger, struct client *client, const struct dict *xdata,
@@ -83,6 +140,7 @@ static int reserve(struct ledger *ledger, struct client *client, const struct di
 {
     AUTO_FREE struct reservation *reservation = malloc(sizeof(*reservation));
     struct quota_bound wanted;
+    struct quota_limit limit;
 
     if (!quota_bound_get(xdata, QUOTA_RESERVE_XATTR, 0, &wanted))
         return -EINVAL;
@@ -94,9 +152,13 @@ static int reserve(struct ledger *ledger, struct client *client, const struct di
         .until_ns = env_now_ns() + QUOTA_RESERVATION_S * NS_PER_S,
     };
     HOLD(&ledger->mutex);
-    struct counter *counter = counter_find_locked(ledger, &wanted.gfid);
-    if (!counter)
+    if (!limit_get_locked(ledger, &wanted.gfid, &limit))
         return -ENODATA;
+    struct counter *counter = quota_owner_of(&wanted.gfid, NULL)
+                                  ? owner_get_locked(ledger, &wanted.gfid)
+                                  : counter_find_locked(ledger, &wanted.gfid);
+    if (!counter)
+        return uncounted_report_locked(ledger, &limit, dict);
     struct quota_report report = report_of(ledger, counter);
     report.held = items_held_locked(ledger, &wanted.gfid);
     counter_promised_locked(counter, client, report.reserved);
@@ -107,22 +169,56 @@ static int reserve(struct ledger *ledger, struct client *client, const struct di
     return quota_report_put(dict, &report);
 }
 
+/* The root of a client that has only a subdirectory is no administrator of the volume. */
+static bool may_see(const struct call *call, const struct quota_owner *owner)
+{
+    if (call->uid == 0 && !(call->client && call->client->has_subdir))
+        return true;
+    return owner->type == QUOTA_USER ? owner->id == call->uid : call_in_group(call, owner->id);
+}
+
+static int usage_get(struct ledger *ledger, const struct call *call, const struct dict *xdata,
+                     struct dict *dict)
+{
+    struct quota_bound wanted;
+    struct quota_owner owner;
+
+    if (!quota_bound_get(xdata, QUOTA_USAGE_XATTR, 0, &wanted) ||
+        !quota_owner_of(&wanted.gfid, &owner))
+        return -EINVAL;
+    if (owner.id == QUOTA_ANY_ID)
+        owner.id = owner.type == QUOTA_USER ? call->uid : call->gid;
+    if (!may_see(call, &owner))
+        return -EACCES;
+    const gfid_t gfid = quota_owner_gfid(owner.type, owner.id);
+    HOLD(&ledger->mutex);
+    const struct counter *counter = owner_find_locked(ledger, &gfid);
+    const struct counter empty = { .limit = owner_limit_locked(ledger, &gfid) };
+    if (!counter && ledger->owners.is_overflown)
+        return -EOVERFLOW;
+    const struct quota_report report = report_of(ledger, counter ?: &empty);
+    return quota_report_put(dict, &report);
+}
+
 int ledger_getxattr(struct ledger *ledger, struct call *call, enum fop op, const void *args,
                     void *reply)
 {
     const char *name = fop_subject_name(op, args);
+    const struct dict *xdata = *fop_args_xdata(op, args);
     struct inode *inode = fop_subject(op, args);
     union fop_reply *out = reply;
     const bool is_bounds = name && strcmp(name, QUOTA_BOUNDS_XATTR) == 0;
     const bool is_reserve = name && strcmp(name, QUOTA_RESERVE_XATTR) == 0;
+    const bool is_usage = name && strcmp(name, QUOTA_USAGE_XATTR) == 0;
 
-    if (!inode || (!is_bounds && !is_reserve))
+    if (!inode || (!is_bounds && !is_reserve && !is_usage))
         return fop_call(first_child(ledger->xl), call, op, args, reply);
     AUTO(dict) dict = dict_new();
-    if (!dict || (call->client && !slot_add(&call->client->slots, ledger->xl, ledger)))
+    if (!dict || (!is_usage && call->client && !slot_add(&call->client->slots, ledger->xl, ledger)))
         return -ENOMEM;
-    int ret = is_bounds ? bounds_get(ledger, inode, dict)
-                        : reserve(ledger, call->client, *fop_args_xdata(op, args), dict);
+    int ret = is_bounds    ? bounds_get(ledger, call, inode, xdata, dict)
+              : is_reserve ? reserve(ledger, call->client, xdata, dict)
+                           : usage_get(ledger, call, xdata, dict);
     if (ret == 0)
         *(op == FOP_GETXATTR ? &out->getxattr.dict : &out->fgetxattr.dict) = TAKE(dict);
     return ret;
@@ -236,6 +332,60 @@ static int ask_usage(struct ledger *ledger, const json_t *request, json_t *answe
     return failures ? -ENOMEM : 0;
 }
 
+/* The result is the caller's. NULL: no memory. */
+static struct quota_owner_row *rows_copy(struct ledger *ledger, enum quota_owner_type type,
+                                         size_t *ret_count)
+{
+    struct quota_owner owner;
+
+    HOLD(&ledger->mutex);
+    struct quota_owner_row *rows = calloc(ledger->owners.counts[type] + 1, sizeof(*rows));
+    *ret_count = 0;
+    for (const struct counter *at = NULL; rows && (at = owner_next_locked(ledger, at)) != NULL;) {
+        if (!quota_owner_of(&at->limit.gfid, &owner) || owner.type != type)
+            continue;
+        const struct quota_report report = report_of(ledger, at);
+        rows[(*ret_count)++] = (struct quota_owner_row){ owner.id, report.bytes, report.files,
+                                                         report.dirs };
+    }
+    return rows;
+}
+
+static json_t *rows_of(struct ledger *ledger, enum quota_owner_type type)
+{
+    size_t count, bytes = 0;
+    AUTO_FREE struct quota_owner_row *rows = rows_copy(ledger, type, &count);
+    AUTO_FREE char *text = rows ? malloc((count + 1) * QUOTA_OWNER_ROW_SIZE) : NULL;
+
+    for (size_t i = 0; text && i < count; i++)
+        bytes += strlen(quota_owner_row_format(&rows[i], text + bytes));
+    return text ? json_stringn(text, bytes) : NULL;
+}
+
+static json_t *owners_state(struct ledger *ledger)
+{
+    HOLD(&ledger->mutex);
+    const struct counter *whole = ledger->owners.whole;
+    return json_pack("{s:b, s:b, s:I, s:b, s:I}", "exact", counter_is_exact(whole), "settling",
+                     counter_is_settling(whole), "flags", (json_int_t)flags_of(ledger, whole),
+                     "overflown", ledger->owners.is_overflown, "corrected",
+                     (json_int_t)ledger->owners.corrected);
+}
+
+/* The state comes first, so figures that it calls exact are not from before a recount's end. */
+static int ask_owners(struct ledger *ledger, const json_t *request, json_t *answer)
+{
+    if (json_is_true(json_object_get(request, "fresh")))
+        items_refresh(ledger, LIST_SETTLING);
+    int failures = json_object_update_new(answer, owners_state(ledger))
+                       ?: refused_add(ledger, answer);
+
+    for (int type = 0; !failures && type < QUOTA_OWNER_TYPES; type++)
+        if (json_is_true(json_object_get(request, quota_owner_names[type])))
+            failures = json_object_set_new(answer, quota_owner_names[type], rows_of(ledger, type));
+    return failures ? -ENOMEM : 0;
+}
+
 /* The limit that GlusterFS has left on a directory, in the form of quota_limit_format. */
 static int limit_import(struct ledger *ledger, const gfid_t *gfid, json_t *limits)
 {
@@ -275,6 +425,8 @@ int ledger_ask(struct ledger *ledger, const char *what, const json_t *request, j
         return ask_resolve(ledger, request, answer);
     if (strcmp(what, "quota-usage") == 0)
         return ask_usage(ledger, request, answer);
+    if (strcmp(what, "quota-owners") == 0)
+        return ask_owners(ledger, request, answer);
     if (strcmp(what, "quota-import") == 0)
         return ask_import(ledger, request, answer);
     if (strcmp(what, "quota-recount") != 0)

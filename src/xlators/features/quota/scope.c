@@ -4,8 +4,27 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "fop/fop_codec.h"
 #include "graph/fanout.h"
 #include "xlators/features/quota/enforcer.h"
+
+enum {
+    SWEEP_COUNT_MIN = 1024,
+};
+
+void account_unref(struct account *account)
+{
+    if (--account->refs > 0)
+        return;
+    fmutex_fini(&account->renewing);
+    free(account);
+}
+
+static void scope_add(struct scope *scope, struct account *account)
+{
+    account->refs++;
+    scope->accounts[scope->count++] = account;
+}
 
 static struct scope *scope_new(size_t capacity)
 {
@@ -24,21 +43,39 @@ static struct scope *scope_ref(struct scope *scope)
 
 void scope_unref(struct scope *scope)
 {
-    if (scope && --scope->refs == 0)
-        free(scope);
+    if (!scope || --scope->refs > 0)
+        return;
+    for (size_t i = 0; i < scope->count; i++)
+        account_unref(scope->accounts[i]);
+    free(scope);
+}
+
+static bool scope_has(const struct scope *scope, const struct account *account)
+{
+    for (size_t i = 0; i < scope->count; i++)
+        if (scope->accounts[i] == account)
+            return true;
+    return false;
 }
 
 struct scope *scope_without(const struct scope *scope, const struct scope *except)
 {
     struct scope *rest = scope_new(scope->count);
 
-    for (size_t i = 0; rest && i < scope->count; i++) {
-        size_t at = 0;
-        while (at < except->count && except->accounts[at] != scope->accounts[i])
-            at++;
-        if (at == except->count)
-            rest->accounts[rest->count++] = scope->accounts[i];
-    }
+    for (size_t i = 0; rest && i < scope->count; i++)
+        if (!scope_has(except, scope->accounts[i]))
+            scope_add(rest, scope->accounts[i]);
+    return rest;
+}
+
+struct scope *scope_without_owners(const struct scope *scope, const uint32_t ids[QUOTA_OWNER_TYPES])
+{
+    struct scope *rest = scope_new(scope->count);
+    struct quota_owner owner;
+
+    for (size_t i = 0; rest && i < scope->count; i++)
+        if (!quota_owner_of(&scope->accounts[i]->gfid, &owner) || ids[owner.type] != owner.id)
+            scope_add(rest, scope->accounts[i]);
     return rest;
 }
 
@@ -95,6 +132,24 @@ void subject_advance_end(struct enforcer *enforcer, struct subject *subject)
     subject->advance_count--;
 }
 
+/* Under a default limit, every owner that the client meets gets an account. */
+static void accounts_sweep_locked(struct enforcer *enforcer)
+{
+    if (enforcer->account_count < MAX(enforcer->sweep_count, (size_t)SWEEP_COUNT_MIN))
+        return;
+    for (size_t i = 0; i < ACCOUNT_BUCKETS; i++)
+        for (struct account **at = &enforcer->accounts[i], *account; (account = *at) != NULL;) {
+            if (account->refs > 1 || account->is_reserved) {
+                at = &account->next;
+                continue;
+            }
+            *at = account->next;
+            enforcer->account_count--;
+            account_unref(account);
+        }
+    enforcer->sweep_count = 2 * enforcer->account_count;
+}
+
 /* A grant ends when its limit changes. */
 static struct account *account_of_locked(struct enforcer *enforcer, const struct quota_bound *bound)
 {
@@ -107,10 +162,12 @@ static struct account *account_of_locked(struct enforcer *enforcer, const struct
         account = calloc(1, sizeof(*account));
         if (!account)
             return NULL;
+        account->refs = 1;
         account->gfid = bound->gfid;
         fmutex_init(&account->renewing);
         account->next = *bucket;
         *bucket = account;
+        enforcer->account_count++;
     }
     if (memcmp(account->hard, bound->amount, sizeof(account->hard)) != 0)
         account->until_ns = 0;
@@ -127,25 +184,53 @@ static struct scope *scope_decode(struct enforcer *enforcer, const struct dict *
         count++;
     AUTO(scope) scope = scope_new(count);
     HOLD(&enforcer->mutex);
+    accounts_sweep_locked(enforcer);
     while (scope && scope->count < count &&
-           quota_bound_get(dict, QUOTA_BOUNDS_XATTR, scope->count, &bound))
-        if (!(scope->accounts[scope->count++] = account_of_locked(enforcer, &bound)))
+           quota_bound_get(dict, QUOTA_BOUNDS_XATTR, scope->count, &bound)) {
+        struct account *account = account_of_locked(enforcer, &bound);
+        if (!account)
             return NULL;
+        scope_add(scope, account);
+    }
     return TAKE(scope);
 }
 
+static bool limits_owners(const struct enforcer *enforcer)
+{
+    return ((const struct quota *)enforcer->xl->state)->limits_owners;
+}
+
+/* ids: only for QUOTA_OF_NAMED. */
+static int query_put(struct dict *xdata, enum quota_query query, const uint32_t *ids)
+{
+    struct quota_bound named[QUOTA_OWNER_TYPES] = { 0 };
+
+    if (!xdata || dict_set_int(xdata, QUOTA_OWNERS_KEY, query) < 0)
+        return -ENOMEM;
+    if (query != QUOTA_OF_NAMED)
+        return 0;
+    for (int type = 0; type < QUOTA_OWNER_TYPES; type++)
+        named[type].gfid = quota_owner_gfid(type, ids[type]);
+    return quota_bounds_put(xdata, QUOTA_BOUNDS_XATTR, named, QUOTA_OWNER_TYPES);
+}
+
 static int scope_fetch(struct enforcer *enforcer, const struct call *call, struct inode *inode,
-                       struct fd *fd, struct scope **ret_scope)
+                       struct fd *fd, enum quota_query query, const uint32_t *ids,
+                       struct scope **ret_scope)
 {
     const enum fop op = fd ? FOP_FGETXATTR : FOP_GETXATTR;
+    AUTO(dict) xdata = query == QUOTA_OF_DIRECTORIES ? NULL : dict_new();
     struct call own = call_clone(call);
     union fop_reply out;
     union fop_args in;
 
+    if (query != QUOTA_OF_DIRECTORIES && query_put(xdata, query, ids) < 0)
+        return -ENOMEM;
     if (fd)
         in.fgetxattr = (struct fgetxattr_args){ .fd = fd, .name = QUOTA_BOUNDS_XATTR };
     else
         in.getxattr = (struct getxattr_args){ .inode = inode, .name = QUOTA_BOUNDS_XATTR };
+    *fop_args_xdata(op, &in) = xdata;
     memset(&out, 0, sizeof(out));
     int ret = fop_call(first_child(enforcer->xl), &own, op, &in, &out);
     if (ret >= 0 || ret == -ENODATA || ret == -EOPNOTSUPP || ret == -EACCES) {
@@ -183,7 +268,9 @@ int scope_get(struct enforcer *enforcer, struct call *call, struct inode *inode,
             return 0;
         }
     }
-    int ret = scope_fetch(enforcer, call, inode, fd, &fetched.scope);
+    int ret = scope_fetch(enforcer, call, inode, fd,
+                          limits_owners(enforcer) ? QUOTA_OF_FILE : QUOTA_OF_DIRECTORIES, NULL,
+                          &fetched.scope);
     if (ret < 0)
         return ret;
     inode_retain(inode);
@@ -193,14 +280,112 @@ int scope_get(struct enforcer *enforcer, struct call *call, struct inode *inode,
     return 0;
 }
 
-void scope_inherit(struct enforcer *enforcer, struct inode *file, struct inode *dir)
+bool scope_is_known(struct enforcer *enforcer, struct inode *inode, const struct scope *scope)
+{
+    const struct subject *subject = slot_get(&inode->slots, enforcer->xl);
+
+    HOLD(&enforcer->mutex);
+    bool is_known = subject && env_now_ns() < subject->until_ns &&
+                    subject->epoch == enforcer->epoch;
+    for (size_t i = 0; is_known && i < scope->count; i++)
+        is_known = scope_has(subject->scope, scope->accounts[i]);
+    return is_known;
+}
+
+void scope_forget(struct enforcer *enforcer, struct inode *inode)
+{
+    struct subject *subject = slot_get(&inode->slots, enforcer->xl);
+
+    HOLD(&enforcer->mutex);
+    if (subject)
+        subject->until_ns = 0;
+}
+
+/* --- inodes and owners to be ------------------------------------------------------------------ */
+
+static struct prospect *slot_of(struct enforcer *enforcer, const struct prospect *key)
+{
+    const uint64_t hash = gfid_key(&key->dir) + key->ids[QUOTA_USER] +
+                          (uint64_t)key->ids[QUOTA_GROUP] * 30;
+
+    return &enforcer->prospects[hash % PROSPECT_SLOTS];
+}
+
+/* It may have expired. */
+static const struct prospect *prospect_find_locked(struct enforcer *enforcer,
+                                                   const struct prospect *key)
+{
+    const struct prospect *slot = slot_of(enforcer, key);
+
+    return slot->scope && gfid_equal(&slot->dir, &key->dir) &&
+                   memcmp(slot->ids, key->ids, sizeof(key->ids)) == 0
+               ? slot
+               : NULL;
+}
+
+static int prospect_get(struct enforcer *enforcer, const struct call *call, struct inode *inode,
+                        struct fd *fd, struct prospect key, struct scope **ret_scope)
+{
+    const enum quota_query query = gfid_is_null(&key.dir) ? QUOTA_OF_NAMED : QUOTA_OF_CHILD;
+    const uint64_t now_ns = env_now_ns();
+
+    {
+        HOLD(&enforcer->mutex);
+        const struct prospect *known = prospect_find_locked(enforcer, &key);
+        if (known && now_ns < known->until_ns && known->epoch == enforcer->epoch) {
+            *ret_scope = scope_ref(known->scope);
+            return 0;
+        }
+        key.epoch = enforcer->epoch;
+    }
+    key.until_ns = now_ns + QUOTA_BOUNDS_CACHE_MS * NS_PER_MS;
+    const int ret = scope_fetch(enforcer, call, inode, fd, query, key.ids, &key.scope);
+    if (ret < 0)
+        return ret;
+    HOLD(&enforcer->mutex);
+    struct prospect *slot = slot_of(enforcer, &key);
+    scope_unref(slot->scope);
+    *slot = key;
+    *ret_scope = scope_ref(key.scope);
+    return 0;
+}
+
+static struct prospect child_key(const struct call *call, const struct inode *dir)
+{
+    return (struct prospect){ .dir = dir->gfid, .ids = { call->uid, call->gid } };
+}
+
+int scope_of_child(struct enforcer *enforcer, struct call *call, struct inode *dir,
+                   struct scope **ret_scope)
+{
+    if (!limits_owners(enforcer))
+        return scope_get(enforcer, call, dir, NULL, ret_scope);
+    return prospect_get(enforcer, call, dir, NULL, child_key(call, dir), ret_scope);
+}
+
+int scope_of_owners(struct enforcer *enforcer, struct call *call, struct inode *inode,
+                    struct fd *fd, const uint32_t ids[QUOTA_OWNER_TYPES], struct scope **ret_scope)
+{
+    const struct prospect key = { .ids = { ids[QUOTA_USER], ids[QUOTA_GROUP] } };
+
+    return prospect_get(enforcer, call, inode, fd, key, ret_scope);
+}
+
+void scope_inherit(struct enforcer *enforcer, const struct call *call, struct inode *file,
+                   struct inode *dir)
 {
     const struct subject *parent = slot_get(&dir->slots, enforcer->xl);
+    const struct prospect key = child_key(call, dir);
     struct subject *subject = subject_of(enforcer, file);
 
     HOLD(&enforcer->mutex);
-    if (subject && parent && parent->scope)
+    const struct prospect *known = prospect_find_locked(enforcer, &key);
+    if (subject && !limits_owners(enforcer) && parent && parent->scope)
         subject_store_locked(subject, parent);
+    else if (subject && limits_owners(enforcer) && known)
+        subject_store_locked(subject, &(struct subject){ .scope = known->scope,
+                                                         .until_ns = known->until_ns,
+                                                         .epoch = known->epoch });
 }
 
 /* --- sharded files ---------------------------------------------------------------------------- */

@@ -23,6 +23,8 @@ void client_describe(struct client *client, const struct dict *handshake)
     client->can.obey_standing = dict_get(handshake, STANDING_KEY) != NULL;
     client->can.follow_topology = dict_get(handshake, TOPOLOGY_KEY) != NULL;
     client->can.reserve_quota = names_release;
+    client->can.reserve_for_owners = names_release &&
+                                     strverscmp(dict_get_str(handshake, VERSION_KEY), "0.8") >= 0;
     client->can.finish_truncate = names_release;
     client->can.notice_blame = names_release &&
                                strverscmp(dict_get_str(handshake, VERSION_KEY), "0.6") >= 0;

@@ -275,6 +275,7 @@ static int make_session(struct handshake *shake, struct xlator *export_, const c
         return -ENOMEM;
     }
     client->trusted = trusted;
+    client->has_subdir = subdir != NULL;
     note_client(shake, client);
     shake->session->rules = shake->rules;
     shake->session->rights = shake->rights;
@@ -319,6 +320,7 @@ static void begin_anew(struct session *session, struct session *fresh)
     char *subdir_path = session->subdir_path;
     session->subdir = fresh->subdir;
     session->subdir_path = fresh->subdir_path;
+    session->client->has_subdir = session->subdir != NULL;
     fresh->subdir = subdir;
     fresh->subdir_path = subdir_path;
     session->life = fresh->identity.turn;

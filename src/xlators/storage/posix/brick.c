@@ -267,6 +267,8 @@ void brick_apply_owner(struct posix *posix)
     if (ret < 0)
         log_warn(posix->xl, ret, "cannot change the owner of brick directory %s to %d:%d",
                  posix->directory, (int)uid, (int)gid);
+    else
+        posix->owner_changes++;
 }
 
 int brick_attach(struct posix *posix)

@@ -7,6 +7,7 @@ xlator_sources += files(
     'block_search.c',
     'brick.c',
     'census/census.c',
+    'census/census_estimates.c',
     'census/census_totals.c',
     'census/census_walk.c',
     'changed_paths.c',

@@ -44,7 +44,7 @@ struct census_name census_name_of(const gfid_t *parent, const char *name)
 
 uint64_t census_repairs(struct census *census)
 {
-    return census_posix(census)->heals;
+    return census_posix(census)->heals + census_posix(census)->owner_changes;
 }
 
 bool census_is_filled(struct census *census)
@@ -238,12 +238,24 @@ static void blames_read(const struct object *object, const char *list, size_t by
     }
 }
 
-static int directory_blames_read(const struct object *object, struct census_record *record)
+static void owners_note(const struct stat *st, struct census_record *record)
+{
+    record->uid = st->st_uid;
+    record->gid = st->st_gid;
+    record->passes_group = S_ISDIR(st->st_mode) && (st->st_mode & S_ISGID);
+}
+
+static int directory_attributes_read(const struct object *object, struct census_record *record)
 {
     AUTO_FREE char *list = NULL;
     size_t bytes = 0;
-    int ret = object_listxattr_all(object, &list, &bytes);
+    struct stat st;
+    int ret = object_stat(object, &st);
 
+    if (ret == 0) {
+        owners_note(&st, record);
+        ret = object_listxattr_all(object, &list, &bytes);
+    }
     if (ret == 0)
         blames_read(object, list, bytes, record);
     return ret == -E2BIG || ret == -ENOENT || ret == -ELOOP ? 0 : ret;
@@ -261,6 +273,7 @@ static int file_read(struct posix *posix, const struct object *object, const str
     iatt_from_stat(&stat, st, &record->gfid);
     record->is_estimate = block_estimates_apply(posix->estimates, &stat);
     record->type = st->st_mode & S_IFMT;
+    owners_note(st, record);
     record->size = stat.size;
     record->bytes = stat.blocks * SECTOR_BYTES;
     if (ret == -E2BIG) /* too many xattrs to list */
@@ -311,7 +324,7 @@ static int directory_read(struct posix *posix, const char *handle, struct census
     record->type = S_IFDIR;
     if (gfid_is_root(&parent) && (strcmp(name, SHARD_DIR_NAME) == 0 || is_parking_name(name)))
         return 0;
-    return directory_blames_read(&object, record) ?: name_add(record, &parent, name);
+    return directory_attributes_read(&object, record) ?: name_add(record, &parent, name);
 }
 
 static int record_read(struct posix *posix, const gfid_t *gfid, struct census_record *record)
@@ -323,7 +336,7 @@ static int record_read(struct posix *posix, const gfid_t *gfid, struct census_re
     *record = (struct census_record){ .gfid = *gfid, .type = gfid_is_root(gfid) ? S_IFDIR : 0 };
     if (record->type) {
         object = object_fd(posix->root_fd);
-        return directory_blames_read(&object, record);
+        return directory_attributes_read(&object, record);
     }
     handle_path(gfid, path);
     STRIPES_HELD held = inode_lock_to_read(posix, gfid);

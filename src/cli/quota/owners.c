@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Users and groups in volume quota. Only this program knows names; glusterd and bricks have IDs. */
+#include <errno.h>
+#include <grp.h>
+#include <pwd.h>
+#include <string.h>
+
+#include "cli/names.h"
+#include "cli/quota/quota.h"
+#include "rpc/json_name.h"
+
+#define DEFAULT_WORD "default"
+#define DEFAULT_ID UINT32_MAX
+
+enum {
+    NAME_BYTES_SHOWN = 256,
+    ESCAPE_BYTES = 4,
+};
+
+bool quota_is_owner_type(const char *word)
+{
+    return strcmp(word, "user") == 0 || strcmp(word, "group") == 0;
+}
+
+static bool id_find(bool is_user, const char *word, uint64_t *ret_id)
+{
+    const int ret = number_parse(word, ret_id);
+
+    if (ret != -EINVAL)
+        return ret == 0 && *ret_id < DEFAULT_ID;
+    *ret_id = DEFAULT_ID;
+    if (strcmp(word, DEFAULT_WORD) == 0)
+        return true;
+    const struct passwd *user = is_user ? getpwnam(word) : NULL;
+    const struct group *group = is_user ? NULL : getgrnam(word);
+    if (user || group)
+        *ret_id = user ? user->pw_uid : group->gr_gid;
+    return *ret_id != DEFAULT_ID;
+}
+
+enum order_next quota_owners_take(struct order *order, unsigned end)
+{
+    const char *type = order->args[2];
+    json_t *ids = json_array();
+    uint64_t id;
+
+    order_set(order, "owner-type", json_string(type));
+    order_set(order, "ids", ids);
+    for (unsigned i = 3; i < end; i++) {
+        if (!id_find(strcmp(type, "user") == 0, order->args[i], &id))
+            return WRONG("This server knows no %s '%s'. Give a name, a numeric ID or '%s'", type,
+                         order->args[i], DEFAULT_WORD);
+        json_array_append_new(ids, json_integer((json_int_t)id));
+    }
+    return ORDER_SEND;
+}
+
+/* Those of C1 take two bytes. */
+static bool is_control(const unsigned char *at)
+{
+    return *at < ' ' || *at == 0x7f || (*at == 0xc2 && at[1] >= 0x80 && at[1] < 0xa0);
+}
+
+/* A directory service may return any bytes, and a terminal would obey some. */
+static json_t *name_escape(const char *name)
+{
+    json_auto_t *valid = name_to_json(name);
+    const unsigned char *at = (const unsigned char *)(json_string_value(valid) ?: "");
+    char text[NAME_BYTES_SHOWN * ESCAPE_BYTES + 1];
+    size_t bytes = 0;
+
+    if (json_string_length(valid) > NAME_BYTES_SHOWN)
+        return NULL;
+    while (*at) {
+        if (!is_control(at)) {
+            text[bytes++] = (char)*at++;
+            continue;
+        }
+        for (int left = *at == 0xc2 ? 2 : 1; left > 0; left--)
+            bytes += (size_t)snprintf(text + bytes, sizeof(text) - bytes, "\\x%02x", *at++);
+    }
+    return json_stringn(text, bytes);
+}
+
+static json_t *name_find(bool is_user, uint32_t id)
+{
+    const struct passwd *user = is_user ? getpwuid(id) : NULL;
+    const struct group *group = is_user ? NULL : getgrgid(id);
+
+    return user || group ? name_escape(user ? user->pw_name : group->gr_name) : NULL;
+}
+
+void quota_owners_name(const struct order *order, json_t *rows)
+{
+    const bool is_user = strcmp(order_text(order, "owner-type"), "user") == 0;
+
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        const long long id = number_of(row, "id");
+        if (!json_object_get(row, "id")) {
+            json_object_set_new(row, "label", json_string(DEFAULT_WORD));
+            continue;
+        }
+        json_t *name = name_find(is_user, (uint32_t)id);
+        json_object_set_new(row, "label",
+                            name ? json_sprintf("%s (%lld)", json_string_value(name), id)
+                                 : json_sprintf("%lld", id));
+        json_object_set_new(row, "name", name);
+    }
+}
