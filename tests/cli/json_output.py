@@ -219,6 +219,8 @@ def quota(test, cli):
     limit, missing = cli.run("quotaList", f"volume quota {NAME} list / /none")["limits"]
     test.equal((limit["hardLimit"], missing["hardLimit"]), (1 << 30, None), "quota list")
     cli.run("quotaVerify", f"volume quota {NAME} verify")
+    cli.run("message", f"volume quota {NAME} limit-usage user default 1GB")
+    cli.run("quotaOwners", f"volume quota {NAME} list user default root nobody")
     cli.run("message", f"volume quota {NAME} disable")
 
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Limits, bounds, reports and saved records are refused, or the same when written again. */
-#include "fop/quota.h"
+/* Limits, bounds, reports, rows and saved records are refused, or the same when written again. */
+#include "fop/quota_owner.h"
 
 #include <stdlib.h>
 
@@ -19,6 +19,18 @@ static void limit_try(const char *text)
     assert((size_t)used <= strlen(text));
     assert(quota_limit_parse(quota_limit_format(&limit, written), &again) == (int)strlen(written));
     assert(memcmp(&limit, &again, sizeof(limit)) == 0);
+}
+
+static void rows_try(const char *text)
+{
+    char written[QUOTA_OWNER_ROW_SIZE];
+
+    for (struct quota_owner_row row, again; quota_owner_row_take(&text, &row);) {
+        const char *at = quota_owner_row_format(&row, written);
+        assert(quota_owner_row_take(&at, &again) && !*at);
+        assert(again.id == row.id && again.bytes == row.bytes && again.files == row.files &&
+               again.dirs == row.dirs);
+    }
 }
 
 static void saved_try(const uint8_t *data, size_t size)
@@ -44,6 +56,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         dict_set_bytes(dict, QUOTA_RESERVE_XATTR, data, (uint32_t)size) < 0)
         return 0;
     limit_try(text);
+    rows_try(text);
     saved_try(data, size);
     for (size_t i = 0; quota_bound_get(dict, QUOTA_RESERVE_XATTR, i, &bound); i++) {
         assert(quota_bounds_put(again, QUOTA_BOUNDS_XATTR, &bound, 1) == 0);

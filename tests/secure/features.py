@@ -71,6 +71,9 @@ def quota_limits_a_confined_client(test, pool):
     result = test.run(["dd", "if=/dev/zero", f"of={mount.dir}/large", "bs=1M", "count=40",
                        "conv=fsync"], ok=None)
     test.check("quota exceeded" in result.text, result.text)
+    test.check(os.getxattr(mount.dir, "glusterfs.quota.user").startswith(b"bytes="), "own usage")
+    test.equal(harness.errno_of(os.getxattr, mount.dir, "glusterfs.quota.user.1000"), errno.EACCES,
+               "another user's usage")
 
 
 def a_squashed_client_has_a_trash(test, pool):
