@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "core/env_sim_parts.h"
 #include "core/process.h"
 #include "disks.h"
 #include "georep/primary/runner.h"
@@ -34,6 +35,15 @@ static struct worker *connecting; /* between link_init and process_spawn */
 
 /* --- links ------------------------------------------------------------------------------------ */
 
+/* Runners make descriptors without env.h. One that gets the number of a file that a host has closed
+ * must not count as that host's, or its crash would close it. */
+WRAP(close);
+int __wrap_close(int fd)
+{
+    sim_fd_closed(fd);
+    return __real_close(fd);
+}
+
 static void sockets_connect(int *ret_one, int *ret_other)
 {
     static uint16_t port = FIRST_PORT;
@@ -41,9 +51,10 @@ static void sockets_connect(int *ret_one, int *ret_other)
     struct env_address address;
 
     must(env_resolve(sim_address(sim_self(), host), port++, AF_INET, &address, 1), "find a host");
-    AUTO_FD listener = must(env_listen(&address, 1), "listen");
+    const int listener = must(env_listen(&address, 1), "listen");
     *ret_one = must(env_connect(&address, NULL, 0), "connect");
     *ret_other = must(env_accept(listener, &address), "accept");
+    env_close(listener);
 }
 
 static struct worker *worker_of(const struct link *link)
