@@ -10,7 +10,7 @@
 enum {
     ADVICE_LIMIT_S = 300,
     PAUSE_MS = 4000,
-    BURST_END_MS = 1300,
+    BURST_END_MS = 1300, /* one that lingers takes two such periods */
 };
 
 /* Changes with every crash, boot and commit. */
@@ -29,10 +29,11 @@ static const char *mark_find(void)
     const uint64_t state = pool_state();
     const char *mark = replicas_compare_now();
 
-    if (!mark || !strstr(mark, ".dirty "))
-        return mark;
-    sleep_ms(BURST_END_MS);
-    return state == pool_state() ? replicas_compare_now() : NULL;
+    for (unsigned i = 0; i < 2 && mark && strstr(mark, ".dirty "); i++) {
+        sleep_ms(BURST_END_MS);
+        mark = state == pool_state() ? replicas_compare_now() : NULL;
+    }
+    return mark;
 }
 
 static void healthy_verify(unsigned asked)
