@@ -216,13 +216,22 @@ static void files_move(void)
         (void)admin_await_task(20);
 }
 
+/* Bricks also take the time of a removal from a client whose clock is near theirs. */
+static bool is_retained(const struct item *item)
+{
+    const uint64_t skew_ns = (uint64_t)MIN(largest_skew_s(), TOLERATED_SKEW_S) * NS_PER_S;
+
+    return is_young(&(struct item){ item->number, item->began_ns - skew_ns });
+}
+
 static void retention_verify(void)
 {
     files_move();
     struct app app = app_new(&clients[0]);
 
     for (const struct item *at = items; at < items + item_count; at++)
-        if (is_young(at) && name_remove(&app, ROOT, (unsigned)at->number) >= 0 && is_young(at))
+        if (is_retained(at) && name_remove(&app, ROOT, (unsigned)at->number) >= 0 &&
+            is_retained(at))
             wrong("%s is released within " MAX_AGE " s", name_texts[at->number]);
 }
 
