@@ -7,6 +7,7 @@ import os
 import pwd
 import signal
 import sys
+import threading
 import time
 import traceback
 
@@ -66,6 +67,16 @@ def making_temporary_files():
             file.write(b"x")
         os.unlink(str(number))
         time.sleep(0.002)
+
+
+def threading_out():
+    def make(name):
+        for number in itertools.count():
+            os.mkdir(f"{name}-{number}")
+            time.sleep(0.06)
+    for name in range(30):
+        threading.Thread(target=make, args=(name,)).start()
+    signal.pause()
 
 
 def forking():

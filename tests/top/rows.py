@@ -46,7 +46,8 @@ def runaways(test, pool, mount):
                                          monitoring.ask(pool[0], "top")["processes"]},
                         "each busy process has a row", pause_s=0.5)
         for name, function in (("loop", loads.making_directories), ("forks", loads.forking),
-                               ("temporary", loads.making_temporary_files)):
+                               ("temporary", loads.making_temporary_files),
+                               ("threads", loads.threading_out)):
             with running(function, home(mount, "projects/" + name), DAEMON) as pid:
                 began = time.monotonic()
                 _, report = await_row(

@@ -5,6 +5,7 @@
 
 #include "core/env.h"
 #include "core/offload.h"
+#include "fop/caller.h"
 #include "graph/gate.h"
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/handover/parts.h"
@@ -158,6 +159,7 @@ static int operation_run(struct request *req)
     /* root may do everything anyway, and kernel threads (pid 0) have no /proc entry */
     const bool is_checked = (req->operation->flags & OP_GROUPS) && req->in.uid;
 
+    caller_learn_process(req->call.pid);
     if (req->operation->flags & OP_NAMES)
         req->change_began_ns = env_now_ns();
     if (is_checked && req->in.pid)

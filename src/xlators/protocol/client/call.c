@@ -8,6 +8,7 @@
 
 #include "core/env.h"
 #include "core/guards.h"
+#include "fop/caller.h"
 #include "fop/cluster_keys.h"
 #include "fop/compressed.h"
 #include "fop/first_try.h"
@@ -35,7 +36,7 @@ enum { MOVING_FLAGS = 8 | 32 }; /* FALLOC_FL_COLLAPSE_RANGE, FALLOC_FL_INSERT_RA
 static void fill_cred(const struct remote *remote, const struct call *call, struct rpc_cred *cred)
 {
     cred->flavor = RPC_AUTH_V3;
-    cred->pid = call->pid;
+    cred->pid = caller_process_of(call->pid);
     cred->uid = call->uid;
     cred->gid = call->gid;
     cred->flags = call->times | call->vouched;
