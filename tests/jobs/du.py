@@ -119,7 +119,7 @@ def outages(test, volume):
         for number in range(8):
             write(f"{volume.dir}/missed/f{number}", 40 * KIB)
         expected = volume.rows_on_mount()
-        test.check("has a brick that is down" in volume.check_exact(
+        test.check("has another brick that is down" in volume.check_exact(
             "without a brick", expected)["warnings"][0], "a warning about the brick")
     volume.await_true(lambda: "is down" not in volume.command("du"), "the brick is back")
     test.check("awaits heal" in volume.check_exact("before the heal", expected)["warnings"][0],

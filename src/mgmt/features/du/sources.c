@@ -66,7 +66,7 @@ static void set_warn(const struct states *states, unsigned first, unsigned sourc
 
     for (unsigned i = first; size > 1 && i < first + size; i++)
         if (!is_up(states, i))
-            reason = "has a brick that is down";
+            reason = "has another brick that is down";
         else if (!reason && backlog_of(states, i) != 0)
             reason = "awaits heal";
     if (reason)

@@ -114,7 +114,7 @@ const struct finding_kind geo_findings[] = {
     { "GEOREP_STOPPED", SEVERITY_WARNING, SCOPE_VOLUME, georep_stopped,
       "Delete the session if you no longer need it. For planned pauses, raise its max-lag." },
     { "GEOREP_FAILURES", SEVERITY_WARNING, SCOPE_VOLUME, georep_failures,
-      "They are tried again every minute. Check that the secondary has space." },
+      "They are tried again every minute. Check the secondary's free space and quota limits." },
     { "GEOREP_DELETES_HELD", SEVERITY_WARNING, SCOPE_VOLUME, georep_deletes_held,
       "First copy back what you need: the command deletes those files on the secondary." },
     { "GEOREP_COPY_OPEN", SEVERITY_WARNING, SCOPE_VOLUME, georep_copy_open,
