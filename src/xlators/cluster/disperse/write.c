@@ -326,6 +326,17 @@ static int allocate(struct update *update, uint64_t start, uint64_t end)
     return 0;
 }
 
+/* A brick under a quota limit frees the blocks past the end of a fragment before it grows. */
+static int grow_over_allocation(struct update *update, uint64_t start, uint64_t end)
+{
+    const uint64_t added = end - MAX(start, update->burst->size);
+    const int ret = resize(update, end, false);
+
+    if (ret < 0 || update->poststat.blocks >= update->prestat.blocks + added / 512)
+        return ret;
+    return allocate(update, start, end);
+}
+
 static int change_space(struct update *update, enum fop op, const void *args)
 {
     const struct fallocate_args *space = args;
@@ -351,7 +362,7 @@ static int change_space(struct update *update, enum fop op, const void *args)
     if (ret == -ENOSPC && op != FOP_DISCARD && start + bytes > size)
         (void)!resize(update, size, false); /* frees it on the bricks that had the space */
     if (ret == 0 && !keeps_size && start + bytes > size)
-        return resize(update, start + bytes, false);
+        return grow_over_allocation(update, start, start + bytes);
     return ret < 0 || update->has_run ? ret : resize(update, size, false); /* for the reply */
 }
 
