@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Usage by user and group is what `find` adds up, whatever happens to the files and the bricks."""
+import contextlib
 import os
 import re
 
@@ -101,6 +102,26 @@ def rebalance_is_never_refused(test, volume):
     volume.check_no_owner_drift()
 
 
+def moved_files_hold_no_space(test, volume):
+    """Their sources are unlinked, but open."""
+    owner, bricks = 61099, [disk.brick(volume.name + "-wider") for disk in volume.disks]
+    volume.quota("limit-usage", "user", owner, "13MB")
+    with contextlib.ExitStack() as stack:
+        for number in range(12):
+            with acting_as(owner):
+                write(f"{volume.root}/open-{number}", MIB)
+            stack.enter_context(open(f"{volume.root}/open-{number}", "rb")).read(1)
+        volume.gluster("add-brick", *(brick.name for brick in bricks), "force")
+        volume.bricks += bricks
+        volume.await_bricks(bricks)
+        volume.gluster("rebalance", "start", "force")
+        test.await_true(lambda: "in progress" not in volume.gluster("rebalance", "status"),
+                        "the rebalance ends")
+        with acting_as(owner):
+            test.check(not refuses(write, volume.root + "/after", 64 * KIB, os.O_SYNC),
+                       "what fits is not refused")
+
+
 def recounts(volume):
     volume.gluster("statedump")
     dumps = "".join(server.run(["sh", "-c", "cat /run/gluster/*dump*; rm /run/gluster/*dump*"]).text
@@ -171,7 +192,8 @@ def main(test):
         for case in (existing_files_are_counted, the_charge_follows_the_owner,
                      the_trash_counts_until_it_is_purged, heal_is_never_refused,
                      rebalance_is_never_refused, a_clean_stop_keeps_the_counters,
-                     a_restored_snapshot_is_counted, a_power_cut_is_counted):
+                     a_restored_snapshot_is_counted, a_power_cut_is_counted,
+                     moved_files_hold_no_space):
             with test.step(f"{volume_type}: {case.__name__.replace('_', ' ')}", limit=300):
                 case(test, volume)
         volume.end()

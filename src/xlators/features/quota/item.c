@@ -21,10 +21,11 @@ static bool is_open(struct inode *inode)
     return !LIST_EMPTY(&inode->fds);
 }
 
+/* Once a migration has unlinked its source, the target is charged for the file. */
 static bool is_held(const struct item *item)
 {
-    return item->record.is_sealed ||
-           (item->record.is_unlinked && !item->record.is_linkto && is_open(item->inode));
+    return item->record.is_unlinked ? !item->record.is_linkto && is_open(item->inode)
+                                    : item->record.is_sealed;
 }
 
 /* --- lists ------------------------------------------------------------------------------------ */
