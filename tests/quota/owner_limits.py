@@ -181,6 +181,22 @@ def a_squashed_root_has_the_limit_of_nobody(test, volume):
     volume.gluster("set", "server.root-squash", "off")
 
 
+def allocated_space_stays_reserved(test, volume):
+    user = limited(volume, "user", "3MB")
+    path = f"{volume.root}/allocated"
+
+    def allocate():
+        with open(path, "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, 2 * MIB)
+
+    test.check(not is_refused(user, user, allocate), "2 MiB are allocated")
+    test.check(os.stat(path).st_blocks * 512 >= 2 * MIB, "and the file has them")
+    test.check(is_refused(user, user, write, path + "2", 2 * MIB), "no other file gets them")
+    test.check(not is_refused(user, user, write, path, 2 * MIB, os.O_SYNC), "they can be written")
+    os.unlink(path + "2")
+    os.unlink(path)
+
+
 def a_full_user_still_has_a_trash(test, volume):
     volume.gluster("set", "features.trash", "on")
     mount, user = volume.pool.mount(volume.name), limited(volume, "user", "1MB", 2)
@@ -190,7 +206,11 @@ def a_full_user_still_has_a_trash(test, volume):
         shutil.rmtree(mount.dir + "/folder")
     test.check("/folder/precious" in volume.gluster("trash", "list"), "the file is kept")
     test.check(is_refused(user, user, write, mount.dir + "/next", KIB), "and counts")
+    volume.gluster("trash", "restore", "/folder")
+    test.await_true(lambda: os.path.exists(mount.dir + "/folder/precious"), "it is restored")
+    test.equal(os.stat(mount.dir + "/folder").st_uid, user, "in a directory of that user")
     with acting_as(user):
+        shutil.rmtree(mount.dir + "/folder")
         shutil.rmtree(f"{mount.dir}/.trashcan/{user}", ignore_errors=True)
     test.await_true(lambda: not is_refused(user, user, write, mount.dir + "/next", MIB),
                     "until the user deletes it there")
@@ -251,14 +271,14 @@ def old_clients_do_not_slip_past(test, volume, mount, is_partial):
 
 def main(test):
     pool = cluster.Cluster(test, 1)
-    for number, (volume_type, options) in enumerate(VOLUMES[:test.number(2, len(VOLUMES))]):
+    for number, (volume_type, options) in enumerate(VOLUMES[:test.number(3, len(VOLUMES))]):
         exported = {key: value for key, value in OPTIONS.items() if "heal" not in key}
         volume = Volume(pool, f"v{number}", volume_type, {**exported, **options})
         for case in (a_first_limit_binds_an_open_file, many_clients_share_a_limit,
                      a_full_user_can_go_on, the_default_is_for_everybody_else,
                      a_directory_passes_its_group_on, chown_must_fit,
                      a_squashed_root_has_the_limit_of_nobody, a_full_user_still_has_a_trash,
-                     limits_hold_after_a_crash):
+                     allocated_space_stays_reserved, limits_hold_after_a_crash):
             with test.step(f"{volume_type}: {case.__name__.replace('_', ' ')}", limit=180):
                 case(test, volume)
         with test.step(volume_type + ": clients of GlusterFS", limit=180):

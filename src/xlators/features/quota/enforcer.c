@@ -122,22 +122,6 @@ static bool extent_has_data(const struct request *request, const struct quota_ex
     return hole >= 0 && (uint64_t)hole >= quota_add(extent->offset, extent->bytes);
 }
 
-/* Blocks that XFS has allocated past the end of a file are in its block count, where they hide as
- * many bytes of holes. So a count that promises a cheap write is checked. */
-static uint64_t extent_need(const struct request *request, const struct quota_extent *extent,
-                            const struct iatt *stat)
-{
-    const uint64_t need = quota_extent_growth(extent, stat->size, stat->blocks * SECTOR_BYTES);
-    const uint64_t span = quota_extent_span(extent);
-
-    if (need == span || extent->appends || extent->offset >= stat->size ||
-        quota_may_be_compressed(stat))
-        return need;
-    const int64_t hole = hole_find(request, extent);
-    const uint64_t end = MIN(quota_add(extent->offset, extent->bytes), stat->size);
-    return hole >= 0 && (uint64_t)hole < end ? span : need;
-}
-
 /* The first attempt also shows the bricks that this client enforces, so they let an overwrite in a
  * sparse file pass. */
 static int growth_claim(const struct request *request, const struct quota_extent *extent,
@@ -166,7 +150,7 @@ static int extent_claim(const struct request *request, const struct quota_extent
             return ret;
         if (extent->keeps_size && quota_add(extent->offset, extent->bytes) > stat.size)
             return -EOPNOTSUPP; /* no brick reports blocks past the end of a file */
-        uint64_t need = extent_need(request, extent, &stat);
+        uint64_t need = quota_extent_growth(extent, stat.size, stat.blocks * SECTOR_BYTES);
         ret = need < refused ? growth_claim(request, extent, &stat, need, claim) : -EDQUOT;
         if (ret != -EDQUOT || need >= refused)
             return ret;
@@ -463,8 +447,11 @@ static int serve_setattr(const struct request *request)
     CLAIM claim = claim_of(request);
     uint32_t ids[QUOTA_OWNER_TYPES];
     const bool is_chown = quota_chown_of(request->op, request->args, ids);
+    /* A restored directory takes the place of its record, which the owner is charged for. */
+    const bool is_exempt = trash_is_inner(&inode->gfid) ||
+                           dict_get(*fop_args_xdata(request->op, request->args), TRASH_KEY);
 
-    int ret = is_chown && !trash_is_inner(&inode->gfid) ? chown_claim(request, ids, &claim) : 0;
+    int ret = is_chown && !is_exempt ? chown_claim(request, ids, &claim) : 0;
     if (ret < 0)
         return ret;
     ret = forward(request);

@@ -66,9 +66,10 @@ int trash_mkdir(const struct trash_io *io, const gfid_t *dir, const char *name, 
 int trash_setattr(const struct trash_io *io, const struct iatt *stat, int32_t valid)
 {
     AUTO(inode) inode = trash_inode(io, &stat->gfid);
-    const struct setattr_args in = { .inode = inode, .stat = *stat, .valid = valid };
+    AUTO(dict) xdata = admission_new();
+    const struct setattr_args in = { .inode = inode, .stat = *stat, .valid = valid, .xdata = xdata };
 
-    return inode ? trash_call(io, FOP_SETATTR, &in, NULL) : -ENOMEM;
+    return inode && xdata ? trash_call(io, FOP_SETATTR, &in, NULL) : -ENOMEM;
 }
 
 int trash_getxattr(const struct trash_io *io, const gfid_t *gfid, const char *name,
