@@ -14,7 +14,7 @@
 
 enum {
     THREAD_SLOTS = 1024,
-    ID_BITS = 22,     /* Linux has no larger IDs */
+    ID_BITS = 22, /* Linux has no larger IDs */
     PERIOD_BITS = 20,
     PERIOD_SHIFT = 33, /* 8.6 s, after which an ID may have been reused */
 };

@@ -67,7 +67,9 @@ int trash_setattr(const struct trash_io *io, const struct iatt *stat, int32_t va
 {
     AUTO(inode) inode = trash_inode(io, &stat->gfid);
     AUTO(dict) xdata = admission_new();
-    const struct setattr_args in = { .inode = inode, .stat = *stat, .valid = valid, .xdata = xdata };
+    const struct setattr_args in = {
+        .inode = inode, .stat = *stat, .valid = valid, .xdata = xdata
+    };
 
     return inode && xdata ? trash_call(io, FOP_SETATTR, &in, NULL) : -ENOMEM;
 }
