@@ -76,6 +76,60 @@ static int winner_of(const struct disperse_burst *burst, const struct heal *entr
     return winner;
 }
 
+/* Whether `brick` has a directory under the name, and `other` has it nowhere. */
+static int has_own_directory(const struct heal *entry, unsigned brick, unsigned other)
+{
+    brick_set present;
+
+    if (!(entry->present & BRICK_BIT(brick)) || !S_ISDIR(heal_stat(entry, brick)->mode))
+        return 0;
+    return bricks_with_inode(entry, brick, &present) ?: !(present & BRICK_BIT(other));
+}
+
+/* `keeper` has the object under the name of `here`, and `mover` has it elsewhere. Returns whether
+ * it has replaced a directory there. If each name has one, the younger was made after the move. */
+static int has_replaced_directory(struct heal *object, const struct heal *here, unsigned keeper,
+                                  unsigned mover)
+{
+    AUTO_FREE char *path = heal_path(object, mover);
+    AUTO(inode) parent = NULL;
+    AUTO(heal) there = NULL;
+
+    if (!path)
+        return 0; /* nor can it be moved */
+    int ret = heal_parent_of(object, mover, path, &parent);
+    if (ret == 0)
+        ret = heal_fork(object, &parent->gfid, &there);
+    if (ret == 0)
+        ret = heal_inspect(there, strrchr(path, '/') + 1);
+    if (ret == 0)
+        ret = has_own_directory(there, keeper, mover);
+    if (ret <= 0)
+        return ret;
+    ret = has_own_directory(here, mover, keeper);
+    if (ret <= 0)
+        return ret ?: 1;
+    return iatt_time_compare(heal_stat(there, keeper)->ctime, heal_stat(here, mover)->ctime) < 0;
+}
+
+/* A rename that has replaced a directory cannot be undone, because too few bricks still have that
+ * one. So the new name is repaired first, and the old one gets -EAGAIN until then. */
+static int undoing_check(const struct disperse_burst *burst, const struct heal *entry,
+                         unsigned winner)
+{
+    const gfid_t *gfid = &heal_stat(entry, winner)->gfid;
+    AUTO(heal) object = NULL;
+
+    int ret = heal_fork(entry, gfid, &object);
+    if (ret == 0)
+        ret = heal_inspect(object, NULL);
+    if (ret < 0)
+        return ret;
+    for_each_brick(i, burst->current & object->present & ~heal_holders(entry, gfid))
+        ret = ret ?: has_replaced_directory(object, entry, winner, i);
+    return ret > 0 ? -EAGAIN : ret;
+}
+
 /* --- repairing -------------------------------------------------------------------------------- */
 
 struct repair {
@@ -85,6 +139,7 @@ struct repair {
     const char *const *names;
     size_t count;
     struct small_fragments *small;
+    struct fmutex disputes; /* both names of a renamed directory may claim it */
     _Atomic size_t next;
     _Atomic int error;
 };
@@ -123,7 +178,8 @@ static int place(const struct repair *repair, struct heal *entry, const char *na
     return ret < 0 || !missing ? ret : create_on(repair, object, entry, name, winner, missing);
 }
 
-static int repair_name(const struct repair *repair, const char *name)
+/* Returns 1, and changes nothing, if the name is disputed and `disputes` is not held. */
+static int repair_name(const struct repair *repair, const char *name, bool holds_disputes)
 {
     AUTO(heal) entry = NULL;
 
@@ -136,7 +192,12 @@ static int repair_name(const struct repair *repair, const char *name)
     if (winner < 0 && winner != -ENOENT)
         return winner;
     const gfid_t gfid = winner < 0 ? gfid_null : heal_stat(entry, (unsigned)winner)->gfid;
-    const brick_set holders = heal_holders(entry, &gfid);
+    const brick_set holders = heal_holders(entry, &gfid), current = repair->burst->current;
+    if (winner >= 0 && S_ISDIR(heal_stat(entry, (unsigned)winner)->mode) && (current & ~holders) &&
+        !is_decodable(repair->burst->disperse, holders & current))
+        ret = holds_disputes ? undoing_check(repair->burst, entry, (unsigned)winner) : 1;
+    if (ret != 0)
+        return ret;
     for_each_brick(i, repair->targets & ~holders)
         if (ret == 0 && (entry->present & BRICK_BIT(i)))
             ret = heal_drop_name(entry, name, i);
@@ -154,7 +215,11 @@ static void repair_some(void *arg)
     struct repair *repair = arg;
 
     for (size_t at; (at = repair->next++) < repair->count && repair->error != -ENOTCONN;) {
-        const int ret = repair_name(repair, repair->names[at]);
+        int ret = repair_name(repair, repair->names[at], false);
+        if (ret > 0) {
+            FLOCK(&repair->disputes);
+            ret = repair_name(repair, repair->names[at], true);
+        }
         if (ret < 0)
             repair->error = error_is_absent(ret) || ret == -EEXIST ? -EAGAIN : ret;
     }
@@ -176,6 +241,7 @@ int names_repair(struct disperse_burst *burst, brick_set sinks, const char *cons
                              .count = count,
                              .small = small };
     assert(!burst->lock.is_shared && !(repair.targets & ~burst->view.members));
+    fmutex_init(&repair.disputes);
     fgroup_init(&group, 0);
     for (size_t i = 1; i < MIN(count, (size_t)PARALLEL_NAMES); i++)
         if (fgroup_start(&group, "heal a name", repair_some, &repair) < 0)
@@ -183,5 +249,6 @@ int names_repair(struct disperse_burst *burst, brick_set sinks, const char *cons
     repair_some(&repair);
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
+    fmutex_fini(&repair.disputes);
     return repair.error;
 }

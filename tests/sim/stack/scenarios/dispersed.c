@@ -255,7 +255,40 @@ static void a_stale_brick_does_not_help_to_undo_a_replacement(void)
     run_verify();
 }
 
+/* One of the two current bricks loses the rename. The stale brick has the replaced directory in
+ * half of the seeds, and in half of them the old name is taken again. */
+static void a_directory_is_lost_only_to_the_rename_that_replaces_it(void)
+{
+    const bool is_on_stale = chance(2);
+    const unsigned loser = 1 + chance(2);
+
+    begin((struct shape){ 1, 3, 0, 1 });
+    make_file(make_directory(ROOT), NAME_A, 0);
+    sleep_ms(3000);
+    if (!is_on_stale)
+        crash_brick(0);
+    must(name_create(&first, ROOT, NAME_P + 1, NULL), "mkdir");
+    must(directory_sync(&first, ROOT), "fsync");
+    sleep_ms(3000);
+    if (is_on_stale)
+        crash_brick(0);
+    for (unsigned brick = 1; brick < 3; brick++)
+        sim_disk_sync(admin_server(brick));
+    must(name_rename(&first, ROOT, NAME_P, ROOT, NAME_P + 1), "rename");
+    if (chance(2))
+        must(name_create(&first, ROOT, NAME_P, NULL), "mkdir");
+    fault_crash(FIRST_CLIENT, true);
+    fault_crash(admin_server(loser), true);
+    crash_brick(3 - loser);
+    boot_brick(loser);
+    boot_brick(3 - loser);
+    (void)!name_create(&second, ROOT, NAME_B, NULL);
+    boot_brick(0);
+    run_verify();
+}
+
 const struct scenario dispersed_scenarios[] = {
+    { "replaced-directory", a_directory_is_lost_only_to_the_rename_that_replaces_it },
     { "replacement-beside-stale", a_stale_brick_does_not_help_to_undo_a_replacement },
     { "refusal-beside-crash", a_refusal_by_enough_bricks_stands_if_another_dies },
     { "revived-linkto", a_revived_linkto_file_is_healed },
