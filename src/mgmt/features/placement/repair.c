@@ -6,6 +6,7 @@
 
 #include "core/log.h"
 #include "fop/space_limits.h"
+#include "mgmt/command/ask.h"
 #include "mgmt/command/history.h"
 #include "mgmt/command/progress.h"
 #include "mgmt/command/servers.h"
@@ -35,6 +36,7 @@
 enum {
     FAILED_DISK_AFTER_S = 600,
     SERVER_DELAYS = 4, /* a server is more likely than a disk to return with its data */
+    PING_LIMIT_S = 3,
 };
 
 struct repairs {
@@ -144,6 +146,20 @@ static uint64_t delay_s_of(const struct repairs *repairs, const struct placement
     if (disk >= 0 && repairs->survey->status[disk].state == DISK_FAILED)
         return MIN(policy->repair_after_s, (uint64_t)FAILED_DISK_AFTER_S);
     return policy->repair_after_s;
+}
+
+/* If no heal daemon reaches such a brick, as in a DNS outage, none would reach a new one. */
+static bool runs_on_sound_disk(const struct repairs *repairs, const struct volume *volume,
+                               unsigned brick)
+{
+    const int disk = survey_brick_disk(repairs->survey, &volume->bricks[brick]);
+
+    if (disk < 0 || repairs->survey->status[disk].state != DISK_UP)
+        return false;
+    json_auto_t *replies = bricks_ask_all(repairs->glusterd, volume, (int)brick,
+                                          json_pack("{s:s}", "command", "ping"),
+                                          env_now_ns() + PING_LIMIT_S * NS_PER_S);
+    return command_number(json_array_get(replies, brick), "ret", -1) == 0;
 }
 
 /* --- where ------------------------------------------------------------------------------------ */
@@ -358,7 +374,10 @@ static void brick_repair(const struct repairs *repairs, const struct placement_p
         wait->cause = is_slow ? NULL : WAIT_FOR_DELAY; /* `pool repair` is for dead bricks */
         return;
     }
-    if (snapshots_exist(volume) && !policy->must_repair_snapshots)
+    if (!is_slow && runs_on_sound_disk(repairs, volume, index))
+        leader_wait_fail(wait, "It is running, but no self-heal daemon reaches it. Check DNS and "
+                               "their logs");
+    else if (snapshots_exist(volume) && !policy->must_repair_snapshots)
         reminder_set(repairs->glusterd, volume, true);
     else
         brick_replace(repairs, volume, index, is_slow, target, wait);

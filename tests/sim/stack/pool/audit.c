@@ -18,7 +18,8 @@ enum {
 /* Of each brick that there has been. */
 static struct condition {
     const char *path;
-    uint64_t well_since_ns;    /* 0: it is not */
+    uint64_t running_since_ns; /* on a reachable server, and in use; 0: it is not */
+    uint64_t well_since_ns;    /* it also has an address; 0: it has not */
     uint64_t trouble_since_ns; /* 0: none since it was well for long enough to be noticed */
 } conditions[BRICKS_SEEN_MAX];
 static uint64_t hold_until_ns;
@@ -43,12 +44,14 @@ static void brick_sample(const struct volume *volume, unsigned brick)
     const unsigned host = server_of_brick(&volume->bricks[brick]);
     struct condition *condition = condition_of(volume, brick);
     const uint64_t now_ns = env_now_ns();
+    const bool runs = server_is_reachable(host) && program_graph(process_of_brick(volume, brick)) &&
+                      !is_sidelined(volume, brick);
 
+    condition->running_since_ns = runs ? condition->running_since_ns ?: now_ns : 0;
     /* It is dead if no heal daemon reaches it, not even its own server's. */
-    if (!server_is_reachable(host) || !program_graph(process_of_brick(volume, brick)) ||
-        dns_hides(host, host) || is_sidelined(volume, brick)) {
-        *condition = (struct condition){ condition->path, 0,
-                                         condition->trouble_since_ns ?: now_ns };
+    if (!runs || dns_hides(host, host)) {
+        condition->well_since_ns = 0;
+        condition->trouble_since_ns = condition->trouble_since_ns ?: now_ns;
         return;
     }
     condition->well_since_ns = condition->well_since_ns ?: now_ns;
@@ -68,6 +71,7 @@ static void repair_audit(const struct volume *volume, unsigned brick)
 {
     const unsigned host = server_of_brick(&volume->bricks[brick]);
     const uint64_t since_ns = condition_of(volume, brick)->trouble_since_ns;
+    const uint64_t running_ns = condition_of(volume, brick)->running_since_ns;
     struct placement_policy policy;
 
     if (!policy_get(volume, &policy) || policy.repair_after_s == 0)
@@ -78,6 +82,8 @@ static void repair_audit(const struct volume *volume, unsigned brick)
     if (!since_ns ||
         env_now_ns() + SAMPLE_MS * NS_PER_MS < since_ns + policy.repair_after_s * NS_PER_S)
         wrong("the brick of %s on host %u is replaced before its time", volume->name, host);
+    if (running_ns && env_now_ns() > running_ns + NOTICED_S * NS_PER_S)
+        wrong("the brick of %s on host %u is replaced although it runs", volume->name, host);
 }
 
 static void sideline_audit(const struct volume *volume, unsigned brick)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The administrator withdraws a permission while the leader is acting on it. */
+/* The administrator withdraws a permission, or DNS fails, while the leader is acting. */
 #include "capacity.h"
+#include "dns.h"
 #include "life_cycle.h"
 #include "mgmt/config/records/snapshot.h"
 #include "pool.h"
@@ -60,6 +61,27 @@ static void a_volume_that_becomes_exempt_keeps_its_brick(void)
                      : json_pack("{s:s, s:b}", "command", "pool-manage", "off", true));
 }
 
+static void fail_dns_once(void)
+{
+    pool_changed = NULL;
+    dns_outage_begin();
+}
+
+/* No heal daemon has the address of the new brick's server. */
+static void a_new_brick_stays_during_a_dns_outage(void)
+{
+    dns_is_used = true;
+    audited_begin();
+    demand(admin_run(json_pack("{s:s, s:s}", "command", "pool-manage", "repair-after", "20s")),
+           "pool manage");
+    const unsigned dead = admin_server(0);
+    pool_changed = fail_dns_once;
+    crash_brick(0);
+    sleep_ms(180000);
+    demand(admin_server(0) != dead, "the first repair");
+    dns_outage_end();
+}
+
 static json_t *schedule_request(int keep)
 {
     return json_pack("{s:s, s:s, s:s, s:i, s:i, s:b}", "command", "snapshot", "verb", "schedule",
@@ -77,6 +99,7 @@ static void a_schedule_that_changes_deletes_nothing_by_its_old_count(void)
 
 const struct scenario interference_scenarios[] = {
     { "exempt-during-repair", a_volume_that_becomes_exempt_keeps_its_brick },
+    { "repair-without-dns", a_new_brick_stays_during_a_dns_outage },
     { "schedule-during-snapshot", a_schedule_that_changes_deletes_nothing_by_its_old_count },
     { 0 },
 };
