@@ -15,6 +15,9 @@ sys.path.insert(0, support.ROOT + "/tests/packaging")
 import bare
 import systemd
 
+# Unlike --wait, this needs no D-Bus daemon, which a minimal Debian lacks.
+AS_SERVICE = ("systemd-run", "--service-type=oneshot")
+
 
 def write_and_read(test, node, path):
     test.equal(node.run("sh", "-ec", f"echo data >{path}/f; sync {path}/f; cat {path}/f; "
@@ -45,15 +48,15 @@ def csi_driver(test, node):
 
 def proxmox_plugin(test, node):
     shutil.copytree(support.HERE + "/pve", node.disk + "/pve")
-    node.run("systemd-run", "--wait", "--pipe", "perl", "-T", "-I/disk/pve", "/disk/pve/call.pl",
-             "12", "activate_storage", "vms", "server=s1", "volume=v")
+    node.run(*AS_SERVICE, "perl", "-T", "-I/disk/pve", "/disk/pve/call.pl", "12",
+             "activate_storage", "vms", "server=s1", "volume=v")
     write_and_read(test, node, "/mnt/pve/vms")
 
 
 def samba_share(test, node):
     node.run("gluster", "volume", "create", "own", "s3:/srv/own", "force")
     node.run("gluster", "volume", "start", "own")
-    node.run("systemd-run", "--wait", "/usr/libexec/glusterd-hooks/samba-mount", "start", "own")
+    node.run(*AS_SERVICE, "/usr/libexec/glusterd-hooks/samba-mount", "start", "own")
     write_and_read(test, node, "/run/gluster-samba/own")
 
 
