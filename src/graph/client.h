@@ -10,12 +10,12 @@
 #include "graph/inode.h"
 
 struct client {
-    char *uid;                  /* the handshake's process-uuid */
+    char *uid; /* the handshake's process-uuid */
     _Atomic uint32_t refs;
-    _Atomic bool gone;          /* its connection ended: new locks are refused */
-    _Atomic bool is_away;       /* it is between two connections: nobody hears an answer */
-    bool trusted;               /* authenticated with the volume's own user name */
-    _Atomic bool has_subdir;    /* it has mounted only a part of the volume */
+    _Atomic bool gone;       /* its connection ended: new locks are refused */
+    _Atomic bool is_away;    /* it is between two connections: nobody hears an answer */
+    bool trusted;            /* authenticated with the volume's own user name */
+    _Atomic bool has_subdir; /* it has mounted only a part of the volume */
     struct abilities can;
     uint64_t glusterfs_process; /* the same in all graphs of a GlusterFS client; else 0 */
     _Atomic uint64_t listed_ns; /* when it last opened a directory (posix/compat/size_readers.h) */
@@ -23,10 +23,11 @@ struct client {
     LIST_ENTRY(client) link;    /* among the process's */
     char address[64];           /* peer, for dumps */
     int32_t op_version;
-    char kind[24];              /* what it says it is: fuse, gfapi, glustershd, ...; or "" */
-    const char *session;        /* uuid text by which it comes back, or NULL: it cannot */
+    _Atomic int64_t epoch; /* of its graph (docs/spec/mortar-topology.md) */
+    char kind[24];         /* what it says it is: fuse, gfapi, glustershd, ...; or "" */
+    const char *session;   /* uuid text by which it comes back, or NULL: it cannot */
     char session_text[UUID_TEXT_SIZE];
-    gfid_t lineage;             /* see graph/lineage.h, as the next two; or null */
+    gfid_t lineage; /* see graph/lineage.h, as the next two; or null */
     uint32_t generation;
     _Atomic bool has_successor;
     _Atomic uint32_t file_locks; /* of fcntl and flock, granted or awaited */

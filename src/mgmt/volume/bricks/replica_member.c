@@ -12,6 +12,7 @@
 #include "mgmt/command/servers.h"
 #include "mgmt/command/verdicts.h"
 #include "mgmt/config/records/bitrot.h"
+#include "mgmt/config/topology.h"
 #include "mgmt/process/services/heal_service.h"
 #include "mgmt/process/services/services.h"
 #include "mgmt/volume/commands.h"
@@ -218,6 +219,32 @@ static void daemon_await_bricks(struct change *change)
         env_sleep(RECONNECT_POLL_MS * NS_PER_MS);
 }
 
+static bool is_among(const json_t *ids, const struct volume *volume, unsigned brick)
+{
+    json_auto_t *id = heal_brick_id(volume, brick);
+
+    for (size_t i = 0; i < json_array_size(ids); i++)
+        if (json_equal(id, json_array_get(ids, i)))
+            return true;
+    return false;
+}
+
+/* A smaller set has other quorums. A change that one of its bricks has missed, and that the old set
+ * has acknowledged with a leaving brick, could be unknown to all bricks of a new quorum. */
+static void stayers_tell(struct glusterd *glusterd, const struct volume *volume,
+                         const json_t *leaving, unsigned seconds)
+{
+    for (unsigned i = 0; i < volume->brick_count; i++) {
+        if (is_among(leaving, volume, i))
+            continue;
+        json_t *request = json_pack("{s:s, s:s, s:O, s:i, s:I}", "command", "ask", "what",
+                                    "staying", "leaving", leaving, "seconds", seconds, "epoch",
+                                    (json_int_t)volume_topology_epoch(volume));
+        json_decref(bricks_ask_all(glusterd, volume, (int)i, request,
+                                   env_now_ns() + ASK_LIMIT_S * NS_PER_S));
+    }
+}
+
 /* Tells the bricks with these ids, or all with NULL, not to blame the others for so long. One that
  * is down acknowledges nothing, and one of an earlier version does not understand. Returns whether
  * that was news to one of them. */
@@ -228,11 +255,7 @@ static bool leavers_tell(struct glusterd *glusterd, const struct volume *volume,
     bool is_news = false;
 
     for (unsigned i = 0; i < volume->brick_count; i++) {
-        json_auto_t *id = heal_brick_id(volume, i);
-        bool is_leaving = !leaving;
-        for (size_t j = 0; j < json_array_size(leaving); j++)
-            is_leaving |= json_equal(id, json_array_get(leaving, j));
-        if (!is_leaving)
+        if (leaving && !is_among(leaving, volume, i))
             continue;
         json_t *request = json_pack("{s:s, s:s, s:O*, s:i, s:b}", "command", "ask", "what",
                                     "leaving", "leaving", leaving, "seconds", seconds,
@@ -269,6 +292,9 @@ static void leavers_renew(struct copies_check *check)
 
     check->change->has_leavers = true;
     check->told_ns = env_now_ns();
+    if (check->departure == DEPARTURE_REMOVE)
+        stayers_tell(check->change->glusterd, check->change->volume, check->leaving,
+                     (unsigned)seconds);
     check->was_news |= leavers_tell(check->change->glusterd, check->change->volume, check->leaving,
                                     (unsigned)seconds);
 }

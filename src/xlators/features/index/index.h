@@ -13,19 +13,26 @@
 #include "xlators/features/index/blames.h"
 #include "xlators/features/index/names/records.h"
 
-enum kind_id { KIND_PENDING, KIND_DIRTY, KIND_CHANGES, KINDS };
-enum { BASES_MAX = 256 }; /* each takes 65,000 links or more; what is beyond is not counted */
+enum kind_id {
+    KIND_PENDING,
+    KIND_DIRTY,
+    KIND_CHANGES,
+    KINDS
+};
+enum {
+    BASES_MAX = 256
+}; /* each takes 65,000 links or more; what is beyond is not counted */
 
 struct kind {
-    const char *folder;       /* below index-base: "xattrop" */
-    const char *gfid_key;     /* getxattr on the root tells the virtual directory's gfid */
-    const char *count_key;    /* ... and how many links there are; NULL: not counted */
-    gfid_t gfid;              /* of the virtual directory, anew in every process */
+    const char *folder;    /* below index-base: "xattrop" */
+    const char *gfid_key;  /* getxattr on the root tells the virtual directory's gfid */
+    const char *count_key; /* ... and how many links there are; NULL: not counted */
+    gfid_t gfid;           /* of the virtual directory, anew in every process */
     int dir;
-    pthread_mutex_t mutex;    /* over the rest */
-    gfid_t base;              /* of the base file that links are made to; null: none yet */
+    pthread_mutex_t mutex; /* over the rest */
+    gfid_t base;           /* of the base file that links are made to; null: none yet */
     _Atomic uint32_t base_count;
-    gfid_t bases[BASES_MAX];  /* all that have links */
+    gfid_t bases[BASES_MAX]; /* all that have links */
     /* The search for the base files of earlier processes, which may go on after the start. */
     _Atomic bool is_searching;
     _Atomic int64_t found; /* the entries that it has passed */
@@ -51,7 +58,8 @@ struct index {
     _Atomic bool owes_reboot_flags; /* until the brick gets its vote */
     struct name_records names;
     pthread_mutex_t leaving_mutex;
-    struct json_t *leaving; /* ids of the bricks that are about to leave, this one among them */
+    struct json_t *leaving; /* ids of the bricks that are about to leave */
+    int64_t leaving_epoch;  /* clients with a higher one may blame any brick */
     _Atomic uint64_t leaving_until_ns;
     _Atomic bool leavers_may_be_quorum;
 };
@@ -88,8 +96,15 @@ must_check int changes_sync(const struct kind *kind, const gfid_t *directory);
 must_check int changes_purge(const struct kind *kind, const gfid_t *directory);
 
 /* marks.c */
-enum { MARK_KINDS = KIND_DIRTY + 1 };
-enum membership { MEMBER_UNKNOWN, MEMBER_ABSENT, MEMBER_LINKED, MEMBER_SYNCED };
+enum {
+    MARK_KINDS = KIND_DIRTY + 1
+};
+enum membership {
+    MEMBER_UNKNOWN,
+    MEMBER_ABSENT,
+    MEMBER_LINKED,
+    MEMBER_SYNCED
+};
 
 struct index_inode { /* in the inode's slot */
     struct fmutex order;
@@ -126,8 +141,9 @@ void index_save_names(struct xlator *xl);           /* after its last request */
 /* leaving.c */
 must_check int leaving_ask(struct xlator *xl, const char *what, const struct json_t *request,
                            struct json_t *answer);
-/* Whether these changes of marks would blame a brick that stays while this one leaves. */
-bool leaving_refuses(struct index *index, const struct dict *deltas) nowait;
+/* Whether these changes of marks would blame a brick that stays while others leave. */
+bool leaving_refuses(struct index *index, const struct call *call, const struct dict *deltas)
+    nowait;
 must_check int leaving_lk(struct xlator *xl, struct call *call, const struct lk_args *in,
                           struct lk_reply *out);
 void leaving_fini(struct index *index) nowait;
@@ -140,7 +156,7 @@ fop_ipc_fn index_ipc;
 struct view {
     struct kind *kind; /* NULL: the inode is not a virtual directory */
     enum kind_id id;
-    bool has_names;    /* it lists the changed names of `directory` instead of gfids */
+    bool has_names; /* it lists the changed names of `directory` instead of gfids */
     gfid_t directory;
 };
 
@@ -155,6 +171,10 @@ fop_rmdir_fn index_rmdir;
 /* watch.c: what a request's or reply's values say about an index. */
 bool watch_is_pending(const struct index *index, const char *key) nowait;
 bool watch_is_zero(const struct dict_value *value) nowait;
-enum watch_says { WATCH_NOTHING, WATCH_ZERO, WATCH_NONZERO };
+enum watch_says {
+    WATCH_NOTHING,
+    WATCH_ZERO,
+    WATCH_NONZERO
+};
 enum watch_says watch_values(const struct index *index, enum kind_id kind,
                              const struct dict *values) nowait;

@@ -2,6 +2,8 @@
 /* A brick that is about to leave its replica set. glusterd checks that the other bricks lack
  * nothing, but clients count on this one until it stops. So from before that check it refuses to
  * blame a brick that stays, and no change that such a brick has missed can be acknowledged with it.
+ * A leaving brick that restarts forgets this. So when a set shrinks, the bricks that stay refuse
+ * too, but only to clients that still have the old set.
  * Locks: index->leaving_mutex, never over a wait. */
 #include <endian.h>
 #include <errno.h>
@@ -10,6 +12,7 @@
 
 #include "core/env.h"
 #include "fop/cluster_keys.h"
+#include "graph/client.h"
 #include "xlators/features/index/index.h"
 
 enum {
@@ -20,8 +23,9 @@ int leaving_ask(struct xlator *xl, const char *what, const json_t *request, json
 {
     struct index *index = xl->state;
     const json_int_t seconds = json_integer_value(json_object_get(request, "seconds"));
+    const bool stays = strcmp(what, "staying") == 0;
 
-    if (strcmp(what, "leaving") != 0)
+    if (!stays && strcmp(what, "leaving") != 0)
         return -EOPNOTSUPP;
     if (seconds < 0 || seconds > LEAVING_S_MAX)
         return -EINVAL;
@@ -32,6 +36,8 @@ int leaving_ask(struct xlator *xl, const char *what, const json_t *request, json
     json_object_set_new(answer, "is-news", json_boolean(env_now_ns() >= index->leaving_until_ns));
     json_decref(index->leaving);
     index->leaving = ids;
+    index->leaving_epoch = stays ? json_integer_value(json_object_get(request, "epoch"))
+                                 : INT64_MAX;
     index->leavers_may_be_quorum = json_is_true(json_object_get(request, "may-be-quorum"));
     index->leaving_until_ns = seconds ? env_now_ns() + (uint64_t)seconds * NS_PER_S : 0;
     return 0;
@@ -60,7 +66,7 @@ static bool raises_counter(const struct dict_value *delta)
     return false;
 }
 
-bool leaving_refuses(struct index *index, const struct dict *deltas)
+bool leaving_refuses(struct index *index, const struct call *call, const struct dict *deltas)
 {
     const struct dict_value *delta;
     const char *key;
@@ -68,6 +74,8 @@ bool leaving_refuses(struct index *index, const struct dict *deltas)
     if (!index->leaving_until_ns || env_now_ns() >= index->leaving_until_ns)
         return false;
     HOLD(&index->leaving_mutex);
+    if (call->client && call->client->epoch > index->leaving_epoch)
+        return false;
     for (uint32_t i = 0; (key = dict_at(deltas, i, &delta)); i++)
         if (watch_is_pending(index, key) && strncmp(key, MARKS_PREFIX, strlen(MARKS_PREFIX)) == 0 &&
             raises_counter(delta) && !is_listed(index->leaving, key + strlen(MARKS_PREFIX)))

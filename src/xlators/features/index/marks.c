@@ -250,7 +250,7 @@ static int mark(struct xlator *xl, struct call *call, const struct request *requ
         return -ENOMEM;
     struct marking marking = { .update = update, .call = call, .request = request };
     FLOCK(&update.cached->order);
-    if (leaving_refuses(xl->state, request->deltas))
+    if (leaving_refuses(xl->state, call, request->deltas))
         return -EIO;
     if (is_post_op(request))
         batcher_hop(&((struct index *)xl->state)->post_ops, mark_work, &marking);

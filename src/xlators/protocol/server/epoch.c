@@ -201,7 +201,7 @@ static void take_locked(struct session *session, int64_t epoch)
         epochs->trusted = MAX(epochs->trusted, epoch);
     if (epoch >= epochs->floor)
         epochs->unconfirmed_ns = 0;
-    session->epoch.value = epoch;
+    session->epoch.value = session->client->epoch = epoch;
     session->epoch.noticed_ns = 0;
     session->epoch.is_outdated = epoch < epochs->floor;
 }

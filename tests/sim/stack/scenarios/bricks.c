@@ -242,6 +242,30 @@ static void blame_that_a_leaving_brick_refuses_is_taken_back(void)
     run_verify();
 }
 
+/* It starts with the old configuration, and was down when the leaving bricks were told. */
+static void a_removed_brick_that_returns_helps_no_quorum(void)
+{
+    begin(replica_3);
+    const unsigned object = make_file(ROOT, NAME_A, 0), removed = admin_server(2);
+    run_settle();
+    struct file *file = open_file(&first, object);
+    crash_brick(2);
+    client_lose_glusterd(&clients[0]);
+    network_cut(MANAGER, removed);
+    demand(admin_lower_replica(4), "remove-brick");
+    crash_brick(0);
+    server_boot(removed);
+    sleep_ms(2000);
+    write_and_sync(file);
+    client_regain_glusterd(&clients[0]);
+    crash_brick(1);
+    boot_brick(0);
+    write_and_sync(open_file(&second, object));
+    boot_brick(1);
+    network_mend(MANAGER, removed);
+    run_verify();
+}
+
 static void change_owner(void *file)
 {
     file_write(file, OWNER);
@@ -459,6 +483,7 @@ const struct scenario brick_scenarios[] = {
     { "replaced-brick-returns", a_replaced_brick_is_not_used_when_it_returns },
     { "blame-on-arbiter", a_failed_change_leaves_an_arbiter_volume_its_source },
     { "leases-from-before", a_change_after_a_restart_of_all_bricks_waits_for_old_leases },
+    { "removed-brick-returns", a_removed_brick_that_returns_helps_no_quorum },
     { "refused-blame", blame_that_a_leaving_brick_refuses_is_taken_back },
     { "late-reply", a_late_reply_does_not_replace_newer_attributes },
     { "foreign-lock", a_lock_of_another_translator_does_not_keep_heal_away },
