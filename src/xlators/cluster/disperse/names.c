@@ -76,46 +76,53 @@ static int winner_of(const struct disperse_burst *burst, const struct heal *entr
     return winner;
 }
 
-/* Whether `brick` has a directory under the name, and `other` has it nowhere. */
-static int has_own_directory(const struct heal *entry, unsigned brick, unsigned other)
+/* Whether `brick` has a directory under the name that `other` has nowhere. */
+static int has_own_directory(struct heal *heal, const gfid_t *parent, const char *name,
+                             unsigned brick, unsigned other, struct iatt_time *ret_ctime)
 {
-    brick_set present;
+    AUTO(heal) found = NULL;
+    gfid_t gfid;
 
-    if (!(entry->present & BRICK_BIT(brick)) || !S_ISDIR(heal_stat(entry, brick)->mode))
+    int ret = heal_find(heal, brick, parent, name, &gfid);
+    if (ret == 0)
+        ret = heal_fork(heal, &gfid, &found);
+    if (ret == 0)
+        ret = heal_inspect(found, NULL);
+    if (ret < 0)
+        return ret == -ENOTCONN || ret == -ENOMEM ? ret : 0;
+    if (!(found->present & BRICK_BIT(brick)) || (found->present & BRICK_BIT(other)))
         return 0;
-    return bricks_with_inode(entry, brick, &present) ?: !(present & BRICK_BIT(other));
+    *ret_ctime = heal_stat(found, brick)->ctime;
+    return S_ISDIR(heal_stat(found, brick)->mode);
 }
 
-/* `keeper` has the object under the name of `here`, and `mover` has it elsewhere. Returns whether
- * it has replaced a directory there. If each name has one, the younger was made after the move. */
-static int has_replaced_directory(struct heal *object, const struct heal *here, unsigned keeper,
-                                  unsigned mover)
+/* `keeper` has the object under this name, and `mover` has it elsewhere. Returns whether it has
+ * replaced a directory there. If each name has one, the younger was made after the move. */
+static int has_replaced_directory(struct heal *object, const gfid_t *parent, const char *name,
+                                  unsigned keeper, unsigned mover)
 {
     AUTO_FREE char *path = heal_path(object, mover);
-    AUTO(inode) parent = NULL;
-    AUTO(heal) there = NULL;
+    AUTO(inode) new_parent = NULL;
+    struct iatt_time there = { 0 }, here = { 0 };
 
     if (!path)
         return 0; /* nor can it be moved */
-    int ret = heal_parent_of(object, mover, path, &parent);
+    int ret = heal_parent_of(object, mover, path, &new_parent);
     if (ret == 0)
-        ret = heal_fork(object, &parent->gfid, &there);
-    if (ret == 0)
-        ret = heal_inspect(there, strrchr(path, '/') + 1);
-    if (ret == 0)
-        ret = has_own_directory(there, keeper, mover);
+        ret = has_own_directory(object, &new_parent->gfid, strrchr(path, '/') + 1, keeper, mover,
+                                &there);
     if (ret <= 0)
         return ret;
-    ret = has_own_directory(here, mover, keeper);
-    if (ret <= 0)
-        return ret ?: 1;
-    return iatt_time_compare(heal_stat(there, keeper)->ctime, heal_stat(here, mover)->ctime) < 0;
+    ret = has_own_directory(object, parent, name, mover, keeper, &here);
+    if (ret < 0)
+        return ret;
+    return ret == 0 || iatt_time_compare(there, here) < 0;
 }
 
 /* A rename that has replaced a directory cannot be undone, because too few bricks still have that
  * one. So the new name is repaired first, and the old one gets -EAGAIN until then. */
 static int undoing_check(const struct disperse_burst *burst, const struct heal *entry,
-                         unsigned winner)
+                         const char *name, unsigned winner)
 {
     const gfid_t *gfid = &heal_stat(entry, winner)->gfid;
     AUTO(heal) object = NULL;
@@ -126,7 +133,7 @@ static int undoing_check(const struct disperse_burst *burst, const struct heal *
     if (ret < 0)
         return ret;
     for_each_brick(i, burst->current & object->present & ~heal_holders(entry, gfid))
-        ret = ret ?: has_replaced_directory(object, entry, winner, i);
+        ret = ret ?: has_replaced_directory(object, &entry->inode->gfid, name, winner, i);
     return ret > 0 ? -EAGAIN : ret;
 }
 
@@ -195,7 +202,7 @@ static int repair_name(const struct repair *repair, const char *name, bool holds
     const brick_set holders = heal_holders(entry, &gfid), current = repair->burst->current;
     if (winner >= 0 && S_ISDIR(heal_stat(entry, (unsigned)winner)->mode) && (current & ~holders) &&
         !is_decodable(repair->burst->disperse, holders & current))
-        ret = holds_disputes ? undoing_check(repair->burst, entry, (unsigned)winner) : 1;
+        ret = holds_disputes ? undoing_check(repair->burst, entry, name, (unsigned)winner) : 1;
     if (ret != 0)
         return ret;
     for_each_brick(i, repair->targets & ~holders)
