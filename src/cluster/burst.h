@@ -63,6 +63,7 @@ struct burst {
     unsigned kind;
     _Atomic bool polls;   /* its operations ask for the lock count, so it needs no limit of age */
     _Atomic bool lingers; /* idles twice as long, for another burst to end it by burst_seize */
+    _Atomic uint64_t named_directory_ns; /* when it last gave a name to a directory */
 
     /* These change under cluster.mutex. */
     _Atomic enum burst_phase phase;

@@ -11,8 +11,12 @@ struct victim_search {
     const struct inode *found; /* or NULL */
 };
 
-/* Whether another client has given the name to a different directory since the search. The caller
+/* Call it after an operation on names, before its claims end. */
+void victim_note_change(const struct claim *claims, unsigned count, enum fop op, const void *args,
+                        const void *reply) nowait;
+
+/* Whether any client has given the name to a different directory since the search. The caller
  * has a claim in the parent's burst, and the brick is current for the parent. This costs a request
- * only if the burst's turn began after the search. */
+ * only if the burst's turn began, or it has named a directory, after the search. */
 bool victim_is_outdated(const struct victim_search *search, const struct burst *parent,
                         const struct cluster_view *view, unsigned brick);

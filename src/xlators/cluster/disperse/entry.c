@@ -397,7 +397,9 @@ static int run(struct entry_txn *txn, const void *args, void *reply)
     inode_unref(created.inode);
     if (op == FOP_MKNOD)
         outrank_earlier(txn, fan);
-    return judge(txn, fan, reply);
+    const int result = judge(txn, fan, reply);
+    victim_note_change(txn->claim, txn->count, txn->op, args, reply);
+    return result;
 }
 
 int disperse_entry(struct disperse *disperse, struct call *call, enum fop op, const void *args,

@@ -326,6 +326,7 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
     for (unsigned i = 0; ret >= 0 && i < txn->count; i++)
         if (txn->claim[i].inode == txn->victim && has_removed_victim(op, args, reply, txn->victim))
             claim_burst(&txn->claim[i])->has_lost_mark = true;
+    victim_note_change(txn->claim, txn->count, op, args, reply);
     if (ret >= 0 && creates_inode(op))
         note_created(txn, fop_reply_stat(op, reply));
     if (ret >= 0 && op != FOP_UNLINK && op != FOP_RMDIR)

@@ -473,6 +473,42 @@ static void a_create_beside_a_change_of_layout_leaves_nothing_to_heal(void)
     run_verify();
 }
 
+static unsigned exchanged_in;
+
+static void put_another_directory_there(void *unused)
+{
+    struct app other = app_new(&clients[0]);
+
+    (void)unused;
+    if (name_rename(&other, exchanged_in, NAME_P, exchanged_in, NAME_P + 1) == 0)
+        must(name_create(&other, exchanged_in, NAME_P, NULL), "mkdir");
+}
+
+static void delay_first_lock(const struct call *call, enum fop op, const void *args)
+{
+    (void)call, (void)args;
+    if (op != FOP_ENTRYLK)
+        return;
+    before_serving = NULL;
+    run_later(0, put_another_directory_there, NULL);
+    sleep_ms(50);
+}
+
+/* The same client moves the directory away and makes another while the RMDIR waits for the first
+ * one's lock. That needs the first one's gfid to sort before its parent's. */
+static void an_rmdir_claims_the_directory_that_it_removes(void)
+{
+    begin_without_heal(replica_3);
+    exchanged_in = make_directory(ROOT);
+    const unsigned moved = make_directory(exchanged_in);
+    before_serving = delay_first_lock;
+    (void)!name_remove(&first, exchanged_in, NAME_P);
+    (void)!name_create(&first, moved, NAME_A, NULL);
+    sleep_ms(3000);
+    run_await_cold();
+    replicas_compare();
+}
+
 const struct scenario name_scenarios[] = {
     { "failed-rmdir", a_failed_rmdir_removes_nothing },
     { "rename-power-cut", renamed_files_survive_a_power_cut },
@@ -482,6 +518,7 @@ const struct scenario name_scenarios[] = {
       fsync_of_a_directory_reports_the_names_of_others_on_an_absent_brick },
     { "refused-listing", a_refused_listing_goes_on_under_the_new_graph },
     { "stale-victim", removing_a_directory_brings_no_deleted_name_back },
+    { "exchanged-victim", an_rmdir_claims_the_directory_that_it_removes },
     { "orphan-handle", a_handle_without_a_name_is_no_copy },
     { "rename-without-locks", a_rename_that_has_lost_its_locks_loses_no_name },
     { "half-made-directory", a_directory_has_its_gfid_or_does_not_exist },
