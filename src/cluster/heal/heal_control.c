@@ -240,13 +240,18 @@ static void connections_report(const struct xlator *xl, json_t *answer)
 
 static int serve_unfilled(struct heal *root, const json_t *request, json_t *answer)
 {
+    const struct heal_ops *ops = root->healer->ops;
+    const brick_set blank = ops->find_blank ? ops->find_blank(root->cluster) : 0;
+
     (void)request;
     connections_report(root->xl, answer);
     if (!json_object_get(answer, "unfilled"))
         json_object_set_new(answer, "unfilled", json_object());
     for_each_brick(i, root->settings.all)
         json_object_set_new(json_object_get(answer, "unfilled"), root->xl->children[i]->name,
-                            fill_report(root, i));
+                            blank & BRICK_BIT(i)
+                                ? json_pack("{s:s, s:i}", "state", "filling", "missing", -1)
+                                : fill_report(root, i));
     return 0;
 }
 

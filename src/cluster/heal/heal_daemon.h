@@ -101,6 +101,8 @@ struct heal_ops {
     /* Advances the bricks that have no vote, and returns their number. */
     unsigned (*fill)(struct healer *healer);
     json_t *(*report_fill)(struct heal *root, unsigned brick); /* NULL for a brick with a vote */
+    /* In place of standings: the bricks that lack everything, although no index says so yet. */
+    brick_set (*find_blank)(struct cluster *cluster);
     /* Adds a better "reason" to the report of an inode that is stuck. */
     void (*explain)(struct heal *heal, unsigned brick, json_t *file);
     /* For a parked inode that has a name on no brick. 0: it was deleted, and the placement lock is

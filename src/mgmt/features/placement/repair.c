@@ -238,8 +238,8 @@ static void reminder_set(struct glusterd *glusterd, const struct volume *volume,
     (void)!change_run(&change, reminder_prepare); /* the next round tries again */
 }
 
-/* A snapshot's new copy shares blocks only with what its brick has already. A survey does not show
- * that a brick of a dispersed volume is being filled. */
+/* A snapshot's new copy shares blocks only with what its brick has already. A survey shows a brick
+ * of a dispersed volume as being filled only until its root is healed. */
 static bool fragments_are_rebuilt(struct glusterd *glusterd, const struct volume *volume)
 {
     if (volume->type != VOLUME_DISPERSE)

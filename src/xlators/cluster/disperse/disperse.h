@@ -25,6 +25,7 @@ struct disperse {
     struct fmutex reading_stamps;
     _Atomic brick_set restored;
     _Atomic uint64_t restored_read_ns;
+    _Atomic uint32_t not_blank[CLUSTER_BRICKS_MAX]; /* the connection on which that was seen */
 };
 
 static inline struct disperse *disperse_of(const struct cluster *cluster)

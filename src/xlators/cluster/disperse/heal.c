@@ -511,4 +511,5 @@ const struct heal_ops disperse_heal_ops = {
     .before_crawl = crawl_prepare,
     .after_sweep = after_sweep,
     .fill = tend,
+    .find_blank = blank_bricks,
 };

@@ -88,6 +88,30 @@ static bool is_new_disk(const struct stamps *stamps, unsigned brick)
     return survey.known && survey.of[brick].version[PART_CONTENTS] == 0;
 }
 
+brick_set blank_bricks(struct cluster *cluster)
+{
+    struct disperse *disperse = disperse_of(cluster);
+    const struct cluster_view view = view_internal(cluster, PID_SELF_HEAL);
+    brick_set unknown = 0, changed = 0;
+    struct survey survey;
+
+    for_each_brick(i, view.members)
+        if (view.link[i].connection && view.link[i].connection != disperse->not_blank[i])
+            unknown |= BRICK_BIT(i);
+    AUTO(dict) xdata = unknown ? survey_request(NULL) : NULL;
+    if (!xdata)
+        return 0;
+    const struct stat_args in = { .inode = cluster->heal->root, .xdata = xdata };
+    AUTO(fanout) fan = view_fanout(&view, view.members, FOP_STAT, &in);
+    survey_read(fan, legs_succeeded(fan), &survey);
+    for_each_brick(i, survey.known)
+        changed |= survey.of[i].version[PART_CONTENTS] > 0 ? BRICK_BIT(i) : 0;
+    const bool is_unused = !changed && survey.known == cluster->all;
+    for_each_brick(i, is_unused ? cluster->all : changed)
+        disperse->not_blank[i] = view.link[i].connection;
+    return changed ? unknown & survey.known & ~changed : 0;
+}
+
 /* --- what clients know ------------------------------------------------------------------------ */
 
 static bool is_known(const struct disperse *disperse)
@@ -202,6 +226,7 @@ static int floors_record(struct stamps *stamps, unsigned witness)
 /* Whatever fails here is tried again soon. */
 void restored_tend(struct disperse *disperse)
 {
+    (void)blank_bricks(&disperse->cluster); /* so that health seldom waits for a brick */
     FLOCK(&disperse->reading_stamps);
     const struct cluster_view view = view_internal(&disperse->cluster, PID_SELF_HEAL);
     AUTO_FREE struct stamps *stamps = stamps_read(&view);

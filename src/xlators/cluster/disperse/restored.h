@@ -13,6 +13,9 @@ brick_set restored_bricks(struct disperse *disperse);
 /* Whether those and the bricks that are away could have been k that took a change. It
  * also brings disperse->restored up to date. */
 bool restored_hide_changes(struct disperse *disperse);
+/* New disks whose root self-heal has yet to repair. No index lists what they lack. Asks the bricks
+ * only if one is blank, or has connected since. */
+brick_set blank_bricks(struct cluster *cluster);
 /* For the heal daemon. Raises the stamps, and starts the comparison of a restored brick. */
 void restored_tend(struct disperse *disperse);
 /* For the heal daemon, outside the gate. Ends a comparison. Returns whether one is left. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The administrator withdraws a permission, or DNS fails, while the leader is acting. */
+/* Something happens while the pool acts by itself: a permission is withdrawn, DNS fails, or health
+ * is asked. */
 #include "capacity.h"
 #include "dns.h"
 #include "life_cycle.h"
@@ -82,6 +83,22 @@ static void a_new_brick_stays_during_a_dns_outage(void)
     dns_outage_end();
 }
 
+/* No index lists a file before self-heal has seen the brick. */
+static void an_empty_brick_of_a_dispersed_set_is_not_healthy(void)
+{
+    servers_run_features = true;
+    capacity_taken_percent = 1;
+    begin((struct shape){ 1, 3, 0, 1 });
+    make_file(ROOT, NAME_A, 0);
+    sleep_ms(8000);
+    client_lose_glusterd(&clients[0]); /* the heal waits for its topology epoch to end */
+    demand(admin_replace_brick(chance(3)), "replace-brick");
+    for (unsigned i = 0; i < 20; i++, sleep_ms(200))
+        health_verify();
+    client_regain_glusterd(&clients[0]);
+    health_follow_advice();
+}
+
 static json_t *schedule_request(int keep)
 {
     return json_pack("{s:s, s:s, s:s, s:i, s:i, s:b}", "command", "snapshot", "verb", "schedule",
@@ -100,6 +117,7 @@ static void a_schedule_that_changes_deletes_nothing_by_its_old_count(void)
 const struct scenario interference_scenarios[] = {
     { "exempt-during-repair", a_volume_that_becomes_exempt_keeps_its_brick },
     { "repair-without-dns", a_new_brick_stays_during_a_dns_outage },
+    { "health-of-empty-brick", an_empty_brick_of_a_dispersed_set_is_not_healthy },
     { "schedule-during-snapshot", a_schedule_that_changes_deletes_nothing_by_its_old_count },
     { 0 },
 };
