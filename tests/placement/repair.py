@@ -18,14 +18,14 @@ ROUNDS_S = 8        # an idle round of the leader, and a repair-after of 1s
 
 
 @contextlib.contextmanager
-def volume(clinic, layout="replica 3", **more):
+def volume(clinic, layout="replica 3", count=24, **more):
     """On s2 to s4. Afterwards it must be whole."""
     here = clinic.here
     disks = [Disk(server, **more).add() for server in clinic.pool.servers[1:]]
     here.gluster("volume", "create", "v", *layout.split(), "auto")
     here.gluster("volume", "start", "v")
     mount = clinic.pool.mount("v")
-    files = placing.populate(mount.dir, 24, MIB // 2)
+    files = placing.populate(mount.dir, count, MIB // 2)
     yield disks
     await_whole(clinic)
     placing.check_files(here, "v", mount.dir, files, 3 if layout == "replica 3" else None)
@@ -139,9 +139,10 @@ def a_replaced_server_returns_harmlessly(test, clinic):
 
 
 def snapshots_wait_for_the_rebuilt_fragments(test, clinic):
-    """A copy that is made earlier shares no blocks with the new brick."""
+    """A copy that is made earlier shares no blocks with the new brick. The rate limit holds a file
+    back only after it has been healed, so there are more than the daemons heal at once."""
     here = clinic.here
-    with volume(clinic, "disperse 3 redundancy 1", mib=320, kind="xfs") as disks:
+    with volume(clinic, "disperse 3 redundancy 1", 128, mib=320, kind="xfs") as disks:
         spare = Disk(disks[2].server, 320, "xfs").add()
         here.gluster("snapshot", "create", "before", "v", "no-timestamp")
         here.gluster("volume", "set", "v", "cluster.background-rate-min", "8KB",
