@@ -109,6 +109,8 @@ def story(test):
         print("Each figure is one short run. gluster-bench repeats them and gives medians.")
         print("FUSE and libgfapi run on the server itself. Clients on other hosts, and NFS, use TCP.\n")
     with test.step("clean up", limit=120):
+        # It keeps files open, and with them a passthrough lease that it has overlapped.
+        server.gluster("volume set demo nfs.disable on")
         server.end()
 
 
