@@ -339,6 +339,22 @@ def who_opens_sees_what_was_closed(test):
     writer.umount()
 
 
+def a_seek_finds_the_end_of_a_shortened_file(test):
+    """The check that follows the previous open must not overtake the seek's GETATTR."""
+    brick = test.brick("ours")
+    writer, reader = test.mount("ours", brick), test.mount("ours", brick)
+    wrong = []
+    for data in ["x" * 5000, "short"] * 100:
+        harness.write_text(writer.dir + "/file", data)
+        with open(reader.dir + "/file", "rb", buffering=0) as file:
+            if (end := os.lseek(file.fileno(), 0, os.SEEK_END)) != len(data):
+                wrong.append(end)
+            os.pread(file.fileno(), 9999, 0)
+    test.equal(wrong, [], "wrong ends")
+    reader.umount()
+    writer.umount()
+
+
 def a_truncation_shows_no_zeros(test):
     """The truncation of a set-id file takes a second request, which is slow here."""
     brick = test.brick("ours")
@@ -370,6 +386,8 @@ def can_forget_some():
 def story(test):
     with test.step("who opens sees what was closed", limit=120):
         who_opens_sees_what_was_closed(test)
+    with test.step("a seek finds the end of a shortened file", limit=120):
+        a_seek_finds_the_end_of_a_shortened_file(test)
     with test.step("a direct reader finds the end", limit=120):
         a_direct_reader_finds_the_end(test)
     with test.step("a name that is replaced can be opened", limit=120):

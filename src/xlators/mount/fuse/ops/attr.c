@@ -307,6 +307,7 @@ int getattr_run(struct request *req)
         pages_stat_end(req, handle, begun, &look, &stat);
     else if (!handle && is_gone(ret) && removed_stat(req, &stat))
         ret = 0;
+    pages_stat_reply(req);
     return ret < 0 ? ret : attr_reply(req, &stat);
 }
 

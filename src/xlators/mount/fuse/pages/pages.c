@@ -70,6 +70,7 @@ int pages_open_begin(struct request *req, struct handle *handle, const struct op
     if (!handle->pages.file)
         return -ENOMEM;
     handle->inode_state = state;
+    const bool has_shrunk = file->size < handle->pages.file->size->shown;
     if (!passthrough_open(fuse, handle, file, ret_out))
         ret_out->open_flags = state->crash.fences || /* see crash/fence.h */
                                       mode_is_direct(fuse, handle->fd->flags,
@@ -89,6 +90,8 @@ int pages_open_begin(struct request *req, struct handle *handle, const struct op
     /* Pages are kept if the file is as an earlier open found it, and that has set the size. */
     if (file->is_contended && !(ret_out->open_flags & FOPEN_KEEP_CACHE))
         watch_raise_size(fuse, &req->call, handle, file->size);
+    if (has_shrunk && handle->pages.is_watched && !(handle->fd->flags & O_TRUNC))
+        shortened_add_opener(handle->pages.file, req->in.pid);
     return 0;
 }
 

@@ -78,6 +78,8 @@ struct pages_stat {
 };
 /* Around the request behind a GETATTR or STATX. `handle` is the request's, or NULL. */
 struct pages_stat pages_stat_begin(const struct request *req) nowait;
+/* Just before the reply, also after an error. */
+void pages_stat_reply(const struct request *req) nowait;
 void pages_stat_end(struct request *req, const struct handle *handle, struct pages_stat begun,
                     const struct kept_look *look, const struct iatt *stat);
 

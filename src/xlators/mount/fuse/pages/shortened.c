@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "core/fiber.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
 #include "xlators/mount/fuse/pages/state.h"
 
@@ -14,7 +15,10 @@
 
 struct shortened_reader {
     uint32_t pid;
-    uint64_t event; /* its latest reply or request; see next_event */
+    uint64_t event;           /* its latest reply or request; see next_event */
+    bool is_opener;           /* the kernel has yet to take the reply to a GETATTR of its */
+    const struct fiber *stat; /* answers such a GETATTR now */
+    bool is_voided;           /* that fiber has sent a notification itself */
     LIST_ENTRY(shortened_reader) link;
 };
 
@@ -61,34 +65,45 @@ static struct shortened_reader *find_locked(const struct shortened *shortened, u
     return reader;
 }
 
-static bool try_add(struct shortened *shortened, uint32_t pid)
+static bool try_add(struct shortened *shortened, uint32_t pid, bool is_opener)
 {
     HOLD(&shortened->mutex);
-    if (shortened->notifiers > 0)
-        return false;
     struct shortened_reader *reader = find_locked(shortened, pid);
+    if (shortened->notifiers > 0 && !(reader && reader->stat)) /* then they wait for it */
+        return false;
     if (!reader && (reader = calloc(1, sizeof(*reader)))) {
         LIST_INSERT_HEAD(&shortened->readers, reader, link);
         shortened->reader_count++;
     }
     if (reader) {
         reader->pid = pid;
+        reader->is_opener |= is_opener;
         reader->event = next_event();
     }
     return true;
 }
 
-void shortened_add_reader(struct pages *pages, uint32_t pid)
+static void add(struct pages *pages, uint32_t pid, bool is_opener)
 {
     const uint64_t until_ns = env_now_ns() + READER_LIMIT_NS;
 
-    while (!try_add(&pages->shortened, pid) && env_now_ns() < until_ns)
+    while (!try_add(&pages->shortened, pid, is_opener) && env_now_ns() < until_ns)
         env_sleep(STEP_NS);
+}
+
+void shortened_add_reader(struct pages *pages, uint32_t pid)
+{
+    add(pages, pid, false);
+}
+
+void shortened_add_opener(struct pages *pages, uint32_t pid)
+{
+    add(pages, pid, pid != 0);
 }
 
 void shortened_add_unknown_readers(struct pages *pages)
 {
-    (void)try_add(&pages->shortened, ANY_READER); /* otherwise they have been overtaken already */
+    (void)try_add(&pages->shortened, ANY_READER, false); /* or they are overtaken already */
 }
 
 bool shortened_has_readers(const struct pages *pages)
@@ -107,6 +122,32 @@ void shortened_remove_reader(struct pages *pages, uint32_t pid)
         remove_locked(&pages->shortened, reader);
 }
 
+void shortened_stat_begin(struct pages *pages, uint32_t pid)
+{
+    if (pid == 0 || !shortened_has_readers(pages))
+        return;
+    HOLD(&pages->shortened.mutex);
+    struct shortened_reader *reader = find_locked(&pages->shortened, pid);
+    if (reader && reader->is_opener)
+        reader->stat = fiber_self();
+    else if (reader)
+        remove_locked(&pages->shortened, reader);
+}
+
+void shortened_stat_end(struct pages *pages, uint32_t pid)
+{
+    if (!shortened_has_readers(pages))
+        return;
+    HOLD(&pages->shortened.mutex);
+    struct shortened_reader *reader = find_locked(&pages->shortened, pid);
+    if (!reader || !reader->stat)
+        return;
+    reader->is_opener = reader->is_voided;
+    reader->is_voided = false;
+    reader->stat = NULL;
+    reader->event = next_event();
+}
+
 bool shortened_note_read(struct pages *pages, uint32_t pid)
 {
     if (!shortened_has_readers(pages))
@@ -118,12 +159,18 @@ bool shortened_note_read(struct pages *pages, uint32_t pid)
     return reader != NULL;
 }
 
-/* Finds a reader that is not waiting for a READ at the offset or later. */
+static bool is_ours(const struct shortened_reader *reader)
+{
+    return reader->stat && reader->stat == fiber_self();
+}
+
+/* Finds a reader that is not waiting for this fiber, or for a READ at the offset or later. */
 static bool peek(struct pages *pages, uint64_t offset, struct shortened_reader *ret_reader)
 {
     HOLD(&pages->shortened.mutex);
     const struct shortened_reader *reader = LIST_FIRST(&pages->shortened.readers);
-    while (reader && refilled_pages_has_reader(&pages->fills, reader->pid, offset))
+    while (reader &&
+           (is_ours(reader) || refilled_pages_has_reader(&pages->fills, reader->pid, offset)))
         reader = LIST_NEXT(reader, link);
     if (reader)
         *ret_reader = *reader;
@@ -143,7 +190,7 @@ static void await_reader(struct pages *pages, const struct shortened_reader *see
         return;
     HOLD(&pages->shortened.mutex);
     struct shortened_reader *reader = find_locked(&pages->shortened, seen->pid);
-    if (reader && reader->event == seen->event)
+    if (reader && reader->event == seen->event && !reader->stat)
         remove_locked(&pages->shortened, reader);
 }
 
@@ -174,7 +221,13 @@ void shortened_notify_begin(struct pages *pages, uint64_t limit_ns)
     }
     await_readers(pages, UINT64_MAX, limit_ns);
     HOLD(&shortened->mutex);
-    remove_all_locked(shortened);
+    for (struct shortened_reader *at = LIST_FIRST(&shortened->readers), *next; at; at = next) {
+        next = LIST_NEXT(at, link);
+        if (is_ours(at))
+            at->is_voided = true;
+        else
+            remove_locked(shortened, at);
+    }
 }
 
 void shortened_notify_end(struct pages *pages)

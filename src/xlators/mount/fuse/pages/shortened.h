@@ -25,9 +25,15 @@ void shortened_fini(struct shortened *shortened) nowait;
 
 /* Before the reply to a thread's GETATTR whose size may be below the kernel's. */
 void shortened_add_reader(struct pages *pages, uint32_t pid);
+/* Before the reply to the open of a file that has shrunk. lseek(SEEK_END) sends no READ, so it has
+ * only its GETATTR, which a notification overtakes even while it is in the kernel's queue. */
+void shortened_add_opener(struct pages *pages, uint32_t pid);
+/* Around a GETATTR. Its thread has finished any previous read, but an opener stays. */
+void shortened_stat_begin(struct pages *pages, uint32_t pid) nowait;
+void shortened_stat_end(struct pages *pages, uint32_t pid) nowait;
 /* In a new process, which cannot know whose READs the kernel has queued. */
 void shortened_add_unknown_readers(struct pages *pages) nowait;
-/* A thread that sends a GETATTR or takes a lock has finished its previous read. */
+/* A thread that takes a lock has finished its previous read. */
 void shortened_remove_reader(struct pages *pages, uint32_t pid) nowait;
 bool shortened_has_readers(const struct pages *pages) nowait;
 /* As a READ for the page cache ends. Returns whether no notification can have overtaken it. */

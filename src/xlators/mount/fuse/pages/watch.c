@@ -220,8 +220,16 @@ struct pages_stat pages_stat_begin(const struct request *req)
         return (struct pages_stat){ 0 };
     pages->watch.stats++;
     pages->watch.idle_checks = 0;
-    shortened_remove_reader(pages, req->in.pid);
+    shortened_stat_begin(pages, req->in.pid);
     return (struct pages_stat){ pages->watch.notices, pages->size->truncations_ended };
+}
+
+void pages_stat_reply(const struct request *req)
+{
+    struct pages *pages = pages_of(req->fuse, request_inode(req));
+
+    if (pages)
+        shortened_stat_end(pages, req->in.pid);
 }
 
 /* Of a file that has been opened. */
