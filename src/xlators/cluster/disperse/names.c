@@ -132,8 +132,10 @@ static int undoing_check(const struct disperse_burst *burst, const struct heal *
         ret = heal_inspect(object, NULL);
     if (ret < 0)
         return ret;
-    for_each_brick(i, burst->current & object->present & ~heal_holders(entry, gfid))
-        ret = ret ?: has_replaced_directory(object, &entry->inode->gfid, name, winner, i);
+    const brick_set keepers = burst->current & heal_holders(entry, gfid);
+    for_each_brick(i, burst->current & object->present & ~keepers)
+        for_each_brick(j, keepers)
+            ret = ret ?: has_replaced_directory(object, &entry->inode->gfid, name, j, i);
     return ret > 0 ? -EAGAIN : ret;
 }
 
@@ -185,6 +187,33 @@ static int place(const struct repair *repair, struct heal *entry, const char *na
     return ret < 0 || !missing ? ret : create_on(repair, object, entry, name, winner, missing);
 }
 
+/* Repeats a rename over a directory on the bricks that have lost it. The lock keeps the repair of
+ * the old name from finding the replaced one gone while the other has not yet arrived. */
+static int replacement_repeat(const struct repair *repair, struct heal *entry, const char *name,
+                              unsigned winner)
+{
+    const gfid_t gfid = heal_stat(entry, winner)->gfid;
+    AUTO(heal) object = NULL;
+    struct iatt_time unused;
+
+    int ret = heal_fork(entry, &gfid, &object);
+    if (ret < 0)
+        return ret;
+    HEAL_LOCK lock = { .heal = object, .domain = DOMAIN_PLACEMENT };
+    ret = heal_lock_placement(entry, name, &lock);
+    const brick_set lacking = repair->burst->current & ~heal_holders(entry, &gfid);
+    for_each_brick(i, ret < 0 ? 0 : lacking & object->present) {
+        ret = entry->present & BRICK_BIT(i)
+                  ? has_own_directory(object, &entry->inode->gfid, name, i, winner, &unused)
+                  : 0;
+        if (ret > 0)
+            ret = heal_drop_name(entry, name, i) ?: heal_add_name(object, entry, name, i) ?: heal_inspect(entry, name);
+        if (ret < 0)
+            break;
+    }
+    return ret;
+}
+
 /* Returns 1, and changes nothing, if the name is disputed and `disputes` is not held. */
 static int repair_name(const struct repair *repair, const char *name, bool holds_disputes)
 {
@@ -199,12 +228,18 @@ static int repair_name(const struct repair *repair, const char *name, bool holds
     if (winner < 0 && winner != -ENOENT)
         return winner;
     const gfid_t gfid = winner < 0 ? gfid_null : heal_stat(entry, (unsigned)winner)->gfid;
-    const brick_set holders = heal_holders(entry, &gfid), current = repair->burst->current;
+    const brick_set current = repair->burst->current;
+    brick_set holders = heal_holders(entry, &gfid);
     if (winner >= 0 && S_ISDIR(heal_stat(entry, (unsigned)winner)->mode) && (current & ~holders) &&
-        !is_decodable(repair->burst->disperse, holders & current))
-        ret = holds_disputes ? undoing_check(repair->burst, entry, name, (unsigned)winner) : 1;
-    if (ret != 0)
-        return ret;
+        !is_decodable(repair->burst->disperse, holders & current)) {
+        if (!holds_disputes)
+            return 1;
+        ret = undoing_check(repair->burst, entry, name, (unsigned)winner)
+                  ?: replacement_repeat(repair, entry, name, (unsigned)winner);
+        if (ret < 0 || !(entry->present & BRICK_BIT(winner)))
+            return ret < 0 ? ret : -EAGAIN;
+        holders = heal_holders(entry, &gfid);
+    }
     for_each_brick(i, repair->targets & ~holders)
         if (ret == 0 && (entry->present & BRICK_BIT(i)))
             ret = heal_drop_name(entry, name, i);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A synced file of a dispersed volume keeps a name, wherever a power cut interrupts its moves. */
+#include "../capacity.h"
 #include "../compare.h"
 #include "steps.h"
 
@@ -158,6 +159,105 @@ static void also_after_random_moves_of_several_files(void)
     run_verify();
 }
 
+/* --- directories, whose moves the history of names does not follow ---------------------------- */
+
+enum {
+    SPOTS = 8
+};
+
+static struct spot {
+    unsigned parent;
+    char name[2];
+    bool is_used, is_full, was_vacant;
+} spots[SPOTS];
+
+static int spot_make(struct spot *spot, gfid_t *ret_gfid)
+{
+    AUTO(dict) xdata = dict_new();
+    const struct mkdir_args args = {
+        .parent = app_inode(&first, spot->parent), .name = spot->name, .mode = 0755, .xdata = xdata
+    };
+
+    gfid_generate(ret_gfid);
+    must(dict_set_gfid(xdata, "gfid-req", ret_gfid), "request a gfid");
+    spot->is_used = true;
+    return app_tell(&first, app_run(&first, FOP_MKDIR, &args), "mkdir %s", spot->name);
+}
+
+static int spot_move(struct spot *from, struct spot *to)
+{
+    const struct rename_args args = { .oldparent = app_inode(&first, from->parent),
+                                      .newparent = app_inode(&first, to->parent),
+                                      .oldname = from->name,
+                                      .newname = to->name };
+
+    to->is_used = from->was_vacant = true;
+    to->is_full = from->is_full;
+    from->is_used = from->is_full = false;
+    return app_tell(&first, app_run(&first, FOP_RENAME, &args), "rename %s to %s", from->name,
+                    to->name);
+}
+
+/* Returns how many names the directory has. */
+static unsigned spots_check(const gfid_t *wanted)
+{
+    unsigned names = 0;
+
+    for (const struct spot *spot = spots; spot < spots + SPOTS; spot++) {
+        const struct lookup_args args = { .parent = app_inode(&second, spot->parent),
+                                          .name = spot->name };
+        union fop_reply reply;
+        const int ret = app_call(&second, FOP_LOOKUP, &args, &reply);
+        names += ret >= 0 && gfid_equal(&reply.lookup.stat.gfid, wanted);
+        fop_reply_fini(FOP_LOOKUP, &reply);
+        if (ret < 0 && (ret != -ENOENT || !spot->was_vacant))
+            wrong("a name is lost: %s: %s", spot->name, strerror(-ret));
+    }
+    return names;
+}
+
+/* Three are never replaced, as if they had files. One brick may be away or full. */
+static void also_directories_after_random_moves(void)
+{
+    static const struct shape shapes[] = { { 1, 3, 0, 1 }, { 1, 4, 0, 1 }, { 1, 6, 0, 2 } };
+    const unsigned bricks = shapes[world_seed % 3].replica;
+    gfid_t made[SPOTS + 1];
+
+    capacity_taken_percent = 1;
+    begin_without_heal(shapes[world_seed % 3]);
+    const unsigned dirs[] = { make_directory(ROOT),
+                              must(name_create(&first, ROOT, NAME_P + 1, NULL), "mkdir") };
+    for (unsigned at = 0; at < SPOTS; at++) {
+        spots[at] = (struct spot){ dirs[at % 2], { (char)('s' + at) }, false, at < 3, at >= 6 };
+        if (at < 6)
+            must(spot_make(&spots[at], &made[at]), "mkdir");
+    }
+    must(directory_sync(&first, ROOT) ?: directory_sync(&first, dirs[0]) ?: directory_sync(&first, dirs[1]), "fsync");
+    sleep_ms(chance(2) * 1500);
+    const unsigned weak = admin_server(chance(bricks)), weakness = chance(3);
+    if (weakness == 1)
+        fault_crash(weak, false);
+    capacity_taken_on[weak] = weakness == 2 ? 100 : 0;
+    for (unsigned left = 2 + chance(8); left > 0; left--) {
+        struct spot *from = &spots[chance(SPOTS)], *to = &spots[chance(SPOTS)];
+        if (!from->is_used)
+            must(spot_make(from, &made[SPOTS]), "mkdir");
+        else if (from != to && !to->is_full)
+            must(spot_move(from, to), "rename");
+        if (chance(3) == 0)
+            sim_disk_sync(admin_server(chance(bricks)));
+    }
+    for (unsigned brick = 0; brick < bricks; brick++)
+        if (chance(2))
+            sim_disk_sync(admin_server(brick));
+    pool_restart(bricks, 0);
+    capacity_taken_on[weak] = 0;
+    run_settle();
+    for (unsigned at = 0; at < 3; at++)
+        if (spots_check(&made[at]) != 1)
+            wrong("data is lost: directory %u has not exactly one name", at);
+}
+
 const struct scenario dispersed_move_scenarios[] = {
     { "moved-file", a_moved_file_keeps_a_name_after_a_power_cut },
     { "moved-file-rmdir", also_if_its_old_directory_was_removed },
@@ -166,5 +266,6 @@ const struct scenario dispersed_move_scenarios[] = {
     { "unlink-partly-refused", an_unlink_that_some_bricks_refuse_reaches_all },
     { "moved-with-directory", also_if_its_new_directory_was_renamed },
     { "moved-at-random", also_after_random_moves_of_several_files },
+    { "random-directory-moves", also_directories_after_random_moves },
     { 0 },
 };
