@@ -12,6 +12,8 @@
  * Lock order: healer, transaction, placement. */
 #pragma once
 
+#include <limits.h>
+
 #include "cluster/cluster.h"
 
 /* A snapshot of the translator's options. */
@@ -160,6 +162,8 @@ brick_set heal_holders(const struct heal *entry, const gfid_t *gfid) nowait;
 /* Takes an inode's placement lock and inspects it. -EAGAIN: another heal has moved it meanwhile. */
 must_check int heal_lock_placement(struct heal *entry, const char *name, struct heal_lock *lock);
 must_check int heal_drop_name(struct heal *entry, const char *name, unsigned brick);
+/* NAME.GFID, for an inode whose name is taken. `unique` may be `name`. */
+void heal_unique_name(const char *name, const gfid_t *gfid, char unique[NAME_MAX + 1]) nowait;
 /* Creates an empty inode like the winner's. xdata has the marks with which it is born. */
 must_check int heal_make(struct heal *object, const struct heal *entry, const char *name,
                          unsigned winner, brick_set sinks, struct dict *xdata);

@@ -61,6 +61,15 @@ int heal_drop_name(struct heal *entry, const char *name, unsigned brick)
     return ret < 0 ? ret : heal_remove_name(&lock, brick, entry->inode, name);
 }
 
+void heal_unique_name(const char *name, const gfid_t *gfid, char unique[NAME_MAX + 1])
+{
+    const size_t bytes = strnlen(name, NAME_MAX - UUID_TEXT_SIZE);
+
+    memmove(unique, name, bytes);
+    unique[bytes] = '.';
+    gfid_format(gfid, unique + bytes + 1);
+}
+
 static int symlink_create(struct heal *object, unsigned winner, brick_set sinks,
                           struct symlink_args args)
 {

@@ -12,6 +12,7 @@ enum {
 };
 
 unsigned capacity_taken_percent, capacity_taken_on[HOSTS];
+unsigned capacity_refused_names_percent[HOSTS];
 static int64_t counted_bytes;
 
 /* Real block counts must not steer a seed. Larger files are sparse, with a few cells. */
@@ -67,4 +68,32 @@ ssize_t __wrap_env_writev_file(int fd, const struct iovec *iov, int count, uint6
         free_bytes() < iov->iov_len)
         return -ENOSPC;
     return __real_env_writev_file(fd, iov, count, offset, flags);
+}
+
+static bool refuses_name(int dir, const char *path)
+{
+    const unsigned percent = capacity_refused_names_percent[sim_self()];
+    struct stat st;
+
+    return percent && fstatat(dir, path, &st, AT_SYMLINK_NOFOLLOW) < 0 && chance(100) < percent;
+}
+
+WRAP(env_linkat);
+int __wrap_env_linkat(int from_dir, const char *from, int to_dir, const char *to, int flags)
+{
+    return refuses_name(to_dir, to) ? -ENOSPC
+                                    : __real_env_linkat(from_dir, from, to_dir, to, flags);
+}
+
+WRAP(env_mkdirat);
+int __wrap_env_mkdirat(int dir, const char *path, mode_t mode)
+{
+    return refuses_name(dir, path) ? -ENOSPC : __real_env_mkdirat(dir, path, mode);
+}
+
+WRAP(env_renameat2);
+int __wrap_env_renameat2(int from_dir, const char *from, int to_dir, const char *to, unsigned flags)
+{
+    return refuses_name(to_dir, to) ? -ENOSPC
+                                    : __real_env_renameat2(from_dir, from, to_dir, to, flags);
 }

@@ -12,3 +12,5 @@ enum {
 extern unsigned capacity_taken_percent;
 /* Not 0: for this server, in place of that. */
 extern unsigned capacity_taken_on[HOSTS];
+/* How often this server's disk has no room for a new name. */
+extern unsigned capacity_refused_names_percent[HOSTS];

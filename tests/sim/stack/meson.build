@@ -10,7 +10,8 @@ foreach name : ['bricks_ask', 'bricks_calm_report', 'bricks_kick', 'bricks_repor
                 'bricks_port_wait', 'env_clone_file', 'env_clone_range', 'env_resolve',
                 'env_resolve_unless', 'slot_probe', 'geo_program_ask', 'geo_program_run',
                 'glusterd_ask', 'glusterd_await', 'link_fini', 'link_init', 'process_spawn',
-                'volume_client_close', 'volume_client_open', 'close']
+                'volume_client_close', 'volume_client_open', 'close', 'env_linkat', 'env_mkdirat',
+                'env_renameat2']
     stack_wraps += '-Wl,--wrap=' + name
 endforeach
 # What mounts/ puts in the place of /dev/fuse and /proc, and the guards that it can take away.

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Repairs the names on which the bricks of a directory differ. */
+#include <limits.h>
+
 #include "cluster/heal/heal_daemon.h"
 #include "xlators/cluster/disperse/burst.h"
 #include "xlators/cluster/disperse/heal_small_fragments.h"
@@ -96,47 +98,65 @@ static int has_own_directory(struct heal *heal, const gfid_t *parent, const char
     return S_ISDIR(heal_stat(found, brick)->mode);
 }
 
-/* `keeper` has the object under this name, and `mover` has it elsewhere. Returns whether it has
- * replaced a directory there. If each name has one, the younger was made after the move. */
-static int has_replaced_directory(struct heal *object, const gfid_t *parent, const char *name,
-                                  unsigned keeper, unsigned mover)
+/* The oldest directory that some bricks have where others have the moved one. */
+struct rival {
+    bool exists;
+    struct iatt_time ctime;
+};
+
+static int rival_find(struct rival *rival, struct heal *object, const gfid_t *parent,
+                      const char *name, brick_set bricks, unsigned holder)
+{
+    struct iatt_time ctime;
+
+    for_each_brick(i, bricks) {
+        const int ret = has_own_directory(object, parent, name, i, holder, &ctime);
+        if (ret < 0)
+            return ret;
+        if (ret > 0 && (!rival->exists || iatt_time_compare(ctime, rival->ctime) < 0))
+            *rival = (struct rival){ true, ctime };
+    }
+    return 0;
+}
+
+/* The same, at the name that the object has on `mover`. */
+static int rival_find_elsewhere(struct rival *rival, struct heal *object, brick_set keepers,
+                                unsigned mover)
 {
     AUTO_FREE char *path = heal_path(object, mover);
-    AUTO(inode) new_parent = NULL;
-    struct iatt_time there = { 0 }, here = { 0 };
+    AUTO(inode) parent = NULL;
 
     if (!path)
         return 0; /* nor can it be moved */
-    int ret = heal_parent_of(object, mover, path, &new_parent);
-    if (ret == 0)
-        ret = has_own_directory(object, &new_parent->gfid, strrchr(path, '/') + 1, keeper, mover,
-                                &there);
-    if (ret <= 0)
-        return ret;
-    ret = has_own_directory(object, parent, name, mover, keeper, &here);
-    if (ret < 0)
-        return ret;
-    return ret == 0 || iatt_time_compare(there, here) < 0;
+    return heal_parent_of(object, mover, path, &parent)
+               ?: rival_find(rival, object, &parent->gfid, strrchr(path, '/') + 1, keepers, mover);
 }
 
 /* A rename that has replaced a directory cannot be undone, because too few bricks still have that
- * one. So the new name is repaired first, and the old one gets -EAGAIN until then. */
+ * one. So the new name is repaired first, and the old one gets -EAGAIN until then. If each name has
+ * a rival, the younger was made after the move. The search here covers all that the other name's
+ * repair may find, so that only one of them waits. */
 static int undoing_check(const struct disperse_burst *burst, const struct heal *entry,
                          const char *name, unsigned winner)
 {
     const gfid_t *gfid = &heal_stat(entry, winner)->gfid;
+    const brick_set holders = heal_holders(entry, gfid);
+    struct rival there = { 0 }, here = { 0 };
     AUTO(heal) object = NULL;
 
-    int ret = heal_fork(entry, gfid, &object);
-    if (ret == 0)
-        ret = heal_inspect(object, NULL);
+    int ret = heal_fork(entry, gfid, &object) ?: heal_inspect(object, NULL);
     if (ret < 0)
         return ret;
-    const brick_set keepers = burst->current & heal_holders(entry, gfid);
-    for_each_brick(i, burst->current & object->present & ~keepers)
-        for_each_brick(j, keepers)
-            ret = ret ?: has_replaced_directory(object, &entry->inode->gfid, name, j, i);
-    return ret > 0 ? -EAGAIN : ret;
+    const brick_set movers = object->present & ~holders;
+    for_each_brick(i, movers & burst->current)
+        ret = ret ?: rival_find_elsewhere(&there, object, holders & burst->current, i);
+    if (ret < 0 || !there.exists)
+        return ret;
+    for_each_brick(i, holders)
+        ret = ret ?: rival_find(&here, object, &entry->inode->gfid, name, movers, i);
+    if (ret < 0)
+        return ret;
+    return !here.exists || iatt_time_compare(there.ctime, here.ctime) < 0 ? -EAGAIN : 0;
 }
 
 /* --- repairing -------------------------------------------------------------------------------- */
@@ -187,8 +207,9 @@ static int place(const struct repair *repair, struct heal *entry, const char *na
     return ret < 0 || !missing ? ret : create_on(repair, object, entry, name, winner, missing);
 }
 
-/* Repeats a rename over a directory on the bricks that have lost it. The lock keeps the repair of
- * the old name from finding the replaced one gone while the other has not yet arrived. */
+/* Repeats a rename over a directory on the bricks that have lost it. The repair of the old name
+ * must not find the replaced one gone while the other has not yet arrived. So it is one step,
+ * unless the brick still has names in the replaced one. */
 static int replacement_repeat(const struct repair *repair, struct heal *entry, const char *name,
                               unsigned winner)
 {
@@ -202,16 +223,73 @@ static int replacement_repeat(const struct repair *repair, struct heal *entry, c
     HEAL_LOCK lock = { .heal = object, .domain = DOMAIN_PLACEMENT };
     ret = heal_lock_placement(entry, name, &lock);
     const brick_set lacking = repair->burst->current & ~heal_holders(entry, &gfid);
-    for_each_brick(i, ret < 0 ? 0 : lacking & object->present) {
-        ret = entry->present & BRICK_BIT(i)
-                  ? has_own_directory(object, &entry->inode->gfid, name, i, winner, &unused)
-                  : 0;
+    for_each_brick(i, ret < 0 ? 0 : lacking & object->present & entry->present) {
+        ret = has_own_directory(object, &entry->inode->gfid, name, i, winner, &unused);
         if (ret > 0)
-            ret = heal_drop_name(entry, name, i) ?: heal_add_name(object, entry, name, i) ?: heal_inspect(entry, name);
+            ret = heal_add_name(object, entry, name, i);
+        if (ret == -ENOTEMPTY || ret == -EEXIST)
+            ret = heal_drop_name(entry, name, i) ?: heal_add_name(object, entry, name, i);
         if (ret < 0)
             break;
     }
-    return ret;
+    return ret < 0 ? ret : heal_inspect(entry, name);
+}
+
+static int repair_name(const struct repair *repair, const char *name, bool holds_disputes);
+
+/* Whether the inode is parked on all other bricks, although no current one has deleted it. */
+static bool has_last_name(const struct disperse_burst *burst, struct heal *object, unsigned brick)
+{
+    const struct iatt *stat = heal_stat(object, brick);
+
+    return bricks_within(burst->current | BRICK_BIT(brick), object->present) &&
+           is_decodable(burst->disperse, object->present) &&
+           (S_ISDIR(stat->mode) || stat->nlink == 1) && heal_named_on(object) == BRICK_BIT(brick);
+}
+
+/* Returns 1, and changes nothing, if it is the inode's last name. The names of a chain of renames
+ * can be decided by different bricks, so that an inode loses both its old and its new one.
+ * -ENOTCONN: a brick that is away may have another, and would miss that this one stays. */
+static int drop_unless_last(const struct repair *repair, struct heal *entry, const char *name,
+                            unsigned brick)
+{
+    AUTO(heal) object = NULL;
+
+    int ret = heal_fork(entry, &heal_stat(entry, brick)->gfid, &object);
+    if (ret < 0)
+        return ret;
+    HEAL_LOCK lock = { .heal = object, .domain = DOMAIN_PLACEMENT };
+    ret = heal_lock_placement(entry, name, &lock);
+    if (ret < 0)
+        return ret;
+    if (!has_last_name(repair->burst, object, brick))
+        return heal_remove_name(&lock, brick, entry->inode, name);
+    return repair->burst->view.members == repair->burst->disperse->cluster.all ? 1 : -ENOTCONN;
+}
+
+/* The other bricks take the name over from this one, which may be stale. */
+static int last_name_keep(const struct repair *repair, struct heal *entry, const char *name,
+                          unsigned brick)
+{
+    char gfid[UUID_TEXT_SIZE], parent[UUID_TEXT_SIZE];
+
+    log_warn(entry->xl, 0,
+             "an interrupted rename left gfid %s without a name: it is now '%s' in gfid %s",
+             gfid_format(&heal_stat(entry, brick)->gfid, gfid), name,
+             gfid_format(&entry->inode->gfid, parent));
+    return place(repair, entry, name, brick);
+}
+
+static int last_name_move_aside(const struct repair *repair, struct heal *entry, const char *name,
+                                unsigned brick)
+{
+    char unique[NAME_MAX + 1];
+
+    heal_unique_name(name, &heal_stat(entry, brick)->gfid, unique);
+    const int ret = heal_send(entry, BRICK_BIT(brick), FOP_RENAME, rename,
+                              .oldparent = entry->inode, .oldname = name, .newparent = entry->inode,
+                              .newname = unique);
+    return ret < 0 ? ret : repair_name(repair, unique, true);
 }
 
 /* Returns 1, and changes nothing, if the name is disputed and `disputes` is not held. */
@@ -230,19 +308,24 @@ static int repair_name(const struct repair *repair, const char *name, bool holds
     const gfid_t gfid = winner < 0 ? gfid_null : heal_stat(entry, (unsigned)winner)->gfid;
     const brick_set current = repair->burst->current;
     brick_set holders = heal_holders(entry, &gfid);
-    if (winner >= 0 && S_ISDIR(heal_stat(entry, (unsigned)winner)->mode) && (current & ~holders) &&
-        !is_decodable(repair->burst->disperse, holders & current)) {
+    if (winner >= 0 && S_ISDIR(heal_stat(entry, (unsigned)winner)->mode) && (current & ~holders)) {
         if (!holds_disputes)
             return 1;
-        ret = undoing_check(repair->burst, entry, name, (unsigned)winner)
-                  ?: replacement_repeat(repair, entry, name, (unsigned)winner);
+        if (!is_decodable(repair->burst->disperse, holders & current))
+            ret = undoing_check(repair->burst, entry, name, (unsigned)winner);
+        ret = ret ?: replacement_repeat(repair, entry, name, (unsigned)winner);
         if (ret < 0 || !(entry->present & BRICK_BIT(winner)))
             return ret < 0 ? ret : -EAGAIN;
         holders = heal_holders(entry, &gfid);
     }
-    for_each_brick(i, repair->targets & ~holders)
+    for_each_brick(i, repair->targets & ~holders) {
         if (ret == 0 && (entry->present & BRICK_BIT(i)))
-            ret = heal_drop_name(entry, name, i);
+            ret = drop_unless_last(repair, entry, name, i);
+        if (ret > 0 && winner < 0 && (entry->present & repair->targets) == BRICK_BIT(i))
+            return last_name_keep(repair, entry, name, i);
+        if (ret > 0)
+            ret = last_name_move_aside(repair, entry, name, i) ?: heal_inspect(entry, name);
+    }
     if (ret < 0 || winner < 0 || !(repair->targets & ~holders))
         return ret;
     if (heal_holders(entry, &gfid) != holders)

@@ -2,6 +2,7 @@
 /* A synced file of a dispersed volume keeps a name, wherever a power cut interrupts its moves. */
 #include "../capacity.h"
 #include "../compare.h"
+#include "cluster/heal/heal_job.h"
 #include "steps.h"
 
 /* The client dies too. The first `keeping` bricks have committed everything. */
@@ -159,10 +160,11 @@ static void also_after_random_moves_of_several_files(void)
     run_verify();
 }
 
-/* --- directories, whose moves the history of names does not follow ---------------------------- */
+/* --- moves that the history of names does not follow ------------------------------------------ */
 
 enum {
-    SPOTS = 8
+    SPOTS = 8,
+    KEPT = 3,
 };
 
 static struct spot {
@@ -170,6 +172,8 @@ static struct spot {
     char name[2];
     bool is_used, is_full, was_vacant;
 } spots[SPOTS];
+static gfid_t made[SPOTS + 1];
+static bool spots_are_files;
 
 static int spot_make(struct spot *spot, gfid_t *ret_gfid)
 {
@@ -177,10 +181,15 @@ static int spot_make(struct spot *spot, gfid_t *ret_gfid)
     const struct mkdir_args args = {
         .parent = app_inode(&first, spot->parent), .name = spot->name, .mode = 0755, .xdata = xdata
     };
+    const struct mknod_args file = {
+        .parent = args.parent, .name = args.name, .mode = S_IFREG | 0644, .xdata = xdata
+    };
 
     gfid_generate(ret_gfid);
     must(dict_set_gfid(xdata, "gfid-req", ret_gfid), "request a gfid");
     spot->is_used = true;
+    if (spots_are_files)
+        return app_tell(&first, app_run(&first, FOP_MKNOD, &file), "mknod %s", spot->name);
     return app_tell(&first, app_run(&first, FOP_MKDIR, &args), "mkdir %s", spot->name);
 }
 
@@ -198,64 +207,186 @@ static int spot_move(struct spot *from, struct spot *to)
                     to->name);
 }
 
-/* Returns how many names the directory has. */
+/* Returns whether the name leads to `wanted`, or -errno. */
+static int spot_has(const struct spot *spot, const char *name, const gfid_t *wanted)
+{
+    const struct lookup_args args = { .parent = app_inode(&second, spot->parent), .name = name };
+    union fop_reply reply;
+
+    const int ret = app_call(&second, FOP_LOOKUP, &args, &reply);
+    const bool is_wanted = ret >= 0 && gfid_equal(&reply.lookup.stat.gfid, wanted);
+    fop_reply_fini(FOP_LOOKUP, &reply);
+    return ret < 0 ? ret : is_wanted;
+}
+
+/* Returns how many names the inode has. Heal may have had to make it NAME.GFID. */
 static unsigned spots_check(const gfid_t *wanted)
 {
+    char unique[NAME_MAX + 1];
     unsigned names = 0;
 
     for (const struct spot *spot = spots; spot < spots + SPOTS; spot++) {
-        const struct lookup_args args = { .parent = app_inode(&second, spot->parent),
-                                          .name = spot->name };
-        union fop_reply reply;
-        const int ret = app_call(&second, FOP_LOOKUP, &args, &reply);
-        names += ret >= 0 && gfid_equal(&reply.lookup.stat.gfid, wanted);
-        fop_reply_fini(FOP_LOOKUP, &reply);
+        const int ret = spot_has(spot, spot->name, wanted);
         if (ret < 0 && (ret != -ENOENT || !spot->was_vacant))
             wrong("a name is lost: %s: %s", spot->name, strerror(-ret));
+        heal_unique_name(spot->name, wanted, unique);
+        names += (unsigned)((ret > 0) + (spot_has(spot, unique, wanted) > 0));
     }
     return names;
 }
 
-/* Three are never replaced, as if they had files. One brick may be away or full. */
-static void also_directories_after_random_moves(void)
+/* Returns the number of bricks. The first KEPT directories are never replaced, as if they had
+ * files. */
+static unsigned spots_begin(unsigned shape)
 {
     static const struct shape shapes[] = { { 1, 3, 0, 1 }, { 1, 4, 0, 1 }, { 1, 6, 0, 2 } };
-    const unsigned bricks = shapes[world_seed % 3].replica;
-    gfid_t made[SPOTS + 1];
 
     capacity_taken_percent = 1;
-    begin_without_heal(shapes[world_seed % 3]);
+    begin_without_heal(shapes[shape]);
     const unsigned dirs[] = { make_directory(ROOT),
                               must(name_create(&first, ROOT, NAME_P + 1, NULL), "mkdir") };
     for (unsigned at = 0; at < SPOTS; at++) {
-        spots[at] = (struct spot){ dirs[at % 2], { (char)('s' + at) }, false, at < 3, at >= 6 };
+        spots[at] = (struct spot){ dirs[at % 2], { (char)('s' + at) }, false, at < KEPT, at >= 6 };
         if (at < 6)
             must(spot_make(&spots[at], &made[at]), "mkdir");
     }
-    must(directory_sync(&first, ROOT) ?: directory_sync(&first, dirs[0]) ?: directory_sync(&first, dirs[1]), "fsync");
+    must(directory_sync(&first, ROOT), "fsync");
+    must(directory_sync(&first, dirs[0]) ?: directory_sync(&first, dirs[1]), "fsync");
     sleep_ms(chance(2) * 1500);
+    return shapes[shape].replica;
+}
+
+static int spots_change(void)
+{
+    struct spot *from = &spots[chance(SPOTS)], *to = &spots[chance(SPOTS)];
+
+    if (!from->is_used)
+        return spot_make(from, &made[SPOTS]);
+    return from != to && !to->is_full ? spot_move(from, to) : 0;
+}
+
+static void some_disks_sync(unsigned bricks)
+{
+    for (unsigned brick = 0; brick < bricks; brick++)
+        if (chance(2))
+            sim_disk_sync(admin_server(brick));
+}
+
+static void spots_verify(void)
+{
+    run_settle();
+    for (unsigned at = 0; at < KEPT; at++) {
+        const unsigned names = spots_check(&made[at]);
+        if (names == 0 || (names > 1 && !spots_are_files))
+            wrong("data is lost: inode %u has %u names", at, names);
+    }
+}
+
+/* One brick may be away or full. */
+static void also_directories_after_random_moves(void)
+{
+    const unsigned bricks = spots_begin(world_seed % 3);
     const unsigned weak = admin_server(chance(bricks)), weakness = chance(3);
+
     if (weakness == 1)
         fault_crash(weak, false);
     capacity_taken_on[weak] = weakness == 2 ? 100 : 0;
     for (unsigned left = 2 + chance(8); left > 0; left--) {
-        struct spot *from = &spots[chance(SPOTS)], *to = &spots[chance(SPOTS)];
-        if (!from->is_used)
-            must(spot_make(from, &made[SPOTS]), "mkdir");
-        else if (from != to && !to->is_full)
-            must(spot_move(from, to), "rename");
+        must(spots_change(), "change a name");
         if (chance(3) == 0)
             sim_disk_sync(admin_server(chance(bricks)));
     }
-    for (unsigned brick = 0; brick < bricks; brick++)
-        if (chance(2))
-            sim_disk_sync(admin_server(brick));
+    some_disks_sync(bricks);
     pool_restart(bricks, 0);
     capacity_taken_on[weak] = 0;
-    run_settle();
-    for (unsigned at = 0; at < 3; at++)
-        if (spots_check(&made[at]) != 1)
-            wrong("data is lost: directory %u has not exactly one name", at);
+    spots_verify();
+}
+
+static void spots_change_until_failure(void *has_ended)
+{
+    while (!*(const bool *)has_ended && spots_change() >= 0)
+        sleep_ms(chance(8) ? 0 : chance(1500));
+}
+
+static void servers_lose_power(unsigned bricks)
+{
+    some_disks_sync(bricks);
+    for (unsigned brick = 0; brick < bricks; brick++)
+        fault_crash(admin_server(brick), true);
+    fault_crash(HEALER, false);
+}
+
+/* One server may be late. */
+static void servers_return(unsigned bricks, bool is_interrupted)
+{
+    const unsigned late = chance(bricks + 1);
+
+    for (unsigned brick = 0; brick < bricks; brick++)
+        if (brick != late)
+            server_boot(admin_server(brick));
+    server_boot(HEALER);
+    sleep_ms(chance(2) ? chance(4000) : 20000);
+    if (late < bricks)
+        server_boot(admin_server(late));
+    sleep_ms(is_interrupted ? chance(4000) : 20000);
+}
+
+/* The power fails during a change, and perhaps again during the heal. */
+static void also_with_a_full_disk_and_several_power_cuts(void)
+{
+    const unsigned bricks = spots_begin(world_seed % 3), full = admin_server(chance(bricks));
+    struct fgroup changing;
+    bool has_ended = false;
+
+    sim_slow(FIRST_CLIENT, admin_server(chance(bricks)), chance(2) * chance(50) * NS_PER_MS, 0);
+    fgroup_init(&changing, 0);
+    must(fgroup_start(&changing, "change", spots_change_until_failure, &has_ended), "start");
+    sleep_ms(chance(2) * chance(1000));
+    capacity_refused_names_percent[full] = chance(3) * 50;
+    sleep_ms(1 + chance(chance(2) ? 100 : 3000));
+    has_ended = true;
+    fault_crash(FIRST_CLIENT, false);
+    for (unsigned cuts = 1 + chance(3); cuts > 0; cuts--) {
+        servers_lose_power(bricks);
+        capacity_refused_names_percent[full] *= chance(2);
+        servers_return(bricks, cuts > 1);
+    }
+    fgroup_wait(&changing, NULL, NULL);
+    fgroup_fini(&changing);
+    capacity_refused_names_percent[full] = 0;
+    fault_crash(full, false); /* its brick may have failed to start */
+    server_boot(full);
+    spots_verify();
+}
+
+static void also_files_in_such_outages(void)
+{
+    spots_are_files = true;
+    also_with_a_full_disk_and_several_power_cuts();
+}
+
+/* A rotation on 3+1, which the first brick may lose. Without the last brick, the new name may go
+ * back to its earlier inode. With it, the old name goes to the next one. */
+static void also_if_other_bricks_decide_each_name(void)
+{
+    spots_are_files = true;
+    const unsigned bricks = spots_begin(1), late = admin_server(bricks - 1);
+
+    must(spot_move(&spots[0], &spots[6]) ?: spot_move(&spots[1], &spots[0]), "move");
+    must(spot_make(&spots[1], &made[SPOTS]), "create");
+    for (unsigned brick = 1; brick < bricks; brick++)
+        sim_disk_sync(admin_server(brick));
+    fault_crash(FIRST_CLIENT, false);
+    for (unsigned brick = 0; brick < bricks; brick++)
+        fault_crash(admin_server(brick), true);
+    for (unsigned brick = 0; brick + 1 < bricks; brick++)
+        server_boot(admin_server(brick));
+    sleep_ms(20000);
+    must(name_create(&second, spots[0].parent, NAME_P, NULL), "mkdir");
+    server_boot(late);
+    sleep_ms(20000);
+    server_boot(HEALER);
+    spots_verify();
 }
 
 const struct scenario dispersed_move_scenarios[] = {
@@ -267,5 +398,8 @@ const struct scenario dispersed_move_scenarios[] = {
     { "moved-with-directory", also_if_its_new_directory_was_renamed },
     { "moved-at-random", also_after_random_moves_of_several_files },
     { "random-directory-moves", also_directories_after_random_moves },
+    { "directory-moves-in-outages", also_with_a_full_disk_and_several_power_cuts },
+    { "file-moves-in-outages", also_files_in_such_outages },
+    { "rotation-decided-apart", also_if_other_bricks_decide_each_name },
     { 0 },
 };

@@ -116,14 +116,6 @@ static int name_return(struct heal *object, const struct former_name *former)
     return name_give(object, dir, former->name);
 }
 
-static void name_make_unique(struct former_name *former, const gfid_t *gfid)
-{
-    const size_t bytes = MIN(strlen(former->name), (size_t)NAME_MAX - UUID_TEXT_SIZE);
-
-    former->name[bytes] = '.';
-    gfid_format(gfid, former->name + bytes + 1);
-}
-
 int heal_rescue(struct heal_lock *placement)
 {
     struct heal *object = placement->heal;
@@ -137,9 +129,10 @@ int heal_rescue(struct heal_lock *placement)
         return 0;
     heal_unlock(placement); /* the directory's lock comes first */
     for (unsigned i = 0; i < 2 * count; i++) {
+        struct former_name *former = &formers[i % count];
         if (i >= count)
-            name_make_unique(&formers[i % count], &object->inode->gfid);
-        int ret = name_return(object, &formers[i % count]);
+            heal_unique_name(former->name, &object->inode->gfid, former->name);
+        int ret = name_return(object, former);
         if (ret != -EEXIST && ret != -ENOENT)
             return ret < 0 ? ret : 1;
     }
