@@ -50,8 +50,20 @@ void cluster_stop(struct cluster *cluster)
     bursts_drain(cluster);
 }
 
+static void losses_note(struct cluster *cluster)
+{
+    for_each_brick(i, cluster->all) {
+        if (cluster_child_is_up(cluster, i))
+            cluster->lost_ns[i] = 0;
+        else if (!cluster->lost_ns[i])
+            cluster->lost_ns[i] = env_now_ns();
+    }
+}
+
 void cluster_event(struct cluster *cluster, enum xlator_event event, void *data)
 {
+    if (event == EVENT_CHILD_UP || event == EVENT_CHILD_DOWN)
+        losses_note(cluster);
     if (event == EVENT_CHILD_UP) {
         cluster->joined_ns = env_now_ns();
         bursts_yield_all(cluster); /* the next ones include the brick */

@@ -163,7 +163,8 @@ struct cluster {
     struct fcond changed;
     bool has_quorum, is_announcing, is_stopping;
     uint64_t quorum_changed_ns;
-    _Atomic uint64_t joined_ns; /* when a brick last connected */
+    _Atomic uint64_t joined_ns;                   /* when a brick last connected */
+    _Atomic uint64_t lost_ns[CLUSTER_BRICKS_MAX]; /* since when a child is down, or 0 */
     struct fcond burst_ended;
     TAILQ_HEAD(, burst) bursts; /* oldest first; an image's blocks by their latest use */
     unsigned burst_count, wave_weight;

@@ -255,6 +255,24 @@ def a_client_does_not_reach_a_brick(test, clinic):
     clinic.delete("apart", mount)
 
 
+def a_firewall_hides_a_brick_of_an_idle_volume(test, clinic):
+    walled = clinic.pool.servers[2]
+    others = [server for server in clinic.pool.servers if server is not walled]
+    rule = ["to", walled.address, "ipproto", "tcp", "dport", "49152-60999", "blackhole"]
+    for server in others:
+        server.run(["ip", "rule", "add", *rule])
+    try:
+        bricks = clinic.create("walled", "replica 3").bricks
+        hidden, = [brick for brick in bricks if brick.server is walled]
+        time.sleep(25)      # heal daemons have 30 s to connect
+        clinic.see("BRICK_CUT_OFF", "degraded", hidden.name, "cannot reach it")
+    finally:
+        for server in others:
+            server.run(["ip", "rule", "del", *rule])
+    clinic.await_healthy()
+    clinic.delete("walled")
+
+
 def a_frozen_brick_is_replaced(test, clinic):
     brick = clinic.create("frozen", "replica 3").bricks[1]
     clinic.await_healthy()
@@ -273,7 +291,8 @@ def main(test):
         two_replicas_split_and_get_an_arbiter,
         a_copied_brick_waits_for_a_decision, replicas_share_a_disk_or_a_server, space_runs_out,
         inodes_run_out, a_rebalance_fails, a_glusterfs_client_is_outdated,
-        a_frozen_brick_is_replaced, a_client_does_not_reach_a_brick])
+        a_frozen_brick_is_replaced, a_client_does_not_reach_a_brick,
+        a_firewall_hides_a_brick_of_an_idle_volume])
 
 
 if __name__ == "__main__":

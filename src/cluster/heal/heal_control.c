@@ -238,6 +238,18 @@ static void connections_report(const struct xlator *xl, json_t *answer)
     }
 }
 
+static void losses_report(const struct cluster *cluster, json_t *answer)
+{
+    if (!json_object_get(answer, "lost-ms"))
+        json_object_set_new(answer, "lost-ms", json_object());
+    for_each_brick(i, cluster->all) {
+        const uint64_t lost_ns = cluster->lost_ns[i];
+        if (lost_ns)
+            json_object_set_new(json_object_get(answer, "lost-ms"), cluster->xl->children[i]->name,
+                                json_integer((json_int_t)((env_now_ns() - lost_ns) / NS_PER_MS)));
+    }
+}
+
 static int serve_unfilled(struct heal *root, const json_t *request, json_t *answer)
 {
     const struct heal_ops *ops = root->healer->ops;
@@ -245,6 +257,7 @@ static int serve_unfilled(struct heal *root, const json_t *request, json_t *answ
 
     (void)request;
     connections_report(root->xl, answer);
+    losses_report(root->cluster, answer);
     if (!json_object_get(answer, "unfilled"))
         json_object_set_new(answer, "unfilled", json_object());
     for_each_brick(i, root->settings.all)

@@ -448,6 +448,19 @@ static void client_lacks_brick(struct finding *f)
                    field_number(f->brick, "port"), f->configured->name);
 }
 
+static void brick_cut_off(struct finding *f)
+{
+    if (!field_is_known(f->brick, "cut-off-server") || !field_is(f->brick, "state", "up") ||
+        !brick_is_established(f->brick))
+        return;
+    finding_text(f, "Brick %s is running, but %s cannot reach it.", f->name,
+                 field_text(f->brick, "cut-off-server"));
+    finding_advice(f,
+                   "Servers and clients must resolve its server's name, and reach its ports 24007 "
+                   "and %lld. Check the firewalls.",
+                   field_number(f->brick, "port"));
+}
+
 static void sharded_glusterfs_client(struct finding *f)
 {
     char names[200] = "";
@@ -545,6 +558,7 @@ const struct finding_kind volume_findings[] = {
       "Self-heal fills it. Keep the other bricks of its set running until then." },
     { "THIN_ARBITER_DOWN", SEVERITY_WARNING, SCOPE_SET, thin_arbiter_down,
       "Start its process. Until then, the volume stops if one of its bricks fails." },
+    { "BRICK_CUT_OFF", SEVERITY_WARNING, SCOPE_BRICK, brick_cut_off, NULL },
     { "CLIENT_LACKS_BRICK", SEVERITY_WARNING, SCOPE_BRICK, client_lacks_brick, NULL },
     { "ADDRESS_MISTAKEN", SEVERITY_WARNING, SCOPE_BRICK, address_mistaken,
       "The brick refuses it. Correct the name's address, or run gluster pool rename." },

@@ -6,8 +6,6 @@
 
 #include "rpc/json_fields.h"
 
-#define RECONNECT_LIMIT_MS 30000
-
 struct votes {
     unsigned voters;  /* up and filled */
     unsigned copies;  /* those that hold data */

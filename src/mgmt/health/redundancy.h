@@ -5,6 +5,8 @@
 
 #include "mgmt/config/config.h"
 
+#define RECONNECT_LIMIT_MS 30000 /* a client has that long to reach a running brick */
+
 enum assumption {
     ASSUME_NOTHING,    /* a brick counts if it is known to be up */
     ASSUME_UNKNOWN_UP, /* also if nothing is known of it */

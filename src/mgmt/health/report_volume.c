@@ -51,6 +51,19 @@ static json_t *seen_by_healers(const struct join *join, const char *id)
     return seen;
 }
 
+/* The name of a server whose heal daemon has long been without the brick, or NULL. */
+static json_t *server_cut_off_from(const struct join *join, const char *id)
+{
+    for (void *at = json_object_iter(join->surveys); at;
+         at = json_object_iter_next(join->surveys, at)) {
+        const json_t *survey = json_object_iter_value(at), *part = part_in(join, survey);
+        if (json_is_false(get_below(part, "standings", "connected", id)) &&
+            json_integer_value(get_below(part, "standings", "lost-ms", id)) > RECONNECT_LIMIT_MS)
+            return json_object_get(survey, "name");
+    }
+    return NULL;
+}
+
 /* --- bricks ----------------------------------------------------------------------------------- */
 
 static const char *brick_state_of(const struct join *join, const json_t *survey,
@@ -191,6 +204,7 @@ static json_t *brick_row(const struct join *join, unsigned index)
                             "state", brick_state_of(join, survey, process, id));
 
     process_add(process, row);
+    field_put(row, "cut-off-server", json_incref(server_cut_off_from(join, id)));
     heal_add(join, part, process, id, row);
     if (sideline_choice(volume, index) != (int)index)
         gaps_note(join, survey, row);
