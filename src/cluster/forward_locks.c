@@ -343,13 +343,14 @@ static int take_application_lock(struct cluster_view *view, const struct lk_args
                                  const struct lk_args *unlock, struct lk_reply *out)
 {
     struct cluster *cluster = view->cluster;
-    AUTO(fanout) before = held_locks_list(cluster, in->fd, &in->lock);
+    AUTO(lock_snapshot) snapshot = lock_snapshot_new(cluster, in->fd, &in->lock);
     struct lk_args attempt = *in;
     struct taking taking = { view, FOP_LK, in, &attempt, .reply = out };
     struct lock_change change;
 
-    if (!before)
+    if (!snapshot)
         return -ENOMEM;
+    const struct fanout *before = snapshot->lists;
     lock_change_begin(&change, view, in->fd->inode, &in->lock);
     if (!change.state)
         return -ENOMEM;
@@ -360,7 +361,11 @@ static int take_application_lock(struct cluster_view *view, const struct lk_args
                             try_all(&taking, change.state);
     int ret = is_refused && in->cmd != LOCK_CMD_WAIT ? -EAGAIN : take_or_wait(&taking, before);
     const brick_set granted = taking.granted;
+    const bool hides_loss = ret == 0 && !dict_get(in->xdata, FLOCK_KEY) &&
+                            !replaced_locks_stood(cluster, snapshot, &change, granted);
     view->call.cancel = NULL;
+    if (hides_loss)
+        ret = -ENOTCONN;
     if (ret == 0 && cluster->ops->confirm_lock)
         ret = cluster->ops->confirm_lock(view, in->fd);
     if (ret == 0 && in->lock.type == RANGE_READ)
@@ -368,6 +373,8 @@ static int take_application_lock(struct cluster_view *view, const struct lk_args
     if (ret < 0)
         give_back(&taking, before);
     lock_change_end(&change, cluster);
+    if (hides_loss)
+        return fence_check(cluster, in->fd) ?: ret;
     if (ret == 0 && (cluster_connected(cluster) & ~granted))
         relock_request(cluster);
     if (ret == 0 && (cluster->sideline.omitted & ~granted))

@@ -205,6 +205,24 @@ bool held_locks_stand(struct cluster *cluster, struct fd *fd, const struct lock_
            (!legs_failed_with(lists, -EBADFD) || lost_locks_stand(cluster, fd, survey));
 }
 
+bool replaced_locks_stood(const struct cluster *cluster, const struct lock_snapshot *before,
+                          const struct lock_change *request, brick_set granted)
+{
+    struct migration_lock lock;
+
+    for_each_brick(i, legs_succeeded(before->lists))
+        for (size_t at = 0; migration_lock_at(held_locks_of(before->lists, i), at, &lock); at++) {
+            const struct lkowner owner = migration_lock_decode(&lock).owner;
+            if (lock.is_flock || !lkowner_equal(&owner, &request->owner))
+                continue;
+            lock.start = htobe64(MAX(be64toh(lock.start), request->start));
+            lock.end = htobe64(MIN(be64toh(lock.end), request->end));
+            if (!lock_stands(cluster, before, lock, granted))
+                return false;
+        }
+    return true;
+}
+
 /* --- fencing ---------------------------------------------------------------------------------- */
 
 static uint64_t digest_of(const struct cluster_view *view)

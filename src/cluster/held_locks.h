@@ -59,6 +59,10 @@ struct lock_survey held_locks_survey(const struct cluster_view *view, struct fd 
 /* Whether nobody else can have been granted any of the listed locks. */
 bool held_locks_stand(struct cluster *cluster, struct fd *fd, const struct lock_snapshot *snapshot,
                       const struct lock_survey *survey);
+/* Whether a quorum of the bricks that have granted a request had the owner's fcntl locks that it
+ * replaces. Otherwise the request would hide that one of them is lost. */
+bool replaced_locks_stood(const struct cluster *cluster, const struct lock_snapshot *before,
+                          const struct lock_change *request, brick_set granted);
 
 /* Whether fd is known, without a request, not to have lost a lock on the view's connections. */
 bool fence_is_clear(const struct cluster_view *view, struct fd *fd);

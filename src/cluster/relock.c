@@ -47,7 +47,8 @@ static int set_lock(struct cluster_view view, unsigned child, struct fd *fd,
     return ret;
 }
 
-/* The application may unlock meanwhile, so what the donor no longer has is taken back. */
+/* The application may unlock meanwhile, so what the donor no longer has is taken back. That happens
+ * at once: a lock that only one brick lists looks like a lost one. */
 static void copy_locks(struct pass *pass, struct fd *fd, const struct fanout *lists, unsigned donor,
                        unsigned child)
 {
@@ -62,11 +63,8 @@ static void copy_locks(struct pass *pass, struct fd *fd, const struct fanout *li
             continue;
         is_complete &= set_lock(*view, child, fd, &lock, false) >= 0;
         has_sent = true;
-    }
-    AUTO(fanout) now = has_sent ? held_locks_list(view->cluster, fd, NULL) : NULL;
-    for (size_t at = 0; has_sent && migration_lock_at(list, at, &lock); at++) {
-        if (migration_locks_covering(own, &lock) > 0 ||
-            (held_locks_holders(now, &lock) & BRICK_BIT(donor)))
+        AUTO(fanout) now = held_locks_list(view->cluster, fd, NULL);
+        if (held_locks_holders(now, &lock) & BRICK_BIT(donor))
             continue;
         set_lock(*view, child, fd, &lock, true);
         is_complete = false;

@@ -156,6 +156,73 @@ static void a_lock_lost_before_a_migration_stays_lost(void)
     run_verify();
 }
 
+static int set_lock(const struct file *file, uint32_t type)
+{
+    const struct lk_args args = { .fd = file->fd,
+                                  .cmd = LOCK_CMD_TRY,
+                                  .type = type,
+                                  .lock = { .type = type, .owner = file->app->call.owner } };
+
+    return app_run(file->app, FOP_LK, &args);
+}
+
+/* What the holder has read under its shared lock is out of date. Brick 1 knows nothing of that, and
+ * the brick that never had the lock has no reason to refuse. */
+static void a_lost_shared_lock_cannot_be_upgraded(void)
+{
+    const bool loses_replica = world_seed % 2;
+    const unsigned ignorant = loses_replica ? 0 : 2;
+
+    begin(replica_3);
+    unsigned object = make_file(ROOT, NAME_A, 0);
+    struct file *holder = open_file(&first, object), *rival = open_file(&second, object);
+    sleep_ms(2000);
+    disturbance_begin();
+    crash_brick(ignorant);
+    must(set_lock(holder, RANGE_READ), "take a shared lock");
+    host_unplug(FIRST_CLIENT);
+    boot_brick(ignorant);
+    sleep_ms(20000);
+    if (loses_replica)
+        demand(admin_lower_replica(1 << 2), "remove-brick");
+    crash_brick(1);
+    for (unsigned tries = 0; file_lock(rival) < 0; tries++, sleep_ms(1000))
+        demand(tries < 60, "taking a silent client's lock");
+    write_and_sync(rival);
+    if (loses_replica)
+        must(file_unlock(rival), "unlock");
+    host_plug(FIRST_CLIENT);
+    sleep_ms(15000);
+    if (!loses_replica)
+        must(file_unlock(rival), "unlock");
+    boot_brick(1);
+    sleep_ms(20000);
+    const int ret = set_lock(holder, RANGE_WRITE);
+    if (ret != -EBADFD)
+        wrong("the upgrade of a lost lock returns %d", ret);
+    must(set_lock(holder, RANGE_UNLOCK), "unlock");
+    must(file_lock(rival), "lock after the refusal");
+    run_verify();
+}
+
+/* Each brick returns, and gets a copy of the lock, while the holder converts it. */
+static void a_lock_is_converted_through_rolling_restarts(void)
+{
+    begin(world_seed % 2 ? replica_3 : (struct shape){ 1, 3, 0, 1 });
+    struct file *holder = open_file(&first, make_file(ROOT, NAME_A, 0));
+    static const uint32_t types[] = { RANGE_READ, RANGE_WRITE, RANGE_READ, RANGE_UNLOCK };
+
+    disturbance_begin();
+    for (unsigned step = 0; step < 6000; step++, sleep_ms(10)) {
+        if (step % 2000 == 1)
+            crash_brick(step / 2000);
+        if (step % 2000 == 101)
+            boot_brick(step / 2000);
+        must(set_lock(holder, types[step % ARRAY_SIZE(types)]), "convert the lock");
+    }
+    run_verify();
+}
+
 static bool has_waited;
 
 static void lock_await(void *arg)
@@ -197,6 +264,8 @@ const struct scenario lock_scenarios[] = {
     { "lock-under-reduced-quorum", a_reduced_quorum_gives_no_lock_away_alone },
     { "lock-lost-before-replicas", a_lock_lost_before_more_replicas_stays_lost },
     { "lock-lost-before-migration", a_lock_lost_before_a_migration_stays_lost },
+    { "upgrade-of-lost-lock", a_lost_shared_lock_cannot_be_upgraded },
+    { "conversions-through-restarts", a_lock_is_converted_through_rolling_restarts },
     { "lock-waits-through-restarts", a_waiter_outlasts_rolling_restarts },
     { 0 },
 };
