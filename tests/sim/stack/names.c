@@ -182,9 +182,9 @@ int name_rename(struct app *app, unsigned dir, unsigned name, unsigned to_dir, u
     app_tell(app, ret, "rename #%u/%s to #%u/%s", dir, name_texts[name], to_dir,
              name_texts[to_name]);
     /* A subvolume of one brick loses its quorum with its connection, and the request is repeated.
-     * If another client has moved the file on meanwhile, that looks like a lost race. The outcome
-     * is open then, as after any loss of quorum. */
-    if (ret == -ENOENT && app->has_lost_only_brick)
+     * If another client has moved the file on meanwhile, or even removed the new directory, that
+     * looks like a lost race. The outcome is open then, as after any loss of quorum. */
+    if ((ret == -ENOENT || ret == -ESTALE) && app->has_lost_only_brick)
         ret = -ENOTCONN;
     enum outcome outcome = outcome_of(ret);
 
