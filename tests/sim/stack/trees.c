@@ -13,6 +13,7 @@
 
 enum {
     TREES_MAX = 8,
+    TRIALS_MAX = 11,
     ENTRIES = 14,
     MTIME = 1000000,
 };
@@ -32,7 +33,8 @@ struct tree {
 
 static struct entry root, top = { .dir = &root, .name = TREES_NAME, .is_dir = true };
 static struct tree trees[TREES_MAX];
-static unsigned tree_count;
+static struct entry trials[TRIALS_MAX];
+static unsigned tree_count, trial_count;
 
 /* It stays referenced, as by a kernel. NULL: the client is down. */
 static struct inode *inode_of(struct app *app, const struct entry *entry)
@@ -197,14 +199,15 @@ void trees_copy(void (*disturb)(void))
                            sync_entry(&tree->copier, entry) == 0 && clients[client].mount == mount;
 }
 
-static bool defers(unsigned attempt)
+static bool defers(void)
 {
     struct app app = app_new(&clients[0]);
-    struct entry dir = { .dir = &top, .is_dir = true }, file = { .dir = &dir, .name = "file" };
+    struct entry *dir = &trials[trial_count], file = { .dir = dir, .name = "file" };
 
-    snprintf(dir.name, sizeof(dir.name), "try%u", attempt);
+    *dir = (struct entry){ .dir = &top, .is_dir = true };
+    snprintf(dir->name, sizeof(dir->name), "try%u", trial_count++);
     app.call.may_defer = true;
-    must(make(&app, &dir, dir.name), "make a directory");
+    must(make(&app, dir, dir->name), "make a directory");
     const uint64_t begun_ns = env_now_ns();
     must(make(&app, &file, "temporary"), "make a file");
     return env_now_ns() < begun_ns + 20 * NS_PER_US; /* less than any round trip */
@@ -227,8 +230,8 @@ void trees_prepare(void)
     root = (struct entry){ .gfid = gfid_root, .is_dir = true };
     must(make(&app, &top, top.name) ?: sync_entry(&app, &root), "make a directory");
     top.is_synced = true;
-    for (unsigned attempt = 0; !defers(attempt); attempt++, sleep_ms(200))
-        if (attempt == 10) /* a snapshot may be in the way */
+    for (; !defers(); sleep_ms(200))
+        if (trial_count == TRIALS_MAX) /* a snapshot may be in the way */
             wrong("a file in a new directory waits for the bricks");
 }
 
@@ -252,5 +255,8 @@ void trees_verify(void)
         for (unsigned i = 0; i < ENTRIES; i++)
             verify_entry(&app, &tree->entries[i], tree->is_complete);
     }
+    /* A set that has missed a directory's new owner gets it from the next lookup. */
+    for (unsigned i = 0; i < trial_count; i++)
+        inspect(&app, &trials[i]);
     must_succeed = false;
 }
