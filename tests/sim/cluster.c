@@ -221,7 +221,9 @@ static bool is_honest(int ret)
     for (unsigned i = 0; i < ARRAY_SIZE(errors) && trouble_so_far.has_failed; i++)
         if (ret == errors[i])
             return true;
-    bool has_reason = trouble_so_far.has_failed || trouble_so_far.away_ns >= 15 * NS_PER_S ||
+    /* A client waits 20 s. After each power loss, it can need 5 s to notice and to reconnect. */
+    const uint64_t away_ns = trouble_so_far.away_ns + MAX(power_losses, 1u) * 5 * NS_PER_S;
+    bool has_reason = trouble_so_far.has_failed || away_ns >= 20 * NS_PER_S ||
                       (trouble_so_far.any && !rules[ANSWERS].is_on);
     return ret == -ENOTCONN && has_reason;
 }
