@@ -9,6 +9,7 @@ import functools
 import glob
 import itertools
 import json
+import multiprocessing
 import os
 import pathlib
 import re
@@ -244,6 +245,21 @@ def running(work, *args):
         worker.result()
 
 
+@contextlib.contextmanager
+def running_apart(test, work, *args):
+    """A command that we start closes our files. On a paused mount, it would wait for that."""
+    fork = multiprocessing.get_context("fork")
+    must_end = fork.Event()
+    worker = fork.Process(target=work, args=(test, *args, must_end))
+    worker.start()
+    try:
+        yield
+    finally:
+        must_end.set()
+    worker.join()
+    test.equal(worker.exitcode, 0, "the application's exit status")
+
+
 def change_at_random(random, root, must_end):
     def folder():
         return f"{root}/d{random.randrange(5)}" + random.choice(("", "", "/sub"))
@@ -421,7 +437,7 @@ def a_long_last_pass_is_given_up(test, clinic):
     files = placing.populate(mount.dir, 24, MIB // 8)
     clinic.here.gluster("volume", "set", "v", "cluster.self-heal-daemon", "off")
     Disk(clinic.pool[2]).add()
-    with running(keep_changing, test, mount.dir, files), contextlib.ExitStack() as later:
+    with running_apart(test, keep_changing, mount.dir, files), contextlib.ExitStack() as later:
         with last_pass_held(clinic, disks[2]):
             clinic.see("BRICK_DOWN", "degraded", text="last pass")
             later.enter_context(running(mount_and_write))
