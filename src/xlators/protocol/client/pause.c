@@ -144,7 +144,9 @@ void remote_pause_configure(struct remote *remote, const struct option_set *set)
     if (is_on == remote->pause.is_configured)
         return;
     remote->pause.is_configured = is_on;
+    if (!is_on) /* the brick may have returned, and asked for the next pause already */
+        return;
     remote->pause.generation = 0; /* the move may be given up before the brick has stopped */
-    if (is_on && (!remote->pause.is_running || remote->pause.must_reconnect))
+    if (!remote->pause.is_running || remote->pause.must_reconnect)
         pause_begin_locked(remote);
 }
