@@ -152,7 +152,8 @@ def members_need_no_more_requests_than_the_owner(test, volume):
                       *(f"{mount.dir}/project/{number}" for number in range(FILES))])
             return support.counter(mount, "msgs_sent") - before
 
-        return min(cost() for _ in range(3))
+        # A new option empties the cache several times, as it reaches each brick and the mount.
+        return min(cost() for _ in range(8))
 
     owner = requests(OWNER)
     for option in IDENTITIES:
