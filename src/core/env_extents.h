@@ -12,10 +12,14 @@ struct env_extent {
     uint64_t offset, bytes;
     uint64_t address; /* on the disk; 0: it has none yet */
     bool is_shared;
+    bool is_written; /* if not, it may still have data in the page cache */
+    bool is_delayed; /* the file system has yet to allocate it */
 };
 
 /* The first extents from that offset on, and their number. The errors are the same. */
 must_check int env_extents(int fd, uint64_t offset, struct env_extent *extents, unsigned most);
+/* Whether all blocks beyond the file's end are XFS's own guess, and none was reserved. */
+bool env_only_speculates(int fd);
 /* Starts to read exactly these bytes into the page cache, so that a read of them finds no reason to
  * read ahead. */
 void env_prefetch(int fd, uint64_t offset, uint64_t bytes);

@@ -11,6 +11,7 @@ xattr_rules = custom_target('xattr-rules', input: ['keys.py', 'keys.def'],
     output: 'xattr_rules_table.h', capture: true, command: [python, '@INPUT@', 'rules'])
 fop_lib = static_library('fop',
     'acl.c',
+    'allocation.c',
     'batch.c',
     'block_numbers.c',
     'cache_lease.c', 'call.c', 'content_stamp.c',

@@ -8,6 +8,7 @@ else
 endif
 fuzz_targets = {
     'age_log': [core],
+    'allocation': [fop, rpc, core],
     'block_numbers': [fop, rpc, core],
     'bulk': [xlators, graph, fop, rpc, core],
     'cache_lease': [fop, rpc, core],

@@ -26,7 +26,7 @@ unit_tests = {
     'features': [['access-control', 'barrier', 'index', 'io-threads', 'leases', 'locks', 'name_records',
                   'read-only', 'retention', 'trash', 'upcall', 'utime', 'worm'],
                  [fixture, sample, xlators, graph, fop, rpc, core]],
-    'fop': [['checksum', 'codec', 'name_hash', 'quota', 'xattr_rules'],
+    'fop': [['allocation', 'checksum', 'codec', 'name_hash', 'quota', 'xattr_rules'],
             [sample, graph, fop, rpc, core]],
     'fuse': [['packets', 'pages', 'tree'], [xlators, graph, fop, rpc, core]],
     'georep': [['retention', 'xattrs'], [mgmt, georep]],

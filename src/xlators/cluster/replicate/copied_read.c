@@ -20,7 +20,11 @@ static struct ranges_read range_of(enum fop op, const union fop_args *in, const 
 {
     const struct readv_reply *read = reply;
     const struct seek_reply *seek = reply;
+    int64_t mapped_end;
 
+    if (op == FOP_SEEK && result >= 0 && dict_get(seek->xdata, DATA_RANGES_KEY) &&
+        dict_get_int(in->seek.xdata, ALLOCATED_KEY, &mapped_end) == 0)
+        return (struct ranges_read){ in->seek.offset, (uint64_t)mapped_end };
     if (op == FOP_SEEK && in->seek.what == SEEK_FOR_DATA && (result >= 0 || result == -ENXIO))
         return (struct ranges_read){ in->seek.offset, result < 0 ? RANGE_END : seek->offset };
     if (op == FOP_READV && result >= 0 &&

@@ -77,6 +77,12 @@ int bitrot_seek(struct xlator *xl, struct call *call, const struct seek_args *in
 {
     uint64_t verified = 0;
 
+    if (dict_get(in->xdata, ALLOCATED_KEY)) { /* the client then seeks, so each hole is checked */
+        const int ret = fop_seek(first_child(xl), call, in, out);
+        if (out->xdata)
+            dict_remove(out->xdata, DATA_RANGES_KEY);
+        return ret;
+    }
     for (unsigned tries = 0;; tries++) {
         const int ret = fop_seek(first_child(xl), call, in, out);
         const uint64_t found = ret < 0 ? UINT64_MAX : out->offset;

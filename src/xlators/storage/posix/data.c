@@ -11,6 +11,7 @@
 #include <zlib.h>
 
 #include "core/env_extents.h"
+#include "fop/allocation.h"
 #include "fop/checksum.h"
 #include "fop/cluster_keys.h"
 #include "fop/older_writers.h"
@@ -705,7 +706,7 @@ struct space {
     struct dict *xdata;
     struct fd *fd;
     struct io io;
-    int mode;                 /* of fallocate(2); -1: truncate to offset */
+    int mode; /* of fallocate(2); -1: truncate to offset */
     uint64_t offset, size;
     uint32_t times;
     struct iatt *ret_pre, *ret_post;
@@ -826,9 +827,16 @@ int brick_ftruncate(struct xlator *xl, struct call *call, const struct ftruncate
                     struct ftruncate_reply *out)
 {
     struct space space = {
-        .posix = xl->state, .call = call, .xdata = in->xdata, .fd = in->fd, .mode = -1,
-        .offset = in->offset, .times = TIMES_CTIME | TIMES_MTIME,
-        .ret_pre = &out->prestat, .ret_post = &out->poststat, .ret_xdata = &out->xdata,
+        .posix = xl->state,
+        .call = call,
+        .xdata = in->xdata,
+        .fd = in->fd,
+        .mode = -1,
+        .offset = in->offset,
+        .times = TIMES_CTIME | TIMES_MTIME,
+        .ret_pre = &out->prestat,
+        .ret_post = &out->poststat,
+        .ret_xdata = &out->xdata,
     };
     return compat_before_truncate(xl->state, call, in->fd->inode, in->offset)
                ?: space_change(&space);
@@ -838,10 +846,17 @@ int brick_fallocate(struct xlator *xl, struct call *call, const struct fallocate
                     struct fallocate_reply *out)
 {
     struct space space = {
-        .posix = xl->state, .call = call, .xdata = in->xdata, .fd = in->fd,
-        .mode = (int)(in->flags & FALLOC_FL_KEEP_SIZE), .offset = in->offset, .size = in->size,
+        .posix = xl->state,
+        .call = call,
+        .xdata = in->xdata,
+        .fd = in->fd,
+        .mode = (int)(in->flags & FALLOC_FL_KEEP_SIZE),
+        .offset = in->offset,
+        .size = in->size,
         .times = TIMES_CTIME | TIMES_MTIME,
-        .ret_pre = &out->prestat, .ret_post = &out->poststat, .ret_xdata = &out->xdata,
+        .ret_pre = &out->prestat,
+        .ret_post = &out->poststat,
+        .ret_xdata = &out->xdata,
     };
     int ret = posix_room(xl->state, call, in->xdata);
     return ret < 0 ? ret : space_change(&space);
@@ -851,10 +866,17 @@ int brick_discard(struct xlator *xl, struct call *call, const struct discard_arg
                   struct discard_reply *out)
 {
     struct space space = {
-        .posix = xl->state, .call = call, .xdata = in->xdata, .fd = in->fd,
-        .mode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, .offset = in->offset,
-        .size = in->size, .times = TIMES_CTIME | TIMES_MTIME,
-        .ret_pre = &out->prestat, .ret_post = &out->poststat, .ret_xdata = &out->xdata,
+        .posix = xl->state,
+        .call = call,
+        .xdata = in->xdata,
+        .fd = in->fd,
+        .mode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+        .offset = in->offset,
+        .size = in->size,
+        .times = TIMES_CTIME | TIMES_MTIME,
+        .ret_pre = &out->prestat,
+        .ret_post = &out->poststat,
+        .ret_xdata = &out->xdata,
     };
     return space_change(&space);
 }
@@ -863,10 +885,17 @@ int brick_zerofill(struct xlator *xl, struct call *call, const struct zerofill_a
                    struct zerofill_reply *out)
 {
     struct space space = {
-        .posix = xl->state, .call = call, .xdata = in->xdata, .fd = in->fd,
-        .mode = FALLOC_FL_ZERO_RANGE, .offset = in->offset, .size = in->size,
+        .posix = xl->state,
+        .call = call,
+        .xdata = in->xdata,
+        .fd = in->fd,
+        .mode = FALLOC_FL_ZERO_RANGE,
+        .offset = in->offset,
+        .size = in->size,
         .times = TIMES_CTIME | TIMES_MTIME,
-        .ret_pre = &out->prestat, .ret_post = &out->poststat, .ret_xdata = &out->xdata,
+        .ret_pre = &out->prestat,
+        .ret_post = &out->poststat,
+        .ret_xdata = &out->xdata,
     };
     int ret = posix_room(xl->state, call, in->xdata);
     return ret < 0 ? ret : space_change(&space);
@@ -887,9 +916,16 @@ static int truncate_work(struct posix *posix, struct call *call, const struct tr
     if (node->is_unlinked && call->client)
         return -ESTALE;
     struct space space = {
-        .posix = posix, .call = call, .xdata = in->xdata, .mode = -1, .offset = in->offset,
-        .times = TIMES_CTIME | TIMES_MTIME, .io = { .fd = fd, .node = node },
-        .ret_pre = &out->prestat, .ret_post = &out->poststat, .ret_xdata = &out->xdata,
+        .posix = posix,
+        .call = call,
+        .xdata = in->xdata,
+        .mode = -1,
+        .offset = in->offset,
+        .times = TIMES_CTIME | TIMES_MTIME,
+        .io = { .fd = fd, .node = node },
+        .ret_pre = &out->prestat,
+        .ret_post = &out->poststat,
+        .ret_xdata = &out->xdata,
     };
     space_hop(&space);
     if (space.ret == 0 && out->prestat.size == 0 && dict_get(in->xdata, RANGES_KEY))
@@ -924,6 +960,8 @@ static int seek_work(struct posix *posix, struct call *call, const struct seek_a
     int ret = io_begin(posix, in->fd, 0, &io);
     if (ret < 0)
         return ret;
+    if (dict_get(in->xdata, ALLOCATED_KEY))
+        return allocation_reply(io.fd, in, out);
     int64_t at = env_lseek(io.fd, (int64_t)in->offset, in->what == 0 ? SEEK_DATA : SEEK_HOLE);
     if (at < 0)
         return (int)at;
