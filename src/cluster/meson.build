@@ -24,6 +24,7 @@ cluster_sources = files(
     'heal/heal_settings.c',
     'heal/heal_shortlist.c',
     'heal/heal_small.c',
+    'heal/heal_space.c',
     'heal/heal_summary.c',
     'held_locks.c',
     'indexed.c',

@@ -137,6 +137,17 @@ bool env_only_speculates(int fd)
            !(attributes.fsx_xflags & FS_XFLAG_PREALLOC);
 }
 
+void env_drop_reserved_pages(int fd, uint64_t offset)
+{
+    AUTO_FREE struct env_extent *extents = calloc(BATCH, sizeof(*extents));
+    const int count = extents ? env_extents(fd, offset, extents, BATCH) : 0;
+
+    for (int i = 0; i < count; i++)
+        if (!extents[i].is_written && !extents[i].is_delayed) /* it is only advice */
+            (void)posix_fadvise(fd, (off_t)extents[i].offset, (off_t)extents[i].bytes,
+                                POSIX_FADV_DONTNEED);
+}
+
 void env_prefetch(int fd, uint64_t offset, uint64_t bytes)
 {
     for (uint64_t done = 0; done < bytes; done += PREFETCH_BYTES) /* it is only advice */

@@ -20,6 +20,9 @@ struct env_extent {
 must_check int env_extents(int fd, uint64_t offset, struct env_extent *extents, unsigned most);
 /* Whether all blocks beyond the file's end are XFS's own guess, and none was reserved. */
 bool env_only_speculates(int fd);
+/* Reserved space counts as data for lseek once it is cached, so a copy that follows SEEK_DATA would
+ * follow its own read-ahead to the end. This drops the clean pages of the next reservations. */
+void env_drop_reserved_pages(int fd, uint64_t offset);
 /* Starts to read exactly these bytes into the page cache, so that a read of them finds no reason to
  * read ahead. */
 void env_prefetch(int fd, uint64_t offset, uint64_t bytes);

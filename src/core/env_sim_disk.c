@@ -12,6 +12,7 @@
  * Data is not: of a file that was written since its last sync each page may be as it was then, and
  * what was added may be there up to any page. Pages are saved before their first change. A page
  * that was a hole needs its allocation, so it survives only with all earlier transactions.
+ * Reservations are those of tmpfs, and are lost or come back with their pages.
  *
  * What is unlinked keeps a name in the attic until its transaction is committed; link counts that
  * the host asks for leave that name out. */
@@ -25,6 +26,7 @@
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
 
+#include "core/env_extents.h"
 #include "core/env_sim_parts.h"
 #include "core/log.h"
 
@@ -42,6 +44,7 @@ struct page {
     uint64_t index;
     size_t bytes;
     bool is_hole;         /* then without data */
+    bool is_reserved;     /* of a hole */
     uint64_t transaction; /* the latest before its first change */
     char data[];
 };
@@ -234,6 +237,12 @@ static uint64_t data_from(int fd, uint64_t offset)
     return at >= 0 ? (uint64_t)at : errno == ENXIO ? UINT64_MAX : offset;
 }
 
+static bool page_is_allocated(int fd, uint64_t index)
+{
+    struct env_extent next;
+    return env_extents(fd, index * PAGE_BYTES, &next, 1) > 0 && next.offset == index * PAGE_BYTES;
+}
+
 static void page_save(struct node *node, int fd, uint64_t index, bool is_hole, uint64_t transaction)
 {
     struct page *page = calloc(1, sizeof(*page) + (is_hole ? 0 : PAGE_BYTES));
@@ -241,6 +250,7 @@ static void page_save(struct node *node, int fd, uint64_t index, bool is_hole, u
         disk_broken("save", "a page");
     page->index = index;
     page->is_hole = is_hole;
+    page->is_reserved = is_hole && page_is_allocated(fd, index);
     page->transaction = transaction;
     page->bytes = MIN(node->size - index * PAGE_BYTES, (uint64_t)PAGE_BYTES);
     if (!is_hole && pread(fd, page->data, page->bytes, (off_t)(index * PAGE_BYTES)) < 0)
@@ -292,10 +302,21 @@ static uint64_t size_left(const struct node *node, uint64_t now)
     return MIN(now, kept ? (node->size / PAGE_BYTES + kept) * PAGE_BYTES : node->size);
 }
 
+/* size: that the file will have. */
+static void page_restore(const struct page *page, int fd, uint64_t size)
+{
+    const off_t offset = (off_t)(page->index * PAGE_BYTES);
+    const off_t bytes = (uint64_t)offset + page->bytes < size ? (off_t)page->bytes : PAGE_BYTES;
+    if (page->is_hole ? fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, bytes) < 0
+                      : pwrite(fd, page->data, page->bytes, offset) < 0)
+        disk_broken("restore", "a page");
+    if (page->is_reserved && fallocate(fd, FALLOC_FL_KEEP_SIZE, offset, bytes) < 0)
+        disk_broken("reserve", "a page");
+}
+
 /* Returns the latest transaction that the surviving pages need. */
 static uint64_t node_forget(struct node *node)
 {
-    static const char zeros[PAGE_BYTES];
     struct stat stat;
     struct page *page;
     uint64_t needed = 0;
@@ -309,9 +330,7 @@ static uint64_t node_forget(struct node *node)
     int fd = node_open(node, O_RDWR);
     SLIST_FOREACH(page, &node->pages, next)
     if (kept == 0 || is_longer || (kept > 1 && sim_random(2))) {
-        if (pwrite(fd, page->is_hole ? zeros : page->data, page->bytes,
-                   (off_t)(page->index * PAGE_BYTES)) < 0)
-            disk_broken("write", "a page");
+        page_restore(page, fd, size);
     } else if (page->is_hole) {
         needed = MAX(needed, page->transaction);
     }

@@ -125,8 +125,10 @@ int allocation_read(int fd, uint64_t start, uint64_t end, struct allocation **re
     struct stat st;
     int ret = map && written ? env_fstat(fd, &st) : -ENOMEM;
 
-    if (ret == 0)
-        ret = extents_read(fd, (uint64_t)st.st_size, map, written) ?: data_read(fd, written, map);
+    if (ret < 0)
+        return ret;
+    env_drop_reserved_pages(fd, start);
+    ret = extents_read(fd, (uint64_t)st.st_size, map, written) ?: data_read(fd, written, map);
     if (ret == 0)
         *ret_map = TAKE(map);
     return ret;

@@ -10,7 +10,7 @@ enum {
 bool heal_is_plain_and_small(const struct iatt *stat, uint64_t bytes_max)
 {
     return S_ISREG(stat->mode) && !(stat->mode & S_ISVTX) && stat->size <= bytes_max &&
-           (stat->size <= PAGE || stat->blocks * 512 >= stat->size);
+           ((stat->size <= PAGE && stat->blocks > 0) || stat->blocks * 512 >= stat->size);
 }
 
 void heal_each_run(void *array, unsigned count, size_t element_bytes, fiber_fn *run)

@@ -6,6 +6,7 @@
 #include <sys/xattr.h>
 #include <xxhash.h>
 
+#include "core/env_extents.h"
 #include "fop/migration.h"
 #include "history.h"
 #include "servers.h"
@@ -24,7 +25,7 @@ struct set {
 struct copy {
     struct stat stat;
     gfid_t gfid;
-    uint64_t hash;
+    uint64_t hash, space_hash;
     uint64_t marks[3]; /* of a fragment: the versions and the size */
     bool is_link;      /* nobody reads what an interrupted migration has copied into it */
     bool is_sealed;    /* by an interrupted migration, which the next use of the file completes */
@@ -56,6 +57,20 @@ static uint64_t hash_data(int fd)
         ssize_t bytes = pread(fd, page, sizeof(page), at);
         if (bytes > 0 && memcmp(page, zeros, (size_t)bytes) != 0)
             hash = XXH64(page, (size_t)bytes, hash + (uint64_t)at);
+    }
+    return hash;
+}
+
+/* Of the pages within the file that are written or reserved. */
+static uint64_t hash_space(int fd, uint64_t size)
+{
+    struct env_extent extent;
+    uint64_t hash = 0;
+
+    for (uint64_t at = 0; env_extents(fd, at, &extent, 1) > 0 && extent.offset < size;) {
+        at = extent.offset + extent.bytes;
+        const uint64_t range[] = { extent.offset, MIN(at, size) };
+        hash = XXH64(range, sizeof(range), hash);
     }
     return hash;
 }
@@ -95,8 +110,10 @@ static struct copy copy_read(const struct set *set, unsigned index, const char *
         check_unmarked(host, path, fd, set->bricks[i].id);
     if (S_ISREG(copy.stat.st_mode) && set->fragments && history_has_power_loss())
         zero_tail_ignore(set, fd, &copy);
-    if (S_ISREG(copy.stat.st_mode))
+    if (S_ISREG(copy.stat.st_mode)) {
         copy.hash = hash_data(fd);
+        copy.space_hash = hash_space(fd, (uint64_t)copy.stat.st_size);
+    }
     return copy;
 }
 
@@ -163,6 +180,8 @@ static bool compare_copies(const struct set *set, const char *path)
                  (first.stat.st_size != other.stat.st_size ||
                   (first.hash != other.hash && !set->fragments)))
             what = first.stat.st_size != other.stat.st_size ? "size" : "data";
+        else if (i < set->data_count && !first.is_link && first.space_hash != other.space_hash)
+            what = "allocation";
         if (what)
             wrong("replicas differ: the %s of %s/ on hosts %u and %u (%lld and %lld bytes)", what,
                   path, server_of_brick(&set->bricks[0]), server_of_brick(&set->bricks[i]),

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/xattr.h>
 
+#include "core/env_extents.h"
 #include "dns.h"
 #include "mgmt/config/records/placement.h"
 #include "servers.h"
@@ -181,6 +182,10 @@ static void copy_file(const char *from, const char *to, const struct stat *stat)
     AUTO_FD source = open(from, O_RDONLY | O_CLOEXEC);
     AUTO_FD target = open(to, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     check(ftruncate(target, stat->st_size), "create", to);
+    for (struct env_extent held = { 0 };
+         env_extents(source, held.offset + held.bytes, &held, 1) > 0;)
+        check(fallocate(target, FALLOC_FL_KEEP_SIZE, (off_t)held.offset, (off_t)held.bytes),
+              "reserve", to);
     for (off_t at = 0; (at = lseek(source, at, SEEK_DATA)) >= 0; at += sizeof(page))
         check(pwrite(target, page, (size_t)pread(source, page, sizeof(page), at), at), "copy", to);
 }

@@ -8,6 +8,8 @@
 #include "fop/keys.h"
 #include "names.h"
 
+#define SPACE_BYTES UINT64_C(32768) /* whole pages also in each fragment */
+
 uint64_t cell_distance = 4096;
 
 static struct file *files; /* never freed, so that their addresses identify them in the history */
@@ -164,6 +166,34 @@ int file_truncate(struct file *file, unsigned first)
     app_tell(file->app, ret, "truncate #%u before cell %u", file->object, first);
     for (unsigned cell = first; cell < CELLS; cell++)
         update_end(updates[cell], ret < 0 ? OUTCOME_OPEN : OUTCOME_APPLIED);
+    if (ret < 0)
+        writes_end(file, ret);
+    return ret;
+}
+
+int file_discard(struct file *file, unsigned cell)
+{
+    const struct discard_args args = { .fd = file->fd,
+                                       .offset = cell * cell_distance,
+                                       .size = MIN(cell_distance, SPACE_BYTES) };
+    struct update *update = write_begin(file, cell, 0);
+    const int ret = file_run(file, FOP_DISCARD, &args);
+
+    app_tell(file->app, ret, "discard cell %u of #%u", cell, file->object);
+    update_end(update, ret < 0 ? OUTCOME_OPEN : OUTCOME_APPLIED);
+    if (ret < 0)
+        writes_end(file, ret);
+    return ret;
+}
+
+int file_reserve(struct file *file, unsigned cell)
+{
+    const struct fallocate_args args = { .fd = file->fd,
+                                         .offset = cell * cell_distance,
+                                         .size = MIN(cell_distance, SPACE_BYTES) };
+    const int ret = file_run(file, FOP_FALLOCATE, &args);
+
+    app_tell(file->app, ret, "reserve cell %u of #%u", cell, file->object);
     if (ret < 0)
         writes_end(file, ret);
     return ret;

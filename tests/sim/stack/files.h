@@ -40,6 +40,10 @@ int file_close(struct file *file);
 int file_write(struct file *file, unsigned cell);
 /* Cuts the file off before the cell. */
 int file_truncate(struct file *file, unsigned cell);
+/* Punches a hole over the cell. */
+int file_discard(struct file *file, unsigned cell);
+/* Allocates the cell, which may extend the file. */
+int file_reserve(struct file *file, unsigned cell);
 int file_read(struct file *file, unsigned cell);
 int file_sync(struct file *file);
 /* An exclusive fcntl lock on the whole file; does not wait. */

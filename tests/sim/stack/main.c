@@ -261,6 +261,8 @@ int main(int argc, char **argv)
     if (name)
         run_named(changed_range_scenarios, "changed-ranges", name, first, count);
     if (name)
+        run_named(allocation_scenarios, "allocation", name, first, count);
+    if (name)
         run_named(dispersed_scenarios, "dispersed-scenarios", name, first, count);
     if (name)
         run_named(dispersed_move_scenarios, "dispersed-moves", name, first, count);

@@ -133,9 +133,11 @@ static struct file *open_any(struct app *app)
 
 static int change_data(struct file *file)
 {
-    unsigned choice = chance(8);
-    int ret = choice % 4 == 0 ? file_truncate(file, chance(CELLS))
-                              : file_write(file, choice == 1 ? OWNER : chance(CELLS));
+    unsigned choice = chance(10);
+    int ret = choice == 8       ? file_discard(file, chance(CELLS))
+              : choice == 9     ? file_reserve(file, chance(CELLS))
+              : choice % 4 == 0 ? file_truncate(file, chance(CELLS))
+                                : file_write(file, choice == 1 ? OWNER : chance(CELLS));
 
     return ret >= 0 && chance(2) ? file_sync(file) : ret;
 }

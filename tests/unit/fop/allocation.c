@@ -100,6 +100,17 @@ static void one_request_tells_data_reservations_and_holes_apart(void **state)
     close(brick.fd);
 }
 
+static void reading_a_reservation_does_not_make_it_data(void **state)
+{
+    struct brick brick = { file_new(*state, "d.rrrr..d"), PEER_MAPS, 0 };
+    char byte;
+
+    assert_int_equal(posix_fadvise(brick.fd, 0, 0, POSIX_FADV_RANDOM), 0);
+    assert_int_equal(pread(brick.fd, &byte, 1, 3 * UNIT), 1);
+    assert_seen_as(&brick, "d.rrrr..d");
+    close(brick.fd);
+}
+
 static void no_data_is_missed_where_a_brick_tells_less(void **state)
 {
     struct brick brick = { file_new(*state, ".rd.ddr.d"), PEER_CHECKS_HOLES, 0 };
@@ -135,6 +146,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_prestate(one_request_tells_data_reservations_and_holes_apart, disk),
         cmocka_unit_test_prestate(one_request_tells_data_reservations_and_holes_apart, memory),
+        cmocka_unit_test_prestate(reading_a_reservation_does_not_make_it_data, disk),
         cmocka_unit_test_prestate(no_data_is_missed_where_a_brick_tells_less, disk),
         cmocka_unit_test_prestate(more_ranges_than_a_map_holds_come_in_several, memory),
     };

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "cluster/heal/heal_daemon.h"
+#include "cluster/heal/heal_space.h"
 #include "fop/cluster_keys.h"
 #include "fop/holes.h"
 #include "xlators/cluster/disperse/heal_ranges.h"
@@ -214,11 +215,33 @@ static size_t piece_bytes(const struct disperse_burst *burst, const struct lack 
     return MIN(bytes, most);
 }
 
-static int skip_hole(struct disperse_burst *burst, struct cursor *at)
+/* The first offset in the file from `offset` on at which a sink may have something to be punched. */
+static uint64_t sinks_next_data(struct heal *heal, brick_set sinks, uint64_t offset)
+{
+    const unsigned data_count = disperse_of(heal->cluster)->data_count;
+    const uint64_t last = INT64_MAX / data_count;
+    uint64_t next = last;
+
+    (void)!heal_send(heal, sinks, FOP_SEEK, seek, .fd = heal->fd, .offset = offset / data_count,
+                     .what = SEEK_FOR_DATA); /* each result is looked at below */
+    for_each_brick(i, sinks) {
+        const int ret = heal->fan->leg[i].ret;
+        const uint64_t own = ret >= 0 ? heal_reply(heal, i)->seek.offset : ret == -ENXIO ? last : 0;
+        next = MIN(next, own);
+    }
+    return MAX(offset, (next - next % RANGE_PAGE) * data_count);
+}
+
+static int skip_hole(struct heal *heal, struct disperse_burst *burst, brick_set sinks,
+                     const struct lack *lack, struct cursor *at)
 {
     const uint64_t start = at->offset;
-    const int ret = stripes_seek(burst, false, start, &at->offset);
+    const uint64_t most = start / burst->disperse->data_count < lack->blank_from
+                              ? sinks_next_data(heal, sinks, start)
+                              : UINT64_MAX;
+    const int ret = most > start ? stripes_seek(burst, false, start, &at->offset) : 0;
 
+    at->offset = MIN(at->offset, most);
     at->follows_long_hole = at->offset - start >= (uint64_t)PARALLEL_PIECES * BUF_BYTES_MAX;
     return ret;
 }
@@ -261,10 +284,9 @@ static int copy_pieces(struct heal *heal, struct disperse_burst *burst, brick_se
     for (unsigned i = 0; i < count; i++)
         if (pieces[i].ret < 0)
             return pieces[i].ret;
-    if (pieces[count - 1].has_data || at->offset == end ||
-        at->offset / disperse->data_count < lack->blank_from)
+    if (pieces[count - 1].has_data || at->offset == end)
         return 0;
-    return skip_hole(burst, at);
+    return skip_hole(heal, burst, sinks, lack, at);
 }
 
 /* With the burst's bricks: the source may have connected after the heal began. */
@@ -312,10 +334,29 @@ static brick_set still_following(const struct heal *heal, const struct disperse_
     return sinks & burst->healing;
 }
 
+/* After the copy, only reservations can differ. Returns 1 while more may. */
+static int reserve_some(struct heal_space *space, const struct disperse_burst *burst,
+                        brick_set sinks, uint64_t *offset)
+{
+    const brick_set sources = burst->current & space->heal->up;
+
+    if (!sources)
+        return -EAGAIN;
+    space->source = bricks_first(sources);
+    const struct iatt *stat = heal_stat(space->heal, space->source);
+    space->is_dense = stat->size > 0 && stat->blocks * 512 >= stat->size;
+    space->sinks = sinks;
+    space->size = fragment_length(burst->size, burst->disperse->data_count);
+    const int ret = heal_space_find(space, SPACE_RESERVE, offset);
+    return ret <= 0 ? ret : heal_space_repair(space, SPACE_RESERVE, offset) ?: 1;
+}
+
 static int copy(struct heal *heal, struct claim *claim, brick_set sinks, const struct lack *lack,
                 struct heal_transfer *transfer)
 {
     struct disperse *disperse = disperse_of(heal->cluster);
+    HEAL_SPACE space = { .heal = heal, .changed = lack->changed };
+    uint64_t reserved = 0;
 
     for (struct cursor at = { 0 };;) {
         struct disperse_burst *burst = claim_burst(claim);
@@ -323,8 +364,13 @@ static int copy(struct heal *heal, struct claim *claim, brick_set sinks, const s
         if (!sinks || heal_must_yield(heal))
             return sinks ? -ECANCELED : -EAGAIN;
         int ret = at.offset < burst->size ? copy_pieces(heal, burst, sinks, lack, &at) : 0;
-        if (ret < 0 || at.offset >= burst->size)
-            return ret < 0 ? ret : finish(heal, burst, sinks);
+        if (ret == 0 && at.offset >= burst->size) {
+            ret = reserve_some(&space, burst, sinks, &reserved);
+            if (ret == 0)
+                return finish(heal, burst, sinks);
+        }
+        if (ret < 0)
+            return ret;
         transfer->done = MIN(at.offset, transfer->size);
         burst_leave(claim);
         ret = heal_pace_data(heal, sinks) ?: claim_join(disperse, claim, ACCESS_WRITE);

@@ -6,12 +6,14 @@
 
 #include "brick/own_files.h"
 #include "fop/cache_lease.h"
+#include "fop/holes.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 #define CAPABILITY_XATTR "security.capability"
 
 enum {
-    CAPABILITY_BYTES_MAX = 64
+    CAPABILITY_BYTES_MAX = 64,
+    PAGE_BYTES = 4096,
 };
 
 struct repair {
@@ -47,6 +49,22 @@ int slots_clear_from(struct backing *backing, uint64_t first)
                                                             : sums_cut(backing, first);
 }
 
+/* Pages of zeros that the file has as holes stay so. The last page may extend the file. */
+static int pages_write(int fd, const char *data, size_t bytes, uint64_t offset, size_t own)
+{
+    int ret = 0;
+
+    for (size_t at = 0; at < bytes && ret == 0; at += PAGE_BYTES) {
+        const size_t count = MIN(bytes - at, PAGE_BYTES);
+        const int64_t start = (int64_t)(offset + at);
+        const bool may_skip = is_zeros(data + at, count) && (bytes <= own || at + count < bytes);
+        const int64_t found = may_skip ? env_lseek(fd, start, SEEK_DATA) : start;
+        if (found != -ENXIO && found < start + (int64_t)count)
+            ret = file_write_at(fd, data + at, count, offset + at);
+    }
+    return ret;
+}
+
 /* Without a cut the size stays, unless the data needs more. */
 static int block_write(int fd, const struct backing *backing, const void *arg)
 {
@@ -67,7 +85,7 @@ static int block_write(int fd, const struct backing *backing, const void *arg)
         env_fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, BITROT_BLOCK_BYTES) ==
             0)
         return repair->cuts || (bytes > 0 && end > size) ? env_ftruncate(fd, end) : 0;
-    return file_write_at(fd, padded, MAX(bytes, own), offset)
+    return pages_write(fd, padded, MAX(bytes, own), offset, own)
                ?: (repair->cuts ? env_ftruncate(fd, end) : 0);
 }
 

@@ -105,9 +105,6 @@ void changed_operation_note(struct posix *posix, enum fop op, const void *args)
         return;
     const struct data_change data = data_change_of(op, args);
     changed_inode_note(posix, &footprint.gfid, data.start, op == FOP_IPC ? RANGE_END : data.end);
-    if (op == FOP_FALLOCATE)
-        changed_inode_note(posix, &footprint.gfid, in->fallocate.offset,
-                           in->fallocate.offset + in->fallocate.size);
 }
 
 /* --- the list, on a worker -------------------------------------------------------------------- */

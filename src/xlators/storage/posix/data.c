@@ -20,6 +20,7 @@
 #include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/fdstate.h"
 #include "xlators/storage/posix/handle.h"
+#include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration/migration.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
@@ -729,6 +730,15 @@ static int leased_room_check(const struct space *space)
     return held >= 0 && space->size - (uint64_t)held > vfs.f_bavail * vfs.f_frsize ? -ENOSPC : 0;
 }
 
+/* A copy is right without its reservation, so self-heal does not fill the disk for one. */
+static int heal_room_check(const struct space *space)
+{
+    const bool is_reservation = space->call->pid == PID_SELF_HEAL &&
+                                space->mode == FALLOC_FL_KEEP_SIZE;
+
+    return is_reservation && !reserve_is_spared(space->posix, space->size) ? -ENOSPC : 0;
+}
+
 static int space_stat_changed(const struct space *space)
 {
     struct posix *posix = space->posix;
@@ -752,7 +762,7 @@ static void space_hop(void *arg)
         space->io.node->is_cut = true;
         ret = env_ftruncate(space->io.fd, space->offset);
     } else if (ret == 0) {
-        ret = leased_room_check(space)
+        ret = leased_room_check(space) ?: heal_room_check(space)
                   ?: env_fallocate(space->io.fd, space->mode, space->offset, space->size);
     }
     if (ret == 0) {
@@ -954,7 +964,6 @@ static int seek_work(struct posix *posix, struct call *call, const struct seek_a
 {
     IO io = {};
 
-    (void)call;
     if (in->what != 0 && in->what != 1)
         return -EINVAL;
     int ret = io_begin(posix, in->fd, 0, &io);
@@ -962,6 +971,8 @@ static int seek_work(struct posix *posix, struct call *call, const struct seek_a
         return ret;
     if (dict_get(in->xdata, ALLOCATED_KEY))
         return allocation_reply(io.fd, in, out);
+    if (call->pid < 0 && in->what == 0)
+        env_drop_reserved_pages(io.fd, in->offset);
     int64_t at = env_lseek(io.fd, (int64_t)in->offset, in->what == 0 ? SEEK_DATA : SEEK_HOLE);
     if (at < 0)
         return (int)at;

@@ -55,6 +55,14 @@ void reserve_check(struct posix *posix)
     posix->is_full = is_full;
 }
 
+bool reserve_is_spared(struct posix *posix, uint64_t bytes)
+{
+    struct statvfs vfs;
+
+    return env_fstatvfs(posix->root_fd, &vfs) < 0 ||
+           (double)vfs.f_bfree * (double)vfs.f_bsize >= reserve_bytes(posix, &vfs) + (double)bytes;
+}
+
 bool reserve_is_far(struct posix *posix)
 {
     const uint64_t now_ns = env_now_ns();

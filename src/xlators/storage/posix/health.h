@@ -7,5 +7,7 @@
 must_check int health_start(struct posix *posix);
 /* Is the reserve reached? */
 void reserve_check(struct posix *posix) nowait;
+/* Whether so many bytes fit above the reserve. On a worker. */
+bool reserve_is_spared(struct posix *posix, uint64_t bytes);
 /* Whether there is ample space above the reserve. On a worker. */
 bool reserve_is_far(struct posix *posix);

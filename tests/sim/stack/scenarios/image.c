@@ -32,6 +32,7 @@ static int request_count(struct xlator *xl, struct call *call, enum fop op, cons
         heal_cost.requests += inode && gfid_equal(&inode->gfid, &objects[image->object].gfid);
         heal_cost.data_requests += op == FOP_READV || op == FOP_WRITEV || op == FOP_RCHECKSUM ||
                                    op == FOP_SEEK || op == FOP_DISCARD;
+        heal_cost.bytes_written += op == FOP_WRITEV ? in->writev.payload.bytes : 0;
         heal_cost.bytes_read += op == FOP_READV       ? in->readv.size
                                 : op == FOP_RCHECKSUM ? in->rchecksum.size
                                                       : 0;
@@ -203,13 +204,18 @@ static void chunk_check(uint64_t offset)
         wrong("the file is wrong in the chunk at %llu", (unsigned long long)offset);
 }
 
+void image_check(void)
+{
+    for (uint64_t offset = 0; offset < image_size; offset += CHUNK)
+        chunk_check(offset);
+    unknown_count = 0;
+}
+
 void image_heal(void)
 {
     image_heal_unchecked();
     replicas_compare();
-    for (uint64_t offset = 0; offset < image_size; offset += CHUNK)
-        chunk_check(offset);
-    unknown_count = 0;
+    image_check();
 }
 
 unsigned image_heals(const char *reason)

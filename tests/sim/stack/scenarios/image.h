@@ -15,6 +15,7 @@ enum {
 struct heal_cost {
     unsigned requests, data_requests;
     uint64_t bytes_read; /* for checksums too */
+    uint64_t bytes_written;
 };
 
 /* What self-heal has asked of all bricks about files since image_heal began. */
@@ -48,7 +49,9 @@ void image_spoil(unsigned brick);
 
 /* Starts every brick and the heal daemon, and waits until nothing is pending. */
 void image_heal_unchecked(void);
-/* Then the bricks must agree byte for byte, and the file must read as it was written. */
+/* The file must read as it was written. */
+void image_check(void);
+/* Both, and the bricks must agree byte for byte, and in what they have allocated. */
 void image_heal(void);
 /* How many heals of data the daemon has counted. reason: NULL for the partial ones. */
 unsigned image_heals(const char *reason);

@@ -3,13 +3,15 @@
  *
  * A window is compared without a lock. That is safe because a client's write either reaches the
  * sink too or accuses it again, and the bytes that nobody writes do not change. Only a window that
- * differs is locked, and only its differing pages are copied. Pages of zeros become holes.
+ * differs is locked, and only its differing pages are copied. Where no copy has data, nothing is
+ * read. Space is freed before the contents are copied, and reserved afterwards (heal_space.h).
  * While the bricks are idle, several windows are compared at once, so that their reads overlap.
  * If the bricks' records show which pages have changed (heal_ranges.c), only those are compared. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "cluster/heal/heal_space.h"
 #include "core/env.h"
 #include "fop/cluster_keys.h"
 #include "fop/holes.h"
@@ -34,6 +36,7 @@ struct copy {
     brick_set sinks;                 /* the sinks that hold data */
     brick_set spares;                /* the other bricks with the source's data */
     const struct range_map *changed; /* NULL: the copies may differ anywhere */
+    struct heal_space *space;
     uint64_t size;
     uint32_t read_bytes;
     bool is_sparse, sinks_were_empty;
@@ -136,24 +139,11 @@ static int window_compare(struct copy *copy)
     return ret < 0 ? ret : window_narrow(copy, PAGE, xdata);
 }
 
-/* Skips what is a hole on the source and on all sinks. */
+/* Skips where neither the source nor a sink has data. */
 static uint64_t next_data(const struct copy *copy, uint64_t offset)
 {
-    struct heal *heal = copy->heal;
-    brick_set set = copy->sinks | BRICK_BIT(copy->source);
-    uint64_t next = UINT64_MAX;
+    const uint64_t next = heal_space_next_data(copy->space, offset);
 
-    if (!copy->is_sparse || offset >= copy->size)
-        return offset;
-    (void)!heal_send(heal, set, FOP_SEEK, seek, .fd = heal->fd, .offset = offset,
-                     .what = SEEK_FOR_DATA); /* each result is looked at below */
-    for_each_brick(i, set) {
-        int ret = heal->fan->leg[i].ret;
-        if (ret >= 0)
-            next = MIN(next, heal_reply(heal, i)->seek.offset);
-        else if (ret != -ENXIO)
-            return offset;
-    }
     return MAX(offset, next - next % PAGE);
 }
 
@@ -209,7 +199,8 @@ static int segment_store(const struct copy *copy, uint64_t offset, char *data, u
 {
     int ret = 0;
 
-    if (!copy->is_sparse) /* a preallocated file stays so */
+    /* Zeros keep a dense file's space. In a new copy of a large one, it is reserved instead. */
+    if (!copy->is_sparse && (!copy->sinks_were_empty || copy->size <= SMALL_FILE))
         return extent_write(copy, offset, data, bytes);
     for (uint32_t start = 0, end = 0; start < bytes && ret == 0; start = end) {
         bool is_hole = is_zeros(data + start, MIN(PAGE, bytes - start));
@@ -344,12 +335,15 @@ static int lock_and_recheck(const struct copy *copy, struct heal_lock *lock)
 /* Notes which pages may differ, and returns their number. */
 static unsigned window_begin(struct copy *copy, uint64_t offset, uint64_t bytes)
 {
+    uint64_t data = 0;
     unsigned count = 0;
 
     copy->window = offset;
     copy->pages = (unsigned)((MIN(copy->size - offset, bytes) + PAGE - 1) / PAGE);
     for (unsigned page = 0; page < copy->pages; page++, offset += PAGE) {
-        copy->differs[page] = next_change(copy, offset) < offset + PAGE;
+        if (data <= offset)
+            data = heal_space_known_data(copy->space, offset);
+        copy->differs[page] = data < offset + PAGE && next_change(copy, offset) < offset + PAGE;
         count += copy->differs[page];
     }
     return count;
@@ -411,6 +405,28 @@ static int batch_heal(const struct copy *copy, struct copy windows[WINDOWS_AT_ON
     return ret;
 }
 
+/* `whole` is NULL if the file is not locked. */
+static int space_heal(const struct copy *copy, enum space_work work, const struct heal_lock *whole)
+{
+    uint64_t offset = 0;
+    int ret;
+
+    while ((ret = heal_space_find(copy->space, work, &offset)) > 0) {
+        HEAL_LOCK lock = { .heal = copy->heal, .start = offset };
+        ret = (whole ? 0 : lock_and_recheck(copy, &lock))
+                  ?: heal_space_repair(copy->space, work, &offset);
+        if (ret < 0)
+            break;
+    }
+    return ret;
+}
+
+/* The source's holes may yet be outvoted. */
+static bool frees_first(const struct copy *copy)
+{
+    return !copy->sinks_were_empty && bricks_count(copy->verdict->equals) < 2;
+}
+
 static int windows_heal(struct copy *copy)
 {
     struct heal *heal = copy->heal;
@@ -420,11 +436,16 @@ static int windows_heal(struct copy *copy)
 
     if (copy->size > LARGE_FILE)
         heal_transfer_begin(&transfer);
+    if (ret == 0 && frees_first(copy))
+        ret = space_heal(copy, SPACE_FREE, NULL);
     for (uint64_t offset = next_window(copy, 0); offset < copy->size && ret == 0;) {
         transfer.done = offset;
         ret = heal_must_yield(heal) ? -ECANCELED : batch_heal(copy, windows, &offset);
         ret = ret ?: heal_pace_data(heal, copy->sinks);
     }
+    heal_space_forget(copy->space);
+    if (ret == 0)
+        ret = space_heal(copy, SPACE_ALL, NULL);
     if (ret == 0) /* now, so that little is left to sync once clients are locked out */
         ret = heal_send(heal, copy->sinks, FOP_FSYNC, fsync, .fd = heal->fd);
     if (copy->size > LARGE_FILE)
@@ -464,8 +485,12 @@ static int file_heal(struct copy *copy, brick_set resized, struct heal_lock *who
     int ret = heal_send(copy->heal, resized, FOP_FTRUNCATE, ftruncate, .fd = copy->heal->fd,
                         .offset = copy->size);
 
-    if (ret < 0 || copy->size <= SMALL_FILE)
-        return ret < 0 ? ret : range_heal(copy, 0, copy->size);
+    if (ret == 0 && copy->size <= SMALL_FILE)
+        return range_heal(copy, 0, copy->size)
+                   ?: copy->is_sparse ? space_heal(copy, SPACE_ALL, whole)
+                                      : 0;
+    if (ret < 0)
+        return ret;
     heal_unlock(whole);
     ret = windows_heal(copy);
     return ret < 0 ? ret : lock_and_recheck(copy, whole);
@@ -487,6 +512,11 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
         .sinks_were_empty = true,
     };
     __attribute__((cleanup(range_map_clear))) struct range_map changed = { 0 };
+    HEAL_SPACE space = { .heal = heal,
+                         .source = copy.source,
+                         .sinks = copy.sinks,
+                         .size = copy.size,
+                         .is_dense = !copy.is_sparse };
     bool is_small = copy.size <= SMALL_FILE;
     brick_set resized = 0;
 
@@ -495,6 +525,7 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
     for_each_brick(sink, copy.sinks) {
         uint64_t size = heal_stat(heal, sink)->size;
         copy.sinks_were_empty &= size == 0;
+        space.oversized |= heal_stat(heal, sink)->blocks > stat->blocks ? BRICK_BIT(sink) : 0;
         /* After a failed write, XFS has a larger size in memory than on its disk. */
         if (!is_small || size > copy.size || (size < copy.size && copy.is_sparse))
             resized |= BRICK_BIT(sink);
@@ -502,7 +533,8 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
     int ret = heal_find_ranges(heal, verdict, &changed);
     if (ret < 0)
         return ret;
-    copy.changed = ret > 0 ? &changed : NULL;
+    copy.changed = space.changed = ret > 0 ? &changed : NULL;
+    copy.space = &space;
     ret = file_heal(&copy, resized, whole);
     /* ENOSPC also stands for a short write. */
     const bool may_be_unreadable = ret == -EIO || ret == -EREMOTEIO || ret == -ENOSPC;

@@ -28,8 +28,10 @@ struct data_change data_change_of(enum fop op, const void *args)
         return (struct data_change){ in->truncate.inode, in->truncate.offset, RANGE_END };
     case FOP_FTRUNCATE:
         return span(in->ftruncate.fd, in->ftruncate.offset, RANGE_END);
-    case FOP_FALLOCATE: /* it adds zeros at most, as self-heal does when it extends a copy */
-        return in->fallocate.flags & ~FALLOC_FL_KEEP_SIZE ? all : (struct data_change){ 0 };
+    case FOP_FALLOCATE:
+        if (in->fallocate.flags & ~FALLOC_FL_KEEP_SIZE)
+            return all;
+        return span(in->fallocate.fd, in->fallocate.offset, in->fallocate.size);
     case FOP_DISCARD:
         return span(in->discard.fd, in->discard.offset, in->discard.size);
     case FOP_ZEROFILL:

@@ -530,11 +530,8 @@ static struct data_change range_at_risk(enum fop op, const union fop_args *in)
     case FOP_COPY_FILE_RANGE:
     case FOP_TRUNCATE:
     case FOP_FTRUNCATE:
-        return data_change_of(op, in);
     case FOP_FALLOCATE:
-        return data_change_of(FOP_ZEROFILL, &(struct zerofill_args){ .fd = in->fallocate.fd,
-                                                                     .offset = in->fallocate.offset,
-                                                                     .size = in->fallocate.size });
+        return data_change_of(op, in);
     case FOP_XATTROP:
     case FOP_FXATTROP:
     case FOP_SETATTR:
