@@ -132,6 +132,30 @@ def every_kind_of_inode_arrives(test, clinic):
     clear(clinic, mount.mount())
 
 
+def space_that_is_trimmed_during_a_move_is_freed(test, clinic):
+    def held_mib(pattern):
+        return [round(os.stat(path).st_blocks / 2048) for path in glob.glob(pattern)]
+
+    disks, mount = create(clinic, "replica 3", **XFS)
+    clinic.here.gluster("volume", "set", "v", "cluster.background-rate-max", "4MB")
+    for folder in "a", "z":     # whichever is copied first, its data holds up the move
+        os.mkdir(f"{mount.dir}/{folder}")
+        test.run(["fallocate", "-l", "24M", f"{mount.dir}/{folder}/image"])
+        test.run(["dd", "if=/dev/urandom", f"of={mount.dir}/{folder}/image", "bs=1M", "count=8",
+                  "seek=16", "conv=notrunc,fsync"])
+    new = Disk(clinic.pool[3], **XFS).add()
+    clinic.here.gluster("pool", "drain", disks[2].name)
+    test.await_true(lambda: max(held_mib(new.dir + "/*/.move-*/tree/?/image"), default=0) >= 16,
+                    "a reservation is copied", 60)
+    for folder in "a", "z":
+        test.run(["fallocate", "--punch-hole", "-l", "16M", f"{mount.dir}/{folder}/image"])
+    placing.await_plan(clinic.here)
+    await_healthy(clinic)
+    moved = placing.bricks(clinic.here, "v")[2].split(":")[1]
+    test.equal(held_mib(moved + "/?/image"), [8, 8], "MiB on the new disk")
+    clear(clinic, mount)
+
+
 def checksums_still_find_damage(test, clinic):
     here = clinic.here
     disks, mount = create(clinic, "replica 3")
@@ -568,7 +592,7 @@ CASES = [every_kind_of_inode_arrives, an_exchange_at_80_percent_copies_one_disk,
          a_server_may_fail_during_the_last_pass, a_long_last_pass_is_given_up,
          a_client_that_cannot_pause_keeps_its_set_whole, snapshots_that_do_not_fit_pin_their_disk,
          a_moved_clone_still_shares_with_its_origin, another_disk_stands_in_for_a_failed_target,
-         moved_bricks_keep_their_journals]
+         moved_bricks_keep_their_journals, space_that_is_trimmed_during_a_move_is_freed]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 4).run_cases(CASES), __doc__,

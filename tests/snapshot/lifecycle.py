@@ -46,7 +46,7 @@ def round_trip(test, site, name, kind, volume, disks):
     support.write_synced(live.dir + "/secret", b"secret")
     os.chmod(live.dir + "/secret", 0o600)
     with open(live.dir + "/reserved", "wb") as file:
-        os.posix_fallocate(file.fileno(), 0, support.MIB)
+        os.posix_fallocate(file.fileno(), support.MIB, support.MIB)     # after a hole
     first = support.describe(live.dir)
     if kind == "ext4":
         site.refuses(f"snapshot create no {name}", "Snapshots need XFS with reflink=1")

@@ -171,6 +171,7 @@ static int file_serve(int root, const json_t *request, json_t *items)
                           &data)
                    ?: json_array_append_new(items, data) < 0 ? -ENOMEM
                                                              : 0;
+    env_drop_reserved_pages(fd, (uint64_t)offset);
     while (offset < end && json_array_size(items) < PIECES_MAX) {
         const int64_t bytes = piece_append(fd, offset, end, items);
         if (bytes < 0)

@@ -123,8 +123,11 @@ static int hole_write(int fd, uint64_t offset, uint64_t bytes, bool is_reserved,
 {
     const int64_t data = is_blank ? -ENXIO : env_lseek(fd, (int64_t)offset, SEEK_DATA);
     int ret = data < 0 && data != -ENXIO ? (int)data : 0;
+    struct env_extent held;
+    const bool is_trimmed = !is_blank && !is_reserved && env_extents(fd, offset, &held, 1) > 0 &&
+                            held.offset < offset + bytes;
 
-    if (data >= 0 && (uint64_t)data < offset + bytes)
+    if (is_trimmed || (data >= 0 && (uint64_t)data < offset + bytes))
         ret = env_fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, bytes);
     if (ret < 0 || !is_reserved ||
         env_allocated_bytes(fd, offset, offset + bytes) == (int64_t)bytes)

@@ -8,9 +8,11 @@
 #include <stdlib.h>
 
 #include "core/env_clone.h"
+#include "core/env_extents.h"
 #include "fop/cluster_keys.h"
 
 enum {
+    EXTENTS_AT_ONCE = 256,
     CHUNK_BYTES = 16 << 20,
     FREE_SHARE_MIN = 100, /* one in so many blocks and inodes is left to the volume */
     COUNTER_DATA = 0,
@@ -219,14 +221,29 @@ static int range_copy(const struct new_brick *brick, int from, int to, int64_t a
     return 0;
 }
 
-/* Seeking takes the unwritten part of a preallocated file for a hole. */
-static int space_reserve(const struct new_brick *brick, int to, int64_t size)
+static int range_reserve(const struct new_brick *brick, int to, uint64_t at, uint64_t end)
 {
     int ret = 0;
 
-    for (int64_t at = 0; ret == 0 && at < size; at += CHUNK_BYTES)
-        ret = space_check(brick)
-                  ?: env_fallocate(to, 0, (uint64_t)at, (uint64_t)MIN(size - at, CHUNK_BYTES));
+    for (; ret == 0 && at < end; at += CHUNK_BYTES)
+        ret = space_check(brick) ?: env_fallocate(to, 0, at, MIN(end - at, (uint64_t)CHUNK_BYTES));
+    return ret;
+}
+
+/* Seeking takes the unwritten parts of a preallocated file for holes. */
+static int space_reserve(const struct new_brick *brick, int from, int to, uint64_t size)
+{
+    AUTO_FREE struct env_extent *extents = calloc(EXTENTS_AT_ONCE, sizeof(*extents));
+    int ret = extents ? 0 : -ENOMEM, count = EXTENTS_AT_ONCE;
+
+    for (uint64_t at = 0; ret == 0 && count == EXTENTS_AT_ONCE && at < size;) {
+        count = env_extents(from, at, extents, EXTENTS_AT_ONCE);
+        for (int i = 0; ret == 0 && i < count; i++) {
+            at = extents[i].offset + extents[i].bytes;
+            if (!extents[i].is_written && !extents[i].is_delayed)
+                ret = range_reserve(brick, to, extents[i].offset, MIN(at, size));
+        }
+    }
     return ret == -EOPNOTSUPP ? 0 : ret;
 }
 
@@ -261,8 +278,8 @@ static int data_copy(const struct new_brick *brick, int from, int to, const stru
     const bool is_partial = goes_by_regions(from, st);
     int ret = env_ftruncate(to, (uint64_t)size);
 
-    if (ret == 0 && st->st_blocks * S_BLKSIZE >= size && env_lseek(from, 0, SEEK_HOLE) < size)
-        ret = space_reserve(brick, to, size);
+    if (ret == 0)
+        ret = space_reserve(brick, from, to, (uint64_t)size);
     if (ret == 0)
         ret = extents_copy(brick, from, to, 0, is_partial ? (int64_t)CLONE_REGION_BYTES : size);
     return ret < 0 ? ret : is_partial;
