@@ -58,6 +58,7 @@ struct disperse_burst {
     bool is_changed[PARTS];     /* has had such changes: the version rises at the end */
     bool has_synced_versions;   /* until then, a power loss may undo their last rise */
     bool has_unsynced_move;     /* of a name to another directory */
+    bool has_unsynced_overwrite; /* a directory has left its name here to replace another */
     struct map arrivals;        /* unsynced names from a rename, link or mkdir */
     bool has_shrunk;        /* since the last checkpoint: a migration must see the version jump */
     bool is_verified;       /* self-heal has compared the current bricks */

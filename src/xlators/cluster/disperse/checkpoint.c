@@ -254,6 +254,7 @@ int burst_sync(struct disperse_burst *burst)
         burst->is_unsynced[part] &= ret < 0;
     }
     burst->has_unsynced_move &= ret < 0;
+    burst->has_unsynced_overwrite &= ret < 0;
     if (ret == 0)
         map_clear(&burst->arrivals, NULL);
     return ret;

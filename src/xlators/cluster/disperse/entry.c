@@ -176,6 +176,8 @@ static int protect_moves(struct entry_txn *txn)
             ret = moves_before_departure(burst, txn->old_name, is_moved_from(txn, dir));
         if ((txn->link != LINKED_NOWHERE || txn->is_exchange) && dir == target_parent(txn))
             ret = ret ?: moves_before_departure(burst, txn->name, is_moved_from(txn, dir));
+        if (txn->op == FOP_MKDIR)
+            ret = ret ?: moves_before_mkdir(burst);
         if (arrives && dir == target_parent(txn))
             ret = ret ?: moves_before_arrival(burst, txn->name);
         if (txn->is_exchange && dir == txn->parent[0])
@@ -295,6 +297,8 @@ static int judge(struct entry_txn *txn, struct fanout *fan, void *reply)
     for (unsigned i = 0; i < txn->count; i++) {
         struct disperse_burst *burst = claim_burst(&txn->claim[i]);
         burst->has_unsynced_move |= is_moved_from(txn, txn->claim[i].inode);
+        burst->has_unsynced_overwrite |= txn->victim && txn->old_name && !txn->is_exchange &&
+                                         txn->claim[i].inode == txn->parent[0];
         if (txn->claim[i].inode == txn->victim)
             burst_retire(&burst->base);
         else

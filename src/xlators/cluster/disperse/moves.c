@@ -32,6 +32,13 @@ int moves_before_arrival(struct disperse_burst *burst, const char *name)
     return ret ?: map_put(&burst->arrivals, name, strlen(name)) ? 0 : -ENOMEM;
 }
 
+/* If some bricks lost both the rename and this, each of its two names would have a directory that
+ * the others do not know, and nothing would show which way the rename went. */
+int moves_before_mkdir(struct disperse_burst *burst)
+{
+    return burst->has_unsynced_overwrite ? sync_names(burst) : 0;
+}
+
 /* Too few bricks could be left with a copy of either directory. */
 int moves_before_rmdir(struct disperse_burst *burst)
 {

@@ -13,6 +13,7 @@ must_check int moves_before_departure(struct disperse_burst *burst, const char *
                                       bool leaves_dir);
 /* Before a rename, link or mkdir makes the name. */
 must_check int moves_before_arrival(struct disperse_burst *burst, const char *name);
+must_check int moves_before_mkdir(struct disperse_burst *burst);
 must_check int moves_before_rmdir(struct disperse_burst *burst);
 
 /* A link and an unlink are a move too. */

@@ -2,6 +2,7 @@
 /* A synced file of a dispersed volume keeps a name, wherever a power cut interrupts its moves. */
 #include "../capacity.h"
 #include "../compare.h"
+#include "../hazards.h"
 #include "cluster/heal/heal_job.h"
 #include "steps.h"
 
@@ -389,6 +390,27 @@ static void also_if_other_bricks_decide_each_name(void)
     spots_verify();
 }
 
+/* On 3+1, two bricks may lose a rename over an empty directory, and the mkdir that has taken its
+ * old name. Each name then has a directory that only half of the bricks know, and the clock that
+ * goes back makes the new one look older. The client may crash in between. */
+static void a_replaced_directory_keeps_its_name_whatever_the_clocks_say(void)
+{
+    const unsigned bricks = spots_begin(1);
+    struct spot *from = &spots[world_seed % 2], *to = &spots[3];
+
+    must(spot_move(from, to), "rename");
+    if (world_seed & 2) {
+        fault_crash(FIRST_CLIENT, false);
+        first = second;
+    }
+    hazard_set_clock(first.client->program.host, -3600);
+    must(spot_make(from, &made[SPOTS]), "mkdir");
+    for (unsigned brick = 0; brick < bricks / 2; brick++)
+        sim_disk_sync(admin_server(brick));
+    pool_restart(bricks, 0);
+    spots_verify();
+}
+
 const struct scenario dispersed_move_scenarios[] = {
     { "moved-file", a_moved_file_keeps_a_name_after_a_power_cut },
     { "moved-file-rmdir", also_if_its_old_directory_was_removed },
@@ -401,5 +423,6 @@ const struct scenario dispersed_move_scenarios[] = {
     { "directory-moves-in-outages", also_with_a_full_disk_and_several_power_cuts },
     { "file-moves-in-outages", also_files_in_such_outages },
     { "rotation-decided-apart", also_if_other_bricks_decide_each_name },
+    { "replaced-with-wrong-clocks", a_replaced_directory_keeps_its_name_whatever_the_clocks_say },
     { 0 },
 };
