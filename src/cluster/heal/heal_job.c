@@ -429,7 +429,8 @@ int heal_inspect_nameless(struct heal *heal)
                         .fd = heal->nameless, .xdata = xdata);
     if (ret == 0)
         return heal_inspect(heal, NULL);
-    if (error_is_absent(ret))
+    /* Bricks also keep deleted symlinks and special files for a while, which nobody has open. */
+    if (error_is_absent(ret) || ret == -ELOOP || ret == -ENXIO)
         ret = heal_inspect(heal, NULL);
     if (ret == 0 && heal->present)
         ret = heal->healer->ops->abandon_nameless(heal);

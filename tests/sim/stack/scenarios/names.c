@@ -509,6 +509,34 @@ static void an_rmdir_claims_the_directory_that_it_removes(void)
     replicas_compare();
 }
 
+/* For a while after a crash, bricks keep whatever is deleted, because a client may have it open. */
+static void a_deleted_symlink_or_fifo_leaves_nothing_to_heal(void)
+{
+    AUTO(dict) xdata = dict_new();
+    gfid_t gfid;
+
+    begin_without_heal(replica_3);
+    for (unsigned brick = 0; brick < 3; brick++)
+        crash_brick(brick);
+    boot_brick(0);
+    boot_brick(1);
+    gfid_generate(&gfid);
+    must(dict_set_gfid(xdata, "gfid-req", &gfid), "request a gfid");
+    struct inode *root = app_inode(&first, ROOT);
+    const struct symlink_args link = { .parent = root, .name = "x", .target = "y", .xdata = xdata };
+    const struct mknod_args fifo = {
+        .parent = root, .name = "x", .mode = S_IFIFO | 0644, .xdata = xdata
+    };
+    must(world_seed % 2 ? app_run(&first, FOP_SYMLINK, &link) : app_run(&first, FOP_MKNOD, &fifo),
+         "create");
+    must(app_run(&first, FOP_UNLINK, &(struct unlink_args){ .parent = root, .name = "x" }),
+         "unlink");
+    boot_brick(2);
+    server_boot(HEALER);
+    if (!admin_await_heal(8))
+        wrong("unavailable: heal does not end");
+}
+
 const struct scenario name_scenarios[] = {
     { "failed-rmdir", a_failed_rmdir_removes_nothing },
     { "rename-power-cut", renamed_files_survive_a_power_cut },
@@ -533,5 +561,6 @@ const struct scenario name_scenarios[] = {
     { "directory-put-back", a_directory_that_is_put_back_leaves_nothing_to_heal },
     { "create-beside-layout", a_create_beside_a_change_of_layout_leaves_nothing_to_heal },
     { "first-times", times_from_before_a_change_are_not_aligned },
+    { "deleted-symlink", a_deleted_symlink_or_fifo_leaves_nothing_to_heal },
     { 0 },
 };
