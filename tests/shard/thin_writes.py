@@ -11,6 +11,7 @@ sys.path[:0] = [HERE + "/../lib", HERE + "/../writes"]
 import cluster
 import harness
 import healing
+import power
 from fast_paths import IMAGES, MIB, brick_counter
 
 BLOCK, BLOCKS, GROUP = 4 * MIB, 6, 4711
@@ -63,6 +64,29 @@ def check_layout(test, pool, name):
     volume.stop()
 
 
+def check_growth_on_xfs(test, pool):
+    """XFS allocates beyond the end of a growing file, and frees that by itself."""
+    disk = power.Disk(pool[0], 320)
+    pool.create("grown", "distribute 1", {"features.shard": "on", "features.shard-block-size": "64GB"},
+                [disk.brick("grown")])
+    mount = pool.mount("grown")
+    image = mount.dir + "/image"
+    test.run(["truncate", "-s", "100M", image])
+    for at in 100, 200:
+        test.run(["dd", "if=/dev/zero", f"of={image}", "bs=1M", "count=9", f"seek={at}",
+                  "conv=notrunc,fsync"])
+    mount.umount()
+    pool[0].gluster("volume", "stop", "grown")
+    disk.remount()
+    stored = os.stat(disk.dir + "/grown/image").st_blocks
+    pool[0].gluster("volume", "start", "grown")
+    mount = pool.mount("grown")
+    counted = os.stat(mount.dir + "/image").st_blocks
+    test.check(abs(stored - counted) <= 24, f"du has {counted} of {stored} sectors")
+    mount.umount()
+    pool[0].gluster("volume", "stop", "grown")
+
+
 def check_block_sizes(test, pool):
     key = "features.shard-block-size"
     for name, layout, options, expected in (
@@ -82,6 +106,8 @@ def main(test):
     pool = cluster.Cluster(test)
     with test.step("the blocks that group virt chooses", 600):
         check_block_sizes(test, pool)
+    with test.step("an image that grows on XFS", 600):
+        check_growth_on_xfs(test, pool)
     for name in LAYOUTS:
         with test.step(name, 600):
             check_layout(test, pool, name)

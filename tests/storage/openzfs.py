@@ -13,6 +13,10 @@ SET_UP = f"""{POOL} tank /dev/vda1
     head -c 12M /dev/urandom >/var/lib/glusterd/data && ln -s /var/lib/glusterd/data /data && sync
     glusterd"""
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
+# 512 writes that fill the first half of 128 records.
+PARALLEL_WRITES = ("--name=guest --thread --ioengine=libaio --direct=1 --iodepth=16 --bs=16k "
+                   "--rw=write --zonemode=strided --zonesize=64k --zonerange=64k --zoneskip=960k "
+                   "--size=1g --number_ios=512 --refill_buffers --fallocate=none --end_fsync=1")
 PARAMETERS = "/sys/module/zfs/parameters"
 RETIRE = guest.METHODS + "/zfs retire "
 # ZFS has no limit on sizes, allocates nothing in advance, and finds holes by whole records.
@@ -122,6 +126,30 @@ def quota_holds_without_compression(test, server):
         stored = stored_bytes(server, name)
         print(f"{name}: {stored} bytes under a limit of {10 * MIB}")
         test.check(8 * MIB <= stored <= 11 * MIB, f"{name}: the limit holds, and is reached")
+        server.stop(name)
+
+
+def direct_writes_to_a_thin_image_run_in_parallel(test, server):
+    """Without compression, those that share a new record must not each be charged for it."""
+    for name, compression in ("thin", "lz4"), ("thinraw", "off"):
+        brick = bricks(server, name)
+        server.run(f"zfs set compression={compression} tank/{name}0")
+        postpone_commits(server)
+        server.volume(name, brick, {"features.shard": "on", "features.shard-block-size": "64GB",
+                                    "performance.strict-o-direct": "on"})
+        server.run_all(f"""truncate -s 1G /mnt/{name}/f
+            fio {PARALLEL_WRITES} --filename=/mnt/{name}/f
+            rm -f /run/gluster/*.dump.*; gluster volume statedump {name}""")
+        server.until("grep -q parallel_sparse_writes /run/gluster/*.dump.*")
+        parallel = int(server.run("grep -ho 'parallel_sparse_writes=[0-9]*' /run/gluster/*.dump.*")
+                       .split("=")[1])
+        counted = 512 * int(server.run(f"stat -c %b /mnt/{name}/f"))
+        resume_commits(server)
+        stored = stored_bytes(server, name)
+        print(f"{name}: {parallel} of 512 writes ran beside others; du has {counted} of {stored}")
+        test.check(parallel > 0, f"{name}: writes run in parallel")
+        test.check(0.9 * stored <= counted <= (1.1 if compression == "off" else 2.5) * stored,
+                   f"{name}: du")
         server.stop(name)
 
 
@@ -371,7 +399,7 @@ def other_settings_are_reported(test, server):
 CASES = (posix_cases_pass, skipped_posix_cases_fail_on_zfs_itself, quota_holds,
          quota_holds_without_compression,
          quota_survives_a_restart, direct_reads_see_a_new_hole, direct_images_are_healed,
-         direct_requests_that_zfs_refuses_work,
+         direct_requests_that_zfs_refuses_work, direct_writes_to_a_thin_image_run_in_parallel,
          snapshots_work_under_a_writer, clones_and_restored_bricks_outlive_their_origin,
          former_clones_go_after_a_crash_in_a_restore,
          synced_data_and_marks_survive_power_cuts, settings_that_lose_xattrs_are_reported,

@@ -25,6 +25,7 @@
 #include "xlators/storage/posix/migration/migration.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
 #include "xlators/storage/posix/ranges/regions.h"
+#include "xlators/storage/posix/speculation.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/write_edges.h"
 #include "xlators/storage/posix/writeback.h"
@@ -101,7 +102,7 @@ static bool recall_shared(struct node *node, uint64_t end, struct iatt *ret_iatt
 }
 
 /* Where the times are those that we keep, the file's own are not asked for. */
-static int stat_io(struct posix *posix, const struct io *io, struct iatt *ret_iatt)
+static int stat_raw(struct posix *posix, const struct io *io, struct iatt *ret_iatt)
 {
     struct object object = object_fd(io->fd);
     struct mdata times;
@@ -116,6 +117,15 @@ static int stat_io(struct posix *posix, const struct io *io, struct iatt *ret_ia
         return 0;
     }
     return stat_iatt(posix, io->node, &object, ret_iatt);
+}
+
+static int stat_io(struct posix *posix, const struct io *io, struct iatt *ret_iatt)
+{
+    const int ret = stat_raw(posix, io, ret_iatt);
+
+    if (ret == 0)
+        speculation_hide(io->node, io->fd, ret_iatt);
+    return ret;
 }
 
 static void sectors_note(struct node *node, uint64_t blocks, uint64_t ticket)
@@ -151,6 +161,8 @@ static int stat_changed(struct posix *posix, const struct io *io, const struct d
 {
     const int ret = stat_after(posix, io, ret_post);
 
+    if (ret == 0 && dict_get(xdata, SHARD_WRITE_KEY))
+        speculation_settle(io->node);
     if (ret < 0 || !posix->estimates)
         return ret;
     if (dict_get(xdata, SHARD_WRITE_KEY))
@@ -354,14 +366,18 @@ static int write_and_stat(struct posix *posix, struct call *call, const struct i
     if (ret < 0)
         return ret;
     const uint64_t offset = io->flags & O_APPEND ? out->prestat.size : in->offset;
-    const struct write_edges edges = write_edges_find(posix, in->fd->inode, &out->prestat, offset,
-                                                      in->payload.bytes);
+    RUNNING_WRITE running = { 0 };
+    const struct write_edges edges = write_edges_find(posix, io->node, &out->prestat, offset,
+                                                      in->payload.bytes, &running);
     const uint64_t turn = fiber_turn();
     ssize_t bytes = write_bytes(posix, io, in);
     if (bytes < 0)
         return (int)bytes;
     mdata_touch(posix, io->node, call, in->xdata, TIMES_CTIME | TIMES_MTIME);
     block_estimates_write(posix->estimates, &out->prestat, offset, (uint64_t)bytes, edges);
+    if (offset > out->prestat.size || (offset + (uint64_t)bytes > out->prestat.size &&
+                                       out->prestat.blocks * SECTOR_BYTES < out->prestat.size))
+        speculation_suspect(io->node);
     if (is_alone || !recall_written(posix, io, turn, offset + (uint64_t)bytes, &out->poststat))
         ret = stat_changed(posix, io, in->xdata, BLOCK_SUM_END, &out->prestat, &out->poststat);
     if (io->file && !io->file->is_large && out->poststat.size > SMALL_FILE_BYTES)
@@ -491,8 +507,7 @@ static bool is_preallocated(const struct io *io, const struct writev_args *in)
 }
 
 /* Replicate and shard need the size exactly as the write found it, so only writes inside the file
- * run in parallel. Estimated block counts need more: no hole. The caller shares the content lock.
- * ret_now is set for a write of shard. */
+ * run in parallel. The caller shares the content lock. ret_now is set for a write of shard. */
 static bool may_share_lock(struct posix *posix, const struct io *io, const struct writev_args *in,
                            struct iatt *ret_now)
 {
@@ -503,10 +518,8 @@ static bool may_share_lock(struct posix *posix, const struct io *io, const struc
         return false;
     if (!counts_blocks && !dict_get(in->xdata, IS_APPEND_KEY))
         return true;
-    if ((io->flags & O_APPEND) || stat_before(posix, io, ret_now) < 0 ||
-        in->offset + in->payload.bytes > ret_now->size)
-        return false;
-    return !counts_blocks || !posix->estimates || ret_now->blocks * SECTOR_BYTES >= ret_now->size;
+    return !(io->flags & O_APPEND) && stat_before(posix, io, ret_now) == 0 &&
+           in->offset + in->payload.bytes <= ret_now->size;
 }
 
 /* Returns whether other writes are running. */
@@ -520,7 +533,7 @@ static bool sectors_begin(struct node *node, const struct iatt *now)
     return false;
 }
 
-/* out is NULL if the write has failed. */
+/* out is NULL if the write has failed, or if the estimates have done the same for it. */
 static void sectors_end(struct node *node, struct writev_reply *out)
 {
     HOLD(&node->mutex);
@@ -536,11 +549,11 @@ static int write_shared(struct posix *posix, struct call *call, const struct io 
                         const struct writev_args *in, const struct iatt *now,
                         struct writev_reply *out)
 {
-    if (posix->estimates || !dict_get(in->xdata, SHARD_WRITE_KEY))
+    if (!dict_get(in->xdata, SHARD_WRITE_KEY))
         return write_and_stat(posix, call, io, in, false, out);
     const bool is_parallel = sectors_begin(io->node, now);
     const int ret = write_and_stat(posix, call, io, in, false, out);
-    sectors_end(io->node, ret < 0 ? NULL : out);
+    sectors_end(io->node, ret < 0 || posix->estimates ? NULL : out);
     if (is_parallel && now->blocks * SECTOR_BYTES < now->size)
         count_add(&posix->parallel_sparse_writes, 1);
     return ret;
@@ -562,6 +575,7 @@ static int write_in_turn(struct posix *posix, struct call *call, const struct io
         ret = posix_room(posix, call, in->xdata);
     if (ret < 0 && !(ret == -ENOSPC && (has_blocks(io, in) || is_preallocated(io, in))))
         return ret;
+    speculation_begin(posix, io->node, in->xdata);
     if (!migration_is_guarded(in->xdata)) {
         struct iatt now = { 0 };
         CHANGES(io->node);
@@ -756,6 +770,7 @@ static void space_hop(void *arg)
     struct space *space = arg;
     int ret = appends_sound(space->posix);
 
+    speculation_begin(space->posix, space->io.node, space->xdata);
     if (ret == 0)
         ret = stat_io(space->posix, &space->io, space->ret_pre);
     if (ret == 0 && space->mode < 0) {
@@ -765,6 +780,7 @@ static void space_hop(void *arg)
         ret = leased_room_check(space) ?: heal_room_check(space)
                   ?: env_fallocate(space->io.fd, space->mode, space->offset, space->size);
     }
+    speculation_suspect(space->io.node);
     if (ret == 0) {
         mdata_touch(space->posix, space->io.node, space->call, space->xdata, space->times);
         ret = space_stat_changed(space);

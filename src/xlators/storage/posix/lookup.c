@@ -8,14 +8,15 @@
 #include <stdlib.h>
 #include <sys/xattr.h>
 
-#include "fop/shard_names.h"
 #include "fop/older_writers.h"
+#include "fop/shard_names.h"
 #include "xlators/storage/posix/claim.h"
 #include "xlators/storage/posix/entry.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration/migration.h"
 #include "xlators/storage/posix/migration/seal.h"
+#include "xlators/storage/posix/speculation.h"
 #include "xlators/storage/posix/xattr.h"
 
 /* What is answered from caches on the lane must not wait: -EAGAIN then means "ask a worker".
@@ -33,8 +34,10 @@ static int answer_xdata(struct posix *posix, struct call *call, struct node *nod
     if (!in->xdata) /* disperse cannot heal without a dict in the reply */
         return (out->xdata = dict_new()) ? 0 : -ENOMEM;
     migration_unguard(object, in->xdata);
-    if (posix->estimates && dict_get(in->xdata, SHARD_WRITE_KEY)) /* shard's recount */
+    if (dict_get(in->xdata, SHARD_WRITE_KEY)) { /* shard's recount */
+        speculation_hide_at(posix, object, &out->stat);
         block_estimates_report(posix->estimates, BLOCK_SUM_KEEP, 0, stat);
+    }
     int ret = xattr_answer(posix, call, node, object, in->xdata, &out->xdata);
     if (ret < 0 || !S_ISREG(stat->mode) ||
         dict_get_int(in->xdata, "glusterfs.content", &content_max) < 0)

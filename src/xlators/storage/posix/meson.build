@@ -62,6 +62,7 @@ xlator_sources += files(
     'snapshot/capture_log.c',
     'snapshot/capture_sums.c',
     'snapshot/sharing.c',
+    'speculation.c',
     'standing.c',
     'sync_all.c',
     'unlinked.c',

@@ -41,6 +41,12 @@ struct sector_count {
     _Atomic uint64_t tickets;
 };
 
+enum speculation {
+    SPECULATION_IGNORED, /* not on XFS, or shard has not changed the file */
+    SPECULATION_POSSIBLE,
+    SPECULATION_HARMLESS,
+};
+
 struct node {
     struct inode *inode;            /* whose slot this is: not referenced by it */
     _Atomic uint32_t opens;         /* open files of clients */
@@ -73,6 +79,9 @@ struct node {
     struct iatt last;               /* as the latest write or read of this inode left it */
     uint64_t last_turn;             /* fiber_turn() then */
     struct sector_count sectors;
+    LIST_HEAD(, running_write) running_writes; /* write_edges.c */
+    _Atomic enum speculation speculation;      /* speculation.c */
+    _Atomic bool had_speculation;              /* at the latest look */
     LIST_HEAD(, open_file) glusterfs_writers; /* size_guard.c */
     struct size_readers size_readers;
 

@@ -32,19 +32,48 @@ static bool is_stored(struct posix *posix, struct inode *inode, uint32_t record_
             has_data(io.fd, offset - offset % record_bytes, record_bytes));
 }
 
-struct write_edges write_edges_find(struct posix *posix, struct inode *inode,
-                                    const struct iatt *pre, uint64_t offset, uint64_t bytes)
+/* Returns which of its edges another running write has. */
+static struct write_edges running_write_begin(struct node *node, struct running_write *write)
+{
+    struct write_edges taken = { 0 };
+    const struct running_write *other;
+
+    HOLD(&node->mutex);
+    LIST_FOREACH(other, &node->running_writes, link)
+    {
+        taken.is_first_stored |= other->first <= write->first && write->first <= other->last;
+        taken.is_last_stored |= other->first <= write->last && write->last <= other->last;
+    }
+    write->node = node;
+    LIST_INSERT_HEAD(&node->running_writes, write, link);
+    return taken;
+}
+
+void running_write_end(struct running_write *write)
+{
+    if (!write->node)
+        return;
+    HOLD(&write->node->mutex);
+    LIST_REMOVE(write, link);
+}
+
+struct write_edges write_edges_find(struct posix *posix, struct node *node, const struct iatt *pre,
+                                    uint64_t offset, uint64_t bytes, struct running_write *write)
 {
     const uint32_t record = block_estimates_record(posix->estimates, pre);
     const uint64_t last = offset + bytes - 1;
-    struct write_edges edges = { 0 };
 
     /* A file without holes is charged its size in any case. */
     if (!record || bytes == 0 || pre->blocks * S_BLKSIZE >= pre->size)
-        return edges;
-    if (offset % record || bytes < record)
-        edges.is_first_stored = is_stored(posix, inode, record, offset);
-    if ((last + 1) % record && last / record > offset / record)
-        edges.is_last_stored = is_stored(posix, inode, record, last);
+        return (struct write_edges){ 0 };
+    write->first = offset / record;
+    write->last = last / record;
+    struct write_edges edges = running_write_begin(node, write);
+    if (!edges.is_first_stored && (offset % record || bytes < record))
+        edges.is_first_stored = is_stored(posix, node->inode, record, offset);
+    if (write->last == write->first)
+        edges.is_last_stored = false;
+    else if (!edges.is_last_stored && (last + 1) % record)
+        edges.is_last_stored = is_stored(posix, node->inode, record, last);
     return edges;
 }

@@ -2,8 +2,18 @@
 /* Which records a write will allocate, where the file system stores each one whole. */
 #pragma once
 
-#include "xlators/storage/posix/posix.h"
+#include "xlators/storage/posix/node.h"
 
-/* Call it before the write. It may read the file. */
-struct write_edges write_edges_find(struct posix *posix, struct inode *inode,
-                                    const struct iatt *pre, uint64_t offset, uint64_t bytes);
+/* A write that may allocate records. Those that run beside it are not charged for them again. */
+struct running_write {
+    LIST_ENTRY(running_write) link;
+    struct node *node;    /* NULL: it is not listed */
+    uint64_t first, last; /* its records */
+};
+
+void running_write_end(struct running_write *write) nowait;
+#define RUNNING_WRITE __attribute__((cleanup(running_write_end))) struct running_write
+
+/* Call it before the write, with a zeroed `write`. It may read the file. */
+struct write_edges write_edges_find(struct posix *posix, struct node *node, const struct iatt *pre,
+                                    uint64_t offset, uint64_t bytes, struct running_write *write);
