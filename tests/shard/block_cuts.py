@@ -110,6 +110,65 @@ def blocks_without_a_record_of_their_name_remain(test, clinic):
     site.delete()
 
 
+def sparse_image(site, block):
+    """Of two blocks, with data at both ends. Returns its path on GlusterFS's mount."""
+    site.files += 1
+    with pathlib.Path(site.ours.dir, f"file{site.files}").open("wb") as file:
+        file.truncate(2 * block)
+        for offset in 0, block - PAGE, block:
+            os.pwrite(file.fileno(), b"o" * PAGE, offset)
+        os.fsync(file.fileno())
+    site.await_heal()
+    return pathlib.Path(site.older.dir, f"file{site.files}")
+
+
+def has_first_block(path, block):
+    with path.open("rb") as file:
+        return all(os.pread(file.fileno(), PAGE, offset) == b"o" * PAGE
+                   for offset in (0, block - PAGE))
+
+
+def a_block_that_cannot_be_copied_is_not_cut(test, clinic):
+    block = 64 << 30
+    site = Site(test, clinic, "replica 3", {"features.shard-block-size": "64GB"})
+    image = sparse_image(site, block)
+    for size in block, 0:
+        site.check(harness.errno_of(os.truncate, image, size), errno.EOPNOTSUPP, "the truncate")
+        site.check([has_first_block(path, block) for path in first_blocks(site)], [True] * 3,
+                   "the first block")
+    site.check(harness.errno_of(os.truncate, f"{site.ours.dir}/{image.name}", block), 0, "ours")
+    site.delete()
+
+
+def a_cut_that_most_replicas_refuse_is_healed(test, clinic):
+    """Two bricks cannot copy the block, because it has been lengthened there."""
+    site = Site(test, clinic, "replica 3")
+    image = sparse_image(site, BLOCK)
+    for path in first_blocks(site)[1:]:
+        os.truncate(path, 2 << 30)
+    site.check(harness.errno_of(os.truncate, image, BLOCK) != 0, True, "the truncate fails")
+    clinic.here.gluster("volume", "heal", "v")
+    site.await_heal()
+    site.check([has_first_block(path, BLOCK) for path in first_blocks(site)], [True] * 3,
+               "the first block")
+    site.delete()
+
+
+def cuts_that_exceed_the_memory_take_turns(test, clinic):
+    block = 400 << 20
+    site = Site(test, clinic, "distribute 1", {
+        "features.shard-block-size": "400MB", "debug.delay-gen": "locks",
+        "delay-gen.enable": "truncate", "delay-gen.delay-percentage": "100",
+        "delay-gen.delay-duration": "1000000"})
+    images = [sparse_image(site, block) for _ in range(3)]
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        results = threads.map(lambda image: harness.errno_of(os.truncate, image, block), images)
+    site.check(list(results), [0] * 3, "the truncates")
+    site.check([has_first_block(pathlib.Path(site.bricks[0].dir, image.name), block)
+                for image in images], [True] * 3, "the first blocks")
+    site.delete()
+
+
 def start_bricks(site):
     site.clinic.here.gluster("volume", "start", "v", "force")
     site.test.await_true(lambda: harness.bricks_connected(site.older.dir) == 3, "it reconnects")
@@ -173,7 +232,8 @@ def story(test):
     clinics.Clinic(test).run_cases([
         cuts_on_plain_bricks, cuts_on_replicas, cuts_with_an_arbiter, cuts_on_fragments,
         cuts_on_fragments_without_eager_locks, blocks_without_a_record_of_their_name_remain,
-        a_replica_that_misses_the_size_gets_its_block_back,
+        a_block_that_cannot_be_copied_is_not_cut, a_cut_that_most_replicas_refuse_is_healed,
+        cuts_that_exceed_the_memory_take_turns, a_replica_that_misses_the_size_gets_its_block_back,
         replicas_with_an_outdated_size_end_equal])
 
 

@@ -10,6 +10,8 @@
 #include "xlators/protocol/server/session.h"
 
 #define HELD_BYTES_MAX (UINT64_C(1) << 30)
+#define WAIT_NS (20 * NS_PER_S)
+#define POLL_NS (20 * NS_PER_MS)
 
 enum {
     CHUNK_BYTES = 128 << 10
@@ -31,12 +33,26 @@ void block_copy_free(struct block_copy *copy)
     free(copy);
 }
 
-static struct block_copy *block_copy_new(uint64_t length)
+static bool bytes_hold(uint64_t length)
 {
-    if (length > HELD_BYTES_MAX)
-        return NULL;
-    const bool fits = atomic_fetch_add(&held_bytes, length) + length <= HELD_BYTES_MAX;
-    struct block_copy *copy = fits ? malloc(sizeof(*copy) + length) : NULL;
+    for (uint64_t held = held_bytes; held + length <= HELD_BYTES_MAX;)
+        if (atomic_compare_exchange_weak(&held_bytes, &held, held + length))
+            return true;
+    return false;
+}
+
+/* The other copies end with their clients' next requests. */
+static struct block_copy *block_copy_new(const struct call *waiter, uint64_t length)
+{
+    const uint64_t until_ns = env_now_ns() + WAIT_NS;
+
+    while (!bytes_hold(length)) {
+        if (length > HELD_BYTES_MAX || env_now_ns() >= until_ns)
+            return NULL;
+        call_step_aside(waiter);
+        env_sleep(POLL_NS);
+    }
+    struct block_copy *copy = malloc(sizeof(*copy) + length);
     if (copy)
         copy->length = length;
     else
@@ -49,9 +65,10 @@ static uint32_t chunk_at(const struct block_copy *copy, uint64_t offset)
     return (uint32_t)MIN(copy->length - offset, (uint64_t)CHUNK_BYTES);
 }
 
-struct block_copy *block_copy_take(struct session *session, struct inode *inode, uint64_t length)
+struct block_copy *block_copy_take(struct session *session, const struct call *waiter,
+                                   struct inode *inode, uint64_t length)
 {
-    AUTO(block_copy) copy = block_copy_new(length);
+    AUTO(block_copy) copy = block_copy_new(waiter, length);
     AUTO(fd) fd = fd_anonymous(inode);
     struct call call = { .pid = PID_SELF_HEAL };
     bool is_whole = copy && fd;

@@ -7,8 +7,10 @@
 struct session;
 struct block_copy;
 
-/* NULL: it cannot be read, or the process holds too many bytes of such copies. */
-struct block_copy *block_copy_take(struct session *session, struct inode *inode, uint64_t length);
+/* Waits while the process holds too many bytes of such copies. NULL: that takes too long, the file
+ * is too large, or it cannot be read. */
+struct block_copy *block_copy_take(struct session *session, const struct call *waiter,
+                                   struct inode *inode, uint64_t length);
 /* Writes it to the file, which must be empty, and syncs that. */
 must_check int block_copy_restore(const struct block_copy *copy, struct session *session,
                                   struct call *call, struct inode *inode);

@@ -28,7 +28,7 @@ struct block_cut {
     enum phase phase;
     uint64_t until_ns;
     bool had_data;
-    struct block_copy *copy; /* in CUT, if the file was larger and one could be made */
+    struct block_copy *copy; /* in CUT, if the file was larger */
     uint64_t fragment_size;  /* trusted.ec.size before the cut */
 };
 
@@ -176,8 +176,8 @@ static int refuse(const struct request *request)
 
     guards_count(GUARD_OLDER_CLIENT);
     log_error(request->session->server, -EOPNOTSUPP,
-              "GlusterFS client %s cannot truncate a file to a multiple of the block size here "
-              "(gfid %s). Repeat that on a mount of this release",
+              "GlusterFS client %s cannot truncate a file to 0 or to a multiple of the block size "
+              "here (gfid %s). Repeat that on a mount of this release",
               request->session->client->address, gfid_format(&request->inode->gfid, gfid));
     return -EOPNOTSUPP;
 }
@@ -190,8 +190,12 @@ static int empty_first_block(const struct request *request, const struct stored 
         return -ENOMEM;
     cut->had_data = stored->stat.size > 0;
     cut->fragment_size = stored->fragment_size;
-    if (cut->had_data && stored->size > stored->block_size)
-        cut->copy = block_copy_take(request->session, request->inode, stored->stat.size);
+    const bool may_be_mistake = cut->had_data && stored->size > stored->block_size;
+    if (may_be_mistake)
+        cut->copy = block_copy_take(request->session, request->call, request->inode,
+                                    stored->stat.size);
+    if (may_be_mistake && !cut->copy)
+        return refuse(request);
     const int ret = pass_on(request, request->in);
     if (ret >= 0 && (cut->had_data || phase_of(request) != CUT)) /* else it is a repetition */
         put(request, TAKE(cut), CUT);

@@ -4,7 +4,7 @@
  *
  * A later block is never rightly truncated to 0. For the first block, only the change of the size
  * that follows tells what was meant. Nearly always that is 0, so the cut is made as asked, and
- * taken back from a copy if it was wrong. */
+ * taken back from a copy if it was wrong. Without a copy it is refused. */
 #pragma once
 
 #include "core/sync.h"
