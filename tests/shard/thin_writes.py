@@ -102,10 +102,40 @@ def check_block_sizes(test, pool):
         pool[0].gluster("volume", "stop", name)
 
 
+def sized_bricks(test, pool, name, sizes):
+    """Each on a disk of its own, which holds next to nothing."""
+    bricks = []
+    for number, size in enumerate(sizes):
+        disk = f"{pool[number % 3].dir}/{name}{number}"
+        test.run(["mount", "--mkdir", "-t", "tmpfs", "-o", f"size={size}", "disk", disk])
+        bricks.append(cluster.Brick(pool[number % 3], disk + "/brick"))
+    return bricks
+
+
+def check_blocks_of_several_sets(test, pool):
+    def block_size(name):
+        return pool[0].gluster("volume", "get", name, "features.shard-block-size").split()[-1]
+
+    for name, smallest, expected in (("tiny", "800m", "64MB"), ("short", "1023g", "32GB"),
+                                     ("large", "1t", "64GB")):
+        bricks = sized_bricks(test, pool, name, ["2t"] * 4 + [smallest, "2t"])
+        pool[0].gluster("volume", "create", name, "replica", "3", *(one.name for one in bricks))
+        pool[0].gluster("volume", "set", name, "group", "virt")
+        test.equal(block_size(name), expected, f"the blocks for a brick of {smallest}")
+    bricks = [one.name for one in sized_bricks(test, pool, "grown", ["100g"] * 6)]
+    pool[0].gluster("volume", "create", "grown", "replica", "3", *bricks[:3])
+    pool[0].gluster("volume", "set", "grown", "group", "virt")
+    test.equal(block_size("grown"), "64GB", "the blocks of one set")
+    test.check("is now 4GB" in pool[0].gluster("volume", "add-brick", "grown", *bricks[3:]),
+               "add-brick says that it has changed them")
+    test.equal(block_size("grown"), "4GB", "the blocks of two sets")
+
+
 def main(test):
     pool = cluster.Cluster(test)
     with test.step("the blocks that group virt chooses", 600):
         check_block_sizes(test, pool)
+        check_blocks_of_several_sets(test, pool)
     with test.step("an image that grows on XFS", 600):
         check_growth_on_xfs(test, pool)
     for name in LAYOUTS:

@@ -21,6 +21,7 @@ mgmt_sources += files(
     'lifecycle/lifecycle.c',
     'lifecycle/logins.c',
     'options/new_options.c',
+    'options/virt_blocks.c',
     'options/option_targets.c',
     'options/options.c',
     'peers/adopt.c',

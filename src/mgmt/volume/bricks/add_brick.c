@@ -8,6 +8,7 @@
 #include "mgmt/volume/bricks/replica_standing.h"
 #include "mgmt/volume/commands.h"
 #include "mgmt/volume/lifecycle/brick_list.h"
+#include "mgmt/volume/options/virt_blocks.h"
 
 enum {
     START_LIMIT_S = 100
@@ -51,6 +52,8 @@ static int add_prepare(struct change *change)
         ret = brick_list_check_spread(change, volume, first);
     if (ret == 0)
         ret = reuse_prepare(change, volume, first);
+    if (ret == 0)
+        ret = virt_blocks_follow_growth(change, first);
     return ret < 0 ? ret : standings_found_sets(change, volume, first);
 }
 

@@ -18,16 +18,17 @@
 #include "core/env_names.h"
 #include "graph/volfile.h"
 #include "mgmt/command/brick_name.h"
-#include "mgmt/feature.h"
-#include "mgmt/volume/lifecycle/brick_tls.h"
 #include "mgmt/command/change.h"
-#include "mgmt/volume/commands.h"
-#include "mgmt/volume/options/new_options.h"
-#include "mgmt/volume/options/option_targets.h"
 #include "mgmt/config/records/delegation.h"
 #include "mgmt/config/records/placement.h"
 #include "mgmt/config/records/sideline.h"
+#include "mgmt/feature.h"
 #include "mgmt/volgen/volgen.h"
+#include "mgmt/volume/commands.h"
+#include "mgmt/volume/lifecycle/brick_tls.h"
+#include "mgmt/volume/options/new_options.h"
+#include "mgmt/volume/options/option_targets.h"
+#include "mgmt/volume/options/virt_blocks.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 
@@ -161,19 +162,12 @@ static int set_pair(struct change *change, const char *key, const char *value)
     return ret == 0 && option && option->is_everywhere ? set_everywhere(change, name, value) : ret;
 }
 
-/* Large blocks spare a guest the creation of files. They need region maps to bound a heal, and
- * with fewer than three copies an outage would leave too much of an image with a single one. */
-static int virt_blocks_choose(struct change *change)
+static int group_complete(struct change *change)
 {
-    static const char key[] = "features.shard-block-size";
-    struct volume *volume = change->volume;
-
-    if (!volume || !field_is(change->request, "group", "virt") ||
-        !change_turns_on(change, "features.shard") || volume_option(volume, key) ||
-        volume->type != VOLUME_REPLICATE || volume->replica < 3 || volume->arbiter ||
-        volume->thin_arbiter)
-        return 0;
-    return volume_set_option(volume, key, "64GB");
+    return change->volume && field_is(change->request, "group", "virt") &&
+                   change_turns_on(change, "features.shard")
+               ? virt_blocks_choose(change)
+               : 0;
 }
 
 /* Whatever the table let through: mounts and bricks must be able to read what is made of it. */
@@ -307,7 +301,7 @@ static int set_prepare(struct change *change)
             return ret;
         setting->asks_for_tls |= is_about_tls(json_string_value(json_array_get(pair, 0)));
     }
-    int ret = virt_blocks_choose(change) ?: files_check(change) ?: new_options_check(change);
+    int ret = group_complete(change) ?: files_check(change) ?: new_options_check(change);
     if (ret == 0)
         ret = notes_make(setting, pairs);
     if (ret == 0)
