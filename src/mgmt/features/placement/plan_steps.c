@@ -20,6 +20,7 @@
 #include "mgmt/volume/bricks/replica_standing.h"
 #include "mgmt/volume/commands.h"
 #include "mgmt/volume/lifecycle/brick_list.h"
+#include "mgmt/volume/options/virt_blocks.h"
 #include "mgmt/volume/view.h"
 #include "rpc/json_fields.h"
 
@@ -91,7 +92,7 @@ static int sets_add(struct change *change)
     ret = forecast_check(change, survey, forecast)
               ?: proposal_apply(change, proposal, survey, volume);
     if (ret == 0 && volume->brick_count > first)
-        ret = brick_list_prepare(change, volume, first)
+        ret = brick_list_prepare(change, volume, first) ?: virt_blocks_follow_growth(change, first)
                   ?: standings_found_sets(change, volume, first);
     return ret ?: plan_stage_put(volume, PLAN_ADDED);
 }
@@ -178,8 +179,8 @@ static void step_commit(struct glusterd *glusterd, const struct volume *volume,
     const int ret = change_run(&step.change, step_prepare);
     json_auto_t *reply = change_answer(&step.change, ret);
 
-    if (ret < 0 && ret != -EINPROGRESS)
-        move_resume_clients(glusterd);
+    if (ret != -EINPROGRESS && (ret < 0 || move_stage_get(volume) == MOVE_CLOSING))
+        move_resume_clients(glusterd, volume);
     if (ret == 0 && plan_stage_get(volume) == PLAN_QUEUED)
         wait->failures = 0;
     if (ret < 0 && ret != -EAGAIN)

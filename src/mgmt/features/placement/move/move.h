@@ -41,8 +41,9 @@ must_check int move_begin(struct change *change, const struct disk_survey *surve
 /* Whether the plan is busy with a move. *ret_step is then its next commit, or NULL. */
 bool move_continue(struct glusterd *glusterd, const struct volume *volume, struct leader_wait *wait,
                    change_fn **ret_step);
-/* After a step has failed: the clients need not wait, unless the brick is offline. */
-void move_resume_clients(struct glusterd *glusterd);
+/* After a step has failed, or has ended a last pass: the clients need not wait, unless the brick is
+ * offline. A brick that never stopped is their only sure source for that. */
+void move_resume_clients(struct glusterd *glusterd, const struct volume *before);
 
 /* --- sender.c and receiver.c: on the disks' servers --- */
 

@@ -77,12 +77,13 @@ static json_t *clients_ask(struct glusterd *glusterd, const struct move *move, c
     return move_ask_brick(glusterd, move, PAUSE_REQUEST, json_pack("{s:s}", "verb", verb));
 }
 
-void move_resume_clients(struct glusterd *glusterd)
+void move_resume_clients(struct glusterd *glusterd, const struct volume *before)
 {
     AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = config_volume(config, before->name);
     struct move move;
 
-    if (move_find(config, &move) && move.stage == MOVE_COPYING)
+    if (move_get(before, &move) >= MOVE_COPYING && volume && move_stage_get(volume) != MOVE_CLOSING)
         json_decref(clients_ask(glusterd, &move, "resume"));
 }
 
