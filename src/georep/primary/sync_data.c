@@ -9,6 +9,7 @@ enum {
     CHUNKS_AT_ONCE = 8,
     RANGES_AT_ONCE = 64,        /* of a file that has more: they are probably short */
     SENT_BLIND_MAX = 256 << 10, /* a longer range is compared first */
+    READ_BLIND_MAX = 16 << 20,  /* a longer one may be reserved space, even in a dense file */
 };
 
 struct copy {
@@ -211,8 +212,9 @@ static void extent_copy(struct copy *copy, struct extent extent)
 {
     const uint64_t end = MIN(extent.end, copy->stat.size);
     const bool is_long = end > extent.start && end - extent.start > SENT_BLIND_MAX;
-    const bool seeks = geo_used_bytes(&copy->stat) < copy->stat.size &&
-                       (is_long || extent.end > end || copy->only_punches);
+    const bool may_have_gaps = geo_used_bytes(&copy->stat) < copy->stat.size ||
+                               (is_long && end - extent.start > READ_BLIND_MAX);
+    const bool seeks = may_have_gaps && (is_long || extent.end > end || copy->only_punches);
 
     for (uint64_t offset = extent.start; copy->error == 0 && offset < end;) {
         uint64_t data = offset, hole = end;

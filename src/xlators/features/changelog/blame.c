@@ -108,7 +108,7 @@ static struct extents blamed_extents(struct changelog *log, const struct call *c
                                      struct inode *inode, const struct dict *added,
                                      const struct dict *xdata)
 {
-    struct extents extents = { 0 };
+    struct extents extents = { .is_large = true };
     RANGE_RECORD record = { 0 };
 
     if (dict_get(xdata, RANGES_KEY) && ranges_fetch(log, call, inode, added, &record) == 0 &&

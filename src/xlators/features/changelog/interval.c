@@ -57,6 +57,20 @@ static void record_add(struct interval *interval, const struct journal_record *r
 
 /* --- closing ---------------------------------------------------------------------------------- */
 
+/* An inode gets as many records as its extents need. */
+static void data_records_add(struct interval *interval, struct journal_record record)
+{
+    const struct extents all = record.extents;
+    uint32_t done = 0;
+
+    do {
+        record.extents.list = done ? all.list + done : all.list;
+        record.extents.count = MIN(all.count - done, (uint32_t)EXTENTS_MAX);
+        record_add(interval, &record);
+        done += record.extents.count;
+    } while (done < all.count);
+}
+
 static void records_finish(struct interval *interval)
 {
     struct changed_inode *inode;
@@ -67,9 +81,12 @@ static void records_finish(struct interval *interval)
         extents_sort(&inode->extents);
         record.extents = inode->extents;
         record.flags = inode->is_news ? 0 : JOURNAL_IS_REPLAY;
-        for (record.kind = JOURNAL_ATTRIBUTES; record.kind <= JOURNAL_DATA; record.kind++)
-            if (inode->changed & 1u << record.kind)
-                record_add(interval, &record);
+        record.kind = JOURNAL_ATTRIBUTES;
+        if (inode->changed & 1u << record.kind)
+            record_add(interval, &record);
+        record.kind = JOURNAL_DATA;
+        if (inode->changed & 1u << record.kind)
+            data_records_add(interval, record);
     }
     if (interval->names.used > 0)
         journal_batch_end(&interval->names, interval->batch);
@@ -271,6 +288,7 @@ void interval_leave(struct changelog *log, struct interval *interval,
         if (inode) {
             inode->changed |= 1u << record->kind;
             inode->is_news |= !(record->flags & JOURNAL_IS_REPLAY);
+            inode->extents.is_large = true;
             extents_merge(&inode->extents, &record->extents);
         }
     }
