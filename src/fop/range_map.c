@@ -29,6 +29,11 @@ void range_map_clear(struct range_map *map)
     *map = (struct range_map){ 0 };
 }
 
+uint64_t range_map_bytes(const struct range_map *map)
+{
+    return map->bits * bit_bytes(map);
+}
+
 /* --- adding ----------------------------------------------------------------------------------- */
 
 /* The word's slot, or a free one for it. */
@@ -49,6 +54,7 @@ static bool word_put(struct range_map *map, struct range_word word)
     if (!slot || (!slot->bits && map->count == words_max(map->slots)))
         return false;
     map->count += !slot->bits;
+    map->bits += (uint32_t)__builtin_popcountll(word.bits & ~slot->bits);
     *slot = (struct range_word){ word.index, slot->bits | word.bits };
     return true;
 }
@@ -69,7 +75,7 @@ static bool room_make(struct range_map *map, uint32_t slots_max)
     const bool grows = doubled <= slots_max;
     struct range_map next = *map;
 
-    next.count = 0;
+    next.count = next.bits = 0;
     next.slots = grows ? doubled : map->slots;
     next.shift += !grows;
     assert(next.shift <= SHIFT_MAX);
@@ -86,9 +92,15 @@ static bool room_make(struct range_map *map, uint32_t slots_max)
     return true;
 }
 
+bool range_map_coarsen(struct range_map *map)
+{
+    assert(!map->is_sorted && map->count > 1);
+    return room_make(map, 0);
+}
+
 void range_map_add(struct range_map *map, uint64_t start, uint64_t end, uint32_t slots_max)
 {
-    assert(!map->is_sorted && slots_max >= RANGE_SLOTS_MIN && slots_max <= RANGE_SLOTS_MAX);
+    assert(!map->is_sorted && slots_max >= RANGE_SLOTS_MIN && slots_max <= RANGE_SLOTS_LARGE);
     if (end > INT64_MAX && start < end)
         tail_add(map, start);
     while (start < (map->has_tail ? MIN(end, map->tail) : end)) {
@@ -178,11 +190,25 @@ uint64_t range_map_next(const struct range_map *map, uint64_t offset)
     return MAX(offset, tail);
 }
 
+uint64_t range_map_next_gap(const struct range_map *map, uint64_t offset)
+{
+    uint64_t bit = offset / bit_bytes(map);
+
+    assert(map->is_sorted);
+    for (uint32_t i = first_word_from(map, bit / WORD_BITS);
+         i < map->count && map->words[i].index == bit / WORD_BITS; i++) {
+        const uint64_t gaps = ~map->words[i].bits & UINT64_MAX << (bit % WORD_BITS);
+        bit = bit / WORD_BITS * WORD_BITS + (gaps ? (unsigned)__builtin_ctzll(gaps) : WORD_BITS);
+    }
+    const uint64_t gap = MAX(offset, bit * bit_bytes(map));
+    return gap > INT64_MAX || (map->has_tail && gap >= map->tail) ? RANGE_END : gap;
+}
+
 /* --- encoding --------------------------------------------------------------------------------- */
 
 void range_map_write(struct writer *w, const struct range_map *map)
 {
-    assert(!map->is_sorted);
+    assert(!map->is_sorted && map->slots <= RANGE_SLOTS_MAX);
     writer_u64(w, map->has_tail ? map->tail : RANGE_END);
     writer_u32(w, map->shift);
     writer_u32(w, map->count);

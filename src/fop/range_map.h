@@ -14,6 +14,7 @@ enum {
     RANGE_PAGE = 4096,
     RANGE_SLOTS_MIN = 32,      /* enough for 64 KiB in a file of 64 MiB */
     RANGE_SLOTS_MAX = 1 << 16, /* three quarters of the slots are used */
+    RANGE_SLOTS_LARGE = 1 << 19, /* for a map that is never encoded: 96 GiB in pages, in 8 MiB */
 };
 
 #define RANGE_END UINT64_MAX
@@ -26,6 +27,7 @@ struct range_word {
 struct range_map {
     struct range_word *words; /* a hash table, or a list once it is sorted */
     uint32_t count, slots;
+    uint32_t bits;  /* that are set */
     uint32_t shift; /* a bit stands for RANGE_PAGE << shift bytes */
     bool is_sorted;
     bool has_tail; /* everything from `tail` on is covered */
@@ -36,12 +38,18 @@ struct range_map {
  * RANGE_SLOTS_MIN. */
 void range_map_add(struct range_map *map, uint64_t start, uint64_t end, uint32_t slots_max) nowait;
 void range_map_merge(struct range_map *to, const struct range_map *from, uint32_t slots_max) nowait;
+/* Doubles what a bit stands for, in a map of several words. false: no memory. */
+must_check bool range_map_coarsen(struct range_map *map) nowait;
 void range_map_clear(struct range_map *map) nowait;
+/* How much is covered, apart from the tail. */
+uint64_t range_map_bytes(const struct range_map *map) nowait;
 
 /* Afterwards nothing can be added. */
 void range_map_sort(struct range_map *map) nowait;
 /* The first covered offset from `offset` on in a sorted map, or RANGE_END. */
 uint64_t range_map_next(const struct range_map *map, uint64_t offset) nowait;
+/* The first offset from `offset` on that it does not cover, or RANGE_END. */
+uint64_t range_map_next_gap(const struct range_map *map, uint64_t offset) nowait;
 
 void range_map_write(struct writer *w, const struct range_map *map) nowait;
 /* Into an empty map, which needs range_map_clear in any case. -EBADMSG. */

@@ -16,6 +16,7 @@
 
 enum {
     WEIGHT_MAX = 1 << 19,
+    WEIGHT_SHRUNK = WEIGHT_MAX / 4 * 3,
     BUFFER_BYTES = 1 << 20,
 };
 
@@ -33,11 +34,32 @@ static void period_clear(struct change_period *period)
     period->token = 0;
 }
 
+/* A few busy images must not void the list: the pass that follows would last long enough for them
+ * to do so again. Each inode keeps at least one word. */
+static void period_shrink(struct change_period *period)
+{
+    struct range_map *ranges;
+
+    if (period->names.count + 2 * period->inodes.count > WEIGHT_SHRUNK)
+        return;
+    while (period->weight > WEIGHT_SHRUNK) {
+        map_each(&period->inodes, ranges) {
+            const uint32_t before = ranges->count;
+            if (before > 1 && !range_map_coarsen(ranges))
+                return;
+            period->weight -= before - ranges->count;
+        }
+    }
+}
+
 /* NULL: nothing is recorded any more. */
 static void *entry_get_locked(struct changed_paths *paths, struct map *map, const void *key,
                               size_t bytes)
 {
     const size_t before = map->count;
+
+    if (paths->is_on && paths->period.weight >= WEIGHT_MAX)
+        period_shrink(&paths->period);
     void *entry = paths->is_on && paths->period.weight < WEIGHT_MAX ? map_put(map, key, bytes)
                                                                     : NULL;
 
@@ -181,16 +203,6 @@ static int names_list(struct listing *listing)
     return ret;
 }
 
-static uint64_t run_end(const struct range_map *ranges, uint64_t offset)
-{
-    const uint64_t step = (uint64_t)RANGE_PAGE << ranges->shift;
-
-    for (; range_map_next(ranges, offset) == offset; offset += step)
-        if (offset > INT64_MAX || (ranges->has_tail && offset >= ranges->tail))
-            return RANGE_END;
-    return offset;
-}
-
 static int inode_list(struct listing *listing, const gfid_t *gfid, struct range_map *ranges)
 {
     char text[UUID_TEXT_SIZE], handle[1 + BRICK_HANDLE_PATH_SIZE] = "/";
@@ -203,7 +215,7 @@ static int inode_list(struct listing *listing, const gfid_t *gfid, struct range_
     range_map_sort(ranges);
     record.start = range_map_next(ranges, 0);
     do { /* once with an empty range, if no data has changed */
-        record.end = run_end(ranges, record.start);
+        record.end = range_map_next_gap(ranges, record.start);
         ret = record_add(listing, record);
         record.start = range_map_next(ranges, record.end);
     } while (ret == 0 && record.start != RANGE_END);
