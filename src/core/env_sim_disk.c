@@ -29,6 +29,7 @@
 #include "core/env_extents.h"
 #include "core/env_sim_parts.h"
 #include "core/log.h"
+#include "core/map.h"
 
 enum {
     PAGE_BYTES = 4096,
@@ -37,6 +38,7 @@ enum {
     LABELS_BYTES = 4096,
     LABEL_BYTES = 65536,
     FD_PATH_SIZE = 32,
+    LONG_RANGE_BYTES = 1 << 30, /* no write is so long, so its holes stay holes */
 };
 
 struct page {
@@ -58,6 +60,7 @@ struct node { /* an inode that was changed; directories are known by their path 
     bool is_dirty;
     uint64_t size; /* when it was synced last */
     SLIST_HEAD(, page) pages;
+    struct map indexes; /* of those pages */
 };
 
 enum undo {       /* what takes a step back */
@@ -204,6 +207,7 @@ static struct node *node_at(struct sim_disk *disk, int fd, const char *path, int
     node->ino = stat->st_ino;
     node->fd = own;
     SLIST_INIT(&node->pages);
+    node->indexes = map_of(0);
     SLIST_INSERT_HEAD(&disk->nodes[node->ino % BUCKETS], node, next);
     TAILQ_INSERT_TAIL(&disk->in_order, node, in_order);
     return node;
@@ -223,11 +227,7 @@ static int node_open(const struct node *node, int flags)
 
 static bool page_is_saved(const struct node *node, uint64_t index)
 {
-    const struct page *page;
-    SLIST_FOREACH(page, &node->pages, next)
-    if (page->index == index)
-        return true;
-    return false;
+    return map_get(&node->indexes, &index, sizeof(index));
 }
 
 /* Where the file has data from offset on; UINT64_MAX: nowhere. */
@@ -246,7 +246,7 @@ static bool page_is_allocated(int fd, uint64_t index)
 static void page_save(struct node *node, int fd, uint64_t index, bool is_hole, uint64_t transaction)
 {
     struct page *page = calloc(1, sizeof(*page) + (is_hole ? 0 : PAGE_BYTES));
-    if (!page)
+    if (!page || !map_put(&node->indexes, &index, sizeof(index)))
         disk_broken("save", "a page");
     page->index = index;
     page->is_hole = is_hole;
@@ -277,7 +277,11 @@ static void node_touch(struct node *node, uint64_t size, uint64_t offset, uint64
             fd = node_open(node, O_RDONLY);
         if (data_at < index * PAGE_BYTES)
             data_at = data_from(fd, index * PAGE_BYTES);
-        page_save(node, fd, index, data_at >= (index + 1) * PAGE_BYTES, transaction);
+        const bool is_hole = data_at >= (index + 1) * PAGE_BYTES;
+        if (is_hole && end - offset > LONG_RANGE_BYTES)
+            index = data_at / PAGE_BYTES - 1;
+        else
+            page_save(node, fd, index, is_hole, transaction);
     }
     if (fd >= 0)
         close(fd);
@@ -285,6 +289,7 @@ static void node_touch(struct node *node, uint64_t size, uint64_t offset, uint64
 
 static void node_synced(struct node *node)
 {
+    map_clear(&node->indexes, NULL);
     for (struct page *page; (page = SLIST_FIRST(&node->pages));) {
         SLIST_REMOVE_HEAD(&node->pages, next);
         free(page);
