@@ -31,6 +31,7 @@ enum layout_commit {
 #define MIGRATION_SOURCE_KEY "source"   /* SEAL: this copy is the source, and must be frozen */
 #define MIGRATION_LIMIT_KEY "limit"     /* CHANGES: slow writers down above so many changed bytes */
 #define MIGRATION_RANGES_KEY "ranges"   /* reply: struct migration_range[] */
+#define MIGRATION_MORE_KEY "more"       /* reply of CHANGES: the pass has further ranges */
 #define MIGRATION_USERS_KEY "users"     /* reply of CLIENTS; FREEZE, END: with the file open */
 #define MIGRATION_FOREIGN_KEY "foreign" /* reply of CLIENTS, FREEZE: clients of GlusterFS */
 #define MIGRATION_INODES_KEY "inodes"   /* CLIENTS and its reply: estimate the inodes instead */
@@ -48,6 +49,11 @@ enum {
 
 struct migration_range { /* big-endian on the wire */
     uint64_t start, end; /* end is exclusive */
+};
+
+struct migration_space { /* the words of MIGRATION_SPACE_KEY */
+    uint64_t bytes;      /* that the copy will take */
+    uint64_t free_ppm;   /* of the disk, which must still be free then */
 };
 
 struct migration_lock {  /* big-endian on the wire */

@@ -116,7 +116,7 @@ xlator_sources = files(
     'protocol/server/leases/lease_admin.c',
     'protocol/server/leases/lease_grant.c',
     'protocol/server/leases/same_host.c',
-    'protocol/server/migration/dirty_ranges.c',
+    'protocol/server/migration/passes.c',
     'protocol/server/migration/commands.c',
     'protocol/server/migration/tracker.c',
     'protocol/server/rdma.c',

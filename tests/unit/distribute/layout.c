@@ -9,9 +9,10 @@
 
 #include <cmocka.h>
 
+#include "core/env.h"
 #include "fop/name_hash.h"
 #include "xlators/cluster/distribute/layout.h"
-#include "xlators/protocol/server/migration/dirty_ranges.h"
+#include "xlators/protocol/server/migration/passes.h"
 
 static const uint32_t order[] = { 0, 1, 2, 3, 4 };
 
@@ -89,27 +90,92 @@ static void holes_and_overlaps_have_no_owner(void **state)
     assert_int_equal(layout_search(layout, layout->range[1].stop), -1);
 }
 
-static void merged_ranges_cover_every_write(void **state)
+enum {
+    MIB = 1 << 20
+};
+
+/* Checks that the page has the next of the writes, which are `distance` apart. Returns the end of
+ * its last range. */
+static uint64_t page_check(const struct dict *reply, uint64_t distance, uint64_t *next)
 {
-    enum {
-        WRITES = 3 * DIRTY_RANGES_MAX
-    };
-    struct dirty_ranges dirty = { 0 };
+    const struct dict_value *value = dict_get(reply, MIGRATION_RANGES_KEY);
     struct migration_range range = { 0 };
-    AUTO(dict) reply = dict_new();
+
+    assert_in_range(value->bytes / sizeof(range), 1, PASS_PAGE_RANGES);
+    for (size_t at = 0; at < value->bytes; at += sizeof(range), ++*next) {
+        memcpy(&range, (const char *)value->data + at, sizeof(range));
+        assert_int_equal(be64toh(range.start), *next * distance);
+        assert_true(be64toh(range.end) == *next * distance + RANGE_PAGE ||
+                    (range.end == RANGE_END && at + sizeof(range) == value->bytes));
+    }
+    return be64toh(range.end);
+}
+
+static void a_pass_over_a_full_block_has_exactly_the_written_pages(void **state)
+{
+    const uint64_t writes = 1 << 20, distance = (UINT64_C(64) << 30) / writes;
+    struct passes passes = { 0 };
+    uint64_t next = 0;
 
     (void)state;
-    for (uint64_t i = WRITES; i > 0; i--)
-        dirty_ranges_add(&dirty, i * i * 8, i * i * 8 + 5);
-    assert_int_equal(dirty_ranges_take(&dirty, reply), 0);
-    const struct dict_value *value = dict_get(reply, MIGRATION_RANGES_KEY);
-    for (uint64_t i = 1, at = 0; i <= WRITES; i++) {
-        for (; be64toh(range.end) < i * i * 8 + 5; at += sizeof(range)) {
-            assert_true(at < value->bytes);
-            memcpy(&range, (const char *)value->data + at, sizeof(range));
-        }
-        assert_true(be64toh(range.start) <= i * i * 8);
+    for (uint64_t i = writes; i-- > 0;)
+        passes_note(&passes, i * distance + 1, i * distance + 5);
+    for (bool has_more = true; has_more;) {
+        AUTO(dict) reply = dict_new();
+        assert_int_equal(passes_take(&passes, 0, 1, reply), 0);
+        page_check(reply, distance, &next);
+        has_more = dict_get(reply, MIGRATION_MORE_KEY);
+        passes_note(&passes, 0, 1); /* that is for the next pass */
     }
+    assert_int_equal(next, writes);
+    AUTO(dict) rest = dict_new();
+    assert_int_equal(passes_take_rest(&passes, rest), 0);
+    assert_int_equal(page_check(rest, distance, &(uint64_t){ 0 }), RANGE_PAGE);
+    passes_clear(&passes);
+}
+
+static void a_freeze_leaves_nothing_out(void **state)
+{
+    (void)state;
+    for (unsigned pages_taken = 0; pages_taken < 2; pages_taken++) {
+        struct passes passes = { 0 };
+        AUTO(dict) page = dict_new();
+        AUTO(dict) rest = dict_new();
+        uint64_t next = pages_taken * PASS_PAGE_RANGES;
+        for (uint64_t i = 0; i <= PASS_PAGE_RANGES; i++)
+            passes_note(&passes, i * MIB, i * MIB + 1);
+        if (pages_taken)
+            assert_int_equal(passes_take(&passes, 0, 1, page), 0);
+        assert_int_equal(passes_take_rest(&passes, rest), 0);
+        assert_int_equal(page_check(rest, MIB, &next), RANGE_END);
+        assert_null(dict_get(rest, MIGRATION_MORE_KEY));
+        passes_clear(&passes);
+    }
+}
+
+static void writers_are_delayed_by_what_their_writes_cover(void **state)
+{
+    static const uint64_t delays_ms[] = { 250, 500, 1000, 2000, 2000 }, pass_ns = 600 * NS_PER_S;
+    struct passes passes = { 0 };
+    uint64_t now_ns = NS_PER_S;
+
+    (void)state;
+    for (size_t pass = 0; pass < ARRAY_SIZE(delays_ms); pass++, now_ns += pass_ns) {
+        AUTO(dict) reply = dict_new();
+        assert_int_equal(passes_take(&passes, MIB, now_ns, reply), 0);
+        for (unsigned i = 0; i < 10; i++)
+            passes_note(&passes, 0, MIB);
+        assert_false(passes_delay_write(&passes, now_ns, now_ns));
+        for (uint64_t i = 0; i < 1000; i++)
+            passes_note(&passes, i * MIB, i * MIB + 1);
+        const uint64_t at_ns = now_ns + (pass > 0 ? pass_ns : 0);
+        const uint64_t until_ns = at_ns + delays_ms[pass] * NS_PER_MS;
+        assert_true(passes_delay_write(&passes, at_ns, until_ns - 1));
+        assert_false(passes_delay_write(&passes, at_ns, until_ns));
+    }
+    now_ns += 2 * pass_ns; /* the migrator hangs */
+    assert_false(passes_delay_write(&passes, now_ns, now_ns));
+    passes_clear(&passes);
 }
 
 int main(void)
@@ -119,7 +185,9 @@ int main(void)
         cmocka_unit_test(a_fifth_brick_moves_few_hashes),
         cmocka_unit_test(bricks_of_unequal_size_keep_most_hashes),
         cmocka_unit_test(holes_and_overlaps_have_no_owner),
-        cmocka_unit_test(merged_ranges_cover_every_write),
+        cmocka_unit_test(a_pass_over_a_full_block_has_exactly_the_written_pages),
+        cmocka_unit_test(a_freeze_leaves_nothing_out),
+        cmocka_unit_test(writers_are_delayed_by_what_their_writes_cover),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -151,6 +151,12 @@ struct subvol *dht_place(struct dht *dht, const struct layout *layout, struct su
                          uint64_t bytes);
 /* Whether the subvolume stays above the free-space limits with so many bytes more. */
 bool dht_has_space(struct dht *dht, struct subvol *subvol, uint64_t bytes);
+/* cluster.min-free-disk, as a share of the subvolume's size. */
+double dht_min_free_share(struct dht *dht, struct subvol *subvol) nowait;
+/* Of those that can take a file of the directory and are not left out (by index), the one with the
+ * most free space. NULL: none has so many bytes. */
+struct subvol *dht_roomiest(struct dht *dht, const struct layout *layout, const bool *is_left_out,
+                            uint64_t bytes);
 struct fsstat dht_space(struct dht *dht, struct subvol *subvol);
 /* Refreshes the sizes that are older than max_age_ns. */
 void dht_spaces_refresh(struct dht *dht, uint64_t max_age_ns);

@@ -72,6 +72,22 @@ bool dht_has_space(struct dht *dht, struct subvol *subvol, uint64_t bytes)
            (double)space->ffree * 100 >= (double)space->files * dht->min_free_inodes;
 }
 
+double dht_min_free_share(struct dht *dht, struct subvol *subvol)
+{
+    HOLD(&dht->mutex);
+    const uint64_t size = subvol->space.blocks * subvol->space.frsize;
+
+    if (dht->min_free_disk.is_percent)
+        return dht->min_free_disk.percent / 100;
+    return size ? (double)dht->min_free_disk.bytes / (double)size : 0;
+}
+
+static bool takes_files(const struct subvol *subvol, const struct layout *layout)
+{
+    return !subvol->is_leaving && subvol_is_up(subvol) &&
+           layout->range[subvol->index].state == RANGE_SET;
+}
+
 static uint64_t free_bytes(struct dht *dht, struct subvol *subvol)
 {
     struct fsstat space = dht_space(dht, subvol);
@@ -92,7 +108,7 @@ struct subvol *dht_place(struct dht *dht, const struct layout *layout, struct su
     uint64_t most = hashed->is_leaving ? 0 : 2 * free_bytes(dht, hashed);
     for (uint32_t i = 0; i < dht->count; i++) {
         struct subvol *subvol = dht->subvol[i];
-        if (subvol->is_leaving || !subvol_is_up(subvol) || layout->range[i].state != RANGE_SET)
+        if (!takes_files(subvol, layout))
             continue;
         bool has_space = dht_has_space(dht, subvol, bytes);
         if (has_space == best_has_space ? free_bytes(dht, subvol) > most : has_space) {
@@ -100,6 +116,22 @@ struct subvol *dht_place(struct dht *dht, const struct layout *layout, struct su
             best_has_space = has_space;
             most = free_bytes(dht, subvol);
         }
+    }
+    return best;
+}
+
+struct subvol *dht_roomiest(struct dht *dht, const struct layout *layout, const bool *is_left_out,
+                            uint64_t bytes)
+{
+    struct subvol *best = NULL;
+
+    dht_spaces_refresh(dht, SPACE_MAX_AGE_NS);
+    for (uint32_t i = 0; i < dht->count; i++) {
+        struct subvol *subvol = dht->subvol[i];
+        if (is_left_out[i] || !takes_files(subvol, layout) || free_bytes(dht, subvol) < bytes)
+            continue;
+        best = subvol;
+        bytes = free_bytes(dht, subvol);
     }
     return best;
 }

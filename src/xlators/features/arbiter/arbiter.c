@@ -7,6 +7,7 @@
 #include <errno.h>
 
 #include "fop/fop_codec.h"
+#include "fop/keys.h"
 #include "graph/fop_call.h"
 
 /* Reports the empty file's attributes as those before and after the change. */
@@ -56,6 +57,17 @@ static int arbiter_copy(struct xlator *xl, struct call *call, const struct copy_
     return ret < 0 ? ret : (int)MIN(in->size, (uint32_t)INT32_MAX);
 }
 
+/* A file that migrates here takes no space. */
+static int arbiter_open(struct xlator *xl, struct call *call, const struct open_args *in,
+                        struct open_reply *out)
+{
+    struct open_args args = *in;
+
+    if (dict_get(in->xdata, MIGRATION_SPACE_KEY))
+        args.xdata = NULL;
+    return fop_open(first_child(xl), call, &args, out);
+}
+
 static int arbiter_any(struct xlator *xl, struct call *call, enum fop op, const void *args,
                        void *reply)
 {
@@ -82,6 +94,6 @@ const struct xlator_type xlator_features_arbiter = {
     .options = arbiter_options,
     .children_min = 1,
     .children_max = 1,
-    .fops = { .writev = arbiter_writev, .copy_file_range = arbiter_copy },
+    .fops = { .open = arbiter_open, .writev = arbiter_writev, .copy_file_range = arbiter_copy },
     .any = arbiter_any,
 };

@@ -23,6 +23,7 @@
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/mdata.h"
 #include "xlators/storage/posix/migration/migration.h"
+#include "xlators/storage/posix/migration/space.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
 #include "xlators/storage/posix/ranges/regions.h"
 #include "xlators/storage/posix/speculation.h"
@@ -572,7 +573,7 @@ static int write_in_turn(struct posix *posix, struct call *call, const struct io
         return append.ret;
     }
     if (ret == 0)
-        ret = posix_room(posix, call, in->xdata);
+        ret = posix_room_for_data(posix, call, in->xdata, in->payload.bytes);
     if (ret < 0 && !(ret == -ENOSPC && (has_blocks(io, in) || is_preallocated(io, in))))
         return ret;
     speculation_begin(posix, io->node, in->xdata);
@@ -884,7 +885,7 @@ int brick_fallocate(struct xlator *xl, struct call *call, const struct fallocate
         .ret_post = &out->poststat,
         .ret_xdata = &out->xdata,
     };
-    int ret = posix_room(xl->state, call, in->xdata);
+    int ret = posix_room_for_data(xl->state, call, in->xdata, in->size);
     return ret < 0 ? ret : space_change(&space);
 }
 

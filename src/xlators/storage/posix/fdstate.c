@@ -12,6 +12,7 @@
 #include "xlators/storage/posix/evict.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/mdata.h"
+#include "xlators/storage/posix/migration/space.h"
 #include "xlators/storage/posix/ranges/regions.h"
 #include "xlators/storage/posix/unlinked.h"
 
@@ -126,6 +127,7 @@ void open_file_release(struct posix *posix, struct fd *fd, struct open_file *fil
     struct node *node = file->node;
 
     compat_close(file);
+    migration_space_release(file);
     if (posix->xl->graph->is_stopping || posix->is_leaving)
         node->is_awaited = true; /* its client will open it again from the next process */
     else
@@ -416,6 +418,8 @@ static int open_work(struct posix *posix, struct call *call, const struct open_a
         ret = posix_room(posix, call, in->xdata);
     if (ret == 0)
         ret = open_for(posix, in->fd, in->inode, open_flags(in->flags), in->flags);
+    if (ret == 0 && call->pid == PID_REBALANCE)
+        ret = migration_space_hold(posix, slot_get(&in->fd->slots, posix->xl), in->xdata);
     if (ret < 0)
         return ret;
     struct node *node = node_find(posix, in->inode);

@@ -27,6 +27,9 @@ struct open_file {
     uint64_t glusterfs_process; /* size_guard.c: not 0 while it is in node->glusterfs_writers */
     LIST_ENTRY(open_file) writer_link;
     _Atomic bool was_refused;
+
+    uint64_t held_bytes; /* migration/space.c: not 0 while it is in posix->space_holders */
+    LIST_ENTRY(open_file) holder_link;
 };
 
 struct io {

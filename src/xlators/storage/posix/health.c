@@ -27,7 +27,7 @@ static bool period_pause(struct posix *posix, uint64_t ns, const char *why)
 #define AMPLE_BYTES (64 << 20)
 #define AMPLE_NS (50 * NS_PER_MS)
 
-static double reserve_bytes(struct posix *posix, const struct statvfs *vfs)
+double reserve_bytes(struct posix *posix, const struct statvfs *vfs)
 {
     HOLD(&posix->mutex);
     return posix->reserve.is_percent

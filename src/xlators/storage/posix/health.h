@@ -5,6 +5,7 @@
 #include "xlators/storage/posix/posix.h"
 
 must_check int health_start(struct posix *posix);
+double reserve_bytes(struct posix *posix, const struct statvfs *vfs) nowait;
 /* Is the reserve reached? */
 void reserve_check(struct posix *posix) nowait;
 /* Whether so many bytes fit above the reserve. On a worker. */

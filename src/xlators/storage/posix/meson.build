@@ -40,6 +40,7 @@ xlator_sources += files(
     'migration/arrivals.c',
     'migration/migration.c',
     'migration/seal.c',
+    'migration/space.c',
     'names.c',
     'node.c',
     'object.c',

@@ -206,6 +206,7 @@ static void prepare(struct posix *posix, struct xlator *xl)
     fmutex_init(&posix->sync_all.running);
     fmutex_init(&posix->older_writers.mutex);
     pthread_mutex_init(&posix->dir_rename, NULL);
+    pthread_mutex_init(&posix->space_mutex, NULL);
     pthread_mutex_init(&posix->mutex, NULL);
     TAILQ_INIT(&posix->kept);
     /* descriptors are left for open files where few are granted */

@@ -117,6 +117,9 @@ struct posix {
     /* locks of workers, in this order: make_room, names, inodes, dir_rename */
     pthread_mutex_t make_room, name_lock[STRIPES], inode_lock[STRIPES], dir_rename;
 
+    pthread_mutex_t space_mutex;          /* over the list; taken before mutex */
+    LIST_HEAD(, open_file) space_holders; /* migration/space.c */
+
     pthread_mutex_t mutex;               /* the rest; never held across a wait */
     struct nodes kept;                   /* oldest first */
     uint32_t kept_count, kept_max;

@@ -12,17 +12,34 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "fop/fragments.h"
 #include "xlators/cluster/distribute/durable.h"
 
 #define FOLLOW_NS NS_PER_S /* for clients to reopen the file, which our descriptor keeps alive */
 
 static int open_on(struct migration *migration, struct subvol *subvol, uint32_t flags,
-                   struct fd **ret_fd)
+                   struct dict *xdata, struct fd **ret_fd)
 {
     *ret_fd = fd_new(migration->inode, flags, PID_REBALANCE);
-    const struct open_args args = { .inode = migration->inode, .fd = *ret_fd, .flags = flags };
+    const struct open_args args = {
+        .inode = migration->inode, .fd = *ret_fd, .flags = flags, .xdata = xdata
+    };
 
     return *ret_fd ? subvol_bricks_run(subvol, &migration->call, FOP_OPEN, &args) : -ENOMEM;
+}
+
+/* The bricks hold the copy's space for as long as it is open. */
+static int open_with_space(struct migration *migration)
+{
+    const int64_t bytes = migration_measure(migration);
+    const struct migration_space space = { (uint64_t)bytes,
+                                           (uint64_t)(MIN(migration->free_share, 1.0) * 1e6) };
+    AUTO(dict) xdata = NULL;
+
+    if (bytes < 0)
+        return (int)bytes;
+    return words_put(&xdata, MIGRATION_SPACE_KEY, &space, sizeof(space))
+               ?: open_on(migration, migration->target, O_RDWR, xdata, &migration->target_fd);
 }
 
 static int track(struct migration *migration)
@@ -87,7 +104,7 @@ static int open_target(struct migration *migration)
             ret = check_target(migration);
     }
     if (ret == 0)
-        ret = open_on(migration, migration->target, O_RDWR, &migration->target_fd);
+        ret = open_with_space(migration);
     migration_unlock_names(migration, &locks);
     return dht_is_absent(ret) ? -EAGAIN : ret;
 }
@@ -168,7 +185,9 @@ static int finish_frozen(struct migration *migration)
     if (ret < 0)
         return ret;
     int64_t copied = migration_copy_changes(migration, changes);
-    ret = copied < 0 ? (int)copied : migration_finish_fragments(migration);
+    ret = copied < 0 ? (int)copied : migration_copy_excess(migration);
+    if (ret == 0)
+        ret = migration_finish_fragments(migration);
     if (ret == 0)
         ret = migration_copy_attributes(migration, &source);
     if (ret == 0 && mentions(changes, MIGRATION_USERS_KEY))
@@ -261,11 +280,13 @@ int dht_migrate(struct migration *migration)
     assert(migration->source != migration->target && migration->names.count > 0);
     const struct xlator *set = subvol_replicas(migration->source);
     migration->call = dht_admin();
+    migration->target_size = migration->target_version = 0; /* of an attempt before */
     migration->has_fragments = set && set->type->children_hold == CHILDREN_HOLD_FRAGMENTS;
     if (!migration->source->has_extensions || !migration->target->has_extensions)
         return -EOPNOTSUPP;
     if (ret == 0 && is_regular) /* this recalls descriptor leases, whose writes are not tracked */
-        ret = open_on(migration, migration->source, O_RDONLY | O_NOATIME, &migration->source_fd);
+        ret = open_on(migration, migration->source, O_RDONLY | O_NOATIME, NULL,
+                      &migration->source_fd);
     if (ret == 0)
         ret = track(migration);
     if (ret == -ESTALE && is_regular)

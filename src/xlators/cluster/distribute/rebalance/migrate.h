@@ -24,6 +24,7 @@ struct migration {
     struct subvol *source, *target;
     struct iatt stat;
     struct file_names names; /* at least one */
+    double free_share;       /* of the target's disks, which must be free after the copy */
     bool (*goes_on)(struct migration *migration,
                     uint64_t bytes_copied); /* called during the copy */
     /* Optional: may pause. Called only in the first pass, while nobody waits for the copy. */
@@ -48,7 +49,8 @@ struct migration {
 /* On failure the file stays where it is.
  * -EBUSY: it needs healing, or its users cannot follow. -EAGAIN: its names changed; try again.
  * -ENOENT: it is gone, or need not move any more.       -EMLINK: some of its names are unknown.
- * -EEXIST: another file has its name.                   -ECANCELED: goes_on said no. */
+ * -EEXIST: another file has its name.                   -ECANCELED: goes_on said no.
+ * -ENOSPC: unless is_decisive, the target has no room, and another one may be tried. */
 must_check int dht_migrate(struct migration *migration);
 
 /* --- migrate_names.c --- */
@@ -77,6 +79,10 @@ must_check int migration_copy(struct migration *migration);
 /* Copies the ranges in the replies, up to migration->stat.size. Returns the number of bytes. */
 must_check int64_t migration_copy_changes(struct migration *migration,
                                           const struct fanout *replies);
+/* After the last change of the target's size: copies what is reserved beyond it. */
+must_check int migration_copy_excess(struct migration *migration);
+/* The space that the copy will take on each brick. */
+must_check int64_t migration_measure(struct migration *migration);
 
 /* --- migrate_attr.c --- */
 /* Whether a brick's xattrs have marks that ask for a heal. replicas may be NULL. */

@@ -185,19 +185,68 @@ static double free_share(struct dht *dht, struct subvol *subvol, uint64_t less_b
            (double)MAX(space.blocks * space.frsize, 1u);
 }
 
-/* NULL: the file would make a nearly full subvolume fuller than the one that it is on. */
-static struct subvol *choose_target(const struct file_job *job)
+static int migrate_to(struct file_job *job, struct subvol *target, double free_share_kept)
+{
+    struct migration *migration = &job->migration;
+
+    if (target->is_leaving || target == migration->source)
+        return -EAGAIN;
+    migration->target = target;
+    migration->free_share = free_share_kept;
+    const int ret = dht_migrate(migration);
+    return ret == -EMLINK && collect_name(job) ? dht_migrate(migration) : ret;
+}
+
+static bool is_refused(const struct file_job *job, int ret)
+{
+    return ret == -ENOSPC && !job->migration.is_decisive;
+}
+
+/* Offers the file to each subvolume, until the bricks of one have room for it. */
+static int migrate_anywhere(struct file_job *job, bool keeps_min_free)
+{
+    struct dht *dht = job->migration.dht;
+    const uint64_t bytes = job->migration.stat.blocks * 512;
+    bool is_tried[SUBVOLS_MAX] = { false };
+    int ret = -ENOSPC;
+
+    for (struct subvol *target = dht_place(dht, job->entry.layout, job->entry.hashed, bytes);
+         target; target = dht_roomiest(dht, job->entry.layout, is_tried, bytes)) {
+        is_tried[target->index] = true;
+        if (keeps_min_free && !dht_has_space(dht, target, bytes))
+            continue;
+        ret = migrate_to(job, target, keeps_min_free ? dht_min_free_share(dht, target) : 0);
+        if (!is_refused(job, ret))
+            break;
+    }
+    return ret;
+}
+
+/* A subvolume can be emptied even if all others are below min-free-disk. */
+static int evacuate(struct file_job *job)
+{
+    const int ret = migrate_anywhere(job, true);
+
+    return is_refused(job, ret) ? migrate_anywhere(job, false) : ret;
+}
+
+/* -EDQUOT: the file would make a nearly full subvolume fuller than the one that it is on. */
+static int migrate_to_hashed(struct file_job *job)
 {
     struct dht *dht = job->migration.dht;
     struct subvol *source = job->migration.source, *hashed = job->entry.hashed;
-    uint64_t bytes = job->migration.stat.blocks * 512;
+    const uint64_t bytes = job->migration.stat.blocks * 512;
+    double kept = 0;
 
-    if (source->is_leaving)
-        return dht_place(dht, job->entry.layout, hashed, bytes);
-    if (job->rebalance->kind == REBALANCE_FORCE || dht_has_space(dht, hashed, bytes))
-        return hashed;
-    dht_spaces_refresh(dht, NS_PER_S);
-    return free_share(dht, hashed, bytes) >= 0.9 * free_share(dht, source, 0) ? hashed : NULL;
+    if (job->rebalance->kind != REBALANCE_FORCE) {
+        dht_spaces_refresh(dht, NS_PER_S);
+        const double fair_share = 0.9 * free_share(dht, source, 0);
+        if (!dht_has_space(dht, hashed, bytes) && free_share(dht, hashed, bytes) < fair_share)
+            return -EDQUOT;
+        kept = MIN(dht_min_free_share(dht, hashed), fair_share);
+    }
+    const int ret = migrate_to(job, hashed, kept);
+    return is_refused(job, ret) ? -EDQUOT : ret;
 }
 
 static int move(struct file_job *job)
@@ -205,16 +254,9 @@ static int move(struct file_job *job)
     struct migration *migration = &job->migration;
     struct rebalance *rebalance = job->rebalance;
 
-    migration->target = choose_target(job);
-    if (!migration->target)
-        return -EDQUOT;
-    if (migration->target->is_leaving || migration->target == migration->source)
-        return -EAGAIN;
     int ret = file_names_add(&migration->names, &job->entry.parent->gfid, job->name);
     if (ret == 0)
-        ret = dht_migrate(migration);
-    if (ret == -EMLINK && collect_name(job))
-        ret = dht_migrate(migration);
+        ret = migration->source->is_leaving ? evacuate(job) : migrate_to_hashed(job);
     if (ret == 0) {
         rebalance->moved++;
         rebalance->state.files++;

@@ -7,8 +7,6 @@
 #include "graph/upcall.h"
 #include "xlators/protocol/server/session.h"
 
-#define LIMIT_NS (60 * NS_PER_S)
-
 static int export_call(struct session *session, struct call *call, enum fop op, const void *args,
                        void *reply)
 {
@@ -126,13 +124,12 @@ static int take_changes(struct trackers *trackers, struct tracker *tracker,
 {
     int64_t limit;
 
+    if (dict_get_int(request, MIGRATION_LIMIT_KEY, &limit) < 0)
+        limit = 0;
     HOLD(&trackers->mutex);
-    if (!tracker->is_frozen && dict_get_int(request, MIGRATION_LIMIT_KEY, &limit) == 0) {
-        tracker->dirty_limit = (uint64_t)limit;
-        tracker->until_ns = env_now_ns() + LIMIT_NS;
-    }
     fcond_wake_all(&trackers->changed);
-    return dirty_ranges_take(&tracker->dirty, reply);
+    return tracker->is_frozen ? passes_take_rest(&tracker->passes, reply)
+                              : passes_take(&tracker->passes, (uint64_t)limit, env_now_ns(), reply);
 }
 
 static int64_t connected_clients(struct server *server)

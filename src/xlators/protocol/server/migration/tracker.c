@@ -14,8 +14,7 @@
 
 #define FREEZE_NS (15 * NS_PER_S)
 #define DRAIN_NS (5 * NS_PER_S)
-#define SLOW_DOWN_NS (250 * NS_PER_MS) /* per write, at most */
-#define POLL_NS (50 * NS_PER_MS)       /* nothing signals that an owner has disconnected */
+#define POLL_NS (50 * NS_PER_MS) /* nothing signals that an owner has disconnected */
 
 /* --- the list --- */
 
@@ -37,7 +36,7 @@ static void remove_locked(struct trackers *trackers, struct tracker *tracker)
     tracker->inode->tracking &= ~(uint32_t)TRACKER_EXISTS;
     inode_unref(tracker->inode);
     client_unref(tracker->owner);
-    dirty_ranges_clear(&tracker->dirty);
+    passes_clear(&tracker->passes);
     free(tracker);
     fcond_wake_all(&trackers->changed);
 }
@@ -209,9 +208,8 @@ static bool must_wait(const struct tracker *tracker, const struct call *call, en
 {
     if (!tracker || (tracker->owner == call->client && call->pid == PID_REBALANCE))
         return false;
-    return tracker->is_frozen || (op == FOP_WRITEV && tracker->dirty_limit &&
-                                  tracker->dirty.bytes > tracker->dirty_limit &&
-                                  env_now_ns() < MIN(tracker->until_ns, since_ns + SLOW_DOWN_NS));
+    return tracker->is_frozen || ((op == FOP_WRITEV || op == FOP_COPY_FILE_RANGE) &&
+                                  passes_delay_write(&tracker->passes, since_ns, env_now_ns()));
 }
 
 static void enter(struct trackers *trackers, const struct call *call, enum fop op,
@@ -280,7 +278,7 @@ static void note_change(struct trackers *trackers, struct inode *inode, enum fop
     HOLD(&trackers->mutex);
     struct tracker *tracker = find_locked(trackers, inode);
     if (tracker)
-        dirty_ranges_add(&tracker->dirty, range.start, range.end);
+        passes_note(&tracker->passes, range.start, range.end);
 }
 
 static void leave(struct trackers *trackers, struct inode *inode)

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "core/sync.h"
-#include "xlators/protocol/server/migration/dirty_ranges.h"
+#include "xlators/protocol/server/migration/passes.h"
 #include "xlators/protocol/server/stages.h"
 
 enum tracker_word { /* inode->tracking */
@@ -22,10 +22,9 @@ struct tracker {
     struct inode *inode;
     struct client *owner;
     bool is_frozen, is_sealed;
-    bool is_pinned;       /* a command is using it, so it does not end */
-    uint64_t until_ns;    /* when a freeze ends the tracker, or the limit ceases to count */
-    uint64_t dirty_limit; /* writers are slowed down above so many bytes; 0: never */
-    struct dirty_ranges dirty;
+    bool is_pinned;    /* a command is using it, so it does not end */
+    uint64_t until_ns; /* when a freeze ends the tracker */
+    struct passes passes;
     char target[MIGRATION_NAME_SIZE]; /* where clients are to copy their locks; "": nowhere */
 };
 
