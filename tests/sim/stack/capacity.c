@@ -13,6 +13,7 @@ enum {
 
 unsigned capacity_taken_percent, capacity_taken_on[HOSTS];
 unsigned capacity_refused_names_percent[HOSTS];
+uint64_t capacity_bytes_on[HOSTS];
 static int64_t counted_bytes;
 
 /* Real block counts must not steer a seed. Larger files are sparse, with a few cells. */
@@ -23,6 +24,21 @@ static int file_count(const char *path, const struct stat *st, int type, struct 
     if (type == FTW_F)
         counted_bytes += st->st_size <= DENSE_BYTES_MAX ? st->st_size : UNIT_BYTES;
     return FTW_CONTINUE;
+}
+
+static int blocks_count(const char *path, const struct stat *st, int type, struct FTW *at)
+{
+    if (strcmp(path + at->base, ".glusterfs") == 0)
+        return FTW_SKIP_SUBTREE;
+    counted_bytes += type == FTW_F ? st->st_blocks * UNIT_BYTES : 0;
+    return FTW_CONTINUE;
+}
+
+uint64_t capacity_free_on(unsigned host)
+{
+    counted_bytes = 0;
+    nftw(disk_path(host), blocks_count, OPEN_DIRECTORIES_MAX, FTW_PHYS | FTW_ACTIONRETVAL);
+    return capacity_bytes_on[host] - MIN(capacity_bytes_on[host], (uint64_t)counted_bytes);
 }
 
 static unsigned taken_percent(void)
@@ -48,12 +64,15 @@ WRAP(env_fstatvfs);
 int __wrap_env_fstatvfs(int fd, struct statvfs *ret_statvfs)
 {
     const int ret = __real_env_fstatvfs(fd, ret_statvfs);
+    const uint64_t own_bytes = capacity_bytes_on[sim_self()];
 
-    if (ret < 0 || !is_limited())
+    if (ret < 0 || (!is_limited() && !own_bytes))
         return ret;
     ret_statvfs->f_bsize = ret_statvfs->f_frsize = UNIT_BYTES;
-    ret_statvfs->f_blocks = CAPACITY_BYTES / UNIT_BYTES;
-    ret_statvfs->f_bfree = ret_statvfs->f_bavail = free_bytes() / UNIT_BYTES;
+    ret_statvfs->f_blocks = (own_bytes ?: CAPACITY_BYTES) / UNIT_BYTES;
+    ret_statvfs->f_bfree = ret_statvfs->f_bavail = (own_bytes ? capacity_free_on(sim_self())
+                                                              : free_bytes()) /
+                                                   UNIT_BYTES;
     ret_statvfs->f_files = ret_statvfs->f_ffree = ret_statvfs->f_favail = CAPACITY_BYTES;
     return 0;
 }

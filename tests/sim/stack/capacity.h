@@ -12,5 +12,8 @@ enum {
 extern unsigned capacity_taken_percent;
 /* Not 0: for this server, in place of that. */
 extern unsigned capacity_taken_on[HOSTS];
+/* Not 0: this server's disk has that size instead, and each file takes the blocks that it has. */
+extern uint64_t capacity_bytes_on[HOSTS];
+uint64_t capacity_free_on(unsigned host);
 /* How often this server's disk has no room for a new name. */
 extern unsigned capacity_refused_names_percent[HOSTS];

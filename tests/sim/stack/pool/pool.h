@@ -35,6 +35,9 @@ void pool_snapshots_verify(void);
 /* interference.c */
 extern const struct scenario interference_scenarios[];
 
+/* moves.c */
+extern const struct scenario brick_move_scenarios[];
+
 /* definitions.c. On the healthy pool: each brick stores its volume's present definition. */
 void definitions_verify(void);
 

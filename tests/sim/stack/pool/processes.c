@@ -31,6 +31,7 @@ struct process {
 
 static struct process *processes[MANAGER + 1];
 static struct program no_program;
+bool processes_linger;
 
 #define for_each_process(process, host)                                                            \
     for (struct process *process = processes[host]; process; process = process->next)
@@ -175,7 +176,7 @@ void processes_follow(unsigned host)
         return;
     for_each_process(process, host) {
         const struct volume *now = config_volume(served, process->volume->name);
-        if (!is_wanted(process, now))
+        if (!is_wanted(process, now) && !processes_linger)
             process_end_after(process, 0);
     }
     for (unsigned i = 0; i < served->volume_count; i++)

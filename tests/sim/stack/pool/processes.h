@@ -7,6 +7,8 @@
 #include "servers.h"
 
 /* processes.c */
+/* While it is set, a brick that should stop goes on running. */
+extern bool processes_linger;
 /* Starts and ends what the server's configuration asks for. Does not wait. */
 void processes_follow(unsigned host);
 /* Neither returns NULL: the program may be one that does not exist. */
