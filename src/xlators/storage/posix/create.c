@@ -411,7 +411,7 @@ static int label(struct birth *birth)
     if (ret < 0)
         return ret;
     if (!S_ISDIR(birth->mode)) {
-        gfid2path_add(birth->posix, &birth->object, &birth->parent.inode->gfid, birth->name);
+        gfid2path_add_first(birth->posix, &birth->object, &birth->parent.inode->gfid, birth->name);
         pgfid_add(birth->posix, &birth->object, &birth->parent.inode->gfid, 1);
     }
     return object_setxattr(&birth->object, XATTR_GFID, &birth->gfid, sizeof(birth->gfid), 0);

@@ -24,7 +24,7 @@
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/xattr.h"
 
-enum { GFID2PATH_LINKS_MAX = 500, SLOW_UNLINK_BYTES = 1 << 20 };
+enum { SLOW_UNLINK_BYTES = 1 << 20 };
 static const double LEFT_OVER_S = 3, CLOCK_STEP_S = 0.01; /* file systems' clocks are a step late */
 
 /* --- parents ---------------------------------------------------------------------------------- */
@@ -541,8 +541,7 @@ static int add_name(struct posix *posix, struct located *located, const struct p
     ret = object_link(&located->object, parent->dir->fd, in->newname);
     if (ret < 0)
         return ret;
-    if (located->st.st_nlink <= GFID2PATH_LINKS_MAX)
-        gfid2path_add(posix, &located->object, &in->newparent->gfid, in->newname);
+    gfid2path_add(posix, &located->object, &in->newparent->gfid, in->newname);
     pgfid_add(posix, &located->object, &in->newparent->gfid, 1);
     return object_stat(&located->object, &located->st);
 }

@@ -79,6 +79,8 @@ static int finish_named(struct posix *posix, struct call *call, const struct loo
     struct node *node = inode ? node_get(posix, inode) : NULL;
     if (!node)
         return -ENOMEM;
+    if (where == ON_LANE && st->st_nlink >= NAME_SEARCH_LINKS_MIN && call->pid == PID_SELF_HEAL)
+        return -EAGAIN; /* listing its xattrs may search the brick */
     if (where == ON_LANE && !(node_is(node, st) && mdata_is_known(posix, node)))
         return -EAGAIN;
     struct claim claim = { .st = st, .parent = &in->parent->gfid, .name = in->name };

@@ -46,6 +46,11 @@ int object_open(const struct object *object, int flags)
     return FOLLOW(open_here, object, flags);
 }
 
+int object_open_path(const struct object *object)
+{
+    return object->form == OBJECT_AT ? object_open(object, O_PATH) : env_dup(object->at);
+}
+
 static int stat_here(const struct object *object, struct stat *ret_st)
 {
     if (object->form == OBJECT_AT)
@@ -174,7 +179,7 @@ ssize_t object_listxattr(const struct object *object, char *names, size_t size)
 
 enum { LIST_BYTES_FIRST = 1024, VALUE_BYTES_FIRST = 256 };
 
-int object_listxattr_all(const struct object *object, char **ret_names, size_t *ret_bytes)
+static int list_read(const struct object *object, char **ret_names, size_t *ret_bytes)
 {
     for (size_t size = LIST_BYTES_FIRST; size <= XATTR_LIST_BYTES_MAX; size *= 8) {
         AUTO_FREE char *names = malloc(size + 1);
@@ -191,6 +196,27 @@ int object_listxattr_all(const struct object *object, char **ret_names, size_t *
         return 0;
     }
     return -E2BIG;
+}
+
+static int list_read_repairing(const struct object *object, enum name_search search,
+                               char **ret_names, size_t *ret_bytes)
+{
+    const int ret = list_read(object, ret_names, ret_bytes);
+
+    if (ret != -E2BIG)
+        return ret;
+    AUTO_FD fd = object_open_path(object);
+    return fd < 0 ? fd : path_records_repair(fd, search, ret_names, ret_bytes);
+}
+
+int object_listxattr_all(const struct object *object, char **ret_names, size_t *ret_bytes)
+{
+    return list_read_repairing(object, NAMES_NO_SEARCH, ret_names, ret_bytes);
+}
+
+int object_listxattr_for_copy(const struct object *object, char **ret_names, size_t *ret_bytes)
+{
+    return list_read_repairing(object, NAMES_SEARCH_BRICK, ret_names, ret_bytes);
 }
 
 int object_getxattr_all(const struct object *object, const char *name, char **ret_value,

@@ -50,6 +50,11 @@ ssize_t object_listxattr(const struct object *object, char *names, size_t size);
 /* All names, each with its NUL, in fresh memory (free); *ret_bytes is 0 for none. */
 must_check int object_listxattr_all(const struct object *object, char **ret_names,
                                     size_t *ret_bytes);
+/* The same for who copies them all. To repair an overlong list, it may search the whole brick. */
+must_check int object_listxattr_for_copy(const struct object *object, char **ret_names,
+                                         size_t *ret_bytes);
+/* Returns a new descriptor that only stands for it. */
+must_check int object_open_path(const struct object *object);
 /* The whole value in fresh memory (free), a NUL behind it. */
 must_check int object_getxattr_all(const struct object *object, const char *name, char **ret_value,
                                    size_t *ret_bytes);

@@ -8,6 +8,7 @@
 
 #include "brick/block_estimates.h"
 #include "brick/fs_traits.h"
+#include "brick/path_records.h"
 #include "core/buf.h"
 #include "core/env.h"
 #include "core/env_fs.h"
@@ -24,9 +25,7 @@
 #define HANDLE_DIR ".glusterfs"
 #define XATTR_GFID "trusted.gfid"
 #define XATTR_VOLUME_ID "trusted.glusterfs.volume-id"
-#define XATTR_GFID2PATH "trusted.gfid2path."
 #define XATTR_MDATA "trusted.glusterfs.mdata"
-#define XATTR_PGFID "trusted.pgfid."
 
 enum {
     STRIPES = 256,          /* of name locks and of inode locks */

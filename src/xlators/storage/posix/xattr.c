@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/xattr.h>
-#include <xxhash.h>
 
 #include "fop/keys.h"
 #include "fop/shard_names.h"
@@ -88,6 +87,14 @@ bool xattr_may_set(const char *key, const struct call *call)
            strcmp(key, "security.capability") != 0;
 }
 
+/* The pool's daemons share their pid with mounts that are exempt from root squashing. */
+static bool is_from_application(const struct call *call, const char *key)
+{
+    if (call->pid == PID_NO_ROOT_SQUASH)
+        return !begins(key, "trusted.");
+    return call->pid >= 0 && !begins(key, "trusted.g");
+}
+
 /* --- creation's dict -------------------------------------------------------------------------- */
 static const void *bytes_of(const struct dict_value *value, size_t *ret_bytes)
 {
@@ -102,6 +109,7 @@ int xattr_store_dict(const struct call *call, const struct object *object, struc
 {
     const char *layout = dict_get_str(xdata, "glusterfs.preop.parent.key");
     const struct dict_value *value;
+    size_t names_bytes = 0;
     const char *key;
 
     for (uint32_t i = 0; (key = dict_at(xdata, i, &value)); i++) {
@@ -113,6 +121,9 @@ int xattr_store_dict(const struct call *call, const struct object *object, struc
             return -EPERM;
         if (S_ISLNK(type) && (begins(key, "user.") || begins(key, "system.posix_acl_")))
             continue;
+        names_bytes += strlen(key) + 1;
+        if (names_bytes > XATTR_NAMES_BYTES_MAX)
+            return -ENOSPC;
         int ret = object_setxattr(object, selinux_stored_name(key), data, bytes, 0);
         if (ret == -EOPNOTSUPP && begins(key, "system.posix_acl_"))
             continue; /* a brick mounted without ACLs keeps none */
@@ -134,6 +145,7 @@ struct answer {
     char *names;              /* of the object's xattrs, read once */
     size_t names_bytes;
     bool is_listed, has_too_many; /* to be listed: each is then asked for by name */
+    bool may_search;              /* the brick, to repair that */
     unsigned patterns;
 };
 
@@ -188,7 +200,9 @@ static int answer_list(struct answer *answer)
 {
     if (answer->is_listed)
         return 0;
-    int ret = object_listxattr_all(answer->object, &answer->names, &answer->names_bytes);
+    int ret = answer->may_search
+                  ? object_listxattr_for_copy(answer->object, &answer->names, &answer->names_bytes)
+                  : object_listxattr_all(answer->object, &answer->names, &answer->names_bytes);
     answer->is_listed = true;
     answer->has_too_many = ret == -E2BIG;
     return answer->has_too_many ? 0 : answer_error(ret);
@@ -306,6 +320,7 @@ int xattr_answer(struct posix *posix, struct call *call, struct node *node,
 {
     struct answer answer = {
         .posix = posix, .call = call, .node = node, .object = object, .dict = ret_dict,
+        .may_search = call->pid == PID_SELF_HEAL && dict_get(asked, "list-xattr"),
     };
     const struct dict_value *value;
     const char *key;
@@ -319,18 +334,8 @@ int xattr_answer(struct posix *posix, struct call *call, struct node *node,
 }
 
 /* --- gfid2path, pgfid ------------------------------------------------------------------------- */
-void gfid2path_format(const gfid_t *parent, const char *name, char xattr[GFID2PATH_NAME_SIZE],
-                      char value[GFID2PATH_VALUE_SIZE])
-{
-    char gfid[UUID_TEXT_SIZE];
-    int bytes = snprintf(value, GFID2PATH_VALUE_SIZE, "%s/%s", gfid_format(parent, gfid), name);
-
-    snprintf(xattr, GFID2PATH_NAME_SIZE, XATTR_GFID2PATH "%016llx",
-             (unsigned long long)XXH64(value, (size_t)bytes, 0));
-}
-
-void gfid2path_add(struct posix *posix, const struct object *object, const gfid_t *parent,
-                   const char *name)
+void gfid2path_add_first(struct posix *posix, const struct object *object, const gfid_t *parent,
+                         const char *name)
 {
     char xattr[GFID2PATH_NAME_SIZE], value[GFID2PATH_VALUE_SIZE];
 
@@ -341,6 +346,13 @@ void gfid2path_add(struct posix *posix, const struct object *object, const gfid_
     if (ret < 0 && ret != -ENOSPC && ret != -ERANGE && ret != -E2BIG)
         log_warn(posix->xl, ret,
                  "cannot record the name %s: it will be missing from gfid-to-path lookups", value);
+}
+
+void gfid2path_add(struct posix *posix, const struct object *object, const gfid_t *parent,
+                   const char *name)
+{
+    if (posix->gfid2path && xattr_record_fits(object, XATTR_GFID2PATH))
+        gfid2path_add_first(posix, object, parent, name);
 }
 
 void gfid2path_remove(struct posix *posix, const struct object *object, const gfid_t *parent,
@@ -365,6 +377,8 @@ void pgfid_add(struct posix *posix, const struct object *object, const gfid_t *p
     if (object_getxattr(object, name, &count, sizeof(count)) != sizeof(count))
         count = 0;
     uint32_t now = be32toh(count);
+    if (now == 0 && !xattr_record_fits(object, XATTR_PGFID))
+        return;
     now = delta < 0 && now == 0 ? 0 : now + (uint32_t)delta;
     count = htobe32(now);
     if (now == 0)
@@ -502,7 +516,7 @@ static int set_one(const struct setting *setting, const char *key, const struct 
         return flags;
     if (setting->call->pid == PID_REBALANCE)
         return migrator_setxattr(setting->object, name, data, bytes, flags);
-    if (setting->call->pid >= 0 && !begins(key, "trusted.g"))
+    if (is_from_application(setting->call, key))
         return xattr_set_leaving_room(setting->object, name, data, bytes, flags);
     return object_setxattr(setting->object, name, data, bytes, flags);
 }
@@ -703,7 +717,7 @@ static int get_all(const struct getting *getting, struct dict *dict)
     AUTO_FREE char *names = NULL;
     size_t bytes;
 
-    int ret = object_listxattr_all(getting->object, &names, &bytes);
+    int ret = object_listxattr_for_copy(getting->object, &names, &bytes);
     FOR_EACH_NAME(name, names, ret < 0 ? 0 : bytes)
         if (ret == 0)
             ret = get_listed(getting, name, dict);

@@ -21,17 +21,13 @@ must_check int xattr_answer(struct posix *posix, struct call *call, struct node 
                             const struct object *object, const struct dict *asked,
                             struct dict **ret_dict);
 
-/* name, name of the xattr: "trusted.gfid2path.<hash>"; value "<G of parent>/<name>". */
-enum {
-    GFID2PATH_NAME_SIZE = 18 + 16 + 1,
-    GFID2PATH_VALUE_SIZE = UUID_TEXT_SIZE + NAME_BYTES_MAX + 1,
-};
-void gfid2path_format(const gfid_t *parent, const char *name, char xattr[GFID2PATH_NAME_SIZE],
-                      char value[GFID2PATH_VALUE_SIZE]) nowait;
-/* Notes one more name on the object, or removes the note. A file system without room for it (ext4
- * after some 45 links) leaves it out: genuine bricks tolerate that. */
+/* Notes one more name on the object, or removes the note. It is left out beyond the limit of
+ * brick/path_records.h, and without room (ext4 after some 45 links). */
 void gfid2path_add(struct posix *posix, const struct object *object, const gfid_t *parent,
                    const char *name);
+/* For a new file, which cannot be at the limit. */
+void gfid2path_add_first(struct posix *posix, const struct object *object, const gfid_t *parent,
+                         const char *name);
 void gfid2path_remove(struct posix *posix, const struct object *object, const gfid_t *parent,
                       const char *name);
 /* Forgets all names and parents that are noted on an object: they are another one's. */

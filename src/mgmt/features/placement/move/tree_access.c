@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "brick/own_files.h"
+#include "brick/path_records.h"
 #include "fop/keys.h"
 #include "mgmt/features/placement/move/tree.h"
 
@@ -84,13 +85,22 @@ static bool is_file_systems_own(const char *name)
            strncmp(name, "btrfs.", strlen("btrfs.")) == 0;
 }
 
+static ssize_t names_list(int fd, const char *path, char **names)
+{
+    const ssize_t ret = env_listxattr(path, *names, XATTR_LIST_MAX, true);
+    size_t bytes = 0;
+
+    if (ret != -E2BIG)
+        return ret;
+    free(TAKE(*names));
+    return path_records_repair(fd, NAMES_SEARCH_BRICK, names, &bytes) ?: (ssize_t)bytes;
+}
+
 int tree_xattrs_read(int fd, json_t *list)
 {
     AUTO_FREE char *names = malloc(XATTR_LIST_MAX), *value = malloc(XATTR_SIZE_MAX);
     char path[FD_PATH_SIZE];
-    const ssize_t end = names && value
-                            ? env_listxattr(tree_fd_path(fd, path), names, XATTR_LIST_MAX, true)
-                            : -ENOMEM;
+    const ssize_t end = names && value ? names_list(fd, tree_fd_path(fd, path), &names) : -ENOMEM;
     ssize_t total = end;
 
     for (ssize_t at = 0; at < end; at += (ssize_t)strlen(names + at) + 1) {

@@ -158,7 +158,7 @@ static int attributes_copy(const struct object *from, const struct object *to,
     if (ret == 0)
         ret = object_chmod(to, st->st_mode & 07777);
     if (ret == 0)
-        ret = object_listxattr_all(from, &names, &bytes);
+        ret = object_listxattr_for_copy(from, &names, &bytes);
     for (size_t at = 0; ret == 0 && at < bytes; at += strlen(names + at) + 1) {
         AUTO_FREE char *value = NULL;
         size_t value_bytes;

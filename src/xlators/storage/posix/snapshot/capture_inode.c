@@ -174,7 +174,7 @@ static int xattrs_copy(const struct new_brick *brick, const gfid_t *gfid, bool i
 {
     AUTO_FREE char *names = NULL;
     size_t names_bytes = 0;
-    int ret = object_listxattr_all(from, &names, &names_bytes);
+    int ret = object_listxattr_for_copy(from, &names, &names_bytes);
 
     for (size_t at = 0; ret == 0 && at < names_bytes; at += strlen(names + at) + 1) {
         const char *name = names + at;
