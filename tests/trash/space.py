@@ -19,6 +19,23 @@ def story(test):
     pool = cluster.Cluster(test, servers=1)
     v = bins.Volume(pool, "v", options={"features.trash-max-size": "0"},
                     bricks=[bins.small_disk(test, pool, "disk", 64)])
+    with test.step("df counts the trash as free", limit=300):
+        def used_mib(top):
+            stat = os.statvfs(top)
+            return round((stat.f_bavail - empty.f_bavail) * -stat.f_frsize / 2**20)
+
+        empty, other = os.statvfs(v.dir), v.mount("ours")
+        v.shell(f"for name in a b c; do {FILL % '$name'} count=64; done")
+        for name, left in ("a", 8), ("b", 4):
+            os.unlink(f"{v.dir}/{name}")
+            test.equal(used_mib(v.dir), left, "at once for who deletes")
+        test.await_true(lambda: used_mib(other) == 4, "later for others", pause_s=1)
+        test.equal((used_mib(v.dir), v.paths()), (4, ["/a", "/b"]), "nothing counts twice")
+        v.command("trash", "restore", "/a")
+        v.command("trash", "purge")
+        test.await_true(lambda: used_mib(v.dir) == used_mib(other) == 8, "emptied", pause_s=1)
+        v.shell("rm a c")
+        v.command("trash", "purge")
     with test.step("by size", limit=300):
         v.shell(f"for name in c a b; do {FILL % '$name'} count=32; rm $name; done")
         v.command("set", "features.trash-max-size", "5MB")

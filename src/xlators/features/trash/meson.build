@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 xlator_sources += files(
+    'free_space.c',
     'handover.c',
     'io.c',
     'keeper/expiry.c',

@@ -28,6 +28,8 @@ int trash_notes_read(const struct trash_io *io, struct trash_notes *ret_notes)
         .early_s = note_of(xattrs, TRASH_EARLY_XATTR),
         .bypassed_s = note_of(xattrs, TRASH_BYPASSED_XATTR),
         .change = note_of(xattrs, TRASH_CHANGE_XATTR),
+        .free_kib = note_of(xattrs, TRASH_FREE_XATTR),
+        .rest_s = note_of(xattrs, TRASH_REST_XATTR),
     };
     (void)!age_log_parse(dict_get_str(xattrs, TRASH_AGE_LOG_XATTR), &ret_notes->ages);
     return ret;

@@ -7,7 +7,7 @@
 #include "xlators/features/trash/io.h"
 
 struct trash_notes { /* of the top */
-    int64_t listed_s, snapshot_s, early_s, bypassed_s, change;
+    int64_t listed_s, snapshot_s, early_s, bypassed_s, change, free_kib, rest_s;
     struct age_log ages; /* empty if there is none */
 };
 

@@ -198,14 +198,17 @@ static int file_replace(const struct removal *removal, const char *link)
 static int file_keep(struct removal *removal)
 {
     char name[NAME_MAX + 1];
-    int ret = file_put(removal, false, name);
 
+    trash_space_prepare(removal->trash);
+    int ret = file_put(removal, false, name);
     if (ret == -EEXIST)
         ret = file_put(removal, true, name);
     if (ret < 0)
         return failure_handle(removal, ret);
     if (removal->op == FOP_RENAME)
         ret = file_replace(removal, name);
+    if (ret == 0)
+        trash_space_add(removal->trash, &removal->stat);
     AUTO(inode) file = inode_find(removal->io.xl->graph->inodes, &removal->stat.gfid);
     struct trash_node *node = file && ret == 0 ? trash_node_get(removal->io.xl, file) : NULL;
     if (node)

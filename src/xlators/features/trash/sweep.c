@@ -11,7 +11,7 @@ enum {
 };
 
 struct known_batch {
-    uint64_t bytes;
+    uint64_t bytes, free_bytes;
     int64_t born_s;
     bool is_stored; /* born_s */
     bool is_final;  /* bytes */
@@ -121,7 +121,7 @@ static int batches_update(struct trash_sweep *sweep, bool has_changed)
 int trash_sweep_begin(struct trash_sweep *sweep)
 {
     const struct trash_io *io = sweep->io;
-    const int64_t change = sweep->notes.change;
+    const int64_t change = sweep->notes.change, snapshot_s = sweep->notes.snapshot_s;
 
     free(TAKE(sweep->folders));
     sweep->now_s = env_wallclock().tv_sec;
@@ -131,7 +131,9 @@ int trash_sweep_begin(struct trash_sweep *sweep)
         sweep->ages = sweep->notes.ages;
     else if (ret == 0)
         ret = ages_advance(sweep);
-    ret = ret ?: batches_update(sweep, sweep->notes.change != change);
+    ret = ret
+              ?: batches_update(sweep, sweep->notes.change != change ||
+                                           sweep->notes.snapshot_s != snapshot_s);
     sweep->held_s = held_time(sweep);
     if (ret < 0 || !io->is_background)
         return ret;
@@ -181,9 +183,21 @@ int trash_sweep_read(struct trash_sweep *sweep, size_t *index, int64_t until_s,
     return 0;
 }
 
+/* A snapshot keeps the blocks of what was written before it. */
+static uint64_t free_bytes_of(const struct trash_sweep *sweep, const struct trash_entry *entry)
+{
+    const int64_t snapshot_s = sweep->notes.snapshot_s;
+
+    return entry->kind == TRASH_FILE && (!snapshot_s || entry->written.sec > snapshot_s)
+               ? entry->used_bytes
+               : 0;
+}
+
 int trash_sweep_measure(struct trash_sweep *sweep, bool is_exact, uint64_t enough,
                         uint64_t *ret_bytes)
 {
+    uint64_t free_bytes = 0;
+
     *ret_bytes = 0;
     for (size_t i = 0; i < sweep->count && *ret_bytes < enough; i++) {
         struct known_batch *known = known_at(sweep, i);
@@ -192,13 +206,18 @@ int trash_sweep_measure(struct trash_sweep *sweep, bool is_exact, uint64_t enoug
             const int ret = trash_scan_folder(&scan, &sweep->folders[i]);
             if (ret < 0)
                 return ret;
-            known->bytes = 0;
-            for (size_t j = 0; j < scan.count; j++)
+            known->bytes = known->free_bytes = 0;
+            for (size_t j = 0; j < scan.count; j++) {
                 known->bytes += scan.entries[j].used_bytes;
+                known->free_bytes += free_bytes_of(sweep, &scan.entries[j]);
+            }
             known->is_final = sweep->now_s > sweep->folders[i].born_s + TRASH_BATCH_S;
         }
         *ret_bytes += known->bytes;
+        free_bytes += known->free_bytes;
     }
+    if (*ret_bytes < enough)
+        sweep->free_bytes = free_bytes;
     return 0;
 }
 
@@ -221,6 +240,8 @@ int trash_sweep_erase(struct trash_sweep *sweep, const struct trash_entry *entry
     if (ret < 0 && !trash_is_gone(ret))
         log_warn(sweep->io->xl, ret, "cannot delete %s from the trash", entry->path);
     sweep->erased += ret == 0;
+    if (ret == 0)
+        sweep->free_bytes -= MIN(sweep->free_bytes, free_bytes_of(sweep, entry));
     return 0;
 }
 

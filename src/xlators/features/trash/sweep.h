@@ -19,6 +19,9 @@ struct trash_sweep {
     uint64_t permitted_until_ns;      /* no restore begins before */
     uint64_t erased;                  /* entries, since the last report */
 
+    uint64_t
+        free_bytes; /* that erasing all would free: as last measured, less what it has erased */
+
     /* As of trash_sweep_begin: */
     int64_t now_s;
     int64_t held_s; /* what was deleted before this corrected time is in a snapshot; or 0 */

@@ -3,7 +3,7 @@
  * Promises: a removal that cannot be kept fails, unless it is excluded or space is short. A deleted
  *           file has no links on this client. The trash is not listed, takes only deletions, and
  *           is closed to subdirectory mounts. The pool's daemons delete for good. An operation
- *           that lacks space gets it from the oldest entries.
+ *           that lacks space gets it from the oldest entries, so STATFS counts them as free.
  * Keeps:    the current batch, and a trash_node for directories and deleted files.
  * Locks:    trash.mutex, never held over a wait; trash.reclaiming, and then those of locks.h. */
 #include "xlators/features/trash/trash.h"
@@ -146,6 +146,8 @@ static int trash_any(struct xlator *xl, struct call *call, enum fop op, const vo
     ret = trash_forward(xl, call, op, args, reply);
     if (ret < 0)
         return ret;
+    if (op == FOP_STATFS)
+        trash_space_show(xl->state, &((struct statfs_reply *)reply)->statfs);
     if (op == FOP_LINK || (op == FOP_LOOKUP && in->lookup.parent))
         name_seen(xl, fop_reply_stat(op, reply));
     const struct trash_node *node = slot_get(&inode->slots, xl);

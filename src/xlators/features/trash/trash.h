@@ -17,6 +17,18 @@ struct trash_series {
     struct iatt_time began;
 };
 
+/* What STATFS adds to the free space: see free_space.c. */
+struct trash_space {
+    _Atomic uint64_t fresh_until_ns;
+    uint64_t root_blocks;  /* the size of the volume, or of its quota */
+    uint64_t stored_bytes; /* by the keeper */
+    uint64_t lag_ns;       /* by which that may be late */
+    int64_t snapshot_s;
+    struct trash_floor {
+        uint64_t bytes, until_ns;
+    } floors[2]; /* the newer one first */
+};
+
 struct trash {
     /* Live options. */
     _Atomic uint64_t file_bytes_max, age_max_ns;
@@ -40,6 +52,7 @@ struct trash {
     struct trash_batch batch; /* id 0: none */
     uint64_t batch_began_ns;
     struct trash_series series[TRASH_SERIES_MAX];
+    struct trash_space space;
 };
 
 struct trash_node {
@@ -79,6 +92,12 @@ must_check int trash_room_check(struct trash *trash);
 /* Passes an operation down, and repeats it if it lacks space that the trash can give. */
 must_check int trash_forward(struct xlator *xl, struct call *call, enum fop op, const void *args,
                              void *reply);
+
+/* free_space.c. Before and after a file goes to the trash: */
+void trash_space_prepare(struct trash *trash);
+void trash_space_add(struct trash *trash, const struct iatt *file) nowait;
+/* Adds the trash to the free space of a STATFS reply. */
+void trash_space_show(struct trash *trash, struct fsstat *stat);
 
 /* remove.c: UNLINK, RMDIR and RENAME. */
 must_check int trash_remove(struct xlator *xl, struct call *call, enum fop op, const void *args,

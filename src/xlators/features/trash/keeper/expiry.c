@@ -75,9 +75,7 @@ static int limits_enforce(struct trash_keeper *keeper)
     const uint64_t limit = limit_of(keeper, volume.blocks * volume.frsize);
 
     ret = ret ?: age_enforce(keeper, (int64_t)(keeper->age_max_ns / NS_PER_S));
-    if (ret == 0 && (keeper->reclaimer.fill_percent >= TRASH_WATCH_PERCENT ||
-                     (limit > 0 && (volume.blocks - volume.bfree) * volume.frsize > limit)))
-        ret = trash_sweep_measure(sweep, false, UINT64_MAX, &bytes);
+    ret = ret ?: trash_sweep_measure(sweep, false, UINT64_MAX, &bytes);
     if (ret == 0 && limit > 0 && bytes > limit)
         ret = size_enforce(keeper, limit, &bytes);
     HOLD(&keeper->mutex);

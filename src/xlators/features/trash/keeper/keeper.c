@@ -103,6 +103,21 @@ static int space_maintain(struct trash_keeper *keeper)
     return ret;
 }
 
+/* For the clients' STATFS. After a failure, the next round tries again. */
+static void size_publish(struct trash_keeper *keeper)
+{
+    const struct trash_io *io = &keeper->io;
+    const int64_t free_kib = (int64_t)(keeper->reclaimer.sweep.free_bytes / 1024);
+    struct trash_notes notes;
+
+    if (!keeper->rest_s || trash_notes_read(io, &notes) < 0)
+        return;
+    if (notes.free_kib != free_kib)
+        (void)!trash_note_write(io, &trash_top, TRASH_FREE_XATTR, free_kib);
+    if (free_kib && notes.rest_s != keeper->rest_s)
+        (void)!trash_note_write(io, &trash_top, TRASH_REST_XATTR, keeper->rest_s);
+}
+
 /* Space is checked in each round, and the entries' age and size when *due_ns has come. */
 static int round_run(struct trash_keeper *keeper, uint64_t *due_ns)
 {
@@ -112,9 +127,15 @@ static int round_run(struct trash_keeper *keeper, uint64_t *due_ns)
     int ret = top_maintain(keeper) ?: space_maintain(keeper);
     const uint64_t began_ns = env_now_ns();
     ret = ret ?: trash_expire(keeper);
-    const uint64_t rest_ns = ret < 0 ? 0 : (env_now_ns() - began_ns) * REST_FACTOR;
-    *due_ns = env_now_ns() + MIN(MAX(rest_ns, ROUND_S * NS_PER_S), REST_S_MAX * NS_PER_S);
-    return ret;
+    const uint64_t earned_ns = ret < 0 ? 0 : (env_now_ns() - began_ns) * REST_FACTOR;
+    const uint64_t rest_ns = MIN(MAX(earned_ns, ROUND_S * NS_PER_S), REST_S_MAX * NS_PER_S);
+    *due_ns = env_now_ns() + rest_ns;
+    if (ret < 0)
+        return ret;
+    keeper->rest_s = ROUND_S; /* in steps, so that it is seldom written */
+    while ((uint64_t)keeper->rest_s * NS_PER_S < rest_ns)
+        keeper->rest_s *= 2;
+    return 0;
 }
 
 static void upkeep_run(void *arg)
@@ -131,10 +152,12 @@ static void upkeep_run(void *arg)
             json_decref(atomic_exchange(&keeper->demand, NULL));
             HOLD(&keeper->mutex);
             keeper->state = (struct trash_state){ 0 };
+            keeper->rest_s = 0;
             due_ns = 0;
             continue;
         }
         const int ret = round_run(keeper, &due_ns);
+        size_publish(keeper);
         if (ret < 0 && ret != previous && ret != -ECANCELED && ret != -EBUSY &&
             ret != -FOP_OUTDATED)
             log_warn(keeper->io.xl, ret, "cannot maintain the trash for now");

@@ -12,13 +12,12 @@
 #include "xlators/features/trash/reclaim.h"
 
 enum {
-    /* From this fill on the keeper measures the trash, and checks the free space more often. Two
-     * emptier disks fit into one, so no repair depends on their trash. */
+    /* From this fill on the keeper checks the free space more often. */
     TRASH_WATCH_PERCENT = SPACE_REPAIR_PERCENT / 2
 };
 
 struct trash_state { /* for glusterd; all 0 unless this keeper expires */
-    uint64_t bytes;  /* 0 also if they were not measured */
+    uint64_t bytes;
     int64_t early_s, bypassed_s;
     bool is_full;
 };
@@ -45,6 +44,7 @@ struct trash_keeper {
     struct trash_reclaimer reclaimer; /* the upkeep's own, like the next */
     struct trash_claim expiry;
     struct pacer pacer;
+    int64_t rest_s; /* after its latest measurement, rounded up; 0: it has made none as leader */
 
     pthread_mutex_t mutex; /* the rest */
     struct fcond changed;
