@@ -81,9 +81,12 @@ int nfs3_remove(struct nfs_request *req)
     const struct unlink_args in = { .parent = req->inode, .name = name };
     REPLY(unlink) out = { 0 };
     int ret = nfs_name_copy(&req->args.name, -EISDIR, name);
+    const gfid_t victim = ret == 0 ? nfs_files_find_victim(req, req->inode, name) : gfid_null;
 
     if (ret == 0)
         ret = fop_unlink(nfs_top(req), &req->call, &in, &out);
+    if (ret >= 0)
+        nfs_files_close(req->export->files, &victim);
     nfs_files_recheck(req->export->files);
     nfs_put_after(req, &out.postparent);
     return ret < 0 ? ret : nfs_sync_directory(req, req->inode);
@@ -136,7 +139,10 @@ int nfs3_rename(struct nfs_request *req)
         .newname = to,
     };
     REPLY(rename) out = { 0 };
+    const gfid_t victim = nfs_files_find_victim(req, dir, to);
     ret = fop_rename(nfs_top(req), &req->call, &in, &out);
+    if (ret >= 0 && (dir != req->inode || strcmp(from, to) != 0))
+        nfs_files_close(req->export->files, &victim);
     nfs_files_recheck(req->export->files);
     nfs_put_after(req, &out.postoldparent);
     nfs_put_after(req, &out.postnewparent);

@@ -9,7 +9,7 @@
 enum {
     FILES_MAX = 256, /* of an export */
     GRANT_S = 1,
-    IDLE_S = 2,        /* a removed file keeps its blocks for so long */
+    IDLE_S = 2,        /* a file that others remove keeps its blocks for so long */
     DIRTY_IDLE_S = 60, /* only an open file is sure to report a writeback error to COMMIT */
 };
 
@@ -149,6 +149,40 @@ void nfs_files_free(struct nfs_files *files)
 static unsigned bucket_of(const struct inode *inode)
 {
     return gfid_ino(&inode->gfid) % FILES_MAX;
+}
+
+static struct nfs_file *take_of(struct nfs_files *files, const gfid_t *gfid)
+{
+    struct nfs_file *file;
+    HOLD(&files->mutex);
+
+    LIST_FOREACH(file, &files->buckets[gfid_ino(gfid) % FILES_MAX], in_bucket)
+    {
+        if (gfid_equal(fd_gfid(file->fd), gfid))
+            return remove_locked(files, file);
+    }
+    return NULL;
+}
+
+void nfs_files_close(struct nfs_files *files, const gfid_t *gfid)
+{
+    for (struct nfs_file *file; (file = take_of(files, gfid));)
+        nfs_file_unref(file);
+}
+
+static bool is_empty(struct nfs_files *files)
+{
+    HOLD(&files->mutex);
+    return files->count == 0;
+}
+
+gfid_t nfs_files_find_victim(struct nfs_request *req, struct inode *dir, const char *name)
+{
+    struct iatt stat;
+
+    if (is_empty(req->export->files) || nfs_look_up(req, &dir->gfid, name, &stat) < 0)
+        return gfid_null;
+    return stat.nlink == 1 ? stat.gfid : gfid_null;
 }
 
 static struct nfs_file *use_locked(struct nfs_files *files, const struct inode *inode,

@@ -54,6 +54,11 @@ AUTO_DEFINE(nfs_file, nfs_file_unref)
 /* The next request opens the file again. */
 void nfs_file_evict(struct nfs_files *files, struct nfs_file *file);
 
+/* Around the removal of a name: the last one's file must be closed, or it keeps its space. Returns
+ * a null gfid if the file has other names, or if nothing is open. */
+gfid_t nfs_files_find_victim(struct nfs_request *req, struct inode *dir, const char *name);
+void nfs_files_close(struct nfs_files *files, const gfid_t *gfid);
+
 /* The two halves of nfs_file_get, without the cache. */
 must_check int nfs_file_authorize(struct nfs_request *req, enum nfs_use use);
 must_check int nfs_file_open(struct nfs_request *req, uint32_t flags, struct fd **ret_fd);
