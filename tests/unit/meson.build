@@ -24,7 +24,7 @@ unit_tests = {
     'disperse': [['code'], [xlators]],
     'distribute': [['layout'], [xlators]],
     'features': [['access-control', 'barrier', 'index', 'io-threads', 'leases', 'locks', 'name_records',
-                  'read-only', 'retention', 'trash', 'upcall', 'utime', 'worm'],
+                  'read-only', 'retention', 'shard', 'trash', 'upcall', 'utime', 'worm'],
                  [fixture, sample, xlators, graph, fop, rpc, core]],
     'fop': [['allocation', 'checksum', 'codec', 'name_hash', 'quota', 'xattr_rules'],
             [sample, graph, fop, rpc, core]],

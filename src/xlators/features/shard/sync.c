@@ -147,6 +147,14 @@ static int sync_finish(struct shard_op *op, struct block_sync *sync, int ret)
     return ret;
 }
 
+/* A block reports its loss only once, so no other error may hide that. */
+static int error_worse(int error, int other)
+{
+    if (other == -EIO || (error == -FOP_OUTDATED && other < 0))
+        return other;
+    return error ?: other;
+}
+
 static int sync_batch(struct shard_op *op, struct block_sync *syncs, unsigned count)
 {
     AUTO(fanout) fan = count > 1 ? fanout_new(&op->root, count) : NULL;
@@ -159,7 +167,7 @@ static int sync_batch(struct shard_op *op, struct block_sync *syncs, unsigned co
     for (unsigned i = 0; i < count; i++) {
         int ret = fan ? fan->leg[i].ret : shard_call(op, FOP_FSYNC, &syncs[i].args, NULL);
         ret = sync_finish(op, &syncs[i], ret);
-        error = error ? error : ret;
+        error = error_worse(error, ret);
     }
     return error;
 }
@@ -173,7 +181,7 @@ static int sync_blocks(struct shard_op *op)
 
     for (unsigned done = 0; done < count; done += SYNCS_PARALLEL) {
         int ret = sync_batch(op, syncs + done, MIN(count - done, (unsigned)SYNCS_PARALLEL));
-        error = error ? error : ret;
+        error = error_worse(error, ret);
     }
     return error ? error : (int)count;
 }
@@ -213,7 +221,7 @@ static void sweep_block(void *arg)
     int ret = shard_block_call(&op, &request);
     fsync_reply_fini(&out);
     if (ret < 0 && ret != -ENOENT)
-        job->sweep->error = ret;
+        job->sweep->error = error_worse(job->sweep->error, ret);
 }
 
 static int sweep_add(struct sweep *sweep, uint64_t index)
@@ -266,7 +274,7 @@ static int sync_all_blocks(struct shard_op *op, uint64_t last)
     ret = sweep_run(&sweep, dir, last);
     fgroup_wait(&sweep.group, NULL, NULL);
     fgroup_fini(&sweep.group);
-    return ret < 0 ? ret : sweep.error;
+    return error_worse(MIN(ret, 0), sweep.error);
 }
 
 /* Without file->syncing, which the eviction of a block takes. */
