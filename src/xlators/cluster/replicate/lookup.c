@@ -48,7 +48,7 @@ int replicate_stat(struct replicate *rep, struct call *call, enum fop op, const 
     brick_set holders = legs_succeeded(fan), lacking = legs_absent(fan);
     struct inode *inode = fop_subject(op, args);
     /* features/shard deletes a file's blocks on this answer, so every brick must agree. Those that
-     * are away need not for a discarded file, unless they could have gone on by themselves. */
+     * are away need not after a synced removal, unless they could have gone on by themselves. */
     const bool is_discarded = !holders && dict_get(xdata, DISCARDED_KEY) &&
                               replicate_has_one_history(rep) &&
                               cluster_is_enough(&rep->cluster, lacking & ~rep->cluster.unfilled);

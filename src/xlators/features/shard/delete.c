@@ -5,7 +5,11 @@
  *     deleter:  a name leads to the file: drop the marker.  It is still open: try later.
  *               It is gone, also on disk: remove the blocks, then the marker. All under the lock.
  *
- * A marker outlives a crash, and any client finishes the work. */
+ * A marker outlives a crash, and any client finishes the work.
+ *
+ * Every brick must confirm that the file is gone, because one that is away may bring its name back.
+ * It cannot once the removal is synced, which records that it has missed it. So an unlink that
+ * finds a brick away also syncs the directory, and makes the marker *final*: a quorum will do. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -17,7 +21,8 @@
 #include "xlators/features/shard/shard.h"
 
 enum {
-    XATTROP_SET = 4
+    XATTROP_SET = 4,
+    MARKER_FINAL = S_IRUSR, /* in its mode */
 };
 enum {
     ENTRYLK_LOCK,
@@ -27,7 +32,7 @@ enum {
 
 struct found {
     gfid_t gfid;
-    uint32_t nlink;
+    uint32_t nlink, mode;
     struct shard_layout layout; /* its size covers all blocks */
 };
 
@@ -37,7 +42,9 @@ static int find(struct shard_op *op, const struct lookup_args *in, struct found 
     struct shard_layout layout = { 0 };
     int ret = shard_call(op, FOP_LOOKUP, in, &out);
 
-    *ret_found = (struct found){ .gfid = out.stat.gfid, .nlink = out.stat.nlink };
+    *ret_found = (struct found){ .gfid = out.stat.gfid,
+                                 .nlink = out.stat.nlink,
+                                 .mode = out.stat.mode };
     if (ret >= 0 && S_ISREG(out.stat.mode))
         ret = shard_layout_read(out.xdata, &layout);
     ret_found->layout = (struct shard_layout){ .block_size = layout.block_size,
@@ -92,11 +99,31 @@ static void marker_unlock(struct shard_op *op, const gfid_t *gfid)
     (void)marker_lock(op, gfid, ENTRYLK_UNLOCK); /* else it ended with the connection */
 }
 
+static int marker_set_mode(struct shard_op *op, const struct found *marker, uint32_t mode)
+{
+    AUTO(inode) inode = inode_get(op->xl->graph->inodes, &marker->gfid);
+    const struct setattr_args in = { .inode = inode,
+                                     .stat.mode = S_IFREG | mode,
+                                     .valid = VALID_MODE };
+
+    return inode ? shard_call(op, FOP_SETATTR, &in, NULL) : -ENOMEM;
+}
+
+static int marker_make_final(struct shard_op *op, const char *name)
+{
+    struct found marker;
+    const int ret = find_name(op, op->shard->dirs[SHARD_MARKERS], name, &marker);
+
+    return ret < 0 ? ret : marker_set_mode(op, &marker, MARKER_FINAL);
+}
+
 static int marker_raise(struct shard_op *op, const char *name, const struct shard_layout *layout)
 {
     struct found marker;
     int ret = find_name(op, op->shard->dirs[SHARD_MARKERS], name, &marker);
 
+    if (ret >= 0 && (marker.mode & MARKER_FINAL)) /* that was about an earlier name */
+        ret = marker_set_mode(op, &marker, 0);
     if (ret < 0 || marker.layout.size >= layout->size)
         return ret;
     AUTO(inode) inode = inode_get(op->xl->graph->inodes, &marker.gfid);
@@ -198,13 +225,14 @@ static void delete_unmarked(struct shard_op *op, const struct found *victim)
 }
 
 /* Under the lock, of two clients that remove the last two names one sees a single link. */
-static int mark_if_last(struct shard_op *op, const gfid_t *gfid)
+static int mark_if_last(struct shard_op *op, const gfid_t *gfid, bool *ret_is_last)
 {
     struct found base = { 0 };
     int ret = find_gfid(op, gfid, &base);
 
     if (ret < 0 || base.nlink > 1)
         return ret;
+    *ret_is_last = true;
     ret = shard_marker_put(op, gfid, &base.layout);
     if (ret >= 0) /* after a failure, a power cut could at worst leave the blocks behind */
         (void)!shard_dir_sync(op, op->shard->dirs[SHARD_MARKERS]);
@@ -234,24 +262,62 @@ static bool is_reachable(struct shard_op *op, const gfid_t *gfid)
 static int marker_settle(struct shard_op *op, const char *name, const gfid_t *gfid)
 {
     struct found base = { 0 }, marker;
-    int ret = find_gfid(op, gfid, &base);
+    int ret = find_name(op, op->shard->dirs[SHARD_MARKERS], name, &marker);
 
+    if (ret < 0)
+        return ret == -ENOENT ? 0 : ret; /* another client has finished it */
+    op->has_discarded |= (marker.mode & MARKER_FINAL) != 0;
+    ret = find_gfid(op, gfid, &base);
     if (ret >= 0)
         return base.nlink > 0 && is_reachable(op, gfid) ? marker_remove(op, name) : -EBUSY;
     if (!shard_is_gone(ret))
         return ret;
-    ret = find_name(op, op->shard->dirs[SHARD_MARKERS], name, &marker);
-    if (ret < 0)
-        return ret == -ENOENT ? 0 : ret; /* another client has finished it */
     ret = blocks_delete(op, gfid, &marker.layout);
     return ret < 0 ? ret : marker_remove(op, name);
+}
+
+static bool has_brick_away(const struct graph *graph)
+{
+    for (uint32_t i = 0; i < graph->count; i++) {
+        struct xlator *brick = graph->xlators[i];
+        if (brick->child_count == 0 && brick->told != EVENT_CHILD_UP)
+            return true;
+    }
+    return false;
+}
+
+/* A loss is left for the application's own sync, and then nothing is final. */
+static bool removal_sync(struct shard_op *op, struct inode *parent)
+{
+    const uint32_t losses = parent->losses.count;
+    AUTO(fd) fd = fd_anonymous(parent);
+
+    if (!fd)
+        return false;
+    fd->is_dir = fd->ignores_losses = true;
+    return shard_call(op, FOP_FSYNCDIR, &(struct fsyncdir_args){ .fd = fd }, NULL) >= 0 &&
+           parent->losses.count == losses;
+}
+
+/* After a name has gone, under the marker's lock. The trash waits for the space. */
+static void outage_handle(struct shard_op *op, struct inode *parent, const gfid_t *gfid,
+                          bool is_marked, bool is_from_trash)
+{
+    char name[UUID_TEXT_SIZE];
+
+    if (!has_brick_away(op->xl->graph) && !(is_from_trash && shard_check_gone(op, gfid) == -EAGAIN))
+        return;
+    op->has_discarded = removal_sync(op, parent);
+    gfid_format(gfid, name);
+    if (op->has_discarded && is_marked && (marker_make_final(op, name) < 0 || is_from_trash))
+        (void)marker_settle(op, name, gfid); /* or the deleter does, with all bricks */
 }
 
 int shard_drop_name(struct shard_op *op, struct inode *parent, const char *name, enum fop fop,
                     const void *args, void *reply)
 {
-    char marker[UUID_TEXT_SIZE];
     struct found victim;
+    bool is_last = false;
     int ret = find_name(op, parent, name, &victim);
 
     if (ret == -ENOTCONN || ret == -ENOMEM || ret == -FOP_OUTDATED)
@@ -259,13 +325,13 @@ int shard_drop_name(struct shard_op *op, struct inode *parent, const char *name,
     if (ret < 0 || !victim.layout.block_size || victim.layout.size < victim.layout.block_size)
         return shard_forward(op, fop, args, reply);
     int locked = marker_lock(op, &victim.gfid, ENTRYLK_LOCK);
-    int marked = locked < 0 ? locked : mark_if_last(op, &victim.gfid);
+    int marked = locked < 0 ? locked : mark_if_last(op, &victim.gfid, &is_last);
     ret = marked == -ENOTCONN || marked == -FOP_OUTDATED ? marked
                                                          : shard_forward(op, fop, args, reply);
-    if (ret >= 0 && dict_get(*fop_args_xdata(fop, args), DISCARDED_KEY))
-        op->has_discarded = shard_check_gone(op, &victim.gfid) == -EAGAIN;
-    if (op->has_discarded && marked >= 0) /* the deleter would wait for a brick that is away */
-        (void)marker_settle(op, gfid_format(&victim.gfid, marker), &victim.gfid);
+    /* Also for one of several names, which must not come back after the last one has gone. */
+    if (ret >= 0)
+        outage_handle(op, parent, &victim.gfid, marked >= 0 && is_last,
+                      dict_get(*fop_args_xdata(fop, args), DISCARDED_KEY));
     if (locked >= 0)
         marker_unlock(op, &victim.gfid);
     if (ret >= 0 && marked < 0)
@@ -281,6 +347,7 @@ static int marker_process(struct shard_op *op, const char *name, const gfid_t *g
     if (ret < 0)
         return ret;
     ret = marker_settle(op, name, gfid);
+    op->has_discarded = false; /* the next marker may not be final */
     marker_unlock(op, gfid);
     return MIN(ret, 0);
 }

@@ -126,7 +126,7 @@ struct shard_op {
     struct call_expiry *expiry; /* while it sends a fenced write */
     bool is_background;
     bool warms;         /* it writes to an open image */
-    bool has_discarded; /* it has removed a name with DISCARDED_KEY while a brick is away */
+    bool has_discarded; /* the removal of the file whose blocks it deletes is final: delete.c */
 };
 
 /* A fiber that exists only while it has work. */

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Scenarios with sharded files. */
+#include <glob.h>
+#include <limits.h>
+
 #include "steps.h"
 
 static void fsync_reports_a_shard_that_a_power_cut_took(void)
@@ -44,6 +47,76 @@ static void a_sharded_file_that_outlives_its_unlink_keeps_its_blocks(void)
     client_await_bricks(&clients[0]);
     name_lookup(&first, ROOT, NAME_B); /* the mount's first operation starts its deleter */
     sleep_ms(5000);
+    run_verify();
+}
+
+static size_t blocks_count(unsigned brick)
+{
+    char pattern[PATH_MAX];
+    glob_t found = { 0 };
+
+    snprintf(pattern, sizeof(pattern), "%s/.shard/*", disk_path(admin_server(brick)));
+    const size_t count = glob(pattern, 0, NULL, &found) == 0 ? found.gl_pathc : 0;
+    globfree(&found);
+    return count;
+}
+
+static const struct shape redundant[] = {
+    { 1, 3, 0, 0 }, { 1, 3, 1, 0 }, { 1, 3, 0, 1 }, { 1, 6, 0, 2 }
+};
+
+/* If the file is open, its remover leaves before it can be freed. */
+static void a_deletion_frees_blocks_while_a_brick_is_away(void)
+{
+    plugins_enable("shard");
+    begin(redundant[world_seed % ARRAY_SIZE(redundant)]);
+    const unsigned away = chance(3), running = (away + 1) % 3;
+    const unsigned dir = make_directory(ROOT), object = make_file(dir, NAME_A, 3);
+    sleep_ms(3000);
+    if (blocks_count(running) != 1)
+        wrong("the file has no block");
+    crash_brick(away);
+    struct file *file = chance(2) ? open_file(&second, object) : NULL;
+    if (file)
+        must(file_read(file, 3), "read");
+    must(name_remove(&first, dir, NAME_A), "unlink");
+    if (file) {
+        sleep_ms(5000);
+        must(file_read(file, 3), "read the deleted file");
+        fault_crash(FIRST_CLIENT, false);
+        must(file_close(file), "close");
+        client_mount(&clients[0]);
+        first = app_new(&clients[0]);
+        name_lookup(&first, ROOT, NAME_B); /* the mount's first operation starts its deleter */
+    }
+    sleep_ms(70000);
+    if (blocks_count(running) != 0)
+        wrong("the deleted file's block is left");
+    boot_brick(away);
+    run_verify();
+}
+
+/* The unlink misses a brick, and its client dies before it can record that. The name may come back
+ * with the brick, and run_verify then reads the file. */
+static void a_file_that_an_absent_brick_brings_back_has_its_blocks(void)
+{
+    plugins_enable("shard");
+    begin(redundant[world_seed % ARRAY_SIZE(redundant)]);
+    const unsigned away = chance(3);
+    make_file(ROOT, NAME_A, 3);
+    sleep_ms(3000);
+    make_file(ROOT, NAME_B, 0);
+    must(name_remove(&first, ROOT, NAME_B), "begin a burst in the directory");
+    run_later(0, remove_first_file, NULL);
+    env_sleep(chance(8 * NS_PER_MS));
+    fault_crash(admin_server(away), true);
+    env_sleep(chance(2) ? chance(2 * NS_PER_MS) : chance(200 * NS_PER_MS));
+    fault_crash(FIRST_CLIENT, false);
+    client_mount(&clients[0]);
+    first = app_new(&clients[0]);
+    name_lookup(&first, ROOT, NAME_B);
+    sleep_ms(70000);
+    boot_brick(away);
     run_verify();
 }
 
@@ -158,6 +231,8 @@ static void a_write_does_not_make_a_truncate_keep_old_data(void)
 const struct scenario shard_scenarios[] = {
     { "lost-shard", fsync_reports_a_shard_that_a_power_cut_took },
     { "half-unlinked-shards", a_sharded_file_that_outlives_its_unlink_keeps_its_blocks },
+    { "shards-freed-in-outage", a_deletion_frees_blocks_while_a_brick_is_away },
+    { "shards-of-returning-file", a_file_that_an_absent_brick_brings_back_has_its_blocks },
     { "shard-loss-for-all", every_descriptor_hears_of_a_lost_write_to_a_shard },
     { "parked-shard", a_parked_shard_is_not_read },
     { "shard-removed-after-crash", a_shard_that_is_removed_after_a_crash_is_not_used },
