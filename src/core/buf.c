@@ -23,6 +23,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "core/buf_pages.h"
 #include "core/env.h"
 #include "core/lane.h"
 #include "core/log.h"
@@ -51,6 +52,7 @@ struct extent {
     uint32_t class_;
     uint32_t used;  /* buffers that are not free */
     bool is_dirty;  /* has been touched since it was last given back to the kernel */
+    bool is_present; /* every page has been; its buffer's holder sets this without the mutex */
     bool is_recent; /* in use, or was since the last tidying */
 };
 
@@ -364,6 +366,16 @@ void buf_use_huge_pages(void)
     wants_huge = getpagesize() == 4096; /* with larger pages, a huge one has up to 512 MiB */
 }
 
+void buf_populate(struct buf *buf)
+{
+    struct extent *extent = extent_of(buf);
+
+    assert(buf->capacity == EXTENT_BYTES);
+    for (size_t at = 0; !extent->is_present && at < EXTENT_BYTES; at += BUF_BYTES_MIN)
+        ((volatile char *)buf->data)[at] = 0;
+    extent->is_present = true;
+}
+
 /* Extents that share a page go back together or not at all: the kernel would split it. */
 static void extents_tidy_locked(uint32_t first, uint32_t count)
 {
@@ -378,7 +390,7 @@ static void extents_tidy_locked(uint32_t first, uint32_t count)
         return;
     madvise(arena + (size_t)first * EXTENT_BYTES, (size_t)count * EXTENT_BYTES, MADV_DONTNEED);
     for (uint32_t i = first; i < first + count; i++)
-        extents[i].is_dirty = false;
+        extents[i].is_dirty = extents[i].is_present = false;
 }
 
 bool buf_tidy(uint64_t now_ns)

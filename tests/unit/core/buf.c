@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "core/buf.h"
+#include "core/buf_pages.h"
 
 #include "backends.h"
 
@@ -271,6 +272,18 @@ static void idle_memory_goes_back_to_the_kernel(void)
     check_equal(resident_bytes(ranges, ARRAY_SIZE(ranges)), 0);
 }
 
+static void a_populated_buffer_is_resident_also_after_a_rest(void)
+{
+    for (unsigned round = 0; round < 2 && !UNDER_SANITIZER; round++) {
+        tidy();
+        tidy();
+        AUTO(buf) buf = buf_get(BUF_BYTES_MAX);
+        check_equal(resident_bytes(&buf->data, 1), 0);
+        buf_populate(buf);
+        check_equal(resident_bytes(&buf->data, 1), BUF_BYTES_MAX);
+    }
+}
+
 static bool is_resident(const struct buf *buf)
 {
     unsigned char page;
@@ -355,6 +368,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(workers_wait_too, REAL),
     FIBER_CASE(payload_holds_what_it_is_given, ALL),
     FIBER_CASE(idle_memory_goes_back_to_the_kernel, ALL),
+    FIBER_CASE(a_populated_buffer_is_resident_also_after_a_rest, ALL),
 };
 
 int main(void)

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <poll.h>
 
+#include "core/buf_pages.h"
 #include "core/env.h"
 #include "core/env_events.h"
 #include "core/offload.h"
@@ -25,6 +26,9 @@ static ssize_t device_read(struct device *device, bool may_wait)
         { .iov_base = device->head, .iov_len = sizeof(device->head) },
         { .iov_base = device->landing->data, .iov_len = FUSE_REQUEST_BYTES_MAX },
     };
+
+    /* A process that is being killed takes no page fault, and Linux then fails the request. */
+    buf_populate(device->landing);
     return may_wait ? env_readv(device->fd, iov, 2) : env_readv_ready(device->fd, iov, 2);
 }
 

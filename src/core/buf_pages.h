@@ -1,0 +1,9 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* The memory behind a buffer of core/buf.h. */
+#pragma once
+
+#include "core/buf.h"
+
+/* Makes all pages of a buffer of BUF_BYTES_MAX present, so that the kernel can fill it without a page
+ * fault. Its contents are undefined afterwards. It costs nothing if that has been done before. */
+void buf_populate(struct buf *buf) nowait;
