@@ -511,6 +511,8 @@ int fallocate_run(struct request *req)
     if (ret >= 0)
         pages_note_change(req, handle, stat.size,
                           in->mode & FALLOC_FL_KEEP_SIZE ? 0 : end);
+    else if (ret != -EOPNOTSUPP && (in->mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)))
+        pages_note_failed_change(req->fuse, handle);
     if (ret >= 0) /* no flag tells whether the caller might keep them */
         ret = privileges_settle(req, handle->fd, req->in.uid == 0, &stat);
     return ret < 0 ? ret : request_reply(req, NULL, 0);

@@ -271,6 +271,11 @@ void pages_note_change(const struct request *req, const struct handle *handle, u
     size_note_extender(handle->pages.file->size, kernel_bytes, req->in.pid);
 }
 
+void pages_note_failed_change(struct fuse *fuse, const struct handle *handle)
+{
+    version_note_failed_write(fuse, handle);
+}
+
 void pages_sync_end(struct fuse *fuse, const struct handle *handle, int ret)
 {
     if (ret < 0)

@@ -55,6 +55,8 @@ void pages_write_end(struct request *req, const struct guarded_write *write, int
 /* After fallocate or a copy: the file has at least file_bytes, and the kernel kernel_bytes. */
 void pages_note_change(const struct request *req, const struct handle *handle, uint64_t file_bytes,
                        uint64_t kernel_bytes) nowait;
+/* It may have changed a part of the file, but the kernel keeps its pages. */
+void pages_note_failed_change(struct fuse *fuse, const struct handle *handle);
 /* After an fsync. */
 void pages_sync_end(struct fuse *fuse, const struct handle *handle, int ret);
 
