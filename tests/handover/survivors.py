@@ -8,6 +8,7 @@ import os
 import pathlib
 import struct
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -85,6 +86,20 @@ def a_lost_write_bars_the_holder(test, mount, other):
     holder.end()
 
 
+def an_old_write_bars_nobody(test, mount, other):
+    """As QEMU's to a guest's UEFI variables, which it never syncs."""
+    holder = moving.Program(test, f"fd = os.open('{mount.dir}/disk', os.O_RDWR | os.O_CREAT)",
+                            "fcntl.lockf(fd, fcntl.LOCK_EX)",
+                            f"vars = os.open('{mount.dir}/vars', os.O_RDWR | os.O_CREAT)",
+                            "os.write(vars, b'new')")
+    time.sleep(15)      # the mount syncs it after at most 10 s
+    mount.crash()
+    test.equal([holder.errno_of(f"os.pwrite({fd}, b'n', 0); os.fsync({fd})")
+                for fd in ("fd", "vars")], [0, 0], "the holder")
+    test.equal((other / "vars").read_bytes(), b"new", "the old write")
+    holder.end()
+
+
 def direct_writes_go_on(test, mount, other):
     """None is synced, and most crashes interrupt one."""
     (other / "image").write_bytes(bytes(PAGE))
@@ -147,7 +162,8 @@ def story(test):
     mount = moving.Mount(pool, pool[0] if test.args.leases else None)
     other = pathlib.Path(pool.mount("v").dir)
     for case in (the_active_graph_follows_a_hand_over, two_upgrades_take_turns, ranges_survive,
-                 a_job_goes_on, a_lost_write_bars_the_holder, direct_writes_go_on):
+                 a_job_goes_on, a_lost_write_bars_the_holder, an_old_write_bars_nobody,
+                 direct_writes_go_on):
         with test.step(case.__name__, limit=300):
             case(test, mount, other)
     if not test.args.leases:

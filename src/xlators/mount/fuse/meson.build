@@ -4,6 +4,7 @@ xlator_sources += files(
     'callers/capabilities.c',
     'crash/fence.c',
     'crash/former_holders.c',
+    'crash/idle_files.c',
     'crash/lock_ranges.c',
     'crash/notes.c',
     'crash/stored.c',

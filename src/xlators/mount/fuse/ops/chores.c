@@ -4,10 +4,14 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "xlators/mount/fuse/crash/idle_files.h"
 #include "xlators/mount/fuse/names/limit.h"
 #include "xlators/mount/fuse/names/replaced.h"
 #include "xlators/mount/fuse/ops/ops.h"
+#include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
+
+#define SYMLINK_KEPT_NS (6 * 3600 * NS_PER_S)
 
 struct chore {
     struct fuse *fuse;
@@ -74,6 +78,20 @@ static uint64_t bars_review(struct fuse *fuse)
     return 2 * NS_PER_S;
 }
 
+static void symlink_forget(struct inode *inode, void *fuse)
+{
+    if (S_ISLNK(inode->type) && inode->lookups)
+        kernel_forget_range(fuse, inode, 0, 0);
+}
+
+/* Only a READLINK raises a symlink's access time, and the kernel sends none while it has the text. */
+static uint64_t symlinks_forget(struct fuse *fuse)
+{
+    if (chore_pause(fuse, SYMLINK_KEPT_NS))
+        inode_table_each(fuse->xl->graph->inodes, symlink_forget, fuse);
+    return NS_PER_S;
+}
+
 void fuse_chores_start(struct fuse *fuse)
 {
     int ret = fuse_chore_start(fuse, "fuse killed readers", requests_of_killed_end);
@@ -84,6 +102,10 @@ void fuse_chores_start(struct fuse *fuse)
         ret = fuse_chore_start(fuse, "fuse callers", threads_forget);
     if (ret == 0)
         ret = fuse_chore_start(fuse, "fuse bars", bars_review);
+    if (ret == 0)
+        ret = fuse_chore_start(fuse, "fuse idle files", idle_files_sync);
+    if (ret == 0)
+        ret = fuse_chore_start(fuse, "fuse symlinks", symlinks_forget);
     if (ret == 0 && fuse->options.lru_limit)
         ret = fuse_chore_start(fuse, "fuse limit", limit_keep);
     if (ret < 0)

@@ -53,4 +53,6 @@ struct crash_handle {
     transient uint32_t stored_count;
     transient uint32_t count_before_latest; /* later changes have the latest stamp */
     transient uint64_t latest_stamp;
+    transient uint32_t unsynced_before; /* see idle_files.h; under handles_mutex, as the next */
+    transient bool is_idle;
 };

@@ -168,18 +168,25 @@ static int fsync_send(const struct sync *sync, struct inode *inode)
 
 /* A held write that has failed is known only to its descriptor. FLUSH reports that without clearing
  * it, and releases nothing for an owner without locks. */
-static void writer_check(struct fd *fd, void *arg)
+static int writer_error(const struct sync *sync, struct fd *fd)
 {
-    struct sync *sync = arg;
     struct flush_reply out = { 0 };
     struct call call = sync->call;
 
     if (fd->is_dir || fd->is_void || (fd->flags & O_ACCMODE) == O_RDONLY)
-        return;
+        return 0;
     call_owner(&call, (uintptr_t)sync);
     const int ret = fop_flush(fuse_child(sync->fuse), &call, &(struct flush_args){ .fd = fd },
                               &out);
     flush_reply_fini(&out);
+    return MIN(ret, 0);
+}
+
+static void writer_check(struct fd *fd, void *arg)
+{
+    struct sync *sync = arg;
+    const int ret = writer_error(sync, fd);
+
     if (ret != -EIO && ret != -ENOSPC && ret != -EDQUOT && ret != -ENOTCONN)
         return;
     if (sync->handover) /* the error goes along, and remains for the next syncfs in any case */
@@ -199,6 +206,16 @@ static void inode_sync(struct sync *sync, struct inode *inode)
     else
         inode_note_loss(inode, ret);
     graph_leave(sync->fuse->xl->graph);
+}
+
+int syncfs_file(struct fuse *fuse, struct fd *fd, uint64_t deadline_ns)
+{
+    const struct sync sync = { fuse, .call.deadline_ns = deadline_ns };
+    const int ret = fsync_send(&sync, fd->inode);
+
+    if (ret < 0 && !is_temporary(ret))
+        inode_note_loss(fd->inode, ret);
+    return ret ?: writer_error(&sync, fd);
 }
 
 static void item_sync(void *arg)
