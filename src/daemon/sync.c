@@ -12,6 +12,9 @@
 
 #include "core/env.h"
 #include "core/env_clone.h"
+#include "fop/keys.h"
+
+#define NO_VOLUME "it is not below the mount point of a volume"
 
 enum {
     STATUS_FAILED = 1,
@@ -52,6 +55,14 @@ static int meta_open(int top)
                ?: env_openat(top, ".meta", O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
 }
 
+/* For a bind mount of a subdirectory, from which .meta is out of reach. -ENOENT: no such mount. */
+static int subdirectory_sync(int directory)
+{
+    const ssize_t ret = env_fgetxattr(directory, SYNC_MOUNT_XATTR, &(char){ 0 }, 1);
+
+    return ret == -ENODATA || ret == -EOPNOTSUPP ? -ENOENT : (int)MIN(ret, 0);
+}
+
 static int directory_sync(const char *path)
 {
     AUTO_FD directory = env_openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
@@ -62,15 +73,17 @@ static int directory_sync(const char *path)
     const int top = env_openat(directory, ".", O_PATH | O_CLOEXEC, 0);
     AUTO_FD root = top < 0 ? top : top_open(top);
     AUTO_FD meta = root < 0 ? root : meta_open(root);
-    if (meta == -ENOENT ||
-        (meta >= 0 && fstatfs(meta, &kind) == 0 && kind.f_type != FUSE_SUPER_MAGIC))
-        return fail(path, STATUS_NOT_POSSIBLE, "it is not below the mount point of a volume", 0);
-    if (meta < 0)
+    if (fstatfs(directory, &kind) == 0 && kind.f_type != FUSE_SUPER_MAGIC)
+        return fail(path, STATUS_NOT_POSSIBLE, NO_VOLUME, 0);
+    if (meta < 0 && meta != -ENOENT)
         return fail(path, STATUS_FAILED, "the mount does not answer", meta);
     /* Only syncfs makes the kernel send the pages that programs have changed through mappings.
      * The directory itself reports what a delegation has lost below it. */
     const int mapped = env_syncfs(directory);
-    const int own = env_fsync(directory, false) ?: mapped, all = env_fsync(meta, false);
+    const int own = env_fsync(directory, false) ?: mapped;
+    const int all = meta < 0 ? subdirectory_sync(directory) : env_fsync(meta, false);
+    if (meta < 0 && all == -ENOENT)
+        return fail(path, STATUS_NOT_POSSIBLE, NO_VOLUME, 0);
     if (own == 0 && all == -EPERM)
         return fail(path, STATUS_NOT_POSSIBLE, "the mount runs GlusterFS", 0);
     if (own < 0 || all < 0)

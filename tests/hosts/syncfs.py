@@ -105,6 +105,12 @@ def our_own_command_syncs(test, clinic):
     memory[:] = scene.files["mapped"] = b"new"
     test.equal(test.run([program, "--sync", scene.root / "dir"]).text, "", "the output")
     scene.check_after_cut(memory)
+    scene.files["dir/bound"] = b"through a bind mount"
+    test.run(["mount", "--bind", scene.root / "dir", bound := test.fresh_dir("bound")])
+    (scene.root / "dir/bound").write_bytes(scene.files["dir/bound"])
+    test.equal(test.run([program, "--sync", bound]).text, "", "the output for a bind mount")
+    test.run(["umount", "-i", bound])
+    scene.check_after_cut()
     os.makedirs((local := test.fresh_dir("local")) + "/.meta")
     test.equal([test.run([program, "--sync", path], ok=None).status
                 for path in (local, local + "/missing")], [2, 1], "other directories")

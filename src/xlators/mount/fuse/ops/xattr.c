@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/keys.h"
 #include "core/env.h"
 #include "graph/xattr.h"
 #include "xlators/mount/fuse/callers/capabilities.h"
@@ -16,6 +17,7 @@
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/permissions/vouch.h"
 #include "xlators/mount/fuse/state/inode_state.h"
+#include "xlators/mount/fuse/sync/syncfs.h"
 
 enum { XATTR_BYTES_MAX = 65536 };
 
@@ -145,6 +147,8 @@ int getxattr_run(struct request *req)
         return gfid_value_reply(req, in->size, false);
     if (strcmp(name, "glusterfs.gfid.string") == 0)
         return gfid_value_reply(req, in->size, true);
+    if (strcmp(name, SYNC_MOUNT_XATTR) == 0) /* its value is empty */
+        return in->size ? syncfs_run(req) : -EINVAL;
     return brick_value_reply(req, in->size, name);
 }
 
