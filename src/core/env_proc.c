@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 enum {
@@ -68,4 +69,36 @@ void env_open_file_path(pid_t process, int fd, char *ret_path, size_t size)
     snprintf(link, sizeof(link), "/proc/%d/fd/%d", process, fd);
     const ssize_t bytes = readlink(link, ret_path, size - 1);
     ret_path[MAX(bytes, 0)] = '\0';
+}
+
+/* line: of mountinfo, whose last field has the file system's own options. */
+static int atimes_kept(const char *options, const char *line)
+{
+    const char *own = strrchr(line, ' ');
+
+    if (strncmp(options, "ro", 2) == 0 || strncmp(own, " ro,", 4) == 0 ||
+        strstr(options, ",noatime"))
+        return ENV_KEEPS_FILE_ATIME | ENV_KEEPS_DIR_ATIME;
+    return strstr(options, ",nodiratime") ? ENV_KEEPS_DIR_ATIME : 0;
+}
+
+int env_mounts_keep_atime(pid_t thread, dev_t device)
+{
+    char path[PATH_SIZE] = "/proc/self/mountinfo", options[128];
+    AUTO_FREE char *line = NULL;
+    unsigned major, minor;
+    size_t size = 0;
+    int kept = -ENOENT;
+
+    if (thread)
+        snprintf(path, sizeof(path), "/proc/%d/mountinfo", thread);
+    FILE *table = fopen(path, "re");
+    if (!table)
+        return -ENOENT;
+    while (getline(&line, &size, table) > 0)
+        if (sscanf(line, "%*d %*d %u:%u %*s %*s %127s", &major, &minor, options) == 3 &&
+            makedev(major, minor) == device)
+            kept = atimes_kept(options, line) & (kept < 0 ? ~0 : kept);
+    fclose(table);
+    return kept;
 }

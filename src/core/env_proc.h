@@ -19,3 +19,11 @@ typedef bool env_open_file_fn(int fd, uint64_t inode_number, void *arg);
 must_check int env_open_files_each(pid_t process, env_open_file_fn *fn, void *arg);
 /* The path of that descriptor, or "". */
 void env_open_file_path(pid_t process, int fd, char *ret_path, size_t size);
+
+enum {
+    ENV_KEEPS_FILE_ATIME = 1,
+    ENV_KEEPS_DIR_ATIME = 2
+};
+/* Which access times all mounts of that device keep, by their flags, in the thread's namespace; 0
+ * stands for this process. -ENOENT: it has no such mount. */
+must_check int env_mounts_keep_atime(pid_t thread, dev_t device);

@@ -20,8 +20,9 @@ def plant(volume, times):
 
 def stored_atimes(volume, name):
     """The last of the three times in the xattr."""
-    return {int.from_bytes(os.getxattr(f"{brick.dir}/{name}", "trusted.glusterfs.mdata")[41:49],
-                           "big") for brick in volume.bricks}
+    return {int.from_bytes(os.getxattr(f"{brick.dir}/{name}", "trusted.glusterfs.mdata",
+                                       follow_symlinks=False)[41:49], "big")
+            for brick in volume.bricks}
 
 
 def await_update(test, volume, name):
@@ -43,12 +44,32 @@ def every_frontend_raises_old_times(test, volume):
                    (True, before[name].st_mtime_ns, before[name].st_ctime_ns), name)
 
 
+def symlinks_directories_and_changed_files_count(test, volume):
+    top = plant(volume, {"mail": time.time() - 7200, "target": OLD})
+    (top / "link").symlink_to("target")
+    (top / "dir").mkdir()
+    for name in "link", "dir":
+        os.utime(top / name, (OLD, OLD), follow_symlinks=False)
+    top = volume.mount().path
+    (top / "link").read_text()
+    (top / "mail").read_text()
+    os.listdir(top / "dir")
+    for name in "link", "dir", "mail":
+        await_update(test, volume, name)
+    test.equal([os.lstat(top / name).st_mtime for name in ("link", "dir")], [OLD] * 2, "mtimes")
+
+
 def other_uses_leave_them(test, volume):
-    recent = int(time.time()) - DAY_S // 2
-    times = dict.fromkeys("noatime ro flag stat written frozen worm last".split(), OLD)
+    recent = int(time.time()) + 60      # later than its ctime
+    times = dict.fromkeys("noatime ro remount bind flag stat written frozen worm last".split(), OLD)
     top = plant(volume, times | {"recent": recent})
     for name, args in ("noatime", ["--fuse-mountopts=nodev,noatime"]), ("ro", ["--read-only"]):
         (volume.mount(args=args).path / name).read_text()
+    reader = volume.mount()
+    test.run(["unshare", "-m", "sh", "-ec", f"mount -i -o remount,bind,ro {reader.dir}; "
+              f"cat {reader.dir}/bind"])
+    test.run(["mount", "-i", "-o", "remount,bind,noatime", reader.dir])
+    (reader.path / "remount").read_text()
     for name, option in ("frozen", "features.read-only"), ("worm", "features.worm-file-level"):
         volume.set(option, "on")
         reader = volume.mount()
@@ -68,4 +89,5 @@ def other_uses_leave_them(test, volume):
 
 
 if __name__ == "__main__":
-    support.main([every_frontend_raises_old_times, other_uses_leave_them], __doc__, leases=True)
+    support.main([every_frontend_raises_old_times, symlinks_directories_and_changed_files_count,
+                  other_uses_leave_them], __doc__, leases=True)

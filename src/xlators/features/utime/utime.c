@@ -3,7 +3,7 @@
  * times (spec/wire.md 1.5 flags, spec/disk.md 1.7).
  * Promises: an operation carries ctime_sec/nsec and the flags of the times that it changes; nothing
  *           else about it changes. Internal callers' own stamps (flags already set) are left alone.
- *           With noatime, relatime.h raises an access time once a day.
+ *           With noatime, relatime.h raises only outdated access times.
  * Keeps:    what relatime.h does.
  * Locks:    likewise. */
 #include <fcntl.h>

@@ -13,6 +13,7 @@
 #include "xlators/mount/fuse/fuse.h"
 
 #include <errno.h>
+#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -514,6 +515,17 @@ static const struct option fuse_options[] = {
     OPTION_END,
 };
 
+/* features/utime finds the mount's flags by its device. */
+static int fuse_ask(struct xlator *xl, const char *what, const json_t *request, json_t *answer)
+{
+    const struct fuse *fuse = xl->state;
+
+    (void)request;
+    if (strcmp(what, "mount-device") != 0)
+        return -EOPNOTSUPP;
+    return json_object_set_new(answer, "device", json_integer((json_int_t)fuse->mount_dev)) < 0 ? -ENOMEM : 0;
+}
+
 const struct xlator_type xlator_mount_fuse = {
     .name = "mount/fuse",
     .state_size = sizeof(struct fuse),
@@ -524,5 +536,6 @@ const struct xlator_type xlator_mount_fuse = {
     .fini = fuse_fini,
     .event = fuse_event,
     .forget = fuse_forget,
+    .ask = fuse_ask,
     .dump = fuse_dump,
 };

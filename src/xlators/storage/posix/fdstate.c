@@ -409,11 +409,24 @@ static int check_name(struct posix *posix, const struct call *call, const struct
     return ret < 0 ? ret : located.is_unlinked ? -ESTALE : 0;
 }
 
+/* A READLINK reaches only one replica, so an OPEN carries a symlink's access time. */
+static int symlink_touch(struct posix *posix, const struct call *call, const struct open_args *in)
+{
+    LOCATED located = {};
+
+    if (!(call->times & TIMES_RELATIME) || S_ISREG(in->inode->type) ||
+        locate(posix, in->inode, &located) < 0 || !S_ISLNK(located.st.st_mode))
+        return 0;
+    mdata_touch(posix, located.node, call, in->xdata, 0);
+    node_keep(posix, located.node);
+    return -ELOOP;
+}
+
 static int open_work(struct posix *posix, struct call *call, const struct open_args *in,
                      struct open_reply *out)
 {
     (void)out;
-    int ret = check_name(posix, call, in);
+    int ret = check_name(posix, call, in) ?: symlink_touch(posix, call, in);
     if (ret == 0 && in->flags & O_CREAT)
         ret = posix_room(posix, call, in->xdata);
     if (ret == 0)
