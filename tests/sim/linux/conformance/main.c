@@ -3,6 +3,7 @@
  * in drops_refilled, so the model must match for all scripts with one value of it. Needs root. */
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/utsname.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -70,6 +71,17 @@ static unsigned compare(const struct outcome *const *real, bool is_loud)
     return differences;
 }
 
+/* Older kernels are known to differ, 6.12 in 3 scripts and 6.1 in 20, but never by older data. */
+static bool is_modelled_kernel(void)
+{
+    unsigned major = 0, minor = 0;
+    struct utsname name;
+
+    if (uname(&name) < 0 || sscanf(name.release, "%u.%u", &major, &minor) != 2)
+        return true;
+    return major > 7 || (major == 7 && minor >= 3);
+}
+
 int main(void)
 {
     const struct outcome *real[SCRIPTS_MAX + 1] = { 0 };
@@ -77,6 +89,10 @@ int main(void)
 
     if (getpagesize() != LINUX_PAGE) {
         printf("0 passed, 0 failed, 1 skipped: the model has pages of %d bytes\n", LINUX_PAGE);
+        return 0;
+    }
+    if (!is_modelled_kernel()) {
+        printf("0 passed, 0 failed, 1 skipped: the model describes Linux 7.3 and later\n");
         return 0;
     }
     for (; scripts[count].name; count++) {
