@@ -9,6 +9,7 @@
 #include <math.h>
 #include <string.h>
 
+#include "graph/volfile.h"
 #include "graph/xlator.h"
 
 #define ROW(type, name, ...)                                                                       \
@@ -146,6 +147,37 @@ static const struct xlator_type simple_quota = {
     .init = empty_init,
     .reconfigure = empty_reconfigure,
 };
+
+/* --- features/snapview-client ----------------------------------------------------------------- */
+
+static const struct option snapview_options[] = {
+    ROW(OPT_STR, "snapshot-directory", .fallback = ".snaps"),
+    ROW(OPT_STR, "snapdir-entry-path"),
+    ROW(OPT_BOOL, "show-snapshot-directory", .fallback = "off"),
+    OPTION_END,
+};
+
+static const struct xlator_type snapview_client = {
+    .name = "features/snapview-client",
+    .options = snapview_options,
+    .empty_because = "snapshots can be browsed only while the volfile's server runs Mortar",
+    .children_min = 1,
+    .children_max = 1,
+    .init = empty_init,
+    .reconfigure = empty_reconfigure,
+};
+
+void registry_drop_snapd(struct volfile *volfile)
+{
+    for (unsigned i = 0; i < volfile->count; i++) {
+        struct volfile_volume *volume = &volfile->volumes[i];
+        if (volume->child_count != 2 || strcmp(volume->type, snapview_client.name) != 0)
+            continue;
+        volume->child_count = 1;
+        if (volfile_remove_unused(volfile, volume->children[1]))
+            i--; /* a child comes before its parent */
+    }
+}
 
 /* --- features/namespace ----------------------------------------------------------------------- */
 
@@ -305,6 +337,7 @@ const struct xlator_type *const registry_empty[] = {
     &selinux,
     &marker,
     &simple_quota,
+    &snapview_client,
     &namespace,
     &sdfs,
     &symlink_cache,

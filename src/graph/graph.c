@@ -257,6 +257,7 @@ int graph_new(struct volfile *volfile, const struct graph_config *config, struct
         return -ENOMEM;
     graph->id = config->id;
     pthread_mutex_init(&graph->shown, NULL);
+    registry_drop_snapd(volfile);
     int ret = overrides_apply(volfile, config);
     for (unsigned i = 0; i < volfile->count && ret == 0; i++)
         ret = volume_build(graph, &volfile->volumes[i]);

@@ -103,7 +103,6 @@ static const struct {
     { "features/cloudsync", LATER ": files in external storage would appear empty" },
     { "features/gfid-access", "use the mount option --aux-gfid-mount instead" },
     { "features/quotad", "clients and bricks enforce quotas without a daemon" },
-    { "features/snapview-client", "use the volfile that glusterd serves, with features/snapshots" },
     { "features/snapview-server", "clients read snapshots themselves, with features/snapshots" },
     { "mgmt/glusterd", LATER },
     { "nfs/server", "it must be the last volume of a volfile that glusterfs(8) serves" },

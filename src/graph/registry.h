@@ -22,3 +22,8 @@ const char *registry_refused_at(unsigned index, const char **ret_reason) nowait;
 
 /* graph/empty.c; NULL at the end */
 extern const struct xlator_type *const registry_empty[];
+
+/* Takes the connection to GlusterFS's snapshot daemon away from features/snapview-client. It would
+ * never be used, and must not make the volume look up or down. */
+struct volfile;
+void registry_drop_snapd(struct volfile *volfile) nowait;

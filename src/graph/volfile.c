@@ -427,17 +427,38 @@ int volfile_parse(const char *text, size_t bytes, char error[VOLFILE_ERROR_SIZE]
     return 0;
 }
 
+static void volume_fini(struct volfile_volume *volume)
+{
+    free(volume->name);
+    free(volume->type);
+    free(volume->children);
+    option_set_fini(&volume->options);
+}
+
+bool volfile_remove_unused(struct volfile *volfile, unsigned index)
+{
+    struct volfile_volume *volumes = volfile->volumes;
+
+    assert(index < volfile->count);
+    for (unsigned i = index; i < volfile->count; i++)
+        for (unsigned j = 0; j < volumes[i].child_count; j++)
+            if (volumes[i].children[j] == index)
+                return false;
+    volume_fini(&volumes[index]);
+    volfile->count--;
+    memmove(&volumes[index], &volumes[index + 1], (volfile->count - index) * sizeof(*volumes));
+    for (unsigned i = index; i < volfile->count; i++)
+        for (unsigned j = 0; j < volumes[i].child_count; j++)
+            volumes[i].children[j] -= volumes[i].children[j] > index;
+    return true;
+}
+
 void volfile_free(struct volfile *volfile)
 {
     if (!volfile)
         return;
-    for (unsigned i = 0; i < volfile->count; i++) {
-        struct volfile_volume *volume = &volfile->volumes[i];
-        free(volume->name);
-        free(volume->type);
-        free(volume->children);
-        option_set_fini(&volume->options);
-    }
+    for (unsigned i = 0; i < volfile->count; i++)
+        volume_fini(&volfile->volumes[i]);
     free(volfile->volumes);
     free(volfile);
 }

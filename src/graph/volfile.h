@@ -43,5 +43,7 @@ AUTO_DEFINE(volfile, volfile_free)
 char *volfile_format(const struct volfile *volfile) nowait;
 /* Index of the volume of that name; -ENOENT. */
 int volfile_find(const struct volfile *volfile, const char *name) nowait;
+/* Removes that volume, unless it is a subvolume of another. Returns whether it did. */
+bool volfile_remove_unused(struct volfile *volfile, unsigned index) nowait;
 /* Puts text into the log between rulers, lines numbered, headed "Final graph:". */
 void volfile_log(const char *text) nowait;

@@ -155,6 +155,25 @@ static void the_first_override_counts_and_shows_in_the_text(void **state)
     graph_free(graph);
 }
 
+static void glusterfs_snapshot_daemon_is_left_out(void **state)
+{
+    struct graph *graph;
+
+    (void)state;
+    assert_int_equal(make(SINK "volume snapd type protocol/client option remote-subvolume snapd-v "
+                               "end-volume "
+                               "volume view type features/snapview-client subvolumes leaf snapd "
+                               "end-volume "
+                               "volume top type debug/trace subvolumes view end-volume",
+                          &(struct graph_config){ 0 }, &graph),
+                     0);
+    assert_null(graph_find(graph, "snapd"));
+    assert_string_equal(first_child(graph->top)->name, "view");
+    assert_int_equal(first_child(graph->top)->child_count, 1);
+    assert_string_equal(first_child(first_child(graph->top))->name, "leaf");
+    graph_free(graph);
+}
+
 static void every_type_loads_or_says_why_not(void **state)
 {
     const struct xlator_type *type, *found;
@@ -319,6 +338,7 @@ int main(void)
         cmocka_unit_test(too_deep_a_stack_is_refused),
         cmocka_unit_test(the_last_volume_is_the_top_unless_another_is_named),
         cmocka_unit_test(the_first_override_counts_and_shows_in_the_text),
+        cmocka_unit_test(glusterfs_snapshot_daemon_is_left_out),
         cmocka_unit_test(every_type_loads_or_says_why_not),
         cmocka_unit_test(options_act_at_once_or_say_why_not),
         cmocka_unit_test(a_graph_lives_and_takes_new_options),
