@@ -206,25 +206,38 @@ static void take_locked(struct session *session, int64_t epoch)
     session->epoch.is_outdated = epoch < epochs->floor;
 }
 
+/* GlusterFS's glusterd writes the volfiles of its daemons at each start, from the current bricks
+ * but without an epoch. No brick can change while it is in the pool. */
+static bool is_glusterfs_daemon(const struct dict *request, bool is_trusted)
+{
+    const char *name = dict_get_str(request, "process-name") ?: "";
+
+    return is_trusted && !dict_get(request, SESSION_KEY) &&
+           (strcmp(name, "glustershd") == 0 || strcmp(name, "quotad") == 0);
+}
+
 /* Every client sends the options of its volfile, whether or not it knows them. */
-static int64_t epoch_of(const struct dict *request)
+static int64_t epoch_of(const struct epochs *epochs, const struct dict *request, bool is_trusted)
 {
     const char *text = dict_get_str(request, TOPOLOGY_OPTION);
     int64_t epoch = 0;
 
+    if (!text && is_glusterfs_daemon(request, is_trusted))
+        return epochs->configured;
     return text && option_parse_int(text, &epoch) == 0 ? MAX(epoch, 0) : 0;
 }
 
-int epoch_check(struct xlator *xl, const struct dict *request, int64_t *ret_needed)
+int epoch_check(struct xlator *xl, const struct dict *request, bool is_trusted, int64_t *ret_needed)
 {
     struct server *server = xl->state;
 
     end_grace(server);
     HOLD(&server->kept.mutex);
-    if (epoch_of(request) < server->epochs.floor)
+    const int64_t epoch = epoch_of(&server->epochs, request, is_trusted);
+    if (epoch < server->epochs.floor)
         forget_unconfirmed_locked(server);
     *ret_needed = server->epochs.floor;
-    return epoch_of(request) >= *ret_needed || dict_get(request, TOPOLOGY_KEY) ? 0 : -EAGAIN;
+    return epoch >= *ret_needed || dict_get(request, TOPOLOGY_KEY) ? 0 : -EAGAIN;
 }
 
 int epoch_join(struct session *session, bool is_resumed, const struct dict *request,
@@ -232,7 +245,7 @@ int epoch_join(struct session *session, bool is_resumed, const struct dict *requ
 {
     HOLD(&server_of(session)->kept.mutex);
 
-    take_locked(session, epoch_of(request));
+    take_locked(session, epoch_of(&server_of(session)->epochs, request, session->client->trusted));
     if (!session->client->can.follow_topology)
         return session->epoch.is_outdated ? -EAGAIN : 0;
     if (!is_resumed)

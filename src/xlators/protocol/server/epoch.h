@@ -32,8 +32,8 @@ void epochs_start(struct xlator *xl) nowait;
 void epochs_configure(struct xlator *xl) nowait;
 /* Before a handshake claims a session. -EAGAIN: the client is outdated and cannot be told so in any
  * other way; *ret_needed is the epoch that it lacks. */
-must_check int epoch_check(struct xlator *xl, const struct dict *request, int64_t *ret_needed)
-    nowait;
+must_check int epoch_check(struct xlator *xl, const struct dict *request, bool is_trusted,
+                           int64_t *ret_needed) nowait;
 /* The same when the session is settled: records the client's epoch. */
 must_check int epoch_join(struct session *session, bool is_resumed, const struct dict *request,
                           struct dict *reply) nowait;

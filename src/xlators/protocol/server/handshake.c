@@ -385,10 +385,10 @@ static int find_former(struct handshake *shake)
                                         shake->is_resumed ? "resumed" : "new");
 }
 
-static int check_epoch(struct handshake *shake)
+static int check_epoch(struct handshake *shake, bool is_trusted)
 {
     int64_t needed;
-    int ret = epoch_check(shake->xl, shake->in, &needed);
+    int ret = epoch_check(shake->xl, shake->in, is_trusted, &needed);
 
     if (ret < 0)
         return refuse(shake, ret, "the volume's bricks have changed, and the client needs a volume "
@@ -431,7 +431,7 @@ static int shake_hands(struct handshake *shake)
     if (ret == 0 && standing_admit(export_, shake->in) < 0)
         ret = refuse(shake, -EAGAIN, "the brick serves this version once self-heal has filled it");
     if (ret == 0)
-        ret = check_epoch(shake);
+        ret = check_epoch(shake, trusted);
     if (ret == 0)
         ret = standing_announce_mount(export_, shake->out);
     if (ret == 0)
