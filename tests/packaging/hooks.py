@@ -89,7 +89,7 @@ def daemons_can_be_restarted_and_stopped(test, pool, _):
         rows = map(str.split, server.run([script, "list"]).text.splitlines())
         return {row[2]: int(row[0]) for row in rows if len(row) == 3}
 
-    pool.create("r", "replica 2", {"nfs.disable": "off"})
+    pool.create("r", "replica 2", {"nfs.disable": "off", "features.trash": "on"})
     mount = pool.mount("r", on=server)
     before = listed()
     others = {server.glusterd.pid, mount.pid, *server.pids("fuse-guard")}
