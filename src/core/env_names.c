@@ -118,7 +118,7 @@ static bool dns_denies(const char *name, int type)
     return is_denied;
 }
 
-static int addresses_look_up(const struct question *question, struct answer *answer)
+static int addresses_resolve(const struct question *question, struct answer *answer)
 {
     const int ret = env_direct_resolve(question->host, 0, question->family, answer->addresses,
                                        ADDRESSES_MAX);
@@ -129,6 +129,53 @@ static int addresses_look_up(const struct question *question, struct answer *ans
     const bool is_unknown = (question->family == AF_INET6 || dns_denies(question->host, ns_t_a)) &&
                             (question->family == AF_INET || dns_denies(question->host, ns_t_aaaa));
     return is_unknown ? -ENOENT : -ENONET;
+}
+
+static bool domain_denies(res_state state, const char *name, const char *domain, int family)
+{
+    static const int types[] = { ns_t_a, ns_t_aaaa };
+    unsigned char reply[NS_PACKETSZ];
+
+    for (int i = family == AF_INET6; i <= (family != AF_INET); i++) {
+        if (res_nquerydomain(state, name, domain, ns_c_in, types[i], reply, sizeof(reply)) >= 0)
+            return false;
+        if (state->res_h_errno != NO_DATA)
+            return state->res_h_errno == HOST_NOT_FOUND;
+    }
+    return true;
+}
+
+/* systemd-resolved fails for any unknown name without a dot, even if the search domains have denied
+ * it. So only their answers count. Without one, an uncached name shows whether DNS works. */
+static bool short_name_is_unknown(const struct question *question, uint64_t took_ns)
+{
+    struct __res_state state = { 0 };
+    unsigned domains = 0;
+    char probe[32];
+
+    if (strpbrk(question->host, ".:") || res_ninit(&state) < 0)
+        return false;
+    bool is_unknown = took_ns < (uint64_t)state.retrans * NS_PER_S; /* or a server was silent */
+    for (char **domain = state.dnsrch; *domain && is_unknown; domain++) {
+        if (!(*domain)[strspn(*domain, ".")])
+            continue;
+        domains++;
+        is_unknown = domain_denies(&state, question->host, *domain, question->family);
+    }
+    snprintf(probe, sizeof(probe), "absent-%llx", (unsigned long long)env_now_ns());
+    if (is_unknown && domains == 0)
+        is_unknown = domain_denies(&state, probe, "example", AF_INET);
+    res_nclose(&state);
+    return is_unknown;
+}
+
+static int addresses_look_up(const struct question *question, struct answer *answer)
+{
+    const uint64_t begun_ns = env_now_ns();
+    const int ret = addresses_resolve(question, answer);
+
+    return ret == -ENONET && short_name_is_unknown(question, env_now_ns() - begun_ns) ? -ENOENT
+                                                                                      : ret;
 }
 
 static bool dns_denies_address(const struct env_address *address)

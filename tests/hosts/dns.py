@@ -132,6 +132,24 @@ def a_later_source_hides_no_failure(test, clinic):
     dns.use_sources("files dns")
 
 
+def an_unknown_short_name_is_no_outage(test, clinic):
+    dns, (first, second) = clinic.pool.dns, clinic.hosts
+    dns.fails_short_names = dns.is_prompt = True
+    for search, record in ("lab.test site.test", "leaver.site.test"), (".", "leaver"):
+        dns.configure(search=search)
+        dns.records[record] = first.address
+        clinic.create("v", "distribute 1", {"auth.allow": "leaver," + second.address,
+                                            "auth.reject": "retired"})
+        test.check(is_admitted(clinic, first), "a retired name keeps nobody out")
+        with dns.stopped():
+            test.check(is_admitted(clinic, first), "a real outage changes nothing")
+        del dns.records[record]
+        test.await_true(lambda: not is_admitted(clinic, first), "a deleted record counts")
+        clinic.await_healthy()
+        clinic.delete("v")
+    dns.fails_short_names = dns.is_prompt = False
+
+
 def a_dead_first_server_keeps_nobody_out(test, clinic):
     first, second = clinic.hosts
     test.run(["ip", "address", "add", SILENT + "/24", "dev", "eth0"])
@@ -153,7 +171,8 @@ def main(test):
     clinic.hosts = [shaping.new_client(clinic.pool, index) for index in range(2)]
     clinic.run_cases([connections_return_without_dns, access_lists_hold_without_dns,
                       a_rule_waits_for_its_first_lookup, nfs_rules_hold_without_dns,
-                      a_later_source_hides_no_failure, a_dead_first_server_keeps_nobody_out])
+                      a_later_source_hides_no_failure, an_unknown_short_name_is_no_outage,
+                      a_dead_first_server_keeps_nobody_out])
 
 
 if __name__ == "__main__":

@@ -23,6 +23,7 @@ class NameServer:
     def __init__(self, pool, records):
         self.records, self.address, self.is_stopped = records, pool.client.address, False
         self.is_prompt = False
+        self.fails_short_names = False      # unknown ones, as systemd-resolved does
         self.settings, self.switch = pool.dir + "/resolv.conf", pool.dir + "/nsswitch.conf"
         self.configure()
         self.use_sources("files dns")
@@ -36,11 +37,11 @@ class NameServer:
     def use_sources(self, hosts):
         harness.write_text(self.switch, f"passwd: files\ngroup: files\nhosts: {hosts}\n")
 
-    def configure(self, first=None, timeout_s=2):
+    def configure(self, first=None, timeout_s=2, search="."):
         """`first`: the address of a name server that is tried before this one."""
         servers = "".join(f"nameserver {one}\n" for one in (first, self.address) if one)
         harness.write_text(self.settings,
-                           f"{servers}search .\noptions timeout:{timeout_s} attempts:1\n")
+                           f"{servers}search {search}\noptions timeout:{timeout_s} attempts:1\n")
 
     @contextlib.contextmanager
     def stopped(self):
@@ -67,7 +68,8 @@ class NameServer:
             at += 1 + size
         kind, = struct.unpack_from(">H", query, at + 1)
         data = self.data_of(labels, kind)
-        header = struct.pack(">5H", NO_SUCH_NAME if data is None else FOUND, 1, bool(data), 0, 0)
+        unknown = FAILURE if self.fails_short_names and len(labels) == 1 else NO_SUCH_NAME
+        header = struct.pack(">5H", unknown if data is None else FOUND, 1, bool(data), 0, 0)
         record = data and struct.pack(">3HIH", QUESTIONS_NAME, kind, 1, 0, len(data)) + data
         return query[:2] + header + query[HEADER_BYTES:at + 5] + (record or b"")
 
