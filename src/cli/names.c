@@ -197,17 +197,34 @@ int word_choose(const char *word, const char *const *choices)
     return matches == 1 ? found : -ENOENT;
 }
 
+#define BLANKS " \t\r\n"
+
+/* A quote counts only at the start of a word, and if its partner ends one. */
+static char *word_next(char **rest)
+{
+    char *word = *rest + strspn(*rest, BLANKS);
+    char *end = *word == '"' || *word == '\'' ? strchr(word + 1, *word) : NULL;
+
+    if (!*word)
+        return NULL;
+    if (end && end > word + 1 && (!end[1] || strchr(BLANKS, end[1])))
+        word++;
+    else
+        end = word + strcspn(word, BLANKS);
+    *rest = end + (*end != '\0');
+    *end = '\0';
+    return word;
+}
+
 int line_split(char *line, char ***ret_words)
 {
     int count = 0;
-    char *rest = NULL;
     /* Every second character begins a word at most. */
     char **words = calloc(strlen(line) / 2 + 2, sizeof(*words));
 
     if (!words)
         return -ENOMEM;
-    for (char *word = strtok_r(line, " \t\r\n", &rest); word;
-         word = strtok_r(NULL, " \t\r\n", &rest))
+    for (char *word; (word = word_next(&line));)
         words[count++] = word;
     *ret_words = words;
     return count;

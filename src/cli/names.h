@@ -33,6 +33,6 @@ must_check int number_parse(const char *text, uint64_t *ret_number) nowait;
 /* The index of what word means in a NULL-ended list: an exact match, or the only one that begins
  * so; -ENOENT. */
 must_check int word_choose(const char *word, const char *const *choices) nowait;
-/* Cuts line at blanks, in place. *ret_words is the caller's, its words point into line; NULL is
- * behind the last. Their count, or -ENOMEM. */
+/* Cuts line at blanks outside of quotes, in place. *ret_words is the caller's, its words point into
+ * line; NULL is behind the last. Their count, or -ENOMEM. */
 must_check int line_split(char *line, char ***ret_words) nowait;

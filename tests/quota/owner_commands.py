@@ -11,6 +11,7 @@ from owners import ANN, BOB, CAT, GUESTS, STAFF, Volume, acting_as, own_usage
 from quotas import KIB, MIB, write
 
 import clinic as clinics
+import cluster
 import harness
 from schema import schema_errors
 
@@ -34,8 +35,9 @@ MISTAKES = ("limit-usage user eve 1MB", "limit-usage user 4294967295 1MB", "limi
 def name_accounts(test):
     """Only in this test's mount namespace, before the servers copy it."""
     folder = test.fresh_dir("accounts")
-    added = {"passwd": b"ann:x:%d:%d::/:\n<c\x1b[2J\xff\xc2\x9b>:x:%d:1::/:\n" % (ANN, ANN, CAT),
-             "group": b"staff2:x:%d:\n" % STAFF}
+    added = {"passwd": b"ann:x:%d:%d::/:\n<c\x1b[2J\xff\xc2\x9b>:x:%d:1::/:\n" % (ANN, ANN, CAT)
+                       + b"20231234:x:61010:1::/:\n007:x:61011:1::/:\n61012:x:61012:1::/:\n",
+             "group": b"staff2:x:%d:\n2023:x:62010:\ndomain users:x:62011:\n" % STAFF}
     for name, lines in added.items():
         with open("/etc/" + name, "rb") as known, open(f"{folder}/{name}", "wb") as copy:
             copy.write(known.read() + lines)
@@ -74,6 +76,22 @@ def limits_are_set_and_shown(test, clinic, volume):
         ["7777", "2.0MB", "80%(1.6MB)", "0Bytes", "2.0MB", "No", "No"]], "list")
     test.equal(rows_of(volume, "list-objects", "group", "staff2"),
                [["staff2", f"({STAFF})", "3", "80%(2)", "3", "0", "0", "Yes", "Yes"]], "objects")
+
+
+def a_number_that_is_also_a_name_is_refused(test, clinic, volume):
+    for words, message in ((("limit-usage", "user", "20231234", "1MB"), "Give +61010 for that"),
+                           (("limit-objects", "group", "2023", "9"), "or +2023 for the ID"),
+                           (("remove", "user", "007"), "the user with ID 61011"),
+                           (("list", "user", "ann\r"), r"no user 'ann\x0d'"),
+                           (("list", "users"), "the word 'user'"),
+                           (("limit-usage", "Group", "staff2", "1MB"), "the word 'group'")):
+        result = clinic.here.try_gluster("volume", "quota", "v", *words)
+        test.check(result.status and message in result.text, f"{words}: {result.text}")
+    rows = volume.json("list", "user", "+20231234", "+61010", "61012")["owners"]
+    test.equal([row["id"] for row in rows], [20231234, 61010, 61012], "IDs")
+    said = clinic.here.run([cluster.program("ours", "gluster")],
+                           input=b'volume quota v list group "domain users"\n').text
+    test.check("domain users (62011)" in said, "a quoted name in a script: " + said)
 
 
 def xml_and_json_follow_their_schemas(test, _, volume):
@@ -153,8 +171,8 @@ def main(test):
     clinic = clinics.Clinic(test, 1)
     volume = Volume(clinic.pool, "v", "distribute 2")
     for case in (usage_needs_no_limit, limits_are_set_and_shown, xml_and_json_follow_their_schemas,
-                 users_see_only_their_own_usage, health_and_events_count_owners,
-                 metrics_name_nobody, disable_forgets_the_limits):
+                 a_number_that_is_also_a_name_is_refused, users_see_only_their_own_usage,
+                 health_and_events_count_owners, metrics_name_nobody, disable_forgets_the_limits):
         with test.step(case.__name__.replace("_", " "), limit=180):
             case(test, clinic, volume)
     test.equal(schema_errors("health", *clinic.reports), [], "the reports follow the schema")

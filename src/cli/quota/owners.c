@@ -22,39 +22,6 @@ bool quota_is_owner_type(const char *word)
     return strcmp(word, "user") == 0 || strcmp(word, "group") == 0;
 }
 
-static bool id_find(bool is_user, const char *word, uint64_t *ret_id)
-{
-    const int ret = number_parse(word, ret_id);
-
-    if (ret != -EINVAL)
-        return ret == 0 && *ret_id < DEFAULT_ID;
-    *ret_id = DEFAULT_ID;
-    if (strcmp(word, DEFAULT_WORD) == 0)
-        return true;
-    const struct passwd *user = is_user ? getpwnam(word) : NULL;
-    const struct group *group = is_user ? NULL : getgrnam(word);
-    if (user || group)
-        *ret_id = user ? user->pw_uid : group->gr_gid;
-    return *ret_id != DEFAULT_ID;
-}
-
-enum order_next quota_owners_take(struct order *order, unsigned end)
-{
-    const char *type = order->args[2];
-    json_t *ids = json_array();
-    uint64_t id;
-
-    order_set(order, "owner-type", json_string(type));
-    order_set(order, "ids", ids);
-    for (unsigned i = 3; i < end; i++) {
-        if (!id_find(strcmp(type, "user") == 0, order->args[i], &id))
-            return WRONG("This server knows no %s '%s'. Give a name, a numeric ID or '%s'", type,
-                         order->args[i], DEFAULT_WORD);
-        json_array_append_new(ids, json_integer((json_int_t)id));
-    }
-    return ORDER_SEND;
-}
-
 /* Those of C1 take two bytes. */
 static bool is_control(const unsigned char *at)
 {
@@ -80,6 +47,61 @@ static json_t *name_escape(const char *name)
             bytes += (size_t)snprintf(text + bytes, sizeof(text) - bytes, "\\x%02x", *at++);
     }
     return json_stringn(text, bytes);
+}
+
+/* DEFAULT_ID: there is no such name. */
+static uint64_t id_of_name(const char *type, const char *name)
+{
+    const bool is_user = strcmp(type, "user") == 0;
+    const struct passwd *user = is_user ? getpwnam(name) : NULL;
+    const struct group *group = is_user ? NULL : getgrnam(name);
+
+    return user ? user->pw_uid : group ? group->gr_gid : DEFAULT_ID;
+}
+
+static enum order_next unknown_owner(const char *type, const char *word)
+{
+    json_auto_t *shown = name_escape(word);
+
+    return WRONG("This server knows no %s '%s'. Give a name, a numeric ID or '%s'", type,
+                 json_string_value(shown) ?: "...", DEFAULT_WORD);
+}
+
+/* Accounts can be named by numbers. As for chown(1), "+N" is always an ID. */
+static enum order_next id_take(const char *type, const char *word, uint64_t *ret_id)
+{
+    const bool is_id = *word == '+';
+    uint64_t number;
+
+    *ret_id = DEFAULT_ID;
+    if (strcmp(word, DEFAULT_WORD) == 0)
+        return ORDER_SEND;
+    const uint64_t named = is_id ? DEFAULT_ID : id_of_name(type, word);
+    if (number_parse(word + is_id, &number) < 0 || number >= DEFAULT_ID)
+        number = named;
+    if (named != DEFAULT_ID && named != number)
+        return WRONG("'%s' is an ID, and also the name of the %s with ID %llu. Give +%llu for that "
+                     "%s, or +%s for the ID",
+                     word, type, (unsigned long long)named, (unsigned long long)named, type, word);
+    *ret_id = number;
+    return number == DEFAULT_ID ? unknown_owner(type, word) : ORDER_SEND;
+}
+
+enum order_next quota_owners_take(struct order *order, unsigned end)
+{
+    const char *type = order->args[2];
+    json_t *ids = json_array();
+    uint64_t id;
+
+    order_set(order, "owner-type", json_string(type));
+    order_set(order, "ids", ids);
+    for (unsigned i = 3; i < end; i++) {
+        const enum order_next next = id_take(type, order->args[i], &id);
+        if (next != ORDER_SEND)
+            return next;
+        json_array_append_new(ids, json_integer((json_int_t)id));
+    }
+    return ORDER_SEND;
 }
 
 static json_t *name_find(bool is_user, uint32_t id)

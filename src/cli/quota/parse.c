@@ -77,8 +77,22 @@ static enum order_next limit_take(struct order *order, bool is_usage)
     return order->count == at + 2 ? percent_take(order, order->args[at + 1]) : ORDER_SEND;
 }
 
+/* "user" for "Users", say. NULL: the word is right, or is no such mistake. */
+static const char *owner_type_meant(const char *word)
+{
+    const char *type = strncasecmp(word, "user", strlen("user")) == 0     ? "user"
+                       : strncasecmp(word, "group", strlen("group")) == 0 ? "group"
+                                                                          : NULL;
+
+    return quota_is_owner_type(word) ? NULL : type;
+}
+
 static enum order_next arguments_take(struct order *order, const char *verb)
 {
+    const char *meant = order->count > 2 ? owner_type_meant(order->args[2]) : NULL;
+
+    if (meant)
+        return WRONG("Please enter absolute path, or the word '%s'", meant);
     if (strcmp(verb, "enable") == 0 || strcmp(verb, "disable") == 0 || strcmp(verb, "verify") == 0)
         return order->count == 2 ? ORDER_SEND : ORDER_USAGE;
     if (strncmp(verb, "limit-", 6) == 0)

@@ -122,6 +122,7 @@ static void a_word_may_be_cut_while_it_is_one(void **state)
 static void a_line_is_cut_at_blanks(void **state)
 {
     char line[] = "\t volume  info\ta \r\n", none[] = " \n";
+    char quoted[] = "\"domain users\" 'a\" b' o'neil \"open end\n";
     char **words;
 
     (void)state;
@@ -129,6 +130,12 @@ static void a_line_is_cut_at_blanks(void **state)
     assert_string_equal(words[0], "volume");
     assert_string_equal(words[2], "a");
     assert_null(words[3]);
+    free(words);
+    assert_int_equal(line_split(quoted, &words), 5);
+    assert_string_equal(words[0], "domain users");
+    assert_string_equal(words[1], "a\" b");
+    assert_string_equal(words[2], "o'neil");
+    assert_string_equal(words[3], "\"open");
     free(words);
     assert_int_equal(line_split(none, &words), 0);
     assert_null(words[0]);
