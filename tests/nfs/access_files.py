@@ -5,6 +5,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import cluster
 import harness
 import nfs
 from nfs import eventually, status
@@ -32,6 +33,13 @@ class Site:
         harness.write_text(self.server.work + "/nfs/draft", text)
         os.rename(self.server.work + "/nfs/draft", f"{self.server.work}/nfs/{name}")
         self.test.await_true(lambda: readings() > before, f"{name} is read")
+
+    def restart(self):
+        before = nfs.server_log(self.server).count("/exports has ")
+        nfs.kill_server(self.server)
+        self.test.await_true(lambda: nfs.server_log(self.server).count("/exports has ") > before,
+                             "the server reads its files again")
+        self.client = nfs.Client("s1")
 
     def change(self):
         return status(self.client.set, self.root, mode=0o777)
@@ -81,12 +89,34 @@ def mistakes_change_nothing(test, site):
     test.check("EXPORTS_REJECTED" not in site.server.try_gluster("health").text, "it is accepted")
 
 
+def a_netgroup_that_is_not_understood_frees_nobody(test, site):
+    site.write("netgroups", "\ufeffguests (s2,,) (client,,)\r\nunused gone\r\n")
+    site.write("exports", "/v @guests(ro) *(rw)")
+    eventually(test, site.change, nfs.ROFS, "the guest only reads")
+    test.check("EXPORTS_REJECTED" not in site.server.try_gluster("health").text, "it is accepted")
+    for text, message in (("guests s2 client", "netgroups, line 1: expected (host,,) or a defined"),
+                          ("guests (s2,,)\n  (client,,)", "line 2: no netgroup's name"),
+                          ("guests (s2,,),(client,,)", "defined netgroup, not ',(client,,)'"),
+                          ("guests (s2,, (client,,)", "not 's2,, (client,,'"),
+                          ("guests (s2 client,,)", "not 's2 client,,'"),
+                          ("Guests (client,,)", "does not define 'guests'")):
+        site.write("netgroups", text)
+        test.check(message in nfs.server_log(site.server), message)
+        test.equal(site.change(), nfs.ROFS, "the previous rules stay")
+    site.restart()
+    eventually(test, site.change, nfs.ACCES, "after a start, a possible guest is refused")
+    test.check("EXPORTS_REJECTED" in site.server.try_gluster("health", "--json").text, "health")
+    site.write("exports", "/v @guests(rw) *(ro)")
+    site.restart()
+    eventually(test, site.change, nfs.ROFS, "a netgroup that only grants keeps nobody out")
+
+
 def a_start_skips_an_impossible_client(test, site):
     """Earlier releases served such a file, so an upgrade must not shut everybody out."""
     site.write("exports", "/v 10.0.0.4-9(rw) *(ro)")
-    nfs.kill_server(site.server)
-    test.await_true(lambda: "has no effect: exports, line 1" in nfs.server_log(site.server), "log")
-    site.client = nfs.Client("s1")
+    site.restart()
+    test.check("exports, line 1: no client can match" in nfs.server_log(site.server).rsplit(
+        "has no effect: ", 1)[1], "the log names it")
     eventually(test, site.change, nfs.ROFS, "the other items apply")
     test.check("EXPORTS_REJECTED" in site.server.try_gluster("health", "--json").text, "health")
 
@@ -104,11 +134,19 @@ def directories_confine_and_squash(test, site):
 
 def scenario(test):
     site = Site(test)
-    for check in (wildcards_match_names, entries_apply_to_every_request, mistakes_change_nothing,
-                  a_start_skips_an_impossible_client, directories_confine_and_squash):
+    checks = (wildcards_match_names, entries_apply_to_every_request, mistakes_change_nothing,
+              a_start_skips_an_impossible_client, directories_confine_and_squash)
+    if test.args.netgroups:
+        checks = entries_apply_to_every_request, a_netgroup_that_is_not_understood_frees_nobody
+    for check in checks:
         with test.step(check.__name__, limit=300):
             check(test, site)
-    nfs.check_clean_stop(test, site.server, starts=2)
+    nfs.check_clean_stop(test, site.server, starts=2 + test.args.netgroups)
 
 
-nfs.main(scenario, __doc__)
+def add_arguments(parser):
+    cluster.add_arguments(parser, "distribute 1")
+    parser.add_argument("--netgroups", action="store_true", help="mistakes in the netgroups file")
+
+
+harness.main(scenario, __doc__, add_arguments)

@@ -53,7 +53,7 @@ static void load(void *arg)
         return;
     ret = ret ?: nfs_table_parse(exports, netgroups, error, &loading->table);
     /* A start must not shut everybody out for a file that an earlier release has served. */
-    const bool is_flawed = ret == 0 && loading->table->has_impossible_client;
+    const bool is_flawed = ret == 0 && loading->table->is_flawed;
     if (is_flawed && server->table) {
         nfs_table_unref(TAKE(loading->table));
         ret = -EINVAL;

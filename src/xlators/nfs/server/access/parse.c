@@ -18,6 +18,8 @@ struct parser {
     const char *file;
     unsigned line;
     char *error;
+    struct map *used;           /* names of the netgroups that have been checked */
+    struct nfs_netgroup *group; /* of the previous line */
 };
 
 static int refuse(const struct parser *parser, const char *what, const char *word)
@@ -135,12 +137,50 @@ static void mask_shorten(char *mask)
         snprintf(mask, sizeof("32"), "%d", __builtin_popcount(~host_bits));
 }
 
-static void client_check(const struct parser *parser, const char *client)
+/* A mistake with which the table is still returned. The first one is reported. */
+static void flaw_note(const struct parser *parser, const char *what, const char *word)
 {
-    if (parser->table->has_impossible_client || address_item_is_possible(client))
-        return;
-    parser->table->has_impossible_client = true;
-    refuse(parser, "no client can match", client);
+    if (!parser->table->is_flawed)
+        refuse(parser, what, word);
+    parser->table->is_flawed = true;
+}
+
+static bool client_check(const struct parser *parser, const char *client)
+{
+    const bool is_possible = address_item_is_possible(client);
+
+    if (!is_possible)
+        flaw_note(parser, "no client can match", client);
+    return is_possible;
+}
+
+/* Reports the undefined groups among those that an export uses. Others may be stale. */
+static int groups_check(struct parser *parser, const char *top)
+{
+    struct parser at = *parser;
+    const struct map *groups = &parser->table->groups;
+
+    if (!map_get(groups, top, strlen(top)))
+        flaw_note(parser, "the netgroups file does not define", top);
+    if (map_get(parser->used, top, strlen(top)))
+        return 0;
+    at.file = "netgroups";
+    void *used = map_put(parser->used, top, strlen(top));
+    for (int ret = used ? 0 : -ENOMEM;; used = map_next(parser->used, used)) {
+        if (!used || ret < 0)
+            return ret;
+        const char *name = map_key(parser->used, used);
+        const struct nfs_netgroup *group = map_get(groups, name, strlen(name));
+        for (size_t i = 0; group && i < group->count; i++) {
+            const struct nfs_netgroup_member *member = &group->members[i];
+            const size_t bytes = strlen(member->name);
+            at.line = member->line;
+            if (member->is_group && !map_get(groups, member->name, bytes))
+                flaw_note(&at, "expected (host,,) or a defined netgroup, not", member->name);
+            else if (member->is_group && !map_put(parser->used, member->name, bytes))
+                ret = -ENOMEM;
+        }
+    }
 }
 
 /* "host (rw)" would open the export to everybody, so it is refused. */
@@ -159,7 +199,9 @@ static int client_add(struct parser *parser, struct nfs_table_entry entry, char 
         mask_shorten(mask + 1);
     if (mask && (!mask[1] || mask[1 + strspn(mask + 1, "0123456789")]))
         return refuse(parser, "no prefix length in", entry.client);
-    const int ret = options_take(parser, options, &entry.terms);
+    int ret = options_take(parser, options, &entry.terms);
+    if (ret == 0 && *entry.client == '@' && !strchr(entry.client, ','))
+        ret = groups_check(parser, entry.client + 1);
     if (ret < 0)
         return ret;
     if (*entry.client != '@' || strchr(entry.client, ','))
@@ -189,30 +231,45 @@ static int export_parse(struct parser *parser, char *line)
 }
 
 /* The host of "(host,user,domain)". An empty one means any. */
-static const char *triple_host(char **line)
+static const char *triple_host(struct parser *parser, char **line)
 {
     char *triple = enclosed_next(line, ")");
 
     if (!triple || !strchr(triple, ','))
         return NULL;
     triple += strspn(triple, BLANKS);
+    const char *after = triple + strcspn(triple, "," BLANKS);
+    unsigned commas = 0;
+    for (const char *at = triple; *at; at++)
+        commas += *at == ',';
+    if (commas > 2 || strchr(triple, '(') || after[strspn(after, BLANKS)] != ',') {
+        flaw_note(parser, "expected one (host,user,domain), not", triple);
+        parser->group->is_incomplete = true;
+    }
     return *triple == ',' ? "*" : strsep(&triple, "," BLANKS);
 }
 
 static int netgroup_parse(struct parser *parser, char *line)
 {
     const char *name = strsep(&line, BLANKS);
-    struct nfs_netgroup *group = map_put(&parser->table->groups, name, strlen(name));
 
+    if (*name == '(') {
+        flaw_note(parser, "no netgroup's name, and no backslash on the line, before", name);
+        if (parser->group)
+            parser->group->is_incomplete = true;
+        return 0;
+    }
+    struct nfs_netgroup *group = map_put(&parser->table->groups, name, strlen(name));
+    parser->group = group;
     while (group && has_word(&line)) {
-        struct nfs_netgroup_member member = { .is_group = *line != '(' };
-        member.name = member.is_group ? strsep(&line, BLANKS) : triple_host(&line);
+        struct nfs_netgroup_member member = { .is_group = *line != '(', .line = parser->line };
+        member.name = member.is_group ? strsep(&line, BLANKS) : triple_host(parser, &line);
         if (!member.name)
             return refuse(parser, "expected (host,user,domain) in", name);
         if (strcmp(member.name, "-") == 0)
             continue;
-        if (!member.is_group)
-            client_check(parser, member.name);
+        if (!member.is_group && !client_check(parser, member.name))
+            group->is_incomplete = true;
         void *members = array_grow(group->members, group->count, sizeof(member));
         if (!members)
             return -ENOMEM;
@@ -262,11 +319,13 @@ int nfs_table_parse(const char *exports, const char *netgroups, char error[NFS_T
         .mutex = PTHREAD_MUTEX_INITIALIZER,
         .decisions = map_of(sizeof(struct nfs_table_decision)),
     };
-    int ret = lines_parse((struct parser){ table, "exports", 0, error }, table->exports,
-                          export_parse);
-    if (ret == 0)
-        ret = lines_parse((struct parser){ table, "netgroups", 0, error }, table->netgroups,
+    struct map used = map_of(1);
+    int ret = lines_parse((struct parser){ table, "netgroups", .error = error }, table->netgroups,
                           netgroup_parse);
+    if (ret == 0)
+        ret = lines_parse((struct parser){ table, "exports", .error = error, .used = &used },
+                          table->exports, export_parse);
+    map_clear(&used, NULL);
     if (ret == 0)
         *ret_table = TAKE(table);
     return ret;

@@ -29,9 +29,9 @@ struct nfs_table {
     char *exports, *netgroups; /* the texts, into which entries and groups point */
     struct nfs_table_entry *entries;
     size_t count;
-    bool has_impossible_client; /* see nfs_table_parse */
-    struct map groups;          /* name -> struct nfs_netgroup */
-    pthread_mutex_t mutex;      /* of the decisions */
+    bool is_flawed;        /* see nfs_table_parse */
+    struct map groups;     /* name -> struct nfs_netgroup */
+    pthread_mutex_t mutex; /* of the decisions */
     struct map decisions;
 };
 
@@ -39,8 +39,10 @@ struct nfs_netgroup {
     struct nfs_netgroup_member {
         const char *name;
         bool is_group;
+        unsigned line;
     } * members;
     size_t count;
+    bool is_incomplete; /* a mistake may hide members */
 };
 
 struct nfs_table_decision {
@@ -50,7 +52,8 @@ struct nfs_table_decision {
 };
 
 /* parse.c. -EINVAL: error has the file, the line and the mistake. An item that no client can
- * match is such a mistake too, but earlier releases took it, so the table is still returned. */
+ * match, and a netgroup that is undefined or not understood, are mistakes too. But earlier releases
+ * took them, so the table is still returned. */
 must_check int nfs_table_parse(const char *exports, const char *netgroups,
                                char error[NFS_TABLE_ERROR_SIZE], struct nfs_table **ret_table)
     nowait;
@@ -59,6 +62,7 @@ AUTO_DEFINE(nfs_table, nfs_table_unref)
 
 /* match.c. The entry's directory in that volume ("" for its root), or NULL. */
 const char *nfs_table_directory(const struct nfs_table_entry *entry, const char *volume) nowait;
-/* Of the entries that admit the client to a directory, that of the innermost export, or NULL. */
+/* Of the entries that admit the client to a directory, that of the innermost export, or NULL.
+ * Also NULL if a netgroup that is not understood may have been meant to restrict the client. */
 const struct nfs_table_entry *nfs_table_match(const struct nfs_table *table, struct nfs_peer *peer,
                                               const char *volume, const char *directory);
