@@ -138,7 +138,7 @@ static int probe_file(struct probe *probe)
     size_t bytes = strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S +0000", &utc);
     probe->step = "open";
     AUTO_FD fd = env_openat(probe->posix->handle_fd, name,
-                            O_CREAT | O_TRUNC | O_WRONLY | O_CLOEXEC | O_NOFOLLOW, 0644);
+                            O_CREAT | O_TRUNC | O_RDWR | O_CLOEXEC | O_NOFOLLOW, 0644);
     if (fd < 0)
         return fd;
     probe->step = "write";
@@ -148,11 +148,8 @@ static int probe_file(struct probe *probe)
         ret = -EIO;
     if (ret < 0)
         return (int)ret;
-    probe->step = "read";
-    AUTO_FD again = env_openat(probe->posix->handle_fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW, 0);
-    if (again < 0)
-        return again;
-    ret = env_preadv(again, &in, 1, 0);
+    probe->step = "read"; /* not by name: a file that somebody removes says nothing of the disk */
+    ret = env_preadv(fd, &in, 1, 0);
     if (ret < 0)
         return (int)ret;
     probe->step = "compare";
