@@ -63,6 +63,7 @@ static json_t *ping(const json_t *request, void *arg)
 
     if (!control->service->is_running)
         return not_running();
+    service_hurry(control->service); /* glusterd is back, and may have new rules */
     json_t *answer = command_ok();
     if (wanted)
         json_object_set_new(answer, "report", reporter_changes(control->reporter, wanted));
@@ -351,7 +352,7 @@ static json_t *refresh(const json_t *request, void *arg)
     struct control *control = arg;
 
     uint64_t until_ns = env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S;
-    int ret = follow_refresh(&control->service->follow, until_ns);
+    int ret = service_refresh(control->service, until_ns);
     if (ret == 0) /* so that no cache grants what the new access rules refuse; only a brick can */
         json_decref(ask(control, "reset-caches", request));
     return ret < 0 ? failed(ret, "the volume file") : command_ok();

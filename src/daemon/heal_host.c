@@ -77,7 +77,7 @@ static json_t *refresh(const json_t *request, void *graphs)
     for (enum heal_role role = 0; role < HEAL_ROLES && ret == 0; role++) {
         AUTO(heal_graph) graph = heal_graph_get(graphs, volume_of(request), role);
         if (graph)
-            ret = follow_refresh(&heal_graph_service(graph)->follow, until_ns);
+            ret = service_refresh(heal_graph_service(graph), until_ns);
     }
     return outcome(ret);
 }

@@ -257,6 +257,23 @@ static void volfile_changed(void *arg)
     follow_changed(&service->follow);
 }
 
+bool service_hurry(struct service *service)
+{
+    HOLD(&service->mutex);
+
+    return manager_hurry(service->manager);
+}
+
+int service_refresh(struct service *service, uint64_t until_ns)
+{
+    while (service_hurry(service)) {
+        if (env_now_ns() >= until_ns)
+            return -ENOTCONN;
+        env_sleep(20 * NS_PER_MS);
+    }
+    return follow_refresh(&service->follow, until_ns);
+}
+
 /* What the server is asked for. */
 static const char *volfile_key(const struct args *args)
 {

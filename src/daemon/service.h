@@ -62,3 +62,7 @@ must_check int service_graph_replace(struct service *service);
 enum service_signals { SERVICE_SIGNALS_MAX = 8 };
 extern const int service_signals[SERVICE_SIGNALS_MAX];
 extern const int service_signal_count;
+/* Whether glusterd's connection is lost. It is then made again at once. */
+bool service_hurry(struct service *service) nowait;
+/* Waits for that connection, fetches the volume file and tries to apply it. */
+must_check int service_refresh(struct service *service, uint64_t until_ns);

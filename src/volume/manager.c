@@ -21,7 +21,7 @@ enum { CONNECT_LIMIT_S = 10, ANSWER_LIMIT_S = 30 };
 enum { RECONNECT_MS = 3000, LOOK_MS = 200, RETRY_MS = 500 };
 enum { HEARTBEAT_S = 10, SILENCE_S = 30 }; /* a daemon that hangs, or whose host is cut off */
 enum { HURRIED_LIMIT_S = 2 };
-enum { DOUBT_S = 6, HINT_LIMIT_S = 2, HINT_SIZE = 320 };
+enum { DOUBT_S = 6, UNANSWERED_MS = 500, HINT_LIMIT_S = 2, HINT_SIZE = 320 };
 enum { SERVERS_MAX = 128, HOST_BYTES = 256 };
 
 struct volfile_server {
@@ -42,6 +42,10 @@ struct manager {
     _Atomic bool is_fetching, is_fetched; /* the first volume file */
     _Atomic bool is_ending, was_answered;
     _Atomic uint64_t first_doubt_ns, last_doubt_ns;
+    _Atomic uint64_t asked_ns;       /* of the question that is open; 0: there is none */
+    _Atomic bool has_left_silent;    /* in these doubts, a server was left for not answering */
+    _Atomic bool is_reconnecting;
+    _Atomic uint64_t hurry_until_ns; /* so long, attempts to connect follow each other closely */
     unsigned misses; /* servers in a row that did not know the volume */
     char hint[HINT_SIZE];     /* why a server did not have the first volume file */
 };
@@ -124,14 +128,25 @@ static int signin(struct manager *manager)
 }
 
 /* The one that we had comes last: one that hangs still takes connections. */
-static int reconnect(struct manager *manager)
+static int reconnect(struct manager *manager, bool is_first_round)
 {
     unsigned lost = manager->server;
     int ret = -ENOTCONN;
 
+    manager->is_hurried = is_first_round && manager->server_count > 1;
     for (unsigned i = 1; i <= manager->server_count && ret < 0 && !manager->is_ending; i++)
         ret = server_connect(manager, (lost + i) % manager->server_count);
+    manager->is_hurried = false;
     return ret;
+}
+
+static void reconnect_pause(struct manager *manager)
+{
+    for (unsigned ms = 0; ms < RECONNECT_MS && !manager->is_ending; ms += LOOK_MS) {
+        env_sleep(LOOK_MS * NS_PER_MS);
+        if (env_now_ns() < manager->hurry_until_ns)
+            return;
+    }
 }
 
 /* Once a volume file was had: tries until there is a connection again, or we end. */
@@ -147,12 +162,13 @@ static void disconnected(struct rpc_client *client)
     log_info(manager->config.name, 0,
              "lost the connection to glusterd on %s: continuing without it",
              manager_server(manager));
-    while (ret < 0 && !manager->is_ending) {
-        for (unsigned ms = 0; ms < RECONNECT_MS && !manager->is_ending; ms += LOOK_MS)
-            env_sleep(LOOK_MS * NS_PER_MS);
+    manager->is_reconnecting = true;
+    for (bool is_first = true; ret < 0 && !manager->is_ending; is_first = false) {
+        reconnect_pause(manager);
         if (!manager->is_ending)
-            ret = reconnect(manager);
+            ret = reconnect(manager, is_first);
     }
+    manager->is_reconnecting = false;
     if (manager->is_ending || (manager->is_serving && signin(manager) == -ETIMEDOUT))
         rpc_client_disconnect(client); /* the new connection's end comes here as well */
     else
@@ -235,8 +251,10 @@ static int ask(struct manager *manager, char **ret_text)
     };
     AUTO_FREE char *servers = NULL;
     const uint64_t until_ns = due_ns(manager->is_hurried ? HURRIED_LIMIT_S : ANSWER_LIMIT_S);
-    int ret = glusterd_getspec(manager->client, &in, until_ns, ret_text, &servers);
 
+    manager->asked_ns = env_now_ns();
+    int ret = glusterd_getspec(manager->client, &in, until_ns, ret_text, &servers);
+    manager->asked_ns = 0;
     if (ret == 0) {
         manager->answered = manager->server;
         servers_learn(manager, servers);
@@ -390,16 +408,38 @@ int manager_serving(struct manager *manager)
     return signin(manager);
 }
 
+bool manager_hurry(struct manager *manager)
+{
+    if (!manager || !manager->is_reconnecting)
+        return false;
+    manager->hurry_until_ns = env_now_ns() + RECONNECT_MS * NS_PER_MS;
+    return true;
+}
+
+/* Only one server is left so soon, because all may be slow. */
+static bool leaves_silent_server(struct manager *manager, uint64_t now_ns)
+{
+    const uint64_t asked_ns = manager->asked_ns;
+
+    return manager->server_count > 1 && asked_ns && now_ns > asked_ns + UNANSWERED_MS * NS_PER_MS &&
+           !atomic_exchange(&manager->has_left_silent, true);
+}
+
 void manager_doubt(struct manager *manager)
 {
     uint64_t now_ns = env_now_ns();
 
     if (!manager)
         return;
-    if (now_ns > atomic_exchange(&manager->last_doubt_ns, now_ns) + DOUBT_S * NS_PER_S ||
-        !rpc_client_generation(manager->client))
+    manager->hurry_until_ns = now_ns + RECONNECT_MS * NS_PER_MS;
+    const bool is_first = now_ns >
+                          atomic_exchange(&manager->last_doubt_ns, now_ns) + DOUBT_S * NS_PER_S;
+    if (is_first)
+        manager->has_left_silent = false;
+    if (is_first || !rpc_client_generation(manager->client))
         manager->first_doubt_ns = now_ns;
-    if (now_ns < manager->first_doubt_ns + DOUBT_S * NS_PER_S)
+    if (now_ns < manager->first_doubt_ns + DOUBT_S * NS_PER_S &&
+        !leaves_silent_server(manager, now_ns))
         return;
     manager->first_doubt_ns = now_ns;
     rpc_client_disconnect(manager->client);

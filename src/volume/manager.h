@@ -50,8 +50,10 @@ const char *manager_server(const struct manager *manager) nowait;
 bool manager_was_answered(const struct manager *manager) nowait;
 must_check int manager_volume_id(struct manager *manager, const char *name, gfid_t *ret_id);
 must_check int manager_serving(struct manager *manager);
-/* Bricks say that our volume file is outdated. If that goes on for some seconds, the connection may
- * be dead or its server cut off from the pool, and the next server is tried. NULL is fine. */
+/* Whether the connection is lost. It is then made again without the usual pauses. NULL is fine. */
+bool manager_hurry(struct manager *manager) nowait;
+/* Bricks say that our volume file is outdated. If the server does not answer, or that goes on for
+ * some seconds, it may be dead or cut off from the pool, and the next is tried. NULL is fine. */
 void manager_doubt(struct manager *manager) nowait;
 /* Whoever is asking gets -ENOTCONN; nothing is asked any more. */
 void manager_end(struct manager *manager) nowait;

@@ -109,8 +109,7 @@ def expired_certificates_work_and_are_renewed(test, pool, client, mounts):
     client.run([JOIN, "s1", server.gluster("client", "token", "web1").split()[-1]])
     idle = Client(pool, "idle", "v")    # a running mount may renew its certificate at once
     test.check(not is_valid(own) and not is_valid(idle.file("pem")), "both have expired")
-    test.await_true(lambda: "Success" in Session(idle, pool.bricks["v"][0]).answer,
-                    "its brick admits it, once it has found the restarted glusterd", pause_s=0.5)
+    test.check("Success" in Session(idle, pool.bricks["v"][0]).answer, "its brick admits it")
     for mount in mounts:    # a new key ends the old one's connections
         test.await_true(lambda mount=mount: not harness.errno_of(os.utime, mount.dir), "it is back")
     with writing(test, mounts):
