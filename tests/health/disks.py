@@ -27,6 +27,56 @@ def loop_brick(clinic, index, kind, mib):
     return cluster.Brick(disk.server, disk.dir + "/brick")
 
 
+def fill(brick, kept_mib):
+    """Returns the file that takes the rest of its disk."""
+    disk = os.path.dirname(brick.dir)
+    with loop_mount.opened(disk) as fd:
+        space = os.fstatvfs(fd)
+        with open(os.open("filler", os.O_WRONLY | os.O_CREAT, dir_fd=fd), "wb") as file:
+            os.posix_fallocate(file.fileno(), 0,
+                               space.f_bfree * space.f_frsize - int(kept_mib * MIB))
+    return disk + "/filler"
+
+
+def a_disk_that_is_too_full_gets_no_brick(test, clinic):
+    """The other bricks share their disk with much else, which must not count."""
+    def refused(reason, *words):
+        before = clinic.here.gluster("volume", "info", "v")
+        result = clinic.here.try_gluster("volume", *words)
+        test.check(result.status and reason in result.text, f"{words}: {result.text}")
+        test.equal(clinic.here.gluster("volume", "info", "v"), before, "the volume")
+
+    new = loop_brick(clinic, 2, "xfs", 320)
+    old = clinic.create("v", "replica 3").bricks[2]
+    mount = clinic.pool.mount("v")
+    write(mount.dir + "/file", test.random.randbytes(16 * MIB))
+    replace = "replace-brick", "v", old.name, new.name, "commit", "force"
+    filler = fill(new, 0.7)
+    refused("no free space", *replace)
+    refused("no free space", "add-brick", "v", new.name,
+            *(brick.name for brick in clinic.pool.new_bricks(2)), "force")
+    os.truncate(filler, os.path.getsize(filler) - 10 * MIB)
+    refused("would copy at least", *replace)
+    refused("would copy at least", "add-brick", "v", "replica", "4", new.name, "force")
+    test.check(not os.path.exists(new.dir), "no directory is left")
+    clinic.await_healthy()
+
+    os.truncate(filler, os.path.getsize(filler) - 20 * MIB)
+    clinic.here.gluster("volume", *replace)
+    clinic.await_healthy()
+    reset = "reset-brick", "v", new.name, new.name, "commit", "force"
+    clinic.here.gluster("volume", "reset-brick", "v", new.name, "start")
+    clinic.here.gluster("volume", *reset)   # it has its files, so it needs no room for them
+    clinic.here.gluster("volume", "reset-brick", "v", new.name, "start")
+    test.run(["sh", "-ec", 'mv "$0" "$0.old"; mkdir "$0"', new.dir])
+    refused("would copy at least", *reset)
+    os.unlink(filler)
+    test.await_true(lambda: not clinic.here.try_gluster("volume", *reset).status, "it has room")
+    clinic.await_healthy()
+    test.check(read(new.dir + "/file") == read(mount.dir + "/file"), "the brick is filled")
+    clinic.delete("v", mount)
+
+
 def a_stray_link_does_not_stop_heal(test, clinic):
     for layout in "replica 3", DISPERSED:
         brick = clinic.create("v", layout).bricks[0]
@@ -247,7 +297,8 @@ CASES = [a_stray_link_does_not_stop_heal, a_failed_fallocate_takes_no_hidden_spa
          a_dispersed_volume_with_checksums_is_moved, a_frozen_disk_is_named, a_slow_disk_is_named,
          a_frozen_disk_is_named_while_it_holds_all_workers,
          a_failed_xfs_is_named_before_the_next_check, a_new_disk_is_no_stall,
-         a_stalled_heal_names_its_files, a_stalled_removal_names_its_file]
+         a_stalled_heal_names_its_files, a_stalled_removal_names_its_file,
+         a_disk_that_is_too_full_gets_no_brick]
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases(CASES), __doc__, clinics.add_arguments)

@@ -2,6 +2,7 @@
 mgmt_sources += files(
     'bricks/add_brick.c',
     'bricks/brick_leftover.c',
+    'bricks/brick_room.c',
     'bricks/dispersed_member.c',
     'bricks/emptied.c',
     'bricks/exchange.c',

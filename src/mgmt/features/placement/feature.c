@@ -4,6 +4,7 @@
 
 #include "mgmt/command/support.h"
 #include "mgmt/features/placement/disk_worker.h"
+#include "mgmt/features/placement/measure.h"
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/placement/placement.h"
 #include "mgmt/health/job_rows.h"
@@ -41,6 +42,7 @@ static const struct command commands[] = {
 };
 
 static const struct command steps[] = {
+    { "brick-measure", brick_measure_here, COMMAND_READS },
     { "disk-claim", disk_claim_here, 0 },
     { "disk-discard", disk_discard_here, 0 },
     { "disk-survey", disk_survey_here, COMMAND_READS },

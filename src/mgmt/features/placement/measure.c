@@ -4,6 +4,7 @@
 #include "mgmt/features/placement/measure.h"
 
 #include <errno.h>
+#include <math.h>
 #include <stdlib.h>
 
 #include "brick/contents.h"
@@ -21,7 +22,8 @@ enum {
     FAN_OUT = 256,           /* of both levels of .glusterfs */
     DISK_FILES_MAX = 100000, /* in a sample */
     TREE_FILES_MIN = 500,
-    RANGES_MAX = 1 << 20, /* further shared extents count for every tree that has them */
+    BRICK_FILES_MAX = 20000, /* in the sample for which a command waits */
+    RANGES_MAX = 1 << 20,    /* further shared extents count for every tree that has them */
     EXTENTS_BATCH = 64,
     OWN_DEPTH_MAX = 5,
     INODE_BYTES = 512,
@@ -98,6 +100,7 @@ static uint64_t ranges_add(struct ranges *ranges, int dir, const char *name)
 struct sample {
     struct ranges *shared; /* NULL: no memory */
     uint64_t files_max, files, bytes, unshared, linked;
+    double squares; /* of each file's bytes */
 };
 
 static int handle_measure(int dir, const char *name, bool is_directory, void *arg)
@@ -112,6 +115,7 @@ static int handle_measure(int dir, const char *name, bool is_directory, void *ar
     const uint64_t shared = has_data && sample->shared ? ranges_add(sample->shared, dir, name) : 0;
     sample->files += !is_directory;
     sample->bytes += bytes;
+    sample->squares += (double)bytes * (double)bytes;
     sample->unshared += bytes - MIN(bytes, shared);
     sample->linked += has_data && st.st_nlink > 2 ? bytes : 0;
     return 0;
@@ -217,6 +221,28 @@ static json_t *tree_measure(const char *path, struct sample sample)
                      (json_int_t)(factor * (double)own) +
                          (json_int_t)own_files_measure(store, &sample),
                      "sampled", factor > 1);
+}
+
+/* Three standard errors below the estimate, so a few large files are not multiplied. */
+static json_t *least_measure(const json_t *path)
+{
+    struct sample sample = { .files_max = BRICK_FILES_MAX };
+    AUTO_FD root = brick_folder_open(AT_FDCWD, json_string_value(path));
+    AUTO_FD store = root < 0 ? root : brick_folder_open(root, BRICK_STORE);
+    const double factor = store < 0 ? 1 : sample_take(&sample, store);
+    const double typical = MAX((double)sample.bytes - 3 * sqrt(sample.squares), 0.0);
+
+    return json_pack("{s:I}", "least", (json_int_t)((double)sample.bytes + (factor - 1) * typical));
+}
+
+json_t *brick_measure_here(const json_t *request, void *arg)
+{
+    const char *path = field_text(request, "path");
+    const uint64_t until_ns = env_now_ns() + (uint64_t)field_number(request, "limit-s") * NS_PER_S;
+    json_auto_t *size = fs_look(path, least_measure, json_string_nocheck(path), until_ns);
+
+    (void)arg;
+    return json_pack("{s:i, s:I}", "ret", 0, "least", (json_int_t)field_number(size, "least"));
 }
 
 /* --- one disk --------------------------------------------------------------------------------- */

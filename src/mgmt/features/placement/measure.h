@@ -18,3 +18,5 @@
 json_t *measurement_get(json_t *disk, bool is_for_plan, uint64_t until_ns);
 /* Blocks. */
 bool directory_has_reflinks(int directory);
+/* A step: "least", the bytes that a copy of the brick at "path" takes at least; 0: unknown. */
+json_t *brick_measure_here(const json_t *request, void *arg);

@@ -4,6 +4,7 @@
 
 #include "mgmt/command/brick_steps.h"
 #include "mgmt/features/recovery/reuse.h"
+#include "mgmt/volume/bricks/brick_room.h"
 #include "mgmt/volume/bricks/rebalance.h"
 #include "mgmt/volume/bricks/replica_standing.h"
 #include "mgmt/volume/commands.h"
@@ -54,6 +55,8 @@ static int add_prepare(struct change *change)
         ret = reuse_prepare(change, volume, first);
     if (ret == 0)
         ret = virt_blocks_follow_growth(change, first);
+    for (unsigned i = first; i < volume->brick_count && ret == 0; i++)
+        ret = brick_room_check_start(change, &volume->bricks[i]);
     return ret < 0 ? ret : standings_found_sets(change, volume, first);
 }
 

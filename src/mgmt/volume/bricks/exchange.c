@@ -15,7 +15,9 @@
 #include "mgmt/command/brick_steps.h"
 #include "mgmt/command/change.h"
 #include "mgmt/volume/commands.h"
+#include "mgmt/volume/bricks/brick_room.h"
 #include "mgmt/volume/bricks/dispersed_member.h"
+#include "rpc/json_fields.h"
 #include "mgmt/command/recall.h"
 #include "mgmt/volume/bricks/replica_member.h"
 #include "mgmt/volume/bricks/replica_standing.h"
@@ -69,8 +71,6 @@ static int brick_swap(struct change *change, unsigned index)
         ret = brick_list_prepare(change, volume, last);
     if (ret == 0)
         ret = member_check_empty(change, &volume->bricks[last]);
-    if (ret == 0 && volume->type == VOLUME_REPLICATE)
-        ret = standing_enlist_brick(change, &volume->bricks[last]);
     if (ret < 0)
         return ret;
     struct brick fresh = volume->bricks[last];
@@ -82,7 +82,13 @@ static int brick_swap(struct change *change, unsigned index)
     volume_drop_brick(volume, last);
     if (!fresh.id)
         return -ENOMEM;
-    return volume->type == VOLUME_REPLICATE ? member_accuse(change, index, 1) : 0;
+    /* A repair has made its own account, in which the trash gives way. */
+    ret = field_is_known(change->request, "repair")
+              ? brick_room_check_start(change, &volume->bricks[index])
+              : brick_room_check_one(change, index);
+    if (ret < 0 || volume->type != VOLUME_REPLICATE)
+        return ret;
+    return standing_enlist_brick(change, &volume->bricks[index]) ?: member_accuse(change, index, 1);
 }
 
 static int replace_prepare(struct change *change)
@@ -207,6 +213,8 @@ static int in_prepare(struct change *change)
     ret = new_name_take(change, brick);
     if (ret == 0)
         ret = brick_dir_check(change, brick, true);
+    if (ret == 0 && member_is_empty(change, brick)) /* one that has its files needs no room */
+        ret = brick_room_check_one(change, resetting->index);
     if (ret == 0 && change->volume->type == VOLUME_REPLICATE)
         ret = standing_enlist_brick(change, brick);
     if (ret == 0)

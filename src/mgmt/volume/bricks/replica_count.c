@@ -10,6 +10,7 @@
 #include "mgmt/command/recall.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/process/services/heal_service.h"
+#include "mgmt/volume/bricks/brick_room.h"
 #include "mgmt/volume/bricks/rebalance.h"
 #include "mgmt/volume/bricks/replica_member.h"
 #include "mgmt/volume/bricks/replica_standing.h"
@@ -112,8 +113,6 @@ static int bricks_append(struct change *change, const json_t *names)
         ret = brick_list_prepare(change, volume, first_new);
     for (unsigned i = first_new; i < volume->brick_count && ret == 0; i++)
         ret = member_check_empty(change, &volume->bricks[i]);
-    for (unsigned i = first_new; i < volume->brick_count && ret == 0; i++)
-        ret = standing_enlist_brick(change, &volume->bricks[i]);
     return ret;
 }
 
@@ -135,7 +134,10 @@ static int raise_prepare(struct change *change)
     bricks_interleave(volume, volume->brick_count - (unsigned)json_array_size(names), added);
     volume->type = VOLUME_REPLICATE;
     volume->arbiter = (unsigned)arbiter;
-    ret = brick_list_check_spread(change, volume, 0);
+    ret = brick_list_check_spread(change, volume, 0) ?: brick_room_check_added(change, before);
+    for (unsigned i = 0; i < volume->brick_count && ret == 0; i++)
+        if (i % volume->replica >= before)
+            ret = standing_enlist_brick(change, &volume->bricks[i]);
     if (ret == 0)
         ret = leases_recall(change, RECALL_ALL);
     for (unsigned i = before; i < volume->brick_count && ret == 0; i += volume->replica)

@@ -66,11 +66,24 @@ json_t *brick_is_empty_here(const json_t *request, void *arg)
     return disk_step_run(request, empty_job);
 }
 
-int member_check_empty(struct change *change, const struct brick *brick)
+static json_t *empty_ask(struct change *change, const struct brick *brick)
 {
     json_t *request = json_pack("{s:s, s:s}", "command", "brick-is-empty", "path", brick->path);
-    json_auto_t *reply = server_call(change->glusterd, &brick->node, request,
-                                     env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+
+    return server_call(change->glusterd, &brick->node, request,
+                       env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+}
+
+bool member_is_empty(struct change *change, const struct brick *brick)
+{
+    json_auto_t *reply = empty_ask(change, brick);
+
+    return command_number(reply, "ret", -1) == 0;
+}
+
+int member_check_empty(struct change *change, const struct brick *brick)
+{
+    json_auto_t *reply = empty_ask(change, brick);
 
     if (command_number(reply, "ret", -1) == 0)
         return 0;

@@ -12,6 +12,7 @@ enum departure {
 
 /* Heal would delete foreign files on a new brick, and take old replicas there for current ones. */
 must_check int member_check_empty(struct change *change, const struct brick *brick);
+bool member_is_empty(struct change *change, const struct brick *brick);
 /* Refuses if the bricks that are `leaving` (brick ids) have, or may have, changes that the others
  * lack. From then on they acknowledge no such change, until members_stay. */
 must_check int member_check_dispensable(struct change *change, const json_t *leaving,
