@@ -73,3 +73,5 @@ void finding_advice(struct finding *finding, const char *format, ...) printf_lik
 char *shell_word(const char *text) nowait;
 /* The pool's disk below the finding's brick as such a word, if it has failed. Otherwise NULL. */
 char *finding_failed_disk(const struct finding *f) nowait;
+/* Whether a server of the pool runs GlusterFS. */
+bool finding_pool_is_mixed(const struct finding *f) nowait;

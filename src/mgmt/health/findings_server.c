@@ -13,6 +13,14 @@ enum {
     CERTIFICATE_WARNING_S = 30 * 24 * 3600
 };
 
+bool finding_pool_is_mixed(const struct finding *f)
+{
+    for_each_in(server, f->report, "servers")
+        if (field_is(server, "state", "glusterfs"))
+            return true;
+    return false;
+}
+
 static void pool_no_quorum(struct finding *f)
 {
     const char *missing = NULL;
@@ -20,7 +28,7 @@ static void pool_no_quorum(struct finding *f)
     for_each_in(server, f->report, "servers")
         if (!missing && field_is(server, "state", "unreachable"))
             missing = field_text(server, "name");
-    if (command_truth(f->report, "quorum"))
+    if (command_truth(f->report, "quorum") || finding_pool_is_mixed(f))
         return;
     finding_text(f, "Too few servers of the pool are available for configuration changes.");
     if (missing)
@@ -87,7 +95,8 @@ static void server_outdated(struct finding *f)
     if (field_is(f->server, "state", "glusterfs")) {
         finding_text(f, "Server %s still runs GlusterFS.", f->name);
         finding_fix(f, f->name, "apt install mortar-server");
-        finding_advice(f, "Follow the migration guide, one server at a time.");
+        finding_advice(f, "Follow the migration guide, one server at a time. Until the last one "
+                          "runs Mortar, changes of the configuration are refused.");
     } else if (command_truth(f->server, "outdated") && !field_is_known(f->server, "version")) {
         finding_text(f, "glusterd on %s is of a release before 0.3.", f->name);
         finding_fix(f, f->name, "apt install mortar-server");

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Joins the servers' surveys into the health report. */
 #include "mgmt/command/change.h"
+#include "mgmt/command/servers.h"
 #include "mgmt/feature.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/health.h"
@@ -38,8 +39,24 @@ static long long outdated_daemons(const json_t *server)
     return (long long)json_object_size(pids);
 }
 
-static json_t *server_row(const json_t *report, const char *uuid, const json_t *survey,
-                          bool is_local)
+/* By UUID, because two servers can have one name. The rows are in the order of the bricks. */
+static void bricks_count(json_t *row, const json_t *volume, const struct config *config)
+{
+    const struct brick *configured = config_volume(config, field_text(volume, "name"))->bricks;
+    const gfid_t node = uuid_field(row, "uuid");
+
+    for_each_in(set, volume, "sets")
+        for_each_in(brick, set, "bricks") {
+            if (!gfid_equal(&configured++->node, &node))
+                continue;
+            field_add(row, "bricks", !field_is(brick, "state", "stopped"));
+            field_add(row, "bricks-up", field_is(brick, "state", "up"));
+            field_add(row, "outdated-processes", command_truth(brick, "outdated"));
+        }
+}
+
+static json_t *server_row(const json_t *report, const struct config *config, const char *uuid,
+                          const json_t *survey, bool is_local)
 {
     json_t *row = json_pack("{s:s, s:s, s:b, s:s, s:O?, s:O?, s:b, s:O?, s:i, s:i, s:i, s:o, s:o}",
                             "name", field_text(survey, "name"), "uuid", uuid, "local", is_local,
@@ -59,14 +76,7 @@ static json_t *server_row(const json_t *report, const char *uuid, const json_t *
     field_add(row, "outdated-processes", outdated_daemons(row));
     field_add(row, "outdated-processes", field_number(survey, "outdated-snapshot-bricks"));
     for_each_in(volume, report, "volumes")
-        for_each_in(set, volume, "sets")
-            for_each_in(brick, set, "bricks") {
-                if (!field_is(brick, "server", field_text(survey, "name")))
-                    continue;
-                field_add(row, "bricks", !field_is(brick, "state", "stopped"));
-                field_add(row, "bricks-up", field_is(brick, "state", "up"));
-                field_add(row, "outdated-processes", command_truth(brick, "outdated"));
-            }
+        bricks_count(row, volume, config);
     return row;
 }
 
@@ -99,7 +109,8 @@ static json_t *report_join(struct glusterd *glusterd, const struct config *confi
             report_add_volume(report, config, config->volumes[i], surveys);
     for (void *at = json_object_iter(surveys); at; at = json_object_iter_next(surveys, at)) {
         const json_t *survey = json_object_iter_value(at);
-        server_insert(report, server_row(report, json_object_iter_key(at), survey, survey == own));
+        server_insert(report,
+                      server_row(report, config, json_object_iter_key(at), survey, survey == own));
         if (field_is(survey, "state", "slow"))
             field_append(report, "incomplete",
                          json_sprintf("Server %s did not reply in time.",

@@ -34,7 +34,7 @@ const json_t *survey_of(const json_t *surveys, const gfid_t *node)
     return json_object_get(surveys, gfid_format(node, uuid));
 }
 
-/* A server that never had a peer is known only by the names of its bricks. */
+/* A server that never had a peer, or is being migrated, knows itself only by its bricks' names. */
 json_t *health_server_name(const struct config *config, const gfid_t *node)
 {
     const struct member *member = members_find(&config->members, node);
@@ -42,8 +42,10 @@ json_t *health_server_name(const struct config *config, const gfid_t *node)
 
     if (member && member->name_count > 0)
         return name_to_json(member->names[0]);
-    if (config->volume_count > 0 && config->volumes[0]->brick_count > 0)
-        return name_to_json(config->volumes[0]->bricks[0].host);
+    for (unsigned i = 0; i < config->volume_count; i++)
+        for (unsigned j = 0; j < config->volumes[i]->brick_count; j++)
+            if (gfid_equal(&config->volumes[i]->bricks[j].node, node))
+                return name_to_json(config->volumes[i]->bricks[j].host);
     (void)gethostname(host, sizeof(host) - 1);
     return name_to_json(host);
 }

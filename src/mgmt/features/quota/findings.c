@@ -92,7 +92,10 @@ static void quota_not_imported(struct finding *f)
         return;
     finding_text(f, "The quota limits that GlusterFS set on volume %s are not in force yet.",
                  f->name);
-    finding_fix(f, NULL, "gluster volume quota %s list", f->name);
+    if (finding_pool_is_mixed(f))
+        finding_advice(f, "They are imported when the last server runs Mortar.");
+    else
+        finding_fix(f, NULL, "gluster volume quota %s list", f->name);
 }
 
 static void quota_old_client(struct finding *f)
