@@ -223,9 +223,32 @@ static int layout_hide(const char *name, struct dict **dict, int ret)
     return is_layout_key(name) ? -ENODATA : ret;
 }
 
+static int block_size_tell(struct xlator *xl, struct call *call, struct inode *inode,
+                           struct getxattr_reply *out)
+{
+    const struct getxattr_args in = { .inode = inode, .name = SHARD_BLOCK_SIZE_KEY };
+    const int ret = fop_getxattr(first_child(xl), call, &in, out);
+    char text[24];
+    uint64_t word = 0;
+
+    if (ret < 0 && ret != -ENODATA)
+        return ret;
+    const struct dict_value *value = ret < 0 ? NULL : dict_get(out->dict, SHARD_BLOCK_SIZE_KEY);
+    if (value && value->bytes != sizeof(word))
+        return -EIO;
+    if (value)
+        memcpy(&word, value->data, sizeof(word));
+    const int bytes = snprintf(text, sizeof(text), "%llu", (unsigned long long)be64toh(word));
+    out->dict = out->dict ?: dict_new();
+    return out->dict ? dict_set_bytes(out->dict, SHARD_BLOCK_QUERY, text, (uint32_t)bytes)
+                     : -ENOMEM;
+}
+
 static int shard_getxattr(struct xlator *xl, struct call *call, const struct getxattr_args *in,
                           struct getxattr_reply *out)
 {
+    if (in->name && strcmp(in->name, SHARD_BLOCK_QUERY) == 0)
+        return layout_hide(NULL, &out->dict, block_size_tell(xl, call, in->inode, out));
     return layout_hide(in->name, &out->dict, fop_getxattr(first_child(xl), call, in, out));
 }
 
