@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A GlusterFS pool of three moves to Mortar and back, one server at a time, under a client."""
 import concurrent.futures
+import json
 import os
 import re
 import shutil
@@ -12,6 +13,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import cluster  # noqa: E402
 import harness  # noqa: E402
 import pools  # noqa: E402
+
+ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 
 
 class Writer:
@@ -133,11 +136,111 @@ def change_during_a_migration_needs_a_decision(test, pool):
     s1.gluster("volume", "stop", "w")
 
 
+def move_by_the_guide(test, server, kind):
+    server.glusterd.stop()
+    server.run([ROOT + "/scripts/gluster-daemons", "stop"])
+    test.equal(server.pids(), [], f"processes left on {server.name}")
+    if kind == "genuine":
+        drop_unknown_lines(server)
+        shutil.rmtree(server.run_dir + "/gluster/vols")
+    server.start(kind)
+
+
+def health_of(server):
+    return json.loads(server.try_gluster("health", "--json").text)
+
+
+def check_mixed_health(test, server):
+    test.await_true(lambda: {one["state"] for one in health_of(server)["servers"]}
+                    == {"up", "glusterfs"}, "health sees both kinds of servers")
+    report = health_of(server)
+    test.equal([(one["name"], one["bricks"], one["local"]) for one in report["servers"]],
+               [(name, 1, name == server.name) for name in ("s1", "s2", "s3")], "the servers")
+    test.equal([one for one in report["findings"] if one["code"] == "POOL_NO_QUORUM"
+                or (one["fix"] or "").startswith("gluster volume")], [], "advice that would fail")
+
+
+def check_new_mount(test, pool, writer):
+    """Its volfile comes from the first server, which runs GlusterFS."""
+    mount = pool.mount("v")
+    test.check(writer.is_in(mount.dir, range(writer.count)), "Mortar's client mounts and reads")
+    mount.umount()
+
+
+def use_mortars_features(test, server, mount):
+    test.await_true(lambda: "1.0GB" in server.try_gluster("volume", "quota", "v", "list").text,
+                    "the limit is imported")
+    test.await_true(lambda: "DEFAULTS_MISSING" in server.try_gluster("health", "--json").text,
+                    "health names what the volume lacks")
+    server.gluster("volume", "modernize", "v", "apply")
+    harness.write_text(mount.dir + "/linked", "x")
+    for number in range(101):
+        os.link(mount.dir + "/linked", f"{mount.dir}/link{number}")
+    os.unlink(mount.dir + "/f-deleted")
+    test.check("f-deleted" in server.gluster("volume", "trash", "v", "list"), "the trash works")
+    test.equal(os.listdir(mount.dir + "/.snaps"), [], "snapshots can be browsed")
+    server.gluster("volume", "quota", "v", "limit-usage", "user", "default", "1GB")
+    test.check("topology-epoch" in server.gluster("system::", "getspec", "v"), "the epoch rose")
+    server.gluster("volume", "trash", "v", "purge")
+
+
+def await_glusterfs_daemons(test, server):
+    def is_healed():
+        return server.try_gluster("volume", "heal", "v", "info").text.count("entries: 0") == 3
+
+    test.await_true(is_healed, f"heal info on {server.name} lists nothing")
+    for name in "quotad", "glustershd":
+        with open(f"{server.logs}/{name}.log", "rb") as log:
+            test.check(b"bricks have changed" not in log.read(), f"no brick refuses {name}")
+
+
+def there_and_back_with_features(test, pool):
+    """Quota, browsable snapshots and the trash. The client moves first, as the guide advises."""
+    volume = pool.create("v", "replica 3", {"features.uss": "on", "features.trash": "on"})
+    test.await_true(lambda: pools.online(pool[0]) >= 3, "the bricks are online")
+    pool[0].gluster("volume", "quota", "v", "enable")
+    test.await_true(lambda: not pool[0].try_gluster("volume", "quota", "v", "limit-usage", "/",
+                                                    "1GB").status, "the limit is set")
+    mount = pool.mount("v")
+    harness.write_text(mount.dir + "/f-deleted", "x")
+    writer = Writer(mount)
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        writing = threads.submit(writer.run)
+        try:
+            for server in reversed(pool.servers):
+                move_by_the_guide(test, server, "ours")
+                await_healed(test, server, volume, writer)
+                if server is pool[-1]:
+                    check_mixed_health(test, server)
+            pools.await_whole(pool.servers)
+            use_mortars_features(test, pool[0], mount)
+            for server in pool.servers:
+                move_by_the_guide(test, server, "genuine")
+                if server is pool[0]:
+                    server.gluster("volume", "start", "v", "force")
+                await_healed(test, server, volume, writer)
+                await_glusterfs_daemons(test, server)
+                check_new_mount(test, pool, writer)
+        finally:
+            writer.must_stop.set()
+            writing.result()
+    await_glusterfs_pool(test, pool)
+    test.check("1.0GB" in pool[0].gluster("volume", "quota", "v", "list"), "the limit is kept")
+    test.check(writer.is_in(pool.mount("v", "genuine").dir, range(writer.count)),
+               f"all {writer.count} files are intact")
+
+
+def add_arguments(parser):
+    parser.add_argument("--features", action="store_true",
+                        help="with quota, browsable snapshots and the trash")
+
+
 def main(test):
     pool = cluster.Cluster(test, kind="genuine")
     await_glusterfs_pool(test, pool)
-    pools.run_steps(test, pool, [there_and_back, change_during_a_migration_needs_a_decision])
+    pools.run_steps(test, pool, [there_and_back_with_features] if test.args.features else
+                    [there_and_back, change_during_a_migration_needs_a_decision])
 
 
 if __name__ == "__main__":
-    harness.main(main, __doc__)
+    harness.main(main, __doc__, add_arguments)
