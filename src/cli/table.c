@@ -10,6 +10,7 @@
 #include "cli/events.h"
 #include "cli/health/health.h"
 #include "cli/jobs.h"
+#include "cli/modernize.h"
 #include "cli/parse.h"
 #include "cli/placement/placement.h"
 #include "cli/quota/quota.h"
@@ -307,6 +308,14 @@ static const struct order_kind kinds[] = {
       .show_xml = generic_xml,
       .element = "volLogRotate",
       .xml_done = "log rotate successful" },
+    { .pattern = "volume modernize <VOLNAME> [apply]",
+      .list = HELP_NONE,
+      .help = "show or apply the settings that a volume lacks against a new one",
+      .flags = ORDER_IS_LONG,
+      .command = "volume-modernize",
+      .parse = volume_modernize_parse,
+      .failed = "volume modernize: failed$M",
+      .show = volume_modernize_show },
     { .pattern = "volume profile <VOLNAME> {start|info [peek|incremental [peek]|cumulative|clear]|"
                  "stop} [nfs]",
       .list = HELP_VOLUME,
@@ -960,7 +969,7 @@ void help_general(void)
         const char *line, *help;
     } rows[] = {
         { "peer help", "commands for the servers of the pool; see also pool help and client help" },
-        { "volume help", "commands for volumes; see also volume trash and volume du" },
+        { "volume help", "commands for volumes; see also volume trash, du and modernize" },
         { "volume bitrot help", "commands for bitrot detection" },
         { "volume quota help", "commands for the quotas of directories, users and groups" },
         { "snapshot help", "commands for snapshots; see also snapshot schedule and repair" },

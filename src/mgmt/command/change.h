@@ -91,8 +91,6 @@ json_t *change_answer(struct change *change, int ret);
  * clause that says what happens there meanwhile. */
 void change_note_unreached(const struct change *change, const char *effect, json_t *answer) nowait;
 #define SERVICES_KEEP "Bricks and NFS servers that still run there keep "
-/* The options that every volume has (options.c). */
-must_check int volume_set_always(struct volume *volume) nowait;
 
 /* --- for a feature's check -------------------------------------------------------------------- */
 

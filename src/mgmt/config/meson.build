@@ -24,6 +24,7 @@ mgmt_sources += files(
     'topology.c',
     'unsupported.c',
     'volume.c',
+    'volume_defaults.c',
     'volume_login.c',
     'volume_option.c',
     'volume_option_check.c',

@@ -7,6 +7,7 @@
 #include "mgmt/config/records/georep.h"
 #include "mgmt/config/records/move.h"
 #include "mgmt/config/records/placement.h"
+#include "mgmt/config/volume_defaults.h"
 #include "mgmt/config/volume_option.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/redundancy.h"
@@ -360,12 +361,24 @@ static json_t *leaving_bricks(const struct finding *f)
     return words;
 }
 
-/* GlusterFS's group virt sets this, as did that of release 0.3. */
+static void defaults_missing(struct finding *f)
+{
+    struct volume_gap gaps[VOLUME_GAPS_MAX];
+    const unsigned count = volume_gaps(f->configured, gaps);
+
+    for (unsigned i = 0; i < count && !finding_pool_is_mixed(f); i++) {
+        if (!gaps[i].is_reported)
+            continue;
+        finding_text(f, "Volume %s lacks settings that new volumes get. With %s %s, %s.", f->name,
+                     gaps[i].key, gaps[i].value, gaps[i].gain);
+        finding_fix(f, NULL, "gluster volume modernize %s apply", f->name);
+        return;
+    }
+}
+
 static void remote_reads(struct finding *f)
 {
-    if (f->configured->type != VOLUME_REPLICATE || !volume_has(f->configured, "features.shard") ||
-        !volume_option(f->configured, "cluster.choose-local") ||
-        volume_has(f->configured, "cluster.choose-local"))
+    if (!volume_has_gap(f->configured, "cluster.choose-local"))
         return;
     finding_text(f, "Servers of volume %s read over the network although they have a replica.",
                  f->name);
@@ -374,10 +387,7 @@ static void remote_reads(struct finding *f)
 
 static void client_threads(struct finding *f)
 {
-    const char *threads = volume_option(f->configured, "client.event-threads");
-
-    if (f->configured->type != VOLUME_REPLICATE || !volume_has(f->configured, "features.shard") ||
-        !threads || strcmp(threads, "4") != 0) /* another number is the administrator's choice */
+    if (!volume_has_gap(f->configured, "client.event-threads"))
         return;
     finding_text(f,
                  "Clients of volume %s pass even lone small writes between threads, which adds "
@@ -572,6 +582,8 @@ const struct finding_kind volume_findings[] = {
     { "REBALANCE_FAILED", SEVERITY_WARNING, SCOPE_VOLUME, rebalance_failed,
       "Remove the cause first. Files that were not moved stay where they are." },
     { "QUARANTINE_USED", SEVERITY_NOTICE, SCOPE_VOLUME, quarantine_used, NULL },
+    { "DEFAULTS_MISSING", SEVERITY_NOTICE, SCOPE_VOLUME, defaults_missing,
+      "Without 'apply', the command only lists them. A value that you have set stays." },
     { "READS_NOT_LOCAL", SEVERITY_NOTICE, SCOPE_VOLUME, remote_reads,
       "This matters for virtual machines that run on the servers." },
     { "CLIENT_THREADS_SLOW", SEVERITY_NOTICE, SCOPE_VOLUME, client_threads,

@@ -16,6 +16,7 @@ static const struct command commands[] = {
     { "volume-reset", volume_reset, COMMAND_NOTED },
     { "volume-get", volume_get, COMMAND_READS | COMMAND_HINTED },
     { "volume-options", volume_options, COMMAND_READS },
+    { "volume-modernize", volume_modernize, COMMAND_NOTED },
     { "volume-add-brick", volume_add_bricks, COMMAND_NOTED },
     { "volume-remove-brick", volume_remove_bricks, COMMAND_NOTED | COMMAND_DROPS_DISK },
     { "volume-replace-brick", volume_replace_brick, COMMAND_NOTED | COMMAND_DROPS_DISK },

@@ -14,6 +14,8 @@ command_fn volume_start, volume_stop, volume_delete, volume_forget_here;
 command_fn volume_list, volume_info;
 /* options.c */
 command_fn volume_set, volume_reset, volume_get, volume_options;
+/* modernize.c */
+command_fn volume_modernize;
 /* status.c */
 command_fn volume_status, get_state, service_status_here;
 /* add_brick.c, remove_brick.c, rebalance.c */

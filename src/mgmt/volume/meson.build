@@ -21,6 +21,7 @@ mgmt_sources += files(
     'lifecycle/create.c',
     'lifecycle/lifecycle.c',
     'lifecycle/logins.c',
+    'options/modernize.c',
     'options/new_options.c',
     'options/virt_blocks.c',
     'options/option_targets.c',

@@ -32,6 +32,7 @@ static const struct {
     { "volume-profile", { 0 } },
     { "volume-top", { 0 } },
     { "volume-heal", { "info", "statistics", "progress", "enable", "disable" } },
+    { "volume-modernize", { "show" } },
     { "volume-trash", { "list" } },
     { "volume-quota", { "list", "list-objects" } },
     { "snapshot", { "list", "info", "status", "create", "delete", "restore" } },

@@ -9,6 +9,7 @@
 
 #include "core/env.h"
 #include "core/env_rdma.h"
+#include "mgmt/config/volume_defaults.h"
 #include "mgmt/volume/lifecycle/brick_list.h"
 #include "mgmt/command/change.h"
 #include "mgmt/volume/commands.h"
@@ -114,7 +115,7 @@ static int layout_take(struct change *change, struct volume *volume, size_t coun
     volume->replica = (unsigned)replica;
     volume->arbiter = (unsigned)arbiter;
     volume->thin_arbiter = (unsigned)thin;
-    return volume_set_option(volume, "performance.client-io-threads", "off");
+    return 0;
 }
 
 /* --- what it becomes -------------------------------------------------------------------------- */
@@ -127,9 +128,6 @@ static struct volume *volume_make(const struct change *change)
         return NULL;
     volume->id = change->id;
     volume->transport = (enum volume_transport)transport_of(change);
-    /* Stored, because bricks of earlier releases must agree about it. */
-    if (volume_set_option(volume, "storage.max-hardlinks", "0") < 0)
-        return NULL;
     return volume_login_create(volume) < 0 ? NULL : TAKE(volume);
 }
 
@@ -151,7 +149,7 @@ static int volume_fill(struct change *change, struct volume *volume, const json_
     size_t count = json_array_size(names) - volume->thin_arbiter;
 
     if (ret == 0)
-        ret = volume_set_always(volume);
+        ret = volume_defaults_set(volume);
     for (size_t i = 0; i < count && ret == 0; i++)
         ret = brick_list_append(change, volume, json_string_value(json_array_get(names, i)));
     if (ret == 0 && volume->thin_arbiter)
@@ -173,7 +171,7 @@ static int volume_place(struct change *change, struct volume *volume)
                                       ?: command_number(change->request, "replica", 1));
     const size_t thin = (size_t)command_number(change->request, "thin-arbiter", 0);
 
-    int ret = layout_take(change, volume, width + thin) ?: volume_set_always(volume);
+    int ret = layout_take(change, volume, width + thin) ?: volume_defaults_set(volume);
     ret = ret ?: placement_fill(change, volume);
     ret = ret ?: family_choose(&change->glusterd->paths, volume, volume->bricks[0].host);
     return ret ?: brick_list_prepare(change, volume, 0) ?: standings_found_sets(change, volume, 0);

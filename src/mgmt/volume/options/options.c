@@ -4,7 +4,7 @@
  * are set, or none. */
 #include "mgmt/command/recall.h"
 #include "mgmt/command/shares.h"
-#include "mgmt/config/records/quota.h"
+#include "mgmt/config/volume_defaults.h"
 #include "mgmt/process/services/services.h"
 #include "mgmt/volgen/browse.h"
 #include "mgmt/config/volume_option.h"
@@ -37,17 +37,6 @@ enum {
     NUMBER_SIZE = 24
 };
 
-/* Every volume has these, unless it has another value; in the order of setting. */
-static const struct {
-    const char *key, *value;
-    bool is_of_replicas;
-} always[] = {
-    { "nfs.disable", "on", false },
-    { "transport.address-family", "inet", false },
-    { "storage.fips-mode-rchecksum", "on", false },
-    { "cluster.granular-entry-heal", "on", true },
-};
-
 static bool is_of_pool(const struct change *change)
 {
     return strcmp(change->name, "all") == 0;
@@ -56,19 +45,6 @@ static bool is_of_pool(const struct change *change)
 static bool is_of_user(const char *key)
 {
     return strncmp(key, "user.", strlen("user.")) == 0;
-}
-
-int volume_set_always(struct volume *volume)
-{
-    int ret = 0;
-
-    for (unsigned i = 0; i < ARRAY_SIZE(always) && ret == 0; i++)
-        if (!volume_option(volume, always[i].key) &&
-            (!always[i].is_of_replicas || volume->type == VOLUME_REPLICATE))
-            ret = volume_set_option(volume, always[i].key, always[i].value);
-    if (ret == 0 && quota_is_on(volume) && !volume_option(volume, "features.quota-deem-statfs"))
-        ret = volume_set_option(volume, "features.quota-deem-statfs", "on");
-    return ret;
 }
 
 /* Adds one to lines, which are to be freed; NULL: there are none yet. */
@@ -475,7 +451,7 @@ static int reset_prepare(struct change *change)
         while (reset_some(resetting))
             ; /* what went may have been all that needed another */
     if (ret == 0 && change->volume)
-        ret = volume_set_always(change->volume);
+        ret = volume_defaults_restore(change->volume);
     return ret ?: files_check(change);
 }
 
