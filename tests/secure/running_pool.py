@@ -94,6 +94,18 @@ def a_server_with_a_full_disk_refuses_a_removed_client(test, pool, _client, _mou
     support.await_healthy(pool[0])
 
 
+def a_key_is_admitted_just_after_a_restart(test, pool, _client, _mounts):
+    for name in "early1", "early2", "early3":
+        new, token = Client(pool, name), cluster.invite(pool[0], name, "v")
+        pool[2].glusterd.stop()
+        pool[2].start()
+        test.await_true(lambda new=new, token=token: not new.run([JOIN, "s3", token],
+                                                                 ok=None).status, "it joins")
+        test.check("Success" in Session(new, pool.bricks["v"][2]).answer, "the brick admits it")
+        pool[0].gluster("client", "remove", name)
+    support.await_healthy(pool[0])
+
+
 def expired_certificates_work_and_are_renewed(test, pool, client, mounts):
     def is_valid(path):
         return not test.run(["openssl", "x509", "-checkend", "0", "-in", str(path)], ok=None).status
@@ -211,6 +223,6 @@ def the_authority_is_lost(test, pool, client, mounts):
 
 support.main(__doc__, prepare, [
     securing, each_server_is_lost_while_a_client_is_removed,
-    a_server_with_a_full_disk_refuses_a_removed_client,
+    a_server_with_a_full_disk_refuses_a_removed_client, a_key_is_admitted_just_after_a_restart,
     expired_certificates_work_and_are_renewed, servers_are_added_reinstalled_and_detached,
     the_way_back, appends_and_renames_outlast_each_switch, the_authority_is_lost])
