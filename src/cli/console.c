@@ -34,10 +34,8 @@ int console_show(const struct order *order)
     else if (!command_truth(reply, "running"))
         say("The web console is off");
     else
-        say("The web console is at %s#token=%s\n%s", field_text(reply, "url"),
-            field_text(reply, "token"),
-            command_truth(reply, "tokenRequired")
-                ? "Keep the token secret: it gives read access to the console."
-                : "It also opens without the token, but then hides the files to heal.");
+        say("The web console is at %s#token=%s\n"
+            "Keep the token secret: it gives read access to the console.",
+            field_text(reply, "url"), field_text(reply, "token"));
     return 0;
 }

@@ -41,16 +41,15 @@ def on_loopback(test, server):
     test.equal(started["url"], f"http://127.0.0.1:{PORT}/", "the default address")
     test.check(is_closed(server, server.address, PORT), "it listens on loopback only")
     test.equal(statuses(server, bearer(started["token"])), [200] * 6, "with the token")
-    for headers in {}, bearer("0" * 40), {"Host": "localhost:8000"}, {"Host": "[::1]:8000"}:
-        test.equal(statuses(server, headers), [200] * 5 + [403], f"no file names with {headers}")
-    for host in "site.example", "127.0.0.1.example", "localhost.example:24080", "":
-        test.equal(statuses(server, {"Host": host}), [403] * 6, f"nothing for the host '{host}'")
+    for headers in {}, bearer("0" * 40), {"Host": "localhost:8000"}, {"Host": "site.example"}:
+        test.equal(statuses(server, headers), [403] * 6, f"nothing with {headers}")
+    with_token = bearer(started["token"])
     for method in "POST", "PUT", "DELETE":
         test.equal(netns.fetch(server, PORT, "/api/pool", method=method)[0], 405, method)
     for path in "/../glusterd.info", "/api/volume", "/api/charts?volume=%ff", "/types.d.ts":
-        test.equal(netns.fetch(server, PORT, path)[0], 404, path)
+        test.equal(netns.fetch(server, PORT, path, with_token)[0], 404, path)
     password = pathlib.Path(server.work, "vols/v/info").read_text().split("password=")[1][:36]
-    shown = str([netns.fetch(server, PORT, path) for path in API])
+    shown = str([netns.fetch(server, PORT, path, with_token) for path in API])
     test.check(password not in shown and started["token"] not in shown, "no secret is shown")
     test.equal(os.stat(server.work + "/mortar/console.json").st_mode & 0o777, 0o600, "its file")
     return started

@@ -7,13 +7,15 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import cluster
 import harness
+import monitoring
 import netns
 
 BLOCK, BLOCKS = 64 << 10, 100
+HEADERS = {}
 
 
 def chart(server, query):
-    return netns.fetch(server, 24080, "/api/charts?" + query)[1]
+    return netns.fetch(server, 24080, "/api/charts?" + query, HEADERS)[1]
 
 
 def total(server, query, name):
@@ -26,7 +28,7 @@ def story(test):
     brick = pool.create("v", bricks=pool.new_bricks(1, [pool[1]])).bricks[0]
     pool.create("idle")
     mount = pool.mount("v")
-    server.gluster("console", "start")
+    HEADERS["Authorization"] = "Bearer " + monitoring.ask(server, "console", "start")["token"]
     test.await_true(lambda: chart(server, "volume=v")["series"]["written"][-1] == 0, "a sample")
     test.run(["dd", "if=/dev/zero", "of=f", f"bs={BLOCK}", f"count={BLOCKS}", "oflag=sync"],
              cwd=mount.dir)

@@ -30,9 +30,12 @@ def go(page, name):
     page.await_text("h1", PAGES[name])
 
 
-def healthy(test, page):
+def healthy(test, page, link):
     page.open(URL)
+    page.await_text("h1", "Sign in")
+    page.open(link)
     page.await_text("h1", "The pool is healthy")
+    test.equal(page.evaluate("location.hash"), "#/", "the token leaves the address")
     page.await_text(".tile", "Servers", "3 of 3 up")
     page.await_text(".tile", "Bricks", "3 of 3 up")
     page.await_text(section("Volumes") + "tr", "vms", "Healthy", "replica 3", "Tolerates 1 failure")
@@ -90,7 +93,7 @@ def keyboard(test, page):
         test.equal(background(), expected, "the button overrides it")
 
 
-def cut_off(test, page, pool, mount, link):
+def cut_off(test, page, pool, mount):
     pool.cut(pool[2])
     pathlib.Path(mount.dir, FILE_NAME).write_bytes(b"written while s3 is cut off")
     go(page, "overview")
@@ -104,9 +107,6 @@ def cut_off(test, page, pool, mount, link):
     go(page, "volumes/vms")
     page.await_text(".brick.critical", "s3", "Unreachable")
     page.await_text(".set-name", "No redundancy")
-    page.await_text(section("Files to heal"), "need the token")
-    page.open(link)
-    page.await_true(lambda: page.evaluate("location.hash") == "#/", "the token leaves the address")
 
 
 def markup_stays_text(test, page):
@@ -216,13 +216,13 @@ def story(test):
     link = re.search(r"http://\S+", pool[0].gluster("console", "start"))[0]
     page = browser.Browser(test, pool[0])
     with test.step("a healthy pool", LIMIT_S):
-        healthy(test, page)
+        healthy(test, page, link)
     with test.step("charts", LIMIT_S):
         charts(test, page, mount)
     with test.step("keyboard and themes", LIMIT_S):
         keyboard(test, page)
     with test.step("a server is cut off", LIMIT_S):
-        cut_off(test, page, pool, mount, link)
+        cut_off(test, page, pool, mount)
     with test.step("names that contain HTML", LIMIT_S):
         markup_stays_text(test, page)
     with test.step("narrow screens", LIMIT_S):

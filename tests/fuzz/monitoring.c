@@ -18,11 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void as_header(const char *text)
 {
-    const struct access remote = { TOKEN, false }, local = { TOKEN, true };
-
-    assert(access_level_of(&remote, text, text) == ACCESS_NONE || strstr(text, TOKEN));
-    if (access_level_of(&local, text, NULL) != ACCESS_NONE)
-        assert(strcasestr(text, "localhost") || strstr(text, "127.") || strstr(text, "::1"));
+    assert(!access_has_token(TOKEN, text) || strstr(text, TOKEN));
 }
 
 static void as_url(const char *text)

@@ -22,7 +22,7 @@ def token_is_needed(test, page, server):
         for headers in {}, {"Authorization": "Bearer " + "0" * 40}:
             test.equal(netns.fetch(server, 24080, path, headers)[0], 403, f"{path} {headers}")
     page.open(URL + "#/top")
-    page.await_text("main", "needs the link")
+    page.await_text("h1", "Sign in")
     test.check("daemon" not in page.texts("main")[0], "no user is named")
 
 

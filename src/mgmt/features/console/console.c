@@ -88,20 +88,18 @@ static int listener_configure(struct listener *listener, char error[ERROR_SIZE])
     const char *where = field_text(listener->settings, "listen");
     const char *certificate = command_text(listener->settings, "cert", NULL);
     const char *key = command_text(listener->settings, "key", NULL);
-    struct access *access = &listener->site.access;
 
-    access->token = field_text(listener->settings, "token");
-    if (!access_token_is_valid(access->token))
+    listener->site.token = field_text(listener->settings, "token");
+    if (!access_token_is_valid(listener->site.token))
         return FAIL(error, -EBADMSG, "The token in " SETTINGS_FILE " is damaged");
     int ret = http_address_parse(where, &listener->config.address);
     if (ret == -EINVAL)
         return FAIL(error, ret, "%s is not PORT or ADDRESS:PORT", where);
     if (ret < 0)
         return FAIL(error, ret, "Cannot resolve the address in %s", where);
-    access->is_loopback = access_address_is_loopback(&listener->config.address);
     if (!certificate != !key)
         return FAIL(error, -EINVAL, "TLS needs both cert <FILE> and key <FILE>");
-    if (!key && !access->is_loopback)
+    if (!key && !access_address_is_loopback(&listener->config.address))
         return FAIL(error, -EINVAL,
                     "%s is not a loopback address, so it needs TLS: add cert <FILE> key <FILE>",
                     where);
@@ -211,8 +209,8 @@ static json_t *status_run(struct console *console)
 
     return json_pack("{s:i, s:b, s:o?, s:s?, s:b, s:s?}", "ret", 0, "running", listener != NULL,
                      "url", listener ? listener_url(console) : NULL, "token",
-                     listener ? listener->site.access.token : NULL, "tokenRequired",
-                     listener && site_needs_token(&listener->site), "error",
+                     listener ? listener->site.token : NULL, "tokenRequired",
+                     listener != NULL, "error",
                      console->error[0] ? console->error : NULL);
 }
 
@@ -233,7 +231,7 @@ static json_t *start_run(struct console *console, const json_t *request)
 
     /* A console that could not start with glusterd keeps its token too. */
     (void)!local_file_read(console->glusterd->paths.work_dir, SETTINGS_DIR, SETTINGS_FILE, &stored);
-    const char *old = console->listener ? console->listener->site.access.token
+    const char *old = console->listener ? console->listener->site.token
                                         : field_text(stored, "token");
     access_token_make(token);
     json_auto_t *settings = json_pack("{s:s, s:s, s:s*, s:s*}", "listen",

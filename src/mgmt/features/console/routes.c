@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "mgmt/config/records/secure.h"
 #include "mgmt/features/console/console_assets.h"
 #include "mgmt/features/console/heal_files.h"
 #include "mgmt/features/events/events.h"
@@ -45,7 +44,6 @@ const char *const site_headers[] = {
 struct api_call {
     struct site *site;
     const struct http_request *request;
-    enum access_level level;
     const struct config *config;
     const struct volume *volume; /* that ?volume= names, or NULL */
 };
@@ -62,9 +60,8 @@ static json_t *pool_serve(const struct api_call *call)
 {
     json_t *report = report_get(call->site);
 
-    return json_pack("{s:o, s:I, s:b}", "report", report, "lastEvent",
-                     (json_int_t)journal_last_id(call->site->glusterd->events->journal), "hasToken",
-                     call->level == ACCESS_FULL);
+    return json_pack("{s:o, s:I}", "report", report, "lastEvent",
+                     (json_int_t)journal_last_id(call->site->glusterd->events->journal));
 }
 
 static json_t *events_serve(const struct api_call *call)
@@ -103,7 +100,6 @@ static json_t *quota_serve(const struct api_call *call)
     return quota_console_view(call->site->glusterd, call->volume);
 }
 
-/* A subject, or what a job waits for, can name a file, so both need the token. */
 static json_t *job_list_serve(const struct api_call *call)
 {
     struct site *site = call->site;
@@ -114,14 +110,7 @@ static json_t *job_list_serve(const struct api_call *call)
         site->jobs = jobs_report(site->glusterd, call->config, NULL);
         site->jobs_ns = env_now_ns();
     }
-    json_t *report = json_deep_copy(site->jobs);
-    if (call->level == ACCESS_FULL)
-        return report;
-    for_each_in(job, report, "jobs") {
-        field_put(job, "subject", NULL);
-        field_put(job, "waits-for", NULL);
-    }
-    return report;
+    return json_incref(site->jobs);
 }
 
 static json_t *top_serve(const struct api_call *call)
@@ -143,25 +132,17 @@ static json_t *top_serve(const struct api_call *call)
 static const struct route {
     const char *path;
     json_t *(*serve)(const struct api_call *call);
-    enum access_level level;
     bool needs_volume;
 } routes[] = {
-    { "/api/pool", pool_serve, ACCESS_LOCAL, false },
-    { "/api/events", events_serve, ACCESS_LOCAL, false },
-    { "/api/charts", charts_serve, ACCESS_LOCAL, false },
-    { "/api/jobs", job_list_serve, ACCESS_LOCAL, false },
-    { "/api/volume", volume_serve, ACCESS_LOCAL, true },
-    { "/api/files", files_serve, ACCESS_FULL, true },
-    { "/api/quota", quota_serve, ACCESS_FULL, true },
-    { "/api/top", top_serve, ACCESS_FULL, false },
+    { "/api/pool", pool_serve, false },
+    { "/api/events", events_serve, false },
+    { "/api/charts", charts_serve, false },
+    { "/api/jobs", job_list_serve, false },
+    { "/api/volume", volume_serve, true },
+    { "/api/files", files_serve, true },
+    { "/api/quota", quota_serve, true },
+    { "/api/top", top_serve, false },
 };
-
-bool site_needs_token(const struct site *site)
-{
-    AUTO(config) config = pool_get(site->glusterd->pool);
-
-    return !site->access.is_loopback || secure_state(config) == POOL_ENFORCED;
-}
 
 static struct http_reply route_serve(struct site *site, const struct route *route,
                                      const struct http_request *request)
@@ -171,13 +152,11 @@ static struct http_reply route_serve(struct site *site, const struct route *rout
     const struct api_call call = {
         .site = site,
         .request = request,
-        .level = access_level_of(&site->access, http_header(request, "Host"),
-                                 http_header(request, "Authorization")),
         .config = config,
         .volume = name ? config_volume(config, name) : NULL,
     };
 
-    if (call.level < (site_needs_token(site) ? ACCESS_FULL : route->level))
+    if (!access_has_token(site->token, http_header(request, "Authorization")))
         return http_text(403, "this needs the token that `gluster console status` shows\n");
     if (!call.volume && (name || route->needs_volume))
         return http_text(404, "no such volume\n");

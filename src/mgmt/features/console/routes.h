@@ -9,7 +9,7 @@
 struct site {
     struct glusterd *glusterd;
     struct charts *charts;
-    struct access access;
+    const char *token;
 
     struct fmutex listing; /* what follows: the latest list of files to heal */
     json_t *files;
@@ -24,12 +24,10 @@ struct site {
     uint64_t top_ns;
 };
 
-/* The caller fills in `access`. */
+/* The caller fills in `token`. */
 void site_init(struct site *site, struct glusterd *glusterd, struct charts *charts) nowait;
 void site_fini(struct site *site) nowait;
 
 /* For struct http_config; the argument is the struct site. */
 extern const char *const site_headers[];
 http_handler_fn site_serve;
-/* For all data. Where keys are enforced, glusterd's port tells local users nothing either. */
-bool site_needs_token(const struct site *site) nowait;

@@ -107,7 +107,7 @@ function draw() {
 async function detailsFor(pool) {
   const {volume: name, query} = state.route;
   const volume = pool.report.volumes.find(one => one.name === name);
-  if (state.page === 'top' && pool.hasToken) {
+  if (state.page === 'top') {
     const only = query.get('volume') || null;
     return {top: noteTop(await api.get('top', {volume: only}), only)};
   }
@@ -115,8 +115,8 @@ async function detailsFor(pool) {
   const [charts, info, heal, quota, jobs] = await Promise.all([
     hasCharts ? api.get('charts', {volume: name, range: query.get('range')}) : undefined,
     volume && api.get('volume', {volume: name}),
-    volume?.heal?.pending && pool.hasToken ? api.get('files', {volume: name}) : undefined,
-    volume?.quota?.directories && pool.hasToken ? api.get('quota', {volume: name}) : undefined,
+    volume?.heal?.pending ? api.get('files', {volume: name}) : undefined,
+    volume?.quota?.directories ? api.get('quota', {volume: name}) : undefined,
     state.page === 'jobs' ? api.get('jobs') : undefined,
   ]);
   return {charts, options: info?.options, files: heal?.files, limits: quota?.limits, jobs};

@@ -28,13 +28,11 @@ function jobRow(job) {
 }
 
 /** @param {View} view */
-export function jobsPage({jobs, hasToken}) {
+export function jobsPage({jobs}) {
   const columns =
       ['Job', 'Volume', 'Server', 'Subject', 'Status', 'Progress', 'Time left', 'Waits for'];
-  const note = !hasToken && h('span.muted', 'Subjects and reasons need the token.');
   return [
     heading('Jobs', ['What the pool does in the background.', ...jobs?.incomplete ?? []].join(' ')),
-    card('All jobs', jobs ? table(columns, jobs.jobs.map(jobRow), 'No jobs.') : empty('Loading…'),
-         note),
+    card('All jobs', jobs ? table(columns, jobs.jobs.map(jobRow), 'No jobs.') : empty('Loading…')),
   ];
 }

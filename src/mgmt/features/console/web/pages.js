@@ -186,15 +186,9 @@ function fileRow(file) {
 }
 
 /** @param {View} view @param {Volume} volume */
-function filesCard({files, hasToken}, volume) {
+function filesCard({files}, volume) {
   if (!volume.heal?.pending) {
     return null;
-  }
-  if (!hasToken) {
-    return card('Files to heal', empty([
-                  'File names need the token. Open the link that ',
-                  h('code', 'gluster console status'), ' shows.'
-                ]));
   }
   const sorted = [...files ?? []].sort((a, b) => a.path.localeCompare(b.path));
   const emptyText = files ? 'No file is being copied now.' : 'Loading…';

@@ -27,15 +27,9 @@ function limitRow(limit) {
 }
 
 /** @param {View} view @param {Volume} volume */
-export function quotaCard({limits, hasToken}, volume) {
+export function quotaCard({limits}, volume) {
   if (!volume.quota?.directories) {
     return null;
-  }
-  if (!hasToken) {
-    return card('Quota', empty([
-                  'Directory names need the token. Open the link that ',
-                  h('code', 'gluster console status'), ' shows.'
-                ]));
   }
   return card('Quota',
               table(['Directory', 'Status', 'Usage'], (limits ?? []).map(limitRow),

@@ -152,15 +152,8 @@ function lockRow({seconds, waiter, holder, volume, path, internal}) {
 }
 
 /** @param {View} view */
-export function topPage({top, hasToken, route, report, cursor}) {
+export function topPage({top, route, report, cursor}) {
   const title = heading('Top', ['Who keeps the bricks busy.', ...top?.incomplete ?? []].join(' '));
-  if (!hasToken) {
-    const note = [
-      'This page names users and files, so it needs the link that ',
-      h('code', 'gluster console status'), ' shows.'
-    ];
-    return [title, card('Load', empty(note))];
-  }
   const list = choiceOf(LISTS, route.query.get('by'));
   const figure = choiceOf(FIGURES, route.query.get('sort'));
   const started = report.volumes.filter(volume => volume.state === 'started');

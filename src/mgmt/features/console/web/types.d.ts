@@ -108,7 +108,6 @@ interface HealthReport {
 interface Pool {
   report: HealthReport;
   lastEvent: number;
-  hasToken: boolean;
 }
 
 interface PoolEvent {
@@ -201,7 +200,6 @@ interface Route {
 interface View {
   route: Route;
   report: HealthReport;
-  hasToken: boolean;
   events: PoolEvent[];
   charts?: Charts;
   options?: [string, string][];
