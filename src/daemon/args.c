@@ -34,7 +34,7 @@ void (*argp_program_version_hook)(FILE *, struct argp_state *) = version_hook;
 enum key {
     KEY_VOLFILE_ID = 256, KEY_SERVER_PORT, KEY_SERVER_TRANSPORT, KEY_FETCH_ATTEMPTS, KEY_LOGGER,
     KEY_LOG_FORMAT, KEY_LOG_BUF_SIZE, KEY_LOG_FLUSH, KEY_LOCALTIME, KEY_DEBUG, KEY_VOLUME_NAME,
-    KEY_XLATOR_OPTION, KEY_READ_ONLY, KEY_ACL, KEY_SELINUX, KEY_CAPABILITY, KEY_WORM,
+    KEY_XLATOR_OPTION, KEY_READ_ONLY, KEY_ACL, KEY_NO_ACL, KEY_SELINUX, KEY_CAPABILITY, KEY_WORM,
     KEY_MAC_COMPAT, KEY_AUX_GFID, KEY_INO32, KEY_SUBDIR, KEY_THIN_CLIENT, KEY_BRICK_NAME,
     KEY_BRICK_PORT, KEY_BRICK_MUX, KEY_PROCESS_NAME, KEY_CLIENT_PID, KEY_TIMER_WHEEL,
     KEY_GLOBAL_THREADING, KEY_IO_ENGINE, KEY_SECURE_MGMT, KEY_MEM_ACCOUNTING, KEY_OOM_SCORE,
@@ -90,7 +90,8 @@ static const struct argp_option argp_options[] = {
     { "xlator-option", KEY_XLATOR_OPTION, "VOLUME.OPTION=VALUE", 0,
       "Set an option of the volumes that the pattern VOLUME matches", 0 },
     { "read-only", KEY_READ_ONLY, 0, 0, "Mount read-only", 0 },
-    { "acl", KEY_ACL, 0, 0, "Mount with POSIX ACLs", 0 },
+    { "acl", KEY_ACL, 0, 0, "Check POSIX ACLs in this process too, not only in the kernel", 0 },
+    { "noacl", KEY_NO_ACL, 0, 0, "Mount without POSIX ACLs", 0 },
     { "selinux", KEY_SELINUX, 0, 0, "Mount with SELinux labels", 0 },
     { "capability", KEY_CAPABILITY, 0, 0, "Mount with file capabilities", 0 },
     { "worm", KEY_WORM, 0, 0, "Mount write-once", 0 },
@@ -508,8 +509,9 @@ static void mount_flag_parse(struct argp_state *state, int key, const char *valu
         fuse_put(state, "direct-io-mode", "off");
         break;
     case KEY_ACL:
-        args->acl = true;
-        fuse_put(state, "acl", "on");
+    case KEY_NO_ACL:
+        args->acl = key == KEY_ACL;
+        args->no_acl = key == KEY_NO_ACL;
         break;
     case KEY_WORM:
         args->worm = true;
@@ -646,6 +648,7 @@ static error_t parse(int key, char *value, struct argp_state *state)
     case KEY_DIRECT_IO:
     case KEY_NO_DIRECT_IO:
     case KEY_ACL:
+    case KEY_NO_ACL:
     case KEY_WORM:
     case KEY_SUBDIR:
     case KEY_MAP_ROOT:

@@ -48,7 +48,7 @@ struct args {
     const char *mount_word;         /* as typed: names the log */
     struct option_set fuse;         /* of mount/fuse */
     const char *source;             /* shown in the mount table */
-    bool acl, worm;
+    bool acl, no_acl, worm;
     const char *subdir_mount;       /* "/directory" of the volume; NULL: all of it */
 
     enum tls_management secure_mgmt;

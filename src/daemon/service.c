@@ -77,7 +77,7 @@ static unsigned overrides_make(const struct args *args, struct graph_override *o
     unsigned count = args->override_count;
 
     memcpy(overrides, args->overrides, count * sizeof(*overrides));
-    if (args->acl)
+    if (args->acl || (args->mount_point && !args->no_acl))
         overrides[count++] = (struct graph_override){ "*-md-cache", "cache-posix-acl", "true" };
     if (option_set_get(&args->fuse, "selinux"))
         overrides[count++] = (struct graph_override){ "*-md-cache", "cache-selinux", "true" };
@@ -177,6 +177,8 @@ static int layers_push(struct service *service)
     if (ret < 0 || !args->mount_point)
         return ret;
     ret = option_set_add(&options, &args->fuse);
+    if (ret == 0)
+        ret = option_set_put(&options, "acl", args->no_acl ? "off" : "on");
     if (ret == 0)
         ret = option_set_put(&options, "mountpoint", args->mount_point);
     if (ret == 0)

@@ -13,7 +13,7 @@ READ_ONLY = Mode.SINGLE_NODE_READER_ONLY, Mode.MULTI_NODE_READER_ONLY
 ONE_TARGET = Mode.SINGLE_NODE_WRITER, Mode.SINGLE_NODE_READER_ONLY, Mode.SINGLE_NODE_SINGLE_WRITER
 # None of these changes what is mounted, or names a file on the node.
 MOUNT_FLAG = re.compile(
-    r'ro|rw|acl|selinux|no(atime|diratime|dev|exec|suid)|context="[\w:.,-]+"|'
+    r'ro|rw|acl|selinux|no(acl|atime|diratime|dev|exec|suid)|context="[\w:.,-]+"|'
     r"((attribute|entry|negative)-timeout|direct-io-mode|kernel-passthrough|log-level|lru-limit"
     r"|idmap|transport)=[\w.]+", re.ASCII)
 

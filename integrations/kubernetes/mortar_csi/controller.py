@@ -20,7 +20,7 @@ from .rpc import Code, Error, Pending, log, require
 
 DEFAULT_CAPACITY = 1 << 30
 # The files belong to pods, which may replace a directory by a link while it is being copied.
-MOUNT_FLAGS = ["acl", "nosymfollow", "nodev", "nosuid", "noexec"]
+MOUNT_FLAGS = ["nosymfollow", "nodev", "nosuid", "noexec"]
 
 
 def check_parameters(parameters: Mapping[str, str]) -> None:

@@ -93,7 +93,6 @@ int fuse_mount(struct fuse_mount_config *config, struct graph *graph, struct fus
         .error = config->error,
         .options = fuse->options.mountopts,
         .read_only = fuse->options.read_only,
-        .acl = fuse->options.acl,
         .fuseblk = fuse->options.fuseblk,
         .max_read = FUSE_REQUEST_BYTES_MAX,
     };

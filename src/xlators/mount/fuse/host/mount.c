@@ -256,9 +256,9 @@ static int mount_call(struct mount_request *request, mode_t mode)
     char data[DATA_SIZE], device[ENV_LOOP_PATH_SIZE];
     unsigned long flags = request->read_only ? MS_RDONLY : 0;
 
-    snprintf(data, sizeof(data), "fd=%d,rootmode=%o,user_id=0,group_id=0%s,allow_other,max_read=%u",
-             request->fd, mode & S_IFMT, request->acl ? "" : ",default_permissions",
-             request->max_read);
+    snprintf(data, sizeof(data),
+             "fd=%d,rootmode=%o,user_id=0,group_id=0,default_permissions,allow_other,max_read=%u",
+             request->fd, mode & S_IFMT, request->max_read);
     if (request->fuseblk) /* as other mounts have it */
         snprintf(data + strlen(data), sizeof(data) - strlen(data), ",blksize=%d", getpagesize());
     if (request->options && mount_options_split(request->options, &flags, data, sizeof(data)) < 0)

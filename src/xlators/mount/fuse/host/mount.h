@@ -30,7 +30,7 @@ struct fuse_mount_config {
 struct mount_request {
     const char *mountpoint, *source;
     const char *options; /* --fuse-mountopts; NULL: none */
-    bool read_only, acl, fuseblk;
+    bool read_only, fuseblk;
     uint32_t max_read;
     int fd;       /* result: the connection */
     uint64_t dev; /* result: st_dev of the mount */

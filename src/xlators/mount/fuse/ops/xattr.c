@@ -43,7 +43,7 @@ static int name_check(const struct request *req, const char *name, int absent)
         return ret;
     if (strcmp(name, "security.selinux") == 0 && !fuse->options.selinux)
         return absent;
-    if (is_acl(name) && !fuse->options.acl)
+    if (is_acl(name) && !(fuse->flags & FUSE_DONT_MASK)) /* agreed, if the mount began with ACLs */
         return -EOPNOTSUPP;
     return 0;
 }
@@ -117,6 +117,8 @@ static int brick_value_reply(struct request *req, uint32_t room, const char *nam
 {
     AUTO(dict) dict = NULL;
     int ret = brick_get(req, name, &dict);
+    if (ret == -EOPNOTSUPP && is_acl(name)) /* or Linux would fail each check of permissions */
+        ret = -ENODATA;
     if ((ret >= 0 || ret == -ENODATA) && strcmp(name, "system.posix_acl_access") == 0 && !req->way)
         vouch_note_acl(request_inode(req), dict);
     if (ret < 0)
