@@ -71,6 +71,7 @@ def grow(pool: cluster.Cluster, writer: Writer, image: pathlib.Path) -> None:
     before = shutil.disk_usage(image).total
     fourth = pool.add_server()
     print()
+    gluster(pool[3], "peer accept s1")
     gluster(pool[0], "peer probe s4")
     add_disk(fourth)
     gluster(pool[0], "pool balance")

@@ -432,7 +432,7 @@ static int manager_make(struct volume *volume)
 /* A server that was there says why; that nobody could be asked is one reason, whatever it was. */
 static int text_fetch(struct volume *volume, char **ret_text)
 {
-    char error[VOLFILE_ERROR_SIZE];
+    char error[MANAGER_ERROR_SIZE];
     size_t bytes;
     int ret = manager_fetch(volume->manager, ret_text, &bytes, error, sizeof(error));
 

@@ -4,6 +4,7 @@ cli_names_lib = static_library('cli-names', 'names.c', include_directories: src,
     dependencies: [core])
 cli_names = declare_dependency(link_with: cli_names_lib, include_directories: src)
 gluster = executable('gluster', commit,
+    'access.c',
     'ask.c',
     'health' / 'health.c',
     'health' / 'maintenance.c',

@@ -27,6 +27,7 @@ enum order_flags {
     ORDER_XML_FAILS = 4,     /* --xml does not hide a failure from the exit status */
     ORDER_IN_FULL = 32,      /* its first word has no abbreviations: they are another's */
     ORDER_NO_INITIAL = 64,   /* the first letter of its second word means another command */
+    ORDER_VERB_IN_FULL = 128, /* its second word has no abbreviations */
 };
 
 enum help_list {

@@ -42,7 +42,7 @@ static int server_connect(const struct cli *cli, struct rpc_client *client)
     AUTO(tls_config) tls = NULL;
 
     AUTO(identity_dir) identities = cli->host ? identities_list() : NULL;
-    struct glusterd_dial dial = { cli->host, GLUSTERD_PORT, cli->family, RPC_BIND_ANY,
+    struct glusterd_dial dial = { cli->host, GLUSTERD_PORT, cli->family, RPC_BIND_LOW,
                                   .limit_ns = CONNECT_LIMIT_S * NS_PER_S };
     if (identities)
         return identity_connect(client, &dial);
@@ -53,7 +53,7 @@ static int server_connect(const struct cli *cli, struct rpc_client *client)
     int count = addresses_find(cli, addresses);
     ret = count < 0 ? count : -ENOENT;
     for (int i = 0; i < count; i++) {
-        ret = rpc_client_connect(client, &addresses[i], RPC_BIND_ANY,
+        ret = rpc_client_connect(client, &addresses[i], RPC_BIND_LOW,
                                  env_now_ns() + CONNECT_LIMIT_S * NS_PER_S);
         if (ret == 0)
             break;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/access.h"
 #include "cli/console.h"
 #include "cli/data/data.h"
 #include "cli/data/du.h"
@@ -26,6 +27,17 @@ static const struct order_kind kinds[] = {
     { .pattern = "help", .list = HELP_NONE, .flags = ORDER_IS_LOCAL, .parse = help_parse },
 
     /* --- peers ------------------------------------------------------------------------------- */
+    { .pattern = "peer accept [<HOST>...|none]",
+      .list = HELP_PEER,
+      .flags = ORDER_VERB_IN_FULL | ORDER_XML_FAILS,
+      .help = "let a probe from these hosts or networks add this server to their pool",
+      .command = "peer-accept",
+      .parse = peer_accept_parse,
+      .failed = "peer accept: failed$M",
+      .show = peer_accept_show,
+      .show_xml = derived_xml,
+      .element = "peerAccept",
+      .json = peer_accept_json },
     { .pattern = "peer detach { <HOSTNAME> | <IP-address> } [force]",
       .list = HELP_PEER,
       .help = "remove a server from the pool",
@@ -201,6 +213,18 @@ static const struct order_kind kinds[] = {
       .show_xml = generic_xml,
       .element = "volAddBrick",
       .xml_done = "Add Brick successful" },
+    { .pattern = "volume allow <VOLNAME> [<HOST>... [any-user]]",
+      .list = HELP_VOLUME,
+      .flags = ORDER_VERB_IN_FULL | ORDER_XML_FAILS,
+      .help = "let root, or any user, of these hosts or networks mount a volume; or show who may",
+      .command = "volume-allow",
+      .parse = volume_allow_parse,
+      .done = "volume allow: $V: success",
+      .failed = "volume allow: $V: failed$M",
+      .show = volume_access_show,
+      .show_xml = derived_xml,
+      .element = "volAccess",
+      .json = volume_access_json },
     { .pattern = "volume barrier <VOLNAME> {enable|disable}",
       .list = HELP_VOLUME,
       .help = "suspend or resume changes on all bricks",
@@ -216,6 +240,18 @@ static const struct order_kind kinds[] = {
       .parse = volume_clear_locks_parse,
       .failed = "Volume clear-locks unsuccessful\n$m",
       .show = clear_locks_show },
+    { .pattern = "volume close <VOLNAME>",
+      .list = HELP_VOLUME,
+      .flags = ORDER_VERB_IN_FULL | ORDER_XML_FAILS,
+      .help = "show who uses a volume, and close it to all others",
+      .command = "volume-close",
+      .parse = volume_close_parse,
+      .done = "volume close: $V: success",
+      .failed = "volume close: $V: failed$M",
+      .show = volume_access_show,
+      .show_xml = derived_xml,
+      .element = "volAccess",
+      .json = volume_access_json },
     { .pattern = "volume create <NEW-VOLNAME> [[replica <COUNT> [arbiter <COUNT>]]|[replica 2 "
                  "thin-arbiter 1]] [disperse [<COUNT>]] [disperse-data <COUNT>] [redundancy "
                  "<COUNT>] [transport <tcp|rdma|tcp,rdma>] <NEW-BRICK> <TA-BRICK>... [force]",
@@ -238,6 +274,18 @@ static const struct order_kind kinds[] = {
       .json = volume_changed_json,
       .show_xml = changed_xml,
       .element = "volDelete" },
+    { .pattern = "volume disallow <VOLNAME> <HOST>... [any-user]",
+      .list = HELP_VOLUME,
+      .flags = ORDER_VERB_IN_FULL | ORDER_XML_FAILS,
+      .help = "withdraw hosts, or only their ordinary users, from a volume",
+      .command = "volume-disallow",
+      .parse = volume_disallow_parse,
+      .done = "volume disallow: $V: success",
+      .failed = "volume disallow: $V: failed$M",
+      .show = volume_access_show,
+      .show_xml = derived_xml,
+      .element = "volAccess",
+      .json = volume_access_json },
     { .pattern = "volume geo-replication [<PRIMARY-VOLNAME>] [<SECONDARY-IP>]::"
                  "[<SECONDARY-VOLNAME>] {\\\n create [[ssh-port n] [[no-verify] \\\n"
                  " | [push-pem]]] [force] \\\n | start [force] \\\n | stop [force] \\\n"
@@ -873,6 +921,8 @@ static bool narrow(bool alive[ARRAY_SIZE(kinds)], unsigned index, const char *wo
         if (kinds[i].flags & ORDER_IN_FULL && index == (strncmp(kinds[i].pattern, "pool ", 5) == 0))
             continue;
         if (index == 1 && typed.bytes == 1 && kinds[i].flags & ORDER_NO_INITIAL)
+            continue;
+        if (index == 1 && kinds[i].flags & ORDER_VERB_IN_FULL)
             continue;
         is_ambiguous |= meant.bytes && !is_same(meant, fixed);
         meant = fixed;

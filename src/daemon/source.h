@@ -9,7 +9,7 @@
 #include "daemon/args.h"
 #include "volume/manager.h"
 
-enum { SOURCE_ERROR_SIZE = 512 };
+enum { SOURCE_ERROR_SIZE = MANAGER_ERROR_SIZE };
 
 /* On a fiber. manager NULL: the local file. On failure error holds one line; *ret_text is the
  * caller's. */

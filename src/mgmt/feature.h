@@ -31,6 +31,14 @@ enum {
     FINDING_TABLES_MAX = 3
 };
 
+/* One who asks for a volfile, or about its volume. */
+struct volfile_caller {
+    struct rpc_conn *conn;
+    const char *id;
+    bool has_login, is_glusterfs;
+    char why[REFUSAL_TEXT_SIZE]; /* it is refused */
+};
+
 struct feature {
     /* --- commands; the argument of each is the struct glusterd --- */
     const struct command *commands; /* of `gluster` */
@@ -39,6 +47,9 @@ struct feature {
     json_t *(*hint)(const struct config *config, const json_t *request, const char *message);
     /* Runs the command, or replies in its place. At most one feature has this. */
     json_t *(*guard)(command_fn *command, const json_t *request, struct glusterd *glusterd);
+    /* Whether it replies in place of a command on the TCP port. The reply is owned. */
+    bool (*screen)(struct glusterd *glusterd, struct rpc_conn *conn, const json_t *request,
+                   json_t **ret_reply);
     void (*command_done)(struct glusterd *glusterd, const json_t *request, const json_t *reply);
 
     /* --- changes of the configuration (command/change.h) --- */
@@ -63,6 +74,8 @@ struct feature {
     const struct service_kind *service; /* one daemon for glusterd to supervise */
     /* Adds layers below write-behind, for a client that has VOLGEN_TRASHING. Must not wait. */
     void (*client_layers)(struct volgen *gen, bool is_trusted);
+    /* May refuse a volfile to a caller, and logs that. */
+    int (*admit)(struct glusterd *glusterd, struct volfile_caller *caller);
     /* As volgen_by_id, for the feature's daemon. -ENOENT: the ID is not one of its own. */
     int (*volfile)(const struct config *config, const char *id, bool is_trusted, char **ret_text);
 

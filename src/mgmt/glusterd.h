@@ -7,6 +7,7 @@
 #include "mgmt/base/paths.h"
 #include "mgmt/config/config.h"
 #include "rpc/command.h"
+#include "rpc/refusals.h"
 
 struct bricks;
 struct console;
@@ -35,6 +36,7 @@ struct survey_cache {
 struct glusterd {
     struct paths paths;
     const struct option_set *accounts; /* glusterd.vol's options with that prefix */
+    const char *accepted_hosts;        /* its accept-peers, or NULL */
     struct pool *pool;
     struct peers *peers;
     struct bricks *bricks;
@@ -51,6 +53,7 @@ struct glusterd {
     LIST_HEAD(, running) running_snapshots; /* that this server is creating */
     struct survey_cache survey_cache, answers_cache;
     struct watchers *watchers; /* clients that have a volume file of ours (handshake.h) */
+    struct refusals refusals;  /* of volume files; all zeros at first */
     struct fmutex changing; /* held by a command from its checks to its commit */
     struct fmutex hooking;  /* held while the scripts run that follow one change */
     struct fmutex preparing; /* see command/brick_pending.h */

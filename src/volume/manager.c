@@ -21,7 +21,7 @@ enum { CONNECT_LIMIT_S = 10, ANSWER_LIMIT_S = 30 };
 enum { RECONNECT_MS = 3000, LOOK_MS = 200, RETRY_MS = 500 };
 enum { HEARTBEAT_S = 10, SILENCE_S = 30 }; /* a daemon that hangs, or whose host is cut off */
 enum { HURRIED_LIMIT_S = 2 };
-enum { DOUBT_S = 6, UNANSWERED_MS = 500, HINT_LIMIT_S = 2, HINT_SIZE = 320 };
+enum { DOUBT_S = 6, UNANSWERED_MS = 500, HINT_LIMIT_S = 2, HINT_SIZE = 640 };
 enum { SERVERS_MAX = 128, HOST_BYTES = 256 };
 
 struct volfile_server {
@@ -289,9 +289,9 @@ static int fetch_from(struct manager *manager, unsigned index, char **ret_text, 
     *ret_is_there = ret == -ENOENT && manager->servers[index].host[0] != '/';
     if (ret == 0) {
         ret = ask(manager, ret_text);
-        *ret_is_there = ret != -ENOTCONN && ret != -ETIMEDOUT;
+        *ret_is_there = ret != -ENOTCONN && ret != -ETIMEDOUT && ret != -EAGAIN;
         manager->was_answered |= *ret_is_there;
-        if ((ret == -ENOENT || ret == -EACCES) && manager->config.is_client)
+        if ((ret == -ENOENT || ret == -EACCES || ret == -EAGAIN) && manager->config.is_client)
             hint_fetch(manager);
     }
     manager->is_fetched = ret == 0;

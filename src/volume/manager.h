@@ -17,6 +17,8 @@
 
 struct manager;
 
+enum { MANAGER_ERROR_SIZE = 1280 }; /* for all of a refusal, which ends with a command */
+
 struct manager_config {       /* its texts outlive the manager */
     const char *name;         /* of the process, in the log */
     const char *volfile_id;

@@ -70,7 +70,7 @@ def commands_answer_like_glusterfs(test, clinic):
             ("scrub ondemand", failed + "Scrubber is paused for volume c. Resume it first"),
             ("scrub resume", done + "scrubber resumed for volume c")]:
         result = clinic.here.try_gluster("volume", "bitrot", "c", *words.split())
-        test.equal((harness.REPEATED_VALUE.sub("", result.text).strip(), result.status),
+        test.equal((harness.ROUTINE_NOTE.sub("", result.text).strip(), result.status),
                    (text, int(text.startswith(failed))), words)
     volume.await_signed()
     volume.scrub()

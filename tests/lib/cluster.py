@@ -15,6 +15,9 @@ client host. Mounts below `pool.dir` are visible on every host.
 With dns=True, names come from `pool.dns` (name_server.py). With bridged=True, each server's eth0
 is a bridge that also has a guest.
 
+Unless closed=True, each probed server accepts the test's network, and each new volume admits
+every user there.
+
 With MORTAR_SECURE=1, `create` secures the pool and admits its hosts, with nogroup, to the volume.
 """
 import contextlib
@@ -29,6 +32,7 @@ import harness
 import name_server
 
 NETWORK = "10.79.0."
+SUBNET = NETWORK + "0/24"
 UNUSED_MAC = "02:00:00:00:00:99"
 OWN_DIR = "/run/own"    # on each server, a symlink to its `dir`
 HOSTS_MAX = 64
@@ -118,7 +122,7 @@ class Server(Host):
 
     def __init__(self, pool, number, kind):
         super().__init__(pool.test, f"s{number}", f"{NETWORK}{number}")
-        self.kind, self.dir = kind, f"{pool.dir}/{self.name}"
+        self.pool, self.kind, self.dir = pool, kind, f"{pool.dir}/{self.name}"
         pool.hosts.append(self)
         self.glusterd = harness.Daemon(self.test, self.name, "ours", "glusterfsd", None)
         self.glusterd.program = "nsenter"
@@ -162,12 +166,27 @@ class Server(Host):
 
     def try_gluster(self, *words, ok=None):
         """Returns a harness.Result, whether or not the command succeeds."""
+        command = [word for word in words if not word.startswith("--")]
+        admits = self.kind == "ours" and not self.pool.is_closed
+        if admits and command[:2] == ["peer", "probe"]:
+            self.pool.accept_on(command[2:])
+        result = self.run_gluster(*words, ok=ok)
+        if admits and command[:2] == ["volume", "create"] and result.status == 0 and command[2:]:
+            self.run_gluster("volume", "allow", command[2], SUBNET, "any-user")
+        return result
+
+    def run_gluster(self, *words, ok=None):
         return self.run([program(self.kind, "gluster"), "--mode=script", *words], ok=ok,
                         limit=LIMIT_S)
 
+    def accept(self):
+        """Earlier releases need no such step, and refuse it. A frozen server is passed over."""
+        if self.kind == "ours" and self.glusterd.is_running():
+            self.run_gluster("--timeout=10", "peer", "accept", SUBNET)
+
     def gluster(self, *words):
-        """Returns the output of a command that must succeed, without the values that it repeats."""
-        return harness.REPEATED_VALUE.sub("", self.try_gluster(*words, ok=(0,)).text)
+        """Returns the output of a command that must succeed, without its routine notes."""
+        return harness.ROUTINE_NOTE.sub("", self.try_gluster(*words, ok=(0,)).text)
 
     def pids(self, argument=None):
         """The server's processes, or those that have this argument (a brick's path, say)."""
@@ -234,8 +253,10 @@ class Mount(harness.Mount):
 class Cluster:
     """A test has at most one."""
 
-    def __init__(self, test, servers=3, kind="ours", probe=True, dns=False, bridged=False):
+    def __init__(self, test, servers=3, kind="ours", probe=True, dns=False, bridged=False,
+                 closed=False):
         self.test, self.kind, self.dir = test, kind, test.fresh_dir("cluster")
+        self.is_closed = closed
         self.client = Host(test, "client", NETWORK + "254")
         self.servers, self.hosts, self.cuts, self.brick_count = [], [self.client], set(), 0
         self.set_up_client()
@@ -268,6 +289,12 @@ class Cluster:
         """Starts a server that is not yet a member of the pool."""
         self.servers.append(Server(self, len(self.servers) + 1, kind or self.kind))
         return self.servers[-1].start(args=args)
+
+    def accept_on(self, names):
+        """On the servers of these names or addresses; if there is none, on all."""
+        servers = [host for host in self.hosts if isinstance(host, Server)]
+        for server in [one for one in servers if {one.name, one.address} & set(names)] or servers:
+            server.accept()
 
     def probe(self, server):
         def is_member():

@@ -58,8 +58,8 @@ PRIVATE_DIRS = ["/var/lib/glusterd", "/var/log/glusterfs"]
 GENUINE_DIR = "/usr/sbin"
 KINDS = ["ours", "genuine"]
 PR_SET_CHILD_SUBREAPER = 36
-# How `gluster` repeats a size or a duration.
-REPEATED_VALUE = re.compile(r"(?m)^Note: \S+ is [\d.,]+ ?[\w/%]+\n")
+# How `gluster` repeats a size or a duration, and says who may mount.
+ROUTINE_NOTE = re.compile(r"(?m)^(Note: \S+ is [\d.,]+ ?[\w/%]+|Who may mount: .*)\n")
 
 
 class Failed(Exception):

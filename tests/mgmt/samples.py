@@ -341,7 +341,7 @@ class Side:
         self.look(line, done.stdout)
         # GlusterFS does not say which options have no effect
         done.stderr = re.sub(r"(Note: \S+ has no effect in Mortar|Hint): .*\n", "", done.stderr)
-        done.stderr = harness.REPEATED_VALUE.sub("", done.stderr)
+        done.stderr = harness.ROUTINE_NOTE.sub("", done.stderr)
         done.stdout = re.sub(r"\nNote: \S+ has no effect in Mortar: [^<\n]*", "", done.stdout)
         if line == "volume set help" and self.is_ours:   # ours adds the other options that act
             with open(RECORD, encoding="utf-8") as record:

@@ -46,7 +46,7 @@ def reply_names_options_without_effect(test, pool):
         for key, value in map(str.split, pairs.split(",")):
             reply = option_set(pool, key, value)
             test.equal(reply.stdout, "volume set: success\n", f"{key} {value}")
-            test.equal(harness.REPEATED_VALUE.sub("", reply.stderr).partition(" in Mortar: ")[0],
+            test.equal(harness.ROUTINE_NOTE.sub("", reply.stderr).partition(" in Mortar: ")[0],
                        f"Note: {key} has no effect" if pairs is WITHOUT_EFFECT else "", key)
     reply = xml.etree.ElementTree.fromstring(option_set(pool, "linux-aio", "on", "--xml").stdout)
     test.check("has no effect" in reply.findtext("output"), "the note is in the XML")

@@ -58,7 +58,7 @@ def the_text_is_that_of_glusterfs(test, clinic, volume):
     write(volume.root + "/d/f", 900000)
     for line, status, text in SESSION:
         result = clinic.here.try_gluster("volume", "quota", "v", *line.split())
-        test.equal((result.status, harness.REPEATED_VALUE.sub("", result.text)), (status, text),
+        test.equal((result.status, harness.ROUTINE_NOTE.sub("", result.text)), (status, text),
                    line)
     test.check("Inode Quota is already enabled" in
                clinic.here.try_gluster("volume", "inode-quota", "v", "enable").text, "inode-quota")

@@ -63,7 +63,7 @@ def usage_needs_no_limit(test, _, volume):
 def limits_are_set_and_shown(test, clinic, volume):
     for line, status, text in SESSION:
         result = clinic.here.try_gluster("volume", "quota", "v", *line.split())
-        test.equal((result.status, harness.REPEATED_VALUE.sub("", result.text)), (status, text),
+        test.equal((result.status, harness.ROUTINE_NOTE.sub("", result.text)), (status, text),
                    line)
     before = volume.quota("list", "user")
     for line in MISTAKES:

@@ -3,6 +3,7 @@ mgmt_sources += files(
     'config.c',
     'lost_blocks.c',
     'members.c',
+    'records/access.c',
     'records/bitrot.c',
     'records/delegation.c',
     'records/floating.c',

@@ -158,8 +158,8 @@ static int check_scope(const struct check *check)
 
 bool volume_option_lists_clients(const char *key)
 {
-    return option_list_has("auth.allow,auth.reject,nfs.rpc-auth-allow,nfs.rpc-auth-reject,"
-                           "nfs.export-dir",
+    return option_list_has("auth.allow,auth.any-user,auth.reject,nfs.rpc-auth-allow,"
+                           "nfs.rpc-auth-reject,nfs.export-dir",
                            key);
 }
 

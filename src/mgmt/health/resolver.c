@@ -57,6 +57,7 @@ static void volume_examine(struct search *search, const struct volume *volume)
     for (unsigned i = 0; i < volume->brick_count; i++)
         names_examine(search, volume->bricks[i].host, USE_SERVER);
     names_examine(search, volume_option(volume, "auth.allow"), USE_ALLOW);
+    names_examine(search, volume_option(volume, "auth.any-user"), USE_ALLOW);
     names_examine(search, volume_option(volume, "auth.reject"), USE_REJECT);
     names_examine(search, volume_option(volume, "nfs.rpc-auth-allow"), USE_ALLOW);
     names_examine(search, volume_option(volume, "nfs.rpc-auth-reject"), USE_REJECT);

@@ -155,6 +155,7 @@ static void ask_nfs(const struct survey_question *question)
             0)
         return;
     field_put(question->result, "unregistered", json_boolean(command_truth(reply, "unregistered")));
+    field_put(question->result, "refusals", json_incref(json_object_get(reply, "refusals")));
     field_put(question->result, "unreachable-bricks", json_array());
     for (unsigned i = 0; i < survey->config->volume_count; i++) {
         const struct volume *volume = survey->config->volumes[i];

@@ -22,6 +22,7 @@
     X(floating_feature) \
     X(points_feature) \
     X(secure_feature) \
+    X(access_feature) \
     X(recovery_feature) \
     X(restart_feature) \
     X(du_feature) \

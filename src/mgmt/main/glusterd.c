@@ -64,13 +64,38 @@ static void serve_command(struct rpc_request *req)
         command_answer(req, rpc_server_arg(rpc_conn_server(req->conn)), false);
 }
 
+/* Returns whether it has replied. */
+static bool remote_command_screen(struct glusterd *glusterd, struct rpc_request *req)
+{
+    json_auto_t *request = NULL, *reply = NULL;
+    struct reader body = req->body;
+    uint8_t *bytes;
+    uint32_t count;
+
+    if (reader_opaque(&body, COMMAND_REQUEST_BYTES_MAX, &bytes, &count) < 0 ||
+        command_parse((const char *)bytes, count, &request) < 0) {
+        rpc_reply_error(req, RPC_GARBAGE_ARGS);
+        return true;
+    }
+    bool is_screened = false;
+    for_each_feature(feature)
+        if (feature->screen && !is_screened)
+            is_screened = feature->screen(glusterd, req->conn, request, &reply);
+    if (!is_screened)
+        return false;
+    AUTO_FREE char *text = json_dumps(reply, JSON_COMPACT);
+    writer_str(rpc_reply_begin(req), text ?: "");
+    rpc_reply_send(req, NULL);
+    return true;
+}
+
 /* A few at a time: a thousand long lists, asked for at once, would hold up everybody else. */
 static void serve_remote_command(struct rpc_request *req)
 {
     struct glusterd *glusterd = rpc_server_arg(rpc_conn_server(req->conn));
     struct daemon *daemon = container_of(glusterd, struct daemon, glusterd);
 
-    if (secure_intercept(glusterd, req))
+    if (remote_command_screen(glusterd, req))
         return;
     FLOCK(&daemon->remote_turns[rpc_conn_port(req->conn) % REMOTE_TURNS]);
     if (rpc_conn_is_open(req->conn))
@@ -496,6 +521,7 @@ void daemon_main(void *arg)
     daemon->status = 1;
     daemon->glusterd.paths = daemon->settings->paths;
     daemon->glusterd.accounts = &daemon->settings->accounts;
+    daemon->glusterd.accepted_hosts = daemon->settings->options.accepted_hosts;
     pthread_mutex_init(&daemon->mutex, NULL);
     fcond_init(&daemon->changed);
     fmutex_init(&daemon->glusterd.changing);

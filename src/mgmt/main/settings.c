@@ -52,6 +52,8 @@ static const struct option rows[] = {
                .help = "Unanswered probes after which a connection is closed."),
     OPTION_BOOL(struct settings_options, allow_insecure, "rpc-auth-allow-insecure",
                 .fallback = "on", .help = "Accept clients from unprivileged ports."),
+    OPTION_(struct settings_options, accepted_hosts, OPT_ADDRESS_LIST, "accept-peers",
+            .help = "Hosts and networks whose probe may make this server join their pool."),
     OPTION_BOOL(struct settings_options, is_witness, "witness", .fallback = "off",
                 .help = "Vote in the pool, but refuse to hold bricks."),
     OPTION_ANY(struct settings_options, metrics_port, "metrics-port",

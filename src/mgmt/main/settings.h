@@ -18,7 +18,7 @@ struct settings_override { /* --xlator-option GLOB.KEY=VALUE */
 
 /* The fields of the options table; paths is made from them. */
 struct settings_options {
-    char *work_dir, *run_dir, *log_dir, *socket, *bind, *family, *metrics_port;
+    char *work_dir, *run_dir, *log_dir, *socket, *bind, *family, *metrics_port, *accepted_hosts;
     int64_t listen_port, base_port, max_port;
     int64_t keepalive_s, keepalive_interval_s, keepalive_count;
     bool allow_insecure, is_witness;

@@ -7,6 +7,7 @@ mgmt_sources += files(
     'log_legacy.c',
     'log_message.c',
     'patch.c',
+    'peer_accept.c',
     'peer_epoch.c',
     'peer_form.c',
     'peer_hello.c',

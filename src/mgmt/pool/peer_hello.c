@@ -17,14 +17,15 @@ enum {
 json_t *peer_hello_to_json(const struct peer_hello *hello)
 {
     return json_pack("{s:i, s:o, s:s, s:o, s:I, s:I, s:I, s:i, s:b, s:b, s:b, s:b, s:s, s:b, s:b,"
-                     " s:b}",
+                     " s:b, s:s}",
                      "ret", 0, "node", uuid_to_json(&hello->node), "key", hello->key, "epoch",
                      epoch_to_json(&hello->epoch), "index", (json_int_t)hello->index, "last",
                      (json_int_t)hello->log.last, "last-term", (json_int_t)hello->log.last_term,
                      "log-errno", -hello->log.error, "listed", hello->lists_us, "accepted",
                      hello->accepts_us, "unused", hello->is_unused, "joinable", hello->is_joinable,
                      "name", hello->our_name, "can-secure", hello->can_secure, "takes-parts",
-                     hello->takes_parts, "takes-patches", hello->takes_patches);
+                     hello->takes_parts, "takes-patches", hello->takes_patches, "unaccepted",
+                     hello->unaccepted_address);
 }
 
 int peer_hello_of_json(const json_t *json, struct peer_hello *ret_hello)
@@ -46,6 +47,9 @@ int peer_hello_of_json(const json_t *json, struct peer_hello *ret_hello)
 
     snprintf(hello.key, sizeof(hello.key), "%s", command_text(json, "key", ""));
     snprintf(hello.our_name, sizeof(hello.our_name), "%s", command_text(json, "name", ""));
+    snprintf(hello.unaccepted_address, sizeof(hello.unaccepted_address), "%.*s",
+             (int)strspn(command_text(json, "unaccepted", ""), "0123456789abcdef.:"),
+             command_text(json, "unaccepted", ""));
     if (gfid_is_null(&hello.node) || !hello.key[0] ||
         epoch_of_json(json_object_get(json, "epoch"), &hello.epoch) < 0)
         return -EBADMSG;

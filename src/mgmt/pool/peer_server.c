@@ -1,15 +1,18 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Serves the peer port.
  * Promises: a caller whose key is not a member's can only greet this server, and make it join a
- *           pool if it has no peers and no volumes. Membership is checked on every request. */
+ *           pool if it accepts that host and has no peers and no volumes. Membership is checked on
+ *           every request. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "core/log.h"
+#include "mgmt/config/records/access.h"
+#include "mgmt/pool/peer_accept.h"
 #include "mgmt/pool/peer_parts.h"
 
 enum {
-    LOW_PORTS_END = 1024,
     STRANGER_S = 60,
     STRANGER_REQUESTS_MAX = 128,
     STRANGERS_MAX = 2 * MEMBERS_MAX,
@@ -37,12 +40,11 @@ static bool is_unused(const struct config *config)
     return config_is_alone(config) && config->volume_count == 0;
 }
 
-/* A privileged port shows that the caller is root on its host. */
 static bool may_invite(struct peers *peers, struct rpc_conn *conn)
 {
     AUTO(config) config = pool_get(peers->glusterd->pool);
 
-    return is_unused(config) && rpc_conn_port(conn) < LOW_PORTS_END &&
+    return is_unused(config) && peer_is_accepted(peers->glusterd, conn) &&
            peer_is_certified(peers, rpc_conn_address(conn));
 }
 
@@ -68,6 +70,9 @@ static json_t *serve_hello(struct peers *peers, struct rpc_conn *conn, const jso
     };
 
     snprintf(hello.key, sizeof(hello.key), "%s", pool_key(pool));
+    if (host && hello.is_unused && !address_is_unprivileged(rpc_conn_address(conn)) &&
+        !peer_is_accepted(peers->glusterd, conn))
+        address_host(rpc_conn_address(conn), hello.unaccepted_address);
     if (hello.accepts_us || is_joinable) /* lifts the limits for strangers */
         rpc_conn_set_user(conn, peers);
     if (host && (is_joinable || hello.accepts_us)) {
@@ -91,6 +96,8 @@ static json_t *dispatch(struct peers *peers, struct rpc_request *req, const json
         return serve_hello(peers, req->conn, request);
     if (strcmp(name, "install") == 0 && (is_from_member || may_invite(peers, req->conn))) {
         int ret = peer_epoch_install(peers, message, is_from_member);
+        if (ret == 0 && !is_from_member && accepted_hosts_write(peers->glusterd, NO_HOST) < 0)
+            log_warn("pool", 0, "cannot clear the list of 'gluster peer accept'");
         return ret < 0 ? command_error(-1, -ret, "%s", strerror(-ret)) : command_ok();
     }
     if (!is_from_member)

@@ -34,6 +34,7 @@ struct peer_hello {
     bool takes_parts;                /* and requests in parts */
     bool takes_patches;              /* and log entries in the short form */
     char our_name[MEMBER_NAME_SIZE]; /* by which it can reach us; only for a probe */
+    char unaccepted_address[INET6_ADDRSTRLEN]; /* ours, if it does not accept our probe */
 };
 
 static inline uint16_t peer_port(const struct paths *paths)

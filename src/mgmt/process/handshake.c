@@ -16,6 +16,7 @@
 #include "mgmt/features/georep/georep_broker.h"
 #include "mgmt/config/records/delegation.h"
 #include "mgmt/process/handshake_request.h"
+#include "mgmt/process/local_user.h"
 #include "mgmt/features/secure/secure.h"
 #include "mgmt/volgen/browse.h"
 #include "mgmt/config/records/served.h"
@@ -25,7 +26,7 @@
 #include "rpc/flood.h"
 #include "rpc/mgmt.h"
 
-enum { LOW_PORTS_END = 1024, BACKUP_SERVERS_MAX = 16 };
+enum { BACKUP_SERVERS_MAX = 16 };
 
 struct watcher {
     TAILQ_ENTRY(watcher) link;
@@ -175,7 +176,7 @@ static bool is_concerned(const char *key, const struct config *before, const str
     if (strncmp(key, "gluster/", 8) == 0 || !before ||
         before->options_version != now->options_version || before->op_version != now->op_version)
         return true;
-    if (secure_state(now) != POOL_OPEN && !members_equal(&before->members, &now->members))
+    if (!members_equal(&before->members, &now->members)) /* bricks admit the servers */
         return true;
     for (unsigned i = changed.first; i < changed.end; i++)
         if ((strstr(key, now->volumes[i]->name) || snapshots_exist(now->volumes[i])) &&
@@ -287,23 +288,36 @@ static bool is_able(const struct config *config, const struct getspec_request *i
     return !volume || (needed >= in->min_op_version && needed <= in->max_op_version);
 }
 
-/* The pool's own clients get its password. They are root's, as we are: another user of this server
- * is a stranger, unless it is the volume's account for geo-replication. Where the kernel does not
- * tell who it is, a low port does. */
-bool is_own_client(const struct glusterd *glusterd, struct rpc_conn *conn, const char *key)
+/* The pool's own clients get its password. They are root's, as we are, or a member's of the login
+ * group. Another user of this server is a stranger, unless it is the volume's account for
+ * geo-replication. */
+static bool is_own_client(const struct glusterd *glusterd, struct rpc_conn *conn, const char *key)
 {
     const bool asks_locally = rpc_conn_address(conn)->sockaddr.ss_family == AF_UNIX &&
                               strncmp(key, OWN_CLIENT_PREFIX, strlen(OWN_CLIENT_PREFIX)) == 0;
-    uid_t owner;
 
-    if (!asks_locally && !address_is_local(&glusterd->paths, rpc_conn_address(conn)))
-        return false;
-    if (asks_locally && geo_broker_allows(conn, key + strlen(OWN_CLIENT_PREFIX)))
-        return true;
-    int ret = rpc_conn_owner(conn, &owner);
-    if (ret == -EOPNOTSUPP)
-        return rpc_conn_port(conn) < LOW_PORTS_END;
-    return ret == 0 && (owner == 0 || owner == geteuid());
+    return (asks_locally && geo_broker_allows(conn, key + strlen(OWN_CLIENT_PREFIX))) ||
+           local_user_has_login(glusterd, conn);
+}
+
+/* The features see the ID without its prefix, as volgen_by_id does. */
+static int caller_admit(struct glusterd *glusterd, struct rpc_conn *conn, const char *key,
+                        bool is_glusterfs, bool *ret_is_trusted)
+{
+    const size_t prefix = strlen(OWN_CLIENT_PREFIX);
+    struct volfile_caller caller = {
+        .conn = conn,
+        .id = strncmp(key, OWN_CLIENT_PREFIX, prefix) == 0 ? key + prefix : key,
+        .has_login = is_own_client(glusterd, conn, key),
+        .is_glusterfs = is_glusterfs,
+    };
+    int ret = 0;
+
+    for_each_feature(feature)
+        if (ret == 0 && feature->admit)
+            ret = feature->admit(glusterd, &caller);
+    *ret_is_trusted = caller.has_login;
+    return ret;
 }
 
 static void serve_getspec(struct rpc_request *req)
@@ -317,25 +331,22 @@ static void serve_getspec(struct rpc_request *req)
         rpc_reply_error(req, RPC_GARBAGE_ARGS);
         return;
     }
-    const char *refusal = secure_refusal(glusterd, req->conn, in.key);
-    if (refusal) {
-        if (flood_admits(rpc_conn_peer(req->conn)))
-            log_warn("management", 0, "refusing %s: %s", rpc_conn_peer(req->conn), refusal);
-        getspec_answer(req, -EACCES, NULL, NULL);
+    bool is_trusted;
+    int ret = caller_admit(glusterd, req->conn, in.key, !in.trashes, &is_trusted);
+    if (ret < 0) {
+        getspec_answer(req, ret, NULL, NULL);
         return;
     }
     char key[GETSPEC_KEY_MAX + sizeof(DELEGATING_SUFFIX)];
     snprintf(key, sizeof(key), "%s%s", in.key,
              in.trashes   ? TRASHING_SUFFIX :
              in.delegates ? DELEGATING_SUFFIX : in.browses_snapshots ? BROWSING_SUFFIX : "");
-    bool is_trusted = is_own_client(glusterd, req->conn, in.key);
     FLOCK(&watchers->mutex);
     AUTO(config) config = pool_get(glusterd->pool);
-    int ret = is_able(config, &in) ? text_make(req->conn, config, key, is_trusted, &text)
-                                   : -ENOTSUP;
+    ret = is_able(config, &in) ? text_make(req->conn, config, key, is_trusted, &text) : -ENOTSUP;
     if (ret == 0)
         watcher_fetched_locked(watchers, req->conn, key, is_trusted, hash_of(text));
-    else
+    else if (flood_admits(rpc_conn_peer(req->conn)))
         log_info("management", ret, "%s asks for volume file '%.100s'", rpc_conn_peer(req->conn),
                  in.key);
     /* Another server would not give this server's own processes their password. */
@@ -380,7 +391,8 @@ static void serve_volume_info(struct rpc_request *req)
         return;
     }
     struct glusterd *glusterd = rpc_server_arg(rpc_conn_server(req->conn));
-    int ret = secure_refusal(glusterd, req->conn, name) ? -EACCES : 0;
+    bool is_trusted;
+    int ret = caller_admit(glusterd, req->conn, name, true, &is_trusted);
     if (ret == 0)
         ret = dict ? volume_id_put(glusterd, name, dict) : -ENOMEM;
     info_answer(req, ret, ret < 0 ? NULL : dict);

@@ -21,7 +21,5 @@ void watchers_tell(struct watchers *watchers, const struct config *before,
 void watcher_disconnected(struct rpc_conn *conn);
 /* This client may stay: it is one of ours. */
 void watcher_admit(struct watchers *watchers, struct rpc_conn *conn);
-/* Whether the caller gets the volfile of that key with the pool's password. */
-bool is_own_client(const struct glusterd *glusterd, struct rpc_conn *conn, const char *key);
 /* So that the mounts of a host that has joined fetch their volfiles with its key. */
 void watchers_close_keyless(struct watchers *watchers, const struct env_address *host);

@@ -10,6 +10,7 @@ mgmt_sources += files(
     'bricks/fragment_place.c',
     'handshake.c',
     'handshake_request.c',
+    'local_user.c',
     'portmap.c',
     'script.c',
     'server_quorum.c',

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "core/log.h"
+#include "mgmt/config/records/access.h"
 #include "mgmt/config/records/trash.h"
 #include "mgmt/config/volume_login.h"
 #include "mgmt/config/volume_option.h"
@@ -24,9 +25,14 @@ static bool is_on(const struct volume *volume, const char *key, bool fallback)
     return text && option_parse_bool(text, &value) == 0 ? value : fallback;
 }
 
+bool nfs_service_is_enabled(const struct volume *volume)
+{
+    return !is_on(volume, "nfs.disable", true);
+}
+
 static bool is_exported(const struct volume *volume)
 {
-    return volume->status != VOLUME_CREATED && !is_on(volume, "nfs.disable", true);
+    return volume->status != VOLUME_CREATED && nfs_service_is_enabled(volume);
 }
 
 bool nfs_service_is_wanted(const struct config *config, const struct volume *volume)
@@ -102,6 +108,13 @@ static void put_volume_options(struct volgen *gen)
     put_for_volume(gen, "nfs3.*.anonuid", volume_option(volume, "server.anonuid"));
     put_for_volume(gen, "nfs3.*.anongid", volume_option(volume, "server.anongid"));
     put_for_volume(gen, "nfs.*.disable", volume->status == VOLUME_STARTED ? NULL : "on");
+    AUTO_FREE char *clients = access_nfs_clients(gen->config, volume);
+    if (!clients)
+        gen->error = gen->error ?: -ENOMEM;
+    if (!volume_option(volume, NFS_ALLOW_OPTION) && access_is_decided(volume)) {
+        put_for_volume(gen, "rpc-auth.addr.*.allow", clients);
+        put_for_volume(gen, "rpc-auth.addr.*.also-reject", volume_option(volume, REJECT_OPTION));
+    }
     if (strcmp(volgen_value(gen, "transport.address-family"), "inet6") == 0)
         volgen_put(gen, "transport.address-family", "inet6");
     for (unsigned i = 0; (option = volume_option_at(i)); i++) {
@@ -126,9 +139,12 @@ static void put_server_options(struct volgen *gen)
         if (value)
             volgen_put(gen, option->option, "%s", value);
     }
-    for (unsigned i = 0; i < gen->config->volume_count; i++) /* no other volume may override it */
+    for (unsigned i = 0; i < gen->config->volume_count; i++) { /* no other volume overrides them */
         if (is_on(gen->config->volumes[i], "nfs.exports-auth-enable", false))
             volgen_put(gen, "nfs.exports-auth-enable", "on");
+        if (is_on(gen->config->volumes[i], EXPORTS_SQUASH_OPTION, false))
+            volgen_put(gen, EXPORTS_SQUASH_OPTION, "on");
+    }
 }
 
 /* Appends the volume's client graph. Its top is named "/VOLUME", because "VOLUME" may be the name

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What a brick process is given (spec/volfile.md 5.3). Layers, and the order of their options, are
  * those of GlusterFS 10.3: a pool of both has to agree on the text. */
+#include <errno.h>
 #include <string.h>
 
 #include "fop/hash_rules.h"
+#include "mgmt/config/records/access.h"
 #include "mgmt/config/records/bitrot.h"
 #include "mgmt/config/records/journal.h"
 #include "mgmt/config/records/delegation.h"
@@ -194,6 +196,23 @@ static void put_identity(struct volgen *gen, const struct brick *brick, unsigned
     volgen_put(gen, "brick-host", "%s", brick->host);
 }
 
+static void put_admission(struct volgen *gen)
+{
+    const struct volume *volume = gen->volume;
+    const struct admission_rules rules = access_rules(volume, NULL);
+    AUTO_FREE char *servers = access_servers(gen->config, volume);
+
+    volgen_put(gen, ADMISSION_VOLUME_OPTION, "%s", volume_origin_name(volume));
+    if (!servers)
+        gen->error = gen->error ?: -ENOMEM;
+    else if (!host_list_has(rules.allow, "*"))
+        volgen_put(gen, ADMISSION_SERVERS_OPTION, "%s", servers);
+    if (rules.any_user)
+        volgen_put(gen, ADMISSION_ANY_USER_OPTION, "%s", rules.any_user);
+    if (access_keys_suffice(volume))
+        volgen_put(gen, ADMISSION_KEYS_OPTION, "on");
+}
+
 /* The only bricks to which this one may relay payloads. */
 static void put_relay_peers(struct volgen *gen, unsigned index)
 {
@@ -236,6 +255,7 @@ static int brick_text(const struct config *config, const struct volume *volume, 
     add_server(&gen, brick);
     if (is_served) {
         put_identity(&gen, brick, index);
+        put_admission(&gen);
         put_relay_peers(&gen, index);
     }
     volgen_apply_table(&gen);

@@ -32,6 +32,7 @@ static const struct command commands[] = {
     { "volume-rebalance", volume_rebalance, COMMAND_NOTED },
     { "peer-status", peer_status, COMMAND_READS },
     { "pool-list", peer_status, COMMAND_READS },
+    { "peer-accept", peer_accept, COMMAND_NOTED },
     { "peer-probe", peer_probe, COMMAND_NOTED },
     { "peer-detach", peer_detach, COMMAND_NOTED },
     { "pool-adopt", pool_adopt, COMMAND_NOTED },

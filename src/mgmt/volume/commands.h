@@ -37,7 +37,7 @@ command_fn volume_profile, volume_top;
 /* peers.c */
 command_fn peer_status, uuid_get, uuid_reset, volume_sync;
 /* probe.c */
-command_fn peer_probe, peer_detach, peers_refresh_here;
+command_fn peer_accept, peer_probe, peer_detach, peers_refresh_here;
 /* survive.c */
 command_fn pool_survive;
 /* rename.c */

@@ -1,24 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "mgmt/config/records/secure.h"
 
+#include "mgmt/config/records/access.h"
 #include "mgmt/config/volume.h"
 
 enum pool_state secure_state(const struct config *config)
 {
     return pool_state_parse(option_set_get(&config->options, SECURE_STATE_LINE));
-}
-
-bool host_list_is_open(const char *list)
-{
-    static const char separators[] = ", ()|";
-
-    for (size_t length; list && *(list += strspn(list, separators)); list += length) {
-        length = strcspn(list, separators);
-        if (strspn(list, "*.") == length ||
-            (length > 2 && strncmp(list + length - 2, "/0", 2) == 0))
-            return true;
-    }
-    return !list;
 }
 
 bool volume_is_open(const struct config *config, const struct volume *volume)

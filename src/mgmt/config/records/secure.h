@@ -10,7 +10,5 @@
 #define SECURE_STATE_LINE SECURE_PREFIX "state"
 
 enum pool_state secure_state(const struct config *config) nowait;
-/* Whether a value of auth.allow or nfs.rpc-auth-allow, or its absence, admits any host. */
-bool host_list_is_open(const char *list) nowait;
 /* Whether any host that reaches the servers can mount it. */
 bool volume_is_open(const struct config *config, const struct volume *volume) nowait;

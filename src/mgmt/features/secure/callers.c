@@ -2,8 +2,10 @@
 /* Who may ask what on glusterd's TCP port. Rights are looked up for each request. */
 #include <errno.h>
 
+#include "core/log.h"
 #include "mgmt/features/secure/records.h"
 #include "mgmt/process/handshake.h"
+#include "mgmt/process/local_user.h"
 #include "rpc/json_fields.h"
 
 #define UNKNOWN_KEY                                                                                \
@@ -25,7 +27,7 @@ static bool is_unrestricted(struct glusterd *glusterd, const struct config *conf
 
     return secure_state(config) < (key ? POOL_PERMISSIVE : POOL_ENFORCED) ||
            rpc_conn_address(conn)->sockaddr.ss_family == AF_UNIX ||
-           secure_key_is_servers(glusterd, config, key) || is_own_client(glusterd, conn, "");
+           secure_key_is_servers(glusterd, config, key) || local_user_is_root(glusterd, conn);
 }
 
 const char *secure_refusal(struct glusterd *glusterd, struct rpc_conn *conn, const char *volfile_id)
@@ -44,12 +46,29 @@ const char *secure_refusal(struct glusterd *glusterd, struct rpc_conn *conn, con
     return volume && client_grants(config, client.name, volume) ? NULL : OTHER_VOLUME;
 }
 
-/* Returns false for a command that is served as in any pool. */
-static bool reply_make(struct glusterd *glusterd, const struct config *config,
-                       struct rpc_conn *conn, const json_t *request, json_t **ret_reply)
+int secure_admit(struct glusterd *glusterd, struct volfile_caller *caller)
 {
+    const char *why = secure_refusal(glusterd, caller->conn, caller->id);
+
+    if (!why)
+        return 0;
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = secure_volume_of(config, caller->id);
+    const struct refusal refusal = refusal_from(REFUSAL_KEY, volume ? volume->name : NULL,
+                                              rpc_conn_address(caller->conn));
+    if (refusals_note(&glusterd->refusals, &refusal))
+        log_warn("management", 0, "refusing %s: %s", rpc_conn_peer(caller->conn), why);
+    return -EACCES;
+}
+
+bool secure_screen(struct glusterd *glusterd, struct rpc_conn *conn, const json_t *request,
+                   json_t **ret_reply)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
     const char *key = rpc_conn_key(conn);
 
+    if (secure_state(config) == POOL_OPEN)
+        return false;
     if (key && field_is(request, "command", "authority")) {
         AUTO_FREE char *certificate = authority_certificate(config);
         *ret_reply = json_pack("{s:i, s:s}", "ret", 0, "certificate", certificate);
@@ -61,35 +80,13 @@ static bool reply_make(struct glusterd *glusterd, const struct config *config,
             watchers_close_keyless(glusterd->watchers, rpc_conn_address(conn));
         return true;
     }
-    const char *hint = field_is(request, "command", "getspec")
-                           ? secure_refusal(glusterd, conn, field_text(request, "key"))
-                           : NULL;
-    if (!hint && (secure_state(config) < POOL_ENFORCED || is_unrestricted(glusterd, config, conn)))
+    const bool is_getspec = field_is(request, "command", "getspec");
+    const char *hint = is_getspec ? secure_refusal(glusterd, conn, field_text(request, "key"))
+                                  : NULL;
+    if (!hint && (is_getspec || secure_state(config) < POOL_ENFORCED ||
+                  is_unrestricted(glusterd, config, conn)))
         return false;
     *ret_reply = command_error(-1, EACCES, NOT_A_SERVER);
     field_put(*ret_reply, "hint", json_string(hint ?: ""));
-    return true;
-}
-
-bool secure_intercept(struct glusterd *glusterd, struct rpc_request *req)
-{
-    AUTO(config) config = pool_get(glusterd->pool);
-    json_auto_t *request = NULL, *reply = NULL;
-    struct reader body = req->body;
-    uint8_t *bytes;
-    uint32_t count;
-
-    if (secure_state(config) == POOL_OPEN)
-        return false;
-    if (reader_opaque(&body, COMMAND_REQUEST_BYTES_MAX, &bytes, &count) < 0 ||
-        command_parse((const char *)bytes, count, &request) < 0) {
-        rpc_reply_error(req, RPC_GARBAGE_ARGS);
-        return true;
-    }
-    if (!reply_make(glusterd, config, req->conn, request, &reply))
-        return false;
-    AUTO_FREE char *text = json_dumps(reply, JSON_COMPACT);
-    writer_str(rpc_reply_begin(req), text ?: "");
-    rpc_reply_send(req, NULL);
     return true;
 }

@@ -3,7 +3,9 @@
 #include "mgmt/health/findings.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "mgmt/config/records/access.h"
 #include "mgmt/features/secure/records.h"
 #include "mgmt/volgen/nfs_service.h"
 #include "rpc/human.h"
@@ -101,9 +103,10 @@ static void client_keyless(struct finding *f)
 
 static void nfs_not_secured(struct finding *f)
 {
+    AUTO_FREE char *clients = access_nfs_clients(f->config, f->configured);
+
     if (secure_state(f->config) >= POOL_PERMISSIVE &&
-        nfs_service_is_wanted(f->config, f->configured) &&
-        host_list_is_open(volume_option(f->configured, "nfs.rpc-auth-allow")))
+        nfs_service_is_wanted(f->config, f->configured) && host_list_is_open(clients))
         finding_text(f, "Volume %s is exported over NFS, which needs no key and is not encrypted.",
                      f->name);
 }

@@ -5,6 +5,7 @@
 
 #include "mgmt/command/change.h"
 #include "mgmt/config/records/secure.h"
+#include "mgmt/feature.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/inquiry.h"
 #include "rpc/secure/terms.h"
@@ -24,8 +25,10 @@ bool secure_key_is_servers(struct glusterd *glusterd, const struct config *confi
 /* NULL, or why the caller may not have that volfile. Without an ID, any client passes. */
 const char *secure_refusal(struct glusterd *glusterd, struct rpc_conn *conn,
                            const char *volfile_id);
-/* Replies to a command on the TCP port if it is part of a join or must be refused. */
-must_check bool secure_intercept(struct glusterd *glusterd, struct rpc_request *req);
+/* The hooks of these names. The second serves a join, and refuses strangers. */
+must_check int secure_admit(struct glusterd *glusterd, struct volfile_caller *caller);
+bool secure_screen(struct glusterd *glusterd, struct rpc_conn *conn, const json_t *request,
+                   json_t **ret_reply);
 
 /* --- volfiles.c ------------------------------------------------------------------------------- */
 /* The volume of a mount's or brick's volfile; for a snapshot, its origin. NULL: none. */

@@ -18,6 +18,7 @@
 #include "mgmt/command/support.h"
 #include "mgmt/features/placement/placement.h"
 #include "mgmt/features/recovery/reuse.h"
+#include "mgmt/config/records/access.h"
 #include "mgmt/config/volume_login.h"
 #include "rpc/rdma.h"
 
@@ -128,7 +129,7 @@ static struct volume *volume_make(const struct change *change)
         return NULL;
     volume->id = change->id;
     volume->transport = (enum volume_transport)transport_of(change);
-    return volume_login_create(volume) < 0 ? NULL : TAKE(volume);
+    return access_close(volume) < 0 || volume_login_create(volume) < 0 ? NULL : TAKE(volume);
 }
 
 /* Bricks listen to one family, and clients look for them in it: IPv4, unless the host has none

@@ -14,11 +14,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/address.h"
-#include "core/env_names.h"
 #include "graph/volfile.h"
 #include "mgmt/command/brick_name.h"
 #include "mgmt/command/change.h"
+#include "mgmt/config/records/access.h"
 #include "mgmt/config/records/delegation.h"
 #include "mgmt/config/records/placement.h"
 #include "mgmt/config/records/sideline.h"
@@ -26,6 +25,7 @@
 #include "mgmt/volgen/volgen.h"
 #include "mgmt/volume/commands.h"
 #include "mgmt/volume/lifecycle/brick_tls.h"
+#include "mgmt/volume/options/host_names.h"
 #include "mgmt/volume/options/new_options.h"
 #include "mgmt/volume/options/option_targets.h"
 #include "mgmt/volume/options/virt_blocks.h"
@@ -123,6 +123,12 @@ static int set_pair(struct change *change, const char *key, const char *value)
     if (change->volume && strcmp(name, SIDELINE_OPTION) == 0 && sideline_names_bricks(value))
         bricks = brick_names_respell(change->glusterd, change->volume, value);
     value = bricks && *bricks ? bricks : volume_option_respell(key, value, buffer);
+    if (change->volume && command_text(change->request, "group", "")[0] &&
+        !access_only_tightens(change->volume, name, value)) {
+        snprintf(error, VOLUME_OPTION_ERROR_SIZE,
+                 "%s protects the volume, so only a command that names it can change it", name);
+        return leave_out(change, error);
+    }
     int ret = volume_option_check(change->next, change->volume, key, value, error);
     if (ret == -EOPNOTSUPP && command_text(change->request, "group", "")[0])
         return leave_out(change, error);
@@ -286,31 +292,13 @@ static int set_prepare(struct change *change)
     return ret;
 }
 
-enum { NAMES_WAIT_MS = 1000, NAMES_POLL_MS = 10 };
-
-/* A client's name may not exist yet, so that is no error. A slow name server gets no warning. */
-static void unknown_names_note(struct setting *setting, const char *list)
-{
-    const uint64_t until_ns = env_now_ns() + NAMES_WAIT_MS * NS_PER_MS;
-
-    address_list_refresh(list);
-    for (char name[ADDRESS_NAME_SIZE]; address_list_next_name(&list, name);) {
-        while (env_name_state(name).is_running && env_now_ns() < until_ns)
-            env_sleep(NAMES_POLL_MS * NS_PER_MS);
-        const struct env_name_state state = env_name_state(name);
-        if (!state.is_running && state.error == -ENOENT) /* the option is set either way */
-            (void)!lines_add(&setting->notes,
-                             "Warning: this name has no address, so it matches no client: ", name);
-    }
-}
-
-static void access_lists_review(struct setting *setting)
+static void access_lists_review(struct setting *setting, json_t *reply)
 {
     for_each_in(pair, setting->change.request, "pairs") {
         const struct volume_option *option = volume_option_find(
             json_string_value(json_array_get(pair, 0)));
         if (option && volume_option_lists_clients(option->key))
-            unknown_names_note(setting, json_string_value(json_array_get(pair, 1)));
+            unknown_names_note(reply, json_string_value(json_array_get(pair, 1)));
     }
 }
 
@@ -327,8 +315,6 @@ json_t *volume_set(const json_t *request, void *arg)
     if (ret == 0 && setting.change.volume) /* a mount may follow `nfs.disable off` at once */
         services_wait(setting.change.glusterd->services, setting.change.volume,
                       env_now_ns() + SERVICES_WAIT_S * NS_PER_S);
-    if (ret == 0)
-        access_lists_review(&setting);
     json_t *reply = change_answer(&setting.change, ret);
     if (ret == 0 && setting.left_out)
         json_object_set_new(reply, "message", json_string(setting.left_out));
@@ -336,6 +322,8 @@ json_t *volume_set(const json_t *request, void *arg)
         json_object_set_new(reply, "quantities", quantities_repeat(&setting.change));
     if (ret == 0 && setting.notes)
         json_object_set_new(reply, "notes", json_string(setting.notes));
+    if (ret == 0)
+        access_lists_review(&setting, reply);
     if (ret == 0)
         change_note_unreached(&setting.change, OLD_OPTIONS, reply);
     free(setting.notes);
@@ -411,6 +399,8 @@ static bool is_left(struct resetting *resetting, const char *key)
     const struct volume_option *option = volume_option_find(key);
     char error[VOLUME_OPTION_ERROR_SIZE];
 
+    if (option && access_is_protection(option->key))
+        return true;
     if (option && option->is_kept && !command_truth(resetting->change.request, "force")) {
         resetting->has_kept = true;
         return true;
@@ -436,6 +426,17 @@ static bool reset_some(struct resetting *resetting)
     return set->count < count;
 }
 
+static void protections_note(struct change *change, const char *key)
+{
+    const struct volume *before = config_volume(change->before, change->name);
+
+    if (volume_option(before, ALLOW_OPTION) && !volume_option(change->volume, ALLOW_OPTION))
+        change_note(change, "Who may mount: any host. To limit that, run: gluster volume close %s",
+                    change->name);
+    else if (strcmp(key, "all") == 0)
+        change_note(change, "Who may mount: as before. Such an option is reset only by its name");
+}
+
 static int reset_prepare(struct change *change)
 {
     struct resetting *resetting = container_of(change, struct resetting, change);
@@ -450,8 +451,10 @@ static int reset_prepare(struct change *change)
     else
         while (reset_some(resetting))
             ; /* what went may have been all that needed another */
-    if (ret == 0 && change->volume)
+    if (ret == 0 && change->volume) {
+        protections_note(change, key);
         ret = volume_defaults_restore(change->volume);
+    }
     return ret ?: files_check(change);
 }
 

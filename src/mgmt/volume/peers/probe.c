@@ -91,6 +91,9 @@ static int member_admit(struct probing *probing, struct member *member)
         return refuse(change,
                       "%s runs an earlier version of Mortar, which cannot join a secured pool",
                       probing->host);
+    if (*hello->unaccepted_address)
+        return refuse(change, "%s does not accept this pool. On %s, run: gluster peer accept %s",
+                      probing->host, probing->host, hello->unaccepted_address);
     if (hello->is_unused && !hello->is_joinable)
         return refuse(change,
                       "%s accepts a probe only from a port below 1024 and, with "

@@ -445,13 +445,13 @@ bool nfs_monitor_has_moved(const struct nfs_host *host)
 
 /* --- refused reclaims ------------------------------------------------------------------------- */
 
-struct refusal {
+struct refusal_line {
     char line[INET6_ADDRSTRLEN + UUID_TEXT_SIZE];
 };
 
-static struct refusal refusal_of(const char *address, const gfid_t *gfid)
+static struct refusal_line refusal_of(const char *address, const gfid_t *gfid)
 {
-    struct refusal refusal;
+    struct refusal_line refusal;
     char text[UUID_TEXT_SIZE];
 
     snprintf(refusal.line, sizeof(refusal.line), "%s %s", address, gfid_format(gfid, text));

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* MOUNT 3: turns "/VOLUME/directory" into a client's first handle, and lists exports and mounts. */
-#include "rpc/flood.h"
 #include "xlators/nfs/server/access/exports_file.h"
 #include "xlators/nfs/server/nfs3.h"
 
@@ -48,15 +47,27 @@ static int walk(struct nfs_request *req, const char *path, size_t export_bytes)
     return 0;
 }
 
+static bool is_admitted(const struct nfs_request *req, struct nfs_rules *rules, uint32_t scope)
+{
+    return nfs_rules_allow_host(rules, req->peer, scope,
+                                (uint64_t)req->server->decision_s * NS_PER_S);
+}
+
 static int refuse(const struct nfs_request *req, const struct mount *mount)
 {
-    const char *reason = "see nfs.rpc-auth-allow, nfs.rpc-auth-reject and the nfs.export options";
+    const char *reason = "see the nfs.export options";
+    struct refusal refusal = refusal_from(REFUSAL_NFS_EXPORT, req->export->name, req->peer);
 
     if (req->server->has_exports_file)
-        reason = "see the exports file, and the nfs.rpc-auth and nfs.export options";
-    if (!req->rules->allows_any_port && address_is_unprivileged(req->peer))
+        reason = "see the exports file, and the nfs.export options";
+    if (!is_admitted(req, req->rules, 0)) {
+        reason = "its address is not admitted. 'gluster health' has the command for that";
+        refusal.reason = REFUSAL_NFS_HOST;
+    } else if (!req->rules->allows_any_port && address_is_unprivileged(req->peer)) {
         reason = "its port is above 1023, and nfs.ports-insecure is off";
-    if (flood_admits(mount->host))
+        refusal.reason = REFUSAL_NFS_PORT;
+    }
+    if (refusals_note(&req->server->refusals, &refusal))
         log_warn(req->server->xl, 0, "%s may not mount volume %s: %s", mount->host,
                  req->export->name, reason);
     return -EACCES;
@@ -148,20 +159,46 @@ static int mount_remove_all(struct nfs_request *req)
     return 0;
 }
 
+/* The exports that the caller's host may know of, as {NAME: true}. */
+static json_t *exports_known(const struct nfs_request *req)
+{
+    json_t *names = json_object();
+    struct nfs_export *listed;
+
+    for (unsigned i = 0; (listed = nfs_export_at(req->server, i)); i++) {
+        AUTO(nfs_rules) rules = NULL;
+        struct nfs_export *export = nfs_export_find(req->server, &listed->id, NULL, &rules);
+        if (export && is_admitted(req, rules, 0))
+            json_object_set_new(names, export->name, json_true());
+        nfs_export_unref(export);
+        nfs_export_unref(listed);
+    }
+    return names;
+}
+
+struct listing {
+    struct writer *reply;
+    const json_t *known;
+};
+
 static void put_mount(const char *line, void *arg)
 {
+    const struct listing *listing = arg;
     const char *colon = strstr(line, ":/");
+    AUTO_FREE char *volume = colon ? strndup(colon + 2, strcspn(colon + 2, "/")) : NULL;
 
-    if (!colon)
+    if (!volume || !json_object_get(listing->known, volume))
         return;
-    writer_u32(arg, true);
-    writer_opaque(arg, line, (uint32_t)(colon - line));
-    writer_str(arg, colon + 1);
+    writer_u32(listing->reply, true);
+    writer_opaque(listing->reply, line, (uint32_t)(colon - line));
+    writer_str(listing->reply, colon + 1);
 }
 
 static int list_mounts(struct nfs_request *req)
 {
-    line_file_each(&req->server->mounts, put_mount, req->reply);
+    json_auto_t *known = exports_known(req);
+
+    line_file_each(&req->server->mounts, put_mount, &(struct listing){ req->reply, known });
     writer_u32(req->reply, false);
     return 0;
 }
@@ -184,13 +221,14 @@ static void put_export(struct writer *w, const char *volume, const char *path, c
 
 static int list_exports(struct nfs_request *req)
 {
+    json_auto_t *known = exports_known(req);
     const struct nfs_export *export;
     HOLD(&req->server->mutex);
 
     TAILQ_FOREACH(export, &req->server->exports, link)
     {
         const struct nfs_rules *rules = export->rules;
-        if (rules->is_suspended)
+        if (rules->is_suspended || !json_object_get(known, export->name))
             continue;
         if (req->server->exports_volumes)
             put_export(req->reply, export->name, "", rules->allow);

@@ -20,11 +20,33 @@ static json_t *unreachable_list(struct graph *graph)
     return names;
 }
 
+struct mounts_search {
+    const char *volume;
+    json_t *answer;
+};
+
+/* The line is "HOST:/VOLUME/directory". */
+static void mount_add(const char *line, void *arg)
+{
+    const struct mounts_search *search = arg;
+    const char *colon = strstr(line, ":/");
+    const size_t length = strlen(search->volume);
+
+    if (colon && strcspn(colon + 2, "/") == length && memcmp(colon + 2, search->volume, length) == 0)
+        field_append(search->answer, "hosts", json_stringn(line, (size_t)(colon - line)));
+}
+
 int nfs_report_ask(struct xlator *xl, const char *what, const json_t *request, json_t *answer)
 {
     struct nfs_server *server = xl->state;
     struct nfs_export *export;
 
+    if (strcmp(what, "nfs-mounts") == 0) {
+        field_put(answer, "hosts", json_array());
+        line_file_each(&server->mounts, mount_add,
+                       &(struct mounts_search){ field_text(request, "volume"), answer });
+        return 0;
+    }
     if (strcmp(what, "nfs-state") != 0)
         return nfs_exports_file_ask(xl, what, request, answer);
     json_t *unreachable = json_object();
@@ -33,6 +55,7 @@ int nfs_report_ask(struct xlator *xl, const char *what, const json_t *request, j
         nfs_export_unref(export);
     }
     field_put(answer, "unreachable", unreachable);
+    refusals_report(&server->refusals, answer);
     field_put(answer, "unregistered", json_boolean(nfs_rpcbind_has_failed(server)));
     return 0;
 }

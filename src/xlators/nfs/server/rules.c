@@ -7,6 +7,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "rpc/admission.h"
 #include "xlators/nfs/server/access/peer.h"
 
 enum {
@@ -110,10 +111,12 @@ int nfs_rules_new(const struct option_set *options, const char *volume,
         .anonymous_gid = id_of(options, "nfs3.*.anongid", volume),
         .allow = strdup(allow),
         .reject = strdup(reject),
+        .also_reject = strdup(
+            nfs_volume_option(options, "rpc-auth.addr.*.also-reject", volume, "")),
         .directory_text = strdup(nfs_volume_option(options, "nfs3.*.export-dir", volume, "")),
         .mutex = PTHREAD_MUTEX_INITIALIZER,
     };
-    if (!rules->allow || !rules->reject || !rules->directory_text)
+    if (!rules->allow || !rules->reject || !rules->also_reject || !rules->directory_text)
         return -ENOMEM;
     const char *lookup = option_set_get(options, "rpc-auth.addr.namelookup") ?: "off";
     int ret = strchr(reject, '@') ? -EINVAL : option_parse_bool(lookup, &rules->looks_up_names);
@@ -130,6 +133,7 @@ void nfs_rules_unref(struct nfs_rules *rules)
         return;
     free(rules->allow);
     free(rules->reject);
+    free(rules->also_reject);
     free(rules->directory_text);
     free(rules->directories);
     free(rules);
@@ -176,7 +180,11 @@ static bool list_matches(const char *list, struct nfs_peer *peer, bool by_name)
 /* Patterns reject also without nfs.addr-namelookup, so that resetting it admits nobody. */
 static bool decide(const struct nfs_rules *rules, struct nfs_peer *peer, uint32_t scope)
 {
-    if (list_matches(rules->reject, peer, true) || peer->is_uncertain ||
+    const int rejected = admission_list_match(rules->also_reject,
+                                              &(struct admission_caller){ .peer = peer->address });
+
+    peer->is_uncertain |= rejected < 0;
+    if (rejected > 0 || list_matches(rules->reject, peer, true) || peer->is_uncertain ||
         !list_matches(rules->allow, peer, rules->looks_up_names))
         return false;
     for (unsigned i = 0; i < rules->directory_count; i++)
@@ -186,12 +194,10 @@ static bool decide(const struct nfs_rules *rules, struct nfs_peer *peer, uint32_
     return scope == 0;
 }
 
-bool nfs_rules_allow(struct nfs_rules *rules, const struct env_address *peer, uint32_t scope,
-                     uint64_t cache_ns)
+bool nfs_rules_allow_host(struct nfs_rules *rules, const struct env_address *peer, uint32_t scope,
+                          uint64_t cache_ns)
 {
-    if (!rules->allows_any_port && address_is_unprivileged(peer))
-        return false;
-    if (scope == 0 && !rules->reject[0] && strcmp(rules->allow, "*") == 0)
+    if (scope == 0 && !rules->reject[0] && !rules->also_reject[0] && strcmp(rules->allow, "*") == 0)
         return true;
 
     struct nfs_decision now = { .scope = scope, .made_ns = env_now_ns() };
@@ -212,4 +218,11 @@ bool nfs_rules_allow(struct nfs_rules *rules, const struct env_address *peer, ui
     HOLD(&rules->mutex);
     *cached = now;
     return now.is_allowed;
+}
+
+bool nfs_rules_allow(struct nfs_rules *rules, const struct env_address *peer, uint32_t scope,
+                     uint64_t cache_ns)
+{
+    return (rules->allows_any_port || !address_is_unprivileged(peer)) &&
+           nfs_rules_allow_host(rules, peer, scope, cache_ns);
 }

@@ -29,7 +29,7 @@ struct nfs_rules {
     bool is_read_only, allows_any_port, allows_auth_unix, allows_auth_null;
     bool squashes_root, squashes_all, syncs_metadata, looks_up_names;
     uint32_t anonymous_uid, anonymous_gid;
-    char *allow, *reject, *directory_text;
+    char *allow, *reject, *also_reject, *directory_text;
     struct nfs_directory *directories; /* point into directory_text */
     unsigned directory_count;
     pthread_mutex_t mutex; /* of the decisions, which are cached because they may need DNS */
@@ -55,3 +55,6 @@ const struct nfs_directory *nfs_rules_directory(const struct nfs_rules *rules, c
     nowait;
 bool nfs_rules_allow(struct nfs_rules *rules, const struct env_address *peer, uint32_t scope,
                      uint64_t cache_ns);
+/* The same, whatever its port. */
+bool nfs_rules_allow_host(struct nfs_rules *rules, const struct env_address *peer, uint32_t scope,
+                          uint64_t cache_ns);

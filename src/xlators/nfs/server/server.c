@@ -166,6 +166,7 @@ static int server_reconfigure(struct xlator *xl, const struct option_set *set)
     struct nfs_server *server = xl->state;
 
     (void)set;
+    refusals_forget(&server->refusals, NULL);
     mounts_open(server);
     (void)!nfs_transport_reconfigure(server->transport); /* logged; must not hold up the exports */
     nfs_rpcbind_update(server);
@@ -229,6 +230,8 @@ static const struct option server_options[] = {
          .help = "Seconds until host names in access lists are resolved again."),
     LIVE(OPT_BOOL, has_exports_file, "nfs.exports-auth-enable", "off",
          .help = "Clients need an entry in the working directory's exports file."),
+    LIVE(OPT_BOOL, exports_squash_root, "nfs.exports-root-squash", "off",
+         .help = "An entry of that file squashes root unless it has no_root_squash."),
     LIVE(OPT_INT, refresh_s, "nfs.auth-refresh-interval-sec", "2", .min = 1, .max = INT32_MAX,
          .help = "Seconds between checks of the exports and netgroups files."),
     OPTION_GLOB(OPT_BOOL, "rpc-auth.addr.namelookup",
@@ -263,6 +266,7 @@ static const struct option server_options[] = {
     OPTION_GLOB(OPT_BOOL, "nfs.*.disable", .help = "Refuse mounts and make clients wait."),
     OPTION_GLOB(OPT_ANY, "rpc-auth.addr.*.allow", .help = "Clients that may use the volume."),
     OPTION_GLOB(OPT_ANY, "rpc-auth.addr.*.reject", .help = "Clients that may not."),
+    OPTION_GLOB(OPT_ANY, "rpc-auth.addr.*.also-reject", .help = "The same, as for a brick."),
     OPTION_GLOB(OPT_BOOL, "rpc-auth.ports.*.insecure", .help = "Accept ports above 1023."),
     OPTION_GLOB(OPT_BOOL, "rpc-auth.auth-unix.*", .help = "Accept AUTH_UNIX."),
     OPTION_GLOB(OPT_BOOL, "rpc-auth.auth-null.*", .help = "Accept AUTH_NULL."),

@@ -4,6 +4,7 @@
 
 #include "core/gids.h"
 #include "graph/xlator.h"
+#include "rpc/refusals.h"
 #include "xlators/nfs/server/line_file.h"
 
 enum {
@@ -24,6 +25,8 @@ struct nfs_server {
     /* Options. */
     _Atomic int64_t port, outstanding_max, cached_replies_max, decision_s, refresh_s;
     _Atomic uint64_t read_bytes, write_bytes, readdir_bytes, lanes;
+    struct refusals refusals; /* of mounts; all zeros at first */
+    _Atomic bool exports_squash_root;
     _Atomic bool has_ino32, exports_dirs, exports_volumes, registers, has_nlm, has_acl;
     _Atomic bool has_mount_udp, looks_up_groups, caches_replies, has_readdirplus;
     _Atomic bool has_exports_file;

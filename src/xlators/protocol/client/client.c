@@ -77,9 +77,9 @@ static uint16_t port_of(const struct option_set *set)
 static enum rpc_bind bind_of(const struct option_set *set)
 {
     const char *text = get(set, "client-bind-insecure");
-    bool is_insecure = true;
-    return text && option_parse_bool(text, &is_insecure) == 0 && !is_insecure ? RPC_BIND_LOW
-                                                                             : RPC_BIND_HIGH;
+    bool is_insecure = false;
+    return text && option_parse_bool(text, &is_insecure) == 0 && is_insecure ? RPC_BIND_HIGH
+                                                                            : RPC_BIND_LOW;
 }
 
 static int tls_of(const struct option_set *set, struct tls_config **ret_tls)
@@ -495,7 +495,7 @@ static const struct option client_options[] = {
                 .max = 86400 * (double)NS_PER_S,
                .flags = OPTION_LIVE,
                 .help = "The name of ping-timeout in volfiles of 1.x and 2.x."),
-    OPTION_BOOL(struct remote, bind_insecure, "client-bind-insecure", .fallback = "on",
+    OPTION_BOOL(struct remote, bind_insecure, "client-bind-insecure", .fallback = "off",
                .flags = OPTION_BY_HOOK,
                .help = "Off: connect from a port below 1024 if one is free."),
     OPTION_BOOL(struct remote, filter_o_direct, "filter-O_DIRECT", .fallback = "disable",

@@ -171,6 +171,8 @@ static int setvolume_dict(struct remote *remote, const struct remote_target *tar
         ret = dict_set_uint(dict, RECOVERIES_KEY, recoveries.count)
                   ?: dict_set_uint(dict, RECOVERED_KEY, env_now_ns() - recoveries.latest_ns);
     if (ret == 0)
+        ret = dict_set_uint(dict, USER_KEY, geteuid());
+    if (ret == 0)
         ret = remote_lineage_describe(remote, dict);
     if (ret == 0 && subdir)
         ret = dict_set_str(dict, SUBDIR_GFID_KEY, gfid_format(subdir, text));

@@ -1,80 +1,13 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/protocol/server/auth.h"
 
-#include <arpa/inet.h>
-#include <errno.h>
 #include <fnmatch.h>
-#include <netinet/in.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/address.h"
+#include "rpc/admission.h"
 
 enum { KEY_BYTES_MAX = 4200 };
-
-/* --- a list ---------------------------------------------------------------------------------- */
-/* "/dir(a|b)": whether dir is the one asked for; *ret_items then holds "a|b". */
-static bool subdir_form(char *word, const char *subdir, char **ret_items)
-{
-    char *open = strchr(word, '(');
-    if (open) {
-        char *close = strchr(open, ')');
-        if (close)
-            *close = '\0';
-        *open = '\0';
-        *ret_items = open + 1;
-    } else {
-        *ret_items = NULL; /* "/dir" alone: any address */
-    }
-    return strcmp(word, subdir) == 0;
-}
-
-/* Looks at either the host names or the other items. Returns as address_match. */
-static int items_match(const char *list, const struct auth_request *request, const char *peer_text,
-                       bool takes_names)
-{
-    AUTO_FREE char *copy = strdup(list);
-    bool negate = false; /* stays set for the rest of the list, as the genuine one does */
-    char *rest = copy;
-    int ret = copy ? 0 : -EAGAIN;
-
-    for (char *word; copy && (word = strsep(&rest, ",")) != NULL;) {
-        char *items = word, *item;
-        if (*word == '\0')
-            continue;
-        if (*word == '/') {
-            if (!subdir_form(word, request->subdir, &items))
-                continue;
-            if (!items)
-                return 1;
-        }
-        while ((item = strsep(&items, "|")) != NULL) {
-            if (*item == '!') {
-                negate = true;
-                item++;
-            }
-            if (address_is_host_name(item) != takes_names)
-                continue;
-            const int match = address_match(item, request->peer, peer_text);
-            if (match < 0)
-                ret = match;
-            else if (match != negate)
-                return 1;
-        }
-    }
-    return ret;
-}
-
-/* Names come last, and are looked up side by side. */
-static int list_match(const char *list, const struct auth_request *request, const char *peer_text)
-{
-    const int ret = list ? items_match(list, request, peer_text, false) : 0;
-
-    if (ret != 0 || !list)
-        return ret;
-    address_list_refresh(list);
-    return items_match(list, request, peer_text, true);
-}
 
 /* --- the two modules ------------------------------------------------------------------------- */
 static const char *rule(const struct option_set *rules, const char *module, const char *name,
@@ -85,28 +18,22 @@ static const char *rule(const struct option_set *rules, const char *module, cons
     return (size_t)length < sizeof(key) ? option_set_get(rules, key) : NULL;
 }
 
-/* is_accepted: by another module, so that only the list of rejected hosts matters. */
-static enum auth_answer address_answer(const struct option_set *rules,
-                                       const struct auth_request *request, bool is_accepted)
+static enum admission address_admission(const struct option_set *rules,
+                                        const struct auth_request *request,
+                                        struct admission_caller caller)
 {
-    const char *allow = rule(rules, "addr", request->brick, "allow");
-    const char *reject = rule(rules, "addr", request->brick, "reject");
-    char text[INET6_ADDRSTRLEN];
+    const struct admission_rules lists = {
+        .allow = rule(rules, "addr", request->brick, "allow")
+                     ?: rule(rules, "ip", request->brick, "allow"),
+        .reject = rule(rules, "addr", request->brick, "reject"),
+        .servers = option_set_get(rules, ADMISSION_SERVERS_OPTION),
+        .any_user = option_set_get(rules, ADMISSION_ANY_USER_OPTION),
+        .admits_any_user = request->allow_insecure,
+    };
 
-    if (!allow)
-        allow = rule(rules, "ip", request->brick, "allow");
-    if (!allow && !reject)
-        return AUTH_DONT_CARE;
-    if (!request->allow_insecure && address_is_unprivileged(request->peer))
-        return AUTH_REJECT;
-    address_host(request->peer, text);
-    const int rejected = list_match(reject, request, text);
-    if (rejected > 0)
-        return AUTH_REJECT;
-    const int allowed = is_accepted ? 1 : list_match(allow, request, text);
-    if (allowed == 0)
-        return AUTH_DONT_CARE;
-    return allowed < 0 || rejected < 0 ? AUTH_UNRESOLVED : AUTH_ACCEPT;
+    caller.peer = request->peer;
+    caller.subdir = request->subdir;
+    return admission_decide(&lists, &caller);
 }
 
 static bool list_has_word(const char *list, const char *word)
@@ -169,18 +96,30 @@ static int rules_copy(const struct xlator *xl, struct option_set *ret_rules)
     return option_set_add(ret_rules, &xl->options);
 }
 
-/* glusterd lets no rule reject a server, so the volume's own login needs no name service. */
+/* glusterd lets no rule reject a server, so the volume's own login needs no name service. A login
+ * or a key shows who the user is, except to a brick with a hand-written volfile. */
 static enum auth_answer combine(const struct option_set *rules, const struct auth_request *request,
                                 enum auth_answer login, bool is_trusted)
 {
+    const bool is_managed = option_set_get(rules, ADMISSION_VOLUME_OPTION);
+    const struct admission_caller caller = {
+        .is_host_known = login == AUTH_ACCEPT || (is_managed && is_trusted) ||
+                         (request->has_key && option_set_get(rules, ADMISSION_KEYS_OPTION)),
+        .is_user_known = is_managed && (is_trusted || request->has_key),
+    };
+
     if (login == AUTH_REJECT)
         return AUTH_REJECT;
-    const enum auth_answer address = address_answer(rules, request, login == AUTH_ACCEPT);
-    if (login != AUTH_ACCEPT)
-        return address == AUTH_DONT_CARE ? AUTH_REJECT : address;
-    if (address == AUTH_DONT_CARE || (address == AUTH_UNRESOLVED && is_trusted))
+    switch (address_admission(rules, request, caller)) {
+    case ADMITTED:
         return AUTH_ACCEPT;
-    return address;
+    case ADMISSION_UNRESOLVED:
+        return is_trusted && caller.is_host_known ? AUTH_ACCEPT : AUTH_UNRESOLVED;
+    case REFUSED_USER:
+        return is_managed ? AUTH_UNKNOWN_USER : AUTH_REJECT;
+    default:
+        return is_managed ? AUTH_UNKNOWN_HOST : AUTH_REJECT;
+    }
 }
 
 static enum auth_answer decide(const struct option_set *rules, const struct auth_request *request,
@@ -238,7 +177,9 @@ void auth_refresh_names(const struct option_set *rules)
 {
     for (unsigned i = 0; i < rules->count; i++)
         if (fnmatch("auth.addr.*", rules->pairs[i].key, 0) == 0 ||
-            fnmatch("auth.ip.*", rules->pairs[i].key, 0) == 0)
+            fnmatch("auth.ip.*", rules->pairs[i].key, 0) == 0 ||
+            strcmp(rules->pairs[i].key, ADMISSION_SERVERS_OPTION) == 0 ||
+            strcmp(rules->pairs[i].key, ADMISSION_ANY_USER_OPTION) == 0)
             address_list_refresh(rules->pairs[i].value);
 }
 

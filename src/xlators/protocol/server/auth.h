@@ -15,11 +15,14 @@ struct auth_request {
     const char *tls_name;         /* in the client's certificate; NULL: no TLS */
     const struct env_address *peer;
     bool allow_insecure;          /* ports >= 1024 are welcome */
+    bool has_key;                 /* that a secured pool admits to this volume */
     bool strict_accept;           /* without credentials: rejected */
 };
 
-/* AUTH_UNRESOLVED: it depends on a host name for which the name service has never answered. */
-enum auth_answer { AUTH_REJECT, AUTH_ACCEPT, AUTH_DONT_CARE, AUTH_UNRESOLVED };
+/* AUTH_UNRESOLVED: it depends on a host name for which the name service has never answered.
+ * The last two are refusals that `gluster volume allow` lifts. */
+enum auth_answer { AUTH_REJECT, AUTH_ACCEPT, AUTH_DONT_CARE, AUTH_UNRESOLVED, AUTH_UNKNOWN_HOST,
+                   AUTH_UNKNOWN_USER };
 
 /* Any module's reject rejects, else any accept accepts, else rejected. Over TLS the name in the
  * certificate counts in place of user and password. *ret_trusted: the volume's own user name and

@@ -10,6 +10,7 @@
 #include "core/version.h"
 #include "fop/keys.h"
 #include "graph/gate.h"
+#include "rpc/admission.h"
 #include "rpc/dict_wire.h"
 #include "rpc/flood.h"
 #include "xlators/protocol/server/auth.h"
@@ -88,6 +89,25 @@ static int check_identity(struct handshake *shake, const struct xlator *export_)
     return ret < 0 ? refuse(shake, ret, "%s", why) : 0;
 }
 
+static int refuse_unknown(struct handshake *shake, enum refusal_reason reason)
+{
+    struct server *server = shake->xl->state;
+    struct refusal refusal;
+    char text[REFUSAL_TEXT_SIZE] = "Authentication failed: ";
+    const size_t used = strlen(text);
+
+    {
+        HOLD(&shake->xl->graph->shown);
+        refusal = refusal_from(reason, option_set_get(&shake->xl->options, ADMISSION_VOLUME_OPTION),
+                             rpc_conn_address(shake->req->conn));
+    }
+    refusal_explain(&refusal, text + used, sizeof(text) - used);
+    if (refusals_note(&server->refusals, &refusal))
+        log_error(shake->xl, 0, "%s", text);
+    (void)!dict_set_str(shake->out, "ERROR", text); /* without memory the errno alone must do */
+    return -EACCES;
+}
+
 static int authenticate(struct handshake *shake, const char *brick, bool *ret_trusted)
 {
     struct server *server = shake->xl->state;
@@ -100,12 +120,15 @@ static int authenticate(struct handshake *shake, const char *brick, bool *ret_tr
         .peer = rpc_conn_address(shake->req->conn),
         .tls_name = rpc_conn_tls_name(shake->req->conn),
         .allow_insecure = server->allow_insecure,
+        .has_key = keyring_knows(&server->keyring, shake->req->conn),
         .strict_accept = server->strict_auth_accept,
     };
     const enum auth_answer answer = auth_decide(shake->xl, &request, ret_trusted);
     if (answer == AUTH_UNRESOLVED)
         return refuse(shake, -EAGAIN,
                       "no name server answers for a host in auth.allow or auth.reject");
+    if (answer == AUTH_UNKNOWN_HOST || answer == AUTH_UNKNOWN_USER)
+        return refuse_unknown(shake, answer == AUTH_UNKNOWN_HOST ? REFUSAL_HOST : REFUSAL_USER);
     if (answer != AUTH_ACCEPT)
         return refuse(shake, -EACCES, "Authentication failed%s%s",
                       request.tls_name ? " for certificate name " : "",
@@ -243,6 +266,8 @@ static void note_client(const struct handshake *shake, struct client *client)
     word_copy(shake->session->version, sizeof(shake->session->version),
               dict_get_str(shake->in, VERSION_KEY));
     recoveries_note(shake->session, shake->in);
+    if (dict_get_int(shake->in, USER_KEY, &shake->session->uid) < 0)
+        shake->session->uid = -1;
 }
 
 static int login_keep(const struct handshake *shake, struct session_login *login)
@@ -345,6 +370,7 @@ static int find_former(struct handshake *shake)
         session->client->trusted = fresh->client->trusted;
         session->client->can.follow_topology = fresh->client->can.follow_topology;
         memcpy(session->version, fresh->version, sizeof(fresh->version)); /* after a hand-over */
+        session->uid = fresh->uid;
         if (gfid_is_null(&session->client->lineage)) /* likewise */
             read_lineage(shake->in, session->client);
         session->rules = fresh->rules;

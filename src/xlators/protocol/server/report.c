@@ -62,8 +62,10 @@ static void client_add(struct rpc_conn *conn, void *arg)
     const struct keyring *keyring = &((struct server *)session->server->state)->keyring;
     const bool is_keyless = keyring->rules.state >= POOL_PERMISSIVE && !rpc_conn_key(conn);
     const bool has_recovered = env_now_ns() < session->recovery_shown_ns;
-    report_add(arg, json_pack("{s:o*, s:o*, s:s*, s:s, s:I, s:I, s:i, s:s, s:b, s:s, s:I}",
-                              "recoveries",
+    report_add(arg, json_pack("{s:b, s:I, s:o*, s:o*, s:s*, s:s, s:I, s:I, s:i, s:s, s:b, s:s,"
+                              " s:I}",
+                              "login", (int)session->client->trusted, "uid",
+                              (json_int_t)session->uid, "recoveries",
                               has_recovered ? json_integer(session->recoveries) : NULL,
                               "keyless", is_keyless ? json_true() : NULL, "key", rpc_conn_key(conn),
                               "hostname", rpc_conn_peer(conn),
@@ -160,6 +162,7 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
         dir_holders_add_failure(&server->delegation, answer);
         omission_report(server, answer);
         brick_identity_report(xl, answer);
+        refusals_report(&server->refusals, answer);
         lease_admin_report_bars(answer);
     }
     if (strcmp(what, "recall") == 0)

@@ -416,6 +416,7 @@ static int rights_renew(struct serving *serving, struct rpc_request *req)
         .peer = rpc_conn_address(req->conn),
         .tls_name = rpc_conn_tls_name(req->conn),
         .allow_insecure = server->allow_insecure,
+        .has_key = keyring_knows(&server->keyring, req->conn),
     };
 
     if (session->rules == rules || (!server->dynamic_auth && !session->login.is_revoked))

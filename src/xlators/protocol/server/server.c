@@ -21,6 +21,7 @@
 
 #include "core/env.h"
 #include "fop/hash_rules.h"
+#include "rpc/admission.h"
 #include "rpc/flood.h"
 #include "rpc/rdma.h"
 #include "rpc/secure/identity.h"
@@ -221,6 +222,12 @@ static int tls_take(struct xlator *xl, const struct option_set *set)
     return ret ?: keyring_configure(xl, set);
 }
 
+/* glusterd's bricks decide in the handshake, where a login or a key needs no low port. */
+static bool refuses_high_ports(const struct server *server, const struct option_set *set)
+{
+    return !server->allow_insecure && !option_set_get(set, ADMISSION_VOLUME_OPTION);
+}
+
 static int server_init(struct xlator *xl)
 {
     struct server *server = xl->state;
@@ -229,6 +236,7 @@ static int server_init(struct xlator *xl)
     later_lanes_init(server->later);
     top_meter_init(&server->top, xl);
     keyring_init(&server->keyring);
+    refusals_init(&server->refusals);
     if (ret < 0)
         return ret;
     sessions_init(&server->kept);
@@ -249,7 +257,7 @@ static int server_init(struct xlator *xl)
         .arg = xl,
         .outstanding_max = (unsigned)server->outstanding_max,
         .backlog = (int)server->listen_backlog,
-        .refuse_insecure = !server->allow_insecure,
+        .refuse_insecure = refuses_high_ports(server, &xl->options),
         .tcp = tcp_of(server),
         .disconnected = disconnected,
         .refuse = serve_refused,
@@ -371,7 +379,8 @@ static int server_reconfigure(struct xlator *xl, const struct option_set *set)
     xl->graph->cache_epoch++;
     lru_limit_apply(xl);
     rpc_server_set_outstanding(server->rpc, (unsigned)server->outstanding_max);
-    rpc_server_set_insecure(server->rpc, !server->allow_insecure);
+    rpc_server_set_insecure(server->rpc, refuses_high_ports(server, set));
+    refusals_forget(&server->refusals, NULL);
     rpc_server_set_lanes(server->rpc, lanes_wanted(server));
     const struct env_tcp tcp = tcp_of(server);
     rpc_server_set_tcp(server->rpc, &tcp);
@@ -509,6 +518,14 @@ static const struct option server_options[] = {
       .help = "With brick-host: refuse clients whose translator is named after another brick." },
     { .name = "brick-host", .type = OPT_STR, .flags = OPTION_BY_HOOK,
       .help = "This server's name in volfiles. Without brick-id: refuse any other remote-host." },
+    { .name = ADMISSION_VOLUME_OPTION, .type = OPT_STR, .flags = OPTION_BY_HOOK,
+      .help = "The volume's name, for refusals. With it, a login or key needs no low port." },
+    { .name = ADMISSION_SERVERS_OPTION, .type = OPT_ANY, .flags = OPTION_BY_HOOK,
+      .help = "The pool's servers, which may connect from ports below 1024." },
+    { .name = ADMISSION_ANY_USER_OPTION, .type = OPT_ANY, .flags = OPTION_BY_HOOK,
+      .help = "Hosts that may connect from any port, although allow-insecure is off." },
+    { .name = ADMISSION_KEYS_OPTION, .type = OPT_BOOL, .flags = OPTION_BY_HOOK,
+      .help = "If it is set, a client with a key needs no listed address." },
     { .name = RSYNC_RULE_OPTION, .type = OPT_STR, .flags = OPTION_BY_HOOK, .help = OF_CLIENTS },
     { .name = EXTRA_RULE_OPTION, .type = OPT_STR, .flags = OPTION_BY_HOOK, .help = OF_CLIENTS },
     OPTION_NONE(OPT_PATH, "statedump-path", .help = "Directory for this process's statedumps."),

@@ -5,6 +5,7 @@
 
 #include "core/gids.h"
 #include "graph/fop_call.h"
+#include "rpc/refusals.h"
 #include "rpc/server.h"
 #include "xlators/protocol/server/answers.h"
 #include "xlators/protocol/server/brick_identity.h"
@@ -39,6 +40,7 @@ struct server {
     bool keepalive, uses_tls, requires_rdma;
 
     struct mistaken_client mistaken;
+    struct refusals refusals;
     struct rpc_server *rpc;
     struct rpc_rdma_service *rdma; /* NULL: the transport-type does not include it */
     struct sessions kept;
@@ -98,6 +100,7 @@ struct session {
     _Atomic int32_t omission_side; /* what its connection adds to server->omissions */
     _Atomic bool is_local;         /* it has had a lease channel */
     char version[16];              /* of Mortar, as it said at first; or "" */
+    int64_t uid;                   /* of its process, as it says; -1: unknown */
     uint32_t recoveries;           /* of its mount; reported until the next */
     uint64_t recovery_shown_ns;
     _Atomic int32_t local_pid;     /* of the process at its other end */

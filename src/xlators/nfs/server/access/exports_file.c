@@ -183,6 +183,7 @@ bool nfs_exports_file_allows(struct nfs_request *req, uint32_t *ret_scope)
         return false;
 
     req->terms = decision.entry->terms;
+    req->terms.squashes_root |= !req->terms.names_root_squash && req->server->exports_squash_root;
     *ret_scope = req->handle.scope;
     if (decision.directory) {
         const struct nfs_directory *around = nfs_rules_directory(req->rules, decision.directory);

@@ -109,6 +109,7 @@ static bool option_take(const char *word, struct nfs_terms *terms)
     for (size_t i = 0; i < ARRAY_SIZE(switches); i++)
         if (strcmp(word, switches[i].on) == 0 || strcmp(word, switches[i].off) == 0) {
             *switches[i].field = strcmp(word, switches[i].on) == 0;
+            terms->names_root_squash |= switches[i].field == &terms->squashes_root;
             return true;
         }
     return !*word || strcmp(word, "sec=sys") == 0 || strcmp(word, "no_subtree_check") == 0 ||

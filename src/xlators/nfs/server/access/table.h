@@ -14,7 +14,7 @@ enum {
 
 struct nfs_terms { /* what an entry adds to the volume's options; all zero: nothing */
     bool is_read_only, squashes_root, squashes_all, needs_low_port;
-    bool has_uid, has_gid;
+    bool has_uid, has_gid, names_root_squash;
     uint32_t anonymous_uid, anonymous_gid;
 };
 

@@ -114,6 +114,11 @@ int keyring_configure(struct xlator *xl, const struct option_set *set)
     return ret;
 }
 
+bool keyring_knows(const struct keyring *keyring, const struct rpc_conn *conn)
+{
+    return keyring->rules.state >= POOL_PERMISSIVE && rpc_conn_key(conn);
+}
+
 const char *keyring_admit(struct keyring *keyring, const struct rpc_conn *conn,
                           const char *directory, struct rights *ret_rights)
 {

@@ -32,3 +32,5 @@ must_check int keyring_configure(struct xlator *xl, const struct option_set *set
 /* For a mount of that directory. Returns NULL, or why it is refused. */
 must_check const char *keyring_admit(struct keyring *keyring, const struct rpc_conn *conn,
                                      const char *directory, struct rights *ret_rights) nowait;
+/* Of a connection that keyring_admit has passed: whether that was for its key. */
+bool keyring_knows(const struct keyring *keyring, const struct rpc_conn *conn) nowait;

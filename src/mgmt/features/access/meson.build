@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: LGPL-2.1-or-later
+mgmt_sources += files(
+    'allow.c',
+    'callers.c',
+    'check.c',
+    'close.c',
+    'feature.c',
+    'findings.c',
+    'users.c',
+)
