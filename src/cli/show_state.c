@@ -181,7 +181,9 @@ int get_state_show(const struct order *order)
         complain("Failed to get daemon state: Output directory %s does not exist.", directory);
         return STATUS_FAILED;
     }
+    const mode_t mask = umask(S_IRWXG | S_IRWXO); /* it shows every volume */
     FILE *file = path ? fopen(path, "we") : NULL;
+    umask(mask);
     if (file)
         state_write(file, order->reply);
     bool is_written = file && !ferror(file);
