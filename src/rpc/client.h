@@ -30,6 +30,7 @@ enum rpc_bind {
     RPC_BIND_ANY,  /* the kernel chooses our port */
     RPC_BIND_HIGH, /* the highest free one below 49152 (bind-insecure on, spec/wire.md 1.6) */
     RPC_BIND_LOW,  /* the highest free one below 1024, else as RPC_BIND_HIGH */
+    RPC_BIND_BRIEF, /* for one of many short connections: a low port if one is found at once */
 };
 
 struct rpc_client_config {

@@ -13,6 +13,10 @@ enum {
     HIGH_PORT_MAX = 49151,
     LOW_PORT_MAX = 1023,
     PORT_TRIES_MAX = 2048,
+    /* Brief connections take only a quarter of the low ports, because others depend on them. */
+    BRIEF_PORT_MIN = 512,
+    BRIEF_PORTS = 256,
+    BRIEF_TRIES = 8,
 };
 
 void rpc_link_unref(struct link *link)
@@ -70,7 +74,11 @@ static int connect_bound(const struct dial *dial, enum rpc_bind bind)
                    address->sockaddr.ss_family == AF_INET6;
     if (is_inet && bind == RPC_BIND_LOW)
         ret = connect_from(dial, LOW_PORT_MAX, 1);
-    if (is_inet && (bind == RPC_BIND_HIGH || ret == -EACCES) && bind != RPC_BIND_ANY)
+    if (is_inet && bind == RPC_BIND_BRIEF) {
+        const unsigned low = BRIEF_PORT_MIN + env_now_ns() / NS_PER_US % (BRIEF_PORTS - BRIEF_TRIES);
+        ret = connect_from(dial, (uint16_t)(low + BRIEF_TRIES - 1), (uint16_t)low);
+    }
+    if (is_inet && (bind == RPC_BIND_HIGH || (ret == -EACCES && bind == RPC_BIND_LOW)))
         ret = connect_from(dial, HIGH_PORT_MAX, LOW_PORT_MAX + 1);
     if (ret == -EADDRINUSE || ret == -EACCES)
         ret = dial_from(dial, NULL);

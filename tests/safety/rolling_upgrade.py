@@ -21,11 +21,11 @@ import names
 import rounds
 
 RELEASES = {"0.2": "7d3f4ce", "0.4": "ac08ec6e", "0.5": "1e78c0d1", "0.6": "ad8f34b5",
-            "0.7": "9f184ec6"}
+            "0.7": "9f184ec6", "0.8": "79797e96"}
 RELEASE = RELEASES["0.2"]
 KINDS = {"0.2": ("replica", "arbiter", "sharded"), "0.4": ("replica", "dispersed", "sharded"),
          "0.5": ("replica", "dispersed", "sharded"), "0.6": ("replica", "dispersed", "sharded"),
-         "0.7": ("replica", "dispersed", "sharded")}
+         "0.7": ("replica", "dispersed", "sharded"), "0.8": ("replica", "dispersed", "sharded")}
 GIT = ["git", "-c", "safe.directory=*", "-C", os.path.join(HERE, "..", "..")]
 CACHE = os.path.abspath(os.environ.get("MORTAR_RELEASES") or "/var/cache/mortar/releases")
 BUILD_LIMIT_S = 3000

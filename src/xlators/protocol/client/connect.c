@@ -469,8 +469,10 @@ static int connect_to(struct remote *remote, const struct remote_target *target,
 {
     rpc_client_disconnect_wait(remote->rpc);
     rpc_client_set_tls(remote->rpc, tls);
-    int ret = rpc_connect_host(remote->rpc, target_host(target), port, target->family, target->bind,
-                               until_ns);
+    /* Each brick's port is asked for on a connection of its own, and all go to one address. */
+    const bool is_brief = !target->port && port == GLUSTERD_PORT && target->bind == RPC_BIND_LOW;
+    int ret = rpc_connect_host(remote->rpc, target_host(target), port, target->family,
+                               is_brief ? RPC_BIND_BRIEF : target->bind, until_ns);
     return ret < 0 ? ret : rpc_peer_programs(remote->rpc, until_ns, ret_programs);
 }
 
