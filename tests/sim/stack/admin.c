@@ -88,6 +88,17 @@ static json_t *new_bricks(unsigned count)
     return json_array_size(names) == count ? names : NULL;
 }
 
+bool admin_allow_clients(const char *volume)
+{
+    json_t *hosts = json_array();
+    char address[SIM_ADDRESS_SIZE];
+
+    for (unsigned host = FIRST_CLIENT; host < HOSTS; host++)
+        json_array_append_new(hosts, json_string(sim_address(host, address)));
+    return admin_run(
+        json_pack("{s:s, s:s, s:o}", "command", "volume-allow", "volume", volume, "hosts", hosts));
+}
+
 void admin_create(struct shape shape, const char *const *options)
 {
     json_t *pairs = json_array();
@@ -99,7 +110,7 @@ void admin_create(struct shape shape, const char *const *options)
                              shape.arbiter, "redundancy", shape.redundancy, "bricks",
                              new_bricks(shape.sets * shape.replica), "force", true)) ||
         !admin_run(json_pack("{s:s, s:o}", "command", "volume-set", "pairs", pairs)) ||
-        !admin_run(json_pack("{s:s}", "command", "volume-start")))
+        !admin_allow_clients(VOLUME) || !admin_run(json_pack("{s:s}", "command", "volume-start")))
         wrong("cannot create the volume");
 }
 

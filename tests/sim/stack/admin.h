@@ -12,7 +12,10 @@ struct shape {
 
 /* Any command. Takes the request. */
 bool admin_run(json_t *request);
-/* Creates and starts the volume, on the first servers. options: key, value, ..., NULL. */
+/* Lets all client hosts mount it. */
+bool admin_allow_clients(const char *volume);
+/* Creates the volume on the first servers, allows the clients, and starts it.
+ * options: key, value, ..., NULL. */
 void admin_create(struct shape shape, const char *const *options);
 /* Pauses, or fails the seed if the first attempt was long ago. */
 void admin_wait_to_retry(uint64_t since_ns, const char *what);

@@ -83,6 +83,7 @@ static void session_begin(void)
     demand(admin_run(json_pack("{s:s, s:s, s:i, s:o, s:b}", "command", "volume-create", "volume",
                                NEIGHBOUR, "replica", SECOND_BRICKS, "bricks", bricks, "force",
                                true)) &&
+               admin_allow_clients(NEIGHBOUR) &&
                admin_run(json_pack("{s:s, s:s}", "command", "volume-start", "volume", NEIGHBOUR)),
            "creating the secondary");
     demand(geo_run(VOLUME, "create", json_pack("{s:b}", "push-pem", true)) &&
