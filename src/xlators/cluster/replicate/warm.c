@@ -27,6 +27,11 @@ bool warm_may_stay(const struct burst *base)
            (burst->inode->warm_weight <= WARM_BLOCK_MAX || compound_can_extend(&burst->view));
 }
 
+static bool is_committed(const struct replica_burst *burst)
+{
+    return burst->covering_commit && burst->rep->committed >= burst->covering_commit;
+}
+
 /* Any commit that has begun after the mark was set will do. If a brick has lost power in between,
  * the burst has lost its connection and changes nothing there. */
 static bool commit_shared(struct replica_burst *burst)
@@ -36,6 +41,8 @@ static bool commit_shared(struct replica_burst *burst)
     const struct ipc_args in = { .op = COMMIT_MARKS };
 
     FLOCK(&rep->committing);
+    if (is_committed(burst)) /* by the one that was under way */
+        return true;
     if (rep->commits_begun != earlier)
         return rep->committed > earlier;
     while (rep->marks_ahead > 0 && env_now_ns() < until_ns)
@@ -54,7 +61,7 @@ static bool mark_sync(struct replica_burst *burst)
     struct marks marks;
 
     assert(burst->marked == burst->rep->cluster.all);
-    if (burst->covering_commit && burst->rep->committed >= burst->covering_commit)
+    if (is_committed(burst))
         burst->has_durable_mark = true;
     if (!burst->has_durable_mark)
         burst->has_durable_mark = commit_shared(burst) ||
