@@ -309,6 +309,12 @@ void change_await_healers(const struct change *change)
         await_services(change, "heal-refresh");
 }
 
+void change_await_nfs(const struct change *change)
+{
+    if (change->volume && has_nfs_server(change->next))
+        await_services(change, "nfs-refresh");
+}
+
 /* New access rules are in force afterwards, also in clients' caches and in the NFS servers. */
 void change_await_bricks(const struct change *change)
 {
@@ -319,8 +325,7 @@ void change_await_bricks(const struct change *change)
     json_decref(bricks_ask_all(change->glusterd, change->volume, ALL_BRICKS,
                                json_pack("{s:s}", "command", "refresh"),
                                env_now_ns() + limit_ns + CACHE_TERM_NS + CACHE_MARGIN_NS));
-    if (has_nfs_server(change->next))
-        await_services(change, "nfs-refresh");
+    change_await_nfs(change);
     change_await_healers(change);
 }
 

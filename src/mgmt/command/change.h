@@ -75,7 +75,8 @@ bool change_is_checked(const struct change *change) nowait;
 /* After a change of options: waits until the volume's running bricks have applied them. A brick
  * that takes longer than 3 s applies them when it can. */
 void change_await_bricks(const struct change *change);
-/* Its last part, for the self-heal daemons. */
+/* Its last parts, for the NFS servers and the self-heal daemons. */
+void change_await_nfs(const struct change *change);
 void change_await_healers(const struct change *change);
 /* Waits until the bricks of the volume and of its snapshots have the committed rules. */
 void change_await_rules(const struct change *change, const struct volume *volume);

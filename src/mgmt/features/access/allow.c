@@ -80,6 +80,7 @@ json_t *access_change_run(struct change *change, change_fn *prepare)
     if (ret < 0)
         return change_answer(change, ret);
     change_await_rules(change, change->volume);
+    change_await_nfs(change);
     services_wait(change->glusterd->services, change->volume,
                   env_now_ns() + SERVICES_WAIT_S * NS_PER_S);
     json_t *reply = change_answer(change, 0);
