@@ -120,11 +120,12 @@ static void more_ranges_than_a_map_holds_are_copied(void)
     expect_written(0);
 }
 
+/* The disk fills after the commit, which would refuse it otherwise. */
 static void a_reservation_that_does_not_fit_is_left_out(void)
 {
     begin_preallocated(either_shape());
-    capacity_taken_on[admin_server(STALE_BRICK)] = 50;
     replace_stale_brick();
+    capacity_taken_on[admin_server(STALE_BRICK)] = 50;
     image_heal_unchecked();
     if (held_bytes(STALE_BRICK) != (image_is_dispersed() ? DATA / 2 : DATA))
         wrong("the sink holds %llu bytes", (unsigned long long)held_bytes(STALE_BRICK));
