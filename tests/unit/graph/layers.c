@@ -66,6 +66,7 @@ static const struct {
     { "features/thin-arbiter", FOP_ZEROFILL, -EINVAL, 0 },
     { "features/thin-arbiter", FOP_COPY_FILE_RANGE, -EINVAL, 0 },
     { "features/trash-client", FOP_UNLINK, -EIO, 0 }, /* what it cannot keep is not deleted */
+    { "features/trash-client", FOP_STATFS, 0, 2 },    /* the second is for the size of the root */
 };
 
 static const char *const leaves_and_doors[] = {
@@ -175,9 +176,11 @@ static void send_through(struct fixture *fx, const struct xlator_type *type, str
         complain(type, op, "the probe above was entered", entered);
     if (fixture_count(fx, op) != (unsigned)arrives)
         complain(type, op, "arrived below", fixture_count(fx, op));
-    for (unsigned i = 0; i < fx->count; i++)
-        if (fx->seen[i].op == op && fx->seen[i].inode != fop_subject(op, &some.args))
-            complain(type, op, "arrived with another inode", i);
+    unsigned first = 0; /* later ones are the translator's own */
+    while (arrives && fx->seen[first].op != op)
+        first++;
+    if (arrives && fx->seen[first].inode != fop_subject(op, &some.args))
+        complain(type, op, "arrived with another inode", first);
 
     const struct fop_target *target = &tested->target[op];
     bool is_wanted = own_handler(type, op) &&

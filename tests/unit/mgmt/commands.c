@@ -105,6 +105,16 @@ static const struct volume *volume_now(const char *name)
 
 /* --- create ----------------------------------------------------------------------------------- */
 
+enum { ACCESS_OPTIONS = 4 };
+
+static bool is_closed(const struct volume *volume)
+{
+    return strcmp(volume_option(volume, "auth.allow") ?: "", "localhost") == 0 &&
+           strcmp(volume_option(volume, "auth.any-user") ?: "", "none") == 0 &&
+           strcmp(volume_option(volume, "server.allow-insecure") ?: "", "off") == 0 &&
+           strcmp(volume_option(volume, "client.bind-insecure") ?: "", "off") == 0;
+}
+
 static void create_makes_and_labels_the_brick(void)
 {
     gfid_t label;
@@ -121,7 +131,8 @@ static void create_makes_and_labels_the_brick(void)
     check(strcmp(volume->bricks[0].mount_dir, place("b1") + strlen("/dev/shm")) == 0);
     check(gfid_equal(&volume->bricks[0].node, &doubles.now->node));
     check(volume->username && volume->password && strcmp(volume->username, volume->password) != 0);
-    check_equal(volume->options.count, 4);
+    check_equal(volume->options.count, 4 + ACCESS_OPTIONS);
+    check(is_closed(volume));
     check(strcmp(volume->options.pairs[0].key, "storage.fips-mode-rchecksum") == 0);
     check(strcmp(volume_option(volume, "storage.max-hardlinks"), "0") == 0);
     check(strcmp(volume->options.pairs[2].key, "nfs.disable") == 0);
@@ -501,29 +512,27 @@ static void reset_keeps_what_is_protected(void)
           0);
     json_decref(reply);
     check(strcmp(volume_option(volume_now("v"), "nfs.disable"), "on") == 0);
-    check_equal(volume_now("v")->options.count, 4);
+    check_equal(volume_now("v")->options.count, 4 + ACCESS_OPTIONS);
     reply = command("volume-reset", forced("v"));
     check(strcmp(command_text(reply, "message", ""), "reset volume successful") == 0);
     json_decref(reply);
-    check_equal(volume_now("v")->options.count, 3);
+    check_equal(volume_now("v")->options.count, 3 + ACCESS_OPTIONS);
+    check(is_closed(volume_now("v")));
     stage_end();
 }
 
-static void reset_takes_what_needed_one_another(void)
+static void reset_takes_the_port_rules_by_name_and_in_order(void)
 {
-    static const char *const keys[] = { "client.bind-insecure", "server.allow-insecure" };
+    static const char client[] = "client.bind-insecure", server[] = "server.allow-insecure";
 
-    for (unsigned first = 0; first < 2; first++) {
-        stage_begin();
-        expect("volume-create", create_request("v", "b", false), NULL);
-        expect("volume-set", set_request("v", keys[first], "off"), NULL);
-        expect("volume-set", set_request("v", keys[1 - first], "off"), NULL);
-        expect("volume-reset", json_pack("{s:s, s:s}", "volume", "v", "key", keys[0]),
-               "bricks take only low ports");
-        expect("volume-reset", of_volume("v"), NULL);
-        check_equal(volume_now("v")->options.count, 3);
-        stage_end();
-    }
+    stage_begin();
+    expect("volume-create", create_request("v", "b", false), NULL);
+    expect("volume-reset", json_pack("{s:s, s:s}", "volume", "v", "key", client),
+           "bricks take only low ports");
+    expect("volume-reset", json_pack("{s:s, s:s}", "volume", "v", "key", server), NULL);
+    expect("volume-reset", json_pack("{s:s, s:s}", "volume", "v", "key", client), NULL);
+    check(!volume_option(volume_now("v"), client) && !volume_option(volume_now("v"), server));
+    stage_end();
 }
 
 static void reset_says_how_quota_ends(void)
@@ -544,7 +553,7 @@ static void reset_says_how_quota_ends(void)
     check(strcmp(volume_option(volume_now("v"), "features.quota"), "on") == 0);
     expect("volume-set", set_request("v", "features.quota", "off"), NULL);
     expect("volume-reset", forced("v"), NULL);
-    check_equal(volume_now("v")->options.count, 3);
+    check_equal(volume_now("v")->options.count, 3 + ACCESS_OPTIONS);
     stage_end();
 }
 
@@ -695,7 +704,7 @@ static void profile_is_switched_by_two_options(void)
     check(json_is_array(json_object_get(brick, "intervals")));
     json_decref(reply);
     expect("volume-profile", profile("stop"), NULL);
-    check_equal(volume_now("v")->options.count, 4);
+    check_equal(volume_now("v")->options.count, 4 + ACCESS_OPTIONS);
     stage_end();
 }
 
@@ -899,7 +908,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(a_profile_goes_on_without_what_nobody_here_can_use, REAL),
     FIBER_CASE(set_reaches_the_pool_and_every_volume, REAL),
     FIBER_CASE(reset_keeps_what_is_protected, REAL),
-    FIBER_CASE(reset_takes_what_needed_one_another, REAL),
+    FIBER_CASE(reset_takes_the_port_rules_by_name_and_in_order, REAL),
     FIBER_CASE(reset_says_how_quota_ends, REAL),
     FIBER_CASE(reset_leaves_a_running_volume_its_address_family, REAL),
     FIBER_CASE(get_shows_what_is_in_force, REAL),

@@ -100,7 +100,7 @@ static char *scene_describe(const struct scene *scene)
     FILE *out = open_memstream(&description, &bytes);
 
     file_describe(out, volgen_client(config, volume, true, &text), &text);
-    file_describe(out, volgen_brick(config, volume, volume->brick_count - 1, &text), &text);
+    file_describe(out, volgen_brick_served(config, volume, volume->brick_count - 1, &text), &text);
     if (volume->type == VOLUME_REPLICATE)
         file_describe(out, volgen_healer(config, volume, &text), &text);
     file_describe(out, volgen_rebalancer(config, volume, &text), &text);
