@@ -37,7 +37,8 @@ unit_tests = {
                [fixture, sample, xlators, graph, fop, rpc, core]],
     'mgmt': [['log', 'pool'], [fake_store, mgmt, rpc, core]],
     'nfs': [['server'], [nfs]],
-    'rpc': [['command_watch', 'conn', 'dict_wire', 'json_name', 'rdma', 'rpc', 'tls'], [rpc, core]],
+    'rpc': [['command_watch', 'conn', 'dict_wire', 'json_name', 'rdma', 'refusals', 'rpc', 'tls'],
+            [rpc, core]],
     'volume': [['manager'], [volume, rpc, core]],
 }
 
@@ -66,6 +67,9 @@ test('core/offload', executable('unit-core-offload', 'core' / 'offload.c',
 test('core/zero_copy', executable('unit-core-zero_copy', 'core' / 'zero_copy.c',
         dependencies: [cmocka, core]),
     suite: ['unit', 'core'], timeout: 120)
+test('rpc/admission', executable('unit-rpc-admission', 'rpc' / 'admission.c',
+        link_args: '-Wl,--wrap=env_resolve_listed', dependencies: [cmocka, rpc, core]),
+    suite: ['unit', 'rpc'], timeout: 120)
 test('server/open_retries', executable('unit-server-open_retries', 'server' / 'open_retries.c',
         link_args: '-Wl,--wrap=stage_next', dependencies: [cmocka, xlators]),
     suite: ['unit', 'server'], timeout: 120)
@@ -91,8 +95,8 @@ test('mgmt/crash', executable('unit-mgmt-crash', 'mgmt' / 'crash.c',
     suite: ['unit', 'mgmt', 'heavy'], timeout: 1200)
 
 # The management daemon's parts.
-foreach name : ['brick_process', 'checks', 'handshake_request', 'health_events', 'messages',
-                'planner', 'settings', 'periods', 'top', 'tree_copy', 'verdicts']
+foreach name : ['access', 'brick_process', 'checks', 'handshake_request', 'health_events',
+                'messages', 'planner', 'settings', 'periods', 'top', 'tree_copy', 'verdicts']
     test('mgmt/' + name, executable('unit-mgmt-' + name, 'mgmt' / name + '.c',
             dependencies: [cmocka, mgmt]),
         suite: ['unit', 'mgmt'], timeout: 120)
