@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A request to glusterd, whoever sends it: the first byte chooses the command, the rest is its
- * JSON. No crash, an answer each time, and a configuration that can be written down and read
- * again. */
+/* A request to glusterd, whoever sends it: the first byte chooses the command unless the request
+ * names one, and the rest is its JSON. No crash, an answer each time, and a configuration that can
+ * be written down and read again. */
+#include <errno.h>
 #include <semaphore.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "../unit/mgmt/commands_doubles.h"
 #include "core/env.h"
+#include "core/env_names.h"
 #include "core/lane.h"
 #include "mgmt/command/dispatch.h"
 
@@ -18,6 +20,18 @@ static struct {
     const uint8_t *data;
     size_t size;
 } turn;
+
+/* The names in lists of hosts do not reach a name server. */
+void env_name_refresh(const char *host)
+{
+    (void)host;
+}
+
+int env_resolve_listed(const char *host, struct env_address *ret_addresses, int max)
+{
+    (void)host, (void)ret_addresses, (void)max;
+    return -ENOENT;
+}
 
 /* A volume with a brick on another server: nothing of this one's disks is touched. */
 static void stage_begin(void)
@@ -46,18 +60,27 @@ static void config_check(void)
     json_decref(json);
 }
 
+/* The corpus names its commands, because their numbers change. */
+static const char *command_choose(const json_t *request)
+{
+    const struct command *commands = glusterd_commands();
+    unsigned count = 0;
+
+    for (; commands[count].name; count++)
+        if (strcmp(commands[count].name, command_text(request, "command", "")) == 0)
+            return commands[count].name;
+    return commands[turn.data[0] % count].name;
+}
+
 static void one_input(void *arg)
 {
-    unsigned count = 0;
     json_t *request = NULL;
+    const int ret = command_parse((const char *)turn.data + 1, turn.size - 1, &request);
+    const char *name = command_choose(request);
 
     (void)arg;
-    while (glusterd_commands()[count].name)
-        count++;
-    const char *name = glusterd_commands()[turn.data[0] % count].name;
-    if (strcmp(name, "peer-probe") != 0 && /* it would call other hosts */
-        command_parse((const char *)turn.data + 1, turn.size - 1, &request) == 0 &&
-        json_is_object(request)) {
+    if (ret == 0 && json_is_object(request) &&
+        strcmp(name, "peer-probe") != 0) { /* it would call other hosts */
         stage_begin();
         json_object_del(request, "line");
         json_t *reply = command(name, request);
