@@ -7,6 +7,7 @@ else
     fuzz_main = declare_dependency(link_with: static_library('replay', '../tools/fuzz_replay.c'))
 endif
 fuzz_targets = {
+    'access': [mgmt, graph, fop, rpc, core],
     'age_log': [core],
     'allocation': [fop, rpc, core],
     'block_numbers': [fop, rpc, core],

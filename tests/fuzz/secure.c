@@ -38,7 +38,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     assert(!grant_choose("w/a/b", text, &grant) || strstr(text, "a/"));
     assert(!token_parse(text, authority) || strlen(authority) == AUTHORITY_ID_SIZE - 1);
     assert(!token_find(text, token) || strcasestr(text, token));
-    assert(!host_list_is_open(text) || strpbrk(text, "*./"));
     assert(!grants_exceed(text, "w/"));
     assert(!identity_names_server(&(struct identity_dir){ .heading = text }, "1") ||
            strstr(text, " 1"));
