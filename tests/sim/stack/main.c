@@ -292,6 +292,7 @@ int main(int argc, char **argv)
         run_named(wide_lock_scenarios, "wide-locks", name, first, count);
         run_named(full_block_scenarios, "full-blocks", name, first, count);
         run_named(brick_move_scenarios, "brick-moves", name, first, count);
+        run_named(access_scenarios, "access", name, first, count);
         run_named(top_scenarios, "top", name, first, count);
     }
     world_close();
