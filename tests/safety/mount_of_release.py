@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""This program takes over a mount of release 0.7, by a hand-over under load and after a crash."""
+"""This program takes over a mount of release 0.8, by a hand-over under load and after a crash."""
 import errno
 import fcntl
 import os
@@ -68,7 +68,7 @@ def programs_go_on(test, pool, build, volume):
 def story(test):
     harness.disown_orphans()
     build = test.args.release_build or rolling_upgrade.build_release(
-        test, rolling_upgrade.RELEASES["0.7"])
+        test, rolling_upgrade.RELEASES["0.8"])
     if not build:
         test.skip("no git history")
         return

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Runs the tests that need one earlier release. The first of them builds it.
 
-    upgrades.py 0.2|0.3|0.4|0.5|0.6|0.7
+    upgrades.py 0.2|0.3|0.4|0.5|0.6|0.7|0.8
 """
 import os
 import subprocess
@@ -16,8 +16,10 @@ PROGRAMS = {
     "0.4": ["safety/heals_pending.py --other 0.4", "safety/rolling_upgrade.py --release 0.4"],
     "0.5": ["safety/rolling_upgrade.py --release 0.5", "links/full_links.py --only previous"],
     "0.6": ["safety/rolling_upgrade.py --release 0.6"],
-    "0.7": ["safety/rolling_upgrade.py --release 0.7", "safety/mount_of_release.py",
-            "safety/crash_on_bricks_of_release.py", "jobs/du_older.py"],
+    "0.7": ["safety/rolling_upgrade.py --release 0.7", "safety/crash_on_bricks_of_release.py",
+            "jobs/du_older.py"],
+    "0.8": ["safety/rolling_upgrade.py --release 0.8", "safety/mount_of_release.py",
+            "access/older.py --release 0.8"],
 }
 
 

@@ -1,0 +1,92 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""A migration or an upgrade cuts nobody off, and `volume close` then shuts all others out."""
+import subprocess
+import sys
+
+import support
+from support import EXPORTED, SECRET, clinics, cluster, harness, netns, nfs
+
+sys.path.insert(0, str(support.TESTS / "safety"))
+import rolling_upgrade
+
+
+def replace_programs(site):
+    for server in site.pool.servers:
+        server.kill()
+        server.start("ours")
+    site.pool.kind = "ours"
+    site.await_report(lambda report: {one["code"] for one in report["findings"]
+                                      if one["severity"] != "notice"} == {"VOLUME_OPEN"},
+                      "the pool is well, but its volumes are open")
+
+
+def check_writable(test, mount, when):
+    test.await_true(lambda: not harness.errno_of(harness.write_text, mount.dir + "/f", when), when)
+
+
+def close_keeps_the_users(test, site, mount):
+    guest, by_nfs = (cluster.Server(site.pool, number, "ours") for number in (23, 24))
+    check_writable(test, mount, "an older mount goes on")
+    site.here.gluster("volume", "set", "v", *(word for pair in EXPORTED.items() for word in pair))
+    with netns.inside(by_nfs):
+        nfs.mount("s1", "/v")
+    finding = site.see("VOLUME_OPEN", "degraded", "v", "Any host")
+    site.refuses("volume allow v " + site.near.address, "gluster volume close v")
+    with subprocess.Popen([*guest.prefix, *site.reader("v", as_user=True)], cwd="/", text=True,
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as program:
+        test.equal(program.stdout.readline(), SECRET + "\n", "a program that is not root")
+        asked = site.here.run([cluster.program("ours", "gluster"), "volume", "close", "v"],
+                              input=b"n\n", ok=None).text
+        for word in site.near.address, guest.address, "user 65534", by_nfs.address:
+            test.check(word in asked, f"the question names {word}: {asked}")
+        test.check(site.may_read(site.far, "v"), "the answer no changes nothing")
+        clinics.unplug_disk(site.bricks[1])
+        site.refuses("volume close v", "clients are not known")
+        clinics.plug_disk(site.bricks[1])
+        test.await_true(lambda: site.here.try_gluster(*finding["fix"].split()[1:]).status == 0,
+                        "it closes once all bricks are up")
+        program.stdin.close()
+    site.await_gone(finding)
+    for brick in site.bricks:
+        brick.kill()
+    check_writable(test, mount, "the mount connects again")
+    test.await_true(lambda: site.may_read(guest, "v", as_user=True), "so does the program")
+    test.check(SECRET in site.read_over_nfs(by_nfs, "v"), "and the NFS client")
+    test.equal([site.may_read(site.far, "v"), SECRET in site.read_over_nfs(site.far, "v"),
+                site.may_read(site.here, "v", as_user=True)], [False] * 3, "all others")
+
+
+def an_owner_can_leave_it_open(test, site):
+    finding = site.see("VOLUME_OPEN", "degraded", "public")
+    site.gluster("volume allow public all")
+    site.await_gone(finding)
+    test.check(site.may_read(site.far, "public", as_user=True), "anybody still reads it")
+    site.await_report(lambda report: report["status"] == "healthy", "the pool is healthy")
+
+
+def story(test):
+    build = harness.build_dir()
+    if test.args.release:
+        with test.step("build the earlier release", limit=2 * rolling_upgrade.BUILD_LIMIT_S):
+            build = rolling_upgrade.build_release(test, rolling_upgrade.RELEASES[test.args.release])
+        if not build:
+            test.skip("the release is not in this checkout's git history")
+            return
+    with test.step("the older pool", limit=600):
+        kind = "ours" if test.args.release else "genuine"
+        with rolling_upgrade.programs_from(build):
+            site = support.Site(test, 2, kind)
+            site.bricks = site.create("v", "replica 2").bricks
+            site.create("public")
+            mount = site.pool.mount("v", kind, on=site.near)
+        replace_programs(site)
+    with test.step("volume close keeps the users", limit=600):
+        close_keeps_the_users(test, site, mount)
+    with test.step("an owner can leave a volume open", limit=600):
+        an_owner_can_leave_it_open(test, site)
+
+
+if __name__ == "__main__":
+    harness.main(story, __doc__, lambda parser: parser.add_argument(
+        "--release", help="begin with that release of Mortar, and not with GlusterFS"))
