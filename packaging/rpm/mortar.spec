@@ -56,6 +56,7 @@ Mounts volumes of Mortar and of GlusterFS 10. The same program serves bricks.
 Summary:        Cluster file system compatible with GlusterFS (server)
 Requires:       mortar-client = %{version}-%{release}
 Requires(pre):  coreutils findutils grep sed
+Requires(post): shadow-utils
 Recommends:     curl openssh-clients xfsprogs
 Provides:       glusterfs-server = 10.3
 Provides:       glusterfs-cli = 10.3
@@ -129,6 +130,8 @@ chmod a-x %{buildroot}%{_libexecdir}/gluster-bench/gluster_bench/*.py
 %pre server -f server.pre
 
 %post server
+# Its members have root's access to the volumes.
+getent group gluster >/dev/null || groupadd --system gluster
 %{?systemd_post:%systemd_post glusterd.service}
 if [ "$1" -gt 1 ] && gluster-daemons list | grep -q ' outdated '; then
     echo "Bricks or daemons still run the former version."

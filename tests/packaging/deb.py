@@ -172,6 +172,7 @@ def judge_take_over(test, system):
     said = system.run("systemd-analyze", "verify", "/lib/systemd/system/glusterd.service",
                       "/lib/systemd/system/gluster-vhost-user-blk@.service")
     test.check("gluster" not in said, "systemd finds no fault with the service: " + said)
+    test.check(system.run("getent", "group", "gluster", ok=None), "the group gluster exists")
     said = system.run("service", "glusterd", "status")
     test.check("glusterd -p " in said, "its installation started glusterd: " + said)
     said = system.gluster("volume", "info", VOLUME)

@@ -78,6 +78,7 @@ def takes_over(test, system):
     system.run("python3", "-c", REPLACE)
     test.equal(identity.read_text(), before, "the server's identity")
     test.check("Mortar" in system.run("gluster", "--version"), "gluster is ours")
+    test.check(system.run("getent", "group", "gluster", ok=None), "the group gluster exists")
     system.run("glusterd")
     test.equal(deb.use_volume(system, deb.VOLUME, "ours"), {"genuine": "from genuine"}, "the files")
     system.gluster("volume", "set", deb.VOLUME, "group", "metadata-cache")
