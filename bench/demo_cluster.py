@@ -85,12 +85,14 @@ def grow(pool: cluster.Cluster, writer: Writer, image: pathlib.Path) -> None:
 
 def demonstrate(test: harness.Test, pool: cluster.Cluster) -> None:
     print("The servers' disks are in memory, so the times say nothing about real disks.\n")
-    gluster(pool[0], "peer probe s2")
-    gluster(pool[0], "peer probe s3")
+    for server in pool.servers[1:]:
+        gluster(server, "peer accept s1")
+        gluster(pool[0], f"peer probe {server.name}")
     for server in pool.servers:
         add_disk(server)
     gluster(pool[1], "volume create vms replica 3 auto")
     gluster(pool[2], "volume start vms")
+    gluster(pool[0], "volume allow vms client")
     image = pathlib.Path(pool.mount("vms").dir, "disk.img")
     writer = Writer(test, str(image))
     writer.write("All servers up")
@@ -106,7 +108,7 @@ def demonstrate(test: harness.Test, pool: cluster.Cluster) -> None:
 
 
 def story(test: harness.Test) -> None:
-    pool = cluster.Cluster(test, probe=False)
+    pool = cluster.Cluster(test, probe=False, closed=True)
     if test.args.console is not None:
         demo_console.start(pool[0])
     with test.step("demo", 2 * LIMIT_S):
