@@ -4,6 +4,7 @@
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 
@@ -144,8 +145,58 @@ def shadow_copies(test, reader):
     smbd.wait()
 
 
-def clients(test, reader):
+def admit_a_client(test, reader):
+    test.run(["umount", str(DATA)])
     reader.run("gluster pool secure off\ngluster client remove client1")
+    refusal = test.run(["mount", str(DATA)], ok=None).text
+    test.check(f"gluster volume allow data {reader.client.address}" in refusal, refusal)
+    reader.follow("mounting.md", "Admit a client")
+    test.run(["mount", str(DATA)])
+
+
+def as_nobody(*words):
+    return ["env", *(f"{key}={value}" for key, value in volumes.environment().items()),
+            "setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups", *words]
+
+
+def vhost_user_disk_needs_no_step(test, reader):
+    unit = (ROOT / "packaging/gluster-vhost-user-blk@.service").read_text()
+    capability = re.search("AmbientCapabilities=CAP_(.*)", unit)[1].lower()
+    image = DATA / "web.img"
+    image.write_bytes(bytes(1 << 20))
+    shutil.chown(image, "nobody")
+    os.mkdir("/mnt/sockets")
+    shutil.chown("/mnt/sockets", "nobody")
+    with subprocess.Popen(as_nobody(f"--inh-caps=+{capability}", f"--ambient-caps=+{capability}",
+                                    harness.build_dir() + "/src/vhost/gluster-vhost-user-blk",
+                                    "--socket", "/mnt/sockets/web",
+                                    "gluster://server1/data/web.img")) as disk:
+        reader.run('gluster volume status data fd  # until it says "FD Entry"')
+        disk.terminate()
+    image.unlink()
+
+
+def programs_that_are_not_root(test, reader):
+    page = (ROOT / "docs/guide/security.md").read_text()
+    reader.run("groupadd -rf gluster")      # as the package does
+    for host, server, pattern in (("server1", "localhost", "usermod [^`]*"),
+                                  ("the client", "server1", "gluster volume allow [^`]* any-user")):
+        program = as_nobody("qemu-img", "info", "-f", "raw", f"gluster://{server}/data/hello.txt")
+        refusal = reader.hosts[host].run(program, ok=None).text
+        test.check("may not mount data" in refusal, refusal)
+        reader.run(re.search(pattern, page)[0].replace("libvirt-qemu", "nobody")
+                   .replace("images HOST", f"data {reader.client.address}"))
+        reader.hosts[host].run(program)
+
+
+def close_an_open_volume(test, reader):
+    reader.run("gluster volume reset data auth.allow")
+    reader.follow("security.md", "Close an older volume")
+    reader.run('gluster volume allow data  # no longer says "all"')
+    test.equal(set(os.listdir(DATA)), NAMES | {HELLO.name}, "files on the mount that stays")
+
+
+def clients(test, reader):
     reader.follow("secure-pool.md", "Secure the pool", "Add a client")
     test.await_true(lambda: "shut out" not in reader.pool[0].try_gluster("health").text, "keys")
     reader.follow("secure-pool.md", "Enforce keys")
@@ -163,7 +214,9 @@ def main(test):
     reader = Reader(test)
     for procedure in (quick_start, first_volume, replace_disk, replace_server_with_same_name,
                       recover_volume, grow_and_shrink, back_up_and_restore,
-                      replace_server_with_other_name, snapshots, shadow_copies, clients):
+                      replace_server_with_other_name, snapshots, shadow_copies, admit_a_client,
+                      vhost_user_disk_needs_no_step, programs_that_are_not_root,
+                      close_an_open_volume, clients):
         with test.step(procedure.__name__, LIMIT_S):
             procedure(test, reader)
 

@@ -3,7 +3,7 @@
 
 Comments in a block tell the reader, and so this module, what to do:
 
-    # on server1                        or "on the client", "on every server"
+    # on server1                        or "on the client", "on every server", "on A and B"
     COMMAND  # says "TEXT"
     COMMAND  # until it says "TEXT"     or "until it no longer says"
 
@@ -17,6 +17,7 @@ import re
 import cluster
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+EVERY_SERVER = "server1 and server2 and server3"
 EXPECTATION = re.compile(r'# (until it )?(no longer )?says "(.*)"$')
 
 
@@ -37,7 +38,7 @@ class Reader:
         self.test, self.hosts, self.disks, self.token = test, {}, {}, ""
         # The hosts are in private network namespaces, so they can have the guide's addresses.
         cluster.NETWORK = "192.0.2."
-        self.pool = cluster.Cluster(test, servers=0)
+        self.pool = cluster.Cluster(test, servers=0, closed=True)
         self.client = self.hosts["the client"] = self.pool.client
         self.overlay(self.client, "/usr/sbin")
         test.run(["install", f"{ROOT}/scripts/mount.glusterfs", cluster.program("ours", "gluster"),
@@ -97,8 +98,8 @@ class Reader:
             if line.startswith("# on "):
                 where = line.removeprefix("# on ")
                 continue
-            for host in self.pool.servers[:3] if where == "every server" else [self.hosts[where]]:
-                self.run_line(host, line)
+            for name in where.replace("every server", EVERY_SERVER).split(" and "):
+                self.run_line(self.hosts[name], line)
 
     def follow(self, page, *headings):
         for heading in headings or [None]:
