@@ -167,12 +167,15 @@ def vhost_user_disk_needs_no_step(test, reader):
     shutil.chown(image, "nobody")
     os.mkdir("/mnt/sockets")
     shutil.chown("/mnt/sockets", "nobody")
-    with subprocess.Popen(as_nobody(f"--inh-caps=+{capability}", f"--ambient-caps=+{capability}",
-                                    harness.build_dir() + "/src/vhost/gluster-vhost-user-blk",
-                                    "--socket", "/mnt/sockets/web",
-                                    "gluster://server1/data/web.img")) as disk:
-        reader.run('gluster volume status data fd  # until it says "FD Entry"')
-        disk.terminate()
+    log = pathlib.Path(test.fresh_dir("vhost"), "log")
+    with log.open("wb") as output:
+        disk = subprocess.Popen(
+            as_nobody(f"--inh-caps=+{capability}", f"--ambient-caps=+{capability}",
+                      harness.build_dir() + "/src/vhost/gluster-vhost-user-blk", "--socket",
+                      "/mnt/sockets/web", "gluster://server1/data/web.img"), stderr=output)
+    test.await_true(lambda: b"serving web.img" in log.read_bytes(), "the disk is served")
+    disk.terminate()
+    disk.wait()
     image.unlink()
 
 
