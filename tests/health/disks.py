@@ -99,6 +99,8 @@ def a_failed_fallocate_takes_no_hidden_space(test, clinic):
     for layout, kind, disks_mib, flags in (
             (DISPERSED, "ext4", (64, 64, 700), ["-l", "1G"]),
             ("replica 3", "ext4", (64, 64, 64), ["-l", "1G", "--keep-size"]),
+            ("replica 3", "ext4", (64, 80, 96), ["-l", "1G"]),
+            ("replica 3", "ext4", (64, 80, 96), ["-o", "4", "-l", "1G", "--zero-range"]),
             ("distribute 1", "xfs", (10240,), ["-l", "20G"])):
         bricks = [loop_brick(clinic, index, kind, mib) for index, mib in enumerate(disks_mib)]
         clinic.create("v", layout, bricks=bricks)

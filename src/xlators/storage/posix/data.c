@@ -754,6 +754,18 @@ static int heal_room_check(const struct space *space)
     return is_reservation && !reserve_is_spared(space->posix, space->size) ? -ENOSPC : 0;
 }
 
+/* ext4 extends the file as it allocates, so one that does not fit would leave each brick with
+ * another size. Space that was only reserved lies past the end, where excess_release frees it. */
+static int extension_reserve(const struct space *space)
+{
+    const uint64_t size = space->ret_pre->size, end = space->offset + space->size;
+    const uint64_t from = MAX(space->offset, size);
+
+    if (space->posix->fs_kind != ENV_FS_EXT4 || (space->mode & FALLOC_FL_KEEP_SIZE) || end <= size)
+        return 0;
+    return env_fallocate(space->io.fd, FALLOC_FL_KEEP_SIZE, from, end - from);
+}
+
 static int space_stat_changed(const struct space *space)
 {
     struct posix *posix = space->posix;
@@ -778,7 +790,7 @@ static void space_hop(void *arg)
         space->io.node->is_cut = true;
         ret = env_ftruncate(space->io.fd, space->offset);
     } else if (ret == 0) {
-        ret = leased_room_check(space) ?: heal_room_check(space)
+        ret = leased_room_check(space) ?: heal_room_check(space) ?: extension_reserve(space)
                   ?: env_fallocate(space->io.fd, space->mode, space->offset, space->size);
     }
     speculation_suspect(space->io.node);
