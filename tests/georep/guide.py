@@ -26,6 +26,7 @@ class SiteReader(reader.Reader):
                   "/usr/sbin"])
         clinic = twin_sites(test)
         self.clinic, self.pool = clinic, clinic.pool
+        self.pool.is_closed = True
         self.hosts = {"server1": clinic.here, "far1": clinic.site.server,
                       "the client": self.pool.client}
         with open(self.pool.dir + "/hosts", "a", encoding="ascii") as hosts:
@@ -53,7 +54,9 @@ def story(test):
         guide.follow("geo-replication.md", "Set it up", "Check")
         guide.choose_newest_point()
     with test.step("the second site is secured", limit=300):
+        guide.run("gluster volume allow copy all", "far1")
         guide.clinic.see("GEOREP_COPY_OPEN", "degraded", text="far1::copy")
+        guide.run("gluster volume disallow copy all", "far1")
         guide.follow("failover.md", "Secured sites")
         guide.run('gluster health  # until it no longer says "GEOREP_COPY_OPEN"')
     with test.step("a file from an earlier point, and a rehearsal", limit=300):
