@@ -3,9 +3,9 @@
 
 #include "rpc/json_fields.h"
 
-#define HOSTS(key, from)                                                                           \
+#define HOSTS(key, element, from)                                                                  \
     {                                                                                              \
-        .name = (key), .item = "host", .source = (from), .type = VIEW_TEXTS                        \
+        .name = (key), .item = (element), .source = (from), .type = VIEW_TEXTS                     \
     }
 
 static const struct view_field user_json[] = {
@@ -17,17 +17,17 @@ static const struct view_field user_json[] = {
 };
 const struct view_field volume_access_json[] = {
     FIELD(TEXT, "volume", "volume"),
-    HOSTS("hosts", "hosts"),
-    HOSTS("anyUser", "any-user"),
-    HOSTS("rejected", "rejected"),
-    HOSTS("nfs", "nfs"),
+    HOSTS("hosts", "host", "hosts"),
+    HOSTS("anyUser", "anyUser", "any-user"),
+    HOSTS("rejected", "rejected", "rejected"),
+    HOSTS("nfs", "nfs", "nfs"),
     FIELD(TEXT, "keys", "keys"),
     ITEMS("users", "user", "users", user_json),
     { 0 },
 };
 const struct view_field peer_accept_json[] = {
-    HOSTS("hosts", "hosts"),
-    HOSTS("configured", "configured"),
+    HOSTS("hosts", "host", "hosts"),
+    HOSTS("configured", "configured", "configured"),
     { 0 },
 };
 

@@ -162,7 +162,8 @@ def secure(site):
     site.gluster("pool secure")
     token = cluster.invite(site.here, "near", "v")
     site.near.run([cluster.program("ours", "gluster-join"), "s1", token])
-    site.gluster("pool secure enforce")
+    site.refuses("pool secure enforce", site.near.address + " has mounted volume v over NFS")
+    site.gluster("pool secure enforce force")
 
 
 def story(test):

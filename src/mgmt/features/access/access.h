@@ -23,7 +23,10 @@ json_t *access_change_run(struct change *change, change_fn *prepare);
 /* The programs that use the volume or its snapshots, owned:
  * {users: [{address, kind, version, uid, login, key, high-port}], incomplete}. */
 json_t *access_programs(struct glusterd *glusterd, const struct volume *volume);
-/* The same with the hosts that have mounted it over NFS. Refuses the change if it is incomplete. */
+/* Adds the hosts that have mounted it over NFS. Refuses the change if a server does not tell. */
+must_check int access_nfs_hosts_add(struct change *change, const struct volume *volume,
+                                    json_t *users);
+/* Both kinds. Refuses the change if the list is incomplete. */
 must_check int access_users(struct change *change, const struct volume *volume, json_t **ret_users);
 /* What the rules would make of such a user, if it had no key. */
 enum admission access_user_admission(const json_t *user, const struct admission_rules *rules);

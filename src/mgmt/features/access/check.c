@@ -140,6 +140,41 @@ static int keys_end_check(struct change *change)
     return ret;
 }
 
+/* NFS has no keys, so it no longer follows auth.allow once they are enforced. */
+static int nfs_hosts_check(struct change *change, const struct volume *volume)
+{
+    AUTO_FREE char *servers = access_servers(change->before, volume);
+    AUTO_FREE char *clients = access_nfs_clients(change->before, volume);
+    AUTO_FREE char *word = clients ? shell_word(clients) : NULL;
+    json_auto_t *users = json_pack("{s:[]}", "users");
+    const int ret = servers && word && users ? access_nfs_hosts_add(change, volume, users) : -ENOMEM;
+
+    for_each_in(user, users, "users")
+        if (ret == 0 &&
+            access_user_admission(user, &(struct admission_rules){ .servers = servers }) != ADMITTED)
+            return refuse(change,
+                          "%s has mounted volume %s over NFS, which has no keys, and would be shut "
+                          "out. Add 'force', or to keep its NFS clients, run: gluster volume set "
+                          "%s " NFS_ALLOW_OPTION " %s",
+                          field_text(user, "address"), volume->name, volume->name, word);
+    return ret;
+}
+
+static int keys_enforcement_check(struct change *change)
+{
+    int ret = 0;
+
+    if (secure_state(change->next) != POOL_ENFORCED || command_truth(change->request, "force"))
+        return 0;
+    for (unsigned i = 0; i < change->before->volume_count && ret == 0; i++) {
+        const struct volume *volume = change->before->volumes[i];
+        if (nfs_service_is_wanted(change->before, volume) &&
+            access_nfs_follows(change->before, volume))
+            ret = nfs_hosts_check(change, volume);
+    }
+    return ret;
+}
+
 int access_check(struct change *change)
 {
     const struct volume *before = change_original(change);
@@ -149,7 +184,7 @@ int access_check(struct change *change)
                   (before && before->status != VOLUME_STARTED && after->status == VOLUME_STARTED)))
         who_may_mount_note(change, after);
     if (!before)
-        return keys_end_check(change);
+        return keys_end_check(change) ?: keys_enforcement_check(change);
     return decision_keep(change, before) ?: export_limit(change, before)
                                          ?: exports_file_squash(change);
 }

@@ -84,7 +84,7 @@ json_t *nfs_mounts_here(const json_t *request, void *arg)
     return ret < 0 ? command_error(-1, -ret, "%s", strerror(-ret)) : reply;
 }
 
-static int nfs_hosts_add(struct change *change, const struct volume *volume, json_t *users)
+int access_nfs_hosts_add(struct change *change, const struct volume *volume, json_t *users)
 {
     json_t *request = json_pack("{s:s, s:s}", "command", "nfs-mounts", "volume", volume->name);
     json_auto_t *all = json_pack("{s:o}", "replies",
@@ -111,7 +111,7 @@ int access_users(struct change *change, const struct volume *volume, json_t **re
     if (command_truth(users, "incomplete"))
         return refuse(change, "A brick of volume %s is down or outdated, " SEE_HEALTH, volume->name);
     if (ret == 0 && nfs_service_is_wanted(change->before, volume))
-        ret = nfs_hosts_add(change, volume, users);
+        ret = access_nfs_hosts_add(change, volume, users);
     if (ret == 0)
         *ret_users = TAKE(users);
     return ret;

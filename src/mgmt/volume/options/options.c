@@ -433,6 +433,9 @@ static void protections_note(struct change *change, const char *key)
     if (volume_option(before, ALLOW_OPTION) && !volume_option(change->volume, ALLOW_OPTION))
         change_note(change, "Who may mount: any host. To limit that, run: gluster volume close %s",
                     change->name);
+    else if (access_admits_any_user(change->volume) && !access_admits_any_user(before))
+        change_note(change, "Note: every user of an admitted host can now act as root on volume %s",
+                    change->name);
     else if (strcmp(key, "all") == 0)
         change_note(change, "Who may mount: as before. Such an option is reset only by its name");
 }
