@@ -21,8 +21,8 @@ static void as_rules(const char *list)
 
     assert(count == 1);
     const bool is_listed = admission_list_match(list, &caller) > 0;
-    assert(is_listed == (admission_decide(&(struct admission_rules){ .allow = list }, &caller) ==
-                         ADMITTED));
+    assert(is_listed ==
+           (admission_decide(&(struct admission_rules){ .allow = list }, &caller) == ADMITTED));
     assert(admission_decide(&(struct admission_rules){ .allow = list, .reject = list }, &caller) !=
            ADMITTED);
     address_set_port(&peer, 1024);

@@ -52,7 +52,13 @@ static void rows_check(const struct row *rows, size_t count)
 }
 
 #define RULES(...) (&(const struct admission_rules){ .servers = SERVER, __VA_ARGS__ })
-#define ROW(rules, address, port, expected, ...) { rules, address, port, expected, { __VA_ARGS__ } }
+#define ROW(rules, address, port, expected, ...)                                                   \
+    {                                                                                              \
+        rules, address, port, expected,                                                            \
+        {                                                                                          \
+            __VA_ARGS__                                                                            \
+        }                                                                                          \
+    }
 
 static void only_root_of_servers_and_listed_hosts_is_admitted(void)
 {

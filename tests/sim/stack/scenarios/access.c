@@ -53,7 +53,9 @@ static void caller_mount(struct caller *caller)
     struct program *program = malloc(sizeof(*program));
 
     assert(program);
-    *program = (struct program){ .host = caller->host, .volfile_id = VOLUME, .config = &pool_config };
+    *program = (struct program){ .host = caller->host,
+                                 .volfile_id = VOLUME,
+                                 .config = &pool_config };
     program_find_bricks(program);
     program_override(program, "*-client-*", "client-bind-insecure", caller->is_root ? "off" : "on");
     program_start(program);
@@ -89,10 +91,11 @@ static void attempt_run(void *arg)
         if (xl->child_count > 0)
             continue;
         attempt->bricks++;
-        attempt->served +=
-            brick_serves(xl, FOP_READV, &(struct readv_args){ .fd = fd, .size = 512 }) ||
-            (attempt->may_change &&
-             brick_serves(xl, FOP_TRUNCATE, &(struct truncate_args){ .inode = inode }));
+        attempt->served += brick_serves(xl, FOP_READV,
+                                        &(struct readv_args){ .fd = fd, .size = 512 }) ||
+                           (attempt->may_change &&
+                            brick_serves(xl, FOP_TRUNCATE,
+                                         &(struct truncate_args){ .inode = inode }));
     }
 }
 
@@ -101,7 +104,8 @@ static bool caller_try(struct caller *caller)
 {
     if (host_life(caller->host) && !program_exists(caller->program))
         caller_mount(caller);
-    struct attempt attempt = { program_await(caller->program), .may_change = !caller->may_be_served };
+    struct attempt attempt = { program_await(caller->program),
+                               .may_change = !caller->may_be_served };
 
     if (attempt.graph)
         host_call(caller->host, attempt_run, &attempt);

@@ -285,7 +285,8 @@ static void copies_that_run_at_once_keep_min_free_disk(void)
     begin_quiet(has_arbiter ? (struct shape){ 1, 3, 1, 0 } : one_brick);
     set_option("cluster.min-free-disk", "10%");
     bulk_create(0, 16, 2 * MIB);
-    demand(admin_add_set() && admin_add_set(), "add-brick");
+    for (unsigned i = 0; i < 2; i++)
+        demand(admin_add_set(), "add-brick");
     tight_host = admin_server(width + width / 2);
     capacity_bytes_on[tight_host] = disk_bytes;
     if (has_arbiter) /* it stores no data, so it must hold no space for the other 13 */
@@ -324,7 +325,8 @@ static void a_copy_gives_way_to_applications(void)
     set_option("storage.reserve", "1");
     image_open(BLOCK_BYTES);
     scatter_write(500, BLOCK_BYTES);
-    demand(admin_add_set() && admin_add_set(), "add-brick");
+    for (unsigned i = 0; i < 2; i++)
+        demand(admin_add_set(), "add-brick");
     capacity_bytes_on[admin_server(1)] = capacity_bytes_on[admin_server(2)] = disk_bytes;
     const unsigned hosts = admin_server(1) + admin_server(2);
     is_copy_held = true;
