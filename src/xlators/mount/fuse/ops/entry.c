@@ -18,6 +18,7 @@
 #include "xlators/mount/fuse/ops/file.h"
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/ops/subjects.h"
+#include "xlators/mount/fuse/state/inode_state.h"
 
 enum {
     CREATE_TRIES_MAX = 16
@@ -137,7 +138,8 @@ int batch_forget_run(struct request *req)
 }
 
 /* --- new entries ------------------------------------------------------------------------------ */
-static bool parent_has_default_acl(struct request *req)
+/* 1, 0, or an error. */
+static int parent_has_default_acl(struct request *req)
 {
     struct getxattr_args args = { .inode = request_inode(req), .name = "system.posix_acl_default" };
     struct getxattr_reply out = {};
@@ -145,7 +147,7 @@ static bool parent_has_default_acl(struct request *req)
     bool has = ret >= 0 && dict_get(out.dict, args.name);
 
     getxattr_reply_fini(&out);
-    return has;
+    return ret < 0 && ret != -ENODATA ? ret : has;
 }
 
 /* Without -o acl the kernel has applied the umask. With it we do, unless the parent's default ACL
@@ -154,7 +156,15 @@ static uint32_t mode_masked(struct request *req, uint32_t mode, uint32_t umask)
 {
     if (!(req->fuse->flags & FUSE_DONT_MASK) || !(mode & umask & 0777))
         return mode;
-    return parent_has_default_acl(req) ? mode : mode & ~(umask & 0777);
+    return parent_has_default_acl(req) > 0 ? mode : mode & ~(umask & 0777);
+}
+
+static bool is_born_without_acl(struct request *req)
+{
+    const struct fuse_create_in *in = request_in(req);
+
+    return (req->fuse->flags & FUSE_DONT_MASK) && (in->flags & O_EXCL) &&
+           parent_has_default_acl(req) == 0;
 }
 
 int mknod_run(struct request *req)
@@ -247,6 +257,8 @@ static int create_reply_send(struct request *req, const char *name, const struct
                                       .look = look,
                                       .is_for_root = req->in.uid == 0 };
     ret = open_reply_fill(req, handle, &file, &out.open);
+    if (ret == 0 && is_born_without_acl(req))
+        handle->inode_state->no_acl_until_ns = handle->inode_state->no_capability_until_ns;
     if (ret == 0)
         ret = request_reply(req, &out, sizeof(out));
     if (ret < 0)

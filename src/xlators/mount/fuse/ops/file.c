@@ -385,7 +385,7 @@ static int flush_do(struct request *req, struct handle *handle)
     bool had_locks = handle_owner_remove(handle, in->lock_owner);
     uint64_t changes = handle->changes;
     if (handle->inode_state)
-        handle->inode_state->no_capability_until_ns = 0;
+        handle->inode_state->no_capability_until_ns = handle->inode_state->no_acl_until_ns = 0;
     if (!had_locks && changes == handle->flushed && !inode_was_locked(req->fuse, handle->fd->inode))
         return 0;
     lock_ranges_note_flush(req->fuse, handle, in->lock_owner);

@@ -2,15 +2,19 @@
 /* SETXATTR, GETXATTR, LISTXATTR, REMOVEXATTR.
  *
  * Answered here: glusterfs.gfid and glusterfs.gfid.string; what identifies a file on a brick may
- * not be written (spec/disk.md 1.4). SELinux labels exist with the option selinux, ACLs with
- * acl. */
+ * not be written (spec/disk.md 1.4). SELinux labels exist with the option selinux, ACLs unless
+ * it has noacl. */
+#include <endian.h>
 #include <errno.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "fop/keys.h"
 #include "core/env.h"
+#include "fop/keys.h"
+#include "graph/fanout.h"
 #include "graph/xattr.h"
 #include "xlators/mount/fuse/callers/capabilities.h"
 #include "xlators/mount/fuse/names/replaced.h"
@@ -210,7 +214,7 @@ static int xattr_set(struct request *req, const char *name, const void *value, u
 {
     struct inode_state *state = slot_get(&request_inode(req)->slots, req->fuse->xl);
     if (state)
-        state->no_capability_until_ns = 0;
+        state->no_capability_until_ns = state->no_acl_until_ns = 0;
     AUTO(dict) dict = dict_new();
     if (!dict)
         return -ENOMEM;
@@ -287,6 +291,51 @@ static int set_check(const struct request *req, const char *name)
     return name_check(req, name, -EOPNOTSUPP);
 }
 
+/* The permission bits of an ACL that has no other entries, or -EINVAL. */
+static int acl_mode(const void *value, uint32_t bytes)
+{
+    static const uint16_t tags[] = { ACL_USER_OBJ, ACL_GROUP_OBJ, ACL_OTHER };
+    struct {
+        struct posix_acl_xattr_header header;
+        struct posix_acl_xattr_entry entries[ARRAY_SIZE(tags)];
+    } acl;
+    int mode = 0;
+
+    if (bytes != sizeof(acl))
+        return -EINVAL;
+    memcpy(&acl, value, sizeof(acl));
+    for (size_t i = 0; i < ARRAY_SIZE(tags); i++) {
+        if (le16toh(acl.entries[i].e_tag) != tags[i])
+            return -EINVAL;
+        mode = mode << 3 | (le16toh(acl.entries[i].e_perm) & S_IRWXO);
+    }
+    return mode;
+}
+
+/* `cp -a` gives each file its mode as an ACL. As a SETATTR, that needs no request of its own.
+ * Returns whether it has set it, which needs a new file without an ACL or special bits. */
+static bool acl_set_as_mode(struct request *req, const char *name, const void *value,
+                            uint32_t bytes)
+{
+    const int mode = strcmp(name, "system.posix_acl_access") == 0 ? acl_mode(value, bytes) : -1;
+    const struct inode_state *state = slot_get(&request_inode(req)->slots, req->fuse->xl);
+    struct call check = call_clone(&req->call);
+    struct iatt stat;
+
+    check.checks_access = true; /* or it would send the file's held writes */
+    if (mode < 0 || !state || env_now_ns() >= state->no_acl_until_ns ||
+        child_stat(req->fuse, &check, request_inode(req), NULL, &stat) < 0 ||
+        (stat.mode & (S_ISUID | S_ISGID | S_ISVTX)))
+        return false;
+    const struct setattr_args set = { .inode = request_inode(req),
+                                      .valid = VALID_MODE,
+                                      .stat.mode = (uint32_t)mode };
+    struct setattr_reply done = {};
+    const int ret = fop_setattr(fuse_child(req->fuse), &req->call, &set, &done);
+    setattr_reply_fini(&done);
+    return ret >= 0;
+}
+
 int setxattr_run(struct request *req)
 {
     const struct fuse_setxattr_in *in = request_in(req);
@@ -297,7 +346,7 @@ int setxattr_run(struct request *req)
     if (!name || !*name || in->size > XATTR_BYTES_MAX || in->size != req->body_bytes - offset)
         return -EINVAL;
     int ret = set_check(req, name);
-    if (ret == 0)
+    if (ret == 0 && !acl_set_as_mode(req, name, req->body + offset, in->size))
         ret = xattr_set(req, name, req->body + offset, in->size, in->flags);
     if (ret == 0 && is_acl(name))
         vouch_forget_acl(request_inode(req));

@@ -12,6 +12,8 @@ struct inode_state {
     transient _Atomic uint64_t changed_ns; /* see sync/changes.h; 0: it is synced */
     /* It was just created or truncated, so it has no security.capability. Ends with a close. */
     transient _Atomic uint64_t no_capability_until_ns;
+    /* Likewise: it was just created, and has inherited no ACL. */
+    transient _Atomic uint64_t no_acl_until_ns;
 };
 
 /* Creates it if necessary. NULL: no memory. */
