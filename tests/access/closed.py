@@ -4,10 +4,17 @@
 import os
 import pathlib
 import shlex
+import sys
 import time
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+import clinic as clinics
+import cluster
+import harness
+import netns
+import nfs
 import support
-from support import EXPORTED, SECRET, USER, clinics, cluster, harness, netns, nfs
+from support import EXPORTED, SECRET, USER
 
 
 def a_server_joins_only_if_it_agrees(test, site):
@@ -58,6 +65,14 @@ def mistakes_change_nothing(test, site):
                          ("disallow typed localhost", "can always mount")]:
         site.refuses("volume " + line, reason)
     test.equal(site.gluster("volume info typed"), before, "the options")
+
+
+def a_list_of_directories_takes_a_host_too(test, site):
+    site.create("parts", options={"auth.allow": f"/part({site.far.address})"})
+    site.follow(site.try_mount(site.near, "parts"))
+    test.equal(site.try_mount(site.near, "parts"), SECRET, "the whole volume")
+    site.gluster("volume disallow parts " + site.near.address)
+    test.check("may not mount" in site.try_mount(site.near, "parts"), "it is withdrawn")
 
 
 def health_has_the_command_for_glusterfs_and_nfs(test, site):
@@ -129,6 +144,22 @@ def acls_count_unless_the_mount_says_noacl(test, site):
     site.delete("acls", mount, plain)
 
 
+def a_copied_mode_needs_no_request_of_its_own(test, site):
+    """`cp -a` sets it as an ACL, which must also replace one that the file has inherited."""
+    site.create("copies", "replica 2")
+    source, root = test.fresh_dir("source"), site.pool.mount("copies", on=site.here).dir
+    for name in "abc":
+        pathlib.Path(source, name).touch(0o640)
+    test.run(["sh", "-ec", "mkdir plain heirs; setfacl -d -m u:nobody:r heirs"], cwd=root)
+    site.gluster("volume profile copies start")
+    for folder in "plain", "heirs":
+        test.run(["cp", "-a", *"abc", f"{root}/{folder}"], cwd=source)
+        test.equal(test.run(["getfacl", "-c", f"{root}/{folder}/c"]).text.split()[-3:],
+                   ["user::rw-", "group::r--", "other::---"], folder)
+        test.equal("SETXATTR" in site.gluster("volume profile copies info"), folder == "heirs",
+                   "SETXATTR is sent for " + folder)
+
+
 def refusals_are_bounded(test, site):
     site.create("flooded")
     began = time.monotonic()
@@ -146,9 +177,11 @@ def refusals_are_bounded(test, site):
 
 
 CASES = [one_command_admits_a_host, mistakes_change_nothing,
+         a_list_of_directories_takes_a_host_too,
          health_has_the_command_for_glusterfs_and_nfs, qemu_says_how_to_admit_its_user,
          a_new_exports_file_squashes_root, acls_count_unless_the_mount_says_noacl,
-         refusals_are_bounded, a_server_joins_only_if_it_agrees]
+         a_copied_mode_needs_no_request_of_its_own, refusals_are_bounded,
+         a_server_joins_only_if_it_agrees]
 
 
 def story(test):

@@ -3,9 +3,14 @@
 """Only a command that names a protection loosens it."""
 import os
 import pathlib
+import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+import clinic as clinics
+import harness
+import sites
 import support
-from support import SECRET, clinics, harness, sites
+from support import SECRET
 
 
 def check_closed(test, site, volume, when):

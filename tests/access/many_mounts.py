@@ -2,9 +2,12 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A host has only 1,023 low ports, but 100 mounts of 30 bricks connect from them."""
 import os
+import pathlib
+import sys
 
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+import harness
 import support
-from support import harness
 
 MOUNTS, BRICKS = 100, 30
 

@@ -1,14 +1,20 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A migration or an upgrade cuts nobody off, and `volume close` then shuts all others out."""
+import pathlib
 import subprocess
 import sys
 
-import support
-from support import EXPORTED, SECRET, clinics, cluster, harness, netns, nfs
-
-sys.path.insert(0, str(support.TESTS / "safety"))
+sys.path[1:1] = [str(pathlib.Path(__file__).resolve().parents[1] / name)
+                 for name in ("lib", "safety")]
+import clinic as clinics
+import cluster
+import harness
+import netns
+import nfs
 import rolling_upgrade
+import support
+from support import EXPORTED, SECRET
 
 
 def replace_programs(site):

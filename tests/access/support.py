@@ -1,20 +1,14 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A pool with default settings, and what root and ordinary users of its hosts can try."""
-import os
 import pathlib
 import re
 import shlex
 import shutil
-import sys
 
-TESTS = pathlib.Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(TESTS / "lib"))
 import clinic as clinics
 import cluster
 import harness
-import netns
 import nfs
-import sites
 
 BUILD = harness.build_dir()
 SECRET = "only for root"
@@ -87,8 +81,8 @@ class Site(clinics.Clinic):
         return SECRET in self.read(*args, **more)
 
     def ask(self, host, line, as_user=False):
-        return host.run([*(USER if as_user else []), self.public + "/gluster", "--log-file=/dev/null",
-                         "--remote-host=s1", *line.split()], ok=None, cwd="/")
+        return host.run([*(USER if as_user else []), self.public + "/gluster", "--remote-host=s1",
+                         "--log-file=/dev/null", *line.split()], ok=None, cwd="/")
 
     def read_over_nfs(self, host, volume, as_user=False):
         return host.run([*(USER if as_user else []), "timeout", "20", "nfs-cat",

@@ -5,11 +5,16 @@ in a secured one. A port that no row covers fails the test."""
 import collections
 import pathlib
 import re
+import sys
 
-import support
-from support import EXPORTED, SECRET, USER, cluster, harness, netns, nfs
-
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
+import cluster
+import harness
 import monitoring
+import netns
+import nfs
+import support
+from support import EXPORTED, SECRET, USER
 
 Caller = collections.namedtuple("Caller", "host is_user")
 CONSOLE_PORT = 24080
@@ -148,7 +153,7 @@ def check_files(test, site, probes):
     readable = find("-type", "f", "-readable")
     test.check(readable, "the search works")
     test.equal([path for path in readable if not path.endswith((".pid", ".ca", ".pem")) or
-                "PRIVATE" in site.here.run(["cat", path]).text], [], "more than pids and certificates")
+                "PRIVATE" in site.here.run(["cat", path]).text], [], "other readable files")
     sockets = re.findall(r" (/\S+) ", site.here.run(["ss", "-Hlx"]).text)
     command = ["/usr/bin/python3", "-c", FIND_SOCKETS, *sockets]
     test.equal(site.here.run(command).text.split(), sockets, "root reaches each socket")

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "core/env_names.h"
+#include "mgmt/command/ask.h"
 #include "mgmt/config/records/secure.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/config/volume_option.h"
@@ -30,8 +31,7 @@ static json_t *rules_view(const struct config *config, const struct volume *volu
 {
     const char *allow = volume_option(volume, ALLOW_OPTION);
     AUTO_FREE char *nfs = access_nfs_clients(config, volume);
-    const bool has_nfs_list = !access_nfs_follows(config, volume) &&
-                              nfs_service_is_enabled(volume);
+    const bool has_nfs_list = !access_nfs_follows(config, volume) && nfs_service_is_enabled(volume);
 
     return json_pack("{s:s, s:o, s:o, s:o, s:s, s:o*}", "volume", volume->name, "hosts",
                      hosts_view(allow), "any-user",
@@ -79,7 +79,11 @@ json_t *access_change_run(struct change *change, change_fn *prepare)
 
     if (ret < 0)
         return change_answer(change, ret);
-    change_await_rules(change, change->volume);
+    json_auto_t *replies = bricks_survey(change->glusterd, change->volume,
+                                         json_pack("{s:s}", "command", "refresh"));
+    const char *why = replies_refusal(replies, "no reason");
+    if (why)
+        change_note(change, "Warning: a brick may still have the old access rules: %s", why);
     change_await_nfs(change);
     services_wait(change->glusterd->services, change->volume,
                   env_now_ns() + SERVICES_WAIT_S * NS_PER_S);
@@ -152,6 +156,16 @@ static json_t *covering_item(const char *list, const char *host)
     return NULL;
 }
 
+/* In a list of directories, "/(HOST)" stands for the whole volume. Owned. */
+static char *item_in(const char *list, const char *host)
+{
+    char *item = NULL;
+
+    if (*list != '/' || *host == '/')
+        return strdup(host);
+    return asprintf(&item, "/(%s)", host) < 0 ? NULL : item;
+}
+
 static int host_allow(struct change *change, struct lists *lists, const char *host)
 {
     if (!address_item_is_possible(host) || strcasecmp(host, NO_HOST) == 0)
@@ -168,7 +182,8 @@ static int host_allow(struct change *change, struct lists *lists, const char *ho
                       host, json_string_value(rejected), change->name, json_string_value(rejected));
     if (ret == 0 && command_truth(change->request, "any-user"))
         ret = host_list_add(&lists->any_user, host);
-    return ret ?: host_list_add(&lists->allow, host);
+    AUTO_FREE char *item = item_in(lists->allow, host);
+    return ret ?: item ? host_list_add(&lists->allow, item) : -ENOMEM;
 }
 
 static bool names_everybody(const json_t *request)
@@ -244,10 +259,13 @@ static int host_disallow(struct change *change, struct lists *lists, const char 
                       change->name);
     if (!is_of_users && strcasecmp(host, OWN_HOST) == 0)
         return refuse(change, "Root on the pool's servers can always mount a volume");
-    if (!host_list_has(*list, host))
+    AUTO_FREE char *item = item_in(*list, host);
+    if (!item)
+        return -ENOMEM;
+    if (!host_list_has(*list, item))
         return refuse(change, "%.100s is not in the list that 'gluster volume allow %s' shows",
                       host, change->name);
-    const int ret = host_list_drop(list, host) ?: host_list_drop(&lists->any_user, host);
+    const int ret = host_list_drop(list, item) ?: host_list_drop(&lists->any_user, host);
     json_auto_t *covering = covering_item(*list, host);
     if (covering)
         change_note(change, "Warning: %s is still admitted, as one of %s", host,
