@@ -4,6 +4,6 @@
 
 #include "core/buf.h"
 
-/* Makes all pages of a buffer of BUF_BYTES_MAX present, so that the kernel can fill it without a page
- * fault. Its contents are undefined afterwards. It costs nothing if that has been done before. */
+/* Makes all pages of a buffer of BUF_BYTES_MAX present, so that the kernel can fill it without a
+ * page fault. Its contents are undefined afterwards. A second call costs nothing. */
 void buf_populate(struct buf *buf) nowait;

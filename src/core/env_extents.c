@@ -24,7 +24,7 @@ static bool is_on(int fd, long magic)
     return fstatfs(fd, &fs) == 0 && fs.f_type == magic;
 }
 
-/* --- tmpfs, which has no extents: a page is allocated if it is in memory or swapped out -------- */
+/* --- tmpfs, which has no extents: a page is allocated if it is in memory or swapped out ------- */
 
 /* A count of 0 means all that follow. */
 static int64_t pages_held(int fd, uint64_t first, uint64_t count)

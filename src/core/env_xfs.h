@@ -7,8 +7,8 @@
 
 #include "core/auto.h"
 
-/* As listxattr, into fresh memory. `path` leads to the inode of that number, and its last symlink is
- * not followed. `dir` is any open directory of its file system. It needs CAP_SYS_ADMIN.
+/* As listxattr, into fresh memory. `path` leads to the inode of that number, and its last symlink
+ * is not followed. `dir` is any open directory of its file system. It needs CAP_SYS_ADMIN.
  * -ENOTTY: another file system. -ESTALE: another inode. */
 must_check int env_xfs_list_xattrs(int dir, const char *path, uint64_t inode_number,
                                    char **ret_names, size_t *ret_bytes);

@@ -647,8 +647,7 @@ static error_t parse(int key, char *value, struct argp_state *state)
         return 0;
     case KEY_DIRECT_IO:
     case KEY_NO_DIRECT_IO:
-    case KEY_ACL:
-    case KEY_NO_ACL:
+    case KEY_ACL ... KEY_NO_ACL:
     case KEY_WORM:
     case KEY_SUBDIR:
     case KEY_MAP_ROOT:

@@ -12,8 +12,8 @@
 
 enum {
     RANGE_PAGE = 4096,
-    RANGE_SLOTS_MIN = 32,      /* enough for 64 KiB in a file of 64 MiB */
-    RANGE_SLOTS_MAX = 1 << 16, /* three quarters of the slots are used */
+    RANGE_SLOTS_MIN = 32,        /* enough for 64 KiB in a file of 64 MiB */
+    RANGE_SLOTS_MAX = 1 << 16,   /* three quarters of the slots are used */
     RANGE_SLOTS_LARGE = 1 << 19, /* for a map that is never encoded: 96 GiB in pages, in 8 MiB */
 };
 

@@ -18,9 +18,9 @@
 /* Lists have the format of auth.allow. NULL is an empty one. */
 struct admission_rules {
     const char *allow, *reject;
-    const char *servers;   /* root is admitted there, although `allow` lacks them */
-    const char *any_user;  /* hosts that may connect from any port */
-    bool admits_any_user;  /* all of them may */
+    const char *servers;  /* root is admitted there, although `allow` lacks them */
+    const char *any_user; /* hosts that may connect from any port */
+    bool admits_any_user; /* all of them may */
 };
 
 struct admission_caller {

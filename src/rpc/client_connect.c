@@ -75,7 +75,8 @@ static int connect_bound(const struct dial *dial, enum rpc_bind bind)
     if (is_inet && bind == RPC_BIND_LOW)
         ret = connect_from(dial, LOW_PORT_MAX, 1);
     if (is_inet && bind == RPC_BIND_BRIEF) {
-        const unsigned low = BRIEF_PORT_MIN + env_now_ns() / NS_PER_US % (BRIEF_PORTS - BRIEF_TRIES);
+        const uint64_t chance = env_now_ns() / NS_PER_US;
+        const unsigned low = BRIEF_PORT_MIN + chance % (BRIEF_PORTS - BRIEF_TRIES);
         ret = connect_from(dial, (uint16_t)(low + BRIEF_TRIES - 1), (uint16_t)low);
     }
     if (is_inet && (bind == RPC_BIND_HIGH || (ret == -EACCES && bind == RPC_BIND_LOW)))

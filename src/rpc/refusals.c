@@ -24,7 +24,7 @@ static const struct {
 /* --- one refusal ------------------------------------------------------------------------------ */
 
 struct refusal refusal_from(enum refusal_reason reason, const char *volume,
-                          const struct env_address *peer)
+                            const struct env_address *peer)
 {
     struct refusal refusal = { .reason = reason };
 
@@ -61,8 +61,9 @@ void refusal_explain(const struct refusal *refusal, char *text, size_t size)
     refusal_describe(refusal, sentence, sizeof(sentence));
     refusal_command(refusal, command, sizeof(command));
     snprintf(text, size, "%s %s, run: %s", sentence,
-             refusal->reason == REFUSAL_SERVER_USER ? "To give that user root's access to all volumes"
-                                                    : "On a server",
+             refusal->reason == REFUSAL_SERVER_USER
+                 ? "To give that user root's access to all volumes"
+                 : "On a server",
              command);
 }
 

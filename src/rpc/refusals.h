@@ -55,7 +55,7 @@ struct refusals {
 
 /* volume may be NULL. */
 struct refusal refusal_from(enum refusal_reason reason, const char *volume,
-                          const struct env_address *peer) nowait;
+                            const struct env_address *peer) nowait;
 /* A sentence that says who may not do what. */
 void refusal_describe(const struct refusal *refusal, char *text, size_t size) nowait;
 /* The command that lifts a refusal for one of the first three reasons. */

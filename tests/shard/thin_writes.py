@@ -67,7 +67,8 @@ def check_layout(test, pool, name):
 def check_growth_on_xfs(test, pool):
     """XFS allocates beyond the end of a growing file, and frees that by itself."""
     disk = power.Disk(pool[0], 320)
-    pool.create("grown", "distribute 1", {"features.shard": "on", "features.shard-block-size": "64GB"},
+    pool.create("grown", "distribute 1",
+                {"features.shard": "on", "features.shard-block-size": "64GB"},
                 [disk.brick("grown")])
     mount = pool.mount("grown")
     image = mount.dir + "/image"

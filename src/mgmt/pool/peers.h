@@ -27,13 +27,13 @@ struct peer_hello {
     struct epoch epoch;
     uint64_t index; /* of its configuration */
     struct log_status log;
-    bool lists_us, accepts_us;       /* it has a member with our UUID, with our key */
-    bool is_unused;                  /* it has no peers and no volumes */
-    bool is_joinable;                /* and would join us */
-    bool can_secure;                 /* its release has secured pools */
-    bool takes_parts;                /* and requests in parts */
-    bool takes_patches;              /* and log entries in the short form */
-    char our_name[MEMBER_NAME_SIZE]; /* by which it can reach us; only for a probe */
+    bool lists_us, accepts_us;                 /* it has a member with our UUID, with our key */
+    bool is_unused;                            /* it has no peers and no volumes */
+    bool is_joinable;                          /* and would join us */
+    bool can_secure;                           /* its release has secured pools */
+    bool takes_parts;                          /* and requests in parts */
+    bool takes_patches;                        /* and log entries in the short form */
+    char our_name[MEMBER_NAME_SIZE];           /* by which it can reach us; only for a probe */
     char unaccepted_address[INET6_ADDRSTRLEN]; /* ours, if it does not accept our probe */
 };
 

@@ -52,7 +52,7 @@ static struct refusal refusal_for(struct glusterd *glusterd, const struct config
                                   enum admission admission)
 {
     struct refusal refusal = refusal_from(admission == REFUSED_USER ? REFUSAL_USER : REFUSAL_HOST,
-                                        volume->name, rpc_conn_address(conn));
+                                          volume->name, rpc_conn_address(conn));
 
     if ((admission == REFUSED_USER || !*refusal.address) && secure_state(config) != POOL_ENFORCED &&
         local_user_name(glusterd, conn, refusal.user, sizeof(refusal.user)) == 0)

@@ -99,7 +99,8 @@ static void who_may_mount_note(struct change *change, const struct volume *volum
                     "Who may mount: root on the servers%s%.200s. To add a host, run: gluster "
                     "volume allow %s HOST",
                     strcmp(allow, OWN_HOST) == 0 ? "" : ", and ",
-                    allow + (access_keys_suffice(volume) ? MIN(strlen(allow), sizeof(OWN_HOST)) : 0),
+                    allow +
+                        (access_keys_suffice(volume) ? MIN(strlen(allow), sizeof(OWN_HOST)) : 0),
                     volume->name);
 }
 
@@ -147,11 +148,12 @@ static int nfs_hosts_check(struct change *change, const struct volume *volume)
     AUTO_FREE char *clients = access_nfs_clients(change->before, volume);
     AUTO_FREE char *word = clients ? shell_word(clients) : NULL;
     json_auto_t *users = json_pack("{s:[]}", "users");
-    const int ret = servers && word && users ? access_nfs_hosts_add(change, volume, users) : -ENOMEM;
+    const int ret = servers && word && users ? access_nfs_hosts_add(change, volume, users)
+                                             : -ENOMEM;
 
     for_each_in(user, users, "users")
-        if (ret == 0 &&
-            access_user_admission(user, &(struct admission_rules){ .servers = servers }) != ADMITTED)
+        if (ret == 0 && access_user_admission(user, &(struct admission_rules){
+                                                        .servers = servers }) != ADMITTED)
             return refuse(change,
                           "%s has mounted volume %s over NFS, which has no keys, and would be shut "
                           "out. Add 'force', or to keep its NFS clients, run: gluster volume set "

@@ -124,8 +124,8 @@ static void volume_open(struct finding *f)
                      f->name);
     finding_fix(f, NULL, "gluster volume close %s", f->name);
     finding_advice(f,
-                   "That shows who uses it, and keeps them. If it is meant to be open, run: gluster "
-                   "volume allow %s all",
+                   "That shows who uses it, and keeps them. If it is meant to be open, run: "
+                   "gluster volume allow %s all",
                    f->name);
 }
 
@@ -145,8 +145,9 @@ static void client_refused(struct finding *f)
         if (!field_is_known(refused, "fix"))
             fputs(" See the exports file and the nfs.export options.", out);
         else if (refused != first)
-            fprintf(out, " For that, run%s%s '%s'.", field_is_known(refused, "fix-on") ? " on " : "",
-                    field_text(refused, "fix-on"), field_text(refused, "fix"));
+            fprintf(out, " For that, run%s%s '%s'.",
+                    field_is_known(refused, "fix-on") ? " on " : "", field_text(refused, "fix-on"),
+                    field_text(refused, "fix"));
     }
     if (fclose(out) != 0)
         return;

@@ -109,7 +109,8 @@ int access_users(struct change *change, const struct volume *volume, json_t **re
     int ret = users ? 0 : -ENOMEM;
 
     if (command_truth(users, "incomplete"))
-        return refuse(change, "A brick of volume %s is down or outdated, " SEE_HEALTH, volume->name);
+        return refuse(change, "A brick of volume %s is down or outdated, " SEE_HEALTH,
+                      volume->name);
     if (ret == 0 && nfs_service_is_wanted(change->before, volume))
         ret = access_nfs_hosts_add(change, volume, users);
     if (ret == 0)

@@ -209,9 +209,8 @@ static json_t *status_run(struct console *console)
 
     return json_pack("{s:i, s:b, s:o?, s:s?, s:b, s:s?}", "ret", 0, "running", listener != NULL,
                      "url", listener ? listener_url(console) : NULL, "token",
-                     listener ? listener->site.token : NULL, "tokenRequired",
-                     listener != NULL, "error",
-                     console->error[0] ? console->error : NULL);
+                     listener ? listener->site.token : NULL, "tokenRequired", listener != NULL,
+                     "error", console->error[0] ? console->error : NULL);
 }
 
 static void change_record(struct console *console, const char *code, const char *what)

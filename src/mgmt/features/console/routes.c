@@ -134,14 +134,10 @@ static const struct route {
     json_t *(*serve)(const struct api_call *call);
     bool needs_volume;
 } routes[] = {
-    { "/api/pool", pool_serve, false },
-    { "/api/events", events_serve, false },
-    { "/api/charts", charts_serve, false },
-    { "/api/jobs", job_list_serve, false },
-    { "/api/volume", volume_serve, true },
-    { "/api/files", files_serve, true },
-    { "/api/quota", quota_serve, true },
-    { "/api/top", top_serve, false },
+    { "/api/pool", pool_serve, false },     { "/api/events", events_serve, false },
+    { "/api/charts", charts_serve, false }, { "/api/jobs", job_list_serve, false },
+    { "/api/volume", volume_serve, true },  { "/api/files", files_serve, true },
+    { "/api/quota", quota_serve, true },    { "/api/top", top_serve, false },
 };
 
 static struct http_reply route_serve(struct site *site, const struct route *route,

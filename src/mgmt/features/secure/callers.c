@@ -55,7 +55,7 @@ int secure_admit(struct glusterd *glusterd, struct volfile_caller *caller)
     AUTO(config) config = pool_get(glusterd->pool);
     const struct volume *volume = secure_volume_of(config, caller->id);
     const struct refusal refusal = refusal_from(REFUSAL_KEY, volume ? volume->name : NULL,
-                                              rpc_conn_address(caller->conn));
+                                                rpc_conn_address(caller->conn));
     if (refusals_note(&glusterd->refusals, &refusal))
         log_warn("management", 0, "refusing %s: %s", rpc_conn_peer(caller->conn), why);
     return -EACCES;

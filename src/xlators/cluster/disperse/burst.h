@@ -53,13 +53,13 @@ struct disperse_burst {
     _Atomic brick_set healing; /* take the changes to a file too, and count for nothing */
     brick_set dropped[PARTS];  /* have left `current` since excludes_stale was last set */
     uint64_t version[PARTS];
-    bool excludes_stale[PARTS]; /* no other brick can pass for a current one */
-    bool is_unsynced[PARTS];    /* has changes of names or metadata that need a sync */
-    bool is_changed[PARTS];     /* has had such changes: the version rises at the end */
-    bool has_synced_versions;   /* until then, a power loss may undo their last rise */
-    bool has_unsynced_move;     /* of a name to another directory */
+    bool excludes_stale[PARTS];  /* no other brick can pass for a current one */
+    bool is_unsynced[PARTS];     /* has changes of names or metadata that need a sync */
+    bool is_changed[PARTS];      /* has had such changes: the version rises at the end */
+    bool has_synced_versions;    /* until then, a power loss may undo their last rise */
+    bool has_unsynced_move;      /* of a name to another directory */
     bool has_unsynced_overwrite; /* a directory has left its name here to replace another */
-    struct map arrivals;        /* unsynced names from a rename, link or mkdir */
+    struct map arrivals;         /* unsynced names from a rename, link or mkdir */
     bool has_shrunk;        /* since the last checkpoint: a migration must see the version jump */
     bool is_verified;       /* self-heal has compared the current bricks */
     _Atomic bool is_broken; /* quorum was lost in a change: the marks and logs stay */

@@ -215,7 +215,7 @@ static size_t piece_bytes(const struct disperse_burst *burst, const struct lack 
     return MIN(bytes, most);
 }
 
-/* The first offset in the file from `offset` on at which a sink may have something to be punched. */
+/* The first offset in the file from `offset` on at which a sink may have something to punch. */
 static uint64_t sinks_next_data(struct heal *heal, brick_set sinks, uint64_t offset)
 {
     const unsigned data_count = disperse_of(heal->cluster)->data_count;

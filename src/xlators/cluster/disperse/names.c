@@ -133,8 +133,8 @@ static int rival_find_elsewhere(struct rival *rival, struct heal *object, brick_
 }
 
 /* A rename that has replaced a directory cannot be undone, because too few bricks still have that
- * one. So the new name is repaired first, and the old one gets -EAGAIN until then. Clients sync such
- * a rename before the next mkdir (moves.c). So both names have a rival only if the new one was
+ * one. So the new name is repaired first, and the old one gets -EAGAIN until then. Clients sync
+ * such a rename before the next mkdir (moves.c). So both names have a rival only if the new one was
  * vacant for a moment, and may be so again; the times merely decide which one waits. The search
  * here covers all that the other name's repair may find, so that only one of them does. */
 static int undoing_check(const struct disperse_burst *burst, const struct heal *entry,

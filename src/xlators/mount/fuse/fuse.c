@@ -522,7 +522,8 @@ static int fuse_ask(struct xlator *xl, const char *what, const json_t *request, 
     (void)request;
     if (strcmp(what, "mount-device") != 0)
         return -EOPNOTSUPP;
-    return json_object_set_new(answer, "device", json_integer((json_int_t)fuse->mount_dev)) < 0 ? -ENOMEM : 0;
+    json_t *device = json_integer((json_int_t)fuse->mount_dev);
+    return json_object_set_new(answer, "device", device) < 0 ? -ENOMEM : 0;
 }
 
 const struct xlator_type xlator_mount_fuse = {

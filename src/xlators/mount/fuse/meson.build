@@ -4,7 +4,6 @@ xlator_sources += files(
     'callers/capabilities.c',
     'crash/fence.c',
     'crash/former_holders.c',
-    'crash/idle_files.c',
     'crash/lock_ranges.c',
     'crash/notes.c',
     'crash/stored.c',
@@ -74,5 +73,6 @@ xlator_sources += files(
     'state/ids.c',
     'state/inode_state.c',
     'sync/changes.c',
+    'sync/idle_files.c',
     'sync/syncfs.c',
 )

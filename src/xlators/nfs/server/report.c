@@ -32,7 +32,8 @@ static void mount_add(const char *line, void *arg)
     const char *colon = strstr(line, ":/");
     const size_t length = strlen(search->volume);
 
-    if (colon && strcspn(colon + 2, "/") == length && memcmp(colon + 2, search->volume, length) == 0)
+    if (colon && strcspn(colon + 2, "/") == length &&
+        memcmp(colon + 2, search->volume, length) == 0)
         field_append(search->answer, "hosts", json_stringn(line, (size_t)(colon - line)));
 }
 

@@ -4,12 +4,12 @@
 #include <stdlib.h>
 
 #include "core/env.h"
-#include "xlators/mount/fuse/crash/idle_files.h"
 #include "xlators/mount/fuse/names/limit.h"
 #include "xlators/mount/fuse/names/replaced.h"
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/sync/idle_files.h"
 
 #define SYMLINK_KEPT_NS (6 * 3600 * NS_PER_S)
 
@@ -84,7 +84,7 @@ static void symlink_forget(struct inode *inode, void *fuse)
         kernel_forget_range(fuse, inode, 0, 0);
 }
 
-/* Only a READLINK raises a symlink's access time, and the kernel sends none while it has the text. */
+/* Only a READLINK raises a symlink's access time, and the kernel sends none for a cached one. */
 static uint64_t symlinks_forget(struct fuse *fuse)
 {
     if (chore_pause(fuse, SYMLINK_KEPT_NS))

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/mount/fuse/crash/idle_files.h"
+#include "xlators/mount/fuse/sync/idle_files.h"
 
 #include "core/env.h"
 #include "graph/gate.h"
