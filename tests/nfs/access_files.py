@@ -58,6 +58,7 @@ def wildcards_match_names(test, site):
 
 def entries_apply_to_every_request(test, site):
     site.set("nfs.exports-auth-enable", "on", "nfs.auth-refresh-interval-sec", "1")
+    site.set("nfs.exports-root-squash", "off")      # a change as root shows who may write
     eventually(test, site.change, nfs.ACCES, "without a file nobody is admitted")
     site.write("netgroups", "outer (s2,,) \\\n inner\ninner outer ( client ,,)\nloop loop (-,,)\n")
     for text, expected in (("/v client", nfs.ROFS), ("/v/ @outer(rw) *(ro) # all", 0),

@@ -67,25 +67,24 @@ def check_layout(test, pool, name):
 def check_growth_on_xfs(test, pool):
     """XFS allocates beyond the end of a growing file, and frees that by itself."""
     disk = power.Disk(pool[0], 320)
-    pool.create("grown", "distribute 1",
-                {"features.shard": "on", "features.shard-block-size": "64GB"},
-                [disk.brick("grown")])
-    mount = pool.mount("grown")
+    pool.create("xfs", "distribute 1", {"features.shard": "on", "features.shard-block-size": "64GB"},
+                [disk.brick("xfs")])
+    mount = pool.mount("xfs")
     image = mount.dir + "/image"
     test.run(["truncate", "-s", "100M", image])
     for at in 100, 200:
         test.run(["dd", "if=/dev/zero", f"of={image}", "bs=1M", "count=9", f"seek={at}",
                   "conv=notrunc,fsync"])
     mount.umount()
-    pool[0].gluster("volume", "stop", "grown")
+    pool[0].gluster("volume", "stop", "xfs")
     disk.remount()
-    stored = os.stat(disk.dir + "/grown/image").st_blocks
-    pool[0].gluster("volume", "start", "grown")
-    mount = pool.mount("grown")
+    stored = os.stat(disk.dir + "/xfs/image").st_blocks
+    pool[0].gluster("volume", "start", "xfs")
+    mount = pool.mount("xfs")
     counted = os.stat(mount.dir + "/image").st_blocks
     test.check(abs(stored - counted) <= 24, f"du has {counted} of {stored} sectors")
     mount.umount()
-    pool[0].gluster("volume", "stop", "grown")
+    pool[0].gluster("volume", "stop", "xfs")
 
 
 def check_block_sizes(test, pool):
