@@ -58,6 +58,11 @@ def connections_return_without_dns(test, clinic):
     clinic.delete("v", mount)
 
 
+def await_only_refusals(clinic):
+    clinic.await_report(lambda r: set(clinics.codes_of(r)) <= {"CLIENT_REFUSED"},
+                        "health has no finding but the clients that were refused")
+
+
 def access_lists_hold_without_dns(test, clinic):
     dns, (first, second) = clinic.pool.dns, clinic.hosts
     dns.records["alias"] = first.address
@@ -71,7 +76,7 @@ def access_lists_hold_without_dns(test, clinic):
         expect("with DNS", True, False)
         with dns.stopped():
             expect("without", True, False)
-    clinic.await_healthy()
+    await_only_refusals(clinic)
     clinic.here.gluster("volume", "set", "v", "auth.allow", "alias", "auth.reject", "s9")
     dns.records["alias"] = second.address
     test.await_true(lambda: is_admitted(clinic, second), "a changed record counts")
@@ -126,7 +131,7 @@ def a_later_source_hides_no_failure(test, clinic):
     test.equal(re.findall(r"matches no client: (\S+)", said), ["nil"], "names without an address")
     with dns.stopped():
         clinic.see("RESOLVER_FAILING", "degraded", "s1", "cannot look up")
-    clinic.await_healthy()
+    await_only_refusals(clinic)
     clinic.delete("v")
     dns.is_prompt = False
     dns.use_sources("files dns")
@@ -145,7 +150,7 @@ def an_unknown_short_name_is_no_outage(test, clinic):
             test.check(is_admitted(clinic, first), "a real outage changes nothing")
         del dns.records[record]
         test.await_true(lambda: not is_admitted(clinic, first), "a deleted record counts")
-        clinic.await_healthy()
+        await_only_refusals(clinic)
         clinic.delete("v")
     dns.fails_short_names = dns.is_prompt = False
 
@@ -162,7 +167,7 @@ def a_dead_first_server_keeps_nobody_out(test, clinic):
             test.check(is_admitted(clinic, host), host.name + " is admitted")
         clinic.see("RESOLVER_FAILING", "degraded", "s1", "more than 3 s")
     clinic.pool.dns.configure()
-    clinic.await_healthy()
+    await_only_refusals(clinic)
     clinic.delete("v")
 
 

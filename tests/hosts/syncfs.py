@@ -105,6 +105,7 @@ def our_own_command_syncs(test, clinic):
     memory[:] = scene.files["mapped"] = b"new"
     test.equal(test.run([program, "--sync", scene.root / "dir"]).text, "", "the output")
     scene.check_after_cut(memory)
+    scene = Scene(clinic, "distribute 1", fuseblk=False).write(10)
     scene.files["dir/bound"] = b"through a bind mount"
     test.run(["mount", "--bind", scene.root / "dir", bound := test.fresh_dir("bound")])
     (scene.root / "dir/bound").write_bytes(scene.files["dir/bound"])

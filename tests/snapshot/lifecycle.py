@@ -65,7 +65,8 @@ def round_trip(test, site, name, kind, volume, disks):
     nothing_changes_it(test, site, name, mount)
     site.check_tree(mount.dir, first, "the snapshot")
     if kind == "ext4":
-        test.equal(os.stat(mount.dir + "/reserved").st_blocks * 512, support.MIB, "preallocation")
+        beyond = os.stat(mount.dir + "/reserved").st_blocks * 512 - support.MIB
+        test.check(0 <= beyond <= 4096, f"preallocation, and {beyond} bytes for xattrs")
 
     site.snapshot("clone", name + "-clone", name + "-a")
     site.here.gluster("volume", "start", name + "-clone")
