@@ -94,6 +94,25 @@ def await_glusterfs_pool(test, pool):
                     "the GlusterFS servers accept one another")
 
 
+def health_of(server):
+    return json.loads(server.try_gluster("health", "--json").text)
+
+
+def close_volume(test, server):
+    def is_open():
+        return any(one["code"] == "VOLUME_OPEN" for one in health_of(server)["findings"])
+
+    test.await_true(is_open, "health says that the migrated volume is open")
+    test.await_true(lambda: not server.try_gluster("volume", "close", "v").status, "it is closed")
+    test.await_true(lambda: not is_open(), "health no longer says that it is open")
+
+
+def admit_under_glusterfs(pool):
+    """The guide's steps. The writer's mount predates the closing, so it has a port above 1023."""
+    pool[0].gluster("volume", "allow", "v", *(server.address for server in pool.servers))
+    pool[0].gluster("volume", "set", "v", "server.allow-insecure", "on")
+
+
 def there_and_back(test, pool):
     volume = pool.create("v", "replica 3", {"user.first": "glusterfs"})
     test.await_true(lambda: pools.online(pool[0]) == 3, "the bricks are online")
@@ -103,12 +122,14 @@ def there_and_back(test, pool):
         try:
             move_all(test, pool, "ours", volume, writer)
             pool[1].gluster("volume", "set", "v", "user.second", "mortar", "nfs.disable", "on")
+            close_volume(test, pool[0])
             pool[2].gluster("volume", "create", "w", "replica", "3",
                             *(brick.name for brick in pool.new_bricks(3)), "force")
             guest = pool.add_server("ours")     # a detach adds a line to each info file
             pool.probe(pool.servers.pop())
             pool[0].gluster("peer", "detach", guest.name)
             pools.await_whole(pool.servers)
+            admit_under_glusterfs(pool)
             move_all(test, pool, "genuine", volume, writer)
         finally:
             writer.must_stop.set()
@@ -146,10 +167,6 @@ def move_by_the_guide(test, server, kind):
     server.start(kind)
 
 
-def health_of(server):
-    return json.loads(server.try_gluster("health", "--json").text)
-
-
 def check_mixed_health(test, server):
     test.await_true(lambda: {one["state"] for one in health_of(server)["servers"]}
                     == {"up", "glusterfs"}, "health sees both kinds of servers")
@@ -173,6 +190,7 @@ def use_mortars_features(test, server, mount):
     test.await_true(lambda: "DEFAULTS_MISSING" in server.try_gluster("health", "--json").text,
                     "health names what the volume lacks")
     server.gluster("volume", "modernize", "v", "apply")
+    test.await_true(lambda: os.path.isdir(mount.dir + "/.snaps"), "the mount has Mortar's volfile")
     harness.write_text(mount.dir + "/linked", "x")
     for number in range(101):
         os.link(mount.dir + "/linked", f"{mount.dir}/link{number}")
@@ -213,7 +231,9 @@ def there_and_back_with_features(test, pool):
                 if server is pool[-1]:
                     check_mixed_health(test, server)
             pools.await_whole(pool.servers)
+            close_volume(test, pool[0])
             use_mortars_features(test, pool[0], mount)
+            admit_under_glusterfs(pool)
             for server in pool.servers:
                 move_by_the_guide(test, server, "genuine")
                 if server is pool[0]:
