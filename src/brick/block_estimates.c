@@ -169,6 +169,8 @@ void block_estimates_write(struct block_estimates *estimates, const struct iatt 
            record ? records_cost(estimate, record, offset, bytes, edges) +
                         growth_cost(pre, record, end)
                   : write_cost(estimate, offset, bytes));
+    if (edges.is_shared) /* else the payer would seem to continue this write */
+        return;
     estimate->write_end = end;
     estimate->has_end_record = true;
 }

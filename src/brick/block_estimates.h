@@ -28,7 +28,8 @@ uint32_t block_estimates_record(const struct block_estimates *estimates, const s
 /* The records at the ends of a write that are known to take space already. */
 struct write_edges {
     bool is_first_stored;
-    bool is_last_stored; /* false if it is also the first */
+    bool is_last_stored; /* ignored if it is also the first */
+    bool is_shared;      /* a write beside it pays for an edge, and may be counted after it */
 };
 
 /* After a change, with the attributes from before it. */

@@ -137,7 +137,10 @@ def direct_writes_to_a_thin_image_run_in_parallel(test, server):
         postpone_commits(server)
         server.volume(name, brick, {"features.shard": "on", "features.shard-block-size": "64GB",
                                     "performance.strict-o-direct": "on"})
-        server.run_all(f"""truncate -s 1G /mnt/{name}/f
+        # Only quota makes a brick charge whole records.
+        server.run_all(f"""gluster volume quota {name} enable
+            gluster volume quota {name} limit-usage / 1GB
+            truncate -s 1G /mnt/{name}/f
             fio {PARALLEL_WRITES} --filename=/mnt/{name}/f
             rm -f /run/gluster/*.dump.*; gluster volume statedump {name}""")
         server.until("grep -q parallel_sparse_writes /run/gluster/*.dump.*")

@@ -32,21 +32,47 @@ static bool is_stored(struct posix *posix, struct inode *inode, uint32_t record_
             has_data(io.fd, offset - offset % record_bytes, record_bytes));
 }
 
-/* Returns which of its edges another running write has. */
+static void edges_share(const struct running_write *payer, struct running_write *write)
+{
+    const bool has_first = payer->first <= write->first && write->first <= payer->last;
+    const bool has_last = payer->first <= write->last && write->last <= payer->last;
+
+    write->edges.is_first_stored |= has_first;
+    write->edges.is_last_stored |= has_last;
+    write->edges.is_shared |= has_first || has_last;
+}
+
 static struct write_edges running_write_begin(struct node *node, struct running_write *write)
 {
-    struct write_edges taken = { 0 };
     const struct running_write *other;
 
     HOLD(&node->mutex);
     LIST_FOREACH(other, &node->running_writes, link)
     {
-        taken.is_first_stored |= other->first <= write->first && write->first <= other->last;
-        taken.is_last_stored |= other->first <= write->last && write->last <= other->last;
+        if (other->has_looked)
+            edges_share(other, write);
     }
     write->node = node;
     LIST_INSERT_HEAD(&node->running_writes, write, link);
-    return taken;
+    return write->edges;
+}
+
+/* The first to have looked at a record pays for it. Only that one cannot have seen the data of
+ * a write beside it. */
+static struct write_edges running_write_settle(struct running_write *write, struct write_edges seen)
+{
+    struct running_write *other;
+
+    HOLD(&write->node->mutex);
+    write->has_looked = true;
+    LIST_FOREACH(other, &write->node->running_writes, link)
+    {
+        if (!other->has_looked)
+            edges_share(write, other);
+    }
+    write->edges.is_first_stored |= seen.is_first_stored;
+    write->edges.is_last_stored |= seen.is_last_stored;
+    return write->edges;
 }
 
 void running_write_end(struct running_write *write)
@@ -71,9 +97,7 @@ struct write_edges write_edges_find(struct posix *posix, struct node *node, cons
     struct write_edges edges = running_write_begin(node, write);
     if (!edges.is_first_stored && (offset % record || bytes < record))
         edges.is_first_stored = is_stored(posix, node->inode, record, offset);
-    if (write->last == write->first)
-        edges.is_last_stored = false;
-    else if (!edges.is_last_stored && (last + 1) % record)
+    if (write->last > write->first && !edges.is_last_stored && (last + 1) % record)
         edges.is_last_stored = is_stored(posix, node->inode, record, last);
-    return edges;
+    return running_write_settle(write, edges);
 }

@@ -7,8 +7,10 @@
 /* A write that may allocate records. Those that run beside it are not charged for them again. */
 struct running_write {
     LIST_ENTRY(running_write) link;
-    struct node *node;    /* NULL: it is not listed */
-    uint64_t first, last; /* its records */
+    struct node *node;        /* NULL: it is not listed */
+    uint64_t first, last;     /* its records */
+    bool has_looked;          /* at its edges; it may be writing */
+    struct write_edges edges; /* under the node's mutex, as is has_looked */
 };
 
 void running_write_end(struct running_write *write) nowait;
