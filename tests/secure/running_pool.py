@@ -44,7 +44,7 @@ def years_ahead(years):
 def securing(test, pool, client, mounts):
     local = pool.mount("v", on=pool[1])
     with writing(test, [*mounts, local]):
-        pool[0].gluster("volume", "set", "v", "nfs.disable", "off")
+        pool[0].gluster("volume", "set", "v", "nfs.disable", "off", "nfs.rpc-auth-allow", "*")
         pool[2].glusterd.stop()
         pools.refused(pool[0], "pool secure", "s3 does not respond")
         pool[2].start()
