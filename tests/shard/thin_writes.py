@@ -67,8 +67,8 @@ def check_layout(test, pool, name):
 def check_growth_on_xfs(test, pool):
     """XFS allocates beyond the end of a growing file, and frees that by itself."""
     disk = power.Disk(pool[0], 320)
-    pool.create("xfs", "distribute 1", {"features.shard": "on", "features.shard-block-size": "64GB"},
-                [disk.brick("xfs")])
+    pool.create("xfs", "distribute 1",
+                {"features.shard": "on", "features.shard-block-size": "64GB"}, [disk.brick("xfs")])
     mount = pool.mount("xfs")
     image = mount.dir + "/image"
     test.run(["truncate", "-s", "100M", image])
