@@ -122,6 +122,8 @@ static void volume_open(struct finding *f)
     else
         finding_text(f, "Every user of the hosts that may mount volume %s can act as root on it.",
                      f->name);
+    if (finding_pool_is_mixed(f))
+        return finding_advice(f, "Close it when the last server runs Mortar.");
     finding_fix(f, NULL, "gluster volume close %s", f->name);
     finding_advice(f,
                    "That shows who uses it, and keeps them. If it is meant to be open, run: "
