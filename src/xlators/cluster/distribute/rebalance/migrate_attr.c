@@ -160,7 +160,8 @@ int migration_copy_attributes(struct migration *migration, const struct lookup_r
         subvol_bricks_run(migration->target, &migration->call, FOP_REMOVEXATTR, &old_times);
     if (ret == 0 && dict_count(remove) > 0)
         ret = subvol_bricks_run(migration->target, &migration->call, FOP_REMOVEXATTR, &removal);
-    if (ret == 0 && dict_count(set) > 0)
-        ret = subvol_bricks_run(migration->target, &migration->call, FOP_SETXATTR, &xattrs);
-    return ret;
+    if (ret < 0 || dict_count(set) == 0)
+        return ret;
+    ret = subvol_bricks_run(migration->target, &migration->call, FOP_SETXATTR, &xattrs);
+    return ret == -ENOSPC ? -E2BIG : ret; /* they exceed its inode, however empty the disk is */
 }
