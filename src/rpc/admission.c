@@ -6,7 +6,7 @@
 #include <string.h>
 
 /* "/dir(a|b)": whether dir is the one asked for; *ret_items then holds "a|b". */
-static bool subdir_form(char *word, const char *subdir, char **ret_items)
+static bool subdir_form(char *word, const struct admission_caller *caller, char **ret_items)
 {
     char *open = strchr(word, '(');
     if (open) {
@@ -18,7 +18,8 @@ static bool subdir_form(char *word, const char *subdir, char **ret_items)
     } else {
         *ret_items = NULL; /* "/dir" alone: any address */
     }
-    return !subdir || strcmp(word, subdir) == 0;
+    return !caller->subdir || strcmp(word, caller->subdir) == 0 ||
+           (caller->takes_root_for_all && strcmp(word, "/") == 0);
 }
 
 /* Looks at either the host names or the other items. Returns as address_match. */
@@ -35,7 +36,7 @@ static int items_match(const char *list, const struct admission_caller *caller,
         if (*word == '\0')
             continue;
         if (*word == '/') {
-            if (!subdir_form(word, caller->subdir, &items))
+            if (!subdir_form(word, caller, &items))
                 continue;
             if (!items)
                 return 1;

@@ -28,6 +28,7 @@ struct admission_caller {
     const char *subdir; /* that it mounts: "/" or "/a/b". NULL: any */
     /* A login, key or certificate takes the place of a listed address, or of a port below 1024. */
     bool is_host_known, is_user_known;
+    bool takes_root_for_all; /* "/(HOST)" lets it mount any directory, as a plain HOST does */
 };
 
 enum admission {

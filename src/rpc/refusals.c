@@ -14,6 +14,7 @@ static const struct {
 } reasons[REFUSAL_REASONS] = {
     [REFUSAL_HOST] = { "host", "" },
     [REFUSAL_USER] = { "user", " from a port above 1023, as programs do that are not root" },
+    [REFUSAL_UNRESOLVED] = { "unresolved", " while no name server answers for its lists of hosts" },
     [REFUSAL_SERVER_USER] = { "server-user", "" },
     [REFUSAL_KEY] = { "key", " without a key for it" },
     [REFUSAL_NFS_HOST] = { "nfs-host", " over NFS" },
@@ -125,6 +126,17 @@ bool refusals_note(struct refusals *refusals, const struct refusal *refusal)
     row->quiet_until_ns = now_ns + MINUTE_NS;
     refusals->lines++;
     return true;
+}
+
+bool refusals_include(struct refusals *refusals, enum refusal_reason reason)
+{
+    const uint64_t now_ns = env_now_ns();
+    HOLD(&refusals->mutex);
+
+    for (unsigned i = 0; i < REFUSAL_ROWS; i++)
+        if (now_ns < refusals->rows[i].shown_until_ns && refusals->rows[i].refusal.reason == reason)
+            return true;
+    return false;
 }
 
 void refusals_forget(struct refusals *refusals, const char *volume)

@@ -29,6 +29,7 @@ enum {
 enum refusal_reason {
     REFUSAL_HOST,
     REFUSAL_USER,
+    REFUSAL_UNRESOLVED,  /* for now */
     REFUSAL_SERVER_USER, /* on the server that refuses it */
     REFUSAL_KEY,
     REFUSAL_NFS_HOST,
@@ -58,7 +59,7 @@ struct refusal refusal_from(enum refusal_reason reason, const char *volume,
                             const struct env_address *peer) nowait;
 /* A sentence that says who may not do what. */
 void refusal_describe(const struct refusal *refusal, char *text, size_t size) nowait;
-/* The command that lifts a refusal for one of the first three reasons. */
+/* The command that lifts a refusal for one of the first four reasons. */
 void refusal_command(const struct refusal *refusal, char *text, size_t size) nowait;
 /* Both. The command ends the text, so that it can be copied. */
 void refusal_explain(const struct refusal *refusal, char *text, size_t size) nowait;
@@ -68,6 +69,7 @@ must_check bool refusal_of_json(const json_t *row, struct refusal *ret_refusal) 
 void refusals_init(struct refusals *refusals) nowait;
 /* Returns whether to log it. */
 must_check bool refusals_note(struct refusals *refusals, const struct refusal *refusal) nowait;
+bool refusals_include(struct refusals *refusals, enum refusal_reason reason) nowait;
 /* After a change of the rules. volume NULL: all. */
 void refusals_forget(struct refusals *refusals, const char *volume) nowait;
 /* Adds "refusals": [{volume, address, reason, user}] to the object, if there are any. */

@@ -350,7 +350,9 @@ static int fetch_patiently(struct manager *manager, char **ret_text)
     }
     manager->is_hurried = false;
     while (ret < 0 && !is_there && !manager->is_ending && env_now_ns() < until_ns) {
-        if (!is_told)
+        if (!is_told && ret == -EAGAIN && *manager->hint)
+            log_error(manager->config.name, 0, "waiting for %u s: %s", patience_s, manager->hint);
+        else if (!is_told)
             log_error(manager->config.name, ret,
                       "glusterd cannot be reached on %s%s: waiting for %u s",
                       manager_server(manager),

@@ -71,6 +71,8 @@ def a_list_of_directories_takes_a_host_too(test, site):
     site.create("parts", options={"auth.allow": f"/part({site.far.address})"})
     site.follow(site.try_mount(site.near, "parts"))
     test.equal(site.try_mount(site.near, "parts"), SECRET, "the whole volume")
+    os.mkdir(site.pool.mount("parts", on=site.here).dir + "/part")
+    site.pool.mount("parts", on=site.near, args=["--subdir-mount=/part"]).umount()
     site.gluster("volume disallow parts " + site.near.address)
     test.check("may not mount" in site.try_mount(site.near, "parts"), "it is withdrawn")
 

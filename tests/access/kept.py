@@ -33,6 +33,9 @@ def a_reset_and_a_group_keep_them(test, site):
         test.check(option in info, option)
     test.check("any host" in site.here.try_gluster("volume", "reset", "v", "auth.allow").text and
                site.may_read(site.far, "v"), "a reset that names the option opens it, and says so")
+    finding = site.see("VOLUME_OPEN", "degraded", "v")
+    site.gluster("volume allow v all")
+    site.await_gone(finding)
 
 
 def snapshots_have_the_present_rules(test, site):

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """A migration or an upgrade cuts nobody off, and `volume close` then shuts all others out."""
+import contextlib
 import pathlib
 import subprocess
 import sys
@@ -38,10 +39,16 @@ def close_keeps_the_users(test, site, mount):
     with netns.inside(by_nfs):
         nfs.mount("s1", "/v")
     finding = site.see("VOLUME_OPEN", "degraded", "v", "Any host")
+    for host in site.here, guest:       # a second network, on which it reaches only glusterd
+        host.run(["ip", "address", "add", host.address.replace(".0.", ".1.") + "/24", "dev", "eth0"])
+    places = [(guest, "10.79.1.1"), (site.here, "localhost")]
     site.refuses("volume allow v " + site.near.address, "gluster volume close v")
-    with subprocess.Popen([*guest.prefix, *site.reader("v", as_user=True)], cwd="/", text=True,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as program:
-        test.equal(program.stdout.readline(), SECRET + "\n", "a program that is not root")
+    with contextlib.ExitStack() as running:
+        for host, server in places:
+            program = running.enter_context(subprocess.Popen(
+                [*host.prefix, *site.reader("v", True, server)], cwd="/", text=True,
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+            test.equal(program.stdout.readline(), SECRET + "\n", "a program that is not root")
         asked = site.here.run([cluster.program("ours", "gluster"), "volume", "close", "v"],
                               input=b"n\n", ok=None).text
         for word in site.near.address, guest.address, "user 65534", by_nfs.address:
@@ -52,15 +59,16 @@ def close_keeps_the_users(test, site, mount):
         clinics.plug_disk(site.bricks[1])
         test.await_true(lambda: site.here.try_gluster(*finding["fix"].split()[1:]).status == 0,
                         "it closes once all bricks are up")
-        program.stdin.close()
     site.await_gone(finding)
     for brick in site.bricks:
         brick.kill()
     check_writable(test, mount, "the mount connects again")
-    test.await_true(lambda: site.may_read(guest, "v", as_user=True), "so does the program")
+    for host, server in places:
+        test.await_true(lambda host=host, server=server: site.may_read(host, "v", True, server),
+                        f"the program on {host.name} starts again")
     test.check(SECRET in site.read_over_nfs(by_nfs, "v"), "and the NFS client")
     test.equal([site.may_read(site.far, "v"), SECRET in site.read_over_nfs(site.far, "v"),
-                site.may_read(site.here, "v", as_user=True)], [False] * 3, "all others")
+                site.may_read(site.pool[1], "v", as_user=True)], [False] * 3, "all others")
 
 
 def an_owner_can_leave_it_open(test, site):

@@ -100,6 +100,19 @@ def a_rule_waits_for_its_first_lookup(test, clinic, name="banned"):
     clinic.delete("v", mount)
 
 
+def health_knows_of_a_client_that_waits_for_its_name(test, clinic):
+    dns, host = clinic.pool.dns, clinic.hosts[0]
+    dns.records["newcomer"] = host.address
+    clinic.create("v", "distribute 1")
+    with dns.stopped():
+        clinic.here.gluster("volume", "set", "v", "auth.allow", "newcomer")
+        test.check(not is_admitted(clinic, host), "it is kept out")
+        clinic.see("RESOLVER_FAILING", "degraded", "s1", "cannot look up")
+        clinic.run_fix(clinic.see("CLIENT_REFUSED", "degraded", "v", "no name server answers"))
+        test.check(is_admitted(clinic, host), "its address admits it")
+    clinic.delete("v")
+
+
 def nfs_rules_hold_without_dns(test, clinic):
     clinic.create("v", "distribute 1", {**nfs.EXPORTED, "nfs.addr-namelookup": "on",
                                         "nfs.register-with-portmap": "off", "nfs.nlm": "off"})
@@ -175,7 +188,8 @@ def main(test):
     clinic = clinics.Clinic(test, dns=True)
     clinic.hosts = [shaping.new_client(clinic.pool, index) for index in range(2)]
     clinic.run_cases([connections_return_without_dns, access_lists_hold_without_dns,
-                      a_rule_waits_for_its_first_lookup, nfs_rules_hold_without_dns,
+                      a_rule_waits_for_its_first_lookup,
+                      health_knows_of_a_client_that_waits_for_its_name, nfs_rules_hold_without_dns,
                       a_later_source_hides_no_failure, an_unknown_short_name_is_no_outage,
                       a_dead_first_server_keeps_nobody_out])
 

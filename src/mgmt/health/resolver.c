@@ -23,25 +23,28 @@ struct search {
     char troubled[ADDRESS_NAME_SIZE], oldest[ADDRESS_NAME_SIZE];
     uint64_t oldest_ns;
     bool is_slow;
+    bool keeps_clients_out; /* one has been told to wait for a name */
 };
 
 /* A host without DNS fails at once for every unknown name, and access lists keep those of retired
- * clients. That matters only in a list of rejected hosts, where it keeps new clients out. */
-static bool has_failed(const struct env_name_state *state, enum use use)
+ * clients. That matters only where it keeps clients out, as it always does in a list to reject. */
+static bool has_failed(const struct search *search, const struct env_name_state *state,
+                       enum use use)
 {
     if (state->error == -ENOENT)
         return state->has_address && use == USE_SERVER;
-    return state->error < 0 && (state->has_address || use == USE_REJECT);
+    return state->error < 0 &&
+           (state->has_address || use == USE_REJECT || search->keeps_clients_out);
 }
 
 static void names_examine(struct search *search, const char *list, enum use use)
 {
     for (char name[ADDRESS_NAME_SIZE]; address_list_next_name(&list, name);) {
         const struct env_name_state state = env_name_state(name);
-        const bool is_troubled = has_failed(&state, use) || state.took_ns > SLOW_NS;
+        const bool is_troubled = has_failed(search, &state, use) || state.took_ns > SLOW_NS;
         if (is_troubled && !search->troubled[0]) {
             memcpy(search->troubled, name, sizeof(name));
-            search->is_slow = !has_failed(&state, use);
+            search->is_slow = !has_failed(search, &state, use);
         }
         if (!state.begun_ns || (is_troubled && env_now_ns() > state.begun_ns + REPEAT_NS)) {
             env_name_refresh(name);
@@ -66,7 +69,10 @@ static void volume_examine(struct search *search, const struct volume *volume)
 static void survey_add(struct survey *survey, json_t *reply)
 {
     const struct config *config = survey->config;
-    struct search search = { .oldest_ns = UINT64_MAX };
+    struct search search = {
+        .oldest_ns = UINT64_MAX,
+        .keeps_clients_out = refusals_include(&survey->glusterd->refusals, REFUSAL_UNRESOLVED),
+    };
 
     for (unsigned i = 0; i < config->members.count; i++)
         if (!gfid_equal(&config->members.list[i].node, &config->node))

@@ -124,6 +124,22 @@ void watchers_close_keyless(struct watchers *watchers, const struct env_address 
     }
 }
 
+json_t *watchers_list(struct watchers *watchers)
+{
+    json_t *list = json_array();
+    struct watcher *watcher;
+    FLOCK(&watchers->mutex);
+
+    TAILQ_FOREACH(watcher, &watchers->list, link)
+        if (watcher->key && !watcher->is_trusted)
+            json_array_append_new(list, json_pack("{s:s, s:s, s:s*, s:b}", "hostname",
+                                                  rpc_conn_peer(watcher->conn), "id", watcher->key,
+                                                  "key", rpc_conn_key(watcher->conn),
+                                                  "is-glusterfs",
+                                                  !strstr(watcher->key, TRASHING_SUFFIX)));
+    return list;
+}
+
 /* --- who is told ------------------------------------------------------------------------------ */
 
 static void watcher_fetched_locked(struct watchers *watchers, struct rpc_conn *conn,

@@ -21,5 +21,7 @@ void watchers_tell(struct watchers *watchers, const struct config *before,
 void watcher_disconnected(struct rpc_conn *conn);
 /* This client may stay: it is one of ours. */
 void watcher_admit(struct watchers *watchers, struct rpc_conn *conn);
+/* The clients that have a volfile without the login, owned: [{hostname, id, key, is-glusterfs}]. */
+json_t *watchers_list(struct watchers *watchers);
 /* So that the mounts of a host that has joined fetch their volfiles with its key. */
 void watchers_close_keyless(struct watchers *watchers, const struct env_address *host);

@@ -26,11 +26,11 @@ json_t *access_programs(struct glusterd *glusterd, const struct volume *volume);
 /* Adds the hosts that have mounted it over NFS. Refuses the change if a server does not tell. */
 must_check int access_nfs_hosts_add(struct change *change, const struct volume *volume,
                                     json_t *users);
-/* Both kinds. Refuses the change if the list is incomplete. */
+/* Both kinds, and those that reach only glusterd. Refuses the change if the list is incomplete. */
 must_check int access_users(struct change *change, const struct volume *volume, json_t **ret_users);
 /* What the rules would make of such a user, if it had no key. */
 enum admission access_user_admission(const json_t *user, const struct admission_rules *rules);
-command_fn nfs_mounts_here;
+command_fn nfs_mounts_here, volfile_clients_here;
 
 /* --- check.c ---------------------------------------------------------------------------------- */
 must_check int access_check(struct change *change);

@@ -198,8 +198,11 @@ static bool names_everybody(const json_t *request)
 static int leave_open(struct change *change)
 {
     struct volume *volume = change->volume;
-    int ret = 0;
+    int ret = volume_option(volume, ALLOW_OPTION) ? 0
+                                                  : volume_set_option(volume, ALLOW_OPTION, "*");
 
+    if (ret < 0 || access_is_decided(volume))
+        return ret;
     if (nfs_service_is_enabled(volume) && !volume_option(volume, NFS_ALLOW_OPTION))
         ret = volume_set_option(volume, NFS_ALLOW_OPTION, "*");
     return ret ?: volume_set_option(volume, ANY_USER_OPTION, NO_HOST);
@@ -221,7 +224,7 @@ static int allow_prepare(struct change *change)
     if (!change->volume)
         return refuse_unknown_volume(change);
     int ret = 0;
-    if (!access_is_decided(change->volume) && names_everybody(change->request))
+    if (names_everybody(change->request))
         ret = leave_open(change);
     else if (volume_is_open_by_default(change->next, change->volume) &&
              (host_list_is_open(volume_option(change->volume, ALLOW_OPTION)) ||

@@ -2,7 +2,6 @@
 /* What a caller on glusterd's TCP port may read: the configuration of volumes that it may mount.
  * The bricks decide for themselves, so a mistake here gives away no file. */
 #include <errno.h>
-#include <stdio.h>
 
 #include "core/log.h"
 #include "mgmt/config/volume.h"
@@ -54,6 +53,8 @@ static struct refusal refusal_for(struct glusterd *glusterd, const struct config
     struct refusal refusal = refusal_from(admission == REFUSED_USER ? REFUSAL_USER : REFUSAL_HOST,
                                           volume->name, rpc_conn_address(conn));
 
+    if (admission == ADMISSION_UNRESOLVED)
+        refusal.reason = REFUSAL_UNRESOLVED;
     if ((admission == REFUSED_USER || !*refusal.address) && secure_state(config) != POOL_ENFORCED &&
         local_user_name(glusterd, conn, refusal.user, sizeof(refusal.user)) == 0)
         refusal.reason = REFUSAL_SERVER_USER;
@@ -72,15 +73,9 @@ static int volfile_permit(struct glusterd *glusterd, struct volfile_caller *call
 
     if (admission == ADMITTED)
         return 0;
-    if (admission == ADMISSION_UNRESOLVED) {
-        snprintf(caller->why, sizeof(caller->why),
-                 "no name server answers for a server, or for a host that may or may not mount %s",
-                 volume->name);
-        return -EAGAIN;
-    }
     *ret_refusal = refusal_for(glusterd, config, volume, caller->conn, admission);
     refusal_explain(ret_refusal, caller->why, sizeof(caller->why));
-    return -EACCES;
+    return admission == ADMISSION_UNRESOLVED ? -EAGAIN : -EACCES;
 }
 
 int access_admit(struct glusterd *glusterd, struct volfile_caller *caller)
@@ -88,7 +83,7 @@ int access_admit(struct glusterd *glusterd, struct volfile_caller *caller)
     struct refusal refusal;
     const int ret = volfile_permit(glusterd, caller, &refusal);
 
-    if (ret == -EACCES && refusals_note(&glusterd->refusals, &refusal))
+    if (ret < 0 && refusals_note(&glusterd->refusals, &refusal))
         log_warn("management", 0, "%s", caller->why);
     return ret;
 }

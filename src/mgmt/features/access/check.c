@@ -25,9 +25,10 @@ bool volume_is_open_by_default(const struct config *config, const struct volume 
     const bool needs_secret = secure_state(config) == POOL_ENFORCED ||
                               volume_has(volume, "server.ssl");
 
-    return !access_is_decided(volume) &&
-           (volume_is_open(config, volume) || (!needs_secret && access_admits_any_user(volume)) ||
-            nfs_is_open(config, volume));
+    if (access_is_decided(volume)) /* a reset of the list is no decision */
+        return !needs_secret && !volume_option(volume, ALLOW_OPTION);
+    return volume_is_open(config, volume) || (!needs_secret && access_admits_any_user(volume)) ||
+           nfs_is_open(config, volume);
 }
 
 /* --- of the volume that the command names ----------------------------------------------------- */
@@ -37,7 +38,8 @@ static int decision_keep(struct change *change, const struct volume *before)
 {
     if (access_is_decided(before) && !access_is_decided(change->volume))
         return volume_set_option(change->volume, ANY_USER_OPTION, NO_HOST);
-    if (access_is_decided(change->volume) && volume_is_open_by_default(change->before, before) &&
+    if (!access_is_decided(before) && access_is_decided(change->volume) &&
+        volume_is_open_by_default(change->before, before) &&
         field_is(change->request, "command", "volume-set"))
         return refuse(change, "Volume %s is still open. First run: gluster volume close %s",
                       change->name, change->name);

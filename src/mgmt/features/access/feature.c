@@ -28,6 +28,7 @@ static const struct command commands[] = {
 
 static const struct command steps[] = {
     { "nfs-mounts", nfs_mounts_here, COMMAND_READS },
+    { "volfile-clients", volfile_clients_here, COMMAND_READS },
     { 0 },
 };
 

@@ -6,6 +6,8 @@
 #include "mgmt/command/ask.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/features/access/access.h"
+#include "mgmt/features/secure/secure.h"
+#include "mgmt/process/handshake.h"
 #include "mgmt/process/services/services.h"
 #include "mgmt/volgen/nfs_service.h"
 #include "rpc/brick_report.h"
@@ -103,6 +105,60 @@ int access_nfs_hosts_add(struct change *change, const struct volume *volume, jso
     return 0;
 }
 
+json_t *volfile_clients_here(const json_t *request, void *arg)
+{
+    struct glusterd *glusterd = arg;
+    AUTO(config) config = pool_get(glusterd->pool);
+    json_auto_t *all = json_pack("{s:o}", "clients", watchers_list(glusterd->watchers));
+    json_t *reply = all ? json_pack("{s:i, s:[]}", "ret", 0, "clients") : NULL;
+
+    for_each_in(client, all, "clients") {
+        const struct volume *volume = secure_volume_of(config, field_text(client, "id"));
+        if (volume && field_is(request, "volume", volume->name))
+            field_append(reply, "clients", json_incref(client));
+    }
+    return reply;
+}
+
+/* Takes the user, unless another at its address needs as much. */
+static void volfile_client_add(json_t *users, json_t *user)
+{
+    json_auto_t *owned = user;
+
+    for_each_in(known, users, "users")
+        if (field_is(known, "address", field_text(owned, "address")) &&
+            !command_truth(known, "login") &&
+            command_truth(known, "key") <= command_truth(owned, "key") &&
+            command_truth(known, "high-port") >= command_truth(owned, "high-port"))
+            return;
+    field_put(owned, "kind", json_string("volfile"));
+    field_append(users, "users", TAKE(owned));
+}
+
+/* A client may reach glusterd from another address than the bricks, and an idle one reaches only
+ * glusterd. The port of GlusterFS's client does not count there. */
+static int volfile_clients_add(struct change *change, const struct volume *volume, json_t *users)
+{
+    json_t *request = json_pack("{s:s, s:s}", "command", "volfile-clients", "volume", volume->name);
+    json_auto_t *all = json_pack("{s:o}", "replies",
+                                 servers_call(change->glusterd, NULL, request,
+                                              env_now_ns() + ASK_LIMIT_S * NS_PER_S));
+
+    for_each_in(reply, all, "replies") {
+        if (!field_is_known(reply, "clients"))
+            return refuse(change, "glusterd on %s is down or outdated, " SEE_HEALTH,
+                          field_text(reply, "host"));
+        for_each_in(client, reply, "clients") {
+            json_t *user = user_of(client); /* NULL: on the unix socket */
+            if (command_truth(client, "is-glusterfs"))
+                field_put(user, "high-port", json_false());
+            if (user)
+                volfile_client_add(users, user);
+        }
+    }
+    return all ? 0 : -ENOMEM;
+}
+
 int access_users(struct change *change, const struct volume *volume, json_t **ret_users)
 {
     json_auto_t *users = access_programs(change->glusterd, volume);
@@ -111,6 +167,7 @@ int access_users(struct change *change, const struct volume *volume, json_t **re
     if (command_truth(users, "incomplete"))
         return refuse(change, "A brick of volume %s is down or outdated, " SEE_HEALTH,
                       volume->name);
+    ret = ret ?: volfile_clients_add(change, volume, users);
     if (ret == 0 && nfs_service_is_wanted(change->before, volume))
         ret = access_nfs_hosts_add(change, volume, users);
     if (ret == 0)

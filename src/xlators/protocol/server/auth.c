@@ -106,6 +106,7 @@ static enum auth_answer combine(const struct option_set *rules, const struct aut
         .is_host_known = login == AUTH_ACCEPT || (is_managed && is_trusted) ||
                          (request->has_key && option_set_get(rules, ADMISSION_KEYS_OPTION)),
         .is_user_known = is_managed && (is_trusted || request->has_key),
+        .takes_root_for_all = is_managed,
     };
 
     if (login == AUTH_REJECT)
