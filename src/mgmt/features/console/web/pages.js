@@ -20,7 +20,6 @@ import {topPage} from './top.js';
 import {
   badge,
   card,
-  empty,
   heading,
   icon,
   link,

@@ -3,7 +3,7 @@
 
 import {h} from './dom.js';
 import * as format from './format.js';
-import {badge, bar, card, empty, table} from './widgets.js';
+import {badge, bar, card, table} from './widgets.js';
 
 /** @param {QuotaLimit} limit @returns {[string, Tone]} */
 function stateOf({used, soft, hard}) {
