@@ -61,7 +61,14 @@ def a_dead_servers_brick_is_replaced_by_one_that_is_too_small_at_first(test, vol
     test.run(["mount", "-t", "tmpfs", "-o", "size=8m", "disk", disk])
     old.server.kill()
     volume.bricks[1] = cluster.Brick(volume.pool[2], disk + "/brick")
-    volume.command("replace-brick", old.name, volume.bricks[1].name, "commit", "force")
+    words = "replace-brick", old.name, volume.bricks[1].name, "commit", "force"
+    refusal = volume.pool[0].try_gluster("volume", words[0], "v", *words[1:], ok=(1,)).text
+    test.check("which has 8.0 MiB free" in refusal, "a small disk is refused: " + refusal)
+    volume.command("heal", "disable")
+    test.run(["mount", "-o", "remount,size=64m", disk])
+    volume.command(*words)
+    test.run(["mount", "-o", "remount,size=8m", disk])
+    volume.command("heal", "enable")
     volume.await_true(lambda: "Stuck: /image - a brick has no space left" in
                       volume.command("heal", "progress"), "the reason is given")
     test.run(["mount", "-o", "remount,size=64m", disk])
