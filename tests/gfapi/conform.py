@@ -67,6 +67,8 @@ def volumes_end_without_their_server(test, glusterd):
     test.run(["mount", "--bind", hosts, "/etc/hosts"])
     glusterd.ask("volume-create", volume="named", force=True, bricks=["server:" + test.fresh_dir("named")])
     glusterd.ask("volume-start", volume="named")
+    for name in "test", "named":
+        glusterd.ask("volume-allow", volume=name, hosts=[host.client])
     with host.far_end():
         cables.ip("route", "add", "default", "via", host.server)
         programs = [subprocess.Popen([sys.executable, HERE + "/ending.py", volumes.library("ours"), name,
@@ -113,7 +115,7 @@ def story(test):
     with test.step("%s library, %s brick" % (test.args.library, test.args.brick), limit=LIMIT_S):
         mount = test.fresh_dir("mount")
         test.run([harness.program_path("ours", "glusterfs"), "-s", harness.ADDRESS, "--volfile-id=test",
-                  "-l", test.scratch + "/mount.log", mount])
+                  "--noacl", "-l", test.scratch + "/mount.log", mount])     # the library's graph
         done = test.run([sys.executable, HERE + "/checks.py", volumes.library(test.args.library), "test",
                          harness.ADDRESS, mount] + ["--genuine"] * (test.args.library == "genuine")
                         + ["--genuine-brick"] * (test.args.brick == "genuine"),

@@ -104,9 +104,9 @@ def main(test):
     with test.step("queries and refusals are none", limit=400):
         before = changes_of(pool[0])
         for line in QUERIES:
-            pool[0].gluster(*line.split())
+            pool[0].run_gluster(*line.split(), ok=(0,))
         for line, text in REFUSALS:
-            result = pool[0].try_gluster(*line.split())
+            result = pool[0].run_gluster(*line.split())
             test.check(result.status != 0 and text in result.text, f"{line}: {result.text}")
         test.equal(changes_of(pool[0])[len(before):], [], "events")
     with test.step("a mount says what is missing", limit=400):

@@ -358,7 +358,12 @@ def strangers_ask(scene):
     with management.connect(server, STRANGER) as sock:
         answer = management.ask(sock, "volume-stop", volume="v", force=True)
         test.check(answer["ret"] != 0, "a stranger cannot stop a volume: %s" % answer)
-        test.equal(management.ask(sock, "volume-list")["volumes"], ["v", "w"], "but list them")
+        test.equal(management.ask(sock, "volume-list").get("errno"), errno.EACCES, "nor list them")
+        for name in "v", "w":
+            scene.glusterd.ask("volume-allow", volume=name, hosts=[STRANGER], **{"any-user": True})
+        test.equal(management.ask(sock, "volume-list")["volumes"], ["v", "w"], "a client can")
+        answer = management.ask(sock, "volume-stop", volume="v", force=True)
+        test.check(answer["ret"] != 0, "but it cannot stop one: %s" % answer)
     answer = say(management.PORTMAP, management.SIGNIN, brick + struct.pack(">2I", 1, 1))
     test.equal(answer[:4], b"\xff\xff\xff\xff", "nor say where a brick is")
     say(management.PORTMAP, management.SIGNOUT, brick + struct.pack(">2I", port, 0))

@@ -44,7 +44,7 @@ class Shell:
         return self.test.run(self.glusterd.cli + line.split(), limit=200, ok=(status,)).text
 
     def succeeds(self, line, expected):
-        self.test.equal(self.run(line).strip(), expected, line)
+        self.test.equal(harness.ROUTINE_NOTE.sub("", self.run(line)).strip(), expected, line)
 
     def fails(self, line, expected):
         self.test.equal(self.run(line, 1).strip(), expected, line)

@@ -32,6 +32,8 @@ GOOD = {"bool": "on", "int": "1", "size": "1MB", "percent": "50%", "percent-or-s
         "priority-list": "a:1"}
 ALWAYS = ("nfs.disable", "transport.address-family", "storage.fips-mode-rchecksum",   # are set
           "storage.max-hardlinks")
+CLOSING = {"auth.allow": "localhost", "auth.any-user": "none", "server.allow-insecure": "off",
+           "client.bind-insecure": "off"}                   # a new volume has these values
 NUMBERS = ("int", "size", "time")
 
 
@@ -129,6 +131,7 @@ def defaults(test, gluster, options):
         shown.setdefault(row[0], row[1].strip() if len(row) > 1 else "")
     for option in options:
         expected = "(null)" if option.fallback is None else option.fallback
+        expected = CLOSING.get(option.key, expected)
         if "is_listed" in option.flags and option.key not in ALWAYS:
             test.check(shown.get(option.key) in (expected, (expected + " (DEFAULT)").strip()),
                        "%s: default %s, shown %s" % (option.key, expected, shown.get(option.key)))

@@ -18,6 +18,8 @@ PROGRAMS = {"src/mgmt": ["glusterd"], "src/cli": ["gluster"], "src/daemon": ["gl
 BRICK = "/home/test"
 NAME = harness.ADDRESS + ":" + BRICK
 LABEL = "trusted.glusterfs.volume-id"
+CLOSED = "\nWho may mount: root on the servers. To add a host, run: gluster volume allow test HOST"
+OPEN = "\nWho may mount: any host. To limit that, run: gluster volume close test"
 
 
 def install(test):
@@ -54,20 +56,21 @@ def the_session(session):
     session.types("service glusterd start")
     os.mkdir(BRICK)
     session.sees("gluster volume create test " + NAME,
-                 "volume create: test: success: please start the volume to access data")
+                 "volume create: test: success: please start the volume to access data" + CLOSED)
     for option in ("nfs.rpc-auth-allow '*'", "auth.allow all"):
         session.sees("gluster volume set test " + option, "volume set: success")
     said = session.types("gluster volume set test nfs.disable off", answer="y\n")
     test.check(said.endswith("(y/n) volume set: success\n"), "nfs.disable off asks first: " + said)
     session.sees("gluster volume set test nfs.ports-insecure 1", "volume set: success")
-    session.sees("gluster volume start test", "volume start: test: success")
+    session.sees("gluster volume start test", "volume start: test: success" + OPEN)
     info = re.sub(r"Volume ID: [0-9a-f-]{36}", "Volume ID: ID", session.types("gluster volume info"))
     test.equal(info.strip().split("\n"), [
         "Volume Name: test", "Type: Distribute", "Volume ID: ID", "Status: Started",
         "Snapshot Count: 0", "Number of Bricks: 1", "Transport-type: tcp", "Bricks:",
-        "Brick1: " + NAME, "Options Reconfigured:", "nfs.ports-insecure: 1", "auth.allow: all",
+        "Brick1: " + NAME, "Options Reconfigured:", "nfs.ports-insecure: 1",
         "nfs.rpc-auth-allow: *", "storage.fips-mode-rchecksum: on", "transport.address-family: inet",
-        "nfs.disable: off", "storage.max-hardlinks: 0"], "volume info")
+        "nfs.disable: off", "storage.max-hardlinks: 0", "auth.allow: all", "auth.any-user: none",
+        "server.allow-insecure: off", "client.bind-insecure: off"], "volume info")
     said = session.types("service glusterd status")
     for process in ("glusterd -p /run/glusterd.pid", "glusterfsd -s %s --volfile-id test.%s.home-test"
                     % (harness.ADDRESS, harness.ADDRESS)):
@@ -101,7 +104,7 @@ def nfs_ports(session):
     """What made NFS work for him is set, stopped and started."""
     session.sees("gluster volume set test nfs.ports-insecure 1", "volume set: success")
     session.sees("gluster --mode=script volume stop test", "volume stop: test: success")
-    session.sees("gluster volume start test", "volume start: test: success")
+    session.sees("gluster volume start test", "volume start: test: success" + OPEN)
     session.test.equal(nfs.status(nfs.mount, harness.ADDRESS, "/test", is_privileged=False), 0,
                        "NFS mounts from a high port")
     session.test.check("glusterfs -s localhost --volfile-id gluster/nfs"
@@ -120,7 +123,7 @@ def another_disk(session):
                "volume id %s, volume id %s found" % (NAME, text_of(right), text_of(bytes(range(16)))),
                "another disk")
     session.types("umount " + BRICK)
-    session.sees("gluster volume start test", "volume start: test: success")
+    session.sees("gluster volume start test", "volume start: test: success" + OPEN)
 
 
 def text_of(label):
@@ -141,8 +144,8 @@ def used_brick(session):
     for cure in cures:
         session.types(cure)
     session.sees("gluster volume create test " + NAME,
-                 "volume create: test: success: please start the volume to access data")
-    session.sees("gluster volume start test", "volume start: test: success")
+                 "volume create: test: success: please start the volume to access data" + CLOSED)
+    session.sees("gluster volume start test", "volume start: test: success" + CLOSED)
     session.types("mount -t glusterfs %s:/test %s" % (harness.ADDRESS, session.target))
     test.check(os.path.exists(session.target + "/file"), "his files are there")
     session.types("umount " + session.target)

@@ -143,6 +143,7 @@ def story(test):
             silent(test, first, second, target)
     test.run(["umount", target])
     come_from_elsewhere(test)
+    first.ask("volume-allow", volume="v", hosts=[CLIENT])
     mount(test, home, target)
     with test.step("auth.reject and auth.allow under a mount", limit=300):
         shut_out(test, first, target)

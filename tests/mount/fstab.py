@@ -200,6 +200,9 @@ def a_user_mounts_and_unmounts(test, target):
         return
     os.chown(target, 65534, 65534)
     fstab("srv:v", target, "user,noauto")
+    refusal = test.run([*NOBODY, "mount", target], ok=(1,)).text
+    test.check("usermod -aG gluster nobody" in refusal, "the refusal's advice: " + refusal)
+    test.run(["sh", "-ec", "groupadd -rf gluster && usermod -aG gluster nobody"])   # a private /etc
     test.run([*NOBODY, "mount", target])
     test.equal(test.run([*NOBODY, "ls", target]).text, "sub\n", "the volume's contents")
     test.run([*NOBODY, "umount", target])

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """The exports and netgroups files, and access lists with wildcards in names."""
+import itertools
 import os
 import sys
 
@@ -17,6 +18,7 @@ class Site:
         test.run(["mount", "--bind", test.scratch + "/nsswitch", "/etc/nsswitch.conf"])
         self.test, self.server = test, nfs.export(test)[0][0]
         self.client, self.root = nfs.Client("s1"), nfs.mount("s1", "/v")
+        self.numbers = itertools.count()
         self.client.set(self.root, mode=0o777)
         self.client.mkdir(self.client.mkdir(self.root, "a b"), "inner")
 
@@ -42,7 +44,8 @@ class Site:
         self.client = nfs.Client("s1")
 
     def change(self):
-        return status(self.client.set, self.root, mode=0o777)
+        """Also a root that is squashed may do this."""
+        return status(self.client.mkdir, self.root, f"d{next(self.numbers)}")
 
 
 def wildcards_match_names(test, site):

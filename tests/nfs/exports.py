@@ -11,6 +11,7 @@ import re
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import cluster
 import harness
 import nfs
 import oncrpc
@@ -68,7 +69,7 @@ def rpcbind_may_start_late(test, site):
 
 
 def standard_tools_work(test, site):
-    test.equal(site.showmount("-e"), ["/v", "*"], "showmount -e")
+    test.equal(site.showmount("-e"), ["/v", "localhost,s1," + cluster.SUBNET], "showmount -e")
     test.equal(site.showmount("-a"), [site.pool.client.address + ":/v"], "showmount -a")
     for request in ((3, "/v/"), (4,)):
         nfs.mount("s1", "v")

@@ -73,6 +73,9 @@ def only_members_are_served(test, pool):
 
 
 def only_root_can_probe_an_unused_server(test, pool):
+    with connect(pool[2], key_of(pool[0]), 702) as sock:
+        test.equal(management.ask(sock, "hello")["joinable"], False, "before it accepts the host")
+    pool[2].accept()
     for port, expected in ((0, False), (701, True)):
         with connect(pool[2], key_of(pool[0]), port) as sock:
             test.equal(management.ask(sock, "hello")["joinable"], expected, f"from port {port}")
