@@ -248,10 +248,14 @@ def jobs_without_a_server(test, cli, volume):
 
 
 def a_secured_pool(test, cli, pool):
-    cli.server = cluster.Server(pool, 9, "ours").start()
+    cli.server = cluster.Server(pool, 9, "ours").start(
+        args=["--xlator-option=management.accept-peers=192.0.2.2"])
+    test.equal(cli.run("peerAccept", "peer accept 192.0.2.1"),
+               {"success": True, "hosts": ["192.0.2.1"], "configured": ["192.0.2.2"]}, "accepted")
     test.equal(cli.run("poolSecure", "pool secure")["state"], "enforced", "an empty pool's state")
     cli.server.gluster("volume", "create", NAME, f"s9:{cli.server.dir}/b", "force")
     cli.server.gluster("volume", "start", NAME)
+    test.equal(cli.run("volumeAccess", "volume allow " + NAME)["keys"], "needed", "keys")
     pool.servers.insert(0, cli.server)      # a mount asks the first
     test.run(["mkdir", pool.mount(NAME, on=cli.server).dir + "/1e3"])
     token = cli.run("clientToken", f"client add 12 {NAME}:/1e3 read-only")["token"]
@@ -264,6 +268,21 @@ def a_secured_pool(test, cli, pool):
     client, = cli.run("clientList", "client list")["clients"]
     test.equal((client["name"], client["state"], client["grants"]), ("12", "joined", [
         {"volume": NAME, "directory": "/1e3", "readOnly": True, "rootSquash": False}]), "a client")
+
+
+def access(test, cli, pool):
+    pool.create("open", options={"auth.reject": "192.0.2.9", "nfs.disable": "off",
+                                 "nfs.rpc-auth-allow": "192.0.2.8", "server.allow-insecure": "on",
+                                 "nfs.register-with-portmap": "off"})
+    mount = pool.mount("open")
+    rules = cli.run("volumeAccess", "volume allow open 192.0.2.1")
+    test.equal([rules[key] for key in ("volume", "hosts", "rejected", "nfs", "keys")],
+               ["open", [cluster.SUBNET, "192.0.2.1"], ["192.0.2.9"], ["192.0.2.8"], None], "rules")
+    user, = cli.run("volumeAccess", "volume close open")["users"]
+    test.equal((user["address"], user["uid"], user["highPort"]), (pool.client.address, 0, False),
+               "the mount")
+    mount.umount()
+    pool[0].gluster("volume", "stop", "open")
 
 
 def main(test):
@@ -279,6 +298,7 @@ def main(test):
     migration(test, cli, pool)
     snapshots(test, cli, pool)
     trash(test, cli, pool)
+    access(test, cli, pool)
     cli.run("message", f"volume heal {NAME} enable")
     pool[1].kill()
     missing = cli.run("volumeStatus", f"volume status {NAME}")["volumes"][0]["unreachable"]

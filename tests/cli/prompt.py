@@ -46,7 +46,8 @@ def completed(*words):
 def story(test):
     test.equal(completed("volume", "st"), ("start statedump status stop", ""), "the beginning of a word")
     test.equal(completed("po"), ("pool", ""), "the first word")
-    test.equal(completed("peer", ""), ("detach help probe status", ""), "a word that has not begun")
+    test.equal(completed("peer", ""), ("accept detach help probe status", ""),
+               "a word that has not begun")
     test.equal(completed("volume", "start", ""), ("", ""), "the name of a volume")
     test.glusterd.reply = {"ret": 0, "volumes": ["first", "second"]}
     shell = Terminal(["--glusterd-sock=" + test.glusterd.path, "--log-file=/dev/null"])

@@ -17,7 +17,8 @@ FOLDER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "samples")
 
 
 def patterns(text):
-    """Without descriptions, which are everybody's own."""
+    """Without descriptions, which are everybody's own, and the commands that 10.3 lacks."""
+    text = re.sub(r"(?m)^(peer accept|volume (allow|close|disallow)) .*\n", "", text)
     return re.sub(r"( -|- )(?!Geo).*", lambda found: found.group(1).rstrip(), text)
 
 
