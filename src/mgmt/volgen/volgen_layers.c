@@ -81,14 +81,16 @@ static void data_bricks_put(struct volgen *gen)
         volgen_put(gen, "data-bricks", "%u", gen->volume->disperse - gen->volume->redundancy);
 }
 
-/* Under a new name it is a new translator, so it sees every operation from its first on. */
+/* Under a new name it is a new translator, so it sees every operation from its first on. One that
+ * stayed while an import is due would take its limits for removed, and delete their xattrs. */
 void quota_volgen_brick(struct volgen *gen, bool is_arbiter)
 {
     const bool is_on = quota_is_on(gen->volume);
-    char suffix[32] = "quota";
+    char suffix[40] = "quota";
 
     if (is_on)
-        snprintf(suffix, sizeof(suffix), "quota-%lu", quota_version(gen->volume));
+        snprintf(suffix, sizeof(suffix), "quota-%lu%s", quota_version(gen->volume),
+                 quota_awaits_import(gen->volume) ? "-unimported" : "");
     volgen_layer(gen, "features/quota", suffix);
     volgen_put(gen, "volume-uuid", "%s", gen->volume->name);
     volgen_put(gen, "server-quota", "%s", is_on ? "on" : "off");
