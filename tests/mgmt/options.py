@@ -28,6 +28,8 @@ import management
 PATIENCE_S = 60                 # 3 s are promised; a machine may be far slower
 PIDFD_GETFD = 438
 CALLER = 4242                   # a group that no host knows
+CLOSING = ("auth.allow", "auth.any-user", "server.allow-insecure",
+           "client.bind-insecure")  # a new volume has them; the tables begin without any option
 TCP = {"idle": 4, "interval": 5, "count": 6, "user-timeout": 18}
 
 
@@ -62,6 +64,7 @@ class World:
         self.cable = cables.Cable(1)
         self.cable.lead_to(harness.ADDRESS)
         self.run("volume create v %s:%s force" % (harness.ADDRESS, self.brick))
+        self.reset(CLOSING)
         self.run("volume start v")
         self.mount = harness.Mount(test, "ours", volfile="from glusterd")
         self.dir, self.meta = self.mount.dir, self.mount.dir + "/.meta"
@@ -226,7 +229,7 @@ def is_checked_again(world):
 
 
 def read_raises_recent_atime(world):
-    path, recent = world.path(), int(time.time()) - 3600
+    path, recent = world.path(), int(time.time()) - 10   # relatime leaves it for a minute
     with open(path, "w", encoding="ascii") as out:
         out.write("x")
     os.utime(path, (recent, recent))
@@ -312,16 +315,21 @@ def connected(world):
     return bool(clients())
 
 
-def calls_from_low_port(world):
+def calls_from_high_port(world):
     port = tcp_option(world, world.mount.pid, "own port")
-    return port is not None and port < 1024
+    return port is not None and port >= 1024
 
 
 def refuses_high_ports(world):
-    """The brick denies a call from a port that any user may have, whatever it says."""
-    with management.connect((harness.ADDRESS, world.glusterd.port_of(world.brick))) as sock:
-        management.send(sock, management.HANDSHAKE, 1, b"")
-        return management.receive(sock, 16)[12:] == struct.pack(">I", 1)
+    """The brick turns away a mount from a port that any user may have."""
+    folder = world.test.fresh_dir("high")
+    with world.cable.far_end():
+        world.test.run([harness.program_path("ours", "glusterfs"), "-s", harness.ADDRESS,
+                        "--volfile-id=/v", "--xlator-option=v-client-0.client-bind-insecure=on",
+                        "-l", folder + ".log", folder], limit=200, ok=None)
+    is_served = harness.is_mount_point(folder) and failure(os.listdir, folder) == 0
+    world.test.run(["umount", folder], ok=None)
+    return not is_served
 
 
 def follows_groups(world):
@@ -436,7 +444,7 @@ CONNECTIONS = [
     ("client.keepalive-interval", "8", client_socket("interval", 8)),
     ("client.keepalive-count", "6", client_socket("count", 6)),
     ("client.tcp-user-timeout", "34", client_socket("user-timeout", 34000)),
-    ("client.bind-insecure", "off", calls_from_low_port),
+    ("client.bind-insecure", "on", calls_from_high_port),
 ]
 RENEWED = [                     # they count from the next start on
     ("transport.listen-backlog", "77", lambda w: backlog(w) == 77),
