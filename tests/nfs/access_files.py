@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """The exports and netgroups files, and access lists with wildcards in names."""
-import itertools
 import os
 import sys
 
@@ -18,7 +17,6 @@ class Site:
         test.run(["mount", "--bind", test.scratch + "/nsswitch", "/etc/nsswitch.conf"])
         self.test, self.server = test, nfs.export(test)[0][0]
         self.client, self.root = nfs.Client("s1"), nfs.mount("s1", "/v")
-        self.numbers = itertools.count()
         self.client.set(self.root, mode=0o777)
         self.client.mkdir(self.client.mkdir(self.root, "a b"), "inner")
 
@@ -44,8 +42,7 @@ class Site:
         self.client = nfs.Client("s1")
 
     def change(self):
-        """Also a root that is squashed may do this."""
-        return status(self.client.mkdir, self.root, f"d{next(self.numbers)}")
+        return status(self.client.set, self.root, mode=0o777)
 
 
 def wildcards_match_names(test, site):
