@@ -39,14 +39,15 @@ def main(test):
         installation.upgrade()
         os.environ["MORTAR_BUILD"] = installation.own
         clinics.restart_glusterd(clinic.here)
-        clinic.see("SERVER_OUTDATED", "healthy", "s2")
-        clinic.see("SERVER_OUTDATED", "healthy", "s3")
+        clinic.see("SERVER_OUTDATED", "open", "s2")
+        clinic.see("SERVER_OUTDATED", "open", "s3")
         check_refusals(test, clinic, "runs an earlier version of Mortar. Upgrade all servers")
     with test.step("old bricks", limit=300):
         for server in clinic.pool.servers[1:]:
             clinics.restart_glusterd(server)
-        clinic.await_report(lambda report: report["status"] == "healthy" and "SERVER_OUTDATED"
-                            not in clinics.codes_of(report), "the servers are upgraded")
+        clinic.await_report(lambda report: clinics.status_of(report) == "open" and
+                            "SERVER_OUTDATED" not in clinics.codes_of(report),
+                            "the servers are upgraded")
         check_refusals(test, clinic, "still runs an earlier version of Mortar. Restart it")
     with test.step("after a restart", limit=300):
         for verb in "stop", "start":

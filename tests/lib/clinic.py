@@ -108,6 +108,13 @@ def control_requests(server):
         counts[pid] = log.read_bytes().count(words[words.index(b"-S") + 1])
 
 
+def status_of(report):
+    """It is "open" if all that degrades the pool is the volumes of an earlier release."""
+    codes = {one["code"] for one in report["findings"] if one["severity"] != "notice"}
+    is_open = report["status"] == "degraded" and codes == {"VOLUME_OPEN"}
+    return "open" if is_open else report["status"]
+
+
 def codes_of(report):
     return [finding["code"] for finding in report.get("findings", [])]
 
@@ -162,13 +169,13 @@ class Clinic:
                                  "a healthy pool without findings")
 
     def see(self, code, status, subject=None, text="", provoke=lambda: None):
-        """status None: any. `provoke` runs after each report without the finding."""
+        """status None: any; or see status_of. `provoke` runs after each report without the finding."""
         def matches(report):
             return [one for one in report["findings"] if one["code"] == code
                     and subject in (None, one["subject"]) and text in one["text"]]
 
         report = self.await_report(
-            lambda r: status in (None, r["status"]) and matches(r) or provoke(),
+            lambda r: status in (None, r["status"], status_of(r)) and matches(r) or provoke(),
             f"{code} in a pool that is {status or 'in any state'}")
         if self.test.args.verbose:
             self.screen()

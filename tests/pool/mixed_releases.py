@@ -18,6 +18,10 @@ def await_value(test, servers, value):
                                 for server in servers), f"the servers have the value {value}")
 
 
+def await_status(clinic, status):
+    clinic.await_report(lambda report: clinics.status_of(report) == status, "it is " + status)
+
+
 def change_is_a_patch(test, pool, value):
     pool[0].gluster("volume", "set", "v", "user.round", value)
     await_value(test, pool.servers, value)
@@ -46,7 +50,7 @@ def main(test):
                 healing.write(f"{volume.dir}/{server.name}", b"missed")
             volume.check_healed()
             for clinic.here in pool.servers:
-                clinic.await_report(lambda report: report["status"] == "healthy", "it is healthy")
+                await_status(clinic, "open" if clinic.here.name <= server.name else "healthy")
             test.equal(change_is_a_patch(test, pool, "after-" + server.name), server is last,
                        "whether the entry is a patch")
     with test.step("a server goes back", 300), rolling_upgrade.programs_from(release):
@@ -56,7 +60,7 @@ def main(test):
         test.check(not change_is_a_patch(test, pool, "downgraded"), "entries are whole again")
     with test.step("after a crash, 0.6 does not fall back to an older configuration", 300):
         clinics.restart_glusterd(last)
-        clinic.await_report(lambda report: report["status"] == "healthy", "it is healthy")
+        await_status(clinic, "open")
         test.check(change_is_a_patch(test, pool, "crashed"), "the entry is a patch")
         last.kill()
         with rolling_upgrade.programs_from(release):
