@@ -13,19 +13,21 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import harness
 
 DEMO = os.path.join(os.path.dirname(__file__), "..", "..", "bench", "demo_cluster.py")
+LINK = re.compile(r"(http://[^#]+)#token=(\w+)")
 
 
 def story(test):
     def status():
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url) as reply:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as reply:
             return json.load(reply)["report"]["status"]
 
     with test.step("the demo", 600), subprocess.Popen(
             [sys.executable, DEMO, "--console", "0"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
             text=True, bufsize=1, start_new_session=True) as demo:
         try:
-            url = next(filter(None, map(re.compile(r"http://[^#]+").search, demo.stdout)))[0]
-            url += "api/pool"
+            link = next(filter(None, map(LINK.search, demo.stdout)))
+            request = urllib.request.Request(link[1] + "api/pool",
+                                             headers={"Authorization": "Bearer " + link[2]})
             test.require(any("Press Enter" in line for line in demo.stdout), "it keeps running")
             for expected in "healthy", "degraded", "healthy":
                 test.await_true(lambda: status() == expected, "it is " + expected)

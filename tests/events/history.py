@@ -133,6 +133,7 @@ def bounds(test, server):
 
 def story(test):
     pool = cluster.Cluster(test)
+    pool.is_closed = True       # admitting the test's network would add events
     with test.step("changes of the configuration", LIMIT_S):
         configuration(test, pool)
     with test.step("failures", LIMIT_S):

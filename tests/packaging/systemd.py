@@ -218,6 +218,8 @@ def story(test):
             pool = cluster.Cluster(test, servers=2)
             server = Container(test, install(test), enter)
             server.boot()
+            test.await_true(lambda: "UUID" in server.run("gluster", "pool", "list", ok=None), "s3")
+            server.run("gluster", "peer", "accept", pool[0].address)
             pool[0].gluster("peer", "probe", "s3")
             pool[0].gluster("volume", "create", "v", "replica", "3",
                             *(brick.name for brick in pool.new_bricks(2)), "s3:/srv/brick", "force")
