@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What an SSH key or an account of a session can reach on the secondary."""
+import errno
 import glob
 import os
 import pathlib
@@ -29,9 +30,7 @@ def volfile_for(server, uid, volume):
             os.close(run_dir)
         link.sendall(struct.pack(">I", 1 << 31 | len(call)) + call)
         size = struct.unpack(">I", link.recv(4, socket.MSG_WAITALL))[0] & ~(1 << 31)
-        text = link.recv(size, socket.MSG_WAITALL).decode("latin-1")
-    server.test.require("protocol/client" in text, "a volfile")
-    return text
+        return link.recv(size, socket.MSG_WAITALL)
 
 
 def a_key_reaches_only_its_volume(test, clinic):
@@ -83,9 +82,10 @@ def an_account_reaches_only_its_volumes(test, clinic):
                         ("volume geo-replication u2 promote", "lets this account use")]:
         result = there.run(as_geo + words.split(), ok=None)
         test.check(result.status != 0 and text in result.text, result.text)
-    for volume, has_login in ("u2", True), ("closed", False):
-        test.equal("option password" in volfile_for(there, 4321, volume), has_login, volume)
-    test.check("option password" not in volfile_for(there, 4322, "u2"), "another account")
+    test.check(b"option password" in volfile_for(there, 4321, "u2"), "the login of its volume")
+    for uid, volume in (4321, "closed"), (4322, "u2"):
+        test.equal(struct.unpack(">iI8x", volfile_for(there, uid, volume)[24:]),
+                   (-1, errno.EACCES), f"user {uid} and volume {volume}")
     test.check("u & geo@s4::u2" in pair.session.command("create", "push-pem"), "create")
     pair.session.command("start")
     pair.change()

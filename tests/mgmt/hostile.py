@@ -4,6 +4,7 @@
 among users of this server who are not root. Nothing that they say manages anything; who manages, and
 who works, is served meanwhile; memory is bounded, and nothing is left of it afterwards."""
 import contextlib
+import errno
 import json
 import os
 import random
@@ -242,7 +243,9 @@ def enemy_args(scene, port, seconds):
 
 
 def strangers_attack(scene):
+    """They are admitted meanwhile, or they would get no long answer."""
     test, seconds = scene.test, scene.test.number(15, 120)
+    scene.glusterd.ask("volume-allow", volume="v", hosts=["all"], **{"any-user": True})
     before, mib, files = scene.state(), scene.resident_mib(), scene.descriptors()
     honest = Honest(scene)
     counts = forked(lambda: attack(enemy_args(scene, management.PORT, seconds)))
@@ -253,6 +256,7 @@ def strangers_attack(scene):
     for volume in before[0] + after[0]:
         volume["options"] = [pair for pair in volume["options"] if "log-level" not in pair[0]]
     test.equal(after, before, "nobody managed anything")
+    scene.glusterd.ask("volume-disallow", volume="v", hosts=["all"])
     peak = scene.resident_mib("VmHWM:")
     settled = harness.wait_for(lambda: scene.resident_mib() < mib + LEFT_MIB_MAX, 40)[0]
     print("  glusterd: %.0f MiB before, %.0f at most, %.0f now" % (mib, peak, scene.resident_mib()),
@@ -324,8 +328,12 @@ def users_try(scene):
     said = forked(lambda: as_nobody(scene))
     test.equal(said.pop("socket"), "PermissionError", "the socket is root's")
     test.equal(said.pop("password"), False, "nor do they get the password of the pool's clients")
-    test.equal(set(said.values()), {1}, "TCP from this server manages nothing: %r" % said)
+    test.equal(set(said.values()), {errno.EACCES}, "TCP manages nothing: %r" % said)
     test.equal(scene.state(), before, "nothing has changed")
+    scene.glusterd.ask("volume-allow", volume="v", hosts=[harness.ADDRESS], **{"any-user": True})
+    before, said = scene.state(), forked(lambda: as_nobody(scene))
+    test.equal({said[command] for command in CHANGES}, {errno.EPERM}, "nor for an admitted user")
+    test.equal((said["password"], scene.state()), (False, before), "who changes nothing either")
     with management.connect((harness.ADDRESS, management.PORT), harness.ADDRESS) as sock:
         test.check(b"password" in volume_file(sock), "root's own clients do")
 

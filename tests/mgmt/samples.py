@@ -69,6 +69,8 @@ text volume create w HOST:/run/b/w
 # 10.3 leaves new volumes at 100 links
 ours volume reset v storage.max-hardlinks
 ours volume reset w storage.max-hardlinks
+# and open to everybody
+@open
 both volume create v HOST:/run/b/x
 both volume create x HOST:/run/b/v
 both volume create x HOST:/run/b/v/below
@@ -240,6 +242,8 @@ both volume barrier v disable
 xml volume stop v
 text volume stop w
 text volume stop w force
+# 10.3 also resets the options that limit access
+ours volume reset v auth.allow
 xml volume reset v
 text volume reset w force
 both volume info
@@ -284,6 +288,15 @@ def files_sorted(text):
     return re.sub(r"(?: *<file>\n *<filename>.*\n *<count>.*\n *<time>.*\n *</file>\n)+",
                   lambda files: "".join(name + "\n" for name in sorted(
                       re.findall("<filename>.*</filename>", files[0]))), text)
+
+
+def without_any_user(text):
+    """10.3 has no such option, and a new volume of ours never loses it."""
+    text = re.sub(r"(?m)^auth.any-user:? +none *\n", "", text)
+    text = re.sub(r"\nWho may mount: as before[^<\n]*", "", text)
+    return re.sub(r"(?s)<optCount>(\d+)(<.*?\n) *<option>\s*<name>auth.any-user</name>\s*"
+                  r"<value>none</value>\s*</option>\n",
+                  lambda found: f"<optCount>{int(found[1]) - 1}{found[2]}", text)
 
 
 def normal(text):
@@ -343,6 +356,7 @@ class Side:
         done.stderr = re.sub(r"(Note: \S+ has no effect in Mortar|Hint): .*\n", "", done.stderr)
         done.stderr = harness.ROUTINE_NOTE.sub("", done.stderr)
         done.stdout = re.sub(r"\nNote: \S+ has no effect in Mortar: [^<\n]*", "", done.stdout)
+        done.stdout = without_any_user(done.stdout)
         if line == "volume set help" and self.is_ours:   # ours adds the other options that act
             with open(RECORD, encoding="utf-8") as record:
                 known = record.read()
@@ -357,6 +371,11 @@ class Side:
         """At what only one of the two has to keep."""
 
     # -- what happens
+
+    def open(self):
+        for volume in ("v", "w") * self.is_ours:
+            for key in "auth.allow", "server.allow-insecure", "client.bind-insecure":
+                self.ask(f"volume reset {volume} {key}", False, False)
 
     def mount(self):
         self.test.run(self.mounter + [harness.ADDRESS + ":/v", self.target], limit=LIMIT_S)

@@ -75,8 +75,10 @@ class Side:
                        "--volfile-id=/" + volume, "-l", "%s.log" % directory, directory], limit=UP_S)
 
     def info(self):
-        """Of `volume info`: a genuine daemon turns the order of options round when it starts."""
-        return sorted(line.strip() for line in self.gluster("volume info").splitlines())
+        """Of `volume info`: a genuine daemon turns the order of options round when it starts, and
+        drops auth.any-user, which it does not know."""
+        return sorted(line.strip() for line in self.gluster("volume info").splitlines()
+                      if not line.startswith("auth.any-user: "))
 
     def is_served(self, bricks):
         said = self.gluster("--xml volume status", ok=None)

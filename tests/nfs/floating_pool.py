@@ -33,6 +33,7 @@ class Pool(cluster.Cluster):
                       "eth0", "nodad"])
             self.start_rpc(host)
         self.create("v", "replica 3", {**nfs.EXPORTED, **clinic.ANY_DISK})
+        self[0].gluster("volume", "allow", "v", NETWORK6 + "/64")
         self.overlaps, self.watch = set(), threading.Thread(target=self.watch_holders, daemon=True)
         self.watch.start()
 
