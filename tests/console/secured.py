@@ -31,6 +31,7 @@ def story(test):
     page = browser.Browser(test, here)
     page.open(f"{console['url']}#token={console['token']}")
     with test.step("an open pool", 300):
+        page.await_text("h1", "The pool is")
         shows(test, page, "overview", ".badge", "No keys are needed")
         shows(test, page, "servers", "tr", floating, "Up")
         address, = json.loads(here.try_gluster("health", "--json").text)["addresses"]

@@ -30,7 +30,7 @@ def await_connections(test, pool, expected):
     """Of each server's daemon to bricks."""
     def counts():
         return [server.run(["ss", "-Htn", "state", "established",
-                            "dport >= 49152 and sport < 49152 and sport > 24008"]).text.count("\n")
+                            "dport >= 49152 and sport < 1024"]).text.count("\n")
                 for server in pool.servers]
 
     test.await_true(lambda: counts() == expected, lambda: f"{counts()} connections", pause_s=0.5)

@@ -111,7 +111,7 @@ def options_take_every_spelling(test, server):
         typed = {key: spellings[turn % len(spellings)] for key, spellings, _ in cases}
         server.gluster("volume", "set", "idle", *(word for pair in typed.items() for word in pair))
         stored = {key: float(number) * STORED[unit] for key, number, unit in re.findall(
-            r"(?m)^(\S+\.\S+): ([\d.]+)(.*)$", server.gluster("volume", "info", "idle"))}
+            r"(?m)^(?!auth\.)(\S+\.\S+): ([\d.]+)(.*)$", server.gluster("volume", "info", "idle"))}
         test.equal({key: typed[key] for key, _, value in cases if stored[key] != value}, {},
                    "options that are stored with another value")
     server.gluster("volume", "set", "idle", "client-log-level", "debug")
