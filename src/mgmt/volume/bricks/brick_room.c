@@ -44,8 +44,9 @@ static int start_check(struct change *change, const struct brick *brick, const j
 {
     const bool lacks_inodes = field_number(disk, "inodes-total") > 0 &&
                               field_number(disk, "inodes-free") < START_INODES;
+    const long long needed = MIN((long long)START_BYTES, field_number(disk, "size-total") / 100);
 
-    if (!disk || (field_number(disk, "size-free") >= START_BYTES && !lacks_inodes))
+    if (!disk || (field_number(disk, "size-free") >= needed && !lacks_inodes))
         return 0;
     return refuse(change, "The disk of %s:%s has %s. Make room there, or choose another disk",
                   brick->host, brick->path, lacks_inodes ? "too few free inodes" : "no free space");
