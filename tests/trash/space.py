@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Entries expire by size, by age and for space, and deleting frees a full volume or quota."""
 import os
+import shutil
 
 import bins
 import cluster
@@ -35,6 +36,16 @@ def story(test):
         v.command("trash", "purge")
         test.await_true(lambda: used_mib(v.dir) == used_mib(other) == 8, "emptied", pause_s=1)
         v.shell("rm a c")
+        v.command("trash", "purge")
+    with test.step("df no longer counts what has expired", limit=300):
+        first = 0
+        for number in range(24):
+            while shutil.disk_usage(v.dir).free < 12 << 20 and first < number:
+                os.unlink(f"{v.dir}/r{first}")
+                first += 1
+            v.shell(f"{FILL % f'r{number}'} count=64")
+        test.check(number - first >= 6, f"a recorder keeps its files from {first} to {number}")
+        v.shell("rm r*")
         v.command("trash", "purge")
     with test.step("by size", limit=300):
         v.shell(f"for name in c a b; do {FILL % '$name'} count=32; rm $name; done")

@@ -4,7 +4,7 @@
  *
  * The keeper stores the trash's size in each round. Nobody can tell whether that includes one of
  * this client's latest deletions, so they are added to earlier sizes instead. Each such *floor*
- * counts until the keeper must have caught up with it. */
+ * counts until the keeper must have caught up with it, less whatever has been freed since. */
 #include "core/env.h"
 #include "xlators/features/trash/notes.h"
 #include "xlators/features/trash/trash.h"
@@ -31,11 +31,13 @@ static void figures_refresh(struct trash *trash)
         space->root_blocks = root.blocks;
     if (!has_notes)
         return;
-    const uint64_t bytes = (uint64_t)notes.free_kib * 1024;
-    const uint64_t erased = space->stored_bytes - MIN(space->stored_bytes, bytes);
+    const uint64_t erased = trash_counter_lead(notes.freed_kib, space->freed_kib) +
+                            trash_counter_lead(space->freeable_kib, notes.freeable_kib);
     for (size_t i = 0; i < ARRAY_SIZE(space->floors); i++)
         space->floors[i].bytes -= MIN(space->floors[i].bytes, erased);
-    space->stored_bytes = bytes;
+    space->stored_bytes = trash_counter_lead(notes.freeable_kib, notes.freed_kib);
+    space->freed_kib = notes.freed_kib;
+    space->freeable_kib = notes.freeable_kib;
     space->snapshot_s = notes.snapshot_s;
     space->lag_ns = (uint64_t)(2 * MIN(notes.rest_s, (int64_t)REST_S_MAX) + LAG_S) * NS_PER_S;
 }
@@ -66,9 +68,18 @@ void trash_space_add(struct trash *trash, const struct iatt *file)
         space->floors[i].bytes += file->blocks * 512;
 }
 
+static bool has_deleted_lately(struct trash *trash)
+{
+    HOLD(&trash->mutex);
+
+    return env_now_ns() < trash->space.floors[0].until_ns;
+}
+
 /* Below the root, a quota does not count the trash, so only the disks' bound is raised. */
 void trash_space_show(struct trash *trash, struct fsstat *stat)
 {
+    if (has_deleted_lately(trash)) /* it may fill the volume within a second */
+        trash->space.fresh_until_ns = 0;
     figures_refresh(trash);
     HOLD(&trash->mutex);
     const struct trash_space *space = &trash->space;

@@ -17,6 +17,18 @@ static int64_t note_of(const struct dict *xattrs, const char *key)
     return be64toh(word) < NOTE_MAX ? (int64_t)be64toh(word) : 0;
 }
 
+int64_t trash_counter_add(int64_t kib, uint64_t bytes)
+{
+    return (int64_t)(((uint64_t)kib + bytes / 1024) % NOTE_MAX);
+}
+
+uint64_t trash_counter_lead(int64_t kib, int64_t other_kib)
+{
+    const uint64_t lead = (uint64_t)(kib - other_kib) % NOTE_MAX;
+
+    return lead < NOTE_MAX / 2 ? lead * 1024 : 0;
+}
+
 int trash_notes_read(const struct trash_io *io, struct trash_notes *ret_notes)
 {
     AUTO(dict) xattrs = NULL;
@@ -28,7 +40,8 @@ int trash_notes_read(const struct trash_io *io, struct trash_notes *ret_notes)
         .early_s = note_of(xattrs, TRASH_EARLY_XATTR),
         .bypassed_s = note_of(xattrs, TRASH_BYPASSED_XATTR),
         .change = note_of(xattrs, TRASH_CHANGE_XATTR),
-        .free_kib = note_of(xattrs, TRASH_FREE_XATTR),
+        .freed_kib = note_of(xattrs, TRASH_FREED_XATTR),
+        .freeable_kib = note_of(xattrs, TRASH_FREEABLE_XATTR),
         .rest_s = note_of(xattrs, TRASH_REST_XATTR),
     };
     (void)!age_log_parse(dict_get_str(xattrs, TRASH_AGE_LOG_XATTR), &ret_notes->ages);

@@ -7,9 +7,14 @@
 #include "xlators/features/trash/io.h"
 
 struct trash_notes { /* of the top */
-    int64_t listed_s, snapshot_s, early_s, bypassed_s, change, free_kib, rest_s;
-    struct age_log ages; /* empty if there is none */
+    int64_t listed_s, snapshot_s, early_s, bypassed_s, change, rest_s;
+    int64_t freed_kib, freeable_kib; /* counters that wrap */
+    struct age_log ages;             /* empty if there is none */
 };
+
+int64_t trash_counter_add(int64_t kib, uint64_t bytes) nowait;
+/* The bytes by which a counter is ahead of another, or 0. */
+uint64_t trash_counter_lead(int64_t kib, int64_t other_kib) nowait;
 
 must_check int trash_notes_read(const struct trash_io *io, struct trash_notes *ret_notes);
 must_check int trash_note_read(const struct trash_io *io, const gfid_t *dir, const char *key,

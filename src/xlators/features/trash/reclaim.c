@@ -166,6 +166,7 @@ static int step_settle(struct shortage *shortage)
 
     if (deleted == 0)
         return 0;
+    trash_sweep_publish(shortage->sweep);
     for (int64_t most = before;; env_sleep(POLL_MS * NS_PER_MS)) {
         if (shortage->set != QUOTA && env_now_ns() >= settle_ns) {
             late_ms = trash_set_settle(shortage->sweep->io, shortage->set);

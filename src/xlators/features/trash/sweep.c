@@ -217,7 +217,8 @@ int trash_sweep_measure(struct trash_sweep *sweep, bool is_exact, uint64_t enoug
         free_bytes += known->free_bytes;
     }
     if (*ret_bytes < enough)
-        sweep->free_bytes = free_bytes;
+        sweep->freeable_kib = trash_counter_add(sweep->notes.freed_kib,
+                                                sweep->freed_bytes + free_bytes);
     return 0;
 }
 
@@ -241,14 +242,29 @@ int trash_sweep_erase(struct trash_sweep *sweep, const struct trash_entry *entry
         log_warn(sweep->io->xl, ret, "cannot delete %s from the trash", entry->path);
     sweep->erased += ret == 0;
     if (ret == 0)
-        sweep->free_bytes -= MIN(sweep->free_bytes, free_bytes_of(sweep, entry));
+        sweep->freed_bytes += free_bytes_of(sweep, entry);
     return 0;
+}
+
+/* What a failure or a race leaves out, the next measurement corrects. */
+void trash_sweep_publish(struct trash_sweep *sweep)
+{
+    int64_t kib;
+
+    if (sweep->freed_bytes &&
+        trash_note_read(sweep->io, &trash_top, TRASH_FREED_XATTR, &kib) == 0) {
+        kib = trash_counter_add(kib, sweep->freed_bytes);
+        if (trash_note_write(sweep->io, &trash_top, TRASH_FREED_XATTR, kib) == 0)
+            sweep->notes.freed_kib = kib;
+    }
+    sweep->freed_bytes = 0;
 }
 
 bool trash_sweep_report(struct trash_sweep *sweep, const char *reason)
 {
     const unsigned long long count = sweep->erased;
 
+    trash_sweep_publish(sweep);
     if (count > 0)
         log_info(sweep->io->xl, 0, "deleted %llu entries because of %s", count, reason);
     sweep->erased = 0;

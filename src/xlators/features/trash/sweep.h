@@ -19,8 +19,8 @@ struct trash_sweep {
     uint64_t permitted_until_ns;      /* no restore begins before */
     uint64_t erased;                  /* entries, since the last report */
 
-    uint64_t
-        free_bytes; /* that erasing all would free: as last measured, less what it has erased */
+    uint64_t freed_bytes; /* that the notes do not count yet */
+    int64_t freeable_kib; /* for the notes, as last measured */
 
     /* As of trash_sweep_begin: */
     int64_t now_s;
@@ -45,3 +45,5 @@ must_check int trash_sweep_measure(struct trash_sweep *sweep, bool is_exact, uin
 must_check int trash_sweep_erase(struct trash_sweep *sweep, const struct trash_entry *entry);
 /* Logs the deletions since the last report. Returns whether there were any. */
 bool trash_sweep_report(struct trash_sweep *sweep, const char *reason);
+/* Tells the clients what it has freed, so that they no longer count that as trash. */
+void trash_sweep_publish(struct trash_sweep *sweep);

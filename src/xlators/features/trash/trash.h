@@ -20,9 +20,10 @@ struct trash_series {
 /* What STATFS adds to the free space: see free_space.c. */
 struct trash_space {
     _Atomic uint64_t fresh_until_ns;
-    uint64_t root_blocks;  /* the size of the volume, or of its quota */
-    uint64_t stored_bytes; /* by the keeper */
-    uint64_t lag_ns;       /* by which that may be late */
+    uint64_t root_blocks;            /* the size of the volume, or of its quota */
+    uint64_t stored_bytes;           /* by the keeper */
+    int64_t freed_kib, freeable_kib; /* the notes from which that comes */
+    uint64_t lag_ns;                 /* by which that may be late */
     int64_t snapshot_s;
     struct trash_floor {
         uint64_t bytes, until_ns;

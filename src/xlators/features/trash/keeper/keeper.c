@@ -107,14 +107,14 @@ static int space_maintain(struct trash_keeper *keeper)
 static void size_publish(struct trash_keeper *keeper)
 {
     const struct trash_io *io = &keeper->io;
-    const int64_t free_kib = (int64_t)(keeper->reclaimer.sweep.free_bytes / 1024);
+    const int64_t freeable_kib = keeper->reclaimer.sweep.freeable_kib;
     struct trash_notes notes;
 
     if (!keeper->rest_s || trash_notes_read(io, &notes) < 0)
         return;
-    if (notes.free_kib != free_kib)
-        (void)!trash_note_write(io, &trash_top, TRASH_FREE_XATTR, free_kib);
-    if (free_kib && notes.rest_s != keeper->rest_s)
+    if (notes.freeable_kib != freeable_kib)
+        (void)!trash_note_write(io, &trash_top, TRASH_FREEABLE_XATTR, freeable_kib);
+    if (freeable_kib && notes.rest_s != keeper->rest_s)
         (void)!trash_note_write(io, &trash_top, TRASH_REST_XATTR, keeper->rest_s);
 }
 
