@@ -169,7 +169,7 @@ class Clinic:
                                  "a healthy pool without findings")
 
     def see(self, code, status, subject=None, text="", provoke=lambda: None):
-        """status None: any; or see status_of. `provoke` runs after each report without the finding."""
+        """status None: any; see also status_of. `provoke` runs until the finding is there."""
         def matches(report):
             return [one for one in report["findings"] if one["code"] == code
                     and subject in (None, one["subject"]) and text in one["text"]]
