@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "brick/own_files.h"
+#include "core/env_extents.h"
 #include "fop/cache_lease.h"
 #include "fop/holes.h"
 #include "xlators/features/bitrot/bitrot.h"
@@ -65,6 +66,21 @@ static int pages_write(int fd, const char *data, size_t bytes, uint64_t offset, 
     return ret;
 }
 
+/* What the block had allocated stays reserved, if the disk lets it. */
+static int block_empty(int fd, uint64_t offset)
+{
+    const uint64_t end = offset + BITROT_BLOCK_BYTES;
+    struct env_extent held[BITROT_BLOCK_BYTES / PAGE_BYTES];
+    const int count = env_extents(fd, offset, held, ARRAY_SIZE(held));
+    const int ret = env_fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset,
+                                  BITROT_BLOCK_BYTES);
+
+    for (int i = 0; ret == 0 && i < count && held[i].offset < end; i++)
+        (void)!env_fallocate(fd, FALLOC_FL_KEEP_SIZE, held[i].offset,
+                             MIN(held[i].bytes, end - held[i].offset));
+    return ret;
+}
+
 /* Without a cut the size stays, unless the data needs more. */
 static int block_write(int fd, const struct backing *backing, const void *arg)
 {
@@ -81,9 +97,7 @@ static int block_write(int fd, const struct backing *backing, const void *arg)
     memcpy(padded, repair->data, bytes);
     while (!repair->is_current && bytes > 0 && padded[bytes - 1] == 0)
         bytes--;
-    if (without_trailing_zeros(padded, bytes) == 0 &&
-        env_fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, BITROT_BLOCK_BYTES) ==
-            0)
+    if (without_trailing_zeros(padded, bytes) == 0 && block_empty(fd, offset) == 0)
         return repair->cuts || (bytes > 0 && end > size) ? env_ftruncate(fd, end) : 0;
     return pages_write(fd, padded, MAX(bytes, own), offset, own)
                ?: (repair->cuts ? env_ftruncate(fd, end) : 0);
