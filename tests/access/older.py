@@ -40,7 +40,8 @@ def close_keeps_the_users(test, site, mount):
         nfs.mount("s1", "/v")
     finding = site.see("VOLUME_OPEN", "degraded", "v", "Any host")
     for host in site.here, guest:       # a second network, on which it reaches only glusterd
-        host.run(["ip", "address", "add", host.address.replace(".0.", ".1.") + "/24", "dev", "eth0"])
+        address = host.address.replace(".0.", ".1.")
+        host.run(["ip", "address", "add", address + "/24", "dev", "eth0"])
     places = [(guest, "10.79.1.1"), (site.here, "localhost")]
     site.refuses("volume allow v " + site.near.address, "gluster volume close v")
     with contextlib.ExitStack() as running:

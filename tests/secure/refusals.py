@@ -279,7 +279,7 @@ def health_names_what_is_not_secured(test, pool, _brick, _top):
     here.gluster("pool", "secure", "relax")
     support.see("IDENTITY_NOT_STORED", here)
     here.run(["umount", identities])
-    here.gluster("volume", "set", "v", "nfs.disable", "off")
+    here.gluster("volume", "set", "v", "nfs.disable", "off", "nfs.rpc-auth-allow", "*")
     test.await_true(lambda: "IDENTITY_NOT_STORED" not in support.findings(here), "it is stored")
     support.see("NFS_NOT_SECURED", here)
     support.see("KEYS_NOT_ENFORCED", here)
