@@ -77,8 +77,7 @@ static int directory_sync(const char *path)
         return fail(path, STATUS_NOT_POSSIBLE, NO_VOLUME, 0);
     if (meta < 0 && meta != -ENOENT)
         return fail(path, STATUS_FAILED, "the mount does not answer", meta);
-    /* Only syncfs makes the kernel send the pages that programs have changed through mappings.
-     * The directory itself reports what a delegation has lost below it. */
+    /* Only syncfs makes the kernel send the pages that programs have changed through mappings. */
     const int mapped = env_syncfs(directory);
     const int own = env_fsync(directory, false) ?: mapped;
     const int all = meta < 0 ? subdirectory_sync(directory) : env_fsync(meta, false);

@@ -53,7 +53,6 @@ struct call {
     uint8_t lease_id[LEASE_ID_BYTES]; /* under whose lease it runs; all zero: nobody says */
     uint64_t deadline_ns;    /* env's clock; 0: none */
     uint64_t unique;
-    uint64_t delegation;     /* the lease under which it was deferred (fop/delegation.h), or 0 */
     /* Set by whoever wants to interrupt a wait for a lock (FUSE INTERRUPT, disconnect): a waiter
      * registers `wake(wake_arg)` under `guard`, checks `cancelled` after waking: -EINTR. */
     struct call_cancel *cancel; /* NULL: cannot be cancelled */
@@ -66,9 +65,6 @@ struct call {
      * at most once and never waits for a connection. -ENOTCONN then means that the connection has
      * ended, and that the request may or may not have run. */
     bool fail_fast;
-    /* The caller orders the changes of each directory as the kernel does, accepts another gfid in
-     * its "gfid-req", and may be answered before the bricks are asked (performance/delegation). */
-    bool may_defer;
     bool checks_access; /* of STAT: only the type, mode, owner and group are used */
     bool is_admitted; /* on a brick: no snapshot comes between (census_change_begin) */
     /* With fail_fast: -ENOTCONN on any connection but this one (xlator_link). 0: any. Pinning a

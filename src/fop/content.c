@@ -3,7 +3,7 @@
 
 #include <endian.h>
 #include <errno.h>
-#include <stdlib.h>
+#include <string.h>
 
 struct header {
     uint8_t stat[IATT_WIRE_BYTES];
@@ -12,17 +12,11 @@ struct header {
 
 int content_put(struct dict *xdata, const struct content *content)
 {
-    const size_t bytes = sizeof(struct header) + content->stat.size;
+    struct header header = { .valid = htobe32((uint32_t)content->valid) };
 
-    assert(content->stat.size <= CONTENT_BYTES_MAX);
-    AUTO_FREE struct header *header = malloc(bytes);
-    if (!header)
-        return -ENOMEM;
-    iatt_to_wire(&content->stat, header->stat);
-    header->valid = htobe32((uint32_t)content->valid);
-    if (content->stat.size)
-        memcpy(header + 1, content->data, content->stat.size);
-    return dict_set_bytes(xdata, CONTENT_KEY, header, (uint32_t)bytes);
+    assert(content->stat.size == 0);
+    iatt_to_wire(&content->stat, header.stat);
+    return dict_set_bytes(xdata, CONTENT_KEY, &header, sizeof(header));
 }
 
 int content_get(const struct dict *xdata, struct content *ret_content)
@@ -32,12 +26,10 @@ int content_get(const struct dict *xdata, struct content *ret_content)
 
     if (!value)
         return -ENOENT;
-    if (value->type != DICT_PTR || value->bytes < sizeof(header) ||
-        value->bytes > sizeof(header) + CONTENT_BYTES_MAX)
+    if (value->type != DICT_PTR || value->bytes != sizeof(header))
         return -EBADMSG;
     memcpy(&header, value->data, sizeof(header));
     iatt_from_wire(&ret_content->stat, header.stat);
     ret_content->valid = (int32_t)be32toh(header.valid);
-    ret_content->data = (const char *)value->data + sizeof(header);
-    return ret_content->stat.size == value->bytes - sizeof(header) ? 0 : -EBADMSG;
+    return ret_content->stat.size == 0 ? 0 : -EBADMSG;
 }

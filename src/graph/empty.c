@@ -224,6 +224,17 @@ static const struct xlator_type symlink_cache = {
     .reconfigure = empty_reconfigure,
 };
 
+/* --- performance/delegation ------------------------------------------------------------------- */
+
+static const struct xlator_type delegation = {
+    .name = "performance/delegation",
+    .empty_because = "Mortar 0.9 removed directory delegation, which could lose closed files",
+    .children_min = 1,
+    .children_max = 1,
+    .init = empty_init,
+    .reconfigure = empty_reconfigure,
+};
+
 /* --- performance/decompounder ----------------------------------------------------------------- */
 
 static const struct xlator_type decompounder = {
@@ -341,6 +352,7 @@ const struct xlator_type *const registry_empty[] = {
     &namespace,
     &sdfs,
     &symlink_cache,
+    &delegation,
     &decompounder,
     &quiesce,
     &mac_compat,

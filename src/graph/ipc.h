@@ -17,5 +17,5 @@ enum { IPC_HOLDERS_MAX = 4096 }; /* in the journal, and in one request */
 
 static inline bool ipc_is_internal(int32_t op)
 {
-    return op >= IPC_HOLDER_ADD && op <= IPC_DELEGATION_LIST;
+    return op >= IPC_HOLDER_ADD && op <= IPC_PROXIED_LIST;
 }

@@ -164,13 +164,6 @@ static void page_numbers(const struct page *page)
         { "server", "running", "requests_running", "Requests in progress." },
         { "server", "blocking", "locks_waiting", "Requests blocked on a lock." },
         { "server", "held", "request_memory_bytes", "Memory used by requests and replies." },
-        { "delegation", "directories", "delegated_directories", "Directories held by mounts." },
-        { "delegation", "queued", "delegation_queue_bytes", "Deferred changes not yet sent." },
-        { "delegation", "grants", "delegation_grants_total", "Directories delegated." },
-        { "delegation", "recalls", "delegation_recalls_total", "Directories recalled." },
-        { "delegation", "revocations", "delegation_revocations_total",
-          "Mounts that did not return their directories." },
-        { "delegation", "failures", "delegation_failures_total", "Deferred changes that failed." },
     };
     struct owner owner = { 0 };
     size_t n;

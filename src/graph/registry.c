@@ -34,7 +34,6 @@ REAL(xlator_features_undo);
 REAL(xlator_features_upcall);
 REAL(xlator_features_utime);
 REAL(xlator_features_worm);
-REAL(xlator_performance_delegation);
 REAL(xlator_performance_io_threads);
 REAL(xlator_performance_read_ahead);
 REAL(xlator_performance_write_behind);
@@ -81,7 +80,6 @@ static const struct {
     { "performance/open-behind", { 0 }, &xlator_performance_open_behind },
     { "performance/readdir-ahead", { 0 }, &xlator_performance_readdir_ahead },
     { "performance/quick-read", { 0 }, &xlator_performance_quick_read },
-    { "performance/delegation", { 0 }, &xlator_performance_delegation },
     { "performance/io-threads", { 0 }, &xlator_performance_io_threads },
     { "performance/read-ahead", { 0 }, &xlator_performance_read_ahead },
     { "performance/write-behind", { 0 }, &xlator_performance_write_behind },

@@ -4,7 +4,7 @@ foreach floor : ['base', 'config', 'volgen', 'store', 'pool', 'process', 'comman
                  'health', 'main']
     subdir(floor)
 endforeach
-foreach feature : ['access', 'bitrot', 'console', 'delegation', 'events', 'floating', 'georep', 'jobs',
+foreach feature : ['access', 'bitrot', 'console', 'events', 'floating', 'georep', 'jobs',
                    'journal', 'placement', 'quota', 'recovery', 'restart', 'secure', 'slow',
                    'snapshots', 'top', 'trash',
                    'du']

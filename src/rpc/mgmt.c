@@ -126,9 +126,7 @@ static int write_getspec(struct writer *w, const struct getspec *in)
     if (ret == 0)
         ret = dict_set_int(xdata, "min-op-version", 1);
     if (ret == 0 && in->browses_snapshots)
-        ret = dict_set_int(xdata, "mortar.snapshots", 1);
-    if (ret == 0 && in->delegates)
-        ret = dict_set_int(xdata, "mortar.delegates", 1)
+        ret = dict_set_int(xdata, "mortar.snapshots", 1)
                   ?: dict_set_int(xdata, "mortar.trashes", 1);
     if (ret == 0 && in->brick_name)
         ret = dict_set_str(xdata, "brick_name", in->brick_name);

@@ -247,7 +247,6 @@ static int ask(struct manager *manager, char **ret_text)
         .flags = config->is_client ? GETSPEC_CLIENT : 0,
         .brick_name = config->brick_name,
         .browses_snapshots = true,
-        .delegates = true,
     };
     AUTO_FREE char *servers = NULL;
     const uint64_t until_ns = due_ns(manager->is_hurried ? HURRIED_LIMIT_S : ANSWER_LIMIT_S);

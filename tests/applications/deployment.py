@@ -77,8 +77,6 @@ class Deployment(Workplace):
         volume_type, options = matrix.LAYOUTS[self.layout], {}
         if self.layout == "virt":   # the smallest blocks, so that the programs' files have several
             options |= {"group": "virt", "features.shard-block-size": "4MB"}
-        if self.name.startswith("delegated-"):
-            options["performance.directory-delegation"] = "on"
         if self.name.startswith("trash-"):
             options["features.trash"] = "on"
         if self.configuration.tls:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Twelve configurations that contain every pair of the choices that sites make, and two more with
-directory delegation."""
+the trash."""
 import collections
 import itertools
 
@@ -27,8 +27,6 @@ Configuration = collections.namedtuple("Configuration", ["name", "layout", *CHOI
 CONFIGURATIONS = [
     Configuration(f"{layout}-{letter}", layout, *(row[index] == letter for row in CHOICES.values()))
     for letter in "ab" for index, layout in enumerate(LAYOUTS)]
-CONFIGURATIONS += [one._replace(name="delegated-" + one.layout, quota=False)
-                   for one in CONFIGURATIONS if one.name in ("replica-b", "distributed-a")]
 CONFIGURATIONS += [one._replace(name="trash-" + one.layout)
                    for one in CONFIGURATIONS if one.name in ("virt-a", "distributed-b")]
 

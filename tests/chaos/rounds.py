@@ -32,7 +32,6 @@ OPTIONS = {"nfs.disable": "off", "nfs.register-with-portmap": "off", "nfs.nlm": 
            "cluster.quorum-type": "auto"}
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
 TRASH = {"features.trash": "on"}
-DELEGATED = {"performance.directory-delegation": "on"}
 BULK = dict.fromkeys(("network.bulk-connection", "cluster.relay-writes", "cluster.spread-reads"),
                      "always")
 VOLUMES = {
@@ -44,8 +43,6 @@ VOLUMES = {
     "quota": ("2 x replica 3", {}),
     "services": ("2 x replica 3", {}),
     "rotting-services": ("replica 3", {}),
-    "delegated": ("replica 3", DELEGATED),
-    "delegated-distributed": ("2 x replica 3", DELEGATED),
     "trash": ("2 x replica 3", TRASH | SHARDED),
     "dispersed": ("2 x disperse 3 redundancy 1", {}),
     "dispersed-wide": ("disperse 6 redundancy 2", {}),

@@ -18,7 +18,7 @@ import selection
 from callers import ACCESS_ACL, BASE, DEFAULT_ACL
 
 VOLUMES = {
-    "delegation": ("distribute 1", {"performance.directory-delegation": "on"}),
+    "one-brick": ("distribute 1", {}),
     "sharded-replicas": ("2 x replica 2", {"features.shard": "on"}),
     "disperse": ("disperse 3 redundancy 1", {}),
     "no-leases": ("distribute 2", {"performance.cache-lease": "off"}),

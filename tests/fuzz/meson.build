@@ -19,7 +19,7 @@ fuzz_targets = {
     'cli_names': [cli_names],
     'command': [rpc, core],
     'compound': [xlators, graph, fop, rpc, core],
-    'delegation': [fop, rpc, core],
+    'content': [fop, rpc, core],
     'dict': [rpc, core],
     'dict_legacy': [rpc, core],
     'distribute': [xlators],

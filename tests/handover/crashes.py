@@ -340,24 +340,6 @@ def a_small_file_in_passthrough_stays_open(test, first, _):
     mount.umount()
 
 
-def deferred_changes_fail_the_next_fsync(test, first, _):
-    first.pool[0].gluster("volume", "set", "v", "performance.directory-delegation", "on")
-    mount = moving.Mount(first.pool)
-    fd = os.open(mount.dir, os.O_RDONLY)
-    (mount.dir / "tree").mkdir()
-    pids = mount.processes()
-    for number in range(20):
-        (mount.dir / f"tree/{number}").write_text("text")
-    os.kill(pids[0], signal.SIGKILL)
-    result = harness.errno_of(os.fsync, fd)
-    sizes = [entry.stat().st_size for entry in os.scandir(mount.dir / "tree")]
-    test.check(result == errno.EIO or sizes == [4] * 20, f"fsync gave {result} for {sizes}")
-    print(f"fsync gave {result} with {sizes.count(4)} of 20 files")
-    os.fsync(fd)
-    os.close(fd)
-    mount.umount()
-
-
 def story(test):
     harness.disown_orphans()
     pool = cluster.Cluster(test, 1)
@@ -370,7 +352,7 @@ def story(test):
                  a_change_under_way_fails, repeated_crashes_end_it,
                  a_missing_program_ends_it, a_deliberate_end_starts_nothing,
                  passthrough_goes_on_unless_it_has_lost_a_lock,
-                 a_small_file_in_passthrough_stays_open, deferred_changes_fail_the_next_fsync):
+                 a_small_file_in_passthrough_stays_open):
         with test.step(case.__name__, limit=300):
             case(test, mount, other)
 

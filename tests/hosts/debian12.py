@@ -64,15 +64,12 @@ def start_volumes(guest):
 
 def an_automount_mounts_and_expires(test, guest):
     """A hang ends with the unit's timeout of 90 s, and leaves the unit failed."""
-    for delegation in "off", "on":
-        guest.run("gluster volume set xfs performance.directory-delegation " + delegation)
-        guest.run(f"mkdir /auto/{delegation} && echo data >/auto/{delegation}/f")
-        guest.until("! grep -q fuse.glusterfs /proc/mounts && ! pidof umount.fuse.glusterfs")
-        test.equal(guest.run(f"cat /disks/xfs/brick/{delegation}/f").split(), ["data"], "the file")
-        guest.until("! systemctl show -p ActiveState auto.mount | grep -q deactivating")
-        test.equal(guest.run("systemctl show -p Result auto.mount | cat").split(),
-                   ["Result=success"], "the unit after the expiry")
-    guest.run("gluster volume reset xfs performance.directory-delegation")
+    guest.run("mkdir /auto/d && echo data >/auto/d/f")
+    guest.until("! grep -q fuse.glusterfs /proc/mounts && ! pidof umount.fuse.glusterfs")
+    test.equal(guest.run("cat /disks/xfs/brick/d/f").split(), ["data"], "the file")
+    guest.until("! systemctl show -p ActiveState auto.mount | grep -q deactivating")
+    test.equal(guest.run("systemctl show -p Result auto.mount | cat").split(),
+               ["Result=success"], "the unit after the expiry")
 
 
 def fsync_fails_only_after_a_new_mount(test, guest):

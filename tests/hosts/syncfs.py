@@ -19,7 +19,6 @@ import power
 HELPER = pathlib.Path(__file__).resolve().parents[2] / "scripts/umount.fuse.glusterfs"
 HAS_FUSEBLK = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 18)
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
-DELEGATED = {"performance.directory-delegation": "on"}
 
 
 def syncfs(mount):
@@ -74,7 +73,7 @@ class Scene:
 
 def closed_and_open_files_survive(test, clinic):
     for layout, options, host in (
-            ("replica 3", DELEGATED, None), ("disperse 3 redundancy 1", SHARDED, None),
+            ("replica 3", {}, None), ("disperse 3 redundancy 1", SHARDED, None),
             ("distribute 3", SHARDED, None), ("distribute 1", {}, clinic.here)):
         scene = Scene(clinic, layout, options, on=host)
         file = open(scene.root / "open", "wb", buffering=0)

@@ -8,6 +8,5 @@
 struct recoveries { /* fixed before the first request */
     uint32_t count;
     uint64_t latest_ns;
-    _Atomic uint32_t *has_deferred; /* NULL, or to be set while a crash would lose closed files */
 };
 extern struct recoveries recoveries;

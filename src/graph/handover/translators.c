@@ -42,7 +42,6 @@ static const struct handover_ops *ops_of(const struct xlator *xl)
         { "features/shard", &cache },
         { "features/snapshots", &snapshots_handover },
         { "features/trash-client", &trash_handover },
-        { "performance/delegation", &delegation_handover },
         { "performance/read-ahead", &cache },
         { "performance/write-behind", &write_behind_handover },
     };

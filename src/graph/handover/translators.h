@@ -27,9 +27,8 @@ struct handover_ops {
     void (*fd)(struct handover *state, struct xlator *xl, struct fd *fd);
 };
 
-extern const struct handover_ops client_handover, delegation_handover, disperse_handover,
-    distribute_handover, replicate_handover, snapshots_handover, trash_handover,
-    write_behind_handover;
+extern const struct handover_ops client_handover, disperse_handover, distribute_handover,
+    replicate_handover, snapshots_handover, trash_handover, write_behind_handover;
 
 /* Fails if this graph can never be handed over. */
 void handover_check(struct handover *state, const struct graph *graph) nowait;

@@ -5,7 +5,6 @@ mgmt_sources += files(
     'members.c',
     'records/access.c',
     'records/bitrot.c',
-    'records/delegation.c',
     'records/floating.c',
     'records/formers.c',
     'records/georep.c',

@@ -161,7 +161,6 @@ static void process_add(const json_t *process, json_t *row)
     field_put(row, "sync-slow-ms", json_incref(json_object_get(watch, "slow-ms")));
     field_put(row, "sync-fast-ms", json_incref(json_object_get(watch, "fast-ms")));
     field_put(row, "mistaken-client", json_incref(json_object_get(watch, "mistaken-client")));
-    field_put(row, "deferred-failure", json_incref(json_object_get(watch, "deferred-failure")));
     field_put(row, "barred-files", json_incref(json_object_get(watch, "barred-files")));
     field_put(row, "file-system", runs ? file_system_row(process) : NULL);
     field_put(row, "outdated", json_boolean(command_truth(process, "outdated")));

@@ -16,7 +16,6 @@
     X(journal_feature) \
     X(snapshots_feature) \
     X(file_system_health) \
-    X(delegation_feature) \
     X(placement_feature) \
     X(trash_feature) \
     X(floating_feature) \

@@ -14,7 +14,6 @@
 #include "core/address.h"
 #include "core/log.h"
 #include "mgmt/features/georep/georep_broker.h"
-#include "mgmt/config/records/delegation.h"
 #include "mgmt/process/handshake_request.h"
 #include "mgmt/process/local_user.h"
 #include "mgmt/features/secure/secure.h"
@@ -353,10 +352,9 @@ static void serve_getspec(struct rpc_request *req)
         getspec_answer(req, ret, NULL, NULL);
         return;
     }
-    char key[GETSPEC_KEY_MAX + sizeof(DELEGATING_SUFFIX)];
+    char key[GETSPEC_KEY_MAX + sizeof(TRASHING_SUFFIX BROWSING_SUFFIX)];
     snprintf(key, sizeof(key), "%s%s", in.key,
-             in.trashes   ? TRASHING_SUFFIX :
-             in.delegates ? DELEGATING_SUFFIX : in.browses_snapshots ? BROWSING_SUFFIX : "");
+             in.trashes ? TRASHING_SUFFIX : in.browses_snapshots ? BROWSING_SUFFIX : "");
     FLOCK(&watchers->mutex);
     AUTO(config) config = pool_get(glusterd->pool);
     ret = is_able(config, &in) ? text_make(req->conn, config, key, is_trusted, &text) : -ENOTSUP;

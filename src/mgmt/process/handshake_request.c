@@ -39,7 +39,6 @@ int getspec_request_read(struct reader *body, struct getspec_request *ret_reques
         .min_op_version = op_version_of(dict, "min-op-version"),
         .max_op_version = op_version_of(dict, "max-op-version"),
         .browses_snapshots = dict_get(dict, "mortar.snapshots"),
-        .delegates = dict_get(dict, "mortar.delegates"),
         .trashes = dict_get(dict, TRASH_CLIENT_KEY),
     };
     return 0;

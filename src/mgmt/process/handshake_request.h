@@ -20,7 +20,6 @@ struct getspec_request {
     const char *key;
     int64_t min_op_version, max_op_version; /* that the asker can do; 1 when it does not say */
     bool browses_snapshots;                 /* it has features/snapshots */
-    bool delegates;                         /* and performance/delegation */
     bool trashes;                           /* and features/trash-client */
 };
 must_check int getspec_request_read(struct reader *body,

@@ -155,7 +155,6 @@ static int add_client_graph(struct volgen *gen, const struct volume *volume)
     unsigned base = volgen_count(gen);
     AUTO_FREE char *text = NULL;
     AUTO(volfile) client = NULL;
-    /* A volume with a trash never delegates. */
     const enum volgen_reader reader = trash_is_on(volume) ? VOLGEN_TRASHING : VOLGEN_OWN_CLIENT;
     int ret = volgen_client_over(gen->config, volume, true, VOLGEN_DEFAULT, reader, &text);
 

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "mgmt/config/records/delegation.h"
 #include "mgmt/feature.h"
 #include "mgmt/volgen/nfs_service.h"
 #include "mgmt/volgen/browse.h"
@@ -237,13 +236,10 @@ int volgen_by_id(const struct config *config, const char *id, bool trusted, char
 
     if (strncmp(id, OWN_CLIENT_PREFIX, strlen(OWN_CLIENT_PREFIX)) == 0)
         id += strlen(OWN_CLIENT_PREFIX);
-    const bool delegates = suffix && strcmp(suffix, DELEGATING_SUFFIX) == 0;
     const bool trashes = suffix && strcmp(suffix, TRASHING_SUFFIX) == 0;
-    if (!trashes && !delegates && (!suffix || strcmp(suffix, BROWSING_SUFFIX) != 0))
+    if (!trashes && (!suffix || strcmp(suffix, BROWSING_SUFFIX) != 0))
         return by_id(config, id, trusted, VOLGEN_OLDER_CLIENT, ret_text);
     AUTO_FREE char *plain = strndup(id, (size_t)(suffix - id));
-    const enum volgen_reader reader = trashes     ? VOLGEN_TRASHING
-                                      : delegates ? VOLGEN_DELEGATING
-                                                  : VOLGEN_OWN_CLIENT;
+    const enum volgen_reader reader = trashes ? VOLGEN_TRASHING : VOLGEN_OWN_CLIENT;
     return plain ? by_id(config, plain, trusted, reader, ret_text) : -ENOMEM;
 }

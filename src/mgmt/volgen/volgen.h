@@ -7,7 +7,7 @@
 
 #include "mgmt/config/config.h"
 
-/* In place of DELEGATING_SUFFIX, for a client that also has features/trash-client. */
+/* In place of BROWSING_SUFFIX, for a client that also has features/trash-client. */
 #define TRASHING_SUFFIX "+trash"
 
 /* All texts are the caller's, to free. -ENOMEM. */

@@ -8,7 +8,6 @@
 #include "mgmt/config/records/access.h"
 #include "mgmt/config/records/bitrot.h"
 #include "mgmt/config/records/journal.h"
-#include "mgmt/config/records/delegation.h"
 #include "mgmt/config/records/shares.h"
 #include "mgmt/config/records/quota.h"
 #include "mgmt/config/records/served.h"
@@ -181,8 +180,6 @@ static void add_server(struct volgen *gen, const struct brick *brick)
     put_address_rule(gen, brick, "allow");
     put_address_rule(gen, brick, "reject");
     volgen_put_epoch(gen);
-    if (delegation_is_on(gen->volume))
-        volgen_put(gen, "directory-delegation", "on");
     put_hash_rule(gen, "cluster." RSYNC_RULE_OPTION, RSYNC_RULE_OPTION);
     put_hash_rule(gen, "cluster." EXTRA_RULE_OPTION, EXTRA_RULE_OPTION);
 }

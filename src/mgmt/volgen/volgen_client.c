@@ -9,7 +9,6 @@
 #include "fop/hash_rules.h"
 #include "fop/pause_wire.h"
 #include "mgmt/config/records/journal.h"
-#include "mgmt/config/records/delegation.h"
 #include "mgmt/config/records/move.h"
 #include "mgmt/config/records/quota.h"
 #include "mgmt/config/records/sideline.h"
@@ -385,12 +384,9 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
         if (feature->client_layers && reader == VOLGEN_TRASHING)
             feature->client_layers(&gen, trusted);
     add_performance(&gen, false);
-    const bool delegates = reader == VOLGEN_DELEGATING || reader == VOLGEN_TRASHING;
-    if (delegates && delegation_is_on(volume))
-        volgen_layer(&gen, "performance/delegation", "delegation");
     if (reader == VOLGEN_STORED)
         add_snapshots(&gen, trusted);
-    else if (reader == VOLGEN_OWN_CLIENT || delegates)
+    else if (reader == VOLGEN_OWN_CLIENT || reader == VOLGEN_TRASHING)
         browse_volgen(&gen);
     volgen_debug(&gen, "client");
     volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", volume->name);

@@ -9,7 +9,6 @@
 
 #include "graph/registry.h"
 #include "graph/xlator.h"
-#include "mgmt/config/records/delegation.h"
 #include "mgmt/config/volume_option.h"
 #include "mgmt/volgen/volgen.h"
 
@@ -137,11 +136,6 @@ const char *volume_option_no_effect(const struct config *config, const struct vo
 
     if (!first)
         return NULL;
-    if (volume && strcmp(first->key, DELEGATION_OPTION) == 0 && delegation_obstacle(volume)) {
-        snprintf(text, VOLUME_OPTION_REASON_SIZE, "the volume has the option %s",
-                 delegation_obstacle(volume));
-        return text;
-    }
     for (unsigned i = 0; (row = volume_option_at(i)) != NULL; i++)
         if (row != first && strcmp(row->key, first->key) == 0 &&
             !row_no_effect(config, volume, row, text, VOLUME_OPTION_REASON_SIZE))

@@ -4,7 +4,6 @@
 #include <stdarg.h>
 
 #include "graph/gate.h"
-#include "mgmt/config/records/delegation.h"
 #include "mgmt/volgen/volgen.h"
 #include "objects.h"
 #include "servers.h"
@@ -13,7 +12,7 @@ struct client_host clients[CLIENTS];
 struct lineage client_lineages[CLIENTS];
 unsigned client_count = 2;
 const char *clients_volume = VOLUME;
-bool clients_delegate, clients_trash, must_succeed, must_have_quorum;
+bool clients_trash, must_succeed, must_have_quorum;
 
 void clients_notify(void)
 {
@@ -35,9 +34,7 @@ void client_mount(struct client_host *client)
     client->program.outages = outages;
     client->program.lineage = &client_lineages[client - clients];
     snprintf(client->program.volfile_id, PROGRAM_ID_SIZE, "%s%s", clients_volume,
-             clients_trash      ? TRASHING_SUFFIX
-             : clients_delegate ? DELEGATING_SUFFIX
-                                : "");
+             clients_trash ? TRASHING_SUFFIX : "");
     program_find_bricks(&client->program);
     host_boot(host);
     program_start(&client->program);

@@ -23,8 +23,7 @@ extern struct client_host clients[CLIENTS];
 extern struct lineage client_lineages[CLIENTS]; /* with which each is mounted next */
 extern unsigned client_count;                   /* in use */
 extern const char *clients_volume;              /* that new mounts get; at first VOLUME */
-extern bool clients_delegate; /* they get performance/delegation if the volume has it */
-extern bool clients_trash;    /* likewise features/trash-client */
+extern bool clients_trash; /* they get features/trash-client if the volume has it */
 /* Set when nothing is allowed to fail any more. */
 extern bool must_succeed;
 /* Set while operations may be refused, but must find enough bricks. */

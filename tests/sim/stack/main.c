@@ -4,7 +4,6 @@
  *
  *     sim-stack FIRST COUNT             runs random seeds
  *     sim-stack dispersed FIRST COUNT   the same on dispersed volumes
- *     sim-stack delegated FIRST COUNT   the same with directory delegation, and copies of trees
  *     sim-stack trash FIRST COUNT       the same with the trash, on nearly full disks
  *     sim-stack hazards FIRST COUNT     the same with wrong clocks, addresses and disks
  *     sim-stack pool FIRST COUNT        servers that watch, sideline and repair by themselves
@@ -42,14 +41,12 @@
 #include "strikes.h"
 #include "tolerance.h"
 #include "trash.h"
-#include "trees.h"
 #include "upkeep.h"
 #include "verify.h"
 #include "workload.h"
 
 enum {
     RUN_LIMIT_S = 1500,
-    TREE_COPIES = 3,
     TRASH_BURSTS = 4,
     RACE_STEPS = 20,
 };
@@ -96,15 +93,11 @@ static void run_one_of(const struct shape *shapes, unsigned count)
         trash_run_prepare();
     workload_prepare();
     plugins_prepare();
-    if (clients_delegate)
-        trees_prepare();
     faults_left = 1 + chance(is_long ? 8 : 4);
     fault_odds = is_long ? 6 : 3;
     pool_changed = on_commit;
     upkeep_start(chance(is_long ? 5 : 3));
     workload_start(is_long ? 8 : 3, maybe_start_fault);
-    for (unsigned i = 0; clients_delegate && i < TREE_COPIES; i++, sleep_ms(chance(3000)))
-        trees_copy(maybe_start_fault);
     for (unsigned i = 0; clients_trash && i < TRASH_BURSTS; i++, sleep_ms(chance(3000)))
         trash_run_churn(maybe_start_fault);
     sleep_ms(1000);
@@ -117,11 +110,6 @@ static void run_one_of(const struct shape *shapes, unsigned count)
     if (chance(20) == 0) {
         run_settle();
         upkeep_lose_directory();
-    }
-    if (clients_delegate) { /* before a plugin replaces the bricks */
-        run_settle();
-        client_await_bricks(&clients[0]);
-        trees_verify();
     }
     if (clients_trash) {
         run_settle();
@@ -151,17 +139,6 @@ static void dispersed_run(void)
 
     if (chance(2))
         cell_distance = 520;
-    run_one_of(shapes, ARRAY_SIZE(shapes));
-}
-
-static void delegated_run(void)
-{
-    static const struct shape shapes[] = {
-        { 1, 3, 0, 0 }, { 1, 3, 0, 0 }, { 1, 3, 0, 0 }, { 2, 3, 0, 0 },
-        { 2, 3, 0, 0 }, { 1, 3, 1, 0 }, { 1, 1, 0, 0 }, { 1, 3, 0, 1 },
-    };
-
-    clients_delegate = true;
     run_one_of(shapes, ARRAY_SIZE(shapes));
 }
 
@@ -201,7 +178,6 @@ static void races_run(void)
 
 static const struct scenario variants[] = {
     { "dispersed", dispersed_run },
-    { "delegated", delegated_run },
     { "trash", trash_run },
     { "hazards", hazards_run },
     { "pool", pool_run },

@@ -6,7 +6,6 @@
 
 #include "fop/rename_flags.h"
 #include "trash.h"
-#include "trees.h"
 
 #define ANY_OBJECT (~VALUE(0))
 
@@ -252,8 +251,7 @@ static int name_bit(const char *text)
     for (unsigned name = 0; name < NAMES; name++)
         if (strcmp(text, name_texts[name]) == 0)
             return 1 << name;
-    if (strcmp(text, ".") != 0 && strcmp(text, "..") != 0 && strcmp(text, TREES_NAME) != 0 &&
-        !strstr(text, JUNK_PREFIX))
+    if (strcmp(text, ".") != 0 && strcmp(text, "..") != 0 && !strstr(text, JUNK_PREFIX))
         wrong("a name is wrong: a listing has %s, which nobody created", text);
     return 0;
 }

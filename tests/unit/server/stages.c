@@ -21,8 +21,7 @@ static const char *route(const struct client *client, enum fop op)
     size_t used = 0;
 
     routes_init(&routes, client);
-    assert_true(STAGE_DELEGATION == 0 && (routes.stages[op] & 1)); /* every request begins there */
-    for (enum stage stage = 1; stage < STAGE_COUNT; stage++)
+    for (enum stage stage = 0; stage < STAGE_COUNT; stage++)
         if (routes.stages[op] >> stage & 1)
             used += snprintf(text + used, sizeof(text) - used, " %s", stage_name(stage));
     return used ? text + 1 : "";

@@ -124,7 +124,7 @@ static int text_edit(const struct edit *edit, const char *text, char **ret_text)
     return ret ?: (*ret_text = volfile_format(volfile)) ? 0 : -ENOMEM;
 }
 
-/* The trash and delegation of a client depend on whether its root is squashed. */
+/* The trash of a client depends on whether its root is squashed. */
 static struct config *config_for(const struct edit *edit, const char *grants)
 {
     for (struct grant grant; edit->state != POOL_OFF && grant_next(&grants, &grant);) {

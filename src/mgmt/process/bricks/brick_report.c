@@ -26,8 +26,8 @@ static bool shows_trouble(const json_t *report)
 
     return field_number(part_of(report, REPORT_PENDING), "count") > 0 ||
            field_is_known(watch, "hung-ms") || command_truth(watch, "failed") ||
-           field_number(watch, "slow-ms") > 0 || field_is_known(watch, "deferred-failure") ||
-           field_is_known(watch, "mistaken-client") || field_is_known(watch, "barred-files");
+           field_number(watch, "slow-ms") > 0 || field_is_known(watch, "mistaken-client") ||
+           field_is_known(watch, "barred-files");
 }
 
 /* A part that is `true` has not changed. One that is missing was not read in time. */

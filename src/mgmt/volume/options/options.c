@@ -18,7 +18,6 @@
 #include "mgmt/command/brick_name.h"
 #include "mgmt/command/change.h"
 #include "mgmt/config/records/access.h"
-#include "mgmt/config/records/delegation.h"
 #include "mgmt/config/records/placement.h"
 #include "mgmt/config/records/sideline.h"
 #include "mgmt/feature.h"
@@ -184,8 +183,7 @@ static bool is_about_tls(const char *key)
 static int warning_add(struct setting *setting, const char *key)
 {
     json_auto_t *warning = option_target_warning(&setting->change, key);
-    const char *text = json_string_value(warning)
-                           ?: delegation_warning(setting->change.volume, key);
+    const char *text = json_string_value(warning);
 
     if (!text || strstr(setting->notes ?: "", text))
         return 0;

@@ -70,7 +70,7 @@ static bool may_be_batched(const struct replica_burst *burst, const struct clust
     return burst->cuts.running[0] + burst->cuts.running[1] > 1 && in->payload.segs == 1 &&
            in->payload.bytes > 0 && in->payload.bytes <= BATCH_WRITE_BYTES_MAX &&
            in->offset <= (uint64_t)INT64_MAX - in->payload.bytes && call->pid >= 0 && !call->push &&
-           !call->delegation && !call->deadline_ns && fiber_turn() &&
+           !call->deadline_ns && fiber_turn() &&
            has_only_shared_keys(in->xdata) && compound_can_batch(view);
 }
 

@@ -264,29 +264,6 @@ static void adopt_created(struct claim *claim, bool is_locked, struct marks *mar
     burst_adopt(claim, is_locked && find_sources(burst, marks) == 0);
 }
 
-/* A CREATE with content has changed both bursts. Unless every brick has stored it, the marks stay
- * and no reply acknowledges it, so that the caller sends it again. */
-static void count_content(struct replica_burst *data, struct replica_burst *metadata,
-                          const struct fanout *fan, bool is_locked)
-{
-    const struct create_args *in = fan->leg[bricks_first(data->view.members)].args;
-    bool is_stored = is_locked;
-
-    if (!in || !dict_get(in->xdata, CONTENT_KEY))
-        return;
-    for_each_brick(i, data->view.members)
-        is_stored &= dict_get(fan->leg[i].reply.create.xdata, CONTENT_KEY) != NULL;
-    if (is_stored) {
-        data->changes++;
-        metadata->changes++;
-        return;
-    }
-    data->may_differ = metadata->may_differ = true;
-    for_each_brick(i, data->view.members)
-        if (fan->leg[i].reply.create.xdata)
-            dict_remove(fan->leg[i].reply.create.xdata, CONTENT_KEY);
-}
-
 /* An MKNOD with a length has changed the data. Unless every brick confirms it, the marks stay. */
 static void count_length(struct replica_burst *data, const struct fanout *fan, bool is_locked)
 {
@@ -317,8 +294,6 @@ void pre_op_adopt(struct claim *data, struct claim *metadata, const struct fanou
 
     if (fan)
         count_length(claim_burst(data), fan, is_locked);
-    if (second && fan)
-        count_content(claim_burst(data), second, fan, is_locked);
     if (second) {
         second->marked = first->marked;
         second->lock.held = first->lock.held;

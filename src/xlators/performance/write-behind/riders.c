@@ -54,7 +54,6 @@ struct dict *riders_request(const struct riders *riders)
     AUTO(dict) xdata = dict_new();
 
     assert(!riders->sync || !set->valid);
-    assert(content.stat.size == 0);
     if (!xdata || (riders->sync ? dict_set_int(xdata, SYNC_KEY, riders->sync)
                                 : content_put(xdata, &content)) < 0)
         return NULL;

@@ -98,7 +98,7 @@ static int add_lease_id(const struct call *call, enum fop op, const void **args,
     static const uint8_t none[LEASE_ID_BYTES];
     struct dict **xdata = fop_args_xdata(op, *args);
 
-    if ((!call->delegation && memcmp(call->lease_id, none, sizeof(none)) == 0) || !xdata)
+    if (memcmp(call->lease_id, none, sizeof(none)) == 0 || !xdata)
         return 0;
     *ret_xdata = dict_copy(*xdata);
     if (!*ret_xdata)
@@ -107,8 +107,6 @@ static int add_lease_id(const struct call *call, enum fop op, const void **args,
         memcpy(copy, *args, fop_info[op].args_size);
     *args = copy;
     *fop_args_xdata(op, copy) = *ret_xdata;
-    if (call->delegation) /* only mounts defer, and they have no lease ID */
-        return dict_set_uint(*ret_xdata, DELEGATION_KEY, call->delegation);
     return dict_set_bytes(*ret_xdata, "lease-id", call->lease_id, LEASE_ID_BYTES);
 }
 

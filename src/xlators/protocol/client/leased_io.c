@@ -292,7 +292,7 @@ bool leased_io_try(struct remote *remote, const struct call *call, enum fop op, 
                    void *reply, int *ret_bytes)
 {
     if ((op != FOP_READV && op != FOP_WRITEV) || !remote->is_same_host || call->pid < 0 ||
-        call->delegation || (call->connection && call->connection != remote->generation))
+        (call->connection && call->connection != remote->generation))
         return false;
     *ret_bytes = op == FOP_READV ? read_leased(remote, call, args, reply)
                                  : write_leased(remote, args, reply);

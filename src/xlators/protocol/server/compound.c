@@ -8,7 +8,6 @@
 #include "fop/call_mark.h"
 #include "fop/cluster_keys.h"
 #include "fop/compound.h"
-#include "fop/content.h"
 #include "fop/fop_codec.h"
 #include "fop/lock_commands.h"
 #include "fop/range_record.h"
@@ -221,42 +220,6 @@ static struct inode *requested_inode(const struct inode *parent, const struct di
     return inode_get(parent->table, &gfid);
 }
 
-/* Without the acknowledgement, the client sends the same changes as ordinary requests. */
-static void store_content(struct compound *compound, struct call call, struct fd *fd,
-                          struct create_reply *out)
-{
-    struct content content;
-    int ret = 0;
-
-    if (!dict_get(compound->xdata, COMPOUND_SECOND_START_KEY) ||
-        content_get(compound->xdata, &content) < 0)
-        return;
-    if (content.stat.size) {
-        struct writev_args in = { .fd = fd };
-        struct writev_reply written = { 0 };
-        payload_add_borrowed(&in.payload, (void *)(uintptr_t)content.data,
-                             (uint32_t)content.stat.size);
-        call_stamp(&call, content.stat.ctime, TIMES_CTIME | TIMES_MTIME);
-        ret = compound->step(compound->session, &call, FOP_WRITEV, &in, &written);
-        if (ret >= 0)
-            out->stat = written.poststat;
-        writev_reply_fini(&written);
-        if (ret != (int)content.stat.size)
-            return;
-    }
-    if (content.valid) {
-        const struct fsetattr_args in = { .fd = fd, .stat = content.stat, .valid = content.valid };
-        struct fsetattr_reply set = { 0 };
-        call_stamp(&call, content.stat.ctime, TIMES_CTIME);
-        ret = compound->step(compound->session, &call, FOP_FSETATTR, &in, &set);
-        if (ret >= 0)
-            out->stat = set.poststat;
-        fsetattr_reply_fini(&set);
-    }
-    if (ret >= 0)
-        (void)!dict_set_int(out->xdata, CONTENT_KEY, 1);
-}
-
 /* The requested gfid is locked before the file exists, so nobody finds a mark without its lock. */
 static int lock_create_and_mark(struct compound *compound, struct call *call,
                                 const struct create_args *in, struct create_reply *out)
@@ -271,8 +234,7 @@ static int lock_create_and_mark(struct compound *compound, struct call *call,
     const int ret = is_locked ? step_with_mark(compound, &mark, call, FOP_CREATE, in, out)
                               : compound->step(compound->session, call, FOP_CREATE, in, out);
     if (ret >= 0 && mark.has_run) {
-        if (report_marks(compound, &mark, &out->xdata) == 0) /* else the client locks it itself */
-            store_content(compound, *call, in->fd, out);
+        (void)report_marks(compound, &mark, &out->xdata); /* else the client locks it itself */
         return ret;
     }
     if (is_locked)

@@ -138,7 +138,6 @@ static int metrics(struct server *server, json_t *answer)
     json_t *row = json_pack("{s:I, s:I, s:I, s:I}", "connections", (json_int_t)stats.connections,
                             "running", (json_int_t)stats.running, "blocking",
                             (json_int_t)stats.blocking, "held", (json_int_t)stats.held_bytes);
-    dir_holders_add_metrics(&server->delegation, answer);
     return json_object_set_new(answer, "server", row) < 0 ? -ENOMEM : 0;
 }
 
@@ -155,11 +154,8 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
                     { "callpool", "callpool", calls_add, callpool } };
     struct server *server = xl->state;
 
-    /* storage/posix answers these two. */
-    if (strcmp(what, "snapshot") == 0)
-        dir_holders_follow_snapshot(&server->delegation, command_text(request, "verb", ""));
+    /* storage/posix answers this. */
     if (strcmp(what, "disk-state") == 0) {
-        dir_holders_add_failure(&server->delegation, answer);
         omission_report(server, answer);
         brick_identity_report(xl, answer);
         refusals_report(&server->refusals, answer);

@@ -247,7 +247,6 @@ static int server_init(struct xlator *xl)
     placement_configure(xl);
     epochs_start(xl);
     cache_holders_init(&server->cache);
-    dir_holders_init(&server->delegation, xl);
     tidings_init(&server->tidings);
     gids_cache_init(&server->gids);
     server_nowhere_init(xl);
@@ -315,7 +314,7 @@ static void lru_limit_apply(struct xlator *xl)
 static int server_start(struct xlator *xl)
 {
     struct server *server = xl->state;
-    int ret = dir_holders_start(&server->delegation) ?: sessions_start(xl);
+    int ret = sessions_start(xl);
 
     if (ret < 0) {
         log_error(xl, ret, "cannot serve clients");
@@ -361,7 +360,6 @@ static void server_fini(struct xlator *xl)
     trackers_clear(&server->trackers);
     placement_fini(&server->placement);
     cache_holders_fini(&server->cache);
-    dir_holders_fini(&server->delegation);
     gids_cache_fini(&server->gids);
     keyring_fini(&server->keyring);
 }
@@ -496,8 +494,6 @@ static const struct option server_options[] = {
                 .help = "Use TLS for new client connections."),
     OPTION_BOOL(struct server, cache_lease, "cache-lease", .fallback = "on", .flags = OPTION_LIVE,
                 .help = "Let clients cache names, attributes and data under leases."),
-    OPTION_BOOL(struct server, delegation.is_enabled, "directory-delegation", .fallback = "off",
-                .flags = OPTION_LIVE, .help = "Delegate a directory to the mount that made it."),
     OPTION_BOOL(struct server, direct_lease, "direct-lease", .fallback = "on", .flags = OPTION_LIVE,
                 .help = "Lend the descriptors of open files to clients on this host."),
     OPTION_BOOL(struct server, kernel_passthrough, "kernel-passthrough", .fallback = "on",
@@ -544,6 +540,7 @@ static const struct option server_options[] = {
     OPTION_NONE(OPT_PATH, "config-directory", .aliases = { "conf-dir", "volspec-directory" },
                 .help = NO_GETSPEC),
     OPTION_NONE(OPT_BOOL, "verify-volfile-checksum", .help = NO_GETSPEC),
+    OPTION_NONE(OPT_BOOL, "directory-delegation", .help = "Obsolete option of Mortar 0.4 to 0.8."),
     OPTION_NONE(OPT_BOOL, "lk-heal", .help = "Obsolete option of 3.3 to 3.12."),
     OPTION_NONE(OPT_INT, "grace-timeout", .min = 10, .max = 1800,
                 .help = "Obsolete option of 3.3 to 3.12."),
@@ -581,7 +578,6 @@ const struct xlator_type xlator_protocol_server = {
     .start = server_start,
     .stop = server_stop,
     .fini = server_fini,
-    .before_options = delegation_before_options,
     .reconfigure = server_reconfigure,
     .resume = server_resume,
     .event = server_event,

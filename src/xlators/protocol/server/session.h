@@ -14,7 +14,6 @@
 #include "xlators/protocol/server/compat/block_cuts.h"
 #include "xlators/protocol/server/compat/open_retries.h"
 #include "xlators/protocol/server/compat/placement.h"
-#include "xlators/protocol/server/delegation/holders.h"
 #include "xlators/protocol/server/epoch.h"
 #include "xlators/protocol/server/fdtable.h"
 #include "xlators/protocol/server/later.h"
@@ -63,7 +62,6 @@ struct server {
     struct top_meter top;
     struct server_bulk bulk;
     struct cache_holders cache;
-    struct dir_holders delegation;
     struct same_host *same_host;   /* NULL: all clients use the configured transport */
     _Atomic unsigned suspended_rights; /* enum bypass: not granted for a while after a recall */
     _Atomic uint64_t suspended_until_ns;

@@ -28,9 +28,6 @@ static const struct stage_row {
     uint64_t any, mortar, glusterfs; /* the operations that pass it, by the kind of client */
 } rows[STAGE_COUNT] = {
     /* clang-format off */
-    /* First, so that a request holds nothing while it waits, and renewals pass in any epoch. */
-    [STAGE_DELEGATION] = { "delegation", delegation_stage,
-        .any = EVERYTHING },
     [STAGE_LEASE_RECALL] = { "lease-recall", lease_recall_stage,
         .any = OP(OPEN) | OP(SETATTR) | OP(FSETATTR) },
     /* Before the epoch: a change that has been made is acknowledged in any epoch. */

@@ -14,7 +14,6 @@ struct session;
 
 /* In the order in which a request passes them. */
 enum stage {
-    STAGE_DELEGATION,
     STAGE_LEASE_RECALL,
     STAGE_REPLY_CACHE,
     STAGE_APPEND_FLAG,

@@ -57,18 +57,6 @@ static int add_one(int dir, const char *name)
     return env_close(fd);
 }
 
-/* The file stays empty, and holds that many bytes of the disk where the file system can. */
-static int reserve_one(int dir, const char *name, int64_t bytes)
-{
-    AUTO_FD fd = env_openat(dir, name, O_WRONLY | O_NOFOLLOW | O_CLOEXEC, 0);
-
-    if (fd < 0)
-        return fd;
-    const int ret = bytes > 0 ? env_fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (uint64_t)bytes)
-                              : env_ftruncate(fd, 0);
-    return ret == -EOPNOTSUPP ? 0 : ret;
-}
-
 static int drop_one(int dir, const char *name)
 {
     int ret = env_unlinkat(dir, name, 0);
@@ -96,20 +84,6 @@ static int add(const struct posix *posix, const char *name, const struct dict *x
 {
     AUTO_FD dir = make_holders(posix, name);
     return dir < 0 ? dir : change(dir, xdata, add_one);
-}
-
-/* The request names one lease, with the bytes to reserve for it. */
-static int add_delegation(struct posix *posix, const struct dict *xdata)
-{
-    const struct dict_value *unused;
-    const char *name = dict_at(xdata, 0, &unused);
-    int64_t bytes = 0;
-
-    if (!name || dict_get_int(xdata, name, &bytes) < 0)
-        return -EINVAL;
-    reserve_check(posix); /* so that other clients do not take what is released */
-    AUTO_FD dir = make_holders(posix, DELEGATIONS_DIR);
-    return dir < 0 ? dir : change(dir, xdata, add_one) ?: reserve_one(dir, name, bytes);
 }
 
 static int drop(const struct posix *posix, const char *name, const struct dict *xdata)
@@ -183,12 +157,6 @@ static int ipc_work(struct posix *posix, struct call *call, const struct ipc_arg
         return drop(posix, PROXIED_DIR, in->xdata);
     case IPC_PROXIED_LIST:
         return list(posix, PROXIED_DIR, &out->xdata);
-    case IPC_DELEGATION_ADD:
-        return add_delegation(posix, in->xdata);
-    case IPC_DELEGATION_DROP:
-        return drop(posix, DELEGATIONS_DIR, in->xdata);
-    case IPC_DELEGATION_LIST:
-        return list(posix, DELEGATIONS_DIR, &out->xdata);
     default:
         return -EOPNOTSUPP;
     }

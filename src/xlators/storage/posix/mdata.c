@@ -363,19 +363,13 @@ struct stamp {
     struct iatt_time now;
 };
 
-/* Deferred changes arrive out of order, and the application has already seen their times. */
-static bool keeps_stamp(const struct posix *posix, const struct call *call)
-{
-    return call->delegation || compat_times_match_peers(posix, call);
-}
-
 static struct stamp stamp_of(const struct posix *posix, const struct call *call,
                              const struct dict *xdata, uint32_t said, uint32_t usual)
 {
     bool is_stamped = said || call->times || call->ctime_sec;
     uint32_t unsaid = usual & (TIMES_CTIME | TIMES_MTIME) & ~said;
 
-    if (keeps_stamp(posix, call))
+    if (compat_times_match_peers(posix, call))
         return (struct stamp){ .times = call->ctime_sec ? said : 0, .may_create = true,
                                .only_raises = true, .now = call_now(call) };
     if ((is_stamped && !unsaid) || call->pid < 0 || posix_is_internal(xdata))
@@ -487,7 +481,7 @@ void mdata_set(struct posix *posix, struct node *node, const struct call *call,
             node->mdata.mtime = stat->mtime;
         if (node->mdata_state == MDATA_ABSENT)
             return; /* the object's own say the same */
-        if (!keeps_stamp(posix, call) && call->pid != PID_SELF_HEAL)
+        if (!compat_times_match_peers(posix, call) && call->pid != PID_SELF_HEAL)
             change_to(&node->mdata.ctime, now);
         else if (call->ctime_sec || (valid & VALID_CTIME))
             raise_to(&node->mdata.ctime, call->ctime_sec ? now : stat->ctime);

@@ -63,7 +63,7 @@ bool posix_is_internal(const struct dict *xdata)
 
 int posix_room(struct posix *posix, const struct call *call, const struct dict *xdata)
 {
-    if (!posix->is_full || call->pid < 0 || call->delegation || posix_is_internal(xdata))
+    if (!posix->is_full || call->pid < 0 || posix_is_internal(xdata))
         return 0;
     reserve_check(posix); /* something may have been deleted since the latest look */
     if (posix->is_full && quarantine_make_room(posix, 0))

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Scenarios with bricks that join, leave, fail or fall behind. */
 #include "../trace.h"
-#include "../trees.h"
 #include "cluster/cluster.h"
 #include "fop/fop_codec.h"
 #include "steps.h"
@@ -360,29 +359,6 @@ static void an_edit_of_the_graph_does_not_wait_for_the_next_one(void)
     run_verify();
 }
 
-/* The bricks refuse the old graph, and the new one has no place for the queue. */
-static void a_deferred_change_does_not_hold_up_the_new_graph(void)
-{
-    clients_delegate = true;
-    begin((struct shape){ 1, 2, 0, 0 });
-    trees_prepare();
-    client_lose_glusterd(&clients[0]);
-    for (unsigned brick = 0; brick < 2; brick++)
-        network_cut(FIRST_CLIENT, admin_server(brick));
-    trees_set_option("off");
-    demand(admin_raise_replica(3, 0), "add-brick");
-    sleep_ms(10000);
-    client_regain_glusterd(&clients[0]);
-    for (unsigned brick = 0; brick < 2; brick++)
-        network_mend(FIRST_CLIENT, admin_server(brick));
-    sleep_ms(10000);
-    const uint64_t begun_ns = env_now_ns();
-    must(name_create(&first, ROOT, NAME_A, NULL), "create");
-    demand(env_now_ns() < begun_ns + 10 * NS_PER_S, "a prompt create");
-    demand(directory_sync(&first, ROOT) == -EIO, "the report of the loss");
-    run_verify();
-}
-
 static bool has_healed, has_crashed;
 
 static void source_crash(void *unused)
@@ -468,7 +444,6 @@ static void a_deleted_file_stays_readable_on_two_bricks(void)
 
 const struct scenario brick_scenarios[] = {
     { "superseded-volfile", an_edit_of_the_graph_does_not_wait_for_the_next_one },
-    { "queue-before-new-graph", a_deferred_change_does_not_hold_up_the_new_graph },
     { "one-to-three-outage", empty_bricks_do_not_outvote_the_full_one },
     { "two-sinks-interrupted", an_interrupted_heal_of_two_sinks_is_no_split_brain },
     { "deleted-file-on-two-bricks", a_deleted_file_stays_readable_on_two_bricks },

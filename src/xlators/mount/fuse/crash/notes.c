@@ -101,8 +101,7 @@ void ledger_note_creation(const struct request *req, struct handle *handle)
 {
     const struct fuse *fuse = req->fuse;
 
-    if (!fuse->crash.ledger || fuse->crash.ledger->has_deferred || (handle->fd->flags & O_EXCL) ||
-        !stored_note_change(req, handle))
+    if (!fuse->crash.ledger || (handle->fd->flags & O_EXCL) || !stored_note_change(req, handle))
         ledger_note_change(handle);
     if (recoveries.count && (handle->fd->flags & O_TRUNC))
         ledger_dismiss_loss(fuse, handle);

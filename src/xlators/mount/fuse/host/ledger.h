@@ -79,7 +79,7 @@ struct ledger {
     uint32_t device_count;
     uint32_t short_lives; /* of the processes before this one, in a row */
     _Atomic uint32_t record_count;
-    _Atomic uint32_t has_deferred; /* see graph/handover/recoveries.h */
+    _Atomic uint32_t has_deferred; /* only 0.8 sets it, while it holds back new files */
     uint32_t connection_bytes;
     uint64_t began_ns;
     uint8_t connection[PATH_MAX + 212]; /* in the hand-over's encoding */

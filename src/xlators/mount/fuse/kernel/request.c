@@ -282,7 +282,6 @@ static void call_fill(struct request *req)
     call_fill_ids(req);
     call->unique = req->in.unique;
     call->cancel = &req->cancel;
-    call->may_defer = call->pid >= 0 || call->pid == PID_NO_ROOT_SQUASH;
 }
 
 /* The data of a WRITE: a small one moves to a buffer of its size, so that a megabyte of landing

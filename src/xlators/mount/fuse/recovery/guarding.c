@@ -20,7 +20,6 @@ void fuse_recovery_enable(struct fuse *fuse, fuse_recovery_command_fn *fn)
     fuse->crash.ledger = ledger;
     if (!ledger)
         return;
-    recoveries.has_deferred = &ledger->has_deferred;
     losses_shared_count = &ledger->losses;
     gfid_generate(&fuse->xl->graph->lineage.secret); /* a successor loads its predecessor's */
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* 1. Take the notes of changes.h.
- * 2. Sync the root, which waits for a delegation's queue.
+ * 2. Sync the root.
  * 3. If the changes are many or unlisted, have each brick sync its file system.
  * 4. fsync each inode, unless step 3 is known to have covered it. That sends what translators hold,
  *    and finds what was lost.

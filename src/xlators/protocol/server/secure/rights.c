@@ -25,8 +25,6 @@ static int ipc_check(const struct rights *rights, int32_t command)
     case MIGRATION_UNSEAL: /* a file cannot be read before its interrupted migration has ended */
     case MIGRATION_CANCEL:
         return 0;
-    case DELEGATION_RENEW:
-        return rights->is_read_only || rights->squashes_root ? -EOPNOTSUPP : 0;
     case WARM_RENEW:
     case OLDER_WRITERS_HOLD:
         return rights->is_read_only ? -EROFS : 0;
