@@ -126,7 +126,7 @@ bool sideline_has_consent(struct cluster *cluster, brick_set brick)
            consent_equal(cluster->sideline.given, consent_of(cluster, brick));
 }
 
-/* -EOPNOTSUPP: the brick has an earlier release, and cannot keep older clients away. */
+/* -EOPNOTSUPP: the brick runs GlusterFS. */
 static int consent_send(struct cluster *cluster, struct sideline_consent consent, bool omits)
 {
     struct call call = { .fail_fast = true, .connection = consent.connection };
@@ -139,8 +139,6 @@ static int consent_send(struct cluster *cluster, struct sideline_consent consent
                   ? fop_ipc(cluster->xl->children[bricks_first(consent.brick)], &call,
                             &(struct ipc_args){ .op = STANDING_GET, .xdata = xdata }, &out)
                   : -ENOTCONN;
-    if (ret >= 0 && !dict_get(out.xdata, OMIT_KEY))
-        ret = -EOPNOTSUPP;
     ipc_reply_fini(&out);
     return MIN(ret, 0);
 }
@@ -172,7 +170,7 @@ static void consent_renew(struct cluster *cluster)
     if (!sideline->ask_ns && (ret == -EBUSY || ret == -EOPNOTSUPP))
         log_info(cluster->xl, 0, "%s is not sidelined, because it %s",
                  cluster->xl->children[bricks_first(sought.brick)]->name,
-                 ret == -EBUSY ? "has older clients" : "runs an older release");
+                 ret == -EBUSY ? "has clients of GlusterFS" : "runs GlusterFS");
     if (consent_equal(sought, sideline->sought))
         sideline->ask_ns = env_now_ns() + ASK_AGAIN_NS;
 }

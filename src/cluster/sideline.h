@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Works without a slow brick that glusterd has named, for as long as all others are sound
  * (docs/spec/mortar-slow-parts.md). The brick stays connected, and is blamed like one that is away.
- * It must agree first, and then admits no older client, which would read it all the same.
+ * It must agree first, and then admits no client of GlusterFS, which would read it all the same.
  * It still gets applications' locks, so that they keep a quorum when another brick fails. */
 #pragma once
 
@@ -21,8 +21,8 @@ void sideline_update(struct cluster *cluster) nowait;
 bool sideline_lift(struct cluster *cluster) nowait;
 /* Does that if a leg has met a fault of its brick. */
 void sideline_check_legs(struct cluster *cluster, const struct fanout *fan) nowait;
-/* Whether the brick still keeps older clients away. If so, any that it admits later will see the
- * blame that is on disk by now. */
+/* Whether the brick still keeps GlusterFS's clients away. If so, any that it admits later will see
+ * the blame that is on disk by now. */
 bool sideline_has_consent(struct cluster *cluster, brick_set brick) nowait;
 /* The omitted brick has missed a lock, probably of a file that it does not have. */
 void sideline_note_missed_lock(struct cluster *cluster) nowait;

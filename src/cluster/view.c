@@ -4,7 +4,7 @@
 
 #include "cluster/sideline.h"
 #include "core/guards.h"
-#include "fop/older_writers.h"
+#include "fop/glusterfs_writers.h"
 
 /* A brick may take this many times as long as the quorum did, plus slow-brick-timeout. */
 enum {
@@ -290,10 +290,10 @@ brick_set legs_absent(const struct fanout *fan)
     return legs_failed_with(fan, -ENOENT) | legs_failed_with(fan, -ESTALE);
 }
 
-/* One brick may be the only one that has taken an older writer's data. */
+/* One brick may be the only one that has taken a GlusterFS writer's data. */
 int legs_veto(const struct fanout *fan, enum fop op, const void *args)
 {
-    if (!fan || op != FOP_IPC || ((const struct ipc_args *)args)->op != OLDER_WRITERS_HOLD)
+    if (!fan || op != FOP_IPC || ((const struct ipc_args *)args)->op != GLUSTERFS_WRITERS_HOLD)
         return 0;
     for (unsigned i = 0; i < fan->count; i++)
         if (fan->leg[i].ret < 0 && fan->leg[i].ret != -ENOTCONN)

@@ -19,7 +19,6 @@ enum {
     CACHE_BUCKETS = 1 << 18,
     CACHE_LEASES = 2 * CACHE_BUCKETS, /* lease numbers are below this */
     CACHE_CHANGES_MAX = 6,            /* a rename: two names, two parents and two inodes */
-    CACHE_KNOWS_WITHHELD = 1,         /* in place of the epoch in a RENEW call */
     CACHE_GROUPS_MAX = 512,
 };
 
@@ -37,8 +36,6 @@ enum cache_flags {
     CACHE_KEEPS_CALLERS = 8, /* it judges each by the request's user and groups */
     CACHE_MAPS_CALLERS = 16, /* it judges each as CACHE_IDENTIFY says */
     CACHE_ARBITER = 32,      /* opens need not reach the brick, and it has no data */
-    CACHE_FINDS_NAMES = 64,  /* it answers COOKIE_BEFORE_KEY */
-    CACHE_WEAKENS = 256,     /* an acknowledgement may keep a lease's weak form */
 };
 
 enum cache_grant { /* a byte of CACHE_GRANT_KEY */

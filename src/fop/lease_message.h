@@ -26,7 +26,7 @@ enum lease_message_type {
 };
 
 enum {
-    /* No program of that mount believes that it has a lock on the file. Older bricks ignore it. */
+    /* No program of that mount believes that it has a lock on the file. */
     LEASE_ID_UNLOCKED = 0,
 };
 

@@ -190,7 +190,7 @@ static uint64_t current_figure(const struct quota_replies *replies, uint64_t unf
 }
 
 /* A majority includes a brick of every quorum, so it knows who has missed what. Bricks with one
- * of the `unsure` flags are left out. If the others do not tell, the result has QUOTA_UNCOUNTED. */
+ * of the `unsure` flags are left out. Returns whether the others tell. */
 static bool usage_without(const struct quota_replies *replies, uint64_t unsure,
                           struct quota_report *ret_usage)
 {
@@ -214,17 +214,11 @@ static bool usage_without(const struct quota_replies *replies, uint64_t unsure,
         }
         return true;
     }
-    if (!uncounted)
-        return replies_merge(replies, unfit, 0, ret_usage) > 1;
-    const size_t count = replies_merge(replies, QUOTA_UNFILLED, 0, ret_usage);
-    ret_usage->flags |= QUOTA_UNCOUNTED;
-    return count > 0;
+    return !uncounted && replies_merge(replies, unfit, 0, ret_usage) > 1;
 }
 
 bool quota_replies_usage(const struct quota_replies *replies, struct quota_report *ret_usage)
 {
-    if (usage_without(replies, QUOTA_UNCOUNTED | QUOTA_ESTIMATED, ret_usage) &&
-        !(ret_usage->flags & QUOTA_UNCOUNTED))
-        return true;
-    return usage_without(replies, QUOTA_UNCOUNTED, ret_usage);
+    return usage_without(replies, QUOTA_ESTIMATED, ret_usage) ||
+           usage_without(replies, 0, ret_usage);
 }

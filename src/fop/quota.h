@@ -42,7 +42,6 @@ struct quota_bound {
 enum quota_report_flags {
     QUOTA_SETTLING = 1, /* a recount has just begun, and is worth waiting for */
     QUOTA_ARBITER = 2,
-    QUOTA_UNCOUNTED = 4,    /* of earlier releases: clients wait until a recount ends */
     QUOTA_UNFILLED = 8,     /* the replica has no vote yet */
     QUOTA_ESTIMATED = 16,   /* the figures may be far off until a count ends */
     QUOTA_RECORD_SHIFT = 8, /* five bits: log2 of what a write into a hole takes, or 0 */

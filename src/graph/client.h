@@ -6,7 +6,6 @@
 #include <sys/queue.h>
 
 #include "core/auto.h"
-#include "graph/abilities.h"
 #include "graph/inode.h"
 
 struct client {
@@ -16,7 +15,6 @@ struct client {
     _Atomic bool is_away;    /* it is between two connections: nobody hears an answer */
     bool trusted;            /* authenticated with the volume's own user name */
     _Atomic bool has_subdir; /* it has mounted only a part of the volume */
-    struct abilities can;
     uint64_t glusterfs_process; /* the same in all graphs of a GlusterFS client; else 0 */
     _Atomic uint64_t listed_ns; /* when it last opened a directory (posix/compat/size_readers.h) */
     struct slots slots;         /* ended by xlator_type.client_free */
@@ -41,7 +39,7 @@ AUTO_DEFINE(client, client_unref)
 /* client may be NULL, for the brick's own requests. */
 static inline bool client_is_glusterfs(const struct client *client)
 {
-    return client && !client->can.resume;
+    return client && !client->session;
 }
 
 /* Whether `former` is a crashed process of heir's mount. Either may be NULL. */

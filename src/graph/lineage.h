@@ -26,8 +26,8 @@ struct lineage {
     uint32_t generation; /* its predecessors */
     _Atomic bool is_inheriting;
     /* Kept by protocol/client: */
-    _Atomic uint64_t boots;        /* a digest of the connected bricks, and of their hosts' boots */
-    _Atomic uint32_t older_bricks; /* that know no lineages */
+    _Atomic uint64_t boots; /* a digest of the connected bricks, and of their hosts' boots */
+    _Atomic uint32_t unsupported_bricks; /* GlusterFS's, which know no lineages */
 };
 
 /* Gives up all that has not been inherited. A disconnected brick hears of it when it returns. */

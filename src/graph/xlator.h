@@ -45,7 +45,7 @@ void dump_value(struct dump *dump, const char *key, const char *format, ...) pri
 /* What a brick does with call->vouched, as of its latest handshake. */
 enum vouching {
     VOUCHING_UNKNOWN, /* it was never reached */
-    VOUCHING_UNSUPPORTED,
+    VOUCHING_UNSUPPORTED, /* it is GlusterFS's */
     VOUCHING_IGNORED, /* because of options that can change */
     VOUCHING_HONOURED,
 };
@@ -56,6 +56,7 @@ struct xlator_link {
     uint32_t boot;        /* changes when the brick's host reboots; 0: unknown */
     uint64_t boot_digest; /* likewise, but the same in every client */
     bool is_mortar;       /* the brick supports Mortar's protocol extensions */
+    bool runs_compounds;  /* it does, and is reached through protocol/server, which runs them */
     bool is_local;        /* the brick runs on this host */
     bool is_idle;         /* closed for lack of use; the brick counts as up */
     bool is_in_grace;     /* it has restarted, and cannot recall the cache leases from before */

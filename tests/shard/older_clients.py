@@ -144,13 +144,13 @@ def one_brick_that_knows_is_enough(test, clinic):
     check_refused_until_a_truncate(test, clinic)
 
 
-def dispersed_bricks_know_older_writers(test, clinic):
+def dispersed_bricks_know_glusterfs_writers(test, clinic):
     bricks = clinic.create("v", "disperse 3", SHARDED).bricks
     leave_unfinished(clinic, bricks, "genuine")
     check_refused_until_a_truncate(test, clinic)
 
 
-def a_brick_that_glusterfs_has_served_assumes_older_writers(test, clinic):
+def a_brick_that_glusterfs_has_served_assumes_glusterfs_writers(test, clinic):
     bricks = clinic.create("v", "distribute 1", SHARDED).bricks
     leave_unfinished(clinic, bricks, "ours")
     for seal in pathlib.Path(bricks[0].dir, ".glusterfs/unlink").iterdir():
@@ -158,7 +158,7 @@ def a_brick_that_glusterfs_has_served_assumes_older_writers(test, clinic):
     check_refused_until_a_truncate(test, clinic)
 
 
-def older_writers_are_forgotten_after_a_day(test, clinic):
+def glusterfs_writers_are_forgotten_after_a_day(test, clinic):
     bricks = clinic.create("v", "distribute 1", SHARDED).bricks
     leave_unfinished(clinic, bricks, "genuine")
     os.setxattr(bricks[0].dir + "/.glusterfs/mortar", TIME_XATTR,
@@ -329,9 +329,9 @@ def story(test):
         test.skip("the cases with an earlier release need the git history")
     clinic.run_cases([
         a_stalled_write_of_glusterfs_is_kept, a_stalled_write_of_an_earlier_release_is_kept,
-        one_brick_that_knows_is_enough, dispersed_bricks_know_older_writers,
-        a_brick_that_glusterfs_has_served_assumes_older_writers,
-        older_writers_are_forgotten_after_a_day,
+        one_brick_that_knows_is_enough, dispersed_bricks_know_glusterfs_writers,
+        a_brick_that_glusterfs_has_served_assumes_glusterfs_writers,
+        glusterfs_writers_are_forgotten_after_a_day,
         a_truncate_of_an_earlier_release_hides_no_unfinished_write,
         glusterfs_cannot_extend_a_file_before_its_truncate_is_finished,
         an_earlier_release_cannot_extend_a_file_before_its_truncate_is_finished,

@@ -90,8 +90,7 @@ void offer_transfer_head(struct handover *state, char **volfile, char **contacts
     handover_begin(state);
     handover_text(state, volfile);
     handover_require(state, *volfile != NULL);
-    if (state->version >= 3)
-        handover_text(state, contacts);
+    handover_text(state, contacts);
 }
 
 bool *offer_transfer_graph(struct handover *state, struct graph *graph)

@@ -143,7 +143,10 @@ int handover_descriptor(struct handover *state, int fd)
 void handover_begin(struct handover *state)
 {
     state->version = (uint32_t)handover_number(state, HANDOVER_VERSION);
-    if (state->version < HANDOVER_VERSION_MIN || state->version > HANDOVER_VERSION)
+    if (state->version < HANDOVER_VERSION_MIN)
+        handover_fail(state, -EPROTONOSUPPORT,
+                      "it is older than the previous release: unmount it and mount again");
+    else if (state->version > HANDOVER_VERSION)
         handover_fail(state, -EPROTONOSUPPORT,
                       "the state has version %u, and this program reads %d to %d", state->version,
                       HANDOVER_VERSION_MIN, HANDOVER_VERSION);

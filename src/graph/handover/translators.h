@@ -37,8 +37,8 @@ void handover_graph(struct handover *state, struct graph *graph) nowait;
 void handover_inode(struct handover *state, const struct graph *graph, struct inode *inode) nowait;
 void handover_fd(struct handover *state, const struct graph *graph, struct fd *fd) nowait;
 
-/* Whether a loss is still to be reported. The format has several places for each of these, which
- * release 0.7 fills from separate records. They may be repeated, and one that says so suffices. */
+/* Whether a loss is still to be reported. The format has several places for each of these.
+ * They may be repeated, and one that says so suffices. */
 void handover_losses(struct handover *state, struct losses *losses) nowait;
 void handover_fd_loss(struct handover *state, struct fd *fd) nowait;
 /* An `fd` hook for a slot that is only a cache. */

@@ -21,8 +21,7 @@ struct bulk_channel {
     bulk_connect_fn *connect;
     _Atomic uint64_t done_bytes; /* of the calls that have been answered */
     _Atomic uint64_t failures;
-    _Atomic bool takes_whole; /* see BULK_TAKES_WHOLE */
-    _Atomic unsigned pushes;  /* in progress */
+    _Atomic unsigned pushes; /* in progress */
 
     pthread_mutex_t mutex; /* protects the rest; taken before the RPC client's */
     struct fcond changed;

@@ -28,7 +28,6 @@ int bulk_join(struct bulk_channel *channel, const struct bulk_join *join, uint64
     call->until_ns = until_ns;
     bulk_join_encode(rpc_call_writer(call), join);
     const int ret = call_run(call);
-    channel->takes_whole = ret == BULK_TAKES_WHOLE;
     return MIN(ret, 0);
 }
 
@@ -63,7 +62,7 @@ static void slice_send(void *arg)
 static bool goes_whole(struct bulk_channel *channel, const struct bulk_push *push, uint32_t bytes)
 {
     return bytes == push->name.bytes && bytes >= WHOLE_BYTES_MIN && bytes <= BUF_BYTES_MAX &&
-           channel->takes_whole && channel->pushes >= push->hops &&
+           channel->pushes >= push->hops &&
            (offload_lane_is_busy() || rpc_client_is_fast(channel->rpc));
 }
 

@@ -18,7 +18,6 @@ enum bulk_procedure {
 
 enum {
     BULK_SLICES_MAX = 16,
-    BULK_TAKES_WHOLE = 1, /* a JOIN's result: one PUSH may carry a payload of up to 1 MiB */
     BULK_ROUTE_MAX = 7,
     BULK_SET_MAX = BULK_ROUTE_MAX + 1,
     /* Where the payloads of a PUSH and of a reply begin, as in struct rpc_procedure. */

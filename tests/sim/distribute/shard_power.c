@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "fop/cluster_keys.h"
-#include "fop/older_writers.h"
+#include "fop/glusterfs_writers.h"
 #include "volume.h"
 
 enum {
@@ -619,7 +619,7 @@ static void start_older_writer(uint64_t delay_ns, uint64_t stall_ns)
     older_delay_ns = delay_ns;
     older_stall_ns = stall_ns;
     has_rival = true;
-    must(sim_start(CLIENTS, "older", write_far_as_older, NULL), "start the older writer");
+    must(sim_start(CLIENTS, "older", write_far_as_older, NULL), "start the GlusterFS writer");
 }
 
 static void extend_after_older_write(void *unused)
@@ -647,7 +647,7 @@ static void extension_loses_no_older_write(void)
     run_client(check_far_stays);
 }
 
-static void older_writers_data_stays_until_a_truncate(void)
+static void glusterfs_writers_data_stays_until_a_truncate(void)
 {
     create_file(RECORD_BYTES);
     far_offset = 9000;
@@ -657,7 +657,7 @@ static void older_writers_data_stays_until_a_truncate(void)
     cut_power();
     run_client(try_to_extend);
     if (extension_result != -EBUSY)
-        wrong("the bricks have forgotten an older writer");
+        wrong("the bricks have forgotten a GlusterFS writer");
     run_client(keep_size);
     run_client(check_far_is_gone);
     if (!is_gone)
@@ -690,7 +690,7 @@ static void story(void)
         slow_write_is_not_repeated,
         fsync_notices_that_anothers_size_is_lost,
         extension_loses_no_older_write,
-        older_writers_data_stays_until_a_truncate,
+        glusterfs_writers_data_stays_until_a_truncate,
         an_earlier_power_cut_fails_no_truncate,
         data_counts_after_its_writer_has_died,
     };

@@ -177,18 +177,12 @@ static void races_run(void)
 }
 
 static const struct scenario variants[] = {
-    { "dispersed", dispersed_run },
-    { "trash", trash_run },
-    { "hazards", hazards_run },
-    { "pool", pool_run },
-    { "expiry", expiry_run },
-    { "races", races_run },
-    { "strikes", strikes_run },
-    { "tolerance", tolerance_run },
-    { "trash-rush", trash_rush_run },
-    { "sites", sites_run },
-    { "watched", watched_run },
-    { 0 },
+    { "dispersed", dispersed_run },   { "trash", trash_run },
+    { "hazards", hazards_run },       { "pool", pool_run },
+    { "expiry", expiry_run },         { "races", races_run },
+    { "strikes", strikes_run },       { "tolerance", tolerance_run },
+    { "trash-rush", trash_rush_run }, { "sites", sites_run },
+    { "watched", watched_run },       { 0 },
 };
 static unsigned runs, failures;
 

@@ -65,7 +65,8 @@ FIXES = [
     Fix("4c1f5d2b", "crash-image", 400, "block is wrong", edits=(
         (FUSE + "recovery/resume.c", "!stored_sync(job, stamp)", "false"),)),
     Fix("b28c5625", "crash-files", 3000, "block is wrong", edits=(
-        (FUSE + "recovery/load.c", "if (load->has_stamps)", "if (false)"),)),
+        (FUSE + "recovery/load.c",
+         "unsynced_inherit(load->fuse, inode, record->inode.stamp);", ""),)),
 ]
 
 

@@ -23,9 +23,9 @@ enum verdict {
     UNDO_IS_COPY = 2,  /* a brick of a dispersed set does not start */
     NO_CONTINUITY = 4, /* what bitrot detection asks */
     JOURNAL_RESTARTS = 8,
-    GEO_COMPARES = 16,  /* on a secondary */
-    OLDER_WRITERS = 32, /* it assumes that one has written */
-    FOREIGN_STAY = 64,  /* GlusterFS has served it */
+    GEO_COMPARES = 16,      /* on a secondary */
+    GLUSTERFS_WRITERS = 32, /* it assumes that one has written */
+    FOREIGN_STAY = 64,      /* GlusterFS has served it */
 };
 
 /* The commands run beside the brick "b" and its backup "copy". */
@@ -50,9 +50,9 @@ static const struct event {
     { "everything deleted", "rm -r b/* b/.glusterfs",
       LOSES_VOTE | NO_CONTINUITY | JOURNAL_RESTARTS | GEO_COMPARES },
     { "served by GlusterFS", "rm b/.glusterfs/unlink/*",
-      NO_CONTINUITY | JOURNAL_RESTARTS | GEO_COMPARES | OLDER_WRITERS | FOREIGN_STAY },
+      NO_CONTINUITY | JOURNAL_RESTARTS | GEO_COMPARES | GLUSTERFS_WRITERS | FOREIGN_STAY },
     { "served by a release without the seal", "rm b/.glusterfs/unlink/mortar-served",
-      GEO_COMPARES | OLDER_WRITERS },
+      GEO_COMPARES | GLUSTERFS_WRITERS },
 };
 
 static void run_in(const char *dir, const char *command)
@@ -137,8 +137,8 @@ static unsigned second_run(struct stack *stack, int64_t since)
         verdicts |= JOURNAL_RESTARTS;
     if (env_fgetxattr(root, GEO_VOID_XATTR, NULL, 0) > 0)
         verdicts |= GEO_COMPARES;
-    if (STACK_CALL(stack, ipc, .op = OLDER_WRITERS_HOLD) == -EBUSY)
-        verdicts |= OLDER_WRITERS;
+    if (STACK_CALL(stack, ipc, .op = GLUSTERFS_WRITERS_HOLD) == -EBUSY)
+        verdicts |= GLUSTERFS_WRITERS;
     stop(stack);
     return verdicts;
 }

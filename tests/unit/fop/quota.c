@@ -14,7 +14,6 @@
 enum {
     DOWN = -1,
     UNKNOWN = -1,
-    WAIT = -2,
 };
 
 static const struct {
@@ -29,14 +28,11 @@ static const struct {
     { "two are stale", 3, { 2, 2, 4 }, { BLAMES(1), BLAMES(0), BLAMES(0) | BLAMES(1) }, 4, 0 },
     { "both are stale", 3, { 2, 3, DOWN }, { BLAMES(1), BLAMES(0) }, 3, 2 },
     { "only stale data", 3, { 2, DOWN, 0 }, { 0, 0, QUOTA_ARBITER | BLAMES(0) }, UNKNOWN, 0 },
-    { "one recounts", 3, { 9, 5, 5 }, { QUOTA_UNCOUNTED }, 5, 0 },
-    { "and one is down", 3, { 1, 5, DOWN }, { QUOTA_UNCOUNTED }, WAIT, 0 },
-    { "the only brick recounts", 1, { 1 }, { QUOTA_UNCOUNTED }, WAIT, 0 },
     { "exact figures beat an estimate", 3, { 9, 5, 5 }, { QUOTA_ESTIMATED }, 5, 0 },
     { "unless they are a minority", 3, { 9, 5, DOWN }, { QUOTA_ESTIMATED }, 9, 0 },
     { "only estimates", 2, { 4, 5 }, { QUOTA_ESTIMATED, QUOTA_ESTIMATED }, 5, 0 },
     { "a blamed estimate", 2, { 9, 5 }, { QUOTA_ESTIMATED, BLAMES(0) }, 5, 0 },
-    { "one is being filled", 2, { 9, 5 }, { QUOTA_UNFILLED | QUOTA_UNCOUNTED }, 5, 0 },
+    { "one is being filled", 2, { 9, 5 }, { QUOTA_UNFILLED | QUOTA_ESTIMATED }, 5, 0 },
 };
 
 static void a_current_replica_counts(void **state)
@@ -53,9 +49,7 @@ static void a_current_replica_counts(void **state)
             if (cases[i].bytes[at] != DOWN)
                 quota_replies_add(&replies, id, &report);
         }
-        const int found = !quota_replies_usage(&replies, &usage) ? UNKNOWN
-                          : usage.flags & QUOTA_UNCOUNTED        ? WAIT
-                                                                 : (int)usage.bytes;
+        const int found = !quota_replies_usage(&replies, &usage) ? UNKNOWN : (int)usage.bytes;
         if (found != cases[i].usage ||
             (found >= 0 && (int)usage.reserved[QUOTA_BYTES] != cases[i].unhealed))
             fail_msg("%s: %d", cases[i].what, found);

@@ -39,6 +39,7 @@ static struct {
     struct lock latest;           /* of LK */
     int lock_errno;               /* refuse reclaims with it */
     bool knows_us, has_us;        /* it answers mortar.session; "resumed" */
+    enum { CURRENT, PREVIOUS, TOO_OLD } release; /* this one, 0.8 or 0.7 */
     unsigned boot;                /* of its host, counted */
     int64_t bad_below;            /* files with lower numbers lost a lock */
     int lose_done;                /* so many operations are done, and end the connection */
@@ -81,6 +82,11 @@ static void brick_setvolume(struct rpc_request *req)
         char boot[UUID_TEXT_SIZE];
         snprintf(boot, sizeof(boot), "00000000-0000-4000-8000-%012x", brick.boot);
         check_equal(dict_set_str(answer, "mortar.boot", boot), 0);
+        if (brick.release == CURRENT)
+            check_equal(dict_set_str(answer, "mortar.version", "0.10"), 0);
+        if (brick.release == PREVIOUS && dict_get(dict, "mortar.lineage") &&
+            dict_get(dict, "mortar.generation"))
+            check_equal(dict_set_int(answer, "mortar.lineage", 1), 0);
     }
     rpc_conn_set_user(req->conn, &brick);
     struct writer *w = rpc_reply_begin(req);
@@ -1384,6 +1390,23 @@ static void a_refusal_is_told_upwards(void)
     end();
 }
 
+static void a_brick_before_the_previous_release_is_not_used(void)
+{
+    memset(&brick, 0, sizeof(brick));
+    fop_program.version = 400;
+    brick_start(0);
+    brick.knows_us = true;
+    brick.release = TOO_OLD;
+    client_start("");
+    wait_for(&brick.handshakes, 3);
+    check_equal(ups, 0);
+    check_equal(brick.seen, 0);
+    check_equal(refusals, 0); /* the mount goes on with the other bricks */
+    brick.release = PREVIOUS;
+    wait_for(&ups, 1);
+    end();
+}
+
 static void a_peer_of_another_version_is_not_used(void)
 {
     memset(&brick, 0, sizeof(brick));
@@ -1591,6 +1614,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(who_is_interrupted_on_the_next_connection_keeps_his_place, ALL),
     FIBER_CASE(everybody_is_answered_in_a_storm_of_losses, ALL),
     FIBER_CASE(a_refusal_is_told_upwards, ALL),
+    FIBER_CASE(a_brick_before_the_previous_release_is_not_used, ALL),
     FIBER_CASE(a_peer_of_another_version_is_not_used, ALL),
     FIBER_CASE(lies_are_not_believed, ALL),
     FIBER_CASE(the_bricks_own_state_is_passed_on, ALL),

@@ -8,7 +8,7 @@
 static struct server server;
 static struct xlator xl = { .state = &server };
 static struct client opener = { .glusterfs_process = 1 }, other_opener = { .glusterfs_process = 2 };
-static struct client remover = { .can.resume = true };
+static struct client remover = { .session = "session" };
 static struct inode dir;
 
 /* Stands in for the brick: the reply holds the result. */

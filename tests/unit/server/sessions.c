@@ -9,7 +9,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "core/version.h"
 #include "fop/fop_codec.h"
+#include "fop/previous_release.h"
 #include "rpc/client.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/server/session.h"
@@ -110,6 +112,11 @@ static struct rpc_call *new_call(struct rpc_client *client, uint32_t program, ui
     return call;
 }
 
+static const char *release = "0.8"; /* that say_who names; NULL: none, as before 0.3 */
+static bool is_probing;
+static char said_error[512], said_release[16];
+static bool said_lineage;
+
 /* files: a bit for each that it wants to find; -1: none of it. "new", "resumed"; or the errno. */
 static const char *say_who(struct rpc_client *client, const char *uuid, unsigned turn,
                            unsigned life, int files)
@@ -125,6 +132,10 @@ static const char *say_who(struct rpc_client *client, const char *uuid, unsigned
     check_equal(dict_set_str(in, "fops-version", "1298437"), 0);
     check_equal(dict_set_str(in, "mortar.session", uuid), 0);
     check_equal(dict_set_uint(in, "mortar.turn", turn), 0);
+    if (release)
+        check_equal(dict_set_str(in, "mortar.version", release), 0);
+    if (is_probing)
+        check_equal(previous_release_probe(in), 0);
     if (generation >= 0) {
         check_equal(dict_set_str(in, "mortar.lineage", ANNE), 0);
         check_equal(dict_set_int(in, "mortar.generation", generation), 0);
@@ -139,6 +150,9 @@ static const char *say_who(struct rpc_client *client, const char *uuid, unsigned
     check_equal(reader_u32(&call->body, &op_errno), 0);
     check_equal(reader_opaque(&call->body, 1 << 16, &bytes, &count), 0);
     check_equal(dict_decode_legacy(bytes, count, &out), 0);
+    snprintf(said_error, sizeof(said_error), "%s", dict_get_str(out, "ERROR") ?: "");
+    snprintf(said_release, sizeof(said_release), "%s", dict_get_str(out, "mortar.version") ?: "");
+    said_lineage = dict_get(out, "mortar.lineage");
     snprintf(answer, sizeof(answer), "%u", op_errno);
     if (op_ret == 0)
         snprintf(answer, sizeof(answer), "%s", dict_get_str(out, "mortar.session"));
@@ -355,6 +369,43 @@ static void a_successor_follows_its_predecessors_requests(void)
     brick_stop();
 }
 
+static void a_client_before_the_previous_release_is_refused(void)
+{
+    static const char *const too_old[] = { NULL, "0.3", "0.7" };
+
+    brick_start();
+    struct rpc_client *anne = come(), *ben = come();
+    for (size_t i = 0; i < ARRAY_SIZE(too_old); i++) {
+        release = too_old[i];
+        check_equal(atoi(say_who(anne, ANNE, 1, 0, -1)), EPROTONOSUPPORT);
+        check(strstr(said_error, "upgrade it") && strstr(said_error, "guide/upgrade.md"));
+    }
+    release = "0.10";
+    check_text(say_who(anne, ANNE, 1, 0, -1), "new");
+    check_text(said_release, MORTAR_VERSION);
+    release = "0.8";
+    check_text(say_who(ben, BEN, 1, 0, -1), "new");
+    rpc_client_free(anne);
+    rpc_client_free(ben);
+    brick_stop();
+}
+
+static void a_made_up_lineage_is_none(void)
+{
+    brick_start();
+    struct rpc_client *anne = come(), *ben = come();
+    is_probing = true;
+    check_text(say_who(anne, ANNE, 1, 0, -1), "new");
+    check(!said_lineage);
+    is_probing = false;
+    generation = 0;
+    check_text(say_who(ben, BEN, 1, 0, -1), "new");
+    check(said_lineage); /* a mount of 0.8 inherits no lock without it */
+    rpc_client_free(anne);
+    rpc_client_free(ben);
+    brick_stop();
+}
+
 /* --- silence ---------------------------------------------------------------------------------- */
 
 static void who_is_silent_with_a_lock_is_told_of(void)
@@ -556,6 +607,8 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(an_older_connection_does_not_take_over, ALL),
     FIBER_CASE(what_was_in_flight_ends_first, ALL),
     FIBER_CASE(a_successor_follows_its_predecessors_requests, ALL),
+    FIBER_CASE(a_client_before_the_previous_release_is_refused, ALL),
+    FIBER_CASE(a_made_up_lineage_is_none, ALL),
     FIBER_CASE(who_is_silent_with_a_lock_is_told_of, SIM_ONLY),
     FIBER_CASE(who_was_silent_before_it_closed_was_cut_off, SIM_ONLY),
     FIBER_CASE(who_is_heard_keeps_its_connection, SIM_ONLY),

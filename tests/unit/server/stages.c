@@ -12,7 +12,7 @@
 #include "xlators/protocol/server/describe.h"
 #include "xlators/protocol/server/stages.h"
 
-static const struct client glusterfs, mortar = { .can.resume = true };
+static const struct client glusterfs, mortar = { .session = "session" };
 
 static const char *route(const struct client *client, enum fop op)
 {
@@ -77,38 +77,14 @@ static void every_repeatable_change_passes_the_reply_cache(void **state)
             assert_non_null(strstr(route(&mortar, op), "reply-cache"));
 }
 
-static void abilities_follow_the_handshake(void **state)
-{
-    struct client client = { .uid = "uid", .session = "session" };
-    AUTO(dict) handshake = dict_new();
-
-    (void)state;
-    client_describe(&client, handshake);
-    assert_false(client_is_glusterfs(&client) || client.glusterfs_process);
-    assert_false(client.can.obey_standing || client.can.follow_topology);
-    assert_int_equal(dict_set_str(handshake, "mortar.standing", "1"), 0);
-    assert_int_equal(dict_set_str(handshake, "mortar.topology", "1"), 0);
-    client_describe(&client, handshake);
-    assert_true(client.can.obey_standing && client.can.follow_topology);
-    assert_false(client.can.reserve_quota || client.can.finish_truncate);
-    assert_int_equal(dict_set_str(handshake, "mortar.version", "0.3"), 0);
-    client_describe(&client, handshake);
-    assert_true(client.can.reserve_quota && client.can.finish_truncate);
-    assert_false(client.can.notice_blame);
-    assert_int_equal(dict_set_str(handshake, "mortar.version", "0.10"), 0);
-    client_describe(&client, handshake);
-    assert_true(client.can.notice_blame);
-}
-
 static void graphs_of_one_glusterfs_process_are_recognized(void **state)
 {
     struct client first = { .uid = "CTX_ID:a-GRAPH_ID:0-PC_NAME:c-RECON_NO:-0" };
     struct client later = { .uid = "CTX_ID:a-GRAPH_ID:1-PC_NAME:c-RECON_NO:-2" };
-    AUTO(dict) handshake = dict_new();
 
     (void)state;
-    client_describe(&first, handshake);
-    client_describe(&later, handshake);
+    client_describe(&first);
+    client_describe(&later);
     assert_true(client_is_glusterfs(&first) && first.glusterfs_process);
     assert_int_equal(first.glusterfs_process, later.glusterfs_process);
     assert_int_not_equal(client_graph_id(&first), client_graph_id(&later));
@@ -121,7 +97,6 @@ int main(void)
         cmocka_unit_test(mortar_passes_only_what_it_needs),
         cmocka_unit_test(glusterfs_passes_its_workarounds),
         cmocka_unit_test(every_repeatable_change_passes_the_reply_cache),
-        cmocka_unit_test(abilities_follow_the_handshake),
         cmocka_unit_test(graphs_of_one_glusterfs_process_are_recognized),
     };
 

@@ -6,7 +6,7 @@
 
 #include "fop/bitrot.h"
 #include "fop/fop_codec.h"
-#include "fop/older_writers.h"
+#include "fop/glusterfs_writers.h"
 #include "xlators/cluster/disperse/burst.h"
 
 enum {

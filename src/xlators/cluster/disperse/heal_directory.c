@@ -136,7 +136,7 @@ static enum heal_scope reason_for_all(const struct catch_up *state, bool compare
     return SCOPE_NO_RECORD;
 }
 
-/* A brick of GlusterFS or of an earlier release cannot tell what changes during a listing. */
+/* A brick of GlusterFS cannot tell what changes during a listing. */
 static bool listing_can_help(const struct catch_up *state)
 {
     for_each_brick(i, state->listings > 0 ? targets_of(state) : 0)

@@ -101,8 +101,8 @@ static int check_removal(struct call *call, const struct dht_entry *to)
                                       : check_sticky(call, to);
 }
 
-/* Older bricks sync only a regular file's mark, or none. So a later change of its directory is
- * synced too. */
+/* A brick syncs only a regular file's mark, and GlusterFS's none. So a later change of its
+ * directory is synced too. */
 static int mark_durably(struct call *call, const struct dht_entry *from, const struct dht_entry *to,
                         const struct replace_mark *mark)
 {

@@ -9,7 +9,7 @@
 
 #include "cluster/sideline.h"
 #include "fop/batch.h"
-#include "fop/older_writers.h"
+#include "fop/glusterfs_writers.h"
 #include "xlators/cluster/replicate/compound.h"
 
 struct batch_member {
@@ -70,8 +70,8 @@ static bool may_be_batched(const struct replica_burst *burst, const struct clust
     return burst->cuts.running[0] + burst->cuts.running[1] > 1 && in->payload.segs == 1 &&
            in->payload.bytes > 0 && in->payload.bytes <= BATCH_WRITE_BYTES_MAX &&
            in->offset <= (uint64_t)INT64_MAX - in->payload.bytes && call->pid >= 0 && !call->push &&
-           !call->deadline_ns && fiber_turn() &&
-           has_only_shared_keys(in->xdata) && compound_can_batch(view);
+           !call->deadline_ns && fiber_turn() && has_only_shared_keys(in->xdata) &&
+           compound_is_supported(view);
 }
 
 static bool has_room_for(const struct write_batch *batch, const struct batch_member *member)

@@ -7,13 +7,22 @@
 #include "fop/compound.h"
 #include "fop/fop_codec.h"
 
-bool compound_is_possible(const struct cluster_view *view)
+bool compound_is_supported(const struct cluster_view *view)
 {
     for_each_brick(i, view->members)
-        if (!view->link[i].is_mortar ||
-            replicate_of(view->cluster)->no_compounds[i] == view->link[i].connection)
+        if (!view->link[i].runs_compounds)
             return false;
-    return cluster_is_quorum(view->cluster, view->members);
+    return true;
+}
+
+bool compound_is_possible(const struct cluster_view *view)
+{
+    return compound_is_supported(view) && cluster_is_quorum(view->cluster, view->members);
+}
+
+bool compound_reaches_all(const struct cluster_view *view)
+{
+    return view->members == view->cluster->all && compound_is_supported(view);
 }
 
 static struct dict *with_lock(const struct dict *xdata, const char *key,
@@ -34,24 +43,10 @@ static brick_set acknowledged(const struct replica_burst *burst, const struct fa
 {
     brick_set done = 0;
 
-    for_each_brick(i, fan ? burst->view.members : 0) {
-        int64_t level = 0;
-        if (!fan->leg[i].child || dict_get_int(*fop_reply_xdata(fan->leg[i].op, &fan->leg[i].reply),
-                                               COMPOUND_DONE_KEY, &level) < 0)
-            continue;
-        if (level >= COMPOUND_LEVEL_TWO_LOCKS)
-            burst->rep->has_two_locks[i] = burst->view.link[i].connection;
-        if (level >= COMPOUND_LEVEL_SUSPEND)
-            burst->rep->can_suspend[i] = burst->view.link[i].connection;
-        if (level >= COMPOUND_LEVEL_WARM)
-            burst->rep->can_warm[i] = burst->view.link[i].connection;
-        if (level >= COMPOUND_LEVEL_BATCH)
-            burst->rep->can_batch[i] = burst->view.link[i].connection;
-        if (level >= COMPOUND_LEVEL_LENGTH)
-            burst->rep->can_extend[i] = burst->view.link[i].connection;
-        done |= BRICK_BIT(i);
-        burst->rep->has_compounds[i] = burst->view.link[i].connection;
-    }
+    for_each_brick(i, fan ? burst->view.members : 0)
+        if (fan->leg[i].child &&
+            dict_get(*fop_reply_xdata(fan->leg[i].op, &fan->leg[i].reply), COMPOUND_DONE_KEY))
+            done |= BRICK_BIT(i);
     return done;
 }
 
@@ -74,8 +69,6 @@ bool compound_lock_and_mark(struct replica_burst *burst, const struct mark_delta
     *ret_marks = (struct marks){ 0 };
     for_each_brick(i, burst->lock.held)
         marks_parse(burst->rep, ret_marks, i, fan->leg[i].reply.xattrop.dict);
-    for_each_brick(i, burst->marked & ~burst->lock.held)
-        burst->rep->no_compounds[i] = burst->view.link[i].connection;
     return burst->lock.held == burst->view.members;
 }
 
@@ -87,53 +80,11 @@ void compound_mark_and_unlock(struct replica_burst *burst, brick_set targets,
     burst->lock.held &= ~acknowledged(burst, fan);
 }
 
-/* Whether each member is still on the connection that has shown an ability. */
-static bool have_shown(const struct cluster_view *view, const _Atomic uint32_t shown[REPLICAS_MAX])
-{
-    for_each_brick(i, view->members)
-        if (shown[i] != view->link[i].connection)
-            return false;
-    return true;
-}
-
-bool compound_write_is_possible(const struct cluster_view *view)
-{
-    return view->members == view->cluster->all &&
-           have_shown(view, replicate_of(view->cluster)->has_compounds);
-}
-
-bool compound_takes_two_locks(const struct cluster_view *view)
-{
-    return have_shown(view, replicate_of(view->cluster)->has_two_locks);
-}
-
-bool compound_can_suspend(const struct cluster_view *view)
-{
-    return view->members == view->cluster->all &&
-           have_shown(view, replicate_of(view->cluster)->can_suspend);
-}
-
-bool compound_can_warm(const struct cluster_view *view)
-{
-    return view->members == view->cluster->all &&
-           have_shown(view, replicate_of(view->cluster)->can_warm);
-}
-
-bool compound_can_batch(const struct cluster_view *view)
-{
-    return have_shown(view, replicate_of(view->cluster)->can_batch);
-}
-
-bool compound_can_extend(const struct cluster_view *view)
-{
-    return have_shown(view, replicate_of(view->cluster)->can_extend);
-}
-
 static struct dict *with_second_lock(const struct dict *xdata, const struct replica_burst *burst)
 {
     AUTO(dict) request = dict_copy(xdata);
 
-    assert(burst->kind == MARK_METADATA && compound_takes_two_locks(&burst->view));
+    assert(burst->kind == MARK_METADATA && compound_is_supported(&burst->view));
     if (!request ||
         dict_set_int(request, COMPOUND_SECOND_START_KEY, (int64_t)burst->lock.start) < 0)
         return NULL;

@@ -5,21 +5,15 @@
 
 #include "xlators/cluster/replicate/burst.h"
 
-/* Whether all members of the view are expected to run compounds. */
+/* Whether all members run compounds. GlusterFS's brick would run a change without its lock. */
+bool compound_is_supported(const struct cluster_view *view) nowait;
+/* The same, and they are a quorum. */
 bool compound_is_possible(const struct cluster_view *view) nowait;
+/* The same, and they are all bricks. */
+bool compound_reaches_all(const struct cluster_view *view) nowait;
 /* Returns whether every member is now locked and marked. */
 bool compound_lock_and_mark(struct replica_burst *burst, const struct mark_delta *delta,
                             struct marks *ret_marks);
-/* Whether all bricks are members and have run a compound. Others would write without the lock. */
-bool compound_write_is_possible(const struct cluster_view *view) nowait;
-/* Whether all bricks are members and are known to have COMPOUND_LEVEL_SUSPEND. */
-bool compound_can_suspend(const struct cluster_view *view) nowait;
-/* The same for COMPOUND_LEVEL_WARM. */
-bool compound_can_warm(const struct cluster_view *view) nowait;
-/* Whether the members, which need not be all bricks, have COMPOUND_LEVEL_BATCH. */
-bool compound_can_batch(const struct cluster_view *view) nowait;
-/* Whether every member gives a new block its length. */
-bool compound_can_extend(const struct cluster_view *view) nowait;
 /* Sends the change with the lock and the mark. NULL: no memory. */
 struct fanout *compound_send_early(struct replica_burst *burst, const struct mark_delta *delta,
                                    const struct early_change *early, struct marks *ret_marks);
@@ -29,8 +23,6 @@ bool compound_lock_mark_and_write(struct replica_burst *burst, const struct mark
 /* Adds delta on the targets. What is left in burst->lock.held is still to be unlocked. */
 void compound_mark_and_unlock(struct replica_burst *burst, brick_set targets,
                               const struct mark_delta *delta);
-/* Whether every member is known to take and release a data and a metadata lock in one request. */
-bool compound_takes_two_locks(const struct cluster_view *view) nowait;
 /* Clears the dirty marks of two bursts that have the same bricks. Locks may be left as above. */
 void compound_clear_both(struct replica_burst *data, struct replica_burst *metadata);
 /* A copy of a CREATE's xdata that also locks the new file and marks it dirty, for one burst or two.

@@ -31,7 +31,7 @@ bool early_setattr_is_possible(const struct replica_burst *burst, const struct e
 
     return !(valid_of(early) & (VALID_UID | VALID_GID | VALID_SIZE)) && early->call->pid >= 0 &&
            !early->is_in_doubt && !burst->state->unsynced[MARK_METADATA].holders &&
-           !burst->rep->cluster.unfilled && compound_can_suspend(&burst->view) &&
+           !burst->rep->cluster.unfilled && compound_reaches_all(&burst->view) &&
            is_probably_clean(burst) && (!fd || fence_is_clear(&burst->view, fd));
 }
 

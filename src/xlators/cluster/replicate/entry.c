@@ -249,15 +249,13 @@ static int run_create(struct txn *txn, const struct create_args *in, struct crea
 
     txn->reply_key = EXPECTS_WRITE_KEY;
     if ((in->flags & O_ACCMODE) == O_RDONLY || txn->view.call.pid < 0 || !rep->cluster.eager_lock ||
-        txn->view.members != rep->cluster.all || !compound_is_possible(&txn->view) ||
-        dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0)
+        !compound_reaches_all(&txn->view) || dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0)
         return txn_run(txn, FOP_CREATE, in, out);
     AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, &gfid);
     const struct replica_burst *data = reserve(txn, &txn->created, inode, MARK_DATA);
     if (!data)
         return txn_run(txn, FOP_CREATE, in, out);
-    const struct replica_burst *metadata = compound_takes_two_locks(&txn->view) &&
-                                                   bursts_have_room(&rep->cluster)
+    const struct replica_burst *metadata = bursts_have_room(&rep->cluster)
                                                ? reserve(txn, &txn->created_metadata, inode,
                                                          MARK_METADATA)
                                                : NULL;
@@ -285,13 +283,13 @@ static int run_mknod(struct txn *txn, const struct mknod_args *in, struct mknod_
     gfid_t gfid;
 
     if (dict_get_int(in->xdata, EXPECTS_WRITE_KEY, &length) < 0 || txn->view.call.pid < 0 ||
-        !txn->rep->cluster.eager_lock || !compound_can_warm(&txn->view) ||
+        !txn->rep->cluster.eager_lock || !compound_reaches_all(&txn->view) ||
         dict_get_gfid(in->xdata, "gfid-req", &gfid) < 0)
         return txn_run(txn, FOP_MKNOD, in, out);
     AUTO(inode) inode = inode_get(txn->rep->cluster.xl->graph->inodes, &gfid);
     const struct replica_burst *data = reserve(txn, &txn->created, inode, MARK_DATA);
     AUTO(dict) xdata = data ? compound_create_request(data, NULL, in->xdata) : NULL;
-    if (xdata && length > EARLY_WRITE_FILE_BYTES_MAX && compound_can_extend(&data->view))
+    if (xdata && length > EARLY_WRITE_FILE_BYTES_MAX)
         (void)!dict_set_int(xdata, NEW_LENGTH_KEY, length); /* else it begins empty */
     if (xdata)
         args.xdata = xdata;

@@ -218,7 +218,7 @@ brick_set marks_narrow(const struct marks *marks, enum mark_kind kind, brick_set
     return preferred;
 }
 
-/* GlusterFS and earlier releases fill new bricks without standings. The old brick then is alone in
+/* GlusterFS fills new bricks without standings, as Mortar once did. The old brick then is alone in
  * blaming all others for the whole inode, and that counts although it is no quorum. A directory's
  * data counter asks for all its names, and is cleared with its entry counter. */
 static bool has_sole_holder(const struct replicate *rep, const struct marks *marks,

@@ -121,8 +121,8 @@ const struct option replicate_options[] = {
     OPTION_TIME(struct replicate, cluster.slow_brick_ns, "slow-brick-timeout", .fallback = "4",
                 .min = 0, .max = 3600 * (double)NS_PER_S, .flags = OPTION_LIVE,
                 .help = "A brick that lags this far behind a quorum is disconnected; 0: never."),
-    OPTION_INT(struct replicate, sidelined, "sidelined-brick", .aliases = { "sidelined-index" },
-               .fallback = "-1", .min = -1, .max = REPLICAS_MAX - 1, .flags = OPTION_LIVE,
+    OPTION_INT(struct replicate, sidelined, "sidelined-brick", .fallback = "-1", .min = -1,
+               .max = REPLICAS_MAX - 1, .flags = OPTION_LIVE,
                .help = "The position of a slow brick that is used only while another is missing."),
 
     OPTION_(struct replicate, read_subvolume, OPT_XLATOR, "read-subvolume", .flags = OPTION_BY_HOOK,

@@ -73,7 +73,7 @@ static bool can_clear_both(const struct replica_burst *data, const struct replic
 
     return !metadata->may_differ && (data->marked & data->lock.held) == all &&
            (metadata->marked & metadata->lock.held) == all && view_alive(&data->view) == all &&
-           view_alive(&metadata->view) == all && compound_takes_two_locks(&metadata->view);
+           view_alive(&metadata->view) == all && compound_is_supported(&metadata->view);
 }
 
 /* Saves a request if the file's metadata is ready for its post-op too. */

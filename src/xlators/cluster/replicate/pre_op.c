@@ -74,7 +74,7 @@ static void drop_early_marks(struct replica_burst *burst, brick_set early, int32
 static bool may_write_early(const struct replica_burst *burst, const struct early_change *early)
 {
     return early && !burst->rep->has_checksums && !burst->state->is_large &&
-           !burst->state->unsynced[MARK_DATA].holders && compound_write_is_possible(&burst->view) &&
+           !burst->state->unsynced[MARK_DATA].holders && compound_reaches_all(&burst->view) &&
            fence_is_clear(&burst->view, fop_subject_fd(early->op, early->args));
 }
 

@@ -3,7 +3,7 @@
 
 #include "fop/fop_codec.h"
 #include "fop/fragments.h"
-#include "fop/older_writers.h"
+#include "fop/glusterfs_writers.h"
 #include "fop/range_record.h"
 #include "xlators/cluster/replicate/burst.h"
 

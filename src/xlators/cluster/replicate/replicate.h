@@ -45,15 +45,7 @@ struct replicate {
     _Atomic enum quorum_type quorum_type;
     _Atomic brick_set read_preference;
 
-    char *pending_key[REPLICAS_MAX + 1];          /* "trusted.afr.<id>", by child */
-    _Atomic uint32_t no_compounds[REPLICAS_MAX];  /* by child: a connection that ignored one */
-    _Atomic uint32_t has_compounds[REPLICAS_MAX]; /* by child: a connection that ran one */
-    _Atomic uint32_t has_two_locks[REPLICAS_MAX]; /* by child: one that can take two locks */
-    _Atomic uint32_t can_suspend[REPLICAS_MAX];   /* by child: one of COMPOUND_LEVEL_SUSPEND */
-    _Atomic uint32_t can_warm[REPLICAS_MAX];      /* by child: one of COMPOUND_LEVEL_WARM */
-    _Atomic uint32_t can_batch[REPLICAS_MAX];     /* by child: one of COMPOUND_LEVEL_BATCH */
-    _Atomic uint32_t can_extend[REPLICAS_MAX];    /* by child: one of COMPOUND_LEVEL_LENGTH */
-    _Atomic uint32_t no_part_locks[REPLICAS_MAX]; /* by child: one that ignored a part lock */
+    char *pending_key[REPLICAS_MAX + 1]; /* "trusted.afr.<id>", by child */
     _Atomic uint64_t batches, batched_writes, part_locks, early_locks;
     _Atomic uint32_t choice_minutes; /* choice.c; 0: the default */
     /* standing.c */

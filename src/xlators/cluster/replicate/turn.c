@@ -24,7 +24,7 @@ bool turn_is_intact(const struct replica_burst *burst)
                              view_alive(&burst->view) & ~cluster->unfilled;
 
     return intact == cluster->all && !burst->was_dirty && !burst->may_differ && !burst->is_ahead &&
-           !burst->rep->thin_arbiter_brick && compound_can_suspend(&burst->view);
+           !burst->rep->thin_arbiter_brick && compound_reaches_all(&burst->view);
 }
 
 bool turn_suspend(struct burst *base)
@@ -89,14 +89,6 @@ static bool discount(const struct replica_burst *burst, const struct fanout *fan
     return true;
 }
 
-static void discount_opened(struct replica_burst *burst, const struct fanout *fan,
-                            struct marks *marks)
-{
-    if (discount(burst, fan, marks)) /* this client may not have run a compound yet */
-        for_each_brick(i, marks->known)
-            burst->rep->can_suspend[i] = burst->view.link[i].connection;
-}
-
 int turn_mark_directory(struct replica_burst *burst, struct mark_delta delta,
                         struct marks *ret_marks)
 {
@@ -112,7 +104,7 @@ int turn_mark_directory(struct replica_burst *burst, struct mark_delta delta,
         marks_parse(burst->rep, ret_marks, i, fan->leg[i].reply.xattrop.dict);
     burst->marked = ret_marks->known;
     if (ret_marks->dirty[0][MARK_ENTRY] > 1)
-        discount_opened(burst, fan, ret_marks);
+        (void)discount(burst, fan, ret_marks);
     return ret_marks->known == members ? 0 : legs_error(fan, members);
 }
 
@@ -122,7 +114,7 @@ void turn_discount(struct replica_burst *burst, struct marks *marks)
         burst->has_glusterfs_brick)
         return;
     AUTO(fanout) fan = inspect(burst);
-    discount_opened(burst, fan, marks);
+    (void)discount(burst, fan, marks);
 }
 
 /* The bricks that have fewer marks than bursts, because the directory was removed and put back. */

@@ -17,14 +17,12 @@ static bool can_keep_bursts(const struct replicate *rep)
            rep->cluster.data_bricks == rep->cluster.all;
 }
 
-/* Bricks that can extend a new block also keep region maps. */
 bool warm_may_stay(const struct burst *base)
 {
     const struct replica_burst *burst = (const struct replica_burst *)base;
 
     return burst->kind == MARK_DATA && can_keep_bursts(burst->rep) &&
-           compound_can_warm(&burst->view) && burst_has_equal_copies(burst) &&
-           (burst->inode->warm_weight <= WARM_BLOCK_MAX || compound_can_extend(&burst->view));
+           compound_reaches_all(&burst->view) && burst_has_equal_copies(burst);
 }
 
 static bool is_committed(const struct replica_burst *burst)
@@ -93,7 +91,7 @@ int warm_lock_and_mark(struct replica_burst *burst, struct marks *ret_marks)
 {
     const struct mark_delta delta = { .dirty[MARK_DATA] = 1, .ranges = RANGES_BEGIN };
 
-    if (!compound_can_warm(&burst->view) || burst->state->unsynced[MARK_DATA].holders)
+    if (!compound_reaches_all(&burst->view) || burst->state->unsynced[MARK_DATA].holders)
         return -EAGAIN;
     range_cuts_open(burst);
     burst->rep->marks_ahead++;

@@ -144,8 +144,7 @@ int blame_record(struct changelog *log, struct call *call, enum fop op, const un
         __attribute__((cleanup(extents_clear))) struct extents extents = { .is_all = true };
         count = 0;
         if (adds_blame(added, marks, COUNTER_DATA) && has_earlier_write(log, inode, interval)) {
-            if (op == FOP_XATTROP && !log->has_older_reader &&
-                out->xattrop.poststat.size > RANGES_REGION_BYTES)
+            if (op == FOP_XATTROP && out->xattrop.poststat.size > RANGES_REGION_BYTES)
                 extents = blamed_extents(log, call, inode, added, in->xattrop.xdata);
             records[count] = all[COUNTER_DATA];
             records[count++].extents = extents;

@@ -110,8 +110,6 @@ static int changelog_any(struct xlator *xl, struct call *call, enum fop op, cons
         return changelog_record(xl->state, call, op, args, reply);
     if (call->client && !call->client->trusted) /* it has the names in all directories */
         return -EPERM;
-    if (in->op == JOURNAL_TELL && !dict_get(in->xdata, RANGES_READ_KEY))
-        ((struct changelog *)xl->state)->has_older_reader = true;
     out->xdata = dict_new();
     if (!out->xdata)
         return -ENOMEM;

@@ -38,8 +38,7 @@ struct changelog {
     uint64_t started_ns;
     _Atomic uint64_t inserted_ns; /* when it entered a running graph; or 0 */
     bool is_late, is_leaving;
-    _Atomic bool has_lost_writes;  /* blame_note_write has lacked memory */
-    _Atomic bool has_older_reader; /* which does not send RANGES_READ_KEY */
+    _Atomic bool has_lost_writes; /* blame_note_write has lacked memory */
 
     struct fmutex closing; /* one interval at a time */
     struct fmutex storing; /* over the store */

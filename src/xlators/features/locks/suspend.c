@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Suspended locks (docs/spec/mortar-replication.md). The holder of one has unsynced changes and a
- * dirty mark. Other bursts may have the lock meanwhile, but healers and older clients may not. */
+ * dirty mark. Other bursts may have the lock meanwhile, but healers and GlusterFS may not. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>

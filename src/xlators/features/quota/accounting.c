@@ -197,12 +197,9 @@ static unsigned exemption_of(const struct request *request)
     if (dict_get(xdata_of(request), LINKTO_XATTR) ||
         dict_get(xdata_of(request), "glusterfs-internal-fop") || request->call->pid < 0)
         return ADMIT_ALL;
-    if (!client || !client->can.reserve_quota || request->op == FOP_CREATE)
+    if (!client || client_is_glusterfs(client) || request->op == FOP_CREATE)
         return dict_get(xdata_of(request), TRASH_KEY) ? ADMIT_OWNERS : 0;
-    const bool spares_owners = client->can.reserve_for_owners ||
-                               dict_get(xdata_of(request), TRASH_KEY) ||
-                               (request->op == FOP_MKDIR && request->call->uid == 0);
-    return spares_owners ? ADMIT_ALL : ADMIT_DIRECTORIES;
+    return ADMIT_ALL;
 }
 
 /* With O_EXCL, nobody has to look whether the name exists. -EEXIST: the long way must decide. */

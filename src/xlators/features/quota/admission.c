@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Clients of GlusterFS and of earlier releases reserve no space, so the brick checks their
- * requests. That works only if it sees all of the usage. Otherwise they get none under a limit. */
+/* GlusterFS's clients reserve no space, so the brick checks their requests. That works only if it
+ * sees all of the usage. Otherwise they get none under a limit. */
 #include <errno.h>
 #include <stdio.h>
 
@@ -17,17 +17,14 @@ static unsigned class_of(const gfid_t *limit)
     return quota_owner_of(limit, NULL) ? ADMIT_OWNERS : ADMIT_DIRECTORIES;
 }
 
-/* The ADMIT_ bits of the limits under which the client cannot reserve. Under the others it may have
- * a grant from before its connection. */
-static unsigned old_classes(const struct admission *admission)
+/* Any other client may have a grant from before its connection. */
+static bool is_glusterfs(const struct admission *admission)
 {
-    const struct abilities *can = &admission->call->client->can;
-
-    return (can->reserve_quota ? 0 : ADMIT_DIRECTORIES) |
-           (can->reserve_for_owners ? 0 : ADMIT_OWNERS);
+    return client_is_glusterfs(admission->call->client);
 }
 
-/* Those that the brick has to check. Heal and rebalance are never refused. */
+/* The ADMIT_ bits of the limits that the brick has to check.
+ * Heal and rebalance are never refused. */
 static unsigned checked_classes(const struct admission *admission)
 {
     const struct call *call = admission->call;
@@ -36,14 +33,14 @@ static unsigned checked_classes(const struct admission *admission)
 
     if (!client || (call->pid < 0 && client->trusted))
         return 0;
-    if (call->pid == PID_SELF_HEAL && client->can.reserve_quota)
+    if (call->pid == PID_SELF_HEAL && !is_glusterfs(admission))
         classes &= ~(unsigned)ADMIT_OWNERS;
-    return slot_get(&client->slots, admission->ledger->xl)
-               ? classes & old_classes(admission) & ADMIT_OWNERS
-               : classes;
+    if (!slot_get(&client->slots, admission->ledger->xl))
+        return classes;
+    return is_glusterfs(admission) ? classes & ADMIT_OWNERS : 0;
 }
 
-static int old_refuse_locked(const struct admission *admission)
+static int glusterfs_refuse_locked(const struct admission *admission)
 {
     struct ledger *ledger = admission->ledger;
     const char *address = admission->call->client->address;
@@ -67,7 +64,7 @@ static int counter_check_locked(const struct admission *admission, struct counte
     const int64_t used[QUOTA_KINDS] = { counter->used.bytes,
                                         counter->used.files + counter->used.dirs };
     const struct counter *witness = counter_witness_locked(admission->ledger, counter);
-    const bool is_old = old_classes(admission) & class_of(&counter->limit.gfid);
+    const bool cannot_reserve = is_glusterfs(admission);
     uint64_t promised[QUOTA_KINDS];
     int ret = 0;
 
@@ -79,12 +76,12 @@ static int counter_check_locked(const struct admission *admission, struct counte
         const uint64_t unused = quota_subtract(hard, (uint64_t)MAX(used[kind], 0));
         if (!hard || !need)
             continue;
-        if (is_old && quota->is_partial)
-            return old_refuse_locked(admission);
+        if (cannot_reserve && quota->is_partial)
+            return glusterfs_refuse_locked(admission);
         const bool awaits_count = may_wait && counter_is_settling(witness);
-        if (need > unused && !(is_old ? awaits_count : counter_is_estimate(witness)))
+        if (need > unused && !(cannot_reserve ? awaits_count : counter_is_estimate(witness)))
             return -EDQUOT;
-        if (is_old && (awaits_count || quota_add(need, promised[kind]) > unused))
+        if (cannot_reserve && (awaits_count || quota_add(need, promised[kind]) > unused))
             ret = -EAGAIN;
     }
     return ret;
@@ -180,16 +177,16 @@ int admit_growth(struct admission *admission, struct item *file, const struct qu
     unsigned classes = checked_classes(admission);
     uint64_t need;
 
-    if (classes && quota->data_bricks > 1) /* whole stripes make an overwrite look like growth */
-        classes &= old_classes(admission);
+    if (quota->data_bricks > 1 && !is_glusterfs(admission))
+        return 0; /* whole stripes make an overwrite look like growth */
     if (!file || !classes || item_limits(ledger, file, &admission->limits) < 0)
         return 0;
     {
         HOLD(&ledger->mutex);
         const uint32_t ids[QUOTA_OWNER_TYPES] = { file->record.uid, file->record.gid };
         need = quota_extent_growth(extent, file->record.size, file->record.bytes);
-        if (need && is_limited_shard_locked(ledger, file, classes & old_classes(admission)))
-            return old_refuse_locked(admission);
+        if (need && is_glusterfs(admission) && is_limited_shard_locked(ledger, file, classes))
+            return glusterfs_refuse_locked(admission);
         if (limits_choose_locked(admission, classes, ids) < 0)
             return 0;
     }
@@ -228,8 +225,8 @@ int admit_chown(struct admission *admission, struct item *item,
 {
     uint64_t bytes;
 
-    if (!item || !(checked_classes(admission) & ADMIT_OWNERS) ||
-        !(old_classes(admission) & ADMIT_OWNERS) || admission->call->pid < 0)
+    if (!item || !(checked_classes(admission) & ADMIT_OWNERS) || !is_glusterfs(admission) ||
+        admission->call->pid < 0)
         return 0;
     {
         HOLD(&admission->ledger->mutex);
@@ -254,8 +251,8 @@ int admit_arrival(struct admission *admission, struct inode *inode, const char *
     struct gfids *gained = &admission->limits;
     uint64_t bytes;
 
-    if (!(checked_classes(admission) & ADMIT_DIRECTORIES) ||
-        !(old_classes(admission) & ADMIT_DIRECTORIES) || admission->call->pid < 0)
+    if (!(checked_classes(admission) & ADMIT_DIRECTORIES) || !is_glusterfs(admission) ||
+        admission->call->pid < 0)
         return 0;
     AUTO(item) dir = item_get(ledger, &parent->gfid, false);
     AUTO(item)

@@ -32,7 +32,6 @@ struct request {
 /* What an operation has taken from the grants, until the end of the block. */
 struct claim {
     struct enforcer *enforcer;
-    const struct call *call;
     struct scope *scope;
     uint64_t need[QUOTA_KINDS];
     bool is_taken;
@@ -48,7 +47,7 @@ static void claim_fini(struct claim *claim)
 
 static struct claim claim_of(const struct request *request)
 {
-    return (struct claim){ .enforcer = request->enforcer, .call = request->call };
+    return (struct claim){ .enforcer = request->enforcer };
 }
 
 static int claim_take(struct claim *claim, uint64_t bytes, uint64_t objects, bool may_wait)
@@ -57,7 +56,7 @@ static int claim_take(struct claim *claim, uint64_t bytes, uint64_t objects, boo
         return 0;
     claim->need[QUOTA_BYTES] = bytes;
     claim->need[QUOTA_OBJECTS] = objects;
-    int ret = grants_take(claim->enforcer, claim->call, claim->scope, claim->need, may_wait);
+    int ret = grants_take(claim->enforcer, claim->scope, claim->need, may_wait);
     claim->is_taken = ret == 0;
     return ret;
 }

@@ -126,9 +126,8 @@ must_check int owner_usage(struct enforcer *enforcer, const struct call *call, c
                            struct quota_report *ret_report);
 /* Takes `need` from every limit, or from none. Without may_wait it fails with -EDQUOT at once,
  * also if the space is only reserved. */
-must_check int grants_take(struct enforcer *enforcer, const struct call *call,
-                           const struct scope *scope, const uint64_t need[QUOTA_KINDS],
-                           bool may_wait);
+must_check int grants_take(struct enforcer *enforcer, const struct scope *scope,
+                           const uint64_t need[QUOTA_KINDS], bool may_wait);
 /* The bytes that are left in all the grants. */
 uint64_t grants_spare(struct enforcer *enforcer, const struct scope *scope) nowait;
 /* After the request has ended. */

@@ -167,7 +167,7 @@ static int bricks_reserve(struct enforcer *enforcer, const struct account *accou
     return sets_add(enforcer, fan, ret_report);
 }
 
-/* A brick of an earlier release has no figures, and a sum without it would be wrong. */
+/* GlusterFS's brick has no figures, and a sum without it would be wrong. */
 int owner_usage(struct enforcer *enforcer, const struct call *call, const gfid_t *owner,
                 struct quota_report *ret_report)
 {
@@ -275,7 +275,6 @@ enum verdict {
     RESERVED, /* by requests in flight or by other clients, or a recount is about to end */
     HELD,     /* by files that may be gone in a moment */
     FULL,
-    UNCOUNTED, /* bricks of an earlier release are recounting */
 };
 
 static bool account_spend_locked(struct account *account, const uint64_t need[QUOTA_KINDS])
@@ -332,8 +331,6 @@ static enum verdict verdict_of(const struct quota_report *report, const uint64_t
                                                          : GRANTED;
         verdict = MAX(verdict, own);
     }
-    if (report->flags & QUOTA_UNCOUNTED)
-        return UNCOUNTED;
     /* The usage of a sharded file is too high while it is being written. */
     if (verdict == FULL && has_shards && need[QUOTA_BYTES] &&
         (flying[QUOTA_BYTES] || report->reserved[QUOTA_BYTES]))
@@ -451,17 +448,7 @@ static void back_off(unsigned attempt)
     env_sleep((1 + random % MIN(2u << MIN(attempt, 8u), BACKOFF_MS_MAX)) * NS_PER_MS);
 }
 
-static bool is_abandoned(const struct enforcer *enforcer, const struct call *call)
-{
-    const struct graph *graph = enforcer->xl->graph;
-
-    if (graph->is_ending || graph->is_stopping || !call->cancel)
-        return graph->is_ending || graph->is_stopping;
-    HOLD(&call->cancel->guard);
-    return call->cancel->cancelled;
-}
-
-int grants_take(struct enforcer *enforcer, const struct call *call, const struct scope *scope,
+int grants_take(struct enforcer *enforcer, const struct scope *scope,
                 const uint64_t need[QUOTA_KINDS], bool may_wait)
 {
     uint64_t began_ns = 0;
@@ -470,9 +457,7 @@ int grants_take(struct enforcer *enforcer, const struct call *call, const struct
         int ret = accounts_take(enforcer, scope, need);
         if (ret == GRANTED)
             return 0;
-        if (may_wait && ret == UNCOUNTED && is_abandoned(enforcer, call))
-            return -EINTR;
-        if (!began_ns || ret == UNCOUNTED) /* a recount is waited for without a limit */
+        if (!began_ns)
             began_ns = env_now_ns();
         bool may_pass = ret >= 0 ? ret != FULL : ret == -ENOTCONN;
         if (!may_wait || !may_pass || env_now_ns() - began_ns >= WAIT_NS)

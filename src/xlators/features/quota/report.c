@@ -11,7 +11,7 @@
 #include "fop/quarantine.h"
 #include "xlators/features/quota/ledger.h"
 
-#define REFUSED_NS (600 * NS_PER_S) /* a refusal of an old client is reported for so long */
+#define REFUSED_NS (600 * NS_PER_S) /* a refusal of GlusterFS's client is reported for so long */
 
 char *limit_xattr(enum quota_kind kind, const char *version, char name[LIMIT_XATTR_SIZE])
 {

@@ -3,7 +3,7 @@
  * the locks are verified there, and a change of another block is sent only shortly after that. Its
  * brick refuses it after another 3.5 s, and a silent client keeps its locks for 8 s.
  * The inode lock of an append or truncate is verified in the same way, and so is the absence of
- * older writers. */
+ * GlusterFS writers. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -108,7 +108,7 @@ static int inode_lock_verify(struct shard_op *op)
     return shard_stat_fetch(op, op->file->inode, &stat);
 }
 
-int shard_older_writers_hold(struct shard_op *op)
+int shard_glusterfs_writers_hold(struct shard_op *op)
 {
     const uint64_t now_ns = env_now_ns();
 
@@ -116,7 +116,8 @@ int shard_older_writers_hold(struct shard_op *op)
         return 0;
     if (op->held_ns && now_ns < op->held_ns + RECHECK_NS)
         return 0;
-    const int ret = shard_call(op, FOP_IPC, &(struct ipc_args){ .op = OLDER_WRITERS_HOLD }, NULL);
+    const int ret = shard_call(op, FOP_IPC, &(struct ipc_args){ .op = GLUSTERFS_WRITERS_HOLD },
+                               NULL);
     if (ret >= 0)
         op->held_ns = now_ns;
     return ret == -EOPNOTSUPP ? -EBUSY : MIN(ret, 0);
@@ -134,7 +135,7 @@ static int verify_all(struct shard_op *op, uint64_t *ret_checked_ns)
         checked_ns = MIN(checked_ns, op->fetched_ns);
     }
     if (ret == 0 && op->held_ns) {
-        ret = shard_older_writers_hold(op);
+        ret = shard_glusterfs_writers_hold(op);
         checked_ns = MIN(checked_ns, op->held_ns);
     }
     *ret_checked_ns = checked_ns;

@@ -8,7 +8,7 @@
 #include "fop/block_numbers.h"
 #include "fop/compound.h"
 #include "fop/fop_codec.h"
-#include "fop/older_writers.h"
+#include "fop/glusterfs_writers.h"
 #include "fop/shard_names.h"
 #include "graph/fanout.h"
 
@@ -121,8 +121,8 @@ struct shard_op {
     uint64_t locked_ns;         /* when it asked for the inode lock; 0: it depends on none */
     uint64_t fetched_ns;        /* when its latest shard_stat_fetch began */
     struct shard_layout layout; /* what that found */
-    uint64_t held_ns;           /* when it had older writers delayed; 0: it does not need that */
-    unsigned misses;            /* blocks in a row that it has not found */
+    uint64_t held_ns; /* when it had GlusterFS writers delayed; 0: it does not need that */
+    unsigned misses;  /* blocks in a row that it has not found */
     struct call_expiry *expiry; /* while it sends a fenced write */
     bool is_background;
     bool warms;         /* it writes to an open image */
@@ -350,7 +350,7 @@ int shard_truncate(struct shard_op *op, enum fop fop, const void *args, void *re
 /* Completes an interrupted truncate, and removes what a crash has left between the size and
  * gap_end. The caller holds no lock. */
 must_check int shard_truncate_finish(struct shard_op *op, uint64_t gap_end);
-/* Frees the blocks past the size, unless an older client may be writing there. The caller holds no
+/* Frees the blocks past the size, unless GlusterFS may be writing there. The caller holds no
  * lock. After a failure they stay until a truncate or unlink. */
 void shard_excess_release(struct shard_op *op);
 /* Empties any regular file, after O_TRUNC was left out of its open. */
@@ -390,7 +390,7 @@ must_check int shard_skip_missing(struct shard_op *op, uint64_t *offset, uint64_
  * those that it has got since. */
 must_check int shard_had_blocks(struct shard_op *op, const gfid_t *gfid);
 
-/* survey.c. dir is /.shard. After an error, as from an older brick, the caller must search. */
+/* survey.c. dir is /.shard. After an error, as from GlusterFS's, the caller must search. */
 /* A digest that changes when any brick comes or goes. */
 uint64_t shard_connections(const struct xlator *xl) nowait;
 /* The blocks in that range that any brick has. One that is being migrated can escape. */
@@ -430,8 +430,8 @@ void shard_release(struct xlator *xl, struct fd *fd, void *state);
 void shard_fence_begin(struct shard_op *op, struct fd *fd) nowait;
 /* Fails if the locks of that descriptor have gone to another client. */
 must_check int shard_fence_check(struct shard_op *op);
-/* Sets op->held_ns. -EBUSY: older writers may be at work, or a brick cannot tell. */
-must_check int shard_older_writers_hold(struct shard_op *op);
+/* Sets op->held_ns. -EBUSY: GlusterFS writers may be at work, or a brick cannot tell. */
+must_check int shard_glusterfs_writers_hold(struct shard_op *op);
 /* Checks both, and the inode lock. Copies xdata for a request that gives -ETIME once the
  * check is too old. */
 must_check int shard_fence_stamp(struct shard_op *op, const struct dict *xdata, unsigned attempt,

@@ -211,7 +211,7 @@ int shard_reach_raise(struct shard_op *op, uint64_t reach, bool clears)
     return ret < 0 || !delta.reach ? ret : size_xattrop(op, XATTROP_ADD64, &delta);
 }
 
-/* It leaves the size alone, because older writers raise that even during a cut. */
+/* It leaves the size alone, because GlusterFS writers raise that even during a cut. */
 int shard_clearing_cancel(struct shard_op *op)
 {
     AUTO(dict) mask = dict_new();

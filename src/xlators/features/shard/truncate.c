@@ -96,10 +96,10 @@ static int cut_durably(struct shard_op *op, struct shard_layout layout)
     return ret < 0 ? ret : cut(op, layout);
 }
 
-/* An older writer may have come since it began. */
+/* A GlusterFS writer may have come since it began. */
 static int clearing_finish(struct shard_op *op)
 {
-    int ret = shard_older_writers_hold(op);
+    int ret = shard_glusterfs_writers_hold(op);
 
     if (ret == -EBUSY)
         return shard_clearing_cancel(op) ?: -EBUSY;
@@ -133,7 +133,7 @@ static int cut_check(struct shard_op *op, uint64_t size)
 }
 
 /* A live writer whose data this removes finds the flag, or later the new count, and repeats.
- * -EBUSY: the data may be an older writer's, which would not. */
+ * -EBUSY: the data may be a GlusterFS writer's, which would not. */
 static int gap_clear(struct shard_op *op, uint64_t end, struct iatt *stat)
 {
     char gfid[UUID_TEXT_SIZE];
@@ -141,7 +141,7 @@ static int gap_clear(struct shard_op *op, uint64_t end, struct iatt *stat)
 
     if (ret != MUST_FINISH_CUT)
         return ret;
-    ret = shard_older_writers_hold(op);
+    ret = shard_glusterfs_writers_hold(op);
     op->held_ns = 0;
     if (ret < 0)
         return ret;
@@ -160,7 +160,7 @@ static int gap_refuse(struct shard_op *op)
     guards_count(GUARD_DATA_PAST_END);
     log_error(op->xl, -EBUSY,
               "cannot extend gfid %s: the data past its end may belong to a running write of "
-              "GlusterFS or of an earlier release. If a crash has left it, stop all programs that "
+              "GlusterFS. If a crash has left it, stop all programs that "
               "use the file, and run 'truncate -s +0 FILE' on a mount of this release",
               gfid_format(&op->file->inode->gfid, gfid));
     return shard_reach_raise(op, shard_data_limit(op), false) ?: -EBUSY;
@@ -250,7 +250,7 @@ int shard_truncate_finish(struct shard_op *op, uint64_t gap_end)
 static int excess_clear(struct shard_op *op)
 {
     struct iatt stat;
-    int ret = cut_resume(op, &stat) ?: shard_older_writers_hold(op);
+    int ret = cut_resume(op, &stat) ?: shard_glusterfs_writers_hold(op);
 
     op->held_ns = 0;
     if (ret < 0)

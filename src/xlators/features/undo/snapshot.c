@@ -125,8 +125,7 @@ static int prepare(struct undo *undo, const char *target)
     return job.ret;
 }
 
-/* A failure does not fail the request, so that storage/posix is released too. "progress" reports it
- * to earlier releases of glusterd. */
+/* A failure does not fail the request, so that storage/posix is released too. */
 static void release(struct undo *undo, json_t *answer)
 {
     struct job job = { .undo = undo };
@@ -148,5 +147,5 @@ int snapshot_ask(struct undo *undo, const json_t *request, json_t *answer)
         undo->held_until_ns = env_now_ns() + HOLD_LIMIT_NS;
     if (strcmp(verb, "release") == 0)
         release(undo, answer);
-    return strcmp(verb, "progress") == 0 ? undo->copy_error : 0;
+    return 0;
 }

@@ -92,7 +92,7 @@ static bool allows_idmap(struct fuse *fuse)
     if (vouching_of_bricks(fuse) != VOUCHING_HONOURED) {
         log_info(fuse->xl, 0,
                  "this mount cannot be id-mapped: a brick squashes users, has manage-gids on, or "
-                 "is older than Mortar 0.5");
+                 "runs GlusterFS");
         return false;
     }
     thread_cache_probe(&fuse->threads);

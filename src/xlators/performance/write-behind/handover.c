@@ -18,8 +18,6 @@ static void errors_transfer(struct handover *state, struct xlator *xl, struct fd
     const struct deferred_errors *known = slot_get(&fd->slots, xl);
     struct deferred_errors errors = known ? *known : (struct deferred_errors){ 0 };
 
-    if (state->version < 3)
-        return;
     errors.for_write = -(int)handover_number(state, (uint64_t)-errors.for_write);
     errors.for_sync = -(int)handover_number(state, (uint64_t)-errors.for_sync);
     if (!state->is_loading || !(errors.for_write || errors.for_sync))

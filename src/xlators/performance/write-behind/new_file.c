@@ -18,8 +18,8 @@ void new_file_begin(struct write_behind *wb, const struct call *call, const stru
                     const struct create_reply *out)
 {
     if (!dict_get(out->xdata, EXPECTS_WRITE_KEY) || wb->pass_through || call->client ||
-        call->pid < 0 || (in->fd->flags & (O_DIRECT | O_DSYNC)) ||
-        out->stat.uid != call->uid || (out->stat.mode & SET_ID))
+        call->pid < 0 || (in->fd->flags & (O_DIRECT | O_DSYNC)) || out->stat.uid != call->uid ||
+        (out->stat.mode & SET_ID))
         return;
     struct queue *queue = queue_of(wb, in->fd->inode);
     if (queue)

@@ -828,11 +828,11 @@ static int end_flush(struct remote *remote, const struct flush_args *args,
     return -EIO;
 }
 
-/* Bricks that keep no proof for an NFS client's reclaim: GlusterFS's grants it as a new lock, which
- * stays until the client unlocks it, and an older one of ours gives -ESTALE. */
+/* GlusterFS's brick keeps no proof for an NFS client's reclaim. It grants it as a new lock, which
+ * stays until the client unlocks it. */
 static int end_lock(const struct remote *remote, const struct lk_args *args, int ret)
 {
-    const bool is_unproved = ret == -ESTALE || (ret >= 0 && !remote->has_session);
+    const bool is_unproved = ret >= 0 && !remote->has_session;
 
     return is_unproved && dict_get(args->xdata, PROXIED_RECLAIM_KEY) ? -EBUSY : ret;
 }

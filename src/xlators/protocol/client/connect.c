@@ -27,6 +27,8 @@
 #include "fop/caller.h"
 #include "fop/keys.h"
 #include "fop/pause_wire.h"
+#include "fop/peer_release.h"
+#include "fop/previous_release.h"
 #include "fop/standing.h"
 #include "graph/handover/recoveries.h"
 #include "graph/subdir.h"
@@ -147,8 +149,7 @@ static int setvolume_dict(struct remote *remote, const struct remote_target *tar
 {
     static const char *const fixed[][2] = {
         { "fops-version", "1298437" }, { "clnt-lk-version", "1" }, { "opversion", "100000" },
-        { "client-version", "Mortar" }, { TOPOLOGY_KEY, "1" }, { STANDING_KEY, "1" },
-        { VERSION_KEY, MORTAR_VERSION }, { BULK_TICKET_KEY, "1" },
+        { "client-version", "Mortar" }, { VERSION_KEY, MORTAR_VERSION }, { BULK_TICKET_KEY, "1" },
     };
     const char *kind = remote->xl->graph->client_kind;
     const gfid_t *subdir = subdir_bound(remote->xl->graph);
@@ -173,7 +174,7 @@ static int setvolume_dict(struct remote *remote, const struct remote_target *tar
     if (ret == 0)
         ret = dict_set_uint(dict, USER_KEY, geteuid());
     if (ret == 0)
-        ret = remote_lineage_describe(remote, dict);
+        ret = remote_lineage_describe(remote, dict) ?: previous_release_request(dict);
     if (ret == 0 && subdir)
         ret = dict_set_str(dict, SUBDIR_GFID_KEY, gfid_format(subdir, text));
     if (ret == 0)
@@ -237,6 +238,18 @@ static void refused_by_brick(struct remote *remote, const struct remote_target *
     remote->last_failure = result;
     if (is_auth)
         xlator_notify(remote->xl, EVENT_AUTH_FAILED, (void *)(uintptr_t)(text ? text : "refused"));
+}
+
+/* It would ignore some keys of a request, and so could run a change without its lock. */
+static int refuse_old_brick(struct remote *remote, const struct remote_target *target)
+{
+    if (remote->last_failure != -EPROTONOSUPPORT)
+        log_error(remote->xl, 0,
+                  "the brick %s at %s runs Mortar before " PEER_RELEASE_MIN ", and is not used "
+                  "until its server is upgraded. " PEER_UPGRADE_RULE,
+                  target->subvolume, rpc_client_peer(remote->rpc));
+    remote->last_failure = -EPROTONOSUPPORT;
+    return -EPROTONOSUPPORT;
 }
 
 static int keep_volume_id(struct remote *remote, const struct dict *answer)
@@ -310,7 +323,7 @@ static void note_session(struct remote *remote, const struct dict *answer, uint3
 {
     const char *session = dict_get_str(answer, SESSION_KEY);
     note_boot(remote, answer);
-    remote_lineage_note(remote, answer);
+    remote_lineage_note(remote);
     cache_connect(remote->cache, answer, generation);
     remote_bulk_connected(remote, answer, generation);
     remote_expiry_connected(remote, answer);
@@ -402,12 +415,14 @@ static int setvolume(struct remote *remote, const struct remote_target *target, 
         refused_by_brick(remote, target, result, dict_get_str(answer, "ERROR"));
         return result;
     }
+    if (peer_is_too_old(answer) && !previous_release_has_answered(answer))
+        return refuse_old_brick(remote, target);
     if (has_other_subdir(remote, answer))
         return -ESTALE; /* the next attempt names the right one */
     const char *child_up = dict_get_str(answer, "child_up");
     if (child_up && strcmp(child_up, "0") == 0)
         set_child_state(remote, true);
-    remote_epoch_note(remote, request, answer);
+    remote_epoch_note(remote, request);
     note_session(remote, answer, generation, ret_is_kept);
     return keep_volume_id(remote, answer);
 }
@@ -764,6 +779,7 @@ struct xlator_link remote_link(struct xlator *xl)
     return (struct xlator_link){ .connection = visit.generation, .boot = visit.boot,
                                  .boot_digest = remote->boot_digest,
                                  .is_mortar = remote->has_session,
+                                 .runs_compounds = remote->has_session,
                                  .is_local = remote->is_same_host,
                                  .vouching = remote->vouching,
                                  .limits_reads = remote->bulk.reads.full_bytes > 0,

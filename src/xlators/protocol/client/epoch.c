@@ -15,7 +15,7 @@ void remote_epoch_announce_locked(struct remote *remote, uint32_t generation)
 {
     const struct rpc_cred cred = { .flavor = RPC_AUTH_V3 };
 
-    if (!generation || !remote->takes_epoch || remote->announced_epoch == remote->epoch)
+    if (!generation || !remote->has_session || remote->announced_epoch == remote->epoch)
         return;
     struct rpc_call *call = rpc_call_new(remote->rpc, TOPOLOGY_PROGRAM, TOPOLOGY_VERSION,
                                          TOPOLOGY_ANNOUNCE, &cred);
@@ -68,11 +68,10 @@ void remote_epoch_take(struct remote *remote, const struct option_set *set)
     remote_epoch_announce_locked(remote, remote->generation);
 }
 
-void remote_epoch_note(struct remote *remote, const struct dict *request, const struct dict *reply)
+void remote_epoch_note(struct remote *remote, const struct dict *request)
 {
     HOLD(&remote->mutex);
 
-    remote->takes_epoch = dict_get(reply, TOPOLOGY_KEY) != NULL;
     remote->announced_epoch = epoch_parse(dict_get_str(request, TOPOLOGY_OPTION));
 }
 

@@ -11,8 +11,7 @@ void remote_epoch_take(struct remote *remote, const struct option_set *set) nowa
  * otherwise write its newer state into the restored data. */
 void remote_epoch_note_restore(struct remote *remote, const struct option_set *set);
 /* After a successful SETVOLUME. */
-void remote_epoch_note(struct remote *remote, const struct dict *request, const struct dict *reply)
-    nowait;
+void remote_epoch_note(struct remote *remote, const struct dict *request) nowait;
 /* The brick's NOTICE. */
 void remote_epoch_ends(struct remote *remote, struct reader *body) nowait;
 /* Announces the epoch on that connection if the brick has another one. */

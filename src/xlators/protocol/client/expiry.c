@@ -55,8 +55,7 @@ void remote_expiry_missed(struct remote *remote)
     remote->bounded_generation = 0;
 }
 
-/* Reads the brick's clock. A brick before 0.6 takes this for an unlock. It then at least closes the
- * connection after 3.5 s of silence, as it does for all users of internal locks. */
+/* Reads the brick's clock, with a request that changes no lock. */
 static int bound_delay(struct remote *remote, struct inode *inode, uint32_t generation)
 {
     const uint64_t read_ns = clock_of(remote).read_ns, now_ns = env_now_ns();

@@ -195,7 +195,7 @@ static void fd_transfer(struct handover *state, struct xlator *xl, struct fd *fd
     HANDOVER(state, rfd->is_bad);
     HANDOVER(state, rfd->was_listed);
     HANDOVER(state, rfd->has_unknown_locks);
-    unsynced_transfer_fd(state, fd, rfd, unsynced);
+    unsynced_transfer_fd(state, fd, rfd);
     locks_transfer_locked(state, remote, rfd);
 }
 

@@ -19,5 +19,4 @@ void remote_doubt_add_locked(struct remote *remote, const struct lkowner *owner,
     nowait;
 void left_locks_save_locked(struct handover *state, struct remote *remote) nowait;
 void unsynced_transfer(struct handover *state, struct xlator *xl, struct inode *inode) nowait;
-void unsynced_transfer_fd(struct handover *state, struct fd *fd, struct remote_fd *rfd,
-                          const struct unsynced *unsynced) nowait;
+void unsynced_transfer_fd(struct handover *state, struct fd *fd, struct remote_fd *rfd) nowait;

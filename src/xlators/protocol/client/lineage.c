@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "fop/keys.h"
+#include "fop/previous_release.h"
 
 #define SETTLE_LIMIT_NS (4 * NS_PER_S)
 
@@ -15,20 +16,22 @@ int remote_lineage_describe(const struct remote *remote, struct dict *handshake)
     char text[UUID_TEXT_SIZE];
 
     if (gfid_is_null(&lineage->secret))
-        return 0;
+        return previous_release_probe(handshake);
     return dict_set_str(handshake, LINEAGE_KEY, gfid_format(&lineage->secret, text))
                ?: dict_set_uint(handshake, GENERATION_KEY, lineage->generation);
 }
 
-static void older_set(struct remote *remote, bool is_older)
+static void unsupported_set(struct remote *remote, bool is_unsupported)
 {
-    if (atomic_exchange(&remote->lineage.is_older, is_older) != is_older)
-        remote->xl->graph->lineage.older_bricks += is_older ? 1 : UINT32_MAX;
+    if (atomic_exchange(&remote->lineage.is_unsupported, is_unsupported) != is_unsupported)
+        remote->xl->graph->lineage.unsupported_bricks += is_unsupported ? 1 : UINT32_MAX;
 }
 
-void remote_lineage_note(struct remote *remote, const struct dict *answer)
+/* GlusterFS's brick names no boot. */
+void remote_lineage_note(struct remote *remote)
 {
-    older_set(remote, !dict_get(answer, LINEAGE_KEY) || !remote->boot_digest);
+    unsupported_set(remote,
+                    !remote->boot_digest || gfid_is_null(&remote->xl->graph->lineage.secret));
 }
 
 /* Bricks of one host have the same boot, so the name tells them apart. */
@@ -46,14 +49,14 @@ void remote_lineage_count_locked(struct remote *remote, bool is_connected)
 
 void remote_lineage_leave(struct remote *remote)
 {
-    older_set(remote, false);
+    unsupported_set(remote, false);
     HOLD(&remote->mutex);
     remote_lineage_count_locked(remote, false);
 }
 
 bool remote_lineage_refuses(const struct remote *remote, const struct lk_args *in)
 {
-    return remote->lineage.is_older && in->lock.type != RANGE_UNLOCK &&
+    return remote->lineage.is_unsupported && in->lock.type != RANGE_UNLOCK &&
            dict_get(in->xdata, INHERIT_KEY);
 }
 
@@ -64,7 +67,8 @@ void remote_lineage_settle(struct remote *remote)
     const struct lineage *lineage = &remote->xl->graph->lineage;
     const uint32_t generation = remote->generation;
 
-    if (generation && lineage->generation && !lineage->is_inheriting && !remote->lineage.is_older)
+    if (generation && lineage->generation && !lineage->is_inheriting &&
+        !remote->lineage.is_unsupported)
         (void)!remote_set_lock_version(remote, LINEAGE_SETTLED, env_now_ns() + SETTLE_LIMIT_NS,
                                        generation); /* the next connection repeats it */
 }

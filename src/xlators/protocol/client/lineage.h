@@ -5,7 +5,8 @@
 #include "xlators/protocol/client/remote.h"
 
 must_check int remote_lineage_describe(const struct remote *remote, struct dict *handshake) nowait;
-void remote_lineage_note(struct remote *remote, const struct dict *answer) nowait;
+/* After a handshake has set boot_digest. */
+void remote_lineage_note(struct remote *remote) nowait;
 /* Adds the brick to lineage.boots, or takes it out. */
 void remote_lineage_count_locked(struct remote *remote, bool is_connected) nowait;
 /* The brick leaves the graph. */

@@ -169,11 +169,10 @@ struct remote {
     uint64_t append_count;
     uint32_t numbers_generation;      /* the brick keeps the files that have numbers of it */
     int64_t epoch, announced_epoch;   /* epoch.h: of the graph, and as the brick has it */
-    bool takes_epoch;                 /* the brick understands announcements */
     struct remote_pause pause;
     struct remote_lineage {           /* lineage.h */
         uint64_t share;               /* of the graph's lineage.boots */
-        _Atomic bool is_older;        /* as of the latest handshake */
+        _Atomic bool is_unsupported;  /* by the brick, as of the latest handshake */
     } lineage;
     bool is_stopping, connector_runs;
     bool is_frozen, is_session_changing; /* handover.h */

@@ -29,7 +29,6 @@ struct unsynced {
     _Atomic uint64_t due_ns;   /* by when the latest change is on the disk in any case */
     uint32_t under_way;        /* `since` of what is being synced; remote's mutex, as all below */
     uint32_t syncs;
-    uint32_t inherited;        /* during a hand-over: what release 0.7 has counted of its losses */
     struct inode *inode;       /* whose slot it is */
 };
 
@@ -59,23 +58,17 @@ void unsynced_transfer(struct handover *state, struct xlator *xl, struct inode *
         handover_fail(state, -EAGAIN, "it is busy: a sync does not end");
     HANDOVER(state, unsynced->since);
     HANDOVER(state, unsynced->due_ns);
-    unsynced->inherited = (uint32_t)handover_number(state, 0);
-    if (!handover_number(state, true) && unsynced->inherited && !losses_are_unheard(&inode->losses))
-        losses_add(&inode->losses, -EIO);
+    handover_number(state, 0); /* version 4 has two fields that say nothing */
+    handover_number(state, true);
 }
 
-/* Two counts, which differ from the inode's if its close fails, and if its fsync does. */
-void unsynced_transfer_fd(struct handover *state, struct fd *fd, struct remote_fd *rfd,
-                          const struct unsynced *unsynced)
+void unsynced_transfer_fd(struct handover *state, struct fd *fd, struct remote_fd *rfd)
 {
-    const uint32_t count = fd->inode->losses.count, same = unsynced ? unsynced->inherited : 0;
-    const bool has_written_before = handover_number(state, rfd->losses_before != count) != same;
-    const bool has_loss = handover_number(state, 0) != same;
-    if (!state->is_loading)
-        return;
-    rfd->losses_before = count - has_written_before;
-    if (has_loss && unsynced)
-        fd_owe_loss(fd);
+    const uint32_t count = fd->inode->losses.count;
+    const bool has_written_before = handover_number(state, rfd->losses_before != count);
+    handover_number(state, 0); /* and a third */
+    if (state->is_loading)
+        rfd->losses_before = count - has_written_before;
 }
 
 /* --- what changes ----------------------------------------------------------------------------- */

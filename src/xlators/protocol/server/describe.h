@@ -2,11 +2,10 @@
 /* Derives from a handshake what kind of client sent it. */
 #pragma once
 
-#include "core/dict.h"
 #include "graph/client.h"
 
-/* Sets client->can and client->glusterfs_process. client->session must be settled. */
-void client_describe(struct client *client, const struct dict *handshake) nowait;
+/* Sets client->glusterfs_process. client->session must be settled. */
+void client_describe(struct client *client) nowait;
 
 /* For GlusterFS's clients: a number other than 0 that all connections of one graph share. */
 uint64_t client_graph_id(const struct client *client) nowait;

@@ -12,6 +12,7 @@
 #include "fop/keys.h"
 #include "fop/lock_commands.h"
 #include "fop/pause_wire.h"
+#include "fop/peer_release.h"
 #include "xlators/protocol/server/pause.h"
 #include "xlators/protocol/server/session.h"
 
@@ -68,7 +69,7 @@ static bool notify_locked(struct session *session, int64_t epoch, uint64_t now_n
 {
     uint64_t wire = htobe64((uint64_t)epoch), noticed_ns = session->epoch.noticed_ns;
 
-    if (!session->client->can.follow_topology || !session->conn)
+    if (client_is_glusterfs(session->client) || !session->conn)
         return true;
     if (noticed_ns && now_ns < noticed_ns + NS_PER_S)
         return now_ns >= noticed_ns + NOTICE_NS;
@@ -212,7 +213,7 @@ static bool is_glusterfs_daemon(const struct dict *request, bool is_trusted)
 {
     const char *name = dict_get_str(request, "process-name") ?: "";
 
-    return is_trusted && !dict_get(request, SESSION_KEY) &&
+    return is_trusted && !peer_is_mortar(request) &&
            (strcmp(name, "glustershd") == 0 || strcmp(name, "quotad") == 0);
 }
 
@@ -237,16 +238,15 @@ int epoch_check(struct xlator *xl, const struct dict *request, bool is_trusted, 
     if (epoch < server->epochs.floor)
         forget_unconfirmed_locked(server);
     *ret_needed = server->epochs.floor;
-    return epoch >= *ret_needed || dict_get(request, TOPOLOGY_KEY) ? 0 : -EAGAIN;
+    return epoch >= *ret_needed || peer_is_mortar(request) ? 0 : -EAGAIN;
 }
 
-int epoch_join(struct session *session, bool is_resumed, const struct dict *request,
-               struct dict *reply)
+int epoch_join(struct session *session, bool is_resumed, const struct dict *request)
 {
     HOLD(&server_of(session)->kept.mutex);
 
     take_locked(session, epoch_of(&server_of(session)->epochs, request, session->client->trusted));
-    if (!session->client->can.follow_topology)
+    if (client_is_glusterfs(session->client))
         return session->epoch.is_outdated ? -EAGAIN : 0;
     if (!is_resumed)
         session->epoch.is_reclaiming = true;
@@ -257,7 +257,7 @@ int epoch_join(struct session *session, bool is_resumed, const struct dict *requ
                  session->client->address, (long long)session->epoch.value,
                  (long long)server_of(session)->epochs.floor);
     }
-    return dict_set_str(reply, TOPOLOGY_KEY, "1");
+    return 0;
 }
 
 static void serve_announce(struct rpc_request *req)
@@ -336,8 +336,7 @@ static int refuse(struct session *session)
 
     forget_unconfirmed_locked(server_of(session));
     guards_count(GUARD_TOPOLOGY_OUTDATED);
-    return session->client->can.follow_topology || session->client->can.resume ? -FOP_OUTDATED
-                                                                               : -ENOTCONN;
+    return client_is_glusterfs(session->client) ? -ENOTCONN : -FOP_OUTDATED;
 }
 
 /* On success the change is counted. The count rises before is_outdated is read, and that is set
@@ -368,7 +367,7 @@ int epoch_stage(struct session *session, struct call *call, enum fop op, const v
         return stage_next(STAGE_EPOCH, session, call, op, args, reply);
     if (!epoch_is_latest(session))
         end_grace(server_of(session));
-    if (kind == READS && session->epoch.is_outdated && session->client->can.follow_topology)
+    if (kind == READS && session->epoch.is_outdated && !client_is_glusterfs(session->client))
         return refuse(session);
     if (kind != CHANGES)
         return stage_next(STAGE_EPOCH, session, call, op, args, reply);

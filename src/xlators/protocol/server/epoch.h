@@ -35,8 +35,8 @@ void epochs_configure(struct xlator *xl) nowait;
 must_check int epoch_check(struct xlator *xl, const struct dict *request, bool is_trusted,
                            int64_t *ret_needed) nowait;
 /* The same when the session is settled: records the client's epoch. */
-must_check int epoch_join(struct session *session, bool is_resumed, const struct dict *request,
-                          struct dict *reply) nowait;
+must_check int epoch_join(struct session *session, bool is_resumed, const struct dict *request)
+    nowait;
 /* Passes a request on if the client's epoch permits it, which may take seconds to decide.
  * Otherwise returns -FOP_OUTDATED, or -ENOTCONN to a client that does not know that error. */
 stage_fn epoch_stage;

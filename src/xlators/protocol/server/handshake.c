@@ -9,6 +9,8 @@
 #include "core/env.h"
 #include "core/version.h"
 #include "fop/keys.h"
+#include "fop/peer_release.h"
+#include "fop/previous_release.h"
 #include "graph/gate.h"
 #include "rpc/admission.h"
 #include "rpc/dict_wire.h"
@@ -231,8 +233,9 @@ static void read_lineage(const struct dict *in, struct client *client)
     gfid_t secret;
 
     if (!client->session || gfid_parse(dict_get_str(in, LINEAGE_KEY) ?: "", &secret) < 0 ||
-        gfid_is_null(&secret) || dict_get_int(in, GENERATION_KEY, &generation) < 0 ||
-        generation < 0 || generation > UINT32_MAX)
+        previous_release_is_probe(in) || gfid_is_null(&secret) ||
+        dict_get_int(in, GENERATION_KEY, &generation) < 0 || generation < 0 ||
+        generation > UINT32_MAX)
         return;
     client->lineage = secret;
     client->generation = (uint32_t)generation;
@@ -314,7 +317,7 @@ static int make_session(struct handshake *shake, struct xlator *export_, const c
     }
     read_identity(shake, shake->session);
     read_lineage(shake->in, client);
-    client_describe(client, shake->in);
+    client_describe(client);
     routes_init(&shake->session->routes, client);
     ret = client_is_glusterfs(client) ? placement_join(shake->session) : 0;
     return ret < 0 ? ret : login_keep(shake, &shake->session->login);
@@ -355,7 +358,7 @@ static void begin_anew(struct session *session, struct session *fresh)
 static int find_former(struct handshake *shake)
 {
     struct session *fresh = shake->session;
-    if (!fresh->client->can.resume)
+    if (client_is_glusterfs(fresh->client))
         return 0;
     graph_leave(shake->xl->graph); /* what the former connection has in flight may have to enter */
     int ret = sessions_succeed(shake->xl, fresh);
@@ -368,11 +371,8 @@ static int find_former(struct handshake *shake)
     if (session != fresh) {
         shake->is_resumed = resume(shake, session, fresh);
         session->client->trusted = fresh->client->trusted;
-        session->client->can.follow_topology = fresh->client->can.follow_topology;
         memcpy(session->version, fresh->version, sizeof(fresh->version)); /* after a hand-over */
         session->uid = fresh->uid;
-        if (gfid_is_null(&session->client->lineage)) /* likewise */
-            read_lineage(shake->in, session->client);
         session->rules = fresh->rules;
         session->rights = fresh->rights;
         free(session->confinement);
@@ -395,8 +395,10 @@ static int find_former(struct handshake *shake)
     count_add(&server->resumed, shake->is_resumed);
     char token[UUID_TEXT_SIZE];
     ret = dict_set_str(shake->out, BOOT_KEY, server->boot);
-    if (ret == 0 && !gfid_is_null(&session->client->lineage))
-        ret = dict_set_int(shake->out, LINEAGE_KEY, 1);
+    if (ret == 0)
+        ret = dict_set_str(shake->out, VERSION_KEY, MORTAR_VERSION);
+    if (ret == 0)
+        ret = previous_release_answer(shake->out, !gfid_is_null(&session->client->lineage));
     if (ret == 0)
         ret = dict_set_str(shake->out, RESUME_TOKEN_KEY,
                            gfid_format(&session->identity.token, token));
@@ -442,6 +444,11 @@ static int shake_hands(struct handshake *shake)
                       fops ? fops : "none");
     if (check_key(shake) < 0)
         return -EACCES;
+    if (peer_is_too_old(shake->in)) /* not EACCES, which would end a mount with all that it holds */
+        return refuse(shake, -EPROTONOSUPPORT,
+                      "the client runs Mortar before " PEER_RELEASE_MIN ", and the brick "
+                      MORTAR_VERSION ": stop the client, upgrade it, and start it again. "
+                      PEER_UPGRADE_RULE);
     struct xlator *export_ = server_export(shake->xl, brick);
     if (!export_)
         return refuse(shake, -ENOENT, "Brick not found");
@@ -455,7 +462,7 @@ static int shake_hands(struct handshake *shake)
     if (ret == 0)
         ret = follow_subdir(shake, export_, brick, &trusted);
     if (ret == 0 && standing_admit(export_, shake->in) < 0)
-        ret = refuse(shake, -EAGAIN, "the brick serves this version once self-heal has filled it");
+        ret = refuse(shake, -EAGAIN, "the brick serves GlusterFS once self-heal has filled it");
     if (ret == 0)
         ret = check_epoch(shake, trusted);
     if (ret == 0)
@@ -464,7 +471,7 @@ static int shake_hands(struct handshake *shake)
         ret = make_session(shake, export_, uid, trusted);
     if (ret == 0)
         ret = find_former(shake);
-    return ret < 0 ? ret : epoch_join(shake->session, shake->is_resumed, shake->in, shake->out);
+    return ret < 0 ? ret : epoch_join(shake->session, shake->is_resumed, shake->in);
 }
 
 /* --- replies --------------------------------------------------------------------------------- */
@@ -516,7 +523,7 @@ static void begin_serving(struct handshake *shake)
         log_info(shake->xl, 0, "accepted client from %s (%s)%s", rpc_conn_peer(conn),
                  session->client->uid, shake->is_resumed ? ": session resumed" : "");
     issue_ticket(shake, session);
-    if (session->client->can.resume)
+    if (!client_is_glusterfs(session->client))
         sessions_settle(shake->xl, session, conn);
     rpc_conn_set_user(conn, session);
 }
@@ -567,7 +574,7 @@ static void serve_setvolume(struct rpc_request *req)
     if (ret == 0 && rpc_conn_user(req->conn)) /* another handshake was faster while we looked */
         ret = refuse(&shake, -EINVAL, "this connection has already completed a handshake");
     if (ret == 0 && omission_admit(shake.session) < 0)
-        ret = refuse(&shake, -EAGAIN, "the brick is sidelined, so it does not serve this version");
+        ret = refuse(&shake, -EAGAIN, "the brick is sidelined, so it does not serve GlusterFS");
     if (ret == 0)
         begin_serving(&shake);
     graph_leave(shake.xl->graph);
@@ -644,7 +651,7 @@ static void serve_set_lk_ver(struct rpc_request *req)
     if (session && session->client->generation && version == LINEAGE_SETTLED) {
         AUTO(session) heir = session_ref(session);
         sessions_end_predecessors(heir->server, heir);
-    } else if (session && session->client->can.resume) {
+    } else if (session && !client_is_glusterfs(session->client)) {
         AUTO(session) held = session_ref(session);
         held->epoch.is_reclaiming = false;
         xlator_client_reclaimed(held->export_, held->client);

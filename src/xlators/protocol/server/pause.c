@@ -6,7 +6,6 @@
 #include "fop/pause_wire.h"
 #include "rpc/json_fields.h"
 
-#define FIRST_RELEASE "0.6"
 #define CONFIRM_LIMIT_NS (5 * NS_PER_S)
 #define POLL_NS (10 * NS_PER_MS)
 
@@ -18,14 +17,14 @@ static bool must_pause(const struct session *session)
            strcmp(session->client->kind, "glustershd") != 0;
 }
 
-static json_t *older_find(struct server *server)
+static json_t *glusterfs_find(struct server *server)
 {
     const struct session *session;
     HOLD(&server->kept.mutex);
 
     LIST_FOREACH(session, &server->kept.every, of_server)
     {
-        if (must_pause(session) && strverscmp(session->version, FIRST_RELEASE) < 0)
+        if (must_pause(session) && client_is_glusterfs(session->client))
             return json_string(session->client->address);
     }
     return NULL;
@@ -58,11 +57,11 @@ static bool clients_notify(struct server *server, uint64_t id, json_t *answer)
 int pause_ask(struct server *server, const json_t *request, json_t *answer)
 {
     const uint64_t until_ns = env_now_ns() + CONFIRM_LIMIT_NS, id = until_ns;
-    json_t *older = older_find(server);
+    json_t *glusterfs = glusterfs_find(server);
 
-    if (older)
-        field_put(answer, "older", older);
-    while (!older && field_is(request, "verb", "pause") && env_now_ns() < until_ns) {
+    if (glusterfs)
+        field_put(answer, "older", glusterfs);
+    while (!glusterfs && field_is(request, "verb", "pause") && env_now_ns() < until_ns) {
         json_object_del(answer, "busy");
         if (clients_notify(server, id, answer))
             return json_object_set_new(answer, "paused", json_true()) < 0 ? -ENOMEM : 0;

@@ -5,7 +5,8 @@
 #include "xlators/protocol/server/session.h"
 
 /* PAUSE_REQUEST, with the verb "check", "pause" or "resume". If the answer names an "older" client,
- * which cannot pause, or a "busy" one, which has not done so in time, no client is paused. */
+ * which is GlusterFS's and cannot pause, or a "busy" one, which has not done so in time, no client
+ * is paused. */
 must_check int pause_ask(struct server *server, const struct json_t *request,
                          struct json_t *answer);
 void serve_paused(struct rpc_request *req);

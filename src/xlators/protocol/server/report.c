@@ -36,9 +36,7 @@ static void report_add(struct report *report, json_t *row)
 
 static const char *version_of(const struct session *session)
 {
-    if (session->version[0])
-        return session->version;
-    return client_is_glusterfs(session->client) ? "glusterfs" : "earlier";
+    return client_is_glusterfs(session->client) ? "glusterfs" : session->version;
 }
 
 /* On the client's host, as its process-uuid says. 0: unknown. */
@@ -72,7 +70,7 @@ static void client_add(struct rpc_conn *conn, void *arg)
                               "read", (json_int_t)received, "written", (json_int_t)sent,
                               "op-version", session->client->op_version, "kind",
                               session->client->kind, "obeys-standing",
-                              (int)session->client->can.obey_standing,
+                              (int)!client_is_glusterfs(session->client),
                               "version", version_of(session), "pid",
                               pid_of(session->client)));
 }

@@ -57,7 +57,7 @@ static void disconnected(struct rpc_conn *conn)
     later_take_back(((struct server *)xl->state)->later, conn);
     session->client->is_away = true;
     omission_leave(session);
-    if (session->client->can.resume) {
+    if (!client_is_glusterfs(session->client)) {
         sessions_leave(xl, session);
         return;
     }

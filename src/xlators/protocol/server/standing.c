@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "core/env.h"
+#include "fop/peer_release.h"
 #include "graph/gate.h"
 #include "xlators/protocol/server/compat/omission.h"
 #include "xlators/protocol/server/session.h"
@@ -19,7 +20,7 @@ int standing_admit(struct xlator *export_, const struct dict *handshake)
     struct standing standing = { 0 };
     struct ipc_reply out = { 0 };
 
-    if (dict_get(handshake, STANDING_KEY))
+    if (peer_is_mortar(handshake))
         return 0;
     int ret = fop_ipc(export_, &(struct call){ .pid = PID_SELF_HEAL }, &in, &out);
     bool is_known = ret >= 0 && standing_from_dict(out.xdata, &standing) == 0;

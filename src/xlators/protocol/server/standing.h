@@ -12,7 +12,7 @@ struct stamp_clock {
     _Atomic uint64_t set_ns; /* when the standing was last stored */
 };
 
-/* -EAGAIN: the export is not filled, and the client that sent this handshake would not notice. */
+/* -EAGAIN: the export is not filled, and the handshake is of GlusterFS, which would not notice. */
 must_check int standing_admit(struct xlator *export_, const struct dict *handshake);
 /* Serves the standing commands, and notes changes for the stamp. */
 stage_fn standing_stage;

@@ -299,7 +299,7 @@ int brick_attach(struct posix *posix)
     ret = ageing_load(posix);
     if (ret < 0)
         return ret;
-    older_writers_load(posix, &evidence);
+    glusterfs_writers_load(posix, &evidence);
     ret = evidence.has_seal ? 0 : regions_distrust(posix);
     ret = ret ?: brick_standing_load(posix);
     if (ret == 0)

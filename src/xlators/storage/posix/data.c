@@ -14,7 +14,7 @@
 #include "fop/allocation.h"
 #include "fop/checksum.h"
 #include "fop/cluster_keys.h"
-#include "fop/older_writers.h"
+#include "fop/glusterfs_writers.h"
 #include "fop/open_flags.h"
 #include "xlators/storage/posix/appends.h"
 #include "xlators/storage/posix/compat/hooks.h"

@@ -12,7 +12,7 @@
 #include "brick/contents.h"
 #include "fop/keys.h"
 #include "fop/migration.h"
-#include "fop/older_writers.h"
+#include "fop/glusterfs_writers.h"
 #include "graph/ipc.h"
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/migration/seal.h"
@@ -169,8 +169,8 @@ int brick_ipc(struct xlator *xl, struct call *call, const struct ipc_args *in,
 {
     if (in->op == SYNC_ALL)
         return brick_sync_all(xl->state, dict_get(in->xdata, BEST_EFFORT_KEY) != NULL);
-    if (in->op == OLDER_WRITERS_HOLD)
-        return older_writers_hold(xl->state);
+    if (in->op == GLUSTERFS_WRITERS_HOLD)
+        return glusterfs_writers_hold(xl->state);
     if (in->op == STANDING_GET || in->op == STANDING_SET)
         return brick_standing_command(xl->state, in, out);
     return ipc_hopped(xl->state, call, in, out);

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <sys/xattr.h>
 
-#include "fop/older_writers.h"
+#include "fop/glusterfs_writers.h"
 #include "fop/shard_names.h"
 #include "xlators/storage/posix/claim.h"
 #include "xlators/storage/posix/entry.h"

@@ -13,7 +13,7 @@ xlator_sources += files(
     'changed_paths.c',
     'claim.c',
     'compat/hooks.c',
-    'compat/older_writers.c',
+    'compat/glusterfs_writers.c',
     'compat/size_guard.c',
     'compat/size_readers.c',
     'create.c',

@@ -204,7 +204,7 @@ static void prepare(struct posix *posix, struct xlator *xl)
     }
     pthread_mutex_init(&posix->make_room, NULL);
     fmutex_init(&posix->sync_all.running);
-    fmutex_init(&posix->older_writers.mutex);
+    fmutex_init(&posix->glusterfs_writers.mutex);
     pthread_mutex_init(&posix->dir_rename, NULL);
     pthread_mutex_init(&posix->space_mutex, NULL);
     pthread_mutex_init(&posix->mutex, NULL);

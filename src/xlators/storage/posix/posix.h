@@ -17,7 +17,7 @@
 #include "graph/xlator.h"
 #include "xlators/storage/posix/ageing.h"
 #include "xlators/storage/posix/changed_paths.h"
-#include "xlators/storage/posix/compat/older_writers.h"
+#include "xlators/storage/posix/compat/glusterfs_writers.h"
 #include "xlators/storage/posix/disk_watch.h"
 #include "xlators/storage/posix/sync_watch.h"
 #include "xlators/storage/posix/sync_all.h"
@@ -131,7 +131,7 @@ struct posix {
     uint64_t standing_replace_ns;        /* until then its file is overwritten */
     struct sync_all sync_all;
     struct ageing ageing;
-    struct older_writers older_writers;
+    struct glusterfs_writers glusterfs_writers;
     LIST_HEAD(, du_job) du_jobs;         /* du/du.c */
 
     /* fibers of its own (health.c, mdata.c) */

@@ -4,7 +4,7 @@
 #include <fcntl.h>
 
 #include "core/env_extents.h"
-#include "fop/older_writers.h"
+#include "fop/glusterfs_writers.h"
 
 void speculation_begin(const struct posix *posix, struct node *node, const struct dict *xdata)
 {

@@ -489,7 +489,7 @@ static int set_one(const struct setting *setting, const char *key, const struct 
     if (is_identity(key) || strcmp(key, "trusted.io-stats-dump") == 0)
         return 0; /* dropped without a word, as genuine bricks do */
     if (strcmp(key, REGIONS_XATTR) == 0)
-        return 0; /* an older healer has found it on an older brick */
+        return 0; /* GlusterFS's healer has found it on a brick that has gone back */
     if (strcmp(key, "set-ctime-mdata") == 0)
         return set_first_times(setting, value);
     if (strcmp(key, XATTR_MDATA) == 0)

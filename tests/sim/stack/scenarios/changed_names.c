@@ -419,9 +419,9 @@ static int as_glusterfs(struct xlator *xl, struct call *call, enum fop op, const
 {
     if (!is_change(call, op))
         return request_serve(xl, call, op, args, reply);
-    call->client->can.resume = false;
+    const char *session = TAKE(call->client->session);
     const int ret = request_serve(xl, call, op, args, reply);
-    call->client->can.resume = true;
+    call->client->session = session;
     return ret;
 }
 

@@ -59,7 +59,7 @@ static const char *explain(int error)
     case EMLINK:
         return "some of its hard links were not found in the volume";
     case EOPNOTSUPP:
-        return "a brick runs an older version or lacks a feature";
+        return "a brick runs GlusterFS or lacks a feature";
     default:
         return strerror(-error);
     }
@@ -207,7 +207,7 @@ static void await_clients(struct rebalance *rebalance)
         is_ready = have_same_clients(rebalance->dht) || env_now_ns() >= until_ns;
 }
 
-/* Bricks of an earlier release do not tell. */
+/* GlusterFS's bricks do not tell. */
 static uint64_t estimate_inodes(const struct rebalance *rebalance)
 {
     AUTO(dict) xdata = dict_new();

@@ -179,9 +179,7 @@ void crash_handle_transfer(struct handover *state, struct fuse *fuse, struct han
     HANDOVER(state, own->is_lost);
     handover_fd_loss(state, handle->fd);
     HANDOVER(state, own->must_rewind);
-    if (state->version >= 2) {
-        HANDOVER(state, own->locker);
-        if (handover_number(state, own->bars_locker) && state->is_loading)
-            former_holder_add(fuse, handle);
-    }
+    HANDOVER(state, own->locker);
+    if (handover_number(state, own->bars_locker) && state->is_loading)
+        former_holder_add(fuse, handle);
 }

@@ -10,7 +10,7 @@ uint64_t stored_stamp(const struct fuse *fuse, uint32_t losses)
     const struct lineage *lineage = &fuse->xl->graph->lineage;
     const uint64_t boots = lineage->boots;
 
-    return boots && !lineage->older_bricks ? boots + losses : 0;
+    return boots && !lineage->unsupported_bricks ? boots + losses : 0;
 }
 
 uint64_t stored_stamp_now(const struct fuse *fuse)

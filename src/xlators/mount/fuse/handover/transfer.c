@@ -55,10 +55,8 @@ static void recoveries_transfer(struct handover *state, struct fuse *fuse)
     HANDOVER(state, recoveries.latest_ns);
     HANDOVER(state, graph->subdir.is_decided);
     handover_gfid(state, &graph->subdir.gfid);
-    if (state->version >= 3)
-        HANDOVER(state, fuse->token);
-    if (state->version >= 4)
-        handover_gfid(state, &graph->lineage.secret);
+    HANDOVER(state, fuse->token);
+    handover_gfid(state, &graph->lineage.secret);
     if (state->is_loading)
         graph->lineage.generation = recoveries.count;
 }
@@ -156,8 +154,7 @@ int fuse_handover_transfer(struct fuse *fuse, struct handover *state)
     tree_transfer(state, &fuse->tree);
     aliases_transfer(state, fuse);
     forgotten_transfer(state, &fuse->names, (uint64_t)fuse->options.file_handle_limit);
-    if (state->version >= 3)
-        handover_losses(state, inode_table_losses(fuse->xl->graph->inodes));
+    handover_losses(state, inode_table_losses(fuse->xl->graph->inodes));
     handover_require(state, !state->is_loading || state->offset == state->size);
     return state->error;
 }

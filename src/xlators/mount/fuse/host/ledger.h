@@ -18,7 +18,7 @@
 enum {
     LEDGER_VERSION = 2, /* raise it with the layout: a release must read its predecessor's */
     LEDGER_RECORDS_MAX = 1 << 23,
-    LEDGER_CONTACTS_SIZE = 64 * 1024, /* a text after the records, since release 0.8 */
+    LEDGER_CONTACTS_SIZE = 64 * 1024, /* a text after the records */
 };
 
 enum record_kind {

@@ -344,7 +344,6 @@ void handle_unlock_all(struct fuse *fuse, struct handle *handle)
         unlocking_end(fuse, handle);
 }
 
-/* Before version 4, there is only a flag for each owner that may hold a lock. */
 void locks_handle_transfer(struct handover *state, struct fuse *fuse, struct handle *handle)
 {
     const struct locks_handle *own = &handle->locks;
@@ -355,14 +354,10 @@ void locks_handle_transfer(struct handover *state, struct fuse *fuse, struct han
         handover_number(state, at->is_flock);
     }
     while (handover_number(state, false)) {
-        struct range_lock whole = { .end = INT64_MAX, .type = RANGE_UNKNOWN };
-        whole.owner = handover_number(state, 0);
-        whole.is_flock = handover_number(state, 0);
-        if (handle_owner_add(handle, whole.owner, whole.is_flock) < 0)
+        const uint64_t owner = handover_number(state, 0);
+        const bool is_flock = handover_number(state, 0);
+        if (handle_owner_add(handle, owner, is_flock) < 0)
             handover_has(state, NULL);
-        if (state->version < 4 && handover_number(state, 0))
-            lock_ranges_note(fuse, handle, &whole);
     }
-    if (state->version >= 4)
-        lock_ranges_transfer(state, fuse, handle);
+    lock_ranges_transfer(state, fuse, handle);
 }

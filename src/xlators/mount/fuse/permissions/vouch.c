@@ -293,7 +293,7 @@ int vouch_for(struct request *req)
     struct check check = { .req = req, .call = call_clone(&req->call) };
     struct iatt stat;
 
-    /* With one older brick, replicas would disagree about the request. */
+    /* With one brick of GlusterFS, replicas would disagree about the request. */
     if (!req->fuse->may_vouch || req->call.uid == 0 || !inode || req->way ||
         vouching_of_bricks(req->fuse) < VOUCHING_IGNORED)
         return -EPERM;

@@ -21,7 +21,7 @@
 struct load {
     struct fuse *fuse;
     struct handover *state;
-    bool had_deferred, has_stamps;
+    bool had_deferred;
 };
 
 /* Owned. NULL: a failure. */
@@ -60,8 +60,7 @@ static void inode_load(const struct load *load, const struct ledger_record *reco
         (load->had_deferred && (S_ISDIR(inode->type) || (record->marks & MARK_CHANGED))))
         inode_note_loss(inode, -EIO);
     ledger_note_losses(load->fuse, inode);
-    if (load->has_stamps)
-        unsynced_inherit(load->fuse, inode, record->inode.stamp);
+    unsynced_inherit(load->fuse, inode, record->inode.stamp);
 }
 
 static void handle_load(const struct load *load, const struct ledger_record *record)
@@ -154,7 +153,7 @@ static void records_load(const struct load *load, const struct ledger *ledger)
 
 static void connection_load(struct fuse *fuse, struct handover *state, const struct ledger *ledger)
 {
-    if (ledger->version < 1 || ledger->version > LEDGER_VERSION)
+    if (ledger->version != LEDGER_VERSION)
         handover_fail(state, -EPROTONOSUPPORT,
                       "the state has version %u, and this program reads %d", ledger->version,
                       LEDGER_VERSION);
@@ -176,7 +175,7 @@ int fuse_recovery_load(struct fuse *fuse, struct handover *state, const struct l
     fuse->root = inode_get(graph->inodes, &gfid_root);
     if (!handover_has(state, fuse->root) || !handover_require(state, bytes >= sizeof(*ledger)))
         return state->error;
-    const struct load load = { fuse, state, ledger->has_deferred, ledger->version >= 2 };
+    const struct load load = { fuse, state, ledger->has_deferred };
     connection_load(fuse, state, ledger);
     handover_require(state,
                      ledger->record_count <= (bytes - sizeof(*ledger)) / sizeof(*ledger->records));

@@ -17,7 +17,7 @@
 #include "xlators/mount/fuse/state/inode_state.h"
 #include "xlators/mount/fuse/sync/changes.h"
 
-/* By then the kernel's leased names have expired, and older bricks have dropped the old locks. */
+/* By then the kernel's leased names have expired, and GlusterFS has dropped the old locks. */
 #define QUIET_NS (CACHE_KERNEL_NS + CACHE_MARGIN_NS + 100 * NS_PER_MS)
 #define REOPEN_LIMIT_NS (30 * NS_PER_S)
 #define SLOW_REFUSAL_NS NS_PER_S

@@ -2,6 +2,7 @@
 /* The client's side of cache leases. They lapse while the client is idle, but the brick
  * goes on sending recalls, so one renewal brings the whole cache back into force. */
 #include "core/guards.h"
+#include "fop/previous_release.h"
 #include "xlators/protocol/client/cache/cache_parts.h"
 
 #define RENEW_NS (CACHE_TERM_NS / 4)
@@ -137,7 +138,7 @@ static void renew_locked(struct cache *cache, uint64_t now_ns)
                                              : NULL;
     if (!call)
         return;
-    const struct cache_renewal renewal = { now_ns, CACHE_KNOWS_WITHHELD, cache->has_kernel };
+    const struct cache_renewal renewal = { now_ns, PREVIOUS_RENEWAL_EPOCH, cache->has_kernel };
     cache_renewal_write(rpc_call_writer(call), &renewal);
     (void)rpc_call_send(call); /* otherwise the leases lapse */
 }
@@ -281,8 +282,7 @@ static void acknowledge(const struct recall_job *job)
         return; /* the brick waits for the term instead */
     HOLD(&cache->mutex);
     for (uint32_t i = 0; i < job->recall.count; i++)
-        release_locked(cache, &job->recall.change[i],
-                       (cache->flags & CACHE_WEAKENS) && env_now_ns() < job->weakens_until_ns[i],
+        release_locked(cache, &job->recall.change[i], env_now_ns() < job->weakens_until_ns[i],
                        &ack);
     cache_ack_write(rpc_call_writer(call), &ack);
     (void)rpc_call_send(call);

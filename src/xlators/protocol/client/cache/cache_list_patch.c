@@ -18,7 +18,7 @@ struct added_name {
 
 void cache_listing_note_added_locked(struct cache *cache, struct cache_node *dir, const char *name)
 {
-    const bool is_listed = (cache->flags & CACHE_FINDS_NAMES) && strlen(name) <= NAME_MAX &&
+    const bool is_listed = (cache->flags & CACHE_GRANTS) && strlen(name) <= NAME_MAX &&
                            cache_item_find(&cache->store, dir, KIND_ENTRY, 0);
     struct cache_item *item = is_listed ? cache_item_put(&cache->store, dir, KIND_ADDED, 0,
                                                          sizeof(struct added_name))

@@ -9,7 +9,7 @@
 
 /* server->omissions is the sum of these over all connections. */
 enum {
-    SIDE_OLDER = -1,
+    SIDE_GLUSTERFS = -1,
     SIDE_OMITTING = 1,
 };
 
@@ -37,14 +37,15 @@ void omission_leave(struct session *session)
 
 int omission_admit(struct session *session)
 {
-    return session->client->can.notice_blame || side_join(session, SIDE_OLDER) ? 0 : -EAGAIN;
+    return !client_is_glusterfs(session->client) || side_join(session, SIDE_GLUSTERFS) ? 0
+                                                                                       : -EAGAIN;
 }
 
 int omission_serve(struct session *session, const struct ipc_args *in, struct ipc_reply *out)
 {
     int64_t omits;
 
-    if (!session->client->can.notice_blame || dict_get_int(in->xdata, OMIT_KEY, &omits) < 0)
+    if (client_is_glusterfs(session->client) || dict_get_int(in->xdata, OMIT_KEY, &omits) < 0)
         return -EINVAL;
     if (!out->xdata && !(out->xdata = dict_new()))
         return -ENOMEM;

@@ -2,6 +2,7 @@
 #include "xlators/protocol/server/leases/cache_holders.h"
 
 #include "core/guards.h"
+#include "fop/previous_release.h"
 #include "graph/bypass.h"
 #include "xlators/protocol/server/leases/cache_identity.h"
 #include "xlators/protocol/server/session.h"
@@ -80,7 +81,7 @@ static uint32_t flags_of(const struct session *session)
 {
     const struct server *server = session->server->state;
     AUTO(inode) root = inode_get(session->server->graph->inodes, &gfid_root);
-    uint32_t flags = CACHE_GRANTS | CACHE_DATA | CACHE_FINDS_NAMES;
+    uint32_t flags = CACHE_GRANTS | CACHE_DATA;
 
     if (!server->cache_lease || !root)
         return 0;
@@ -97,7 +98,7 @@ static uint32_t flags_of(const struct session *session)
             flags = (flags | CACHE_SQUASHES) &
                     ~(uint32_t)(CACHE_KEEPS_CALLERS | CACHE_MAPS_CALLERS);
         if (xl->child_count != 1)
-            return strcmp(xl->type->name, "storage/posix") == 0 ? flags | CACHE_WEAKENS : 0;
+            return strcmp(xl->type->name, "storage/posix") == 0 ? flags | PREVIOUS_CACHE_FLAGS : 0;
     }
 }
 
@@ -160,8 +161,7 @@ bool cache_holder_is_denied_locked(const struct session *session, const gfid_t *
                                    bool is_wanted)
 {
     struct cache_holder *holder = session->cache;
-    const bool is_denied = holder->knows_withheld &&
-                           contended_withholds(&holder->contended, lease_of(holder, gfid, is_names),
+    const bool is_denied = contended_withholds(&holder->contended, lease_of(holder, gfid, is_names),
                                                is_wanted, env_now_ns());
 
     cache_holders_of(session)->withheld += is_denied;
@@ -457,7 +457,6 @@ static int renew(struct session *session, struct rpc_request *req)
     holder->flags = flags;
     holder->renewed_ns = renewal.sent_ns;
     holder->has_kernel = renewal.flags != 0;
-    holder->knows_withheld = renewal.epoch & CACHE_KNOWS_WITHHELD;
     if (flags & CACHE_GRANTS)
         holder->until_ns = env_now_ns() + CACHE_TERM_NS + CACHE_MARGIN_NS;
     renewal.epoch = holder->epoch;
@@ -501,7 +500,7 @@ static void serve_cache(struct rpc_request *req)
     struct session *session = rpc_conn_user(req->conn);
     int ret = -EBADMSG;
 
-    if (session && session->client->can.resume)
+    if (session && !client_is_glusterfs(session->client))
         ret = req->procedure == CACHE_RENEW    ? renew(session, req)
               : req->procedure == CACHE_RECALL ? acknowledge(session, req)
                                                : give_back(session);

@@ -29,7 +29,7 @@ struct cache_holder {
     uint64_t until_ns, renewed_ns; /* the latter on the client's clock */
     uint32_t epoch, graph_epoch, flags;
     uint32_t unacknowledged;
-    bool has_kernel, knows_withheld;
+    bool has_kernel;
     struct contended_leases contended;
     LIST_HEAD(, recall_wait) waits;
     uint64_t leases[2 * CACHE_LEASES / 64]; /* with their weak forms */

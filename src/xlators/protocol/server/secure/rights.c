@@ -26,7 +26,7 @@ static int ipc_check(const struct rights *rights, int32_t command)
     case MIGRATION_CANCEL:
         return 0;
     case WARM_RENEW:
-    case OLDER_WRITERS_HOLD:
+    case GLUSTERFS_WRITERS_HOLD:
         return rights->is_read_only ? -EROFS : 0;
     case STANDING_SET:
         return -EPERM;

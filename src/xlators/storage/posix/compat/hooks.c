@@ -6,7 +6,7 @@
 
 #include "fop/cluster_keys.h"
 #include "fop/fragments.h"
-#include "fop/older_writers.h"
+#include "fop/glusterfs_writers.h"
 #include "fop/shard_names.h"
 #include "xlators/storage/posix/compat/size_guard.h"
 
@@ -17,7 +17,7 @@ int compat_before_open(struct posix *posix, const struct call *call, const struc
 {
     if (!(in->flags & O_ACCMODE))
         return 0;
-    const int ret = older_writers_await_truncate(posix, call, in->inode);
+    const int ret = glusterfs_writers_await_truncate(posix, call, in->inode);
     return ret < 0 || is_reopen ? ret : size_guard_check_open(posix, call, in);
 }
 
@@ -37,7 +37,7 @@ int compat_before_write(struct posix *posix, const struct call *call, const stru
 {
     if (!dict_get(in->xdata, SHARD_WRITE_KEY))
         return 0;
-    older_writers_note(posix, in->xdata);
+    glusterfs_writers_note(posix, in->xdata);
     if (!in->fd->inode)
         return 0;
     /* If only the size were refused, the appender's next write would land behind this data. */
@@ -56,12 +56,12 @@ int compat_check_write(const struct posix *posix, const struct io *io, const str
 
 void compat_before_space_change(struct posix *posix, const struct dict *xdata)
 {
-    older_writers_note(posix, xdata);
+    glusterfs_writers_note(posix, xdata);
 }
 
 int compat_before_sync(struct posix *posix, const struct call *call, const struct fsync_args *in)
 {
-    const int ret = older_writers_await_truncate(posix, call, in->fd->inode);
+    const int ret = glusterfs_writers_await_truncate(posix, call, in->fd->inode);
 
     return ret < 0 || posix_is_internal(in->xdata) ? ret : size_guard_check_sync(posix, in->fd);
 }
@@ -123,8 +123,8 @@ int compat_check_size(const struct posix *posix, const struct call *call, struct
                         ? size_guard_check_shrink(posix, call, node, xdata, size_in(wanted))
                         : 0;
     return ret
-               ?: older_writers_check_size(posix, &node->inode->gfid, before, wanted,
-                                           type == XATTROP_GET_AND_SET);
+               ?: glusterfs_writers_check_size(posix, &node->inode->gfid, before, wanted,
+                                               type == XATTROP_GET_AND_SET);
 }
 
 void compat_after_size_change(const struct call *call, struct node *node, const uint8_t *before,

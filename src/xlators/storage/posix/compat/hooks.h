@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Where the operations of storage/posix meet the workarounds for older clients, which
+/* Where the operations of storage/posix meet the workarounds for GlusterFS's clients, which
  * docs/spec/mortar-compat.md lists. They are no translator, because the "check" hooks need posix's
  * locks. The "before" hooks run on a fiber without locks, and may wait. */
 #pragma once

@@ -5,7 +5,7 @@
 #include <errno.h>
 
 #include "core/guards.h"
-#include "fop/older_writers.h"
+#include "fop/glusterfs_writers.h"
 #include "fop/shard_names.h"
 #include "xlators/storage/posix/handle.h"
 

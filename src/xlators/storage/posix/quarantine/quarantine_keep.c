@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What enters the quarantine. The brick recognizes self-heal by the pid of its requests, so this
- * works for the heal daemons of GlusterFS and of earlier releases too.
+ * works for the heal daemons of GlusterFS too.
  *
  * Self-heal removes a file in one of three ways: it unlinks it; it parks it, or a directory above
  * it, and unlinks it later; or it has a tree moved to the landfill. The last two lose the path, so

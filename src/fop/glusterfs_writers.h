@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Data past the end of a sharded file may belong to a write that is still running. If it is
- * removed, our clients repeat that write. Those of GlusterFS and of earlier releases, the older
- * writers, do not. So nothing is removed while a brick knows of one. */
+ * removed, our clients repeat that write. GlusterFS's do not. So nothing is removed while a
+ * brick knows of one. */
 #pragma once
 
 #include "core/env.h"

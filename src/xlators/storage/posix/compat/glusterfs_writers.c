@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/storage/posix/compat/older_writers.h"
+#include "xlators/storage/posix/compat/glusterfs_writers.h"
 
 #include <endian.h>
 #include <errno.h>
 
 #include "core/guards.h"
+#include "fop/glusterfs_writers.h"
 #include "fop/keys.h"
-#include "fop/older_writers.h"
 #include "fop/shard_names.h"
 #include "graph/brick_age.h"
 #include "xlators/storage/posix/compat/size_guard.h"
@@ -23,18 +23,18 @@ static void time_store(void *arg)
 {
     struct posix *posix = arg;
     const uint64_t seconds = htobe64((uint64_t)env_wallclock().tv_sec);
-    const int ret = env_fsetxattr(posix->mortar_fd, OLDER_WRITER_XATTR, &seconds, sizeof(seconds),
-                                  0)
+    const int ret = env_fsetxattr(posix->mortar_fd, GLUSTERFS_WRITER_XATTR, &seconds,
+                                  sizeof(seconds), 0)
                         ?: env_fsync(posix->mortar_fd, false);
 
     if (ret < 0 && ret != -EROFS)
-        log_warn(posix->xl, ret, "cannot record on %s that an older client writes to it",
+        log_warn(posix->xl, ret, "cannot record on %s that a client of GlusterFS writes to it",
                  posix->root_path);
     brick_age_keep(posix->xl);
-    posix->older_writers.known_until_ns = env_now_ns() + MEMORY_NS;
+    posix->glusterfs_writers.known_until_ns = env_now_ns() + MEMORY_NS;
 }
 
-void older_writers_load(struct posix *posix, const struct brick_evidence *evidence)
+void glusterfs_writers_load(struct posix *posix, const struct brick_evidence *evidence)
 {
     const uint64_t now_s = (uint64_t)env_wallclock().tv_sec;
     uint64_t seconds;
@@ -43,23 +43,23 @@ void older_writers_load(struct posix *posix, const struct brick_evidence *eviden
         time_store(posix);
         return;
     }
-    if (env_fgetxattr(posix->mortar_fd, OLDER_WRITER_XATTR, &seconds, sizeof(seconds)) !=
+    if (env_fgetxattr(posix->mortar_fd, GLUSTERFS_WRITER_XATTR, &seconds, sizeof(seconds)) !=
         sizeof(seconds))
         return;
     const int64_t written_s = brick_age_correct(posix->xl, (int64_t)be64toh(seconds));
     const uint64_t age_s = now_s - MIN(now_s, (uint64_t)MAX(written_s, 0));
     if (age_s < MEMORY_NS / NS_PER_S)
-        posix->older_writers.known_until_ns = env_now_ns() + MEMORY_NS - age_s * NS_PER_S;
+        posix->glusterfs_writers.known_until_ns = env_now_ns() + MEMORY_NS - age_s * NS_PER_S;
 }
 
-static bool is_recorded(const struct older_writers *state)
+static bool is_recorded(const struct glusterfs_writers *state)
 {
     return state->known_until_ns > env_now_ns() + MEMORY_NS - REFRESH_NS;
 }
 
-void older_writers_note(struct posix *posix, const struct dict *xdata)
+void glusterfs_writers_note(struct posix *posix, const struct dict *xdata)
 {
-    struct older_writers *state = &posix->older_writers;
+    struct glusterfs_writers *state = &posix->glusterfs_writers;
 
     if (!dict_get(xdata, SHARD_WRITE_KEY) || dict_get(xdata, SHARD_REPEATS_KEY))
         return;
@@ -74,9 +74,9 @@ void older_writers_note(struct posix *posix, const struct dict *xdata)
         env_sleep(state->held_until_ns - now_ns);
 }
 
-int older_writers_hold(struct posix *posix)
+int glusterfs_writers_hold(struct posix *posix)
 {
-    struct older_writers *state = &posix->older_writers;
+    struct glusterfs_writers *state = &posix->glusterfs_writers;
 
     FLOCK(&state->mutex);
     if (state->known_until_ns > env_now_ns())
@@ -98,15 +98,15 @@ static int refuse(const struct posix *posix, const gfid_t *gfid)
 
     guards_count(GUARD_OLDER_CLIENT);
     log_error(posix->xl, -EBUSY,
-              "a client of GlusterFS or of an earlier release cannot change gfid %s before its "
+              "a client of GlusterFS cannot change gfid %s before its "
               "truncate is finished. If that was interrupted, run 'truncate -s +0 FILE' on a "
-              "mount of this release",
+              "mount of Mortar",
               gfid_format(gfid, text));
     return -EBUSY;
 }
 
-int older_writers_check_size(const struct posix *posix, const gfid_t *gfid, const uint8_t *stored,
-                             uint8_t *wanted, bool is_set)
+int glusterfs_writers_check_size(const struct posix *posix, const gfid_t *gfid,
+                                 const uint8_t *stored, uint8_t *wanted, bool is_set)
 {
     uint64_t old[SHARD_WORDS], new[SHARD_WORDS];
 
@@ -116,7 +116,7 @@ int older_writers_check_size(const struct posix *posix, const gfid_t *gfid, cons
         new[SHARD_WORD_SIZE] = 0;
     if (is_truncating(old) && be64toh(new[SHARD_WORD_SIZE]) > be64toh(old[SHARD_WORD_SIZE]))
         return refuse(posix, gfid);
-    if (is_set) /* release 0.2 writes zeros to the words that it does not know */
+    if (is_set) /* a whole record from a client must not lower the reach */
         new[SHARD_WORD_REACH] = old[SHARD_WORD_REACH];
     if (is_truncating(old))
         new[SHARD_WORD_CUT] = old[SHARD_WORD_CUT];
@@ -124,9 +124,10 @@ int older_writers_check_size(const struct posix *posix, const gfid_t *gfid, cons
     return 0;
 }
 
-int older_writers_await_truncate(struct posix *posix, const struct call *call, struct inode *inode)
+int glusterfs_writers_await_truncate(struct posix *posix, const struct call *call,
+                                     struct inode *inode)
 {
-    if (!call->client || call->client->can.finish_truncate || call->pid < 0)
+    if (!client_is_glusterfs(call->client) || call->pid < 0)
         return 0;
     for (unsigned waited_ms = 0; waited_ms < TRUNCATE_WAIT_MS; waited_ms += TRUNCATE_POLL_MS) {
         if (!size_guard_probe(posix, inode).is_truncating)
