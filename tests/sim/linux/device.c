@@ -347,24 +347,3 @@ int linux_ioctl(struct linux_thread *thread, uint32_t command, void *result, uin
         memcpy(result, out + head, bytes);
     return MIN(ret, 0);
 }
-
-int linux_flock(struct linux_thread *thread, struct linux_file *file, uint32_t type)
-{
-    struct fuse_lk_in in = { .fh = file->fh,
-                             .owner = file->lock_owner,
-                             .lk = { .end = INT64_MAX, .type = type, .pid = thread->pid },
-                             .lk_flags = FUSE_LK_FLOCK };
-
-    thread->syscall = SYS_flock;
-    return ask(thread, &(struct question){ FUSE_SETLKW, file->node->id, { PART(in) } }, NULL, 0);
-}
-
-int linux_lockf(struct linux_thread *thread, struct linux_file *file, uint32_t type)
-{
-    struct fuse_lk_in in = { .fh = file->fh,
-                             .owner = thread->pid,
-                             .lk = { .end = INT64_MAX, .type = type, .pid = thread->pid } };
-
-    thread->syscall = SYS_fcntl;
-    return ask(thread, &(struct question){ FUSE_SETLKW, file->node->id, { PART(in) } }, NULL, 0);
-}

@@ -11,6 +11,7 @@
  * listings, signals, and a reader that is preempted between finding a page and copying it. */
 #pragma once
 
+#include <fcntl.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -92,6 +93,12 @@ int linux_fstat(struct linux_thread *thread, struct linux_file *file, struct fus
 int linux_flock(struct linux_thread *thread, struct linux_file *file, uint32_t type);
 /* The same with fcntl, for the whole file. The thread's close releases it. */
 int linux_lockf(struct linux_thread *thread, struct linux_file *file, uint32_t type);
+/* fcntl with F_GETLK, F_SETLK, F_SETLKW or their F_OFD_ forms. l_whence is SEEK_SET. */
+int linux_fcntl(struct linux_thread *thread, struct linux_file *file, int command,
+                struct flock *range);
+/* How requests name the owner of the locks that this command takes. */
+uint64_t linux_lock_owner(const struct linux_thread *thread, const struct linux_file *file,
+                          int command);
 int linux_stat(struct linux_thread *thread, const char *name, struct fuse_attr *ret_attr);
 int linux_link(struct linux_thread *thread, const char *from, const char *to);
 int linux_unlink(struct linux_thread *thread, const char *name);

@@ -12,6 +12,7 @@
  *     sim-stack races FIRST COUNT       clients that race for names, without faults or heal
  *     sim-stack mounts FIRST COUNT      the FUSE bridge under a model of Linux
  *     sim-stack mount-crashes FIRST COUNT   the same, and a mount's process crashes
+ *     sim-stack ranges FIRST COUNT      byte-range locks on such mounts
  *     sim-stack strikes FIRST COUNT     crashes that are aimed at requests of clients and of heal
  *     sim-stack tolerance FIRST COUNT   one failure at a time, which no application may notice
  *     sim-stack trash-rush FIRST COUNT  clients that write and delete at once on full disks
@@ -226,6 +227,8 @@ int main(int argc, char **argv)
         run_named(mount_scenarios, "mounts", name, first, count);
     if (name)
         run_named(mount_crash_scenarios, "mount-crashes", name, first, count);
+    if (name)
+        run_named(range_scenarios, "ranges", name, first, count);
     for (size_t i = 0; name && i < ARRAY_SIZE(tables); i++)
         run_named(tables[i], "scenarios", name, first, count);
     if (name)

@@ -62,6 +62,8 @@ FIXES = [
     Fix("f1f3b370", "crash-locks", 200, "two holders", edits=(
         ("src/xlators/protocol/server/sessions.c", "is_guarded = !gfid",
          "is_guarded = false && !gfid"),)),
+    Fix("a35d5082", "ranges-cuts", 1000, "two holders", edits=(
+        ("src/cluster/forward_locks.c", "hides_loss = ret == 0 &&", "hides_loss = false &&"),)),
     Fix("4c1f5d2b", "crash-image", 400, "block is wrong", edits=(
         (FUSE + "recovery/resume.c", "!stored_sync(job, stamp)", "false"),)),
     Fix("b28c5625", "crash-files", 3000, "block is wrong", edits=(

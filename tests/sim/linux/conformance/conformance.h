@@ -27,6 +27,7 @@ enum action {
     DO_FSTAT,
     DO_FLOCK,
     DO_LOCKF,
+    DO_FCNTL, /* flags is the command */
     DO_STAT,
     DO_LINK,
     DO_UNLINK,
@@ -45,6 +46,7 @@ struct step { /* it runs on a thread of its own */
     const char *name, *other;
     uint8_t *data; /* of DATA_BYTES; a write's are all `flags` */
     struct fuse_attr attr;
+    struct flock range;
     int ret;
     _Atomic bool is_done;
 };
@@ -69,7 +71,8 @@ struct served { /* the one file; all names lead to it */
     char names[2][8];
     uint64_t attr_timeout_s, name_timeout_s;
     uint32_t open_flags;
-    int write_error;
+    int write_error, lock_error;
+    struct fuse_file_lock conflict; /* the reply to GETLK */
 };
 extern struct served served;
 

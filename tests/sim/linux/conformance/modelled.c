@@ -74,6 +74,8 @@ static int call(struct linux_thread *thread, struct step *step)
         return linux_flock(thread, file, F_WRLCK);
     case DO_LOCKF:
         return linux_lockf(thread, file, F_WRLCK);
+    case DO_FCNTL:
+        return linux_fcntl(thread, file, step->flags, &step->range);
     case DO_LINK:
         return linux_link(thread, step->name, step->other);
     case DO_UNLINK:

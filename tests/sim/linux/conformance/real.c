@@ -115,6 +115,8 @@ static ssize_t call(struct step *step)
         return flock(fd, LOCK_EX);
     case DO_LOCKF:
         return lockf(fd, F_LOCK, 0);
+    case DO_FCNTL:
+        return fcntl(fd, step->flags, &step->range);
     case DO_LINK:
         return linkat(root, step->name, root, step->other, 0);
     case DO_UNLINK:

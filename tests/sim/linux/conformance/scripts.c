@@ -378,6 +378,33 @@ static void only_direct_overwrites_run_in_parallel(void)
     overlap(WRITE(P, P));
 }
 
+static void lock(int command, short type, off_t start, off_t bytes)
+{
+    run(STEP(DO_FCNTL, .flags = command,
+             .range = { .l_type = type, .l_start = start, .l_len = bytes }));
+}
+
+/* Linux keeps no copy of the locks, so it neither joins requests nor omits any. */
+static void ranges_go_to_the_server_as_they_are(void)
+{
+    begin();
+    lock(F_SETLK, F_UNLCK, 0, 0);
+    lock(F_SETLK, F_RDLCK, 2, 5);
+    lock(F_SETLK, F_RDLCK, 2, 5);
+    lock(F_SETLKW, F_WRLCK, 3, 1);
+    lock(F_OFD_SETLK, F_RDLCK, 7, 0);
+    lock(F_OFD_SETLKW, F_UNLCK, 4, 2);
+    served.lock_error = -EAGAIN;
+    lock(F_SETLK, F_WRLCK, 0, 0);
+    served.conflict = (struct fuse_file_lock){ .type = F_UNLCK };
+    lock(F_GETLK, F_WRLCK, 3, 1);
+    served.conflict = (struct fuse_file_lock){ .start = 1, .end = 4, .type = F_RDLCK };
+    lock(F_GETLK, F_WRLCK, 3, 1);
+    served.conflict.end = INT64_MAX;
+    lock(F_OFD_GETLK, F_WRLCK, 3, 0);
+    run(STEP(DO_CLOSE));
+}
+
 #define SCRIPT(function)                                                                           \
     {                                                                                              \
 #function, function                                                                        \
@@ -411,5 +438,6 @@ const struct script scripts[] = {
     SCRIPT(punch_drops_its_pages),
     SCRIPT(direct_read_ignores_pages_and_size),
     SCRIPT(only_direct_overwrites_run_in_parallel),
+    SCRIPT(ranges_go_to_the_server_as_they_are),
     { 0 },
 };

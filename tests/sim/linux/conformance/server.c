@@ -20,6 +20,7 @@ struct reply {
         struct fuse_attr_out attr;
         struct fuse_open_out open;
         struct fuse_write_out write;
+        struct fuse_lk_out lock;
         struct {
             struct fuse_entry_out entry;
             struct fuse_open_out created;
@@ -123,6 +124,14 @@ static int serve_setattr(const struct fuse_setattr_in *in, struct reply *reply)
     return attr_fill(FILE_ID, reply);
 }
 
+static int serve_lock(uint32_t opcode, const struct fuse_lk_in *in, struct reply *reply)
+{
+    fprintf(out, "  request %u: type %u, %lu to %lu, flags %#x\n", opcode, in->lk.type,
+            in->lk.start, in->lk.end, in->lk_flags);
+    reply->lock.lk = served.conflict;
+    return opcode == FUSE_GETLK ? (int)sizeof(reply->lock) : served.lock_error;
+}
+
 static int serve_names(uint32_t opcode, const char *body, struct reply *reply)
 {
     const char *name = body + (opcode == FUSE_CREATE   ? sizeof(struct fuse_create_in)
@@ -185,7 +194,10 @@ static int serve(const struct fuse_in_header *in, struct reply *reply)
     case FUSE_UNLINK:
     case FUSE_RENAME:
         return serve_names(in->opcode, body, reply);
+    case FUSE_GETLK:
+    case FUSE_SETLK:
     case FUSE_SETLKW:
+        return serve_lock(in->opcode, body, reply);
     case FUSE_FSYNC:
     case FUSE_FLUSH:
         fprintf(out, "  request %u\n", in->opcode);
@@ -260,6 +272,9 @@ static void record(const struct step *step)
     if (step->attr.mode)
         fprintf(out, ", size %lu, mtime %lu, mode %o", step->attr.size, step->attr.mtime,
                 step->attr.mode);
+    if (step->action == DO_FCNTL)
+        fprintf(out, ", type %d, %ld at %ld", step->range.l_type, step->range.l_len,
+                step->range.l_start);
     fputc('\n', out);
 }
 

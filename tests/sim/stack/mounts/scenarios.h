@@ -4,7 +4,7 @@
 
 #include "../scenarios/scenarios.h"
 
-extern const struct scenario mount_scenarios[], mount_crash_scenarios[];
+extern const struct scenario mount_scenarios[], mount_crash_scenarios[], range_scenarios[];
 
 /* kept.c, names.c */
 void mount_kept_pages_run(void);
