@@ -29,6 +29,7 @@ static void node_store(struct linux_mount *mount, struct node *node, const struc
     node->attr = *attr;
     node->valid_until_ns = valid_until_ns;
     node->stale = 0;
+    node->has_no_capability = false;
 }
 
 static void drop_for_size(struct linux_thread *thread, struct node *node, uint64_t size)
@@ -114,6 +115,20 @@ int linux_fstat(struct linux_thread *thread, struct linux_file *file, struct fus
 {
     thread->syscall = SYS_statx;
     return node_refresh(thread, file->node, NULL, STALE_ALL, ret_attr);
+}
+
+int linux_stat_node(struct linux_thread *thread, uint64_t id)
+{
+    struct node *node = node_by_id(thread->mount, id);
+
+    if (!node)
+        return -ESTALE;
+    thread->syscall = SYS_statx;
+    node->refs++;
+    node->stale |= STALE_MODE;
+    const int ret = node_refresh(thread, node, NULL, STALE_MODE, NULL);
+    node_put(thread, node);
+    return ret;
 }
 
 /* The reply always counts, and a new mtime in it drops no page. */

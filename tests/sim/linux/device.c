@@ -320,11 +320,11 @@ struct linux_mount *linux_mount_new(const struct linux_config *config)
 
 int linux_init(struct linux_thread *thread)
 {
-    struct wire_init_in in = { .major = 7,
-                               .minor = 45,
-                               .flags = OFFERED_FLAGS,
-                               .flags2 = (WIRE_INIT_DIRECT_IO_ALLOW_MMAP | WIRE_INIT_HAS_RESEND) >>
-                                         32 };
+    const uint64_t extended = WIRE_INIT_DIRECT_IO_ALLOW_MMAP | WIRE_INIT_HAS_RESEND |
+                              (thread->mount->config.has_passthrough ? WIRE_INIT_PASSTHROUGH : 0);
+    struct wire_init_in in = {
+        .major = 7, .minor = 45, .flags = OFFERED_FLAGS, .flags2 = (uint32_t)(extended >> 32)
+    };
     struct wire_init_out out = { 0 };
     const uint32_t modelled = FUSE_ASYNC_READ | FUSE_AUTO_INVAL_DATA | FUSE_ATOMIC_O_TRUNC;
     const int ret = ask(thread, &(struct question){ FUSE_INIT, 0, { PART(in) } }, &out,

@@ -7,7 +7,7 @@
  *     struct linux_thread *thread = linux_thread_new(mount);
  *     ret = linux_open(thread, "f", O_RDONLY, &file);      // a server must be reading the device
  *
- * Not modelled: the write-back cache, writable mappings, asynchronous I/O, passthrough, xattrs,
+ * Not modelled: the write-back cache, writable mappings, asynchronous I/O, xattrs,
  * listings, signals, and a reader that is preempted between finding a page and copying it. */
 #pragma once
 
@@ -23,12 +23,14 @@ enum {
     LINUX_PAGE = 4096,
     LINUX_FILE_PAGES = 48, /* only direct I/O goes beyond */
     LINUX_FILE_BYTES = LINUX_FILE_PAGES * LINUX_PAGE,
+    LINUX_BACKING_ID_OFFSET = 12, /* in fuse_open_out; older headers call it padding */
 };
 
 struct linux_config {
-    unsigned ahead_pages;     /* read beyond what a program asks for */
-    unsigned request_pages;   /* at most, in one READ */
-    bool drops_refilled;      /* a write drops the pages that were replaced during it, as in 7.3 */
+    unsigned ahead_pages;   /* read beyond what a program asks for */
+    unsigned request_pages; /* at most, in one READ */
+    bool drops_refilled;    /* a write drops the pages that were replaced during it, as in 7.3 */
+    bool has_passthrough;
     uint64_t (*lag_ns)(void); /* for which a thread waits for a processor; NULL: never */
 };
 
@@ -59,6 +61,12 @@ uint64_t linux_oldest_request_ns(const struct linux_mount *mount);
 /* The bytes that READs have asked for, and the count of requests with an opcode. */
 uint64_t linux_fetched_bytes(const struct linux_mount *mount);
 uint64_t linux_request_count(const struct linux_mount *mount, uint32_t opcode);
+
+/* The ioctl that registers a backing file. Returns its ID, which stays valid. */
+int linux_backing_open(struct linux_mount *mount, int fd);
+/* Whether a file is open for writing in passthrough, and how many writes have gone that way. */
+bool linux_has_passthrough_writer(const struct linux_mount *mount);
+uint64_t linux_passthrough_writes(const struct linux_mount *mount);
 
 struct linux_thread *linux_thread_new(struct linux_mount *mount);
 /* NULL: it is none of the model's. */
@@ -100,6 +108,8 @@ int linux_fcntl(struct linux_thread *thread, struct linux_file *file, int comman
 uint64_t linux_lock_owner(const struct linux_thread *thread, const struct linux_file *file,
                           int command);
 int linux_stat(struct linux_thread *thread, const char *name, struct fuse_attr *ret_attr);
+/* statx with AT_STATX_FORCE_SYNC, by a file handle. */
+int linux_stat_node(struct linux_thread *thread, uint64_t id);
 int linux_link(struct linux_thread *thread, const char *from, const char *to);
 int linux_unlink(struct linux_thread *thread, const char *name);
 int linux_rename(struct linux_thread *thread, const char *from, const char *to);

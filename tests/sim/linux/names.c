@@ -131,11 +131,12 @@ static struct linux_file *file_new(struct linux_thread *thread, struct node *nod
         .flags = flags & ~(O_CREAT | O_EXCL | O_TRUNC),
         .is_direct = out->open_flags & FOPEN_DIRECT_IO,
         .has_parallel_writes = out->open_flags & FOPEN_PARALLEL_DIRECT_WRITES,
+        .backing = passthrough_backing(out),
         .opener = thread,
     };
     LIST_INSERT_HEAD(&thread->mount->files, file, link);
     node->refs++;
-    node->cached_opens += !file->is_direct;
+    node->cached_opens += !file->is_direct && !file->backing;
     if (flags & O_TRUNC) {
         node_note_change(thread->mount, node, STALE_SIZE | STALE_TIMES);
         node->attr.size = 0;
@@ -243,7 +244,7 @@ int linux_close(struct linux_thread *thread, struct linux_file *file)
     const int ret = linux_flush(thread, file);
     for (unsigned i = 0; i < LINUX_FILE_PAGES; i++) /* its READs hold it open */
         thread_await_clear(thread, &file->node->pages[i].is_locked);
-    file->node->cached_opens -= !file->is_direct;
+    file->node->cached_opens -= !file->is_direct && !file->backing;
     ask(thread, &(struct question){ FUSE_RELEASE, file->node->id, { PART(in) } }, NULL, 0);
     node_put(thread, file->node);
     free(file);

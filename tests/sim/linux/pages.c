@@ -59,7 +59,7 @@ void linux_evict(struct linux_file *file, unsigned index)
         page->is_present = page->is_filled = false;
 }
 
-static void note_written(struct linux_mount *mount, struct node *node, uint64_t end)
+void note_written(struct linux_mount *mount, struct node *node, uint64_t end)
 {
     node_note_change(mount, node, STALE_SIZE | STALE_TIMES);
     node->attr.size = MAX(node->attr.size, end);
@@ -190,7 +190,7 @@ static int read_cached(struct linux_thread *thread, const struct linux_file *fil
 int linux_splice(struct linux_thread *thread, struct linux_file *file, void *bytes, size_t count,
                  uint64_t offset)
 {
-    assert(!file->is_direct);
+    assert(!file->is_direct && !file->backing);
     thread->syscall = SYS_splice;
     return read_cached(thread, file, bytes, count, offset);
 }
@@ -213,6 +213,8 @@ int linux_pread(struct linux_thread *thread, struct linux_file *file, void *byte
                 uint64_t offset)
 {
     thread->syscall = SYS_pread64;
+    if (file->backing)
+        return passthrough_read(file, bytes, count, offset);
     if (file->is_direct)
         return read_directly(thread, file, bytes, count, offset);
     const int ret = node_refresh(thread, file->node, file, STALE_SIZE, NULL);
@@ -294,6 +296,8 @@ int linux_pwrite(struct linux_thread *thread, struct linux_file *file, const voi
     struct node *node = file->node;
 
     thread->syscall = SYS_pwrite64;
+    if (file->backing)
+        return passthrough_write(thread, file, bytes, count, offset);
     lock_take(thread, &node->lock, !writes_in_parallel(file, offset + count));
     if (file->flags & O_APPEND)
         offset = node->attr.size;

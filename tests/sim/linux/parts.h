@@ -41,7 +41,8 @@ struct node { /* an inode */
     uint64_t changed_at; /* on the mount's clock: replies to earlier requests are ignored */
     uint64_t valid_until_ns;
     unsigned stale;
-    bool is_resizing; /* all replies with a size are ignored */
+    bool is_resizing;       /* all replies with a size are ignored */
+    bool has_no_capability; /* known until attributes are stored again */
     struct shared_lock lock;
     struct page pages[LINUX_FILE_PAGES];
 };
@@ -59,6 +60,7 @@ struct linux_file {
     uint64_t fh, lock_owner;
     int flags;
     bool is_direct, has_parallel_writes;
+    int backing; /* a real descriptor, if its data goes by passthrough; else 0 */
     const struct linux_thread *opener;
     LIST_ENTRY(linux_file) link;
 };
@@ -79,7 +81,7 @@ struct exchange { /* a request and its reply */
 struct linux_mount {
     struct linux_config config;
     uint64_t unique, clock;
-    uint64_t fetched_bytes, requests[OPCODES];
+    uint64_t fetched_bytes, requests[OPCODES], passthrough_writes;
     struct node *root;
     LIST_HEAD(, node) nodes;
     LIST_HEAD(, name) names;
@@ -142,6 +144,13 @@ void cache_truncate(struct linux_thread *thread, struct node *node, uint64_t siz
 /* Of a store whose data cannot be read. */
 void cache_store_nothing(struct linux_thread *thread, struct node *node, uint64_t offset,
                          uint32_t bytes);
+void note_written(struct linux_mount *mount, struct node *node, uint64_t end);
+
+/* passthrough.c */
+int passthrough_backing(const struct fuse_open_out *reply);
+int passthrough_read(const struct linux_file *file, void *bytes, size_t count, uint64_t offset);
+int passthrough_write(struct linux_thread *thread, const struct linux_file *file, const void *bytes,
+                      size_t count, uint64_t offset);
 
 /* names.c */
 int name_invalidate(struct linux_thread *thread, const char *text);

@@ -64,6 +64,9 @@ FIXES = [
          "is_guarded = false && !gfid"),)),
     Fix("a35d5082", "ranges-cuts", 1000, "two holders", edits=(
         ("src/cluster/forward_locks.c", "hides_loss = ret == 0 &&", "hides_loss = false &&"),)),
+    Fix("cc509712", "ranges-passthrough", 400, "two holders", edits=(
+        ("src/xlators/features/locks/held.c", "!lease_table_refuses_lock(",
+         "true || !lease_table_refuses_lock("),)),
     Fix("4c1f5d2b", "crash-image", 400, "block is wrong", edits=(
         (FUSE + "recovery/resume.c", "!stored_sync(job, stamp)", "false"),)),
     Fix("b28c5625", "crash-files", 3000, "block is wrong", edits=(

@@ -57,6 +57,7 @@ struct system {
     /* Waits for a moment at most. 0: there is no request. */
     size_t (*receive)(void *buffer, size_t bytes);
     int (*send)(const struct iovec *iov, int count);
+    int (*backing_open)(int fd);
     void (*end)(int status); /* of the process */
 };
 extern const struct system real_system, modelled_system;
@@ -71,12 +72,16 @@ struct served { /* the one file; all names lead to it */
     char names[2][8];
     uint64_t attr_timeout_s, name_timeout_s;
     uint32_t open_flags;
+    int32_t backing_id;
+    bool has_capability; /* which cannot be removed */
     int write_error, lock_error;
     struct fuse_file_lock conflict; /* the reply to GETLK */
 };
 extern struct served served;
 
 void server_begin(const struct system *chosen, FILE *record);
+/* Later opens get passthrough, to a copy of the data. */
+void server_use_passthrough(void);
 /* Starts the step and serves until it has ended. */
 void run(struct step step);
 /* The same until a request with this opcode has come, whose reply is prepared but not sent. */

@@ -99,7 +99,8 @@ int main(void)
         assert(count < SCRIPTS_MAX);
         real[count] = outcome_of(&scripts[count], &real_system);
     }
-    model_config = (struct linux_config){ .request_pages = LINUX_FILE_PAGES };
+    model_config = (struct linux_config){ .request_pages = LINUX_FILE_PAGES,
+                                          .has_passthrough = true };
     model_config.drops_refilled = compare(real, false) > 0;
     const unsigned failed = compare(real, true);
     printf("drops_refilled=%d\n%u passed, %u failed\n", model_config.drops_refilled, count - failed,

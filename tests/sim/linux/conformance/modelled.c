@@ -100,5 +100,10 @@ static void modelled_start(struct step *step)
     start(step_main, step);
 }
 
-const struct system modelled_system = { modelled_mount, modelled_start, modelled_receive,
-                                        modelled_send, _exit };
+static int modelled_backing_open(int fd)
+{
+    return linux_backing_open(mount, fd);
+}
+
+const struct system modelled_system = { modelled_mount, modelled_start,        modelled_receive,
+                                        modelled_send,  modelled_backing_open, _exit };

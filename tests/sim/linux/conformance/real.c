@@ -8,6 +8,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -146,4 +147,16 @@ static void real_start(struct step *step)
         abort();
 }
 
-const struct system real_system = { real_mount, real_start, real_receive, real_send, real_end };
+static int real_backing_open(int fd)
+{
+    struct {
+        int32_t fd;
+        uint32_t flags;
+        uint64_t padding;
+    } map = { .fd = fd };
+
+    return ioctl(device, _IOW(FUSE_DEV_IOC_MAGIC, 1, map), &map);
+}
+
+const struct system real_system = { real_mount, real_start,        real_receive,
+                                    real_send,  real_backing_open, real_end };

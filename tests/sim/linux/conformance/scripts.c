@@ -405,6 +405,28 @@ static void ranges_go_to_the_server_as_they_are(void)
     run(STEP(DO_CLOSE));
 }
 
+/* Only a capability that cannot be removed stops it, and only after new attributes. */
+static void passthrough_asks_only_for_a_capability(void)
+{
+    change('a', SIZE);
+    server_use_passthrough();
+    run(OPEN(0, O_RDWR));
+    run(WRITE(0, P));
+    served.has_capability = true;
+    run(WRITE(P, 10));
+    run(READ);
+    run(FSTAT);
+    run(WRITE(2 * P, 10));
+    run(WRITE(2 * P, 10));
+    run(READ);
+    lock(F_SETLK, F_WRLCK, 0, 1);
+    run(STEP(DO_FSYNC));
+    served.open_flags |= FOPEN_DIRECT_IO;
+    run(OPEN(1, O_RDWR));
+    run(STEP(DO_READ, .slot = 1, .count = P));
+    run(STEP(DO_CLOSE));
+}
+
 #define SCRIPT(function)                                                                           \
     {                                                                                              \
 #function, function                                                                        \
@@ -439,5 +461,6 @@ const struct script scripts[] = {
     SCRIPT(direct_read_ignores_pages_and_size),
     SCRIPT(only_direct_overwrites_run_in_parallel),
     SCRIPT(ranges_go_to_the_server_as_they_are),
+    SCRIPT(passthrough_asks_only_for_a_capability),
     { 0 },
 };

@@ -2,7 +2,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "conformance.h"
 
@@ -21,6 +23,7 @@ struct reply {
         struct fuse_open_out open;
         struct fuse_write_out write;
         struct fuse_lk_out lock;
+        struct fuse_getxattr_out xattr;
         struct {
             struct fuse_entry_out entry;
             struct fuse_open_out created;
@@ -132,6 +135,15 @@ static int serve_lock(uint32_t opcode, const struct fuse_lk_in *in, struct reply
     return opcode == FUSE_GETLK ? (int)sizeof(reply->lock) : served.lock_error;
 }
 
+static int serve_capability(uint32_t opcode, struct reply *reply)
+{
+    fprintf(out, "  request %u\n", opcode);
+    reply->xattr.size = 1;
+    if (opcode == FUSE_REMOVEXATTR)
+        return -EIO;
+    return served.has_capability ? (int)sizeof(reply->xattr) : -ENODATA;
+}
+
 static int serve_names(uint32_t opcode, const char *body, struct reply *reply)
 {
     const char *name = body + (opcode == FUSE_CREATE   ? sizeof(struct fuse_create_in)
@@ -166,7 +178,9 @@ static int serve(const struct fuse_in_header *in, struct reply *reply)
             .max_readahead = DATA_BYTES,
             .flags = FUSE_ASYNC_READ | FUSE_AUTO_INVAL_DATA | FUSE_ATOMIC_O_TRUNC |
                      FUSE_BIG_WRITES | FUSE_POSIX_LOCKS | FUSE_FLOCK_LOCKS | FUSE_PARALLEL_DIROPS |
-                     FUSE_HANDLE_KILLPRIV_V2,
+                     FUSE_HANDLE_KILLPRIV_V2 | WIRE_INIT_EXT,
+            .flags2 = WIRE_INIT_PASSTHROUGH >> 32,
+            .max_stack_depth = 1,
             .max_write = DATA_BYTES,
         };
         return sizeof(reply->init);
@@ -179,7 +193,11 @@ static int serve(const struct fuse_in_header *in, struct reply *reply)
         if (((const struct fuse_open_in *)body)->flags & O_TRUNC)
             resize(0);
         reply->open.open_flags = served.open_flags;
+        memcpy(reply->data + LINUX_BACKING_ID_OFFSET, &served.backing_id, sizeof(int32_t));
         return sizeof(reply->open);
+    case FUSE_GETXATTR:
+    case FUSE_REMOVEXATTR:
+        return served.backing_id ? serve_capability(in->opcode, reply) : -ENOSYS;
     case FUSE_READ:
         return serve_read(body, reply);
     case FUSE_WRITE:
@@ -339,6 +357,17 @@ void resume(void)
     serve_until(&paused, 0);
     serve_until(&blocked, 0);
     record(&paused);
+}
+
+void server_use_passthrough(void)
+{
+    const int fd = memfd_create("backing", MFD_CLOEXEC);
+
+    if (write(fd, served.data, served.size) < 0)
+        abort();
+    served.backing_id = kernel->backing_open(fd);
+    served.open_flags = WIRE_OPEN_PASSTHROUGH;
+    assert(served.backing_id > 0);
 }
 
 void server_begin(const struct system *chosen, FILE *record_stream)

@@ -10,6 +10,7 @@
 #include "core/env_proc.h"
 #include "mgmt/volgen/volgen.h"
 #include "ownership.h"
+#include "passthrough.h"
 #include "xlators/mount/fuse/fuse.h"
 #include "xlators/mount/fuse/handover/handover.h"
 #include "xlators/mount/fuse/kernel/device.h"
@@ -78,6 +79,10 @@ int __wrap_pool_new(const char *name, unsigned threads, struct pool **ret_pool)
 /* The simulator's own workers cannot wait. */
 void __wrap_hop(struct pool *pool, hop_fn *fn, void *arg)
 {
+    if (passthrough_is_announcing()) {
+        fn(arg);
+        return;
+    }
     if (!pool || pool != notifying_pool) {
         __real_hop(pool, fn, arg);
         return;
@@ -385,6 +390,7 @@ static void process_end(struct machine *machine)
     linux_forget_host(machine->kernel, machine->host);
     LIST_INIT(&workers[machine->index]);
     ownership_note_death();
+    passthrough_note_death();
     host_crash(machine->host, false);
 }
 
@@ -446,10 +452,10 @@ static uint64_t long_lag_ns(void)
 
 void machines_begin(struct shape shape, unsigned count, bool has_lags)
 {
-    const struct linux_config config = { .ahead_pages = chance(2) ? 0 : chance(LINUX_FILE_PAGES),
-                                         .request_pages = chance(3) ? LINUX_FILE_PAGES : 4,
-                                         .drops_refilled = chance(4) == 0,
-                                         .lag_ns = has_lags ? long_lag_ns : short_lag_ns };
+    struct linux_config config = { .ahead_pages = chance(2) ? 0 : chance(LINUX_FILE_PAGES),
+                                   .request_pages = chance(3) ? LINUX_FILE_PAGES : 4,
+                                   .drops_refilled = chance(4) == 0,
+                                   .lag_ns = has_lags ? long_lag_ns : short_lag_ns };
 
     client_count = 0;
     run_begin(shape, false);
@@ -457,6 +463,7 @@ void machines_begin(struct shape shape, unsigned count, bool has_lags)
                config.request_pages, config.drops_refilled);
     while (machine_count < count) {
         struct machine *machine = &machines[machine_count];
+        config.has_passthrough = passthrough_is_enabled && machine_count == 0;
         *machine = (struct machine){ .index = machine_count,
                                      .host = FIRST_CLIENT + machine_count,
                                      .kernel = linux_mount_new(&config),

@@ -134,12 +134,12 @@ static void page_write(struct locker *own, unsigned at)
     tell("owner %td writes %u to page %u through file %d", own - lockers, page[0], at,
          file != own->files[0]);
     if (!has_succeeded(own, linux_pwrite(own->thread, file, page, sizeof(page), at * sizeof(page)),
-                       "write") ||
-        !has_succeeded(own, linux_fsync(own->thread, file), "sync"))
+                       "write"))
         return;
     if (is_forbidden[page[0]])
         wrong("a lock has two holders: the former one, owner %td, has written", own - lockers);
-    synced[at] = MAX(synced[at], page[0]);
+    if (has_succeeded(own, linux_fsync(own->thread, file), "sync"))
+        synced[at] = MAX(synced[at], page[0]);
 }
 
 static void page_check(struct locker *own, unsigned at)

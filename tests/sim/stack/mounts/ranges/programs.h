@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Programs that lock, convert and unlock ranges of one file. Byte n protects page n, which they read
- * and write under it. */
+/* Programs that lock, convert and unlock ranges of one file. Byte n protects page n, which they
+ * read and write under it. */
 #pragma once
 
 #include "promises.h"

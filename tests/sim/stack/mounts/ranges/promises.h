@@ -59,7 +59,7 @@ extern struct excuses excuses;
 
 void promises_request(struct owner *owner, struct span span, enum level level);
 void promises_reply(struct owner *owner, int ret);
-/* After an F_GETLK that began at asked_ns. found is UNLOCKED, or the level of the lock at `where`. */
+/* After an F_GETLK that began at asked_ns. found: UNLOCKED, or the level of the lock `where`. */
 void promises_check_test(const struct owner *owner, struct span span, enum level level,
                          uint64_t asked_ns, enum level found, struct span where);
 bool promises_has_any(const struct owner *owner);

@@ -6,6 +6,7 @@
 
 #include "../../faults.h"
 #include "../crashes/storm.h"
+#include "../passthrough.h"
 #include "programs.h"
 
 enum {
@@ -140,8 +141,8 @@ static void maybe_crash(unsigned server)
         fault_crash(server, chance(4) == 0);
 }
 
-/* Bricks come and go around the cut, so that some know nothing of the lock, and others nothing of its
- * loss. The holder may sleep through all of that. */
+/* Bricks come and go around the cut, so that some know nothing of the lock, and others nothing of
+ * its loss. The holder may sleep through all of that. */
 static void cut_off(struct machine *machine)
 {
     const unsigned before = any_server(), during = any_server();
@@ -176,11 +177,10 @@ static void cuts_run(void)
     programs_end();
 }
 
-static void crashes_run(void)
+static void crash(unsigned kinds)
 {
-    begin((struct excuses){ has_recovered_late, has_recovered_late, has_crashed });
     disturbance_start();
-    storm_start(chance(2) ? STORM_CALM : STORM_LATE);
+    storm_start(kinds);
     while (!storm_is_over())
         sleep_ms(50);
     disturbance_stop();
@@ -188,10 +188,30 @@ static void crashes_run(void)
     programs_end();
 }
 
+static void crashes_run(void)
+{
+    begin((struct excuses){ has_recovered_late, has_recovered_late, has_crashed });
+    crash(chance(2) ? STORM_CALM : STORM_LATE);
+}
+
+/* The first mount's programs write on while it is down, so nobody else may get their locks. */
+static void passthrough_run(void)
+{
+    excuses = (struct excuses){ has_recovered_late, has_recovered_late, has_crashed };
+    passthrough_is_enabled = true;
+    machines_begin((struct shape){ 1, 1, 0, 0 }, CLIENTS, chance(2));
+    programs_start();
+    for (unsigned waited_ms = 0; !linux_passthrough_writes(machines[0].kernel); sleep_ms(100))
+        if ((waited_ms += 100) > 600000)
+            wrong("nobody writes in passthrough");
+    crash(STORM_LATE);
+}
+
 const struct scenario range_scenarios[] = {
     { "ranges-calm", calm_run },
     { "ranges-restarts", restarts_run },
     { "ranges-cuts", cuts_run },
     { "ranges-crashes", crashes_run },
+    { "ranges-passthrough", passthrough_run },
     { 0 },
 };
