@@ -1702,7 +1702,7 @@ static void a_clients_locks_are_bounded(void)
             ret = lk_through(world, fds[f], 0, "a", SETLK, RANGE_WRITE, 10 * i, 4, NULL);
     }
     check_equal(ret, -ENOLCK);
-    check(taken > LIMIT - 8 && taken <= LIMIT);
+    check_equal(taken, LIMIT);
     check_equal(lk(world, 1, "b", SETLK, RANGE_WRITE, 0, 1), 0);
     for (unsigned i = 0; i < 16 && ret == -ENOLCK; i++) /* unlocking the middle makes two of one */
         ret = lk_through(world, fds[i / 8], 0, "a", SETLK, RANGE_UNLOCK, 10 * (i % 8) + 1, 1, NULL);

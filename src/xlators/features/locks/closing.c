@@ -27,12 +27,11 @@ void closing_note_flush(struct xlator *xl, const struct fd *fd)
 static bool is_only_blocked_by_closes(struct locks *locks, const struct locks_inode *li,
                                       const struct held *want)
 {
-    const struct held *held;
     bool is_blocked = false;
 
     HOLD(&locks->mutex);
-    TAILQ_FOREACH(held, &li->granted, in_inode)
-    {
+    struct held_walk walk = held_walk_near(li, want);
+    for (const struct held *held; (held = held_next_locked(&walk));) {
         if (!held_conflicts(held, want))
             continue;
         if (held->client == want->client || env_now_ns() >= held->closing_until_ns)

@@ -198,11 +198,34 @@ bool held_conflicts(const struct held *held, const struct held *want)
     return conflict(held, want);
 }
 
+struct held_walk held_walk_in(const struct locks_inode *li, struct lock_range range)
+{
+    return (struct held_walk){ li, .is_indexed = true, .cursor = lock_cursor_in(0, range) };
+}
+
+struct held_walk held_walk_near(const struct locks_inode *li, const struct held *want)
+{
+    return held_is_range(want) ? held_walk_in(li, held_range(want))
+                               : (struct held_walk){ li, .next = TAILQ_FIRST(&li->granted) };
+}
+
+struct held *held_next_locked(struct held_walk *walk)
+{
+    struct held *held = walk->next;
+
+    if (walk->is_indexed) {
+        struct lock_node *node = lock_index_next(&walk->inode->ranges, &walk->cursor);
+        return node ? container_of(node, struct held, node) : NULL;
+    }
+    walk->next = held ? TAILQ_NEXT(held, in_inode) : NULL;
+    return held;
+}
+
 /* The first granted lock that stands in want's way, or NULL. Who is silent does not. */
 static struct held *blocker_of(const struct locks_inode *li, const struct held *want)
 {
-    struct held *held;
-    TAILQ_FOREACH (held, &li->granted, in_inode)
+    struct held_walk walk = held_walk_near(li, want);
+    for (struct held *held; (held = held_next_locked(&walk));)
         if (!held->client->is_silent && conflict(held, want))
             return held;
     return want->suspend == SUSPEND_PART ? part_yields_to_locked(want) : NULL;
@@ -260,8 +283,8 @@ static bool visit(struct search *search, const struct held *blocker)
 static bool ring_closes(struct search *search, const struct locks_inode *li,
                         const struct held *waiting)
 {
-    struct held *held;
-    TAILQ_FOREACH (held, &li->granted, in_inode) {
+    struct held_walk walk = held_walk_near(li, waiting);
+    for (struct held *held; (held = held_next_locked(&walk));) {
         if (++search->steps > SEARCH_STEPS_MAX)
             return false;
         if (conflict(held, waiting) && visit(search, held))
@@ -298,17 +321,21 @@ static uint64_t held_bytes(const struct held *held)
            (held->name ? strlen(held->name) : 0);
 }
 
-bool client_has_room_locked(const struct locks_client *lc, uint32_t more)
+/* An application at its limit can still write, which takes internal locks. */
+bool client_has_room_locked(const struct held *like, uint32_t more)
 {
+    const struct locks_client *lc = like->client;
+    uint32_t count = held_is_range(like) ? lc->range_count : lc->count - lc->range_count;
     uint64_t used = lc->locks->held_bytes;
     uint64_t left = used < HELD_BYTES_MAX ? HELD_BYTES_MAX - used : 0;
 
-    return lc->count + more <= LOCKS_PER_CLIENT_MAX &&
+    return count + more <= LOCKS_PER_CLIENT_MAX &&
            lc->bytes < MAX(left / 4, (uint64_t)HELD_BYTES_ALWAYS);
 }
 
 static void file_locks_add(const struct held *held, int change)
 {
+    held->client->range_count += held_is_range(held) ? (uint32_t)change : 0;
     if (held_is_range(held) && held->client->identity)
         held->client->identity->file_locks += (uint32_t)change;
 }
@@ -347,11 +374,17 @@ static void leave_locked(struct held *held, struct held_list *list)
 
 void held_grant_locked(struct held *held)
 {
+    if (held_is_range(held))
+        lock_index_add(&held->inode->ranges, &held->node, 0, held_range(held));
+    held->inode->wide_count += held->is_wide;
     enter_locked(held, &held->inode->granted);
 }
 
 void held_leave_locked(struct held *held)
 {
+    if (held_is_range(held))
+        lock_index_remove(&held->inode->ranges, &held->node);
+    held->inode->wide_count -= held->is_wide;
     leave_locked(held, &held->inode->granted);
 }
 
@@ -467,12 +500,12 @@ void held_decide_locked(struct locks *locks, struct held *want, int result)
 static bool silent_are_off_locked(struct locks *locks, const struct locks_inode *li,
                                   const struct held *want)
 {
-    const struct held *held;
+    struct held_walk walk = held_walk_near(li, want);
     bool off = true;
 
     if (locks->silent_clients == 0 || !held_is_range(want))
         return true;
-    TAILQ_FOREACH (held, &li->granted, in_inode)
+    for (const struct held *held; (held = held_next_locked(&walk));)
         if (conflict(held, want)) {
             off &= journal_is_off_locked(locks, held->client);
             off &= proxied_revoke_locked(locks, held);
@@ -491,8 +524,8 @@ static bool take_from_silent_locked(struct locks *locks, struct locks_inode *li,
     if (locks->silent_clients == 0)
         return false;
     locks->losses++;
-    for (struct held *held = TAILQ_FIRST(&li->granted), *next; held; held = next) {
-        next = TAILQ_NEXT(held, in_inode);
+    struct held_walk walk = held_walk_near(li, want);
+    for (struct held *held; (held = held_next_locked(&walk));) {
         if (!conflict(held, want))
             continue;
         if (held_lose_locked(held, locks->losses)) {
@@ -839,7 +872,7 @@ static int take_locked(struct locks *locks, struct held *want, struct wait *wait
     if (lc->gone)
         return -ENOTCONN;
     if (want->mode != HELD_TEST && want->suspend != SUSPEND_TOGGLE &&
-        !client_has_room_locked(lc, 3))
+        !client_has_room_locked(want, 1 + (held_is_range(want) && posix_splits_locked(want))))
         return -ENOLCK;
     if ((want->suspend == SUSPEND_TOGGLE && !suspended_find_locked(want)) ||
         (want->suspend == SUSPEND_PART && !part_has_burst_locked(want)))

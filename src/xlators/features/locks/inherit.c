@@ -21,9 +21,10 @@ static bool is_inheritable(const struct held *held, const struct held *want)
 
 static const struct held *inheritable_at_locked(const struct held *want, uint64_t offset)
 {
-    for (const struct held *held = TAILQ_FIRST(&want->inode->granted); held;
-         held = TAILQ_NEXT(held, in_inode))
-        if (held->start <= offset && offset <= held->end && is_inheritable(held, want))
+    struct held_walk walk = held_walk_in(want->inode, (struct lock_range){ offset, offset });
+
+    for (const struct held *held; (held = held_next_locked(&walk));)
+        if (is_inheritable(held, want))
             return held;
     return NULL;
 }
@@ -44,12 +45,12 @@ static int inherit(struct locks *locks, struct held *want, bool awaits_journal)
     const struct room all = { .kind = want->kind, .end = UINT64_MAX };
 
     LOCKS_HOLD(locks);
-    if (want->client->gone || !client_has_room_locked(want->client, 3) || !is_covered_locked(want))
+    if (want->client->gone || !client_has_room_locked(want, 1) || !is_covered_locked(want))
         return -ENOLCK;
     if (!journal_has_entered_locked(locks, want->client) && awaits_journal)
         return -EAGAIN;
-    for (const struct held *held = TAILQ_FIRST(&li->granted); held;
-         held = TAILQ_NEXT(held, in_inode))
+    struct held_walk walk = held_walk_near(li, want);
+    for (const struct held *held; (held = held_next_locked(&walk));)
         if (held_conflicts(held, want))
             return -ENOLCK; /* no request may break the brick's own promise */
     if (posix_apply_locked(li, want))

@@ -61,13 +61,12 @@ static enum held_kind kind_of(const struct lk_args *in)
 /* They go whole: the session that now serves the NFS client has its own copy of the rest. */
 static bool drop_copies_locked(struct locks_inode *li, const struct held *want)
 {
+    struct held_walk walk = held_walk_near(li, want);
     bool any = false;
 
-    for (struct held *held = TAILQ_FIRST(&li->granted), *next; held; held = next) {
-        next = TAILQ_NEXT(held, in_inode);
+    for (struct held *held; (held = held_next_locked(&walk));) {
         if (held->kind == want->kind && held->client != want->client &&
-            lkowner_equal(&held->owner, &want->owner) && held->start <= want->end &&
-            want->start <= held->end) {
+            lkowner_equal(&held->owner, &want->owner)) {
             held_drop_locked(held);
             any = true;
         }
@@ -93,7 +92,7 @@ static int unlock_range(struct xlator *xl, struct inode *inode, struct held *wan
         return -ENOLCK;
     }
     LOCKS_HOLD(locks);
-    if (!client_has_room_locked(want->client, 1) && posix_splits_locked(li, want)) {
+    if (!client_has_room_locked(want, 1) && posix_splits_locked(want)) {
         held_free(want);
         return -ENOLCK;
     }

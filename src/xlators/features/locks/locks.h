@@ -6,11 +6,12 @@
 
 #include "core/sync.h"
 #include "fop/compound.h"
+#include "fop/lock_index.h"
 #include "fop/proxied_locks.h"
 #include "graph/fop_call.h"
 
 enum {
-    LOCKS_PER_CLIENT_MAX = 65536, /* granted and waiting together: then ENOLCK */
+    LOCKS_PER_CLIENT_MAX = 65536, /* granted and waiting: of applications, and as many others */
     WAITS_MAX = 16384,            /* of all clients; one has a quarter of what the others leave, */
     WAITS_ALWAYS = 16,            /* but so many in any case */
     HELD_BYTES_MAX = 256 << 20,   /* of all locks and waits, shared by the same rule: */
@@ -34,6 +35,7 @@ struct held {
     TAILQ_ENTRY(held) in_waiting; /* waiting: its client's list of those */
     TAILQ_ENTRY(held) in_search; /* waiting: while a ring is looked for */
     TAILQ_ENTRY(held) in_postponed; /* waiting: until the journal allows an answer */
+    struct lock_node node;       /* granted, of fcntl or flock: in its inode's index */
     uint64_t search;             /* the latest search that met it */
     uint64_t next_notice_ns;     /* granted: no contention notice before this time */
     uint64_t next_turn_notice_ns; /* the same for a request to suspend it */
@@ -89,6 +91,7 @@ struct locks_client { /* in the client's slot */
     const char *uid, *session;
     struct held_list all, waiting[OWNER_BUCKETS]; /* waiting: by owner */
     uint32_t count, waits;
+    uint32_t range_count;        /* those of them that are applications' */
     uint64_t bytes;              /* that its locks take, and its waits */
     uint32_t lost_fds;           /* open files of it whose locks went to others */
     uint64_t loss;               /* the latest one for which its open files were looked through */
@@ -109,6 +112,8 @@ struct domain { /* of an inode; one without locks goes when there are some of th
 struct locks_inode { /* in the inode's slot; every lock, held or waited for, references the inode */
     struct inode *inode;
     struct held_list granted, waiting;
+    struct lock_index ranges; /* the granted ones of fcntl and flock */
+    uint32_t wide_count;
     struct domain *domains;
     uint32_t domain_count;
     bool is_mixed;   /* somebody vague locked it */
@@ -176,6 +181,24 @@ static inline bool held_is_range(const struct held *held) /* what applications l
     return held->kind == HELD_POSIX || held->kind == HELD_FLOCK;
 }
 
+static inline struct lock_range held_range(const struct held *held)
+{
+    return (struct lock_range){ held->start, held->end };
+}
+
+/* Granted locks, among them all that overlap the range. They may be dropped during the walk. */
+struct held_walk {
+    const struct locks_inode *inode;
+    bool is_indexed;
+    struct lock_cursor cursor;
+    struct held *next;
+};
+/* Those of fcntl and flock. */
+struct held_walk held_walk_in(const struct locks_inode *li, struct lock_range range) nowait;
+/* Those that want can meet. */
+struct held_walk held_walk_near(const struct locks_inode *li, const struct held *want) nowait;
+struct held *held_next_locked(struct held_walk *walk) nowait;
+
 /* --- held.c: granting, waiting, dropping. *_locked: the caller holds locks->mutex ------------ */
 struct held *held_new(enum held_kind kind, const struct call *call) nowait; /* NULL: no memory */
 bool held_conflicts(const struct held *held, const struct held *want) nowait;
@@ -188,8 +211,8 @@ struct locks_inode *locks_inode_of(struct xlator *xl, struct inode *inode) nowai
 struct locks_client *locks_client_of(struct xlator *xl, struct client *client) nowait;
 void locks_client_init(struct locks_client *lc, struct locks *locks, const char *uid,
                        const char *session) nowait;
-/* Whether the client may have `more` locks than it has: they take memory that others need, too. */
-must_check bool client_has_room_locked(const struct locks_client *lc, uint32_t more) nowait;
+/* Whether its client may have `more` such locks: they take memory that others need, too. */
+must_check bool client_has_room_locked(const struct held *like, uint32_t more) nowait;
 /* NULL: no memory or too many. */
 struct domain *domain_intern_locked(struct locks_inode *li, const char *name) nowait;
 
@@ -231,7 +254,7 @@ void client_yields_locked(struct locks *locks, struct locks_client *lc) nowait;
  * RANGE_UNLOCK only makes room. Uses want->spare. Consumes want. Whether there is room for others
  * now. */
 bool posix_apply_locked(struct locks_inode *li, struct held *want) nowait;
-bool posix_splits_locked(const struct locks_inode *li, const struct held *want) nowait;
+bool posix_splits_locked(const struct held *want) nowait;
 
 /* closing.c: after a FLUSH of a file that has had locks; before an application's request. */
 void closing_note_flush(struct xlator *xl, const struct fd *fd) nowait;

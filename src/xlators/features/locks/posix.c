@@ -13,8 +13,7 @@ static bool is_owners(const struct held *held, const struct held *want)
            lkowner_equal(&held->owner, &want->owner);
 }
 
-static struct held *piece_of(struct held *want, const struct held *from, uint64_t start,
-                             uint64_t end)
+static struct held *piece_of(struct held *want, const struct held *from, struct lock_range range)
 {
     struct held *piece = want->spare[0] ? TAKE(want->spare[0]) : TAKE(want->spare[1]);
 
@@ -27,25 +26,9 @@ static struct held *piece_of(struct held *want, const struct held *from, uint64_
     piece->pid = from->pid;
     piece->caller_uid = from->caller_uid;
     piece->fd = from->fd;
-    piece->start = start;
-    piece->end = end;
+    piece->start = range.start;
+    piece->end = range.end;
     return piece;
-}
-
-/* Cuts want's range out of held, which overlaps it. */
-static void cut_locked(struct held *held, struct held *want)
-{
-    if (held->start < want->start)
-        held_grant_locked(piece_of(want, held, held->start, want->start - 1));
-    if (held->end > want->end)
-        held_grant_locked(piece_of(want, held, want->end + 1, held->end));
-    held_drop_locked(held);
-}
-
-static bool touches(const struct held *a, const struct held *b)
-{
-    return (a->end != UINT64_MAX && a->end + 1 == b->start) ||
-           (b->end != UINT64_MAX && b->end + 1 == a->start);
 }
 
 /* Locks of one type are one, unless they were taken through two open files: each ends with its own,
@@ -56,10 +39,10 @@ static bool is_same(const struct held *held, const struct held *want)
 }
 
 /* Whether that is one lock more: the range lies within another lock. */
-bool posix_splits_locked(const struct locks_inode *li, const struct held *want)
+bool posix_splits_locked(const struct held *want)
 {
-    const struct held *held;
-    TAILQ_FOREACH (held, &li->granted, in_inode)
+    struct held_walk walk = held_walk_near(want->inode, want);
+    for (const struct held *held; (held = held_next_locked(&walk));)
         if (is_owners(held, want) && !is_same(held, want) && held->start < want->start &&
             held->end > want->end)
             return true;
@@ -68,25 +51,25 @@ bool posix_splits_locked(const struct locks_inode *li, const struct held *want)
 
 bool posix_apply_locked(struct locks_inode *li, struct held *want)
 {
-    struct held *held = TAILQ_FIRST(&li->granted);
+    struct lock_range range = held_range(want);
+    struct held_walk walk = held_walk_in(li, lock_range_widened(range));
     bool makes_room = false;
 
-    while (held) {
-        struct held *next = TAILQ_NEXT(held, in_inode);
-        if (is_owners(held, want)) {
-            bool overlaps = held->start <= want->end && want->start <= held->end;
-            makes_room |= overlaps && held->type < RANGE_UNLOCK && held->type != want->type &&
-                          want->type != RANGE_WRITE;
-            if (is_same(held, want) && (overlaps || touches(held, want))) {
-                want->start = MIN(want->start, held->start);
-                want->end = MAX(want->end, held->end);
-                held_drop_locked(held);
-            } else if (overlaps) {
-                cut_locked(held, want);
-            }
-        }
-        held = next;
+    for (struct held *held; (held = held_next_locked(&walk));) {
+        if (!is_owners(held, want))
+            continue;
+        const struct lock_cut cut = lock_range_cut(held_range(held), &range, is_same(held, want));
+        if (!cut.is_hit)
+            continue;
+        makes_room |= held->type != want->type && want->type != RANGE_WRITE;
+        if (cut.has_head)
+            held_grant_locked(piece_of(want, held, cut.head));
+        if (cut.has_tail)
+            held_grant_locked(piece_of(want, held, cut.tail));
+        held_drop_locked(held);
     }
+    want->start = range.start;
+    want->end = range.end;
     for (int i = 0; i < 2; i++)
         held_free(TAKE(want->spare[i]));
     if (want->type == RANGE_UNLOCK)

@@ -145,20 +145,17 @@ static void make_room(struct proxied *proxied)
  * one that responds. */
 static bool is_held(const struct held *want, const struct locks_client *except)
 {
+    struct held_walk walk = held_walk_near(want->inode, want);
     uint64_t next = want->start;
 
-    for (const struct held *held = TAILQ_FIRST(&want->inode->granted); held;) {
+    for (const struct held *held; (held = held_next_locked(&walk)) && held->start <= next;) {
         if (held->kind != want->kind || held->client == except ||
             (except && held->client->is_silent) || !lkowner_equal(&held->owner, &want->owner) ||
-            held->start > next || held->end < next ||
-            (want->type == RANGE_WRITE && held->type != RANGE_WRITE)) {
-            held = TAILQ_NEXT(held, in_inode);
+            (want->type == RANGE_WRITE && held->type != RANGE_WRITE))
             continue;
-        }
         if (held->end >= want->end)
             return true;
-        next = held->end + 1;
-        held = TAILQ_FIRST(&want->inode->granted);
+        next = MAX(next, held->end + 1);
     }
     return false;
 }

@@ -7,8 +7,9 @@
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
-struct lock_range {
-    struct lock_range *next;
+struct noted_lock {
+    struct lock_node node;
+    LIST_ENTRY(noted_lock) of_handle;
     struct handle *handle;
     struct ledger_record *record; /* may be NULL */
     struct range_lock lock;
@@ -27,97 +28,105 @@ static struct crash_inode *file_of(const struct fuse *fuse, const struct handle 
     return state ? &state->crash : NULL;
 }
 
-/* Without memory, the handle counts as locked until it is closed, and fails in a crash. */
-static struct lock_range *range_insert(struct lock_range **at, struct handle *handle,
-                                       const struct range_lock *lock)
+static uint64_t group_of(const struct range_lock *lock)
 {
-    struct lock_range *range = malloc(sizeof(*range));
+    return lock_group_of(&lock->owner, sizeof(lock->owner), lock->is_flock);
+}
 
-    if (!range) {
+/* Without memory, the handle counts as locked until it is closed, and fails in a crash. */
+static struct noted_lock *noted_add(struct crash_inode *file, struct handle *handle,
+                                    struct range_lock lock, struct lock_range range)
+{
+    struct noted_lock *noted = malloc(sizeof(*noted));
+
+    if (!noted) {
         handle->crash.has_unknown_locks = true;
         ledger_mark(handle->crash.record, MARK_RANGE_LOCK, true);
         return NULL;
     }
     struct ledger_record *record = ledger_add(fd_gfid(handle->fd));
-    *range = (struct lock_range){ *at, handle, record, *lock };
+    lock.start = range.start;
+    lock.end = range.end;
+    *noted = (struct noted_lock){ .handle = handle, .record = record, .lock = lock };
+    lock_index_add(&file->ranges, &noted->node, group_of(&lock), range);
+    LIST_INSERT_HEAD(&handle->crash.ranges, noted, of_handle);
     handle->crash.range_count++;
     if (record) {
         record->lock.open_id = handle->id;
-        record->lock.owner = lock->owner;
-        record->lock.start = lock->start;
-        record->lock.end = lock->end;
-        record->lock.pid = lock->pid;
-        record->lock.type = (uint16_t)lock->type;
-        record->lock.is_flock = lock->is_flock;
+        record->lock.owner = lock.owner;
+        record->lock.start = lock.start;
+        record->lock.end = lock.end;
+        record->lock.pid = lock.pid;
+        record->lock.type = (uint16_t)lock.type;
+        record->lock.is_flock = lock.is_flock;
         record->kind = RECORD_LOCK;
     }
-    return *at = range;
+    return noted;
 }
 
-static void range_remove(struct lock_range **at)
+static void noted_remove(struct crash_inode *file, struct noted_lock *noted)
 {
-    struct lock_range *range = *at;
-
-    assert(range->handle->crash.range_count > 0);
-    range->handle->crash.range_count--;
-    *at = range->next;
-    ledger_remove(range->record);
-    free(range);
+    assert(noted->handle->crash.range_count > 0);
+    noted->handle->crash.range_count--;
+    lock_index_remove(&file->ranges, &noted->node);
+    LIST_REMOVE(noted, of_handle);
+    ledger_remove(noted->record);
+    free(noted);
 }
 
-static void range_shrink(struct lock_range *range, uint64_t start, uint64_t end)
+static void noted_shrink(struct crash_inode *file, struct noted_lock *noted,
+                         struct lock_range range)
 {
-    range->lock.start = start;
-    range->lock.end = end;
-    if (!range->record)
+    lock_index_remove(&file->ranges, &noted->node);
+    lock_index_add(&file->ranges, &noted->node, group_of(&noted->lock), range);
+    noted->lock.start = range.start;
+    noted->lock.end = range.end;
+    if (!noted->record)
         return;
-    range->record->lock.start = start;
-    range->record->lock.end = end;
+    noted->record->lock.start = range.start;
+    noted->record->lock.end = range.end;
 }
 
-static bool is_owners(const struct lock_range *range, const struct range_lock *lock)
+static struct noted_lock *owners_next(const struct crash_inode *file, const struct range_lock *lock,
+                                      struct lock_cursor *cursor)
 {
-    return range->lock.owner == lock->owner && range->lock.is_flock == lock->is_flock;
+    for (struct lock_node *node; (node = lock_index_next(&file->ranges, cursor));) {
+        struct noted_lock *noted = container_of(node, struct noted_lock, node);
+        if (noted->lock.owner == lock->owner && noted->lock.is_flock == lock->is_flock)
+            return noted;
+    }
+    return NULL;
 }
 
-/* Takes the lock's bytes out of its owner's ranges from *at on. */
-static void ranges_cut(struct lock_range **at, const struct range_lock *lock)
+/* Takes the range out of the owner's other locks. */
+static void others_cut(struct crash_inode *file, const struct range_lock *lock,
+                       struct lock_range range, const struct noted_lock *added)
 {
-    for (struct lock_range *range; (range = *at);) {
-        struct range_lock old = range->lock;
-        const bool overlaps = is_owners(range, lock) && old.start <= lock->end &&
-                              lock->start <= old.end;
-        const bool has_head = old.start < lock->start;
-        const bool has_tail = old.end > lock->end;
+    struct lock_cursor cursor = lock_cursor_in(group_of(lock), range);
 
-        if (overlaps && !has_head && !has_tail) {
-            range_remove(at);
+    for (struct noted_lock *noted; (noted = owners_next(file, lock, &cursor));) {
+        const struct lock_cut cut = lock_range_cut(noted->node.range, &range, false);
+        if (noted == added)
             continue;
-        }
-        at = &range->next;
-        if (!overlaps)
-            continue;
-        if (!has_head) {
-            range_shrink(range, lock->end + 1, old.end);
-            continue;
-        }
-        old.start = lock->end + 1;
-        if (has_tail)
-            range_insert(&range->next, range->handle, &old);
-        range_shrink(range, range->lock.start, lock->start - 1);
+        if (cut.has_head && cut.has_tail)
+            noted_add(file, noted->handle, noted->lock, cut.tail);
+        if (cut.has_head || cut.has_tail)
+            noted_shrink(file, noted, cut.has_head ? cut.head : cut.tail);
+        else
+            noted_remove(file, noted);
     }
 }
 
-static struct range_lock with_neighbours(const struct lock_range *range,
-                                         const struct handle *handle, struct range_lock lock)
+static struct lock_range with_neighbours(const struct crash_inode *file,
+                                         const struct handle *handle, const struct range_lock *lock)
 {
-    for (; range; range = range->next)
-        if (range->handle == handle && is_owners(range, &lock) && range->lock.type == lock.type &&
-            range->lock.start <= lock.end + 1 && lock.start <= range->lock.end + 1) {
-            lock.start = MIN(lock.start, range->lock.start);
-            lock.end = MAX(lock.end, range->lock.end);
-        }
-    return lock;
+    struct lock_range range = { lock->start, lock->end };
+    struct lock_cursor cursor = lock_cursor_in(group_of(lock), lock_range_widened(range));
+
+    for (const struct noted_lock *noted; (noted = owners_next(file, lock, &cursor));)
+        lock_range_cut(noted->node.range, &range,
+                       noted->handle == handle && noted->lock.type == lock->type);
+    return range;
 }
 
 /* The new record comes first, so that a crash finds either or both. */
@@ -129,14 +138,11 @@ void lock_ranges_note(const struct fuse *fuse, struct handle *handle, const stru
     if (!file)
         return;
     HOLD(&file->mutex);
-    if (lock->type == F_UNLCK) {
-        ranges_cut(&file->ranges, lock);
-        return;
-    }
-    const struct range_lock merged = with_neighbours(file->ranges, handle, *lock);
-    struct lock_range *added = range_insert(&file->ranges, handle, &merged);
-    if (added && lock->type != RANGE_UNKNOWN)
-        ranges_cut(&added->next, &merged);
+    const struct lock_range range = with_neighbours(file, handle, lock);
+    const struct noted_lock *added = lock->type == F_UNLCK ? NULL
+                                                           : noted_add(file, handle, *lock, range);
+    if (lock->type == F_UNLCK || (added && lock->type != RANGE_UNKNOWN))
+        others_cut(file, lock, range, added);
 }
 
 void lock_ranges_note_flush(const struct fuse *fuse, struct handle *handle, uint64_t owner)
@@ -155,11 +161,8 @@ void lock_ranges_drop(const struct fuse *fuse, struct handle *handle)
     if (!file)
         return;
     HOLD(&file->mutex);
-    for (struct lock_range **at = &file->ranges; *at;)
-        if ((*at)->handle == handle)
-            range_remove(at);
-        else
-            at = &(*at)->next;
+    while (!LIST_EMPTY(&handle->crash.ranges))
+        noted_remove(file, LIST_FIRST(&handle->crash.ranges));
 }
 
 struct range_lock *lock_ranges_copy(const struct fuse *fuse, const struct handle *handle)
@@ -170,9 +173,9 @@ struct range_lock *lock_ranges_copy(const struct fuse *fuse, const struct handle
     struct range_lock *all = calloc(handle->crash.range_count + 1, sizeof(*all)), *next = all;
     if (!all)
         return NULL;
-    for (const struct lock_range *range = file->ranges; range; range = range->next)
-        if (range->handle == handle)
-            *next++ = range->lock;
+    for (const struct noted_lock *noted = LIST_FIRST(&handle->crash.ranges); noted;
+         noted = LIST_NEXT(noted, of_handle))
+        *next++ = noted->lock;
     next->type = F_UNLCK;
     return all;
 }

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <sys/queue.h>
 
+#include "fop/lock_index.h"
 #include "xlators/mount/fuse/state/ids.h"
 
 #define FUSE_BYSTANDERS_KNOWN 64
@@ -33,7 +34,7 @@ struct crash_inode {
     transient _Atomic unsigned fences;       /* handles; see fence.h */
     bool has_lost_locks;                     /* in the crash, and so all its handles fail */
     transient pthread_mutex_t mutex;         /* of the next; only the ledger's is taken under it */
-    transient struct lock_range *ranges;     /* handed over with their handles */
+    transient struct lock_index ranges;      /* handed over with their handles */
     transient _Atomic uint32_t change_count; /* see unsynced.h, as the next */
     transient _Atomic uint64_t inherited_stamp;
 };
@@ -47,7 +48,8 @@ struct crash_handle {
     _Atomic int32_t locker;   /* the process that was last granted a lock through it; or 0 */
     _Atomic bool bars_locker; /* see former_holders.h, as the next */
     transient LIST_ENTRY(handle) of_former_holders;
-    transient _Atomic uint32_t range_count; /* see lock_ranges.h, as the next */
+    transient LIST_HEAD(, noted_lock) ranges; /* see lock_ranges.h, as the next two */
+    transient _Atomic uint32_t range_count;
     _Atomic bool has_unknown_locks;
     transient struct ledger_record *stored; /* stored.h; under the handle's mutex, as the next */
     transient uint32_t stored_count;

@@ -28,7 +28,7 @@ struct inode_state *inode_state_get(const struct fuse *fuse, struct inode *inode
 
 void inode_state_free(struct inode_state *state)
 {
-    assert(state->pages.opens == 0 && state->crash.fences == 0 && !state->crash.ranges);
+    assert(state->pages.opens == 0 && state->crash.fences == 0 && !state->crash.ranges.count);
     pthread_mutex_destroy(&state->crash.mutex);
     fmutex_fini(&state->pages.mutex);
     ledger_remove(state->crash.record);
