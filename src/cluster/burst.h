@@ -35,9 +35,7 @@ struct claim {
 struct cluster_inode {
     struct burst *burst[BURST_KINDS]; /* under cluster.mutex */
     struct fcond changed;
-    uint64_t owner;                        /* shared by its bursts */
-    LIST_HEAD(, lock_change) lock_changes; /* under cluster.mutex; see held_locks.h */
-    _Atomic uint64_t lock_changes_ended;
+    uint64_t owner;                     /* shared by its bursts */
     _Atomic uint64_t in_order_until_ns; /* an application's lock has met a conflict lately */
 };
 

@@ -80,7 +80,7 @@ void cluster_release(struct cluster *cluster, struct fd *fd, void *state)
     if (fd->is_dir)
         cluster_release_listing(cluster, state);
     else
-        free(state); /* held_locks.c */
+        free(state); /* lock_fence.c */
 }
 
 void cluster_dump(struct cluster *cluster, struct dump *dump)

@@ -3,13 +3,11 @@
  * and no brick reports a conflict. Bricks are asked one by one in child order, so that the first
  * settles every race and clients cannot deadlock. Any lock is first tried on all, but an
  * application's lock on a contended file only after the first has granted it. */
-#include <endian.h>
-
 #include "cluster/burst.h"
-#include "cluster/held_locks.h"
+#include "cluster/lock_fence.h"
 #include "cluster/relock.h"
 #include "cluster/sideline.h"
-#include "fop/lock_keys.h"
+#include "graph/locks/reconcile.h"
 
 /* A later brick may not have processed an unlock that the first one already has, or may have
  * granted the lock to a rival that is about to give it back. */
@@ -115,7 +113,9 @@ struct taking {
     const void *later_args; /* while another brick has granted it */
     void *reply;
     brick_set granted;
-    unsigned busy; /* the brick that has reported a conflict */
+    unsigned busy;        /* the brick that has reported a conflict */
+    struct lock_row lock; /* an application's */
+    brick_set holders;    /* had all that it replaces */
 };
 
 static bool ends_attempt(int ret)
@@ -209,112 +209,78 @@ static bool take_at_once(const struct cluster_view *view, enum fop op, const voi
     return false;
 }
 
-/* --- fcntl locks that replace others ---------------------------------------------------------- */
+/* --- applications' locks, which replace others ------------------------------------------------ */
 
-static void set_range(const struct cluster_view *view, unsigned child, struct lk_args args,
-                      uint32_t type, uint64_t start, uint64_t end)
+struct target {
+    const struct cluster_view *view;
+    unsigned child;
+};
+
+static int step_send(void *arg, const struct lk_args *in)
 {
-    struct lk_reply reply = { 0 };
+    const struct target *target = arg;
 
-    args.cmd = LOCK_CMD_TRY;
-    args.type = args.lock.type = type;
-    args.lock.start = start;
-    args.lock.len = end == UINT64_MAX ? 0 : end - start + 1;
-    (void)!view_send(view, child, FOP_LK, &args, &reply); /* a lock is lost with its brick */
-    lk_reply_fini(&reply);
+    return view_send_lock(*target->view, target->child, in);
 }
 
-/* The caller's first fcntl lock in the list that ends at `start` or later. */
-static bool next_own(const struct call *call, const struct dict *list, uint64_t start,
-                     struct migration_lock *ret_lock)
+/* A step that fails is left to relock.c, or its lock is lost with the brick. */
+static void range_reconcile(const struct taking *taking, const struct cluster_view *view,
+                            unsigned child, enum lock_goal goal)
 {
-    struct migration_lock lock;
-    bool is_found = false;
+    struct lock_plan plan = { .inode = taking->lock.fd->inode,
+                              .brick = view->cluster->xl->children[child],
+                              .filter.like = &taking->lock,
+                              .goal = goal,
+                              .is_unknown = taking->granted & BRICK_BIT(child),
+                              .undoes = view->call.lock_change };
 
-    for (size_t at = 0; migration_lock_at(list, at, &lock); at++) {
-        const struct lock decoded = migration_lock_decode(&lock);
-        if (lock.is_flock || !lkowner_equal(&decoded.owner, &call->owner) ||
-            be64toh(lock.end) < start || (is_found && decoded.start > be64toh(ret_lock->start)))
-            continue;
-        *ret_lock = lock;
-        is_found = true;
-    }
-    return is_found;
-}
-
-/* Undoes a request that one brick granted: the caller gets back what it had in the range. */
-static void restore(const struct cluster_view *view, unsigned child, const struct lk_args *in,
-                    const struct dict *before)
-{
-    const uint64_t last = in->lock.len ? in->lock.start + in->lock.len - 1 : UINT64_MAX;
-    struct migration_lock own = { 0 };
-
-    for (uint64_t start = in->lock.start, end;; start = end + 1) {
-        bool has_next = next_own(&view->call, before, start, &own) && be64toh(own.start) <= last;
-        bool is_held = has_next && be64toh(own.start) <= start;
-        end = is_held ? MIN(be64toh(own.end), last) : has_next ? be64toh(own.start) - 1 : last;
-        set_range(view, child, *in,
-                  !is_held       ? RANGE_UNLOCK
-                  : own.is_write ? RANGE_WRITE
-                                 : RANGE_READ,
-                  start, end);
-        if (end == last)
-            return;
-    }
+    lock_reconcile(&plan, step_send, &(struct target){ view, child });
+    if (plan.is_incomplete || (plan.is_unknown && goal == GOAL_NOTHING && view->call.lock_change))
+        relock_request(view->cluster);
 }
 
 /* A brick that missed a downgrade would keep the write lock, or get it back when it returns. It is
  * told to drop the range, and relock.c gives it the read lock. */
-static void forget_write_locks(struct cluster_view view, brick_set missed,
-                               const struct fanout *before, const struct lk_args *unlock)
+static void forget_write_locks(const struct taking *taking)
 {
-    struct migration_lock lock;
-    brick_set writers = 0;
+    struct cluster_view view = *taking->view;
 
-    for_each_brick(i, missed & legs_succeeded(before))
-        for (size_t at = 0; migration_lock_at(held_locks_of(before, i), at, &lock); at++)
-            writers |= lock.is_write ? BRICK_BIT(i) : 0;
     memset(view.link, 0, sizeof(view.link));
-    if (writers)
-        fanout_free(view_fanout(&view, writers, FOP_LK, unlock));
+    for_each_brick(i, view.cluster->all & ~taking->granted)
+        range_reconcile(taking, &view, i, GOAL_NOTHING);
 }
 
 /* Nobody can compete for a range that the caller has locked for writing on every brick. */
-static bool is_downgrade(const struct cluster_view *view, const struct lk_args *in,
-                         const struct fanout *before)
+static bool is_downgrade(const struct taking *taking)
 {
-    const uint64_t last = in->lock.len ? in->lock.start + in->lock.len - 1 : UINT64_MAX;
-    struct migration_lock own;
+    struct lock_row written = taking->lock;
 
-    if (dict_get(in->xdata, FLOCK_KEY) || (view->members & ~legs_succeeded(before)))
-        return false;
-    for_each_brick(i, view->members)
-        if (!next_own(&view->call, held_locks_of(before, i), in->lock.start, &own) ||
-            !own.is_write || be64toh(own.start) > in->lock.start || be64toh(own.end) < last)
+    written.type = RANGE_WRITE;
+    for_each_brick(i, taking->view->members)
+        if (written.is_flock ||
+            !lock_grants_cover(written.fd->inode, taking->view->cluster->xl->children[i], &written))
             return false;
     return true;
 }
 
-static void give_back(struct taking *taking, const struct fanout *before)
+/* A brick that lacked the old locks must not get them here: they may have been lost. */
+static void give_back(struct taking *taking)
 {
-    const struct lk_args *in = taking->args;
-    struct cluster_view view = *taking->view;
-
-    view.call.cancel = NULL;
     for_each_brick(i, taking->granted)
-        restore(&view, i, in, dict_get(in->xdata, FLOCK_KEY) ? NULL : held_locks_of(before, i));
+        range_reconcile(taking, taking->view, i,
+                        taking->holders & BRICK_BIT(i) ? GOAL_ROWS : GOAL_NOTHING);
     taking->granted = 0;
 }
 
 /* After a restart, the holder can lack a brick. A waiter that kept that brick would block the
  * holder's next request, so it waits at one brick and holds no other meanwhile. */
-static int take_or_wait(struct taking *taking, const struct fanout *before)
+static int take_or_wait(struct taking *taking)
 {
     const struct lk_args *in = taking->args;
     int ret = take(taking);
 
     while (ret == -EAGAIN && in->cmd == LOCK_CMD_WAIT && taking->granted) {
-        give_back(taking, before);
+        give_back(taking);
         ret = take_on(taking, taking->busy);
         if (ends_attempt(ret))
             break;
@@ -339,60 +305,60 @@ static bool try_all(struct taking *taking, struct cluster_inode *state)
     return busy & BRICK_BIT(bricks_first(view->members));
 }
 
+/* Whether the lock would replace one that too few of these bricks had, and so hide its loss. */
+static bool hides_loss(const struct taking *taking, brick_set bricks)
+{
+    const struct cluster *cluster = taking->view->cluster;
+
+    return (bricks & ~taking->holders) && !cluster_is_quorum(cluster, bricks & taking->holders);
+}
+
+static int take_on_quorum(struct taking *taking, struct cluster_inode *state, bool *ret_hides_loss)
+{
+    const struct lk_args *in = taking->args;
+    const struct cluster_view *view = taking->view;
+
+    if ((*ret_hides_loss = hides_loss(taking, view->members)))
+        return -ENOTCONN;
+    /* Under contention, a try would get in the way of the waiter whose turn it is. */
+    if ((env_now_ns() >= state->in_order_until_ns || is_downgrade(taking)) &&
+        try_all(taking, state) && in->cmd != LOCK_CMD_WAIT)
+        return -EAGAIN;
+    const int ret = take_or_wait(taking);
+    *ret_hides_loss = ret == 0 && hides_loss(taking, taking->granted);
+    return *ret_hides_loss ? -ENOTCONN : ret;
+}
+
 static int take_application_lock(struct cluster_view *view, const struct lk_args *in,
-                                 const struct lk_args *unlock, struct lk_reply *out)
+                                 struct lk_reply *out)
 {
     struct cluster *cluster = view->cluster;
-    AUTO(lock_snapshot) snapshot = lock_snapshot_new(cluster, in->fd, &in->lock);
+    struct cluster_inode *state = cluster_inode_of(cluster, in->fd->inode);
+    const struct lock_voters voters = cluster_voters(cluster);
     struct lk_args attempt = *in;
-    struct taking taking = { view, FOP_LK, in, &attempt, .reply = out };
-    struct lock_change change;
+    struct taking taking = {
+        view, FOP_LK, in, &attempt, out, .lock = lock_row_of(&view->call, in)
+    };
+    bool is_doubtful;
 
-    if (!snapshot)
-        return -ENOMEM;
-    const struct fanout *before = snapshot->lists;
-    lock_change_begin(&change, view, in->fd->inode, &in->lock);
-    if (!change.state)
+    if (!state)
         return -ENOMEM;
     attempt.cmd = LOCK_CMD_TRY;
-    /* Under contention, a try would get in the way of the waiter whose turn it is. */
-    const bool is_refused = (env_now_ns() >= change.state->in_order_until_ns ||
-                             is_downgrade(view, in, before)) &&
-                            try_all(&taking, change.state);
-    int ret = is_refused && in->cmd != LOCK_CMD_WAIT ? -EAGAIN : take_or_wait(&taking, before);
-    const brick_set granted = taking.granted;
-    const bool hides_loss = ret == 0 && !dict_get(in->xdata, FLOCK_KEY) &&
-                            !replaced_locks_stood(cluster, snapshot, &change, granted);
+    taking.holders = lock_conversion_begin(view->call.lock_change, &voters);
+    int ret = take_on_quorum(&taking, state, &is_doubtful);
     view->call.cancel = NULL;
-    if (hides_loss)
-        ret = -ENOTCONN;
     if (ret == 0 && cluster->ops->confirm_lock)
         ret = cluster->ops->confirm_lock(view, in->fd);
     if (ret == 0 && in->lock.type == RANGE_READ)
-        forget_write_locks(*view, cluster->all & ~granted, before, unlock);
+        forget_write_locks(&taking);
     if (ret < 0)
-        give_back(&taking, before);
-    lock_change_end(&change, cluster);
-    if (hides_loss)
-        return fence_check(cluster, in->fd) ?: ret;
-    if (ret == 0 && (cluster_connected(cluster) & ~granted))
+        give_back(&taking);
+    lock_conversion_end(view->call.lock_change, taking.granted);
+    if (is_doubtful || (ret == 0 && (cluster_connected(cluster) & ~taking.granted)))
         relock_request(cluster);
-    if (ret == 0 && (cluster->sideline.omitted & ~granted))
+    if (ret == 0 && (cluster->sideline.omitted & ~taking.granted))
         sideline_note_missed_lock(cluster);
-    return ret;
-}
-
-static int release_application_locks(struct cluster_view *view, const struct lock *range,
-                                     enum fop op, const void *args, void *reply)
-{
-    struct inode *inode = fop_subject(op, args);
-    struct lock_change change = { 0 };
-
-    if (inode->was_locked)
-        lock_change_begin(&change, view, inode, range);
-    const int ret = release(view, op, args, reply);
-    lock_change_end(&change, view->cluster);
-    return ret;
+    return is_doubtful ? fence_check(cluster, in->fd) ?: ret : ret;
 }
 
 /* --- handlers --------------------------------------------------------------------------------- */
@@ -408,8 +374,6 @@ int cluster_forward_lock(struct cluster *cluster, struct call *call, enum fop op
         view_add_sidelined(&view);
     memcpy(&unlock, args, fop_info[op].args_size);
     enum action action = to_unlock(op, &unlock);
-    if (action == ACTION_RELEASE && op == FOP_LK)
-        return release_application_locks(&view, &unlock.lk.lock, op, args, reply);
     if (action == ACTION_RELEASE)
         return release(&view, op, args, reply);
     if (!cluster_is_quorum(cluster, view.members))
@@ -420,7 +384,7 @@ int cluster_forward_lock(struct cluster *cluster, struct call *call, enum fop op
     int ret = 0;
     if (!take_at_once(&view, op, args, &unlock, reply)) {
         view.call.cancel = call->cancel;
-        ret = op == FOP_LK ? take_application_lock(&view, args, &unlock.lk, reply) : take(&taking);
+        ret = op == FOP_LK ? take_application_lock(&view, args, reply) : take(&taking);
     }
     if (ret == 0 && cluster->ops->invalidate)
         cluster->ops->invalidate(cluster, fop_subject(op, args)); /* see the last holder's writes */
@@ -437,5 +401,5 @@ int cluster_flush(struct cluster *cluster, struct call *call, const void *args, 
 {
     struct cluster_view view = view_connected(cluster, call);
 
-    return release_application_locks(&view, &(struct lock){ 0 }, FOP_FLUSH, args, reply);
+    return release(&view, FOP_FLUSH, args, reply);
 }

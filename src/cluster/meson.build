@@ -26,7 +26,7 @@ cluster_sources = files(
     'heal/heal_small.c',
     'heal/heal_space.c',
     'heal/heal_summary.c',
-    'held_locks.c',
+    'lock_fence.c',
     'indexed.c',
     'listing.c',
     'lock.c',

@@ -2,9 +2,9 @@
 #include "cluster/relock.h"
 
 #include "cluster/burst.h"
-#include "cluster/held_locks.h"
-#include "fop/lock_keys.h"
+#include "cluster/lock_fence.h"
 #include "graph/gate.h"
+#include "graph/locks/reconcile.h"
 
 #define RETRY_MIN_NS (100 * NS_PER_MS)
 #define RETRY_MAX_NS (5 * NS_PER_S)
@@ -15,103 +15,71 @@ struct pass {
     bool is_incomplete;
 };
 
-static int renew(const struct cluster_view *view, unsigned child, struct fd *fd)
-{
-    AUTO(dict) xdata = dict_new();
-    const struct fgetxattr_args args = { .fd = fd, .name = OWN_LOCKS_XATTR, .xdata = xdata };
-    struct fgetxattr_reply reply = { 0 };
+struct target {
+    const struct cluster_view *view;
+    unsigned child;
+};
 
-    if (!xdata || dict_set_int(xdata, RENEW_KEY, 1) < 0)
-        return -ENOMEM;
-    int ret = view_send(view, child, FOP_FGETXATTR, &args, &reply);
-    fgetxattr_reply_fini(&reply);
-    return ret;
+static int step_send(void *arg, const struct lk_args *in)
+{
+    const struct target *target = arg;
+
+    if (gate_is_shut(target->view->cluster->xl->graph))
+        return -ECANCELED;
+    const int ret = view_send_lock(*target->view, target->child, in);
+    return ret == -ENOTCONN || error_is_absent(ret) ? -ECANCELED : ret;
 }
 
-static int set_lock(struct cluster_view view, unsigned child, struct fd *fd,
-                    const struct migration_lock *listed, bool is_unlock)
+static void copy_locks(struct pass *pass, struct fd *fd, unsigned child)
 {
-    AUTO(dict) xdata = dict_new();
-    struct lk_args args = {
-        .fd = fd, .cmd = LOCK_CMD_TRY, .lock = migration_lock_decode(listed), .xdata = xdata
-    };
-    struct lk_reply reply = { 0 };
-
-    if (!xdata || (listed->is_flock && dict_set_int(xdata, FLOCK_KEY, 1) < 0))
-        return -ENOMEM;
-    args.type = args.lock.type = is_unlock ? RANGE_UNLOCK : args.lock.type;
-    view.call.owner = args.lock.owner;
-    view.call.pid = 0; /* a copy that is being migrated refuses this one */
-    int ret = view_send(&view, child, FOP_LK, &args, &reply);
-    lk_reply_fini(&reply);
-    return ret;
-}
-
-/* The application may unlock meanwhile, so what the donor no longer has is taken back. That happens
- * at once: a lock that only one brick lists looks like a lost one. */
-static void copy_locks(struct pass *pass, struct fd *fd, const struct fanout *lists, unsigned donor,
-                       unsigned child)
-{
-    const struct cluster_view *view = &pass->view;
-    const struct dict *list = held_locks_of(lists, donor), *own = held_locks_of(lists, child);
+    struct xlator *xl = pass->view.cluster->xl;
+    struct cluster_view view = pass->view;
+    struct lock_plan plan = { .inode = fd->inode,
+                              .brick = xl->children[child],
+                              .filter.fd = fd,
+                              .goal = GOAL_ROWS,
+                              .spares_requests = true };
     char gfid[UUID_TEXT_SIZE];
-    struct migration_lock lock;
-    bool is_complete = true, has_sent = false;
 
-    for (size_t at = 0; migration_lock_at(list, at, &lock); at++) {
-        if (migration_locks_covering(own, &lock) > 0)
-            continue;
-        is_complete &= set_lock(*view, child, fd, &lock, false) >= 0;
-        has_sent = true;
-        AUTO(fanout) now = held_locks_list(view->cluster, fd, NULL);
-        if (held_locks_holders(now, &lock) & BRICK_BIT(donor))
-            continue;
-        set_lock(*view, child, fd, &lock, true);
-        is_complete = false;
-    }
-    pass->is_incomplete |= !is_complete;
-    if (has_sent && is_complete)
-        log_info(view->cluster->xl, 0, "%s now has the locks of gfid %s",
-                 view->cluster->xl->children[child]->name, gfid_format(fd_gfid(fd), gfid));
+    view.call.pid = 0; /* a copy that is being migrated refuses this one */
+    if (lock_reconcile(&plan, step_send, &(struct target){ &view, child }) && !plan.is_incomplete)
+        log_info(xl, 0, "%s now has the locks of gfid %s", plan.brick->name,
+                 gfid_format(fd_gfid(fd), gfid));
+    pass->is_incomplete |= plan.is_incomplete;
 }
 
 static void relock_descriptor(struct fd *fd, void *arg)
 {
     struct pass *pass = arg;
     const struct cluster_view *view = &pass->view;
+    const struct cluster *cluster = view->cluster;
+    const struct lock_filter own = { .fd = fd };
+    struct lock_survey survey;
 
-    if (fd->anonymous || fd->is_dir)
+    if (fd->is_dir || fd->is_void ||
+        (!bricks_granting(cluster, fd->inode, own) && !bricks_refusing(cluster, fd)))
         return;
-    AUTO(fanout) lists = held_locks_list(view->cluster, fd, NULL);
-    if (lists && !held_locks_bricks(lists) && !legs_failed_with(lists, -EBADFD))
-        return;
-    /* A copy must not overtake a lock or unlock that is in flight. */
-    AUTO(lock_snapshot) snapshot = lists ? lock_snapshot_new(view->cluster, fd, NULL) : NULL;
-    if (!snapshot || gate_is_shut(view->cluster->xl->graph) || snapshot->change_count > 0) {
+    if (gate_is_shut(cluster->xl->graph)) {
         pass->is_incomplete = true;
         return;
     }
-    const struct lock_survey survey = held_locks_survey(view, fd);
-    if (!held_locks_stand(view->cluster, fd, snapshot, &survey))
+    if (locks_examine(view, fd, own, &survey) < 0)
         return; /* lost, or a brick must return first */
-    brick_set targets = survey.serving;
     for_each_brick(i, survey.refusing)
-        targets |= renew(view, i, fd) >= 0 ? BRICK_BIT(i) : 0;
+        xlator_renew(cluster->xl->children[i], fd);
+    if (!bricks_granting(cluster, fd->inode, own))
+        return;
     /* A new brick gets the file from self-heal. */
-    pass->is_incomplete |= held_locks_bricks(lists) && targets != view->members;
-    for_each_brick(donor, held_locks_bricks(lists) & survey.serving) {
-        fanout_free(lists);
-        lists = held_locks_list(view->cluster, fd, NULL);
-        pass->is_incomplete |= !lists;
-        for_each_brick(i, lists ? targets & ~BRICK_BIT(donor) : 0)
-            copy_locks(pass, fd, lists, donor, i);
-    }
+    pass->is_incomplete |= (survey.serving | survey.refusing) != view->members;
+    for_each_brick(i, survey.serving | survey.refusing)
+        copy_locks(pass, fd, i);
 }
 
 /* Also those that this translator has not seen: it may have been added after they were locked. */
 static void relock_inode(struct inode *inode, void *arg)
 {
-    inode_fds_each(inode, relock_descriptor, arg);
+    if (inode->was_locked)
+        inode_fds_each(inode, relock_descriptor, arg);
 }
 
 /* Returns whether something is left to do. GlusterFS bricks cannot list a descriptor's locks. */
@@ -174,4 +142,17 @@ void relock_request(struct cluster *cluster)
     cluster->relocks_wanted++;
     HOLD(&cluster->mutex);
     fcond_wake_all(&cluster->changed);
+}
+
+int view_send_lock(struct cluster_view view, unsigned child, const struct lk_args *in)
+{
+    struct lk_reply reply = { 0 };
+
+    view.call.owner = in->lock.owner;
+    view.call.is_lock_noted = true;
+    view.call.lock_change = NULL;
+    view.call.cancel = NULL;
+    const int ret = view_send(&view, child, FOP_LK, in, &reply);
+    lk_reply_fini(&reply);
+    return ret;
 }

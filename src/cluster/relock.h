@@ -9,3 +9,5 @@
 void relock_run(void *arg);
 /* A connected brick lacks a lock that has just been granted. */
 void relock_request(struct cluster *cluster) nowait;
+/* Sends one brick a step of graph/locks/reconcile.h. */
+must_check int view_send_lock(struct cluster_view view, unsigned child, const struct lk_args *in);

@@ -3,7 +3,7 @@
 
 #include "cluster/burst.h"
 #include "cluster/heal/heal_daemon.h"
-#include "cluster/held_locks.h"
+#include "cluster/lock_fence.h"
 #include "cluster/relock.h"
 #include "fop/standing.h"
 #include "graph/gate.h"
@@ -191,8 +191,9 @@ void sideline_note_missed_lock(struct cluster *cluster)
 static void locked_file_restore(struct fd *fd, void *arg)
 {
     struct cluster *cluster = arg;
-    AUTO(fanout) lists = fd->anonymous || fd->is_dir ? NULL : held_locks_list(cluster, fd, NULL);
-    const brick_set holders = held_locks_bricks(lists);
+    const brick_set holders = fd->is_dir ? 0
+                                         : bricks_granting(cluster, fd->inode,
+                                                           (struct lock_filter){ .fd = fd });
 
     if (!holders || (holders & cluster->sideline.wanted))
         return;

@@ -8,7 +8,6 @@
 #define FLOCK_KEY "mortar.flock"
 /* Its client had it before the brick was started, and wants it only if nobody had it meanwhile. */
 #define RECLAIM_KEY "mortar.reclaim"
-#define KNOWN_LOCKS_RANGE_KEY "range" /* in the xdata of KNOWN_LOCKS_XATTR */
 /* 1: mandatory, on a brick with `mandatory-locking optimal` (seen on the wire). */
 #define MANDATORY_KEY "glusterfs.lk.lkmode"
 

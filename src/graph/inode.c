@@ -11,6 +11,7 @@
 #include "graph/client.h"
 #include "graph/client_search.h"
 #include "graph/inode_lru.h"
+#include "graph/locks/table.h"
 #include "graph/opener.h"
 #include "graph/xlator.h"
 
@@ -315,6 +316,7 @@ static void inode_free(struct inode *inode)
         slot_is_over(slot->xl);
     }
     slots_fini(&inode->slots);
+    lock_table_free(inode->locks);
     free(inode);
 }
 
@@ -532,6 +534,7 @@ void fd_unref(struct fd *fd)
     if (!fd || --fd->refs > 0)
         return;
     fd_delist(fd);
+    lock_table_release(fd);
     for (uint32_t i = fd->slots.count; i-- > 0;) { /* locks go before the disk is waited for */
         struct slot *slot = &fd->slots.list[i];
         if (slot->xl->type->release)
@@ -617,6 +620,20 @@ static bool refs_raise(_Atomic uint32_t *refs)
         if (atomic_compare_exchange_weak(refs, &seen, seen + 1))
             return true;
     return false;
+}
+
+bool fd_try_ref(struct fd *fd)
+{
+    return refs_raise(&fd->refs);
+}
+
+void inode_void_fds(struct inode *inode)
+{
+    struct fd *fd;
+
+    HOLD(&inode->slots.mutex);
+    LIST_FOREACH(fd, &inode->fds, of_inode)
+        fd->is_void = true;
 }
 
 struct fds_walk {

@@ -19,6 +19,7 @@
 struct client;
 struct dict;
 struct inode_table;
+struct lock_table;
 struct xlator;
 
 /* State of translators, by translator: a short list (most inodes have none). The mutex protects the
@@ -55,6 +56,7 @@ struct inode {
     _Atomic uint64_t lookups; /* a front door's count (FUSE nlookup); it holds one ref while > 0 */
     struct kernel_view kernel_view;
     struct losses losses;
+    struct lock_table *_Atomic locks; /* on a client (locks/table.h); NULL before the first */
     struct slots slots;         /* ended by xlator_type.forget */
     bool owns_key;              /* fixed: inode_by_key finds it */
     _Atomic bool was_locked;       /* a brick has granted this client a lock on it */
@@ -129,11 +131,15 @@ struct fd *fd_anonymous(struct inode *inode) nowait;
 /* create's leaf tells which inode was opened; first one wins. */
 void fd_bind(struct fd *fd, struct inode *inode) nowait;
 struct fd *fd_ref(struct fd *fd) nowait;
+/* For one that is known without a reference. false: it is being released. */
+must_check bool fd_try_ref(struct fd *fd) nowait;
 /* The last one runs release hooks, which may wait: call on a fiber, with no lock held. */
 void fd_unref(struct fd *fd);
 AUTO_DEFINE(fd, fd_unref)
 /* Calls fn on every open file of the inode, referenced meanwhile. */
 void inode_fds_each(struct inode *inode, void (*fn)(struct fd *fd, void *arg), void *arg);
+/* Sets is_void in every open file of the inode. */
+void inode_void_fds(struct inode *inode) nowait;
 /* Whether that client has it open. */
 must_check bool inode_is_open_by(struct inode *inode, const struct client *client) nowait;
 

@@ -55,6 +55,21 @@ struct xlator_link xlator_link(struct xlator *xl)
     return owner->type->link(owner);
 }
 
+bool xlator_refuses(struct xlator *xl, struct fd *fd)
+{
+    struct xlator *owner = link_owner(xl);
+
+    return owner && owner->type->refuses && owner->type->refuses(owner, fd);
+}
+
+void xlator_renew(struct xlator *xl, struct fd *fd)
+{
+    struct xlator *owner = link_owner(xl);
+
+    if (owner && owner->type->renew)
+        owner->type->renew(owner, fd);
+}
+
 bool xlator_push_ticket(struct xlator *xl, gfid_t *ret_ticket)
 {
     struct xlator *owner = link_owner(xl);

@@ -106,6 +106,8 @@ struct xlator_type {
     struct xlator_link (*link)(struct xlator *xl);
     void (*disconnect)(struct xlator *xl, uint32_t connection);
     void (*wake)(struct xlator *xl, bool wait);
+    bool (*refuses)(struct xlator *xl, struct fd *fd);
+    void (*renew)(struct xlator *xl, struct fd *fd);
     bool (*push_ticket)(struct xlator *xl, gfid_t *ret_ticket);
     void (*push)(struct xlator *xl, struct push *push, unsigned first, unsigned count);
     /* Whether it works without a connected child, whose files are therefore stale. Never waits. */
@@ -194,6 +196,11 @@ struct xlator_link xlator_link(struct xlator *xl) nowait;
 void xlator_wake_children(struct xlator *xl);
 /* Ends that connection if it is still the current one, so that calls pinned to it fail. */
 void xlator_disconnect(struct xlator *xl, uint32_t connection) nowait;
+/* Whether that brick is known to have lost a lock that may have protected fd. */
+bool xlator_refuses(struct xlator *xl, struct fd *fd) nowait;
+/* Other bricks have kept the locks: forgets those that this one granted through fd, and has it
+ * opened there again. */
+void xlator_renew(struct xlator *xl, struct fd *fd) nowait;
 /* Whether large payloads are pushed to that brick at present, and then the ticket for that. */
 bool xlator_push_ticket(struct xlator *xl, gfid_t *ret_ticket) nowait;
 /* Sends the payload to xl's brick, which is push->targets[first]. That relays it to the following

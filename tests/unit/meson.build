@@ -30,7 +30,7 @@ unit_tests = {
             [sample, graph, fop, rpc, core]],
     'fuse': [['packets', 'pages', 'tree'], [xlators, graph, fop, rpc, core]],
     'georep': [['retention', 'xattrs'], [mgmt, georep]],
-    'graph': [['change_clock', 'edit', 'fanout', 'graph', 'inode', 'layers', 'volfile'],
+    'graph': [['change_clock', 'edit', 'fanout', 'graph', 'inode', 'layers', 'locks', 'volfile'],
               [fixture, sample, xlators, graph, fop, rpc, core]],
     'job': [['job'], [job]],
     'server': [['auth', 'fdtable', 'gids', 'serve', 'sessions', 'stages', 'top_records'],

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "graph/handover/recoveries.h"
+#include "graph/locks/transfer.h"
 #include "graph/opener.h"
 
 struct recoveries recoveries;
@@ -154,6 +155,7 @@ void handover_fd(struct handover *state, const struct graph *graph, struct fd *f
     handover_fd_loss(state, fd);
     HANDOVER(state, fd->listed_brick);
     opener_transfer(state, fd);
+    lock_rows_transfer(state, fd);
     for (struct xlator *xl; (xl = next_owner(state, graph, &fd->slots, &position));) {
         const struct handover_ops *ops = ops_of(xl);
         if (ops->fd) {

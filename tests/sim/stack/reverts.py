@@ -63,7 +63,8 @@ FIXES = [
         ("src/xlators/protocol/server/sessions.c", "is_guarded = !gfid",
          "is_guarded = false && !gfid"),)),
     Fix("a35d5082", "ranges-cuts", 1000, "two holders", edits=(
-        ("src/cluster/forward_locks.c", "hides_loss = ret == 0 &&", "hides_loss = false &&"),)),
+        ("src/cluster/forward_locks.c", "return (bricks & ~taking->holders) &&",
+         "return false &&"),)),
     Fix("cc509712", "ranges-passthrough", 400, "two holders", edits=(
         ("src/xlators/features/locks/held.c", "!lease_table_refuses_lock(",
          "true || !lease_table_refuses_lock("),)),

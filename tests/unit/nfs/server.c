@@ -9,7 +9,6 @@
 #include <openssl/evp.h>
 
 #include "xlators/nfs/server/handle.h"
-#include "xlators/nfs/server/ranges.h"
 #include "xlators/nfs/server/reply_cache.h"
 #include "xlators/nfs/server/rules.h"
 
@@ -27,27 +26,6 @@ static void handles_keep_their_format(void **state)
     assert_int_equal(nfs_handle_verify(&handle, other), -EBADMSG);
     EVP_MAC_CTX_free(key);
     EVP_MAC_CTX_free(other);
-}
-
-static void range_set_agrees_with_a_bitmap(void **state)
-{
-    struct range_set set = { 0 };
-    uint64_t bits = 0;
-    unsigned seed = 1;
-
-    (void)state;
-    for (unsigned round = 0; round < 10000; round++) {
-        uint64_t start = rand_r(&seed) % 50, end = start + 1 + rand_r(&seed) % 8;
-        uint64_t mask = (1ull << end) - (1ull << start);
-        const struct byte_range range = { start, end };
-
-        assert_int_equal(range_set_overlaps(&set, range), (bits & mask) != 0);
-        assert_int_equal(range_set_reserve(&set), 0);
-        (round % 2 ? range_set_add : range_set_remove)(&set, range);
-        bits = round % 2 ? bits | mask : bits & ~mask;
-        assert_int_equal(set.count, __builtin_popcountll(bits & ~(bits << 1)));
-    }
-    free(set.ranges);
 }
 
 static void innermost_directory_decides(void **state)
@@ -92,7 +70,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(handles_keep_their_format),
-        cmocka_unit_test(range_set_agrees_with_a_bitmap),
         cmocka_unit_test(innermost_directory_decides),
         cmocka_unit_test(reply_cache_is_bounded_in_bytes),
     };

@@ -17,6 +17,7 @@
 #include "fop/cache_lease.h"
 #include "fop/cluster_keys.h"
 #include "graph/dump.h"
+#include "graph/locks/table.h"
 #include "graph/upcall.h"
 #include "xlators/cluster/disperse/operations.h"
 #include "xlators/cluster/disperse/restored.h"
@@ -342,5 +343,6 @@ const struct xlator_type xlator_cluster_disperse = {
     .release = disperse_release,
     .dump = disperse_dump,
     .ask = disperse_ask,
+    .fops = { .lk = lock_table_lk, .flush = lock_table_flush },
     .any = disperse_any,
 };

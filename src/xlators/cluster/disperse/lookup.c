@@ -2,7 +2,7 @@
 /* LOOKUP and STAT go to every brick with a request for the marks. One parallel round trip is enough
  * unless a file is being written: its size is then known only under its lock. The connections'
  * caches may answer the first round, but no repetition. */
-#include "cluster/held_locks.h"
+#include "cluster/lock_fence.h"
 #include "fop/cache_lease.h"
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Changes to attributes and xattrs, which every brick stores whole, and syncs. */
-#include "cluster/held_locks.h"
+#include "cluster/lock_fence.h"
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "xlators/cluster/disperse/operations.h"

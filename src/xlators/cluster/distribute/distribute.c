@@ -17,6 +17,7 @@
 #include <fcntl.h>
 
 #include "graph/bypass.h"
+#include "graph/locks/table.h"
 #include "graph/upcall.h"
 #include "xlators/cluster/distribute/listing.h"
 #include "xlators/cluster/distribute/rebalance/rebalance.h"
@@ -269,6 +270,8 @@ const struct xlator_type xlator_cluster_distribute = {
     .fops = { .opendir = dht_opendir,
               .readdir = dht_readdir,
               .readdirp = dht_readdirp,
-              .statfs = dht_statfs },
+              .statfs = dht_statfs,
+              .lk = lock_table_lk,
+              .flush = lock_table_flush },
     .any = distribute_any,
 };

@@ -171,8 +171,7 @@ must_check int dht_inode_call(struct dht *dht, struct call *call, enum fop op, c
 /* Before an operation goes to a subvolume: voids descriptors whose locks are on another one. */
 must_check int dht_check_locks(struct dht *dht, struct subvol *subvol, enum fop op,
                                const void *args);
-/* From now on protocol/client refuses the descriptor with -EBADFD. */
-void dht_void_descriptor(struct dht *dht, struct fd *fd) nowait;
+void dht_report_lock_left_behind(const struct dht *dht, const struct inode *inode) nowait;
 
 /* --- follow.c: open files that are migrated --- */
 /* In the background: copies the file's locks from `source`; with NULL, reopens the file. */

@@ -43,6 +43,7 @@ static int set_lock(struct subvol *subvol, struct fd *fd, const struct lock *loc
     if (!xdata || (is_flock && dict_set_int(xdata, FLOCK_KEY, 1) < 0))
         return -ENOMEM;
     admin.owner = lock->owner;
+    admin.is_lock_noted = true;
     return subvol_bricks_run(subvol, &admin, FOP_LK, &args);
 }
 
@@ -90,16 +91,10 @@ static struct subvol *target_of(struct dht *dht, const struct fanout *lists)
 static void forget_lost_copies(struct subvol *target, struct fd *fd)
 {
     AUTO(fanout) lists = list_locks(target, fd);
-    AUTO(dict) xdata = dict_new();
-    const struct fgetxattr_args args = { .fd = fd, .name = OWN_LOCKS_XATTR, .xdata = xdata };
-    struct call admin = dht_admin();
 
-    if (!lists || !xdata || dict_set_int(xdata, RENEW_KEY, 1) < 0)
-        return;
-    admin.fail_fast = true;
-    for (uint32_t i = 0; i < lists->count; i++)
+    for (uint32_t i = 0; lists && i < lists->count; i++)
         if (lists->leg[i].ret == -EBADFD)
-            dht_run(lists->leg[i].child, &admin, FOP_FGETXATTR, &args);
+            xlator_renew(lists->leg[i].child, fd);
 }
 
 /* The replica that still has the lock would otherwise revive it on the target. */
@@ -134,8 +129,8 @@ static void copy_descriptor(void *arg)
     AUTO(fanout) lists = list_locks(follower->source, fd);
     struct subvol *target = target_of(follower->dht, lists);
 
-    if (is_lost_on_most(lists))
-        dht_void_descriptor(follower->dht, fd);
+    if (is_lost_on_most(lists) && !atomic_exchange(&fd->is_void, true))
+        dht_report_lock_left_behind(follower->dht, fd->inode);
     if (!target || target == follower->source)
         return;
     forget_lost_copies(target, fd);

@@ -4,7 +4,7 @@
  * That is right only if the source is the same on all of them. So the source is locked and marked
  * as for a change, and must turn out to be clean on every brick. The destination then has an
  * ordinary transaction. */
-#include "cluster/held_locks.h"
+#include "cluster/lock_fence.h"
 #include "fop/fop_codec.h"
 #include "xlators/cluster/replicate/operations.h"
 #include "xlators/cluster/replicate/txn.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A SETATTR or FSETATTR that travels with its burst's lock and mark. If only some bricks run it, it
  * is undone while they are still locked, so a race between clients leaves nothing to heal. */
-#include "cluster/held_locks.h"
+#include "cluster/lock_fence.h"
 #include "fop/fop_codec.h"
 #include "xlators/cluster/replicate/compound.h"
 

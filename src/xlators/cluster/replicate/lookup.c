@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* LOOKUP and STAT go to every brick with a request for the marks: one parallel round trip. */
-#include "cluster/held_locks.h"
+#include "cluster/lock_fence.h"
 #include "fop/cache_lease.h"
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"

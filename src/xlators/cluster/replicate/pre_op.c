@@ -4,7 +4,7 @@
  * Dirty means that the copies may differ in changes that no sync has acknowledged. It is set before
  * the first change and cleared only after a sync, so it covers the death of the client and the
  * power loss of any brick. */
-#include "cluster/held_locks.h"
+#include "cluster/lock_fence.h"
 #include "fop/changed_names.h"
 #include "fop/fop_codec.h"
 #include "fop/standing.h"

@@ -18,6 +18,7 @@
 #include "fop/cache_lease.h"
 #include "fop/cluster_keys.h"
 #include "graph/dump.h"
+#include "graph/locks/table.h"
 #include "graph/upcall.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/heal/heal.h"
@@ -336,6 +337,7 @@ const struct xlator_type xlator_cluster_replicate = {
     .release = replicate_release,
     .dump = replicate_dump,
     .ask = replicate_ask,
+    .fops = { .lk = lock_table_lk, .flush = lock_table_flush },
     .any = replicate_any,
     .bypass = replicate_bypass,
 };

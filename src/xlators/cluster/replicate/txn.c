@@ -3,7 +3,7 @@
 
 #include <fcntl.h>
 
-#include "cluster/held_locks.h"
+#include "cluster/lock_fence.h"
 #include "cluster/sideline.h"
 #include "cluster/unanimous.h"
 #include "fop/fop_codec.h"

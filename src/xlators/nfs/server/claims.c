@@ -220,16 +220,24 @@ static bool is_from_earlier_boot(const struct nfs_owner *owner, const struct cla
 
 static int claim_inherit(struct nfs_owner *owner, const struct claim *claim, bool is_first)
 {
-    const struct byte_range range = { be64toh(claim->start), be64toh(claim->end) };
-    int ret = range_set_reserve(&owner->lost);
-    if (ret < 0 || range.start >= range.end)
-        return ret;
+    const uint64_t start = be64toh(claim->start), end = be64toh(claim->end);
+    const struct lock_row row = { .range = { start, end - (end < UINT64_MAX) },
+                                  .type = RANGE_READ };
+    struct lock_spares spares = { 0 };
 
-    if (is_first) { /* another server has had the address since we took what we hold */
-        owner->held.count = owner->lost.count = 0;
+    if (start >= end)
+        return 0;
+    const bool has_memory = lock_spares_reserve(&spares, &row) == 0;
+    if (has_memory && is_first) { /* another server has had the address since we took our locks */
+        lock_rows_clear(&owner->held);
+        lock_rows_clear(&owner->lost);
         owner->has_locks = owner->is_claimed = false;
     }
-    range_set_add(&owner->lost, range);
+    if (has_memory)
+        lock_rows_apply(&owner->lost, &row, &spares);
+    lock_spares_fini(&spares);
+    if (!has_memory)
+        return -ENOMEM;
     owner->lost_is_span = be32toh(claim->flags) & CLAIM_IS_SPAN;
     owner->state = be32toh(claim->state);
     owner->knows_boot = false;
@@ -287,18 +295,23 @@ int nfs_claims_review_locked(struct nfs_owner *owner)
 
 static unsigned owner_encode(const struct nfs_owner *owner, struct claim list[EXACT_RANGES_MAX])
 {
-    const unsigned count = owner->held.count + owner->lost.count;
+    const unsigned held_count = lock_rows_count(&owner->held);
+    const unsigned count = held_count + lock_rows_count(&owner->lost);
     const bool is_span = count > EXACT_RANGES_MAX;
-    struct byte_range span = { UINT64_MAX, 0 };
+    struct lock_range span = { UINT64_MAX, 0 };
+    struct lock_walk walk;
 
     for (unsigned i = 0; i < count; i++) {
-        struct byte_range range = i < owner->held.count ? owner->held.ranges[i]
-                                                        : owner->lost.ranges[i - owner->held.count];
-        span = (struct byte_range){ MIN(span.start, range.start), MAX(span.end, range.end) };
+        if (i == 0 || i == held_count)
+            walk = lock_walk_of((struct lock_filter){ 0 });
+        struct lock_range range =
+            lock_rows_next(i < held_count ? &owner->held : &owner->lost, &walk)->range;
+        span = (struct lock_range){ MIN(span.start, range.start), MAX(span.end, range.end) };
+        range = is_span ? span : range;
         list[is_span ? 0 : i] = (struct claim){
             .owner = owner_key(owner),
-            .start = htobe64(is_span ? span.start : range.start),
-            .end = htobe64(is_span ? span.end : range.end),
+            .start = htobe64(range.start),
+            .end = htobe64(range.end + (range.end < UINT64_MAX)),
             .token = htobe32(owner->token),
             .client = htobe32(owner->client),
             .state = htobe32(owner->state),
@@ -350,7 +363,7 @@ static int replace(struct nfs_owner *owner, struct claims *claims)
 int nfs_claims_save_locked(struct nfs_owner *owner)
 {
     CLAIMS claims = claims_of(owner->export, owner->inode, owner->address, owner->local_address);
-    const bool has_any = owner->held.count + owner->lost.count > 0;
+    const bool has_any = lock_rows_count(&owner->held) + lock_rows_count(&owner->lost) > 0;
 
     graph_enter(owner->export->graph);
     int ret = replace(owner, &claims);

@@ -110,8 +110,8 @@ static void owner_free(struct nfs_owner *owner)
     inode_unref(owner->inode);
     nfs_monitor_release(owner->host);
     fmutex_fini(&owner->mutex);
-    free(owner->held.ranges);
-    free(owner->lost.ranges);
+    lock_rows_clear(&owner->held);
+    lock_rows_clear(&owner->lost);
     free(owner);
 }
 
@@ -122,8 +122,8 @@ void nfs_owner_unref(struct nfs_owner *owner)
     {
         struct nfs_locks *locks = owner->export->locks;
         HOLD(&locks->mutex);
-        if (--owner->refs > 0 || owner->held.count > 0 || owner->is_fenced || owner->share_access ||
-            owner->share_deny)
+        if (--owner->refs > 0 || lock_rows_count(&owner->held) > 0 || owner->is_fenced ||
+            owner->share_access || owner->share_deny)
             return;
         LIST_REMOVE(owner, link);
         locks->count--;
@@ -192,28 +192,29 @@ static bool expects_reclaims(const struct nfs_owner *owner)
 static int owner_change_locked(struct nfs_owner *owner, enum nfs_lock_command command,
                                struct lock lock)
 {
-    struct byte_range range = nfs_lock_range(&lock);
+    struct lock_row row = nfs_lock_row(&lock);
+    struct lock_spares for_held = { 0 }, for_lost = { 0 };
     bool is_unlock = lock.type == RANGE_UNLOCK;
 
-    int ret = range_set_reserve(&owner->held);
-    if (ret == 0 && owner->is_fenced)
-        ret = range_set_reserve(&owner->lost);
-    if (ret < 0)
-        return ret;
-    if (owner->fd || !is_unlock)
+    int ret = lock_spares_reserve(&for_held, &row) ?: lock_spares_reserve(&for_lost, &row);
+    const bool has_memory = ret == 0;
+    if (has_memory && (owner->fd || !is_unlock))
         ret = nfs_owner_call(owner, command, &lock, NULL);
-    if (is_unlock) /* after a failure too: closing the file will release the lock */
-        range_set_remove(&owner->held, range);
-    else if (ret == 0)
-        range_set_add(&owner->held, range);
-    owner->has_locks = owner->held.count > 0;
-    if (owner->is_fenced && (is_unlock || ret == 0)) {
-        range_set_remove(&owner->lost, range);
+    /* After a failed unlock too: closing the file will release the lock. */
+    const bool is_changed = has_memory && (is_unlock || ret == 0);
+    if (is_changed)
+        lock_rows_apply(&owner->held, &row, &for_held);
+    owner->has_locks = lock_rows_count(&owner->held) > 0;
+    if (is_changed && owner->is_fenced) {
+        row.type = RANGE_UNLOCK;
+        lock_rows_apply(&owner->lost, &row, &for_lost);
         if (command == NFS_LOCK_RECLAIM && owner->lost_is_span) /* its gaps are never reclaimed */
-            owner->lost.count = 0;
-        owner->is_fenced = owner->lost.count > 0;
+            lock_rows_clear(&owner->lost);
+        owner->is_fenced = lock_rows_count(&owner->lost) > 0;
     }
-    return ret;
+    lock_spares_fini(&for_held);
+    lock_spares_fini(&for_lost);
+    return has_memory ? ret : -ENOMEM;
 }
 
 static int owner_unlock_locked(struct nfs_owner *owner, enum nfs_lock_command command,
@@ -257,7 +258,7 @@ int nfs_owner_reclaim_locked(struct nfs_owner *owner, struct lock lock)
     int ret = nfs_claims_inherit_locked(owner, NFS_TO_RECLAIM);
     if (ret < 0)
         return ret;
-    if (!expects_reclaims(owner) && range_set_overlaps(&owner->lost, nfs_lock_range(&lock)))
+    if (!expects_reclaims(owner) && nfs_rows_overlap(&owner->lost, &lock))
         return -EBUSY;
     ret = owner_change_locked(owner, NFS_LOCK_RECLAIM, lock);
     return ret < 0 ? ret : nfs_claims_save_locked(owner);
@@ -272,8 +273,8 @@ void nfs_owner_fence_locked(struct nfs_owner *owner, const struct lock *lock)
                  "%s has lost a lock on gfid %s of volume %s: its reads and writes of that file "
                  "fail until the process unlocks it",
                  owner->address, gfid_format(&owner->inode->gfid, gfid), owner->export->name);
-    if (range_set_reserve(&owner->lost) == 0) /* otherwise its next unlock ends the fence */
-        range_set_add(&owner->lost, nfs_lock_range(lock));
+    const struct lock_row row = { .range = lock_range_of(lock), .type = RANGE_READ };
+    (void)!lock_rows_update(&owner->lost, &row); /* otherwise its next unlock ends the fence */
     owner->is_fenced = true;
     owner->reclaim_until_ns = 0;
     int ret = nfs_claims_save_locked(owner);
@@ -445,7 +446,8 @@ void nfs_owner_abandon_locked(struct nfs_owner *owner)
 {
     nfs_waiters_cancel_locked(owner, NULL);
     owner->token = token_new();
-    owner->held.count = owner->lost.count = 0;
+    lock_rows_clear(&owner->held);
+    lock_rows_clear(&owner->lost);
     owner->has_locks = owner->is_fenced = owner->is_claimed = false;
     (void)!nfs_owner_share(owner, 0, 0); /* conflicts with nothing */
 }
@@ -459,7 +461,8 @@ static int owner_review_locked(struct nfs_owner *owner)
         return 0;
     owner->reviewed_ns = env_now_ns();
     int ret = nfs_claims_review_locked(owner);
-    if (ret == -ENODATA && owner->held.count > 0) { /* the client may still believe in them */
+    if (ret == -ENODATA &&
+        lock_rows_count(&owner->held) > 0) { /* the client may still believe in them */
         ret = nfs_claims_save_locked(owner);
         if (ret < 0)
             return ret;

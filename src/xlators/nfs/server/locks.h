@@ -7,8 +7,8 @@
  * Call these outside the graph. */
 #pragma once
 
+#include "graph/locks/rows.h"
 #include "xlators/nfs/server/monitor.h"
-#include "xlators/nfs/server/ranges.h"
 #include "xlators/nfs/server/request.h"
 
 enum nfs_lock_command {
@@ -44,7 +44,7 @@ struct nfs_owner { /* a client's process, and one file */
     struct nfs_host *host;
     uint32_t state;  /* of the client: changes when it reboots */
     bool knows_boot; /* `state` is from a new lock, as Linux sends none with a reclaim */
-    struct range_set held, lost;
+    struct lock_rows held, lost; /* rows of nfs_lock_row */
     bool lost_is_span;           /* of more ranges than a claim lists */
     bool is_claimed, was_fenced; /* at the latest save of its claims */
     uint64_t reviewed_ns;        /* when they were last seen to be its own */
@@ -100,7 +100,16 @@ must_check int nfs_locks_verify(struct nfs_request *req, uint64_t since_ns);
 /* Replaces the owner's share reservation. -EAGAIN: a conflict. */
 must_check int nfs_owner_share(struct nfs_owner *owner, uint32_t access, uint32_t deny) nowait;
 
-static inline struct byte_range nfs_lock_range(const struct lock *lock)
+/* An owner's rows say only which bytes it has locked. */
+static inline struct lock_row nfs_lock_row(const struct lock *lock)
 {
-    return (struct byte_range){ lock->start, lock->len ? lock->start + lock->len : UINT64_MAX };
+    return (struct lock_row){ .range = lock_range_of(lock),
+                              .type = lock->type == RANGE_UNLOCK ? RANGE_UNLOCK : RANGE_READ };
+}
+
+static inline bool nfs_rows_overlap(const struct lock_rows *rows, const struct lock *lock)
+{
+    const struct lock_row row = nfs_lock_row(lock);
+
+    return lock_rows_first(rows, (struct lock_filter){ .like = &row }) != NULL;
 }

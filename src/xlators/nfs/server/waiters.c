@@ -35,7 +35,7 @@ static int lock_await(struct nfs_waiter *waiter)
         if (ret < 0)
             return ret;
         FLOCK(&owner->mutex);
-        waiter->may_be_in_use = range_set_overlaps(&owner->held, nfs_lock_range(&waiter->lock));
+        waiter->may_be_in_use = nfs_rows_overlap(&owner->held, &waiter->lock);
         if (waiter->is_cancelled) {
             waiter->is_granted = true;
             return -EINTR;
@@ -55,7 +55,7 @@ static void poll_await(struct nfs_waiter *waiter)
     for (unsigned second = 1; nfs_server_pause(owner->export->server, NS_PER_S); second++) {
         FLOCK(&owner->mutex);
         if (waiter->may_be_in_use || waiter->is_cancelled ||
-            !range_set_overlaps(&owner->held, nfs_lock_range(&waiter->lock)))
+            !nfs_rows_overlap(&owner->held, &waiter->lock))
             return;
         if (second == POLL_WAIT_S)
             nfs_owner_abandon_locked(owner);

@@ -450,11 +450,12 @@ static int keep_answer(struct remote *remote, struct call *call, enum fop op, co
     case FOP_CREATE:
         return keep_created(remote, call, args, reply, visit->generation);
     case FOP_LK:
-        if (lk->cmd == LK_GETLK || lk->lock.type == RANGE_UNLOCK ||
-            remote_lock_granted(remote, call, lk, visit->era))
+        if (lk->cmd == LK_GETLK || lk->lock.type == RANGE_UNLOCK)
             return 0;
-        *ret_fate = LOST;
-        return -ENOLCK; /* not as if the brick had refused it: that would take a moment */
+        const int ret = remote_lock_granted(remote, call, lk, visit);
+        if (ret == -EAGAIN)
+            *ret_fate = LOST;
+        return ret < 0 ? -ENOLCK : 0; /* not as if the brick had refused it: that takes a moment */
     default:
         return 0;
     }
@@ -468,21 +469,6 @@ static bool is_giving_up(enum fop op, const void *args)
             ((const struct lk_args *)args)->cmd != LK_GETLK);
 }
 
-/* cluster/replicate has found that other bricks kept the locks, and sets them again. */
-static void renew_descriptor(struct remote *remote, const struct fgetxattr_args *in)
-{
-    struct remote_fd *rfd = slot_get(&in->fd->slots, remote->xl);
-
-    if (!rfd || !dict_get(in->xdata, RENEW_KEY))
-        return;
-    HOLD(&remote->mutex);
-    remote_locks_released_locked(remote, rfd);
-    if (rfd->generation && rfd->generation == remote->generation)
-        remote_send_release(remote, &rfd->gfid, rfd->number, rfd->is_dir, rfd->generation);
-    rfd->generation = 0;
-    rfd->is_bad = rfd->has_unknown_locks = false;
-}
-
 static int send_request(struct remote *remote, struct call *call, enum fop op, const void *args,
                         void *reply, struct visit *visit, enum fate *ret_fate)
 {
@@ -494,8 +480,6 @@ static int send_request(struct remote *remote, struct call *call, enum fop op, c
         return -EINVAL; /* a brick of others would not see them */
     if (op == FOP_LK && remote_lineage_refuses(remote, args))
         return -ENOLCK;
-    if (op == FOP_FGETXATTR)
-        renew_descriptor(remote, args);
     int ret = fd_numbers(remote, call, op, args, visit->generation, numbers);
     if (ret == 0)
         ret = remote_expiry_check(remote, call, op, args, visit->generation, &stamp);
@@ -504,8 +488,12 @@ static int send_request(struct remote *remote, struct call *call, enum fop op, c
         *fop_args_xdata(op, &stamped) = stamp;
     }
     *ret_fate = ret == -ENOTCONN ? UNSENT : ANSWERED;
-    if (ret == -EBADFD && is_giving_up(op, args))
-        return 0;
+    if (ret == -EBADFD && is_giving_up(op, args)) { /* the brick may have kept other locks */
+        numbers[0] = remote_fd_number_to_unlock(remote, fop_subject_fd(op, args), visit->generation);
+        if (numbers[0] == FD_NONE)
+            return 0;
+        ret = 0;
+    }
     if (ret < 0)
         return ret;
     int result = exchange(remote, call, op, args, numbers, visit, reply, ret_fate);
@@ -792,7 +780,7 @@ static bool is_flush_needless(struct remote *remote, const struct flush_args *ar
 
     HOLD(&remote->mutex);
     return remote->has_session && !args->xdata &&
-           !(rfd && (rfd->has_unknown_locks || remote_locks_use_locked(remote, rfd))) &&
+           !(rfd && remote_locks_use_locked(remote, rfd)) &&
            remote->doubt_count == 0 && LIST_EMPTY(&remote->lock_requests) &&
            LIST_EMPTY(&remote->left_locks);
 }
@@ -849,10 +837,10 @@ static int send_lock(struct remote *remote, struct call *call, enum fop op, cons
 {
     if (op == FOP_FLUSH)
         return run_flush(remote, call, args, reply, ends_wide_lock);
-    if (is_giving_up(op, args))
-        remote_lock_dropped(remote, call, args);
-    else
+    if (!is_giving_up(op, args))
         watch_locks(remote);
+    else if (remote_lock_dropped(remote, call, args) < 0)
+        return -ENOLCK;
     return end_lock(remote, args, run_lock(remote, call, op, args, reply));
 }
 

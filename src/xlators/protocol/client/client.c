@@ -27,7 +27,6 @@
 #include "xlators/protocol/client/cache/cache.h"
 #include "xlators/protocol/client/epoch.h"
 #include "xlators/protocol/client/idle.h"
-#include "xlators/protocol/client/known_locks.h"
 #include "xlators/protocol/client/leased_io.h"
 #include "xlators/protocol/client/lineage.h"
 #include "xlators/protocol/client/rdma.h"
@@ -190,6 +189,7 @@ static int client_init(struct xlator *xl)
 {
     struct remote *remote = xl->state;
     remote->xl = xl;
+    remote->brick.xl = xl;
     remote->epoch = remote->first_epoch;
     pthread_mutex_init(&remote->mutex, NULL);
     fcond_init(&remote->changed);
@@ -262,6 +262,7 @@ static void client_fini(struct xlator *xl)
     bulk_channel_fini(&remote->bulk.channel);
     remote_locks_give_back(remote, 0, false);
     remote_fds_forget(remote, 0);
+    assert(remote->brick.grant_count == 0);
     cache_free(TAKE(remote->cache));
     names_free(TAKE(remote->names));
     remote_target_fini(&remote->target);
@@ -364,6 +365,11 @@ static void client_resume(struct xlator *xl)
     remote_epoch_take(xl->state, &xl->twin->options);
 }
 
+static unsigned grant_count(const struct xlator *xl)
+{
+    return ((const struct remote *)xl->state)->brick.grant_count;
+}
+
 /* During a graph edit: another replica of this brick stays, and enforces the locks. */
 static bool has_staying_replica(const struct xlator *xl)
 {
@@ -374,7 +380,7 @@ static bool has_staying_replica(const struct xlator *xl)
     for (uint32_t i = 0; i < parent->child_count; i++) {
         const struct xlator *other = parent->children[i];
         if (other->twin && other->type == xl->type &&
-            remote_locks_count(other->state) >= remote_locks_count(xl->state))
+            grant_count(other) >= grant_count(xl))
             return true;
     }
     return false;
@@ -385,12 +391,12 @@ static bool has_staying_replica(const struct xlator *xl)
 static int client_detach(struct xlator *xl)
 {
     struct remote *remote = xl->state;
-    bool has_locks = remote_locks_count(remote) > 0 && !has_staying_replica(xl);
+    bool has_locks = grant_count(xl) > 0 && !has_staying_replica(xl);
     pthread_mutex_t *mutex = &remote->mutex;
     hold_begin(mutex);
     bool is_lost = !remote->generation && env_now_ns() >= remote->patience_ns;
     hold_end(&mutex);
-    return has_locks && !is_lost ? -EBUSY : known_locks_leave(remote);
+    return has_locks && !is_lost ? -EBUSY : remote_locks_leave(remote);
 }
 
 static void client_release(struct xlator *xl, struct fd *fd, void *state)
@@ -427,7 +433,7 @@ static void client_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "retry-msec", "%lu",
                remote->generation ? 0 : (unsigned long)(remote->retry_ns / NS_PER_MS));
     dump_value(dump, "open-files", "%u", remote_fds_count(remote));
-    dump_value(dump, "locks", "%u", remote_locks_count(remote));
+    dump_value(dump, "locks", "%u", grant_count(xl));
     dump_value(dump, "session-is-kept", "%d", remote->has_session);
     dump_value(dump, "graph-is-outdated", "%d", topology_is_outdated(xl->graph));
     dump_value(dump, "outstanding", "%u", stats.outstanding);
@@ -606,5 +612,8 @@ const struct xlator_type xlator_protocol_client = {
     .push = remote_push,
     .bypass = bypass_always,
     .lease_ops = &client_lease_ops,
+    .refuses = remote_refuses,
+    .renew = remote_renew,
+    .fops = { .lk = lock_table_lk, .flush = lock_table_flush },
     .any = idle_any,
 };

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "graph/locks/transfer.h"
 #include "graph/opener.h"
 #include "xlators/protocol/client/cache/cache.h"
 
@@ -49,19 +50,10 @@ static void session_step(struct handover *state, struct xlator *xl, enum handove
                       "the brick of %s runs GlusterFS, which would drop its locks", xl->name);
 }
 
-static void owner_transfer(struct handover *state, struct lkowner *owner)
-{
-    const uint64_t bytes = handover_number(state, owner->bytes);
-
-    if (handover_require(state, bytes <= sizeof(owner->data)) && state->is_loading)
-        owner->bytes = (uint32_t)bytes;
-    handover_bytes(state, owner->data, owner->bytes);
-}
-
 void remote_doubt_save(struct handover *state, struct lkowner *owner, gfid_t *gfid)
 {
     handover_number(state, true);
-    owner_transfer(state, owner);
+    lock_owner_transfer(state, owner);
     handover_gfid(state, gfid);
 }
 
@@ -77,7 +69,7 @@ static void doubts_transfer_locked(struct handover *state, struct remote *remote
         wide_locks_save_locked(state, remote);
     }
     while (handover_number(state, false)) {
-        owner_transfer(state, &owner);
+        lock_owner_transfer(state, &owner);
         handover_gfid(state, &gfid);
         remote_doubt_add_locked(remote, &owner, &gfid);
     }
@@ -130,45 +122,6 @@ static void session_transfer(struct handover *state, struct xlator *xl)
 
 /* --- open files and their locks --------------------------------------------------------------- */
 
-/* Returns the lock, which is new when loading. NULL stands for none. */
-static struct remote_lock *lock_transfer(struct handover *state, struct remote_lock *lock)
-{
-    if (!handover_number(state, lock != NULL))
-        return NULL;
-    if (state->is_loading)
-        lock = calloc(1, sizeof(*lock));
-    if (!handover_has(state, lock))
-        return lock;
-    owner_transfer(state, &lock->owner);
-    HANDOVER(state, lock->start);
-    HANDOVER(state, lock->end);
-    HANDOVER(state, lock->type);
-    HANDOVER(state, lock->pid);
-    HANDOVER(state, lock->is_flock);
-    HANDOVER(state, lock->is_mandatory);
-    HANDOVER(state, lock->era);
-    return lock;
-}
-
-static void locks_transfer_locked(struct handover *state, struct remote *remote,
-                                  struct remote_fd *rfd)
-{
-    struct remote_locks
-        *bucket = &remote->locks[remote_locks_bucket(remote, &rfd->gfid) - remote->locks];
-    struct remote_lock *lock = lock_transfer(state, rfd->lost);
-
-    if (state->is_loading)
-        rfd->lost = lock;
-    for (lock = LIST_FIRST(bucket); lock && !state->is_loading; lock = LIST_NEXT(lock, link))
-        if (lock->rfd == rfd)
-            lock_transfer(state, lock);
-    while ((lock = lock_transfer(state, NULL))) {
-        lock->rfd = rfd;
-        rfd->refs++;
-        LIST_INSERT_HEAD(bucket, lock, link);
-    }
-}
-
 static void fd_transfer(struct handover *state, struct xlator *xl, struct fd *fd)
 {
     struct remote *remote = xl->state;
@@ -194,9 +147,10 @@ static void fd_transfer(struct handover *state, struct xlator *xl, struct fd *fd
     HANDOVER(state, rfd->is_deferred);
     HANDOVER(state, rfd->is_bad);
     HANDOVER(state, rfd->was_listed);
-    HANDOVER(state, rfd->has_unknown_locks);
+    if (state->version < 5 && handover_number(state, false)) /* 0.8 had no memory to note a lock */
+        rfd->is_bad = true;
     unsynced_transfer_fd(state, fd, rfd);
-    locks_transfer_locked(state, remote, rfd);
+    lock_grants_transfer(state, fd, &remote->brick);
 }
 
 const struct handover_ops client_handover = {

@@ -8,7 +8,6 @@
 #include "fop/fop_codec.h"
 #include "fop/lock_commands.h"
 #include "xlators/protocol/client/cache/cache.h"
-#include "xlators/protocol/client/known_locks.h"
 
 /* Only clients of several subvolumes gain anything. Rebalance and heal need all bricks. */
 static bool is_below_distribute(const struct xlator *xl)
@@ -116,8 +115,6 @@ int idle_any(struct xlator *xl, struct call *call, enum fop op, const void *args
     struct remote *remote = xl->state;
     int in_flight = remote->idle_timeout_s != 0;
 
-    if (known_locks_is_request(call, op, args))
-        return known_locks_list(remote, args, reply);
     if (has_foreign_cookie(call, op, args))
         return -ESTALE;
     if (in_flight)

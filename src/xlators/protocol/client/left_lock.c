@@ -40,7 +40,7 @@ struct late_lock {
     struct remote_fd *rfd;      /* through which it was asked for; referenced; or NULL */
     struct writer asked;        /* by whom, and what */
     struct rpc_call *unlock;    /* encoded at once: what it needs may be gone later */
-    struct remote_lock lock;    /* the same of FOP_LK; its rfd is the one above */
+    struct lock_row lock;       /* the same of FOP_LK; its fd may be gone */
     struct lock_taker *taker;   /* remote's mutex, as what follows */
     bool is_left, is_over;
     bool is_undone;             /* something of its owner's was given back since it was asked for */
@@ -141,8 +141,7 @@ static struct late_lock *late_new(struct remote *remote, const struct call *call
     *late = (struct late_lock){ .refs = 2, .remote = remote, .op = op, .generation = generation };
     late->rfd = fd ? remote_fd_ref(remote, fd) : NULL;
     if (op == FOP_LK)
-        late->lock = remote_lock_wanted(call, args, 0);
-    late->lock.rfd = late->rfd;
+        late->lock = lock_row_of(call, args);
     encode_asked(&late->asked, op, args, numbers, call);
     if (encode_unlock(late, args, numbers, cred) == 0 && writer_ok(&late->asked))
         return late;
@@ -166,7 +165,8 @@ static void give_back_locked(struct late_lock *late, struct fd *fd, uint32_t gen
 {
     if (late->op == FOP_LK && late->rfd)
         remote_lock_undo_locked(late->remote, &late->lock.owner, &late->rfd->gfid);
-    if (fd && remote_lock_restore_locked(late->remote, &late->lock, fd, generation))
+    late->lock.fd = fd;
+    if (fd && remote_lock_restore_locked(late->remote, &late->lock, late->rfd, generation))
         return;
     late->unlock->generation = generation;
     if (rpc_call_send(TAKE(late->unlock)) < 0)

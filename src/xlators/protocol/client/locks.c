@@ -1,96 +1,66 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The fcntl and flock locks that we hold at the brick, as it keeps them: one owner's ranges never
- * overlap, neighbours of one type are one. After the brick was started anew they are asked for
- * again; what one that is lost protected fails from then on, and its owner hears of it. */
+/* Keeps the brick's grants in graph/locks/table.h true. After the brick was started anew they are
+ * asked for again; what one that is lost protected fails from then on, and its owner hears of it. */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "core/env.h"
+#include "core/guards.h"
 #include "fop/fop_codec.h"
 #include "fop/lock_keys.h"
+#include "graph/locks/reconcile.h"
+#include "graph/locks/verdict.h"
 #include "xlators/protocol/client/handover.h"
 #include "xlators/protocol/client/remote.h"
 
 enum { RECLAIMS_AT_ONCE = 32, DOUBTS_MAX = 4096 };
 
-static struct remote_locks *bucket_of(struct remote *remote, const gfid_t *gfid)
-{
-    return &remote->locks[gfid->bytes[15] % LOCK_BUCKETS];
-}
+/* --- setting the brick right ------------------------------------------------------------------ */
 
-const struct remote_locks *remote_locks_bucket(struct remote *remote, const gfid_t *gfid)
+/* Without memory the brick has more than it should, until the file is closed. */
+static void send_piece_locked(struct remote *remote, const struct lock_row *piece,
+                              const struct remote_fd *rfd, uint32_t generation)
 {
-    return bucket_of(remote, gfid);
-}
-
-static bool is_flock(const struct lk_args *in)
-{
-    return dict_get(in->xdata, FLOCK_KEY) != NULL;
-}
-
-static bool is_owners(const struct remote_lock *lock, const gfid_t *gfid,
-                      const struct lkowner *owner)
-{
-    return lkowner_equal(&lock->owner, owner) && gfid_equal(&lock->rfd->gfid, gfid);
-}
-
-static void lock_free_locked(struct remote_lock *lock)
-{
-    LIST_REMOVE(lock, link);
-    remote_fd_unref_locked(lock->rfd);
-    free(lock);
-}
-
-/* --- as the brick does it --------------------------------------------------------------------- */
-
-/* Another lock like it on that range; without memory the file fails once the brick forgets it. */
-static void lock_add_locked(struct remote *remote, const struct remote_lock *like, uint64_t start,
-                            uint64_t end)
-{
-    struct remote_lock *lock = malloc(sizeof(*lock));
-    if (!lock) {
-        like->rfd->has_unknown_locks = true;
+    struct rpc_cred cred = { .flavor = RPC_AUTH_V3, .pid = (int32_t)piece->pid,
+                             .lk_owner_bytes = piece->owner.bytes };
+    struct lk_args in;
+    if (!rfd || rfd->generation != generation || lock_row_request(piece, NULL, &in) < 0)
         return;
-    }
-    *lock = *like;
-    lock->start = start;
-    lock->end = end;
-    lock->rfd->refs++;
-    LIST_INSERT_HEAD(bucket_of(remote, &lock->rfd->gfid), lock, link);
+    AUTO(dict) xdata = in.xdata;
+    const int64_t numbers[2] = { rfd->number, FD_NONE };
+    memcpy(cred.lk_owner, piece->owner.data, MIN(piece->owner.bytes, (uint32_t)RPC_LK_OWNER_MAX));
+    struct rpc_call *call = rpc_call_new(remote->rpc, FOP_PROGRAM, FOP_VERSION,
+                                         fop_info[FOP_LK].procedure, &cred);
+    if (!call)
+        return;
+    call->generation = generation;
+    fop_encode_args(FOP_LK, &in, numbers, rpc_call_writer(call));
+    (void)!rpc_call_send(call); /* not sent: its connection has ended */
 }
 
-static bool touches(const struct remote_lock *a, const struct remote_lock *b)
+static void restore_locked(struct remote *remote, const struct lock_row *late,
+                           const struct remote_fd *rfd, uint32_t generation)
 {
-    return (a->end != UINT64_MAX && a->end + 1 == b->start) ||
-           (b->end != UINT64_MAX && b->end + 1 == a->start);
+    struct lock_plan plan = { .inode = late->fd->inode, .brick = remote->xl, .filter.like = late,
+                              .goal = GOAL_GRANTS, .is_unknown = true };
+    struct lock_row piece;
+    while (lock_plan_next(&plan, &piece))
+        send_piece_locked(remote, &piece,
+                          piece.fd == late->fd ? rfd : slot_get(&piece.fd->slots, remote->xl),
+                          generation);
 }
 
-/* Makes room for want in its owner's locks; want grows by neighbours of its type, which were taken
- * through the same open file: each lasts as long as that. */
-static void make_room_locked(struct remote *remote, struct remote_lock *want, const gfid_t *gfid)
+bool remote_lock_restore_locked(struct remote *remote, const struct lock_row *late,
+                                const struct remote_fd *rfd, uint32_t generation)
 {
-    struct remote_lock *lock = LIST_FIRST(bucket_of(remote, gfid)), *next;
-    for (; lock; lock = next) {
-        next = LIST_NEXT(lock, link);
-        if (!is_owners(lock, gfid, &want->owner) || lock->is_flock != want->is_flock)
-            continue;
-        bool overlaps = lock->start <= want->end && want->start <= lock->end;
-        if (lock->type == want->type && lock->rfd == want->rfd &&
-            lock->is_mandatory == want->is_mandatory && (overlaps || touches(lock, want))) {
-            want->start = MIN(want->start, lock->start);
-            want->end = MAX(want->end, lock->end);
-        } else if (!overlaps) {
-            continue;
-        } else {
-            if (lock->start < want->start)
-                lock_add_locked(remote, lock, lock->start, want->start - 1);
-            if (lock->end > want->end)
-                lock_add_locked(remote, lock, want->end + 1, lock->end);
-        }
-        lock_free_locked(lock);
-    }
+    if (!lock_grants_have(late->fd->inode, remote->xl, (struct lock_filter){ .like = late }))
+        return false;
+    restore_locked(remote, late, rfd, generation);
+    return true;
 }
+
+/* --- grants ----------------------------------------------------------------------------------- */
 
 /* Whether what was granted has been given back since, for a late lock. */
 static bool was_undone_locked(struct remote *remote, const void *args)
@@ -105,164 +75,126 @@ static bool was_undone_locked(struct remote *remote, const void *args)
     return true;
 }
 
-struct remote_lock remote_lock_wanted(const struct call *call, const struct lk_args *in,
-                                      uint32_t era)
+int remote_lock_granted(struct remote *remote, const struct call *call, const struct lk_args *in,
+                        const struct visit *visit)
 {
-    const struct lock *lock = &in->lock;
-    return (struct remote_lock){
-        .owner = call->owner, .type = lock->type, .pid = lock->pid, .is_flock = is_flock(in),
-        .start = lock->start, .end = lock->len ? lock->start + lock->len - 1 : UINT64_MAX,
-        .is_mandatory = dict_get(in->xdata, MANDATORY_KEY) != NULL, .era = era,
-    };
-}
-
-bool remote_lock_granted(struct remote *remote, const struct call *call, const struct lk_args *in,
-                         uint32_t era)
-{
-    struct remote_lock want = remote_lock_wanted(call, in, era);
-    want.rfd = slot_get(&in->fd->slots, remote->xl);
+    const struct lock_row lock = lock_row_of(call, in);
+    const struct remote_fd *rfd = slot_get(&in->fd->slots, remote->xl);
+    assert(lock.type != RANGE_UNLOCK);
     HOLD(&remote->mutex);
-    if (era != remote->era || was_undone_locked(remote, in))
-        return false;
-    if (!want.rfd)
-        return true; /* an anonymous one: its end is the caller's */
-    in->fd->inode->was_locked = true;
-    make_room_locked(remote, &want, &want.rfd->gfid);
-    lock_add_locked(remote, &want, want.start, want.end);
-    return true;
+    if (visit->era != remote->era || was_undone_locked(remote, in))
+        return -EAGAIN;
+    if (!rfd || lock.type > RANGE_WRITE)
+        return 0; /* an anonymous one: its end is the caller's */
+    const int ret = lock_grants_update(in->fd->inode, &remote->brick, &lock);
+    if (ret < 0)
+        remote_owner_settle_locked(remote, &lock.owner, &rfd->gfid);
+    return ret;
 }
 
-void remote_lock_set_locked(struct remote *remote, const struct call *call,
-                            const struct lk_args *in, struct remote_fd *rfd)
+int remote_lock_dropped(struct remote *remote, const struct call *call, const struct lk_args *in)
 {
-    struct remote_lock want = remote_lock_wanted(call, in, remote->era);
-    want.rfd = rfd;
-    make_room_locked(remote, &want, &rfd->gfid);
-    if (want.type != RANGE_UNLOCK)
-        lock_add_locked(remote, &want, want.start, want.end);
-}
-
-void remote_lock_dropped(struct remote *remote, const struct call *call, const struct lk_args *in)
-{
-    struct remote_lock want = remote_lock_wanted(call, in, 0);
+    const struct lock_row unlock = lock_row_of(call, in);
+    assert(unlock.type == RANGE_UNLOCK);
     HOLD(&remote->mutex);
-    make_room_locked(remote, &want, fd_gfid(in->fd));
+    return lock_grants_update(in->fd->inode, &remote->brick, &unlock);
 }
 
 bool remote_locks_flushed(struct remote *remote, const struct call *call, const struct fd *fd)
 {
-    bool had_some = false;
+    struct lock_row all = { .range = LOCK_RANGE_ALL, .owner = call->owner };
+    const struct lock_filter owners = { .like = &all };
     HOLD(&remote->mutex);
-    struct remote_lock *lock = LIST_FIRST(bucket_of(remote, fd_gfid(fd))), *next;
-    for (; lock; lock = next) {
-        next = LIST_NEXT(lock, link);
-        if (!is_owners(lock, fd_gfid(fd), &call->owner))
-            continue;
-        lock_free_locked(lock);
-        had_some = true;
-    }
-    return had_some;
+    const bool had_some = lock_grants_drop(fd->inode, &remote->brick, owners);
+    all.is_flock = true;
+    return lock_grants_drop(fd->inode, &remote->brick, owners) || had_some;
 }
 
 bool remote_locks_use_locked(struct remote *remote, const struct remote_fd *rfd)
 {
-    const struct remote_lock *lock;
-    LIST_FOREACH(lock, bucket_of(remote, &rfd->gfid), link)
-        if (lock->rfd == rfd)
-            return true;
-    return false;
+    return rfd->fd && rfd->fd->inode &&
+           lock_grants_have(rfd->fd->inode, remote->xl, (struct lock_filter){ .fd = rfd->fd });
 }
 
 void remote_locks_released_locked(struct remote *remote, const struct remote_fd *rfd)
 {
-    struct remote_lock *lock = LIST_FIRST(bucket_of(remote, &rfd->gfid)), *next;
-    for (; lock; lock = next) {
-        next = LIST_NEXT(lock, link);
-        if (lock->rfd == rfd)
-            lock_free_locked(lock);
-    }
+    if (rfd->fd->inode)
+        lock_grants_drop(rfd->fd->inode, &remote->brick, (struct lock_filter){ .fd = rfd->fd });
     wide_locks_released_locked(remote, rfd);
 }
 
 bool remote_fd_has_locks_locked(struct remote *remote, const struct remote_fd *rfd)
 {
-    const struct remote_lock *lock;
-    LIST_FOREACH(lock, bucket_of(remote, &rfd->gfid), link)
-        if (lock->rfd == rfd || (!lock->is_flock && gfid_equal(&lock->rfd->gfid, &rfd->gfid)))
-            return true;
-    return false;
+    return rfd->fd->inode && lock_grants_have(rfd->fd->inode, remote->xl, locks_protecting(rfd->fd));
 }
 
-unsigned remote_locks_count(struct remote *remote)
+bool remote_refuses(struct xlator *xl, struct fd *fd)
 {
-    const struct remote_lock *lock;
-    unsigned count = 0;
+    const struct remote_fd *rfd = slot_get(&fd->slots, xl);
+    return rfd && rfd->is_bad;
+}
+
+void remote_renew(struct xlator *xl, struct fd *fd)
+{
+    struct remote *remote = xl->state;
+    struct remote_fd *rfd = slot_get(&fd->slots, xl);
+
+    if (!rfd)
+        return;
     HOLD(&remote->mutex);
-    for (unsigned i = 0; i < LOCK_BUCKETS; i++)
-        LIST_FOREACH(lock, &remote->locks[i], link)
-            count++;
-    return count;
+    remote_locks_released_locked(remote, rfd);
+    if (rfd->generation && rfd->generation == remote->generation)
+        remote_send_release(remote, &rfd->gfid, rfd->number, rfd->is_dir, rfd->generation);
+    rfd->generation = 0;
+    rfd->is_bad = false;
 }
 
 /* --- asking again ----------------------------------------------------------------------------- */
 
 struct reclaim {
     struct remote *remote;
-    struct remote_lock lock;    /* a copy, with a reference to its file */
+    struct remote_fd *rfd;      /* referenced by the caller, as the next */
+    struct inode *inode;
+    struct lock_row lock;       /* its fd may be gone */
     uint32_t generation;
     bool is_safe;
 };
 
-static int lock_xdata(const struct remote_lock *lock, bool reclaims, struct dict **ret_xdata)
-{
-    AUTO(dict) xdata = dict_new();
-    int ret = xdata ? 0 : -ENOMEM;
-    if (ret == 0 && reclaims)
-        ret = dict_set_int(xdata, RECLAIM_KEY, 1);
-    if (ret == 0 && lock->is_flock)
-        ret = dict_set_int(xdata, FLOCK_KEY, 1);
-    if (ret == 0 && lock->is_mandatory)
-        ret = dict_set_uint(xdata, MANDATORY_KEY, 1);
-    if (ret == 0)
-        *ret_xdata = TAKE(xdata);
-    return ret;
-}
-
-static struct lk_args lock_args(const struct remote_lock *lock, struct fd *fd, struct dict *xdata)
-{
-    return (struct lk_args){
-        .fd = fd, .cmd = LK_SETLK, .type = lock->type, .xdata = xdata,
-        .lock = { .type = lock->type, .start = lock->start, .pid = lock->pid,
-                  .len = lock->end == UINT64_MAX ? 0 : lock->end - lock->start + 1,
-                  .owner = lock->owner },
-    };
-}
-
 /* On the file's number: who has none has no lock through it. */
 static int reclaim_one(struct reclaim *reclaim, int64_t number)
 {
-    const struct remote_lock *lock = &reclaim->lock;
-    struct remote *remote = reclaim->remote;
-    AUTO(inode) inode = inode_get(remote->xl->graph->inodes, &lock->rfd->gfid);
-    AUTO(fd) fd = inode ? fd_anonymous(inode) : NULL;
-    AUTO(dict) xdata = NULL;
-    int ret = fd ? lock_xdata(lock, reclaim->is_safe, &xdata) : -ENOMEM;
+    struct lock_row lock = reclaim->lock;
+    AUTO(fd) fd = lock.fd = fd_anonymous(reclaim->inode);
+    struct lk_args in;
+    int ret = fd ? lock_row_request(&lock, reclaim->is_safe ? RECLAIM_KEY : NULL, &in) : -ENOMEM;
     if (ret < 0)
         return ret;
+    AUTO(dict) xdata = in.xdata;
     const int64_t numbers[2] = { number, FD_NONE };
-    struct call call = { .owner = lock->owner, .pid = (int32_t)lock->pid };
-    const struct lk_args in = lock_args(lock, fd, xdata);
+    struct call call = { .owner = lock.owner, .pid = (int32_t)lock.pid };
     struct lk_reply out = { 0 };
-    ret = remote_insist(remote, &call, FOP_LK, &in, numbers, reclaim->generation, &out);
+    ret = remote_insist(reclaim->remote, &call, FOP_LK, &in, numbers, reclaim->generation, &out);
     lk_reply_fini(&out);
     return ret;
 }
 
+static void reclaim_fail(const struct reclaim *reclaim, int why)
+{
+    struct remote *remote = reclaim->remote;
+    struct lock_row unlock = reclaim->lock;
+    unlock.type = RANGE_UNLOCK;
+    HOLD(&remote->mutex);
+    if (!reclaim->rfd->fd)
+        return;
+    (void)!lock_grants_update(reclaim->inode, &remote->brick, &unlock); /* it is refused anyway */
+    remote_fd_fail_locked(remote, reclaim->rfd, unlock.is_flock, why);
+}
+
 static void reclaim_leg(void *arg)
 {
-    struct reclaim *reclaim = arg;
+    AUTO_FREE struct reclaim *reclaim = arg;
     struct remote *remote = reclaim->remote;
-    struct remote_fd *rfd = reclaim->lock.rfd;
+    struct remote_fd *rfd = reclaim->rfd;
     hold_begin(&remote->mutex);
     int64_t number = rfd->generation == reclaim->generation ? rfd->number : FD_NONE;
     pthread_mutex_t *mutex = &remote->mutex;
@@ -271,28 +203,7 @@ static void reclaim_leg(void *arg)
     if (reclaim->is_safe || !remote->strict_locks)
         ret = number == FD_NONE ? -EBADF : reclaim_one(reclaim, number);
     if (ret < 0 && ret != -ENOTCONN)
-        remote_lock_lost(remote, &reclaim->lock, ret);
-    HOLD(&remote->mutex);
-    remote_fd_unref_locked(rfd);
-    free(reclaim);
-}
-
-/* The next lock that the brick has forgotten, now counted as asked for. false: there is none. */
-static bool next_forgotten(struct remote *remote, uint32_t era, unsigned *bucket,
-                           struct remote_lock *ret_lock)
-{
-    struct remote_lock *lock;
-    HOLD(&remote->mutex);
-    for (; *bucket < LOCK_BUCKETS; ++*bucket)
-        LIST_FOREACH(lock, &remote->locks[*bucket], link) {
-            if (lock->era == era)
-                continue;
-            lock->era = era;
-            lock->rfd->refs++;
-            *ret_lock = *lock;
-            return true;
-        }
-    return false;
+        reclaim_fail(reclaim, ret);
 }
 
 static void reclaim_start(struct fgroup *group, const struct reclaim *like)
@@ -304,84 +215,62 @@ static void reclaim_start(struct fgroup *group, const struct reclaim *like)
             return;
     }
     free(reclaim);
-    remote_lock_lost(like->remote, &like->lock, -ENOMEM);
-    HOLD(&like->remote->mutex);
-    remote_fd_unref_locked(like->lock.rfd);
+    reclaim_fail(like, -ENOMEM);
+}
+
+/* The next lock that the brick has forgotten. false: there is none. */
+static bool next_forgotten(struct reclaim *next, struct lock_plan *plan)
+{
+    HOLD(&next->remote->mutex);
+    plan->filter.fd = next->rfd->fd;
+    return next->rfd->fd && rpc_client_generation(next->remote->rpc) == next->generation &&
+           lock_plan_next(plan, &next->lock);
 }
 
 int remote_locks_reclaim(struct remote *remote, const struct visit *visit, bool is_safe)
 {
     struct reclaim next = { .remote = remote, .generation = visit->generation, .is_safe = is_safe };
+    LOCKED_FILES files = { .remote = remote };
     struct fgroup group;
-    unsigned bucket = 0;
+    int ret = remote_fds_with_locks(&files);
+    if (ret < 0)
+        return ret;
     fgroup_init(&group, RECLAIMS_AT_ONCE);
-    while (next_forgotten(remote, visit->era, &bucket, &next.lock))
-        reclaim_start(&group, &next);
+    for (unsigned i = 0; i < files.count; i++) {
+        struct lock_plan plan = { .inode = files.list[i].inode, .brick = remote->xl,
+                                  .goal = GOAL_GRANTS, .is_unknown = true };
+        next.rfd = files.list[i].rfd;
+        next.inode = plan.inode;
+        while (next_forgotten(&next, &plan))
+            reclaim_start(&group, &next);
+    }
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);
+    for (unsigned i = 0; i < files.count; i++)
+        if (files.list[i].rfd->is_bad) {
+            locks_lose_fallen(files.list[i].inode, &(struct lock_voters){ 0 });
+            fiber_yield();
+        }
     return rpc_client_generation(remote->rpc) == visit->generation ? 0 : -ENOTCONN;
 }
 
-/* --- granted, but nobody waited for it -------------------------------------------------------- */
-
-/* The owner's first lock that ends at `start` or later, and begins within the range of `like`. */
-static const struct remote_lock *next_own_locked(struct remote *remote,
-                                                 const struct remote_lock *like, uint64_t start)
+int remote_locks_leave(struct remote *remote)
 {
-    const gfid_t *gfid = &like->rfd->gfid;
-    const struct remote_lock *lock, *next = NULL;
-    LIST_FOREACH(lock, bucket_of(remote, gfid), link)
-        if (is_owners(lock, gfid, &like->owner) && lock->is_flock == like->is_flock &&
-            lock->end >= start && lock->start <= like->end && (!next || lock->start < next->start))
-            next = lock;
-    return next;
-}
+    LOCKED_FILES files = { .remote = remote };
+    char gfid[UUID_TEXT_SIZE];
+    const int ret = remote_fds_with_locks(&files);
 
-/* Without memory the brick has more than it should, until the file is closed. */
-static void send_piece_locked(struct remote *remote, const struct remote_lock *piece, struct fd *fd,
-                              uint32_t generation)
-{
-    const int64_t numbers[2] = { piece->rfd->number, FD_NONE };
-    struct rpc_cred cred = { .flavor = RPC_AUTH_V3, .pid = (int32_t)piece->pid,
-                             .lk_owner_bytes = piece->owner.bytes };
-    AUTO(dict) xdata = NULL;
-    if (piece->rfd->generation != generation || lock_xdata(piece, false, &xdata) < 0)
-        return;
-    memcpy(cred.lk_owner, piece->owner.data, MIN(piece->owner.bytes, (uint32_t)RPC_LK_OWNER_MAX));
-    struct rpc_call *call = rpc_call_new(remote->rpc, FOP_PROGRAM, FOP_VERSION,
-                                         fop_info[FOP_LK].procedure, &cred);
-    if (!call)
-        return;
-    const struct lk_args in = lock_args(piece, fd, xdata);
-    call->generation = generation;
-    fop_encode_args(FOP_LK, &in, numbers, rpc_call_writer(call));
-    (void)!rpc_call_send(call); /* not sent: its connection has ended */
-}
-
-static void restore_locked(struct remote *remote, const struct remote_lock *late, struct fd *fd,
-                           uint32_t generation)
-{
-    struct remote_lock piece = *late;
-    for (bool is_last = false; !is_last; piece.start = piece.end + 1) {
-        const struct remote_lock *own = next_own_locked(remote, late, piece.start);
-        bool is_own = own && own->start <= piece.start;
-        piece.end = is_own ? MIN(own->end, late->end) : own ? own->start - 1 : late->end;
-        piece.type = is_own ? own->type : RANGE_UNLOCK;
-        piece.pid = is_own ? own->pid : late->pid;
-        piece.is_mandatory = is_own ? own->is_mandatory : late->is_mandatory;
-        piece.rfd = is_own ? own->rfd : late->rfd;
-        is_last = piece.end == late->end;
-        send_piece_locked(remote, &piece, fd, generation);
+    assert(!remote->xl->twin);
+    for (unsigned i = 0; i < files.count; i++, fiber_yield()) {
+        if (!locks_lose_fallen(files.list[i].inode, &(struct lock_voters){ .must_stay = true }))
+            continue;
+        guards_count(GUARD_LOCK_LEFT_BEHIND);
+        log_error(remote->xl, -EBADFD,
+                  "the last brick that knew of a lock on gfid %s leaves: a descriptor that the lock "
+                  "protected fails until it is opened again",
+                  gfid_format(&files.list[i].inode->gfid, gfid));
     }
-}
-
-bool remote_lock_restore_locked(struct remote *remote, const struct remote_lock *late,
-                                struct fd *fd, uint32_t generation)
-{
-    if (!next_own_locked(remote, late, late->start))
-        return false;
-    restore_locked(remote, late, fd, generation);
-    return true;
+    return ret;
 }
 
 /* --- requests under way, and what became of them ---------------------------------------------- */
@@ -416,18 +305,18 @@ void remote_lock_undo_locked(struct remote *remote, const struct lkowner *owner,
 static void settle_locked(struct remote *remote, const struct lkowner *owner, const gfid_t *gfid,
                           uint32_t generation)
 {
-    struct inode inode = { .gfid = *gfid }; /* for its gfid only, as the fd */
-    struct fd fd = { .inode = &inode };
-    struct remote_lock all = { .owner = *owner, .end = UINT64_MAX };
-    LIST_FOREACH(all.rfd, &remote->fds, link)
-        if (all.rfd->generation == generation && gfid_equal(&all.rfd->gfid, gfid))
+    struct lock_row all = { .range = LOCK_RANGE_ALL, .owner = *owner };
+    const struct remote_fd *rfd;
+    LIST_FOREACH(rfd, &remote->fds, link)
+        if (rfd->generation == generation && gfid_equal(&rfd->gfid, gfid))
             break;
-    if (!all.rfd)
+    if (!rfd)
         return;
+    all.fd = rfd->fd;
     remote_lock_undo_locked(remote, owner, gfid);
-    restore_locked(remote, &all, &fd, generation);
+    restore_locked(remote, &all, rfd, generation);
     all.is_flock = true;
-    restore_locked(remote, &all, &fd, generation);
+    restore_locked(remote, &all, rfd, generation);
 }
 
 /* Without memory, or with too many: until the file is closed. */

@@ -22,7 +22,6 @@ xlator_sources += files(
     'handover.c',
     'idle.c',
     'judge.c',
-    'known_locks.c',
     'leased_io.c',
     'left_lock.c',
     'lineage.c',

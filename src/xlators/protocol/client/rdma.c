@@ -49,7 +49,7 @@ static void try_rdma(struct remote *remote, const struct remote_target *target,
     const uint64_t now_ns = env_now_ns();
     int ret = -EIO;
 
-    if (remote_locks_count(remote) > 0)
+    if (remote->brick.grant_count > 0)
         until_ns = MIN(until_ns, now_ns + LOCK_HOLDER_WAIT_NS);
     if (!remote->skips_rdma && now_ns >= remote->rdma_retry_ns)
         ret = rpc_rdma_switch(remote->rpc, programs, target->bind, until_ns, why);

@@ -8,6 +8,7 @@
 #include "core/env.h"
 #include "core/sync.h"
 #include "graph/fop_call.h"
+#include "graph/locks/table.h"
 #include "graph/upcall.h"
 #include "rpc/client.h"
 #include "rpc/mgmt.h"
@@ -29,13 +30,12 @@ struct lease_demand { /* leased_io.c */
 struct remote_fd {
     LIST_ENTRY(remote_fd) link;
     unsigned refs;          /* remote's mutex, as all that follows */
+    struct fd *fd;          /* whose slot it is; NULL once that is released */
     gfid_t gfid;
     uint32_t flags;         /* of OPEN: without O_CREAT, O_EXCL, O_TRUNC */
     bool is_dir, is_released, is_deferred;
     _Atomic bool is_bad;    /* a lock that may have protected it is lost */
-    struct remote_lock *lost; /* a copy of that lock, without links; or NULL */
     _Atomic bool was_listed; /* of a directory: it has been read from its start */
-    bool has_unknown_locks; /* there was no memory to remember one */
     int64_t number;
     uint32_t generation;    /* of the connection on which the number counts; 0: on none */
     uint32_t renewed;       /* on which connection it got another number, once */
@@ -48,19 +48,6 @@ struct remote_fd {
     uint32_t group_count, groups[];
 };
 LIST_HEAD(remote_fds, remote_fd);
-
-/* A lock of fcntl or flock that the brick has granted: asked for again when the brick forgot it. */
-struct remote_lock {
-    LIST_ENTRY(remote_lock) link; /* in remote->locks, by the file's gfid */
-    struct remote_fd *rfd;  /* through which it was taken; referenced */
-    struct lkowner owner;
-    uint64_t start, end;    /* inclusive */
-    uint32_t type, pid;
-    bool is_flock, is_mandatory;
-    uint32_t era;           /* remote->era in which it was granted */
-};
-LIST_HEAD(remote_locks, remote_lock);
-enum { LOCK_BUCKETS = 256 };
 
 /* What asks for locks or gives them up, and is under way; on its fiber's stack. */
 struct lock_request {
@@ -158,7 +145,7 @@ struct remote {
     } clock;
     bool has_moved; /* the target has changed since the current attempt to connect began */
     struct remote_fds fds, released;  /* released: between connections, to be told to the next */
-    struct remote_locks locks[LOCK_BUCKETS];
+    struct lock_brick brick;          /* its grants change only under the mutex */
     LIST_HEAD(, late_lock) left_locks; /* asked for, but nobody waits */
     LIST_HEAD(, late_lock) owed;      /* the same of former connections: to be given back */
     LIST_HEAD(, lock_request) lock_requests;
@@ -263,10 +250,25 @@ struct remote_fd *remote_fd_ref(struct remote *remote, struct fd *fd) nowait; /*
  * is as good: true, fd gets one. */
 must_check bool remote_fd_renew(struct remote *remote, struct fd *fd, int64_t number,
                                 uint32_t generation) nowait;
-/* A lock is lost: what it may have protected fails until it is opened again. That is the open file
- * that it was taken through, and for one of fcntl, which is its process's, all that is open of the
- * file. */
-void remote_lock_lost(struct remote *remote, const struct remote_lock *lock, int why) nowait;
+/* The brick refuses the open file through which a lost lock was taken, and for one of fcntl, which
+ * is its process's, all that is open of the file. */
+void remote_fd_fail_locked(struct remote *remote, struct remote_fd *rfd, bool is_flock, int why)
+    nowait;
+/* The number that an unlock can still use; FD_NONE: there is none on that connection. */
+int64_t remote_fd_number_to_unlock(struct remote *remote, struct fd *fd, uint32_t generation)
+    nowait;
+/* Those through which the brick has granted locks, with references. */
+struct locked_files {
+    struct remote *remote;
+    struct locked_file {
+        struct remote_fd *rfd;
+        struct inode *inode;
+    } *list;
+    unsigned count;
+};
+#define LOCKED_FILES __attribute__((cleanup(locked_files_fini))) struct locked_files
+must_check int remote_fds_with_locks(struct locked_files *files) nowait;
+void locked_files_fini(struct locked_files *files) nowait;
 unsigned remote_fds_count(struct remote *remote) nowait;
 
 /* locks.c */
@@ -280,21 +282,19 @@ int remote_lock_end(struct remote *remote, struct lock_request *request, enum fo
 /* The same without a request. */
 void remote_owner_settle_locked(struct remote *remote, const struct lkowner *owner,
                                 const gfid_t *gfid) nowait;
-/* Records a lock or unlock that the brick need not hear of. */
-void remote_lock_set_locked(struct remote *remote, const struct call *call,
-                            const struct lk_args *in, struct remote_fd *rfd) nowait;
 /* An owner's late lock is about to be given back. */
 void remote_lock_undo_locked(struct remote *remote, const struct lkowner *owner,
                              const gfid_t *gfid) nowait;
 /* On a connection that is about to serve. */
 void remote_doubts_settle_locked(struct remote *remote, uint32_t generation) nowait;
 void remote_doubts_forget(struct remote *remote) nowait;
-/* The brick granted it. false: it has not got it any more, the lock has to be asked for again. */
-must_check bool remote_lock_granted(struct remote *remote, const struct call *call,
-                                    const struct lk_args *in, uint32_t era) nowait;
+/* The brick granted it. -EAGAIN: it has not got it any more, the lock has to be asked for again.
+ * -ENOLCK: there is no memory to record it, so it has been given back. */
+must_check int remote_lock_granted(struct remote *remote, const struct call *call,
+                                   const struct lk_args *in, const struct visit *visit) nowait;
 /* Before an unlock or a flush is sent: what the caller gives up is not asked for again. */
-void remote_lock_dropped(struct remote *remote, const struct call *call, const struct lk_args *in)
-    nowait;
+must_check int remote_lock_dropped(struct remote *remote, const struct call *call,
+                                   const struct lk_args *in) nowait;
 bool remote_locks_use_locked(struct remote *remote, const struct remote_fd *rfd) nowait;
 bool remote_locks_flushed(struct remote *remote, const struct call *call, const struct fd *fd)
     nowait; /* whether the caller had any */
@@ -305,17 +305,16 @@ must_check bool remote_fd_has_locks_locked(struct remote *remote, const struct r
 /* Asks for those that the brick has forgotten. is_safe: it knows whether others had them
  * meanwhile. What cannot be had makes its file fail. -ENOTCONN. */
 must_check int remote_locks_reclaim(struct remote *remote, const struct visit *visit, bool is_safe);
-/* The list that has the file's locks, among others; under the mutex. */
-const struct remote_locks *remote_locks_bucket(struct remote *remote, const gfid_t *gfid) nowait;
-unsigned remote_locks_count(struct remote *remote) nowait;
-/* What is asked for; its rfd is the caller's to set. */
-struct remote_lock remote_lock_wanted(const struct call *call, const struct lk_args *in,
-                                      uint32_t era) nowait;
+/* Before the brick leaves the graph: the locks that no staying brick has are lost. */
+must_check int remote_locks_leave(struct remote *remote);
 /* The brick has, or may have, granted what its caller did not wait for. Brings it back to what the
- * caller has in that range, as he knows. fd: one of the file, for its gfid. false: he has nothing
- * there, and an unlock will do. */
-must_check bool remote_lock_restore_locked(struct remote *remote, const struct remote_lock *late,
-                                           struct fd *fd, uint32_t generation) nowait;
+ * caller has in that range, as he knows. late->fd: one of the file; rfd: through which it was asked
+ * for. false: he has nothing there, and an unlock will do. */
+must_check bool remote_lock_restore_locked(struct remote *remote, const struct lock_row *late,
+                                           const struct remote_fd *rfd, uint32_t generation) nowait;
+/* The translator's refuses and renew hooks. */
+bool remote_refuses(struct xlator *xl, struct fd *fd) nowait;
+void remote_renew(struct xlator *xl, struct fd *fd) nowait;
 
 /* unsynced.c */
 /* The brick answered it, at that boot of its host. */

@@ -20,7 +20,6 @@ void remote_fd_unref_locked(struct remote_fd *rfd)
 {
     if (--rfd->refs > 0)
         return;
-    free(rfd->lost);
     free(rfd);
 }
 
@@ -39,7 +38,7 @@ struct remote_fd *remote_fd_ref(struct remote *remote, struct fd *fd)
     return rfd;
 }
 
-static struct remote_fd *rfd_new(const struct call *call, const struct fd *fd, bool is_dir)
+static struct remote_fd *rfd_new(const struct call *call, struct fd *fd, bool is_dir)
 {
     size_t group_bytes = call->group_count * sizeof(call->groups[0]);
     struct remote_fd *rfd = calloc(1, sizeof(*rfd) + group_bytes);
@@ -51,6 +50,7 @@ static struct remote_fd *rfd_new(const struct call *call, const struct fd *fd, b
     if (group_bytes)
         memcpy(rfd->groups, call->groups, group_bytes);
     rfd->refs = 1;
+    rfd->fd = fd;
     rfd->gfid = *fd_gfid(fd);
     rfd->flags = fd->flags & ~(uint32_t)(O_CREAT | O_EXCL | O_TRUNC | O_NONBLOCK);
     rfd->is_dir = is_dir;
@@ -237,6 +237,13 @@ int remote_fd_number(struct remote *remote, const struct call *call, enum fop op
     return is_bad ? -EBADFD : number_anew(remote, call, op, rfd, generation, ret_number);
 }
 
+int64_t remote_fd_number_to_unlock(struct remote *remote, struct fd *fd, uint32_t generation)
+{
+    const struct remote_fd *rfd = slot_get(&fd->slots, remote->xl);
+    HOLD(&remote->mutex);
+    return rfd && rfd->generation == generation ? rfd->number : FD_NONE;
+}
+
 /* Between connections nobody can be told: a brick that keeps our files hears of it from the next
  * one, whether it was asked to keep this one or not. */
 static bool release_later_locked(struct remote *remote, struct remote_fd *rfd)
@@ -270,6 +277,7 @@ void remote_fd_release(struct remote *remote, struct remote_fd *rfd)
     LIST_REMOVE(rfd, link);
     rfd->is_released = true;
     remote_locks_released_locked(remote, rfd);
+    rfd->fd = NULL;
     int64_t number = rfd->number;
     uint32_t generation = rfd->generation;
     bool is_later = release_later_locked(remote, rfd);
@@ -282,35 +290,60 @@ void remote_fd_release(struct remote *remote, struct remote_fd *rfd)
     rfd_unref(remote, rfd);
 }
 
-/* Says it once for each file. lock: NULL if it is not known. */
-static void fail_locked(struct remote *remote, const struct remote_fd *lost,
-                        const struct remote_lock *lock, int why)
+static bool fail_all(struct remote *remote, struct inode *inode)
 {
-    const bool is_flock = lock && lock->is_flock;
-    char gfid[UUID_TEXT_SIZE];
-    struct remote_fd *rfd;
+    struct fd *fd;
     bool is_news = false;
-    LIST_FOREACH(rfd, &remote->fds, link) {
-        if (rfd->is_bad || (rfd != lost && (is_flock || !gfid_equal(&rfd->gfid, &lost->gfid))))
-            continue;
-        rfd->is_bad = is_news = true;
-        free(rfd->lost);
-        rfd->lost = lock ? malloc(sizeof(*lock)) : NULL;
-        if (rfd->lost)
-            *rfd->lost = *lock;
+    HOLD(&inode->slots.mutex);
+    LIST_FOREACH(fd, &inode->fds, of_inode) {
+        struct remote_fd *rfd = slot_get(&fd->slots, remote->xl);
+        is_news |= rfd && !atomic_exchange(&rfd->is_bad, true);
     }
+    return is_news;
+}
+
+/* Says it once for each file. */
+void remote_fd_fail_locked(struct remote *remote, struct remote_fd *rfd, bool is_flock, int why)
+{
+    char gfid[UUID_TEXT_SIZE];
+    bool is_news = !atomic_exchange(&rfd->is_bad, true);
+    if (!is_flock)
+        is_news |= fail_all(remote, rfd->fd->inode);
     if (is_news) {
         guards_count(GUARD_LOCK_LOST);
         log_error(remote->xl, why, "a lock of the file with gfid %s is lost: descriptors that it "
                   "may have protected fail until they are opened again",
-                  gfid_format(&lost->gfid, gfid));
+                  gfid_format(&rfd->gfid, gfid));
     }
 }
 
-void remote_lock_lost(struct remote *remote, const struct remote_lock *lock, int why)
+int remote_fds_with_locks(struct locked_files *files)
 {
+    struct remote *remote = files->remote;
+    struct remote_fd *rfd;
     HOLD(&remote->mutex);
-    fail_locked(remote, lock->rfd, lock, why);
+    const uint32_t most = remote->brick.grant_count;
+    if (most == 0)
+        return 0;
+    files->list = calloc(most, sizeof(*files->list));
+    if (!files->list)
+        return -ENOMEM;
+    LIST_FOREACH(rfd, &remote->fds, link)
+        if (remote_locks_use_locked(remote, rfd)) {
+            assert(files->count < most);
+            rfd->refs++;
+            files->list[files->count++] = (struct locked_file){ rfd, inode_ref(rfd->fd->inode) };
+        }
+    return 0;
+}
+
+void locked_files_fini(struct locked_files *files)
+{
+    for (unsigned i = 0; i < files->count; i++) {
+        rfd_unref(files->remote, files->list[i].rfd);
+        inode_unref(files->list[i].inode);
+    }
+    free(files->list);
 }
 
 bool remote_fd_renew(struct remote *remote, struct fd *fd, int64_t number, uint32_t generation)
@@ -381,11 +414,8 @@ void remote_fds_forget(struct remote *remote, uint32_t generation)
     struct remote_fd *rfd;
     HOLD(&remote->mutex);
     remote->numbers_generation = generation;
-    LIST_FOREACH(rfd, &remote->fds, link) {
+    LIST_FOREACH(rfd, &remote->fds, link)
         rfd->generation = 0;
-        if (rfd->has_unknown_locks)
-            fail_locked(remote, rfd, NULL, -ENOMEM);
-    }
     while ((rfd = LIST_FIRST(&remote->released))) {
         LIST_REMOVE(rfd, link);
         remote_fd_unref_locked(rfd);

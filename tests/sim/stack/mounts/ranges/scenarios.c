@@ -2,8 +2,6 @@
 /* Byte-range locks on three mounts, under one kind of fault each. */
 #include "../scenarios.h"
 
-#include <stdlib.h>
-
 #include "../../faults.h"
 #include "../crashes/storm.h"
 #include "../passthrough.h"
@@ -89,19 +87,6 @@ static void disturbance_stop(void)
         cut_until_ns[i] = MIN(cut_until_ns[i], disturbed_until_ns);
 }
 
-/* A brick that has returned can lack a lock, keep one that has ended, or make one look lost. */
-static bool is_strict(void)
-{
-    return getenv("MORTAR_SIM_STRICT");
-}
-
-static void compare_after_restart(bool is_exact)
-{
-    if (is_strict())
-        compare_at_rest(is_exact);
-    rest_all(false);
-}
-
 static void calm_run(void)
 {
     begin((struct excuses){ never, never, never });
@@ -122,7 +107,7 @@ static unsigned any_server(void)
 /* One brick at a time is away, and then gets back every lock. */
 static void restarts_run(void)
 {
-    begin((struct excuses){ never, is_strict() ? never : was_disturbed, was_disturbed });
+    begin((struct excuses){ never, never, was_disturbed });
     for (unsigned i = 1 + chance(3); i > 0; i--) {
         const unsigned server = any_server();
         disturbance_start();
@@ -130,7 +115,7 @@ static void restarts_run(void)
         sleep_ms(chance(chance(2) ? 500 : 4000));
         server_boot(server);
         disturbance_stop();
-        compare_after_restart(true);
+        compare_at_rest(true);
     }
     programs_end();
 }
@@ -172,7 +157,7 @@ static void cuts_run(void)
         disturbance_start();
         cut_off(&machines[chance(2)]);
         disturbance_stop();
-        compare_after_restart(false);
+        compare_at_rest(false);
     }
     programs_end();
 }
