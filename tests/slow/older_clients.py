@@ -74,7 +74,7 @@ def a_connected_client_keeps_the_brick_in_use(test, clinic):
         overwrite_and_check(1)
         sideline(clinic, bricks[2].name)
         clinic.see("BRICK_SIDELINED", "degraded", bricks[2].name, "stays in use")
-        test.await_true(lambda: b"has older clients" in healing.read(mount.log), "a refusal")
+        test.await_true(lambda: b"has clients of GlusterFS" in healing.read(mount.log), "a refusal")
         overwrite_and_check(2)
     test.equal((is_omitted(mount), byte_on(bricks[2])), (False, 2), "the brick's part")
     test.equal({brick["state"] for brick in clinic.report()["volumes"][0]["sets"][0]["bricks"]},
