@@ -4,15 +4,20 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "core/env.h"
+
 enum {
     HEAD_SIZE = 512, /* the fields that we need come early */
     PATH_SIZE = 64,
+    STATUS_BYTES = 4096,
+    STATUS_BYTES_MAX = 1 << 20, /* 65536 groups of ten digits and a blank */
 };
 
 static bool head_read(int dir, const char *path, char text[HEAD_SIZE])
@@ -24,23 +29,56 @@ static bool head_read(int dir, const char *path, char text[HEAD_SIZE])
     return bytes > 0;
 }
 
-/* 0: there is no such field. */
-static uint64_t field_of(const char *text, const char *name)
+const char *env_status_field(const char *status, const char *key)
 {
-    const char *at = strstr(text, name);
+    char pattern[32];
 
-    return at ? strtoull(at + strlen(name), NULL, 10) : 0;
+    snprintf(pattern, sizeof(pattern), "\n%s:", key);
+    const char *at = strstr(status, pattern);
+    return at ? at + strlen(pattern) + strspn(at + strlen(pattern), " \t") : NULL;
+}
+
+uint64_t env_status_number(const char *status, const char *key, int base)
+{
+    return strtoull(env_status_field(status, key) ?: "", NULL, base);
+}
+
+bool env_status_has_kill(const char *status, const char *key)
+{
+    return env_status_number(status, key, 16) & 1U << (SIGKILL - 1);
+}
+
+/* One read gets all that fits. */
+int env_status_read(pid_t thread, char **ret_status)
+{
+    char path[PATH_SIZE];
+
+    snprintf(path, sizeof(path), "/proc/%d/status", thread);
+    AUTO_FD fd = env_openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
+    if (fd < 0)
+        return fd;
+    for (size_t size = STATUS_BYTES; size <= STATUS_BYTES_MAX; size *= 4) {
+        AUTO_FREE char *text = malloc(size + 1);
+        const ssize_t ret = text ? env_preadv(fd, &(struct iovec){ text, size }, 1, 0) : -ENOMEM;
+        if (ret < 0)
+            return (int)ret;
+        if ((size_t)ret < size) {
+            text[ret] = '\0';
+            *ret_status = TAKE(text);
+            return 0;
+        }
+    }
+    return -E2BIG;
 }
 
 int env_thread_lineage(pid_t thread, struct env_lineage *ret_lineage)
 {
-    char path[PATH_SIZE], text[HEAD_SIZE];
+    AUTO_FREE char *status = NULL;
 
-    snprintf(path, sizeof(path), "/proc/%d/status", thread);
-    if (!head_read(AT_FDCWD, path, text))
+    if (env_status_read(thread, &status) < 0)
         return -ESRCH;
-    *ret_lineage = (struct env_lineage){ .process = (pid_t)field_of(text, "\nTgid:"),
-                                         .parent = (pid_t)field_of(text, "\nPPid:") };
+    *ret_lineage = (struct env_lineage){ .process = (pid_t)env_status_number(status, "Tgid", 10),
+                                         .parent = (pid_t)env_status_number(status, "PPid", 10) };
     return 0;
 }
 
@@ -55,7 +93,8 @@ int env_open_files_each(pid_t process, env_open_file_fn *fn, void *arg)
         return ret;
     for (const struct dirent *entry; ret < 0 && (entry = readdir(dir));) {
         const int fd = (int)strtol(entry->d_name, NULL, 10);
-        if (head_read(dirfd(dir), entry->d_name, text) && fn(fd, field_of(text, "\nino:"), arg))
+        if (head_read(dirfd(dir), entry->d_name, text) &&
+            fn(fd, env_status_number(text, "ino", 10), arg))
             ret = fd;
     }
     closedir(dir);

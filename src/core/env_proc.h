@@ -1,12 +1,21 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What /proc shows of other processes. Nothing here sends a request to a file system that they use,
- * but each call may wait for a process that is in execve. So all of them run inside hop. */
+ * but a call may wait for a process that is in execve. So all but env_status_* run inside hop. */
 #pragma once
 
 #include <stdint.h>
 #include <sys/types.h>
 
 #include "core/auto.h"
+
+/* /proc/PID/status, for the caller to free. -ENOENT or -ESRCH: the thread is gone. */
+must_check int env_status_read(pid_t thread, char **ret_status);
+/* The value of a field and all that follows it, or NULL. */
+const char *env_status_field(const char *status, const char *key) nowait;
+/* 0: there is no such field. */
+uint64_t env_status_number(const char *status, const char *key, int base) nowait;
+/* Whether a set of signals, such as SigPnd, contains SIGKILL. */
+bool env_status_has_kill(const char *status, const char *key) nowait;
 
 struct env_lineage {
     pid_t process, parent; /* parent 0: there is none, or it is in an outer PID namespace */

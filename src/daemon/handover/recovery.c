@@ -8,6 +8,7 @@
 #include <sys/mman.h>
 
 #include "core/env.h"
+#include "core/env_proc.h"
 #include "core/fiber.h"
 #include "daemon/handover/contacts.h"
 #include "daemon/handover/handover.h"
@@ -61,14 +62,13 @@ static _Noreturn void give_up(const struct service *service, const char *why)
 /* A thread may be left in the kernel until we answer a request, but none of them runs again. */
 static bool has_stopped(pid_t pid)
 {
-    char text[4096] = "";
+    AUTO_FREE char *status = NULL;
+    const int ret = env_status_read(pid, &status);
 
-    snprintf(text, sizeof(text), "/proc/%d/status", pid);
-    AUTO_FD fd = env_openat(AT_FDCWD, text, O_RDONLY | O_CLOEXEC, 0);
-    const ssize_t bytes = fd < 0 ? fd
-                                 : env_preadv(fd, &(struct iovec){ text, sizeof(text) - 1 }, 1, 0);
-    return bytes == -ENOENT || bytes == -ESRCH || strstr(text, "\nState:\tZ") ||
-           strstr(text, "\nCoreDumping:\t1");
+    if (ret < 0)
+        return ret == -ENOENT || ret == -ESRCH;
+    return *(env_status_field(status, "State") ?: "") == 'Z' ||
+           env_status_number(status, "CoreDumping", 10);
 }
 
 static void death_await(const struct service *service, pid_t pid)

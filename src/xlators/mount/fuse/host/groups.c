@@ -2,70 +2,13 @@
 #include "xlators/mount/fuse/host/groups.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "core/env.h"
-
-enum {
-    STATUS_BYTES = 4096,
-    STATUS_BYTES_MAX = 1 << 20, /* GROUPS_MAX of ten digits and a blank */
-    SIGNAL_KILL_BIT = 1 << 8,
-};
+#include "core/env_proc.h"
 
 /* --- /proc/PID/status ------------------------------------------------------------------------ */
-static ssize_t file_read_all(int fd, char *text, size_t size)
-{
-    size_t bytes = 0;
-
-    while (bytes < size) {
-        struct iovec iov = { .iov_base = text + bytes, .iov_len = size - bytes };
-        ssize_t ret = env_preadv(fd, &iov, 1, bytes);
-        if (ret < 0)
-            return ret;
-        if (ret == 0)
-            break;
-        bytes += (size_t)ret;
-    }
-    return (ssize_t)bytes;
-}
-
-/* *ret_text is the caller's to free. */
-static int status_read(int32_t pid, char **ret_text)
-{
-    char path[64];
-    snprintf(path, sizeof(path), "/proc/%d/status", pid);
-    AUTO_FD fd = env_openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
-    if (fd < 0)
-        return fd;
-
-    for (size_t size = STATUS_BYTES; size <= STATUS_BYTES_MAX; size *= 4) {
-        AUTO_FREE char *text = malloc(size + 1);
-        if (!text)
-            return -ENOMEM;
-        ssize_t ret = file_read_all(fd, text, size);
-        if (ret < 0)
-            return (int)ret;
-        if ((size_t)ret < size) {
-            text[ret] = '\0';
-            *ret_text = TAKE(text);
-            return 0;
-        }
-    }
-    return -E2BIG;
-}
-
-/* The text behind "\n<key>:", or NULL. */
-static const char *status_field(const char *status, const char *key)
-{
-    char pattern[32];
-    snprintf(pattern, sizeof(pattern), "\n%s:", key);
-    const char *at = strstr(status, pattern);
-    return at ? at + strlen(pattern) : NULL;
-}
-
 static uint32_t numbers_parse(const char *text, uint32_t *numbers, uint32_t max)
 {
     uint32_t count = 0;
@@ -84,9 +27,9 @@ static uint32_t numbers_parse(const char *text, uint32_t *numbers, uint32_t max)
 static struct group_list *groups_read(int32_t pid)
 {
     AUTO_FREE char *status = NULL;
-    if (status_read(pid, &status) < 0)
+    if (env_status_read(pid, &status) < 0)
         return NULL;
-    const char *field = status_field(status, "Groups");
+    const char *field = env_status_field(status, "Groups");
     if (!field)
         return NULL;
 
@@ -102,7 +45,7 @@ static struct group_list *groups_read(int32_t pid)
 /* The last of a field's `count` numbers. */
 static bool status_number(const char *status, const char *key, uint32_t count, uint32_t *ret_number)
 {
-    const char *field = status_field(status, key);
+    const char *field = env_status_field(status, key);
     uint32_t numbers[4];
 
     assert(count > 0 && count <= ARRAY_SIZE(numbers));
@@ -116,22 +59,15 @@ bool process_ids_read(int32_t pid, uint32_t *ret_uid, uint32_t *ret_gid, uint32_
 {
     AUTO_FREE char *status = NULL;
 
-    return status_read(pid, &status) == 0 && status_number(status, "Uid", 4, ret_uid) &&
+    return env_status_read(pid, &status) == 0 && status_number(status, "Uid", 4, ret_uid) &&
            status_number(status, "Gid", 4, ret_gid) && status_number(status, "PPid", 1, ret_parent);
 }
 
 uint64_t process_capabilities(int32_t pid)
 {
     AUTO_FREE char *status = NULL;
-    const char *field = status_read(pid, &status) < 0 ? NULL : status_field(status, "CapEff");
 
-    return field ? strtoull(field, NULL, 16) : 0;
-}
-
-static bool is_kill_pending(const char *status, const char *field)
-{
-    const char *pending = status_field(status, field);
-    return pending && (strtoull(pending, NULL, 16) & SIGNAL_KILL_BIT);
+    return env_status_read(pid, &status) < 0 ? 0 : env_status_number(status, "CapEff", 16);
 }
 
 /* 1 or 0, and whose thread it is. Once it exits and closes its files, only the whole process has
@@ -139,13 +75,12 @@ static bool is_kill_pending(const char *status, const char *field)
 static int kill_read(int32_t pid, int32_t *ret_process)
 {
     AUTO_FREE char *status = NULL;
-    int ret = status_read(pid, &status);
+    int ret = env_status_read(pid, &status);
 
     if (ret < 0)
         return ret;
-    const char *process = status_field(status, "Tgid");
-    *ret_process = process ? (int32_t)strtol(process, NULL, 10) : pid;
-    return is_kill_pending(status, "SigPnd") || is_kill_pending(status, "ShdPnd");
+    *ret_process = (int32_t)env_status_number(status, "Tgid", 10) ?: pid;
+    return env_status_has_kill(status, "SigPnd") || env_status_has_kill(status, "ShdPnd");
 }
 
 bool process_is_dying(int32_t pid)
