@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "fop/du.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/escape.h"
 #include "rpc/json_name.h"
 
 json_t *du_enter_to_json(const char *name)
@@ -24,24 +24,6 @@ json_t *du_leave_to_json(const struct du_usage *usage)
                      clamped(usage->files));
 }
 
-static int unescape(const char *text, char *bytes, size_t size)
-{
-    size_t used = 0;
-
-    for (; *text; used++) {
-        const bool is_escape = text[0] == '\\' && text[1] == 'x' &&
-                               isxdigit((unsigned char)text[2]) && isxdigit((unsigned char)text[3]);
-        if (used + 1 == size)
-            return -ENAMETOOLONG;
-        bytes[used] = is_escape ? (char)strtoul((char[]){ text[2], text[3], 0 }, NULL, 16) : *text;
-        if (!bytes[used])
-            return -EINVAL;
-        text += is_escape ? strlen("\\xHH") : 1;
-    }
-    bytes[used] = '\0';
-    return 0;
-}
-
 int du_event_parse(const json_t *json, struct du_event *ret_event)
 {
     uint64_t *const fields[] = { &ret_event->usage.bytes, &ret_event->usage.unchanged_bytes,
@@ -50,7 +32,8 @@ int du_event_parse(const json_t *json, struct du_event *ret_event)
 
     *name = '\0';
     if (json_is_string(json)) {
-        const int ret = unescape(json_string_value(json), name, sizeof(ret_event->name));
+        const int ret = unescape(json_string_value(json), json_string_length(json), name,
+                                 sizeof(ret_event->name));
         return ret < 0 || !*name || strchr(name, '/') ? -EBADMSG : 0;
     }
     for (size_t i = 0; i < ARRAY_SIZE(fields); i++) {
@@ -64,7 +47,7 @@ int du_event_parse(const json_t *json, struct du_event *ret_event)
 
 int du_path_parse(const char *text, char path[PATH_MAX])
 {
-    const int ret = *text == '/' ? unescape(text, path, PATH_MAX) : -EINVAL;
+    const int ret = *text == '/' ? unescape(text, strlen(text), path, PATH_MAX) : -EINVAL;
     size_t used = 0;
 
     if (ret < 0)

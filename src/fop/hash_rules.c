@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/escape.h"
 #include "fop/name_hash.h"
-#include "rpc/json_name.h"
 
 /* Returns whether the pattern is valid. */
 static bool rule_compile(struct hash_rule *rule, const char *pattern)

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/escape.h"
+
 static const char digits[] = "0123456789abcdef";
 
 const char *quarantine_reason_text(enum quarantine_reason reason)
@@ -42,57 +44,25 @@ int quarantine_id_parse(const char *text, uint64_t *ret_id)
     return 0;
 }
 
-/* The length of the printable UTF-8 character at `text`, or 0. */
-static size_t printable_bytes(const unsigned char *text)
+static size_t kept_bytes(const char *text)
 {
-    static const uint32_t smallest[] = { 0, 0x20, 0xa0, 0x800, 0x10000 };
-    size_t bytes = *text < 0x80 ? 1 : *text < 0xc0 ? 0 : *text < 0xe0 ? 2 : *text < 0xf0 ? 3 : 4;
-    uint32_t code = bytes == 1 ? *text : *text & (0xffu >> bytes);
+    uint32_t code;
 
-    for (size_t i = 1; i < bytes; i++) {
-        if ((text[i] & 0xc0) != 0x80)
-            return 0;
-        code = code << 6 | (text[i] & 0x3f);
-    }
-    if (code < smallest[bytes] || code > 0x10ffff || code == '\\' || code == 0x7f ||
-        (code >= 0xd800 && code <= 0xdfff) || code == 0xfffe || code == 0xffff)
-        return 0;
-    return bytes;
+    utf8_decode(text, &code);
+    return code == '\\' || code == 0xfffe || code == 0xffff ? 0 : escape_controls(text);
 }
 
 char *quarantine_path_escape(const char *path)
 {
-    char *text = malloc(4 * strlen(path) + 1), *end = text;
-
-    if (!text)
-        return NULL;
-    for (const unsigned char *at = (const unsigned char *)path; *at;) {
-        size_t bytes = printable_bytes(at);
-        if (bytes == 0)
-            end += sprintf(end, "\\x%02x", *at++);
-        for (; bytes > 0; bytes--)
-            *end++ = (char)*at++;
-    }
-    *end = '\0';
-    return text;
+    return escape(path, kept_bytes);
 }
 
 static int name_unescape(const char *text, size_t bytes, char *name)
 {
-    for (const char *end = text + bytes; text < end; name++) {
-        if (*text != '\\') {
-            *name = *text++;
-            continue;
-        }
-        if (text[1] != 'x' || strspn(text + 2, digits) < 2)
+    for (size_t i = 0; i < bytes; i++)
+        if (text[i] == '\\' && (text[i + 1] != 'x' || strspn(text + i + 2, digits) < 2))
             return -EINVAL;
-        *name = (char)strtoul((char[]){ text[2], text[3], '\0' }, NULL, 16);
-        if (*name == '\0' || *name == '/')
-            return -EINVAL;
-        text += 4;
-    }
-    *name = '\0';
-    return 0;
+    return unescape(text, bytes, name, bytes + 1) < 0 || strchr(name, '/') ? -EINVAL : 0;
 }
 
 int quarantine_path_parse(const char *text, char **ret_path)

@@ -12,7 +12,6 @@
 
 #include "core/auto.h"
 
-bool name_is_utf8(const char *name) nowait;
 /* The result is the caller's. NULL: out of memory. */
 json_t *name_to_json(const char *name) nowait;
 /* The same for a message that contains names. */

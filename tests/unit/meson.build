@@ -18,7 +18,7 @@ unit_tests = {
     'brick': [['block_estimates'], [brick, core]],
     'cli': [['names'], [cli_names]],
     'core': [['auto', 'fiber', 'sync', 'env', 'sim', 'buf', 'dict', 'log', 'option', 'poll',
-              'age', 'small_file', 'uuid'], [core]],
+              'age', 'escape', 'small_file', 'uuid'], [core]],
     'debug': [['delay-gen', 'error-gen', 'io-stats', 'sink', 'trace'],
               [fixture, sample, xlators, graph, fop, rpc, core]],
     'disperse': [['code'], [xlators]],

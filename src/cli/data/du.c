@@ -6,6 +6,7 @@
 
 #include "cli/health/terminal.h"
 #include "cli/names.h"
+#include "core/escape.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 
@@ -28,28 +29,10 @@ enum order_next volume_du_parse(struct order *order)
     return ORDER_SEND;
 }
 
-/* Control characters become \xHH too, so that a path can be read and given to the command again.
- * The result is the caller's. NULL: no memory. */
-static char *path_escape(const char *path)
-{
-    char *text = malloc(strlen(path) * strlen("\\xHH") + 1), *end = text;
-
-    for (const unsigned char *at = (const unsigned char *)path; text && *at; at++) {
-        if (at[0] == 0xc2 && at[1] < 0xa0)
-            end += sprintf(end, "\\xc2\\x%02x", *++at);
-        else if (*at < ' ' || *at == 0x7f)
-            end += sprintf(end, "\\x%02x", *at);
-        else
-            *end++ = (char)*at;
-    }
-    if (text)
-        *end = '\0';
-    return text;
-}
-
+/* Control characters become \xHH too, so that a path can be read and given to the command again. */
 static void row_show(struct grid *grid, const json_t *row)
 {
-    AUTO_FREE char *path = path_escape(field_text(row, "path"));
+    AUTO_FREE char *path = escape(field_text(row, "path"), escape_controls);
     const struct human size = human_bytes(field_number(row, "bytes"));
     const struct human unchanged = human_bytes(field_number(row, "unchanged-bytes"));
     char files[24];

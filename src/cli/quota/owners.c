@@ -7,6 +7,7 @@
 
 #include "cli/names.h"
 #include "cli/quota/quota.h"
+#include "core/escape.h"
 #include "rpc/json_name.h"
 
 #define DEFAULT_WORD "default"
@@ -14,7 +15,6 @@
 
 enum {
     NAME_BYTES_SHOWN = 256,
-    ESCAPE_BYTES = 4,
 };
 
 bool quota_is_owner_type(const char *word)
@@ -22,31 +22,13 @@ bool quota_is_owner_type(const char *word)
     return strcmp(word, "user") == 0 || strcmp(word, "group") == 0;
 }
 
-/* Those of C1 take two bytes. */
-static bool is_control(const unsigned char *at)
-{
-    return *at < ' ' || *at == 0x7f || (*at == 0xc2 && at[1] >= 0x80 && at[1] < 0xa0);
-}
-
 /* A directory service may return any bytes, and a terminal would obey some. */
 static json_t *name_escape(const char *name)
 {
     json_auto_t *valid = name_to_json(name);
-    const unsigned char *at = (const unsigned char *)(json_string_value(valid) ?: "");
-    char text[NAME_BYTES_SHOWN * ESCAPE_BYTES + 1];
-    size_t bytes = 0;
+    AUTO_FREE char *text = escape(json_string_value(valid) ?: "", escape_controls);
 
-    if (json_string_length(valid) > NAME_BYTES_SHOWN)
-        return NULL;
-    while (*at) {
-        if (!is_control(at)) {
-            text[bytes++] = (char)*at++;
-            continue;
-        }
-        for (int left = *at == 0xc2 ? 2 : 1; left > 0; left--)
-            bytes += (size_t)snprintf(text + bytes, sizeof(text) - bytes, "\\x%02x", *at++);
-    }
-    return json_stringn(text, bytes);
+    return text && json_string_length(valid) <= NAME_BYTES_SHOWN ? json_string(text) : NULL;
 }
 
 /* DEFAULT_ID: there is no such name. */

@@ -3,13 +3,13 @@
 
 #include <langinfo.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <wchar.h>
 
+#include "core/escape.h"
+
 enum {
-    ESCAPE_BYTES = 4,
     ACCENT_FIRST = 0x300,
     ACCENT_LAST = 0x36f,
 };
@@ -37,22 +37,16 @@ static struct character character_at(const char *text)
     return (struct character){ bytes, (size_t)width, true };
 }
 
+static size_t visible_bytes(const char *text)
+{
+    const struct character character = character_at(text);
+
+    return character.is_visible ? character.bytes : 0;
+}
+
 char *text_printable(const char *text)
 {
-    char *result = malloc(ESCAPE_BYTES * strlen(text) + 1), *end = result;
-
-    if (!result)
-        return NULL;
-    while (*text) {
-        const struct character character = character_at(text);
-        if (character.is_visible)
-            end = mempcpy(end, text, character.bytes);
-        else
-            end += snprintf(end, ESCAPE_BYTES + 1, "\\x%02x", (unsigned char)*text);
-        text += character.bytes;
-    }
-    *end = '\0';
-    return result;
+    return escape(text, visible_bytes);
 }
 
 size_t text_width(const char *text)

@@ -12,6 +12,7 @@
 #include "brick/layout.h"
 #include "brick/mount_id.h"
 #include "brick/own_files.h"
+#include "core/escape.h"
 #include "fop/migration.h"
 #include "job/job.h"
 #include "job/pacer.h"
