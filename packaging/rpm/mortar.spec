@@ -30,7 +30,7 @@ BuildRequires:  pkgconfig(raft) = 0.22.1
 BuildRequires:  gcc meson ninja-build python3 rpcgen systemd-rpm-macros
 BuildRequires:  boost-devel libacl-devel rdma-core-devel
 BuildRequires:  pkgconfig(jansson) pkgconfig(libedit) pkgconfig(liblz4) pkgconfig(libmicrohttpd)
-BuildRequires:  pkgconfig(ncursesw)
+BuildRequires:  pkgconfig(libmnl) pkgconfig(ncursesw)
 BuildRequires:  pkgconfig(libnfs) pkgconfig(libssl) pkgconfig(libtirpc) pkgconfig(liburing) >= 2.3
 BuildRequires:  pkgconfig(libuv) pkgconfig(libxml-2.0) pkgconfig(libxxhash) pkgconfig(nbdkit)
 BuildRequires:  pkgconfig(zlib)

@@ -14,12 +14,8 @@
 #include <netpacket/packet.h>
 #include <string.h>
 
+#include "core/env_netlink.h"
 #include "core/env_uplinks.h"
-
-union netlink_reply {
-    struct nlmsghdr header;
-    char bytes[8192];
-};
 
 int env_ip_parse(const char *text, struct env_ip *ret_ip)
 {
@@ -114,59 +110,22 @@ int env_ip_locate(const struct env_ip *ip, unsigned prefix, struct env_interface
 
 /* --- addresses -------------------------------------------------------------------------------- */
 
-/* Returns the socket that has the reply. */
-static int netlink_send(int protocol, const void *request, size_t bytes)
-{
-    AUTO_FD fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, protocol);
-
-    return fd < 0 || send(fd, request, bytes, 0) < 0 ? -errno : TAKE_FD(fd);
-}
-
-static int netlink_call(int protocol, const void *request, size_t bytes)
-{
-    AUTO_FD fd = netlink_send(protocol, request, bytes);
-    struct {
-        struct nlmsghdr header;
-        struct nlmsgerr result;
-    } reply;
-
-    if (fd < 0)
-        return fd;
-    if (recv(fd, &reply, sizeof(reply), 0) != sizeof(reply) ||
-        reply.header.nlmsg_type != NLMSG_ERROR)
-        return -EPROTO;
-    return reply.result.error;
-}
-
 /* A preferred lifetime of 0 keeps IPv6 from using it as a source. In IPv4 it is a secondary
  * address, which has the same effect. */
 static int address_change(uint16_t type, uint16_t flags, const struct env_ip *ip,
                           const struct env_interface *interface, unsigned lifetime_s)
 {
-    struct {
-        struct nlmsghdr header;
-        struct ifaddrmsg message;
-        struct rtattr flags_header;
-        uint32_t flags;
-        struct rtattr lifetime_header;
-        struct ifa_cacheinfo lifetime;
-        struct rtattr address_header;
-        uint8_t address[sizeof(ip->bytes)];
-    } request = {
-        .header = { .nlmsg_type = type, .nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK | flags },
-        .message = { .ifa_family = ip->family,
-                     .ifa_prefixlen = interface->prefix,
-                     .ifa_index = (uint32_t)interface->index },
-        .flags_header = { RTA_LENGTH(sizeof(uint32_t)), IFA_FLAGS },
-        .flags = IFA_F_NOPREFIXROUTE | IFA_F_NODAD,
-        .lifetime_header = { RTA_LENGTH(sizeof(struct ifa_cacheinfo)), IFA_CACHEINFO },
-        .lifetime.ifa_valid = lifetime_s,
-        .address_header = { RTA_LENGTH(ip->size), IFA_LOCAL },
-    };
+    const struct ifa_cacheinfo lifetime = { .ifa_valid = lifetime_s };
+    union netlink_request request;
+    struct ifaddrmsg *body = netlink_begin(&request, type, flags, sizeof(*body));
 
-    memcpy(request.address, ip->bytes, ip->size);
-    request.header.nlmsg_len = sizeof(request) - sizeof(request.address) + ip->size;
-    return netlink_call(NETLINK_ROUTE, &request, request.header.nlmsg_len);
+    *body = (struct ifaddrmsg){ .ifa_family = ip->family,
+                                .ifa_prefixlen = interface->prefix,
+                                .ifa_index = (uint32_t)interface->index };
+    mnl_attr_put_u32(&request.header, IFA_FLAGS, IFA_F_NOPREFIXROUTE | IFA_F_NODAD);
+    mnl_attr_put(&request.header, IFA_CACHEINFO, sizeof(lifetime), &lifetime);
+    mnl_attr_put(&request.header, IFA_LOCAL, ip->size, ip->bytes);
+    return netlink_call(NETLINK_ROUTE, &request, NULL, NULL);
 }
 
 int env_ip_add(const struct env_ip *ip, const struct env_interface *interface, unsigned lifetime_s)
@@ -183,28 +142,27 @@ int env_ip_remove(const struct env_ip *ip, const struct env_interface *interface
 
 /* --- connections ------------------------------------------------------------------------------ */
 
+static int connection_drop(const struct nlmsghdr *reply, void *arg)
+{
+    const struct inet_diag_msg *found = mnl_nlmsg_get_payload(reply);
+    const struct env_ip *ip = arg;
+    union netlink_request request;
+    struct inet_diag_req_v2 *body = netlink_begin(&request, SOCK_DESTROY, 0, sizeof(*body));
+
+    *body = (struct inet_diag_req_v2){ ip->family, IPPROTO_TCP, .id = found->id };
+    if (memcmp(found->id.idiag_src, ip->bytes, ip->size) == 0) /* or it times out */
+        (void)!netlink_call(NETLINK_SOCK_DIAG, &request, NULL, NULL);
+    return MNL_CB_OK;
+}
+
 void env_ip_drop_connections(const struct env_ip *ip)
 {
-    struct {
-        struct nlmsghdr header;
-        struct inet_diag_req_v2 sockets;
-    } request = {
-        .header = { sizeof(request), SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST | NLM_F_DUMP, 0, 0 },
-        .sockets = { ip->family, IPPROTO_TCP, .idiag_states = ~(1U << TCP_LISTEN) },
-    };
-    AUTO_FD fd = netlink_send(NETLINK_SOCK_DIAG, &request, sizeof(request));
-    union netlink_reply reply;
+    struct env_ip own = *ip;
+    union netlink_request request;
+    struct inet_diag_req_v2 *body = netlink_begin(&request, SOCK_DIAG_BY_FAMILY, NLM_F_DUMP,
+                                                  sizeof(*body));
 
-    request.header.nlmsg_type = SOCK_DESTROY;
-    request.header.nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK;
-    for (ssize_t left; fd >= 0 && (left = recv(fd, &reply, sizeof(reply), 0)) > 0;) {
-        for (struct nlmsghdr *at = &reply.header; NLMSG_OK(at, left); at = NLMSG_NEXT(at, left)) {
-            const struct inet_diag_msg *found = NLMSG_DATA(at);
-            if (at->nlmsg_type != SOCK_DIAG_BY_FAMILY)
-                return;
-            request.sockets.id = found->id;
-            if (memcmp(found->id.idiag_src, ip->bytes, ip->size) == 0) /* or it times out */
-                (void)netlink_call(NETLINK_SOCK_DIAG, &request, sizeof(request));
-        }
-    }
+    *body = (struct inet_diag_req_v2){ ip->family, IPPROTO_TCP,
+                                       .idiag_states = ~(1U << TCP_LISTEN) };
+    (void)!netlink_call(NETLINK_SOCK_DIAG, &request, connection_drop, &own);
 }

@@ -4,21 +4,12 @@
 
 #include <errno.h>
 #include <linux/inet_diag.h>
-#include <linux/netlink.h>
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
 #include <string.h>
 #include <sys/socket.h>
 
-struct question {
-    struct nlmsghdr head;
-    struct inet_diag_req_v2 what;
-};
-
-union answer {
-    struct nlmsghdr head;
-    char bytes[1024]; /* attributes follow that nobody asked for */
-};
+#include "core/env_netlink.h"
 
 static void put_end(const struct env_address *address, __be16 *port, __be32 ip[4])
 {
@@ -34,56 +25,44 @@ static void put_end(const struct env_address *address, __be16 *port, __be32 ip[4
     }
 }
 
-static int answer_read(const union answer *answer, ssize_t bytes, uid_t *ret_uid)
+static int uid_read(const struct nlmsghdr *reply, void *ret_uid)
 {
-    const struct nlmsgerr *error = NLMSG_DATA(&answer->head);
-    const struct inet_diag_msg *found = NLMSG_DATA(&answer->head);
+    const struct inet_diag_msg *found = mnl_nlmsg_get_payload(reply);
 
-    if (bytes >= (ssize_t)NLMSG_LENGTH(sizeof(*error)) && answer->head.nlmsg_type == NLMSG_ERROR)
-        return error->error == -ENOENT ? -ENOENT : -EOPNOTSUPP;
-    if (bytes < (ssize_t)NLMSG_LENGTH(sizeof(*found)) ||
-        answer->head.nlmsg_type != SOCK_DIAG_BY_FAMILY)
-        return -EOPNOTSUPP;
-    *ret_uid = found->idiag_uid;
-    return 0;
+    *(uid_t *)ret_uid = found->idiag_uid;
+    return MNL_CB_STOP;
 }
 
 /* The kernel also answers ENOENT when the module inet_diag or tcp_diag is missing. Listing the
  * sockets that are in no state tells the two apart: only with the modules does that succeed. */
-static bool is_supported(int fd, struct question question)
+static bool is_supported(int family)
 {
-    union answer answer;
-    const int *status = NLMSG_DATA(&answer.head);
+    union netlink_request request;
+    struct inet_diag_req_v2 *what = netlink_begin(&request, SOCK_DIAG_BY_FAMILY, NLM_F_DUMP,
+                                                  sizeof(*what));
 
-    question.head.nlmsg_flags |= NLM_F_DUMP;
-    question.what.idiag_states = 0;
-    if (send(fd, &question, sizeof(question), MSG_DONTWAIT) < 0)
-        return true; /* unknown: the first answer stands */
-    ssize_t bytes = recv(fd, &answer, sizeof(answer), MSG_DONTWAIT);
-    return bytes < (ssize_t)NLMSG_LENGTH(sizeof(*status)) || *status != -ENOENT;
+    *what = (struct inet_diag_req_v2){ (__u8)family, IPPROTO_TCP, .idiag_states = 0 };
+    return netlink_call(NETLINK_SOCK_DIAG, &request, NULL, NULL) != -ENOENT;
 }
 
 int env_owner(const struct env_address *peer, const struct env_address *own, uid_t *ret_uid)
 {
     int family = peer->sockaddr.ss_family;
-    struct question question = {
-        .head = { .nlmsg_len = sizeof(question),
-                  .nlmsg_type = SOCK_DIAG_BY_FAMILY,
-                  .nlmsg_flags = NLM_F_REQUEST },
-        .what = { .sdiag_family = (__u8)family,
-                  .sdiag_protocol = IPPROTO_TCP,
-                  .idiag_states = ~0u,
-                  .id.idiag_cookie = { INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE } },
-    };
-    union answer answer;
+    union netlink_request request;
+    struct inet_diag_req_v2 *what = netlink_begin(&request, SOCK_DIAG_BY_FAMILY, 0, sizeof(*what));
+    uid_t uid = (uid_t)-1;
 
     if (family != own->sockaddr.ss_family || (family != AF_INET && family != AF_INET6))
         return -EOPNOTSUPP;
-    put_end(peer, &question.what.id.idiag_sport, question.what.id.idiag_src);
-    put_end(own, &question.what.id.idiag_dport, question.what.id.idiag_dst);
-    AUTO_FD fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
-    if (fd < 0 || send(fd, &question, sizeof(question), MSG_DONTWAIT) < 0)
-        return -EOPNOTSUPP;
-    int ret = answer_read(&answer, recv(fd, &answer, sizeof(answer), MSG_DONTWAIT), ret_uid);
-    return ret == -ENOENT && !is_supported(fd, question) ? -EOPNOTSUPP : ret;
+    *what = (struct inet_diag_req_v2){
+        (__u8)family, IPPROTO_TCP, .idiag_states = ~0u,
+        .id.idiag_cookie = { INET_DIAG_NOCOOKIE, INET_DIAG_NOCOOKIE }
+    };
+    put_end(peer, &what->id.idiag_sport, what->id.idiag_src);
+    put_end(own, &what->id.idiag_dport, what->id.idiag_dst);
+    int ret = netlink_call(NETLINK_SOCK_DIAG, &request, uid_read, &uid);
+    if (ret < 0 || uid == (uid_t)-1)
+        return ret == -ENOENT && is_supported(family) ? -ENOENT : -EOPNOTSUPP;
+    *ret_uid = uid;
+    return 0;
 }

@@ -5,12 +5,11 @@
 #include <errno.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
+
+#include "core/env_netlink.h"
 
 enum {
-    REPLY_BYTES = 32768,
     DEPTH_MAX = 4,
 };
 
@@ -23,120 +22,103 @@ enum rank {
 };
 
 struct ports {
+    unsigned depth;
     enum rank rank;
     struct env_uplinks sum;
 };
 
-static struct rtattr *attribute_find(struct rtattr *at, size_t bytes, unsigned type)
+static const struct nlattr *attribute_of(const struct nlmsghdr *link, unsigned type)
 {
-    for (ssize_t left = (ssize_t)bytes; RTA_OK(at, left); at = RTA_NEXT(at, left))
-        if ((at->rta_type & NLA_TYPE_MASK) == type)
-            return at;
+    const struct nlattr *at;
+
+    mnl_attr_for_each(at, link,
+                      sizeof(struct ifinfomsg)) if (mnl_attr_get_type(at) == type) return at;
     return NULL;
 }
 
-static struct rtattr *attribute_of(struct nlmsghdr *link, unsigned type)
+static void value_copy(const struct nlmsghdr *link, unsigned type, void *value, size_t size)
 {
-    return attribute_find(IFLA_RTA(NLMSG_DATA(link)), IFLA_PAYLOAD(link), type);
-}
-
-static void value_copy(struct nlmsghdr *link, unsigned type, void *value, size_t size)
-{
-    struct rtattr *found = attribute_of(link, type);
+    const struct nlattr *found = attribute_of(link, type);
 
     if (found)
-        memcpy(value, RTA_DATA(found), MIN(size, (size_t)RTA_PAYLOAD(found)));
+        memcpy(value, mnl_attr_get_payload(found),
+               MIN(size, (size_t)mnl_attr_get_payload_len(found)));
 }
 
-static bool is_kind(struct nlmsghdr *link, const char *name)
+static bool is_kind(const struct nlmsghdr *link, const char *name)
 {
-    struct rtattr *info = attribute_of(link, IFLA_LINKINFO);
-    struct rtattr *kind = info ? attribute_find(RTA_DATA(info), RTA_PAYLOAD(info), IFLA_INFO_KIND)
-                               : NULL;
+    const struct nlattr *info = attribute_of(link, IFLA_LINKINFO), *at;
 
-    return kind && strncmp(RTA_DATA(kind), name, RTA_PAYLOAD(kind)) == 0;
+    if (!info)
+        return false;
+    mnl_attr_for_each_nested(at, info) if (mnl_attr_get_type(at) ==
+                                           IFLA_INFO_KIND) return strcmp(mnl_attr_get_str(at),
+                                                                         name) == 0;
+    return false;
 }
 
-static enum rank rank_of(struct nlmsghdr *link)
+static enum rank rank_of(const struct nlmsghdr *link)
 {
     if (is_kind(link, "veth"))
         return attribute_of(link, IFLA_LINK_NETNSID) ? RANK_FOREIGN_VETH : RANK_GUEST;
     return is_kind(link, "tun") || is_kind(link, "dummy") ? RANK_GUEST : RANK_CABLE;
 }
 
-static int links_add(unsigned index, unsigned bridge, unsigned depth, struct ports *ports);
+static int links_add(unsigned index, unsigned bridge, struct ports *ports);
 
-static int lower_find(struct nlmsghdr *link, unsigned depth, struct ports *lower)
+static int lower_find(const struct nlmsghdr *link, struct ports *lower)
 {
-    const struct ifinfomsg *info = NLMSG_DATA(link);
+    const struct ifinfomsg *info = mnl_nlmsg_get_payload(link);
     uint32_t parent = 0;
 
-    if (depth == DEPTH_MAX)
+    if (lower->depth > DEPTH_MAX)
         return 0;
     if (is_kind(link, "bridge"))
-        return links_add(0, (unsigned)info->ifi_index, depth + 1, lower);
+        return links_add(0, (unsigned)info->ifi_index, lower);
     if ((is_kind(link, "vlan") || is_kind(link, "macvlan")) &&
         !attribute_of(link, IFLA_LINK_NETNSID))
         value_copy(link, IFLA_LINK, &parent, sizeof(parent));
-    return parent ? links_add(parent, 0, depth + 1, lower) : 0;
+    return parent ? links_add(parent, 0, lower) : 0;
 }
 
-static int link_add(struct nlmsghdr *link, unsigned depth, struct ports *ports)
+static int link_add(const struct nlmsghdr *link, void *arg)
 {
-    const struct ifinfomsg *info = NLMSG_DATA(link);
+    struct ports *ports = arg;
+    const struct ifinfomsg *info = mnl_nlmsg_get_payload(link);
     struct rtnl_link_stats64 stats = { 0 };
-    struct ports lower = { .rank = RANK_NONE };
+    struct ports lower = { .depth = ports->depth + 1 };
     const enum rank rank = rank_of(link);
-    const int ret = lower_find(link, depth, &lower);
+    const int ret = lower_find(link, &lower);
 
     if (ret < 0 || rank < ports->rank)
-        return ret;
+        return ret < 0 ? MNL_CB_ERROR : MNL_CB_OK;
     value_copy(link, IFLA_STATS64, &stats, sizeof(stats));
     if (lower.rank == RANK_NONE)
         lower.sum = (struct env_uplinks){ true, stats.rx_bytes, stats.tx_bytes };
     if (rank > ports->rank)
-        *ports = (struct ports){ .rank = rank };
+        *ports = (struct ports){ .depth = ports->depth, .rank = rank };
     ports->sum.has_carrier |= lower.sum.has_carrier && (info->ifi_flags & IFF_RUNNING);
     ports->sum.received_bytes += lower.sum.received_bytes;
     ports->sum.sent_bytes += lower.sum.sent_bytes;
-    return 0;
+    return MNL_CB_OK;
 }
 
-/* Adds one interface, or the ports of a bridge. The kernel replies during each call. */
-static int links_add(unsigned index, unsigned bridge, unsigned depth, struct ports *ports)
+/* Adds one interface, or the ports of a bridge. */
+static int links_add(unsigned index, unsigned bridge, struct ports *ports)
 {
-    const struct {
-        struct nlmsghdr header;
-        struct ifinfomsg link;
-        struct rtattr master_header;
-        uint32_t master;
-    } request = {
-        .header = { sizeof(request), RTM_GETLINK, NLM_F_REQUEST | (bridge ? NLM_F_DUMP : 0), 0, 0 },
-        .link.ifi_index = (int)index,
-        .master_header = { RTA_LENGTH(sizeof(uint32_t)), IFLA_MASTER },
-        .master = bridge,
-    };
-    AUTO_FREE struct nlmsghdr *reply = malloc(REPLY_BYTES);
-    AUTO_FD fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE);
+    union netlink_request request;
+    struct ifinfomsg *link = netlink_begin(&request, RTM_GETLINK, bridge ? NLM_F_DUMP : 0,
+                                           sizeof(*link));
 
-    if (!reply || fd < 0 || send(fd, &request, sizeof(request), 0) < 0)
-        return -ENOBUFS;
-    for (ssize_t left; (left = recv(fd, reply, REPLY_BYTES, 0)) > 0;) {
-        for (struct nlmsghdr *at = reply; NLMSG_OK(at, left); at = NLMSG_NEXT(at, left)) {
-            if (at->nlmsg_type != RTM_NEWLINK)
-                return at->nlmsg_type == NLMSG_DONE ? 0 : -ENODEV;
-            const int ret = link_add(at, depth, ports);
-            if (ret < 0 || !bridge)
-                return ret;
-        }
-    }
-    return -EPROTO;
+    link->ifi_index = (int)index;
+    mnl_attr_put_u32(&request.header, IFLA_MASTER, bridge);
+    return netlink_call(NETLINK_ROUTE, &request, link_add, ports);
 }
 
 int env_uplinks(unsigned index, struct env_uplinks *ret_uplinks)
 {
     struct ports ports = { .rank = RANK_NONE };
-    const int ret = links_add(index, 0, 0, &ports);
+    const int ret = links_add(index, 0, &ports);
 
     *ret_uplinks = ports.sum;
     return ret;

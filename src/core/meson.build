@@ -22,6 +22,7 @@ core_lib = static_library('core',
     'env_loop.c',
     'env_proc.c',
     'env_names.c',
+    'env_netlink.c',
     'env_owner.c',
     'env_plain.c',
     'env_processors.c',
@@ -65,9 +66,9 @@ core_lib = static_library('core',
     'uuid.c',
     'version.c',
     include_directories: src,
-    dependencies: [threads, libm, liburing, boost_context, libibverbs, librdmacm])
+    dependencies: [threads, libm, libmnl, liburing, boost_context, libibverbs, librdmacm])
 core = declare_dependency(link_with: core_lib, include_directories: src,
-    dependencies: [threads, libm, liburing, boost_context, libibverbs, librdmacm])
+    dependencies: [threads, libm, libmnl, liburing, boost_context, libibverbs, librdmacm])
 # A source of each program that has --version; see version.h.
 commit = vcs_tag(input: 'commit.c.in', output: 'commit.c', fallback: 'unknown',
     command: ['sh', '-c', 'git --git-dir="$0/.git" rev-parse --short HEAD 2>/dev/null',
