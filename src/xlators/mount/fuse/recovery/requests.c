@@ -4,12 +4,12 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "graph/gate.h"
 #include "graph/handover/recoveries.h"
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/crash/stored.h"
+#include "xlators/mount/fuse/ops/lock.h"
 #include "xlators/mount/fuse/ops/subjects.h"
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/version.h"
@@ -190,7 +190,7 @@ void recovery_undo_open(const struct request *req)
     struct handle *handle = handle_opened_by(fuse, req->in.unique & ~WIRE_UNIQUE_RESENT);
     if (!handle)
         return;
-    graph_enter(fuse->xl->graph);
-    handle_free(fuse, handle);
-    graph_leave(fuse->xl->graph);
+    handle->refs++; /* as a RELEASE does: the recovery may still be pinning it */
+    handle_release(fuse, handle);
+    handle_let_go(fuse, handle);
 }
