@@ -140,8 +140,6 @@ def create(site, _):
             if error.errno != errno.ENOSPC or not has_full_brick(site, volume):
                 raise
             return destroy(site, volume)
-        if site.test.seed % 4 == 0:
-            site.try_command(f"volume set {name} cluster.drain-whole-bricks off")
         volume.has_trash = site.random.random() < 0.5 and site.try_command(
             f"volume set {name} features.trash on")
         volume.has_quota = (

@@ -482,7 +482,6 @@ def move_and_clean(story):
     pool = story.pool
     old, *_ = [placing.Disk(server).add() for server in pool.servers]
     story.create_managed("replica", "3")
-    story.command("set", "cluster.drain-whole-bricks", "on")
     story.fill(150, "/{0}/{0}")
     new, (brick,) = placing.Disk(pool[0]).add(), glob.glob(old.dir + "/mortar-*/*")
     folders = [brick + os.path.dirname(path) for path in story.paths]

@@ -859,6 +859,7 @@ def make_scratch(base, name):
 def main(story, description="", add_arguments=None, leases=False):
     args = parse_args(description, add_arguments)
     os.environ["MORTAR_SAME_HOST"] = "on" if leases or args.leases else "off"
+    os.environ["MORTAR_TEST_OPTIONS"] = "on"
     if os.geteuid() != 0:
         sys.exit("0 passed, 0 failed, 1 skipped\n(integration tests need root)")
     enter_namespaces()

@@ -191,7 +191,8 @@ def a_plan_waits_stops_and_moves_snapshots(test, clinic):
     here.start(args=["--metrics-port=0.0.0.0:9713"])
     disks, mount = create(clinic, "replica 3", mib=320, kind="xfs")
     files, old = placing.populate(mount.dir, 24, MIB // 8), placing.bricks(here, "v")
-    here.gluster("volume", "set", "v", "cluster.drain-whole-bricks", "off")
+    # With such a quorum, a drain empties the whole set.
+    here.gluster("volume", "set", "v", "cluster.quorum-type", "fixed", "cluster.quorum-count", "2")
     here.gluster("snapshot", "create", "before", "v", "no-timestamp")
     Disk(clinic.pool[3], 320, "xfs").add()
     here.gluster("volume", "reset-brick", "v", old[1], "start")

@@ -15,7 +15,7 @@ UNITS_NS = {"s": 10**9, "ms": 10**6, "us": 10**3}
 FLAGS = {
     "shown": "is_documented", "listed": "is_listed", "written": "is_written",
     "clients": "is_of_clients", "pool": "is_of_pool", "everywhere": "is_everywhere",
-    "kept": "is_kept", "acts": "acts",
+    "kept": "is_kept", "acts": "acts", "testable": "is_testable",
 }
 
 

@@ -29,6 +29,7 @@ struct volume_option {
     bool is_everywhere; /* set for one volume, it is set for all */
     bool is_kept;       /* `volume reset` leaves it unless it is forced */
     bool acts;          /* although its translator does not read it */
+    bool is_testable;   /* it is ignored, except by a glusterd under test */
     const char *help;   /* in our own words */
     uint64_t unit_ns;   /* what an integer counts, if it is a duration; otherwise 0 */
     const struct option *type;   /* how its values are checked */

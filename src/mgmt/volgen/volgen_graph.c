@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/env.h"
 #include "fop/topology_wire.h"
 #include "mgmt/config/topology.h"
 #include "mgmt/config/volume_login.h"
@@ -237,6 +238,8 @@ void volgen_apply_table(struct volgen *gen)
 
     for (unsigned row = 0; (option = volume_option_at(row)) != NULL; row++) {
         const char *value = volume_option(gen->volume, option->key);
+        if (option->is_testable && !env_variable("MORTAR_TEST_OPTIONS"))
+            continue;
         if (!value && option->is_written)
             value = option->fallback;
         if (gen->is_healer)

@@ -217,6 +217,7 @@ int main(int argc, char **argv)
     uint64_t first = argc > at ? strtoull(argv[at], NULL, 10) : 1;
     uint64_t count = argc > at + 1 ? strtoull(argv[at + 1], NULL, 10) : 1;
 
+    setenv("MORTAR_TEST_OPTIONS", "on", 1);
     disks_open();
     world_is_loud = argc == at + 1;
     if (!name)

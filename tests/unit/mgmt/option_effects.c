@@ -37,7 +37,6 @@ static const char *const of_glusterd[] = {
     "features.default-soft-limit", /* quota/commands.py */
     "features.alert-time",         /* quota/recovery.py */
     "server.statedump-path",       /* mgmt/options.py */
-    "cluster.drain-whole-bricks",  /* placement/moves.py */
 };
 
 static bool is_of_glusterd(const struct volume *volume, const char *key)

@@ -14,8 +14,6 @@
 #include "mgmt/features/snapshots/inventory.h"
 #include "mgmt/health/redundancy.h"
 
-#define WHOLE_OPTION "cluster.drain-whole-bricks"
-
 static bool can_take_part(const struct disk_survey *survey, int disk)
 {
     return disk >= 0 && survey->status[disk].state == DISK_UP && survey->status[disk].size;
@@ -74,8 +72,6 @@ const struct volume *move_origin(const struct config *config, const struct volum
 /* The set must be able to go on if the brick does not return from its last pass. */
 static bool can_spare_brick(const struct volume *volume)
 {
-    if (volume_option(volume, WHOLE_OPTION) && !volume_has(volume, WHOLE_OPTION))
-        return false;
     if (volume->type == VOLUME_DISPERSE)
         return set_bricks_needed(volume) < volume->disperse;
     return volume->replica >= 3 &&
