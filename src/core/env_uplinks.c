@@ -31,8 +31,9 @@ static const struct nlattr *attribute_of(const struct nlmsghdr *link, unsigned t
 {
     const struct nlattr *at;
 
-    mnl_attr_for_each(at, link,
-                      sizeof(struct ifinfomsg)) if (mnl_attr_get_type(at) == type) return at;
+    mnl_attr_for_each(at, link, sizeof(struct ifinfomsg))
+        if (mnl_attr_get_type(at) == type)
+            return at;
     return NULL;
 }
 
@@ -51,9 +52,9 @@ static bool is_kind(const struct nlmsghdr *link, const char *name)
 
     if (!info)
         return false;
-    mnl_attr_for_each_nested(at, info) if (mnl_attr_get_type(at) ==
-                                           IFLA_INFO_KIND) return strcmp(mnl_attr_get_str(at),
-                                                                         name) == 0;
+    mnl_attr_for_each_nested(at, info)
+        if (mnl_attr_get_type(at) == IFLA_INFO_KIND)
+            return strcmp(mnl_attr_get_str(at), name) == 0;
     return false;
 }
 

@@ -67,9 +67,9 @@ struct call {
      * ended, and that the request may or may not have run. */
     bool fail_fast;
     /* Of LK and FLUSH (graph/locks/table.h): it changes no row, because a translator above has seen
-     * to that, or because it only copies or takes back a lock. And the program's request, or NULL. */
+     * to that, or because it only copies or takes back a lock. */
     bool is_lock_noted;
-    struct lock_change *lock_change;
+    struct lock_change *lock_change; /* then the program's request, or NULL */
     bool checks_access; /* of STAT: only the type, mode, owner and group are used */
     bool is_admitted; /* on a brick: no snapshot comes between (census_change_begin) */
     /* With fail_fast: -ENOTCONN on any connection but this one (xlator_link). 0: any. Pinning a

@@ -157,7 +157,7 @@ static bool step_begin(struct lock_plan *plan, struct lock_table *table, struct 
     return false;
 }
 
-unsigned lock_reconcile(struct lock_plan *plan, lock_step_fn *send, void *arg)
+unsigned lock_reconcile(struct lock_plan *plan, lock_step_fn *fn, void *arg)
 {
     struct lock_table *table = lock_table_of(plan->inode);
     struct lock_change change;
@@ -169,7 +169,7 @@ unsigned lock_reconcile(struct lock_plan *plan, lock_step_fn *send, void *arg)
         AUTO(fd) fd = change.lock.fd;
         struct lk_args in = { 0 };
         assert(change.lock.state == LOCK_HELD);
-        ret = lock_row_request(&change.lock, NULL, &in) ?: send(arg, &in);
+        ret = lock_row_request(&change.lock, NULL, &in) ?: fn(arg, &in);
         dict_unref(in.xdata);
         lock_change_end(&change);
         plan->is_incomplete |= ret < 0;

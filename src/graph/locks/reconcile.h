@@ -3,7 +3,7 @@
  * should have, and sends them.
  *
  *     struct lock_plan plan = { .inode = inode, .brick = child, .filter.fd = fd };
- *     ret = lock_reconcile(&plan, send, arg);
+ *     ret = lock_reconcile(&plan, step_send, arg);
  */
 #pragma once
 
@@ -44,4 +44,4 @@ must_check bool lock_plan_next(struct lock_plan *plan, struct lock_row *ret_step
 /* Sends the request under that owner, in a call with is_lock_noted. -ECANCELED ends the plan. */
 typedef int lock_step_fn(void *arg, const struct lk_args *in);
 /* Returns the number of steps that have succeeded. */
-unsigned lock_reconcile(struct lock_plan *plan, lock_step_fn *send, void *arg);
+unsigned lock_reconcile(struct lock_plan *plan, lock_step_fn *fn, void *arg);

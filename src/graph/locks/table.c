@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "graph/locks/table.h"
+
 #include <errno.h>
 #include <stdlib.h>
 

@@ -75,7 +75,8 @@ void lock_rows_transfer(struct handover *state, struct fd *fd)
         return;
     if (!state->is_loading)
         rows_save(state, fd, NULL);
-    while (state->is_loading && row_transfer(state, &row))
+    while (state->is_loading && row_transfer(state, &row) &&
+           handover_require(state, row.state == LOCK_HELD || fd->is_void))
         row_load(state, &row);
 }
 

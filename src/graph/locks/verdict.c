@@ -105,9 +105,11 @@ static struct tally tally_locked(const struct lock_table *table, struct lock_fil
     struct tally tally = { voters, serving, .holders = serving };
     struct lock_walk walk = lock_walk_of(filter);
 
-    for (const struct lock_row *row; (row = lock_rows_next(&table->rows, &walk));)
+    for (const struct lock_row *row; (row = lock_rows_next(&table->rows, &walk));) {
+        assert(row->state == LOCK_HELD || row->fd->is_void); /* no write passes a lost row */
         if (row->state == LOCK_HELD)
             row_tally_locked(table, row, filter.like ? filter.like->range : LOCK_RANGE_ALL, &tally);
+    }
     return tally;
 }
 

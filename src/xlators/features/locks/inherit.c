@@ -38,6 +38,13 @@ static bool is_covered_locked(const struct held *want)
     return held != NULL;
 }
 
+/* The predecessor's copy has the mount's share of the memory, and is about to end. */
+static bool has_room_locked(const struct held *want)
+{
+    return want->client->range_count < LOCKS_PER_CLIENT_MAX &&
+           want->client->locks->held_bytes < HELD_BYTES_MAX;
+}
+
 /* -EAGAIN: the journal does not have the heir's session yet. */
 static int inherit(struct locks *locks, struct held *want, bool awaits_journal)
 {
@@ -45,7 +52,7 @@ static int inherit(struct locks *locks, struct held *want, bool awaits_journal)
     const struct room all = { .kind = want->kind, .end = UINT64_MAX };
 
     LOCKS_HOLD(locks);
-    if (want->client->gone || !client_has_room_locked(want, 1) || !is_covered_locked(want))
+    if (want->client->gone || !has_room_locked(want) || !is_covered_locked(want))
         return -ENOLCK;
     if (!journal_has_entered_locked(locks, want->client) && awaits_journal)
         return -EAGAIN;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Scenarios with locks that are lost or must reach new bricks. */
 #include "fop/lock_commands.h"
+#include "graph/locks/parts.h"
 #include "steps.h"
 
 static void a_lost_lock_writes_nothing(void)
@@ -257,6 +258,44 @@ static void a_waiter_outlasts_rolling_restarts(void)
     run_verify();
 }
 
+static unsigned threads_running;
+
+static void change_at_random(void *file)
+{
+    must(set_lock(file, chance(3)), "change the lock");
+    threads_running--;
+}
+
+/* Whichever change wins, it must win on every brick and in the table. */
+static void threads_that_change_one_lock_leave_one_result(void)
+{
+    begin(world_seed % 2 ? replica_3 : one_brick);
+    const unsigned object = make_file(ROOT, NAME_A, 0);
+    struct file *holder = open_file(&first, object), *rival = open_file(&second, object);
+
+    must(set_lock(holder, RANGE_READ), "lock");
+    const struct lock_table *table = holder->fd->inode->locks;
+    for (unsigned round = 0; round < 100; round++) {
+        for (unsigned i = threads_running = 2 + chance(2); i > 0; i--)
+            run_later(chance(400) * NS_PER_US, change_at_random, holder);
+        while (threads_running)
+            sleep_ms(1);
+        const struct lock_row *row = lock_rows_first(&table->rows, (struct lock_filter){ 0 });
+        const uint32_t type = row ? row->type : RANGE_UNLOCK, wanted = chance(2);
+        unsigned holders = 0;
+        for (const struct lock_grants *at = table->grants; at; at = at->next, holders++)
+            if (lock_rows_first(&at->rows, (struct lock_filter){ 0 })->type != type)
+                wrong("the bricks' locks are wrong: one differs from the row of type %u", type);
+        if (holders != (row ? pool_volume()->brick_count : 0))
+            wrong("the bricks' locks are wrong: %u have the row of type %u", holders, type);
+        const bool conflicts = type == RANGE_WRITE || (row && wanted == RANGE_WRITE);
+        if (set_lock(rival, wanted) != (conflicts ? -EAGAIN : 0))
+            wrong("the bricks' locks are wrong: a rival does not find the row of type %u", type);
+        must(set_lock(rival, RANGE_UNLOCK), "unlock");
+    }
+    run_verify();
+}
+
 const struct scenario lock_scenarios[] = {
     { "lost-lock-writes", a_lost_lock_writes_nothing },
     { "one-to-three-locks", a_lock_survives_going_from_one_replica_to_three },
@@ -267,5 +306,6 @@ const struct scenario lock_scenarios[] = {
     { "upgrade-of-lost-lock", a_lost_shared_lock_cannot_be_upgraded },
     { "conversions-through-restarts", a_lock_is_converted_through_rolling_restarts },
     { "lock-waits-through-restarts", a_waiter_outlasts_rolling_restarts },
+    { "threads-on-one-lock", threads_that_change_one_lock_leave_one_result },
     { 0 },
 };

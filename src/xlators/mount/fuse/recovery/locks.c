@@ -13,6 +13,11 @@
 #include "xlators/mount/fuse/pages/passthrough.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
+enum {
+    INHERITING_MAX = 64,
+    LOCKS_FOR_A_LEG = 4
+};
+
 #define for_each_handle(at, fuse)                                                                  \
     for (struct handle *at = TAILQ_FIRST(&(fuse)->handles); (at); (at) = TAILQ_NEXT(at, link))
 
@@ -116,17 +121,45 @@ static void lock_lose(struct fuse *fuse, struct handle *handle, bool is_flock)
     recovery_fail_holder(fuse, handle, is_flock);
 }
 
+struct inheritance {
+    struct fuse *fuse;
+    const struct call *call;
+    struct handle *handle;
+    const struct range_lock *all;
+    uint32_t count;
+    _Atomic uint32_t next;
+};
+
+static void inherit_run(void *arg)
+{
+    struct inheritance *job = arg;
+
+    for (uint32_t i; (i = job->next++) < job->count;) {
+        const struct range_lock *lock = &job->all[i];
+        struct call call = *job->call;
+        if (job->handle->fd->is_void || lock->type == RANGE_UNKNOWN ||
+            lock_inherit(job->fuse, &call, job->handle, lock) < 0)
+            lock_lose(job->fuse, job->handle, lock->is_flock);
+    }
+}
+
+/* The mount serves nobody meanwhile, so many locks are requested side by side. */
 void recovery_inherit_locks(struct fuse *fuse, struct call *call, struct handle *handle)
 {
-    if (!handle->crash.range_count)
-        return;
-    AUTO_FREE struct range_lock *all = lock_ranges_copy(fuse, handle);
-    if (!all)
+    const uint32_t count = handle->crash.range_count;
+    AUTO_FREE struct range_lock *all = count ? lock_ranges_copy(fuse, handle) : NULL;
+    struct inheritance job = { fuse, call, handle, all, .count = all ? count : 0 };
+    struct fgroup legs;
+
+    if (count && !all)
         lock_lose(fuse, handle, false);
-    for (const struct range_lock *lock = all; lock && lock->type != F_UNLCK; lock++)
-        if (handle->fd->is_void || lock->type == RANGE_UNKNOWN ||
-            lock_inherit(fuse, call, handle, lock) < 0)
-            lock_lose(fuse, handle, lock->is_flock);
+    fgroup_init(&legs, INHERITING_MAX);
+    for (uint32_t i = 1; i < MIN(job.count / LOCKS_FOR_A_LEG, (uint32_t)INHERITING_MAX); i++)
+        if (fgroup_start(&legs, "fuse inherit", inherit_run, &job) < 0)
+            break;
+    inherit_run(&job);
+    fgroup_wait(&legs, NULL, NULL);
+    fgroup_fini(&legs);
 }
 
 static bool pin_all(struct fuse *fuse, const struct inode_state *node)
