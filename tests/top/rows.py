@@ -131,6 +131,7 @@ def refusals(test, pool):
     test.check("top: failed" in result.text and "LOAD" not in result.text,
                "a user on a server is refused: " + result.text)
     test.check("Brick: " in pool[0].gluster("volume", "top", "v", "write"), "volume top")
+    pool[0].gluster("volume", "set", "v", "nfs.disable", "on")
     pool.admit_all("v", [pool.client])
     result = pool.client.run(remote, ok=(1,))
     test.check("as root on one of its servers" in result.text,
