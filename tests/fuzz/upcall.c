@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "small_stack.h"
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

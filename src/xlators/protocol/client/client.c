@@ -25,12 +25,12 @@
 #include "fop/pause_wire.h"
 #include "graph/dump.h"
 #include "xlators/protocol/client/cache/cache.h"
-#include "xlators/protocol/client/epoch.h"
-#include "xlators/protocol/client/idle.h"
-#include "xlators/protocol/client/leased_io.h"
-#include "xlators/protocol/client/lineage.h"
-#include "xlators/protocol/client/rdma.h"
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/connection/epoch.h"
+#include "xlators/protocol/client/connection/idle.h"
+#include "xlators/protocol/client/cache/leased_io.h"
+#include "xlators/protocol/client/connection/lineage.h"
+#include "xlators/protocol/client/connection/rdma.h"
+#include "xlators/protocol/client/state/remote.h"
 
 enum { HOST_NAME_BYTES = 256 };
 

@@ -34,14 +34,14 @@
 #include "graph/subdir.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/cache/cache.h"
-#include "xlators/protocol/client/epoch.h"
-#include "xlators/protocol/client/expiry.h"
+#include "xlators/protocol/client/connection/epoch.h"
+#include "xlators/protocol/client/calls/expiry.h"
 #include "xlators/protocol/client/handover.h"
-#include "xlators/protocol/client/idle.h"
-#include "xlators/protocol/client/lineage.h"
-#include "xlators/protocol/client/rdma.h"
-#include "xlators/protocol/client/remote.h"
-#include "xlators/protocol/client/secure.h"
+#include "xlators/protocol/client/connection/idle.h"
+#include "xlators/protocol/client/connection/lineage.h"
+#include "xlators/protocol/client/connection/rdma.h"
+#include "xlators/protocol/client/state/remote.h"
+#include "xlators/protocol/client/connection/secure.h"
 
 enum { SETVOLUME = 1, SET_LK_VER = 4, SETVOLUME_REPLY_MAX = 64 << 10, ERRNO_MAX = 1023 };
 enum { ADDRESS_TEXT = 256 };

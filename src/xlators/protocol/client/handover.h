@@ -4,7 +4,7 @@
 #pragma once
 
 #include "graph/handover/translators.h"
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 /* Around the part of a handshake that changes the session. -ECANCELED: it is being handed over. */
 must_check int remote_session_change_begin(struct remote *remote) nowait;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Has the clients pause before this brick stops for its move (client/pause.h). */
+/* Has the clients pause before this brick stops for its move (client/connection/pause.h). */
 #pragma once
 
 #include "xlators/protocol/server/session.h"

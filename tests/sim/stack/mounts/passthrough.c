@@ -9,7 +9,7 @@
 #include "machine.h"
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/host/mount.h"
-#include "xlators/protocol/client/leased_io.h"
+#include "xlators/protocol/client/cache/leased_io.h"
 #include "xlators/protocol/server/session.h"
 
 #define ORIGINAL(name) __typeof__(name) __real_##name, __wrap_##name

@@ -4,7 +4,7 @@
  * know of it. */
 #pragma once
 
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 must_check int cache_new(struct remote *remote, struct cache **ret_cache) nowait;
 void cache_free(struct cache *cache) nowait;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/protocol/client/epoch.h"
+#include "xlators/protocol/client/connection/epoch.h"
 
 #include "core/guards.h"
 #include "fop/keys.h"

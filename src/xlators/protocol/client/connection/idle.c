@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/protocol/client/idle.h"
+#include "xlators/protocol/client/connection/idle.h"
 
 #include <errno.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/protocol/client/lineage.h"
+#include "xlators/protocol/client/connection/lineage.h"
 
 #include <errno.h>
 #include <string.h>

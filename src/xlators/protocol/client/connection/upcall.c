@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "fop/codec_parts.h"
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 enum { OLD_IATT_BYTES = 100, TEXT_MAX = 64, LOCK_TEXT_MAX = 4096 };
 

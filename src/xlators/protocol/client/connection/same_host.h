@@ -2,7 +2,7 @@
 /* Replaces the TCP connection to a brick on this host by a unix socket with a lease channel. */
 #pragma once
 
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 /* Before SETVOLUME. Returns 0 also if the connection stays as it is. */
 must_check int same_host_switch(struct remote *remote, const struct rpc_peer_programs *programs,

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "graph/dump.h"
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 /* For a client that requires RDMA: fails, and logs why, if this host or the options rule it out. */
 must_check int remote_rdma_check(struct remote *remote);

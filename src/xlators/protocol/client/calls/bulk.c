@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/protocol/client/bulk.h"
+#include "xlators/protocol/client/calls/bulk.h"
 
 #include "fop/batch.h"
 #include "fop/fragments.h"
 #include "fop/keys.h"
 #include "rpc/bulk/transfer.h"
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 enum {
     LARGE_BYTES = 16 << 10,     /* a smaller payload always goes with its request */

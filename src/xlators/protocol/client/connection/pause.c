@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/protocol/client/pause.h"
+#include "xlators/protocol/client/connection/pause.h"
 
 #include "fop/pause_wire.h"
 #include "graph/gate.h"
-#include "xlators/protocol/client/idle.h"
+#include "xlators/protocol/client/connection/idle.h"
 
 #define PAUSE_MAX_NS (25 * NS_PER_S) /* guests give up a disk request after 30 s */
 #define REFRESH_NS (2 * NS_PER_S)

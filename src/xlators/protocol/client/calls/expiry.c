@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/protocol/client/expiry.h"
+#include "xlators/protocol/client/calls/expiry.h"
 
 #include "core/env.h"
 #include "fop/fop_codec.h"

@@ -3,7 +3,7 @@
  * and opened again by the next operation. The parents are not told: the brick counts as up. */
 #pragma once
 
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 /* The connector's wait while connected. -ETIMEDOUT: the connection is idle and must be closed. */
 must_check int idle_watch_locked(struct remote *remote);

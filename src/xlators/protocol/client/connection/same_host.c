@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/protocol/client/same_host.h"
+#include "xlators/protocol/client/connection/same_host.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "graph/leases/held_lease.h"
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 extern const struct lease_ops client_lease_ops;
 

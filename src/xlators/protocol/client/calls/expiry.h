@@ -3,7 +3,7 @@
  * link can delay them for any time, so each carries a deadline by the brick's own clock. */
 #pragma once
 
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 /* With the reply to each handshake. */
 void remote_expiry_connected(struct remote *remote, const struct dict *answer) nowait;

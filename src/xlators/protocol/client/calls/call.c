@@ -18,10 +18,10 @@
 #include "fop/rename_flags.h"
 #include "fop/write_flags.h"
 #include "rpc/dict_wire.h"
-#include "xlators/protocol/client/expiry.h"
-#include "xlators/protocol/client/leased_io.h"
-#include "xlators/protocol/client/lineage.h"
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/calls/expiry.h"
+#include "xlators/protocol/client/cache/leased_io.h"
+#include "xlators/protocol/client/connection/lineage.h"
+#include "xlators/protocol/client/state/remote.h"
 
 enum { PROC_RELEASE = 41, PROC_RELEASEDIR = 42 };
 enum { READ_REPLY_FIXED = 172, READ_REPLY_SIZE_AT = 160 }; /* spec/wire.md 1.4 */

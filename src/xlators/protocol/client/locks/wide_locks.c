@@ -5,7 +5,7 @@
  * Keeps:    a record and a fiber for each wide lock, until it has been narrowed.
  * Locks:    remote->mutex. While an owner has a record, its requests that are not answered here
  *           wait for that to end, so none of them races with the widening or the narrowing. */
-#include "xlators/protocol/client/wide_locks.h"
+#include "xlators/protocol/client/locks/wide_locks.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -14,7 +14,7 @@
 #include <stdio.h>
 
 #include "fop/rename_flags.h"
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 #define GFID_KEY "gfid-req" /* the gfid that a new file is to have */
 

@@ -14,7 +14,7 @@
 #include "core/env.h"
 #include "core/guards.h"
 #include "xlators/protocol/client/handover.h"
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 enum { NAMED_MAX = 16 }; /* files in the log, for each loss */
 /* Kernels write data back after half a minute, on a busy host later; names go with the journal,

@@ -2,7 +2,7 @@
 /* One connection's part in the lineage of its mount (graph/lineage.h). */
 #pragma once
 
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 must_check int remote_lineage_describe(const struct remote *remote, struct dict *handshake) nowait;
 /* After a handshake has set boot_digest. */

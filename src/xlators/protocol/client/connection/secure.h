@@ -3,7 +3,7 @@
  * Only the connector calls these. */
 #pragma once
 
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 /* Before an attempt: gives the copy of the target this host's key, if it needs and has one. */
 void remote_key_choose(struct remote *remote, struct remote_target *target);

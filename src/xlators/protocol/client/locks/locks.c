@@ -12,7 +12,7 @@
 #include "graph/locks/reconcile.h"
 #include "graph/locks/verdict.h"
 #include "xlators/protocol/client/handover.h"
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 enum { RECLAIMS_AT_ONCE = 32, DOUBTS_MAX = 4096 };
 

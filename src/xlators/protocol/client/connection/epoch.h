@@ -3,7 +3,7 @@
  * among the options; a later change is announced on the connection. */
 #pragma once
 
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 /* The graph now matches the volfile that has these options. */
 void remote_epoch_take(struct remote *remote, const struct option_set *set) nowait;

@@ -12,9 +12,9 @@
 #include "graph/upcall.h"
 #include "rpc/client.h"
 #include "rpc/mgmt.h"
-#include "xlators/protocol/client/bulk.h"
-#include "xlators/protocol/client/pause.h"
-#include "xlators/protocol/client/wide_locks.h"
+#include "xlators/protocol/client/calls/bulk.h"
+#include "xlators/protocol/client/connection/pause.h"
+#include "xlators/protocol/client/locks/wide_locks.h"
 
 enum { FOP_PROGRAM = 1298437, FOP_VERSION = 400, FD_ANONYMOUS = -2, FD_NONE = -1 };
 enum { OFFERED_MAX = 64 * 1024 * 8 }; /* numbers from here on do not fit into a handshake */

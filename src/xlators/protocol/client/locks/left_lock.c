@@ -18,7 +18,7 @@
 
 #include "fop/fop_codec.h"
 #include "xlators/protocol/client/handover.h"
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 enum { INODELK_SETLK = 1, INODELK_SETLKW = 2, ENTRYLK_LOCK = 0, ENTRYLK_UNLOCK = 1 };
 

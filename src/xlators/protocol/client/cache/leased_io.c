@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/protocol/client/leased_io.h"
+#include "xlators/protocol/client/cache/leased_io.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/protocol/client/rdma.h"
+#include "xlators/protocol/client/connection/rdma.h"
 
 #include <errno.h>
 #include <inttypes.h>
 
 #include "rpc/rdma.h"
 #include "rpc/rdma_stream.h"
-#include "xlators/protocol/client/same_host.h"
+#include "xlators/protocol/client/connection/same_host.h"
 
 /* A restarted brick waits 8 s for its clients to reclaim their locks. */
 #define LOCK_HOLDER_WAIT_NS (2 * NS_PER_S)

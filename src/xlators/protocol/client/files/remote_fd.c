@@ -8,7 +8,7 @@
 #include "core/guards.h"
 #include "fop/cluster_keys.h"
 #include "graph/opener.h"
-#include "xlators/protocol/client/remote.h"
+#include "xlators/protocol/client/state/remote.h"
 
 enum {
     REOPENS_AT_ONCE = 32,
