@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "small_stack.h"
-#include "xlators/protocol/client/state/remote.h"
+#include "xlators/protocol/client/connection/upcall.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

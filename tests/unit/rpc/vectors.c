@@ -13,7 +13,8 @@
 #include "rpc/client.h"
 #include "rpc/dict_wire.h"
 #include "rpc/mgmt.h"
-#include "xlators/protocol/client/state/remote.h"
+#include "xlators/protocol/client/connection/exchange.h"
+#include "xlators/protocol/client/connection/upcall.h"
 #include "xlators/protocol/server/tidings.h"
 
 enum { RECORD_MAX = 16384, RECORDS_MAX = 64, HEADER = 4, REPLY_HEADER = 28, CREDS = 28 };

@@ -9,10 +9,7 @@
  *           the locks that the brick granted; which files the latest names meant.
  * Locks:    remote->mutex, for a few lines, before the RPC client's. Nothing is held across a wait.
  *
- *   call.c       an operation's way to the brick and back       remote_fd.c  open files
- *   connect.c    getting a connection, and another one          locks.c      locks
- *   judge.c      was it done before the answer was lost?        left_lock.c  waits for locks
- *   names.c      what names meant                               cache/       the cache */
+ * docs/translators/protocol-client.md has the floors. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,12 +22,20 @@
 #include "fop/pause_wire.h"
 #include "graph/dump.h"
 #include "xlators/protocol/client/cache/cache.h"
+#include "xlators/protocol/client/cache/leased_io.h"
+#include "xlators/protocol/client/calls/bulk.h"
+#include "xlators/protocol/client/calls/names.h"
+#include "xlators/protocol/client/connect.h"
 #include "xlators/protocol/client/connection/epoch.h"
 #include "xlators/protocol/client/connection/idle.h"
-#include "xlators/protocol/client/cache/leased_io.h"
 #include "xlators/protocol/client/connection/lineage.h"
+#include "xlators/protocol/client/connection/pause.h"
 #include "xlators/protocol/client/connection/rdma.h"
-#include "xlators/protocol/client/state/remote.h"
+#include "xlators/protocol/client/connection/target.h"
+#include "xlators/protocol/client/entry.h"
+#include "xlators/protocol/client/locks/left_lock.h"
+#include "xlators/protocol/client/locks/locks.h"
+#include "xlators/protocol/client/locks/wide_locks.h"
 
 enum { HOST_NAME_BYTES = 256 };
 

@@ -14,6 +14,8 @@
  * A brick whose disk failed says so (CHILD_DOWN), and would serve on all the same. Then nobody uses
  * the connection; what is in flight has as long as calls wait for a lost brick. If no CHILD_UP came
  * by then, we connect again, which succeeds when the brick has a disk. */
+#include "xlators/protocol/client/connect.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +26,6 @@
 #include "core/guards.h"
 #include "core/version.h"
 #include "fop/cache_lease.h"
-#include "fop/caller.h"
 #include "fop/keys.h"
 #include "fop/pause_wire.h"
 #include "fop/peer_release.h"
@@ -34,26 +35,27 @@
 #include "graph/subdir.h"
 #include "rpc/dict_wire.h"
 #include "xlators/protocol/client/cache/cache.h"
-#include "xlators/protocol/client/connection/epoch.h"
+#include "xlators/protocol/client/calls/bulk.h"
 #include "xlators/protocol/client/calls/expiry.h"
-#include "xlators/protocol/client/handover.h"
+#include "xlators/protocol/client/connection/epoch.h"
 #include "xlators/protocol/client/connection/idle.h"
 #include "xlators/protocol/client/connection/lineage.h"
+#include "xlators/protocol/client/connection/link.h"
+#include "xlators/protocol/client/connection/pause.h"
 #include "xlators/protocol/client/connection/rdma.h"
-#include "xlators/protocol/client/state/remote.h"
 #include "xlators/protocol/client/connection/secure.h"
+#include "xlators/protocol/client/connection/target.h"
+#include "xlators/protocol/client/connection/upcall.h"
+#include "xlators/protocol/client/files/unsynced.h"
+#include "xlators/protocol/client/handover.h"
+#include "xlators/protocol/client/locks/left_lock.h"
+#include "xlators/protocol/client/locks/locks.h"
+#include "xlators/protocol/client/locks/wide_locks.h"
 
-enum { SETVOLUME = 1, SET_LK_VER = 4, SETVOLUME_REPLY_MAX = 64 << 10, ERRNO_MAX = 1023 };
+enum { SETVOLUME = 1, SETVOLUME_REPLY_MAX = 64 << 10, ERRNO_MAX = 1023 };
 enum { ADDRESS_TEXT = 256 };
 #define HANDSHAKE_NS (20 * NS_PER_S)  /* for one attempt, all steps together */
-#define PATIENCE_NS (20 * NS_PER_S)   /* so long calls wait for a brick that was lost */
 #define USUAL_PING_NS (42 * NS_PER_S) /* ping-timeout's default */
-#define LOOK_NS (250 * NS_PER_MS)     /* a caller that waits is looked at so often: it may leave */
-#define HEARTBEAT_NS (2 * NS_PER_S)   /* a brick that keeps sessions hears from us so often */
-#define SILENCE_NS (4 * NS_PER_S)     /* and is tried anew when it says nothing: that is cheap */
-#define CLOSE_HEARTBEAT_NS (800 * NS_PER_MS) /* the same two after remote_watch_closely */
-#define CLOSE_SILENCE_NS (2500 * NS_PER_MS)
-#define MOMENT_NS (10 * NS_PER_MS)    /* doubled each time, up to LOOK_NS */
 #define LASTING_NS (3 * NS_PER_S)     /* a connection that lived so long was a good one */
 static const uint64_t back_off_ns[] = { /* a brick that is started anew is there within seconds */
     0, 100 * NS_PER_MS, 200 * NS_PER_MS, 300 * NS_PER_MS, 400 * NS_PER_MS, 400 * NS_PER_MS,
@@ -72,38 +74,6 @@ static void remote_unhold(struct remote *remote)
 {
     pthread_mutex_t *mutex = &remote->mutex;
     hold_end(&mutex);
-}
-
-/* --- where to --------------------------------------------------------------------------------- */
-
-void remote_target_fini(struct remote_target *target)
-{
-    free(target->host);
-    free(target->path);
-    free(target->subvolume);
-    dict_unref(target->options);
-    tls_config_unref(target->tls);
-    *target = (struct remote_target){ 0 };
-}
-
-static char *copy_text(const char *text)
-{
-    return text ? strdup(text) : NULL;
-}
-
-int remote_target_copy(struct remote_target *to, const struct remote_target *from)
-{
-    *to = *from;
-    to->host = copy_text(from->host);
-    to->path = copy_text(from->path);
-    to->subvolume = copy_text(from->subvolume);
-    to->options = from->options ? dict_ref(from->options) : NULL;
-    to->tls = tls_config_ref(from->tls);
-    if (!to->subvolume || (from->host && !to->host) || (from->path && !to->path)) {
-        remote_target_fini(to);
-        return -ENOMEM;
-    }
-    return 0;
 }
 
 static const char *target_host(const struct remote_target *target)
@@ -284,30 +254,6 @@ static void note_boot(struct remote *remote, const struct dict *answer)
     unsynced_report(remote);
 }
 
-static void set_heartbeat(struct remote *remote)
-{
-    HOLD(&remote->mutex);
-    if (remote->is_watched_closely)
-        rpc_client_set_heartbeat(remote->rpc, CLOSE_HEARTBEAT_NS, CLOSE_SILENCE_NS);
-    else
-        rpc_client_set_heartbeat(remote->rpc, remote->has_session ? HEARTBEAT_NS : 0, SILENCE_NS);
-}
-
-void remote_watch_closely(struct remote *remote)
-{
-    if (remote->is_watched_closely || atomic_exchange(&remote->is_watched_closely, true))
-        return;
-    set_heartbeat(remote);
-    rpc_client_stay_heard(remote->rpc);
-}
-
-void remote_rest(struct remote *remote)
-{
-    if (!remote->uses_locks)
-        rpc_client_rest(remote->rpc);
-    remote->is_watched_closely = false;
-}
-
 static enum vouching vouching_of(const struct dict *answer)
 {
     const char *said = dict_get_str(answer, VOUCHING_KEY);
@@ -332,7 +278,7 @@ static void note_session(struct remote *remote, const struct dict *answer, uint3
     if (gfid_parse(dict_get_str(answer, RESUME_TOKEN_KEY) ?: "", &remote->resume_token) < 0)
         remote->resume_token = gfid_null;
     remote->vouching = vouching_of(answer);
-    set_heartbeat(remote);
+    remote_set_heartbeat(remote);
     if (*ret_is_kept)
         return;
     remote->life = 0; /* until all of it is there again */
@@ -425,23 +371,6 @@ static int setvolume(struct remote *remote, const struct remote_target *target, 
     remote_epoch_note(remote, request);
     note_session(remote, answer, generation, ret_is_kept);
     return keep_volume_id(remote, answer);
-}
-
-/* -EAGAIN: it cannot hear it just now. */
-int remote_set_lock_version(struct remote *remote, uint32_t version, uint64_t until_ns,
-                            uint32_t generation)
-{
-    const struct rpc_cred cred = { .flavor = RPC_AUTH_V3, .pid = (int32_t)env_pid() };
-    AUTO(rpc_call) call =
-        rpc_call_new(remote->rpc, RPC_HANDSHAKE_PROGRAM, RPC_HANDSHAKE_VERSION, SET_LK_VER, &cred);
-    if (!call)
-        return -ENOMEM;
-    call->until_ns = until_ns;
-    call->generation = generation;
-    writer_str(rpc_call_writer(call), remote->identity);
-    writer_u32(rpc_call_writer(call), version);
-    int ret = rpc_call_run(call);
-    return ret == -EREMOTEIO && call->accept == RPC_SYSTEM_ERR ? -EAGAIN : ret;
 }
 
 /* Tells a brick of ours that nothing else will be asked for again. Others wait for that. */
@@ -763,14 +692,6 @@ void remote_disconnected(struct rpc_client *rpc)
     bulk_channel_reset(&remote->bulk.channel);
 }
 
-void remote_disconnect(struct xlator *xl, uint32_t connection)
-{
-    struct remote *remote = xl->state;
-    HOLD(&remote->mutex);
-    if (connection && rpc_client_generation(remote->rpc) == connection)
-        rpc_client_disconnect(remote->rpc);
-}
-
 struct xlator_link remote_link(struct xlator *xl)
 {
     const struct remote *remote = xl->state;
@@ -819,72 +740,4 @@ void remote_callback(struct rpc_client *rpc, const struct rpc_header *header, st
         set_child_state(remote, header->procedure == CALLBACK_CHILD_DOWN);
     else
         tell_upcall(remote, header->procedure, body);
-}
-
-/* --- callers ---------------------------------------------------------------------------------- */
-
-static bool is_leaving(const struct call *call, bool can_interrupt)
-{
-    if (can_interrupt && call->cancel) {
-        HOLD(&call->cancel->guard);
-        if (call->cancel->cancelled || call->cancel->taken_back)
-            return true;
-    }
-    return caller_is_dying(call);
-}
-
-/* The generation comes first: the rest was there before it. */
-struct visit remote_visit(const struct remote *remote)
-{
-    struct visit visit = { .generation = remote->generation };
-    visit.era = remote->era;
-    visit.boot = remote->boot;
-    return visit;
-}
-
-/* One look at the state, and a little wait. 1: not yet. */
-static int wait_once(struct remote *remote, const struct call *call, struct visit *ret_visit)
-{
-    HOLD(&remote->mutex);
-    uint64_t now = env_now_ns(), until_ns = remote->patience_ns;
-    *ret_visit = remote_visit(remote);
-    if (ret_visit->generation)
-        return 0;
-    if (call->deadline_ns)
-        until_ns = MIN(until_ns, call->deadline_ns);
-    if (remote->is_stopping || now >= until_ns)
-        return -ENOTCONN;
-    int ret = fcond_wait_until(&remote->changed, &remote->mutex, "reconnect",
-                               MIN(until_ns, now + LOOK_NS));
-    (void)ret; /* woken or late: both mean, look again */
-    return 1;
-}
-
-int remote_wait_serving(struct remote *remote, const struct call *call, bool can_interrupt,
-                        struct visit *ret_visit)
-{
-    *ret_visit = remote_visit(remote);
-    if (ret_visit->generation)
-        return 0;
-    int ret;
-    while ((ret = wait_once(remote, call, ret_visit)) > 0)
-        if (is_leaving(call, can_interrupt))
-            return -EINTR;
-    return ret;
-}
-
-int remote_wait_moment(const struct call *call, bool can_interrupt, struct moments *moments)
-{
-    uint64_t now_ns = env_now_ns(), until_ns;
-
-    if (!moments->until_ns)
-        *moments = (struct moments){ now_ns + PATIENCE_NS, MOMENT_NS };
-    until_ns = call->deadline_ns ? MIN(moments->until_ns, call->deadline_ns) : moments->until_ns;
-    if (now_ns >= until_ns)
-        return -ENOTCONN;
-    if (is_leaving(call, can_interrupt))
-        return -EINTR;
-    env_sleep(moments->next_ns);
-    moments->next_ns = MIN(2 * moments->next_ns, LOOK_NS);
-    return 0;
 }

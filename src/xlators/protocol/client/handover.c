@@ -6,6 +6,11 @@
 #include "graph/locks/transfer.h"
 #include "graph/opener.h"
 #include "xlators/protocol/client/cache/cache.h"
+#include "xlators/protocol/client/connect.h"
+#include "xlators/protocol/client/files/unsynced.h"
+#include "xlators/protocol/client/locks/left_lock.h"
+#include "xlators/protocol/client/locks/locks.h"
+#include "xlators/protocol/client/locks/wide_locks.h"
 
 #define INHERITED_GENERATION UINT32_MAX /* precedes the first connection's */
 
@@ -48,13 +53,6 @@ static void session_step(struct handover *state, struct xlator *xl, enum handove
     else if (remote->era && !remote->has_session)
         handover_fail(state, -EOPNOTSUPP,
                       "the brick of %s runs GlusterFS, which would drop its locks", xl->name);
-}
-
-void remote_doubt_save(struct handover *state, struct lkowner *owner, gfid_t *gfid)
-{
-    handover_number(state, true);
-    lock_owner_transfer(state, owner);
-    handover_gfid(state, gfid);
 }
 
 /* A waiting request may be granted until its connection ends. The successor undoes that first. */

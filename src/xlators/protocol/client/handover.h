@@ -9,14 +9,3 @@
 /* Around the part of a handshake that changes the session. -ECANCELED: it is being handed over. */
 must_check int remote_session_change_begin(struct remote *remote) nowait;
 void remote_session_change_end(struct remote *remote) nowait;
-
-/* Saves that the brick may have other locks of this owner than we know. */
-void remote_doubt_save(struct handover *state, struct lkowner *owner, gfid_t *gfid) nowait;
-
-/* Of the files that own these structures. */
-void remote_doubts_save_locked(struct handover *state, struct remote *remote) nowait;
-void remote_doubt_add_locked(struct remote *remote, const struct lkowner *owner, const gfid_t *gfid)
-    nowait;
-void left_locks_save_locked(struct handover *state, struct remote *remote) nowait;
-void unsynced_transfer(struct handover *state, struct xlator *xl, struct inode *inode) nowait;
-void unsynced_transfer_fd(struct handover *state, struct fd *fd, struct remote_fd *rfd) nowait;

@@ -18,12 +18,6 @@ void cache_dump(struct cache *cache, struct dump *dump) nowait;
 void cache_connect(struct cache *cache, const struct dict *reply, uint32_t generation) nowait;
 /* Whether leases that the brick granted before it restarted may still be in use. */
 bool cache_is_in_grace(const struct cache *cache) nowait;
-struct cache_term {
-    uint32_t generation; /* the connection whose brick grants leases; 0: none does */
-    uint64_t resets;     /* how often the whole cache has been dropped, as after a lost lock */
-    uint64_t until_ns;
-};
-
 struct cache_term cache_term(struct cache *cache) nowait;
 /* A callback of CACHE_PROGRAM. */
 void cache_callback(struct cache *cache, uint32_t procedure, struct reader *body);

@@ -22,6 +22,9 @@
 #include "graph/footprint.h"
 #include "xlators/protocol/client/cache/cache.h"
 #include "xlators/protocol/client/cache/cache_store.h"
+#include "xlators/protocol/client/cache/forward.h"
+#include "xlators/protocol/client/calls/names.h"
+#include "xlators/protocol/client/files/remote_fd.h"
 
 #define ACL_XATTR "system.posix_acl_access"
 

@@ -7,6 +7,7 @@
 #include "core/env_local.h"
 #include "graph/leases/lease_io.h"
 #include "xlators/protocol/client/cache/cache.h"
+#include "xlators/protocol/client/files/remote_fd.h"
 
 #define LEASE_RETRY_NS NS_PER_S
 

@@ -5,7 +5,6 @@
 #include "fop/fragments.h"
 #include "fop/keys.h"
 #include "rpc/bulk/transfer.h"
-#include "xlators/protocol/client/state/remote.h"
 
 enum {
     LARGE_BYTES = 16 << 10,     /* a smaller payload always goes with its request */
@@ -215,7 +214,7 @@ static int push_and_write(struct attempt *attempt, const struct writev_args *in)
     return push.targets[0].has_payload ? write_pushed(attempt, in, &push.label) : -ENOMSG;
 }
 
-int attempt_write(struct attempt *attempt, const struct writev_args *in)
+static int attempt_write(struct attempt *attempt, const struct writev_args *in)
 {
     struct remote *remote = attempt->remote;
     struct bulk_direction *writes = &remote->bulk.writes;
@@ -284,7 +283,7 @@ static int read_and_pull(struct attempt *attempt, const struct readv_args *args)
     return ret;
 }
 
-int attempt_read(struct attempt *attempt, const struct readv_args *in)
+static int attempt_read(struct attempt *attempt, const struct readv_args *in)
 {
     struct remote_bulk *bulk = &attempt->remote->bulk;
     const struct readv_reply *out = attempt->reply;
@@ -299,4 +298,13 @@ int attempt_read(struct attempt *attempt, const struct readv_args *in)
     if (ret > 0 && dict_get(out->xdata, LINK_FULL_KEY))
         bulk->reads.full_bytes = FULL_BYTES;
     return ret;
+}
+
+int remote_attempt(struct remote *remote, struct call *call, enum fop op, const void *args,
+                   void *reply, struct visit *visit, enum fate *ret_fate)
+{
+    struct attempt attempt = { remote, call, op, reply, visit, ret_fate };
+    if (op == FOP_READV)
+        return attempt_read(&attempt, args);
+    return op == FOP_WRITEV ? attempt_write(&attempt, args) : attempt_send(&attempt, args);
 }

@@ -3,29 +3,13 @@
  * no request (docs/spec/mortar-bulk.md). Every request stays on the main connection. */
 #pragma once
 
-#include "core/flow_window.h"
-#include "fop/bulk_payload.h"
-#include "graph/fop_call.h"
-#include "rpc/bulk/channel.h"
+#include "xlators/protocol/client/calls/request.h"
 
-struct remote;
-
-struct bulk_direction {
-    struct flow_window window;
-    _Atomic int64_t full_bytes;  /* so many more may pass before the link counts as free again */
-    _Atomic uint64_t main_bytes; /* of large payloads that are on the main connection now */
-    _Atomic unsigned transfers;  /* that use the bulk connection or wait for it */
-    _Atomic uint64_t total_bytes;
-};
-
-struct remote_bulk {
-    char *mode_name; /* the option's first value */
-    _Atomic enum bulk_mode mode;
-    struct bulk_channel channel;
-    struct bulk_direction writes, reads;
-    _Atomic uint32_t generation; /* the connection that has a ticket; 0: none */
-    gfid_t ticket;               /* under the remote's mutex */
-};
+/* remote_exchange with the numbers of the fds in args, and what has to be remembered of a
+ * success. */
+must_check int remote_attempt(struct remote *remote, struct call *call, enum fop op,
+                              const void *args, void *reply, struct visit *visit,
+                              enum fate *ret_fate);
 
 must_check int remote_bulk_init(struct remote *remote);
 void remote_bulk_configure(struct remote *remote, const struct option_set *set) nowait;

@@ -4,6 +4,7 @@
 #include "core/env.h"
 #include "fop/fop_codec.h"
 #include "fop/lock_keys.h"
+#include "xlators/protocol/client/connection/exchange.h"
 
 #define CLOCK_VALID_NS (30 * NS_PER_S)
 #define TRANSIT_NS (3500 * NS_PER_MS)

@@ -10,11 +10,15 @@
  *   rename                          the new name is the file's, or the old one another's: done;
  *                                   an exchange of names needs to know whose they were
  *   setxattr that must create       there, with our value: done */
+#include "xlators/protocol/client/calls/judge.h"
+
 #include <errno.h>
 #include <stdio.h>
 
 #include "fop/rename_flags.h"
-#include "xlators/protocol/client/state/remote.h"
+#include "xlators/protocol/client/calls/bulk.h"
+#include "xlators/protocol/client/calls/names.h"
+#include "xlators/protocol/client/files/unsynced.h"
 
 #define GFID_KEY "gfid-req" /* the gfid that a new file is to have */
 

@@ -11,6 +11,5 @@ must_check int idle_watch_locked(struct remote *remote);
 bool idle_sleep(struct remote *remote);
 /* An attempt to connect is over. */
 void idle_end(struct remote *remote) nowait;
-/* The translator's wake and any hooks. */
+/* The translator's wake hook. */
 void idle_wake(struct xlator *xl, bool wait);
-int idle_any(struct xlator *xl, struct call *call, enum fop op, const void *args, void *reply);

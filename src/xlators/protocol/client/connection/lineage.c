@@ -7,6 +7,7 @@
 
 #include "fop/keys.h"
 #include "fop/previous_release.h"
+#include "xlators/protocol/client/connection/link.h"
 
 #define SETTLE_LIMIT_NS (4 * NS_PER_S)
 

@@ -5,17 +5,7 @@
 
 #include "core/option.h"
 #include "rpc/xdr.h"
-
-struct remote;
-
-/* Under remote.mutex. */
-struct remote_pause {
-    bool is_running;
-    bool must_reconnect; /* once the gate is shut */
-    bool is_configured;  /* the volfile says that the brick is moving */
-    uint32_t generation; /* the connection that is about to end; or 0 */
-    uint64_t unconfirmed_id, until_ns;
-};
+#include "xlators/protocol/client/state/remote.h"
 
 /* The brick's PAUSE. */
 void remote_pause_request(struct remote *remote, struct reader *body) nowait;

@@ -6,6 +6,8 @@
 #include "rpc/dict_wire.h"
 #include "rpc/mgmt.h"
 #include "rpc/secure/identity.h"
+#include "xlators/protocol/client/connection/pause.h"
+#include "xlators/protocol/client/connection/target.h"
 
 enum {
     SETVOLUME = 1,

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What a brick says of an inode without being asked: that others changed it, or want its lease. */
+#include "xlators/protocol/client/connection/upcall.h"
+
 #include <endian.h>
 #include <errno.h>
 #include <string.h>
 
 #include "fop/codec_parts.h"
-#include "xlators/protocol/client/state/remote.h"
 
 enum { OLD_IATT_BYTES = 100, TEXT_MAX = 64, LOCK_TEXT_MAX = 4096 };
 

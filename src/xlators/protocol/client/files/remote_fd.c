@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Open files: which number the brick gave each, on which connection, and opening them anew. */
+#include "xlators/protocol/client/files/remote_fd.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -7,8 +9,8 @@
 
 #include "core/guards.h"
 #include "fop/cluster_keys.h"
+#include "graph/locks/verdict.h"
 #include "graph/opener.h"
-#include "xlators/protocol/client/state/remote.h"
 
 enum {
     REOPENS_AT_ONCE = 32,
@@ -23,7 +25,7 @@ void remote_fd_unref_locked(struct remote_fd *rfd)
     free(rfd);
 }
 
-static void rfd_unref(struct remote *remote, struct remote_fd *rfd)
+void rfd_unref(struct remote *remote, struct remote_fd *rfd)
 {
     HOLD(&remote->mutex);
     remote_fd_unref_locked(rfd);
@@ -254,6 +256,14 @@ static bool release_later_locked(struct remote *remote, struct remote_fd *rfd)
     return true;
 }
 
+bool remote_fd_unlist_locked(struct remote *remote, struct remote_fd *rfd)
+{
+    LIST_REMOVE(rfd, link);
+    rfd->is_released = true;
+    rfd->fd = NULL;
+    return release_later_locked(remote, rfd);
+}
+
 void remote_fds_release_locked(struct remote *remote, uint32_t generation)
 {
     struct remote_fd *rfd;
@@ -269,25 +279,6 @@ void remote_fd_disown(struct remote *remote, struct remote_fd *rfd)
 {
     HOLD(&remote->mutex);
     rfd->generation = 0;
-}
-
-void remote_fd_release(struct remote *remote, struct remote_fd *rfd)
-{
-    hold_begin(&remote->mutex);
-    LIST_REMOVE(rfd, link);
-    rfd->is_released = true;
-    remote_locks_released_locked(remote, rfd);
-    rfd->fd = NULL;
-    int64_t number = rfd->number;
-    uint32_t generation = rfd->generation;
-    bool is_later = release_later_locked(remote, rfd);
-    pthread_mutex_t *mutex = &remote->mutex;
-    hold_end(&mutex);
-    if (is_later)
-        return;
-    if (generation && generation == rpc_client_generation(remote->rpc))
-        remote_send_release(remote, &rfd->gfid, number, rfd->is_dir, generation);
-    rfd_unref(remote, rfd);
 }
 
 static bool fail_all(struct remote *remote, struct inode *inode)
@@ -315,6 +306,18 @@ void remote_fd_fail_locked(struct remote *remote, struct remote_fd *rfd, bool is
                   "may have protected fail until they are opened again",
                   gfid_format(&rfd->gfid, gfid));
     }
+}
+
+bool remote_locks_use_locked(struct remote *remote, const struct remote_fd *rfd)
+{
+    return rfd->fd && rfd->fd->inode &&
+           lock_grants_have(rfd->fd->inode, remote->xl, (struct lock_filter){ .fd = rfd->fd });
+}
+
+bool remote_fd_has_locks_locked(struct remote *remote, const struct remote_fd *rfd)
+{
+    return rfd->fd->inode &&
+           lock_grants_have(rfd->fd->inode, remote->xl, locks_protecting(rfd->fd));
 }
 
 int remote_fds_with_locks(struct locked_files *files)

@@ -7,14 +7,14 @@
  *
  * So it is with attributes, and with a directory whose names changed. What was changed long before
  * is on the disk anyway, and would be a false alarm for programs that take it seriously. */
+#include "xlators/protocol/client/files/unsynced.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 
 #include "core/env.h"
 #include "core/guards.h"
-#include "xlators/protocol/client/handover.h"
-#include "xlators/protocol/client/state/remote.h"
 
 enum { NAMED_MAX = 16 }; /* files in the log, for each loss */
 /* Kernels write data back after half a minute, on a busy host later; names go with the journal,

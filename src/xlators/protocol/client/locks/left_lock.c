@@ -12,13 +12,14 @@
  *   asked --- its caller leaves --> left <---> taken: he asks again, or leaves again
  *                                    | granted: unlock
  *                                    `-- its connection ends: owed --> unlock, on the next one */
+#include "xlators/protocol/client/locks/left_lock.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "fop/fop_codec.h"
-#include "xlators/protocol/client/handover.h"
-#include "xlators/protocol/client/state/remote.h"
+#include "xlators/protocol/client/locks/locks.h"
 
 enum { INODELK_SETLK = 1, INODELK_SETLKW = 2, ENTRYLK_LOCK = 0, ENTRYLK_UNLOCK = 1 };
 

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Keeps the brick's grants in graph/locks/table.h true. After the brick was started anew they are
- * asked for again; what one that is lost protected fails from then on, and its owner hears of it. */
+ * asked for again; what one that is lost protected fails from then on, and its owner hears of it.
+ * */
+#include "xlators/protocol/client/locks/locks.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,9 +13,10 @@
 #include "fop/fop_codec.h"
 #include "fop/lock_keys.h"
 #include "graph/locks/reconcile.h"
+#include "graph/locks/transfer.h"
 #include "graph/locks/verdict.h"
-#include "xlators/protocol/client/handover.h"
-#include "xlators/protocol/client/state/remote.h"
+#include "xlators/protocol/client/locks/left_lock.h"
+#include "xlators/protocol/client/locks/wide_locks.h"
 
 enum { RECLAIMS_AT_ONCE = 32, DOUBTS_MAX = 4096 };
 
@@ -110,22 +114,27 @@ bool remote_locks_flushed(struct remote *remote, const struct call *call, const 
     return lock_grants_drop(fd->inode, &remote->brick, owners) || had_some;
 }
 
-bool remote_locks_use_locked(struct remote *remote, const struct remote_fd *rfd)
-{
-    return rfd->fd && rfd->fd->inode &&
-           lock_grants_have(rfd->fd->inode, remote->xl, (struct lock_filter){ .fd = rfd->fd });
-}
-
-void remote_locks_released_locked(struct remote *remote, const struct remote_fd *rfd)
+static void remote_locks_released_locked(struct remote *remote, const struct remote_fd *rfd)
 {
     if (rfd->fd->inode)
         lock_grants_drop(rfd->fd->inode, &remote->brick, (struct lock_filter){ .fd = rfd->fd });
     wide_locks_released_locked(remote, rfd);
 }
 
-bool remote_fd_has_locks_locked(struct remote *remote, const struct remote_fd *rfd)
+void remote_fd_release(struct remote *remote, struct remote_fd *rfd)
 {
-    return rfd->fd->inode && lock_grants_have(rfd->fd->inode, remote->xl, locks_protecting(rfd->fd));
+    hold_begin(&remote->mutex);
+    remote_locks_released_locked(remote, rfd);
+    int64_t number = rfd->number;
+    uint32_t generation = rfd->generation;
+    bool is_later = remote_fd_unlist_locked(remote, rfd);
+    pthread_mutex_t *mutex = &remote->mutex;
+    hold_end(&mutex);
+    if (is_later)
+        return;
+    if (generation && generation == rpc_client_generation(remote->rpc))
+        remote_send_release(remote, &rfd->gfid, number, rfd->is_dir, generation);
+    rfd_unref(remote, rfd);
 }
 
 bool remote_refuses(struct xlator *xl, struct fd *fd)
@@ -266,8 +275,8 @@ int remote_locks_leave(struct remote *remote)
             continue;
         guards_count(GUARD_LOCK_LEFT_BEHIND);
         log_error(remote->xl, -EBADFD,
-                  "the last brick that knew of a lock on gfid %s leaves: a descriptor that the lock "
-                  "protected fails until it is opened again",
+                  "the last brick that knew of a lock on gfid %s leaves: a descriptor that the "
+                  "lock protected fails until it is opened again",
                   gfid_format(&files.list[i].inode->gfid, gfid));
     }
     return ret;
@@ -374,6 +383,13 @@ void remote_doubts_forget(struct remote *remote)
 {
     HOLD(&remote->mutex);
     remote_doubts_settle_locked(remote, 0);
+}
+
+void remote_doubt_save(struct handover *state, struct lkowner *owner, gfid_t *gfid)
+{
+    handover_number(state, true);
+    lock_owner_transfer(state, owner);
+    handover_gfid(state, gfid);
 }
 
 void remote_doubts_save_locked(struct handover *state, struct remote *remote)

@@ -1,34 +1,37 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* While the brick has widened an owner's fcntl lock to the whole file, that owner's further locks
- * and unlocks are answered here (docs/spec/mortar-wide-locks.md). The table of locks has the true
- * ranges throughout, so no other part of the client sees a wide lock. */
+ * and unlocks are answered by cache/wide_requests.c (docs/spec/mortar-wide-locks.md). The table of
+ * locks has the true ranges throughout, so no other part of the client sees a wide lock. */
 #pragma once
 
-#include <sys/queue.h>
-
-#include "core/sync.h"
-#include "graph/fop_call.h"
-
-struct handover;
-struct remote;
-struct remote_fd;
+#include "graph/handover/translators.h"
+#include "xlators/protocol/client/files/remote_fd.h"
 
 /* Under remote->mutex. */
-struct wide_locks {
-    LIST_HEAD(, wide_lock) list;
-    LIST_HEAD(, lock_user) users; /* the requests under way that may change an owner's locks */
-    unsigned count;
-    struct fcond ended; /* a wide lock, or a request for one */
-    uint64_t granted, local_answers;
+struct wide_lock {
+    LIST_ENTRY(wide_lock) link;
+    struct remote *remote;
+    struct inode *inode; /* referenced */
+    struct lkowner owner;
+    const struct remote_fd *rfd; /* through which it was taken; NULL once that is released */
+    int64_t number;              /* of rfd at that time */
+    struct cache_term term;      /* when it was requested */
+    uint32_t type;
+    uint64_t used_ns;
+    bool is_requested; /* a request to widen it is under way */
+    bool is_ending;
+    bool has_surplus; /* the brick may have more than the true ranges */
+    bool is_in_doubt; /* it may have been sent on another connection, even to GlusterFS */
+    struct fcond changed;
 };
 
-/* Sends an LK or FLUSH to the brick. ends_wide_lock: the FLUSH is needed for that. */
-typedef int lock_send_fn(struct remote *remote, struct call *call, enum fop op, const void *args,
-                         void *reply, bool ends_wide_lock);
+#define for_each_wide_lock(wide, remote)                                                           \
+    for (struct wide_lock *wide = LIST_FIRST(&(remote)->wide.list); (wide);                        \
+         (wide) = LIST_NEXT(wide, link))
 
-/* Serves an LK or FLUSH here, or through `forward`. */
-int wide_locks_call(struct remote *remote, struct call *call, enum fop op, const void *args,
-                    void *reply, lock_send_fn *forward);
+/* The fiber of a new record. It narrows the lock at its end, and frees the record. */
+void wide_lock_run(void *arg);
+void wide_lock_end_locked(struct wide_lock *wide) nowait;
 /* Has the file's wide locks narrowed, and answers nothing more from them. owner NULL: anybody's. */
 void wide_locks_end_locked(struct remote *remote, const gfid_t *gfid, const struct lkowner *owner)
     nowait;
