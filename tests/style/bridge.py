@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """The rules of the FUSE bridge's structure (docs/translators/mount-fuse.md), for style.py."""
-import os
 import re
+
+from translator_floors import floor_of, violations
 
 BRIDGE = "xlators/mount/fuse/"
 # From the bottom. "" is the bridge's own folder.
@@ -10,20 +11,8 @@ FLOORS = (*"host state kernel callers crash pages names permissions sync ops han
 HANDED_OVER = ("fuse", "inode_state", "handle")
 
 
-def floor_of(path):
-    return os.path.dirname(path.split(BRIDGE, 1)[1])
-
-
 def floors(tree):
-    for path in tree.c_files("src/" + BRIDGE[:-1]):
-        if floor_of(path) not in FLOORS:
-            yield path, 1, "is on no floor: name its folder in tests/style/bridge.py"
-            continue
-        allowed = FLOORS[:FLOORS.index(floor_of(path)) + 1]
-        for number, line in enumerate(tree.lines(path), 1):
-            found = re.match(f'#include "({BRIDGE}.*)"', line)
-            if found and floor_of(found[1]) not in allowed:
-                yield path, number, f'"{found[1]}" is on a higher floor'
+    return violations(tree, BRIDGE, FLOORS)
 
 
 def fields_of(body):
@@ -41,7 +30,7 @@ def transfers(tree):
     for path in tree.c_files("src/" + BRIDGE[:-1]):
         code = tree.code(path)
         functions += re.findall(r"(?ms)^\w[^\n(]*_(?:transfer|save)\([^;{]*\{.*?^\}", code)
-        if floor_of(path) in ("state", "pages") and path.endswith(".h"):
+        if floor_of(BRIDGE, path) in ("state", "pages") and path.endswith(".h"):
             for found in re.finditer(r"(?ms)^struct (\w+) \{(.*?)^\};", code):
                 structs[found[1]] = path, code.count("\n", 0, found.start()) + 1, found[2]
     reached = [name for name in HANDED_OVER if name in structs]

@@ -54,6 +54,9 @@ EXCEPTION = {"tests/style/floors.txt": RATCHET_TAG + "pool/b.c features/trash/t.
 BRIDGE = "src/xlators/mount/fuse/"
 HANDLE = C_TAG + "#pragma once\n#define transient\nstruct handle {\n    %s;\n};\n"
 TRANSFER = {BRIDGE + "ops/b.c": C_TAG + "void b_transfer(struct handle *h)\n{\n    f(h->a);\n}\n"}
+CLIENT = "src/xlators/protocol/client/"
+DEFINES_B = C_TAG + "const int b_ops = 1;\n\nint b(int x,\n      int y)\n{\n    return x;\n}\n"
+DECLARES_B = C_TAG + "#pragma once\n\nint b(int x, int y);\n"
 CASES = (
     # what is spoilt, {path: text}, the checks that must fail (a part of each one's name)
     ("nothing", {}, ()),
@@ -92,6 +95,15 @@ CASES = (
     ("an exception that is not needed", EXCEPTION, ("floors",)),
     ("the bridge includes upward", {
         BRIDGE + "state/b.c": C_TAG + '#include "xlators/mount/fuse/ops/b.h"\n'}, ("from above",)),
+    ("the client includes upward", {
+        CLIENT + "files/b.c": C_TAG + '#include "xlators/protocol/client/locks/b.h"\n'},
+     ("downward",)),
+    ("it declares a higher floor's function", {
+        CLIENT + "calls/b.c": DEFINES_B, CLIENT + "files/c.h": DECLARES_B}, ("downward",)),
+    ("or its data", {CLIENT + "b.c": DEFINES_B,
+                     CLIENT + "cache/c.c": C_TAG + "extern const int b_ops;\n"}, ("downward",)),
+    ("or a lower floor's", {CLIENT + "files/b.c": DEFINES_B, CLIENT + "calls/c.h": DECLARES_B}, ()),
+    ("a folder of the client without a floor", {CLIENT + "x/b.c": C_TAG}, ("downward",)),
     ("a field that is not handed over", {BRIDGE + "state/s.h": HANDLE % "int a, b", **TRANSFER},
      ("drops no field",)),
     ("a transient one", {BRIDGE + "state/s.h": HANDLE % "int a; transient int b", **TRANSFER}, ()),

@@ -19,6 +19,7 @@ import sys
 
 import bridge
 import passed
+import translator_floors
 
 COLUMNS_MAX = 100           # of C; tables and generators of it get a little more
 FUNCTION_LINES_MAX = 100
@@ -537,7 +538,8 @@ CHECKS = (
     ("no words about the workplace", workplace),
     ("a folder includes only what it knows", include_rules),
     ("glusterd keeps to its floors", floors),
-    ("the FUSE bridge includes nothing from above", bridge.floors),
+    ("the FUSE bridge uses nothing from above", bridge.floors),
+    ("protocol/client calls only downward", translator_floors.of_client),
     ("a hand-over drops no field", bridge.transfers),
     ("a .c includes its own header first", own_header_first),
     ("#pragma once", pragma_once),
