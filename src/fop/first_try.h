@@ -10,7 +10,7 @@
 
 #define FIRST_TRY_KEY "mortar.first-try"
 
-/* What sets bytes or attributes. Names are judged by what is there (protocol/client/calls/judge.c). */
+/* What sets bytes or attributes. Names are judged by what is there (client/calls/judge.c). */
 static inline bool is_remembered(enum fop op, const void *args)
 {
     switch (op) {
