@@ -32,7 +32,7 @@ static struct {
     int setvolume_errno;          /* refuse SETVOLUME with it */
     char identities[4][400];
     int handshakes;
-    enum { HONEST, SHORT_READ, NO_GFID, BAD_FD, BAD_ERRNO, GARBAGE } lie;
+    enum { HONEST, SHORT_READ, NO_GFID, BAD_FD, BAD_ERRNO, GARBAGE, HUGE_FD } lie;
     struct fiber *held;
     int unlocks, locks, reclaims, done_reclaiming;
     bool is_slow;                 /* any LK waits for the test */
@@ -98,7 +98,7 @@ static void brick_setvolume(struct rpc_request *req)
 
 static int work_open(int64_t *ret_fd)
 {
-    *ret_fd = brick.lie == BAD_FD ? -1 : brick.next_fd++;
+    *ret_fd = brick.lie == BAD_FD ? -1 : brick.lie == HUGE_FD ? INT64_MAX : brick.next_fd++;
     return 0;
 }
 
@@ -1002,6 +1002,20 @@ static void a_brick_that_has_us_is_asked_for_nothing(void)
     end();
 }
 
+static void a_number_that_fits_no_handshake_is_not_offered(void)
+{
+    begin_known("");
+    brick.lie = HUGE_FD;
+    struct fd *fd = open_file(O_RDWR, 0);
+    brick.lie = HONEST;
+    lose_connection();
+    check_equal(brick.files, -1);
+    check_equal(brick.calls[11], 2);
+    check_equal(read_file(fd), 5000);
+    fd_unref(fd);
+    end();
+}
+
 static void a_brick_that_forgot_us_is_asked_for_files_and_locks(void)
 {
     begin_known("");
@@ -1597,6 +1611,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(what_is_anothers_stays_anothers, ALL),
     FIBER_CASE(what_others_renamed_at_once_was_made, ALL),
     FIBER_CASE(a_brick_that_has_us_is_asked_for_nothing, ALL),
+    FIBER_CASE(a_number_that_fits_no_handshake_is_not_offered, ALL),
     FIBER_CASE(a_brick_that_forgot_us_is_asked_for_files_and_locks, ALL),
     FIBER_CASE(a_brick_that_may_have_heard_that_we_are_through_hears_no_more_than_that, ALL),
     FIBER_CASE(a_lost_lock_of_flock_ends_one_descriptor, ALL),

@@ -383,7 +383,7 @@ static uint32_t numbers_end_locked(const struct remote *remote)
     int64_t end = 0;
     LIST_FOREACH(rfd, &remote->fds, link)
         if (rfd->generation && rfd->generation == remote->numbers_generation)
-            end = MAX(end, rfd->number + 1);
+            end = MAX(end, MIN(rfd->number, (int64_t)OFFERED_MAX) + 1);
     return end > OFFERED_MAX ? UINT32_MAX : (uint32_t)end;
 }
 
