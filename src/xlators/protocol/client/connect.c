@@ -298,6 +298,7 @@ static uint64_t patience_of(struct remote *remote)
 
 void remote_patience_set_locked(struct remote *remote)
 {
+    assert(remote_is_locked(remote));
     remote->patience_ns = remote->left_ns + patience_of(remote);
     if (remote->silent_ns) /* tried early, but given up no earlier than the option says */
         remote->patience_ns = MAX(remote->patience_ns, remote->silent_ns + PATIENCE_NS +
@@ -470,6 +471,7 @@ static int check_programs(struct remote *remote, const struct rpc_peer_programs 
 /* From here on operations may use the connection, unless it ended or the brick is down. */
 static int begin_serving(struct remote *remote, uint32_t generation)
 {
+    assert(generation != 0);
     HOLD(&remote->mutex);
     if (rpc_client_generation(remote->rpc) != generation || remote->has_moved)
         return -ENOTCONN;
@@ -678,6 +680,7 @@ void remote_connector(void *arg)
     }
     rpc_client_disconnect_wait(remote->rpc);
     HOLD(&remote->mutex);
+    assert(remote->connector_runs);
     remote->connector_runs = false;
     fcond_wake_all(&remote->changed);
 }

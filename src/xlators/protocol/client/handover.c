@@ -23,6 +23,7 @@ enum {
 int remote_session_change_begin(struct remote *remote)
 {
     HOLD(&remote->mutex);
+    assert(!remote->is_session_changing);
     remote->is_session_changing = !remote->is_frozen;
     return remote->is_frozen ? -ECANCELED : 0;
 }

@@ -33,6 +33,7 @@ void cache_connect(struct cache *cache, const struct dict *reply, uint32_t gener
     int64_t flags = 0, grace_ms = 0;
     bool has_leases = dict_get_int(reply, CACHE_FLAGS_KEY, &flags) == 0;
 
+    assert(generation != 0);
     HOLD(&cache->mutex);
     cache_clear_locked(cache);
     bool was_connected = cache->connected_ns != 0;
@@ -99,6 +100,7 @@ int cache_fiber_start_locked(struct cache *cache, const char *name, fiber_fn *fn
 void cache_fiber_end(struct cache *cache)
 {
     HOLD(&cache->mutex);
+    assert(cache->fibers > 0);
     if (--cache->fibers == 0 && cache->is_stopping)
         fcond_wake_all(&cache->changed);
 }

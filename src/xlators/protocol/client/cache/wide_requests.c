@@ -137,6 +137,7 @@ static struct wide_lock *wide_lock_new_locked(const struct lock_user *user)
     inode_ref(wide->inode);
     LIST_INSERT_HEAD(&remote->wide.list, wide, link);
     remote->wide.count++;
+    assert(remote->wide.count <= WIDE_LOCKS_MAX);
     return wide;
 }
 
@@ -191,6 +192,7 @@ static void request_end(struct lock_user *user, const struct dict *reply, int re
 
     HOLD(&remote->mutex);
     const bool is_wide = ret >= 0 && dict_get_int(reply, WIDE_KEY, &type) == 0;
+    assert(wide->is_requested);
     wide->is_in_doubt = was_resent || wide->term.generation != remote->generation;
     wide->has_surplus |= is_wide || wide->is_in_doubt;
     wide->is_ending |= !is_wide || wide->is_in_doubt;

@@ -15,6 +15,7 @@ void remote_epoch_announce_locked(struct remote *remote, uint32_t generation)
 {
     const struct rpc_cred cred = { .flavor = RPC_AUTH_V3 };
 
+    assert(remote_is_locked(remote));
     if (!generation || !remote->has_session || remote->announced_epoch == remote->epoch)
         return;
     struct rpc_call *call = rpc_call_new(remote->rpc, TOPOLOGY_PROGRAM, TOPOLOGY_VERSION,

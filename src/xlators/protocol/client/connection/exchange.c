@@ -271,6 +271,8 @@ int remote_exchange(struct remote *remote, struct call *call, enum fop op, const
     struct visit visit = { .generation = generation };
     struct exchange exchange;
 
+    assert(generation != 0);
+    assert(op != FOP_LK || ((const struct lk_args *)args)->cmd == LK_SETLK);
     *ret_fate = ANSWERED;
     int ret = exchange_begin(remote, call, op, args, numbers ?: no_numbers, generation, &exchange);
     if (ret < 0)

@@ -20,6 +20,7 @@ int idle_watch_locked(struct remote *remote)
 {
     uint64_t timeout_ns = (uint64_t)remote->idle_timeout_s * NS_PER_S;
 
+    assert(remote_is_locked(remote));
     if (timeout_ns == 0) {
         fcond_wait(&remote->changed, &remote->mutex, "brick");
         return 0;

@@ -43,6 +43,7 @@ void remote_lineage_count_locked(struct remote *remote, bool is_connected)
                                ? XXH3_64bits_withSeed(name, strlen(name), remote->boot_digest)
                                : 0;
 
+    assert(remote_is_locked(remote));
     if (share != remote->lineage.share)
         remote->xl->graph->lineage.boots += share - remote->lineage.share;
     remote->lineage.share = share;

@@ -52,7 +52,9 @@ int remote_set_lock_version(struct remote *remote, uint32_t version, uint64_t un
                             uint32_t generation)
 {
     const struct rpc_cred cred = { .flavor = RPC_AUTH_V3, .pid = (int32_t)env_pid() };
-    AUTO(rpc_call)
+    AUTO(rpc_call) call = NULL;
+
+    assert(generation != 0);
     call = rpc_call_new(remote->rpc, RPC_HANDSHAKE_PROGRAM, RPC_HANDSHAKE_VERSION, SET_LK_VER,
                         &cred);
     if (!call)

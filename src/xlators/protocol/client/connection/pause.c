@@ -27,6 +27,7 @@ static bool pause_continues(struct remote *remote, bool is_shut)
              remote->generation ? "" : " without the brick");
     if (is_shut)
         gate_open(graph->gate);
+    assert(pause->is_running);
     pause->is_running = pause->must_reconnect = false;
     fcond_wake_all(&remote->changed);
     return false;
@@ -115,6 +116,7 @@ static void pause_begin_locked(struct remote *remote)
 
 void remote_pause_reconnect_locked(struct remote *remote)
 {
+    assert(remote_is_locked(remote));
     if (remote->pause.is_running || remote->pause.is_configured)
         return;
     remote->pause.generation = remote->generation;

@@ -92,6 +92,7 @@ void remote_key_watch_locked(struct remote *remote)
     pthread_mutex_t *mutex = &remote->mutex;
     struct remote_target target = { 0 };
 
+    assert(remote_is_locked(remote));
     if (remote->pause.is_running)
         remote->key_look_ns = env_now_ns() + LOOK_S * NS_PER_S;
     if (env_now_ns() < remote->key_look_ns) { /* woken or late, the caller looks again */

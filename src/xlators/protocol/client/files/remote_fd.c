@@ -20,8 +20,10 @@ enum {
 
 void remote_fd_unref_locked(struct remote_fd *rfd)
 {
+    assert(rfd->refs > 0);
     if (--rfd->refs > 0)
         return;
+    assert(rfd->is_released);
     free(rfd);
 }
 
@@ -95,6 +97,7 @@ static bool is_newer(uint32_t generation, uint32_t than)
 static void rfd_set_number(struct remote *remote, struct remote_fd *rfd, int64_t number,
                            uint32_t generation)
 {
+    assert(generation != 0);
     int64_t surplus = number;
     hold_begin(&remote->mutex);
     if (!rfd->is_released && is_newer(generation, rfd->generation)) {
@@ -258,6 +261,8 @@ static bool release_later_locked(struct remote *remote, struct remote_fd *rfd)
 
 bool remote_fd_unlist_locked(struct remote *remote, struct remote_fd *rfd)
 {
+    assert(remote_is_locked(remote));
+    assert(!rfd->is_released);
     LIST_REMOVE(rfd, link);
     rfd->is_released = true;
     rfd->fd = NULL;
@@ -267,8 +272,11 @@ bool remote_fd_unlist_locked(struct remote *remote, struct remote_fd *rfd)
 void remote_fds_release_locked(struct remote *remote, uint32_t generation)
 {
     struct remote_fd *rfd;
+    assert(remote_is_locked(remote));
+    assert(generation != 0);
     while ((rfd = LIST_FIRST(&remote->released))) {
         LIST_REMOVE(rfd, link);
+        assert(rfd->is_released);
         if (rfd->generation == generation)
             remote_send_release(remote, &rfd->gfid, rfd->number, rfd->is_dir, generation);
         remote_fd_unref_locked(rfd);
@@ -298,6 +306,8 @@ void remote_fd_fail_locked(struct remote *remote, struct remote_fd *rfd, bool is
 {
     char gfid[UUID_TEXT_SIZE];
     bool is_news = !atomic_exchange(&rfd->is_bad, true);
+    assert(remote_is_locked(remote));
+    assert(rfd->fd);
     if (!is_flock)
         is_news |= fail_all(remote, rfd->fd->inode);
     if (is_news) {
@@ -393,6 +403,7 @@ int remote_fds_offer(struct remote *remote, uint32_t generation, uint8_t **ret_b
                      uint32_t *ret_bytes)
 {
     struct remote_fd *rfd;
+    assert(generation != 0);
     HOLD(&remote->mutex);
     uint32_t end = numbers_end_locked(remote), bytes = end / 8 + 1;
     if (end == UINT32_MAX)
@@ -475,6 +486,7 @@ static int collect(struct remote *remote, uint32_t generation, enum wanted wante
     LIST_FOREACH(rfd, &remote->fds, link)
         if (!rfd->is_bad && rfd->generation != generation && is_wanted(rfd, wanted)) {
             rfd->refs++;
+            assert(!rfd->is_released);
             list[count++] = rfd;
         }
     *ret_list = list;
@@ -496,6 +508,7 @@ static void reopen_start(struct remote *remote, struct fgroup *group, struct rem
 
 static int open_unnumbered(struct remote *remote, uint32_t generation, enum wanted wanted)
 {
+    assert(generation != 0);
     AUTO_FREE struct remote_fd **list = NULL;
     struct fgroup group;
     unsigned count = 0;

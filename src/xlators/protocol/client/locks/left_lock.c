@@ -98,9 +98,11 @@ static void make_unlock(enum fop op, union fop_args *args)
 
 static void late_unref_locked(struct late_lock *late, unsigned refs)
 {
+    assert(late->refs >= refs);
     late->refs -= refs;
     if (late->refs > 0)
         return;
+    assert(!late->taker);
     if (late->rfd)
         remote_fd_unref_locked(late->rfd);
     rpc_call_free(late->unlock);
@@ -243,6 +245,7 @@ void left_locks_save_locked(struct handover *state, struct remote *remote)
 {
     struct late_lock *const lists[] = { LIST_FIRST(&remote->left_locks),
                                         LIST_FIRST(&remote->owed) };
+    assert(remote_is_locked(remote));
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         for (struct late_lock *late = lists[i]; late; late = LIST_NEXT(late, link))
             if (late->op == FOP_LK && late->rfd)
@@ -261,6 +264,7 @@ static struct late_lock *owed_take(struct remote *remote)
 void remote_locks_give_back(struct remote *remote, uint32_t generation, bool is_kept)
 {
     struct late_lock *late;
+    assert(generation != 0 || !is_kept);
     if (!is_kept)
         remote_doubts_forget(remote);
     while ((late = owed_take(remote))) {

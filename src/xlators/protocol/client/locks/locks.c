@@ -58,6 +58,7 @@ static void restore_locked(struct remote *remote, const struct lock_row *late,
 bool remote_lock_restore_locked(struct remote *remote, const struct lock_row *late,
                                 const struct remote_fd *rfd, uint32_t generation)
 {
+    assert(remote_is_locked(remote));
     if (!lock_grants_have(late->fd->inode, remote->xl, (struct lock_filter){ .like = late }))
         return false;
     restore_locked(remote, late, rfd, generation);
@@ -239,6 +240,7 @@ static bool next_forgotten(struct reclaim *next, struct lock_plan *plan)
 int remote_locks_reclaim(struct remote *remote, const struct visit *visit, bool is_safe)
 {
     struct reclaim next = { .remote = remote, .generation = visit->generation, .is_safe = is_safe };
+    assert(visit->generation != 0);
     LOCKED_FILES files = { .remote = remote };
     struct fgroup group;
     int ret = remote_fds_with_locks(&files);
@@ -303,6 +305,7 @@ void remote_lock_begin(struct remote *remote, struct lock_request *request, cons
 void remote_lock_undo_locked(struct remote *remote, const struct lkowner *owner, const gfid_t *gfid)
 {
     struct lock_request *request;
+    assert(remote_is_locked(remote));
     LIST_FOREACH(request, &remote->lock_requests, link)
         if (lkowner_equal(&request->owner, owner) && gfid_equal(&request->gfid, gfid))
             request->is_undone = true;
@@ -316,6 +319,7 @@ static void settle_locked(struct remote *remote, const struct lkowner *owner, co
 {
     struct lock_row all = { .range = LOCK_RANGE_ALL, .owner = *owner };
     const struct remote_fd *rfd;
+    assert(generation != 0);
     LIST_FOREACH(rfd, &remote->fds, link)
         if (rfd->generation == generation && gfid_equal(&rfd->gfid, gfid))
             break;
@@ -332,6 +336,7 @@ static void settle_locked(struct remote *remote, const struct lkowner *owner, co
 void remote_doubt_add_locked(struct remote *remote, const struct lkowner *owner, const gfid_t *gfid)
 {
     struct lock_doubt *doubt;
+    assert(remote_is_locked(remote));
     LIST_FOREACH(doubt, &remote->doubts, link)
         if (lkowner_equal(&doubt->owner, owner) && gfid_equal(&doubt->gfid, gfid))
             return;
@@ -346,6 +351,7 @@ void remote_doubt_add_locked(struct remote *remote, const struct lkowner *owner,
 void remote_owner_settle_locked(struct remote *remote, const struct lkowner *owner,
                                 const gfid_t *gfid)
 {
+    assert(remote_is_locked(remote));
     if (remote->generation)
         settle_locked(remote, owner, gfid, remote->generation);
     else
@@ -370,6 +376,7 @@ int remote_lock_end(struct remote *remote, struct lock_request *request, enum fo
 void remote_doubts_settle_locked(struct remote *remote, uint32_t generation)
 {
     struct lock_doubt *doubt;
+    assert(remote_is_locked(remote));
     while ((doubt = LIST_FIRST(&remote->doubts))) {
         if (generation)
             settle_locked(remote, &doubt->owner, &doubt->gfid, generation);
@@ -377,6 +384,7 @@ void remote_doubts_settle_locked(struct remote *remote, uint32_t generation)
         remote->doubt_count--;
         free(doubt);
     }
+    assert(remote->doubt_count == 0);
 }
 
 void remote_doubts_forget(struct remote *remote)
@@ -395,6 +403,7 @@ void remote_doubt_save(struct handover *state, struct lkowner *owner, gfid_t *gf
 void remote_doubts_save_locked(struct handover *state, struct remote *remote)
 {
     struct lock_doubt *doubt;
+    assert(remote_is_locked(remote));
     LIST_FOREACH(doubt, &remote->doubts, link)
         remote_doubt_save(state, &doubt->owner, &doubt->gfid);
 }

@@ -20,6 +20,7 @@
 
 void wide_lock_end_locked(struct wide_lock *wide)
 {
+    assert(remote_is_locked(wide->remote));
     wide->is_ending = true;
     fcond_wake_all(&wide->changed);
 }
@@ -47,6 +48,7 @@ void wide_locks_released_locked(struct remote *remote, const struct remote_fd *r
 
 void wide_locks_save_locked(struct handover *state, struct remote *remote)
 {
+    assert(remote_is_locked(remote));
     for_each_wide_lock(wide, remote)
     {
         remote_doubt_save(state, &wide->owner, &wide->inode->gfid);
@@ -147,6 +149,8 @@ static int narrow(const struct wide_lock *wide, struct dict *xdata)
 static void wide_lock_remove(struct wide_lock *wide, int narrowed)
 {
     HOLD(&wide->remote->mutex);
+    assert(wide->is_ending);
+    assert(!wide->is_requested);
     if (narrowed < 0)
         remote_owner_settle_locked(wide->remote, &wide->owner, &wide->inode->gfid);
     LIST_REMOVE(wide, link);
@@ -162,6 +166,7 @@ void wide_lock_run(void *arg)
     wide_lock_remove(wide, ret);
     inode_unref(wide->inode);
     HOLD(&remote->mutex);
+    assert(remote->wide.count > 0);
     remote->wide.count--;
     fcond_wake_all(&remote->wide.ended);
 }

@@ -2,6 +2,7 @@
 /* protocol/client: what its floors share. See client.c for promises and order of locks. */
 #pragma once
 
+#include <errno.h>
 #include <sys/queue.h>
 
 #include "core/dict.h"
@@ -166,3 +167,9 @@ struct remote {
     struct fcond changed; /* generation, child_is_down, is_stopping, connector_runs */
     _Atomic uint64_t calls, replays;
 };
+
+/* For assertions: it is also true while another thread has the mutex. */
+static inline bool remote_is_locked(struct remote *remote)
+{
+    return pthread_mutex_trylock(&remote->mutex) == EBUSY;
+}
