@@ -47,7 +47,6 @@
 #include "xlators/protocol/client/connection/target.h"
 #include "xlators/protocol/client/connection/upcall.h"
 #include "xlators/protocol/client/files/unsynced.h"
-#include "xlators/protocol/client/handover.h"
 #include "xlators/protocol/client/locks/left_lock.h"
 #include "xlators/protocol/client/locks/locks.h"
 #include "xlators/protocol/client/locks/wide_locks.h"
@@ -484,6 +483,21 @@ static int begin_serving(struct remote *remote, uint32_t generation)
     remote->generation = generation;
     fcond_wake_all(&remote->changed);
     return 0;
+}
+
+/* Around the part of a handshake that changes the session. -ECANCELED: it is being handed over. */
+static int remote_session_change_begin(struct remote *remote)
+{
+    HOLD(&remote->mutex);
+    assert(!remote->is_session_changing);
+    remote->is_session_changing = !remote->is_frozen;
+    return remote->is_frozen ? -ECANCELED : 0;
+}
+
+static void remote_session_change_end(struct remote *remote)
+{
+    HOLD(&remote->mutex);
+    remote->is_session_changing = false;
 }
 
 static int handshake(struct remote *remote, const struct remote_target *target,

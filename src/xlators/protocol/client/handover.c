@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/protocol/client/handover.h"
-
+/* The session's part in a mount's hand-over. To the brick, the successor is the same client on a
+ * new connection, so files stay open and locks are never released. */
 #include <stdlib.h>
 
+#include "graph/handover/translators.h"
 #include "graph/locks/transfer.h"
 #include "graph/opener.h"
 #include "xlators/protocol/client/cache/cache.h"
@@ -19,20 +20,6 @@ enum {
 };
 
 /* --- the session ------------------------------------------------------------------------------ */
-
-int remote_session_change_begin(struct remote *remote)
-{
-    HOLD(&remote->mutex);
-    assert(!remote->is_session_changing);
-    remote->is_session_changing = !remote->is_frozen;
-    return remote->is_frozen ? -ECANCELED : 0;
-}
-
-void remote_session_change_end(struct remote *remote)
-{
-    HOLD(&remote->mutex);
-    remote->is_session_changing = false;
-}
 
 /* A deferred open relies on a cache lease, which ends with the connection. */
 static void session_step(struct handover *state, struct xlator *xl, enum handover_step step)

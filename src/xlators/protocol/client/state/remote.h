@@ -157,7 +157,7 @@ struct remote {
         /* under the mutex */
         bool has_moved; /* the target has changed since the current attempt to connect began */
         bool connector_runs;
-        bool is_session_changing;         /* handover.h */
+        bool is_session_changing;         /* a hand-over must wait */
         bool child_is_down;               /* the brick said so (CHILD_DOWN callback) */
         uint64_t silent_ns; /* since when the one that ended was silent; 0: it was not */
     };
