@@ -266,6 +266,7 @@ static void client_fini(struct xlator *xl)
     rpc_client_free(TAKE(remote->rpc));
     bulk_channel_fini(&remote->bulk.channel);
     remote_locks_give_back(remote, 0, false);
+    remote_doubts_forget(remote);
     remote_fds_forget(remote, 0);
     assert(remote->brick.grant_count == 0);
     cache_free(TAKE(remote->cache));

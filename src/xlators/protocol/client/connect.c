@@ -285,6 +285,7 @@ static void note_session(struct remote *remote, const struct dict *answer, uint3
     if (remote->xl->graph)
         remote->xl->graph->brick_sessions++;
     remote_fds_forget(remote, generation);
+    remote_doubts_forget(remote); /* later ones count: an unlock can cross its lock's reclaim */
 }
 
 /* Who raises ping-timeout would rather wait than fail, also for a server that restarts: QEMU closes

@@ -265,8 +265,6 @@ void remote_locks_give_back(struct remote *remote, uint32_t generation, bool is_
 {
     struct late_lock *late;
     assert(generation != 0 || !is_kept);
-    if (!is_kept)
-        remote_doubts_forget(remote);
     while ((late = owed_take(remote))) {
         AUTO(fd) fd = is_kept ? late_fd(late) : NULL;
         HOLD(&remote->mutex);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Keeps the brick's grants in graph/locks/table.h true. After the brick was started anew they are
- * asked for again; what one that is lost protected fails from then on, and its owner hears of it.
- * */
+ * asked for again. What a lost one protected fails from then on. */
 #include "xlators/protocol/client/locks/locks.h"
 
 #include <errno.h>
