@@ -30,7 +30,6 @@ static void severity_lower(struct order *order)
         order_set(order, "severity", json_string(word));
 }
 
-/* A date is sent as an age too, which is all that release 0.3 knows. */
 static bool since_take(struct order *order)
 {
     const char *text = order_text(order, "since");
@@ -39,13 +38,11 @@ static bool since_take(struct order *order)
 
     if (quantity_date(text, ZONE_UTC, &since_s) == 0) {
         order_set(order, "since-s", json_integer(since_s));
-        age_s = (uint64_t)MAX(env_wallclock().tv_sec + 1 - since_s, 0);
-    } else if (option_parse_time(text, &age_s) < 0 &&
-               quantity_duration_in(text, NS_PER_S, &age_s) < 0) {
-        return false;
-    } else {
-        order_repeat_seconds(order, "since", age_s);
+        return true;
     }
+    if (option_parse_time(text, &age_s) < 0 && quantity_duration_in(text, NS_PER_S, &age_s) < 0)
+        return false;
+    order_repeat_seconds(order, "since", age_s);
     order_set(order, "age-s", json_integer((json_int_t)age_s));
     return true;
 }

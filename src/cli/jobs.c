@@ -44,9 +44,7 @@ static void controls_show(const json_t *reply)
         json_auto_t *name = json_sprintf("%s%s%s", field_text(job, "kind"), *volume ? " of " : "",
                                          volume);
         json_auto_t *key = json_sprintf("%s %s %s", json_string_value(name) ?: "", pause, stop);
-        /* A glusterd of an earlier release sends no commands. */
-        if (!name || !key || !json_object_get(job, "stop") ||
-            json_object_get(shown, json_string_value(key)))
+        if (!name || !key || json_object_get(shown, json_string_value(key)))
             continue;
         if (json_object_size(shown) == 0)
             putchar('\n');

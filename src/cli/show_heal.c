@@ -250,7 +250,7 @@ static void progress_print(const json_t *brick)
     say("Entries pending: %lld", number_of(brick, "pending"));
     say("Entries healed: %lld", number_of(brick, "healed"));
     say("Data copied: %s", size_text(number_of(brick, "bytes"), size));
-    if (json_object_get(brick, "bytes-left")) /* not from an earlier release */
+    if (json_object_get(brick, "bytes-left"))
         say("Estimated data left: %s", number_of(brick, "bytes-left") < 0
                                            ? "unknown"
                                            : size_text(number_of(brick, "bytes-left"), size));

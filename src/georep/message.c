@@ -120,8 +120,6 @@ int geo_xattrs_decode(const struct geo_message *message, struct dict *xattrs)
         if (reader_str(&r, XATTR_NAME_MAX, &name) < 0 ||
             reader_opaque(&r, XATTR_SIZE_MAX, &value, &bytes) < 0)
             return -EBADMSG;
-        if (begins(name, CLAIMS_XATTR)) /* a primary of release 0.3 sends them */
-            continue;
         if (!geo_xattr_is_copied(name, message->flags))
             return -EBADMSG;
         ret = dict_set_bytes(xattrs, name, value, bytes);

@@ -84,7 +84,7 @@ def story(test):
     build = harness.build_dir()
     if test.args.release:
         with test.step("build the earlier release", limit=2 * rolling_upgrade.BUILD_LIMIT_S):
-            build = rolling_upgrade.build_release(test, rolling_upgrade.RELEASES[test.args.release])
+            build = rolling_upgrade.build_release(test)
         if not build:
             test.skip("the release is not in this checkout's git history")
             return
@@ -104,4 +104,4 @@ def story(test):
 
 if __name__ == "__main__":
     harness.main(story, __doc__, lambda parser: parser.add_argument(
-        "--release", help="begin with that release of Mortar, and not with GlusterFS"))
+        "--release", action="store_true", help="begin with the previous release, not GlusterFS"))

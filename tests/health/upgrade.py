@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A pool of release 0.2 is upgraded with `pool restart`, while that release's clients write and
+"""A pool of release 0.8 is upgraded with `pool restart`, while that release's clients write and
 verify. They get no error."""
-import errno
 import os
 import sys
 
@@ -17,39 +16,8 @@ sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import rolling_upgrade
 
 VOLUMES = {"sets": "2 x replica 3", "arbiter": "replica 3 arbiter 1"}
-
-
-class OldClientNames(load.Names):
-    """A client of 0.2 can fail an rmdir that took effect: see rolling_upgrade.Round. The error
-    still counts if the parent lists the directory."""
-
-    def remove_directory(self, path):
-        try:
-            super().remove_directory(path)
-        except OSError as error:
-            if error.errno not in (errno.ENOENT, errno.ESTALE):
-                raise
-            if os.path.basename(path) in self.fs.listdir(self.home):
-                raise crews.Wrong(f"{error}, and the directory is still listed") from error
-
-
-class RetryingReader(load.Reader):
-    """On several sets, a client of 0.2 can get EAGAIN from opening a replaced file whenever a brick
-    is down, also in a pool of 0.2. Any other error, and any wrong result, still counts."""
-
-    def turn(self):
-        while not self.has_to_end():
-            try:
-                return super().turn()
-            except BlockingIOError:
-                if not self.said.startswith("open("):
-                    raise
-        return None
-
-
-WRITERS = [(load.Synced, 0), (load.Synced, 1), (load.Mapped, 0), (OldClientNames, 1),
-           (load.Replacer, 0), (load.Ledger, 0), (load.Ledger, 1)]
-READERS = {"sets": [(RetryingReader, 1)], "arbiter": [(load.Reader, 1)]}
+WORKERS = [(load.Synced, 0), (load.Synced, 1), (load.Mapped, 0), (load.Names, 1),
+           (load.Replacer, 0), (load.Ledger, 0), (load.Ledger, 1), (load.Reader, 1)]
 
 
 def await_work(crew):
@@ -62,15 +30,13 @@ def install_packages(test, clinic, installation):
     installation.upgrade()
     clinics.restart_glusterd(clinic.pool[0])
     for server in clinic.pool.servers[1:]:
-        finding = clinic.see("SERVER_OUTDATED", "open", server.name, "before 0.3")
+        finding = clinic.see("SERVER_OUTDATED", "open", server.name, "since been replaced")
         test.equal(clinic.reports[-1]["volumes"][0]["redundancy"], 1, "a mixed pool is whole")
         test.await_true(
             lambda: clinic.here.try_gluster("pool", "can-stop", server.name).status == 0,
             "a server of the earlier release may stop")
-        result = clinic.here.try_gluster("pool", "restart")
-        test.check(result.status == 1 and "too old" in result.text, result.text)
-        clinic.cure(finding, instead=("apt install mortar-server", server.name,
-                                      lambda: clinics.restart_glusterd(server)))
+        clinic.cure(finding, instead=("systemctl restart glusterd", server.name,
+                                      lambda server=server: clinics.restart_glusterd(server)))
 
 
 def main(test):
@@ -88,8 +54,8 @@ def main(test):
             volumes.append(clinic.create(name, volume_type))
             teams.append(crews.Crew(test, [clinic.pool.mount(name).dir for _ in range(2)]))
         lock = clinics.HeldLock(test, *teams[0].roots)
-        for name, crew in zip(VOLUMES, teams):
-            crew.start(WRITERS + READERS[name])
+        for crew in teams:
+            crew.start(WORKERS)
             await_work(crew)
     with test.step("install the packages", limit=600):
         install_packages(test, clinic, installation)

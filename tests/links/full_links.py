@@ -6,13 +6,12 @@ import os
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[1:1] = [os.path.join(HERE, "..", folder) for folder in ("lib", "safety")]
+sys.path.insert(1, os.path.join(HERE, "..", "lib"))
 import cluster
 import harness
 import healing
 import nfs
 import oncrpc
-import rolling_upgrade
 import selection
 import shaping
 import volumes
@@ -116,38 +115,17 @@ def glusterfs_clients_still_work(site):
     site.check_copies(volume, "file")
 
 
-def previous_release_mixes_with_this_one(site):
-    """The old brick gets a volfile from the new glusterd, as it does during an upgrade."""
-    build = rolling_upgrade.build_release(site.test, rolling_upgrade.RELEASES["0.5"])
-    if not build:
-        site.test.skip("the git history is missing")
-    volume = site.pool.create("mixed", "replica 3")
-    site.pool[2].kill()
-    with rolling_upgrade.programs_from(build):
-        site.pool[2].start()
-        site.test.await_true(lambda: site.pool[0].gluster("volume", "heal", "mixed", "info").count(
-            "Number of entries: 0") == 3, "the old brick runs")
-        site.copy(volume, "old")
-    site.pool[2].glusterd.kill9()
-    site.pool[2].start()
-    site.pool[0].gluster("volume", "set", "mixed", "server.outstanding-rpc-limit", "128")
-    site.copy(volume, "new")
-    site.check_copies(volume, "old")
-    site.check_copies(volume, "new")
-    site.check_used(volume, "relayed")
-
-
 CASES = [mount_sends_a_file_once, tls_covers_bulk_connections,
          dispersed_volumes_use_bulk_connections, libgfapi_uses_bulk_connections,
          nfs_replies_pass_large_reads, switching_off_keeps_one_connection,
-         glusterfs_clients_still_work, previous_release_mixes_with_this_one]
+         glusterfs_clients_still_work]
 
 
 def main(test):
     site = Site(test)
     for case in CASES:
         if test.args.only.takes(case.__name__):
-            with test.step(case.__name__.replace("_", " "), limit=rolling_upgrade.BUILD_LIMIT_S):
+            with test.step(case.__name__.replace("_", " "), limit=3000):
                 case(site)
 
 

@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""GlusterFS, or release 0.4, takes over bricks whose heals are pending, and gives them back.
+"""GlusterFS takes over bricks whose heals are pending, and gives them back.
 
-Neither keeps this release's records of changed ranges and names. The copies end equal whichever
-of them heals."""
+It keeps no records of changed ranges and names. The copies end equal whichever system heals."""
 import contextlib
 import os
 import re
@@ -16,7 +15,6 @@ import cluster
 import fragments
 import harness
 import healing
-import rolling_upgrade
 
 MIB, LIMIT_S = 1 << 20, 300
 LAYOUTS = {"replica": "replica 3", "dispersed": "disperse 3 redundancy 1"}
@@ -26,8 +24,8 @@ GUIDE = os.path.join(HERE, "../../docs/guide/going-back.md")
 class Site:
     """One server, so that all bricks change their software together."""
 
-    def __init__(self, test, earlier_build):
-        self.test, self.earlier_build = test, earlier_build
+    def __init__(self, test):
+        self.test = test
         self.pool, self.kind = cluster.Cluster(test, 1), "ours"
         self.server, self.contents, self.names = self.pool[0], {}, {}
         self.volumes = {name: self.pool.create(name, layout, {"nfs.disable": "on"}).bricks
@@ -53,13 +51,10 @@ class Site:
 
     @contextlib.contextmanager
     def under_the_other(self):
-        other = (rolling_upgrade.programs_from(self.earlier_build) if self.earlier_build
-                 else contextlib.nullcontext())
         self.each("stop")
-        with other:
-            self.restart("ours" if self.earlier_build else "genuine")
-            yield
-            self.each("stop")
+        self.restart("genuine")
+        yield
+        self.each("stop")
         self.restart("ours")
 
     def restart(self, kind):
@@ -111,15 +106,8 @@ class Site:
 
 
 def main(test):
-    earlier_build = None
-    if test.args.other == "0.4":
-        with test.step("build the earlier release", limit=2 * rolling_upgrade.BUILD_LIMIT_S):
-            earlier_build = rolling_upgrade.build_release(test, rolling_upgrade.RELEASES["0.4"])
-        if not earlier_build:
-            test.skip("release 0.4 is not in this checkout's git history")
-            return
     with test.step("set up", LIMIT_S):
-        site = Site(test, earlier_build)
+        site = Site(test)
         site.each("heal", "disable")
     with test.step("the other adds changes, and this release heals", LIMIT_S):
         site.miss_changes(100_000)
@@ -137,5 +125,4 @@ def main(test):
 
 
 if __name__ == "__main__":
-    harness.main(main, __doc__, lambda parser: parser.add_argument(
-        "--other", choices=["glusterfs", "0.4"], default="glusterfs"))
+    harness.main(main, __doc__)

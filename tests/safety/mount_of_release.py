@@ -67,8 +67,7 @@ def programs_go_on(test, pool, build, volume):
 
 def story(test):
     harness.disown_orphans()
-    build = test.args.release_build or rolling_upgrade.build_release(
-        test, rolling_upgrade.RELEASES["0.8"])
+    build = test.args.release_build or rolling_upgrade.build_release(test)
     if not build:
         test.skip("no git history")
         return

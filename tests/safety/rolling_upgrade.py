@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A pool of an earlier release is upgraded one server at a time, with heals in progress, while that
-release's clients run the chaos test's workloads. Nothing is lost, and new clients agree.
+"""A pool of the previous release is upgraded one server at a time, with heals in progress, while
+that release's clients run the chaos test's workloads. Nothing is lost, and new clients agree.
 
 The release is built from git history once, and kept in $MORTAR_RELEASES under its commit.
 """
@@ -17,15 +17,10 @@ import cluster
 import harness
 import healing
 import history
-import names
 import rounds
 
-RELEASES = {"0.2": "7d3f4ce", "0.4": "ac08ec6e", "0.5": "1e78c0d1", "0.6": "ad8f34b5",
-            "0.7": "9f184ec6", "0.8": "79797e96"}
-RELEASE = RELEASES["0.2"]
-KINDS = {"0.2": ("replica", "arbiter", "sharded"), "0.4": ("replica", "dispersed", "sharded"),
-         "0.5": ("replica", "dispersed", "sharded"), "0.6": ("replica", "dispersed", "sharded"),
-         "0.7": ("replica", "dispersed", "sharded"), "0.8": ("replica", "dispersed", "sharded")}
+RELEASE = "79797e96"    # 0.8
+KINDS = ("replica", "dispersed", "sharded")
 GIT = ["git", "-c", "safe.directory=*", "-C", os.path.join(HERE, "..", "..")]
 CACHE = os.path.abspath(os.environ.get("MORTAR_RELEASES") or "/var/cache/mortar/releases")
 BUILD_LIMIT_S = 3000
@@ -33,32 +28,9 @@ QUICK_BUILD = ["-Doptimization=g", "-Ddebug=false", "-Dtests=false", "-Dwerror=f
 PAUSE_S, SYNCED_PER_PHASE = 0.3, 60
 
 
-class Round(rounds.Round):
-    """The release's client fails an rmdir with ENOENT or ESTALE if a quorum has applied it and the
-    third brick has not: it tries to record the blame on the removed directory. So the outcome of
-    such an rmdir is open, unless a later listing has the directory."""
-    old_clients = ()
-
-    def begin(self, kinds):
-        super().begin(kinds)
-        self.old_clients = [client.name for client in self.clients]
-
-    def operations(self):
-        ops = super().operations()
-        listed = {names.object_of(name): op.start for op in ops
-                  if op.workload == names.Names.name and op.kind == "list" and op.done
-                  for name in op.value}
-        for op in ops:
-            if op.kind == "rmdir" and op.client in self.old_clients and \
-                    op.error in ("ENOENT", "ESTALE") and \
-                    listed.get(names.object_of(op.removes), 0) < op.end:
-                op.error += " (no refusal)"
-        return ops
-
-
-def build_release(test, commit=RELEASE):
+def build_release(test):
     """Returns its build directory, or None without the history."""
-    found = test.run([*GIT, "rev-parse", "--verify", "--quiet", commit + "^{commit}"], ok=None)
+    found = test.run([*GIT, "rev-parse", "--verify", "--quiet", RELEASE + "^{commit}"], ok=None)
     if found.status != 0:
         return None
     source = f"{CACHE}/{found.text.strip()}"
@@ -68,7 +40,7 @@ def build_release(test, commit=RELEASE):
         if not os.path.exists(source + "/complete"):
             shutil.rmtree(source, ignore_errors=True)   # a crash may have left empty files
             os.mkdir(source)
-            test.run([*GIT, "archive", "-o", source + "/source.tar", commit])
+            test.run([*GIT, "archive", "-o", source + "/source.tar", RELEASE])
             test.run(["tar", "-xf", "source.tar"], cwd=source)
             test.run(["meson", "setup", "build", "--prefix=/usr", *QUICK_BUILD], cwd=source,
                      limit=BUILD_LIMIT_S)
@@ -132,15 +104,15 @@ def upgrade(test, volumes, server):
 
 def main(test):
     with test.step("build the earlier release", limit=2 * BUILD_LIMIT_S):
-        release = test.args.release_build or build_release(test, RELEASES[test.args.release])
+        release = test.args.release_build or build_release(test)
     if test.failed:
         return
     if not release:
-        test.skip(f"release {test.args.release} is not in this checkout's git history")
+        test.skip(f"commit {RELEASE} is not in this checkout's git history")
         return
     with test.step("the earlier release", limit=600), programs_from(release):
         machines = rounds.Machines(test, can_limp=False)
-        volumes = [Round(machines, kind, test.seed, PAUSE_S) for kind in KINDS[test.args.release]]
+        volumes = [rounds.Round(machines, kind, test.seed, PAUSE_S) for kind in KINDS]
         for volume in volumes:
             volume.begin(["fuse", "gfapi"])
         await_work(volumes)
@@ -170,7 +142,6 @@ def main(test):
 
 
 def add_arguments(parser):
-    parser.add_argument("--release", choices=RELEASES, default="0.2")
     parser.add_argument("--release-build", help="an existing build directory of that release")
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A pool of release 0.3 is upgraded one server at a time, while that release's clients run the
+"""A pool of release 0.8 is upgraded one server at a time, while that release's clients run the
 chaos test's workloads. Its dispersed volume has snapshots, quota, bitrot detection, a glusterfind
 session and a secondary. Each of them works in the mixed pool and keeps its stored state."""
 import contextlib
@@ -8,7 +8,7 @@ import os
 import time
 
 from rolling_upgrade import BUILD_LIMIT_S, PAUSE_S, await_healed, await_work, build_release
-from rolling_upgrade import programs_from
+from rolling_upgrade import RELEASE, programs_from
 import harness
 import healing
 import rounds
@@ -16,7 +16,6 @@ import services
 import snapshots
 import usage
 
-RELEASE = "63478d78"
 KIND = "dispersed-quota-services"
 LIMIT_S = 1500
 
@@ -130,7 +129,7 @@ def upgrade_and_check(test, release, build):
 
 def main(test):
     with test.step("build the earlier release", limit=2 * BUILD_LIMIT_S):
-        release = test.args.release_build or build_release(test, RELEASE)
+        release = test.args.release_build or build_release(test)
     if test.failed:
         return
     if not release:

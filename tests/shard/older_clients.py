@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Clients of GlusterFS and of release 0.2 do not repeat a write whose data another client has
+"""Clients of GlusterFS do not repeat a write whose data another client has
 removed as unfinished. So an extension over what may be their data is refused. Nor do they finish
 an interrupted truncate, so their own extensions are refused until somebody has."""
 import concurrent.futures
@@ -15,11 +15,10 @@ import time
 import uuid
 
 sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", folder)
-                 for folder in ("lib", "safety", "bitrot", "distribute")]
+                 for folder in ("lib", "bitrot", "distribute")]
 import clinic as clinics
 import harness
 import healing
-import rolling_upgrade
 import rot
 import tasks
 
@@ -39,11 +38,6 @@ def error_of(change, *args):
 
 def extension_error(path):
     return error_of(rot.write, path, b"far", 3 * BLOCK)
-
-
-def mount_release(clinic, volume):
-    with rolling_upgrade.programs_from(clinic.release):
-        return clinic.pool.mount(volume)
 
 
 def file_across_bricks(mount, bricks):
@@ -101,11 +95,6 @@ def check_stalled_write(test, clinic, mount_older):
 
 def a_stalled_write_of_glusterfs_is_kept(test, clinic):
     check_stalled_write(test, clinic, lambda volume: clinic.pool.mount(volume, "genuine"))
-
-
-def a_stalled_write_of_an_earlier_release_is_kept(test, clinic):
-    if clinic.release:
-        check_stalled_write(test, clinic, lambda volume: mount_release(clinic, volume))
 
 
 def leave_unfinished(clinic, bricks, kind, offset=2 * BLOCK):
@@ -169,20 +158,6 @@ def glusterfs_writers_are_forgotten_after_a_day(test, clinic):
     clinic.delete("v", mount)
 
 
-def a_truncate_of_an_earlier_release_hides_no_unfinished_write(test, clinic):
-    if not clinic.release:
-        return
-    leave_unfinished(clinic, clinic.create("v", "distribute 1", SHARDED).bricks, "ours", 20 * BLOCK)
-    clinic.here.gluster("volume", "start", "v")
-    older = mount_release(clinic, "v")
-    os.truncate(older.dir + "/file", 2)
-    ours = clinic.pool.mount("v")
-    os.truncate(ours.dir + "/file", 21 * BLOCK)
-    with open(ours.dir + "/file", "rb") as file:
-        test.equal(os.pread(file.fileno(), 10, 20 * BLOCK), bytes(10), "the skipped range")
-    clinic.delete("v", older, ours)
-
-
 def set_size_words(bricks, is_truncating):
     """With the flag: as after a crash of a client that has stored the size and cut nothing yet."""
     for base in (brick.dir + "/file" for brick in bricks):
@@ -240,27 +215,6 @@ def glusterfs_cannot_extend_a_file_before_its_truncate_is_finished(test, clinic)
     for volume_type in "distribute 1", "replica 3":
         check_interrupted_truncate(test, clinic, volume_type,
                                    lambda volume: clinic.pool.mount(volume, "genuine"))
-
-
-def an_earlier_release_cannot_extend_a_file_before_its_truncate_is_finished(test, clinic):
-    for volume_type in ("distribute 1", "replica 3") if clinic.release else ():
-        check_interrupted_truncate(test, clinic, volume_type,
-                                   lambda volume: mount_release(clinic, volume))
-
-
-def an_earlier_release_cannot_sync_data_that_a_truncate_will_remove(test, clinic):
-    """It has cached the old size, so it sees an overwrite."""
-    if not clinic.release:
-        return
-    bricks = clinic.create("v", "replica 3", SHARDED).bricks
-    older = mount_release(clinic, "v")
-    rot.write(older.dir + "/file", b"o" * 2 * BLOCK, 0)
-    fd = os.open(older.dir + "/file", os.O_RDWR)
-    write_and_sync(fd, BLOCK + PAGE)
-    set_size_words(bricks, is_truncating=True)
-    test.equal(error_of(write_and_sync, fd, BLOCK + PAGE), errno.EBUSY, "the write and its sync")
-    error_of(os.close, fd)
-    clinic.delete("v", older)
 
 
 def two_truncates_leave_no_negative_size(test, clinic):
@@ -324,18 +278,12 @@ def glusterfs_finds_blocks_after_a_rebalance_that_it_has_missed(test, clinic):
 
 def story(test):
     clinic = clinics.Clinic(test)
-    clinic.release = rolling_upgrade.build_release(test)
-    if not clinic.release:
-        test.skip("the cases with an earlier release need the git history")
     clinic.run_cases([
-        a_stalled_write_of_glusterfs_is_kept, a_stalled_write_of_an_earlier_release_is_kept,
+        a_stalled_write_of_glusterfs_is_kept,
         one_brick_that_knows_is_enough, dispersed_bricks_know_glusterfs_writers,
         a_brick_that_glusterfs_has_served_assumes_glusterfs_writers,
         glusterfs_writers_are_forgotten_after_a_day,
-        a_truncate_of_an_earlier_release_hides_no_unfinished_write,
         glusterfs_cannot_extend_a_file_before_its_truncate_is_finished,
-        an_earlier_release_cannot_extend_a_file_before_its_truncate_is_finished,
-        an_earlier_release_cannot_sync_data_that_a_truncate_will_remove,
         two_truncates_leave_no_negative_size, no_task_starts_while_glusterfs_uses_a_sharded_volume,
         glusterfs_finds_blocks_after_a_rebalance_that_it_has_missed])
 

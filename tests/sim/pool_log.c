@@ -5,8 +5,7 @@
  *     sim-pool-log FIRST-SEED COUNT
  *
  * Checks that all servers pass through the same states, that none forgets a state it has shown,
- * and that the log makes progress once the faults end. Every eighth seed instead has a server that
- * returns with a release that rejects patches. */
+ * and that the log makes progress once the faults end. */
 #include <errno.h>
 #include <sys/wait.h>
 
@@ -15,8 +14,6 @@
 #include "core/log.h"
 #include "mgmt/pool/log.h"
 #include "rpc/command.h"
-
-#define PATCH_PREFIX "{\"patch\":"
 
 enum {
     SERVERS_MAX = 5,
@@ -44,8 +41,6 @@ static struct {
     unsigned count, changes, hashes[CHANGES_MAX];
     unsigned loss_percent, epoch_percent;
     size_t append_bytes_max;
-    bool is_quiet, makes_patches;
-    unsigned older; /* the server that rejects patches, or 0 */
 } world;
 
 static unsigned pick(unsigned count)
@@ -62,7 +57,6 @@ static struct state state_parse(const char *text)
 {
     struct state state;
 
-    text += strncmp(text, PATCH_PREFIX, strlen(PATCH_PREFIX)) == 0 ? strlen(PATCH_PREFIX) : 0;
     check(sscanf(text, "%u %u %u %u", &state.changes, &state.hash, &state.epoch, &state.voters) ==
           4);
     return state;
@@ -123,18 +117,8 @@ static bool on_is_connected(unsigned to, void *arg)
     return sim_is_alive(to) && !((struct server *)arg)->is_cut[to];
 }
 
-static bool on_rejects_patches(unsigned to, void *arg)
-{
-    return to == world.older && on_is_connected(to, arg);
-}
-
 static void on_send(unsigned to, json_t *message, void *arg)
 {
-    const json_t *entries = json_object_get(message, "entries");
-
-    for (size_t i = 0; to == world.older && i < json_array_size(entries); i++)
-        if (json_array_size(json_array_get(entries, i)) > 2)
-            return;
     if (on_is_connected(to, arg) && pick(100) >= world.loss_percent)
         json_array_append_new(world.servers[to].inbox,
                               json_pack("[i, O]", ((struct server *)arg)->number, message));
@@ -185,7 +169,7 @@ static void propose(struct server *server, struct pool_log *log)
     }
     AUTO_FREE char *state = state_format(&next);
     AUTO_FREE char *text = NULL;
-    check(asprintf(&text, "%s%s", world.makes_patches ? PATCH_PREFIX : "", state) > 0);
+    check(asprintf(&text, "%s", state) > 0);
     on_group(&group, server);
     pool_log_propose(log, &group.epoch, text);
 }
@@ -194,16 +178,9 @@ static void server_run(void *arg)
 {
     struct server *server = arg;
     const struct pool_machine machine = {
-        on_apply,
-        on_snapshot,
-        on_restore,
-        on_import,
-        on_group,
-        on_send,
-        on_is_connected,
-        .arg = server,
-        .append_bytes_max = world.append_bytes_max,
-        .rejects_patches = on_rejects_patches,
+        on_apply,        on_snapshot,   on_restore,
+        on_import,       on_group,      on_send,
+        on_is_connected, .arg = server, .append_bytes_max = world.append_bytes_max,
     };
     char error[POOL_LOG_ERROR_SIZE];
     struct pool_log *log;
@@ -219,7 +196,7 @@ static void server_run(void *arg)
         check_equal(server->state.changes, server->shown);
         while (json_array_size(server->inbox) > 0)
             receive_one(server, log);
-        if (pick(2 * world.count) == 0 && !world.is_quiet)
+        if (pick(2 * world.count) == 0)
             propose(server, log);
         if (world.servers[other].state.epoch < server->state.epoch && pick(10) == 0) {
             json_auto_t *exported = pool_log_export(log);
@@ -302,42 +279,6 @@ static void scenario(void *arg)
     _exit(0); /* killed hosts leak their memory */
 }
 
-static void changes_await(unsigned server, unsigned goal)
-{
-    const uint64_t until_ns = env_now_ns() + RECOVERY_S * NS_PER_S;
-
-    for (; world.servers[server].state.changes < goal; env_sleep(POLL_MS * NS_PER_MS))
-        check(env_now_ns() < until_ns);
-}
-
-/* Few changes are made, so that the log is not compacted by itself. */
-static void rollback_scenario(void *arg)
-{
-    (void)arg;
-    world.count = 3;
-    world.loss_percent = pick(2) * 10;
-    world.append_bytes_max = pick(2) ? POOL_LOG_APPEND_BYTES : 1 + pick(100);
-    for (unsigned i = 1; i <= world.count; i++)
-        server_create(i);
-    for (unsigned i = 1; i <= world.count; i++)
-        repair(&world.servers[i]);
-    changes_await(3, 2);
-    isolate(3);
-    changes_await(1, world.changes + 2);
-    world.makes_patches = true;
-    changes_await(1, world.changes + 5);
-    world.makes_patches = false;
-    world.is_quiet = true;
-    env_sleep(10 * NS_PER_S);
-    world.older = 3;
-    repair(&world.servers[3]);
-    changes_await(3, world.changes);
-    isolate(1 + pick(2));
-    world.is_quiet = false;
-    changes_await(3, world.changes + 3);
-    _exit(0);
-}
-
 static bool seed_passes(unsigned seed)
 {
     int status;
@@ -346,7 +287,7 @@ static bool seed_passes(unsigned seed)
     if (fork() == 0) {
         log_set_level(LOG_NONE);
         check_equal(env_init("sim", seed), 0);
-        check_equal(lanes_run(seed % 8 == 0 ? rollback_scenario : scenario, NULL), 0);
+        check_equal(lanes_run(scenario, NULL), 0);
         abort();
     }
     check(wait(&status) > 0);

@@ -113,7 +113,7 @@ static struct cell version_cell(const json_t *server)
 {
     if (field_is_known(server, "version"))
         return cell("%s (%s)", field_text(server, "version"), field_text(server, "commit"));
-    return cell("%s", field_is(server, "state", "up") ? "before 0.3" : "");
+    return cell("%s", "");
 }
 
 static void servers_print(const json_t *report)

@@ -37,12 +37,12 @@ enum style style_of(const char *word)
         const char *word;
         enum style style;
     } rows[] = {
-        { "healthy", STYLE_GOOD },    { "up", STYLE_GOOD },           { "degraded", STYLE_WARNING },
-        { "warning", STYLE_WARNING }, { "unknown", STYLE_WARNING },   { "slow", STYLE_WARNING },
-        { "filling", STYLE_WARNING }, { "critical", STYLE_BAD },      { "down", STYLE_BAD },
-        { "unreachable", STYLE_BAD }, { "unresponsive", STYLE_BAD },  { "rejected", STYLE_BAD },
-        { "diverged", STYLE_BAD },    { "notice", STYLE_NOTICE },     { "stopped", STYLE_DIM },
-        { "created", STYLE_DIM },     { "sidelined", STYLE_WARNING },
+        { "healthy", STYLE_GOOD },    { "up", STYLE_GOOD },          { "degraded", STYLE_WARNING },
+        { "warning", STYLE_WARNING }, { "unknown", STYLE_WARNING },  { "slow", STYLE_WARNING },
+        { "filling", STYLE_WARNING }, { "critical", STYLE_BAD },     { "down", STYLE_BAD },
+        { "unreachable", STYLE_BAD }, { "unresponsive", STYLE_BAD }, { "rejected", STYLE_BAD },
+        { "diverged", STYLE_BAD },    { "too-old", STYLE_BAD },      { "notice", STYLE_NOTICE },
+        { "stopped", STYLE_DIM },     { "created", STYLE_DIM },      { "sidelined", STYLE_WARNING },
     };
 
     for (unsigned i = 0; i < ARRAY_SIZE(rows); i++)

@@ -214,15 +214,6 @@ static const json_t *owners_of(const struct order *order)
     return rows;
 }
 
-/* An earlier glusterd ignores the owners in a request, and lists the directories. */
-static bool is_misunderstood(const struct order *order)
-{
-    if (!json_object_get(order->request, "owner-type") || !json_object_get(order->reply, "limits"))
-        return false;
-    complain("glusterd runs an earlier version of Mortar, which does not count by user and group");
-    return true;
-}
-
 static int owners_show(const struct order *order, const json_t *rows)
 {
     const char *type = order_text(order, "owner-type");
@@ -245,8 +236,6 @@ int quota_show(const struct order *order)
     const long long files = number_of(order->reply, "files-corrected");
     const long long corrected = number_of(order->reply, "owners-corrected");
 
-    if (is_misunderstood(order))
-        return 1;
     if (owners)
         return owners_show(order, owners);
     if (order->cli->is_json && limits)
@@ -313,8 +302,6 @@ int quota_xml(const struct order *order)
     const json_t *owners = owners_of(order);
     char text[512];
 
-    if (is_misunderstood(order))
-        return 1;
     if (owners)
         return limits_xml(order, owners, order_text(order, "owner-type"));
     if (json_array_size(rows) > 0)

@@ -54,8 +54,7 @@ static json_t *secondary_ask(struct points *points, const char *verb, json_t *fi
     if (geo_succeeded(answer))
         return TAKE(answer);
     snprintf(points->problem, sizeof(points->problem), "On the secondary: %s",
-             ret == -EOPNOTSUPP ? "it runs an earlier release"
-                                : command_text(answer, "message", strerror(-ret)));
+             command_text(answer, "message", strerror(-ret)));
     return NULL;
 }
 

@@ -186,6 +186,7 @@ static void error_note(struct runner *runner, int errors, int ret)
              ret == -ECONNRESET && *line ? line
              : ret == -ESHUTDOWN         ? "The secondary no longer accepts changes"
              : ret == -ENOTEMPTY         ? "The secondary is not empty: use `create force`"
+             : ret == -EPROTONOSUPPORT   ? "The secondary runs a release before 0.8: upgrade it"
              : ret == -EHOSTDOWN         ? runner->sync.why
                                          : strerror(-ret));
     if (ret == -ECONNRESET && strstr(line, "Permission denied ("))
@@ -244,6 +245,14 @@ static unsigned retry_ms_after(const struct runner *runner)
     return RETRY_MS;
 }
 
+/* An agent without this operation would also give a file its name before its data. */
+static int agent_check(struct runner *runner)
+{
+    const int ret = link_call(&runner->link, GEO_POINT, &(struct geo_message){ 0 }, NULL);
+
+    return ret == -EOPNOTSUPP ? -EPROTONOSUPPORT : 0;
+}
+
 static void work(struct runner *runner)
 {
     AUTO_FD errors = memfd_create("ssh-errors", MFD_CLOEXEC);
@@ -252,7 +261,7 @@ static void work(struct runner *runner)
     fgroup_init(&watcher, 0);
     int ret = ssh_open(runner, MAX(errors, 0))
                   ?: fgroup_start(&watcher, "watch", link_watch, runner)
-                  ?: sync_connect(&runner->sync) ?: rounds_run(runner);
+                  ?: sync_connect(&runner->sync) ?: agent_check(runner) ?: rounds_run(runner);
     if (ret == -ECONNRESET)
         pause_for(runner, 4 * POLL_MS); /* for ssh to say why */
     if (!runner->is_ending) {

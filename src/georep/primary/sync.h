@@ -344,8 +344,7 @@ must_check int image_judge(struct sync *sync, const struct iatt *stat, uint64_t 
 /* data: what is to replace that range; NULL for a hole. */
 must_check int erasure_check(struct sync *sync, struct fd *fd, struct extent range,
                              const uint8_t *data);
-/* Advances *offset to the secondary's next data, or to the end. -EOPNOTSUPP: an older agent cannot
- * tell. */
+/* Advances *offset to the secondary's next data, or to the end. */
 must_check int secondary_data_find(struct sync *sync, const gfid_t *file, uint64_t *offset,
                                    uint64_t end);
 /* 1: that volume has it. */

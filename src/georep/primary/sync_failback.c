@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* After a promotion the secondary may be the former primary. What changed there after its last
  * clean round never arrived here, or only in part, so it is kept until deletes are released. The
- * agent says which files have no such changes (agent_unsent.c); an older one says that of none.
+ * agent says which files have no such changes (agent_unsent.c).
  * The same holds for what was written to a secondary while it was promoted. */
 #include "core/log.h"
 #include "georep/primary/sync.h"

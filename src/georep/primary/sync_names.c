@@ -124,15 +124,6 @@ static int inode_stage(struct sync *sync, const struct iatt *stat)
     return place_send(sync, &staged, stat, GEO_MAY_REPLACE, &reply);
 }
 
-static int file_stage(struct sync *sync, const struct iatt *stat)
-{
-    GEO_MESSAGE remote = { 0 };
-    int ret = link_call(sync->link, GEO_STAT, &(struct geo_message){ .stat.gfid = stat->gfid },
-                        &remote);
-
-    return ret == -ENOENT ? inode_stage(sync, stat) : ret;
-}
-
 static int name_remove(struct sync *sync, const struct tree_entry *entry, unsigned flags);
 static int remove_send(struct sync *sync, const struct tree_entry *entry, const gfid_t *gfid,
                        bool may_destroy);
@@ -180,8 +171,7 @@ static int file_deliver(struct sync *sync, const struct tree_entry *entry, const
     if (replaces || ret == -EINPROGRESS) {
         const bool is_doubtful = replaces ||
                                  (flags & (NAME_IS_COMPARED | NAME_IS_DOUBTFUL | NAME_IS_HEALED));
-        ret = replaces && !reply->name ? file_stage(sync, stat) : 0; /* for an older agent */
-        ret = ret ?: file_complete(sync, entry, stat, reply, is_doubtful);
+        ret = file_complete(sync, entry, stat, reply, is_doubtful);
         if (ret == -EPERM && sync->holds_deletes && !replaces && !reply->name)
             ret = 0; /* the secondary keeps its own version, whose names follow the primary's */
         ret = ret ?: entry_place(sync, entry, stat, GEO_MAY_REPLACE, &placed) ?: 1;
@@ -224,8 +214,6 @@ int names_place(struct sync *sync, const struct iatt *stat)
             continue;
         }
         ret = inode_place(sync, &names.list[i], stat, 0, &reply);
-        if (ret == 0 && S_ISREG(stat->mode) && (reply.flags & GEO_HAS_CHANGED))
-            sync_touch(sync, &stat->gfid); /* an older agent has placed it without its data */
         is_placed = true;
     }
     if (ret < 0 || is_placed)

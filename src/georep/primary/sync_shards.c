@@ -35,8 +35,6 @@ int secondary_data_find(struct sync *sync, const gfid_t *file, uint64_t *offset,
     GEO_MESSAGE reply = { 0 };
     const int ret = link_call(sync->link, GEO_SUMS, &request, &reply);
 
-    if (ret == -EINVAL || (ret == 0 && !(reply.flags & GEO_FINDS_DATA)))
-        return -EOPNOTSUPP;
     *offset = MAX(reply.offset, *offset);
     return ret;
 }
@@ -49,7 +47,7 @@ static int range_check(struct sync *sync, const gfid_t *file, uint64_t block_byt
          at += block_bytes - at % block_bytes) {
         int ret = secondary_data_find(sync, file, &at, range.end);
         if (ret < 0 || at >= range.end)
-            return ret == -EOPNOTSUPP ? 0 : ret;
+            return ret;
         ret = at - at % block_bytes < size ? block_exists(sync->graph, file, at / block_bytes) : 0;
         *has_found |= ret == 0;
         ret = ret ?: block_removal_check(sync, file, at / block_bytes);
@@ -150,7 +148,7 @@ static int zeros_check(struct sync *sync, const gfid_t *file, struct extent rang
             end = MIN(end + PAGE_BYTES, range.end);
         const int ret = at < end ? secondary_data_find(sync, file, &at, end) : 0;
         if (ret < 0 || at < end)
-            return ret < 0 && ret != -EOPNOTSUPP ? ret : -EPERM;
+            return ret < 0 ? ret : -EPERM;
     }
     return 0;
 }

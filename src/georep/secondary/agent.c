@@ -405,8 +405,6 @@ static int serve_hello(struct agent *agent, const struct geo_message *in, struct
         unsent_find(agent, in, was_copy);
     if (ret == 0)
         position_offer(agent, out);
-    out->stat.mtime.sec = (int64_t)MIN(mark.taken_s, (uint64_t)INT64_MAX);
-    out->stat.atime.sec = env_wallclock().tv_sec;
     return ret;
 }
 

@@ -24,7 +24,7 @@ struct agent_mark {
     uint32_t flags;
     uint64_t epoch;         /* of this volume; the lineage holds only for that one */
     uint64_t primary_epoch; /* as in struct sync */
-    uint64_t taken_s;       /* of the first HELLO under this grant, for older workers; or 0 */
+    uint64_t taken_s;       /* of the first HELLO under this grant, or 0 */
 };
 
 /* The volume's latest. */

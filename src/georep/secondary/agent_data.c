@@ -118,10 +118,7 @@ int agent_begin(struct agent *agent, const struct geo_message *in, struct geo_me
 {
     (void)out;
     const int ret = in->stat.size ? space_check(agent, &in->stat) : 0;
-    if (ret < 0)
-        return ret;
-    /* With a count, earlier workers ask for a step that features/shard has made needless. */
-    return in->count ? 0 : agent_set_xattr(agent, &in->stat.gfid, PARTIAL_XATTR, "1", 1);
+    return ret ?: agent_set_xattr(agent, &in->stat.gfid, PARTIAL_XATTR, "1", 1);
 }
 
 /* --- FINISH ----------------------------------------------------------------------------------- */

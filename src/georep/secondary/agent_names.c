@@ -55,7 +55,6 @@ int agent_stat(struct agent *agent, const struct geo_message *in, struct geo_mes
     if (in->name)
         return name_stat(agent, in, out);
     int ret = tree_stat(agent->graph, &in->stat.gfid, &out->stat);
-    out->offset = (uint64_t)MAX(out->stat.ctime.sec, 0); /* for older workers */
     if (ret == 0 && agent->may_fail_back && S_ISREG(out->stat.mode))
         ret = agent_file_is_sent(agent, &in->stat.gfid);
     out->flags = ret > 0 ? GEO_IS_SENT : 0;

@@ -104,3 +104,10 @@ json_t *bricks_survey(struct glusterd *glusterd, const struct volume *only, json
     json_decref(request);
     return all;
 }
+
+json_t *data_bricks_ask(struct glusterd *glusterd, const struct volume *volume, const char *what,
+                        uint64_t until_ns)
+{
+    return bricks_ask_all(glusterd, volume, ALL_BRICKS,
+                          json_pack("{s:s, s:s}", "command", "ask", "what", what), until_ns);
+}

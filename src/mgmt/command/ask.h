@@ -17,6 +17,9 @@ enum {
  * index of one brick. The request is taken over. NULL: no memory. */
 json_t *bricks_ask_all(struct glusterd *glusterd, const struct volume *volume, int only,
                        json_t *request, uint64_t until_ns);
+/* The bricks' replies to "ask" with `what`, likewise. */
+json_t *data_bricks_ask(struct glusterd *glusterd, const struct volume *volume, const char *what,
+                        uint64_t until_ns);
 /* Takes the request. Returns the replies of all running bricks, each with its "volume".
  * only: a volume with its snapshots, or NULL. */
 json_t *bricks_survey(struct glusterd *glusterd, const struct volume *only, json_t *request);

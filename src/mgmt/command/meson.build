@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 mgmt_sources += files(
+    'all_servers.c',
     'ask.c',
     'brick_dir.c',
     'brick_name.c',
@@ -10,12 +11,10 @@ mgmt_sources += files(
     'hints.c',
     'history.c',
     'hooks.c',
-    'older_servers.c',
     'progress.c',
     'recall.c',
     'servers.c',
     'shares.c',
-    'support.c',
     'topology_change.c',
     'verdicts.c',
 )

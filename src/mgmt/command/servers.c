@@ -7,6 +7,7 @@
 #include "mgmt/command/dispatch.h"
 #include "mgmt/config/records/floating.h"
 #include "mgmt/pool/peers.h"
+#include "mgmt/pool/previous_release.h"
 
 enum {
     APPLY_LIMIT_S = 8,
@@ -29,8 +30,9 @@ static json_t *step_run(struct glusterd *glusterd, const json_t *request)
 json_t *server_serve(struct glusterd *glusterd, const json_t *envelope)
 {
     const json_t *request = json_object_get(envelope, "request");
-    const struct command *step = step_named(command_text(request, "command", ""));
-    const bool only_reads = step && (step->flags & COMMAND_READS);
+    const char *name = command_text(request, "command", "");
+    const struct command *step = step_named(name);
+    const bool only_reads = !step || (step->flags & COMMAND_READS);
     const uint64_t limit_s = only_reads ? READ_APPLY_LIMIT_S : APPLY_LIMIT_S;
     struct epoch epoch;
 
@@ -40,7 +42,8 @@ json_t *server_serve(struct glusterd *glusterd, const json_t *envelope)
                          env_now_ns() + limit_s * NS_PER_S);
     if (ret < 0 && !only_reads)
         return command_error(-1, -ret, "It lacks the latest configuration: %s", strerror(-ret));
-    return json_pack("{s:i, s:o}", "ret", 0, "reply", step_run(glusterd, request));
+    return json_pack("{s:i, s:o}", "ret", 0, "reply",
+                     previous_release_reply(name, step_run(glusterd, request)));
 }
 
 /* --- calling ---------------------------------------------------------------------------------- */
@@ -58,7 +61,9 @@ static json_t *remote_call(struct glusterd *glusterd, const gfid_t *node, const 
     json_t *reply = json_object_get(outer, "reply");
     if (json_is_object(reply))
         return json_incref(reply);
-    if (ret == -ENOTCONN)
+    if (peers_state(glusterd->peers, node, NULL) == PEER_TOO_OLD)
+        reply = command_error(-1, ENOTCONN, "Host %s " PEER_TOO_OLD_TEXT, host);
+    else if (ret == -ENOTCONN)
         reply = command_error(-1, ENOTCONN, "Host %s not connected", host);
     else
         reply = command_error(-1, ENOTCONN, "Host %s is not available. %s", host,

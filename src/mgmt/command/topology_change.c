@@ -1,47 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "mgmt/command/topology_change.h"
 
-#include <errno.h>
-
-#include "fop/topology_wire.h"
-#include "mgmt/command/ask.h"
-#include "mgmt/command/older_servers.h"
-#include "mgmt/command/servers.h"
 #include "mgmt/config/lost_blocks.h"
 #include "mgmt/config/records/georep.h"
 #include "mgmt/config/records/journal.h"
 #include "mgmt/config/topology.h"
-
-/* One that does not reply is let pass: its bricks may be the ones that have to be replaced. */
-static bool is_too_old(const json_t *reply)
-{
-    return command_number(reply, "errno", 0) == EOPNOTSUPP;
-}
-
-/* Such a server would hand out volfiles without the epoch. */
-static int check_servers(struct change *change)
-{
-    return servers_refuse_older(change, json_pack("{s:s}", "command", "topology-supported"),
-                                "changing the bricks of a volume");
-}
-
-static int check_bricks(struct change *change, const struct volume *volume)
-{
-    if (volume->status != VOLUME_STARTED)
-        return 0;
-    json_auto_t *replies = bricks_ask_all(change->glusterd, volume, ALL_BRICKS,
-                                          json_pack("{s:s, s:s}", "command", "ask", "what",
-                                                    TOPOLOGY_OPTION),
-                                          env_now_ns() + COMMAND_REFRESH_LIMIT_S * NS_PER_S);
-
-    for (size_t i = 0; i < json_array_size(replies); i++)
-        if (is_too_old(json_array_get(replies, i)))
-            return refuse(change,
-                          "Brick %s:%s still runs an earlier version of Mortar. Restart it before "
-                          "changing the bricks of the volume",
-                          volume->bricks[i].host, volume->bricks[i].path);
-    return replies ? 0 : -ENOMEM;
-}
 
 /* It may come back empty, and geo-replication learns of that from the epoch. */
 static bool ends_reset(const struct volume *before, const struct volume *after)
@@ -110,8 +73,5 @@ int topology_change_prepare(struct change *change)
     if (!before || !after || after != change->volume || before->status == VOLUME_CREATED ||
         (!outdates_clients(before, after) && !may_empty_brick(change)))
         return 0;
-    int ret = check_servers(change);
-    if (ret == 0)
-        ret = check_bricks(change, before);
-    return ret < 0 ? ret : volume_topology_raise(change->volume) ?: journals_note(change, before);
+    return volume_topology_raise(change->volume) ?: journals_note(change, before);
 }

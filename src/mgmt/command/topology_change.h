@@ -4,6 +4,5 @@
 
 #include "mgmt/command/change.h"
 
-/* After a command's prepare step: raises the volume's topology epoch if the change needs it. It is
- * refused while a server or brick of an earlier version could let outdated clients through. */
+/* After a command's prepare step: raises the volume's topology epoch if the change needs it. */
 must_check int topology_change_prepare(struct change *change);

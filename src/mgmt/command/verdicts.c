@@ -18,8 +18,8 @@ static int search_parse(json_t *reply, struct copies_verdict *verdict)
     return 0;
 }
 
-/* A daemon that does not know the brick replies with no key at all. That of release 0.2 sends only
- * the search, and dispersed sets have no quorum to hold. */
+/* A daemon that does not know the brick replies with no key at all. Dispersed sets have no quorum
+ * to hold. */
 int copies_verdict_parse(json_t *reply, struct copies_verdict *ret_verdict)
 {
     *ret_verdict = (struct copies_verdict){ .obstacle = "", .example = "" };
@@ -37,14 +37,12 @@ int copies_verdict_parse(json_t *reply, struct copies_verdict *ret_verdict)
 
 int leftover_verdict_parse(json_t *reply, struct leftover_verdict *ret_verdict)
 {
-    *ret_verdict = (struct leftover_verdict){
-        .is_in_parts = json_object_get(reply, "passed") || json_object_get(reply, "unfinished"),
-    };
+    *ret_verdict = (struct leftover_verdict){ 0 };
     if (command_number(reply, "ret", -1) != 0)
         return -EREMOTE;
     if (json_unpack(reply, "{s?s}", "file", &ret_verdict->file) < 0)
         return -EBADMSG;
-    if (ret_verdict->is_in_parts &&
+    if (!ret_verdict->file &&
         json_unpack(reply, "{s:b, s:b, s:I, s?I}", "unfinished", &ret_verdict->is_unfinished,
                     "has-begun", &ret_verdict->has_begun, "passed", &ret_verdict->passed, "total",
                     &ret_verdict->total) < 0)

@@ -21,7 +21,6 @@ must_check int copies_verdict_parse(json_t *reply, struct copies_verdict *ret_ve
 /* Of "brick-leftover". */
 struct leftover_verdict {
     const char *file; /* that still has data, or NULL */
-    bool is_in_parts; /* otherwise the server has searched the whole brick at once */
     int is_unfinished, has_begun;
     json_int_t passed, total;
 };

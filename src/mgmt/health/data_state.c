@@ -2,7 +2,8 @@
 #include "mgmt/health/data_state.h"
 
 #include "core/metrics.h"
-#include "mgmt/command/support.h"
+#include "mgmt/command/ask.h"
+#include "mgmt/pool/pool.h"
 #include "mgmt/process/bricks.h"
 #include "rpc/json_fields.h"
 

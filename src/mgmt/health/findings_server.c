@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "mgmt/health/findings.h"
+#include "mgmt/pool/peers.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 
@@ -16,7 +17,7 @@ enum {
 bool finding_pool_is_mixed(const struct finding *f)
 {
     for_each_in(server, f->report, "servers")
-        if (field_is(server, "state", "glusterfs"))
+        if (field_is(server, "state", "glusterfs") || field_is(server, "state", "too-old"))
             return true;
     return false;
 }
@@ -90,6 +91,14 @@ static void server_diverged(struct finding *f)
                    here, f->name);
 }
 
+static void server_too_old(struct finding *f)
+{
+    if (!field_is(f->server, "state", "too-old"))
+        return;
+    finding_text(f, "Server %s " PEER_TOO_OLD_TEXT ".", f->name);
+    finding_fix(f, f->name, "apt install mortar-server");
+}
+
 static void server_outdated(struct finding *f)
 {
     if (field_is(f->server, "state", "glusterfs")) {
@@ -97,9 +106,6 @@ static void server_outdated(struct finding *f)
         finding_fix(f, f->name, "apt install mortar-server");
         finding_advice(f, "Follow the migration guide, one server at a time. Until the last one "
                           "runs Mortar, changes of the configuration are refused.");
-    } else if (command_truth(f->server, "outdated") && !field_is_known(f->server, "version")) {
-        finding_text(f, "glusterd on %s is of a release before 0.3.", f->name);
-        finding_fix(f, f->name, "apt install mortar-server");
     } else if (command_truth(f->server, "outdated")) {
         finding_text(f, "glusterd on %s runs a program that has since been replaced.", f->name);
         finding_fix(f, f->name, "systemctl restart glusterd");
@@ -284,6 +290,7 @@ const struct finding_kind server_findings[] = {
     { "SERVER_REJECTED", SEVERITY_WARNING, SCOPE_SERVER, server_rejected,
       "The probed server takes the configuration of the one that probes it." },
     { "SERVER_DIVERGED", SEVERITY_WARNING, SCOPE_SERVER, server_diverged, NULL },
+    { "SERVER_TOO_OLD", SEVERITY_WARNING, SCOPE_SERVER, server_too_old, PEER_UPGRADE_ADVICE "." },
     { "POOL_NO_QUORUM", SEVERITY_WARNING, SCOPE_POOL, pool_no_quorum,
       "If servers are gone for good, see 'gluster pool survive'." },
     { "STATE_DISK_FULL", SEVERITY_WARNING, SCOPE_SERVER, state_full,

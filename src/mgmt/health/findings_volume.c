@@ -501,7 +501,7 @@ static void client_outdated(struct finding *f)
 
     for_each_in(client, f->volume, "clients") {
         if (!field_is_known(client, "version") ||
-            (!field_is(client, "version", "earlier") && !field_is(client, "version", "glusterfs") &&
+            (!field_is(client, "version", "glusterfs") &&
              strverscmp(field_text(client, "version"), MORTAR_VERSION) >= 0))
             continue;
         first = first ? first : client;
@@ -514,8 +514,7 @@ static void client_outdated(struct finding *f)
                  count > 1 ? "for example, " : "", field_number(first, "pid"),
                  field_text(first, "address"),
                  field_is(first, "version", "glusterfs") ? "GlusterFS" : "an earlier Mortar");
-    if (strverscmp(field_text(first, "version"), "0.7") >= 0 &&
-        !field_is(first, "version", "earlier") && !field_is(first, "version", "glusterfs"))
+    if (!field_is(first, "version", "glusterfs"))
         finding_fix(f, field_text(first, "address"), "glusterfs --hand-over --all");
     else
         finding_fix(f, field_text(first, "address"), "umount <DIRECTORY> && mount <DIRECTORY>");

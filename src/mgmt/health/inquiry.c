@@ -167,7 +167,7 @@ json_t *health_answers_here(const json_t *request, void *arg)
     return answers_here(&inquiry, (uint64_t)MAX(field_number(request, "age-max-ms"), 0));
 }
 
-/* NULL: there is no leader, or it has not answered. One of an earlier release cannot. */
+/* NULL: there is no leader, or it has not answered. */
 static json_t *answers_of_leader(const struct inquiry *inquiry, unsigned age_max_ms)
 {
     const struct config *config = inquiry->config;

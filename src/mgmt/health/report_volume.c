@@ -239,7 +239,7 @@ static bool is_in_doubt(const struct join *join, unsigned first, const json_t *s
     return json_is_object(thin_arbiter) && !field_is_known(thin_arbiter, "connected");
 }
 
-static bool has_older_clients(const struct join *join, unsigned index)
+static bool has_glusterfs_clients(const struct join *join, unsigned index)
 {
     const struct brick *brick = &join->volume->bricks[index];
     const json_t *part = part_in(join, survey_of(join->surveys, &brick->node));
@@ -255,7 +255,7 @@ static void sideline_mark(const struct join *join, unsigned first, const json_t 
     for_each_in(brick, set, "bricks")
         if (choice < 0 || !field_is(brick, "state", "up") || !command_truth(brick, "filled"))
             return;
-    if (!has_older_clients(join, (unsigned)choice))
+    if (!has_glusterfs_clients(join, (unsigned)choice))
         field_put(json_array_get(json_object_get(set, "bricks"), (unsigned)choice - first), "state",
                   json_string("sidelined"));
 }

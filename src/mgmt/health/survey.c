@@ -221,28 +221,6 @@ static void connection_add(json_t *table, const json_t *connection)
     survey_add_client(table, key, client);
 }
 
-/* Dispersed bricks of release 0.3 count the files in use too. The heal daemon's listing does not,
- * but it is slow while the index is long. */
-static long long without_files_in_use(const struct survey_question *question, long long count)
-{
-    enum {
-        LISTED_MAX = 1000
-    };
-
-    if (count == 0 || count > LISTED_MAX || question->volume->type != VOLUME_DISPERSE ||
-        !command_truth(question->brick, "outdated"))
-        return count;
-    json_auto_t *reply = NULL;
-    json_auto_t *request = json_pack("{s:s, s:s, s:o}", "command", "ask", "what", "heal-info",
-                                     "brick", heal_brick_id(question->volume, question->index));
-    if (services_ask(question->survey->glusterd->services, "shd", question->volume, request,
-                     question->survey->until_ns, &reply) < 0 ||
-        command_number(reply, "error", -1) != 0)
-        return count;
-    return field_number(reply, "pending") + field_number(reply, "healing") +
-           field_number(reply, "split-brain");
-}
-
 static const json_t *part_of(const json_t *report, enum report_part part)
 {
     const json_t *value = json_object_get(report, report_part_name(part));
@@ -291,8 +269,7 @@ static void ask_brick(const struct survey_question *question)
         return;
     clients_add(question, part_of(report, REPORT_CLIENTS));
     if (index && question->volume->type != VOLUME_DISTRIBUTE)
-        field_put(question->brick, "pending",
-                  json_integer(without_files_in_use(question, field_number(index, "count"))));
+        field_put(question->brick, "pending", json_integer(field_number(index, "count")));
     if (kept)
         field_put(question->brick, "quarantine",
                   json_pack("{s:I, s:I}", "entries", field_number(kept, "count"), "bytes",
@@ -339,16 +316,6 @@ static void healer_ask(const struct survey_question *question, const char *what,
         field_put(question->result, key, reply);
 }
 
-static bool has_outdated_brick(const struct survey_question *question)
-{
-    json_t *bricks = json_object_get(question->result, "bricks");
-
-    for (void *at = json_object_iter(bricks); at; at = json_object_iter_next(bricks, at))
-        if (command_truth(json_object_iter_value(at), "outdated"))
-            return true;
-    return false;
-}
-
 static bool has_stalled_heal(const struct survey_question *question)
 {
     json_t *bricks = json_object_get(json_object_get(question->result, "progress"), "bricks");
@@ -384,14 +351,10 @@ static void ask_all_sets(const struct survey_question *question)
         field_put(question->result, "standings", TAKE(reply));
 }
 
-/* Bricks and daemons of earlier releases need heal-progress, which asks the bricks one by one. */
 static void ask_own_sets(const struct survey_question *question)
 {
     healer_ask(question, "heal-unfilled", "standings");
-    if (!has_outdated_brick(question))
-        healer_ask(question, "heal-rates", "progress");
-    if (!field_is_known(question->result, "progress"))
-        healer_ask(question, "heal-progress", "progress");
+    healer_ask(question, "heal-rates", "progress");
     if (has_stalled_heal(question))
         healer_ask(question, "heal-stalled", "stalled");
 }

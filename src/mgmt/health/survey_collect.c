@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Asks all servers for their surveys at once, and compares their clocks with this one's. */
-#include <errno.h>
 #include <stdlib.h>
 
 #include "mgmt/command/servers.h"
@@ -8,7 +7,6 @@
 #include "mgmt/health/health.h"
 #include "mgmt/health/survey.h"
 #include "mgmt/pool/peers.h"
-#include "mgmt/process/services/heal_service.h"
 #include "rpc/json_fields.h"
 #include "rpc/json_name.h"
 
@@ -55,40 +53,12 @@ static const char *server_state(const struct visit *visit)
     static const char *const states[] = {
         [PEER_DOWN] = "unreachable",  [PEER_GLUSTERFS] = "glusterfs", [PEER_REJECTED] = "rejected",
         [PEER_DIVERGED] = "diverged", [PEER_JOINING] = "slow",        [PEER_UP] = "slow",
+        [PEER_TOO_OLD] = "too-old",
     };
 
     if (command_number(visit->survey, "ret", -1) == 0)
         return "up";
     return states[peers_state(visit->glusterd->peers, &visit->node, NULL)];
-}
-
-static json_t *step_call(const struct visit *visit, const char *step, const struct volume *volume,
-                         uint64_t until_ns)
-{
-    return server_call(visit->glusterd, &visit->node,
-                       json_pack("{s:s, s:s, s:s}", "command", step, "volume", volume->name, "what",
-                                 "heal-progress"),
-                       until_ns);
-}
-
-/* A release without surveys tells as much through the steps of `volume status` and `heal`. */
-static json_t *survey_of_earlier(const struct visit *visit, uint64_t until_ns)
-{
-    json_auto_t *survey = json_pack("{s:i, s:b, s:{}}", "ret", 0, "outdated", true, "volumes");
-
-    for (unsigned i = 0; i < visit->config->volume_count; i++) {
-        const struct volume *volume = visit->config->volumes[i];
-        if ((visit->only && visit->only != volume) || !server_has_brick(&visit->node, volume))
-            continue;
-        json_t *part = step_call(visit, "bricks-state", volume, until_ns);
-        if (json_object_set_new(json_object_get(survey, "volumes"), volume->name, part) < 0 ||
-            command_number(part, "ret", -1) != 0)
-            return json_object();
-        if (heal_service_is_wanted(visit->config, volume))
-            field_put(part, "progress", step_call(visit, "heal-ask", volume, until_ns));
-        field_put(part, "task", step_call(visit, "task-progress", volume, until_ns));
-    }
-    return TAKE(survey);
 }
 
 /* The survey began after `sent` and ended before `received`, which bounds the offset on both sides.
@@ -116,10 +86,6 @@ static void visit_run(void *arg)
 
     visit->survey = server_call(visit->glusterd, &visit->node, request, until_ns);
     clock_compare(visit->survey, sent_ms, survey_clock_ms());
-    if (field_number(visit->survey, "errno") == EOPNOTSUPP) {
-        json_decref(visit->survey);
-        visit->survey = survey_of_earlier(visit, until_ns);
-    }
     field_put(visit->survey, "state", json_string(server_state(visit)));
     field_put(visit->survey, "changes-behind",
               json_integer((json_int_t)peers_lag(visit->glusterd->peers, &visit->node)));

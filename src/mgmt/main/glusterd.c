@@ -344,15 +344,6 @@ static bool peer_is_connected(const gfid_t *node, void *arg)
     return peer_is_usable(peers_state(((struct glusterd *)arg)->peers, node, NULL));
 }
 
-/* One that is disconnected may return with an earlier release. */
-static bool peer_takes_patches(const gfid_t *node, void *arg)
-{
-    struct peer_hello hello;
-
-    return peer_is_usable(peers_state(((struct glusterd *)arg)->peers, node, &hello)) &&
-           hello.takes_patches;
-}
-
 static int may_commit(void *arg)
 {
     return peers_may_commit(((struct glusterd *)arg)->peers);
@@ -392,7 +383,6 @@ static int config_open(struct glusterd *glusterd)
         .changed = config_changed,
         .send = peer_send,
         .is_connected = peer_is_connected,
-        .takes_patches = peer_takes_patches,
         .may_commit = may_commit,
         .arg = glusterd,
     };

@@ -21,7 +21,7 @@ json_t *change_between(const struct config *from, const struct config *to) nowai
 /* The same as text, with one volume at a time as JSON: a snapshot has them all, and what memory it
  * takes stays taken. */
 char *change_text(const struct config *from, const struct config *to) nowait;
-/* The short form, which release 0.6 and earlier ones cannot apply. */
+/* The short form, which new entries have. */
 char *change_patch_text(const struct config *from, const struct config *to) nowait;
 /* Hostile input. -ESTALE: not made from `from`. -EBADMSG, -ENOMEM. */
 must_check int change_apply(const struct config *from, const json_t *change, struct config **ret_to)

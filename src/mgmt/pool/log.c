@@ -262,7 +262,6 @@ void pool_log_close(struct pool_log *log)
     fgroup_wait(&log->ticker, NULL, NULL);
     fgroup_fini(&log->ticker);
     engine_stop(log);
-    engine_compact_patches(log);
     log_file_close(&log->file);
     fmutex_fini(&log->lock);
     pthread_mutex_destroy(&log->mutex);

@@ -35,8 +35,6 @@ struct pool_machine {
     bool (*is_connected)(unsigned server, void *arg);
     void *arg;
     size_t append_bytes_max; /* of the entries in one message, unless the first one is larger */
-    /* Whether it is connected, and of a release that rejects patches. NULL: no server is. */
-    bool (*rejects_patches)(unsigned server, void *arg);
 };
 
 enum {

@@ -144,32 +144,6 @@ static void heartbeat_send_paced(struct pool_log *log, const struct raft_message
     append_send_first(log, *message, 0);
 }
 
-/* A server that was rolled back to release 0.6 may need entries that are patches. It gets a
- * snapshot instead, once that covers the first of them. Returns false if it takes the entries. */
-static bool patches_substitute(struct pool_log *log, const struct raft_message *message)
-{
-    const struct raft_append_entries *append = &message->append_entries;
-    const struct log_state *state = &log->file.state;
-    const unsigned server = (unsigned)message->server_id;
-    unsigned plain = 0;
-
-    while (plain < append->n_entries &&
-           !log_entry_is_patch(
-               json_array_get(state->entries, append->prev_log_index + plain - state->base)))
-        plain++;
-    if (plain == append->n_entries || !log->machine.rejects_patches ||
-        !log->machine.rejects_patches(server, log->machine.arg))
-        return false;
-    if (append->prev_log_index + plain < log->applied &&
-        env_now_ns() >= log->substitute_ns[server]) {
-        log->substitute_ns[server] = env_now_ns() + SNAPSHOT_RETRY_MS * NS_PER_MS;
-        engine_send(log, server, engine_snapshot_message(log));
-    } else {
-        heartbeat_send_paced(log, message);
-    }
-    return true;
-}
-
 /* A large message can take longer than the election timeout, so a heartbeat goes with it. The
  * reply to that makes libraft send again, so heartbeats keep their pace. */
 static void append_send(struct pool_log *log, const struct raft_message *message)
@@ -179,8 +153,6 @@ static void append_send(struct pool_log *log, const struct raft_message *message
     unsigned count = 0;
     size_t bytes = 0;
 
-    if (patches_substitute(log, message))
-        return;
     for (; count < append->n_entries; count++) {
         const size_t next = entry_bytes(&log->file.state, append->prev_log_index + count + 1);
         if (count > 0 && bytes + next > bytes_max)
@@ -319,17 +291,6 @@ static int file_compact(struct pool_log *log)
     if (ret == 0)
         log->error = 0;
     return ret;
-}
-
-void engine_compact_patches(struct pool_log *log)
-{
-    const struct log_state *state = &log->file.state;
-    bool has_patch = false;
-
-    for (uint64_t index = state->base; index < log->applied; index++)
-        has_patch |= log_entry_is_patch(json_array_get(state->entries, index - state->base));
-    if (has_patch)
-        (void)file_compact(log); /* this release reads the file either way */
 }
 
 static void compact_if_due(struct pool_log *log)

@@ -27,9 +27,8 @@ struct pool_log {
     unsigned election_ms;
     struct log_sync {
         uint64_t ms, until_ns;
-    } own_sync, peer_sync;                   /* the slowest of late */
-    uint64_t heartbeat_ns[MEMBERS_MAX + 1];  /* of the latest one beside a large message */
-    uint64_t substitute_ns[MEMBERS_MAX + 1]; /* when a snapshot may next be sent for patches */
+    } own_sync, peer_sync;                  /* the slowest of late */
+    uint64_t heartbeat_ns[MEMBERS_MAX + 1]; /* of the latest one beside a large message */
 
     struct fgroup ticker;
     pthread_mutex_t mutex; /* protects the rest */
@@ -43,8 +42,6 @@ raft_time engine_now(const struct pool_log *log) nowait;
 /* Applies what is committed and starts libraft from the durable state, unless it is running. */
 must_check int engine_start(struct pool_log *log);
 void engine_stop(struct pool_log *log) nowait;
-/* After the last stop: leaves a file that earlier releases can read. */
-void engine_compact_patches(struct pool_log *log);
 /* A failure stops the engine, as a crash would. */
 must_check int engine_submit(struct pool_log *log, const char *text);
 void engine_timeout(struct pool_log *log);

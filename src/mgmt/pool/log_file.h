@@ -39,8 +39,7 @@ static inline const char *log_entry_text(const json_t *entry)
 {
     return json_string_value(json_array_get(entry, 1));
 }
-/* A patch has a third item. Release 0.6 would skip its text and go on with an old configuration,
- * but it rejects a file or message with such an entry. */
+/* A patch has a third item, so that a release which cannot apply it rejects the file. */
 static inline bool log_entry_is_patch(const json_t *entry)
 {
     return json_is_true(json_array_get(entry, 2));

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "core/version.h"
 #include "mgmt/pool/peer_parts.h"
 
 enum {
@@ -16,15 +17,13 @@ enum {
 
 json_t *peer_hello_to_json(const struct peer_hello *hello)
 {
-    return json_pack("{s:i, s:o, s:s, s:o, s:I, s:I, s:I, s:i, s:b, s:b, s:b, s:b, s:s, s:b, s:b,"
-                     " s:b, s:s}",
+    return json_pack("{s:i, s:o, s:s, s:o, s:I, s:I, s:I, s:i, s:b, s:b, s:b, s:b, s:s, s:s, s:s}",
                      "ret", 0, "node", uuid_to_json(&hello->node), "key", hello->key, "epoch",
                      epoch_to_json(&hello->epoch), "index", (json_int_t)hello->index, "last",
                      (json_int_t)hello->log.last, "last-term", (json_int_t)hello->log.last_term,
                      "log-errno", -hello->log.error, "listed", hello->lists_us, "accepted",
                      hello->accepts_us, "unused", hello->is_unused, "joinable", hello->is_joinable,
-                     "name", hello->our_name, "can-secure", hello->can_secure, "takes-parts",
-                     hello->takes_parts, "takes-patches", hello->takes_patches, "unaccepted",
+                     "name", hello->our_name, "release", MORTAR_VERSION, "unaccepted",
                      hello->unaccepted_address);
 }
 
@@ -40,9 +39,7 @@ int peer_hello_of_json(const json_t *json, struct peer_hello *ret_hello)
         .accepts_us = command_truth(json, "accepted"),
         .is_unused = command_truth(json, "unused"),
         .is_joinable = command_truth(json, "joinable"),
-        .can_secure = command_truth(json, "can-secure"),
-        .takes_parts = command_truth(json, "takes-parts"),
-        .takes_patches = command_truth(json, "takes-patches"),
+        .names_release = command_text(json, "release", NULL) != NULL,
     };
 
     snprintf(hello.key, sizeof(hello.key), "%s", command_text(json, "key", ""));

@@ -11,6 +11,7 @@
 #include "mgmt/config/records/access.h"
 #include "mgmt/pool/peer_accept.h"
 #include "mgmt/pool/peer_parts.h"
+#include "mgmt/pool/previous_release.h"
 
 enum {
     STRANGER_S = 60,
@@ -32,6 +33,19 @@ static bool is_member(struct peers *peers, const char *key)
             strcmp(hello.key, key) == 0)
             return true;
     }
+    return false;
+}
+
+/* Without a reply to its hello, it takes this server for disconnected. */
+static bool is_too_old(struct peers *peers, const char *key)
+{
+    AUTO(config) config = pool_get(peers->glusterd->pool);
+    struct peer_hello hello;
+
+    for (unsigned i = 0; i < config->members.count; i++)
+        if (peers_state(peers, &config->members.list[i].node, &hello) == PEER_TOO_OLD &&
+            strcmp(hello.key, key) == 0)
+            return true;
     return false;
 }
 
@@ -64,9 +78,6 @@ static json_t *serve_hello(struct peers *peers, struct rpc_conn *conn, const jso
         .accepts_us = is_member(peers, rpc_conn_tls_name(conn)),
         .is_unused = is_unused(config),
         .is_joinable = is_joinable,
-        .can_secure = true,
-        .takes_parts = true,
-        .takes_patches = true,
     };
 
     snprintf(hello.key, sizeof(hello.key), "%s", pool_key(pool));
@@ -82,7 +93,7 @@ static json_t *serve_hello(struct peers *peers, struct rpc_conn *conn, const jso
     }
     if (hello.accepts_us || members_are_unformed(&config->members))
         peers_heard_from(peers, &caller);
-    return peer_hello_to_json(&hello);
+    return previous_release_hello(peer_hello_to_json(&hello));
 }
 
 static json_t *dispatch(struct peers *peers, struct rpc_request *req, const json_t *request)
@@ -92,6 +103,9 @@ static json_t *dispatch(struct peers *peers, struct rpc_request *req, const json
     const json_t *message = json_object_get(request, "message");
     const bool is_from_member = is_member(peers, key);
 
+    if (is_too_old(peers, key))
+        return command_error(-1, EPROTONOSUPPORT, "The caller " PEER_TOO_OLD_TEXT ". %s",
+                             PEER_UPGRADE_ADVICE);
     if (strcmp(name, "hello") == 0)
         return serve_hello(peers, req->conn, request);
     if (strcmp(name, "install") == 0 && (is_from_member || may_invite(peers, req->conn))) {

@@ -14,11 +14,18 @@
 enum peer_state {
     PEER_DOWN,
     PEER_GLUSTERFS, /* its glusterd is GlusterFS's */
+    PEER_TOO_OLD,   /* its glusterd is of a release that cannot share a pool with this one */
     PEER_REJECTED,  /* one side does not know the other's key */
     PEER_DIVERGED,  /* after `pool survive`, both sides have made changes */
     PEER_JOINING,   /* trusted, but not in our epoch yet */
     PEER_UP,
 };
+
+/* Follows a server's name. */
+#define PEER_TOO_OLD_TEXT "runs Mortar 0.7 or earlier, which cannot share a pool with this release"
+#define PEER_UPGRADE_ADVICE                                                                        \
+    "Upgrade with a stop: install this release on all servers, stop every glusterd, run "          \
+    "'gluster-daemons stop' on each, and start glusterd again"
 
 /* What a server says of itself to whoever greets it. */
 struct peer_hello {
@@ -30,9 +37,7 @@ struct peer_hello {
     bool lists_us, accepts_us;                 /* it has a member with our UUID, with our key */
     bool is_unused;                            /* it has no peers and no volumes */
     bool is_joinable;                          /* and would join us */
-    bool can_secure;                           /* its release has secured pools */
-    bool takes_parts;                          /* and requests in parts */
-    bool takes_patches;                        /* and log entries in the short form */
+    bool names_release;                        /* it runs 0.9 or later */
     char our_name[MEMBER_NAME_SIZE];           /* by which it can reach us; only for a probe */
     char unaccepted_address[INET6_ADDRSTRLEN]; /* ours, if it does not accept our probe */
 };
@@ -62,7 +67,7 @@ void peers_follow(struct peers *peers, const struct config *now) nowait;
 void peers_end(struct peers *peers);
 void peers_free(struct peers *peers);
 
-/* ret_hello (or NULL) is valid from PEER_REJECTED on. */
+/* ret_hello (or NULL) is valid from PEER_TOO_OLD on. */
 enum peer_state peers_state(struct peers *peers, const gfid_t *node, struct peer_hello *ret_hello)
     nowait;
 static inline bool peer_is_usable(enum peer_state state)

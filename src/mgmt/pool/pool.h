@@ -21,7 +21,6 @@ struct pool_settings {
     /* The network, needed only with peers. None of these waits. */
     void (*send)(const gfid_t *node, json_t *message, void *arg); /* to its pool_receive */
     bool (*is_connected)(const gfid_t *node, void *arg);
-    bool (*takes_patches)(const gfid_t *node, void *arg); /* NULL: no peer does */
     int (*may_commit)(void *arg); /* 0, or the error for pool_commit */
     void *arg;
 };

@@ -194,24 +194,11 @@ static bool on_is_connected(unsigned server, void *arg)
     return pool->settings.is_connected(&logged->members.list[server - 1].node, pool->settings.arg);
 }
 
-static bool on_rejects_patches(unsigned server, void *arg)
-{
-    struct pool *pool = arg;
-    AUTO(config) logged = machine_logged(pool);
-    const gfid_t *node = &logged->members.list[server - 1].node;
-
-    if (!on_is_connected(server, arg))
-        return false;
-    return !pool->settings.takes_patches || !pool->settings.takes_patches(node, pool->settings.arg);
-}
-
 int machine_open(struct pool *pool, char error[POOL_LOG_ERROR_SIZE])
 {
     const struct pool_machine machine = {
-        on_apply,           on_snapshot, on_restore,
-        on_import,          on_group,    on_send,
-        on_is_connected,    pool,        POOL_LOG_APPEND_BYTES,
-        on_rejects_patches,
+        on_apply, on_snapshot,           on_restore, on_import, on_group, on_send, on_is_connected,
+        pool,     POOL_LOG_APPEND_BYTES,
     };
 
     int ret = on_restore(NULL, pool);

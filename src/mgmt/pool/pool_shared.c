@@ -119,18 +119,6 @@ static bool has_time_to_commit(struct pool *pool, uint64_t began_ns)
     return env_now_ns() < began_ns + COMMIT_LIMIT_S * NS_PER_S + extra_ms * NS_PER_MS;
 }
 
-static bool all_take_patches(const struct pool *pool, const struct config *config)
-{
-    for (unsigned i = 0; i < config->members.count; i++) {
-        const gfid_t *node = &config->members.list[i].node;
-        if (!gfid_equal(node, &config->node) &&
-            !(pool->settings.takes_patches &&
-              pool->settings.takes_patches(node, pool->settings.arg)))
-            return false;
-    }
-    return true;
-}
-
 int pool_propose(struct pool *pool, const struct config *before, struct config *next)
 {
     const struct epoch *epoch = &before->members.epoch;
@@ -142,8 +130,7 @@ int pool_propose(struct pool *pool, const struct config *before, struct config *
     env_random(&id, sizeof(id));
     next->index = before->index + 1;
     next->members.proposals[next->index % PROPOSALS_KEPT] = id;
-    AUTO_FREE char *text = all_take_patches(pool, before) ? change_patch_text(before, next)
-                                                          : change_text(before, next);
+    AUTO_FREE char *text = change_patch_text(before, next);
     if (!text)
         return -EILSEQ;
     while (has_time_to_commit(pool, began_ns) &&

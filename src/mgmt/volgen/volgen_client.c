@@ -133,7 +133,7 @@ static void put_replicate(struct volgen *gen, unsigned set, unsigned first)
         volgen_put(gen, "volume-id", "%s", volume_parking_id(volume, id));
     const unsigned first_brick = set * set_width(volume);
     const int sidelined = sideline_choice(volume, first_brick);
-    if (sidelined >= 0) /* release 0.6 knows only the alias, and would not ask the brick first */
+    if (sidelined >= 0)
         volgen_put(gen, "sidelined-brick", "%u", (unsigned)sidelined - first_brick);
     if (volume->arbiter > 0)
         volgen_put(gen, "arbiter-count", "%u", volume->arbiter);
@@ -402,7 +402,7 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
 
 /* --- who heals and who rebalances ------------------------------------------------------------- */
 
-/* Only the daemons get these, so that older clients need not know them. */
+/* Only the daemons get these, so that GlusterFS's clients need not know them. */
 static void put_background_rates(struct volgen *gen, const char *type)
 {
     static const char *const keys[] = { "cluster.background-rate-min",

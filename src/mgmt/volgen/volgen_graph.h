@@ -30,7 +30,7 @@ enum volgen_reader {
     VOLGEN_STORED,       /* anybody: it shows snapshots through GlusterFS's daemon */
     VOLGEN_OWN_CLIENT,   /* of this release, which browses snapshots itself */
     VOLGEN_TRASHING,     /* one that has features/trash-client as well */
-    VOLGEN_OLDER_CLIENT, /* of GlusterFS or an earlier release */
+    VOLGEN_OLDER_CLIENT, /* of GlusterFS */
     VOLGEN_VIEW,         /* the part of our client that shows one snapshot */
 };
 

@@ -23,7 +23,6 @@ mgmt_sources += files(
     'lifecycle/logins.c',
     'options/host_names.c',
     'options/modernize.c',
-    'options/new_options.c',
     'options/virt_blocks.c',
     'options/option_targets.c',
     'options/options.c',

@@ -5,7 +5,6 @@
 #include "mgmt/command/hooks.h"
 #include "mgmt/command/recall.h"
 #include "mgmt/command/servers.h"
-#include "mgmt/command/support.h"
 #include "mgmt/command/topology_change.h"
 #include "mgmt/volume/bricks/dispersed_member.h"
 #include "mgmt/volume/bricks/rebalance.h"
@@ -23,7 +22,6 @@ const struct command server_commands[] = {
     { "bricks-state", bricks_state_here, COMMAND_READS },
     { "bricks-wait", bricks_wait_here, 0 },
     { "change-settle", change_settle_here, 0 },
-    { "data-supported", supported_here, COMMAND_READS },
     { "hooks-run", hooks_run_here, 0 },
     { "host-is-here", host_is_here, COMMAND_READS },
     { "is-changing", is_changing_here, COMMAND_READS },
@@ -33,10 +31,7 @@ const struct command server_commands[] = {
     { "heal-refresh", heal_refresh_here, 0 },
     { "nfs-statedump", nfs_statedump_here, COMMAND_READS },
     { "peers-redirect", peers_redirect_here, COMMAND_READS },
-    { "inherited-options-supported", supported_here, COMMAND_READS },
     { "peers-refresh", peers_refresh_here, 0 },
-    { "retention-supported", supported_here, COMMAND_READS },
-    { "topology-supported", supported_here, COMMAND_READS },
     { "volume-forget", volume_forget_here, 0 },
     { "service-status", service_status_here, COMMAND_READS },
     { "heal-ask", heal_ask_here, COMMAND_READS },

@@ -34,11 +34,11 @@ static void nfs_locks_are_not_sent(void **state)
     assert_false(geo_xattr_is_copied(NFS_LOCKS, 0));
 }
 
-static void nfs_locks_from_an_earlier_release_are_dropped(void **state)
+static void xattrs_that_are_not_copied_are_refused(void **state)
 {
     (void)state;
     assert_int_equal(receive("trusted.other"), 2);
-    assert_int_equal(receive(NFS_LOCKS), 1);
+    assert_int_equal(receive(NFS_LOCKS), -EBADMSG);
     assert_int_equal(receive("trusted.afr.dirty"), -EBADMSG);
 }
 
@@ -46,7 +46,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nfs_locks_are_not_sent),
-        cmocka_unit_test(nfs_locks_from_an_earlier_release_are_dropped),
+        cmocka_unit_test(xattrs_that_are_not_copied_are_refused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

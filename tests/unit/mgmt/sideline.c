@@ -13,7 +13,7 @@ enum {
     NOW_S = 2000000000
 };
 
-static bool is_busy, has_older_clients;
+static bool is_busy, has_glusterfs_clients;
 
 /* The first brick has been slow for 31 s. `changes` is JSON for the brick with that index. */
 static enum sideline_state decide(struct sideline_record record, unsigned index,
@@ -31,7 +31,7 @@ static enum sideline_state decide(struct sideline_record record, unsigned index,
                                             json_loads(changes, 0, NULL)),
                      0);
     const struct sideline_case at = {
-        set, json_array_get(bricks, 0), true, is_busy, NOW_S, has_older_clients,
+        set, json_array_get(bricks, 0), true, is_busy, NOW_S, has_glusterfs_clients,
     };
     return sideline_decide(&at, record).state;
 }
@@ -62,20 +62,20 @@ static void a_scrub_or_maintenance_prevents_it(void **state)
     is_busy = false;
 }
 
-static void an_older_client_prevents_and_ends_it(void **state)
+static void a_glusterfs_client_prevents_and_ends_it(void **state)
 {
-    static const char *const versions[] = { "0.6", "0.10", "1.0", "0.5", "earlier", "glusterfs" };
+    static const char *const versions[] = { "0.8", "0.10", "1.0", "glusterfs" };
 
     (void)state;
     for (unsigned i = 0; i < ARRAY_SIZE(versions); i++) {
         json_auto_t *volume = json_pack("{s:[{s:s}]}", "clients", "version", versions[i]);
         const enum sideline_state expected = i < 3 ? SIDELINE_OUT : SIDELINE_IN;
-        has_older_clients = sideline_has_older_clients(volume);
+        has_glusterfs_clients = sideline_has_glusterfs_clients(volume);
         assert_int_equal(decide((struct sideline_record){ 0 }, 0, "{}"), expected);
         assert_int_equal(decide((struct sideline_record){ SIDELINE_OUT, 1, NOW_S - 1000 }, 0, "{}"),
                          expected);
     }
-    has_older_clients = false;
+    has_glusterfs_clients = false;
 }
 
 static void each_relapse_doubles_the_wait(void **state)
@@ -118,7 +118,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_whole_set_gives_up_a_lastingly_slow_brick),
         cmocka_unit_test(a_scrub_or_maintenance_prevents_it),
-        cmocka_unit_test(an_older_client_prevents_and_ends_it),
+        cmocka_unit_test(a_glusterfs_client_prevents_and_ends_it),
         cmocka_unit_test(each_relapse_doubles_the_wait),
         cmocka_unit_test(a_brick_returns_when_a_peer_fails_or_is_slower),
         cmocka_unit_test(an_overloaded_disk_stays_in_for_a_week),

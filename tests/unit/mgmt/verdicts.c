@@ -49,6 +49,7 @@ static void a_missing_key_never_ends_a_search_in_parts(void)
     check_equal(is_empty("'passed': 9, 'has-begun': true, 'unfinished': false"), true);
     check_equal(is_empty("'file': '/a'"), false);
     check_equal(is_empty("'passed': 9, 'has-begun': true"), -EBADMSG);
+    check_equal(is_empty(""), -EBADMSG);
     check_equal(is_empty("'file': null"), -EBADMSG);
 }
 

@@ -3,9 +3,9 @@
 
 #include <errno.h>
 
+#include "mgmt/command/all_servers.h"
 #include "mgmt/command/ask.h"
 #include "mgmt/command/recall.h"
-#include "mgmt/command/support.h"
 #include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/volume/commands.h"
 #include "rpc/json_fields.h"
@@ -22,7 +22,7 @@ static int enable(struct change *change)
     if (volume_has(change->volume, BITROT_OPTION))
         return refuse(change, "Bitrot is already enabled");
     option_set_drop(&change->volume->others, BITROT_KEPT_LINE);
-    return data_support_check(change, "bitrot detection")
+    return all_servers_check(change, "bitrot detection")
                ?: leases_recall(change, RECALL_ALL)
                ?: generation_renew(change->volume, BITROT_LINE)
                ?: volume_set_option(change->volume, BITROT_OPTION, "on")

@@ -4,7 +4,6 @@
 
 #include "fop/du.h"
 #include "mgmt/command/ask.h"
-#include "mgmt/command/support.h"
 #include "mgmt/features/du/du.h"
 #include "rpc/json_fields.h"
 #include "rpc/json_name.h"
@@ -91,12 +90,6 @@ json_t *du_sources_choose(struct glusterd *glusterd, const struct volume *volume
 
     if (!standings)
         return NULL;
-    for (unsigned i = 0; i < volume->brick_count; i++)
-        if (field_number(json_array_get(standings, i), "errno") == EOPNOTSUPP)
-            return command_error(-1, EOPNOTSUPP,
-                                 "Brick %s:%s runs an earlier version of Mortar. Upgrade its "
-                                 "server and restart the brick",
-                                 volume->bricks[i].host, volume->bricks[i].path);
     for (unsigned first = 0; first < volume->brick_count; first += size) {
         const int source = source_of(&states, first);
         if (source < 0)

@@ -3,7 +3,6 @@
 #include <errno.h>
 
 #include "mgmt/base/address.h"
-#include "mgmt/command/older_servers.h"
 #include "mgmt/features/floating/state.h"
 #include "rpc/json_fields.h"
 
@@ -102,9 +101,7 @@ static int add_prepare(struct change *change)
     if (floating_list_load(change->next).count == FLOATING_ADDRESSES_MAX)
         return refuse(change, "A pool can have at most %d floating addresses",
                       FLOATING_ADDRESSES_MAX);
-    ret = servers_refuse_older(change, json_pack("{s:s}", "command", "address-check"),
-                               "adding an address");
-    ret = ret ?: names_check(change, record->name);
+    ret = names_check(change, record->name);
     if (ret < 0)
         return ret;
     json_auto_t *survey = assign_survey(change->glusterd, record, true);

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 
+#include "mgmt/command/all_servers.h"
 #include "mgmt/command/ask.h"
 #include "mgmt/command/recall.h"
 #include "mgmt/command/servers.h"
@@ -185,7 +186,7 @@ static int create(struct errand *errand)
 
     if (!volume)
         return refuse_unknown_volume(change);
-    return session_make(errand, volume) ?: data_support_check(change, "geo-replication")
+    return session_make(errand, volume) ?: all_servers_check(change, "geo-replication")
                ?: (volume_has(volume, JOURNAL_OPTION) ? 0 : leases_recall(change, RECALL_WRITERS))
                ?: session_set_up(errand, volume)
                ?: change_run(change, create_prepare);

@@ -106,8 +106,6 @@ static json_t *agent_ask(struct glusterd *glusterd, const json_t *request, const
     char line[GEO_LINE_SIZE];
 
     const int status = geo_program_run(words, field_text(request, "key"), AGENT_LIMIT_S, line);
-    if (status == 0 && !*line)
-        return command_error(-1, EOPNOTSUPP, "the secondary runs an earlier release");
     if (status != 0 || strcmp(line, success) != 0)
         return command_error(-1, EIO, "%s", *line ? line : "ssh failed");
     return command_ok();

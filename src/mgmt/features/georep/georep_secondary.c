@@ -5,6 +5,7 @@
 
 #include <errno.h>
 
+#include "mgmt/command/all_servers.h"
 #include "mgmt/command/recall.h"
 #include "mgmt/config/records/journal.h"
 #include "mgmt/features/georep/points/points.h"
@@ -141,7 +142,7 @@ static int allow_prepare(struct change *change)
     assert(strcmp(primary, gfid_format(&volume->id, id)) != 0);
     option_set_drop(&volume->others, GEO_BASE_LINE);
     option_set_drop(&volume->others, GEO_FEED_LINE);
-    return data_support_check(change, "geo-replication") ?: leases_recall(change, RECALL_WRITERS)
+    return all_servers_check(change, "geo-replication") ?: leases_recall(change, RECALL_WRITERS)
                ?: generation_renew(volume, GEO_GRANT_LINE)
                ?: option_set_put(&volume->others, GEO_PRIMARY_LINE, primary)
                ?: option_set_put(&volume->others, GEO_OWN_ID_LINE, gfid_format(&volume->id, id))
@@ -166,7 +167,7 @@ static int fence_prepare(struct change *change)
                         ?: geo_grant_drop(change->volume);
     if (ret < 0 || command_truth(change->request, "force"))
         return ret;
-    return data_support_check(change, "promotion without force")
+    return all_servers_check(change, "promotion without force")
                ?: volume_set_option(change->volume, JOURNAL_OPTION, "on");
 }
 

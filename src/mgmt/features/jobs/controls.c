@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Gives each row of `gluster jobs` the commands that pause and stop it. They are added here, so
- * that the rows of bricks and of earlier releases have them too. */
+ * that the rows of bricks have them too. */
 #include "mgmt/feature.h"
 #include "mgmt/features/jobs/jobs.h"
 #include "mgmt/health/job_rows.h"

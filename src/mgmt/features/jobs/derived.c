@@ -62,7 +62,7 @@ static bool has_ended_where_known(const json_t *volume, const json_t *task)
     return false;
 }
 
-/* For daemons that are down, or of an earlier release. */
+/* For daemons that are down. */
 static void task_add(json_t *list, const json_t *volume)
 {
     const json_t *task = json_object_get(volume, "rebalance");

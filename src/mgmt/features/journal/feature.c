@@ -2,6 +2,7 @@
 /* The table of the change journal. */
 #include "mgmt/feature.h"
 
+#include "mgmt/command/all_servers.h"
 #include "mgmt/command/recall.h"
 #include "mgmt/features/journal/journal.h"
 
@@ -10,7 +11,7 @@ static int check(struct change *change)
 {
     if (!change_turns_on(change, JOURNAL_OPTION))
         return 0;
-    return data_support_check(change, "the change journal")
+    return all_servers_check(change, "the change journal")
                ?: leases_recall(change, RECALL_WRITERS)
                ?: generation_renew(change->volume, JOURNAL_LINE);
 }

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "mgmt/command/support.h"
+#include "mgmt/command/change.h"
 #include "mgmt/config/records/journal.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/inquiry.h"

@@ -6,7 +6,6 @@
 
 #include "core/quantity.h"
 #include "mgmt/command/brick_name.h"
-#include "mgmt/command/older_servers.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/features/placement/placement.h"
 #include "rpc/human.h"
@@ -87,13 +86,4 @@ int argument_disks(struct change *change, const struct disk_list *disks, bool is
         has_any |= is_named[i];
     }
     return has_any ? 0 : refuse(change, "The pool has no disk at %s", name);
-}
-
-/* Only the first disk needs every server: a later one may be meant to replace a dead server. */
-int placement_check_servers(struct change *change)
-{
-    if (!pool_has_disks(change->next))
-        return servers_confirm_feature(change, "placement-supported", "automatic placement");
-    return servers_refuse_older(change, json_pack("{s:s}", "command", "placement-supported"),
-                                "using automatic placement");
 }

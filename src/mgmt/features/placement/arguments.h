@@ -12,4 +12,3 @@ must_check int argument_size(struct change *change, uint64_t *bytes);
 /* The disks that "disk" names, as HOST or HOST:/path. There is at least one. */
 must_check int argument_disks(struct change *change, const struct disk_list *disks,
                               bool is_named[DISKS_MAX]);
-must_check int placement_check_servers(struct change *change);

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "mgmt/command/support.h"
 #include "mgmt/config/records/move.h"
 #include "mgmt/config/records/shares.h"
 #include "mgmt/config/records/snapshot.h"
@@ -188,7 +187,7 @@ static int start_prepare(struct change *change)
     memset(&balance->forecast, 0, sizeof(balance->forecast));
     if (!pool_has_disks(change->next))
         return refuse(change, "The pool has no disks. Add them with 'gluster pool add-disk'");
-    int ret = placement_check_servers(change) ?: is_drain(change) ? drain_mark(change) : 0;
+    int ret = is_drain(change) ? drain_mark(change) : 0;
     if (ret < 0)
         return ret;
     AUTO(disk_survey)

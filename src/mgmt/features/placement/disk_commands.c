@@ -177,7 +177,7 @@ static int add_prepare(struct change *change)
     if (!disks)
         return -ENOMEM;
     int ret = name_take(change, &disk) ?: labels_take(change, disks, &disk);
-    ret = ret ?: placement_check_servers(change) ?: directory_make(change, &disk);
+    ret = ret ?: directory_make(change, &disk);
     for_each_disk(other, disks) {
         if (ret < 0 || !gfid_equal(&other->node, &disk.node))
             continue;

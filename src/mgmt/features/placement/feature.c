@@ -2,7 +2,6 @@
 /* The table of automatic placement. */
 #include "mgmt/feature.h"
 
-#include "mgmt/command/support.h"
 #include "mgmt/features/placement/disk_worker.h"
 #include "mgmt/features/placement/measure.h"
 #include "mgmt/features/placement/move/move.h"
@@ -48,7 +47,6 @@ static const struct command steps[] = {
     { "disk-survey", disk_survey_here, COMMAND_READS },
     { "move-read", move_read_here, 0 },
     { "move-state", move_state_here, 0 },
-    { "placement-supported", supported_here, COMMAND_READS },
     { "trash-yield", trash_yield_here, 0 },
     { 0 },
 };

@@ -22,7 +22,7 @@ static int policy_take(struct change *change, struct volume *volume)
     (void)policy_get(volume, &policy); /* without one, the defaults stay */
     int ret = argument_size(change, &policy.size) ?: argument_label(change, "class", policy.class);
     ret = ret ?: argument_seconds(change, "repair-after", &policy.repair_after_s);
-    return ret ?: placement_check_servers(change) ?: policy_put(volume, &policy);
+    return ret ?: policy_put(volume, &policy);
 }
 
 int placement_fill(struct change *change, struct volume *volume)

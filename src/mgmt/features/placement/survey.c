@@ -217,7 +217,7 @@ json_t *disk_survey_here(const json_t *request, void *arg)
                       volume_examine(glusterd, config, config->volumes[i], asks_healers,
                                      halfway_to(until_ns)));
     AUTO(config) latest = pool_get(glusterd->pool);
-    return json_pack("{s:i, s:b, s:I, s:O, s:O, s:b, s:o*, s:o*}", "ret", 0, "moves", true, "index",
+    return json_pack("{s:i, s:I, s:O, s:O, s:b, s:o*, s:o*}", "ret", 0, "index",
                      latest->index == config->index ? (json_int_t)latest->index : 0, "disks", own,
                      "volumes", volumes, "restarting", restart != NULL, "notes",
                      leader_notes(glusterd), "causes", leader_causes(glusterd));
@@ -227,7 +227,6 @@ json_t *disk_survey_here(const json_t *request, void *arg)
 
 static void reply_read(struct disk_survey *survey, const json_t *reply)
 {
-    survey->has_older_server |= field_is_known(reply, "disks") && !command_truth(reply, "moves");
     survey->is_restarting |= command_truth(reply, "restarting");
     survey->notes = json_object_get(reply, "notes") ?: survey->notes;
     survey->causes = json_object_get(reply, "causes") ?: survey->causes;

@@ -44,7 +44,6 @@ struct disk_survey {
         const json_t *found;    /* paths of the other brick directories */
         uint64_t index;         /* of its server's configuration; 0: it changed meanwhile */
     } status[DISKS_MAX];
-    bool has_older_server;        /* one that knows no moves */
     bool is_restarting;           /* a rolling restart is unfinished */
     const json_t *notes, *causes; /* the leader's: see leader.h */
     json_t *replies;

@@ -2,17 +2,13 @@
 /* volume quota and volume inode-quota: the checks, and the verbs that change the configuration. */
 #include <errno.h>
 
+#include "mgmt/command/all_servers.h"
 #include "mgmt/command/ask.h"
-#include "mgmt/command/older_servers.h"
 #include "mgmt/command/recall.h"
 #include "mgmt/command/servers.h"
-#include "mgmt/command/support.h"
 #include "mgmt/config/topology.h"
 #include "mgmt/config/volume_option.h"
 #include "mgmt/features/quota/quota.h"
-
-#define OWNERS_STEP "quota-owners-supported"
-#define OWNERS_FEATURE "limits for users and groups"
 
 static const char *const settings[] = { "features.quota-deem-statfs", "features.default-soft-limit",
                                         "features.alert-time", "features.soft-timeout",
@@ -46,21 +42,6 @@ static const char *obstacle_of(const struct volume *volume, const json_t *reques
 
 /* --- enable and disable ----------------------------------------------------------------------- */
 
-static int bricks_check(struct change *change)
-{
-    const struct volume *volume = change->volume;
-    json_auto_t *replies = quota_bricks_ask(change->glusterd, volume, "quota-state", json_object(),
-                                            env_now_ns() + ASK_LIMIT_S * NS_PER_S);
-
-    for (size_t i = 0; i < json_array_size(replies); i++)
-        if (command_number(json_array_get(replies, i), "errno", 0) == EOPNOTSUPP)
-            return refuse(change,
-                          "Brick %s:%s still runs an earlier version of Mortar. Restart it before "
-                          "enabling quota",
-                          volume->bricks[i].host, volume->bricks[i].path);
-    return replies ? 0 : -ENOMEM;
-}
-
 static int enable_objects(struct change *change)
 {
     return volume_set_option(change->volume, "features.inode-quota", "on");
@@ -68,10 +49,8 @@ static int enable_objects(struct change *change)
 
 static int enable(struct change *change)
 {
-    int ret = servers_confirm_feature(change, "quota-supported", "quota");
+    int ret = all_servers_check(change, "quota");
 
-    if (ret == 0)
-        ret = bricks_check(change);
     if (ret == 0)
         ret = leases_recall(change, RECALL_WRITERS);
     if (ret == 0)
@@ -125,10 +104,8 @@ static int owner_limit_find(struct change *change, struct quota_limit *ret_limit
 static int owner_limit_prepare(struct change *change)
 {
     if (quota_owner_limit_count(change->volume) > 0)
-        return servers_refuse_older(change, json_pack("{s:s}", "command", OWNERS_STEP),
-                                    "setting " OWNERS_FEATURE);
-    return servers_confirm_feature(change, OWNERS_STEP, OWNERS_FEATURE)
-               ?: bricks_confirm_feature(change, "quota-owners", OWNERS_FEATURE)
+        return 0;
+    return all_servers_check(change, "limits for users and groups")
                ?: volume_topology_raise_same_bricks(change->volume);
 }
 

@@ -2,7 +2,6 @@
 /* The table of quota. */
 #include "mgmt/feature.h"
 
-#include "mgmt/command/support.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/features/quota/monitoring.h"
 #include "mgmt/features/quota/quota.h"
@@ -34,8 +33,6 @@ static const struct command commands[] = {
 };
 
 static const struct command steps[] = {
-    { "quota-supported", supported_here, COMMAND_READS },
-    { "quota-owners-supported", supported_here, COMMAND_READS },
     { 0 },
 };
 

@@ -69,13 +69,6 @@ static void quota_too_many_owners(struct finding *f)
     finding_fix(f, NULL, "gluster volume quota %s verify", f->name);
 }
 
-static void quota_old_brick(struct finding *f)
-{
-    if (command_truth(owners_of(f), "old-brick"))
-        finding_text(f, "A brick of volume %s is too old for the limits of users and groups.",
-                     f->name);
-}
-
 static void quota_recount(struct finding *f)
 {
     if (!directories_report(f, "recounting", "being recounted for quota") &&
@@ -113,8 +106,6 @@ static void quota_old_client(struct finding *f)
 const struct finding_kind quota_findings[] = {
     { "QUOTA_NOT_IMPORTED", SEVERITY_WARNING, SCOPE_VOLUME, quota_not_imported,
       "The command imports them, or says what prevents it." },
-    { "QUOTA_OLD_BRICK", SEVERITY_WARNING, SCOPE_VOLUME, quota_old_brick,
-      "They can be exceeded. Upgrade its server, and restart the brick." },
     { "QUOTA_TOO_MANY_OWNERS", SEVERITY_WARNING, SCOPE_VOLUME, quota_too_many_owners,
       "Under a default limit, the others get no space. First give files to fewer owners." },
     { "QUOTA_OLD_CLIENT", SEVERITY_NOTICE, SCOPE_VOLUME, quota_old_client,

@@ -155,11 +155,11 @@ static json_t *owners_summary(const struct question *question)
 
     if (quota_owner_limit_count(question->volume) == 0)
         return NULL;
-    return json_pack("{s:i, s:i, s:i, s:i, s:b, s:b, s:b}", "users-full", users.counts[STATE_FULL],
+    return json_pack("{s:i, s:i, s:i, s:i, s:b, s:b}", "users-full", users.counts[STATE_FULL],
                      "groups-full", groups.counts[STATE_FULL], "users-above-soft-limit",
                      users.counts[STATE_SOFT], "groups-above-soft-limit", groups.counts[STATE_SOFT],
                      "recounting", state->is_complete && !state->is_exact && !state->is_settling,
-                     "too-many", survey->is_overflown, "old-brick", survey->has_old_brick);
+                     "too-many", survey->is_overflown);
 }
 
 static json_t *summary_of(const struct question *question)

@@ -140,10 +140,6 @@ json_t *owner_list(struct glusterd *glusterd, const struct volume *volume, const
     if (ret == 0 || ret == -ETIMEDOUT)
         ret = owner_survey(glusterd, volume, 1u << type, true,
                            env_now_ns() + ASK_LIMIT_S * NS_PER_S, &survey);
-    if (ret == 0 && survey.has_old_brick)
-        return command_error(-1, ERROR_MANAGEMENT,
-                             "A brick runs an earlier version of Mortar, which does not count by "
-                             "user and group. Upgrade all servers, and restart their bricks");
     if (ret == 0 && !survey.nobody.is_complete && survey.owners.count + named == 0)
         return command_error(-1, ERROR_MANAGEMENT,
                              "The usage is unknown, because bricks do not respond");

@@ -73,7 +73,6 @@ static bool set_read(struct owner_survey *survey, const struct volume *volume,
     set->zeros.count = 0;
     for (unsigned i = 0; i < MIN(size, (unsigned)QUOTA_REPLICAS_MAX); i++) {
         const json_t *reply = json_array_get(replies, first + i);
-        survey->has_old_brick |= command_number(reply, "errno", 0) == EOPNOTSUPP;
         if (!json_object_get(reply, "flags"))
             continue;
         const struct quota_report report = {

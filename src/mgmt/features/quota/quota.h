@@ -56,7 +56,6 @@ struct owner_survey {
     struct quota_usage nobody;  /* the state of the bricks, with the figures of an absent owner */
     size_t corrected;           /* the most owners that a brick's latest recount has corrected */
     bool is_overflown;          /* a brick has more owners than it can count */
-    bool has_old_brick;         /* one of an earlier release, which counts none */
 };
 void owner_survey_fini(struct owner_survey *survey) nowait;
 #define OWNER_SURVEY __attribute__((cleanup(owner_survey_fini))) struct owner_survey

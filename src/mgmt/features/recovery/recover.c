@@ -8,9 +8,7 @@
 #include <stdlib.h>
 
 #include "mgmt/command/brick_dir.h"
-#include "mgmt/command/older_servers.h"
 #include "mgmt/command/servers.h"
-#include "mgmt/command/support.h"
 #include "mgmt/config/records/placement.h"
 #include "mgmt/config/records/secure.h"
 #include "mgmt/config/records/snapshot.h"
@@ -268,9 +266,7 @@ static int recover_prepare(struct change *change)
 {
     struct brick_search search = { .change = change };
 
-    int ret = servers_refuse_older(change, json_pack("{s:s}", "command", "brick-record"),
-                                   "recovering a volume");
-    ret = ret ?: brick_search_run(&search) ?: volume_rebuild(&search);
+    const int ret = brick_search_run(&search) ?: volume_rebuild(&search);
     brick_search_fini(&search);
     return ret;
 }

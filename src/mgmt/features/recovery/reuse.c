@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "mgmt/command/support.h"
 #include "mgmt/config/lost_blocks.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/features/recovery/brick_record.h"
@@ -355,8 +354,7 @@ int reuse_prepare(struct change *change, struct volume *volume, unsigned first)
         return ret ?: -ENOMEM;
     for (unsigned i = first; i < volume->brick_count; i++) {
         const json_t *record = json_array_get(records, i);
-        /* A server of an earlier release cannot tell. */
-        if (field_number(record, "ret") < 0 && field_number(record, "errno") != EOPNOTSUPP)
+        if (field_number(record, "ret") < 0)
             return refuse(change, "%s", field_text(record, "message"));
         has_file_data |= field_number(record, "filled-files") > 0;
     }

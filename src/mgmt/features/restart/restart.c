@@ -185,23 +185,16 @@ static json_t *status_run(struct restart *restart)
     return progress_add(restart, reply);
 }
 
-static json_t *too_old(const char *server)
-{
-    return command_error(-1, ERROR_MANAGEMENT,
-                         "glusterd on %s is too old for this command. Install the new packages on "
-                         "every server first",
-                         server);
-}
-
 /* A server that was upgraded again since its restart gets another. */
 static json_t *begin_run(struct restart *restart)
 {
     if (!restart->done && !(restart->done = json_object()))
         return NULL;
     for_each_in(server, restart->report, "servers") {
-        if (field_is(server, "state", "glusterfs") ||
-            (field_is(server, "state", "up") && !field_is_known(server, "version")))
-            return too_old(field_text(server, "name"));
+        if (field_is(server, "state", "glusterfs") || field_is(server, "state", "too-old"))
+            return command_error(-1, ERROR_MANAGEMENT,
+                                 "glusterd on %s is too old for this command. See 'gluster health'",
+                                 field_text(server, "name"));
         if (field_number(server, "outdated-processes") > 0)
             json_object_del(restart->done, field_text(server, "uuid"));
     }
@@ -307,8 +300,6 @@ json_t *pool_restart(const json_t *request, void *arg)
                                                "verb", field_text(request, "verb")),
                                      env_now_ns() + 2 * STEP_LIMIT_S * NS_PER_S);
 
-    if (field_number(reply, "errno") == EOPNOTSUPP)
-        return too_old(field_text(reply, "host"));
     json_object_del(reply, "node");
     json_object_del(reply, "host");
     return TAKE(reply);

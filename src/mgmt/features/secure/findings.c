@@ -60,12 +60,11 @@ static void keyless_advise(struct finding *f, const json_t *program)
     const char *address = field_text(program, "address"), *server = field_text(f->report, "server");
     struct client_record client;
 
-    if (field_is(program, "version", "glusterfs") || field_is(program, "version", "earlier") ||
-        strverscmp(command_text(program, "version", "0.6"), "0.6") < 0) {
+    if (field_is(program, "version", "glusterfs")) {
         finding_fix(f, NULL, "gluster client add <NAME> %s | gluster-join --directory <DIR> %s -",
                     f->name, server);
         finding_advice(f,
-                       "%s runs GlusterFS or Mortar before 0.6. Copy those files to its OpenSSL "
+                       "%s runs GlusterFS. Copy those files to its OpenSSL "
                        "directory, create /var/lib/glusterd/secure-access there, and mount again.",
                        address);
     } else if (!client_at(f, address, &client)) {

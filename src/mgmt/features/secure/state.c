@@ -2,10 +2,9 @@
 /* `pool secure` and its verbs. */
 #include <errno.h>
 
+#include "mgmt/command/all_servers.h"
 #include "mgmt/command/ask.h"
-#include "mgmt/command/older_servers.h"
 #include "mgmt/command/servers.h"
-#include "mgmt/command/support.h"
 #include "mgmt/config/records/served.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/features/secure/records.h"
@@ -26,7 +25,7 @@ json_t *secure_check_here(const json_t *request, void *arg)
 
 static int servers_check(struct change *change)
 {
-    const int ret = servers_confirm_feature(change, "secure-check", "a secured pool");
+    const int ret = all_servers_check(change, "a secured pool");
 
     if (ret < 0)
         return ret;
@@ -54,18 +53,7 @@ static int readiness_check(struct change *change)
 
     for (unsigned i = 0; i < change->next->volume_count && ret == 0; i++)
         ret = secure_volume_check(change, change->next->volumes[i]);
-    if (ret < 0)
-        return ret;
-    json_auto_t *replies = bricks_survey(change->glusterd, NULL,
-                                         json_pack("{s:s, s:s}", "command", "ask", "what",
-                                                   POOL_STATE_OPTION));
-    for (size_t i = 0; i < json_array_size(replies); i++)
-        if (field_number(json_array_get(replies, i), "errno") == EOPNOTSUPP)
-            return refuse(change,
-                          "A brick of volume %s still runs an earlier version. Run 'gluster pool "
-                          "restart' first",
-                          field_text(json_array_get(replies, i), "volume"));
-    return 0;
+    return ret;
 }
 
 /* --- the verbs -------------------------------------------------------------------------------- */
@@ -112,7 +100,7 @@ static int enforce_prepare(struct change *change)
     if (ret < 0 || command_truth(change->request, "force"))
         return ret;
     /* Or it would miss their clients. */
-    ret = servers_confirm_feature(change, "secure-check", "enforcing without force");
+    ret = all_servers_check(change, "enforcing without force");
     json_auto_t *keyless = ret < 0 ? NULL : programs_await_none(change->glusterd, is_keyless, NULL);
     if (!keyless)
         return ret;

@@ -12,8 +12,6 @@
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 
-#define OLDER_CLIENTS "clients of GlusterFS or of Mortar before 0.6"
-
 enum {
     CHECK_SLOW_MS = 200,
     CHECK_FACTOR = 10,
@@ -68,10 +66,10 @@ static void disk_slow(struct finding *f)
     finding_fix(f, field_text(f->brick, "server"), "dmesg --level=err,warn");
     const bool is_used = field_is(f->brick, "state", "up");
     const bool is_held = is_used && sideline_is_allowed(f->configured) &&
-                         sideline_has_older_clients(f->volume);
+                         sideline_has_glusterfs_clients(f->volume);
     finding_advice(f, "%s%sLook for errors and for other users of the disk, or replace it.",
                    is_used ? "Writes wait for it. " : "",
-                   is_held ? "It is not sidelined while " OLDER_CLIENTS " are connected. " : "");
+                   is_held ? "It is not sidelined while clients of GlusterFS are connected. " : "");
 }
 
 static void replacement_advise(struct finding *f)
@@ -99,10 +97,10 @@ static void brick_sidelined(struct finding *f)
         finding_text(f, "Brick %s is sidelined %s, so changes have one copy fewer.", f->name,
                      is_forced ? "by " SIDELINE_OPTION : "because its disk was slow");
     else if (is_forced && field_is(f->brick, "state", "up") &&
-             sideline_has_older_clients(f->volume))
+             sideline_has_glusterfs_clients(f->volume))
         finding_text(f,
                      "Brick %s is named by " SIDELINE_OPTION
-                     ", but stays in use while " OLDER_CLIENTS " are connected.",
+                     ", but stays in use while clients of GlusterFS are connected.",
                      f->name);
     else
         return;

@@ -11,14 +11,14 @@ bool syncs_are_slow(const json_t *bricks, const json_t *brick, long long for_ms,
                     long long *ret_peers_us) nowait;
 
 /* Whether a volume in the health report has a client that would go on reading a sidelined brick. */
-bool sideline_has_older_clients(const json_t *volume) nowait;
+bool sideline_has_glusterfs_clients(const json_t *volume) nowait;
 
 struct sideline_case {
     const json_t *set, *brick; /* in the health report */
     bool is_allowed;           /* and no other brick of the set is sidelined */
     bool is_busy;              /* maintenance, a scrub or a rebalance is under way */
     int64_t now_s;
-    bool has_older_clients;
+    bool has_glusterfs_clients;
 };
 struct sideline_record sideline_decide(const struct sideline_case *at,
                                        struct sideline_record record) nowait;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Safety does not depend on these rules: clients use a sidelined brick whenever they need it, and
- * omit it only while it has no older clients. */
+ * omit it only while it has no GlusterFS clients. */
 #include <errno.h>
 
 #include "core/log.h"
@@ -38,11 +38,10 @@ bool syncs_are_slow(const json_t *bricks, const json_t *brick, long long for_ms,
     return *ret_peers_us >= 0 && field_number(brick, "sync-us") / SLOW_FACTOR >= *ret_peers_us;
 }
 
-bool sideline_has_older_clients(const json_t *volume)
+bool sideline_has_glusterfs_clients(const json_t *volume)
 {
     for_each_in(client, volume, "clients")
-        if (field_is(client, "version", "glusterfs") || field_is(client, "version", "earlier") ||
-            strverscmp(command_text(client, "version", "0.6"), "0.6") < 0)
+        if (field_is(client, "version", "glusterfs"))
             return true;
     return false;
 }
@@ -104,7 +103,7 @@ static enum sideline_state state_after_out(const struct sideline_case *at,
 struct sideline_record sideline_decide(const struct sideline_case *at,
                                        struct sideline_record record)
 {
-    const bool is_allowed = at->is_allowed && !at->has_older_clients;
+    const bool is_allowed = at->is_allowed && !at->has_glusterfs_clients;
 
     if (record.state == SIDELINE_OUT) {
         const enum sideline_state next = is_allowed ? state_after_out(at, record) : SIDELINE_IN;
@@ -174,7 +173,7 @@ static bool brick_judge(struct glusterd *glusterd, const struct volume *volume,
     const struct sideline_record next = sideline_decide(&at, now);
     if (next.since_s != now.since_s || next.state != now.state)
         decision_commit(glusterd, volume, (unsigned)brick, next);
-    return at.is_allowed && !at.has_older_clients && now.state == SIDELINE_IN &&
+    return at.is_allowed && !at.has_glusterfs_clients && now.state == SIDELINE_IN &&
            is_slow_for(&at, 0);
 }
 
@@ -191,13 +190,14 @@ bool sidelines_round(struct glusterd *glusterd, const json_t *report)
         const bool is_busy = is_maintained ||
                              command_truth(json_object_get(row, "bitrot"), "scrubbing") ||
                              field_is(json_object_get(row, "rebalance"), "state", "running");
-        const bool has_older = sideline_has_older_clients(row);
+        const bool has_glusterfs = sideline_has_glusterfs_clients(row);
         for_each_in(set, volume ? row : NULL, "sets")
             for_each_in(brick, set, "bricks")
                 is_urgent |= brick_judge(glusterd, volume,
-                                         (struct sideline_case){ set, brick, .is_busy = is_busy,
-                                                                 .now_s = env_wallclock().tv_sec,
-                                                                 .has_older_clients = has_older });
+                                         (struct sideline_case){
+                                             set, brick, .is_busy = is_busy,
+                                             .now_s = env_wallclock().tv_sec,
+                                             .has_glusterfs_clients = has_glusterfs });
     }
     return is_urgent;
 }

@@ -73,8 +73,7 @@ static int activate_prepare(struct change *change)
         return ret;
     if (operation->record->active == ANSWER_YES && !command_truth(operation->request, "force"))
         return refuse(change, "Snapshot %s is already activated.", operation->record->name);
-    ret = steps_check_support(change)
-              ?: copies_check(container_of(operation, struct activation, operation));
+    ret = copies_check(container_of(operation, struct activation, operation));
     return ret ?: active_set(operation, true);
 }
 

@@ -15,16 +15,13 @@ static const char *changed_value(const struct change *change, const char *key)
 static int browse_check(struct change *change)
 {
     const char *directory = changed_value(change, BROWSE_DIRECTORY_OPTION);
-    bool is_on = false;
 
     if (directory && !browse_name_is_valid(directory))
         return refuse(change,
                       "%s must be a dot followed by up to 254 letters, digits, \"-\" and "
                       "\"_\"",
                       BROWSE_DIRECTORY_OPTION);
-    if (option_parse_bool(changed_value(change, BROWSE_OPTION) ?: "off", &is_on) < 0 || !is_on)
-        return 0;
-    return steps_check_support(change);
+    return 0;
 }
 
 static int deletion_check(struct change *change, const struct volume *volume)

@@ -154,8 +154,8 @@ static int record_begin(struct creation *creation, const struct volume *source,
         record->description = command_text(operation->request, "description", NULL);
         record->schedule = command_text(operation->request, "schedule", NULL);
     }
-    int ret = steps_check_support(change);
-    json_auto_t *replies = ret < 0 ? NULL : bricks_probe(change->glusterd, record);
+    int ret = 0;
+    json_auto_t *replies = bricks_probe(change->glusterd, record);
     if (!original && awaits_move(creation, source, replies))
         return -ESTALE;
     for (size_t i = 0; i < record->width && ret == 0; i++)
@@ -263,7 +263,6 @@ static int writers_recall(struct operation *operation)
     return ret;
 }
 
-/* A brick of an earlier release reports none. */
 static bool has_renames_of(const json_t *reply, const json_t *other)
 {
     const json_t *own = json_object_get(reply, "renames"), *its = json_object_get(other, "renames");

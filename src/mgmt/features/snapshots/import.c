@@ -141,7 +141,7 @@ static void survey_run(void *arg)
 static int import_prepare(struct change *change)
 {
     AUTO(config) before = config_copy(change->next);
-    int ret = before ? steps_check_support(change) : -ENOMEM;
+    int ret = before ? 0 : -ENOMEM;
 
     for (struct snapshot *record = operation_in(change)->record; record && ret == 0;
          record = record->next) {

@@ -78,14 +78,11 @@ static int config_prepare(struct change *change)
     const char *name = command_text(operation->request, "volume", NULL);
     struct volume *volume = name ? config_edit_volume(change->next, name) : NULL;
     struct option_set *pool = &change->next->options;
-    int ret = steps_check_support(change);
 
-    if (ret < 0)
-        return ret;
     if (name && !volume)
         return refuse(change, "Volume (%s) does not exist", name);
-    ret = number_put(operation, volume ? &volume->others : pool, HARD_LIMIT,
-                     volume ? number_in(pool, HARD_LIMIT, SNAPSHOTS_MAX) : SNAPSHOTS_MAX);
+    int ret = number_put(operation, volume ? &volume->others : pool, HARD_LIMIT,
+                         volume ? number_in(pool, HARD_LIMIT, SNAPSHOTS_MAX) : SNAPSHOTS_MAX);
     if (ret == 0 && field_is_known(operation->request, HARD_LIMIT) &&
         !limit_is_enabled(change->next, AUTO_DELETE))
         ret = schedules_check_room(change, volume);

@@ -254,7 +254,7 @@ static int restore_prepare(struct change *change)
     AUTO(volume) volume = served_volume(change->next, operation->record->volume);
     AUTO(snapshot) targets = snapshot_copy(operation->record);
     struct plan plan = { volume, operation->record, targets, 0 };
-    ret = volume_check(change, volume, plan.record) ?: steps_check_support(change);
+    ret = volume_check(change, volume, plan.record);
     if (ret == 0)
         ret = plan_make(change, &plan) ?: volume_restore(change->next, &plan);
     ret = ret ?: repair_forget(change->next, plan.record);

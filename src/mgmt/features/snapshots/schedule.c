@@ -152,7 +152,7 @@ static int schedule_prepare(struct change *change)
                       "With a time of day, the interval must be whole days or divide a day");
     snprintf(text, sizeof(text), "{\"every-s\":%lld,\"at-s\":%lld,\"keep\":%lld,\"since\":%lld}",
              (long long)every_s, at_s, (long long)keep, (long long)env_wallclock().tv_sec);
-    const int ret = steps_check_support(change) ?: option_set_put(&volume->others, key, text);
+    const int ret = option_set_put(&volume->others, key, text);
     return ret ?: room_check(change, volume) ?: bricks_check(change, volume);
 }
 

@@ -9,7 +9,6 @@
 
 #include "brick/undo_dir.h"
 #include "mgmt/command/ask.h"
-#include "mgmt/command/older_servers.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/records/served.h"
 #include "mgmt/config/volume.h"
@@ -71,8 +70,6 @@ static int brick_ask(struct step *step, const char *verb)
     if (step_succeeded(reply))
         return json_object_update(step->reply, reply) < 0 ? -ENOMEM : 0;
     const int error = (uint8_t)command_number(reply, "errno", 0) ?: EIO;
-    if (error == EOPNOTSUPP)
-        return step_fail(step, -EPROTO, "it still runs an earlier version of Mortar: restart it");
     if (error == ESTALE && strcmp(verb, "progress") == 0)
         return step_fail(step, -error, "it has been restarted, and cannot resume its copy");
     if (error == EAGAIN || error == ESTALE || error == ECANCELED)
@@ -189,7 +186,6 @@ static int copy_await(struct step *step)
     }
 }
 
-/* Earlier releases reply without "root-version", and look only if a replica has no copy. */
 static int staleness_add(struct step *step)
 {
     const int ret = slot_run(slot_find_stale, &step->slot);
@@ -571,11 +567,4 @@ int steps_check(struct change *change, const struct snapshot *record, const json
             return step_refuse(change, snapshot_entry(record, i), reply);
     }
     return replies ? 0 : -ENOMEM;
-}
-
-/* A server that cannot be reached has no part in the snapshot, and only stores its record. */
-int steps_check_support(struct change *change)
-{
-    return servers_refuse_older(change, json_pack("{s:s}", "command", "snapshot-running"),
-                                "using snapshots");
 }

@@ -21,5 +21,3 @@ must_check int step_refuse(struct change *change, const struct snapshot_entry *e
 /* The same for the first step that failed; 0 if none did. */
 must_check int steps_check(struct change *change, const struct snapshot *record,
                            const json_t *replies) nowait;
-/* Refuses the change if a server of the pool runs an earlier release. */
-must_check int steps_check_support(struct change *change);

@@ -48,8 +48,6 @@ static void question_ask(const struct question *question)
 
     if (ret == -ENOTCONN) {
         gap_add(question, "it is not running");
-    } else if (field_number(reply, "errno") == EOPNOTSUPP) {
-        gap_add(question, "its process is of a release before 0.8");
     } else if (command_truth(reply, "starting")) {
         field_put(survey->reply, "starting", json_true());
         gap_add(question, "it has only begun to count");

@@ -79,11 +79,8 @@ json_t *top_report(struct glusterd *glusterd, const struct config *config,
         json_array_extend(sources, json_object_get(reply, "sources"));
         json_array_extend(gaps, json_object_get(reply, "incomplete"));
         if (!field_is_known(reply, "sources"))
-            json_array_append_new(gaps, json_sprintf("Server %s is not counted: %s.",
-                                                     field_text(reply, "host"),
-                                                     field_number(reply, "errno") == EOPNOTSUPP
-                                                         ? "it runs a release before 0.8"
-                                                         : "it did not reply"));
+            json_array_append_new(gaps, json_sprintf("Server %s is not counted: it did not reply.",
+                                                     field_text(reply, "host")));
     }
     json_t *report = top_merge(sources);
     names_fill(glusterd, report);

@@ -2,8 +2,6 @@
 /* The table of the trash. */
 #include "mgmt/feature.h"
 
-#include "mgmt/command/older_servers.h"
-#include "mgmt/command/support.h"
 #include "mgmt/features/trash/trash.h"
 #include "mgmt/process/services/services.h"
 
@@ -15,14 +13,10 @@ static int check(struct change *change)
 {
     const struct volume *before = change_original(change);
     struct volume *volume = change->volume;
-    int ret = 0;
 
-    if (change_turns_on(change, TRASH_OPTION))
-        ret = servers_confirm_feature(change, "trash-supported", TRASH_OPTION)
-                  ?: bricks_confirm_feature(change, "trash-supported", TRASH_OPTION);
-    if (ret < 0 || !before || !trash_is_on(volume) || volume_option(volume, FILE_SIZE_OPTION) ||
+    if (!before || !trash_is_on(volume) || volume_option(volume, FILE_SIZE_OPTION) ||
         (trash_is_on(before) && !volume_option(before, FILE_SIZE_OPTION)))
-        return ret;
+        return 0;
     return volume_set_option(volume, FILE_SIZE_OPTION, "1PB");
 }
 
@@ -42,7 +36,6 @@ static const struct command commands[] = {
 };
 
 static const struct command steps[] = {
-    { "trash-supported", supported_here, COMMAND_READS },
     { 0 },
 };
 

@@ -77,7 +77,7 @@ struct report_request {
     bool must_test;
     uint64_t limit_ms, until_ns; /* for the brick to read its state, and for its reply */
 };
-/* Pings the process. *ret_report is owned, and NULL for a brick of an earlier release. */
+/* Pings the process. *ret_report is owned, or NULL. */
 must_check int keeper_ask_changes(struct keeper *keeper, const struct brick_process *process,
                                   const struct report_request *wanted, json_t **ret_report);
 /* As bricks_report and bricks_calm_report. */

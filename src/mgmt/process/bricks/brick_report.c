@@ -84,29 +84,6 @@ int keeper_ask_changes(struct keeper *keeper, const struct brick_process *proces
     return ret;
 }
 
-static void part_ask(json_t *report, const struct brick_process *process, enum report_part part,
-                     const struct report_request *wanted)
-{
-    json_auto_t *request = report_question(part, wanted->must_test), *reply = NULL;
-
-    if (request && brick_socket_ask(process->socket, request, wanted->until_ns, &reply) == 0 &&
-        command_number(reply, "ret", -1) == 0)
-        json_object_set(report, report_part_name(part), reply);
-}
-
-static json_t *report_of_earlier(const struct brick_process *process,
-                                 const struct report_request *wanted)
-{
-    json_t *report = json_object();
-
-    part_ask(report, process, REPORT_WATCH, wanted);
-    if (field_is_known(part_of(report, REPORT_WATCH), "hung-ms"))
-        return report; /* a question that hangs would block all later ones */
-    for (enum report_part i = REPORT_CLIENTS; i < REPORT_PARTS; i++)
-        part_ask(report, process, i, wanted);
-    return report;
-}
-
 json_t *keeper_report(struct keeper *keeper, bool must_test, uint64_t until_ns)
 {
     /* The rest of the time is for a reply with the parts that are ready. */
@@ -116,8 +93,8 @@ json_t *keeper_report(struct keeper *keeper, bool must_test, uint64_t until_ns)
     json_t *report = NULL;
 
     keeper_process(keeper, &process);
-    if (process.socket && keeper_ask_changes(keeper, &process, &wanted, &report) == 0 && !report)
-        report = report_of_earlier(&process, &wanted);
+    if (process.socket) /* a failure leaves no report */
+        (void)!keeper_ask_changes(keeper, &process, &wanted, &report);
     brick_process_fini(&process);
     return report;
 }

@@ -324,7 +324,7 @@ static void search_run(struct search *search)
     pacer_fini(&pacer);
 }
 
-/* A server of an earlier release names no task, and expects the answer in one part. */
+/* Without a task, it searches the whole brick at once. */
 json_t *brick_leftover_here(const json_t *request, void *arg)
 {
     __attribute__((cleanup(search_fini))) struct search search = {

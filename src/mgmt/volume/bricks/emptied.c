@@ -33,9 +33,6 @@ static void leg_run(void *arg)
 {
     struct leg *leg = arg;
     struct volume_task task;
-
-    if (leg->reply && leg->ret == 0 && !leg->verdict.file && !leg->verdict.is_in_parts)
-        return; /* an earlier release would search it again */
     json_t *id = task_get(leg->change->volume, &task) ? uuid_to_json(&task.id) : NULL;
     json_t *request = json_pack("{s:s, s:s, s:s, s:o*, s:O*}", "command", "brick-leftover",
                                 "volume", leg->change->name, "path", leg->brick->path, "task", id,

@@ -259,7 +259,7 @@ static void stayers_tell(struct glusterd *glusterd, const struct volume *volume,
 }
 
 /* Tells the bricks with these ids, or all with NULL, not to blame the others for so long. One that
- * is down acknowledges nothing, and one of an earlier version does not understand. Returns whether
+ * is down acknowledges nothing. Returns whether
  * that was news to one of them. */
 static bool leavers_tell(struct glusterd *glusterd, const struct volume *volume,
                          const json_t *leaving, unsigned seconds)

@@ -50,8 +50,7 @@ json_t *brick_standing_here(const json_t *request, void *arg)
 
 /* --- on the server that runs the command ------------------------------------------------------ */
 
-/* Returns whether a founder has contents. A server of an earlier release stores no standing, and a
- * directory that does not exist keeps its brick from starting. */
+/* Returns whether a founder has contents. A directory that does not exist keeps its brick from starting. */
 static int step_run(struct change *change, const struct brick *brick, bool enlists)
 {
     json_t *request = json_pack("{s:s, s:s, s:o, s:b, s:s}", "command", "brick-standing", "path",
@@ -63,16 +62,13 @@ static int step_run(struct change *change, const struct brick *brick, bool enlis
 
     if (command_number(reply, "ret", -1) == 0)
         return command_truth(reply, "has-contents");
-    if (error == ENOENT || (error == EOPNOTSUPP && !enlists))
+    if (error == ENOENT)
         return 0;
     if (error == EUCLEAN)
         return refuse(change,
                       "Brick %s:%s has pending heals from a volume of another name. Create the "
                       "volume under that name, and let it heal first",
                       brick->host, brick->path);
-    if (error == EOPNOTSUPP)
-        return refuse(change, "Server %s runs an earlier version of Mortar: upgrade it first",
-                      brick->host);
     return refuse(change, "Cannot prepare brick %s:%s: %s", brick->host, brick->path,
                   command_text(reply, "message", strerror(ENOMEM)));
 }
@@ -124,7 +120,7 @@ int standings_check_clients(struct change *change)
         for (size_t j = 0; j < json_array_size(clients); j++)
             if (!command_truth(json_array_get(clients, j), "obeys-standing"))
                 return refuse(change,
-                              "Client %s runs GlusterFS or an earlier Mortar, and would have no "
+                              "Client %s runs GlusterFS, and would have no "
                               "quorum until the new bricks are filled. Upgrade or unmount it, or "
                               "add one replica at a time and wait for self-heal in between",
                               command_text(json_array_get(clients, j), "hostname", ""));

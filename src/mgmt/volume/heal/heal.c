@@ -270,7 +270,7 @@ static json_t *accept_run(const struct heal_command *command)
             ? "it has no complete copy of the data. If its set has none, first start all "
               "bricks of the set, also an arbiter, on empty directories"
         : error == ENOTCONN   ? "it is not connected"
-        : error == EOPNOTSUPP ? "it runs GlusterFS or an earlier Mortar"
+        : error == EOPNOTSUPP ? "it runs GlusterFS"
                               : strerror(error));
 }
 

@@ -15,7 +15,6 @@
 #include "mgmt/volume/commands.h"
 #include "mgmt/volume/bricks/replica_standing.h"
 #include "mgmt/volume/view.h"
-#include "mgmt/command/support.h"
 #include "mgmt/features/placement/placement.h"
 #include "mgmt/features/recovery/reuse.h"
 #include "mgmt/config/records/access.h"
@@ -87,7 +86,7 @@ static int fragments_take(struct change *change, struct volume *volume, size_t c
     volume->type = VOLUME_DISPERSE;
     volume->disperse = (unsigned)disperse;
     volume->redundancy = (unsigned)redundancy;
-    return data_support_check(change, "dispersed volumes");
+    return 0;
 }
 
 /* Sets the volume's type. count: the bricks named, including a thin arbiter. */

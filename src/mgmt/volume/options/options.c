@@ -25,7 +25,6 @@
 #include "mgmt/volume/commands.h"
 #include "mgmt/volume/lifecycle/brick_tls.h"
 #include "mgmt/volume/options/host_names.h"
-#include "mgmt/volume/options/new_options.h"
 #include "mgmt/volume/options/option_targets.h"
 #include "mgmt/volume/options/virt_blocks.h"
 #include "rpc/human.h"
@@ -281,7 +280,7 @@ static int set_prepare(struct change *change)
             return ret;
         setting->asks_for_tls |= is_about_tls(json_string_value(json_array_get(pair, 0)));
     }
-    int ret = group_complete(change) ?: files_check(change) ?: new_options_check(change);
+    int ret = group_complete(change) ?: files_check(change);
     if (ret == 0)
         ret = notes_make(setting, pairs);
     if (ret == 0)

@@ -20,7 +20,7 @@ static json_t *peer_view(struct peers *peers, const struct member *member)
     int shown = member->is_suspended && state != PEER_DOWN ? STATE_ACCEPTED : STATE_IN_CLUSTER;
     json_t *names = json_array();
 
-    if (state == PEER_REJECTED || state == PEER_DIVERGED)
+    if (state == PEER_TOO_OLD || state == PEER_REJECTED || state == PEER_DIVERGED)
         shown = STATE_REJECTED;
     for (unsigned i = 0; i < member->name_count; i++)
         json_array_append_new(names, json_string(member->names[i]));
@@ -62,6 +62,8 @@ json_t *volume_sync(const json_t *request, void *arg)
         return command_error(-1, 0, "%s, is not a friend", host);
     peers_catch_up(glusterd->peers);
     const enum peer_state state = peers_state(glusterd->peers, &node, &hello);
+    if (state == PEER_TOO_OLD)
+        return command_error(-1, 0, "%s " PEER_TOO_OLD_TEXT ". " PEER_UPGRADE_ADVICE, host);
     if (state == PEER_REJECTED)
         return command_error(-1, 0, "%s is rejected. To give it this server's configuration, run "
                                     "'gluster peer probe %s'", host, host);

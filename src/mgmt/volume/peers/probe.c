@@ -87,9 +87,8 @@ static int member_admit(struct probing *probing, struct member *member)
                                   !gfid_equal(&hello->epoch.pool,
                                               &change->next->members.epoch.pool);
 
-    if (secure_state(change->next) != POOL_OPEN && !hello->can_secure)
-        return refuse(change,
-                      "%s runs an earlier version of Mortar, which cannot join a secured pool",
+    if (!hello->names_release)
+        return refuse(change, "%s runs Mortar 0.8 or earlier: install this release there first",
                       probing->host);
     if (*hello->unaccepted_address)
         return refuse(change, "%s does not accept this pool. On %s, run: gluster peer accept %s",

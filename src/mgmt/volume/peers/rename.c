@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "mgmt/command/change.h"
-#include "mgmt/command/older_servers.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/records/snapshot.h"
 #include "mgmt/config/volume.h"
@@ -100,10 +99,12 @@ static int servers_redirect(struct change *change)
         while (!server_is_connected(glusterd, &node) && env_now_ns() < until_ns)
             env_sleep(POLL_MS * NS_PER_MS);
     }
-    return servers_refuse_older(change,
-                                json_pack("{s:s, s:O}", "command", "peers-redirect", "names",
-                                          json_object_get(change->request, "names")),
-                                "renaming them");
+    json_auto_t *replies = servers_call(glusterd, NULL,
+                                        json_pack("{s:s, s:O}", "command", "peers-redirect",
+                                                  "names",
+                                                  json_object_get(change->request, "names")),
+                                        env_now_ns() + CONNECT_LIMIT_S * NS_PER_S);
+    return replies ? 0 : -ENOMEM;
 }
 
 /* --- the change ------------------------------------------------------------------------------- */

@@ -26,7 +26,7 @@ static int host_suspend(struct surviving *surviving, const char *host)
     if (!member || gfid_equal(&node, &change->next->node))
         return refuse(change, "%s is not a peer of this server", host);
     const enum peer_state state = peers_state(change->glusterd->peers, &node, &hello);
-    if (peer_is_usable(state) || state == PEER_GLUSTERFS ||
+    if (peer_is_usable(state) || state == PEER_GLUSTERFS || state == PEER_TOO_OLD ||
         (state == PEER_REJECTED && hello.epoch.number > 0 && hello.lists_us))
         return refuse(change, "%s is running", host);
     if (state == PEER_DIVERGED) {

@@ -113,7 +113,6 @@ export function progressCard(volumes, showsEnded) {
 const CLIENT_NAMES = {
   fuse: 'FUSE mount',
   gfapi: 'libgfapi',
-  earlier: 'Before 0.3',
   glusterfs: 'GlusterFS'
 };
 

@@ -27,7 +27,6 @@ static const struct command commands[] = {
 };
 
 static const struct command steps[] = {
-    { "points-supported", supported_here, COMMAND_READS },
     { 0 },
 };
 

@@ -206,7 +206,7 @@ static int newer_work_check(struct handover *handover, struct site *old, const s
 {
     json_auto_t *reply = NULL;
 
-    if (command_truth(handover->change->request, "force") || !old->role.tells_unsent ||
+    if (command_truth(handover->change->request, "force") ||
         (old->role.is_switching && old->role.is_read_only))
         return 0;
     json_auto_t *query = newer_work_query(old, new);

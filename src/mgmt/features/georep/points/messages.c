@@ -6,23 +6,11 @@
 #include "core/uuid.h"
 #include "rpc/json_fields.h"
 
-/* A failback of release 0.6 makes a point of the former primary's own files. Nothing was sent for
- * it, so it has these keys and no others. */
-static bool own_files_parse(json_t *message, struct point_message *point)
-{
-    json_int_t grant;
-
-    return json_unpack(message, "{s:s, s:I, s:I, s:o !}", "name", &point->name, "time",
-                       &point->time_s, "grant", &grant, "secondary-position",
-                       &point->secondary_position) == 0;
-}
-
 int point_message_parse(json_t *message, struct point_message *ret_point)
 {
     struct point_message point = { 0 };
 
-    if (!own_files_parse(message, &point) &&
-        json_unpack(message, "{s:s, s:I, s:I, s:b, s?o, s?o, s?o}", "name", &point.name, "time",
+    if (json_unpack(message, "{s:s, s:I, s:I, s:b, s?o, s?o, s?o}", "name", &point.name, "time",
                     &point.time_s, "failures", &point.failures, "holds-deletes",
                     &point.holds_deletes, "primary-position", &point.primary_position,
                     "secondary-position", &point.secondary_position, "options", &point.options) < 0)
@@ -40,11 +28,11 @@ bool point_message_is_complete(const struct point_message *point)
 
 int site_role_parse(json_t *reply, struct site_role *ret_role)
 {
-    struct site_role role = { .tells_unsent = json_object_get(reply, "is-switching") != NULL };
+    struct site_role role = { 0 };
     const char *text;
     gfid_t id;
 
-    if (json_unpack(reply, "{s:s, s?s, s?s, s?s, s:b, s:b, s:o, s?b, s?o}", "id", &role.id,
+    if (json_unpack(reply, "{s:s, s?s, s?s, s?s, s:b, s:b, s:o, s:b, s?o}", "id", &role.id,
                     "primary", &role.primary, "former-primary", &role.former_primary, "unsent",
                     &role.unsent, "is-read-only", &role.is_read_only, "is-promoting",
                     &role.is_promoting, "sessions", &role.sessions, "is-switching",

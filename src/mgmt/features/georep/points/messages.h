@@ -23,10 +23,8 @@ struct site_role {
     const char *unsent;                   /* optional: a snapshot */
     int is_read_only, is_promoting;
     json_t *sessions; /* an array; each has a "name" and a "state" */
-    /* Release 0.6 sends neither of these two, and cannot tell what it has not sent. */
     int is_switching;
     json_t *promotion; /* optional */
-    bool tells_unsent;
 };
 
 must_check int point_message_parse(json_t *message, struct point_message *ret_point) nowait;

@@ -98,8 +98,6 @@ int site_call(struct site *site, const char *command, const char *verb, json_t *
     field_put(taken, "volume", json_string(site->volume));
     json_auto_t *reply = site->login ? geo_program_ask(site->login, taken, 0)
                                      : command_dispatch(taken, site->change->glusterd);
-    if (site->login && strstr(field_text(reply, "message"), GEO_REVOKE " VOLUME")) /* its usage */
-        return refuse(site->change, "%s runs an earlier release", site->host);
     if (!geo_succeeded(reply) && site->login)
         return refuse(site->change, "On %s: %s", site->host, field_text(reply, "message"));
     if (!geo_succeeded(reply))

@@ -4,7 +4,6 @@
 
 #include <errno.h>
 
-#include "mgmt/command/older_servers.h"
 #include "mgmt/config/topology.h"
 #include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/features/snapshots/steps.h"
@@ -119,8 +118,7 @@ int geo_points_check(struct change *change, const struct volume *volume)
         if (error == EXDEV || error == ENAMETOOLONG)
             return step_refuse(change, entry, reply);
     }
-    return servers_refuse_older(change, json_pack("{s:s}", "command", "points-supported"),
-                                "using recovery points");
+    return 0;
 }
 
 static bool was_taken_this_second(struct glusterd *glusterd, const char *name)

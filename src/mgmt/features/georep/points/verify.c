@@ -2,8 +2,6 @@
 /* `verify`: the worker compares, and this waits for its answer. */
 #include "mgmt/features/georep/points/site.h"
 
-#include "mgmt/command/older_servers.h"
-
 static json_t *outcome_of(const json_t *answer)
 {
     const long long failures = field_number(answer, "failures");
@@ -21,9 +19,7 @@ json_t *geo_verify(struct change *change, const json_t *session)
 {
     struct site site = { .change = change, .volume = change->name };
     json_auto_t *answer = NULL, *report = NULL;
-    const int ret = servers_refuse_older(change, json_pack("{s:s}", "command", "points-supported"),
-                                         "using verify")
-                        ?: site_await_point(&site, field_text(session, "name"), true, &answer);
+    const int ret = site_await_point(&site, field_text(session, "name"), true, &answer);
 
     if (ret < 0)
         return change_answer(change, ret);

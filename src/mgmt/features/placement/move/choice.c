@@ -3,7 +3,6 @@
 #include <errno.h>
 
 #include "fop/space_limits.h"
-#include "mgmt/command/support.h"
 #include "mgmt/config/records/move.h"
 #include "mgmt/config/records/served.h"
 #include "mgmt/config/records/spread.h"
@@ -164,8 +163,7 @@ bool moves_choose(const struct disk_survey *survey, const struct volume *volume,
                   struct space_forecast *forecast, struct placement_proposal *proposal,
                   struct move *ret_first)
 {
-    if (!can_spare_brick(volume) || survey->has_older_server ||
-        !disk_list_drains(survey->disks, volume))
+    if (!can_spare_brick(volume) || !disk_list_drains(survey->disks, volume))
         return false;
     AUTO(snapshot) snapshots = snapshots_of(volume, SNAPSHOT_READY);
     AUTO(volume) moved = volume_copy(volume);
@@ -224,8 +222,7 @@ struct snapshot *move_choose_copy(const struct disk_survey *survey, const struct
                                   struct move *ret_move)
 {
     AUTO(snapshot)
-    records = survey->has_older_server ? NULL
-                                       : snapshots_reverse(snapshots_of(volume, SNAPSHOT_READY));
+    records = snapshots_reverse(snapshots_of(volume, SNAPSHOT_READY));
 
     for_each_snapshot(record, records) {
         AUTO(inventory) inventory = inventory_take(survey->config, volume, record, NULL);

@@ -282,14 +282,14 @@ static const struct brick *absentee_find(struct glusterd *glusterd, const struct
 }
 
 /* They would go on without the brick. */
-static bool has_older_clients(struct glusterd *glusterd, const struct move *move)
+static bool has_glusterfs_clients(struct glusterd *glusterd, const struct move *move)
 {
     json_auto_t *reply = clients_ask(glusterd, move, "check");
 
-    if (!field_is_known(reply, "older") && field_number(reply, "errno") != EOPNOTSUPP)
+    if (!field_is_known(reply, "older"))
         return false;
-    log_warn("placement", 0, "%s cannot move whole: %s runs GlusterFS or an earlier release",
-             move->from, command_text(reply, "older", "the brick"));
+    log_warn("placement", 0, "%s cannot move whole: %s runs GlusterFS", move->from,
+             field_text(reply, "older"));
     return true;
 }
 
@@ -329,7 +329,7 @@ static change_fn *step_choose(struct glusterd *glusterd, const struct volume *vo
                  move->from);
         return reopen_prepare;
     }
-    if (has_older_clients(glusterd, move))
+    if (has_glusterfs_clients(glusterd, move))
         return fail_prepare;
     const struct brick *absentee = absentee_find(glusterd, volume, move);
     if (is_due)

@@ -4,7 +4,6 @@
  * which ones a plan has found no space for. */
 #include <errno.h>
 
-#include "mgmt/command/older_servers.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/features/snapshots/repair/repair.h"
 
@@ -160,12 +159,6 @@ static json_t *status_row(struct operation *operation, const struct snapshot *re
 
 /* --- start and stop --------------------------------------------------------------------------- */
 
-static int support_check(struct change *change)
-{
-    return servers_refuse_older(change, json_pack("{s:s}", "command", "snapshot-copies"),
-                                "repairing snapshots");
-}
-
 /* "names" has those of the plan that the user has accepted. */
 static int start_prepare(struct change *change)
 {
@@ -234,7 +227,7 @@ json_t *snapshot_repair(const json_t *request, void *arg)
         ret = change_run(&operation.change, stop_prepare);
     } else {
         operation.change.next = pool_get(operation.change.glusterd->pool);
-        ret = records_select(&operation) ?: is_plan ? support_check(&operation.change) : 0;
+        ret = records_select(&operation);
         operation.record = snapshots_reverse(operation.record);
         for_each_snapshot(record, operation.record)
             if (ret == 0 &&
