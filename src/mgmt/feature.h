@@ -72,7 +72,7 @@ struct feature {
                          char *error);
     void (*brick_started)(struct glusterd *glusterd, const struct volume *volume, const char *path);
     const struct service_kind *service; /* one daemon for glusterd to supervise */
-    /* Adds layers below write-behind, for a client that has VOLGEN_TRASHING. Must not wait. */
+    /* Adds layers below write-behind, for Mortar's clients. Must not wait. */
     void (*client_layers)(struct volgen *gen, bool is_trusted);
     /* May refuse a volfile to a caller, and logs that. */
     int (*admit)(struct glusterd *glusterd, struct volfile_caller *caller);

@@ -125,9 +125,8 @@ static int write_getspec(struct writer *w, const struct getspec *in)
     int ret = xdata ? dict_set_int(xdata, "max-op-version", 100000) : -ENOMEM;
     if (ret == 0)
         ret = dict_set_int(xdata, "min-op-version", 1);
-    if (ret == 0 && in->browses_snapshots)
-        ret = dict_set_int(xdata, "mortar.snapshots", 1)
-                  ?: dict_set_int(xdata, "mortar.trashes", 1);
+    if (ret == 0 && in->is_mortar)
+        ret = dict_set_int(xdata, "mortar.trashes", 1);
     if (ret == 0 && in->brick_name)
         ret = dict_set_str(xdata, "brick_name", in->brick_name);
     if (ret < 0)

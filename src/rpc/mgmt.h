@@ -48,7 +48,7 @@ struct getspec {
     const char *key;
     uint32_t flags;         /* GETSPEC_CLIENT */
     const char *brick_name; /* bricks: their path */
-    bool browses_snapshots; /* the caller has features/snapshots and features/trash-client */
+    bool is_mortar; /* the caller has features/snapshots and features/trash-client */
 };
 /* *ret_spec: the volfile's text, to free. -errno as glusterd says (-ENOENT: no such volume;
  * -ENOTSUP: it needs an op-version that we do not have). ret_servers (or NULL): "host:port

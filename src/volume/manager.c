@@ -246,7 +246,7 @@ static int ask(struct manager *manager, char **ret_text)
         .key = config->volfile_id,
         .flags = config->is_client ? GETSPEC_CLIENT : 0,
         .brick_name = config->brick_name,
-        .browses_snapshots = true,
+        .is_mortar = true,
     };
     AUTO_FREE char *servers = NULL;
     const uint64_t until_ns = due_ns(manager->is_hurried ? HURRIED_LIMIT_S : ANSWER_LIMIT_S);

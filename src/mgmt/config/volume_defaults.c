@@ -12,7 +12,7 @@ enum default_flags {
     REPORTED = 4,
 };
 
-/* In the order of setting. They are stored, because bricks of earlier releases must agree about
+/* In the order of setting. They are stored, because bricks of another release must agree about
  * them. A row with a gain is also offered to older volumes. One that decides who may connect has
  * none: it would cut their clients off. */
 static const struct volume_default {

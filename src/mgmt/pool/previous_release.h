@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* All that glusterd sends, answers or asks only for a rolling upgrade from release 0.8
- * (docs/spec/mortar-releases.md). Release 0.10 deletes this file. */
+ * (docs/spec/mortar-compat.md). Release 0.10 deletes this file. */
 #pragma once
 
 #include "rpc/command.h"

@@ -135,7 +135,7 @@ json_t *watchers_list(struct watchers *watchers)
                                                   rpc_conn_peer(watcher->conn), "id", watcher->key,
                                                   "key", rpc_conn_key(watcher->conn),
                                                   "is-glusterfs",
-                                                  !strstr(watcher->key, TRASHING_SUFFIX)));
+                                                  !strstr(watcher->key, MORTAR_SUFFIX)));
     return list;
 }
 
@@ -347,14 +347,13 @@ static void serve_getspec(struct rpc_request *req)
         return;
     }
     bool is_trusted;
-    int ret = caller_admit(glusterd, req->conn, in.key, !in.trashes, &is_trusted);
+    int ret = caller_admit(glusterd, req->conn, in.key, !in.is_mortar, &is_trusted);
     if (ret < 0) {
         getspec_answer(req, ret, NULL, NULL);
         return;
     }
-    char key[GETSPEC_KEY_MAX + sizeof(TRASHING_SUFFIX BROWSING_SUFFIX)];
-    snprintf(key, sizeof(key), "%s%s", in.key,
-             in.trashes ? TRASHING_SUFFIX : in.browses_snapshots ? BROWSING_SUFFIX : "");
+    char key[GETSPEC_KEY_MAX + sizeof(MORTAR_SUFFIX)];
+    snprintf(key, sizeof(key), "%s%s", in.key, in.is_mortar ? MORTAR_SUFFIX : "");
     FLOCK(&watchers->mutex);
     AUTO(config) config = pool_get(glusterd->pool);
     ret = is_able(config, &in) ? text_make(req->conn, config, key, is_trusted, &text) : -ENOTSUP;

@@ -38,8 +38,7 @@ int getspec_request_read(struct reader *body, struct getspec_request *ret_reques
         .key = key,
         .min_op_version = op_version_of(dict, "min-op-version"),
         .max_op_version = op_version_of(dict, "max-op-version"),
-        .browses_snapshots = dict_get(dict, "mortar.snapshots"),
-        .trashes = dict_get(dict, TRASH_CLIENT_KEY),
+        .is_mortar = dict_get(dict, TRASH_CLIENT_KEY),
     };
     return 0;
 }

@@ -19,8 +19,7 @@ struct getspec_request {
     uint32_t flags;
     const char *key;
     int64_t min_op_version, max_op_version; /* that the asker can do; 1 when it does not say */
-    bool browses_snapshots;                 /* it has features/snapshots */
-    bool trashes;                           /* and features/trash-client */
+    bool is_mortar;
 };
 must_check int getspec_request_read(struct reader *body,
                                     struct getspec_request *ret_request) nowait;

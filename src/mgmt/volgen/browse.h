@@ -4,8 +4,6 @@
 
 #include "mgmt/volgen/volgen_graph.h"
 
-/* Ends the volfile ID of a client that has features/snapshots. Other clients get no `.snaps`. */
-#define BROWSING_SUFFIX "+snapshots"
 #define BROWSE_OPTION "features.uss"
 #define BROWSE_DIRECTORY_OPTION "features.snapshot-directory"
 

@@ -155,8 +155,8 @@ static int add_client_graph(struct volgen *gen, const struct volume *volume)
     unsigned base = volgen_count(gen);
     AUTO_FREE char *text = NULL;
     AUTO(volfile) client = NULL;
-    const enum volgen_reader reader = trash_is_on(volume) ? VOLGEN_TRASHING : VOLGEN_OWN_CLIENT;
-    int ret = volgen_client_over(gen->config, volume, true, VOLGEN_DEFAULT, reader, &text);
+    int ret = volgen_client_over(gen->config, volume, true, VOLGEN_DEFAULT, VOLGEN_OWN_CLIENT,
+                                 &text);
 
     if (ret == 0)
         ret = volfile_parse(text, strlen(text), error, &client);

@@ -232,14 +232,12 @@ static int by_id(const struct config *config, const char *id, bool trusted,
 
 int volgen_by_id(const struct config *config, const char *id, bool trusted, char **ret_text)
 {
-    const char *suffix = strrchr(id, BROWSING_SUFFIX[0]);
+    const char *suffix = strrchr(id, MORTAR_SUFFIX[0]);
 
     if (strncmp(id, OWN_CLIENT_PREFIX, strlen(OWN_CLIENT_PREFIX)) == 0)
         id += strlen(OWN_CLIENT_PREFIX);
-    const bool trashes = suffix && strcmp(suffix, TRASHING_SUFFIX) == 0;
-    if (!trashes && (!suffix || strcmp(suffix, BROWSING_SUFFIX) != 0))
-        return by_id(config, id, trusted, VOLGEN_OLDER_CLIENT, ret_text);
+    if (!suffix || strcmp(suffix, MORTAR_SUFFIX) != 0)
+        return by_id(config, id, trusted, VOLGEN_GLUSTERFS, ret_text);
     AUTO_FREE char *plain = strndup(id, (size_t)(suffix - id));
-    const enum volgen_reader reader = trashes ? VOLGEN_TRASHING : VOLGEN_OWN_CLIENT;
-    return plain ? by_id(config, plain, trusted, reader, ret_text) : -ENOMEM;
+    return plain ? by_id(config, plain, trusted, VOLGEN_OWN_CLIENT, ret_text) : -ENOMEM;
 }

@@ -7,8 +7,8 @@
 
 #include "mgmt/config/config.h"
 
-/* In place of BROWSING_SUFFIX, for a client that also has features/trash-client. */
-#define TRASHING_SUFFIX "+trash"
+/* Ends the volfile ID of Mortar's clients, which have layers that GlusterFS could not load. */
+#define MORTAR_SUFFIX "+mortar"
 
 /* All texts are the caller's, to free. -ENOMEM. */
 

@@ -344,7 +344,7 @@ static void open_sharded_files_at_once(struct volgen *gen)
 
 /* GlusterFS's client keeps a directory's layout until it looks that up again, which it never does
  * for /.shard. After a rebalance it would take a moved file for a missing one. */
-static void guide_older_client(struct volgen *gen)
+static void guide_glusterfs_client(struct volgen *gen)
 {
     static const char *const types[] = { "cluster/distribute", "cluster/nufa", "cluster/switch" };
 
@@ -376,25 +376,25 @@ int volgen_client_over(const struct config *config, const struct volume *volume,
     volgen_init(&gen, config, volume);
     gen.is_mount = true;
     gen.route = route;
-    gen.names_volume_id = reader != VOLGEN_STORED && reader != VOLGEN_OLDER_CLIENT;
+    gen.names_volume_id = reader != VOLGEN_STORED && reader != VOLGEN_GLUSTERFS;
     add_distribute(&gen, add_bricks(&gen, trusted));
     add_features(&gen, reader != VOLGEN_STORED);
     quota_volgen_client(&gen);
     for_each_feature(feature) /* below write-behind, to make room for its writes too */
-        if (feature->client_layers && reader == VOLGEN_TRASHING)
+        if (feature->client_layers && reader == VOLGEN_OWN_CLIENT)
             feature->client_layers(&gen, trusted);
     add_performance(&gen, false);
     if (reader == VOLGEN_STORED)
         add_snapshots(&gen, trusted);
-    else if (reader == VOLGEN_OWN_CLIENT || reader == VOLGEN_TRASHING)
+    else if (reader == VOLGEN_OWN_CLIENT)
         browse_volgen(&gen);
     volgen_debug(&gen, "client");
     volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", volume->name);
     volgen_put_logging(&gen, "client");
     volgen_apply_table(&gen);
     share_listing_memory(&gen);
-    if (reader == VOLGEN_OLDER_CLIENT) {
-        guide_older_client(&gen);
+    if (reader == VOLGEN_GLUSTERFS) {
+        guide_glusterfs_client(&gen);
         open_sharded_files_at_once(&gen);
     }
     return volgen_text(&gen, ret_text);

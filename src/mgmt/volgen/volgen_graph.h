@@ -27,11 +27,10 @@ enum {
 
 /* Who reads a client's volfile. */
 enum volgen_reader {
-    VOLGEN_STORED,       /* anybody: it shows snapshots through GlusterFS's daemon */
-    VOLGEN_OWN_CLIENT,   /* of this release, which browses snapshots itself */
-    VOLGEN_TRASHING,     /* one that has features/trash-client as well */
-    VOLGEN_OLDER_CLIENT, /* of GlusterFS */
-    VOLGEN_VIEW,         /* the part of our client that shows one snapshot */
+    VOLGEN_STORED,     /* anybody: it shows snapshots through GlusterFS's daemon */
+    VOLGEN_OWN_CLIENT, /* Mortar's, which browses snapshots itself and has features/trash-client */
+    VOLGEN_GLUSTERFS,  /* GlusterFS's client */
+    VOLGEN_VIEW,       /* the part of our client that shows one snapshot */
 };
 
 /* What the volfile's id says about the transport: NAME, NAME.tcp or NAME.rdma. */

@@ -34,7 +34,7 @@ void client_mount(struct client_host *client)
     client->program.outages = outages;
     client->program.lineage = &client_lineages[client - clients];
     snprintf(client->program.volfile_id, PROGRAM_ID_SIZE, "%s%s", clients_volume,
-             clients_trash ? TRASHING_SUFFIX : "");
+             clients_trash ? MORTAR_SUFFIX : "");
     program_find_bricks(&client->program);
     host_boot(host);
     program_start(&client->program);

@@ -61,7 +61,7 @@ static int load(const char *text)
 
 static void texts_make(const struct pool *pool, char **ret_client, char **ret_brick)
 {
-    assert_int_equal(volgen_by_id(pool->config, "v" BROWSING_SUFFIX, true, ret_client), 0);
+    assert_int_equal(volgen_by_id(pool->config, "v" MORTAR_SUFFIX, true, ret_client), 0);
     assert_int_equal(volgen_brick_served(pool->config, pool->volume, 0, ret_brick), 0);
 }
 

@@ -27,7 +27,7 @@ static const struct volume *volume_named(const struct config *config, const char
 const struct volume *secure_volume_of(const struct config *config, const char *volfile_id)
 {
     const char *start = volfile_id + (volfile_id[0] == '/');
-    AUTO_FREE char *id = strndup(start, strcspn(start, (char[]){ BROWSING_SUFFIX[0], '\0' }));
+    AUTO_FREE char *id = strndup(start, strcspn(start, (char[]){ MORTAR_SUFFIX[0], '\0' }));
     const struct volume *volume = id ? volume_named(config, id) : NULL;
     AUTO_FREE char *served_id = NULL;
 

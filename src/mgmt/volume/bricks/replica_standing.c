@@ -50,7 +50,8 @@ json_t *brick_standing_here(const json_t *request, void *arg)
 
 /* --- on the server that runs the command ------------------------------------------------------ */
 
-/* Returns whether a founder has contents. A directory that does not exist keeps its brick from starting. */
+/* Returns whether a founder has contents. A directory that does not exist keeps its brick from
+ * starting. */
 static int step_run(struct change *change, const struct brick *brick, bool enlists)
 {
     json_t *request = json_pack("{s:s, s:s, s:o, s:b, s:s}", "command", "brick-standing", "path",
