@@ -94,6 +94,7 @@ def an_old_member_is_refused(test, pool):
         report = json.loads(s1.try_gluster("health", "--json").text)
         found = {finding["code"]: finding for finding in report["findings"]}
         test.check(ADVICE in json.dumps(found.get("SERVER_TOO_OLD")), f"health: {found}")
+        test.check("SERVER_TOO_OLD" in s2.try_gluster("health", "--json").text, "on each server")
         test.check("SERVER_UNREACHABLE" not in found, "health knows that it runs")
         test.check(ADVICE in pathlib.Path(s1.glusterd.log).read_text(), "the log")
         test.check(ADVICE in hello_of(s1, s3).get("message", ""), "the reply to its requests")

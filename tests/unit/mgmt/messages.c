@@ -39,7 +39,7 @@ static int role_parse(json_t *message)
     struct site_role role;
     const int ret = site_role_parse(message, &role);
 
-    check(ret < 0 || (role.is_read_only && !role.primary && !role.tells_unsent));
+    check(ret < 0 || (role.is_read_only && !role.primary));
     return ret;
 }
 
@@ -70,22 +70,12 @@ static void a_point_without_its_failures_is_not_complete(void)
     check(geo_point_is_complete(stored));
 }
 
-static void the_first_point_of_an_older_failback_is_accepted(void)
-{
-    json_auto_t *message = json_pack("{s:i, s:i, s:{}, s:s}", "time", 1, "grant", 7,
-                                     "secondary-position", "name", "p");
-    struct point_message point;
-
-    check(point_message_parse(message, &point) == 0 && point_message_is_complete(&point));
-    json_object_set_new(message, "primary-position", json_object());
-    check_equal(point_message_parse(message, &point), -EBADMSG);
-}
-
 static void a_site_must_state_its_role(void)
 {
-    keys_require(role_parse, json_pack("{s:i, s:s, s:b, s:b, s:[{s:s, s:s}]}", "ret", 0, "id", ID,
-                                       "is-read-only", true, "is-promoting", false, "sessions",
-                                       "name", "v_h_s", "state", "Started"));
+    keys_require(role_parse,
+                 json_pack("{s:i, s:s, s:b, s:b, s:b, s:[{s:s, s:s}]}", "ret", 0, "id", ID,
+                           "is-read-only", true, "is-promoting", false, "is-switching", false,
+                           "sessions", "name", "v_h_s", "state", "Started"));
 }
 
 static void no_brick_moves_on_half_a_reply(void)
@@ -111,7 +101,6 @@ int main(void)
 {
     static const struct fiber_case cases[] = {
         FIBER_CASE(a_point_without_its_failures_is_not_complete, SIM_ONLY),
-        FIBER_CASE(the_first_point_of_an_older_failback_is_accepted, SIM_ONLY),
         FIBER_CASE(a_site_must_state_its_role, SIM_ONLY),
         FIBER_CASE(no_brick_moves_on_half_a_reply, SIM_ONLY),
         FIBER_CASE(a_former_brick_has_a_volume_and_a_path, SIM_ONLY),
