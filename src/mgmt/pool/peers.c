@@ -189,7 +189,7 @@ static void link_round(struct peer_link *link)
     static const char *const texts[] = {
         [PEER_DOWN] = "is disconnected",
         [PEER_GLUSTERFS] = "runs GlusterFS",
-        [PEER_TOO_OLD] = PEER_TOO_OLD_TEXT ". " PEER_UPGRADE_ADVICE,
+        [PEER_TOO_OLD] = (PEER_TOO_OLD_TEXT ". " PEER_UPGRADE_ADVICE),
         [PEER_REJECTED] = "is rejected: one of us has lost its log and needs a peer probe",
         [PEER_DIVERGED] = "is rejected: both sides have made changes since a pool survive",
         [PEER_JOINING] = "is joining",

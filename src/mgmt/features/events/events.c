@@ -62,11 +62,12 @@ json_t *events_list(const json_t *request, void *arg)
     char since_text[EVENT_TIME_SIZE];
 
     since.tv_sec -= MIN(MAX(age_s, 0), since.tv_sec);
-    if (field_is_known(request, "since-s"))
+    const bool has_date = field_is_known(request, "since-s");
+    if (has_date)
         since = (struct timespec){ .tv_sec = field_number(request, "since-s") };
     const struct journal_query query = {
         .after = field_number(request, "after"),
-        .since = age_s < 0 ? NULL : event_time_format(since, since_text),
+        .since = has_date || age_s >= 0 ? event_time_format(since, since_text) : NULL,
         .volume = command_text(request, "volume", NULL),
         .severity = event_severity_rank(command_text(request, "severity", "info")),
         .count = (size_t)MIN(count, LIST_MAX),
