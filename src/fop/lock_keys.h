@@ -11,5 +11,7 @@
 /* 1: mandatory, on a brick with `mandatory-locking optimal` (seen on the wire). */
 #define MANDATORY_KEY "glusterfs.lk.lkmode"
 
+/* Reading the xattr "<key><whence>,<start>-<len>" ends the caller's wait for that range. */
+#define INTERRUPT_KEY "glusterfs.intrlk.tposix.kblocked."
 /* A GlusterFS client reads this from a descriptor and sets it on another, to move its locks. */
 #define HANDOVER_XATTR "trusted.glusterfs.lockinfo"

@@ -396,9 +396,8 @@ static int locks_getactivelk(struct xlator *xl, struct call *call,
 }
 
 /* --- giving up a wait from afar --------------------------------------------------------------- */
-#define INTERRUPT_KEY "glusterfs.intrlk.tposix.kblocked."
 
-/* A genuine client whose caller was interrupted asks by an xattr's name,
+/* A client whose caller was interrupted asks by an xattr's name,
  * "<key><whence>,<start>-<len>", to have the caller's blocked lock taken back (seen on the wire; in
  * no document). */
 static struct held *waiting_locked(struct locks_inode *li, const struct held *asked)
@@ -406,7 +405,7 @@ static struct held *waiting_locked(struct locks_inode *li, const struct held *as
     struct held *held;
 
     TAILQ_FOREACH (held, &li->waiting, in_inode)
-        if (held->kind == HELD_POSIX &&
+        if (held_is_range(held) &&
             (held->client == asked->client || held->asked_by == asked->client) &&
             held->start == asked->start && held->end == asked->end &&
             (lkowner_equal(&held->owner, &asked->owner) || held->caller_pid == asked->caller_pid))

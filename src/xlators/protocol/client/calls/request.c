@@ -79,21 +79,16 @@ static int keep_answer(struct remote *remote, struct call *call, enum fop op, co
 static int exchange(struct remote *remote, struct call *call, enum fop op, const void *args,
                     const int64_t numbers[2], struct visit *visit, void *reply, enum fate *ret_fate)
 {
-    const uint32_t generation = visit->generation;
-    const bool may_wait = lock_may_wait(op, args);
     struct exchange sent;
-    int ret;
 
+    if (lock_may_wait(op, args))
+        return left_lock_exchange(remote, call, op, args, numbers, visit, reply, ret_fate);
     *ret_fate = ANSWERED;
-    if (may_wait && call->owner.bytes <= RPC_LK_OWNER_MAX &&
-        left_lock_rejoin(remote, call, op, args, numbers, generation, reply, &ret, ret_fate))
-        return ret;
-    ret = exchange_begin(remote, call, op, args, numbers, generation, &sent);
+    const int ret = exchange_begin(remote, call, op, args, numbers, visit->generation, &sent);
     if (ret < 0)
         return ret;
-    ret = may_wait ? left_lock_run(remote, sent.rpc_call, call, op, sent.args, numbers, &sent.cred)
-                   : rpc_call_run(sent.rpc_call);
-    return exchange_end(remote, call, op, &sent, ret, visit, reply, ret_fate);
+    return exchange_end(remote, call, op, &sent, rpc_call_run(sent.rpc_call), visit, reply,
+                        ret_fate);
 }
 
 static int send_request(struct remote *remote, struct call *call, enum fop op, const void *args,

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Requests for a lock that may have to wait, and whose callers may stop waiting.
  *
- * The protocol knows no way to take such a request back: it stays in the brick's queue. If its
+ * An application's request that is interrupted is withdrawn before its caller returns: a later
+ * grant could convert a lock that he holds, and let others in. Where that cannot be done, as on a
+ * brick that is silent or GlusterFS's, the request stays in the brick's queue. If its
  * caller asks the same again (after a signal, or an edit of the graph) and a second request went
  * out, then the first one's grant, which nobody waits for, would be given back, and the caller's
  * lock with it: for the brick they are one. So who asks the same again goes on waiting for the
@@ -15,21 +17,28 @@
 #include "xlators/protocol/client/locks/left_lock.h"
 
 #include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/env.h"
 #include "fop/fop_codec.h"
+#include "fop/lock_keys.h"
 #include "xlators/protocol/client/locks/locks.h"
 
 enum { INODELK_SETLK = 1, INODELK_SETLKW = 2, ENTRYLK_LOCK = 0, ENTRYLK_UNLOCK = 1 };
 
-struct lock_taker { /* who asked the same again; on its fiber's stack */
+#define WITHDRAW_NS NS_PER_S
+#define WITHDRAW_AGAIN_NS (20 * NS_PER_MS)
+
+struct lock_taker { /* who asked the same again, or withdraws; on its fiber's stack */
     struct remote *remote;
     struct late_lock *late; /* NULL: answered, or left again */
     struct fcond changed;
     void *reply;
     int result;
-    bool is_lost, has_left;
+    bool is_answered, is_lost, has_left;
 };
 
 struct late_lock {
@@ -182,7 +191,12 @@ static bool hand_over_locked(struct late_lock *late, int result, bool is_lost, v
     struct lock_taker *taker = TAKE(late->taker);
     if (!taker)
         return false;
-    if (result >= 0 && late->is_undone) { /* perhaps with that: to be asked for again */
+    const bool is_undone = result >= 0 && late->is_undone;
+    taker->late = NULL;
+    fcond_wake_all(&taker->changed);
+    if (taker->has_left && (is_lost || is_undone)) /* he will not ask again */
+        return false;
+    if (is_undone) { /* perhaps with that: to be asked for again */
         fop_reply_fini(late->op, reply);
         result = -ENOTCONN;
         is_lost = true;
@@ -190,8 +204,7 @@ static bool hand_over_locked(struct late_lock *late, int result, bool is_lost, v
     memcpy(taker->reply, reply, fop_info[late->op].reply_size);
     taker->result = result;
     taker->is_lost = is_lost;
-    taker->late = NULL;
-    fcond_wake_all(&taker->changed);
+    taker->is_answered = true;
     return true;
 }
 
@@ -274,6 +287,76 @@ void remote_locks_give_back(struct remote *remote, uint32_t generation, bool is_
     }
 }
 
+/* --- withdrawing ------------------------------------------------------------------------------ */
+
+struct waiting {
+    struct lock_taker taker;
+    struct call *call;
+    enum fop op;
+    const void *args;
+    const int64_t *numbers;
+    struct visit *visit;
+};
+
+static bool can_withdraw(const struct waiting *waiting)
+{
+    return waiting->op == FOP_LK && waiting->taker.remote->has_session;
+}
+
+/* The brick ends one wait of that owner or pid for that range. */
+static int interrupt_send(const struct waiting *waiting, uint64_t until_ns)
+{
+    const struct lk_args *lk = waiting->args;
+    char name[sizeof(INTERRUPT_KEY) + 64];
+    const struct fgetxattr_args in = { .fd = lk->fd, .name = name };
+    struct call call = { .owner = waiting->call->owner, .pid = INT32_MAX, .deadline_ns = until_ns };
+    struct fgetxattr_reply out = { 0 };
+    enum fate fate;
+
+    snprintf(name, sizeof(name), INTERRUPT_KEY "%u,%" PRIu64 "-%" PRIu64, lk->lock.whence,
+             lk->lock.start, lk->lock.len);
+    const int ret = remote_exchange(waiting->taker.remote, &call, FOP_FGETXATTR, &in,
+                                    waiting->numbers, waiting->visit->generation, &out, &fate);
+    fgetxattr_reply_fini(&out);
+    return ret;
+}
+
+static bool is_over_by(struct lock_taker *taker, uint64_t until_ns)
+{
+    int ret = 0;
+    HOLD(&taker->remote->mutex);
+    while (taker->late && until_ns && ret == 0)
+        ret = fcond_wait_until(&taker->changed, &taker->remote->mutex, "lock, withdrawn", until_ns);
+    return !taker->late;
+}
+
+/* It is repeated because it can overtake the request on the brick. */
+static void withdraw(struct waiting *waiting)
+{
+    struct remote *remote = waiting->taker.remote;
+    const uint64_t until_ns = env_now_ns() + WITHDRAW_NS;
+    uint64_t again_ns = 0;
+
+    remote->withdrawals_begun++;
+    while (!is_over_by(&waiting->taker, again_ns) && env_now_ns() < until_ns &&
+           interrupt_send(waiting, until_ns) >= 0)
+        again_ns = env_now_ns() + WITHDRAW_AGAIN_NS;
+    remote->withdrawals_ended++;
+}
+
+/* A grant that comes before the withdrawal stands. */
+static void taker_end(struct waiting *waiting, bool is_cancelled)
+{
+    struct lock_taker *taker = &waiting->taker;
+
+    if (is_cancelled && can_withdraw(waiting))
+        withdraw(waiting);
+    HOLD(&taker->remote->mutex);
+    if (taker->late)
+        taker->late->taker = NULL;
+    taker->late = NULL;
+}
+
 /* --- asking ----------------------------------------------------------------------------------- */
 
 static void wake_caller(void *rpc_call)
@@ -281,105 +364,150 @@ static void wake_caller(void *rpc_call)
     rpc_call_cancel(rpc_call);
 }
 
-static int run(struct rpc_call *rpc_call, struct call *call)
+static void late_leave(struct late_lock *late)
 {
-    int ret = call_cancel_arm(call->cancel, wake_caller, rpc_call);
-    if (ret == 0) {
-        ret = rpc_call_run(rpc_call);
-        (void)call_cancel_disarm(call->cancel); /* ret says which came first */
-    }
-    return ret;
+    HOLD(&late->remote->mutex);
+    late->is_left = !late->is_over;
+    if (late->is_left)
+        LIST_INSERT_HEAD(&late->remote->left_locks, late, link);
 }
 
-int left_lock_run(struct remote *remote, struct rpc_call *rpc_call, struct call *call, enum fop op,
-                  const void *args, const int64_t numbers[2], const struct rpc_cred *cred)
+/* Returns the result of running the call. */
+static int run(struct waiting *waiting, const struct exchange *sent, bool *ret_is_answered)
 {
-    struct late_lock *late = late_new(remote, call, cred, op, args, numbers, rpc_call->generation);
+    struct remote *remote = waiting->taker.remote;
+    struct call_cancel *cancel = waiting->call->cancel;
+    struct late_lock *late = late_new(remote, waiting->call, &sent->cred, waiting->op, sent->args,
+                                      waiting->numbers, sent->rpc_call->generation);
+    bool is_cancelled = false;
+
     if (!late)
         return -ENOMEM;
-    rpc_call->is_patient = true;
-    rpc_call->late = late_answer;
-    rpc_call->late_arg = late;
-    int ret = run(rpc_call, call);
-    bool is_late = rpc_call_is_late(rpc_call);
-    HOLD(&remote->mutex);
-    if (is_late && !late->is_over) {
-        late->is_left = true;
-        LIST_INSERT_HEAD(&remote->left_locks, late, link);
+    sent->rpc_call->is_patient = true;
+    sent->rpc_call->late = late_answer;
+    sent->rpc_call->late_arg = late;
+    if (can_withdraw(waiting)) { /* a late answer can come before this fiber runs again */
+        late->taker = &waiting->taker;
+        waiting->taker.late = late;
+        waiting->taker.has_left = true;
     }
+    int ret = call_cancel_arm(cancel, wake_caller, sent->rpc_call);
+    if (ret == 0) {
+        ret = rpc_call_run(sent->rpc_call);
+        is_cancelled = call_cancel_disarm(cancel); /* ret says which came first */
+    }
+    const bool is_late = rpc_call_is_late(sent->rpc_call);
+    if (is_late)
+        late_leave(late);
+    taker_end(waiting, is_late && is_cancelled);
+    *ret_is_answered = ret == 0;
+    HOLD(&remote->mutex);
     late_unref_locked(late, is_late ? 1 : 2); /* else nobody comes for its answer */
     return ret;
 }
 
 /* --- asking again ----------------------------------------------------------------------------- */
 
-static struct late_lock *find_locked(struct remote *remote, enum fop op, uint32_t generation,
-                                     const struct writer *asked)
+/* Makes him the taker of the same request, if he had left one. */
+static bool take(struct waiting *waiting)
 {
-    struct late_lock *late;
-    LIST_FOREACH(late, &remote->left_locks, link)
-        if (!late->taker && late->op == op && late->generation == generation &&
-            late->asked.used == asked->used &&
-            memcmp(late->asked.data, asked->data, asked->used) == 0)
-            return late;
-    return NULL;
-}
+    struct remote *remote = waiting->taker.remote;
+    struct late_lock *late = NULL;
+    uint8_t room[512];
+    struct writer asked = writer_into(room, sizeof(room));
 
-static bool take(struct lock_taker *taker, enum fop op, uint32_t generation,
-                 const struct writer *asked)
-{
-    HOLD(&taker->remote->mutex);
-    taker->late = writer_ok(asked) ? find_locked(taker->remote, op, generation, asked) : NULL;
-    if (taker->late)
-        taker->late->taker = taker;
-    return taker->late != NULL;
+    encode_asked(&asked, waiting->op, waiting->args, waiting->numbers, waiting->call);
+    HOLD(&remote->mutex);
+    if (writer_ok(&asked))
+        LIST_FOREACH(late, &remote->left_locks, link)
+            if (!late->taker && late->op == waiting->op &&
+                late->generation == waiting->visit->generation && late->asked.used == asked.used &&
+                memcmp(late->asked.data, asked.data, asked.used) == 0)
+                break;
+    writer_fini(&asked);
+    if (late)
+        late->taker = &waiting->taker;
+    waiting->taker.late = late;
+    return late != NULL;
 }
 
 static void leave_again(void *arg)
 {
     struct lock_taker *taker = arg;
     HOLD(&taker->remote->mutex);
-    if (!taker->late)
-        return;
-    taker->late->taker = NULL;
-    taker->late = NULL;
     taker->has_left = true;
     fcond_wake_all(&taker->changed);
 }
 
-static void taker_wait(struct lock_taker *taker, const struct call *call)
+/* Returns why it ends if there is no answer. */
+static int taker_wait(struct lock_taker *taker, const struct call *call)
 {
     int ret = 0;
     HOLD(&taker->remote->mutex);
-    while (taker->late && ret == 0)
+    while (taker->late && !taker->has_left && ret == 0)
         if (call->deadline_ns)
             ret = fcond_wait_until(&taker->changed, &taker->remote->mutex, "lock, again",
                                    call->deadline_ns);
         else
             fcond_wait(&taker->changed, &taker->remote->mutex, "lock, again");
+    return taker->has_left ? -EINTR : -ETIMEDOUT;
 }
 
-bool left_lock_rejoin(struct remote *remote, struct call *call, enum fop op, const void *args,
-                      const int64_t numbers[2], uint32_t generation, void *reply, int *ret_result,
-                      enum fate *ret_fate)
+static int rejoin(struct waiting *waiting)
 {
-    struct lock_taker taker = { .remote = remote, .reply = reply };
-    uint8_t room[512];
-    struct writer asked = writer_into(room, sizeof(room));
+    struct call_cancel *cancel = waiting->call->cancel;
 
-    fcond_init(&taker.changed);
-    encode_asked(&asked, op, args, numbers, call);
-    bool is_taken = take(&taker, op, generation, &asked);
-    writer_fini(&asked);
-    if (!is_taken)
-        return false;
-    if (call_cancel_arm(call->cancel, leave_again, &taker) < 0)
-        leave_again(&taker);
-    taker_wait(&taker, call);
-    (void)call_cancel_disarm(call->cancel); /* the result says which came first */
-    bool is_late = taker.late != NULL;
-    leave_again(&taker); /* where the deadline passed */
-    *ret_result = taker.has_left ? is_late ? -ETIMEDOUT : -EINTR : taker.result;
-    *ret_fate = taker.is_lost ? LOST : ANSWERED;
-    return true;
+    if (call_cancel_arm(cancel, leave_again, &waiting->taker) < 0)
+        leave_again(&waiting->taker);
+    const int ret = taker_wait(&waiting->taker, waiting->call);
+    taker_end(waiting, call_cancel_disarm(cancel));
+    return ret;
+}
+
+/* --- either ----------------------------------------------------------------------------------- */
+
+/* *ret_is_bricks: the result is the brick's own. */
+static int wait_once(struct waiting waiting, enum fate *ret_fate, bool *ret_is_bricks)
+{
+    struct lock_taker *taker = &waiting.taker;
+    struct exchange sent;
+    int ret;
+
+    *ret_fate = ANSWERED;
+    *ret_is_bricks = false;
+    fcond_init(&taker->changed);
+    if (waiting.call->owner.bytes <= RPC_LK_OWNER_MAX && take(&waiting)) {
+        ret = rejoin(&waiting);
+    } else {
+        ret = exchange_begin(taker->remote, waiting.call, waiting.op, waiting.args, waiting.numbers,
+                             waiting.visit->generation, &sent);
+        if (ret < 0)
+            return ret;
+        ret = exchange_end(taker->remote, waiting.call, waiting.op, &sent,
+                           run(&waiting, &sent, ret_is_bricks), waiting.visit, taker->reply,
+                           ret_fate);
+    }
+    if (!taker->is_answered)
+        return ret;
+    *ret_is_bricks = true;
+    *ret_fate = taker->is_lost ? LOST : ANSWERED;
+    return taker->result;
+}
+
+/* A withdrawal can hit another thread's wait for the same range, which then asks again. */
+int left_lock_exchange(struct remote *remote, struct call *call, enum fop op, const void *args,
+                       const int64_t numbers[2], struct visit *visit, void *reply,
+                       enum fate *ret_fate)
+{
+    const struct waiting waiting = { .taker = { .remote = remote, .reply = reply }, .call = call,
+                                     .op = op, .args = args, .numbers = numbers, .visit = visit };
+
+    for (;;) {
+        const unsigned ended = remote->withdrawals_ended;
+        bool is_bricks;
+        const int ret = wait_once(waiting, ret_fate, &is_bricks);
+        if (ret != -EINTR || !is_bricks || remote->withdrawals_begun == ended)
+            return ret;
+        fop_reply_fini(op, reply);
+    }
 }

@@ -6,14 +6,10 @@
 #include "xlators/protocol/client/connection/exchange.h"
 
 bool lock_may_wait(enum fop op, const void *args) nowait;
-/* rpc_call_run for such a request. Its caller can leave: a late grant is given back. */
-must_check int left_lock_run(struct remote *remote, struct rpc_call *rpc_call, struct call *call,
-                             enum fop op, const void *args, const int64_t numbers[2],
-                             const struct rpc_cred *cred);
-/* Goes on waiting for the same request, if its caller had left it. false: there is none. */
-must_check bool left_lock_rejoin(struct remote *remote, struct call *call, enum fop op,
-                                 const void *args, const int64_t numbers[2], uint32_t generation,
-                                 void *reply, int *ret_result, enum fate *ret_fate);
+/* remote_exchange for such a request. Its caller can leave: a late grant is given back. */
+must_check int left_lock_exchange(struct remote *remote, struct call *call, enum fop op,
+                                  const void *args, const int64_t numbers[2], struct visit *visit,
+                                  void *reply, enum fate *ret_fate);
 /* Something of that owner's is about to be given back: what the brick may have granted him before
  * that is none. */
 void left_locks_undo_locked(struct remote *remote, const struct lkowner *owner, const gfid_t *gfid)
