@@ -370,6 +370,11 @@ def settings_that_lose_xattrs_are_reported(test, server):
     datasets = {"old": "old", "dirs": "tank/dirs"}
     server.run(f"{POOL} -o feature@zilsaxattr=disabled old /dev/vdb1")
     server.run("zfs create -o xattr=dir tank/dirs")
+    for name, fix in (("old", "zpool set feature@zilsaxattr=enabled old"),
+                      ("dirs", "zfs set xattr=sa tank/dirs")):
+        status, text = server.attempt(f"gluster volume create {name} s1:/{datasets[name]}/b force")
+        test.check(status != 0 and fix in text, "the brick is refused, with the cure: " + text)
+    server.run("gluster volume set all cluster.allow-unsynced-xattrs on")
     for name, dataset in datasets.items():
         server.volume(name, f"s1:/{dataset}/b")
         server.run(f"touch /mnt/{name}/f && setfattr -n user.x -v first /mnt/{name}/f")
@@ -378,6 +383,7 @@ def settings_that_lose_xattrs_are_reported(test, server):
     for name in datasets:
         server.cure(server.see("XATTRS_NOT_SYNCED", name), name)
     test.equal(xattrs_after_power_cut(server, datasets, "third"), ["third"] * 2, "after the cure")
+    server.run("gluster volume reset all cluster.allow-unsynced-xattrs")
     for name in datasets:
         server.stop(name)
 

@@ -42,7 +42,7 @@ static void looking_unref(struct looking *looking)
 }
 
 /* The mount that holds path: the longest directory above it, of those the latest. */
-static void mount_find(const char *path, json_t *detail)
+void fs_mount_find(const char *path, json_t *detail)
 {
     AUTO_FREE char *line = malloc(MOUNT_LINE_BYTES), *real = realpath(path, NULL);
     FILE *mounts = setmntent("/proc/self/mounts", "r");
@@ -77,7 +77,7 @@ static json_t *detail_make(const json_t *input)
                                (json_int_t)(fs.f_bfree * fs.f_frsize), "inodes-total",
                                (json_int_t)fs.f_files, "inodes-free", (json_int_t)fs.f_ffree);
     if (detail)
-        mount_find(path, detail);
+        fs_mount_find(path, detail);
     return detail;
 }
 

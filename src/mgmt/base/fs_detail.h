@@ -9,6 +9,8 @@
 
 /* The `detail` of docs/management.md; {} when the file system has not answered until then. */
 json_t *fs_detail(const char *path, uint64_t until_ns);
+/* On a worker: adds its "device", "file-system" and "mount-options". The path need not exist. */
+void fs_mount_find(const char *path, json_t *detail);
 
 /* Runs another such function on a worker, and takes `input`. While it runs, callers with the same
  * key share its result. */

@@ -8,10 +8,28 @@
 
 #include "core/sync.h"
 #include "mgmt/base/fs_detail.h"
+#include "mgmt/command/change.h"
 #include "mgmt/process/script.h"
 #include "rpc/json_fields.h"
 
 #define UNCHECKED "unchecked"
+#define UNSYNCED_OPTION "cluster.allow-unsynced-xattrs"
+
+/* Settings of ZFS with which fsync leaves xattrs out. */
+static const struct xattr_flaw {
+    const char *word, *reason, *fix;
+    const char *delimiters; /* as for device_fix; NULL: the fix takes no device */
+    const char *advice;
+} xattr_flaws[] = {
+    { "no-zilsaxattr", "its ZFS pool lacks the feature zilsaxattr",
+      "zpool set feature@zilsaxattr=enabled", "/",
+      "That needs ZFS 2.2, and a pool whose 'compatibility' allows it. Older releases may then be "
+      "unable to write to the pool." },
+    { "zil-saxattr-off", "ZFS runs with zfs_zil_saxattr=0",
+      "echo 1 >/sys/module/zfs/parameters/zfs_zil_saxattr", NULL,
+      "Remove the option from /etc/modprobe.d too." },
+    { "xattr-dir", "its dataset stores xattrs in directories", "zfs set xattr=sa", "", NULL },
+};
 
 /* --- the survey ------------------------------------------------------------------------------- */
 
@@ -79,6 +97,46 @@ json_t *file_system_row(const json_t *surveyed)
     return row;
 }
 
+/* --- new bricks ------------------------------------------------------------------------------- */
+
+static int flaw_refuse(struct change *change, const struct brick *brick, const char *dataset,
+                       const struct xattr_flaw *flaw)
+{
+    AUTO_FREE char *name = strndup(dataset, strcspn(dataset, flaw->delimiters ?: ""));
+    AUTO_FREE char *word = name ? shell_word(name) : NULL;
+
+    if (!word)
+        return -ENOMEM;
+    return refuse(change,
+                  "A power cut could lose the IDs of synced files on brick %s:%s: %s. On that "
+                  "server, run '%s%s%s'. %s%sTo accept the risk instead, run: gluster volume set "
+                  "all " UNSYNCED_OPTION " on",
+                  brick->host, brick->path, flaw->reason, flaw->fix, flaw->delimiters ? " " : "",
+                  flaw->delimiters ? word : "", flaw->advice ?: "", flaw->advice ? " " : "");
+}
+
+/* A check that fails refuses nothing: health repeats it. */
+int file_system_check_brick(struct change *change, const struct brick *brick, const char *real)
+{
+    json_auto_t *disk = json_object();
+    char output[SCRIPT_OUTPUT_SIZE];
+    bool is_allowed = false;
+
+    (void)!option_parse_bool(option_set_get(&change->next->options, UNSYNCED_OPTION) ?: "off",
+                             &is_allowed);
+    if (is_allowed || env_kind() == ENV_SIM)
+        return 0;
+    fs_mount_find(real, disk);
+    const char *dataset = field_text(disk, "device");
+    if (!field_is(disk, "file-system", "zfs") ||
+        script_run(&change->glusterd->paths, METHOD_ZFS, "check", dataset, NULL, output) < 0)
+        return 0;
+    for (size_t i = 0; i < ARRAY_SIZE(xattr_flaws); i++)
+        if (strstr(output, xattr_flaws[i].word))
+            return flaw_refuse(change, brick, dataset, &xattr_flaws[i]);
+    return 0;
+}
+
 /* --- findings --------------------------------------------------------------------------------- */
 
 static const json_t *row_of(const struct finding *f)
@@ -139,27 +197,22 @@ static void sync_ignored(struct finding *f)
         finding_advice(f, "Remove the option from /etc/fstab too.");
 }
 
-static void xattrs_report(struct finding *f, const char *reason)
-{
-    finding_text(f, "A power cut can lose the IDs and heal marks of synced files on brick %s: %s.",
-                 f->name, reason);
-}
-
 static void xattrs_not_synced(struct finding *f)
 {
-    if (has(f, "no-zilsaxattr")) {
-        xattrs_report(f, "its ZFS pool lacks the feature zilsaxattr");
-        device_fix(f, "zpool set feature@zilsaxattr=enabled", "/");
-        finding_advice(f, "That needs ZFS 2.2, and a pool whose 'compatibility' allows it. Older "
-                          "releases may then be unable to write to the pool.");
-    } else if (has(f, "zil-saxattr-off")) {
-        xattrs_report(f, "ZFS runs with zfs_zil_saxattr=0");
-        finding_fix(f, field_text(f->brick, "server"),
-                    "echo 1 >/sys/module/zfs/parameters/zfs_zil_saxattr");
-        finding_advice(f, "Remove the option from /etc/modprobe.d too.");
-    } else if (has(f, "xattr-dir")) {
-        xattrs_report(f, "its dataset stores xattrs in directories");
-        device_fix(f, "zfs set xattr=sa", "");
+    for (size_t i = 0; i < ARRAY_SIZE(xattr_flaws); i++) {
+        const struct xattr_flaw *flaw = &xattr_flaws[i];
+        if (!has(f, flaw->word))
+            continue;
+        finding_text(f,
+                     "A power cut can lose the IDs and heal marks of synced files on brick %s: %s.",
+                     f->name, flaw->reason);
+        if (flaw->delimiters)
+            device_fix(f, flaw->fix, flaw->delimiters);
+        else
+            finding_fix(f, field_text(f->brick, "server"), "%s", flaw->fix);
+        if (flaw->advice)
+            finding_advice(f, "%s", flaw->advice);
+        return;
     }
 }
 

@@ -12,5 +12,9 @@ json_t *file_system_check(const struct paths *paths, const json_t *disk, uint64_
 json_t *file_system_row(const json_t *surveyed) nowait;
 /* Whether the settings of a brick of the report have never been read. */
 bool file_system_is_unchecked(const json_t *brick) nowait;
+/* Refuses a new brick on ZFS whose fsync leaves xattrs out. */
+struct change;
+must_check int file_system_check_brick(struct change *change, const struct brick *brick,
+                                       const char *real);
 
 extern const struct finding_kind file_system_findings[];

@@ -38,5 +38,6 @@ const struct feature volume_health = {
 };
 
 const struct feature file_system_health = {
+    .check_brick = file_system_check_brick,
     .findings = { file_system_findings, lease_findings },
 };
