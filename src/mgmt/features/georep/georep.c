@@ -221,6 +221,8 @@ static int state_check(struct change *change, const json_t *session)
                       "Volume %s is a secondary, and sessions cannot be chained. Promote it, or "
                       "replicate from its primary",
                       change->name);
+    if (is_verb(change, "start"))
+        return geo_points_check_start(change, session);
     if (!(is_verb(change, "pause") && is_paused && !forces) &&
         !(is_verb(change, "resume") && !is_paused && !(forces && is_started)))
         return 0;

@@ -90,15 +90,13 @@ static void point_old(struct finding *f)
     }
 }
 
-/* A session for which someone has decided has the key. */
 static void points_off(struct finding *f)
 {
     json_auto_t *sessions = geo_sessions(f->configured);
 
     for (size_t i = 0; i < json_array_size(sessions); i++) {
         const json_t *session = json_array_get(sessions, i);
-        if (!field_is(session, "state", "Started") ||
-            field_is_known(json_object_get(session, "config"), "point_interval"))
+        if (!field_is(session, "state", "Started") || !geo_points_are_undecided(session))
             continue;
         finding_text(f, "The session from volume %s to " GEO_URL " has no recovery points.",
                      f->name, GEO_URL_PARTS(session));
@@ -182,7 +180,7 @@ static void copy_missing(struct finding *f)
 const struct finding_kind point_findings[] = {
     { "GEOREP_POINT_OLD", SEVERITY_WARNING, SCOPE_VOLUME, point_old,
       "A failover would lose the changes since then. The status on the primary says why." },
-    { "GEOREP_NO_POINTS", SEVERITY_NOTICE, SCOPE_VOLUME, points_off,
+    { "GEOREP_NO_POINTS", SEVERITY_WARNING, SCOPE_VOLUME, points_off,
       GEO_LIVE_WARNING ". The interval 0 accepts that." },
     { "GEOREP_SUPERSEDED", SEVERITY_WARNING, SCOPE_VOLUME, primary_superseded,
       "That makes it the secondary. To go on here instead, turn features.read-only off." },

@@ -83,6 +83,9 @@ must_check int geo_sources_delete(struct change *change, const json_t *session);
 /* For a new session: turns points on, or notes why not. */
 void geo_points_choose(struct change *change, const struct volume *volume, json_t *session,
                        json_t **note);
+/* Whether it has no recovery points, and nobody has set its interval to 0 to accept that. */
+bool geo_points_are_undecided(const json_t *session) nowait;
+must_check int geo_points_check_start(struct change *change, const json_t *session) nowait;
 /* After `config` has set that key. */
 must_check int geo_points_configure(struct change *change, json_t *session, const char *key,
                                     json_t **note);

@@ -172,6 +172,8 @@ void geo_points_choose(struct change *change, const struct volume *volume, json_
         ret = geo_reply_check(change, geo_keys_probe(change->glusterd, volume, session));
     if (ret < 0 || !field_is_known(config, "point_interval"))
         field_put(config, "point_interval", json_string(ret < 0 ? "0" : GEO_AUTO_INTERVAL));
+    if (ret < 0)
+        field_put(session, "no-points", json_string(change->message ?: strerror(-ret)));
     if (ret == 0)
         points_begin(session);
     else
@@ -182,10 +184,39 @@ void geo_points_choose(struct change *change, const struct volume *volume, json_
     free(TAKE(change->message));
 }
 
+bool geo_points_are_undecided(const json_t *session)
+{
+    return !geo_point_interval(session) && !command_truth(session, "declines-points");
+}
+
+/* A session that has run before goes on, and health asks for the decision. */
+int geo_points_check_start(struct change *change, const json_t *session)
+{
+    const bool keeps_deleted = field_is(json_object_get(session, "config"), "ignore_deletes",
+                                        "true");
+
+    if (!field_is(session, "state", "Created") || !geo_points_are_undecided(session))
+        return 0;
+    return refuse(change,
+                  GEO_LIVE_WARNING
+                  ", because this session has no recovery points.\nReason: %s\n"
+                  "Once that is put right, set `config point-interval auto`. To go without them, "
+                  "run: gluster volume geo-replication %s " GEO_URL " config point-interval 0",
+                  command_text(session, "no-points",
+                               keeps_deleted ? "ignore-deletes is on"
+                                             : "point-interval is not set"),
+                  change->name, GEO_URL_PARTS(session));
+}
+
 int geo_points_configure(struct change *change, json_t *session, const char *key, json_t **note)
 {
     json_auto_t *config = geo_config(session);
 
+    if (strcmp(key, "point_interval") == 0) {
+        json_object_del(session, "no-points");
+        field_put(session, "declines-points",
+                  json_boolean(field_is(json_object_get(session, "config"), key, "0")));
+    }
     if ((strcmp(key, "point_interval") != 0 && strcmp(key, "ignore_deletes") != 0) ||
         field_is(config, "point_interval", "0"))
         return 0;
