@@ -15,6 +15,8 @@ static const struct {
     [REFUSAL_HOST] = { "host", "" },
     [REFUSAL_USER] = { "user", " from a port above 1023, as programs do that are not root" },
     [REFUSAL_UNRESOLVED] = { "unresolved", " while no name server answers for its lists of hosts" },
+    [REFUSAL_GLUSTERFS] = { "glusterfs", " with GlusterFS's client, which can lose data there. "
+                                         "Install Mortar's client, or accept that risk" },
     [REFUSAL_SERVER_USER] = { "server-user", "" },
     [REFUSAL_KEY] = { "key", " without a key for it" },
     [REFUSAL_NFS_HOST] = { "nfs-host", " over NFS" },
@@ -50,6 +52,8 @@ void refusal_command(const struct refusal *refusal, char *text, size_t size)
     if (refusal->reason == REFUSAL_SERVER_USER)
         snprintf(text, size, "groupadd -rf " LOGIN_GROUP " && usermod -aG " LOGIN_GROUP " %s",
                  refusal->user);
+    else if (refusal->reason == REFUSAL_GLUSTERFS)
+        snprintf(text, size, "gluster volume set %s auth.glusterfs-clients on", refusal->volume);
     else
         snprintf(text, size, "gluster volume allow %s %s%s", refusal->volume, refusal->address,
                  refusal->reason == REFUSAL_USER ? " any-user" : "");

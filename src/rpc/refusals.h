@@ -30,6 +30,7 @@ enum refusal_reason {
     REFUSAL_HOST,
     REFUSAL_USER,
     REFUSAL_UNRESOLVED,  /* for now */
+    REFUSAL_GLUSTERFS,   /* its client is unsafe on that volume */
     REFUSAL_SERVER_USER, /* on the server that refuses it */
     REFUSAL_KEY,
     REFUSAL_NFS_HOST,
@@ -59,7 +60,7 @@ struct refusal refusal_from(enum refusal_reason reason, const char *volume,
                             const struct env_address *peer) nowait;
 /* A sentence that says who may not do what. */
 void refusal_describe(const struct refusal *refusal, char *text, size_t size) nowait;
-/* The command that lifts a refusal for one of the first four reasons. */
+/* The command that lifts a refusal for one of the first five reasons. */
 void refusal_command(const struct refusal *refusal, char *text, size_t size) nowait;
 /* Both. The command ends the text, so that it can be copied. */
 void refusal_explain(const struct refusal *refusal, char *text, size_t size) nowait;

@@ -111,7 +111,7 @@ def control_requests(server):
 def status_of(report):
     """It is "open" if all that degrades the pool is the volumes of an earlier release."""
     codes = {one["code"] for one in report["findings"] if one["severity"] != "notice"}
-    is_open = report["status"] == "degraded" and codes == {"VOLUME_OPEN"}
+    is_open = report["status"] == "degraded" and codes <= {"VOLUME_OPEN", "DEFAULTS_UNSAFE"}
     return "open" if is_open else report["status"]
 
 

@@ -16,7 +16,8 @@ With dns=True, names come from `pool.dns` (name_server.py). With bridged=True, e
 is a bridge that also has a guest.
 
 Unless closed=True, each probed server accepts the test's network, and each new volume admits
-every user there.
+every user there. Unless `keeps_defaults` is set, two replicas have no quorum, a session may lack
+recovery points, and `mount` admits GlusterFS's client.
 
 With MORTAR_SECURE=1, `create` secures the pool and admits its hosts, with nogroup, to the volume.
 """
@@ -173,7 +174,18 @@ class Server(Host):
         result = self.run_gluster(*words, ok=ok)
         if admits and command[:2] == ["volume", "create"] and result.status == 0 and command[2:]:
             self.run_gluster("volume", "allow", command[2], SUBNET, "any-user")
+        if admits and result.status == 0:
+            self.accept_risks(command, result.text)
         return result
+
+    def accept_risks(self, command, reply):
+        """As a user would who needs a lone second replica, or a session without recovery points."""
+        if self.pool.keeps_defaults:
+            return
+        if "Note: with two replicas" in reply:
+            self.run_gluster("volume", "set", command[2], "cluster.quorum-type", "none")
+        if "Note: the session has no recovery points" in reply:
+            self.run_gluster(*command[:4], "config", "point-interval", "0")
 
     def run_gluster(self, *words, ok=None):
         return self.run([program(self.kind, "gluster"), "--mode=script", *words], ok=ok,
@@ -256,7 +268,7 @@ class Cluster:
     def __init__(self, test, servers=3, kind="ours", probe=True, dns=False, bridged=False,
                  closed=False):
         self.test, self.kind, self.dir = test, kind, test.fresh_dir("cluster")
-        self.is_closed = closed
+        self.is_closed = self.keeps_defaults = closed
         self.client = Host(test, "client", NETWORK + "254")
         self.servers, self.hosts, self.cuts, self.brick_count = [], [self.client], set(), 0
         self.set_up_client()
@@ -342,7 +354,15 @@ class Cluster:
             if token := invite(self[0], host.name, volume):
                 host.run([program("ours", "gluster-join"), "--group=nogroup", self[0].name, token])
 
+    def admit_glusterfs(self, volume):
+        """GlusterFS's own servers need no such step, and earlier releases refuse it."""
+        running = [one for one in self.servers if one.kind == "ours" and one.glusterd.is_running()]
+        if running and not self.keeps_defaults:
+            running[0].run_gluster("volume", "set", volume, "auth.glusterfs-clients", "on")
+
     def mount(self, volume, kind="ours", on=None, args=()):
+        if kind == "genuine":
+            self.admit_glusterfs(volume)
         return Mount(self, volume, kind, on or self.client, args).mount()
 
     def move_addresses(self, addresses):

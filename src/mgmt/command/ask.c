@@ -111,3 +111,17 @@ json_t *data_bricks_ask(struct glusterd *glusterd, const struct volume *volume, 
     return bricks_ask_all(glusterd, volume, ALL_BRICKS,
                           json_pack("{s:s, s:s}", "command", "ask", "what", what), until_ns);
 }
+
+int glusterfs_client_find(struct glusterd *glusterd, const struct volume *volume, json_t **ret_host)
+{
+    json_auto_t *replies = bricks_ask_all(glusterd, volume, ALL_BRICKS,
+                                          json_pack("{s:s, s:s}", "command", "status", "view",
+                                                    "clients"),
+                                          env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+
+    for (size_t i = 0; i < json_array_size(replies); i++)
+        for_each_in(client, json_array_get(replies, i), "clients")
+            if (field_is(client, "version", "glusterfs"))
+                return (*ret_host = json_string(field_text(client, "hostname"))) ? 0 : -ENOMEM;
+    return replies ? 0 : -ENOMEM;
+}

@@ -27,3 +27,6 @@ json_t *bricks_survey(struct glusterd *glusterd, const struct volume *only, json
 const char *replies_refusal(const json_t *replies, const char *fallback) nowait;
 /* How many bricks answered. */
 unsigned replies_count(const json_t *replies) nowait;
+/* Sets *ret_host to the address of a connected client that runs GlusterFS, if there is one. */
+must_check int glusterfs_client_find(struct glusterd *glusterd, const struct volume *volume,
+                                     json_t **ret_host);

@@ -21,6 +21,7 @@ mgmt_sources += files(
     'records/spread.c',
     'records/trash.c',
     'task.c',
+    'safe_options.c',
     'topology.c',
     'unsupported.c',
     'volume.c',

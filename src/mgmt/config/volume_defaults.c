@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "mgmt/config/records/quota.h"
+#include "mgmt/config/safe_options.h"
 #include "mgmt/config/volume.h"
 
 enum default_flags {
@@ -34,8 +35,6 @@ static const struct volume_default leftovers[] = {
     { "cluster.choose-local", "off", OF_REPLICAS, "servers read from their own replica" },
     { "client.event-threads", "4", OF_REPLICAS, "small writes do not change threads" },
 };
-
-static_assert(ARRAY_SIZE(defaults) + ARRAY_SIZE(leftovers) <= VOLUME_GAPS_MAX, "all fit");
 
 static bool applies(const struct volume_default *row, const struct volume *volume)
 {
@@ -85,6 +84,10 @@ unsigned volume_gaps(const struct volume *volume, struct volume_gap gaps[VOLUME_
 {
     unsigned count = 0;
 
+    for (const struct safe_option *row = safe_options; row->key; row++)
+        if (safe_option_is_missing(row, volume))
+            gaps[count++] = (struct volume_gap){ row->key, row->value, row->gain, false };
+    assert(count + ARRAY_SIZE(defaults) + ARRAY_SIZE(leftovers) <= VOLUME_GAPS_MAX);
     for (unsigned i = 0; i < ARRAY_SIZE(defaults); i++) {
         const struct volume_default *row = &defaults[i];
         if (row->gain && is_missing(row, volume))

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "mgmt/config/records/placement.h"
+#include "mgmt/config/safe_options.h"
 #include "mgmt/health/findings.h"
 #include "rpc/json_fields.h"
 
@@ -10,7 +11,7 @@ static void replica_2(struct finding *f)
 {
     const struct volume *volume = f->configured;
 
-    if (volume->type != VOLUME_REPLICATE || volume->replica != 2 || volume->thin_arbiter)
+    if (!volume_has_two_replicas(volume))
         return;
     finding_text(f,
                  "Volume %s has two replicas and no arbiter: a failure can stop it or cause a "

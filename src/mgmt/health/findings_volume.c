@@ -7,6 +7,7 @@
 #include "mgmt/config/records/georep.h"
 #include "mgmt/config/records/move.h"
 #include "mgmt/config/records/placement.h"
+#include "mgmt/config/safe_options.h"
 #include "mgmt/config/volume_defaults.h"
 #include "mgmt/config/volume_option.h"
 #include "mgmt/health/findings.h"
@@ -361,6 +362,22 @@ static json_t *leaving_bricks(const struct finding *f)
     return words;
 }
 
+static void defaults_unsafe(struct finding *f)
+{
+    const struct safe_option *row = safe_options;
+
+    while (row->key && !safe_option_is_missing(row, f->configured))
+        row++;
+    if (!row->key)
+        return;
+    finding_text(f, "Volume %s can lose data: %s.", f->name, row->risk);
+    if (finding_pool_is_mixed(f))
+        return finding_advice(f, "Decide on it when the last server runs this release.");
+    finding_fix(f, NULL, "gluster volume set %s %s %s", f->name, row->key, row->value);
+    finding_advice(f, "Then %s. To accept the risk instead, set it to '%s'.", row->gain,
+                   row->declined);
+}
+
 static void defaults_missing(struct finding *f)
 {
     struct volume_gap gaps[VOLUME_GAPS_MAX];
@@ -581,6 +598,7 @@ const struct finding_kind volume_findings[] = {
     { "REBALANCE_FAILED", SEVERITY_WARNING, SCOPE_VOLUME, rebalance_failed,
       "Remove the cause first. Files that were not moved stay where they are." },
     { "QUARANTINE_USED", SEVERITY_NOTICE, SCOPE_VOLUME, quarantine_used, NULL },
+    { "DEFAULTS_UNSAFE", SEVERITY_WARNING, SCOPE_VOLUME, defaults_unsafe, NULL },
     { "DEFAULTS_MISSING", SEVERITY_NOTICE, SCOPE_VOLUME, defaults_missing,
       "Without 'apply', the command only lists them. A value that you have set stays." },
     { "READS_NOT_LOCAL", SEVERITY_NOTICE, SCOPE_VOLUME, remote_reads,

@@ -8,9 +8,10 @@
 #include "mgmt/config/records/access.h"
 #include "mgmt/config/records/bitrot.h"
 #include "mgmt/config/records/journal.h"
-#include "mgmt/config/records/shares.h"
 #include "mgmt/config/records/quota.h"
 #include "mgmt/config/records/served.h"
+#include "mgmt/config/records/shares.h"
+#include "mgmt/config/safe_options.h"
 #include "mgmt/volgen/volgen.h"
 #include "mgmt/volgen/volgen_graph.h"
 #include "mgmt/volgen/volgen_layers.h"
@@ -200,6 +201,8 @@ static void put_admission(struct volgen *gen)
     AUTO_FREE char *servers = access_servers(gen->config, volume);
 
     volgen_put(gen, ADMISSION_VOLUME_OPTION, "%s", volume_origin_name(volume));
+    if (volume_refuses_glusterfs(volume))
+        volgen_put(gen, "glusterfs-clients", "off");
     if (!servers)
         gen->error = gen->error ?: -ENOMEM;
     else if (!host_list_has(rules.allow, "*"))

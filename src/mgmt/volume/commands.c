@@ -3,6 +3,7 @@
 
 #include "mgmt/command/progress.h"
 #include "mgmt/feature.h"
+#include "mgmt/volume/options/safe_check.h"
 
 static const struct command commands[] = {
     { "volume-create", volume_create, COMMAND_NOTED },
@@ -48,4 +49,6 @@ static const struct command commands[] = {
     { 0 },
 };
 
-const struct feature volume_commands = { .commands = commands, .steps = server_commands };
+const struct feature volume_commands = { .commands = commands,
+                                         .steps = server_commands,
+                                         .check = safe_options_check };

@@ -26,6 +26,7 @@ mgmt_sources += files(
     'options/virt_blocks.c',
     'options/option_targets.c',
     'options/options.c',
+    'options/safe_check.c',
     'peers/accept.c',
     'peers/adopt.c',
     'peers/peers.c',

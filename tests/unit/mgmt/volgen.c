@@ -19,7 +19,7 @@
 static const char client_text[] = "volume V-client-0\n"
                                   "    type protocol/client\n"
                                   "    option send-gids true\n"
-                                  "    option strict-locks off\n"
+                                  "    option strict-locks on\n"
                                   "    option transport.socket.keepalive-count 9\n"
                                   "    option transport.socket.keepalive-interval 2\n"
                                   "    option transport.socket.keepalive-time 20\n"

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "mgmt/config/records/secure.h"
+#include "mgmt/config/safe_options.h"
 #include "mgmt/config/volume.h"
 
 /* --- lists ------------------------------------------------------------------------------------ */
@@ -190,6 +191,7 @@ static const struct protection {
     { REJECT_OPTION, NULL },
     { ANY_USER_OPTION, NO_HOST },
     { "auth.ssl-allow", NULL },
+    { GLUSTERFS_CLIENTS_OPTION, "auto" },
     { INSECURE_OPTION, "off" },
     { "client.bind-insecure", "off" },
     { "server.ssl", "on" },

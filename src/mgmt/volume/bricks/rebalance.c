@@ -174,21 +174,15 @@ int task_check_no_removal(struct change *change)
 /* They never read the layout of /.shard again, so bricks would have to refuse their new blocks. */
 static int check_no_glusterfs_clients(struct change *change)
 {
-    json_auto_t *replies = bricks_ask_all(change->glusterd, change->volume, ALL_BRICKS,
-                                          json_pack("{s:s, s:s}", "command", "status", "view",
-                                                    "clients"),
-                                          env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+    json_auto_t *client = NULL;
+    const int ret = glusterfs_client_find(change->glusterd, change->volume, &client);
 
-    for (size_t i = 0; i < json_array_size(replies); i++)
-        for_each_in(client, json_array_get(replies, i), "clients")
-            if (field_is(client, "version", "glusterfs"))
-                return refuse(
-                    change,
-                    "Volume %s is sharded, and its client %s runs GlusterFS, which cannot "
-                    "follow a change of the layout. Unmount or upgrade all such clients "
-                    "first",
-                    change->name, field_text(client, "hostname"));
-    return replies ? 0 : -ENOMEM;
+    if (ret < 0 || !client)
+        return ret;
+    return refuse(change,
+                  "Volume %s is sharded, and its client %s runs GlusterFS, which cannot "
+                  "follow a change of the layout. Unmount or upgrade all such clients first",
+                  change->name, json_string_value(client));
 }
 
 int task_begin(struct change *change, enum rebalance_kind kind)

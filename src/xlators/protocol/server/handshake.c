@@ -135,6 +135,8 @@ static int authenticate(struct handshake *shake, const char *brick, bool *ret_tr
         return refuse(shake, -EACCES, "Authentication failed%s%s",
                       request.tls_name ? " for certificate name " : "",
                       request.tls_name ? request.tls_name : "");
+    if (!server->admits_glusterfs && !peer_is_mortar(shake->in))
+        return refuse_unknown(shake, REFUSAL_GLUSTERFS);
     return 0;
 }
 

@@ -516,6 +516,8 @@ static const struct option server_options[] = {
       .help = "This server's name in volfiles. Without brick-id: refuse any other remote-host." },
     { .name = ADMISSION_VOLUME_OPTION, .type = OPT_STR, .flags = OPTION_BY_HOOK,
       .help = "The volume's name, for refusals. With it, a login or key needs no low port." },
+    OPTION_BOOL(struct server, admits_glusterfs, "glusterfs-clients", .fallback = "on",
+                .flags = OPTION_LIVE, .help = "Off: refuse new connections of GlusterFS's client."),
     { .name = ADMISSION_SERVERS_OPTION, .type = OPT_ANY, .flags = OPTION_BY_HOOK,
       .help = "The pool's servers, which may connect from ports below 1024." },
     { .name = ADMISSION_ANY_USER_OPTION, .type = OPT_ANY, .flags = OPTION_BY_HOOK,

@@ -62,6 +62,7 @@ struct server {
     struct top_meter top;
     struct server_bulk bulk;
     struct cache_holders cache;
+    _Atomic bool admits_glusterfs;
     struct same_host *same_host;   /* NULL: all clients use the configured transport */
     _Atomic unsigned suspended_rights; /* enum bypass: not granted for a while after a recall */
     _Atomic uint64_t suspended_until_ns;
