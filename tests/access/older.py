@@ -23,6 +23,7 @@ def replace_programs(site):
         server.kill()
         server.start("ours")
     site.pool.kind = "ours"
+    site.cure(site.see("DEFAULTS_UNSAFE", "degraded", "v", "both replicas"))
     site.await_report(lambda report: {one["code"] for one in report["findings"]
                                       if one["severity"] != "notice"} == {"VOLUME_OPEN"},
                       "the pool is well, but its volumes are open")

@@ -357,6 +357,8 @@ class Side:
         done.stderr = harness.ROUTINE_NOTE.sub("", done.stderr)
         done.stdout = re.sub(r"\nNote: \S+ has no effect in Mortar: [^<\n]*", "", done.stdout)
         done.stdout = without_any_user(done.stdout)
+        if self.is_ours:    # our default is the safe one
+            done.stdout = re.sub(r"(client\.strict-locks +)on ", r"\1off", done.stdout)
         if line == "volume set help" and self.is_ours:   # ours adds the other options that act
             with open(RECORD, encoding="utf-8") as record:
                 known = record.read()

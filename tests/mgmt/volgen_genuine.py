@@ -275,6 +275,9 @@ def compare_files(test, names, what):
         for name in sorted(set(genuine) & set(made[volume])):
             # our own addition for features.acl off
             made[volume][name] = made[volume][name].replace("    option skip-permissions on\n", "")
+            if "strict-locks off" in genuine[name]:     # the default, which we have changed
+                made[volume][name] = made[volume][name].replace("strict-locks on",
+                                                                "strict-locks off")
             test.check(made[volume][name] == genuine[name], "%s: %s/%s is the same%s" % (
                 what, volume, name, first_difference(made[volume][name], genuine[name])))
 
@@ -301,7 +304,7 @@ def shown(row):
 def compare_values(test, glusterd):
     made = ours(test)["options"]
     for volume in SHAPES:
-        genuine = [(key, value.strip()) for key, value in
+        genuine = [(key, "on" if key == "client.strict-locks" else value.strip()) for key, value in
                    values_of(glusterd.ask("volume", "get", volume, "all")[1])]
         mine = [shown(row) for row in made[volume]]
         test.equal([row for row in mine if row not in genuine], [], "only ours, of " + volume)

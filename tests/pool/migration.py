@@ -111,6 +111,7 @@ def admit_under_glusterfs(pool):
     """The guide's steps. The writer's mount predates the closing, so it has a port above 1023."""
     pool[0].gluster("volume", "allow", "v", *(server.address for server in pool.servers))
     pool[0].gluster("volume", "set", "v", "server.allow-insecure", "on")
+    pool[0].gluster("volume", "set", "v", "auth.glusterfs-clients", "on")
 
 
 def there_and_back(test, pool):
