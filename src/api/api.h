@@ -109,6 +109,7 @@ struct file {                        /* what a glfs_fd_t stands for */
     _Atomic bool is_dirty, has_locks; /* since the latest flush */
     _Atomic bool has_large_sectors;  /* its disk refuses O_DIRECT of less than 4096 bytes */
     struct listing *listing;         /* of a directory */
+    struct image_guard *guard;       /* or NULL; set under volume->mutex */
     LIST_ENTRY(file) link;           /* in volume->files; under volume->mutex, as what follows */
     glfs_recall_cbk recall_fn;       /* NULL: it is not told when a lease is asked back */
     void *recall_data;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "api/data.h"
+#include "api/image_guard.h"
 #include "api/leased.h"
 #include "api/place.h"
 #include "api/ring.h"
@@ -37,6 +38,7 @@ struct job {
     TAILQ_ENTRY(job) link;    /* see order_enter, as the next two */
     uint64_t number;
     bool is_delayable;
+    bool is_guarded;          /* it must pass the image's guard first */
     struct iovec iov[];       /* a copy: the program's may be on its stack */
 };
 
@@ -58,6 +60,8 @@ static void job_answer(struct callback *callback)
     struct glfs_stat pre, post;
     bool has_pre = ret >= 0 && job->deed.op != FOP_READV;
 
+    if (ret >= 0)
+        image_guard_note(job->file, &job->deed, ret);
     glfs_stat_fill(job->file->volume, &job->deed.pre, &pre);
     glfs_stat_fill(job->file->volume, &job->deed.post, &post);
     errno = errno_of(job);
@@ -132,7 +136,9 @@ static void job_run_in_order(void *arg)
 
     if (job->deed.iov_count == 0)
         order_wait(job);
-    job_do(job);
+    job->ret = job->is_guarded ? image_guard_pass(job->file) : 0;
+    if (job->ret == 0)
+        job_do(job);
     order_leave(job);
     jobs_in_graph--;
     job_end(job);
@@ -154,7 +160,8 @@ static int job_start_in_graph(struct job *job)
     const unsigned count = ++jobs_in_graph;
     struct lane *lane = may_move ? offload_choose_lane(count) : lane_get(0);
 
-    order_enter(job, job->deed.op == FOP_WRITEV && (lane != lane_get(0) || may_offload_copy(job)));
+    order_enter(job, job->is_guarded || (job->deed.op == FOP_WRITEV &&
+                                         (lane != lane_get(0) || may_offload_copy(job))));
     const int ret = fiber_start_on(lane, "glfs async", job_run_in_order, job);
     if (ret < 0) {
         order_leave(job);
@@ -227,7 +234,8 @@ static int job_start(struct guest *guest, const struct deed *deed, struct reply 
     place_enter_again(job->file->handle);
     if (deed->op != FOP_READV)
         file_change_begin(job->file);
-    int ret = job_start_leased(job) ? 0 : job_start_in_graph(job);
+    job->is_guarded = image_guard_is_due(job->file, deed);
+    int ret = !job->is_guarded && job_start_leased(job) ? 0 : job_start_in_graph(job);
     if (ret < 0) {
         if (deed->op != FOP_READV)
             file_change_end(job->file);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/api.h"
+#include "api/image_guard.h"
 #include "api/place.h"
 #include "graph/gate.h"
 #include "graph/set_id.h"
@@ -52,6 +53,7 @@ static void file_end(void *object)
     {
         HOLD(&volume->mutex);
         LIST_REMOVE(file, link);
+        image_guard_free_locked(file->guard);
     }
     graph_enter(volume->graph);
     fd_unref(file->fd);
@@ -221,6 +223,26 @@ long file_open(struct guest *guest, const struct spot *spot, void *arg)
     return ret < 0 ? ret : open_found(guest, spot, opening);
 }
 
+/* An image is emptied only once it is locked. */
+static glfs_fd_t *open_path(glfs_t *fs, const char *path, unsigned wishes, struct opening *opening)
+{
+    const bool is_image = image_guard_applies(opening->flags);
+    const bool truncates = is_image && (opening->flags & O_TRUNC);
+
+    if (truncates)
+        opening->flags &= ~O_TRUNC;
+    if (path_call(fs, path, wishes, file_open, opening) < 0)
+        return NULL;
+    int ret = is_image ? image_guard_begin(opening->handle, path) : 0;
+    if (ret == 0 && truncates && glfs_ftruncate(opening->handle, 0, NULL, NULL) < 0)
+        ret = -errno;
+    if (ret == 0)
+        return opening->handle;
+    glfs_close(opening->handle);
+    errno = -ret;
+    return NULL;
+}
+
 /* O_CREAT | O_DIRECTORY makes no directory, here as there. */
 glfs_fd_t *glfs_open(glfs_t *fs, const char *path, int flags)
 {
@@ -228,14 +250,14 @@ glfs_fd_t *glfs_open(glfs_t *fs, const char *path, int flags)
 
     if ((flags & (O_CREAT | O_DIRECTORY)) == O_CREAT)
         opening.may_create = true; /* so that a directory is refused; a missing name is, too */
-    return path_call(fs, path, FOLLOW, file_open, &opening) < 0 ? NULL : opening.handle;
+    return open_path(fs, path, FOLLOW, &opening);
 }
 
 glfs_fd_t *glfs_creat(glfs_t *fs, const char *path, int flags, mode_t mode)
 {
     struct opening opening = { .flags = flags, .mode = mode, .may_create = true };
 
-    return path_call(fs, path, FOLLOW | MISSING, file_open, &opening) < 0 ? NULL : opening.handle;
+    return open_path(fs, path, FOLLOW | MISSING, &opening);
 }
 
 glfs_fd_t *glfs_openat(glfs_fd_t *dirfd, const char *path, int flags, mode_t mode)

@@ -5,6 +5,7 @@
 #include <linux/falloc.h>
 
 #include "api/data.h"
+#include "api/image_guard.h"
 #include "api/leased.h"
 #include "core/env.h"
 #include "graph/gate.h"
@@ -71,12 +72,15 @@ static long do_here(glfs_fd_t *fd, struct deed *deed, bool is_here, struct wish 
         deed->offset = is_here ? guest.file->offset : deed->offset;
         ret = deed_check(guest.file, deed);
     }
+    if (ret == 0 && image_guard_is_due(guest.file, deed))
+        ret = image_guard_pass(guest.file);
     if (ret == 0) {
         caller_fill_file(guest.file, &guest.call);
         caller_set_owner(&guest.call, guest.file->owner);
         ret = deed_run(&guest, deed, wish);
     }
     if (ret >= 0) {
+        image_guard_note(guest.file, deed, ret);
         glfs_stat_fill(guest.volume, &deed->pre, wish.pre);
         glfs_stat_fill(guest.volume, &deed->post, wish.post);
     }

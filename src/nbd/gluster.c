@@ -35,6 +35,19 @@ static int fails(const char *what)
     return -1;
 }
 
+/* libgfapi locks the image at its first change. NBD has no error for EBUSY. */
+static int change_fails(const char *what)
+{
+    if (errno != EBUSY)
+        return fails(what);
+    nbdkit_error("%s: another guest or program has locked %s, or has changed it since this client "
+                 "read it. Stop that one, then disconnect all clients and connect again. Guests "
+                 "that share a disk must use one nbdkit",
+                 what, disk.path);
+    errno = EPERM;
+    return -1;
+}
+
 /* --- which disk ------------------------------------------------------------------------------- */
 
 /* "HOST", "HOST:PORT", "[ADDRESS]:PORT"; false: none of them. */
@@ -199,7 +212,7 @@ static int disk_write(void *arg, const void *buffer, uint32_t count, uint64_t of
     while (count > 0) {
         ssize_t bytes = glfs_pwrite(fd_of(arg), from, count, (off_t)offset, 0, NULL, NULL);
         if (bytes < 0)
-            return fails("write");
+            return change_fails("write");
         from += bytes, offset += (uint64_t)bytes, count -= (uint32_t)bytes;
     }
     return 0;
@@ -214,7 +227,7 @@ static int disk_flush(void *arg, uint32_t flags)
 static int disk_trim(void *arg, uint32_t count, uint64_t offset, uint32_t flags)
 {
     (void)flags;
-    return glfs_discard(fd_of(arg), (off_t)offset, count) < 0 ? fails("trim") : 0;
+    return glfs_discard(fd_of(arg), (off_t)offset, count) < 0 ? change_fails("trim") : 0;
 }
 
 /* On EOPNOTSUPP nbdkit writes zeros itself. */
@@ -223,7 +236,7 @@ static int disk_zero(void *arg, uint32_t count, uint64_t offset, uint32_t flags)
     int ret = flags & NBDKIT_FLAG_MAY_TRIM ? glfs_discard(fd_of(arg), (off_t)offset, count) :
                                              glfs_zerofill(fd_of(arg), (off_t)offset, count);
 
-    return ret < 0 && errno != EOPNOTSUPP ? fails("zero") : ret;
+    return ret < 0 && errno != EOPNOTSUPP ? change_fails("zero") : ret;
 }
 
 /* --- where data is ---------------------------------------------------------------------------- */

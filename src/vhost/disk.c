@@ -94,7 +94,8 @@ void disk_hand_over(struct disk *disk)
 
 static int lock(struct disk *disk)
 {
-    const int ret = image_open(disk->image, &disk->fd) ?: image_lock(disk->image, disk->fd);
+    const int ret = image_open(disk->image, &disk->fd)
+                        ?: image_lock(disk->fd, disk->image->is_read_only);
 
     close_if_open(ret < 0 ? &disk->fd : &disk->reserved);
     return ret;
