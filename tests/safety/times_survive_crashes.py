@@ -12,8 +12,28 @@ import healing
 TIMES = "trusted.glusterfs.mdata"
 
 
-def stored_mtime(brick):
-    return struct.unpack_from(">Q", os.getxattr(brick.dir + "/f", TIMES), 25)[0]
+def stored_mtime(brick, name="f"):
+    return struct.unpack_from(">Q", os.getxattr(f"{brick.dir}/{name}", TIMES), 25)[0]
+
+
+def other_changes(test, site, volume, options):
+    """Without an fsync, and without a change of size."""
+    direct = "dd if=/dev/zero of=direct bs=4k count=1 conv=notrunc oflag=direct"
+    changes = {"direct": direct, "punched": "xfs_io -c 'fpunch 0 4k' punched",
+               "zeroed": "xfs_io -c 'fzero 0 4k' zeroed"}
+    if not options:
+        changes["copied"] = "xfs_io -c 'copy_range -l 4k direct' copied"
+    bricks = site.pool.create(volume, "replica 3", options).bricks
+    root = site.pool.mount(volume).dir
+    for name in changes:
+        stage.write_synced(f"{root}/{name}", b"x" * 8192)
+        os.utime(f"{root}/{name}", (1000, 1000))
+    pids = [pid for brick in bricks for pid in brick.server.pids(brick.dir)]
+    test.run(["sh", "-ec", "; ".join(changes.values())], cwd=root)
+    cluster.kill(pids)
+    for name in changes:
+        test.check(min(stored_mtime(brick, name) for brick in bricks) > 1000, f"{volume}: {name}")
+    site.pool[0].gluster("volume", "start", volume, "force")
 
 
 def scenario(test, site):
@@ -37,6 +57,8 @@ def scenario(test, site):
     gluster("volume", "start", "v")
     site.await_true(lambda: site.pool[0].try_gluster("volume", "heal", "v", "full")
                     and min(map(stored_mtime, bricks)) > 1000, "all copies get the later mtime")
+    other_changes(test, site, "whole", {})
+    other_changes(test, site, "sharded", {"features.shard": "on"})
 
 
 stage.main(scenario, __doc__, servers=1)

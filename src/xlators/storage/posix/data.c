@@ -617,6 +617,15 @@ static void store_times(struct posix *posix, struct node *node)
         hop(pool_default(), times_hop, &frame);
 }
 
+/* A crash must not leave new data with an mtime that a backup has seen. */
+static bool must_store_mtime(const struct io *io, const struct fd *fd, const struct dict *xdata)
+{
+    /* An image would pay on each of its blocks, whose mtimes nobody sees. They are never opened. */
+    const bool is_images_block = io->is_direct && fd->anonymous && dict_get(xdata, SHARD_WRITE_KEY);
+
+    return io->node->has_old_mtime && !is_images_block;
+}
+
 int brick_writev(struct xlator *xl, struct call *call, const struct writev_args *in,
                  struct writev_reply *out)
 {
@@ -633,9 +642,7 @@ int brick_writev(struct xlator *xl, struct call *call, const struct writev_args 
     ret = write_in_turn(posix, call, &io, in, out);
     if (needs_page_cache(&io, ret, in->offset, in->payload.bytes))
         ret = write_partial_sector(posix, call, in, out);
-    /* A crash must not leave new data with an mtime that a backup has seen. Images would pay for
-     * this on each of their blocks. */
-    if (ret > 0 && io.node->has_old_mtime && !io.is_direct)
+    if (ret > 0 && must_store_mtime(&io, in->fd, in->xdata))
         store_times(posix, io.node);
     if (ret > 0 && !io.is_direct)
         writeback_follow_stream(posix, io.fd, in->offset, (uint64_t)ret, out->prestat.size);
@@ -796,6 +803,8 @@ static void space_hop(void *arg)
     speculation_suspect(space->io.node);
     if (ret == 0) {
         mdata_touch(space->posix, space->io.node, space->call, space->xdata, space->times);
+        if (must_store_mtime(&space->io, space->fd, space->xdata))
+            mdata_store(space->posix, space->io.node);
         ret = space_stat_changed(space);
     }
     const struct object object = object_fd(space->io.fd);
@@ -1051,6 +1060,8 @@ static int copy_file_range_work(struct posix *posix, struct call *call,
     if (bytes < 0)
         return (int)bytes;
     mdata_touch(posix, to.node, call, in->xdata, TIMES_CTIME | TIMES_MTIME);
+    if (must_store_mtime(&to, in->out, in->xdata))
+        mdata_store(posix, to.node);
     block_estimates_write(posix->estimates, &out->preparent, in->out_offset, (uint64_t)bytes,
                           (struct write_edges){ 0 });
     ret = stat_io(posix, &from, &out->stat);
