@@ -30,6 +30,7 @@ enum quota_query {
     QUOTA_OF_FILE,        /* and of the inode's owners, unless it is a directory */
     QUOTA_OF_CHILD,       /* and of those that a new inode of the caller would have there */
     QUOTA_OF_NAMED,       /* only of the owners in the request's QUOTA_BOUNDS_XATTR */
+    QUOTA_OF_TRASHED,     /* as QUOTA_OF_FILE, but of its owners only if it is in the trash */
 };
 
 /* "user" and "group" */

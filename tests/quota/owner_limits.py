@@ -5,6 +5,7 @@ mounts on the server may use passthrough."""
 import concurrent.futures
 import errno
 import itertools
+import glob
 import os
 import shutil
 import subprocess
@@ -197,6 +198,14 @@ def allocated_space_stays_reserved(test, volume):
     os.unlink(path)
 
 
+def write_deleted(path, size):
+    with open(os.open(path, os.O_CREAT | os.O_WRONLY | os.O_SYNC), "wb", 0) as file:
+        file.write(b"x")
+        os.unlink(path)
+        for _ in range(size // (64 * KIB)):
+            file.write(os.urandom(64 * KIB))
+
+
 def a_full_user_still_has_a_trash(test, volume):
     volume.gluster("set", "features.trash", "on")
     mount, user = volume.pool.mount(volume.name), limited(volume, "user", "1MB", 2)
@@ -205,15 +214,23 @@ def a_full_user_still_has_a_trash(test, volume):
         write(mount.dir + "/folder/precious", MIB)
         shutil.rmtree(mount.dir + "/folder")
     test.check("/folder/precious" in volume.gluster("trash", "list"), "the file is kept")
-    test.check(is_refused(user, user, write, mount.dir + "/next", KIB), "and counts")
+    test.await_true(lambda: not is_refused(user, user, write, mount.dir + "/next", MIB),
+                    "and counts for nobody")
+    [entry] = glob.glob(f"{mount.dir}/.trashcan/{user}/*/folder/precious")
+    for way in os.rename, os.link:
+        test.check(is_refused(user, user, way, entry, mount.dir + "/back"), "its return must fit")
+    said = volume.pool[0].try_gluster("volume", "trash", volume.name, "restore", "/folder").text
+    test.check("quota exceeded" in said and os.path.exists(entry), "also by a restore: " + said)
+    with acting_as(user):
+        os.unlink(mount.dir + "/next")
     volume.gluster("trash", "restore", "/folder")
     test.await_true(lambda: os.path.exists(mount.dir + "/folder/precious"), "it is restored")
     test.equal(os.stat(mount.dir + "/folder").st_uid, user, "in a directory of that user")
+    test.check(is_refused(user, user, write, mount.dir + "/next", KIB), "and counts again")
     with acting_as(user):
         shutil.rmtree(mount.dir + "/folder")
-        shutil.rmtree(f"{mount.dir}/.trashcan/{user}", ignore_errors=True)
-    test.await_true(lambda: not is_refused(user, user, write, mount.dir + "/next", MIB),
-                    "until the user deletes it there")
+    test.check(is_refused(user, user, write_deleted, mount.dir + "/temporary", 8 * MIB),
+               "a file that grows in the trash is limited")
     mount.umount()
     volume.gluster("set", "features.trash", "off")
 

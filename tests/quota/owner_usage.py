@@ -55,7 +55,7 @@ def the_charge_follows_the_owner(_, volume):
     volume.check_owners("after chown")
 
 
-def the_trash_counts_until_it_is_purged(test, volume):
+def the_trash_counts_for_nobody(test, volume):
     before = volume.used("user", ANN)
     test.run(["rm", "-r", str(ANN), "large"])
     volume.check_owners("with files in the trash")
@@ -190,7 +190,7 @@ def main(test):
         volume = Volume(pool, f"v{number}", volume_type, options, enable=False)
         volume.disks = pool.disks
         for case in (existing_files_are_counted, the_charge_follows_the_owner,
-                     the_trash_counts_until_it_is_purged, heal_is_never_refused,
+                     the_trash_counts_for_nobody, heal_is_never_refused,
                      rebalance_is_never_refused, a_clean_stop_keeps_the_counters,
                      a_restored_snapshot_is_counted, a_power_cut_is_counted,
                      moved_files_hold_no_space):

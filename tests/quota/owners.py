@@ -46,11 +46,10 @@ class Volume(quotas.Volume):
         return json.JSONDecoder().raw_decode(text, text.index("{"))[0]
 
     def found(self, kind):
-        """{ID: (bytes, objects)}. A file with several names counts once."""
+        """{ID: (bytes, objects)} outside the trash. A file with several names counts once."""
         form = "%i %y %b " + ("%U" if kind == "user" else "%G") + "\n"
         totals = collections.defaultdict(lambda: (0, 0))
-        tops = filter(os.path.exists, (self.root, self.root + "/.trashcan"))   # it is not listed
-        for line in set(self.test.run(["find", *tops, "-printf", form]).text.splitlines()):
+        for line in set(self.test.run(["find", self.root, "-printf", form]).text.splitlines()):
             _, letter, blocks, owner = line.split()
             size, count = totals[int(owner)]
             totals[int(owner)] = size + 512 * int(blocks) * (letter != "d"), count + 1

@@ -67,6 +67,7 @@ void quota_operate(struct app *app)
 /* --- du, straight from the disks -------------------------------------------------------------- */
 
 struct tally {
+    bool is_for_owners;
     int64_t bytes, files, dirs;
     ino_t seen[INODES_MAX];
     const struct quota_owner *owner; /* NULL: everybody */
@@ -100,10 +101,12 @@ static void file_tally(const char *path, const struct stat *st, struct tally *ta
         tally->bytes += 512 * sectors;
 }
 
-/* The trash and its records count. */
-static bool is_uncounted(const char *name)
+/* The trash and its records count for a directory, but for no owner. */
+static bool is_uncounted(const char *name, const struct tally *tally)
 {
-    return name[0] == '.' && strcmp(name, TRASH_DIR_DEFAULT) != 0 && !strchr(name, '~');
+    if (strcmp(name, TRASH_DIR_DEFAULT) == 0)
+        return tally->is_for_owners;
+    return name[0] == '.' && !strchr(name, '~');
 }
 
 static void tree_tally(const char *path, struct tally *tally)
@@ -114,7 +117,7 @@ static void tree_tally(const char *path, struct tally *tally)
 
     tally->dirs += dir && lstat(path, &st) == 0 && is_tallied(&st, tally);
     for (const struct dirent *entry; dir && (entry = readdir(dir)) != NULL;) {
-        if (is_uncounted(entry->d_name))
+        if (is_uncounted(entry->d_name, tally))
             continue;
         snprintf(below, sizeof(below), "%.250s/%.250s", path, entry->d_name);
         must(lstat(below, &st), "stat a file of a brick");
@@ -138,7 +141,8 @@ static bool row_is_right(const json_t *row, const struct quota_owner *owner, boo
         int64_t set_least = INT64_MAX, set_bytes = 0, set_files = 0;
         for (unsigned i = first; i < first + size; i++) {
             static struct tally tally;
-            tally = (struct tally){ .owner = owner };
+            tally = (struct tally){ .owner = owner,
+                                    .is_for_owners = !json_object_get(row, "path") };
             snprintf(path, sizeof(path), "%s%s", volume->bricks[i].path,
                      command_text(row, "path", ""));
             tree_tally(path, &tally);

@@ -341,6 +341,40 @@ static int arrival_claim(const struct request *request, const struct iatt *stat,
     return claim->scope ? claim_take(claim, sectors * SECTOR_BYTES, !frees, true) : -ENOMEM;
 }
 
+/* Whether a file that gets a name in this directory must fit, if it comes from the trash. */
+static bool charges_owners(const struct request *request, const struct inode *dir)
+{
+    const struct quota *quota = request->enforcer->xl->state;
+
+    return quota->limits_owners && !trash_is_inner(&dir->gfid);
+}
+
+/* A file in the trash counts for no owner. For any other, this claims nothing. */
+static int return_claim(const struct request *request, struct inode *file, struct claim *claim)
+{
+    struct iatt stat;
+    int ret = scope_of_return(request->enforcer, request->call, file, &claim->scope);
+
+    if (ret < 0 || claim->scope->count == 0)
+        return ret;
+    ret = stat_fetch(request, FOP_STAT, &(struct stat_args){ .inode = file }, &stat);
+    return ret < 0 ? ret : claim_take(claim, stat.blocks * SECTOR_BYTES, 1, true);
+}
+
+static int move_return_claim(const struct request *request, const struct rename_args *move,
+                             struct claim *claim)
+{
+    struct iatt stat;
+
+    if (!trash_is_inner(&move->oldparent->gfid) || !charges_owners(request, move->newparent))
+        return 0;
+    const int ret = name_stat(request, move->oldparent, move->oldname, &stat);
+    if (ret < 0)
+        return ret;
+    AUTO(inode) file = inode_get(request->enforcer->xl->graph->inodes, &stat.gfid);
+    return file ? return_claim(request, file, claim) : -ENOMEM;
+}
+
 static void scopes_expire(struct enforcer *enforcer)
 {
     HOLD(&enforcer->mutex);
@@ -350,10 +384,13 @@ static void scopes_expire(struct enforcer *enforcer)
 static int serve_link(const struct request *request, const struct link_args *in)
 {
     CLAIM claim = claim_of(request);
+    CLAIM returned = claim_of(request);
     AUTO(scope) dir = NULL;
     struct iatt stat;
     int ret = scope_get(request->enforcer, request->call, in->newparent, NULL, &dir);
 
+    if (ret == 0 && charges_owners(request, in->newparent))
+        ret = return_claim(request, in->inode, &returned);
     if (ret < 0 || dir->count == 0)
         return ret < 0 ? ret : forward(request);
     ret = stat_fetch(request, FOP_STAT, &(struct stat_args){ .inode = in->inode }, &stat);
@@ -391,6 +428,7 @@ static int serve_rename(const struct request *request, const struct rename_args 
                                          .newname = in->oldname };
     CLAIM there = claim_of(request);
     CLAIM back = claim_of(request);
+    CLAIM returned = claim_of(request);
     AUTO(scope) from = NULL;
     AUTO(scope) to = NULL;
 
@@ -402,8 +440,11 @@ static int serve_rename(const struct request *request, const struct rename_args 
     AUTO(scope) gained = scope_without(to, from);
     AUTO(scope) lost = scope_without(from, to);
     ret = gained && lost ? move_claim(request, in, gained, &there) : -ENOMEM;
+    if (ret == 0)
+        ret = move_return_claim(request, in, &returned);
     if (ret == 0 && (rename_flags(in) & RENAME_EXCHANGE))
-        ret = move_claim(request, &reverse, lost, &back);
+        ret = move_claim(request, &reverse, lost, &back)
+                  ?: move_return_claim(request, &reverse, &returned);
     if (ret < 0)
         return ret;
     ret = forward(request);
@@ -446,7 +487,7 @@ static int serve_setattr(const struct request *request)
     CLAIM claim = claim_of(request);
     uint32_t ids[QUOTA_OWNER_TYPES];
     const bool is_chown = quota_chown_of(request->op, request->args, ids);
-    /* A restored directory takes the place of its record, which the owner is charged for. */
+    /* The trash's directories count for nobody. A restored one must not be left to root. */
     const bool is_exempt = trash_is_inner(&inode->gfid) ||
                            dict_get(*fop_args_xdata(request->op, request->args), TRASH_KEY);
 

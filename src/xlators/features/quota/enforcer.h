@@ -98,6 +98,9 @@ must_check int scope_of_child(struct enforcer *enforcer, struct call *call, stru
 must_check int scope_of_owners(struct enforcer *enforcer, struct call *call, struct inode *inode,
                                struct fd *fd, const uint32_t ids[QUOTA_OWNER_TYPES],
                                struct scope **ret_scope);
+/* The limits of the owners that a file gains with a name outside the trash. */
+must_check int scope_of_return(struct enforcer *enforcer, const struct call *call,
+                               struct inode *file, struct scope **ret_scope);
 /* Gives the caller's new file the limits of scope_of_child. */
 void scope_inherit(struct enforcer *enforcer, const struct call *call, struct inode *file,
                    struct inode *dir) nowait;

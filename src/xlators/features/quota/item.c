@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What each inode is charged, and to which limits. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 
 #include "core/env.h"
@@ -26,6 +27,18 @@ static bool is_held(const struct item *item)
 {
     return item->record.is_unlinked ? !item->record.is_linkto && is_open(item->inode)
                                     : item->record.is_sealed;
+}
+
+/* Its owners are not charged for it, but must not be able to fill it without limit. */
+static bool is_written_in_trash(const struct item *item)
+{
+    if (!record_is_trashed(&item->record))
+        return false;
+    HOLD(&item->inode->slots.mutex);
+    for (const struct fd *fd = LIST_FIRST(&item->inode->fds); fd; fd = LIST_NEXT(fd, of_inode))
+        if ((fd->flags & O_ACCMODE) != O_RDONLY)
+            return true;
+    return false;
 }
 
 /* --- lists ------------------------------------------------------------------------------------ */
@@ -93,12 +106,14 @@ static bool is_charged_to(const struct item *item, const gfid_t *limit)
 
 uint64_t items_held_locked(const struct ledger *ledger, const gfid_t *limit)
 {
+    const bool is_owner = quota_owner_of(limit, NULL);
     const struct item *item;
     uint64_t bytes = 0;
 
     TAILQ_FOREACH(item, &ledger->lists[LIST_HELD], links[LIST_HELD])
     {
-        if (is_charged_to(item, limit) && is_held(item))
+        if (is_charged_to(item, limit) &&
+            (is_held(item) || (is_owner && is_written_in_trash(item))))
             bytes = quota_add(bytes, item->record.bytes);
     }
     return bytes;
@@ -385,7 +400,7 @@ static bool is_settling_locked(const struct ledger *ledger, const struct item *i
 static void lists_update_locked(struct ledger *ledger, struct item *item)
 {
     list_set_locked(ledger, item, LIST_UNRECORDED, item->record.lacks_names);
-    list_set_locked(ledger, item, LIST_HELD, is_held(item));
+    list_set_locked(ledger, item, LIST_HELD, is_held(item) || is_written_in_trash(item));
     list_set_locked(ledger, item, LIST_SETTLING, is_settling_locked(ledger, item));
     list_set_locked(ledger, item, LIST_ESTIMATED,
                     item->record.is_estimate && !item->record.is_sharded);

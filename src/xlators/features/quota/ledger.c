@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "fop/trash.h"
 
 enum {
     UNSAVED_PARTS = 100 /* a counter is saved early when it has moved by this part of its limit */
@@ -136,6 +137,16 @@ static void counter_add_locked(struct ledger *ledger, struct counter *counter, s
     }
 }
 
+bool record_is_trashed(const struct census_record *record)
+{
+    if (S_ISDIR(record->type))
+        return trash_owns(&record->gfid);
+    for (uint32_t i = 0; i < record->name_count; i++)
+        if (!trash_is_inner(&record->names[i].parent))
+            return false;
+    return record->name_count > 0 && !record->lacks_names;
+}
+
 void counter_charge_locked(struct ledger *ledger, struct counter *counter,
                            const struct census_record *record, int sign, int recount_sign)
 {
@@ -143,7 +154,7 @@ void counter_charge_locked(struct ledger *ledger, struct counter *counter,
     const struct usage charge = charge_of(record);
 
     counter_add_locked(ledger, counter, charge, sign, recount_sign);
-    if (counter != ledger->owners.whole || usage_is_zero(&charge))
+    if (counter != ledger->owners.whole || usage_is_zero(&charge) || record_is_trashed(record))
         return;
     for (int type = 0; type < QUOTA_OWNER_TYPES; type++) {
         const gfid_t gfid = quota_owner_gfid(type, ids[type]);

@@ -164,6 +164,8 @@ bool counter_is_settling(const struct counter *counter) nowait;
 /* Adds an inode's charge, with these factors, to `used` and to `recounted`. */
 void counter_charge_locked(struct ledger *ledger, struct counter *counter,
                            const struct census_record *record, int sign, int recount_sign) nowait;
+/* Whether it is part of the trash, or has names only there. It then counts for no owner. */
+bool record_is_trashed(const struct census_record *record) nowait;
 /* Marks the counter as an estimate, and asks for a recount. */
 void counter_doubt_locked(struct ledger *ledger, struct counter *counter) nowait;
 /* The same if it may be wrong by whole trees. */

@@ -2,8 +2,8 @@
 /* The counters of users and groups.
  *
  * One ordinary counter, `whole`, stands above the root. Whatever is charged to it is also charged
- * to the inode's user and group. So recounts and transfers need not know of owners, and an owner's
- * counter is exact whenever `whole` is.
+ * to the inode's user and group, unless it is in the trash. So recounts and transfers need not know
+ * of owners, and an owner's counter is exact whenever `whole` is.
  *
  * A missing counter stands for no usage, until the table overflows. From then on none is added or
  * dropped, so those that exist stay right. A recount of `whole` begins again. */

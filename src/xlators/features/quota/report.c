@@ -67,6 +67,8 @@ static int owners_add_locked(const struct ledger *ledger, const struct call *cal
 
     if (dict_get_int(xdata, QUOTA_OWNERS_KEY, &query) < 0)
         return 0;
+    if (query == QUOTA_OF_TRASHED && record_is_trashed(record))
+        query = QUOTA_OF_FILE;
     if (query == QUOTA_OF_FILE && !S_ISDIR(record->type)) {
         ids[QUOTA_USER] = record->uid;
         ids[QUOTA_GROUP] = record->gid;

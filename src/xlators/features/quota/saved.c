@@ -182,9 +182,10 @@ static size_t records_write(struct ledger *ledger, struct writer *w)
     }
     for (size_t i = 0; i < ledger->count; i++) {
         const struct counter *counter = ledger->counters[i];
-        const struct saved_record record = { SAVED_COUNTER, counter->limit.gfid, counter->used };
-        if (!counter_is_exact(counter) ||
-            (counter == ledger->owners.whole && ledger->owners.is_overflown))
+        const bool is_whole = counter == ledger->owners.whole;
+        const struct saved_record record = { is_whole ? SAVED_WHOLE : SAVED_COUNTER,
+                                             counter->limit.gfid, counter->used };
+        if (!counter_is_exact(counter) || (is_whole && ledger->owners.is_overflown))
             continue;
         saved_record_write(w, &record);
         count++;
@@ -212,7 +213,7 @@ static int record_load(struct ledger *ledger, const struct saved_record *record)
     struct counter *counter = quota_owner_of(&record->gfid, NULL)
                                   ? owner_count_locked(ledger, &record->gfid)
                                   : counter_find_locked(ledger, &record->gfid);
-    if (counter) {
+    if (counter && (counter == ledger->owners.whole) == (record->kind == SAVED_WHOLE)) {
         counter->used = counter->saved = record->usage;
         counter->is_doubted = false;
         counter->awaited_recount = 0;

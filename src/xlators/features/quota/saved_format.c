@@ -31,8 +31,8 @@ int saved_record_read(struct reader *r, struct saved_record *ret_record)
         return -EBADMSG;
     if (ret_record->kind == SAVED_FILE)
         return 0;
-    if (ret_record->kind != SAVED_COUNTER || !figure_read(r, &usage->files) ||
-        !figure_read(r, &usage->dirs))
+    if ((ret_record->kind != SAVED_COUNTER && ret_record->kind != SAVED_WHOLE) ||
+        !figure_read(r, &usage->files) || !figure_read(r, &usage->dirs))
         return -EBADMSG;
     for (unsigned bit = 0; bit < QUOTA_BLAME_BITS; bit++)
         if (reader_i32(r, &usage->blames[bit]) < 0 || usage->blames[bit] < 0)

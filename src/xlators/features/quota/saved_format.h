@@ -9,7 +9,8 @@
 
 enum saved_kind {
     SAVED_COUNTER = 1,
-    SAVED_FILE = 2, /* only usage.bytes */
+    SAVED_FILE = 2,  /* only usage.bytes */
+    SAVED_WHOLE = 3, /* the counter above the root, after owners' that leave out the trash */
 };
 
 struct saved_record {

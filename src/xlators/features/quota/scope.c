@@ -371,6 +371,21 @@ int scope_of_owners(struct enforcer *enforcer, struct call *call, struct inode *
     return prospect_get(enforcer, call, inode, fd, key, ret_scope);
 }
 
+int scope_of_return(struct enforcer *enforcer, const struct call *call, struct inode *file,
+                    struct scope **ret_scope)
+{
+    AUTO(scope) all = NULL;
+    const int ret = scope_fetch(enforcer, call, file, NULL, QUOTA_OF_TRASHED, NULL, &all);
+
+    if (ret < 0)
+        return ret;
+    *ret_scope = scope_new(all->count);
+    for (size_t i = 0; *ret_scope && i < all->count; i++)
+        if (quota_owner_of(&all->accounts[i]->gfid, NULL))
+            scope_add(*ret_scope, all->accounts[i]);
+    return *ret_scope ? 0 : -ENOMEM;
+}
+
 void scope_inherit(struct enforcer *enforcer, const struct call *call, struct inode *file,
                    struct inode *dir)
 {
