@@ -11,6 +11,7 @@ enum default_flags {
     OF_REPLICAS = 1,
     RESTORED = 2, /* by `volume reset` */
     REPORTED = 4,
+    OF_SHARES = 8, /* set when Samba begins to share the volume */
 };
 
 /* In the order of setting. They are stored, because bricks of another release must agree about
@@ -28,6 +29,8 @@ static const struct volume_default {
     { "storage.fips-mode-rchecksum", "on", RESTORED, "self-heal does not rely on MD5" },
     { "cluster.granular-entry-heal", "on", OF_REPLICAS | RESTORED,
       "self-heal visits only the changed names of a directory" },
+    { "user.smb-one-server", "on", OF_SHARES | REPORTED,
+      "without CTDB, Samba servers do not use its files at the same time" },
 };
 
 /* What GlusterFS's `group virt` sets, as did that of release 0.3. */
@@ -36,8 +39,15 @@ static const struct volume_default leftovers[] = {
     { "client.event-threads", "4", OF_REPLICAS, "small writes do not change threads" },
 };
 
+static bool is_shared(const struct volume *volume)
+{
+    return volume_has(volume, "user.smb") || volume_has(volume, "user.cifs");
+}
+
 static bool applies(const struct volume_default *row, const struct volume *volume)
 {
+    if (row->flags & OF_SHARES)
+        return is_shared(volume);
     return !(row->flags & OF_REPLICAS) || volume->type == VOLUME_REPLICATE;
 }
 
@@ -69,6 +79,11 @@ static int rows_set(struct volume *volume, unsigned flags)
 int volume_defaults_set(struct volume *volume)
 {
     return rows_set(volume, 0);
+}
+
+int volume_defaults_share(const struct volume *old, struct volume *volume)
+{
+    return is_shared(old) ? 0 : rows_set(volume, OF_SHARES);
 }
 
 int volume_defaults_restore(struct volume *volume)

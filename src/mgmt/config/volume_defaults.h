@@ -14,6 +14,8 @@ enum {
 
 /* For a new volume that has its type. A value that it has already stays. */
 must_check int volume_defaults_set(struct volume *volume) nowait;
+/* For a volume that Samba has not shared before this change. */
+must_check int volume_defaults_share(const struct volume *old, struct volume *volume) nowait;
 /* Those that `volume reset` puts back. */
 must_check int volume_defaults_restore(struct volume *volume) nowait;
 

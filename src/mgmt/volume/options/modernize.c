@@ -21,10 +21,9 @@ static int gap_add(json_t *rows, const struct change *change, const struct volum
     const struct volume *volume = config_volume(change->before, change->name);
     const struct volume_option *option = volume_option_find(gap->key);
     bool is_default;
-
-    assert(option);
-    json_t *row = json_pack("{s:s, s:s?, s:s?, s:s}", "option", gap->key, "value",
-                            volume_option_value(change->before, volume, option, &is_default),
+    const char *value = option ? volume_option_value(change->before, volume, option, &is_default)
+                               : NULL; /* one for a hook script */
+    json_t *row = json_pack("{s:s, s:s?, s:s?, s:s}", "option", gap->key, "value", value,
                             "new-value", gap->value, "gain", gap->gain);
     return json_array_append_new(rows, row) < 0 ? -ENOMEM : 0;
 }

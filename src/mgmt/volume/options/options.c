@@ -281,6 +281,8 @@ static int set_prepare(struct change *change)
         setting->asks_for_tls |= is_about_tls(json_string_value(json_array_get(pair, 0)));
     }
     int ret = group_complete(change) ?: files_check(change);
+    if (ret == 0 && change->volume)
+        ret = volume_defaults_share(config_volume(change->before, change->name), change->volume);
     if (ret == 0)
         ret = notes_make(setting, pairs);
     if (ret == 0)
