@@ -23,7 +23,9 @@ def replace_programs(site):
         server.kill()
         server.start("ours")
     site.pool.kind = "ours"
-    site.cure(site.see("DEFAULTS_UNSAFE", "degraded", "v", "both replicas"))
+    site.cure(site.test.await_true(
+        lambda: (one := site.see("DEFAULTS_UNSAFE", "degraded", "v"))["fix"] and one,
+        "health has a command once it has seen both servers"))
     site.await_report(lambda report: {one["code"] for one in report["findings"]
                                       if one["severity"] != "notice"} == {"VOLUME_OPEN"},
                       "the pool is well, but its volumes are open")
