@@ -107,19 +107,15 @@ def new_rights_count_at_once(test, volume):
             return True
         return False
 
-    shared, refused = Shared(test, volume), 0
+    shared, wrong = Shared(test, volume), {0o600: 0, 0o660: 0}
     with shared.opened() as fd:
-        for mode in (0o600, 0o660) * 50:
+        for mode in (0o600, 0o660) * 150:
             os.pwrite(fd, b"x", 0)
             os.pread(fd, SIZE, 0)
             os.fsync(fd)
             os.chmod(shared.there, mode)
-            if mode == 0o600:
-                test.check(not may_open(), "an open with mode 600 is refused")
-            elif not may_open():
-                refused += 1
-                test.await_true(may_open, "an open with mode 660")
-    test.expected_failure(refused, "an open just after another host's chmod is refused")
+            wrong[mode] += may_open() != (mode == 0o660)
+    test.equal(wrong, {0o600: 0, 0o660: 0}, "opens that are judged by the former mode")
 
 
 def appends_keep_pages(test, volume):

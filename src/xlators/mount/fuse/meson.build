@@ -58,6 +58,7 @@ xlator_sources += files(
     'pages/passthrough.c',
     'pages/read_back.c',
     'pages/refilled.c',
+    'pages/second_walk.c',
     'pages/shortened.c',
     'pages/size.c',
     'pages/truncation.c',

@@ -185,6 +185,24 @@ bool caller_only_walks(const struct request *req)
     return last && strtoul(last, NULL, 16) != 0 && only_walks(strtol(caller.text, NULL, 10));
 }
 
+bool caller_checks_path(const struct request *req)
+{
+    unsigned long arguments[ARGUMENTS_READ];
+
+    switch (syscall_of(req, arguments)) {
+#ifdef SYS_access
+    case SYS_access:
+#endif
+#ifdef SYS_faccessat2
+    case SYS_faccessat2:
+#endif
+    case SYS_faccessat:
+        return true;
+    default:
+        return caller_only_walks(req);
+    }
+}
+
 struct caller_file {
     const struct request *req;
     int fd;

@@ -26,6 +26,7 @@
 #include "xlators/mount/fuse/pages/held_mtime.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/pages/second_walk.h"
 #include "xlators/mount/fuse/pages/size.h"
 #include "xlators/mount/fuse/permissions/vouch.h"
 #include "xlators/mount/fuse/state/inode_state.h"
@@ -303,7 +304,9 @@ int getattr_run(struct request *req)
                   ? stat_for_caller(req, &stat)
                   : stat_get(req, by_fd ? handle->fd : NULL, &stat);
     kept_look_end(&req->call, &look, ret < 0 ? NULL : &stat);
-    if (ret >= 0)
+    if (ret >= 0 && !handle && second_walk_is_due(req, &stat))
+        ret = -ESTALE;
+    else if (ret >= 0)
         pages_stat_end(req, handle, begun, &look, &stat);
     else if (!handle && is_gone(ret) && removed_stat(req, &stat))
         ret = 0;

@@ -22,6 +22,7 @@
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/mode.h"
 #include "xlators/mount/fuse/pages/notify.h"
+#include "xlators/mount/fuse/pages/second_walk.h"
 #include "xlators/mount/fuse/pages/version.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
@@ -212,6 +213,7 @@ int open_run(struct request *req)
 {
     const struct fuse_open_in *in = request_in(req);
 
+    second_walk_end(req);
     if (!(in->flags & O_TRUNC))
         return open_answer(req);
     struct pages *pages = pages_truncate_begin(req);

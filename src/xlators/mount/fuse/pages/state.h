@@ -6,6 +6,7 @@
 #include "xlators/mount/fuse/pages/kept.h"
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/pages/second_walk.h"
 #include "xlators/mount/fuse/pages/shortened.h"
 #include "xlators/mount/fuse/pages/size.h"
 #include "xlators/mount/fuse/pages/watch.h"
@@ -24,6 +25,7 @@ struct pages {
     transient _Atomic uint64_t written_ns;  /* see read_back.h */
     transient struct kept kept;
     transient struct held_mtime held;
+    transient struct second_walks second_walks;
     struct watch watch;
     struct lost_pages lost;
     struct fills fills;
