@@ -92,6 +92,17 @@ def a_hidden_caller_takes_nothing(test, path, other, stored):
     os.close(fd)
 
 
+def a_hidden_caller_takes_nothing_from_an_empty_file(test, path, other, stored):
+    """Linux's truncate to 0 looks like the commonest one of programs."""
+    fd = os.open(path, os.O_RDWR)
+    fcntl.fcntl(fd, fcntl.F_SETFL, os.O_DIRECT)
+    append(other)
+    test.equal(harness.errno_of(os.pwrite, fd, mmap.mmap(-1, PAGE, prot=0), 1 << 20), errno.EFAULT,
+               "the write")
+    test.equal(stored.stat().st_size, PAGE, "the size")
+    os.close(fd)
+
+
 def story(test):
     brick = test.brick("ours")
     appending = test.mount("ours", brick, name="appending")
@@ -113,6 +124,10 @@ def story(test):
         append(other)
         a_hidden_caller_takes_nothing(test, mount.dir + "/hidden", other,
                                       pathlib.Path(brick.dir, "hidden"))
+        os.close(other)
+        other = os.open(appending.dir + "/empty", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+        a_hidden_caller_takes_nothing_from_an_empty_file(test, mount.dir + "/empty", other,
+                                                         pathlib.Path(brick.dir, "empty"))
         os.close(other)
         mount.umount()
 

@@ -122,15 +122,6 @@ static void a_short_read_is_repeated_if_the_size_has_grown(void)
     check(!size_outdates_read(&size, 200, 100));
 }
 
-static void a_truncation_to_the_size_seen_is_doubtful(void)
-{
-    struct kernel_size size = opened(100);
-
-    size_note_check(&size, 300);
-    check(size_looks_unchanged(&size, 100) && size_looks_unchanged(&size, 300));
-    check(!size_looks_unchanged(&size, 99) && !size_looks_unchanged(&size, 0));
-}
-
 static void opens_that_may_be_mapped_keep_the_cache_before_linux_6_6(void)
 {
     static struct fuse fuse;
@@ -167,7 +158,6 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(a_smaller_size_ends_the_certainty, REAL),
     FIBER_CASE(a_raise_never_undoes_a_truncation, REAL),
     FIBER_CASE(a_short_read_is_repeated_if_the_size_has_grown, REAL),
-    FIBER_CASE(a_truncation_to_the_size_seen_is_doubtful, REAL),
     FIBER_CASE(opens_that_may_be_mapped_keep_the_cache_before_linux_6_6, REAL),
     FIBER_CASE(only_cached_readers_of_a_shared_volume_are_watched, REAL),
 };

@@ -85,7 +85,8 @@ void pages_handle_transfer(struct handover *state, struct fuse *fuse, struct han
     HANDOVER(state, own->version);
     HANDOVER(state, own->is_watched);
     HANDOVER(state, own->is_direct);
-    HANDOVER(state, own->was_direct);
+    if (state->version < 5) /* whether a write has had O_DIRECT */
+        handover_number(state, true);
     HANDOVER(state, own->has_failed);
     HANDOVER(state, own->has_lost_pages);
     HANDOVER(state, own->writes_unseen);

@@ -248,8 +248,6 @@ void pages_write_end(struct request *req, const struct guarded_write *write, int
     handle->pages.file->watch.was_written = true;
     write_note_kept(req, handle, ret);
     size_note_change(handle->pages.file->size, end, end);
-    if ((in->flags & O_DIRECT) && !handle->pages.was_direct)
-        handle->pages.was_direct = true;
     if (in->flags & O_DIRECT)
         handle->pages.file->bypassed_ns = env_now_ns();
     if (ret < (int)in->size)

@@ -143,11 +143,6 @@ bool size_may_be(const struct kernel_size *size, uint64_t bytes)
     return ~size->not_least <= bytes && bytes <= size->most;
 }
 
-bool size_looks_unchanged(const struct kernel_size *size, uint64_t bytes)
-{
-    return bytes > 0 && (bytes == size->given || bytes >= size->shown);
-}
-
 bool size_outdates_read(const struct kernel_size *size, uint64_t end, uint64_t given_before)
 {
     const uint64_t given = size->given;

@@ -47,8 +47,6 @@ void size_raise_end(struct kernel_size *size, uint64_t bytes);
 /* The kernel has at least this size, or will have after this mount's own changes. */
 uint64_t size_known(const struct kernel_size *size);
 bool size_may_be(const struct kernel_size *size, uint64_t bytes);
-/* Whether a program has little reason to truncate to this size, having seen no larger one. */
-bool size_looks_unchanged(const struct kernel_size *size, uint64_t bytes);
 /* Whether a READ that met the file's end must be repeated, because the kernel has been given a
  * larger size meanwhile and would show zeros up to there. */
 bool size_outdates_read(const struct kernel_size *size, uint64_t end, uint64_t given_before);

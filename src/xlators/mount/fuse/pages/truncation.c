@@ -31,11 +31,6 @@ enum truncation_origin pages_truncation_origin(const struct request *req)
         return BY_PROGRAM;
     case CALLER_WRITES:
         return BY_KERNEL;
-    case CALLER_HIDDEN:
-        return (handle->fd->flags & O_DIRECT) || handle->pages.was_direct ||
-                       size_looks_unchanged(handle->pages.file->size, in->size)
-                   ? BY_EITHER
-                   : BY_PROGRAM;
     default:
         return BY_EITHER;
     }

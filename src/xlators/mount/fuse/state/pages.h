@@ -52,7 +52,6 @@ struct pages_handle {
     transient uint64_t dropped_ns;
     _Atomic bool is_watched;     /* see watch.h */
     bool is_direct;              /* opened with FOPEN_DIRECT_IO */
-    _Atomic bool was_direct;     /* a write has had O_DIRECT */
     _Atomic bool has_failed;     /* a direct write did, since its latest truncation */
     _Atomic bool has_lost_pages; /* see lost.h */
     _Atomic bool writes_unseen;  /* a writer of a file in passthrough */
