@@ -28,7 +28,7 @@ unit_tests = {
                  [fixture, sample, xlators, graph, fop, rpc, core]],
     'fop': [['allocation', 'checksum', 'codec', 'name_hash', 'quota', 'xattr_rules'],
             [sample, graph, fop, rpc, core]],
-    'fuse': [['packets', 'pages', 'tree'], [xlators, graph, fop, rpc, core]],
+    'fuse': [['copies', 'packets', 'pages', 'tree'], [xlators, graph, fop, rpc, core]],
     'georep': [['retention', 'xattrs'], [mgmt, georep]],
     'graph': [['change_clock', 'edit', 'fanout', 'graph', 'inode', 'layers', 'locks', 'volfile'],
               [fixture, sample, xlators, graph, fop, rpc, core]],

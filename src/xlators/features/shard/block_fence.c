@@ -38,6 +38,14 @@ int shard_lk(struct xlator *xl, struct call *call, const struct lk_args *in, str
     return fop_lk(first_child(xl), call, in, out);
 }
 
+int shard_finodelk(struct xlator *xl, struct call *call, const struct finodelk_args *in,
+                   struct finodelk_reply *out)
+{
+    if (call->cover) /* as in shard_lk */
+        call->cover->unchanged_since_ns = UINT64_MAX;
+    return fop_finodelk(first_child(xl), call, in, out);
+}
+
 void shard_release(struct xlator *xl, struct fd *fd, void *state)
 {
     shard_cool_file(xl, fd->inode);

@@ -459,6 +459,7 @@ const struct xlator_type xlator_features_shard = {
     .dump = shard_dump,
     .fops = {
         .lk = shard_lk,
+        .finodelk = shard_finodelk,
         .readdir = shard_readdir,
         .readdirp = shard_readdirp,
         .getxattr = shard_getxattr,

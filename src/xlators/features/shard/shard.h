@@ -423,6 +423,7 @@ fop_readdirp_fn shard_readdirp;
 
 /* block_fence.c */
 fop_lk_fn shard_lk;
+fop_finodelk_fn shard_finodelk;
 /* Makes shard_release see the end of that descriptor. false: no memory. */
 bool shard_watch_release(struct xlator *xl, struct fd *fd) nowait;
 void shard_release(struct xlator *xl, struct fd *fd, void *state);

@@ -28,6 +28,7 @@
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/ops/subjects.h"
 #include "xlators/mount/fuse/ops/tree.h"
+#include "xlators/mount/fuse/pages/copies.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/mount/fuse/state/inode_state.h"
@@ -332,6 +333,7 @@ static int fuse_init(struct xlator *xl)
     tree_init(&fuse->tree);
     fmutex_init(&fuse->changes.syncing);
     fmutex_init(&fuse->pages.lock_files.mutex);
+    fuse->pages.copies = copy_store_new();
     pthread_mutex_init(&fuse->names.aliases_mutex, NULL);
     group_cache_init(&fuse->groups, (uint64_t)MAX(fuse->options.gid_timeout, 0) * NS_PER_S);
     thread_cache_init(&fuse->threads);
@@ -351,6 +353,7 @@ static void fuse_fini(struct xlator *xl)
         env_close(fuse->crash.owner_fd);
     fmutex_fini(&fuse->changes.syncing);
     fmutex_fini(&fuse->pages.lock_files.mutex);
+    copy_store_unref(fuse->pages.copies);
     free(fuse->mountpoint);
     free(fuse->ring_queues);
     free(fuse->names.forgotten);

@@ -19,11 +19,13 @@
 #include "xlators/mount/fuse/ops/lock.h"
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/ops/subjects.h"
+#include "xlators/mount/fuse/pages/filling.h"
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/mode.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/second_walk.h"
 #include "xlators/mount/fuse/pages/version.h"
+#include "xlators/mount/fuse/pages/write_back.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
 enum {
@@ -276,6 +278,7 @@ int read_run(struct request *req)
     if (ret >= 0) {
         payload_truncate(&out.payload, MIN(out.payload.bytes, args.size));
         count_add(&req->fuse->bytes_read, out.payload.bytes);
+        filling_note_read(req, &out.payload);
         ret = reply_data(req, &out.payload, out.payload.bytes < args.size);
     }
     readv_reply_fini(&out);
@@ -317,27 +320,39 @@ static int write_rest(struct request *req, struct fd *fd, uint32_t flags, uint32
 
 /* A program hears that only a part was written, and goes on. When the kernel writes pages back it
  * looks at nothing but the error: the rest would be lost without a word. */
+static int write_all(struct request *req, struct fd *fd, uint32_t flags, struct iatt *ret_stat)
+{
+    const struct fuse_write_in *in = request_in(req);
+    uint32_t done = 0;
+    int ret;
+
+    do {
+        ret = write_rest(req, fd, flags, done, ret_stat);
+        if (ret < 0)
+            return ret;
+        done += (uint32_t)ret;
+    } while (in->write_flags & FUSE_WRITE_CACHE && ret > 0 && done < in->size);
+    return in->write_flags & FUSE_WRITE_CACHE && done < in->size ? -EIO : (int)done;
+}
+
 static int write_data(struct request *req, struct fd *fd, struct iatt *ret_stat)
 {
     const struct fuse_write_in *in = request_in(req);
     uint32_t flags = pages_write_is_direct(req) ? in->flags
                                                 : fuse_child_flags(req->fuse, in->flags);
-    uint32_t done = 0;
     AUTO(fd) through = write_fd(in, fd, &flags);
-    int ret;
 
     if (!through)
         return -ENOMEM;
     /* Written-back pages may have no close after them, and passthrough reads do not pass us. */
     if ((in->write_flags & FUSE_WRITE_CACHE) || handle_of(in->fh)->inode_state->pages.backing_id)
         flags |= WRITE_THROUGH;
-    do {
-        ret = write_rest(req, through, flags, done, ret_stat);
-        if (ret < 0)
-            return ret;
-        done += (uint32_t)ret;
-    } while (in->write_flags & FUSE_WRITE_CACHE && ret > 0 && done < in->size);
-    return in->write_flags & FUSE_WRITE_CACHE && done < in->size ? -EIO : (int)done;
+    if (!pages_write_takes_turn(req))
+        return write_all(req, through, flags, ret_stat);
+    const int ret = write_back_begin(req, through) ? write_back_merge(req, through, flags, ret_stat)
+                                                   : write_all(req, through, flags, ret_stat);
+    write_back_end(req);
+    return ret;
 }
 
 /* The count of bytes. */
@@ -510,6 +525,8 @@ int fallocate_run(struct request *req)
         return -EFBIG;
     handle->changes++;
     int ret = fallocate_mode(req, handle->fd, &stat);
+    if (ret >= 0 && (in->mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)))
+        filling_note_zeros(handle->pages.file, in->offset, end);
     if (ret >= 0)
         pages_note_change(req, handle, stat.size,
                           in->mode & FALLOC_FL_KEEP_SIZE ? 0 : end);

@@ -74,6 +74,26 @@ void pages_inode_transfer(struct handover *state, struct pages_inode *own)
     fills_transfer(state, &pages->fills);
 }
 
+static bool is_first_that_may_map(const struct handle *handle)
+{
+    const struct fd *fd;
+
+    HOLD(&handle->fd->inode->slots.mutex);
+    LIST_FOREACH(fd, &handle->fd->inode->fds, of_inode)
+    if ((fd->flags & O_ACCMODE) == O_RDWR && !fd->anonymous)
+        return fd == handle->fd;
+    return false;
+}
+
+/* Those of a file that may have dirty pages, with one of its handles. */
+static void fingerprints_transfer(struct handover *state, const struct handle *handle,
+                                  struct pages *pages)
+{
+    if (handover_number(state, pages->copies.store && is_first_that_may_map(handle)) &&
+        handover_has(state, pages->copies.store))
+        copies_transfer(state, &pages->copies);
+}
+
 /* The brick counts a pinned lease for as long as any process has its descriptor. */
 void pages_handle_transfer(struct handover *state, struct fuse *fuse, struct handle *handle)
 {
@@ -92,6 +112,9 @@ void pages_handle_transfer(struct handover *state, struct fuse *fuse, struct han
     HANDOVER(state, own->writes_unseen);
     const int lease = handover_descriptor(state,
                                           own->lease ? own->lease->fd : own->inherited_lease);
+    pages_keep_copies(fuse, node->pages.file);
+    if (state->version >= 5)
+        fingerprints_transfer(state, handle, node->pages.file);
     if (!state->is_loading)
         return;
     fuse->pages.lock_files.are_needed |= own->writes_unseen;
@@ -122,6 +145,7 @@ void pages_recover_handle(struct handover *state, struct handle *handle, struct 
 
 void pages_reopen(struct fuse *fuse, struct handle *handle, uint64_t size)
 {
+    pages_keep_copies(fuse, handle->pages.file);
     size_note_entry(handle->pages.file->size, size);
     if (handle->pages.is_direct || !handle->inode_state->pages.backing_id)
         watch_open(fuse, handle, &(struct opened_file){ .size = size, .is_contended = true });

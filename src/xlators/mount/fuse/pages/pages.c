@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "xlators/mount/fuse/callers/caller_syscall.h"
+#include "xlators/mount/fuse/pages/filling.h"
 #include "xlators/mount/fuse/pages/mode.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/passthrough.h"
@@ -24,6 +25,8 @@ void pages_free(struct pages *pages)
     if (!pages)
         return;
     assert(LIST_EMPTY(&pages->fills.running) && pages->shortened.notifiers == 0);
+    copies_fini(&pages->copies);
+    fmutex_fini(&pages->write_backs.mutex);
     fmutex_fini(&pages->lost.verifying);
     pthread_mutex_destroy(&pages->fills.mutex);
     pthread_mutex_destroy(&pages->kept.mutex);
@@ -42,10 +45,18 @@ struct pages *pages_get(struct pages_inode *own)
     pthread_mutex_init(&fresh->kept.mutex, NULL);
     shortened_init(&fresh->shortened);
     fmutex_init(&fresh->lost.verifying);
+    fmutex_init(&fresh->write_backs.mutex);
     if (atomic_compare_exchange_strong(&own->file, &pages, fresh))
         return fresh;
     pages_free(fresh);
     return pages;
+}
+
+/* With the write-back cache, the mount is the only writer. */
+void pages_keep_copies(const struct fuse *fuse, struct pages *pages)
+{
+    if (!(fuse->flags & FUSE_WRITEBACK_CACHE))
+        copies_attach(&pages->copies, fuse->pages.copies);
 }
 
 void pages_look_begin(const struct fuse *fuse, struct inode *inode, struct call *call,
@@ -70,6 +81,7 @@ int pages_open_begin(struct request *req, struct handle *handle, const struct op
     if (!handle->pages.file)
         return -ENOMEM;
     handle->inode_state = state;
+    pages_keep_copies(fuse, handle->pages.file);
     const bool has_shrunk = file->size < handle->pages.file->size->shown;
     if (!passthrough_open(fuse, handle, file, ret_out))
         ret_out->open_flags = state->crash.fences || /* see crash/fence.h */
@@ -185,6 +197,14 @@ bool pages_write_is_direct(const struct request *req)
     return !is_write_back(in) && handle_of(in->fh)->pages.is_direct;
 }
 
+bool pages_write_takes_turn(const struct request *req)
+{
+    const struct fuse_write_in *in = request_in(req);
+
+    return is_write_back(in) && !(req->fuse->flags & FUSE_WRITEBACK_CACHE) && in->size > 0 &&
+           in->offset % COPY_BYTES == 0;
+}
+
 /* Write-backs keep their pages, and O_DIRECT promises nothing to concurrent cached readers. */
 static bool may_leave_old_pages(const struct fuse_write_in *in)
 {
@@ -203,6 +223,8 @@ void pages_write_begin(const struct request *req, struct guarded_write *write)
     kept_note_change(handle->pages.file);
     if (is_write_back(in))
         lost_pages_write_begin(req->fuse, handle);
+    else
+        handle->pages.file->write_backs.writes_begun++;
     if (may_leave_old_pages(in))
         refilled_pages_write_begin(write);
 }
@@ -245,6 +267,10 @@ void pages_write_end(struct request *req, const struct guarded_write *write, int
 
     if (ret < 0 && is_write_back(in))
         lost_pages_write_failed(req->fuse, handle);
+    if (is_write_back(in) || !(handle->pages.is_direct || (in->flags & O_DIRECT)))
+        filling_note_write(req, ret);
+    if (!is_write_back(in))
+        handle->pages.file->write_backs.writes_ended++;
     handle->pages.file->watch.was_written = true;
     write_note_kept(req, handle, ret);
     size_note_change(handle->pages.file->size, end, end);

@@ -50,6 +50,8 @@ must_check int pages_read_end(const struct request *req, struct pages_read *read
 
 /* A program's own write, past the kernel's cache: no page is locked meanwhile. */
 bool pages_write_is_direct(const struct request *req) nowait;
+/* Whether it is a mapping's, and needs write_back.h. */
+bool pages_write_takes_turn(const struct request *req) nowait;
 void pages_write_begin(const struct request *req, struct guarded_write *write) nowait;
 void pages_write_end(struct request *req, const struct guarded_write *write, int ret);
 /* After fallocate or a copy: the file has at least file_bytes, and the kernel kernel_bytes. */

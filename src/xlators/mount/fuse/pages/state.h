@@ -2,6 +2,7 @@
 /* What the mount knows of the cached pages of a file that has been opened. Private to pages/. */
 #pragma once
 
+#include "xlators/mount/fuse/pages/copies.h"
 #include "xlators/mount/fuse/pages/held_mtime.h"
 #include "xlators/mount/fuse/pages/kept.h"
 #include "xlators/mount/fuse/pages/lost.h"
@@ -10,6 +11,7 @@
 #include "xlators/mount/fuse/pages/shortened.h"
 #include "xlators/mount/fuse/pages/size.h"
 #include "xlators/mount/fuse/pages/watch.h"
+#include "xlators/mount/fuse/pages/write_back.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
 struct pages {
@@ -29,11 +31,16 @@ struct pages {
     struct watch watch;
     struct lost_pages lost;
     struct fills fills;
+    transient struct file_copies copies; /* see pages_handle_transfer */
+    transient struct write_backs write_backs;
     transient struct shortened shortened;
 };
 
 /* Creates them if necessary. NULL: no memory. */
 struct pages *pages_get(struct pages_inode *own) nowait;
+
+/* At each open, and for those that a new process inherits. */
+void pages_keep_copies(const struct fuse *fuse, struct pages *pages) nowait;
 
 /* NULL: the file was never opened. */
 static inline struct pages *pages_of(const struct fuse *fuse, struct inode *inode)

@@ -5,6 +5,7 @@
 
 #include "core/env.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
+#include "xlators/mount/fuse/pages/filling.h"
 
 /* The truncating thread lowers the size after the reply, and gives no sign. This is the time for
  * the reply to reach it, and all that a thread gets which /proc does not show. */
@@ -67,8 +68,10 @@ void pages_note_truncated(const struct request *req, uint64_t bytes)
 
     if (!state)
         return;
-    if (state->pages.file)
+    if (state->pages.file) {
         kept_note_truncated(state->pages.file, bytes);
+        filling_note_zeros(state->pages.file, bytes, UINT64_MAX);
+    }
     size_note_truncated(&state->pages.size, bytes);
     size_note_extender(&state->pages.size, bytes, req->in.pid);
 }

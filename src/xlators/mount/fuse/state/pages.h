@@ -29,6 +29,7 @@ struct pages_mount {
     transient _Atomic bool owes_lifts;
     transient _Atomic int64_t fill_credit; /* in bytes; see read_back.h */
     transient struct lock_files lock_files;
+    transient struct copy_store *copies; /* see pages/copies.h; may be NULL */
 };
 
 struct pages_inode {

@@ -95,8 +95,13 @@ static void note_locked(const struct cache_request *req, struct fd *fd)
                       is_leased ? node->leased_ns : UINT64_MAX);
 }
 
-static bool takes_lock(enum fop op, const struct lk_args *in)
+static bool takes_lock(enum fop op, const void *args)
 {
+    const struct finodelk_args *turn = args;
+    const struct lk_args *in = args;
+
+    if (op == FOP_FINODELK)
+        return turn->domain && strcmp(turn->domain, WRITE_BACK_DOMAIN) == 0;
     return op == FOP_LK && in->cmd != LK_GETLK && in->lock.type != RANGE_UNLOCK;
 }
 

@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "xlators/mount/fuse/pages/write_back.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fop/lock_commands.h"
+#include "fop/uncached.h"
+#include "xlators/mount/fuse/pages/filling.h"
+#include "xlators/mount/fuse/pages/state.h"
+
+#define TURN_NS (200 * NS_PER_MS) /* after that, further write-backs wait for the next turn */
+
+enum {
+    RUNS_MAX = 8 /* of changed bytes that are written singly; more become one write */
+};
+
+static struct pages *pages_of_write(const struct request *req)
+{
+    const struct fuse_write_in *in = request_in(req);
+
+    return handle_of(in->fh)->pages.file;
+}
+
+/* --- turns ------------------------------------------------------------------------------------ */
+
+static int turn_lock(struct fuse *fuse, struct fd *fd, uint32_t type, struct cache_cover *cover)
+{
+    struct call call = { .cover = cover };
+    struct finodelk_reply out = { 0 };
+
+    call_owner(&call, 1);
+    const struct finodelk_args in = { .fd = fd,
+                                      .cmd = type == RANGE_UNLOCK ? LOCK_CMD_TRY : LOCK_CMD_WAIT,
+                                      .type = type,
+                                      .lock = { .type = type, .owner = call.owner },
+                                      .domain = WRITE_BACK_DOMAIN };
+    const int ret = fop_finodelk(fuse_child(fuse), &call, &in, &out);
+    finodelk_reply_fini(&out);
+    return ret;
+}
+
+/* Without the lock the write-back goes on: its own requests wait for the bricks, or fail. */
+static void turn_begin_locked(struct fuse *fuse, struct pages *pages, struct fd *fd)
+{
+    struct write_backs *turn = &pages->write_backs;
+    struct cache_cover cover = CACHE_COVER_INIT;
+    const uint64_t dropped_ns = pages->dropped_ns;
+
+    turn->locked = turn_lock(fuse, fd, RANGE_WRITE, &cover) < 0 ? NULL : fd_ref(fd);
+    turn->is_unchanged = turn->locked && cover.unchanged_since_ns &&
+                         cover.unchanged_since_ns < dropped_ns;
+    turn->begun_ns = env_now_ns();
+}
+
+static bool turn_join(struct fuse *fuse, struct pages *pages, struct fd *fd, bool *ret_is_unchanged)
+{
+    struct write_backs *turn = &pages->write_backs;
+
+    FLOCK(&turn->mutex);
+    if (turn->users == 0)
+        turn_begin_locked(fuse, pages, fd);
+    else if (env_now_ns() > turn->begun_ns + TURN_NS)
+        return false;
+    turn->users++;
+    *ret_is_unchanged = turn->is_unchanged;
+    return true;
+}
+
+bool write_back_begin(const struct request *req, struct fd *fd)
+{
+    bool is_unchanged;
+
+    while (!turn_join(req->fuse, pages_of_write(req), fd, &is_unchanged))
+        env_sleep(NS_PER_MS);
+    return !is_unchanged;
+}
+
+void write_back_end(const struct request *req)
+{
+    struct write_backs *turn = &pages_of_write(req)->write_backs;
+
+    FLOCK(&turn->mutex);
+    assert(turn->users > 0);
+    if (--turn->users > 0 || !turn->locked)
+        return;
+    AUTO(fd) fd = TAKE(turn->locked);
+    (void)turn_lock(req->fuse, fd, RANGE_UNLOCK, NULL); /* it fails where the lock has ended */
+}
+
+/* --- merging ---------------------------------------------------------------------------------- */
+
+struct merge {
+    struct request *req;
+    struct fd *fd;
+    uint32_t flags;
+    uint64_t offset;
+    uint32_t bytes, page_count;
+    const uint8_t *after; /* the kernel's pages */
+    uint8_t *before;      /* the same without the mapping's stores */
+    uint8_t *stored;      /* what the file has; valid once it is_read */
+    bool is_read;
+    struct merged_page {
+        enum page_knowledge knowledge;
+        uint64_t fingerprint;
+    } *pages;
+    struct iatt *stat;
+};
+
+/* What lies past the end of the file stays zeros. */
+static int stored_read(struct merge *merge)
+{
+    AUTO(dict) xdata = dict_new();
+    int ret = xdata ? uncached_request(xdata) : -ENOMEM;
+
+    for (uint32_t done = 0; ret >= 0 && !merge->is_read;) {
+        const struct readv_args in = { .fd = merge->fd,
+                                       .offset = merge->offset + done,
+                                       .size = merge->bytes - done,
+                                       .xdata = xdata };
+        struct readv_reply out = { 0 };
+        ret = fop_readv(fuse_child(merge->req->fuse), &merge->req->call, &in, &out);
+        if (ret >= 0) {
+            payload_truncate(&out.payload, MIN(out.payload.bytes, in.size));
+            payload_copy_out(&out.payload, merge->stored + done);
+            done += out.payload.bytes;
+            merge->is_read = out.payload.bytes == 0 || done == merge->bytes;
+        }
+        readv_reply_fini(&out);
+    }
+    return MIN(ret, 0);
+}
+
+/* A page without a copy takes the file's bytes as its former ones. Returns whether those of one
+ * are known to be wrong; nothing of that page is written. */
+static bool before_complete(struct merge *merge, bool is_fingerprint_current)
+{
+    bool has_conflict = false;
+
+    for (uint32_t i = 0; i < merge->page_count; i++) {
+        const struct merged_page *page = &merge->pages[i];
+        const uint32_t at = i * COPY_BYTES, bytes = MIN(merge->bytes - at, (uint32_t)COPY_BYTES);
+        if (page->knowledge == PAGE_COPIED)
+            continue;
+        const bool is_lost = page->knowledge == PAGE_FINGERPRINTED && is_fingerprint_current &&
+                             page->fingerprint != page_fingerprint(merge->stored + at) &&
+                             memcmp(merge->after + at, merge->stored + at, bytes) != 0;
+        memcpy(merge->before + at, (is_lost ? merge->after : merge->stored) + at, bytes);
+        has_conflict |= is_lost;
+    }
+    return has_conflict;
+}
+
+/* The first run of changed bytes from there on. It is empty if there is none. */
+static struct byte_range run_next(const struct merge *merge, uint64_t from)
+{
+    struct byte_range run = { from, from };
+
+    while (run.start < merge->bytes && merge->after[run.start] == merge->before[run.start])
+        run.start++;
+    run.end = run.start;
+    while (run.end < merge->bytes && merge->after[run.end] != merge->before[run.end])
+        run.end++;
+    return run;
+}
+
+#define for_each_run(run, merge)                                                                   \
+    for (struct byte_range run = run_next(merge, 0); (run).start < (run).end;                      \
+         (run) = run_next(merge, (run).end))
+
+static int range_write(const struct merge *merge, const uint8_t *data, struct byte_range range)
+{
+    while (range.start < range.end) {
+        struct writev_args in = { .fd = merge->fd,
+                                  .offset = merge->offset + range.start,
+                                  .flags = merge->flags };
+        struct writev_reply out = { 0 };
+        payload_add_borrowed(&in.payload, (void *)(uintptr_t)(data + range.start),
+                             (uint32_t)(range.end - range.start));
+        const int ret = fop_writev(fuse_child(merge->req->fuse), &merge->req->call, &in, &out);
+        *merge->stat = out.poststat;
+        payload_fini(&in.payload);
+        writev_reply_fini(&out);
+        if (ret <= 0)
+            return ret ?: -EIO;
+        range.start += (uint64_t)ret;
+    }
+    return 0;
+}
+
+/* An array of numbers has a run for each, so the gaps are filled with what the file has. */
+static int span_write(struct merge *merge)
+{
+    struct byte_range span = { run_next(merge, 0).start, 0 };
+    const int ret = stored_read(merge);
+
+    if (ret < 0)
+        return ret;
+    for_each_run(run, merge)
+    {
+        memcpy(merge->stored + run.start, merge->after + run.start, run.end - run.start);
+        span.end = run.end;
+    }
+    return range_write(merge, merge->stored, span);
+}
+
+static int changes_write(struct merge *merge)
+{
+    unsigned count = 0;
+
+    for_each_run(run, merge)
+    {
+        if (++count > RUNS_MAX)
+            return span_write(merge);
+    }
+    for_each_run(run, merge)
+    {
+        const int ret = range_write(merge, merge->after, run);
+        if (ret < 0)
+            return ret;
+    }
+    return 0;
+}
+
+/* The copies are taken before the file is read, so it has every write that they have. */
+static int merge_run(struct merge *merge, struct pages *pages)
+{
+    const unsigned writes_ended = pages->write_backs.writes_ended;
+    char gfid[UUID_TEXT_SIZE];
+    bool has_all = true;
+
+    for (size_t i = 0; i < merge->page_count; i++) {
+        struct merged_page *page = &merge->pages[i];
+        page->knowledge = copies_get(&pages->copies, merge->offset / COPY_BYTES + i,
+                                     merge->before + i * COPY_BYTES, &page->fingerprint);
+        has_all &= page->knowledge == PAGE_COPIED;
+    }
+    int ret = has_all ? 0 : stored_read(merge);
+    if (ret < 0)
+        return ret;
+    const bool has_conflict = before_complete(merge,
+                                              pages->write_backs.writes_begun == writes_ended);
+    ret = changes_write(merge);
+    if (ret < 0 || !has_conflict)
+        return ret;
+    log_error(merge->req->fuse->xl, -EIO,
+              "changes to a mapping of gfid %s are refused: another client has changed the same "
+              "page, and this mount has no copy of it. Use one mount, or pwrite",
+              gfid_format(fd_gfid(merge->fd), gfid));
+    return -EIO;
+}
+
+int write_back_merge(struct request *req, struct fd *fd, uint32_t flags, struct iatt *ret_stat)
+{
+    const struct fuse_write_in *in = request_in(req);
+    const uint32_t count = (in->size + COPY_BYTES - 1) / COPY_BYTES;
+    AUTO_FREE uint8_t *before = calloc(count, COPY_BYTES);
+    AUTO_FREE uint8_t *stored = calloc(count, COPY_BYTES);
+    AUTO_FREE struct merged_page *pages = calloc(count, sizeof(*pages));
+    struct merge merge = { .req = req,
+                           .fd = fd,
+                           .flags = flags,
+                           .offset = in->offset,
+                           .bytes = in->size,
+                           .page_count = count,
+                           .after = filling_data(req),
+                           .before = before,
+                           .stored = stored,
+                           .pages = pages,
+                           .stat = ret_stat };
+
+    if (!before || !stored || !pages)
+        return -ENOMEM;
+    return merge_run(&merge, pages_of_write(req)) ?: (int)in->size;
+}
