@@ -44,6 +44,7 @@ xlator_sources = files(
     'features/locks/inherit.c',
     'features/locks/journal.c',
     'features/locks/locks.c',
+    'features/locks/mapped.c',
     'features/locks/migration.c',
     'features/locks/posix.c',
     'features/locks/proxied.c',

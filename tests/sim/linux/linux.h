@@ -7,7 +7,7 @@
  *     struct linux_thread *thread = linux_thread_new(mount);
  *     ret = linux_open(thread, "f", O_RDONLY, &file);      // a server must be reading the device
  *
- * Not modelled: the write-back cache, writable mappings, asynchronous I/O, xattrs,
+ * Not modelled: the write-back cache, asynchronous I/O, xattrs,
  * listings, signals, and a reader that is preempted between finding a page and copying it. */
 #pragma once
 
@@ -73,6 +73,8 @@ struct linux_thread *linux_thread_new(struct linux_mount *mount);
 struct linux_thread *linux_thread_find(uint32_t pid);
 /* Each thread is a process, and has the files that it has opened. 0: it has no nth one. */
 uint64_t linux_open_inode_number(const struct linux_thread *thread, unsigned nth);
+/* The same for the one that it has mapped. */
+uint64_t linux_mapped_inode_number(const struct linux_thread *thread);
 
 /* --- system calls: they return a count, 0 or -errno ------------------------------------------- */
 
@@ -88,6 +90,11 @@ int linux_splice(struct linux_thread *thread, struct linux_file *file, void *byt
                  uint64_t offset);
 int linux_pwrite(struct linux_thread *thread, struct linux_file *file, const void *bytes,
                  size_t count, uint64_t offset);
+/* A shared, writable mapping of the whole file, until its close. One open file of a mount may have
+ * one at a time. linux_splice loads from it, and linux_fsync is its msync. */
+void linux_mmap(struct linux_file *file);
+int linux_store(struct linux_thread *thread, struct linux_file *file, const void *bytes,
+                size_t count, uint64_t offset);
 /* Of whole pages. */
 int linux_punch(struct linux_thread *thread, struct linux_file *file, uint64_t offset,
                 uint64_t bytes);

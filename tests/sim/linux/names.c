@@ -232,7 +232,9 @@ int linux_flush(struct linux_thread *thread, struct linux_file *file)
     struct fuse_flush_in in = { .fh = file->fh, .lock_owner = thread->pid };
 
     thread->syscall = SYS_close;
-    return ask(thread, &(struct question){ FUSE_FLUSH, file->node->id, { PART(in) } }, NULL, 0);
+    return cache_write_back(thread, file->node)
+               ?: ask(thread, &(struct question){ FUSE_FLUSH, file->node->id, { PART(in) } }, NULL,
+                      0);
 }
 
 /* Linux does not wait for the RELEASE. The model does, but not for what the server does next. */

@@ -28,12 +28,12 @@ static void page_unlock(struct linux_mount *mount, struct page *page)
 
 /* --- dropping --------------------------------------------------------------------------------- */
 
-/* Pages that are filled behind it stay. */
+/* Dirty pages are written back first. Pages that are filled behind it stay. */
 void cache_drop(struct linux_thread *thread, struct node *node, uint64_t start, uint64_t end)
 {
     thread_lag(thread);
     for (uint64_t i = start / LINUX_PAGE; i < pages_in(MIN(end, (uint64_t)LINUX_FILE_BYTES)); i++) {
-        thread_await_clear(thread, &node->pages[i].is_locked);
+        page_write_back(thread, node, i);
         node->pages[i].is_present = node->pages[i].is_filled = false;
         node->pages[i].dropped_at = thread->mount->clock;
     }
@@ -55,7 +55,7 @@ void linux_evict(struct linux_file *file, unsigned index)
 {
     struct page *page = &file->node->pages[index];
 
-    if (!page->is_locked)
+    if (!page->is_locked && !page->is_dirty)
         page->is_present = page->is_filled = false;
 }
 
@@ -152,8 +152,8 @@ static int read_page(struct linux_thread *thread, const struct linux_file *file,
     return MIN(filling->exchange.ret, 0);
 }
 
-static int page_fill(struct linux_thread *thread, const struct linux_file *file, uint64_t index,
-                     uint64_t wanted_end)
+int page_fill(struct linux_thread *thread, const struct linux_file *file, uint64_t index,
+              uint64_t wanted_end)
 {
     const struct page *page = &file->node->pages[index];
 
@@ -340,8 +340,10 @@ int linux_fsync(struct linux_thread *thread, struct linux_file *file)
 
     thread->syscall = SYS_fsync;
     lock_take(thread, &file->node->lock, true);
-    const int ret = ask(thread, &(struct question){ FUSE_FSYNC, file->node->id, { PART(in) } },
-                        NULL, 0);
+    const int ret = cache_write_back(thread, file->node)
+                        ?: ask(thread,
+                               &(struct question){ FUSE_FSYNC, file->node->id, { PART(in) } }, NULL,
+                               0);
     lock_drop(thread, &file->node->lock);
     return ret;
 }

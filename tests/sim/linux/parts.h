@@ -23,7 +23,7 @@ enum {
 };
 
 struct page {
-    bool is_present, is_filled, is_locked;
+    bool is_present, is_filled, is_locked, is_dirty;
     uint64_t dropped_at; /* on the mount's clock */
     uint8_t data[LINUX_PAGE];
 };
@@ -41,8 +41,9 @@ struct node { /* an inode */
     uint64_t changed_at; /* on the mount's clock: replies to earlier requests are ignored */
     uint64_t valid_until_ns;
     unsigned stale;
-    bool is_resizing;       /* all replies with a size are ignored */
-    bool has_no_capability; /* known until attributes are stored again */
+    bool is_resizing;                /* all replies with a size are ignored */
+    bool has_no_capability;          /* known until attributes are stored again */
+    const struct linux_file *mapped; /* through which dirty pages are written */
     struct shared_lock lock;
     struct page pages[LINUX_FILE_PAGES];
 };
@@ -59,7 +60,7 @@ struct linux_file {
     struct node *node;
     uint64_t fh, lock_owner;
     int flags;
-    bool is_direct, has_parallel_writes;
+    bool is_direct, has_parallel_writes, is_mapped;
     int backing; /* a real descriptor, if its data goes by passthrough; else 0 */
     const struct linux_thread *opener;
     LIST_ENTRY(linux_file) link;
@@ -145,6 +146,14 @@ void cache_truncate(struct linux_thread *thread, struct node *node, uint64_t siz
 void cache_store_nothing(struct linux_thread *thread, struct node *node, uint64_t offset,
                          uint32_t bytes);
 void note_written(struct linux_mount *mount, struct node *node, uint64_t end);
+
+/* Waits until the page is filled. */
+int page_fill(struct linux_thread *thread, const struct linux_file *file, uint64_t index,
+              uint64_t wanted_end);
+
+/* mappings.c: these return once the page is clean and unlocked, or once each has been. */
+int page_write_back(struct linux_thread *thread, struct node *node, uint64_t index);
+int cache_write_back(struct linux_thread *thread, struct node *node);
 
 /* passthrough.c */
 int passthrough_backing(const struct fuse_open_out *reply);

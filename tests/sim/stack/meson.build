@@ -24,7 +24,7 @@ foreach name : ['env_open_files_each', 'env_process_has_thread', 'env_thread_lin
                 'caller_await_progress', 'watch_catch_up', 'size_outdates_read',
                 'refilled_pages_await_reads', 'kept_doubt', 'kept_note_truncated',
                 'client_lease_ops', 'fence_announce', 'held_lease_abandon', 'held_lease_unref',
-                'ioctl', 'mount_stat_node']
+                'ioctl', 'mount_stat_node', 'shared_memory_lock_begin', 'filling_note_read']
     stack_wraps += '-Wl,--wrap=' + name
 endforeach
 executable('sim-stack',
@@ -48,7 +48,7 @@ executable('sim-stack',
     'life_cycle.c',
     'main.c',
     'mounts/contents.c', 'mounts/guards.c', 'mounts/machine.c', 'mounts/names.c',
-    'mounts/kept.c', 'mounts/passthrough.c', 'mounts/scenarios.c',
+    'mounts/kept.c', 'mounts/mappings.c', 'mounts/passthrough.c', 'mounts/scenarios.c',
     'mounts/crashes/appends.c', 'mounts/crashes/blocks.c', 'mounts/crashes/locks.c',
     'mounts/crashes/storm.c', 'mounts/ownership.c',
     'mounts/ranges/bricks.c', 'mounts/ranges/programs.c', 'mounts/ranges/promises.c',

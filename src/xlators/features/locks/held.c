@@ -189,6 +189,10 @@ static bool meet(const struct held *a, const struct held *b)
 static bool conflict(const struct held *a, const struct held *b)
 {
     bool excludes = a->type == RANGE_WRITE || b->type == RANGE_WRITE || a->kind == HELD_ENTRYLK;
+    if (a->inode->is_mapped && mapped_excludes(a, b))
+        return true;
+    if (held_is_mark(a) || held_is_mark(b))
+        return false;
     return meet(a, b) && a->domain == b->domain && !same_owner(a, b) && overlap(a, b) &&
            excludes && !(a->is_suspended && b->suspend);
 }
@@ -205,6 +209,8 @@ struct held_walk held_walk_in(const struct locks_inode *li, struct lock_range ra
 
 struct held_walk held_walk_near(const struct locks_inode *li, const struct held *want)
 {
+    if (li->is_mapped && held_is_range(want))
+        return held_walk_in(li, (struct lock_range){ 0, UINT64_MAX });
     return held_is_range(want) ? held_walk_in(li, held_range(want))
                                : (struct held_walk){ li, .next = TAILQ_FIRST(&li->granted) };
 }
@@ -377,6 +383,7 @@ void held_grant_locked(struct held *held)
     if (held_is_range(held))
         lock_index_add(&held->inode->ranges, &held->node, 0, held_range(held));
     held->inode->wide_count += held->is_wide;
+    held->inode->is_mapped |= held_is_mark(held);
     enter_locked(held, &held->inode->granted);
 }
 
@@ -743,8 +750,10 @@ void locks_grant_locked(struct locks *locks, struct locks_inode *li, struct room
 {
     bool is_range = room.kind == HELD_POSIX || room.kind == HELD_FLOCK;
 
+    if (is_range && li->is_mapped)
+        room = (struct room){ .kind = room.kind, .end = UINT64_MAX };
     (void)grant_kind_locked(locks, li, room);
-    if (!is_range || !li->is_mixed)
+    if (!is_range || !(li->is_mixed || li->is_mapped))
         return;
     do {
         room = (struct room){ .kind = room.kind == HELD_POSIX ? HELD_FLOCK : HELD_POSIX,
@@ -883,6 +892,8 @@ static int take_locked(struct locks *locks, struct held *want, struct wait *wait
     if (want->reclaims_proxied && !proxied_may_reclaim_locked(locks, want))
         return -EBUSY; /* cluster/replicate takes that as a veto */
     enum verdict verdict = judge_locked(locks, want->inode, want, &blocker);
+    if (verdict == IS_TAKEN)
+        mapped_note_refusal_locked(locks, blocker, want);
     if (want->mode == HELD_TEST && verdict != NOT_YET) {
         tell_locked(locks, want, blocker);
         held_free(want);

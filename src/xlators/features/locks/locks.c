@@ -61,7 +61,7 @@ static enum held_kind kind_of(const struct lk_args *in)
 /* They go whole: the session that now serves the NFS client has its own copy of the rest. */
 static bool drop_copies_locked(struct locks_inode *li, const struct held *want)
 {
-    struct held_walk walk = held_walk_near(li, want);
+    struct held_walk walk = held_walk_in(li, held_range(want));
     bool any = false;
 
     for (struct held *held; (held = held_next_locked(&walk));) {
@@ -246,6 +246,7 @@ static void locks_release(struct xlator *xl, struct fd *fd, void *state)
     if (fd->got_lock_waiters)
         dismiss_waiters(xl, fd);
     drop_posix(xl, fd->inode, is_through_fd, fd);
+    mapped_note_release(xl, fd);
     if (fd->lost_locks) {
         struct locks_client *lc = locks_client_of(xl, client);
         HOLD(&locks->mutex);

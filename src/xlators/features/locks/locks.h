@@ -117,6 +117,8 @@ struct locks_inode { /* in the inode's slot; every lock, held or waited for, ref
     struct domain *domains;
     uint32_t domain_count;
     bool is_mixed;   /* somebody vague locked it */
+    bool is_mapped;  /* see mapped.c, as the next */
+    uint64_t next_log_ns;
     uint64_t search; /* the latest look at all waiters that met it */
     int deciding;    /* wide.c: requests that are neither answered nor queued yet */
     uint64_t narrow_until_ns; /* no lock is widened before then */
@@ -259,6 +261,14 @@ bool posix_splits_locked(const struct held *want) nowait;
 /* closing.c: after a FLUSH of a file that has had locks; before an application's request. */
 void closing_note_flush(struct xlator *xl, const struct fd *fd) nowait;
 void closing_await(struct xlator *xl, const struct call *call, const struct held *want);
+
+/* mapped.c: a mark conflicts with nothing else. The second tells whether the file's use as shared
+ * memory puts a granted lock in want's way. */
+bool held_is_mark(const struct held *held) nowait;
+bool mapped_excludes(const struct held *held, const struct held *want) nowait;
+void mapped_note_refusal_locked(struct locks *locks, const struct held *blocker,
+                                const struct held *want) nowait;
+void mapped_note_release(struct xlator *xl, const struct fd *fd) nowait;
 
 /* contention.c: queues a notice for the holder; sends and frees a list of them. */
 void contention_note_locked(struct locks *locks, struct held *held, const struct held *want) nowait;

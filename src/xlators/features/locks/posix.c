@@ -41,7 +41,7 @@ static bool is_same(const struct held *held, const struct held *want)
 /* Whether that is one lock more: the range lies within another lock. */
 bool posix_splits_locked(const struct held *want)
 {
-    struct held_walk walk = held_walk_near(want->inode, want);
+    struct held_walk walk = held_walk_in(want->inode, held_range(want));
     for (const struct held *held; (held = held_next_locked(&walk));)
         if (is_owners(held, want) && !is_same(held, want) && held->start < want->start &&
             held->end > want->end)

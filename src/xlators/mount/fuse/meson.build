@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 xlator_sources += files(
+    'callers/caller_maps.c',
     'callers/caller_syscall.c',
     'callers/capabilities.c',
     'crash/fence.c',
@@ -61,6 +62,7 @@ xlator_sources += files(
     'pages/read_back.c',
     'pages/refilled.c',
     'pages/second_walk.c',
+    'pages/shared_memory.c',
     'pages/shortened.c',
     'pages/size.c',
     'pages/truncation.c',

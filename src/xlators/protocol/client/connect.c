@@ -274,6 +274,7 @@ static void note_session(struct remote *remote, const struct dict *answer, uint3
     remote_expiry_connected(remote, answer);
     *ret_is_kept = remote->life && session && strcmp(session, "resumed") == 0;
     remote->has_session = session != NULL;
+    remote->knows_marks = dict_get(answer, MAPPING_MARKS_KEY) != NULL;
     if (gfid_parse(dict_get_str(answer, RESUME_TOKEN_KEY) ?: "", &remote->resume_token) < 0)
         remote->resume_token = gfid_null;
     remote->vouching = vouching_of(answer);

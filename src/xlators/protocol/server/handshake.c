@@ -409,6 +409,8 @@ static int find_former(struct handshake *shake)
     if (ret == 0)
         ret = cache_holders_announce(session, shake->out);
     if (ret == 0)
+        ret = dict_set_uint(shake->out, MAPPING_MARKS_KEY, 1);
+    if (ret == 0)
         ret = dict_set_str(shake->out, VOUCHING_KEY,
                            session_honours_vouching(session) ? "honoured" : "ignored");
     return ret < 0 ? ret : dict_set_str(shake->out, SESSION_KEY,

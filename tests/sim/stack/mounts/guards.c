@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "xlators/mount/fuse/callers/caller_syscall.h"
+#include "xlators/mount/fuse/pages/filling.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/truncation.h"
 
@@ -35,6 +36,9 @@ GUARD(watch_catch_up,
       (const struct request *req, const struct handle *handle, struct pages_stat begun,
        const struct kept_look *look, const struct iatt *stat),
       (req, handle, begun, look, stat))
+GUARD(filling_note_read, (const struct request *req, const struct payload *data), (req, data))
+GUARD(shared_memory_lock_begin, (const struct request *req, struct handle *handle, uint32_t type),
+      (req, handle, type))
 GUARD(kept_doubt, (struct pages *pages, uint64_t offset), (pages, offset))
 GUARD(kept_note_truncated, (struct pages *pages, uint64_t size), (pages, size))
 GUARD(watch_note_empty_read, (struct fuse *fuse, const struct handle *handle), (fuse, handle))

@@ -221,6 +221,8 @@ static int proc_open(const struct linux_thread *thread, const char *path)
     if (strstr(path, "/stat"))
         dprintf(fd, "%u (model) %c 0 0 0 0 0 0 0 0 0 0 0 0 0\n", thread->pid,
                 thread->is_runnable ? 'R' : 'S');
+    else if (strstr(path, "/maps"))
+        dprintf(fd, "1000-2000 rw-s 00000000 00:01 %lu /f\n", linux_mapped_inode_number(thread));
     else if (thread->is_runnable)
         dprintf(fd, "running\n");
     else

@@ -334,6 +334,8 @@ const struct scenario mount_scenarios[] = {
     { "mount-locks", locks_run },
     { "mount-rotated-log", rotated_log_run },
     { "mount-kept-pages", mount_kept_pages_run },
+    { "mount-mapped-rows", mount_mapped_rows_run },
+    { "mount-shared-memory", mount_shared_memory_run },
     { "mount-names", mount_names_run },
     { 0 },
 };

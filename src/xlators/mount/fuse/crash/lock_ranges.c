@@ -33,6 +33,15 @@ static uint64_t group_of(const struct range_lock *lock)
     return lock_group_of(&lock->owner, sizeof(lock->owner), lock->is_flock);
 }
 
+static void counts_add(struct crash_inode *file, const struct range_lock *lock, int change)
+{
+    if (lock->is_flock)
+        return;
+    file->fcntl_range_count += (uint32_t)change;
+    if (lock->type == F_WRLCK)
+        file->write_range_count += (uint32_t)change;
+}
+
 /* Without memory, the handle counts as locked until it is closed, and fails in a crash. */
 static struct noted_lock *noted_add(struct crash_inode *file, struct handle *handle,
                                     struct range_lock lock, struct lock_range range)
@@ -51,6 +60,7 @@ static struct noted_lock *noted_add(struct crash_inode *file, struct handle *han
     lock_index_add(&file->ranges, &noted->node, group_of(&lock), range);
     LIST_INSERT_HEAD(&handle->crash.ranges, noted, of_handle);
     handle->crash.range_count++;
+    counts_add(file, &lock, 1);
     if (record) {
         record->lock.open_id = handle->id;
         record->lock.owner = lock.owner;
@@ -68,6 +78,7 @@ static void noted_remove(struct crash_inode *file, struct noted_lock *noted)
 {
     assert(noted->handle->crash.range_count > 0);
     noted->handle->crash.range_count--;
+    counts_add(file, &noted->lock, -1);
     lock_index_remove(&file->ranges, &noted->node);
     LIST_REMOVE(noted, of_handle);
     ledger_remove(noted->record);

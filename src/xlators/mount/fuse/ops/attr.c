@@ -304,7 +304,7 @@ int getattr_run(struct request *req)
                   ? stat_for_caller(req, &stat)
                   : stat_get(req, by_fd ? handle->fd : NULL, &stat);
     kept_look_end(&req->call, &look, ret < 0 ? NULL : &stat);
-    if (ret >= 0 && !handle && second_walk_is_due(req, &stat))
+    if (ret >= 0 && !handle && second_walk_is_due(req, &stat, replaced_is_noted(req)))
         ret = -ESTALE;
     else if (ret >= 0)
         pages_stat_end(req, handle, begun, &look, &stat);

@@ -335,7 +335,7 @@ static int write_all(struct request *req, struct fd *fd, uint32_t flags, struct 
     return in->write_flags & FUSE_WRITE_CACHE && done < in->size ? -EIO : (int)done;
 }
 
-static int write_data(struct request *req, struct fd *fd, struct iatt *ret_stat)
+static int write_data(struct request *req, struct fd *fd, bool is_merged, struct iatt *ret_stat)
 {
     const struct fuse_write_in *in = request_in(req);
     uint32_t flags = pages_write_is_direct(req) ? in->flags
@@ -347,20 +347,16 @@ static int write_data(struct request *req, struct fd *fd, struct iatt *ret_stat)
     /* Written-back pages may have no close after them, and passthrough reads do not pass us. */
     if ((in->write_flags & FUSE_WRITE_CACHE) || handle_of(in->fh)->inode_state->pages.backing_id)
         flags |= WRITE_THROUGH;
-    if (!pages_write_takes_turn(req))
-        return write_all(req, through, flags, ret_stat);
-    const int ret = write_back_begin(req, through) ? write_back_merge(req, through, flags, ret_stat)
-                                                   : write_all(req, through, flags, ret_stat);
-    write_back_end(req);
-    return ret;
+    return is_merged ? write_back_merge(req, through, flags, ret_stat)
+                     : write_all(req, through, flags, ret_stat);
 }
 
 /* The count of bytes. */
-static int write_do(struct request *req, struct handle *handle)
+static int write_do(struct request *req, struct handle *handle, bool is_merged)
 {
     const struct fuse_write_in *in = request_in(req);
     struct iatt stat = { 0 };
-    int ret = write_data(req, handle->fd, &stat);
+    int ret = write_data(req, handle->fd, is_merged, &stat);
 
     if (ret < 0)
         return ret;
@@ -383,11 +379,17 @@ int write_run(struct request *req)
     if (in->write_flags & FUSE_WRITE_LOCKOWNER)
         request_owner(req, in->lock_owner);
     pages_write_begin(req, &write);
-    int ret = write_do(req, handle);
+    const bool takes_turn = pages_write_takes_turn(req);
+    int ret = write_do(req, handle, takes_turn && write_back_begin(req->fuse, handle));
     handle->changes++;
     pages_write_end(req, &write, ret);
+    if (ret > 0 && (in->write_flags & FUSE_WRITE_CACHE))
+        lock_mark_if_mapped(req->fuse, handle);
     struct fuse_write_out out = { .size = (uint32_t)ret };
-    return ret < 0 ? ret : request_reply(req, &out, sizeof(out));
+    ret = ret < 0 ? ret : request_reply(req, &out, sizeof(out));
+    if (takes_turn) /* the kernel need not wait for that */
+        write_back_end(req->fuse, handle);
+    return ret;
 }
 
 /* --- FLUSH, FSYNC ----------------------------------------------------------------------------- */

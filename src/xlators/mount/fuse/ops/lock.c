@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "fop/lock_keys.h"
+#include "fop/mapping_mark.h"
 #include "graph/handover/codec.h"
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
@@ -21,6 +22,7 @@
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/pages/lock_files.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/pages/shared_memory.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
 /* --- owners ----------------------------------------------------------------------------------- */
@@ -132,6 +134,25 @@ int lock_inherit(struct fuse *fuse, struct call *call, struct handle *handle,
 {
     return handle_owner_add(handle, lock->owner, lock->is_flock)
                ?: lock_do(fuse, call, handle->fd, LK_INHERIT, lock, NULL);
+}
+
+/* A refusal means that another mount came first. Its mark then keeps this one's programs out. */
+void lock_mark_if_mapped(struct fuse *fuse, struct handle *handle)
+{
+    if (!shared_memory_needs_mark(fuse, handle))
+        return;
+    const struct range_lock mark = {
+        .owner = mapping_mark_owner((uint32_t)(handle->id ^ handle->id >> 32)),
+        .start = MAPPING_MARK_START,
+        .end = MAPPING_MARK_START,
+        .type = F_RDLCK,
+        .pid = handle->crash.locker,
+        .is_flock = true,
+    };
+    if (lock_do(fuse, &(struct call){ 0 }, handle->fd, LK_SET, &mark, NULL) < 0)
+        return;
+    lock_ranges_note(fuse, handle, &mark);
+    shared_memory_note_mark(handle);
 }
 
 static bool is_open_once(struct inode *inode)
@@ -283,10 +304,15 @@ int setlk_run(struct request *req)
     const struct range_lock lock = lock_read(in);
     int ret = 0;
 
+    if (!lock.is_flock)
+        shared_memory_lock_begin(req, handle, lock.type);
+    lock_mark_if_mapped(req->fuse, handle);
     if (lock.type != F_UNLCK)
         ret = pages_lock_begin(req->fuse, handle) ?: lock_announce(req, handle);
     else /* before, so that it cannot undo a later grant */
         lock_ranges_note(req->fuse, handle, &lock);
+    if (lock.type == F_UNLCK && !lock.is_flock)
+        shared_memory_unlock(req->fuse, handle);
     coherence_begin(req);
     if (ret == 0)
         ret = lock_request(req, handle, cmd, &lock);
@@ -298,6 +324,7 @@ int setlk_run(struct request *req)
         handle->crash.locker = lock.pid;
         ledger_note_handle(handle);
         lock_ranges_note(req->fuse, handle, &lock);
+        lock_mark_if_mapped(req->fuse, handle);
         lock_file_declare(req->fuse, handle);
         pages_lock_end(req, handle);
         if (coherence_is_contended(req->fuse, &handle->fd->inode->gfid))

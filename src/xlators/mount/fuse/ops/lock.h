@@ -26,6 +26,9 @@ void handle_unlock_all(struct fuse *fuse, struct handle *handle);
 /* Somebody on this mount has locked the file since we know it. */
 bool inode_was_locked(const struct fuse *fuse, struct inode *inode) nowait;
 
+/* See pages/shared_memory.h. The mark ends with the handle. */
+void lock_mark_if_mapped(struct fuse *fuse, struct handle *handle);
+
 /* After a crash: asks the bricks for a lock that the dead process had (graph/lineage.h). */
 must_check int lock_inherit(struct fuse *fuse, struct call *call, struct handle *handle,
                             const struct range_lock *lock);

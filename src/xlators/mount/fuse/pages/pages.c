@@ -111,6 +111,7 @@ void pages_open_end(struct fuse *fuse, struct handle *handle)
 {
     if (!handle->pages.file)
         return;
+    shared_memory_release(handle);
     kept_note_release(handle);
     watch_release(handle);
     passthrough_release(fuse, handle);
@@ -202,7 +203,7 @@ bool pages_write_takes_turn(const struct request *req)
     const struct fuse_write_in *in = request_in(req);
 
     return is_write_back(in) && !(req->fuse->flags & FUSE_WRITEBACK_CACHE) && in->size > 0 &&
-           in->offset % COPY_BYTES == 0;
+           in->offset % COPY_BYTES == 0 && !shared_memory_is_exclusive(handle_of(in->fh));
 }
 
 /* Write-backs keep their pages, and O_DIRECT promises nothing to concurrent cached readers. */
@@ -271,6 +272,8 @@ void pages_write_end(struct request *req, const struct guarded_write *write, int
         filling_note_write(req, ret);
     if (!is_write_back(in))
         handle->pages.file->write_backs.writes_ended++;
+    if (is_write_back(in) && !(req->fuse->flags & FUSE_WRITEBACK_CACHE))
+        shared_memory_note_write_back(handle);
     handle->pages.file->watch.was_written = true;
     write_note_kept(req, handle, ret);
     size_note_change(handle->pages.file->size, end, end);

@@ -2,7 +2,6 @@
 #include "xlators/mount/fuse/pages/second_walk.h"
 
 #include "xlators/mount/fuse/callers/caller_syscall.h"
-#include "xlators/mount/fuse/names/replaced.h"
 #include "xlators/mount/fuse/pages/state.h"
 
 #define WALK_LIMIT_NS (60 * NS_PER_S) /* a thread that has not come back by then has ended */
@@ -50,12 +49,12 @@ static bool walker_add(const struct request *req, struct pages *pages)
     return walker != NULL;
 }
 
-bool second_walk_is_due(struct request *req, const struct iatt *stat)
+bool second_walk_is_due(struct request *req, const struct iatt *stat, bool is_repeated)
 {
     struct pages *pages = pages_of(req->fuse, request_inode(req));
 
     return req->in.uid && req->in.pid && held_permissions_are_new(pages, stat) &&
-           !has_walked(req, pages) && pages->watch.readers > 0 && !replaced_is_noted(req) &&
+           !has_walked(req, pages) && pages->watch.readers > 0 && !is_repeated &&
            caller_checks_path(req) && walker_add(req, pages);
 }
 

@@ -20,7 +20,8 @@ struct second_walks { /* in struct pages, under fuse->mutex */
     } walkers[SECOND_WALKERS_MAX];
 };
 
-/* Whether a GETATTR without a handle, which has found these attributes, must fail with ESTALE. */
-bool second_walk_is_due(struct request *req, const struct iatt *stat);
+/* Whether a GETATTR without a handle, which has found these attributes, must fail with ESTALE.
+ * is_repeated: Linux is already repeating the call for another reason. */
+bool second_walk_is_due(struct request *req, const struct iatt *stat, bool is_repeated);
 /* An OPEN has arrived, so the thread's walk is over. */
 void second_walk_end(const struct request *req) nowait;

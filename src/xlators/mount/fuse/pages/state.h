@@ -8,6 +8,7 @@
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/pages/second_walk.h"
+#include "xlators/mount/fuse/pages/shared_memory.h"
 #include "xlators/mount/fuse/pages/shortened.h"
 #include "xlators/mount/fuse/pages/size.h"
 #include "xlators/mount/fuse/pages/watch.h"
@@ -33,6 +34,7 @@ struct pages {
     struct fills fills;
     transient struct file_copies copies; /* see pages_handle_transfer */
     transient struct write_backs write_backs;
+    transient struct shared_memory shared_memory;
     transient struct shortened shortened;
 };
 

@@ -16,13 +16,6 @@ enum {
     RUNS_MAX = 8 /* of changed bytes that are written singly; more become one write */
 };
 
-static struct pages *pages_of_write(const struct request *req)
-{
-    const struct fuse_write_in *in = request_in(req);
-
-    return handle_of(in->fh)->pages.file;
-}
-
 /* --- turns ------------------------------------------------------------------------------------ */
 
 static int turn_lock(struct fuse *fuse, struct fd *fd, uint32_t type, struct cache_cover *cover)
@@ -68,25 +61,25 @@ static bool turn_join(struct fuse *fuse, struct pages *pages, struct fd *fd, boo
     return true;
 }
 
-bool write_back_begin(const struct request *req, struct fd *fd)
+bool write_back_begin(struct fuse *fuse, const struct handle *handle)
 {
     bool is_unchanged;
 
-    while (!turn_join(req->fuse, pages_of_write(req), fd, &is_unchanged))
+    while (!turn_join(fuse, handle->pages.file, handle->fd, &is_unchanged))
         env_sleep(NS_PER_MS);
     return !is_unchanged;
 }
 
-void write_back_end(const struct request *req)
+void write_back_end(struct fuse *fuse, const struct handle *handle)
 {
-    struct write_backs *turn = &pages_of_write(req)->write_backs;
+    struct write_backs *turn = &handle->pages.file->write_backs;
 
     FLOCK(&turn->mutex);
     assert(turn->users > 0);
     if (--turn->users > 0 || !turn->locked)
         return;
     AUTO(fd) fd = TAKE(turn->locked);
-    (void)turn_lock(req->fuse, fd, RANGE_UNLOCK, NULL); /* it fails where the lock has ended */
+    (void)turn_lock(fuse, fd, RANGE_UNLOCK, NULL); /* it fails where the lock has ended */
 }
 
 /* --- merging ---------------------------------------------------------------------------------- */
@@ -104,7 +97,7 @@ struct merge {
     struct merged_page {
         enum page_knowledge knowledge;
         uint64_t fingerprint;
-    } *pages;
+    } * pages;
     struct iatt *stat;
 };
 
@@ -272,5 +265,5 @@ int write_back_merge(struct request *req, struct fd *fd, uint32_t flags, struct 
 
     if (!before || !stored || !pages)
         return -ENOMEM;
-    return merge_run(&merge, pages_of_write(req)) ?: (int)in->size;
+    return merge_run(&merge, handle_of(in->fh)->pages.file) ?: (int)in->size;
 }

@@ -3,11 +3,11 @@
  * their other bytes. So mounts take turns at write-backs, and one whose file may have changed sends
  * only the bytes that differ from its copies (copies.h).
  *
- *     if (write_back_begin(req, fd))
+ *     if (write_back_begin(fuse, handle))
  *         ret = write_back_merge(req, fd, flags, &stat);
  *     else
  *         ...                                    // write all of it
- *     write_back_end(req); */
+ *     write_back_end(fuse, handle); */
 #pragma once
 
 #include "xlators/mount/fuse/kernel/request.h"
@@ -22,8 +22,8 @@ struct write_backs {     /* in struct pages: those that run at once share a turn
 };
 
 /* For a WRITE with FUSE_WRITE_CACHE. Returns whether it must be merged. */
-bool write_back_begin(const struct request *req, struct fd *fd);
+bool write_back_begin(struct fuse *fuse, const struct handle *handle);
 /* Returns the request's size. -EIO: another client has changed a page that has no copy. */
 must_check int write_back_merge(struct request *req, struct fd *fd, uint32_t flags,
                                 struct iatt *ret_stat);
-void write_back_end(const struct request *req);
+void write_back_end(struct fuse *fuse, const struct handle *handle);

@@ -56,4 +56,6 @@ struct pages_handle {
     _Atomic bool has_failed;     /* a direct write did, since its latest truncation */
     _Atomic bool has_lost_pages; /* see lost.h */
     _Atomic bool writes_unseen;  /* a writer of a file in passthrough */
+    /* See shared_memory.h. */
+    transient _Atomic bool is_marked;
 };

@@ -10,6 +10,8 @@
 #include "fop/compressed.h"
 #include "fop/fop_codec.h"
 #include "fop/keys.h"
+#include "fop/lock_keys.h"
+#include "fop/mapping_mark.h"
 #include "rpc/dict_wire.h"
 
 enum {
@@ -48,6 +50,18 @@ static void fill_cred(const struct remote *remote, const struct call *call, stru
 static uint32_t filter_flags(const struct remote *remote, uint32_t flags)
 {
     return remote->filter_o_direct ? flags & ~(uint32_t)O_DIRECT : flags;
+}
+
+/* A brick that does not know marks would take one for a lock, which could be in a program's way. */
+static const struct lk_args *sent_lock(const struct remote *remote, const struct call *call,
+                                       const struct lk_args *in, struct lk_args *copy)
+{
+    if (remote->knows_marks || !is_mapping_mark(&call->owner, in->lock.start) ||
+        !dict_get(in->xdata, FLOCK_KEY))
+        return in;
+    *copy = *in;
+    copy->type = copy->lock.type = RANGE_UNLOCK;
+    return copy;
 }
 
 /* Arguments as they are sent: O_DIRECT filtered, a READ no larger than we can take. Returns args,
@@ -233,7 +247,8 @@ int exchange_begin(struct remote *remote, const struct call *call, enum fop op, 
     if (!rpc_call)
         return -ENOMEM;
     AUTO(dict) xdata = NULL;
-    args = sent_args(remote, op, args, &exchange->copy);
+    args = op == FOP_LK ? sent_lock(remote, call, args, &exchange->copy.lk)
+                        : sent_args(remote, op, args, &exchange->copy);
     int ret = add_lease_id(call, op, &args, &exchange->copy, &xdata);
     if (ret < 0)
         return ret;

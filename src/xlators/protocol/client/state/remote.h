@@ -66,6 +66,7 @@ struct remote {
         _Atomic uint32_t era;             /* counts how often a brick began anew with us */
         _Atomic uint32_t boot;            /* counts how often the brick's host began anew */
         _Atomic bool has_session;         /* the brick keeps ours when a connection ends */
+        _Atomic bool knows_marks;         /* see fop/mapping_mark.h */
         _Atomic bool uses_locks;
         _Atomic unsigned withdrawals_begun, withdrawals_ended; /* of waits for a lock */
         _Atomic bool is_same_host;        /* connected by a unix socket, with a lease channel */
