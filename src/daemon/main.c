@@ -18,6 +18,7 @@
 #include "georep/gsyncd.h"
 #include "rpc/georep.h"
 #include "xlators/mount/fuse/host/death.h"
+#include "xlators/mount/fuse/host/holder.h"
 
 /* glibc gives every thread a heap of its own. What is small and lives long keeps a page in each: a
  * brick whose graph is edited again and again grows. The data path allocates nothing for which
@@ -54,6 +55,8 @@ int main(int argc, char **argv)
         return hand_over_main(argc - 1, argv + 1);
     if (argc > 1 && strcmp(argv[1], SYNC_VERB) == 0)
         return sync_main(argc - 1, argv + 1);
+    if (argc == 2 && strcmp(argv[1], HOLDER_VERB) == 0)
+        return holder_main();
     const enum service_origin origin = successor_detect(&argc, &argv);
     predecessor_remember(argc, argv);
     args_parse(&args, argc, argv);

@@ -24,6 +24,7 @@
 #include "xlators/mount/fuse/fuse.h"
 #include "xlators/mount/fuse/host/owner.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
+#include "xlators/mount/fuse/sync/bell.h"
 #include "xlators/nfs/server/server.h"
 
 enum {
@@ -460,6 +461,7 @@ static int mount_make(struct service *service)
         .ended = mount_ended,
         .arg = service,
     };
+    bell_enable(service->graph->top->state);
     if (service->origin == ORIGIN_CRASH) {
         recovery_take_over(service, &config);
         (void)brick_await(service); /* without bricks it serves as in any outage */
@@ -499,6 +501,8 @@ static int mount_make(struct service *service)
     else
         log_info("fuse", 0, "mounted on %s, requests come over %s", config.mountpoint,
                  fuse_transport(service->fuse));
+    if (ret == 0)
+        bell_await_test(service->fuse);
     return ret;
 }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""What a mount has changed survives a power cut after syncfs, a sync of .meta, or an unmount."""
+"""What a mount has changed survives a power cut after syncfs, glusterfs --sync, or an unmount."""
 import ctypes
 import errno
 import mmap
@@ -23,15 +23,14 @@ SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
 
 def syncfs(mount):
     """Returns the errno. A child process would flush the open files by closing them."""
-    libc, is_passed_on = ctypes.CDLL(None, use_errno=True), "--fuseblk" in mount.argv
-    fd = os.open(mount.dir + ("" if is_passed_on else "/.meta"), os.O_RDONLY)
-    error = (libc.syncfs if is_passed_on else libc.fsync)(fd) and ctypes.get_errno()
+    fd = os.open(mount.dir, os.O_RDONLY)
+    error = ctypes.CDLL(None, use_errno=True).syncfs(fd) and ctypes.get_errno()
     os.close(fd)
     return error
 
 
 class Scene:
-    def __init__(self, clinic, layout, options=None, fuseblk=True, args=(), on=None):
+    def __init__(self, clinic, layout, options=None, fuseblk=False, args=(), on=None):
         self.clinic, self.test, self.files = clinic, clinic.test, {}
         self.disks = clinic.disks[:int(layout.split()[1])]
         name = os.path.basename(self.test.fresh_dir("brick"))
@@ -83,6 +82,18 @@ def closed_and_open_files_survive(test, clinic):
             file.write(b"held")
         test.equal(syncfs(scene.mount), 0, "the second")
         scene.check_after_cut(file)
+
+
+def mappings_survive(test, clinic):
+    for host, fuseblk in (None, False), (clinic.here, False), (None, True):
+        scene = Scene(clinic, "distribute 1", fuseblk=fuseblk, on=host)
+        (scene.root / "mapped").write_bytes(bytes(1 << 20))
+        with open(scene.root / "mapped", "r+b") as file:
+            memory = mmap.mmap(file.fileno(), 0)
+        for _ in range(2):
+            memory[:] = scene.files["mapped"] = os.urandom(1 << 20)
+            test.equal(syncfs(scene.mount), 0, "the sync")
+        scene.check_after_cut(memory)
 
 
 def evicted_and_older_files_survive(test, clinic):
@@ -161,7 +172,7 @@ def restricted_mounts_can_sync(test, clinic):
     test.run(["install", "-d", "-o", "7", whole.dir + "/sub"])
     whole.umount()
     clinic.here.gluster("volume", "set", "v", "server.root-squash", "on")
-    mount = clinic.pool.mount("v", args=["--subdir-mount=/sub", *["--fuseblk"] * HAS_FUSEBLK])
+    mount = clinic.pool.mount("v", args=["--subdir-mount=/sub"])
     test.run(["setpriv", "--reuid=7", "sh", "-ec", """umask 77; mkdir d gone; ln -s f d/link
               head -c 5M /dev/zero | tee d/f >gone/f; rm -r gone"""], cwd=mount.dir)
     test.equal(syncfs(mount), 0, "a user's private files in a subdirectory, with root squashed")
@@ -180,11 +191,11 @@ def the_helper_is_silent_for_a_glusterfs_mount(test, clinic):
 def main(test):
     os.environ["MORTAR_SBINDIR"] = os.path.dirname(harness.program_path("ours", "glusterfs"))
     if not HAS_FUSEBLK:
-        test.skip("syncfs(2) needs Linux 6.18; .meta takes its place")
+        test.skip("fuseblk needs Linux 6.18")
     clinic = clinics.Clinic(test)
     clinic.disks = [power.Disk(server) for server in clinic.pool.servers]
     clinic.run_cases([closed_and_open_files_survive, evicted_and_older_files_survive,
-                      our_own_command_syncs,
+                      mappings_survive, our_own_command_syncs,
                       an_unmount_syncs, a_loss_is_reported_to_syncfs_and_to_fsync,
                       a_sync_needs_the_bricks_that_a_write_needs, restricted_mounts_can_sync,
                       the_helper_is_silent_for_a_glusterfs_mount])

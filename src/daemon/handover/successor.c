@@ -11,6 +11,7 @@
 #include "daemon/handover/handover.h"
 #include "daemon/metrics.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
+#include "xlators/mount/fuse/sync/bell.h"
 
 #define BRICKS_LIMIT_NS (10 * NS_PER_S)
 #define PORT_RETRY_NS (200 * NS_PER_MS)
@@ -114,6 +115,7 @@ void successor_run(struct service *service, const struct fuse_mount_config *conf
     require(&state, chdir("/") < 0 ? -errno : service_graph_replace(service));
     struct fuse *fuse = service->graph->top->state;
     fuse_recovery_enable(fuse, recovery_command);
+    bell_enable(fuse);
     contacts_store(service);
     require(&state, channel_send(CHANNEL, MESSAGE_READY));
     require(&state, channel_receive_state(CHANNEL, &state, PREDECESSOR_LIMIT_S));

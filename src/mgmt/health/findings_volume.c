@@ -567,6 +567,22 @@ static void mount_recovered(struct finding *f)
                  human_count(field_number(first, "recoveries"), "crash", "crashes").text);
 }
 
+static void sync_not_passed(struct finding *f)
+{
+    const json_t *first = NULL;
+    long long count = 0;
+
+    for_each_in(client, f->volume, "clients") {
+        if (field_is_known(client, "timed-sync") && count++ == 0)
+            first = client;
+    }
+    if (count == 0)
+        return;
+    finding_text(f, "Volume %s has %s for which sync does not wait: %spid %lld on %s.", f->name,
+                 human_count(count, "mount", "mounts").text, count > 1 ? "for example, " : "",
+                 field_number(first, "pid"), field_text(first, "address"));
+}
+
 const struct finding_kind volume_findings[] = {
     { "SET_UNAVAILABLE", SEVERITY_CRITICAL, SCOPE_SET, set_unavailable, NULL },
     { "ONLY_COPY_DOWN", SEVERITY_CRITICAL, SCOPE_SET, only_copy_down,
@@ -609,6 +625,8 @@ const struct finding_kind volume_findings[] = {
       "Install Mortar's client there first. The guide's clients.md lists the faults." },
     { "MOUNT_RECOVERED", SEVERITY_NOTICE, SCOPE_VOLUME, mount_recovered,
       "The mount's log names the processes whose open files fail. Restart them." },
+    { "SYNC_NOT_PASSED", SEVERITY_NOTICE, SCOPE_VOLUME, sync_not_passed,
+      "Such a mount syncs its changes twice a second instead. Its log has the cause." },
     { "CLIENT_OUTDATED", SEVERITY_NOTICE, SCOPE_VOLUME, client_outdated,
       "Install the current packages first. Restart programs that use libgfapi." },
     { 0 },

@@ -194,6 +194,8 @@ void survey_add_client(json_t *table, const char *key, const json_t *client)
         field_add(row, sums[i], field_number(client, sums[i]));
     if (row && command_truth(client, "keyless"))
         field_put(row, "keyless", json_true());
+    if (row && command_truth(client, "timed-sync"))
+        field_put(row, "timed-sync", json_true());
 }
 
 /* The brick counts bytes from its own side: what it has read, the client has written. */
@@ -214,6 +216,8 @@ static void connection_add(json_t *table, const json_t *connection)
              field_text(client, "kind"), pid);
     if (command_truth(connection, "keyless"))
         field_put(client, "keyless", json_true());
+    if (command_truth(connection, "timed-sync"))
+        field_put(client, "timed-sync", json_true());
     if (field_is_known(connection, "recoveries"))
         field_put(client, "recoveries", json_integer(field_number(connection, "recoveries")));
     if (field_is_known(connection, "key"))

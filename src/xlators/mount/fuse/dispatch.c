@@ -16,6 +16,8 @@
 #include "xlators/mount/fuse/ops/tree.h"
 #include "xlators/mount/fuse/permissions/vouch.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
+#include "xlators/mount/fuse/sync/bell.h"
+#include "xlators/mount/fuse/sync/bell_files.h"
 #include "xlators/mount/fuse/sync/changes.h"
 #include "xlators/mount/fuse/sync/syncfs.h"
 
@@ -231,8 +233,10 @@ static int request_run(struct request *req)
     ledger_note_request(req);
     if (request_reads_directly(req) && fuse_fiber_is_alone(req->fuse))
         lane_expect_read((uint64_t)req->fuse->options.poll_usec * NS_PER_US);
-    int ret = gate_wait(req);
-    return ret < 0 ? ret : operation_pass(req);
+    const unsigned counted = bell_request_begin(req);
+    const int ret = gate_wait(req) ?: operation_pass(req);
+    bell_request_end(req->fuse, counted);
+    return ret;
 }
 
 /* Registers it where INTERRUPT finds it. */
@@ -244,7 +248,9 @@ static void request_admit(struct request *req)
 
     count_add(&req->fuse->requests, 1);
     req->kind = is_known ? &operations[opcode] : &unknown;
-    req->operation = is_known ? export_operation(req) ?: recovery_operation(req) : &unknown;
+    req->operation = is_known ? bell_operation(req) : &unknown;
+    if (!req->operation)
+        req->operation = export_operation(req) ?: recovery_operation(req);
     if (!req->operation)
         req->operation = tree_operation(req) ?: alias_operation(req);
     if (!req->operation)

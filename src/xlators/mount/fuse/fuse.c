@@ -32,6 +32,7 @@
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 #include "xlators/mount/fuse/state/inode_state.h"
+#include "xlators/mount/fuse/sync/bell.h"
 #include "xlators/mount/fuse/sync/changes.h"
 #include "xlators/mount/fuse/sync/syncfs.h"
 
@@ -102,7 +103,7 @@ int fuse_mount(struct fuse_mount_config *config, struct graph *graph, struct fus
     if (request.fd < 0)
         return request.fd;
     fuse->mount_dev = request.dev;
-    fuse->mounted = true;
+    fuse->mounted = fuse->bell.is_new_mount = true;
     fuse->is_made_by_root = geteuid() == 0;
     fuse->handover.stops_readers = true; /* until the guard has all descriptors */
     ret = device_start(fuse, request.fd, lane_self());
@@ -281,6 +282,7 @@ void fuse_unmount(struct fuse *fuse)
             log_warn(fuse->xl, ret, "cannot unmount %s", fuse->mountpoint);
         fuse->mounted = false;
     }
+    bell_stop(fuse);
     requests_cancel(fuse);
     if (fuse_drain(fuse, FORCE_WAIT_MS)) {
         syncfs_at_end(fuse, env_now_ns() + UMOUNT_WAIT_MS * NS_PER_MS);
@@ -332,6 +334,7 @@ static int fuse_init(struct xlator *xl)
     }
     tree_init(&fuse->tree);
     fmutex_init(&fuse->changes.syncing);
+    bell_init(fuse);
     fmutex_init(&fuse->pages.lock_files.mutex);
     fuse->pages.copies = copy_store_new();
     pthread_mutex_init(&fuse->names.aliases_mutex, NULL);
@@ -352,6 +355,7 @@ static void fuse_fini(struct xlator *xl)
     if (fuse->crash.owner_fd >= 0)
         env_close(fuse->crash.owner_fd);
     fmutex_fini(&fuse->changes.syncing);
+    bell_fini(fuse);
     fmutex_fini(&fuse->pages.lock_files.mutex);
     copy_store_unref(fuse->pages.copies);
     free(fuse->mountpoint);
@@ -407,6 +411,7 @@ static void fuse_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "transport", "%s", fuse_transport(fuse));
     dump_value(dump, "proto_minor", "%u", fuse->minor);
     dump_value(dump, "init_flags", "0x%llx", (unsigned long long)fuse->flags);
+    dump_value(dump, "sync_rings", "%llu", (unsigned long long)fuse->bell.rings);
     dump_value(dump, "readers", "%u", fuse->device_count);
     dump_value(dump, "requests_running", "%u", fuse->running);
     dump_value(dump, "requests", "%llu", (unsigned long long)fuse->requests);

@@ -204,8 +204,6 @@ int init_run(struct request *req)
     if (ret == 0) {
         log_info(fuse->xl, 0, "serving the kernel with FUSE protocol 7.%u (it offers 7.%u)",
                  fuse->minor, in.minor);
-        if (!fuse->options.fuseblk && !(fuse->flags & WIRE_INIT_HAS_SYNCFS))
-            log_info(fuse->xl, 0, "this kernel does not pass sync and syncfs to the mount");
         read_ahead_set(fuse);
         if (fuse->flags & WIRE_INIT_OVER_IO_URING)
             ring_start(fuse);

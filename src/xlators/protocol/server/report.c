@@ -61,7 +61,7 @@ static void client_add(struct rpc_conn *conn, void *arg)
     const bool is_keyless = keyring->rules.state >= POOL_PERMISSIVE && !rpc_conn_key(conn);
     const bool has_recovered = env_now_ns() < session->recovery_shown_ns;
     report_add(arg, json_pack("{s:b, s:I, s:o*, s:o*, s:s*, s:s, s:I, s:I, s:i, s:s, s:b, s:s,"
-                              " s:I}",
+                              " s:I, s:o*}",
                               "login", (int)session->client->trusted, "uid",
                               (json_int_t)session->uid, "recoveries",
                               has_recovered ? json_integer(session->recoveries) : NULL,
@@ -72,7 +72,8 @@ static void client_add(struct rpc_conn *conn, void *arg)
                               session->client->kind, "obeys-standing",
                               (int)!client_is_glusterfs(session->client),
                               "version", version_of(session), "pid",
-                              pid_of(session->client)));
+                              pid_of(session->client), "timed-sync",
+                              session->has_timed_sync ? json_true() : NULL));
 }
 
 /* --- open files ------------------------------------------------------------------------------- */

@@ -102,6 +102,7 @@ struct session {
     int64_t uid;                   /* of its process, as it says; -1: unknown */
     uint32_t recoveries;           /* of its mount; reported until the next */
     uint64_t recovery_shown_ns;
+    _Atomic bool has_timed_sync;   /* see TIMED_SYNC_KEY */
     _Atomic int32_t local_pid;     /* of the process at its other end */
 
     struct identity identity;      /* of one that can come back; as all that follows */

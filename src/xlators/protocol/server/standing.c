@@ -104,6 +104,16 @@ static int serve_rest(struct session *session, const struct call *call,
     return 0;
 }
 
+static int serve_timed_sync(struct session *session, const struct ipc_args *in)
+{
+    int64_t is_timed;
+    const int ret = dict_get_int(in->xdata, TIMED_SYNC_KEY, &is_timed);
+
+    if (ret == 0)
+        session->has_timed_sync = is_timed != 0;
+    return ret;
+}
+
 int standing_stage(struct session *session, struct call *call, enum fop op, const void *args,
                    void *reply)
 {
@@ -112,6 +122,8 @@ int standing_stage(struct session *session, struct call *call, enum fop op, cons
 
     if (op == FOP_IPC && ipc->op == STANDING_GET && dict_get(ipc->xdata, OMIT_KEY))
         return omission_serve(session, ipc, reply);
+    if (op == FOP_IPC && ipc->op == STANDING_GET && dict_get(ipc->xdata, TIMED_SYNC_KEY))
+        return serve_timed_sync(session, ipc);
     if (op == FOP_IPC && (ipc->op == STANDING_GET || ipc->op == STANDING_SET))
         return serve_command(session, call, ipc, reply);
     if (op == FOP_IPC && ipc->op == STANDING_REST)

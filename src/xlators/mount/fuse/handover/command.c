@@ -12,6 +12,7 @@
 #include "xlators/mount/fuse/callers/capabilities.h"
 #include "xlators/mount/fuse/handover/parts.h"
 #include "xlators/mount/fuse/kernel/device.h"
+#include "xlators/mount/fuse/sync/bell.h"
 
 struct reply {
     struct fuse_ioctl_out head;
@@ -50,7 +51,9 @@ static void attempt(struct request *req, struct handover *state)
     handover->command = req->in.unique;
     handover->command_device = (uint32_t)(req->device - req->fuse->devices);
     handover->begun_ns = env_now_ns();
+    bell_change_begin(req->fuse); /* it also serves the new process, until that has its own */
     handover->run(handover->arg, state);
+    bell_change_end(req->fuse);
     handover->is_running = false;
 }
 

@@ -152,7 +152,7 @@ static uint64_t nodeid_get(const struct request *req, struct inode *inode,
 void nodeid_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count)
 {
     count_add(&fuse->names.inodes_forgotten, 1);
-    if (!nodeid_is_known(fuse, nodeid))
+    if (nodeid_is_bell(nodeid) || !nodeid_is_known(fuse, nodeid))
         return;
     if (nodeid_is_tree(nodeid))
         tree_forget(fuse, nodeid, count);

@@ -9,7 +9,9 @@
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
+#include "xlators/mount/fuse/sync/bell.h"
 #include "xlators/mount/fuse/sync/idle_files.h"
+#include "xlators/mount/fuse/sync/timed_sync.h"
 
 #define SYMLINK_KEPT_NS (6 * 3600 * NS_PER_S)
 
@@ -106,6 +108,9 @@ void fuse_chores_start(struct fuse *fuse)
         ret = fuse_chore_start(fuse, "fuse idle files", idle_files_sync);
     if (ret == 0)
         ret = fuse_chore_start(fuse, "fuse symlinks", symlinks_forget);
+    if (ret == 0 && fuse->bell.state != BELL_OFF)
+        ret = fuse_chore_start(fuse, "fuse timed sync", timed_sync_run)
+                  ?: fuse_chore_start(fuse, "fuse bell", bell_keep);
     if (ret == 0 && fuse->options.lru_limit)
         ret = fuse_chore_start(fuse, "fuse limit", limit_keep);
     if (ret < 0)

@@ -140,7 +140,7 @@ static const struct operation *operation_choose(const struct request *req, bool 
 
 static bool needs_examination(const struct request *req)
 {
-    return recoveries.count && !request_is(req, OP_INLINE) &&
+    return recoveries.count && !request_is(req, OP_INLINE) && !nodeid_is_bell(req->in.nodeid) &&
            req->body_bytes >= req->kind->body_min;
 }
 

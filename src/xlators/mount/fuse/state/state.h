@@ -20,6 +20,7 @@
 #include "xlators/mount/fuse/host/groups.h"
 #include "xlators/mount/fuse/host/mount.h"
 #include "xlators/mount/fuse/host/thread_ids.h"
+#include "xlators/mount/fuse/state/bell.h"
 #include "xlators/mount/fuse/state/crash.h"
 #include "xlators/mount/fuse/state/ids.h"
 #include "xlators/mount/fuse/state/names.h"
@@ -146,7 +147,8 @@ struct changes { /* see sync/changes.h */
     _Atomic uint64_t sessions;  /* the graph's brick_sessions at the first of them */
     _Atomic uint32_t reboots;   /* likewise */
 
-    struct fmutex syncing; /* one syncfs at a time */
+    struct fmutex syncing;   /* one syncfs at a time */
+    _Atomic bool are_taken; /* by that one, and not yet durable */
 };
 
 /* The only way up from kernel/: see dispatch.h. */
@@ -203,6 +205,7 @@ struct fuse {
     struct names_mount names;
     struct crash_mount crash;
     transient struct changes changes;
+    transient struct bell bell;
     transient struct coherence coherence;
     /* Released, but not yet without locks: who asks for one of these files waits. Under mutex. */
     transient LIST_HEAD(, handle) unlocking;
@@ -278,6 +281,13 @@ static inline bool name_is_tree(uint64_t parent, const char *name)
 static inline bool nodeid_is_alias(uint64_t nodeid)
 {
     return nodeid & ALIAS_NODE;
+}
+
+#define BELL_NODE (TREE_NODE | ALIAS_NODE) /* see sync/bell_files.h */
+
+static inline bool nodeid_is_bell(uint64_t nodeid)
+{
+    return (nodeid & BELL_NODE) == BELL_NODE;
 }
 
 /* Whether that is the name .gfid has, which no brick may have where it is shown. */

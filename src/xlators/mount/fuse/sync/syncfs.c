@@ -318,8 +318,10 @@ static int mount_sync(struct fuse *fuse, const struct request *req, uint64_t dea
     /* An unmount must not wait for servers that are gone. */
     if (changes->exist && !(req && req->in.opcode == FUSE_SYNCFS) && !is_connected(fuse))
         return -ENOTCONN;
-    if (changes->exist)
+    changes->are_taken = changes->exist;
+    if (changes->are_taken)
         changes_sync(&sync);
+    changes->are_taken = false;
     if (handover || !losses_are_unheard(losses))
         return sync.error;
     return is_heard(req) ? losses_take(losses, &losses->heard) : losses->error;
@@ -339,6 +341,11 @@ int syncfs_run(struct request *req)
     const int ret = mount_sync(req->fuse, req, 0, NULL);
     graph_enter(req->fuse->xl->graph);
     return failure_log(req->fuse, ret) ?: request_reply(req, NULL, 0);
+}
+
+int syncfs_unheard(struct fuse *fuse, uint64_t deadline_ns)
+{
+    return mount_sync(fuse, NULL, deadline_ns, NULL);
 }
 
 void syncfs_at_end(struct fuse *fuse, uint64_t deadline_ns)

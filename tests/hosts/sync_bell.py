@@ -1,0 +1,97 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""sync and syncfs reach an ordinary mount: after a hand-over or crash, and when things go wrong."""
+import ctypes
+import os
+import signal
+import subprocess
+import sys
+import threading
+
+sys.path[1:1] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", name)
+                 for name in ("lib", "handover")]
+import clinic as clinics
+import cluster
+import harness
+import moving
+import power
+
+
+def syncfs_waits(test, clinic, mount):
+    (mount.dir / "file").write_text("data")
+    fd, results = os.open(mount.dir, os.O_RDONLY), []
+    call = threading.Thread(target=lambda: results.append(ctypes.CDLL(None).syncfs(fd)))
+    power.send_signal(clinic.here, signal.SIGSTOP)
+    call.start()
+    call.join(0.5)
+    has_waited = not results
+    power.send_signal(clinic.here, signal.SIGCONT)
+    call.join()
+    os.close(fd)
+    test.equal(results, [0], "the result of syncfs")
+    return has_waited
+
+
+def holders(test, mount):
+    return test.run(["pgrep", "-x", "fuse-sync", "-P", str(mount.processes()[0])],
+                    ok=None).text.split()
+
+
+def each_process_of_a_mount_is_reached(test, clinic):
+    clinic.create("v", "distribute 1")
+    mount = moving.Mount(clinic.pool)
+    steps = [("at first", lambda: None), ("after a hand-over", mount.hand_over)]
+    if "a crash will end" not in mount.log():
+        steps.append(("after a crash", mount.crash))
+    for count, (what, step) in enumerate(steps, 1):
+        (mount.dir / "armed").touch()
+        step()
+        test.await_true(lambda: mount.log().count("syncfs waits for") == count, "the test " + what)
+        if step == mount.crash:
+            test.run(["sync", "-f", mount.dir], ok=(1,))  # for the change that was not synced
+        test.check(syncfs_waits(test, clinic, mount), "syncfs waits " + what)
+    cluster.kill(map(int, killed := holders(test, mount)))
+    test.await_true(lambda: holders(test, mount) not in ([], killed), "a new holder")
+    test.await_true(lambda: syncfs_waits(test, clinic, mount), "syncfs waits for it")
+    test.equal([name for folder in (mount.dir, mount.dir / ".meta") for name in os.listdir(folder)
+                if "sync" in name], [], "hidden names")
+    (mount.dir / "armed").touch()
+    test.run(["umount", "-i", mount.dir])
+    test.await_true(lambda: not mount.processes(), "the process ends")
+    clinic.delete("v")
+
+
+def a_mount_that_has_left_its_path_syncs_by_the_clock(test, clinic):
+    clinic.create("v", "distribute 1")
+    mount = moving.Mount(clinic.pool)
+    fd = os.open(mount.dir, os.O_RDONLY)
+    test.run(["umount", "-il", mount.dir])
+    clinic.see("SYNC_NOT_PASSED", "healthy", text=f"pid {mount.processes()[0]} on")
+    os.close(fd)
+    test.await_true(lambda: not mount.processes(), "the process ends")
+    clinic.delete("v")
+
+
+def a_stopped_mount_does_not_block_sync(test, clinic):
+    clinic.create("v", "distribute 1")
+    mount = moving.Mount(clinic.pool)
+    (mount.dir / "file").touch()
+    os.kill(pid := mount.processes()[0], signal.SIGSTOP)
+    with subprocess.Popen(["sync"]) as sync:
+        try:
+            test.await_true(lambda: sync.poll() == 0, "sync ends", 120)
+            test.check("T" not in test.run(["ps", "-ostat=", str(pid)]).text, "it was continued")
+        finally:
+            os.kill(pid, signal.SIGCONT)
+    mount.umount()
+    clinic.delete("v")
+
+
+def main(test):
+    clinics.Clinic(test).run_cases([each_process_of_a_mount_is_reached,
+                                    a_mount_that_has_left_its_path_syncs_by_the_clock,
+                                    a_stopped_mount_does_not_block_sync])
+
+
+if __name__ == "__main__":
+    harness.main(main, __doc__, clinics.add_arguments, leases=True)
