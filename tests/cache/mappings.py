@@ -10,6 +10,7 @@ import mmap
 import os
 import sqlite3
 import struct
+import time
 
 import support
 import harness
@@ -49,6 +50,18 @@ def alternate_rows_stay(test, volume):
                 even.flush()
                 odd.flush()
         test.check(all(path.read_bytes() == wanted for path in paths), f"rows of {row_bytes} bytes")
+
+
+def flushes_on_one_mount_share_a_turn(test, volume):
+    mount = volume.mount()
+    (mount.path / "f").write_bytes(bytes(PAGE))
+    began = time.monotonic()
+    with mapped(mount.path / "f") as (_, memory):
+        for count in range(1, 200):
+            memory[count] = count
+            memory.flush()
+    allowed, turns = 2 + (time.monotonic() - began) / 0.2, support.counter(mount, "write_back_turns")
+    test.check(0 < turns <= allowed, f"{turns} turns, of {allowed:.0f} allowed")
 
 
 def a_mapping_keeps_what_others_write(test, volume):
@@ -149,7 +162,8 @@ def files_that_are_not_mapped_are_locked_by_range(test, volume):
 
 
 if __name__ == "__main__":
-    support.main([alternate_rows_stay, a_mapping_keeps_what_others_write,
+    support.main([alternate_rows_stay, flushes_on_one_mount_share_a_turn,
+                  a_mapping_keeps_what_others_write,
                   a_page_without_a_copy_fails_only_in_a_conflict,
                   a_database_is_used_by_one_mount_at_a_time, the_rule_outlasts_the_bricks,
                   programs_can_take_turns, files_that_are_not_mapped_are_locked_by_range], __doc__)

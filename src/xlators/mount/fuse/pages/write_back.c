@@ -7,10 +7,12 @@
 
 #include "fop/lock_commands.h"
 #include "fop/uncached.h"
+#include "graph/gate.h"
 #include "xlators/mount/fuse/pages/filling.h"
 #include "xlators/mount/fuse/pages/state.h"
 
 #define TURN_NS (200 * NS_PER_MS) /* after that, further write-backs wait for the next turn */
+#define KEEPER_PAUSE_NS (5 * NS_PER_MS)
 
 enum {
     RUNS_MAX = 8 /* of changed bytes that are written singly; more become one write */
@@ -34,6 +36,66 @@ static int turn_lock(struct fuse *fuse, struct fd *fd, uint32_t type, struct cac
     return ret;
 }
 
+/* A recall or a new session of a brick voids what the grant has told. */
+static bool turn_is_open_locked(const struct fuse *fuse, const struct pages *pages)
+{
+    const struct write_backs *turn = &pages->write_backs;
+
+    return env_now_ns() < turn->begun_ns + TURN_NS && turn->notices == pages->watch.notices &&
+           turn->sessions == fuse->xl->graph->brick_sessions;
+}
+
+static void turn_leave(struct fuse *fuse, struct write_backs *turn)
+{
+    FLOCK(&turn->mutex);
+    assert(turn->users > 0);
+    if (--turn->users > 0 || !turn->locked)
+        return;
+    AUTO(fd) fd = TAKE(turn->locked);
+    (void)turn_lock(fuse, fd, RANGE_UNLOCK, NULL); /* it fails where the lock has ended */
+}
+
+struct keeper {
+    struct fuse *fuse;
+    struct inode *inode; /* which owns the pages */
+    struct pages *pages;
+};
+
+static bool keeper_stays(const struct keeper *keeper)
+{
+    const struct fuse *fuse = keeper->fuse;
+
+    FLOCK(&keeper->pages->write_backs.mutex);
+    return turn_is_open_locked(fuse, keeper->pages) && !fuse->stopping &&
+           !gate_is_shut(fuse->xl->graph);
+}
+
+static void keeper_run(void *arg)
+{
+    AUTO_FREE struct keeper *keeper = arg;
+    struct fuse *fuse = keeper->fuse;
+
+    graph_enter(fuse->xl->graph);
+    while (keeper_stays(keeper))
+        env_sleep(KEEPER_PAUSE_NS);
+    turn_leave(fuse, &keeper->pages->write_backs);
+    inode_unref(keeper->inode);
+    graph_leave(fuse->xl->graph);
+    fuse_fiber_leave(fuse);
+}
+
+/* One more user, who stays while the turn is open. Later write-backs then cost no lock. */
+static void keeper_start_locked(struct fuse *fuse, struct pages *pages, struct inode *inode)
+{
+    struct keeper *keeper = malloc(sizeof(*keeper));
+
+    if (!keeper || fiber_start("fuse turn", keeper_run, keeper) < 0) /* runs once we wait */
+        return free(keeper);
+    *keeper = (struct keeper){ fuse, inode_ref(inode), pages };
+    pages->write_backs.users++;
+    fuse_fiber_enter(fuse);
+}
+
 /* Without the lock the write-back goes on: its own requests wait for the bricks, or fail. */
 static void turn_begin_locked(struct fuse *fuse, struct pages *pages, struct fd *fd)
 {
@@ -41,10 +103,15 @@ static void turn_begin_locked(struct fuse *fuse, struct pages *pages, struct fd 
     struct cache_cover cover = CACHE_COVER_INIT;
     const uint64_t dropped_ns = pages->dropped_ns;
 
+    turn->notices = pages->watch.notices;
+    turn->sessions = fuse->xl->graph->brick_sessions;
     turn->locked = turn_lock(fuse, fd, RANGE_WRITE, &cover) < 0 ? NULL : fd_ref(fd);
     turn->is_unchanged = turn->locked && cover.unchanged_since_ns &&
                          cover.unchanged_since_ns < dropped_ns;
     turn->begun_ns = env_now_ns();
+    count_add(&fuse->pages.turns, 1);
+    if (turn->is_unchanged && !gate_is_shut(fuse->xl->graph)) /* probably no other mount waits */
+        keeper_start_locked(fuse, pages, fd->inode);
 }
 
 static bool turn_join(struct fuse *fuse, struct pages *pages, struct fd *fd, bool *ret_is_unchanged)
@@ -54,7 +121,7 @@ static bool turn_join(struct fuse *fuse, struct pages *pages, struct fd *fd, boo
     FLOCK(&turn->mutex);
     if (turn->users == 0)
         turn_begin_locked(fuse, pages, fd);
-    else if (env_now_ns() > turn->begun_ns + TURN_NS)
+    else if (!turn_is_open_locked(fuse, pages))
         return false;
     turn->users++;
     *ret_is_unchanged = turn->is_unchanged;
@@ -72,14 +139,7 @@ bool write_back_begin(struct fuse *fuse, const struct handle *handle)
 
 void write_back_end(struct fuse *fuse, const struct handle *handle)
 {
-    struct write_backs *turn = &handle->pages.file->write_backs;
-
-    FLOCK(&turn->mutex);
-    assert(turn->users > 0);
-    if (--turn->users > 0 || !turn->locked)
-        return;
-    AUTO(fd) fd = TAKE(turn->locked);
-    (void)turn_lock(fuse, fd, RANGE_UNLOCK, NULL); /* it fails where the lock has ended */
+    turn_leave(fuse, &handle->pages.file->write_backs);
 }
 
 /* --- merging ---------------------------------------------------------------------------------- */

@@ -13,10 +13,11 @@
 #include "xlators/mount/fuse/kernel/request.h"
 
 struct write_backs {     /* in struct pages: those that run at once share a turn */
-    struct fmutex mutex; /* for the next four */
+    struct fmutex mutex; /* for the next six */
     unsigned users;
     struct fd *locked; /* through which the bricks' lock is held; or NULL */
     uint64_t begun_ns;
+    uint64_t notices, sessions;                  /* the watch's and the graph's, before the lock */
     bool is_unchanged;                           /* no other client has changed a cached page */
     _Atomic unsigned writes_begun, writes_ended; /* this mount's other writes */
 };

@@ -30,6 +30,7 @@ struct pages_mount {
     transient _Atomic int64_t fill_credit; /* in bytes; see read_back.h */
     transient struct lock_files lock_files;
     transient struct copy_store *copies; /* see pages/copies.h; may be NULL */
+    transient _Atomic uint64_t turns;    /* counts those of pages/write_back.h */
 };
 
 struct pages_inode {
