@@ -60,7 +60,8 @@ def flushes_on_one_mount_share_a_turn(test, volume):
         for count in range(1, 200):
             memory[count] = count
             memory.flush()
-    allowed, turns = 2 + (time.monotonic() - began) / 0.2, support.counter(mount, "write_back_turns")
+    allowed = 2 + (time.monotonic() - began) / 0.2
+    turns = support.counter(mount, "write_back_turns")
     test.check(0 < turns <= allowed, f"{turns} turns, of {allowed:.0f} allowed")
 
 

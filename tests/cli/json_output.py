@@ -191,6 +191,7 @@ def split_brain_and_an_unfilled_brick(test, cli, volume):
     cli.run("message", heal + "disable")
     cli.run("message", f"volume add-brick {NAME} replica 3", volume.pool.new_bricks(1)[0].name,
             "force")
+    cli.run("message", f"volume set {NAME} cluster.quorum-type none")   # add-brick has reset it
     cli.until("volumeStatus", "volume status", lambda found: found["volumes"][0]["unfilled"])
     for kind, view in (("healInfo", ""), ("healSummary", "summary"),
                        ("healSplitBrain", "split-brain")):

@@ -176,6 +176,7 @@ def same_name_again(test, shell):
         with open(log, encoding="utf-8") as lines:
             return any("volume-id is " + volume_id in line for line in lines)
     test.check(harness.wait_for(is_told, MOUNT_LIMIT_S)[0], "the old mount's log names its volume")
+    test.await_true(lambda: error_of(os.stat, mount)[0], "the root's cached attributes expire")
     for act in (os.listdir, os.stat):
         number, took_s = error_of(act, mount)
         test.equal(number, errno.ENOTCONN, "it fails")

@@ -92,7 +92,8 @@ def daemons_can_be_restarted_and_stopped(test, pool, _):
     pool.create("r", "replica 2", {"nfs.disable": "off", "features.trash": "on"})
     mount = pool.mount("r", on=server)
     before = listed()
-    others = {server.glusterd.pid, mount.pid, *server.pids("fuse-guard")}
+    others = {server.glusterd.pid, mount.pid, *server.pids("fuse-guard"),
+              *server.pids("fuse-sync")}
     test.equal(set(before.values()), set(server.pids()) - others,
                "it lists all but glusterd and mounts")
     test.check({"gluster/glustershd", "gluster/nfs"} < set(before), f"the daemons: {before}")

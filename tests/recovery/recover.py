@@ -233,7 +233,8 @@ def a_return_from_glusterfs_updates_the_definition(test, pool):
     pool.run("volume set back features.trash on user.note last")
     before = definition(brick)
     server.kill()
-    test.run(["sed", "-i", "/^mortar-/d; /^nfs.disable=/d; /^auth.glusterfs-clients=/d", server.work + "/vols/back/info"])
+    test.run(["sed", "-i", "/^mortar-/d; /^nfs.disable=/d; /^auth.glusterfs-clients=/d",
+              server.work + "/vols/back/info"])
     server.start("genuine")
     server.kill()
     server.start("ours")

@@ -37,6 +37,9 @@ static const char *const of_glusterd[] = {
     "features.default-soft-limit", /* quota/commands.py */
     "features.alert-time",         /* quota/recovery.py */
     "server.statedump-path",       /* mgmt/options.py */
+    "auth.glusterfs-clients",      /* safety/safe_options.py */
+
+    "cluster.allow-unsynced-xattrs", /* storage/openzfs.py */
 };
 
 static bool is_of_glusterd(const struct volume *volume, const char *key)

@@ -695,7 +695,8 @@ static void begin_to_wait(struct fd *fd, struct call_cancel *cancel)
 static void interrupt(struct call_cancel *cancel)
 {
     call_cancel_fire(cancel);
-    env_sleep(20 * NS_PER_MS);
+    while (waited == 1) /* this brick does not withdraw the wait */
+        env_sleep(NS_PER_MS);
     check_equal(waited, -EINTR);
     check_equal(brick.unlocks, 0);
     user.cancel = NULL;

@@ -115,7 +115,9 @@ static uint64_t subject_begin(struct fuse *fuse, bool is_alarm)
     bell->number = (bell->number + 2) ?: 2;
     bell->step = is_alarm ? ARMING_OVER : ARMING_BEGUN;
     bell->has_subject_rung = false;
-    return bell->subject = bell->directory | bell->number | (is_alarm ? NODE_ALARM : 0);
+    const uint64_t nodeid = bell->directory | bell->number | (is_alarm ? NODE_ALARM : 0);
+    bell->subject = nodeid;
+    return nodeid;
 }
 
 static int arm(struct fuse *fuse, bool is_for_test)
