@@ -52,6 +52,8 @@ def told(test, kind, path):
         test.check(silent <= {FORGET, BATCH_FORGET, INTERRUPT}, "%s: all others are answered: %s"
                    % (kind, silent))
     test.equal(set(answers) - set(requests), set(), kind + ": no answer without a request")
+    requests = {unique: one for unique, one in requests.items()
+                if kind != "ours" or one[1][7] >> 6 != 3}   # without the node IDs of the sync bell
     written = b"".join(body[-struct.unpack_from("<I", body, 40)[0]:]
                        for word, body in requests.values() if word == WRITE)
     read = b"".join(answers[unique][1] for unique, (word, _) in requests.items() if word == READ)
