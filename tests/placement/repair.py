@@ -36,7 +36,7 @@ def volume(clinic, layout="replica 3", count=24, **more):
 
 def await_whole(clinic):
     clinic.await_report(lambda report: all(
-        brick["state"] == "up" and brick["filled"] and brick["pending"] == 0
+        brick["state"] == "up" and brick["filled"] and brick["pending"] == brick["splitBrain"] == 0
         for brick in report["volumes"][-1]["sets"][0]["bricks"]), "the set is whole")
 
 
