@@ -13,7 +13,7 @@
 
 enum {
     REGIONS = 4,
-    COLD_MS = 75000, /* after which an idle region has left the map */
+    COLD_MS = 615000, /* after which an idle region has left the map */
     DETECTION_MS = 12000,
     WINDOW_COST = 3 * 4 * MIB, /* of the data in one region, on three bricks */
 };

@@ -13,7 +13,7 @@
 #include "xlators/storage/posix/writeback.h"
 
 enum {
-    IDLE_S = 60, /* until then a region stays in the map, so that its next write need not wait */
+    IDLE_S = 600, /* until then a region stays in the map, so that its next write need not wait */
     TRIM_INTERVAL_S = 10,
 };
 
@@ -28,7 +28,7 @@ struct regions {
     uint16_t used_s[REGIONS_MAX], trimmed_s;
 };
 
-/* It wraps, which at worst keeps a region for another minute. 0 begins as long ago. */
+/* It wraps, which at worst keeps a region for another IDLE_S. 0 begins as long ago. */
 static uint16_t clock_s(void)
 {
     return (uint16_t)(env_now_ns() / NS_PER_S + IDLE_S);
@@ -465,7 +465,7 @@ void regions_trim(struct posix *posix, struct node *node, int fd)
 
 /* --- marks ------------------------------------------------------------------------------------ */
 
-/* The regions of the last minute are in every version of the new map, so they are ready. */
+/* The regions that are not idle are in every version of the new map, so they are ready. */
 static void busy_regions_carry(struct node *node, struct region_map *map)
 {
     struct regions *regions = node->regions;
