@@ -343,8 +343,10 @@ static bool is_due(const json_t *result, const json_t *disk, bool is_for_plan)
 
     if (!has_same_trees(result, disk))
         return true;
-    /* Deleting a large file that a snapshot keeps frees only its inode. */
-    if (inodes > 0 && age_s >= (field_number(result, "seconds") ? SLOW_DRIFT_AGE_S : DRIFT_AGE_S))
+    /* Deleting a large file that a snapshot keeps frees only its inode, and a new file can hide
+     * that. So a quick measurement is repeated in any case. */
+    if (field_number(result, "seconds") ? inodes > 0 && age_s >= SLOW_DRIFT_AGE_S
+                                        : age_s >= DRIFT_AGE_S)
         return true;
     if (field_number(result, "seconds") > 0)
         return has_changed && age_s >= AGE_FACTOR * (uint64_t)field_number(result, "seconds");
