@@ -3,32 +3,88 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "core/env.h"
 #include "fop/checksum.h"
 #include "graph/gate.h"
 
+#define PAUSE_NS NS_PER_S
+
 enum {
-    ALIGNMENT_BYTES = 4096
+    ALIGNMENT_BYTES = 4096,
+    BUFFERS_MAX = 3, /* QEMU pads a read of its metadata at both ends */
 };
 
-/* A guest may name one page in several buffers of a read, so only single buffers count. */
+/* A guest may name one page in several buffers of a read. */
+static bool has_distinct_buffers(const struct deed *deed)
+{
+    if (deed->iov_count > BUFFERS_MAX)
+        return false;
+    for (const struct iovec *a = deed->iov; a < deed->iov + deed->iov_count; a++)
+        for (const struct iovec *b = deed->iov; b < a; b++)
+            if ((uintptr_t)a->iov_base < (uintptr_t)b->iov_base + b->iov_len &&
+                (uintptr_t)b->iov_base < (uintptr_t)a->iov_base + a->iov_len)
+                return false;
+    return true;
+}
+
+/* Owned; NULL: no memory. */
+static char *buffers_join(const struct deed *deed, size_t bytes)
+{
+    char *joined = malloc(bytes);
+    size_t done = 0;
+
+    for (const struct iovec *at = deed->iov; joined && done < bytes; at++) {
+        const size_t piece = MIN(at->iov_len, bytes - done);
+        memcpy(joined + done, at->iov_base, piece);
+        done += piece;
+    }
+    return joined;
+}
+
+/* QEMU reloads an image, after a pause, by reading its header again. It also reads that sector
+ * several times while it opens one. */
+static void header_note_locked(struct image_reads *reads)
+{
+    if (env_now_ns() >= reads->latest_ns + PAUSE_NS) {
+        reads->count = 0;
+        reads->bytes = 0;
+    }
+    reads->replaceable = reads->count;
+}
+
+static struct image_read *replaceable_find_locked(struct image_reads *reads, uint64_t offset,
+                                                  uint64_t bytes)
+{
+    for (struct image_read *read = reads->list; read < reads->list + reads->replaceable; read++)
+        if (read->offset == offset && read->bytes == bytes)
+            return read;
+    return NULL;
+}
+
 void image_reads_note(struct image_reads *reads, const struct deed *deed, long bytes)
 {
     HOLD(&reads->mutex);
-    if (deed->offset == 0) {
-        reads->count = 0;
-        reads->bytes = 0;
+    if (deed->offset == 0)
+        header_note_locked(reads);
+    reads->latest_ns = env_now_ns();
+    if (bytes <= 0 || !has_distinct_buffers(deed))
         return;
-    }
-    if (bytes <= 0 || deed->iov_count != 1 || reads->count == IMAGE_READS_MAX ||
-        reads->bytes + (uint64_t)bytes > IMAGE_READ_BYTES_MAX)
+    struct image_read *read = replaceable_find_locked(reads, deed->offset, (uint64_t)bytes);
+    const bool has_room = reads->count < IMAGE_READS_MAX &&
+                          reads->bytes + (uint64_t)bytes <= IMAGE_READ_BYTES_MAX;
+    AUTO_FREE char *data = read || has_room ? buffers_join(deed, (size_t)bytes) : NULL;
+    if (!data)
         return;
     if (reads->count == 0)
         reads->mtime = deed->post.mtime;
-    reads->bytes += (uint64_t)bytes;
-    reads->list[reads->count++] = (struct image_read){
-        deed->offset, (uint64_t)bytes, checksum_of(deed->iov[0].iov_base, (size_t)bytes, 0)
-    };
+    if (!read) {
+        read = &reads->list[reads->count++];
+        reads->bytes += (uint64_t)bytes;
+    }
+    *read = (struct image_read){ deed->offset, (uint64_t)bytes,
+                                 checksum_of(data, (size_t)bytes, 0) };
 }
 
 static bool read_get(struct image_reads *reads, unsigned index, struct image_read *ret_read)

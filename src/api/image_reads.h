@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The first reads of an image, as checksums. They show whether another writer has changed what a
- * guest or QEMU has cached. A read of the header begins again: QEMU reloads an image that way.
+ * guest or QEMU has cached. A read of the header after a pause begins the list again.
  *
  *     image_reads_note(reads, &deed, bytes);          // after each read
  *     ret = image_reads_verify(reads, file);          // with the image's lock */
@@ -17,7 +17,8 @@ struct image_reads {
     pthread_mutex_t mutex;
     struct iatt_time mtime; /* at the first */
     unsigned count;
-    uint64_t bytes;
+    unsigned replaceable; /* so many were read before the header's latest read */
+    uint64_t bytes, latest_ns;
     struct image_read {
         uint64_t offset, bytes, checksum;
     } list[IMAGE_READS_MAX];

@@ -215,6 +215,15 @@ def outdated_metadata_is_refused(test, site):
         test.check("has changed this image" in guest.output(), guest.output())
     site.io(url, "read -P 1 9M 64k", kind="qcow2")
     site.run("qemu-img", "check", url)
+    with Qemu(site, url, "qcow2") as guest:
+        guest.must("read 0 4k")
+        site.run("qemu-img", "resize", url, "+2G")      # changes only the header and new clusters
+        test.check(not guest.does("write -P 2 10M 64k"), "a write after a resize fails")
+    site.run("qemu-img", "check", url)
+    with Qemu(site, url, "qcow2") as guest:
+        site.io(url, "write -P 3 1G 64k", kind="qcow2")     # the guest has read only the L1 table
+        test.check(not guest.does("write -P 2 1025M 64k"), "a write beside a new table fails")
+    site.io(url, "read -P 3 1G 64k", kind="qcow2")
 
 
 def a_migration_needs_no_end_of_its_source(test, site):
