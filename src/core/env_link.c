@@ -36,6 +36,17 @@ int env_link_peek(int fd)
     return ret > 0 ? byte : ret == 0 ? -ENOTCONN : -errno;
 }
 
+uint64_t env_link_received_ns(int fd)
+{
+    struct tcp_info info = { 0 };
+    socklen_t bytes = sizeof(info);
+
+    if (env_kind() == ENV_SIM || getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &bytes) < 0)
+        return 0;
+    const uint64_t now_ns = env_now_ns();
+    return now_ns - MIN(now_ns, info.tcpi_last_data_recv * NS_PER_MS);
+}
+
 struct env_link_state env_link_state(int fd)
 {
     enum {

@@ -25,6 +25,8 @@ struct env_link_state {
 };
 /* Zeros unless it is a TCP connection. */
 struct env_link_state env_link_state(int fd) nowait;
+/* When the peer's latest data arrived, read or not. 0 unless it is a real TCP connection. */
+uint64_t env_link_received_ns(int fd) nowait;
 
 /* The MTU of the route to that address. -ENODEV: it belongs to this host. */
 must_check int env_link_mtu(const struct env_address *peer) nowait;

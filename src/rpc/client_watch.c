@@ -2,6 +2,10 @@
 /* Watches a connection: pings, heartbeats and the time-outs of calls. */
 #include "rpc/client_parts.h"
 
+enum {
+    BACKLOG_BYTES_MIN = 16 << 10 /* unsent in the kernel; less may be just a request in flight */
+};
+
 static void ping_send_locked(struct rpc_client *client, struct link *link)
 {
     struct rpc_cred cred = { .flavor = RPC_AUTH_V2 };
@@ -29,8 +33,9 @@ static uint64_t moved_ns_locked(struct link *link, uint64_t now)
 {
     struct env_transfer transfer;
     HOLD(&link->conn.mutex);
-    if ((!link->is_receiving && link->conn.queue_bytes == 0) ||
-        conn_progress_locked(&link->conn, &transfer) < 0 ||
+    const bool is_busy = link->is_receiving || link->conn.queue_bytes > 0;
+    if ((!is_busy && !link->ping_in_flight) || conn_progress_locked(&link->conn, &transfer) < 0 ||
+        (!is_busy && transfer.unsent_bytes < BACKLOG_BYTES_MIN) ||
         transfer.moved_bytes == link->moved_bytes)
         return link->moved_ns;
     link->moved_bytes = transfer.moved_bytes;

@@ -185,6 +185,8 @@ void rpc_conn_counts(const struct rpc_conn *conn, uint64_t *ret_received, uint64
     nowait;
 /* When its latest bytes came (env's clock), and why it ended (conn_reason in rpc/conn.h). */
 uint64_t rpc_conn_heard_ns(const struct rpc_conn *conn) nowait;
+/* Lets the arrived part of a large request count for that. It costs a system call. */
+void rpc_conn_listen(struct rpc_conn *conn) nowait;
 int rpc_conn_reason(struct rpc_conn *conn) nowait;
 /* Whether replies have waited for the link since this was last called. */
 bool rpc_conn_take_full(struct rpc_conn *conn) nowait;

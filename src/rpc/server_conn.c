@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "core/address.h"
+#include "core/env_link.h"
 #include "core/env_owner.h"
 #include "rpc/conn_flows.h"
 
@@ -159,6 +160,15 @@ void rpc_conn_counts(const struct rpc_conn *conn, uint64_t *ret_received, uint64
 uint64_t rpc_conn_heard_ns(const struct rpc_conn *conn)
 {
     return atomic_load_explicit(&conn->conn.received_ns, memory_order_relaxed);
+}
+
+void rpc_conn_listen(struct rpc_conn *conn)
+{
+    HOLD(&conn->conn.mutex);
+    const uint64_t received_ns = conn->conn.transport.ops
+                                     ? env_link_received_ns(conn->conn.transport.fd) : 0;
+    if (received_ns > conn->conn.received_ns)
+        conn->conn.received_ns = received_ns;
 }
 
 int rpc_conn_reason(struct rpc_conn *conn)

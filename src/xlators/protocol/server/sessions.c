@@ -484,7 +484,8 @@ static bool keep_locked(struct sessions *all)
             continue;
         switch (task_locked(all, session, now)) {
         case CLOSE:
-            if (!lease_grant_has_writer(session))
+            rpc_conn_listen(session->conn); /* on a slow link, one request can outlast the term */
+            if (now >= term_end_locked(session) && !lease_grant_has_writer(session))
                 rpc_conn_close(session->conn); /* its end comes to sessions_leave */
             break;
         case RELEASE:
