@@ -173,7 +173,8 @@ class Scene:
     def hand_over(self, side, do_bricks_stay=False):
         """All that the next one has to find, and the end of this one."""
         for directory in self.mounts.values():
-            self.test.run(["sync", "-f", directory], limit=UP_S)
+            # It fails after deletions on GlusterFS's bricks, which cannot sync their file system.
+            self.test.run(["sync", "-f", directory], limit=UP_S, ok=(0, 1))
         self.info, self.seen = side.info(), self.see()
         side.stop(do_bricks_stay)
         self.stored = self.store()
