@@ -13,10 +13,9 @@ static void replica_2(struct finding *f)
 
     if (!volume_has_two_replicas(volume))
         return;
-    finding_text(f,
-                 "Volume %s has two replicas and no arbiter: a failure can stop it or cause a "
-                 "split-brain.",
-                 f->name);
+    const char *quorum = volume_option(volume, "cluster.quorum-type") ?: "none";
+    finding_text(f, "Volume %s has two replicas and no arbiter: a failure can stop it%s.", f->name,
+                 strcasecmp(quorum, "auto") == 0 ? "" : " or cause a split-brain");
     finding_fix(f, NULL, "gluster volume add-brick %s replica 3 arbiter 1 <%s>", f->name,
                 volume->brick_count > 2 ? "NEW-BRICK-FOR-EACH-SET" : "NEW-BRICK");
 }
