@@ -8,6 +8,7 @@
 #include "api/image_guard.h"
 #include "api/leased.h"
 #include "core/env.h"
+#include "graph/fanout.h"
 #include "graph/gate.h"
 
 enum { COPY_BYTES_MAX = 64 << 20 }; /* of one request: short is allowed */
@@ -211,6 +212,36 @@ struct copy {
     struct iatt stat, pre, post;
 };
 
+/* Copies one buffer where the bricks cannot, as Linux does for a mount. */
+static long copy_through_client(struct guest *guest, const struct copy *copy,
+                                const struct copy_file_range_args *in,
+                                struct copy_file_range_reply *out)
+{
+    const struct readv_args from = { .fd = in->in, .offset = in->in_offset,
+                                     .size = MIN(in->size, (uint32_t)BUF_BYTES_MAX) };
+    struct writev_args to = { .fd = in->out, .offset = in->out_offset };
+    struct readv_reply read = { 0 };
+    struct writev_reply written = { 0 };
+
+    if (in->out->flags & O_APPEND)
+        return -EBADF;
+    if (in->in->inode == in->out->inode && in->in_offset < in->out_offset + in->size &&
+        in->out_offset < in->in_offset + in->size)
+        return -EINVAL;
+    struct call reader = call_clone(&guest->call);
+    long ret = fop_readv(guest_top(guest), &reader, &from, &read);
+    to.payload = read.payload;
+    caller_fill_file(copy->out, &guest->call);
+    if (ret > 0)
+        ret = fop_writev(guest_top(guest), &guest->call, &to, &written);
+    out->stat = read.stat;
+    out->preparent = written.prestat;
+    out->postparent = written.poststat;
+    readv_reply_fini(&read);
+    writev_reply_fini(&written);
+    return ret;
+}
+
 static long copy_do(struct guest *guest, struct copy *copy)
 {
     const struct copy_file_range_args args = {
@@ -225,6 +256,8 @@ static long copy_do(struct guest *guest, struct copy *copy)
     caller_fill_file(copy->in, &guest->call);
     graph_enter(guest->volume->graph);
     ret = fop_copy_file_range(guest_top(guest), &guest->call, &args, &out);
+    if (ret == -EXDEV)
+        ret = copy_through_client(guest, copy, &args, &out);
     if (ret > 0) {
         caller_fill_file(copy->out, &guest->call);
         ret = caller_clear_set_id(copy->out, &guest->call, &out.postparent) ?: ret;

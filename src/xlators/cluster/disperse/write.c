@@ -462,40 +462,10 @@ int disperse_reshape(struct disperse *disperse, struct call *call, enum fop op, 
     return transact(disperse, call, (struct claim){ .end = UINT64_MAX }, op, args, reply);
 }
 
-/* The data passes through the client: equal offsets in two files need not be alike in stripes. */
+/* The caller copies: equal offsets in two files need not be alike in stripes. */
 int disperse_copy(struct disperse *disperse, struct call *call, enum fop op, const void *args,
                   void *reply)
 {
-    const struct copy_file_range_args *in = args;
-    struct copy_file_range_reply *out = reply;
-    const struct readv_args from = { .fd = in->in,
-                                     .offset = in->in_offset,
-                                     .size = MIN(in->size, (uint32_t)BUF_BYTES_MAX),
-                                     .flags = FLAGS_GIVEN };
-    struct call reader = call_clone(call);
-    struct readv_reply read = { 0 };
-    struct writev_reply written = { 0 };
-
-    (void)op;
-    if (in->out->flags & O_APPEND)
-        return -EBADF;
-    if (in->flags ||
-        (in->in->inode == in->out->inode && in->in_offset < in->out_offset + in->size &&
-         in->out_offset < in->in_offset + in->size))
-        return -EINVAL;
-    reader.times = 0;
-    int ret = fop_readv(disperse->cluster.xl, &reader, &from, &read);
-    const struct writev_args to = { .fd = in->out,
-                                    .offset = in->out_offset,
-                                    .flags = FLAGS_GIVEN,
-                                    .xdata = in->xdata,
-                                    .payload = read.payload };
-    if (ret >= 0)
-        ret = disperse_write(disperse, call, FOP_WRITEV, &to, &written);
-    out->stat = read.stat;
-    out->preparent = written.prestat; /* the wire's names for the destination's attributes */
-    out->postparent = written.poststat;
-    readv_reply_fini(&read);
-    writev_reply_fini(&written);
-    return ret;
+    (void)disperse, (void)call, (void)op, (void)args, (void)reply;
+    return -EXDEV;
 }

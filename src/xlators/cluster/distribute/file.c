@@ -185,31 +185,7 @@ int dht_inode_call(struct dht *dht, struct call *call, enum fop op, const void *
 
 /* --- COPY_FILE_RANGE --- */
 
-static int copy_through_client(struct dht *dht, struct call *call,
-                               const struct copy_file_range_args *in,
-                               struct copy_file_range_reply *out)
-{
-    const struct readv_args read = { .fd = in->in,
-                                     .offset = in->in_offset,
-                                     .size = MIN(in->size, (uint32_t)BUF_BYTES_MAX) };
-    DHT_REPLY(readv) data = { 0 };
-    DHT_REPLY(writev) written = { 0 };
-    struct call reader = call_clone(call);
-
-    reader.times = 0;
-    int ret = dht_inode_call(dht, &reader, FOP_READV, &read, &data);
-    if (ret <= 0)
-        return ret;
-    const struct writev_args write = { .fd = in->out,
-                                       .offset = in->out_offset,
-                                       .payload = data.payload };
-    ret = dht_inode_call(dht, call, FOP_WRITEV, &write, &written);
-    out->stat = data.stat;
-    out->preparent = written.prestat;
-    out->postparent = written.poststat;
-    return ret;
-}
-
+/* -EXDEV: the caller copies. */
 int dht_copy_file_range(struct xlator *xl, struct call *call, const struct copy_file_range_args *in,
                         struct copy_file_range_reply *out)
 {
@@ -223,5 +199,5 @@ int dht_copy_file_range(struct xlator *xl, struct call *call, const struct copy_
             return ret;
         copy_file_range_reply_fini(out);
     }
-    return copy_through_client(dht, call, in, out);
+    return -EXDEV;
 }

@@ -71,8 +71,10 @@ static int copy_piece(struct shard_op *op, const struct copy_file_range_args *in
 }
 
 /* Passes down a copy from one block of the source, which shares the data if the destination's
- * block is on the same bricks. 0: the source has a hole here, or it is not worth it. */
-static int clone_piece(struct shard_op *op, const struct copy_file_range_args *in, uint32_t done)
+ * block is on the same bricks. 0: the source has a hole here, or it is not worth it.
+ * *refused_until: the end of the latest piece that the bricks cannot copy. */
+static int clone_piece(struct shard_op *op, const struct copy_file_range_args *in, uint32_t done,
+                       uint32_t *refused_until)
 {
     struct shard_op reader = shard_op_of(op->xl, op->caller);
     const uint64_t offset = in->in_offset + done;
@@ -80,6 +82,8 @@ static int clone_piece(struct shard_op *op, const struct copy_file_range_args *i
     struct fstat_reply found = { 0 };
     struct copy_file_range_reply out = { 0 };
 
+    if (done < *refused_until)
+        return 0;
     if (in->size - done <= BUF_BYTES_MAX || in->in->inode == in->out->inode ||
         in->out->inode->was_locked || (in->out->flags & O_DSYNC) ||
         (in->in->flags & O_ACCMODE) == O_WRONLY || shard_op_open(&reader, in->in->inode) <= 0 ||
@@ -106,6 +110,8 @@ static int clone_piece(struct shard_op *op, const struct copy_file_range_args *i
     };
     ret = shard_write(op, FOP_COPY_FILE_RANGE, &piece, &out);
     copy_file_range_reply_fini(&out);
+    if (ret == -EXDEV)
+        *refused_until = done + (uint32_t)shard_piece(op->file, piece.out_offset, piece.size);
     return MAX(ret, 0); /* an ordinary write shows any lasting error */
 }
 
@@ -136,9 +142,9 @@ static int hole_piece(struct shard_op *op, const struct copy_file_range_args *in
 }
 
 static int next_piece(struct shard_op *op, const struct copy_file_range_args *in, uint32_t done,
-                      uint64_t out_size)
+                      uint64_t out_size, uint32_t *refused_until)
 {
-    int ret = hole_piece(op, in, done, out_size) ?: clone_piece(op, in, done);
+    int ret = hole_piece(op, in, done, out_size) ?: clone_piece(op, in, done, refused_until);
 
     return ret ?: copy_piece(op, in, done);
 }
@@ -149,7 +155,7 @@ static int serve_copy(struct shard_op *op, const struct copy_file_range_args *in
     uint64_t distance = MAX(in->in_offset, in->out_offset) - MIN(in->in_offset, in->out_offset);
     int ret = shard_stat_fetch(op, in->in->inode, &out->stat);
     struct copy_file_range_args args = *in;
-    uint32_t done = 0;
+    uint32_t done = 0, refused_until = 0;
 
     if (ret == 0)
         ret = shard_stat_fetch(op, in->out->inode, &out->preparent);
@@ -161,7 +167,7 @@ static int serve_copy(struct shard_op *op, const struct copy_file_range_args *in
     if (in->flags || (in->in->inode == in->out->inode && distance < args.size))
         return -EINVAL;
     while (done < MIN(args.size, (uint32_t)COPY_BYTES_MAX) &&
-           (ret = next_piece(op, &args, done, out->preparent.size)) > 0)
+           (ret = next_piece(op, &args, done, out->preparent.size, &refused_until)) > 0)
         done += (uint32_t)ret;
     if (ret >= 0 || done > 0)
         ret = shard_stat_fetch(op, in->out->inode, &out->postparent);

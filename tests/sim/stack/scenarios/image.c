@@ -144,7 +144,7 @@ void image_copy(uint64_t from, uint64_t to, uint32_t bytes)
     const int copied = app_call(image->app, FOP_COPY_FILE_RANGE, &args, &reply);
 
     fop_reply_fini(FOP_COPY_FILE_RANGE, &reply);
-    if (copied == -EOPNOTSUPP) /* applications then read and write */
+    if (copied == -EOPNOTSUPP || copied == -EXDEV) /* applications then read and write */
         return;
     memmove(contents + to, contents + from, (size_t)must(copied, "copy a range"));
     image_size = MAX(image_size, to + (uint64_t)copied);
