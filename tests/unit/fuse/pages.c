@@ -136,6 +136,8 @@ static void opens_that_may_be_mapped_keep_the_cache_before_linux_6_6(void)
     check(mode_is_direct(&fuse, O_RDWR | O_DIRECT, false));
     check(mode_is_direct(&fuse, O_WRONLY, true) && !mode_is_direct(&fuse, O_WRONLY, false));
     check(!mode_is_direct(&fuse, O_RDONLY | O_DIRECT, true));
+    check(!mode_is_direct(&fuse, O_WRONLY | O_DIRECT, true));
+    check(mode_is_direct(&fuse, O_WRONLY | O_DIRECT, false));
 }
 
 static void only_cached_readers_of_a_shared_volume_are_watched(void)

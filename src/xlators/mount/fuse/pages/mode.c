@@ -29,22 +29,25 @@ static bool appends_directly(const struct fuse *fuse, uint32_t flags)
            (!can_be_mapped || (fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP));
 }
 
-/* An O_DIRECT reader bypasses the cache without the flag, and the requests of a large read are then
- * sent in parallel. With the write-back cache it needs the flag, or it would stop at the kernel's
- * size. Before Linux 6.6 the flag forbids shared mappings, so O_RDWR does not get it either. */
-static bool needs_direct_flag(const struct fuse *fuse, uint32_t flags)
+/* O_DIRECT bypasses the cache without the flag, and the requests of a large call are then sent in
+ * parallel. But writers take turns, so only the first write-only open goes without it. With the
+ * write-back cache a reader needs the flag, or it would stop at the kernel's size. Before Linux 6.6
+ * the flag forbids shared mappings, so O_RDWR does not get it either. */
+static bool needs_direct_flag(const struct fuse *fuse, uint32_t flags, bool is_only_open)
 {
+    const bool may_share = (flags & O_ACCMODE) == O_RDWR ||
+                           ((flags & O_ACCMODE) == O_WRONLY && !is_only_open);
     bool needs_mappings = (flags & (O_ACCMODE | O_APPEND)) == O_RDWR &&
                           !(fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP);
 
-    return (flags & O_DIRECT) && (((flags & O_ACCMODE) != O_RDONLY && !needs_mappings) ||
+    return (flags & O_DIRECT) && ((may_share && !needs_mappings) ||
                                   (fuse->flags & FUSE_WRITEBACK_CACHE));
 }
 
 /* Filling the pages costs an allocation and a copy: see read_back.h. */
 static bool only_writes(const struct fuse *fuse, uint32_t flags)
 {
-    return (flags & O_ACCMODE) == O_WRONLY && (fuse->flags & FUSE_AUTO_INVAL_DATA) &&
+    return (flags & (O_ACCMODE | O_DIRECT)) == O_WRONLY && (fuse->flags & FUSE_AUTO_INVAL_DATA) &&
            (fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP) && fuse->pages.fill_credit <= 0;
 }
 
@@ -53,7 +56,7 @@ bool mode_is_direct(const struct fuse *fuse, uint32_t flags, bool is_only_open)
     if (fuse->direct == DIRECT_ALWAYS || fuse_cannot_read(fuse, flags))
         return true;
     return fuse->direct == DIRECT_AUTO &&
-           (needs_direct_flag(fuse, flags) || appends_directly(fuse, flags) ||
+           (needs_direct_flag(fuse, flags, is_only_open) || appends_directly(fuse, flags) ||
             (is_only_open && only_writes(fuse, flags)));
 }
 
