@@ -12,19 +12,15 @@ enum {
 static int directory_sync_once(struct nfs_request *req, struct inode *dir)
 {
     struct call root = nfs_request_root_call(req); /* the user may not be allowed to list it */
-    AUTO(fd) fd = fd_new(dir, O_RDONLY | O_DIRECTORY, root.pid);
+    AUTO(fd) fd = fd_anonymous(dir);
     AUTO(dict) xdata = dict_new();
     if (!fd || !xdata || dict_set_int(xdata, OWN_CHANGES_KEY, 1) < 0)
         return -ENOMEM;
 
     const struct fsyncdir_args args = { .fd = fd, .xdata = xdata };
-    REPLY(opendir) opened = { 0 };
     REPLY(fsyncdir) synced = { 0 };
     fd->is_dir = true;
-    int ret = fop_opendir(nfs_top(req), &root, &(struct opendir_args){ .inode = dir, .fd = fd },
-                          &opened);
-    if (ret >= 0)
-        ret = fop_fsyncdir(nfs_top(req), &root, &args, &synced);
+    const int ret = fop_fsyncdir(nfs_top(req), &root, &args, &synced);
     return ret == -ESTALE || ret == -ENOENT ? 0 : MIN(ret, 0); /* removed meanwhile */
 }
 
