@@ -9,6 +9,7 @@ endforeach
 
 foreach name, link_args : {'operations': ['-Wl,--wrap=env_project', '-Wl,--wrap=env_linkat'],
                            'races': [], 'holders': [], 'copies': [], 'crash': wrapped, 'ranges': [],
+                           'read_streams': [],
                            'unlinking': ['-Wl,--wrap=env_fstatat'],
                            'times': ['-Wl,--wrap=env_setxattr', '-Wl,--wrap=env_setxattr_at']}
     program = executable('unit-posix-' + name, name + '.c', 'support.c',

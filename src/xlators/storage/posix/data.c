@@ -224,6 +224,10 @@ int brick_readv(struct xlator *xl, struct call *call, const struct readv_args *i
     if (bytes < 0)
         return (int)bytes;
     payload_truncate(&out->payload, (uint32_t)bytes);
+    if (!io.is_direct)
+        read_stream_follow(posix, io.node, io.fd,
+                           (struct extent){ in->offset, in->offset + (uint64_t)bytes },
+                           out->stat.size);
     if (call->times)
         mdata_touch(posix, io.node, call, in->xdata, TIMES_ATIME);
     out->eof = (uint64_t)bytes < size || in->offset + (uint64_t)bytes >= out->stat.size;

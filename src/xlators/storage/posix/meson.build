@@ -49,6 +49,7 @@ xlator_sources += files(
     'quarantine/quarantine.c',
     'quarantine/quarantine_ask.c',
     'quarantine/quarantine_keep.c',
+    'read_streams.c',
     'ranges/changes.c',
     'ranges/marks.c',
     'ranges/region_map.c',

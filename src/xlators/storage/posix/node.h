@@ -7,6 +7,7 @@
 
 #include "xlators/storage/posix/compat/size_readers.h"
 #include "xlators/storage/posix/posix.h"
+#include "xlators/storage/posix/read_streams.h"
 
 /* A backend descriptor that several operations use at once; closed with the last of them. */
 struct desc {
@@ -84,6 +85,7 @@ struct node {
     _Atomic bool had_speculation;              /* at the latest look */
     LIST_HEAD(, open_file) glusterfs_writers; /* size_guard.c */
     struct size_readers size_readers;
+    struct read_stream read_stream;
 
     bool is_kept, is_listed;        /* in posix->kept, posix->dirty: under posix->mutex */
     TAILQ_ENTRY(node) kept_link, dirty_link;

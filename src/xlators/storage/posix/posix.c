@@ -395,6 +395,7 @@ static void posix_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "purged_entries", "%llu", (unsigned long long)posix->purges);
     dump_value(dump, "parallel_sparse_writes", "%llu",
                (unsigned long long)posix->parallel_sparse_writes);
+    dump_value(dump, "prefetched_bytes", "%llu", (unsigned long long)posix->prefetched_bytes);
     dump_value(dump, "region_syncs", "%llu", (unsigned long long)posix->region_syncs);
     dump_value(dump, "shared_write_stats", "%llu", (unsigned long long)posix->shared_write_stats);
     dump_value(dump, "carried_marks", "%llu", (unsigned long long)posix->carried_marks);

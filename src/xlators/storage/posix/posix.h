@@ -152,6 +152,8 @@ struct posix {
     _Atomic uint64_t owner_changes; /* of the root, by brick-uid and brick-gid */
     _Atomic uint32_t worker_syncs;       /* FSYNCs that occupy a worker (data.c) */
     _Atomic uint32_t stream_steps;       /* that are running (writeback.c) */
+    _Atomic uint32_t running_prefetches; /* read_streams.c, as the next */
+    _Atomic uint64_t prefetched_bytes;
     _Atomic uint32_t listing_buffers;    /* of open directories (dir.c) */
 };
 
