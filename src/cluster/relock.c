@@ -3,6 +3,7 @@
 
 #include "cluster/burst.h"
 #include "cluster/lock_fence.h"
+#include "fop/keys.h"
 #include "graph/gate.h"
 #include "graph/locks/reconcile.h"
 
@@ -26,6 +27,8 @@ static int step_send(void *arg, const struct lk_args *in)
 
     if (gate_is_shut(target->view->cluster->xl->graph))
         return -ECANCELED;
+    if (dict_set_int(in->xdata, CATCH_UP_KEY, 1) < 0)
+        return -ENOMEM;
     const int ret = view_send_lock(*target->view, target->child, in);
     return ret == -ENOTCONN || error_is_absent(ret) ? -ECANCELED : ret;
 }

@@ -70,6 +70,7 @@ class Scene:
 
 
 def one_more_is_refused(test, scene):
+    scene.await_all_locks()     # until then, a wide lock may stand for several
     test.equal(scene.holder.errno_of(TAKE.format("fds[0]", 2 * LIMIT)), errno.ENOLCK, "the error")
     scene.await_all_locks()
 

@@ -334,8 +334,9 @@ bool client_has_room_locked(const struct held *like, uint32_t more)
     uint32_t count = held_is_range(like) ? lc->range_count : lc->count - lc->range_count;
     uint64_t used = lc->locks->held_bytes;
     uint64_t left = used < HELD_BYTES_MAX ? HELD_BYTES_MAX - used : 0;
+    const bool restores = like->reclaims || like->catches_up;
 
-    return count + more <= LOCKS_PER_CLIENT_MAX &&
+    return count + more <= (restores ? RESTORED_LOCKS_MAX : LOCKS_PER_CLIENT_MAX) &&
            lc->bytes < MAX(left / 4, (uint64_t)HELD_BYTES_ALWAYS);
 }
 

@@ -41,7 +41,7 @@ static bool is_covered_locked(const struct held *want)
 /* The predecessor's copy has the mount's share of the memory, and is about to end. */
 static bool has_room_locked(const struct held *want)
 {
-    return want->client->range_count < LOCKS_PER_CLIENT_MAX &&
+    return want->client->range_count < RESTORED_LOCKS_MAX &&
            want->client->locks->held_bytes < HELD_BYTES_MAX;
 }
 

@@ -12,6 +12,7 @@
 
 enum {
     LOCKS_PER_CLIENT_MAX = 65536, /* granted and waiting: of applications, and as many others */
+    RESTORED_LOCKS_MAX = LOCKS_PER_CLIENT_MAX + 256 * 64, /* with those that wide locks hid */
     WAITS_MAX = 16384,            /* of all clients; one has a quarter of what the others leave, */
     WAITS_ALWAYS = 16,            /* but so many in any case */
     HELD_BYTES_MAX = 256 << 20,   /* of all locks and waits, shared by the same rule: */
@@ -63,6 +64,7 @@ struct held {
     struct wait *wait;           /* waiting: who; NULL: granted */
     struct lock *out;            /* lk, until it is answered: the reply's */
     bool reclaims;               /* its client had it before this brick was started */
+    bool catches_up;             /* its client holds it on other bricks of the set */
     bool reclaims_proxied;       /* its owner had it through another session (proxied.c) */
     bool is_postponed;
     bool is_unchecked;           /* waiting: it may close a ring */

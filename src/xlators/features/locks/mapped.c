@@ -44,7 +44,8 @@ bool mapped_excludes(const struct held *held, const struct held *want)
     const struct locks_inode *li = held->inode;
     const bool are_marks = held_is_mark(held) && held_is_mark(want);
 
-    if (!li->is_mapped || want->reclaims || is_same_mount(held->client, want->client) ||
+    if (!li->is_mapped || want->reclaims || want->catches_up ||
+        is_same_mount(held->client, want->client) ||
         !(are_marks || (held->kind == HELD_POSIX && want->kind == HELD_POSIX)))
         return false;
     const struct stake holder = stake_of(li, held->client);
