@@ -49,8 +49,8 @@ def charts(test, page, mount):
     def shows_writes():
         pathlib.Path(mount.dir, "disk.img").write_bytes(bytes(512 << 10))
         legends = page.texts(".legend")
-        return (legends and re.search(r"Write [\d.]+ [KM]iB/s", legends[0]) and
-                re.search(r"Write [\d.]+ [µm]?s", legends[1]))
+        return (legends and re.search(r"Write: [\d.]+ [KM]iB/s", legends[0]) and
+                re.search(r"Write: [\d.]+ [µm]?s", legends[1]))
 
     go(page, "overview")
     page.await_true(shows_writes, "the charts show throughput and latency")

@@ -77,6 +77,13 @@ def a_failed_disk_is_rebuilt_where_it_fits(test, clinic):
 def passing_outages_are_not_repaired(test, clinic):
     here, pool = clinic.here, clinic.pool
 
+    def see_outage(reason):
+        report = clinic.await_report(
+            lambda r: any(one["code"] == "SERVER_UNREACHABLE" and reason in one["advice"]
+                          for one in r["findings"]), "the outage says " + reason)
+        test.check("REPAIR_WAITING" not in [one["code"] for one in report["findings"]],
+                   "its bricks are no further problems")
+
     def check_unchanged(during):
         time.sleep(ROUNDS_S)
         test.equal(placing.bricks(here, "v"), before, "the bricks during " + during)
@@ -85,10 +92,10 @@ def passing_outages_are_not_repaired(test, clinic):
         before = placing.bricks(here, "v")
         Disk(here).add()
         pool[3].kill()
-        clinic.see("REPAIR_WAITING", "degraded", text="in 4 h, unless it returns")
+        see_outage("in 4 h, unless it returns")
         here.gluster("pool", "hold", "1h")
         repair_after(clinic, "1s")
-        clinic.see("REPAIR_WAITING", "degraded", text="pool hold")
+        see_outage("pool hold")
         check_unchanged("a hold")
         pool[3].start()
         await_whole(clinic)

@@ -28,13 +28,12 @@ def token_is_needed(test, page, server):
 
 def rows_and_plots(test, page, token, pid):
     page.evaluate(f"location.hash = '#token={token}'")
-    page.await_text("h1", "The pool is")
-    page.evaluate("document.querySelector('nav a[href=\"#/top\"]').click()")
+    page.await_text("h1", "Top")
     page.await_text(FIRST_ROW, loads.HOST, "daemon", str(pid), SHOWN)
     page.await_text('section[aria-label="Waiting for locks"] tr', "bin@", "root@", "/locked")
-    page.await_text(".legend li", f"daemon@{loads.HOST} {pid}")
+    page.await_text(".legend li", f"daemon@{loads.HOST} (pid {pid}): ")
     page.await_true(lambda: re.search(r"L[\d.,]+ [\d.,]+ ", page.evaluate(
-        "document.querySelector('path.line.series1').getAttribute('d')")), "a line of three points")
+        "document.querySelector('path.line').getAttribute('d')")), "a line of three points")
     for label in "Directory", "Waiting", "v":
         page.evaluate("[...document.querySelectorAll('.choosers a')]"
                       f".find(link => link.textContent === '{label}').click()")

@@ -290,6 +290,13 @@ static void finding_print(const json_t *finding, const json_t *next)
     }
     if (!have_same(finding, next, "advice"))
         paragraph_print(INDENT, STYLE_DIM, field_text(finding, "advice"));
+    const json_t *last_resort = json_object_get(finding, "last-resort");
+    if (last_resort) {
+        paragraph_print(INDENT, style_of("warning"), field_text(last_resort, "warning"));
+        printf("%*sLast resort: ", INDENT, "");
+        styled_print(STYLE_PLAIN, field_text(last_resort, "command"));
+        putchar('\n');
+    }
 }
 
 static void findings_print(const json_t *findings, size_t most)

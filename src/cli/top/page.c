@@ -251,8 +251,12 @@ static void locks_print(struct printer *printer, const struct top_settings *sett
                                          settings->volume ? "" : field_text(lock, "volume"),
                                          settings->volume ? "" : ":", field_text(lock, "path"),
                                          command_truth(lock, "internal") ? " (internal)" : "");
+        const long long ms = field_number(lock, "milliseconds");
+        struct human waited = human_seconds(field_number(lock, "seconds"));
+        if (ms > 0 && ms < 1000)
+            snprintf(waited.text, sizeof(waited.text), "%lld ms", ms);
         row = row_add(&table);
-        cell_add(&table, row, COLUMN_NUMBER, human_seconds(field_number(lock, "seconds")).text);
+        cell_add(&table, row, COLUMN_NUMBER, waited.text);
         party_add(&table, row, json_object_get(lock, "waiter"));
         party_add(&table, row, json_object_get(lock, "holder"));
         cell_add(&table, row, COLUMN_PATH, json_string_value(file) ?: "");

@@ -49,6 +49,51 @@ static void restart_unfinished(struct finding *f)
 
 /* --- servers ---------------------------------------------------------------------------------- */
 
+static bool is_at_risk_without(const json_t *volume, const char *server)
+{
+    for_each_in(set, volume, "sets")
+        for_each_in(brick, set, "bricks")
+            if (field_is(brick, "server", server) && field_is(brick, "state", "unknown") &&
+                command_number(set, "redundancy", -1) == 0)
+                return true;
+    return false;
+}
+
+static bool is_served_by(const json_t *volume, const char *server)
+{
+    for_each_in(set, volume, "sets")
+        for_each_in(brick, set, "bricks")
+            if (field_is(brick, "server", server) && !field_is(brick, "state", "stopped"))
+                return true;
+    return false;
+}
+
+/* A sentence and a blank, or "". A volume that is unavailable has a finding of its own. */
+static json_t *outage_risk(const struct finding *f)
+{
+    const char *first = NULL;
+    long long count = 0;
+
+    for_each_in(volume, f->report, "volumes")
+        if (is_at_risk_without(volume, f->name) && count++ == 0)
+            first = field_text(volume, "name");
+    if (count <= 1)
+        return count ? json_sprintf("Volume %s cannot survive another failure. ", first)
+                     : json_string("");
+    return json_sprintf("Volume %s and %s cannot survive another failure. ", first,
+                        human_count(count - 1, "other", "others").text);
+}
+
+static json_t *outage_volumes(const struct finding *f)
+{
+    json_t *names = json_array();
+
+    for_each_in(volume, f->report, "volumes")
+        if (is_served_by(volume, f->name))
+            json_array_append(names, json_object_get(volume, "name"));
+    return names;
+}
+
 static void server_unreachable(struct finding *f)
 {
     const long long missing = field_number(f->server, "bricks") -
@@ -56,12 +101,15 @@ static void server_unreachable(struct finding *f)
 
     if (!field_is(f->server, "state", "unreachable"))
         return;
+    json_auto_t *risk = outage_risk(f);
     if (missing > 0)
-        finding_text(f, "Server %s is unreachable, and with it %s.", f->name,
+        finding_text(f, "%sServer %s is unreachable, and with it %s.",
+                     json_string_value(risk) ?: "", f->name,
                      human_count(missing, "brick", "bricks").text);
     else
         finding_text(f, "glusterd on %s is unreachable.", f->name);
     finding_fix(f, f->name, "systemctl start glusterd");
+    field_put(f->row, "affects", outage_volumes(f));
 }
 
 static void server_rejected(struct finding *f)

@@ -17,7 +17,7 @@ struct scene {
     int64_t now_s;
     const char *brick_state, *severity; /* severity NULL: no finding */
     const char *task_id, *task_state;
-    int pid;
+    int pid, pending;
     char events[256];
 };
 
@@ -48,10 +48,11 @@ static const char *after(struct scene *scene, int seconds)
                                       scene->severity, "volume", "v", "subject", "s1:/b")
                           : NULL;
     json_auto_t *report = json_pack(
-        "{s:I, s:[{s:s, s:{s:s*, s:s*}, s:[{s:[{s:s, s:s, s:i}]}]}], s:[o*]}", "time",
-        (json_int_t)scene->now_s, "volumes", "name", "v", "rebalance", "id", scene->task_id,
-        "state", scene->task_state, "sets", "bricks", "name", "s1:/b", "state", scene->brick_state,
-        "pid", scene->pid, "findings", finding);
+        "{s:I, s:[{s:s, s:{s:i}, s:{s:s*, s:s*}, s:[{s:[{s:s, s:s, s:i, s:i, s:i, s:b}]}]}], s:[o*]}",
+        "time", (json_int_t)scene->now_s, "volumes", "name", "v", "heal", "pending", scene->pending,
+        "rebalance", "id", scene->task_id, "state", scene->task_state, "sets", "bricks", "name",
+        "s1:/b", "state", scene->brick_state, "pid", scene->pid, "pending", scene->pending,
+        "split-brain", 0, "filled", true, "findings", finding);
     json_auto_t *events = health_events(&scene->state, report, scene->now_s * 1000);
     char *end = scene->events;
 
@@ -152,6 +153,27 @@ static void each_task_ends_once(void **state)
     assert_string_equal(after(scene, 1), "change TASK_FAILED warning;");
 }
 
+static void only_what_a_brick_has_missed_is_a_heal(void **state)
+{
+    struct scene *scene = *state;
+    static const struct {
+        const char *state;
+        int pending;
+        const char *events;
+    } steps[] = {
+        { "up", 3, "" },      { "up", 0, "" },      { "unknown", 0, "" },
+        { "up", 0, "" },      { "unknown", 5, "" }, { "up", 5, "change HEAL_STARTED info;" },
+        { "unknown", 0, "" }, { "up", 2, "" },      { "up", 0, "change HEAL_COMPLETED info;" },
+        { "up", 0, "" },
+    };
+
+    for (unsigned i = 0; i < ARRAY_SIZE(steps); i++) {
+        scene->brick_state = steps[i].state;
+        scene->pending = steps[i].pending;
+        assert_string_equal(after(scene, 1), steps[i].events);
+    }
+}
+
 #define SCENE_TEST(name) cmocka_unit_test_setup_teardown(name, scene_begin, scene_end)
 
 int main(void)
@@ -162,6 +184,7 @@ int main(void)
         SCENE_TEST(a_new_severity_is_raised_again),
         SCENE_TEST(only_a_new_process_of_a_running_volume_is_a_restart),
         SCENE_TEST(each_task_ends_once),
+        SCENE_TEST(only_what_a_brick_has_missed_is_a_heal),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,7 @@ mgmt_sources += custom_target('console-assets',
     input: ['assets.py', files(
         'web/api.js', 'web/app.js', 'web/bricks.js', 'web/cards.js', 'web/charts.js', 'web/dom.js',
         'web/format.js', 'web/index.html', 'web/logo.svg', 'web/disks.js', 'web/pages.js',
-        'web/quota.js', 'web/jobs.js', 'web/style.css', 'web/top.js', 'web/widgets.js')],
+        'web/quota.js', 'web/jobs.js', 'web/style.css', 'web/top.js', 'web/top_history.js',
+        'web/client_totals.js', 'web/widgets.js')],
     output: 'console_assets.h',
     command: [find_program('python3'), '@INPUT@', '@OUTPUT@'])

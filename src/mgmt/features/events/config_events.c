@@ -10,6 +10,7 @@
 #include "mgmt/config/task.h"
 #include "mgmt/feature.h"
 #include "mgmt/health/event.h"
+#include "rpc/json_fields.h"
 
 #define ADD(events, ...) json_array_append_new(events, event_new(__VA_ARGS__))
 
@@ -84,6 +85,29 @@ static void bricks_compare(json_t *events, const struct volume *before, const st
     }
 }
 
+static const char *task_kind(const struct volume_task *task)
+{
+    return task->kind == REBALANCE_REMOVE   ? "remove-brick"
+           : task->kind == REBALANCE_LAYOUT ? "fix-layout"
+                                            : "rebalance";
+}
+
+/* A plan or a command may take a task away before a health report has seen how it ended. */
+static void task_end_add(json_t *events, const struct volume *before, const struct volume *now,
+                         const json_t *ended_tasks)
+{
+    struct volume_task old, task;
+    gfid_t ended;
+
+    if (!task_get(before, &old) || old.is_stopped ||
+        (task_get(now, &task) && gfid_equal(&old.id, &task.id)) ||
+        (gfid_parse(field_text(ended_tasks, now->name), &ended) == 0 &&
+         gfid_equal(&old.id, &ended)))
+        return;
+    ADD(events, "TASK_ENDED", now->name, task_kind(&old), "The %s of volume %s has ended.",
+        task_kind(&old), now->name);
+}
+
 static void task_compare(json_t *events, const struct volume *before, const struct volume *now)
 {
     struct volume_task old, task;
@@ -91,9 +115,7 @@ static void task_compare(json_t *events, const struct volume *before, const stru
     if (!task_get(now, &task))
         return;
     const bool is_new = !task_get(before, &old) || !gfid_equal(&old.id, &task.id);
-    const char *kind = task.kind == REBALANCE_REMOVE   ? "remove-brick"
-                       : task.kind == REBALANCE_LAYOUT ? "fix-layout"
-                                                       : "rebalance";
+    const char *kind = task_kind(&task);
     if (is_new)
         ADD(events, "TASK_STARTED", now->name, kind, "The %s of volume %s was started.", kind,
             now->name);
@@ -158,7 +180,8 @@ static void volume_compare(json_t *events, const struct volume *before, const st
         ADD(events, "VOLUME_STOPPED", name, name, "Volume %s was stopped.", name);
 }
 
-json_t *config_events(const struct config *before, const struct config *now)
+json_t *config_events(const struct config *before, const struct config *now,
+                      const json_t *ended_tasks)
 {
     json_t *events = json_array();
 
@@ -176,6 +199,8 @@ json_t *config_events(const struct config *before, const struct config *now)
     }
     for (unsigned i = 0; i < now->volume_count; i++) {
         const struct volume *old = volume_in(before, now->volumes[i]);
+        if (old && old != now->volumes[i] && ended_tasks)
+            task_end_add(events, old, now->volumes[i], ended_tasks);
         if (old != now->volumes[i])
             volume_compare(events, old, now->volumes[i]);
     }

@@ -4,5 +4,7 @@
 
 #include "mgmt/config/config.h"
 
-/* An array, which may be empty. NULL: out of memory. */
-json_t *config_events(const struct config *before, const struct config *now) nowait;
+/* An array, which may be empty. NULL: out of memory.
+ * ended_tasks: as from health_ended_tasks; NULL: not known. */
+json_t *config_events(const struct config *before, const struct config *now,
+                      const json_t *ended_tasks) nowait;

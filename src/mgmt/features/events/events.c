@@ -41,9 +41,12 @@ void events_record(struct glusterd *glusterd, json_t *events)
 void events_config_changed(struct glusterd *glusterd, const struct config *before,
                            const struct config *now)
 {
-    events_record(glusterd, config_events(before, now));
-    if (glusterd->events && glusterd->events->monitor)
-        monitor_follow(glusterd->events->monitor, before, now);
+    struct monitor *monitor = glusterd->events ? glusterd->events->monitor : NULL;
+
+    events_record(glusterd,
+                  config_events(before, now, monitor ? monitor_ended_tasks(monitor) : NULL));
+    if (monitor)
+        monitor_follow(monitor, before, now);
 }
 
 /* --- commands --------------------------------------------------------------------------------- */

@@ -19,7 +19,7 @@ struct comparison {
     json_t *events;
 };
 
-/* --- facts: restarted bricks and finished tasks ----------------------------------------------- */
+/* --- facts: restarted bricks, heals and finished tasks ---------------------------------------- */
 
 static void brick_compare(struct comparison *comparison, const char *volume, const json_t *brick)
 {
@@ -58,6 +58,38 @@ static void task_compare(struct comparison *comparison, const char *volume, cons
                           event_with(event, "severity", has_failed ? "warning" : "info"));
 }
 
+/* The fact is "owed" while a brick that is not up misses changes, and then "running". Entries that
+ * come and go while all bricks are up are no heal. */
+static void heal_compare(struct comparison *comparison, const json_t *volume, const json_t *bricks)
+{
+    const char *name = field_text(volume, "name");
+    json_auto_t *key = json_sprintf("%s heal", name);
+    const char *stage = field_text(comparison->old_facts, json_string_value(key) ?: "");
+    const bool has_entries = field_number(json_object_get(volume, "heal"), "pending") > 0;
+    bool is_whole = true, is_certain = true;
+
+    for (size_t i = 0; i < json_array_size(bricks); i++) {
+        const json_t *brick = json_array_get(bricks, i);
+        is_whole &= field_is(brick, "state", "up");
+        is_certain &= brick_has_heal_figures(brick) && command_truth(brick, "filled");
+    }
+    if (!is_whole && has_entries && !*stage)
+        stage = "owed";
+    if (is_whole && strcmp(stage, "owed") == 0) {
+        stage = "running";
+        json_array_append_new(comparison->events,
+                              event_new("HEAL_STARTED", name, name,
+                                        "The bricks of volume %s are back, and its heal has begun.",
+                                        name));
+    }
+    if (is_whole && is_certain && !has_entries && *stage)
+        json_array_append_new(comparison->events,
+                              event_new("HEAL_COMPLETED", name, name,
+                                        "The heal of volume %s has completed.", name));
+    else if (*stage && key)
+        json_object_set_new(comparison->facts, json_string_value(key), json_string(stage));
+}
+
 static void volume_compare(struct comparison *comparison, const json_t *volume)
 {
     const char *name = field_text(volume, "name");
@@ -71,6 +103,7 @@ static void volume_compare(struct comparison *comparison, const json_t *volume)
         json_object_set(comparison->hidden, field_text(brick, "name"), json_true());
         json_object_set(comparison->hidden, name, json_true());
     }
+    heal_compare(comparison, volume, bricks);
     task_compare(comparison, name, json_object_get(volume, "rebalance"));
 }
 
@@ -96,6 +129,8 @@ static json_t *finding_event(const json_t *finding, const char *type, const char
 
     if (event_severity_rank(severity) >= 0)
         event_with(event, "severity", severity);
+    if (field_count(finding, "affects") > 0)
+        json_object_set(event, "affects", json_object_get(finding, "affects"));
     return event_with(event, "type", type);
 }
 
@@ -125,11 +160,11 @@ static void finding_clear(struct comparison *comparison, const char *key, const 
         !has_settled(comparison, key))
         return;
     if (seconds < 120)
-        snprintf(prefix, sizeof(prefix), "Resolved after %.0f s: ", MAX(seconds, 0));
+        snprintf(prefix, sizeof(prefix), "Resolved after %.0f s. It was: ", MAX(seconds, 0));
     else if (seconds < 7200)
-        snprintf(prefix, sizeof(prefix), "Resolved after %.0f min: ", seconds / 60);
+        snprintf(prefix, sizeof(prefix), "Resolved after %.0f min. It was: ", seconds / 60);
     else
-        snprintf(prefix, sizeof(prefix), "Resolved after %.0f h: ", seconds / 3600);
+        snprintf(prefix, sizeof(prefix), "Resolved after %.0f h. It was: ", seconds / 3600);
     json_array_append_new(comparison->events, finding_event(known, "cleared", prefix));
     json_object_del(comparison->findings, key);
 }

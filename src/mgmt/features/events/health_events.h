@@ -21,6 +21,12 @@ struct health_state {
 
 /* Updates the state and returns an array of events. now_ms is of the monotonic clock. */
 json_t *health_events(struct health_state *state, const json_t *report, int64_t now_ms) nowait;
+/* {VOLUME: the ID of its latest task whose end has been recorded}, among other keys; borrowed. */
+static inline const json_t *health_ended_tasks(const struct health_state *state)
+{
+    return json_object_get(state->known, "facts");
+}
+
 /* Makes a shallow copy of a full report say what `part` does of that volume. part NULL: the volume
  * is gone. The result is fit only for health_events. */
 void health_events_splice(json_t *copy, const char *volume, const json_t *part) nowait;

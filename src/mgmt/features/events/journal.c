@@ -40,10 +40,18 @@ struct reading {
     int ret;
 };
 
+static bool event_concerns(const json_t *event, const char *volume)
+{
+    for_each_in(name, event, "affects")
+        if (strcmp(json_string_value(name) ?: "", volume) == 0)
+            return true;
+    return field_is(event, "volume", volume);
+}
+
 static bool query_matches(const struct journal_query *query, const json_t *event)
 {
     return (!query->since || strcmp(field_text(event, "time"), query->since) >= 0) &&
-           (!query->volume || field_is(event, "volume", query->volume)) &&
+           (!query->volume || event_concerns(event, query->volume)) &&
            event_severity_rank(field_text(event, "severity")) >= query->severity;
 }
 

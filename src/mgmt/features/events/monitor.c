@@ -249,6 +249,11 @@ static void changed_examine(struct monitor *monitor)
         view_record_locked(monitor);
 }
 
+const json_t *monitor_ended_tasks(const struct monitor *monitor)
+{
+    return health_ended_tasks(&monitor->state);
+}
+
 bool monitor_is_quiet(const struct monitor *monitor)
 {
     return monitor->wakes == monitor->wakes_reported && report_is_quiet(monitor->report);

@@ -26,3 +26,5 @@ void monitor_follow(struct monitor *monitor, const struct config *before, const 
 json_t *monitor_report(struct monitor *monitor, uint64_t age_max_ns);
 /* The latest report shows a healthy pool with no running task, and no change is known since. */
 bool monitor_is_quiet(const struct monitor *monitor) nowait;
+/* As health_ended_tasks. */
+const json_t *monitor_ended_tasks(const struct monitor *monitor) nowait;

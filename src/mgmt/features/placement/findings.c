@@ -3,6 +3,7 @@
 #include "mgmt/health/findings.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "fop/space_limits.h"
 #include "mgmt/config/records/spread.h"
@@ -180,6 +181,37 @@ static void plan_waiting(struct finding *f)
                      field_text(row, "waiting"));
 }
 
+/* The finding that the brick's server is unreachable, or NULL. */
+static json_t *outage_find(const struct finding *f)
+{
+    for_each_in(finding, f->report, "findings")
+        if (field_is(finding, "code", "SERVER_UNREACHABLE") &&
+            field_is(finding, "subject", field_text(f->brick, "server")))
+            return finding;
+    return NULL;
+}
+
+/* One server is one problem, however many bricks it has. Each reason is given once. */
+static void outage_amend(json_t *outage, const char *brick, const json_t *repair)
+{
+    const char *server = field_text(outage, "subject"), *reason = field_text(repair, "waiting");
+    const bool is_delayed = field_is(repair, "cause", WAIT_FOR_DELAY);
+
+    if (is_delayed ? field_is_known(outage, "last-resort")
+                   : strstr(field_text(outage, "advice"), reason) != NULL)
+        return;
+    field_put(outage, "advice",
+              json_sprintf("%s Brick %s is not repaired yet. %s.", field_text(outage, "advice"),
+                           brick, reason));
+    if (is_delayed)
+        field_put(outage, "last-resort",
+                  json_pack("{s:o, s:o}", "warning",
+                            json_sprintf("Only if %s will never return, replace its bricks now. "
+                                         "This cannot be undone.",
+                                         server),
+                            "command", json_sprintf("gluster pool repair %s", server)));
+}
+
 static void repair_waiting(struct finding *f)
 {
     const json_t *row = row_find(f, "repairs", "brick");
@@ -187,6 +219,11 @@ static void repair_waiting(struct finding *f)
 
     if (!row || field_is(f->brick, "state", "up"))
         return;
+    json_t *outage = outage_find(f);
+    if (outage && !command_truth(f->set, "available")) /* nothing to repair it from */
+        return;
+    if (outage)
+        return outage_amend(outage, f->name, row);
     finding_text(f, "Brick %s is not repaired yet. %s.", f->name, reason);
     if (field_is(row, "cause", WAIT_FOR_DISK))
         finding_fix(f, NULL, "gluster pool add-disk <NEW-DISK>");

@@ -14,12 +14,13 @@ static json_t *party_of(struct samples *samples, const json_t *source, const jso
 static json_t *lock_json(struct samples *samples, const json_t *source, const json_t *lock)
 {
     const char *path = command_text(lock, "path", NULL);
+    const json_int_t ms = MAX(field_number(lock, "ms"), 0);
 
-    return json_pack("{s:s, s:o, s:b, s:I, s:o, s:o?}", "volume", field_text(source, "volume"),
+    return json_pack("{s:s, s:o, s:b, s:I, s:I, s:o, s:o?}", "volume", field_text(source, "volume"),
                      "path",
                      path ? json_string(path) : json_sprintf("<gfid:%s>", field_text(lock, "gfid")),
-                     "internal", command_truth(lock, "internal"), "seconds",
-                     MAX(field_number(lock, "ms"), 0) / 1000, "waiter",
+                     "internal", command_truth(lock, "internal"), "seconds", ms / 1000,
+                     "milliseconds", ms, "waiter",
                      party_of(samples, source, json_object_get(lock, "waiter")), "holder",
                      party_of(samples, source, json_object_get(lock, "holder")));
 }

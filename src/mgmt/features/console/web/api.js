@@ -4,10 +4,11 @@
 const TIMEOUT_MS = 10000;
 
 export class NeedsToken extends Error {}
+export class Refused extends Error {}
 
-/** @param {string} token */
-export function setToken(token) {
-  sessionStorage.setItem('token', token.trim());
+/** @param {string} text The token, or the whole link that has it. */
+export function setToken(text) {
+  sessionStorage.setItem('token', text.replace(/^.*#token=/, '').trim());
 }
 
 export function hasStoredToken() {
@@ -34,7 +35,7 @@ export async function get(name, parameters = {}) {
     signal: controller.signal,
   });
   if (!response.ok) {
-    throw response.status === 403 ? new NeedsToken() : new Error(await response.text());
+    throw response.status === 403 ? new NeedsToken() : new Refused(await response.text());
   }
   return response.json();
 }

@@ -3,10 +3,11 @@
 
 import * as api from './api.js';
 import {POINTS} from './charts.js';
+import {steadyTotals} from './client_totals.js';
 import {element, h, update} from './dom.js';
 import * as format from './format.js';
 import {PAGES} from './pages.js';
-import {noteTop} from './top.js';
+import {noteTop} from './top_history.js';
 import {badge, icon} from './widgets.js';
 
 const POLL_MS = 3000;
@@ -27,6 +28,13 @@ const state = {
    * @type {Pick<View, 'charts' | 'options' | 'files' | 'limits' | 'jobs' | 'top'>}
    */
   details: {},
+  /**
+   * Why the details could not be had.
+   * @type {string | null}
+   */
+  failure: null,
+  /** The address of the current page. */
+  hash: '#/',
   /** @type {number | null} */
   cursor: null,
   /** @type {'connected' | 'lost' | 'locked'} */
@@ -64,7 +72,8 @@ function sidebar() {
 function tokenForm() {
   return element(
       'form.card.login', {'data-key': 'login'}, h('h1', 'Sign in'),
-      h('p.muted', 'Run ', h('code', 'gluster console status'), ' on the server to see the token.'),
+      h('p.muted', 'Run ', h('code', 'gluster console status'),
+        ' on the server, and paste its link or the token.'),
       h('label', 'Token',
         element('input', {name: 'token', type: 'password', autocomplete: 'off', required: ''})),
       api.hasStoredToken() &&
@@ -79,15 +88,20 @@ function content() {
     return tokenForm();
   }
   const isLost = state.connection === 'lost';
+  const hasFailed = state.failure !== null;
   const age = pool ? `This is the state at ${format.clock(state.updated)}. ` : '';
   return [
     isLost &&
         element('div.banner.critical', {'data-key': 'lost', role: 'alert'}, icon('critical'),
                 h('div', h('h2', 'glusterd is not responding'), h('p', age + 'Trying again.'))),
+    !isLost && state.failure !== null &&
+        element('div.banner.warning', {'data-key': 'failure', role: 'alert'}, icon('warning'),
+                h('div', h('h2', 'Part of this page could not be loaded'),
+                  h('p', `${state.failure}. Trying again.`))),
     pool &&
         element(isLost ? 'div.page.stale' : 'div.page',
                 {'data-key': `${route.page}/${route.volume}`},
-                PAGES[state.page]({...pool, ...state.details, route, events, cursor})),
+                PAGES[state.page]({...pool, ...state.details, route, events, cursor, hasFailed})),
   ];
 }
 
@@ -122,19 +136,33 @@ async function detailsFor(pool) {
   return {charts, options: info?.options, files: heal?.files, limits: quota?.limits, jobs};
 }
 
+/** @param {Pool} pool @returns {Promise<Pick<typeof state, 'details' | 'failure'>>} */
+async function detailsOrFailure(pool) {
+  try {
+    return {details: await detailsFor(pool), failure: null};
+  } catch (error) {
+    if (error instanceof api.NeedsToken) {
+      throw error;
+    }
+    const reason = error instanceof api.Refused ? error.message.trim() : 'glusterd did not reply';
+    return {details: {}, failure: 'The request failed: ' + reason};
+  }
+}
+
 async function refresh() {
   const number = ++state.refreshes;
   clearTimeout(state.timer);
   try {
     /** @type {Pool} */
     const pool = await api.get('pool');
+    steadyTotals(pool.report);
     const events =
         pool.lastEvent === state.pool?.lastEvent ? state.events : await api.get('events');
     Object.assign(state, {pool, events, connection: 'connected', updated: new Date()});
     draw();
-    const details = await detailsFor(pool).catch(() => ({...state.details, top: undefined}));
+    const outcome = await detailsOrFailure(pool);
     if (number === state.refreshes) {
-      state.details = details;
+      Object.assign(state, outcome);
     }
   } catch (error) {
     state.connection = error instanceof api.NeedsToken ? 'locked' : 'lost';
@@ -149,8 +177,9 @@ async function refresh() {
 function navigate() {
   if (location.hash.startsWith('#token=')) {
     api.setToken(location.hash.slice('#token='.length));
-    history.replaceState(null, '', '#/');
+    history.replaceState(null, '', state.hash);
   }
+  state.hash = location.hash;
   const [path, query] = location.hash.split('?');
   const [, name, volumeName] = path.split('/');
   const page = PAGE_NAMES.find(one => one === name) ?? PAGE_NAMES[0];
@@ -160,7 +189,11 @@ function navigate() {
     scrollTo(0, 0);
     document.getElementById('main')?.focus({preventScroll: true});
   }
-  Object.assign(state, {page, route: {page, volume, query: new URLSearchParams(query)}});
+  const route = {page, volume, query: new URLSearchParams(query)};
+  if (['range', 'volume'].some(key => route.query.get(key) !== state.route.query.get(key))) {
+    state.details = {...state.details, charts: undefined, top: undefined};
+  }
+  Object.assign(state, {page, route, failure: null});
   draw();
   refresh();
 }

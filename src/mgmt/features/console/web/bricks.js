@@ -20,7 +20,7 @@ export function brickState(brick) {
 
 /** @param {Brick} brick */
 export function brickSpace({size, free}) {
-  return space(size === null || free === null ? null : size - free, size);
+  return space(size === null || free === null ? null : size - free, size, 'Whole disk: ');
 }
 
 /** @param {number | null} redundancy */

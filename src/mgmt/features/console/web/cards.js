@@ -25,17 +25,24 @@ export function volumeTable(volumes) {
                'There are no volumes yet. Create one with gluster volume create.');
 }
 
+/** @param {string} command @param {string | null} server */
+function commandBox(command, server) {
+  return h(
+      'div.command', h('span.muted', server ? `Run on ${server}` : 'Run'), h('code', command),
+      element('button', {'data-copy': command, 'aria-label': 'Copy the command'}, icon('copy')));
+}
+
 /** @param {Finding} finding */
 function findingItem(finding) {
   const tone = toneOf(finding.severity);
-  const where = finding['fix-on'] ? `Run on ${finding['fix-on']}` : 'Run';
-  const fix = finding.fix !== null &&
-      h('div.command', h('span.muted', where), h('code', finding.fix),
-        element('button', {'data-copy': finding.fix, 'aria-label': 'Copy the command'},
-                icon('copy')));
+  const fix = finding.fix !== null && commandBox(finding.fix, finding['fix-on']);
+  const last = finding['last-resort'];
+  const lastResort = !!last &&
+      h('div.last-resort', h('p.toned.critical', last.warning), commandBox(last.command, null));
   return h('li',
            element('span.toned.' + tone, {role: 'img', 'aria-label': finding.severity}, icon(tone)),
-           h('div', h('p.text', finding.text), finding.advice && h('p.muted', finding.advice), fix),
+           h('div', h('p.text', finding.text), fix, finding.advice && h('p.advice', finding.advice),
+             lastResort),
            h('code.tag', finding.code));
 }
 
@@ -148,22 +155,30 @@ export function clientTable(volumes) {
       rows, 'No client is connected.');
 }
 
-/** @param {PoolEvent} event */
-function eventItem(event) {
+/** @param {PoolEvent} event @param {boolean} isOver Whether a later event clears it. */
+function eventItem(event, isOver) {
   const isCleared = event.type === 'cleared';
   const tone = isCleared ? 'good' : event.severity === 'info' ? 'info' : toneOf(event.severity);
-  const label = isCleared ? 'resolved' : event.severity;
+  const label = isCleared || isOver ? 'resolved' : event.severity;
   const date = new Date(event.time);
   return element(
       'li.event', {'data-key': event.id},
-      element('span.toned.' + (label === 'info' ? 'neutral' : tone),
+      element('span.toned.' + (label === 'info' || isOver ? 'neutral' : tone),
               {role: 'img', 'aria-label': label}, icon(tone)),
       element('time.muted', {datetime: event.time}, `${format.day(date)}, ${format.clock(date)}`),
-      h('p', event.text), h('code.tag', event.code));
+      h(isOver ? 'p.muted' : 'p', event.text, isOver && [' ', badge('resolved', 'good')]),
+      h('code.tag', event.code));
 }
 
 /** @param {PoolEvent[]} events Oldest first. */
 export function eventList(events) {
-  return events.length ? h('ul.list', events.map(eventItem).reverse()) :
-                         empty('There are no such events.');
+  const cleared = new Set();
+  const items = [...events].reverse().map(event => {
+    const key = `${event.code} ${event.volume} ${event.subject}`;
+    if (event.type === 'cleared') {
+      cleared.add(key);
+    }
+    return eventItem(event, event.type === 'raised' && cleared.has(key));
+  });
+  return items.length ? h('ul.list', items) : empty('There are no such events.');
 }

@@ -3,7 +3,7 @@
 
 import {element, h} from './dom.js';
 import * as format from './format.js';
-import {switcher} from './widgets.js';
+import {absent, switcher} from './widgets.js';
 
 export const POINTS = 120;
 const HEIGHT = 100;
@@ -12,6 +12,7 @@ const HEIGHT = 100;
  * @typedef {object} ChartKind
  * @property {string} title
  * @property {Record<string, string>} lines Labels by the name of the series.
+ * @property {Record<string, string>} [colours] Classes by the name of the series.
  * @property {(value: number) => string} show
  * @property {number} least The smallest top of the scale.
  * @property {number} base Of the units: 1000 or 1024.
@@ -101,13 +102,14 @@ export function chart(kind, charts, cursor) {
   const index = cursor ?? POINTS - 1;
   const peak = Math.max(kind.least, ...names.flatMap(name => charts.series[name].map(Number)));
   const top = scaleTop(peak, kind.base);
-  const colours = names.map((name, i) => name === 'size' ? 'limit' : `series${i + 1}`);
+  const colours = names.map((name, i) => kind.colours?.[name] ??
+                                (name === 'size' ? 'limit' : `series${i + 1}`));
   const shown = names.map(name => {
     const value = charts.series[name][index];
     return value === null ? format.UNKNOWN : kind.show(value);
   });
   const legend =
-      names.map((name, i) => h('li.' + colours[i], kind.lines[name], ' ', h('b', shown[i])));
+      names.map((name, i) => h('li.' + colours[i], kind.lines[name], ': ', h('b', shown[i])));
   const spoken = names.map((name, i) => `${kind.lines[name]} ${shown[i]}`).join(', ');
   const drawing = element(
       'svg', {viewBox: `0 0 ${POINTS - 1} ${HEIGHT}`, preserveAspectRatio: 'none'},
@@ -134,11 +136,14 @@ export function chart(kind, charts, cursor) {
 }
 
 /** @param {View} view */
-export function chartsCard({charts, cursor, route}) {
+export function chartsCard({charts, cursor, route, hasFailed}) {
   const ranges = switcher(route, 'range', {'10m': '10 min', '1h': '1 hour', '24h': '24 hours'});
   return element(
       'section.card', {'data-key': 'charts', 'aria-label': 'Performance'},
       h('div.card-head',
         h('div.row', h('h2', 'Performance'), h('span.muted', 'measured at the bricks')), ranges),
-      h('div.charts', KINDS.map(kind => charts ? chart(kind, charts, cursor) : h('div.chart'))));
+      h('div.charts',
+        KINDS.map(kind => charts ?
+                      chart(kind, charts, cursor) :
+                      h('div.chart', h('h3', kind.title), h('p.muted', absent({hasFailed}))))));
 }

@@ -90,5 +90,11 @@ function patchChildren(parent, model) {
  * @param {Child} content
  */
 export function update(id, content) {
-  patchChildren(/** @type {Element} */ (document.getElementById(id)), h('div', content));
+  const root = /** @type {HTMLElement} */ (document.getElementById(id));
+  const focused = root.contains(document.activeElement) ? document.activeElement : null;
+  const section = focused?.closest('section');
+  patchChildren(root, h('div', content));
+  if (focused && !focused.isConnected) {  // the next Tab goes on from where it was
+    (section?.isConnected ? section : root).focus({preventScroll: true});
+  }
 }

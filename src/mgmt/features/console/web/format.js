@@ -53,7 +53,7 @@ export function plural(value, one, many = one + 's') {
 /** @param {number} seconds */
 export function duration(seconds) {
   if (seconds < 90) {
-    return Math.round(seconds) + '\u00a0s';
+    return Number(seconds.toFixed(seconds < 10 ? 1 : 0)) + '\u00a0s';
   }
   return seconds < 5400 ? Math.round(seconds / 60) + '\u00a0min' :
                           Math.round(seconds / 3600) + '\u00a0h';

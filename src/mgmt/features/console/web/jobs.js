@@ -3,7 +3,7 @@
 
 import {h} from './dom.js';
 import * as format from './format.js';
-import {badge, bar, card, empty, heading, table, volumeLink} from './widgets.js';
+import {absent, badge, bar, card, empty, heading, table, volumeLink} from './widgets.js';
 
 /** @param {Job} job */
 function progress({kind, percent, unit, done, pending}) {
@@ -28,11 +28,12 @@ function jobRow(job) {
 }
 
 /** @param {View} view */
-export function jobsPage({jobs}) {
+export function jobsPage({jobs, hasFailed}) {
   const columns =
       ['Job', 'Volume', 'Server', 'Subject', 'Status', 'Progress', 'Time left', 'Waits for'];
   return [
     heading('Jobs', ['What the pool does in the background.', ...jobs?.incomplete ?? []].join(' ')),
-    card('All jobs', jobs ? table(columns, jobs.jobs.map(jobRow), 'No jobs.') : empty('Loading…')),
+    card('All jobs',
+         jobs ? table(columns, jobs.jobs.map(jobRow), 'No jobs.') : empty(absent({hasFailed}))),
   ];
 }

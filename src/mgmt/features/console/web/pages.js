@@ -18,6 +18,7 @@ import {jobsPage} from './jobs.js';
 import {quotaCard} from './quota.js';
 import {topPage} from './top.js';
 import {
+  absent,
   badge,
   card,
   heading,
@@ -114,13 +115,13 @@ function overview(view) {
   const pending = sum(started.map(volume => volume.heal?.pending));
   return [
     statusBanner(report),
+    h('div.pair', findingsCard(report.findings), progressCard(started, false)),
     h('div.tiles', upTile('Servers', report.servers, report.quorum ? 'Quorum is met' : 'No quorum'),
       upTile('Bricks', started.flatMap(bricksOf),
              pending ? format.plural(pending, 'entry', 'entries') + ' to heal' : 'Nothing to heal'),
       tile('Volumes', [String(started.length), h('small', ` of ${report.volumes.length} started`)],
            format.plural(clients, 'client') + ' connected'),
       spaceTile(started)),
-    h('div.pair', findingsCard(report.findings), progressCard(started, false)),
     card('Volumes', volumeTable(report.volumes), keysBadge(report)),
     disksCard(report),
     chartsCard(view),
@@ -185,12 +186,12 @@ function fileRow(file) {
 }
 
 /** @param {View} view @param {Volume} volume */
-function filesCard({files}, volume) {
+function filesCard({files, hasFailed}, volume) {
   if (!volume.heal?.pending) {
     return null;
   }
   const sorted = [...files ?? []].sort((a, b) => a.path.localeCompare(b.path));
-  const emptyText = files ? 'No file is being copied now.' : 'Loading…';
+  const emptyText = files ? 'No file is being copied now.' : absent({hasFailed});
   return card('Files to heal', table(['File', 'Status', 'Detail'], sorted.map(fileRow), emptyText),
               h('span.muted', 'At most 50; ', h('code', `gluster volume heal ${volume.name} info`),
                 ' lists all'));
@@ -233,8 +234,9 @@ function volumePage(view, volume) {
     isStarted && card('Clients', clientTable([volume])),
     card('Options',
          table(['Option', 'Value'], options ?? [],
-               options ? 'All have their defaults.' : 'Loading…')),
-    recentEventsCard(view.events.filter(event => event.volume === volume.name)),
+               options ? 'All have their defaults.' : absent(view))),
+    recentEventsCard(view.events.filter(event => event.volume === volume.name ||
+                                            event.affects?.includes(volume.name))),
   ];
 }
 

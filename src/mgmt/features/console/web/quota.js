@@ -3,7 +3,7 @@
 
 import {h} from './dom.js';
 import * as format from './format.js';
-import {badge, bar, card, table} from './widgets.js';
+import {absent, badge, bar, card, table} from './widgets.js';
 
 /** @param {QuotaLimit} limit @returns {[string, Tone]} */
 function stateOf({used, soft, hard}) {
@@ -27,13 +27,13 @@ function limitRow(limit) {
 }
 
 /** @param {View} view @param {Volume} volume */
-export function quotaCard({limits}, volume) {
+export function quotaCard({limits, hasFailed}, volume) {
   if (!volume.quota?.directories) {
     return null;
   }
   return card('Quota',
               table(['Directory', 'Status', 'Usage'], (limits ?? []).map(limitRow),
-                    limits ? 'No brick reports a limited directory.' : 'Loading…'),
+                    limits ? 'No brick reports a limited directory.' : absent({hasFailed})),
               h('span.muted', 'The 50 fullest; ',
                 h('code', `gluster volume quota ${volume.name} list`), ' lists all'));
 }

@@ -89,6 +89,7 @@ interface Finding {
   fix: string|null;
   'fix-on': string|null;
   advice: string|null;
+  'last-resort'?: {warning: string, command: string};
 }
 
 interface HealthReport {
@@ -117,6 +118,8 @@ interface PoolEvent {
   code: string;
   severity: Severity;
   volume: string|null;
+  affects?: string[];
+  subject: string;
   text: string;
 }
 
@@ -179,7 +182,7 @@ interface TopLock {
   volume: string;
   path: string;
   internal: boolean;
-  seconds: number;
+  milliseconds: number;
   waiter: TopParty|null;
   holder: TopParty|null;
 }
@@ -207,6 +210,8 @@ interface View {
   limits?: QuotaLimit[];
   jobs?: {jobs: Job[], incomplete: string[]};
   top?: Top;
+  /** Whether the request for the optional parts has failed. */
+  hasFailed: boolean;
   /** The point of the charts that the pointer or the arrow keys have chosen. */
   cursor: number|null;
 }

@@ -71,6 +71,14 @@ export function volumeLink(name) {
   return link('#/volumes/' + encodeURIComponent(name), name);
 }
 
+/**
+ * What stands in for details that have not arrived.
+ * @param {Pick<View, 'hasFailed'>} view
+ */
+export function absent({hasFailed}, text = 'Loading…') {
+  return hasFailed ? 'Not available.' : text;
+}
+
 /** @param {string} title @param {Child} subtitle @param {Child} status */
 export function heading(title, subtitle, status = null) {
   return h('div.heading', h('div.row', h('h1', title), status), h('p.muted', subtitle));
@@ -78,7 +86,7 @@ export function heading(title, subtitle, status = null) {
 
 /** @param {string} title @param {Child} content @param {Child} aside */
 export function card(title, content, aside = null) {
-  return element('section.card', {'data-key': title, 'aria-label': title},
+  return element('section.card', {'data-key': title, 'aria-label': title, tabindex: -1},
                  h('div.card-head', h('h2', title), aside), content);
 }
 
@@ -88,7 +96,8 @@ export function empty(text) {
 }
 
 /**
- * On a narrow screen each row becomes a block, labelled from the column names.
+ * On a narrow screen each row becomes a block, labelled from the column names. A column whose cells
+ * are all "" is left out.
  * @param {string[]} columns Those that begin with "#" hold numbers.
  * @param {Child[][]} rows
  * @param {string} emptyText
@@ -99,9 +108,11 @@ export function table(columns, rows, emptyText) {
   }
   const names = columns.map(name => name.replace('#', ''));
   const classes = columns.map(name => name.startsWith('#') ? '.number' : '');
-  const head = names.map((name, i) => h('th' + classes[i], name));
+  const isUsed = columns.map((_, i) => rows.some(row => row[i] !== ''));
+  const head = names.map((name, i) => isUsed[i] && h('th' + classes[i], name));
   /** @param {Child} cell @param {number} i */
-  const cellOf = (cell, i) => element('td' + classes[i], {'data-label': names[i]}, cell);
+  const cellOf = (cell, i) =>
+      isUsed[i] && element('td' + classes[i], {'data-label': names[i]}, cell);
   const body = rows.map(row => h('tr', row.map(cellOf)));
   return h('table', h('thead', h('tr', head)), h('tbody', body));
 }
@@ -116,13 +127,13 @@ export function spaceTone(fraction) {
   return fraction >= 0.99 ? 'critical' : fraction > 0.9 ? 'warning' : 'info';
 }
 
-/** @param {number | null} used @param {number | null} size */
-export function space(used, size) {
+/** @param {number | null} used @param {number | null} size @param {string} prefix */
+export function space(used, size, prefix = '') {
   if (used === null || !size) {
     return h('span.muted', format.UNKNOWN);
   }
   return h('div.space', bar(used / size, 'Space used', spaceTone(used / size)),
-           h('span.muted', `${format.bytes(used)} of ${format.bytes(size)}`));
+           h('span.muted', `${prefix}${format.bytes(used)} of ${format.bytes(size)}`));
 }
 
 /**
