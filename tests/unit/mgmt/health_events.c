@@ -48,7 +48,8 @@ static const char *after(struct scene *scene, int seconds)
                                       scene->severity, "volume", "v", "subject", "s1:/b")
                           : NULL;
     json_auto_t *report = json_pack(
-        "{s:I, s:[{s:s, s:{s:i}, s:{s:s*, s:s*}, s:[{s:[{s:s, s:s, s:i, s:i, s:i, s:b}]}]}], s:[o*]}",
+        "{s:I, s:[{s:s, s:{s:i}, s:{s:s*, s:s*}, s:[{s:[{s:s, s:s, s:i, s:i, s:i, s:b}]}]}], "
+        "s:[o*]}",
         "time", (json_int_t)scene->now_s, "volumes", "name", "v", "heal", "pending", scene->pending,
         "rebalance", "id", scene->task_id, "state", scene->task_state, "sets", "bricks", "name",
         "s1:/b", "state", scene->brick_state, "pid", scene->pid, "pending", scene->pending,

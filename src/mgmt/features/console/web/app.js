@@ -179,7 +179,7 @@ function navigate() {
     api.setToken(location.hash.slice('#token='.length));
     history.replaceState(null, '', state.hash);
   }
-  state.hash = location.hash;
+  state.hash = location.hash || '#/';
   const [path, query] = location.hash.split('?');
   const [, name, volumeName] = path.split('/');
   const page = PAGE_NAMES.find(one => one === name) ?? PAGE_NAMES[0];
