@@ -13,7 +13,7 @@ import signal
 import sys
 import time
 
-from runner import jobs, journal, parts, plan, record, results, schedule, standing_queue
+from runner import jobs, journal, parts, plan, published, record, results, schedule, standing_queue
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
@@ -184,9 +184,16 @@ def run_soak(args):
     return results.FAILED not in verdicts
 
 
+def publish(_args):
+    """Runs nothing: it adds the journal's results to those that the repository keeps."""
+    names = [part.name for part in plan.all_forms(parts.load("soak"))]
+    print(published.publish(names, open_journal().events))
+    return True
+
+
 def parse_args():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("level", choices=["quick", "check", *parts.RECORDED_LEVELS])
+    parser.add_argument("level", choices=["quick", "check", *parts.RECORDED_LEVELS, "publish"])
     parser.add_argument("--build", default="build")
     parser.add_argument("--only", action="append", default=[], metavar="TEXT",
                         help="parts whose name contains this; may be repeated")
@@ -222,7 +229,7 @@ def main():
         signal.signal(signal.SIGHUP, signal.default_int_handler)
     os.chdir(ROOT)
     try:
-        runs = {"release": run_release, "queue": run_queue, "soak": run_soak}
+        runs = {"release": run_release, "queue": run_queue, "soak": run_soak, "publish": publish}
         return not runs.get(args.level, run_fixed)(args)
     except parts.Refused as refusal:
         return str(refusal)

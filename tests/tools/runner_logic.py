@@ -15,7 +15,7 @@ import unittest
 TESTS = pathlib.Path(__file__).resolve().parents[1]
 sys.path[1:1] = [str(TESTS), str(TESTS / "style")]
 import passed
-from runner import jobs, journal, parts, plan, record, results, schedule, standing_queue
+from runner import jobs, journal, parts, plan, published, record, results, schedule, standing_queue
 from runner.results import FAILED, GLUSTERFS, PASSED
 
 # Other distributions, GlusterFS against itself, benchmarks, and a million files.
@@ -52,6 +52,35 @@ class Case(unittest.TestCase):
     def add(self, history, name, verdict=PASSED, level="release", output="output"):
         history.add_result(part(name), results.Result(name, verdict, [], output, 1, 1, 1, False),
                            level, 7)
+
+
+class Published(Case):
+    def kept(self, earlier=()):
+        return published.merged(dict(earlier), self.journal().events,
+                                lambda commit: None if "+" in commit else "0.9")
+
+    def test_a_part_without_a_record_is_not_run(self):
+        self.add(self.journal(), "a")
+        self.add(self.journal("one+changes"), "b")
+        self.assertEqual(published.summary(["a", "b"], self.kept()), "1 passed on 0.9, 1 not run")
+        self.assertEqual(published.results_text(["b"], self.kept()), "b\tnot run\n")
+
+    def test_a_failure_stands_until_the_commit_changes(self):
+        for commit, verdict, expected in (("one", FAILED, FAILED), ("one", PASSED, FAILED),
+                                          ("two", PASSED, PASSED)):
+            self.add(self.journal(commit), "a", verdict)
+            self.assertEqual(self.kept()["a"][0], expected)
+
+    def test_a_result_outlasts_its_journal_and_older_ones(self):
+        self.add(self.journal(), "a")
+        earlier = {name: [FAILED, "1.0", "later", "2999-01-01T00:00Z"] for name in "ab"}
+        self.assertEqual(self.kept(earlier), earlier)
+
+    def test_the_page_shows_the_kept_results(self):
+        with contextlib.chdir(TESTS.parent):
+            self.assertEqual(pathlib.Path(published.PAGE).read_text(),
+                             published.page_text(published.listed_names(), published.read()),
+                             "run tests/run.py publish")
 
 
 class Declarations(unittest.TestCase):
