@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""The messages that the manual quotes exist, and no help text calls a documented command missing.
+"""The manual is short, its messages exist, and no help text calls a documented command missing.
 
 A message is code in the first column of a table of messages, or any other code that reads like
 a sentence. Write `...` for its variable parts, or use the guide's example names.
@@ -15,6 +15,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGES = [*ROOT.glob("docs/guide/*.md"), *ROOT.glob("docs/reference/*.md"),
          ROOT / "docs/releases.md", ROOT / "docs/scale.md"]
+WORDS_MAX = {"guide": 20_000, "reference": 35_000}      # as `wc -w` counts them
 SENTENCE = re.compile(r"^[A-Z][a-z]+ [A-Za-z]|(?<!\S)(the|is|are|not|no|cannot|has|have|of|and) ")
 VARIABLE = re.compile(r"\.\.\.|\S*[/\d]\S*|\b(?:data|nosuch|N|PATH|REASON)\b|: ")
 # Of mount, mount.nfs, QEMU, Linux and GlusterFS.
@@ -73,6 +74,12 @@ def index_lists_every_page():
         yield page.name == "index.md" or f"({page.name})" in index, f"the index lacks {page.name}"
 
 
+def the_manual_stays_short():
+    for folder, most in WORDS_MAX.items():
+        words = sum(len(page.read_text().split()) for page in ROOT.glob(f"docs/{folder}/*.md"))
+        yield 0 < words <= most, f"docs/{folder} has {words} words, and may have {most}"
+
+
 def chart_shows_the_benchmarks():
     drawn = subprocess.check_output([sys.executable, ROOT / "bench/readme_chart.py"])
     yield drawn == (ROOT / "docs/speed.svg").read_bytes(), "run bench/readme_chart.py again"
@@ -80,7 +87,7 @@ def chart_shows_the_benchmarks():
 
 def main():
     results = [*quoted_messages_exist(), *help_calls_no_documented_command_missing(),
-               *index_lists_every_page(), *chart_shows_the_benchmarks()]
+               *index_lists_every_page(), *the_manual_stays_short(), *chart_shows_the_benchmarks()]
     failures = [text for is_true, text in results if not is_true]
     print(*failures, f"{len(results) - len(failures)} passed, {len(failures)} failed", sep="\n")
     return bool(failures)
