@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""The web console in Chromium, while a pool with managed volumes and several users loses servers."""
+"""The web console in Chromium, while a pool with several volumes and users loses servers."""
 import os
 import re
 import sys
@@ -225,7 +225,8 @@ def story(test):
     add_disk(pool[3])
     home, vms = (loads.home(pool.mount(name), "work") for name in ("home", "vms"))
     page = browser.Browser(test, pool[0])
-    with running(loads.writing(0.05, 256 << 10), vms, DAEMON), running(loads.writing(0.3), home, BIN):
+    with running(loads.writing(0.05, 256 << 10), vms, DAEMON), \
+            running(loads.writing(0.3), home, BIN):
         with test.step("signing in", LIMIT_S):
             a_copied_link_opens_its_page(page, pool[0])
             a_changed_token_is_asked_for(test, page, pool[0])

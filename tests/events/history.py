@@ -45,6 +45,18 @@ def configuration(test, pool):
     test.check('user.a of d was changed to "2" from "1"' in pool[0].gluster("events"), "old values")
 
 
+def a_task_that_is_gone_at_once_has_ended(test, pool):
+    """Its last report rarely comes in time to call it completed."""
+    leaving = pool.create("brief", "distribute 2").bricks[1].name
+    for word in "start", "force":
+        pool[0].gluster("volume", "remove-brick", "brief", leaving, word)
+    tasks = [code for code, _ in changes(pool[0], "volume", "brief") if code.startswith("TASK_")]
+    test.check(tasks in (["TASK_STARTED", "TASK_ENDED"], ["TASK_STARTED", "TASK_COMPLETED"]),
+               f"one start and one end: {tasks}")
+    for word in "stop", "delete":
+        pool[0].gluster("volume", word, "brief")
+
+
 def failures(test, pool):
     volume = pool.create("v", "replica 3")
     pool.cut(pool[2])
@@ -136,6 +148,7 @@ def story(test):
     pool.is_closed = True       # admitting the test's network would add events
     with test.step("changes of the configuration", LIMIT_S):
         configuration(test, pool)
+        a_task_that_is_gone_at_once_has_ended(test, pool)
     with test.step("failures", LIMIT_S):
         failures(test, pool)
     with test.step("queries", LIMIT_S):
