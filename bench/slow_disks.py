@@ -36,6 +36,9 @@ def print_table(title: str, local: Seconds, others: dict[str, Seconds]) -> None:
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--ms", type=float, action="append", help="default: 0.2 and 4")
+    parser.add_argument("--mb-per-s", type=float, default=0, help="default: no limit")
+    parser.add_argument("--seek-ms", type=float, default=0,
+                        help="needs a rate. A hard disk is --ms 0 --mb-per-s 180 --seek-ms 8")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--only", default="", metavar="REGEX", help="of the rows")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE")

@@ -57,7 +57,7 @@ class Site:
 
     def __init__(self, test: Any, stack: contextlib.ExitStack) -> None:
         self.test, self.stack, self.pool = test, stack, cluster.Cluster(test, servers=0)
-        self.disks = disk_latency.Disks(test, self.pool.dir)
+        self.disks = disk_latency.Disks(test, self.pool.dir, test.args.mb_per_s, test.args.seek_ms)
         self.tree, self.root = test.fresh_dir("tree") + "/tar", test.fresh_dir("guest")
         test.run(["tar", "-cf", self.tree, "-C", "/usr/include", "linux", "c++"])
 

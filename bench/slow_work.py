@@ -85,7 +85,7 @@ HEALS: dict[str, tuple[Callable[[str], None], str]] = {
 class Site:
     def __init__(self, test: Any, stack: contextlib.ExitStack) -> None:
         self.test, self.stack, self.pool = test, stack, cluster.Cluster(test, 3)
-        self.disks = disk_latency.Disks(test, self.pool.dir)
+        self.disks = disk_latency.Disks(test, self.pool.dir, test.args.mb_per_s, test.args.seek_ms)
         self.folders = [stack.enter_context(self.disks.file_system()) for _ in range(6)]
         for server in self.pool.servers:
             stack.callback(server.kill)

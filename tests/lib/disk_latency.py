@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""XFS disks that take a fixed time for each request, and many at once. Their bytes are in memory.
+"""XFS disks that take a fixed time for each request, and many at once. With `mb_per_s` each also has
+one head, whose seeks take `seek_ms`. Their bytes are in memory.
 
     disks = disk_latency.Disks(test, pool.dir)
     with disks.file_system() as folder, disks.latency(4) as counters: ...
@@ -18,7 +19,8 @@ DISK_MIB, MEMORY_MIB = 64 << 10, 4 << 10
 class Control(ctypes.Structure):
     """As in tools/slow_disk.c."""
     _fields_ = [(name, ctypes.c_uint64)
-                for name in ("delay_ns", "reading", "reading_peak", "flushes")]
+                for name in ("delay_ns", "reading", "reading_peak", "flushes", "bytes_per_s",
+                             "seek_ns")]
 
 
 def drop_pages(*tops):
@@ -32,23 +34,26 @@ def drop_pages(*tops):
 class Disks:
     """All have the same latency, which is 0 outside `latency`."""
 
-    def __init__(self, test, home):
+    def __init__(self, test, home, mb_per_s=0, seek_ms=0):
         self.test, self.home, self.count = test, home, 0
+        self.mb_per_s = mb_per_s
         path = os.path.join(home, "control")
         with open(path, "w+b") as file:
             file.truncate(ctypes.sizeof(Control))
             self.control = Control.from_buffer(mmap.mmap(file.fileno(), 0))
         self.control_path = path
+        self.control.seek_ns = round(seek_ms * 1e6)
 
     @contextlib.contextmanager
     def latency(self, ms):
         """Yields the counters of all disks, which start from 0."""
         self.control.reading_peak = self.control.flushes = 0
         self.control.delay_ns = round(ms * 1e6)
+        self.control.bytes_per_s = round(self.mb_per_s * 1e6)
         try:
             yield self.control
         finally:
-            self.control.delay_ns = 0
+            self.control.delay_ns = self.control.bytes_per_s = 0
 
     @contextlib.contextmanager
     def device(self):

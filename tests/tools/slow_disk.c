@@ -2,6 +2,9 @@
 /* The file behind a loop device with latency: each read, write and flush takes a fixed time, and
  * up to THREADS of them overlap. It speaks FUSE itself, so that it adds few microseconds.
  *
+ * With a rate, requests first take turns at one head, in the order of their arrival. A flush costs
+ * a seek, and so does a request that is more than NEAR_BYTES from the end of the previous one.
+ *
  *     slow-disk DIRECTORY IMAGE CONTROL-FILE
  *
  * Every name in DIRECTORY is the image. CONTROL-FILE holds a struct control, which may change at
@@ -25,6 +28,7 @@ enum {
     THREADS = 64,
     PAYLOAD_BYTES = 1 << 20,
     REQUEST_BYTES = PAYLOAD_BYTES + 4096,
+    NEAR_BYTES = 4 << 20, /* a drive sorts neighbours that arrive out of order */
     IMAGE_NODE = 2,
     VALID_S = 86400,
     NS_PER_S = 1000000000,
@@ -35,7 +39,13 @@ static struct control {
     _Atomic uint64_t delay_ns;
     _Atomic uint64_t reading, reading_peak; /* reads at once */
     _Atomic uint64_t flushes;
+    _Atomic uint64_t bytes_per_s, seek_ns; /* a rate of 0: there is no head */
 } * control;
+
+static struct {
+    pthread_mutex_t mutex;
+    uint64_t offset, free_ns;
+} head = { .mutex = PTHREAD_MUTEX_INITIALIZER };
 
 static void reply(const struct fuse_in_header *in, ssize_t result, void *body)
 {
@@ -61,6 +71,28 @@ static struct fuse_attr attributes_of(uint64_t node)
                                .nlink = 1 };
 }
 
+/* Returns when the head will have served the request. */
+static uint64_t head_reserve(const struct fuse_in_header *in, uint64_t now_ns)
+{
+    const struct fuse_read_in *range = (const void *)(in + 1); /* a WRITE begins alike */
+    const uint64_t bytes_per_s = control->bytes_per_s;
+    uint64_t cost_ns = control->seek_ns;
+
+    if (!bytes_per_s)
+        return now_ns;
+    pthread_mutex_lock(&head.mutex);
+    if (in->opcode != FUSE_FSYNC) {
+        if (llabs((long long)(range->offset - head.offset)) <= NEAR_BYTES)
+            cost_ns = 0;
+        cost_ns += (uint64_t)range->size * NS_PER_S / bytes_per_s;
+        head.offset = range->offset + range->size;
+    }
+    const uint64_t end_ns = (head.free_ns > now_ns ? head.free_ns : now_ns) + cost_ns;
+    head.free_ns = end_ns;
+    pthread_mutex_unlock(&head.mutex);
+    return end_ns;
+}
+
 /* The time of the transfer itself counts towards the delay. */
 static void transfer(const struct fuse_in_header *in, char *data)
 {
@@ -70,13 +102,14 @@ static void transfer(const struct fuse_in_header *in, char *data)
     ssize_t result = 0;
 
     clock_gettime(CLOCK_MONOTONIC, &due);
-    const uint64_t ns = (uint64_t)due.tv_nsec + control->delay_ns;
+    const uint64_t ns = head_reserve(in, (uint64_t)due.tv_sec * NS_PER_S + (uint64_t)due.tv_nsec) +
+                        control->delay_ns;
     control->reading += in->opcode == FUSE_READ;
     const uint64_t depth = control->reading;
     if (depth > control->reading_peak)
         control->reading_peak = depth;
     control->flushes += in->opcode == FUSE_FSYNC;
-    due = (struct timespec){ due.tv_sec + (time_t)(ns / NS_PER_S), (long)(ns % NS_PER_S) };
+    due = (struct timespec){ (time_t)(ns / NS_PER_S), (long)(ns % NS_PER_S) };
     if (in->opcode == FUSE_READ)
         result = pread(image, data, reading->size, (off_t)reading->offset);
     if (in->opcode == FUSE_WRITE)
