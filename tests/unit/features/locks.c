@@ -7,6 +7,8 @@
 #include <malloc.h>
 
 #include "fop/lock_keys.h"
+#include "fop/mapping_mark.h"
+#include "xlators/mount/fuse/kernel/request.h"
 #include "graph/ipc.h"
 #include "graph/leases/lease_table.h"
 #include "xlators/features/locks/locks.h"
@@ -1686,6 +1688,36 @@ static void thousands_of_locks_come_and_go(void)
 }
 
 /* A client may hold so many locks and no more, however it comes by them; others go on. */
+/* A shared lock of one byte, with that key. */
+static int lk_keyed(struct world *world, int client, const char *key, uint64_t owner, uint64_t byte)
+{
+    AUTO(dict) xdata = dict_new();
+    struct call call = call_of(world->client[client], "");
+    struct lk_reply out = { 0 };
+
+    call_owner(&call, owner);
+    check_equal(dict_set_int(xdata, key, 1), 0);
+    const struct lk_args in = { .fd = world->fd[client], .cmd = SETLK, .type = RANGE_READ,
+                                .lock = { .type = RANGE_READ, .start = byte, .len = 1 },
+                                .xdata = xdata };
+    const int ret = fop_lk(world->fx->top, &call, &in, &out);
+    lk_reply_fini(&out);
+    return ret;
+}
+
+/* The other client is a waiter whom this brick admitted while it knew of no lock. */
+static void the_holder_of_a_mapped_file_can_catch_up(void)
+{
+    struct world *world = world_new();
+
+    check_equal(lk_keyed(world, 0, FLOCK_KEY, mapping_mark_owner(1), MAPPING_MARK_START), 0);
+    check_equal(lk(world, 1, "b", SETLK, RANGE_READ, 0, 1), 0);
+    check_equal(lk(world, 0, "a", SETLK, RANGE_READ, 0, 1), -EAGAIN);
+    check_equal(lk_keyed(world, 0, CATCH_UP_KEY, 7, 0), 0);
+    check_equal(lk(world, 0, "a", SETLK, RANGE_WRITE, 9, 1), 0);
+    world_free(world);
+}
+
 static void a_clients_locks_are_bounded(void)
 {
     enum { LIMIT = 65536, FILES = 512 };
@@ -1704,6 +1736,7 @@ static void a_clients_locks_are_bounded(void)
     check_equal(ret, -ENOLCK);
     check_equal(taken, LIMIT);
     check_equal(lk(world, 1, "b", SETLK, RANGE_WRITE, 0, 1), 0);
+    check_equal(lk_keyed(world, 0, CATCH_UP_KEY, 7, 9), 0); /* a wide lock had hidden it */
     for (unsigned i = 0; i < 16 && ret == -ENOLCK; i++) /* unlocking the middle makes two of one */
         ret = lk_through(world, fds[i / 8], 0, "a", SETLK, RANGE_UNLOCK, 10 * (i % 8) + 1, 1, NULL);
     ret = 0;
@@ -2045,6 +2078,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(an_nfs_client_reclaims_only_what_nobody_has_had, SIM_ONLY),
     FIBER_CASE(a_lock_that_could_be_reclaimed_is_not_given_away, SIM_ONLY),
     FIBER_CASE(thousands_of_locks_come_and_go, PLAIN_ONLY),
+    FIBER_CASE(the_holder_of_a_mapped_file_can_catch_up, ALL),
     FIBER_CASE(a_clients_locks_are_bounded, PLAIN_ONLY),
     FIBER_CASE(all_clients_locks_are_bounded, PLAIN_ONLY),
     FIBER_CASE(domains_do_not_pile_up, PLAIN_ONLY),
