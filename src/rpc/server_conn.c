@@ -166,7 +166,8 @@ void rpc_conn_listen(struct rpc_conn *conn)
 {
     HOLD(&conn->conn.mutex);
     const uint64_t received_ns = conn->conn.transport.ops
-                                     ? env_link_received_ns(conn->conn.transport.fd) : 0;
+                                     ? env_link_received_ns(conn->conn.transport.fd)
+                                     : 0;
     if (received_ns > conn->conn.received_ns)
         conn->conn.received_ns = received_ns;
 }

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""XFS disks that take a fixed time for each request, and many at once. With `mb_per_s` each also has
-one head, whose seeks take `seek_ms`. Their bytes are in memory.
+"""XFS disks that take a fixed time for each request, and many at once. With `mb_per_s` each also
+has one head, whose seeks take `seek_ms`. Their bytes are in memory.
 
     disks = disk_latency.Disks(test, pool.dir)
     with disks.file_system() as folder, disks.latency(4) as counters: ...

@@ -40,8 +40,8 @@ static bool needs_direct_flag(const struct fuse *fuse, uint32_t flags, bool is_o
     bool needs_mappings = (flags & (O_ACCMODE | O_APPEND)) == O_RDWR &&
                           !(fuse->flags & WIRE_INIT_DIRECT_IO_ALLOW_MMAP);
 
-    return (flags & O_DIRECT) && ((may_share && !needs_mappings) ||
-                                  (fuse->flags & FUSE_WRITEBACK_CACHE));
+    return (flags & O_DIRECT) &&
+           ((may_share && !needs_mappings) || (fuse->flags & FUSE_WRITEBACK_CACHE));
 }
 
 /* Filling the pages costs an allocation and a copy: see read_back.h. */
