@@ -7,6 +7,7 @@
 #include "cluster/lock_fence.h"
 #include "cluster/relock.h"
 #include "cluster/sideline.h"
+#include "fop/keys.h"
 #include "graph/locks/reconcile.h"
 
 /* A later brick may not have processed an unlock that the first one already has, or may have
@@ -329,6 +330,21 @@ static int take_on_quorum(struct taking *taking, struct cluster_inode *state, bo
     return *ret_hides_loss ? -ENOTCONN : ret;
 }
 
+/* Whether the owner's other fcntl locks stand, but have yet to reach a member. That brick would take
+ * it for a newcomer to a mapped file (features/locks/mapped.c). */
+static bool is_catching_up(const struct cluster_view *view, const struct lk_args *in)
+{
+    struct lock_row any = lock_row_of(&view->call, in);
+
+    if (any.is_flock)
+        return false;
+    any.range = LOCK_RANGE_ALL;
+    const brick_set granting = view->members &
+                               bricks_granting(view->cluster, in->fd->inode,
+                                               (struct lock_filter){ .like = &any });
+    return granting != view->members && cluster_is_quorum(view->cluster, granting);
+}
+
 static int take_application_lock(struct cluster_view *view, const struct lk_args *in,
                                  struct lk_reply *out)
 {
@@ -361,6 +377,20 @@ static int take_application_lock(struct cluster_view *view, const struct lk_args
     return is_doubtful ? fence_check(cluster, in->fd) ?: ret : ret;
 }
 
+static int take_noting_catch_up(struct cluster_view *view, const struct lk_args *in,
+                                struct lk_reply *out)
+{
+    if (!is_catching_up(view, in))
+        return take_application_lock(view, in, out);
+    AUTO(dict) xdata = in->xdata ? dict_copy(in->xdata) : dict_new();
+    struct lk_args noted = *in;
+
+    noted.xdata = xdata;
+    if (!xdata || dict_set_int(xdata, CATCH_UP_KEY, 1) < 0)
+        return -ENOMEM;
+    return take_application_lock(view, &noted, out);
+}
+
 /* --- handlers --------------------------------------------------------------------------------- */
 
 int cluster_forward_lock(struct cluster *cluster, struct call *call, enum fop op, const void *args,
@@ -384,7 +414,7 @@ int cluster_forward_lock(struct cluster *cluster, struct call *call, enum fop op
     int ret = 0;
     if (!take_at_once(&view, op, args, &unlock, reply)) {
         view.call.cancel = call->cancel;
-        ret = op == FOP_LK ? take_application_lock(&view, args, reply) : take(&taking);
+        ret = op == FOP_LK ? take_noting_catch_up(&view, args, reply) : take(&taking);
     }
     if (ret == 0 && cluster->ops->invalidate)
         cluster->ops->invalidate(cluster, fop_subject(op, args)); /* see the last holder's writes */

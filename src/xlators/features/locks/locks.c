@@ -134,7 +134,7 @@ static int check_lk(const struct lk_args *in, struct held *want)
     want->reclaims_proxied = want->mode == HELD_NOW && dict_get(in->xdata, PROXIED_RECLAIM_KEY);
     want->reclaims = want->mode == HELD_NOW && dict_get(in->xdata, RECLAIM_KEY) &&
                      !want->reclaims_proxied;
-    want->catches_up = want->mode == HELD_NOW && dict_get(in->xdata, CATCH_UP_KEY);
+    want->catches_up = dict_get(in->xdata, CATCH_UP_KEY) != NULL;
     return 0;
 }
 

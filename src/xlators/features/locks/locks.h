@@ -64,7 +64,7 @@ struct held {
     struct wait *wait;           /* waiting: who; NULL: granted */
     struct lock *out;            /* lk, until it is answered: the reply's */
     bool reclaims;               /* its client had it before this brick was started */
-    bool catches_up;             /* its client holds it on other bricks of the set */
+    bool catches_up;             /* its owner has locks on other bricks of the set */
     bool reclaims_proxied;       /* its owner had it through another session (proxied.c) */
     bool is_postponed;
     bool is_unchecked;           /* waiting: it may close a ring */

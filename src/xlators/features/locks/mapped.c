@@ -44,15 +44,14 @@ bool mapped_excludes(const struct held *held, const struct held *want)
     const struct locks_inode *li = held->inode;
     const bool are_marks = held_is_mark(held) && held_is_mark(want);
 
-    if (!li->is_mapped || want->reclaims || want->catches_up ||
-        is_same_mount(held->client, want->client) ||
+    if (!li->is_mapped || want->reclaims || is_same_mount(held->client, want->client) ||
         !(are_marks || (held->kind == HELD_POSIX && want->kind == HELD_POSIX)))
         return false;
     const struct stake holder = stake_of(li, held->client);
     if (are_marks)
         return holder.has_lock;
     const struct stake asker = stake_of(li, want->client);
-    return !asker.has_lock || (holder.has_mark && !asker.has_mark);
+    return !(asker.has_lock || want->catches_up) || (holder.has_mark && !asker.has_mark);
 }
 
 void mapped_note_refusal_locked(struct locks *locks, const struct held *blocker,
