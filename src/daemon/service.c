@@ -444,8 +444,9 @@ static int brick_await(struct service *service)
                   BRICK_LIMIT_S, manager_server(service->manager));
     else
         log_error("glusterfs", 0,
-                  "no brick could be reached within %d s: is the volume started (gluster volume "
-                  "status), and does the firewall allow this host to reach its ports?",
+                  "no brick could be reached within %d s, or too few for quorum: is the volume "
+                  "started (gluster volume status), and does the firewall allow this host to reach "
+                  "its ports? Run gluster health on a server",
                   BRICK_LIMIT_S);
     if (last_ns <= limit_ns) /* the daemon was late, too */
         return ret;
