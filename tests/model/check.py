@@ -21,7 +21,8 @@ sys.path.insert(1, os.path.join(HERE, "..", "style"))
 import passed
 
 LOST, FENCED, SPLIT, UNCOVERED = "synced|intact", "refused", "sources", "record"
-OTHER_MODELS = {"SETATTR": "early_setattr.pml", "NAMES": "changed_names.pml"}
+OTHER_MODELS = {"SETATTR": "early_setattr.pml", "NAMES": "changed_names.pml",
+                "SUMS": "sums.pml", "FRAGMENT_SUMS": "fragment_sums.pml"}
 
 # (what the search shows, its settings, the assertion that must fail or None)
 CHECK = [
@@ -36,12 +37,19 @@ CHECK = [
     ("a chmod with its lock races with a chown", "SETATTR", None),
     ("replicas record changed names", "NAMES", None),
     ("a dispersed set records changed names", "NAMES DISPERSED=1", None),
+    ("checksums outlast a power cut and a bad disk", "SUMS", None),
+    ("the same with an arbiter", "SUMS COPIES=2", None),
+    ("the same in a dispersed set", "FRAGMENT_SUMS", None),
 ]
 SOAK = [
     ("old rules: a client writes after losing its lock", "OLD_RULES LOCKS=1 WRITES=1", FENCED),
     ("old rules: heal undoes another client's fsync", "OLD_RULES POWER_LOSSES=1 WRITES=1", LOST),
 ]
 LARGE = [
+    "SUMS WRITES=1 FAULTS=2",
+    "SUMS DAMAGE=0 FAULTS=2",
+    "SUMS COPIES=2 FAULTS=2",
+    "FRAGMENT_SUMS K=2 N=3",
     "SIDELINE=1 WRITES=1 FAULTS=1 LOCKS=1 POWER_LOSSES=1",
     "NAMES EVENTS=5",
     "NAMES EVENTS=5 DISPERSED=1",
@@ -96,6 +104,20 @@ NEEDED = {
     "NO_ROOM": ("NAMES", "is_due"),
     "SEALED": ("NAMES", "is_due"),
     "SAME_VERSION": ("NAMES DISPERSED=1", "is_due|burst"),
+    "TABLE_FIRST": ("SUMS", "is_right"),
+    "KEEP_MARKS": ("SUMS", "is_right"),
+    "CHECK_REST": ("SUMS", "is_right"),
+    "SUM_OR_FAIL": ("SUMS", "is_readable|is_right"),
+    "PAIR_FIRST": ("SUMS", "is_right"),
+    "ONLY_CURRENT": ("SUMS", "is_right"),
+    "READS_SETTLE": ("SUMS STABLE=0", "is_right"),
+    "NO_DEMOTION": ("SUMS", "is_right"),
+    "WITNESSES": ("SUMS DAMAGE=13 READS_SETTLE=0 NO_DEMOTION=0 STABLE=0", "is_right"),
+    "LAST_RESORT": ("SUMS COPIES=2", "is_readable"),
+    "ONLY_IN_DOUBT": ("SUMS COPIES=2", "is_right"),
+    "UNDO_SUMS": ("FRAGMENT_SUMS", "is_right"),
+    "AGREEMENT_FIRST": ("FRAGMENT_SUMS", "is_right"),
+    "ANY_K": ("FRAGMENT_SUMS", "is_readable"),
     "RANK": ("POWER_LOSSES=1 WRITES=1", LOST),
     "ADOPT": ("POWER_LOSSES=1 WRITES=1", LOST),
     "ADOPT_BLAME": ("POWER_LOSSES=1 WRITES=1 FAULTS=3", LOST),
