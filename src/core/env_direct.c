@@ -73,7 +73,8 @@ int env_direct_wait_fd(int fd, short events, uint64_t until_ns)
 
 ssize_t env_direct_readv_file(int fd, const struct iovec *iov, int count, uint64_t offset)
 {
-    return env_watched(preadv(fd, iov, count, (off_t)offset), .deed = DEED_LOOK, .fd = fd);
+    return env_watched(preadv(fd, iov, count, (off_t)offset), .deed = DEED_LOOK, .fd = fd,
+                       .offset = offset, .bytes = env_iov_bytes(iov, count));
 }
 
 ssize_t env_direct_writev_file(int fd, const struct iovec *iov, int count, uint64_t offset,

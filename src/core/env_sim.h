@@ -70,6 +70,15 @@ must_check int sim_disk_open(unsigned host, const char *directory, const char *a
 void sim_disk_sync(unsigned host); /* sync(1) */
 void sim_slow_disk(unsigned host, uint64_t extra_ns) nowait; /* added to each fsync */
 
+/* What a bad disk does to one 4 KiB page of a file. The file's mtime and size stay. */
+enum sim_damage {
+    SIM_CHANGED_BYTES,     /* some bytes on the disk change now */
+    SIM_READ_ERROR,        /* reads and partial writes fail, until the whole page is written */
+    SIM_LOST_WRITE,        /* the next sync of a change to it succeeds, but the old bytes stay */
+    SIM_MISDIRECTED_WRITE, /* the same, and the new bytes land on the following page */
+};
+void sim_disk_damage(unsigned host, enum sim_damage damage, const char *path, uint64_t offset);
+
 /* --- faults ----------------------------------------------------------------------------------- */
 /* The host's nth call of these kinds from now on fails, with ever_after all that follow too; 0:
  * none. Calls on files fail with EIO or ENOSPC, connections end, fibers and timers find no

@@ -15,7 +15,10 @@
  * Reservations are those of tmpfs, and are lost or come back with their pages.
  *
  * What is unlinked keeps a name in the attic until its transaction is committed; link counts that
- * the host asks for leave that name out. */
+ * the host asks for leave that name out.
+ *
+ * Damage lies below the page cache, which keeps no clean page. So it shows at once in a clean
+ * page, and in a dirty one only if a power loss brings the saved bytes back. */
 #include <assert.h>
 #include <linux/limits.h>
 #include <stdio.h>
@@ -90,6 +93,14 @@ struct known { /* a directory's descriptor */
     unsigned moves;
 };
 
+struct defect { /* damage to a page that lasts, or is still to come */
+    SLIST_ENTRY(defect) next;
+    enum sim_damage damage;
+    ino_t ino;
+    int fd; /* keeps the number from being used again */
+    uint64_t index;
+};
+
 struct sim_disk {
     char *root;
     size_t root_bytes;
@@ -102,6 +113,7 @@ struct sim_disk {
     struct steps steps, pending; /* pending: of the call that is being made */
     SLIST_HEAD(, node) nodes[BUCKETS];
     TAILQ_HEAD(, node) in_order;
+    SLIST_HEAD(, defect) defects;
 };
 
 /* --- places ----------------------------------------------------------------------------------- */
@@ -346,6 +358,116 @@ static uint64_t node_forget(struct node *node)
     return needed;
 }
 
+/* --- damage ----------------------------------------------------------------------------------- */
+
+static struct page *page_saved(struct sim_disk *disk, ino_t ino, uint64_t index)
+{
+    const struct node *node = node_find(disk, ino);
+    struct page *page;
+    if (!node || !page_is_saved(node, index))
+        return NULL;
+    SLIST_FOREACH(page, &node->pages, next)
+    if (page->index == index)
+        break;
+    return page;
+}
+
+/* Writes within the file's size, as the disk does: no attribute that a program can set changes. */
+static void page_overwrite(int fd, uint64_t index, const char data[PAGE_BYTES])
+{
+    struct stat stat;
+    if (fstat(fd, &stat) < 0)
+        disk_broken("look at", "a damaged file");
+    const off_t offset = (off_t)(index * PAGE_BYTES);
+    const size_t bytes = (size_t)MIN(MAX(stat.st_size - offset, 0), PAGE_BYTES);
+    if (pwrite(fd, data, bytes, offset) < 0 ||
+        futimens(fd, (struct timespec[]){ stat.st_atim, stat.st_mtim }) < 0)
+        disk_broken("damage", "a page");
+}
+
+static void defect_end(struct sim_disk *disk, struct defect *defect)
+{
+    SLIST_REMOVE(&disk->defects, defect, defect, next);
+    close(defect->fd);
+    free(defect);
+}
+
+/* Before the node's saved pages are dropped, because they count as written. */
+static void defects_lose_writes(struct sim_disk *disk, const struct node *node)
+{
+    for (struct defect *defect = SLIST_FIRST(&disk->defects), *next; defect; defect = next) {
+        const struct page *page = page_saved(disk, defect->ino, defect->index);
+        char old[PAGE_BYTES] = { 0 }, written[PAGE_BYTES] = { 0 };
+        next = SLIST_NEXT(defect, next);
+        if (defect->ino != node->ino || defect->damage == SIM_READ_ERROR || !page)
+            continue;
+        if (pread(defect->fd, written, PAGE_BYTES, (off_t)(defect->index * PAGE_BYTES)) < 0)
+            disk_broken("read", "a page");
+        memcpy(old, page->data, page->is_hole ? 0 : page->bytes);
+        page_overwrite(defect->fd, defect->index, old);
+        if (defect->damage == SIM_MISDIRECTED_WRITE)
+            page_overwrite(defect->fd, defect->index + 1, written);
+        defect_end(disk, defect);
+    }
+}
+
+static int defects_check(struct sim_disk *disk, const struct env_file_call *call)
+{
+    const bool is_change = call->deed == DEED_WRITE || call->deed == DEED_RESIZE;
+    const uint64_t end = call->bytes ? call->offset + call->bytes : UINT64_MAX;
+    struct stat stat;
+    if (SLIST_EMPTY(&disk->defects) || !(is_change || (call->deed == DEED_LOOK && call->bytes)) ||
+        !stat_of(call->fd, call->path, 0, &stat))
+        return 0;
+    for (struct defect *defect = SLIST_FIRST(&disk->defects), *next; defect; defect = next) {
+        const uint64_t first = defect->index * PAGE_BYTES;
+        const uint64_t last = MIN(first + PAGE_BYTES, (uint64_t)stat.st_size);
+        next = SLIST_NEXT(defect, next);
+        if (defect->damage != SIM_READ_ERROR || defect->ino != stat.st_ino || end <= first ||
+            call->offset >= last)
+            continue;
+        if (!is_change || call->offset > first || end < last)
+            return -EIO;
+        defect_end(disk, defect);
+    }
+    return 0;
+}
+
+static void bytes_change(struct sim_disk *disk, int fd, ino_t ino, uint64_t index)
+{
+    struct page *saved = page_saved(disk, ino, index);
+    char data[PAGE_BYTES] = { 0 };
+    const ssize_t bytes = pread(fd, data, PAGE_BYTES, (off_t)(index * PAGE_BYTES));
+    if (bytes <= 0)
+        disk_broken("read", "the page to damage");
+    const uint32_t at = sim_random((uint32_t)bytes);
+    const char bits = (char)(1 + sim_random(UINT8_MAX));
+    data[at] ^= bits;
+    if (!saved)
+        page_overwrite(fd, index, data);
+    else if (!saved->is_hole)
+        saved->data[at] ^= bits;
+}
+
+void sim_disk_spoil(struct sim_disk *disk, enum sim_damage damage, const char *path,
+                    uint64_t offset)
+{
+    struct defect *defect = calloc(1, sizeof(*defect));
+    const int fd = open(path, O_RDWR | O_CLOEXEC);
+    struct stat stat;
+    if (!defect || fd < 0 || fstat(fd, &stat) < 0)
+        disk_broken("damage", path);
+    sim_fd_closed(fd); /* it is nobody's */
+    *defect = (struct defect){
+        .damage = damage, .ino = stat.st_ino, .fd = fd, .index = offset / PAGE_BYTES
+    };
+    SLIST_INSERT_HEAD(&disk->defects, defect, next);
+    if (damage != SIM_CHANGED_BYTES)
+        return;
+    bytes_change(disk, fd, defect->ino, defect->index);
+    defect_end(disk, defect);
+}
+
 /* --- steps ------------------------------------------------------------------------------------ */
 
 static struct step *step_add(struct sim_disk *disk, enum undo undo, const char *path, ino_t ino)
@@ -518,8 +640,11 @@ static void before_name(struct sim_disk *disk, const struct env_file_call *call)
         (void)step_add(disk, UNDO_REMOVE, path, 0);
 }
 
-void sim_disk_before(struct sim_disk *disk, struct env_file_call *call)
+int sim_disk_before(struct sim_disk *disk, struct env_file_call *call)
 {
+    const int ret = defects_check(disk, call);
+    if (ret < 0)
+        return ret;
     switch (call->deed) {
     case DEED_OPEN:
         before_open(disk, call);
@@ -541,6 +666,7 @@ void sim_disk_before(struct sim_disk *disk, struct env_file_call *call)
     default:
         break;
     }
+    return 0;
 }
 
 /* --- after it --------------------------------------------------------------------------------- */
@@ -570,8 +696,10 @@ static void after_sync(struct sim_disk *disk, int fd)
         return;
     bool is_dir = S_ISDIR(stat.st_mode) && path_of(disk, fd, NULL, path);
     struct node *node = node_find(disk, stat.st_ino);
-    if (node)
+    if (node) {
+        defects_lose_writes(disk, node);
         node_synced(node);
+    }
     TAILQ_FOREACH_REVERSE(step, &disk->steps, steps, next)
     if (step->ino == stat.st_ino ||
         (is_dir && (is_parent(path, step->path) || is_parent(path, step->to_path)))) {
@@ -717,6 +845,7 @@ void sim_disk_commit(struct sim_disk *disk)
 {
     commit_to(disk, disk->transaction);
     for (struct node *node; (node = TAILQ_FIRST(&disk->in_order));) {
+        defects_lose_writes(disk, node);
         TAILQ_REMOVE(&disk->in_order, node, in_order);
         SLIST_REMOVE(&disk->nodes[node->ino % BUCKETS], node, node, next);
         node_synced(node);
@@ -730,6 +859,8 @@ void sim_disk_free(struct sim_disk *disk)
     if (!disk)
         return;
     sim_disk_commit(disk);
+    while (!SLIST_EMPTY(&disk->defects))
+        defect_end(disk, SLIST_FIRST(&disk->defects));
     for (unsigned i = 0; i < SIM_FDS_MAX; i++)
         free(disk->known[i].path);
     close(disk->attic_fd);

@@ -116,6 +116,11 @@ void sim_disk_sync(unsigned host)
     sim_disk_commit(hosts[host].disk);
 }
 
+void sim_disk_damage(unsigned host, enum sim_damage damage, const char *path, uint64_t offset)
+{
+    sim_disk_spoil(hosts[host].disk, damage, path, offset);
+}
+
 void sim_fail_at(unsigned host, unsigned kinds, uint64_t nth, bool ever_after)
 {
     fault.host = host;
@@ -161,9 +166,7 @@ static int before_call(struct env_file_call *call)
         host_end(sim_self(), host->dies_by_power);
     if (sim_meets_fault(SIM_FAIL_FILES))
         return fault_of(call);
-    if (host->disk)
-        sim_disk_before(host->disk, call);
-    return 0;
+    return host->disk ? sim_disk_before(host->disk, call) : 0;
 }
 
 /* Each boot of a host has an id of its own, which programs read here. */

@@ -25,12 +25,14 @@ void sim_fd_closed(int fd) nowait;
 
 /* env_sim_disk.c: before and after a call on files of this host */
 struct sim_disk;
-void sim_disk_before(struct sim_disk *disk, struct env_file_call *call);
+must_check int sim_disk_before(struct sim_disk *disk, struct env_file_call *call);
 long sim_disk_after(struct sim_disk *disk, struct env_file_call *call, long ret);
 must_check int sim_disk_new(const char *directory, const char *attic, struct sim_disk **ret_disk);
 void sim_disk_free(struct sim_disk *disk);
 void sim_disk_commit(struct sim_disk *disk); /* nothing up to now is undone any more */
 void sim_disk_forget(struct sim_disk *disk); /* undoes what a power loss may */
+void sim_disk_spoil(struct sim_disk *disk, enum sim_damage damage, const char *path,
+                    uint64_t offset);
 
 /* env_sim_net.c */
 void sim_net_reset(void);
