@@ -268,6 +268,7 @@ int main(int argc, char **argv)
         run_named(brick_move_scenarios, "brick-moves", name, first, count);
         run_named(access_scenarios, "access", name, first, count);
         run_named(top_scenarios, "top", name, first, count);
+        run_named(damaged_disk_scenarios, "damaged-disks", name, first, count);
     }
     world_close();
     printf("%u passed, %u failed\n", runs - failures, failures);

@@ -1,0 +1,301 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Volumes with checksums. Without damage, no crash or full disk makes a block unreadable. With one
+ * bad disk, no wrong byte is read or copied. The seed chooses the volume and the file's size. */
+#include "../bitrot.h"
+#include "../capacity.h"
+#include "sectors.h"
+
+enum {
+    SHAPES = 5,
+    ROUNDS = 4,
+    STEPS_MAX = 8,
+    BOOT_MS = 12000,
+    IDLE_MS = 8000, /* until bursts have ended, and checksums are on the disks */
+    TASK_S = 150,
+};
+
+static unsigned brick_count(void)
+{
+    return pool_volume()->brick_count;
+}
+
+static unsigned data_brick_count(void)
+{
+    return volume_set_size(pool_volume()) - pool_volume()->arbiter;
+}
+
+static void volume_begin(void)
+{
+    static const struct shape shapes[SHAPES] = {
+        { 1, 3, 0, 0 }, { 1, 3, 1, 0 }, { 1, 3, 0, 1 }, { 1, 3, 0, 0 }, { 1, 6, 0, 2 }
+    };
+    static const unsigned pages[] = { 8, 48, 160 };
+
+    plugins_enable("write-through");
+    plugins_enable("bitrot");
+    begin_without_heal(shapes[world_seed % SHAPES]);
+    bitrot_operate(&first);
+    sleep_ms(3000);
+    sectors_create(pages[chance(ARRAY_SIZE(pages))]);
+    sleep_ms(IDLE_MS);
+}
+
+static void work(void)
+{
+    for (unsigned steps = 1 + chance(STEPS_MAX); steps > 0; steps--) {
+        if (chance(4) == 0)
+            must(sectors_read_page(chance(sectors_pages())), "read");
+        else
+            must(chance(4) ? sectors_write_anywhere() : sectors_sync(), "change the file");
+    }
+}
+
+static void pool_cut_power(void *unused)
+{
+    (void)unused;
+    fault_crash(FIRST_CLIENT, true);
+    for (unsigned brick = 0; brick < brick_count(); brick++)
+        fault_crash(admin_server(brick), true);
+}
+
+static void pool_restart(void)
+{
+    sectors_lose_unsynced();
+    for (unsigned brick = 0; brick < brick_count(); brick++)
+        server_boot(admin_server(brick));
+    sleep_ms(BOOT_MS);
+    sectors_reopen();
+}
+
+static void heal(void)
+{
+    server_boot(HEALER);
+    sleep_ms(IDLE_MS);
+    run_settle();
+}
+
+/* Each brick is away in turn, so that no copy can hide behind the others. */
+static void read_from_every_brick(void)
+{
+    must(sectors_read_all(), "read");
+    for (unsigned brick = 0; brick < data_brick_count(); brick++) {
+        if (!image_is_dispersed())
+            sectors_check_copy(brick);
+        crash_brick(brick);
+        must(sectors_read_all(), "read without one brick");
+        boot_brick(brick);
+    }
+}
+
+/* --- without damage --------------------------------------------------------------------------- */
+
+static void pool_loses_power(void)
+{
+    work();
+    sleep_ms(chance(2) ? 0 : chance(3000));
+    pool_cut_power(NULL);
+    pool_restart();
+}
+
+static void pool_loses_power_in_a_write(void)
+{
+    run_later(chance(5000) * NS_PER_MS / 1000, pool_cut_power, NULL);
+    while ((chance(4) ? sectors_write_anywhere() : sectors_sync()) >= 0)
+        ;
+    sleep_ms(10);
+    pool_restart();
+}
+
+static void one_brick_crashes(void)
+{
+    const unsigned brick = chance(brick_count());
+
+    heal();
+    fault_crash(HEALER, false);
+    work();
+    fault_crash(admin_server(brick), chance(2));
+    work();
+    boot_brick(brick);
+    sleep_ms(BOOT_MS);
+}
+
+static void disks_fill_up(void)
+{
+    capacity_taken_percent = 100;
+    for (unsigned steps = 1 + chance(STEPS_MAX); steps > 0; steps--)
+        (void)sectors_write_anywhere();
+    capacity_taken_percent = 0;
+    if (sectors_sync() < 0)
+        sectors_lose_unsynced();
+}
+
+static void crashes_and_full_disks_leave_every_block_readable(void)
+{
+    static void (*const faults[])(void) = { pool_loses_power, pool_loses_power_in_a_write,
+                                            one_brick_crashes, disks_fill_up };
+
+    volume_begin();
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        faults[chance(ARRAY_SIZE(faults))]();
+        if (chance(2))
+            must(sectors_read_all(), "read");
+    }
+    heal();
+    bitrot_await_repair();
+    read_from_every_brick();
+}
+
+/* --- with one bad disk ------------------------------------------------------------------------ */
+
+static unsigned bad_brick;
+
+/* A page of a fragment has a part of several pages of the file. */
+static void spoil(enum sim_damage damage)
+{
+    const unsigned share = pool_volume()->disperse - pool_volume()->redundancy ?: 1;
+    const unsigned page = chance(sectors_pages() / 2 / share - 1);
+
+    bad_brick = chance(data_brick_count());
+    world_note("FAULT: damage %u to page %u on host %u", damage, page, admin_server(bad_brick));
+    sim_disk_damage(admin_server(bad_brick), damage, image_disk_path(bad_brick),
+                    (uint64_t)page * PAGE);
+    if (damage != SIM_LOST_WRITE && damage != SIM_MISDIRECTED_WRITE)
+        return;
+    must(sectors_write_page(page * share), "write");
+    must(sectors_sync(), "sync");
+}
+
+static unsigned good_brick(void)
+{
+    return (bad_brick + 1 + chance(data_brick_count() - 1)) % data_brick_count();
+}
+
+static void then_it_is_read(void)
+{
+    must(sectors_read_all(), "read");
+}
+
+static void then_it_is_written(void)
+{
+    work();
+    work();
+}
+
+/* The damage may be in the only current copy of its block. So reads may fail, but never lie. */
+static void then_another_brick_is_away(void)
+{
+    const unsigned brick = good_brick();
+
+    crash_brick(brick);
+    must(sectors_write_page(sectors_pages() - 1), "write");
+    (void)sectors_read_all();
+    boot_brick(brick);
+}
+
+static void then_a_brick_is_replaced(void)
+{
+    const bool has_spare = data_brick_count() > 2 && pool_volume()->redundancy != 1;
+
+    server_boot(HEALER);
+    demand(admin_replace_brick(has_spare ? good_brick() : bad_brick), "replace-brick");
+}
+
+static void then_the_set_is_drained(void)
+{
+    if (2 * brick_count() > SERVERS)
+        return;
+    server_boot(HEALER);
+    demand(admin_add_set(), "add-brick");
+    for (uint64_t since_ns = env_now_ns(); !admin_remove_set(0, "start");)
+        admin_wait_to_retry(since_ns, "remove-brick start");
+    demand(admin_await_task(TASK_S), "the drain");
+    demand(admin_remove_set(0, "commit"), "remove-brick commit");
+    bad_brick = SERVERS;
+}
+
+/* The last write is elsewhere, so only an unlucky sum of the damaged block is in doubt. */
+static void then_the_pool_loses_power(void)
+{
+    must(sectors_write_page(sectors_pages() - 1), "write");
+    pool_cut_power(NULL);
+    pool_restart();
+    if (chance(2))
+        must(sectors_write_page(sectors_pages() - 1), "write");
+}
+
+static void damage_run(enum sim_damage damage, void (*sequel)(void))
+{
+    volume_begin();
+    spoil(damage);
+    sleep_ms(IDLE_MS);
+    sequel();
+    heal();
+    must(sectors_read_all(), "read");
+    for (unsigned brick = 0; !image_is_dispersed() && brick < data_brick_count(); brick++)
+        if (brick != bad_brick)
+            sectors_check_copy(brick);
+    bitrot_await_repair();
+    run_settle();
+    read_from_every_brick();
+}
+
+static void damage_run_any(enum sim_damage damage)
+{
+    static void (*const sequels[])(void) = { then_it_is_read, then_it_is_written,
+                                             then_another_brick_is_away, then_a_brick_is_replaced,
+                                             then_the_pool_loses_power };
+    const unsigned sequel = world_seed / SHAPES % ARRAY_SIZE(sequels);
+
+    world_note("sequel %u", sequel);
+    damage_run(damage, sequels[sequel]);
+}
+
+static void changed_bytes_are_neither_read_nor_copied(void)
+{
+    damage_run_any(SIM_CHANGED_BYTES);
+}
+
+static void an_unreadable_block_is_repaired(void)
+{
+    damage_run_any(SIM_READ_ERROR);
+}
+
+static void a_lost_write_is_neither_read_nor_copied(void)
+{
+    damage_run_any(SIM_LOST_WRITE);
+}
+
+static void a_misdirected_write_is_neither_read_nor_copied(void)
+{
+    damage_run_any(SIM_MISDIRECTED_WRITE);
+}
+
+static void a_drain_leaves_damage_behind(void)
+{
+    damage_run(world_seed / SHAPES % (SIM_MISDIRECTED_WRITE + 1), then_the_set_is_drained);
+}
+
+/* The tables are not synced yet, so the bad disk may keep an old block with its old sum. */
+static void a_lost_write_before_a_power_cut_loses_to_two_copies(void)
+{
+    volume_begin();
+    if (data_brick_count() == 2 || pool_volume()->redundancy == 1)
+        return; /* no second copy confirms the block */
+    spoil(SIM_LOST_WRITE);
+    pool_cut_power(NULL);
+    pool_restart();
+    heal();
+    bitrot_await_repair();
+    read_from_every_brick();
+}
+
+const struct scenario damaged_disk_scenarios[] = {
+    { "sums-crashes", crashes_and_full_disks_leave_every_block_readable },
+    { "sums-changed-bytes", changed_bytes_are_neither_read_nor_copied },
+    { "sums-read-error", an_unreadable_block_is_repaired },
+    { "sums-lost-write", a_lost_write_is_neither_read_nor_copied },
+    { "sums-misdirected-write", a_misdirected_write_is_neither_read_nor_copied },
+    { "sums-drain", a_drain_leaves_damage_behind },
+    { "sums-lost-write-and-power", a_lost_write_before_a_power_cut_loses_to_two_copies },
+    { 0 },
+};
