@@ -39,4 +39,5 @@ cluster_sources = files(
     'unanimous.c',
     'victim.c',
     'view.c',
+    'witnesses.c',
 )

@@ -88,6 +88,7 @@ struct subvol *dht_first_up(struct dht *dht) nowait; /* the first of all if none
 bool dht_all_up(const struct dht *dht) nowait;
 /* The cluster/replicate that a subvolume consists of; NULL for a single brick. */
 struct xlator *subvol_replicas(const struct subvol *subvol) nowait;
+uint32_t subvol_brick_count(const struct subvol *subvol) nowait;
 struct xlator *subvol_first_brick(const struct subvol *subvol) nowait;
 /* Runs an operation on every subvolume that is up. NULL: no memory. */
 struct fanout *dht_broadcast(struct dht *dht, const struct call *call, enum fop op,

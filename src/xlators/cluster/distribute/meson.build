@@ -29,6 +29,7 @@ xlator_sources += files(
     'rebalance/migrate_data.c',
     'rebalance/migrate_fragments.c',
     'rebalance/migrate_locks.c',
+    'rebalance/migrate_witnesses.c',
     'rebalance/migrate_names.c',
     'rebalance/migrate_node.c',
     'rebalance/rebalance.c',

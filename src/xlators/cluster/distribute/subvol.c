@@ -88,6 +88,17 @@ struct xlator *subvol_replicas(const struct subvol *subvol)
     return xl->child_count ? xl : NULL;
 }
 
+/* A thin arbiter stores no files. */
+uint32_t subvol_brick_count(const struct subvol *subvol)
+{
+    const struct xlator *replicas = subvol_replicas(subvol);
+
+    if (!replicas)
+        return 1;
+    return option_set_get(&replicas->options, "thin-arbiter") ? MIN(replicas->child_count, 2u)
+                                                              : replicas->child_count;
+}
+
 struct xlator *subvol_first_brick(const struct subvol *subvol)
 {
     struct xlator *replicas = subvol_replicas(subvol);
@@ -115,17 +126,13 @@ struct fanout *subvol_bricks_call(const struct subvol *subvol, const struct call
                                   const void *args)
 {
     struct xlator *replicas = subvol_replicas(subvol);
-    uint32_t count = replicas ? replicas->child_count : 1;
+    uint32_t count = subvol_brick_count(subvol);
     struct fanout *fan = fanout_new(call, count);
 
     if (!fan)
         return NULL;
     for (uint32_t i = 0; i < count; i++) {
         struct xlator *brick = replicas ? replicas->children[i] : subvol->xl;
-        if (replicas && i == 2 && option_set_get(&replicas->options, "thin-arbiter")) {
-            fan->count--; /* a thin arbiter stores no files */
-            break;
-        }
         fan->leg[i].call.fail_fast = true;
         fanout_start(fan, i, brick, op, args);
     }

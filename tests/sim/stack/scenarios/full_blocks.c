@@ -398,7 +398,7 @@ static void a_move_keeps_reservations_and_holes(void)
     is_copy_held = false;
     removal_finish(60);
     allocation_expect(before, copy_path(admin_server(0)));
-    at_most(background_bytes, MIB, "bytes read");
+    at_most(background_bytes, 2 * MIB, "bytes read by two bricks");
 }
 
 const struct scenario full_block_scenarios[] = {

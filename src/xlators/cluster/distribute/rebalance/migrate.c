@@ -184,8 +184,10 @@ static int finish_frozen(struct migration *migration)
         ret = migration_read_attributes(migration, &source);
     if (ret < 0)
         return ret;
+    migration->is_frozen = true;
     int64_t copied = migration_copy_changes(migration, changes);
-    ret = copied < 0 ? (int)copied : migration_copy_excess(migration);
+    ret = copied < 0 ? (int)copied
+                     : migration_copy_doubted(migration) ?: migration_copy_excess(migration);
     if (ret == 0)
         ret = migration_finish_fragments(migration);
     if (ret == 0)
@@ -296,6 +298,8 @@ int dht_migrate(struct migration *migration)
     end_tracking(migration);
     if (migration->has_users)
         env_sleep(FOLLOW_NS);
+    migration->is_frozen = false;
+    range_map_clear(&migration->doubted);
     fd_unref(TAKE(migration->source_fd));
     fd_unref(TAKE(migration->target_fd));
     return ret;

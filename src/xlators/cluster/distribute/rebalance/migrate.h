@@ -8,6 +8,7 @@
  * The migrator talks to each brick of a replica set itself, and needs them all. */
 #pragma once
 
+#include "fop/range_map.h"
 #include "xlators/cluster/distribute/directory.h"
 
 /* The hard links of a file. */
@@ -39,6 +40,8 @@ struct migration {
     bool has_fragments; /* each brick of the source is copied to the same one of the target */
     uint32_t position;  /* of the brick that is being read */
     uint64_t source_version, target_version; /* of fragments, when the copy began */
+    struct range_map doubted; /* what was copied although no second brick has confirmed it */
+    bool is_frozen;           /* and no mark asks for a heal, so the copies must be equal */
     bool is_first_pass;
     bool is_tracked;
     bool is_decisive; /* the target's copy may be needed, or in use */
@@ -50,6 +53,7 @@ struct migration {
  * -EBUSY: it needs healing, or its users cannot follow. -EAGAIN: its names changed; try again.
  * -ENOENT: it is gone, or need not move any more.       -EMLINK: some of its names are unknown.
  * -EEXIST: another file has its name.                   -ECANCELED: goes_on said no.
+ * -ENOTUNIQ: its copies differ without a majority.
  * -ENOSPC: unless is_decisive, the target has no room, and another one may be tried. */
 must_check int dht_migrate(struct migration *migration);
 
@@ -79,10 +83,17 @@ must_check int migration_copy(struct migration *migration);
 /* Copies the ranges in the replies, up to migration->stat.size. Returns the number of bytes. */
 must_check int64_t migration_copy_changes(struct migration *migration,
                                           const struct fanout *replies);
+/* Copies the doubted ranges again. */
+must_check int migration_copy_doubted(struct migration *migration);
 /* After the last change of the target's size: copies what is reserved beyond it. */
 must_check int migration_copy_excess(struct migration *migration);
 /* The space that the copy will take on each brick. */
 must_check int64_t migration_measure(struct migration *migration);
+
+/* --- migrate_witnesses.c --- */
+/* Reads from a source that has several copies. It may return less than the file has. */
+must_check int migration_read_confirmed(struct migration *migration, const struct readv_args *in,
+                                        struct readv_reply *out);
 
 /* --- migrate_attr.c --- */
 /* Whether a brick's xattrs have marks that ask for a heal. replicas may be NULL. */

@@ -100,6 +100,8 @@ static int chunk_read(struct migration *migration, uint64_t offset, uint32_t siz
     const struct readv_args read = {
         .fd = migration->source_fd, .offset = offset, .size = size, .xdata = xdata
     };
+    if (!migration->has_fragments && subvol_brick_count(migration->source) > 1)
+        return migration_read_confirmed(migration, &read, ret_data);
     return fop_readv(source_brick(migration), &call, &read, ret_data);
 }
 
@@ -330,6 +332,21 @@ int64_t migration_copy_changes(struct migration *migration, const struct fanout 
     return resize_target(migration, migration->stat.size) ?: bytes;
 }
 
+int migration_copy_doubted(struct migration *migration)
+{
+    __attribute__((cleanup(range_map_clear))) struct range_map doubted = migration->doubted;
+    const uint64_t size = migration->stat.size;
+    int ret = 0;
+
+    migration->doubted = (struct range_map){ 0 };
+    range_map_sort(&doubted);
+    for (uint64_t at = 0, end; ret == 0 && (at = range_map_next(&doubted, at)) < size; at = end) {
+        end = MIN(range_map_next_gap(&doubted, at), size);
+        ret = copy_range(migration, at, end, end);
+    }
+    return ret;
+}
+
 int migration_copy_excess(struct migration *migration)
 {
     const uint64_t size = migration->stat.size;
@@ -412,7 +429,10 @@ static int catch_up(struct migration *migration, uint64_t size)
 
     for (unsigned pass = 0; pass < PASSES_MAX; pass++) {
         const uint64_t began_ns = env_now_ns();
-        const int64_t copied = copy_pass(migration, pass < FREE_PASSES ? 0 : previous / 4 + 1);
+        /* Most doubts come from writes that were on their way, and need not prolong the freeze. */
+        const int64_t copied = (pass < FREE_PASSES ? migration_copy_doubted(migration) : 0)
+                                   ?: copy_pass(migration,
+                                                pass < FREE_PASSES ? 0 : previous / 4 + 1);
         if (copied < 0)
             return (int)copied;
         const bool is_small = copied <= SMALL_PASS_BYTES;

@@ -54,6 +54,9 @@ static const char *explain(int error)
         return "it is leased, written too fast, not yet healed, or has a lock that cannot move";
     case EDQUOT:
         return "its new brick is short of space";
+    case ENOTUNIQ:
+        return "a disk has changed one of its copies: choose the right one with 'volume heal "
+               "VOLUME split-brain source-brick'";
     case EEXIST:
         return "another brick has a second file of this name";
     case EMLINK:
