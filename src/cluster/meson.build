@@ -12,6 +12,7 @@ cluster_sources = files(
     'heal/heal_control.c',
     'heal/heal_crawl.c',
     'heal/heal_daemon.c',
+    'heal/heal_disputes.c',
     'heal/heal_job.c',
     'heal/heal_metadata.c',
     'heal/heal_names.c',

@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 
+#include "cluster/heal/heal_disputes.h"
 #include "cluster/heal/heal_job.h"
 #include "cluster/heal/heal_scope.h"
 #include "job/pacer.h"
@@ -138,6 +139,7 @@ struct healer {
     bool is_woken, is_filler_woken, wants_full;
     LIST_HEAD(, heal_transfer) transfers;
     unsigned transfer_count;
+    struct heal_disputes disputes;
 };
 
 /* --- heal_daemon.c ---------------------------------------------------------------------------- */

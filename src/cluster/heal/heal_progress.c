@@ -20,6 +20,11 @@ const char *heal_reason(int error)
         return "missing on a brick until its parent directory is healed";
     case ENOTRECOVERABLE:
         return "too few bricks have fragments of one version: restore the file from a backup";
+    case ENOTUNIQ:
+        return "a disk has changed one of its copies: choose the right one with 'volume heal "
+               "VOLUME split-brain source-brick'";
+    case EBADE:
+        return "a disk has changed one of its fragments: restore the file from a backup";
     case EAGAIN:
         return "another heal is in progress";
     case ENOSPC:

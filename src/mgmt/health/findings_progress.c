@@ -46,6 +46,14 @@ static void stall_advise(struct finding *f, const json_t *brick, const json_t *s
     } else if (error == ENOTRECOVERABLE) {
         finding_fix(f, NULL, "rm <FILE-ON-A-MOUNT>");
         finding_advice(f, "If an old disk of the set still exists, put it back instead.");
+    } else if (error == ENOTUNIQ) {
+        finding_fix(f, NULL, "gluster volume heal %s split-brain source-brick <BRICK> <FILE>",
+                    f->name);
+        finding_advice(f, "First compare the file's copies in the bricks' directories, and check "
+                          "the disk that has the wrong one.");
+    } else if (error == EBADE) {
+        finding_fix(f, NULL, "rm <FILE-ON-A-MOUNT>");
+        finding_advice(f, "Reads of the file may return wrong bytes. Check the disks of that set.");
     } else if (error == ENOSPC || error == EDQUOT) {
         finding_advice(f, "First delete files through a mount, or enlarge the full file system.");
     } else if (!is_absent) {

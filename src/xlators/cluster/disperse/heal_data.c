@@ -11,6 +11,7 @@
 #include "fop/cluster_keys.h"
 #include "fop/holes.h"
 #include "xlators/cluster/disperse/heal_ranges.h"
+#include "xlators/cluster/disperse/heal_witnesses.h"
 #include "xlators/cluster/disperse/stripes.h"
 
 #define LARGE_FILE_BYTES (UINT64_C(16) << 20)
@@ -169,7 +170,8 @@ static void copy_piece(void *arg)
     const uint8_t *data = buf->data;
 
     heal_pace_count(piece->heal, bytes / disperse->data_count);
-    piece->ret = stripes_fetch(piece->burst, NULL, piece->offset, buf->data, (uint32_t)bytes);
+    piece->ret = heal_fetch_confirmed(piece->heal, piece->burst, piece->offset, buf->data,
+                                      (uint32_t)bytes);
     for (size_t start = 0, stop = 0; piece->ret == 0 && start < bytes; start = stop) {
         const bool is_hole = is_zeros(data + start, MIN(page, bytes - start));
         while (stop < bytes && is_zeros(data + stop, MIN(page, bytes - stop)) == is_hole)
@@ -431,7 +433,8 @@ static int rebuild(struct heal *heal, struct claim *claim, brick_set sinks,
     struct lack lack = { 0 };
     struct survey survey;
 
-    int ret = sinks_confirm(heal, claim_burst(claim), sinks)
+    int ret = heal_recall_dispute(heal, claim_burst(claim))
+                  ?: sinks_confirm(heal, claim_burst(claim), sinks)
                   ?: survey_sinks(claim_burst(claim), sinks, &survey);
     if (ret < 0)
         return ret;

@@ -9,6 +9,7 @@
 #include "cluster/heal/heal_small.h"
 #include "fop/cluster_keys.h"
 #include "xlators/cluster/disperse/heal_data.h"
+#include "xlators/cluster/disperse/heal_witnesses.h"
 
 enum {
     FRAGMENT_BYTES_MAX = 64 * 1024,
@@ -142,11 +143,15 @@ static int data_read(const struct fragment_fill *fill, uint8_t *data)
     const uint8_t *fragments[CLUSTER_BRICKS_MAX];
     brick_set bricks = sources_of(fill->batch);
     struct code_inverse inverse;
+    WITNESSES spare = { 0 };
 
     if (!fan || !xdata || dict_set_int(xdata, "glusterfs-internal-fop", 1) < 0)
         return -ENOMEM;
     while (bricks_count(bricks) > disperse->data_count)
         bricks &= bricks - 1;
+    const int ret = heal_spare_ask(heal, sources_of(fill->batch) & ~bricks, 0, in.size, &spare);
+    if (ret < 0)
+        return ret;
     for_each_brick(i, bricks)
         heal_start(heal, fan, i, FOP_READV, &in);
     fanout_wait(fan);
@@ -158,7 +163,7 @@ static int data_read(const struct fragment_fill *fill, uint8_t *data)
     }
     code_invert(disperse->data_count, bricks, &inverse);
     code_decode(disperse->kernel, &inverse, fragments, in.size / CHUNK_BYTES, data);
-    return 0;
+    return heal_spare_confirm(heal, &spare, data);
 }
 
 static bool is_undisturbed(const struct fragment_fill *fill)

@@ -12,6 +12,7 @@ xlator_sources += files(
     'heal_data.c',
     'heal_directory.c',
     'heal_ranges.c',
+    'heal_witnesses.c',
     'heal_small_fragments.c',
     'lookup.c',
     'marks.c',

@@ -102,6 +102,14 @@ static brick_set pick(const struct disperse_burst *burst, brick_set candidates, 
     return picked;
 }
 
+brick_set stripes_spares(const struct disperse_burst *burst)
+{
+    const unsigned count = burst->disperse->data_count;
+    const brick_set alive = burst->current & view_alive(&burst->view);
+
+    return bricks_count(alive) > count ? alive & ~pick(burst, alive, count) : 0;
+}
+
 /* As much as k bricks can put into one buffer. */
 static size_t fragment_limit(const struct disperse *disperse, const struct stripe_read *read)
 {

@@ -40,6 +40,8 @@ struct stripe_read {
     struct iatt stat; /* result: of a fragment */
 };
 
+/* The current bricks that a read asks only if others fail. */
+brick_set stripes_spares(const struct disperse_burst *burst) nowait;
 /* Fills the payload from any k current bricks. The range lies within the file's stripes, and the
  * caller has claimed it. */
 must_check int stripes_read(struct disperse_burst *burst, struct stripe_read *read);

@@ -65,7 +65,7 @@ static void a_small_fragment_takes_few_requests_and_no_sync_of_its_own(void)
     const unsigned count = scaled(8);
 
     fill_counted(four_and_two, count);
-    at_most(requests, 47 * count / 2 + 200, "requests");
+    at_most(requests, 49 * count / 2 + 200, "requests");
     at_most(syncs, count / 16 + 30, "syncs");
     bulk_verify();
 }
@@ -75,7 +75,7 @@ static void a_small_file_takes_few_requests_and_no_sync_of_its_own(void)
     const unsigned count = scaled(32);
 
     fill_counted(replica_3, count);
-    at_most(requests, 27 * count / 2 + 180, "requests");
+    at_most(requests, 29 * count / 2 + 180, "requests");
     at_most(syncs, count / 16 + 30, "syncs");
     bulk_verify();
 }
