@@ -269,6 +269,7 @@ int main(int argc, char **argv)
         run_named(access_scenarios, "access", name, first, count);
         run_named(top_scenarios, "top", name, first, count);
         run_named(damaged_disk_scenarios, "damaged-disks", name, first, count);
+        run_named(dispute_scenarios, "disputes", name, first, count);
     }
     world_close();
     printf("%u passed, %u failed\n", runs - failures, failures);

@@ -49,7 +49,9 @@ struct replica_inode {
     uint64_t
         missed_ctime_ns; /* they are healed once they have the data of this ctime; 0: unknown */
     unsigned dirty_kinds;
-    unsigned read_checks; /* in progress */
+    _Atomic bool may_be_outvoted;  /* the readable copy has lost power, and others may be sources */
+    _Atomic uint64_t chosen_epoch; /* of the cluster, when a read has last demoted those (read.c) */
+    unsigned read_checks;          /* in progress */
     uint64_t epoch, checked_ns, rechecked_ns, invalidated_ns, lease_retry_ns;
     uint64_t cache_lease_until_ns; /* see struct sources_stamp */
 };
@@ -129,6 +131,11 @@ static inline bool burst_vouches_for_names(const struct replica_burst *burst)
     return burst->kind == MARK_ENTRY && burst->rep->ensure_durability &&
            !burst->has_glusterfs_brick;
 }
+
+/* --- outvote.c -------------------------------------------------------------------------------- */
+
+/* Before the other sources are demoted: gives an interrupted copy the pages of the majority. */
+void outvote_winner(const struct replica_burst *burst, unsigned winner, brick_set sources);
 
 /* --- pre_op.c --------------------------------------------------------------------------------- */
 

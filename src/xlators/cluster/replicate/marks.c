@@ -158,6 +158,11 @@ brick_set marks_demoted(const struct marks *marks, enum mark_kind kind)
     return flagged(marks, kind, DIRTY_DEMOTED);
 }
 
+brick_set marks_interrupted(const struct marks *marks, enum mark_kind kind)
+{
+    return flagged(marks, kind, DIRTY_INTERRUPTED);
+}
+
 brick_set marks_dirty(const struct marks *marks, enum mark_kind kind)
 {
     brick_set dirty = 0;

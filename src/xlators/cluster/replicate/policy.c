@@ -19,6 +19,11 @@ bool replicate_has_one_history(const struct replicate *rep)
     return do_quorums_overlap(rep) && !rep->thin_arbiter_brick;
 }
 
+bool replicate_outvotes(const struct replicate *rep)
+{
+    return bricks_count(rep->cluster.data_bricks) > 2 && replicate_has_one_history(rep);
+}
+
 static bool is_enough(const struct cluster *cluster, brick_set set)
 {
     struct replicate *rep = replicate_of(cluster);

@@ -6,6 +6,36 @@
 #include "fop/cluster_keys.h"
 #include "graph/bypass.h"
 #include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/txn.h"
+
+/* After a power cut, self-heal may yet replace pages of the readable copy by the majority's. */
+static bool is_undecided(const struct replicate *rep, struct inode *inode)
+{
+    const struct replica_inode *state = slot_get(&inode->slots, rep->cluster.xl);
+
+    return state && state->may_be_outvoted && state->chosen_epoch != rep->cluster.epoch;
+}
+
+/* What a program has read must stay, so an empty burst first demotes the other copies. A volume
+ * that takes no marks is read all the same. */
+static int sources_for_data(struct replicate *rep, struct inode *inode, struct fd *fd,
+                            brick_set *ret_sources)
+{
+    const uint64_t epoch = rep->cluster.epoch;
+    struct txn txn = { .rep = rep };
+    int ret = sources_get_current(rep, inode, fd, ret_sources);
+
+    if (ret < 0 || !is_undecided(rep, inode))
+        return ret;
+    txn_claim(&txn, inode, MARK_DATA, 0, 0);
+    ret = txn_begin(&txn, &(struct call){ 0 });
+    txn_end(&txn);
+    if (ret == -ENOTCONN)
+        return ret;
+    sources_invalidate(rep, inode);
+    replica_inode_of(rep, inode)->chosen_epoch = epoch;
+    return sources_get_current(rep, inode, fd, ret_sources);
+}
 
 /* A link's text never changes, and attributes may be a second old without cache leases. */
 static int sources_for(struct replicate *rep, enum fop op, const void *args, brick_set *ret_sources)
@@ -14,7 +44,7 @@ static int sources_for(struct replicate *rep, enum fop op, const void *args, bri
     struct fd *fd = fop_subject_fd(op, args);
 
     if (op == FOP_READV || op == FOP_SEEK || op == FOP_RCHECKSUM)
-        return sources_get_current(rep, inode, fd, ret_sources);
+        return sources_for_data(rep, inode, fd, ret_sources);
     return sources_get(rep, inode, fd, op == FOP_READLINK ? MARK_DATA : MARK_METADATA, ret_sources);
 }
 
@@ -66,7 +96,7 @@ unsigned replicate_bypass(struct xlator *xl, struct inode *inode, struct xlator 
                                   ? sources_cached(rep, inode)
                                   : 0;
 
-    if (!sources)
+    if (!sources || is_undecided(rep, inode))
         return 0;
     *child = xl->children[sources_choose_latest(rep, inode, sources)];
     return BYPASS_READ;

@@ -87,6 +87,8 @@ static inline struct replicate *replicate_of(const struct cluster *cluster)
 extern const struct cluster_ops replicate_cluster_ops;
 /* Whether two sides can never change a file independently, even without a thin arbiter. */
 bool replicate_has_one_history(const struct replicate *rep) nowait;
+/* Whether self-heal may take a page of a dirty file from most sources, against their ranking. */
+bool replicate_outvotes(const struct replicate *rep) nowait;
 
 /* --- marks.c: the changelog xattrs (docs/spec/disk.md 3.1) ------------------------------------ */
 
@@ -145,6 +147,8 @@ brick_set marks_blamed(const struct marks *marks, enum mark_kind kind) nowait;
 brick_set marks_dirty(const struct marks *marks, enum mark_kind kind) nowait;
 /* The known bricks whose own mark says that they are no source. */
 brick_set marks_demoted(const struct marks *marks, enum mark_kind kind) nowait;
+/* The known bricks that have lost power, or their disk, in an unfinished transaction. */
+brick_set marks_interrupted(const struct marks *marks, enum mark_kind kind) nowait;
 /* The bricks that are blamed, dirty or demoted. */
 brick_set marks_unclean(const struct marks *marks, enum mark_kind kind) nowait;
 /* The known bricks that have every synced change, provided that `known` is a quorum. Never an

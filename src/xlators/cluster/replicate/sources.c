@@ -130,13 +130,20 @@ static brick_set find_lagging(const struct replicate *rep, const struct fanout *
     return dirty_kinds & KIND(MARK_ENTRY) ? lagging_of(fan, sources, 1) : 0;
 }
 
+static bool has_rivals(const struct replicate *rep, const struct marks *marks, brick_set readable)
+{
+    return (readable & marks_interrupted(marks, MARK_DATA)) && replicate_outvotes(rep) &&
+           ((marks_sources(rep, marks, MARK_DATA) & ~readable) || marks->known != rep->cluster.all);
+}
+
 static void store(struct replicate *rep, struct replica_inode *state, const struct iatt *stat,
                   struct sources_stamp stamp, const brick_set readable[MARK_KINDS],
-                  unsigned dirty_kinds, brick_set lagging)
+                  unsigned dirty_kinds, brick_set lagging, bool may_be_outvoted)
 {
     HOLD(&rep->cluster.mutex);
     if (!state || !stamp.epoch || stamp.ns < state->checked_ns)
         return;
+    state->may_be_outvoted = may_be_outvoted;
     memcpy(state->readable, readable, sizeof(state->readable));
     state->lagging = lagging;
     state->dirty_kinds = dirty_kinds;
@@ -307,7 +314,8 @@ int sources_take_reply(struct replicate *rep, struct fanout *fan, brick_set hold
     const struct cache_cover *cover = fan->leg[bricks_first(holders)].call.cover;
     if (cover && cover->has_old_times)
         stamp.epoch = 0; /* not for listings: the dirty marks for names may be old too */
-    store(rep, state, &any, stamp, readable, dirty_kinds, lagging);
+    store(rep, state, &any, stamp, readable, dirty_kinds, lagging,
+          has_rivals(rep, &marks, readable[MARK_DATA]));
     brick_set content = contents ? contents : readable[MARK_DATA];
     brick_set metadata = readable[MARK_METADATA];
     /* Paths must resolve despite split-brain, so that it can be inspected and repaired. */

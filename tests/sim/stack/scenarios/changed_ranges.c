@@ -21,7 +21,7 @@ enum {
     MISSED = MIB + 64 * PAGE, /* offsets beyond those of early writes */
     OTHER = MIB + 128 * PAGE,
     COST_MAX = 20 * PAGE, /* of one missed page */
-    HEAD_COST = 2 * MIB,  /* of a replica that has crashed in a burst */
+    HEAD_COST = 3 * MIB,  /* of a replica that has crashed in a burst */
     EXIT_WRONG = 3,
 };
 

@@ -3,26 +3,12 @@
  * bad disk, no wrong byte is read or copied. The seed chooses the volume and the file's size. */
 #include "../bitrot.h"
 #include "../capacity.h"
-#include "sectors.h"
+#include "damage_steps.h"
 
 enum {
     SHAPES = 5,
     ROUNDS = 4,
-    STEPS_MAX = 8,
-    BOOT_MS = 12000,
-    IDLE_MS = 8000, /* until bursts have ended, and checksums are on the disks */
-    TASK_S = 150,
 };
-
-static unsigned brick_count(void)
-{
-    return pool_volume()->brick_count;
-}
-
-static unsigned data_brick_count(void)
-{
-    return volume_set_size(pool_volume()) - pool_volume()->arbiter;
-}
 
 static void volume_begin(void)
 {
@@ -40,61 +26,14 @@ static void volume_begin(void)
     sleep_ms(IDLE_MS);
 }
 
-static void work(void)
-{
-    for (unsigned steps = 1 + chance(STEPS_MAX); steps > 0; steps--) {
-        if (chance(4) == 0)
-            must(sectors_read_page(chance(sectors_pages())), "read");
-        else
-            must(chance(4) ? sectors_write_anywhere() : sectors_sync(), "change the file");
-    }
-}
-
-static void pool_cut_power(void *unused)
-{
-    (void)unused;
-    fault_crash(FIRST_CLIENT, true);
-    for (unsigned brick = 0; brick < brick_count(); brick++)
-        fault_crash(admin_server(brick), true);
-}
-
-static void pool_restart(void)
-{
-    sectors_lose_unsynced();
-    for (unsigned brick = 0; brick < brick_count(); brick++)
-        server_boot(admin_server(brick));
-    sleep_ms(BOOT_MS);
-    sectors_reopen();
-}
-
-static void heal(void)
-{
-    server_boot(HEALER);
-    sleep_ms(IDLE_MS);
-    run_settle();
-}
-
-/* Each brick is away in turn, so that no copy can hide behind the others. */
-static void read_from_every_brick(void)
-{
-    must(sectors_read_all(), "read");
-    for (unsigned brick = 0; brick < data_brick_count(); brick++) {
-        if (!image_is_dispersed())
-            sectors_check_copy(brick);
-        crash_brick(brick);
-        must(sectors_read_all(), "read without one brick");
-        boot_brick(brick);
-    }
-}
-
 /* --- without damage --------------------------------------------------------------------------- */
 
 static void pool_loses_power(void)
 {
-    work();
+    guest_works();
     sleep_ms(chance(2) ? 0 : chance(3000));
     pool_cut_power(NULL);
-    pool_restart();
+    pool_boot_again();
 }
 
 static void pool_loses_power_in_a_write(void)
@@ -103,18 +42,18 @@ static void pool_loses_power_in_a_write(void)
     while ((chance(4) ? sectors_write_anywhere() : sectors_sync()) >= 0)
         ;
     sleep_ms(10);
-    pool_restart();
+    pool_boot_again();
 }
 
 static void one_brick_crashes(void)
 {
-    const unsigned brick = chance(brick_count());
+    const unsigned brick = chance(count_bricks());
 
-    heal();
+    heal_all();
     fault_crash(HEALER, false);
-    work();
+    guest_works();
     fault_crash(admin_server(brick), chance(2));
-    work();
+    guest_works();
     boot_brick(brick);
     sleep_ms(BOOT_MS);
 }
@@ -140,7 +79,7 @@ static void crashes_and_full_disks_leave_every_block_readable(void)
         if (chance(2))
             must(sectors_read_all(), "read");
     }
-    heal();
+    heal_all();
     bitrot_await_repair();
     read_from_every_brick();
 }
@@ -155,7 +94,7 @@ static void spoil(enum sim_damage damage)
     const unsigned share = pool_volume()->disperse - pool_volume()->redundancy ?: 1;
     const unsigned page = chance(sectors_pages() / 2 / share - 1);
 
-    bad_brick = chance(data_brick_count());
+    bad_brick = chance(count_data_bricks());
     world_note("FAULT: damage %u to page %u on host %u", damage, page, admin_server(bad_brick));
     sim_disk_damage(admin_server(bad_brick), damage, image_disk_path(bad_brick),
                     (uint64_t)page * PAGE);
@@ -167,7 +106,7 @@ static void spoil(enum sim_damage damage)
 
 static unsigned good_brick(void)
 {
-    return (bad_brick + 1 + chance(data_brick_count() - 1)) % data_brick_count();
+    return (bad_brick + 1 + chance(count_data_bricks() - 1)) % count_data_bricks();
 }
 
 static void then_it_is_read(void)
@@ -177,8 +116,8 @@ static void then_it_is_read(void)
 
 static void then_it_is_written(void)
 {
-    work();
-    work();
+    guest_works();
+    guest_works();
 }
 
 /* The damage may be in the only current copy of its block. So reads may fail, but never lie. */
@@ -194,7 +133,7 @@ static void then_another_brick_is_away(void)
 
 static void then_a_brick_is_replaced(void)
 {
-    const bool has_spare = data_brick_count() > 2 && pool_volume()->redundancy != 1;
+    const bool has_spare = count_data_bricks() > 2 && pool_volume()->redundancy != 1;
 
     server_boot(HEALER);
     demand(admin_replace_brick(has_spare ? good_brick() : bad_brick), "replace-brick");
@@ -202,14 +141,11 @@ static void then_a_brick_is_replaced(void)
 
 static void then_the_set_is_drained(void)
 {
-    if (2 * brick_count() > SERVERS)
+    if (2 * count_bricks() > SERVERS)
         return;
     server_boot(HEALER);
     demand(admin_add_set(), "add-brick");
-    for (uint64_t since_ns = env_now_ns(); !admin_remove_set(0, "start");)
-        admin_wait_to_retry(since_ns, "remove-brick start");
-    demand(admin_await_task(TASK_S), "the drain");
-    demand(admin_remove_set(0, "commit"), "remove-brick commit");
+    demand(first_set_drain(), "remove-brick commit");
     bad_brick = SERVERS;
 }
 
@@ -218,7 +154,7 @@ static void then_the_pool_loses_power(void)
 {
     must(sectors_write_page(sectors_pages() - 1), "write");
     pool_cut_power(NULL);
-    pool_restart();
+    pool_boot_again();
     if (chance(2))
         must(sectors_write_page(sectors_pages() - 1), "write");
 }
@@ -229,9 +165,9 @@ static void damage_run(enum sim_damage damage, void (*sequel)(void))
     spoil(damage);
     sleep_ms(IDLE_MS);
     sequel();
-    heal();
+    heal_all();
     must(sectors_read_all(), "read");
-    for (unsigned brick = 0; !image_is_dispersed() && brick < data_brick_count(); brick++)
+    for (unsigned brick = 0; !image_is_dispersed() && brick < count_data_bricks(); brick++)
         if (brick != bad_brick)
             sectors_check_copy(brick);
     bitrot_await_repair();
@@ -279,12 +215,12 @@ static void a_drain_leaves_damage_behind(void)
 static void a_lost_write_before_a_power_cut_loses_to_two_copies(void)
 {
     volume_begin();
-    if (data_brick_count() == 2 || pool_volume()->redundancy == 1)
+    if (count_data_bricks() == 2 || pool_volume()->redundancy == 1)
         return; /* no second copy confirms the block */
     spoil(SIM_LOST_WRITE);
     pool_cut_power(NULL);
-    pool_restart();
-    heal();
+    pool_boot_again();
+    heal_all();
     bitrot_await_repair();
     read_from_every_brick();
 }

@@ -104,9 +104,14 @@ unsigned sectors_pages(void)
     return sector_count / PAGE_SECTORS;
 }
 
+int sectors_write_pages(unsigned page, unsigned count)
+{
+    return range_write(page * PAGE_SECTORS, count * PAGE_SECTORS);
+}
+
 int sectors_write_page(unsigned page)
 {
-    return range_write(page * PAGE_SECTORS, PAGE_SECTORS);
+    return sectors_write_pages(page, 1);
 }
 
 int sectors_write_anywhere(void)

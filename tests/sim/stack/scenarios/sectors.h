@@ -11,6 +11,7 @@ unsigned sectors_pages(void);
 
 /* These may fail, and return -errno. */
 int sectors_write_page(unsigned page);
+int sectors_write_pages(unsigned page, unsigned count);
 int sectors_write_anywhere(void);
 int sectors_sync(void);
 int sectors_read_page(unsigned page);

@@ -39,7 +39,7 @@ bool heal_is_needed(const struct heal *heal)
 
 /* Rewrites the changelog so that the winner is the only source. The choice then survives an
  * interruption, though the copy changes the sizes and times on which it was based. */
-static int split_brain_resolve(struct heal *heal, enum mark_kind type, unsigned winner)
+int heal_prefer(struct heal *heal, enum mark_kind type, unsigned winner)
 {
     struct heal_marks losers = { 0 }, against_winner = { 0 };
     const struct heal_marks *delta[MARK_KINDS] = { 0 };
@@ -69,9 +69,9 @@ static int policy_apply(struct heal *heal)
 
     if (winner >= 0 && ret == 0 && S_ISREG(heal_first_stat(heal)->mode) &&
         !heal_sources(heal, MARK_DATA))
-        ret = split_brain_resolve(heal, MARK_DATA, (unsigned)winner);
+        ret = heal_prefer(heal, MARK_DATA, (unsigned)winner);
     if (winner >= 0 && ret == 0 && !heal_sources(heal, MARK_METADATA))
-        ret = split_brain_resolve(heal, MARK_METADATA, (unsigned)winner);
+        ret = heal_prefer(heal, MARK_METADATA, (unsigned)winner);
     return ret;
 }
 
@@ -150,8 +150,10 @@ static int data_step(struct heal *heal, struct heal_verdict *data, struct heal_l
         return -EREMOTEIO;
     int ret = heal_decide(heal, MARK_DATA, data) ?: heal_omit_full(heal, data);
 
-    if (ret == 0)
+    if (ret == 0) {
+        heal_find_rivals(heal, data);
         ret = sinks_accuse(heal, data);
+    }
     if (ret == 0)
         ret = heal_data(heal, data, whole);
     if (ret == 0 && dict_get(heal_xattrs(heal, data->source), "security.capability"))

@@ -17,6 +17,7 @@
 #include "fop/holes.h"
 #include "fop/standing.h"
 #include "xlators/cluster/replicate/heal/heal_job.h"
+#include "xlators/cluster/replicate/heal/heal_witnesses.h"
 
 enum {
     PAGE = 4096,
@@ -35,6 +36,8 @@ struct copy {
     unsigned source;
     brick_set sinks;                 /* the sinks that hold data */
     brick_set spares;                /* the other bricks with the source's data */
+    brick_set witnesses;             /* must confirm what is read; as of the latest lock */
+    brick_set voters;                /* can outvote the source; likewise */
     const struct range_map *changed; /* NULL: the copies may differ anywhere */
     struct heal_space *space;
     uint64_t size;
@@ -94,7 +97,9 @@ static int window_narrow(struct copy *copy, unsigned block_bytes, struct dict *x
     struct heal *heal = copy->heal;
     unsigned block_pages = block_bytes / PAGE, count;
     unsigned count_max = xdata ? copy->pages : block_pages;
-    const brick_set bricks = copy->sinks | BRICK_BIT(copy->source);
+    /* A source that has lost a write equals the sink that has missed it. */
+    const brick_set others = copy->sinks | (copy->changed ? copy->witnesses : 0);
+    const brick_set bricks = others | BRICK_BIT(copy->source);
     AUTO(fanout) fan = fanout_new(&heal->call, heal->settings.count);
 
     if (!fan || (xdata && dict_set_uint(xdata, BLOCK_SUMS_KEY, block_bytes) < 0))
@@ -111,7 +116,7 @@ static int window_narrow(struct copy *copy, unsigned block_bytes, struct dict *x
             return ret;
         for (unsigned page = 0; page < count; page += block_pages) {
             bool differs = false;
-            for_each_brick(sink, copy->sinks)
+            for_each_brick(sink, others)
                 differs |= !sums_match(&fan->leg[copy->source].reply.rchecksum,
                                        &fan->leg[sink].reply.rchecksum, page / block_pages);
             memset(&copy->differs[first + page], differs, MIN(block_pages, count - page));
@@ -238,8 +243,11 @@ static int range_copy(const struct copy *copy, uint64_t offset, uint64_t end)
     int ret = 0;
 
     while (offset < end && ret == 0) {
-        unsigned brick;
-        ret = range_read(copy, offset, (uint32_t)MIN(end - offset, step), &brick);
+        const uint32_t bytes = (uint32_t)MIN(end - offset, step);
+        WITNESSES witnesses = { 0 };
+        unsigned brick = copy->source;
+        ret = heal_witnesses_ask(heal, copy->witnesses, offset, bytes, &witnesses)
+                  ?: range_read(copy, offset, bytes, &brick);
         if (ret == -EREMOTEIO && copy->spares && step > PAGE) { /* each may lack other sectors */
             step = PAGE;
             ret = 0;
@@ -248,6 +256,7 @@ static int range_copy(const struct copy *copy, uint64_t offset, uint64_t end)
         const struct payload *data = &heal_reply(heal, brick)->readv.payload;
         if (data->bytes == 0) /* a client has truncated the file */
             break;
+        ret = ret ?: heal_witnesses_confirm(heal, &witnesses, data);
         for (uint32_t i = 0; i < data->segs && ret == 0; i++) {
             ret = segment_store(copy, offset, data->iov[i].iov_base,
                                 (uint32_t)data->iov[i].iov_len);
@@ -261,7 +270,7 @@ static int range_copy(const struct copy *copy, uint64_t offset, uint64_t end)
 static int page_majority(const struct copy *copy, unsigned page)
 {
     const struct heal *heal = copy->heal;
-    const brick_set equals = copy->verdict->equals;
+    const brick_set equals = copy->voters;
 
     for_each_brick(i, equals) {
         const struct rchecksum_reply *sums = &heal_reply(heal, i)->rchecksum;
@@ -285,17 +294,15 @@ static int range_outvote(const struct copy *copy, uint64_t offset, uint64_t end)
     uint32_t seed;
 
     assert(offset % PAGE == 0 && end - offset <= WINDOW);
-    if (bricks_count(copy->verdict->equals) < 2 || !(heal->mortar & BRICK_BIT(copy->source)) ||
-        pages == 0)
+    if (bricks_count(copy->voters) < 2 || !(heal->mortar & BRICK_BIT(copy->source)) || pages == 0)
         return 0;
     AUTO(dict) xdata = dict_new();
     env_random(&seed, sizeof(seed));
     if (!xdata || dict_set_uint(xdata, BLOCK_SEED_KEY, seed) < 0 ||
         dict_set_uint(xdata, BLOCK_SUMS_KEY, PAGE) < 0)
         return -ENOMEM;
-    int ret = heal_send(heal, copy->verdict->equals | BRICK_BIT(copy->source), FOP_RCHECKSUM,
-                        rchecksum, .fd = heal->fd, .offset = offset, .size = pages * PAGE,
-                        .xdata = xdata);
+    int ret = heal_send(heal, copy->voters | BRICK_BIT(copy->source), FOP_RCHECKSUM, rchecksum,
+                        .fd = heal->fd, .offset = offset, .size = pages * PAGE, .xdata = xdata);
     if (ret == -EIO || ret == -EREMOTEIO) /* a copy with a bad block leaves no majority */
         return 0;
     for (unsigned page = 0; page < pages && ret == 0; page++)
@@ -312,11 +319,29 @@ static int range_outvote(const struct copy *copy, uint64_t offset, uint64_t end)
     return ret;
 }
 
-static int range_heal(const struct copy *copy, uint64_t offset, uint64_t end)
+/* A client that has demoted or blamed a rival has also read or changed the source. */
+static brick_set voters_of(const struct copy *copy)
 {
-    int ret = range_outvote(copy, offset, end);
+    for_each_brick(i, copy->verdict->rivals)
+        if (!is_still_current(copy, i))
+            return copy->verdict->equals;
+    return copy->verdict->equals | copy->verdict->rivals;
+}
 
-    return ret < 0 ? ret : range_copy(copy, offset, end);
+/* Under the lock. */
+static int range_heal(struct copy *copy, uint64_t offset, uint64_t end)
+{
+    copy->voters = voters_of(copy);
+    copy->witnesses = heal_witnesses_of(copy->heal, copy->source) & copy->spares;
+    const int ret = range_outvote(copy, offset, end) ?: range_copy(copy, offset, end);
+
+    if (ret != -ENOTUNIQ || bricks_count(copy->witnesses) < 2)
+        return ret;
+    copy->voters = copy->witnesses;
+    return range_outvote(copy, offset, end)
+               ?: heal_send(copy->heal, BRICK_BIT(copy->source), FOP_FSYNC, fsync,
+                            .fd = copy->heal->fd)
+               ?: range_copy(copy, offset, end);
 }
 
 /* -EAGAIN: while the file was unlocked the source missed a write, or marks were taken back. */
@@ -424,7 +449,8 @@ static int space_heal(const struct copy *copy, enum space_work work, const struc
 /* The source's holes may yet be outvoted. */
 static bool frees_first(const struct copy *copy)
 {
-    return !copy->sinks_were_empty && bricks_count(copy->verdict->equals) < 2;
+    return !copy->sinks_were_empty &&
+           bricks_count(copy->verdict->equals | copy->verdict->rivals) < 2;
 }
 
 static int windows_heal(struct copy *copy)
@@ -530,11 +556,12 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
         if (!is_small || size > copy.size || (size < copy.size && copy.is_sparse))
             resized |= BRICK_BIT(sink);
     }
-    int ret = heal_find_ranges(heal, verdict, &changed);
+    int ret = heal_witnesses_recall(heal, copy.source) ?: heal_find_ranges(heal, verdict, &changed);
     if (ret < 0)
         return ret;
     copy.changed = space.changed = ret > 0 ? &changed : NULL;
     copy.space = &space;
+    copy.witnesses = heal_witnesses_of(heal, copy.source) & copy.spares;
     ret = file_heal(&copy, resized, whole);
     /* ENOSPC also stands for a short write. */
     const bool may_be_unreadable = ret == -EIO || ret == -EREMOTEIO || ret == -ENOSPC;

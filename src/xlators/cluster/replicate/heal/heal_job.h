@@ -26,6 +26,7 @@ struct heal_verdict {
     brick_set sinks;
     brick_set outranked;     /* sinks that are sources too, but not preferred ones */
     brick_set equals;        /* of dirty data: as good as the source, which they can outvote */
+    brick_set rivals;        /* the other sources of dirty data, if they can outvote it too */
     brick_set omitted;       /* stale copies that are no sinks, because they are full */
     struct heal_marks marks; /* on which it rests, and which a finished heal subtracts */
 };
@@ -119,6 +120,11 @@ must_check int heal_find_ranges(struct heal *heal, const struct heal_verdict *ve
 must_check int heal_data(struct heal *heal, const struct heal_verdict *verdict,
                          struct heal_lock *whole);
 
+/* --- heal_rivals.c ---------------------------------------------------------------------------- */
+
+/* For a locked and inspected file: adds the rivals, and keeps some from being demoted. */
+void heal_find_rivals(struct heal *heal, struct heal_verdict *data);
+
 /* --- heal_omission.c -------------------------------------------------------------------------- */
 
 /* Takes the full bricks out of the sinks. -ENOSPC: no heal is possible without them. */
@@ -186,6 +192,8 @@ must_check int heal_resolve_file(struct heal *root, const char *file);
 
 /* --- heal.c ----------------------------------------------------------------------------------- */
 
+/* For a locked inode: rewrites the changelog so that the winner is the only source. */
+must_check int heal_prefer(struct heal *heal, enum mark_kind type, unsigned winner);
 /* Heals an inspected inode. -ENOENT if a brick lacks it. */
 must_check int heal_run(struct heal *heal);
 

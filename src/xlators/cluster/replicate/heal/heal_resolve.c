@@ -7,6 +7,7 @@
 #include "core/env.h"
 #include "fop/quarantine.h"
 #include "xlators/cluster/replicate/heal/heal_job.h"
+#include "xlators/cluster/replicate/heal/heal_witnesses.h"
 
 enum {
     BUSY_WAIT_S = 10,
@@ -37,6 +38,20 @@ int heal_keep_losers(struct heal *heal, unsigned winner)
     return heal_send(heal, losers, FOP_FSYNC, fsync, .fd = heal->fd, .xdata = xdata);
 }
 
+/* Returns 1 if a disk has changed a current copy, and the chosen one is now the only source. */
+static int dispute_resolve(struct heal *heal)
+{
+    const unsigned winner = replica_job(heal)->favorite;
+    HEAL_LOCK whole = { .heal = heal };
+
+    if (replica_job(heal)->policy != POLICY_BRICK || !S_ISREG(heal_first_stat(heal)->mode))
+        return 0;
+    const int ret = heal_witnesses_contradict(heal, winner, &whole);
+    if (ret <= 0)
+        return ret;
+    return heal_keep_losers(heal, winner) ?: heal_prefer(heal, MARK_DATA, winner) ?: 1;
+}
+
 static int inode_resolve(const struct heal *root, const gfid_t *gfid, bool was_name_split)
 {
     AUTO(heal) heal = NULL;
@@ -46,7 +61,10 @@ static int inode_resolve(const struct heal *root, const gfid_t *gfid, bool was_n
         ret = heal_inspect_all(heal);
     if (ret < 0)
         return ret == -ENOENT && heal->present ? -EALREADY : ret;
-    if (!was_name_split && !heal_is_split(heal)) {
+    ret = was_name_split || heal_is_split(heal) ? 1 : dispute_resolve(heal);
+    if (ret < 0)
+        return ret;
+    if (ret == 0) {
         replica_job(heal)->policy = POLICY_NONE;
         return heal_check_names(heal, 0, NULL, 0) < 0 ? -EISDIR : -EALREADY;
     }

@@ -11,6 +11,7 @@
 #include "cluster/heal/heal_small.h"
 #include "fop/cluster_keys.h"
 #include "fop/standing.h"
+#include "xlators/cluster/replicate/heal/heal_witnesses.h"
 
 enum {
     SMALL_BYTES_MAX = 128 * 1024,
@@ -140,19 +141,28 @@ static int file_copy(struct file_fill *fill)
 {
     struct heal *heal = fill->heal;
     const bool has_data = fill->file->size > 0 && (fill->sink & heal->cluster->data_bricks);
+    const unsigned source = fill->file->source;
+    const brick_set others = heal_repairs_bitrot(heal)
+                                 ? 0
+                                 : heal->cluster->data_bricks & ~fill->sink & ~BRICK_BIT(source);
+    WITNESSES witnesses = { 0 };
     int ret = mark_with_locks(fill, COMPOUND_LOCK_KEY, 0);
 
     if (ret < 0)
         return ret;
     fill->whole.held = fill->attributes.held = fill->sink;
     if (has_data) /* before the inspection, which shows that nothing has changed meanwhile */
-        ret = heal_send(heal, BRICK_BIT(fill->file->source), FOP_READV, readv, .fd = heal->fd,
-                        .size = fill->file->size);
+        ret = heal_witnesses_ask(heal, others, 0, fill->file->size, &witnesses)
+                  ?: heal_send(heal, BRICK_BIT(source), FOP_READV, readv, .fd = heal->fd,
+                               .size = fill->file->size)
+                  ?: witnesses_wait(&witnesses);
     ret = ret ?: heal_inspect_all(heal);
     if (ret < 0 || !is_undisturbed(fill))
         return ret < 0 ? ret : -EAGAIN;
-    return (has_data ? data_write(fill) : 0)
-               ?: heal_attributes(heal, fill->file->source, fill->sink);
+    if (has_data)
+        ret = heal_witnesses_confirm(heal, &witnesses, &heal_reply(heal, source)->readv.payload)
+                  ?: data_write(fill);
+    return ret ?: heal_attributes(heal, source, fill->sink);
 }
 
 static void copy_run(void *arg)
