@@ -466,6 +466,7 @@ static void direct_opens_bypass_the_page_cache(void)
     for (unsigned i = 0; i < 3; i++) {
         struct kernel *kernel = kernel_new(modes[i]);
         uint64_t nodeid = file_lookup(kernel);
+        uint64_t handles[2]; /* the direct open is the second, as the first does without the flag */
         kernel->answer = NULL;
         for (unsigned direct = 0; direct < 2; direct++) {
             struct fuse_open_in in = { .flags = O_WRONLY | (direct ? O_DIRECT : 0) };
@@ -474,8 +475,10 @@ static void direct_opens_bypass_the_page_cache(void)
                         16);
             check_equal((out.open_flags & FOPEN_DIRECT_IO) != 0, expected[i][direct]);
             check_equal((out.open_flags & FOPEN_PARALLEL_DIRECT_WRITES) != 0, expected[i][direct]);
-            file_close(kernel, (struct opened){ nodeid, out.fh, 0 });
+            handles[direct] = out.fh;
         }
+        for (unsigned direct = 0; direct < 2; direct++)
+            file_close(kernel, (struct opened){ nodeid, handles[direct], 0 });
         kernel_free(kernel);
     }
 }
