@@ -48,7 +48,7 @@ def upgrade(test, pool, volume, mounts, await_work):
 
 def story(test):
     harness.disown_orphans()
-    build = rolling_upgrade.build_release(test, "79797e96")
+    build = rolling_upgrade.build_release(test)
     if not build:
         test.skip("no git history")
         return

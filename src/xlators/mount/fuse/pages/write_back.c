@@ -102,6 +102,7 @@ static void turn_begin_locked(struct fuse *fuse, struct pages *pages, struct fd 
     struct write_backs *turn = &pages->write_backs;
     struct cache_cover cover = CACHE_COVER_INIT;
     const uint64_t dropped_ns = pages->dropped_ns;
+    const bool is_quiet = turn->notices == pages->watch.notices; /* since the previous turn */
 
     turn->notices = pages->watch.notices;
     turn->sessions = fuse->xl->graph->brick_sessions;
@@ -110,8 +111,8 @@ static void turn_begin_locked(struct fuse *fuse, struct pages *pages, struct fd 
                          cover.unchanged_since_ns < dropped_ns;
     turn->begun_ns = env_now_ns();
     count_add(&fuse->pages.turns, 1);
-    if (turn->is_unchanged && !gate_is_shut(fuse->xl->graph)) /* probably no other mount waits */
-        keeper_start_locked(fuse, pages, fd->inode);
+    if (turn->locked && (turn->is_unchanged || is_quiet) && !gate_is_shut(fuse->xl->graph))
+        keeper_start_locked(fuse, pages, fd->inode); /* probably no other mount waits */
 }
 
 static bool turn_join(struct fuse *fuse, struct pages *pages, struct fd *fd, bool *ret_is_unchanged)
