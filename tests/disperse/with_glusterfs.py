@@ -42,6 +42,8 @@ def replace_software(volume, server, kind):
     server.kill()
     shutil.rmtree(server.run_dir + "/gluster")      # as a reboot does
     os.mkdir(server.run_dir + "/gluster")
+    if kind == "genuine":                           # as guide/going-back.md says
+        server.run(["sed", "-i", "/^auth.glusterfs-clients=/d", server.work + "/vols/v/info"])
     server.start(kind)
     if kind == "genuine":                           # it may be waiting for a peer of its own kind
         server.try_gluster("volume", "start", "v", "force")
