@@ -14,6 +14,7 @@
 enum {
     ROUNDS_MAX = 3, /* of a rebalance, for files that were busy */
     CLIENTS_WAIT_S = 15,
+    REPAIR_WAIT_S = 3,
     PAUSE_MAX_S = 30,
     LOCK_NOTE_S = 10,
     LOGGED_MAX = 1000, /* problems per round */
@@ -98,6 +99,9 @@ void rebalance_report(struct rebalance *rebalance, struct inode *dir, const char
         return;
     }
     bool is_race = error == -EAGAIN || error == -ESTALE || error == -ETIMEDOUT || error == -EBADFD;
+    /* The failed read has made the brick ask for a repair. */
+    if (error == -EIO && rebalance->rounds + 1 < ROUNDS_MAX)
+        is_race = rebalance->awaits_repair = true;
     rebalance->retries += is_race || error == -EBUSY;
     if (is_race)
         return;
@@ -252,7 +256,7 @@ static void run_pass(struct rebalance *rebalance, enum pass_kind pass)
     rebalance_pass(rebalance, pass);
 }
 
-static void run_round(struct rebalance *rebalance, bool is_first)
+static void run_round(struct rebalance *rebalance)
 {
     uint32_t local = 0;
 
@@ -262,7 +266,7 @@ static void run_round(struct rebalance *rebalance, bool is_first)
     rebalance_round_begin(rebalance);
     job_reset_rate(&rebalance->job);
     rebalance->state.note[0] = '\0';
-    if (local > 0 && is_first)
+    if (local > 0 && rebalance->rounds == 0)
         await_clients(rebalance);
     if (local > 0 && rebalance->pass == PASS_LINK)
         run_pass(rebalance, PASS_LINK);
@@ -271,9 +275,9 @@ static void run_round(struct rebalance *rebalance, bool is_first)
 }
 
 /* Emptying a subvolume ends only with a round that finds nothing, and waits for busy files. */
-static enum rebalance_status outcome(const struct rebalance *rebalance, unsigned rounds)
+static enum rebalance_status outcome(const struct rebalance *rebalance)
 {
-    bool is_left = rebalance->retries > 0 && rounds < ROUNDS_MAX;
+    bool is_left = rebalance->retries > 0 && rebalance->rounds < ROUNDS_MAX;
 
     if (rebalance->kind == REBALANCE_REMOVE)
         is_left = rebalance->moved > 0 ||
@@ -316,23 +320,26 @@ static void run_rounds(void *arg)
     struct rebalance *rebalance = arg;
     struct graph *graph = rebalance->dht->xl->graph;
     uint64_t pause_ns = 0;
-    unsigned rounds = 0;
 
     while (rebalance->state.status == REBALANCE_RUNNING && is_current(rebalance)) {
         rebalance->awaits_files = pause_ns > 0 && !rebalance->is_interrupted;
         pause_for(rebalance, pause_ns);
         rebalance->awaits_files = false;
         graph_enter(graph);
-        run_round(rebalance, rounds == 0);
+        run_round(rebalance);
         graph_leave(graph);
         pause_ns = MIN(2 * pause_ns + TICK_NS,
                        (rebalance->is_interrupted ? 1 : PAUSE_MAX_S) * NS_PER_S);
         if (rebalance->is_interrupted)
             continue;
         rebalance_cursor_drop(rebalance);
-        rebalance->state.status = outcome(rebalance, ++rounds);
-        if (rebalance->moved > 0)
+        rebalance->rounds++;
+        rebalance->state.status = outcome(rebalance);
+        if (rebalance->awaits_repair)
+            pause_ns = REPAIR_WAIT_S * NS_PER_S;
+        else if (rebalance->moved > 0)
             pause_ns = 0;
+        rebalance->awaits_repair = false;
     }
     rebalance->is_running = false;
 }
@@ -340,6 +347,7 @@ static void run_rounds(void *arg)
 static void run_task(struct rebalance *rebalance)
 {
     rebalance->is_running = rebalance->may_resume = true;
+    rebalance->rounds = 0;
     if (fiber_start("rebalance", run_rounds, rebalance) < 0)
         return;
     for (bool is_last = false; !is_last;) {

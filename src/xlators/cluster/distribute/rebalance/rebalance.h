@@ -32,6 +32,8 @@ struct rebalance {
     /* of the current pass */
     enum pass_kind pass;
     struct pending_dirs pending;
+    unsigned rounds;    /* that are complete */
+    bool awaits_repair; /* a file could not be read in this round */
     bool is_interrupted;
     bool has_tidied; /* the move pass has met what an interrupted migration left */
     uint64_t scanned, misplaced, moved, retries, problems;
