@@ -28,6 +28,7 @@ cluster_sources = files(
     'heal/heal_space.c',
     'heal/heal_summary.c',
     'lock_fence.c',
+    'settle.c',
     'indexed.c',
     'listing.c',
     'lock.c',

@@ -7,7 +7,6 @@
 #include "cluster/indexed.h"
 #include "cluster/listing.h"
 #include "core/guards.h"
-#include "fop/bitrot.h"
 #include "fop/cluster_keys.h"
 #include "fop/migration.h"
 
@@ -228,14 +227,6 @@ static bool has_bare_linkto(const struct dirents *entries, const struct dict *re
     return false;
 }
 
-static bool has_doubted_size(const struct dirents *entries)
-{
-    for (const struct dirent_entry *entry = entries->first; entry; entry = entry->next)
-        if (dict_get(entry->dict, BITROT_DOUBTS_SIZE_KEY))
-            return true;
-    return false;
-}
-
 static void restat_all(const struct reading *reading, struct dict *xdata, struct dirents *entries,
                        const struct map *only)
 {
@@ -274,7 +265,7 @@ static void attributes_confirm(const struct reading *reading, unsigned brick,
                                const struct readdirp_args *in, struct dirents *entries)
 {
     struct map doubted = map_of(sizeof(bool));
-    bool is_known = !has_bare_linkto(entries, in->xdata) && !has_doubted_size(entries);
+    bool is_known = !has_bare_linkto(entries, in->xdata);
 
     if (reading->cluster->ops->convert_entry)
         is_known &= fragments_convert(reading, brick, entries, &doubted);

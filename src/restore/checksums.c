@@ -1,72 +1,70 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A restored file is signed anew on every replica, so it must not bring rot along. */
+/* A restored file gets new checksums on every replica, so it must not bring rot along. */
 #include "restore/checksums.h"
 
 #include <stdlib.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "brick/sums_format.h"
-#include "fop/bitrot.h"
 
-static int block_verify(int fd, uint64_t block, uint64_t slot)
+static int span_verify(int fd, const struct sums_anchor *anchor, const struct old_table *table,
+                       uint64_t span)
 {
-    static char data[BITROT_BLOCK_BYTES];
+    static char data[SPAN_BYTES];
+    uint32_t sums[SPAN_BLOCKS];
+    const ssize_t bytes = file_read_at(fd, data, sizeof(data), span * SPAN_BYTES);
 
-    if (slot_state(slot) < SLOT_SIGNED)
-        return 0;
-    const ssize_t bytes = pread(fd, data, sizeof(data), (off_t)(block * BITROT_BLOCK_BYTES));
     if (bytes < 0)
-        return -errno;
-    return slot_matches(slot, slot_of_data(data, (size_t)bytes)) ? 0 : -EIO;
+        return (int)bytes;
+    if (span * SPAN_BLOCKS >= anchor->covered) {
+        const int verdict = old_span_judge(&anchor->old, table, span, data, (size_t)bytes);
+        return verdict > 0 ? -EIO : verdict;
+    }
+    memset(data + bytes, 0, sizeof(data) - (size_t)bytes);
+    const int ret = sums_read(anchor, table->fd, span * SPAN_BLOCKS, SPAN_BLOCKS, sums);
+    for (size_t i = 0; ret == 0 && i < SPAN_BLOCKS; i++)
+        if (sums[i] != block_sum(data + i * SUM_BLOCK_BYTES, SUM_BLOCK_BYTES))
+            return -EIO;
+    return ret;
 }
 
-/* A block that is a hole in the file and in the table needs no look. */
-static int table_verify(int fd, int table, const struct sums_anchor *anchor)
+/* A span that is a hole in the file and in the table needs no look. */
+static int spans_verify(int fd, const struct sums_anchor *anchor, const struct old_table *table,
+                        uint64_t end)
 {
-    const uint64_t of_zeros = slot_of_data("", 0), zeros_end = be64toh(anchor->zeros_end);
-    struct sums_header header;
-    ssize_t bytes = file_read_at(table, &header, sizeof(header), 0);
     int ret = 0;
 
-    if (bytes != sizeof(header) || header.token != anchor->value)
-        return (int)MIN(bytes, 0);
-    for (uint64_t block = 0, data = 0; ret == 0; block++) {
-        uint64_t stored = 0;
-        data = data < block ? sums_find_data(fd, block) : data;
-        block = data == block ? block : MIN(data, sums_find_stored(table, block));
-        if (block == UINT64_MAX)
-            break;
-        bytes = file_read_at(table, &stored, sizeof(stored), sums_offset_of(block));
-        const uint64_t slot = slot_of_stored(stored, block < zeros_end);
-        if (bytes < 0)
-            return (int)bytes;
-        if ((slot != of_zeros || data == block) &&
-            (!sums_names_run(&header) || slot_state(slot) == SLOT_BAD))
-            ret = block_verify(fd, block, slot);
+    for (uint64_t span = 0; ret == 0 && span < end; span++) {
+        const uint64_t data = MIN(sums_find_data(fd, SPAN_BYTES, span), end);
+        if (sums_has_table(anchor))
+            span = MIN(data, sums_find_data(table->fd, SPAN_BLOCKS * sizeof(uint32_t), span));
+        else if (!anchor->is_inline || span > 0)
+            span = old_span_find(&anchor->old, table, span, data);
+        ret = span < end ? span_verify(fd, anchor, table, span) : 0;
     }
     return ret;
 }
 
 int checksums_verify(int fd, const char *path)
 {
-    struct sums_anchor anchor = { 0 };
+    struct sums_anchor anchor;
     AUTO_FREE char *table_path = NULL;
-    const ssize_t bytes = fgetxattr(fd, SUMS_XATTR, &anchor, sizeof(anchor));
+    const uint64_t size = (uint64_t)lseek(fd, 0, SEEK_END);
 
-    if (bytes < SUMS_SHORT_ANCHOR_BYTES || anchor.inode != 0)
+    if (sums_anchor_read(fd, &anchor) < 0 || anchor.inode != 0 || anchor.run != SUMS_RUN_CLOSED)
         return 0;
-    if (sums_anchor_has_size(&anchor, bytes) &&
-        (uint64_t)lseek(fd, 0, SEEK_END) != be64toh(anchor.size))
+    if (anchor.has_size && size != anchor.size)
         return -EIO;
-    if (be32toh(anchor.kind) != SUMS_TABLE)
-        return block_verify(fd, 0, be64toh(anchor.value));
     if (asprintf(&table_path, "%s" SUMS_KEPT_SUFFIX, path) < 0) {
         table_path = NULL;
         return -ENOMEM;
     }
-    AUTO_FD table = env_openat(AT_FDCWD, table_path, O_RDONLY | O_CLOEXEC, 0);
-    if (table < 0)
-        return table == -ENOENT ? 0 : table;
-    return table_verify(fd, table, &anchor);
+    AUTO_FD kept = env_openat(AT_FDCWD, table_path, O_RDONLY | O_CLOEXEC, 0);
+    struct old_table table = { .fd = kept };
+    int ret = sums_has_table(&anchor) || anchor.old.kind == OLD_TABLE ? MIN(kept, 0) : 0;
+    if (ret == 0 && anchor.old.kind == OLD_TABLE)
+        ret = old_table_load(&anchor.old, 0, &table);
+    if (ret < 0)
+        return ret == -ENOENT || ret == -ENODATA ? 0 : ret;
+    return spans_verify(fd, &anchor, &table, (size + SPAN_BYTES - 1) / SPAN_BYTES);
 }

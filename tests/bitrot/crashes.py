@@ -4,7 +4,6 @@
 import errno
 import glob
 import os
-import struct
 
 import rot
 from rot import BLOCK, flip, read, write
@@ -12,28 +11,15 @@ from two_faults import brick_on, filled, small_disk
 
 import clinic as clinics
 import harness
+import power
 
 BLOCKS = 80
-TO_THE_END = 0xffffffff
 
 
 def table_of(brick, name):
     gfid = os.getxattr(f"{brick.dir}/{name}", "trusted.gfid").hex()
     table, = glob.glob(f"{brick.dir}/.glusterfs/mortar/bitrot.*/??/{gfid[:8]}-*")
     return table
-
-
-def set_pending(brick, name, value):
-    write(table_of(brick, name), struct.pack(">Q", value), 8)
-
-
-def announce(brick, name, first, end):
-    token, = struct.unpack(">Q", read(table_of(brick, name), 0, 8))
-    set_pending(brick, name, (first << 33 | end << 1) ^ token & ~1)
-
-
-def forget_size(path):
-    os.setxattr(path, rot.ANCHOR, os.getxattr(path, rot.ANCHOR)[:24])
 
 
 def describe_blocks(path, **versions):
@@ -55,18 +41,21 @@ def resume(volume):
     volume.scrub()
 
 
-def a_power_cut_in_a_write_signs_no_rot(test, clinic):
+def a_power_cut_neither_invents_nor_hides_damage(test, clinic):
+    """Without another copy, only damage that is unknown and in a file being written is lost."""
     disk = small_disk(clinic)
     brick = disk.brick("cut")
     volume = rot.Volume(clinic, "cut", "distribute 1", {"performance.write-behind": "off"},
                         [brick]).enable()
-    files = volume.put(image=4 * BLOCK, small=BLOCK)
+    files = volume.put(image=4 * BLOCK, small=BLOCK, idle=2 * BLOCK)
     volume.gluster("bitrot", "signing-time", "600")
-    for name, block in ("image", 0), ("image", 3), ("small", 0):
+    for name, block in ("image", 3), ("idle", 1):
         flip(f"{brick.dir}/{name}", block * BLOCK + 9)
+    test.equal(harness.errno_of(read, volume.root + "/image"), errno.EIO, "known damage")
     test.run(["sync", "-f", disk.dir])
     new = b"n" * 4 * BLOCK
-    for name, block in ("image", 0), ("image", 1), ("small", 0):
+    write(volume.root + "/image", new[:BLOCK])  # its checksums are not synced with it
+    for name, block in ("image", 1), ("small", 0):
         with open(f"{volume.root}/{name}", "r+b", buffering=0) as file:
             os.pwrite(file.fileno(), new[:BLOCK], block * BLOCK)
     disk.shut_down(commits_journal=True)
@@ -76,56 +65,33 @@ def a_power_cut_in_a_write_signs_no_rot(test, clinic):
     resume(volume)
     found = {name: describe_blocks(f"{volume.root}/{name}", o=data, n=new)
              for name, data in files.items()}
-    test.check(found["image"] in ("nooE", "nnoE", "EooE", "EnoE"), str(found))
-    test.check(found["small"] in "nE", str(found))
+    test.check(found["image"] in ("nooE", "nnoE") and found["small"] in "on", str(found))
+    test.equal(found["idle"], "oE", "a file that was not being written")
     volume.delete()
 
 
-def an_interrupted_removal_is_finished(test, clinic):
-    """The files and tables are as a crash leaves them before, in and after the operation."""
-    volume = rot.Volume(clinic, "removed", "distribute 1").enable()
-    brick = volume.bricks[0]
-    files = volume.put(**dict.fromkeys(["uncut", "cut", "punched", "flipped"], BLOCKS * BLOCK))
-    volume.gluster("stop")
-    for name in files:
-        flip(f"{brick.dir}/{name}", 9)
-    for name in "uncut", "cut":
-        announce(brick, name, 2, TO_THE_END)
-        forget_size(f"{brick.dir}/{name}")
-    announce(brick, "punched", 2, 70)
-    set_pending(brick, "flipped", 16)
-    flip(brick.dir + "/uncut", 5 * BLOCK)
-    os.truncate(brick.dir + "/cut", 2 * BLOCK)
-    rot.punch(brick.dir + "/punched", 2 * BLOCK, 3 * BLOCK + 8192)
-    flip(brick.dir + "/punched", 70 * BLOCK)
-    resume(volume)
-    test.equal({name: describe_blocks(f"{volume.root}/{name}", o=data)
-                for name, data in files.items()},
-               {"uncut": "EooooE" + "o" * 74, "cut": "Eo", "flipped": "E" + "o" * 79,
-                "punched": "Eo0000" + "o" * 64 + "E" + "o" * 9}, "the blocks")
-    volume.delete()
-
-
-def a_read_only_disk_shows_an_interrupted_removal(test, clinic):
+def synced_writes_with_stale_checksums_are_read(test, clinic):
+    """All bricks lose power, and one has damage beside the writes."""
     disk = small_disk(clinic)
-    brick = disk.brick("frozen")
-    volume = rot.Volume(clinic, "frozen", "distribute 1", {"storage.health-check-interval": "0"},
-                        [brick]).enable()
-    files = volume.put(cut=BLOCKS * BLOCK, punched=BLOCKS * BLOCK)
-    volume.gluster("stop")
-    announce(brick, "cut", 2, TO_THE_END)
-    forget_size(brick.dir + "/cut")
-    os.truncate(brick.dir + "/cut", 2 * BLOCK)
-    announce(brick, "punched", 2, 70)
-    rot.punch(brick.dir + "/punched", 2 * BLOCK, 3 * BLOCK)
-    test.run(["mount", "-o", "remount,ro", disk.dir])
-    volume.gluster("start")
-    volume.remount()
-    test.equal({name: describe_blocks(f"{volume.root}/{name}", o=data)
-                for name, data in files.items()}, {"cut": "oo", "punched": "oo000" + "o" * 75},
-               "the blocks")
-    test.run(["mount", "-o", "remount,rw", disk.dir])
-    volume.delete()
+    for name, layout in ("three", "replica 3"), ("coded", "disperse 3 redundancy 1"):
+        bricks = [disk.brick(f"{name}{index}") for index in range(3)]
+        volume = rot.Volume(clinic, name, layout, bricks=bricks).enable()
+        data = volume.put(file=8 * BLOCK)["file"]
+        volume.gluster("bitrot", "signing-time", "600")
+        volume.gluster("heal", "disable")
+        flip(bricks[0].dir + "/file", 3 * BLOCK)
+        test.run(["sync", "-f", disk.dir])
+        write(volume.root + "/file", b"n" * 2 * BLOCK, 9)
+        files = {"file": data[:9] + b"n" * 2 * BLOCK + data[2 * BLOCK + 9:]}
+        volume.mount.umount()
+        power.cut([disk], [disk])
+        power.restore([disk])
+        volume.mount.mount()
+        volume.await_true(lambda: rot.contents_or_errno(volume.root + "/file") == files["file"],
+                          "it is read before any repair")
+        test.equal(volume.count("Error count"), 3, "bricks with stale checksums")
+        volume.gluster("heal", "enable")
+        volume.end_with(files)
 
 
 def a_zero_fill_that_runs_out_of_room_is_no_damage(test, clinic):
@@ -160,7 +126,7 @@ def a_failed_change_leaves_a_bad_block_repairable(test, clinic):
         test.equal([test.run(["fallocate", "-z", "-l", str(4 * BLOCK), volume.root + "/zeroed"],
                              ok=None).status,
                     harness.errno_of(write, volume.root + "/written", bytes(4 * BLOCK))],
-                   [1, errno.EIO], "the changes")
+                   [1, errno.ENOSPC], "the changes")
     volume.bring_back(bricks[1])
     volume.end_with(files)
 
@@ -193,29 +159,9 @@ def a_removal_keeps_the_other_checksums(test, clinic):
     volume.delete()
 
 
-def tables_that_name_a_run_still_open(test, clinic):
-    """After a crash, such a table may have checksums of data that has been overwritten."""
-    volume = rot.Volume(clinic, "earlier", "distribute 1").enable()
-    brick = volume.bricks[0]
-    files = volume.put(stopped=2 * BLOCK, crashed=2 * BLOCK)
-    volume.gluster("stop")
-    progress, = glob.glob(brick.dir + "/.glusterfs/mortar/bitrot.*/progress")
-    run, = struct.unpack(">Q", read(progress, 0, 8))
-    set_pending(brick, "stopped", run)
-    set_pending(brick, "crashed", run ^ 2)
-    for name in files:
-        write(f"{brick.dir}/{name}", b"n" * BLOCK)
-    resume(volume)
-    test.equal([describe_blocks(f"{volume.root}/{name}", o=data, n=b"n" * BLOCK)
-                for name, data in files.items()], ["Eo", "no"], "the blocks")
-    volume.delete()
-
-
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
-        a_power_cut_in_a_write_signs_no_rot, an_interrupted_removal_is_finished,
-        a_read_only_disk_shows_an_interrupted_removal,
+        a_power_cut_neither_invents_nor_hides_damage, synced_writes_with_stale_checksums_are_read,
         a_zero_fill_that_runs_out_of_room_is_no_damage,
-        a_failed_change_leaves_a_bad_block_repairable,
-        a_removal_keeps_the_other_checksums, tables_that_name_a_run_still_open]), __doc__,
-                 clinics.add_arguments)
+        a_failed_change_leaves_a_bad_block_repairable, a_removal_keeps_the_other_checksums,
+    ]), __doc__, clinics.add_arguments)

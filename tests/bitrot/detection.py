@@ -7,7 +7,7 @@ import re
 import shutil
 
 import rot
-from rot import BLOCK, flip, read, write
+from rot import BLOCK, PAGE, flip, read, write
 
 import clinic as clinics
 import harness
@@ -94,8 +94,8 @@ def only_the_bad_block_fails(test, clinic):
     for name, offset in ("large", 2 * BLOCK + 7), ("small", 999), ("cold", BLOCK), ("gone", 0):
         flip(f"{brick}/{name}", offset)
     os.truncate(brick + "/cut", 2 * BLOCK + 5)
-    test.check(is_eio(large, 3 * BLOCK - 1, 1) and is_eio(volume.root + "/small"), "EIO")
-    test.equal(read(large, 3 * BLOCK, BLOCK), files["large"][3 * BLOCK:4 * BLOCK], "its neighbour")
+    test.check(is_eio(large, 2 * BLOCK + PAGE - 1, 1) and is_eio(volume.root + "/small"), "EIO")
+    test.equal(read(large, 2 * BLOCK + PAGE), files["large"][2 * BLOCK + PAGE:], "its neighbours")
     test.equal(harness.errno_of(shutil.copyfile, large, large + ".copy"), errno.EIO, "a copy")
     with open(large, "rb") as source, open(large + ".copy", "wb") as target:
         test.equal(harness.errno_of(os.copy_file_range, source.fileno(), target.fileno(), BLOCK,
@@ -107,11 +107,11 @@ def only_the_bad_block_fails(test, clinic):
     test.equal(sorted(re.findall(r"==> BRICK: (\S+)\n path: /(\w+)", clinic.run_fix(finding))),
                [(brick, name) for name in sorted(files)], "the list, also after a restart")
 
-    test.equal(harness.errno_of(write, large, b"a part", 2 * BLOCK), errno.EIO, "a partial write")
+    write(large, b"a part", 2 * BLOCK)
     volume.await_signed()
     test.check(is_eio(large, 2 * BLOCK, 1), "a partial write leaves it bad")
-    write(large, bytes(BLOCK), 2 * BLOCK)
-    test.equal(read(large, 2 * BLOCK, BLOCK), bytes(BLOCK), "a whole write replaces it")
+    write(large, bytes(PAGE), 2 * BLOCK)
+    test.equal(read(large, 2 * BLOCK, PAGE), bytes(PAGE), "a whole write replaces it")
     with open(volume.root + "/small", "wb") as file:
         file.write(b"restored")
     os.truncate(volume.root + "/cut", BLOCK)
@@ -122,27 +122,21 @@ def only_the_bad_block_fails(test, clinic):
 
     volume.await_signed()
     flip(brick + "/large", 100)
-    test.equal(harness.errno_of(write, large, b"beside", 5000), errno.EIO, "beside unnoticed rot")
+    write(large, b"beside", 500)
     volume.await_signed()
     test.check(is_eio(large, 0, 1), "rot is not signed with a later write")
     volume.delete()
 
 
-def an_open_image_is_signed_while_it_is_written(test, clinic):
+def a_lost_write_is_noticed_at_once(test, clinic):
     volume = rot.Volume(clinic, "i", "distribute 1").enable()
-    image, expected = volume.root + "/image", bytearray(volume.random.randbytes(40 * BLOCK))
-    with open(image, "w+b", buffering=0) as file:
-        file.write(expected)
-        file.truncate(1 << 32)
-
-        def is_caught():
-            os.pwrite(file.fileno(), b"hot", 39 * BLOCK)
-            os.pwrite(fd := os.open(volume.bricks[0].dir + "/image", os.O_WRONLY),
-                      volume.random.randbytes(8), 0)
-            os.close(fd)
-            return is_eio(image, 0, 1)
-
-        volume.await_true(is_caught, "rot in a cold block is noticed")
+    volume.gluster("bitrot", "signing-time", "600")
+    for name, size in ("image", 40 * BLOCK), ("small", 3 * PAGE):
+        old = volume.random.randbytes(size)
+        write(f"{volume.root}/{name}", old)
+        write(f"{volume.root}/{name}", b"n" * PAGE, PAGE)
+        write(f"{volume.bricks[0].dir}/{name}", old[PAGE:2 * PAGE], PAGE)
+        test.check(is_eio(f"{volume.root}/{name}", PAGE, 1), name)
     volume.delete()
 
 
@@ -212,6 +206,6 @@ def a_scrub_goes_on_after_a_restart(test, clinic):
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
-        commands_answer_like_glusterfs, only_the_bad_block_fails,
-        an_open_image_is_signed_while_it_is_written, writes_and_crashes_cause_no_report,
-        a_scrub_goes_on_after_a_restart]), __doc__, clinics.add_arguments)
+        commands_answer_like_glusterfs, only_the_bad_block_fails, a_lost_write_is_noticed_at_once,
+        writes_and_crashes_cause_no_report, a_scrub_goes_on_after_a_restart,
+    ]), __doc__, clinics.add_arguments)

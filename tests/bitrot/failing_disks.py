@@ -6,7 +6,7 @@ import os
 
 import rot
 from rot import BLOCK, flip, read, write
-from two_faults import SIZE, small_disk
+from two_faults import SIZE, outcome_of, small_disk
 
 import clinic as clinics
 import harness
@@ -27,11 +27,13 @@ def a_passing_read_error_costs_no_block(test, clinic):
     for name, data in files.items():
         path = f"{volume.root}/{name}"
         os.setxattr(f"{brick.dir}/{name}", UNREADABLE, b"")
-        errors = [harness.errno_of(write, path, b"new", 9), harness.errno_of(write, path, b"new"),
-                  harness.errno_of(os.truncate, path, 500)]
-        test.equal(errors, [errno.EIO] * 3, f"changes to a part of a block of {name}")
+        volume.scrub()
+        test.equal(volume.count("Error count"), 1, f"{name} is listed")
+        for change in lambda path: write(path, b"new", 9), lambda path: os.truncate(path, 500):
+            data = outcome_of(data, change, path)
         os.removexattr(f"{brick.dir}/{name}", UNREADABLE)
         test.check(not harness.errno_of(read, path) and read(path) == data, f"{name} is back")
+        volume.await_repaired()
     os.setxattr(brick.dir + "/large", UNREADABLE, b"")
     write(volume.root + "/large", b"w" * BLOCK)
     os.removexattr(brick.dir + "/large", UNREADABLE)
@@ -75,7 +77,7 @@ def a_read_only_disk_is_read_and_checked(test, clinic):
         test.check(not harness.errno_of(read, path) and read(path) == data, name)
     test.equal(harness.errno_of(read, volume.root + "/rotten", 0, 9), errno.EIO, "the rot")
     with open(volume.root + "/grown", "rb", buffering=0) as grown:
-        test.equal(harness.errno_of(grown.seek, BLOCK, os.SEEK_DATA), errno.EIO, "a wrong size")
+        test.equal(grown.seek(0, os.SEEK_END), BLOCK, "a wrong size")
     test.run(["mount", "-o", "remount,rw", disk.dir])
     for name in "large", "written":
         write(f"{volume.root}/{name}", b"later", BLOCK)

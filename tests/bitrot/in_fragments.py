@@ -1,19 +1,16 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A client that changes a bad block of a dispersed file rebuilds it, without the heal daemon."""
+"""A change to a bad block of a fragment goes ahead, and the other fragments repair it."""
 import concurrent.futures
-import errno
 import os
 import subprocess
 
 import rot
-from rot import BLOCK, append, flip, punch, read, write
+from rot import BLOCK, append, flip, punch, write
 
 import clinic as clinics
 import harness
 import nlm
-
-USER = 1234
 
 
 def changes(block):
@@ -50,7 +47,7 @@ def check_without(volume, bricks, files):
         files[name] = b"later" + files[name][5:]
 
 
-def every_change_leaves_full_redundancy(test, clinic):
+def every_change_is_repaired_to_full_redundancy(test, clinic):
     for name, data_bricks, redundancy in ("narrow", 2, 1), ("odd", 3, 1), ("wide", 4, 2):
         volume = dispersed(clinic, name, data_bricks, redundancy)
         cases = changes(data_bricks * BLOCK)
@@ -62,7 +59,9 @@ def every_change_leaves_full_redundancy(test, clinic):
                     flip(f"{brick.dir}/{file}", block * BLOCK + 9)
                 change(f"{volume.root}/{file}")
                 files[file] = rot.changed(files[file], change)
-            check_without(volume, absent, files)
+        volume.scrub()
+        volume.await_repaired()
+        check_without(volume, absent, files)
         volume.bring_back(*absent)
         volume.end_with(files)
 
@@ -79,52 +78,25 @@ def parallel_writers_share_a_bad_block(test, clinic):
         for at, page in pages.items():
             data[at:at + len(page)] = page
         files = {"file": bytes(data)}
-        check_without(volume, volume.bricks[2:], files)
+    volume.scrub()
+    volume.await_repaired()
+    check_without(volume, volume.bricks[2:], files)
     volume.bring_back(volume.bricks[2])
     volume.end_with(files)
 
 
-def a_squashed_client_rebuilds_its_own_file(test, clinic):
-    volume = dispersed(clinic, "squash", 2, 1)
-    files = volume.put(file=4 * BLOCK)
-    path = volume.root + "/file"
-    os.chown(path, USER, USER)
-    os.chmod(path, 0o600)
-    volume.gluster("set", "server.root-squash", "on")
-    volume.await_true(lambda: harness.errno_of(read, path) == errno.EACCES, "root is squashed")
-    descriptor = os.open(volume.root, os.O_PATH)
-    with without_heal(clinic):
-        flip(volume.bricks[0].dir + "/file", 9000)
-        subprocess.run(["dd", "of=file", "conv=notrunc,fsync", "status=none"], input=b"new",
-                       user=USER, group=USER, cwd=f"/proc/self/fd/{descriptor}", check=True,
-                       pass_fds=[descriptor])
-    os.close(descriptor)
-    test.equal(volume.count("Error count"), 0, "damaged files")
-    test.check("Number of entries: 1" not in volume.gluster("heal", "info"), "nothing is stale")
-    volume.gluster("set", "server.root-squash", "off")
-    volume.end_with({"file": b"new" + files["file"][3:]})
-
-
-def a_lost_block_takes_only_whole_changes(test, clinic):
+def a_whole_change_replaces_a_lost_block(_test, clinic):
     volume = dispersed(clinic, "lost", 2, 1)
-    cases = changes(2 * BLOCK)
-    cases["emptied"] = 4, lambda path: os.truncate(path, 0)
-    cases["cut-off"] = 4, lambda path: os.truncate(path, 777)
-    cases["last"] = 4, lambda path: write(path, b"n" * 5120, 8 * BLOCK)
+    cases = {"whole": changes(2 * BLOCK)["whole"],
+             "emptied": (4, lambda path: os.truncate(path, 0)),
+             "cut-off": (4, lambda path: os.truncate(path, 777)),
+             "last": (4, lambda path: write(path, b"n" * 5120, 8 * BLOCK))}
     files = volume.put(**dict.fromkeys(cases, 8 * BLOCK + 5000))
     for file, (block, change) in cases.items():
-        copies = [f"{brick.dir}/{file}" for brick in volume.bricks[:2]]
-        for copy in copies:
-            flip(copy, block * BLOCK + 9)
-        if file in ("whole", "emptied", "cut-off", "last"):
-            change(f"{volume.root}/{file}")
-            files[file] = rot.changed(files[file], change)
-            continue
-        try:
-            change(f"{volume.root}/{file}")
-            test.check(False, f"{file}: the change is refused")
-        except (OSError, subprocess.CalledProcessError):
-            flip(copies[0], block * BLOCK + 9)  # as if a read error had passed
+        for brick in volume.bricks[:2]:
+            flip(f"{brick.dir}/{file}", block * BLOCK + 9)
+        change(f"{volume.root}/{file}")
+        files[file] = rot.changed(files[file], change)
     volume.scrub()
     volume.end_with(files)
 
@@ -156,23 +128,9 @@ def a_stream_of_writes_replaces_a_lost_block(_test, clinic):
     volume.end_with(files)
 
 
-def a_rollback_leaves_a_bad_block_repairable(test, clinic):
-    """The write covers one brick's bad block, and ends inside another's."""
-    volume = dispersed(clinic, "undone", 2, 1)
-    files = volume.put(file=16 * BLOCK)
-    clinics.unplug_disk(volume.bricks[2])
-    write(volume.root + "/file", files["file"][-9:], 16 * BLOCK - 9)
-    flip(volume.bricks[1].dir + "/file", BLOCK + 9)
-    flip(volume.bricks[0].dir + "/file", 3 * BLOCK - 9)
-    test.equal(harness.errno_of(write, volume.root + "/file", b"n" * (300 << 10), 2 * BLOCK),
-               errno.EIO, "the write")
-    volume.bring_back(volume.bricks[2])
-    volume.end_with(files)
-
-
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
-        every_change_leaves_full_redundancy, parallel_writers_share_a_bad_block,
-        a_squashed_client_rebuilds_its_own_file, a_lost_block_takes_only_whole_changes,
-        a_stream_of_writes_replaces_a_lost_block, a_rollback_leaves_a_bad_block_repairable,
-        a_replaced_end_can_be_continued]), __doc__, clinics.add_arguments)
+        every_change_is_repaired_to_full_redundancy, parallel_writers_share_a_bad_block,
+        a_whole_change_replaces_a_lost_block, a_replaced_end_can_be_continued,
+        a_stream_of_writes_replaces_a_lost_block,
+    ]), __doc__, clinics.add_arguments)

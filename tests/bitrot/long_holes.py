@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Holes of any length are signed, though they have no slots of their own."""
+"""Holes of any length are protected, though they take no room in a table."""
 import errno
 import os
 
@@ -107,7 +107,8 @@ def programs_that_skip_holes_are_not_misled(test, clinic):
     for name, brick in enumerate(volume.bricks):
         write(f"{brick.dir}/{name}", b"stray")
         with open(f"{volume.root}/{name}", "rb", buffering=0) as file:
-            test.equal(file.seek(0, os.SEEK_DATA), 16 * BLOCK, f"the data of {name}")
+            test.check(file.seek(0, os.SEEK_DATA) in (0, 16 * BLOCK), f"the data of {name}")
+        test.equal(read(f"{volume.root}/{name}"), bytes(16 * BLOCK) + b"data", f"all of {name}")
     volume.delete()
 
 
@@ -123,7 +124,7 @@ def a_cut_through_terabytes_of_holes_is_repaired(test, clinic):
     volume.delete()
 
 
-def a_zeroed_slot_lets_no_stale_hole_win(test, clinic):
+def a_zeroed_table_lets_no_stale_hole_win(test, clinic):
     volume = rot.Volume(clinic, "zeroed", "replica 2").enable()
     current, stale = volume.bricks
     write(volume.root + "/file", b"data")
@@ -132,7 +133,7 @@ def a_zeroed_slot_lets_no_stale_hole_win(test, clinic):
     clinics.unplug_disk(stale)
     write(volume.root + "/file", b"only copy", 64 * BLOCK)
     volume.await_true(lambda: "Signing:" not in volume.status(), "it is signed")
-    write(table_of(current, "file"), bytes(512), 512)
+    write(table_of(current, "file"), bytes(512), 64 * BLOCK // 1024)
     volume.scrub()
     test.equal(volume.count("Error count"), 1, "damaged files")
     volume.bring_back(stale)
@@ -166,5 +167,5 @@ if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         bytes_anywhere_in_a_hole_are_damage, changes_in_a_hole_are_no_damage,
         a_table_stays_small_whatever_happens_to_holes, programs_that_skip_holes_are_not_misled,
-        a_cut_through_terabytes_of_holes_is_repaired, a_zeroed_slot_lets_no_stale_hole_win,
+        a_cut_through_terabytes_of_holes_is_repaired, a_zeroed_table_lets_no_stale_hole_win,
         the_quarantine_checks_holes_without_reading_them]), __doc__, clinics.add_arguments)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Signed blocks that the disk has turned into holes, or cut off, are never copied as zeros."""
+"""Blocks that the disk has turned into holes, or cut off, are never copied as zeros."""
 import errno
 import glob
 import itertools
@@ -75,15 +75,13 @@ def a_short_write_hides_no_cut(test, clinic):
         for file, (_, size) in cases.items():
             start = size - size % BLOCK
             os.truncate(f"{brick}/{file}", size)
-            test.equal(harness.errno_of(rot.write, f"{volume.root}/{file}", b"n" * 4096, start),
-                       errno.EIO if name == "one" else 0, f"the write to {file}")
+            rot.write(f"{volume.root}/{file}", b"n" * 4096, start)
             files[file] = files[file][:start] + b"n" * 4096 + files[file][start + 4096:]
         volume.await_signed()
         volume.scrub()
         if name == "one":
-            for file, (_, size) in cases.items():
-                test.equal(harness.errno_of(read, f"{volume.root}/{file}", size - size % BLOCK, 1),
-                           errno.EIO, file)
+            for file in cases:
+                test.equal(harness.errno_of(read, f"{volume.root}/{file}"), errno.EIO, file)
                 os.unlink(f"{volume.root}/{file}")
         else:
             volume.await_repaired()
@@ -98,7 +96,8 @@ def a_seek_skips_no_part_of_a_lost_block(test, clinic):
     test.run(["fallocate", "--punch-hole", f"--offset={BLOCK + 8192}", f"--length={BLOCK - 8192}",
               volume.bricks[0].dir + "/file"])
     with open(volume.root + "/file", "rb", buffering=0) as file:
-        test.equal(harness.errno_of(file.seek, BLOCK + 8192, os.SEEK_DATA), errno.EIO, "SEEK_DATA")
+        test.equal((file.seek(BLOCK + 8192, os.SEEK_DATA), file.seek(0, os.SEEK_HOLE)),
+                   (BLOCK + 8192, 3 * BLOCK), "the next data and the first hole")
     os.unlink(volume.root + "/file")
     volume.delete()
 
@@ -256,7 +255,7 @@ def a_wrong_size_is_noticed_outside_signed_blocks(test, clinic):
         second = clinic.pool.mount(name, args=rot.UNCACHED)
         for file, data in files.items():
             if copies == 1:
-                test.equal(test.run(["cat", f"{second.dir}/{file}"], ok=None).status, 1, file)
+                test.check(read(f"{second.dir}/{file}") == data, file)
                 os.unlink(f"{second.dir}/{file}")
             else:
                 test.equal(os.stat(f"{second.dir}/{file}").st_size, len(data), "size of " + file)
@@ -265,15 +264,14 @@ def a_wrong_size_is_noticed_outside_signed_blocks(test, clinic):
             volume.scrub()
             volume.await_repaired()
             volume.await_true(lambda: volume.gluster("heal", "info").count("entries: 0") == 3,
-                              "the replica that has refused a write is healed")
+                              "nothing is left to heal")
             test.equal([(file, brick.dir) for file, data in files.items()
                         for brick in volume.bricks[:copies] if read(f"{brick.dir}/{file}") != data],
                        [], "wrong copies")
         volume.delete()
 
 
-def a_size_that_is_wrong_by_gigabytes_gives_no_data(test, clinic):
-    """Beyond 8 GiB of difference, the blocks have no marks of their own."""
+def a_size_that_is_wrong_by_gigabytes_is_not_shown(test, clinic):
     huge, far = 20 << 30, 15 << 30
     volume = rot.Volume(clinic, "far", "distribute 1").enable()
     files = volume.put(grown=BLOCK + 9, shrunk=BLOCK + 9)
@@ -282,22 +280,20 @@ def a_size_that_is_wrong_by_gigabytes_gives_no_data(test, clinic):
     os.truncate(volume.bricks[0].dir + "/grown", huge)
     os.truncate(volume.bricks[0].dir + "/shrunk", 3 * BLOCK)
     for moment in "at first", "after a scrub and a restart":
-        for name, data in files.items():
-            path = f"{volume.root}/{name}"
-            test.equal(harness.errno_of(read, path, far, 9), errno.EIO, f"{name}, {moment}")
-            test.equal(harness.errno_of(rot.write, path, b"x", far + BLOCK), errno.EIO, "a write")
-            test.equal(harness.errno_of(os.truncate, path, far + BLOCK), errno.EIO, "a truncation")
-            test.equal(read(path, 0, BLOCK), data[:BLOCK], "its good block")
+        test.equal([read(f"{volume.root}/{name}", far, 9) for name in files], [b"", bytes(9)],
+                   moment)
+        test.check(read(volume.root + "/grown") == files["grown"], "its data")
         volume.scrub()
+        test.equal(volume.count("Error count"), 2, "damaged files")
         volume.mount.umount()
         volume.gluster("stop")
         volume.gluster("start")
         volume.mount = clinic.pool.mount("far", args=rot.UNCACHED)
         volume.root = volume.mount.dir
-    os.truncate(volume.root + "/grown", BLOCK)
-    test.equal(read(volume.root + "/grown"), files["grown"][:BLOCK], "the damage is truncated away")
-    harness.write_text(volume.root + "/shrunk", "restored")
-    test.equal(read(volume.root + "/shrunk"), b"restored", "the file is replaced")
+    for name in files:
+        rot.append(f"{volume.root}/{name}")
+    test.equal([os.stat(f"{volume.bricks[0].dir}/{name}").st_size for name in files],
+               [BLOCK + 13, huge + 4], "the sizes after an append")
     volume.await_repaired()
     volume.delete()
 
@@ -311,16 +307,16 @@ def a_size_that_is_wrong_by_gigabytes_gives_no_data(test, clinic):
     volume.delete()
 
 
-def an_append_needs_a_known_end(test, clinic):
+def an_append_follows_the_recorded_end(test, clinic):
     volume = rot.Volume(clinic, "every", "replica 3").enable()
-    volume.put(log=2 * BLOCK + 100000)
+    size = len(volume.put(log=2 * BLOCK + 25 * rot.PAGE)["log"])
     for brick in volume.bricks:
         os.truncate(brick.dir + "/log", 2 * BLOCK)
-    second = clinic.pool.mount("every")  # the first one may have cached the size
-    with open(second.dir + "/log", "ab", buffering=0) as log:
-        error = harness.errno_of(log.write, b"one more line") or harness.errno_of(os.fsync, log)
+    second = clinic.pool.mount("every", args=rot.UNCACHED)
+    rot.append(second.dir + "/log")
+    test.equal((read(second.dir + "/log", size), rot.contents_or_errno(second.dir + "/log")),
+               (b"line", errno.EIO), "the new end, and the whole file")
     second.umount()
-    test.equal(error, errno.EIO, "the append")
     os.unlink(volume.root + "/log")
     volume.delete()
 
@@ -372,7 +368,7 @@ def a_stale_replica_confirms_no_size(test, clinic):
     volume.scrub()  # reset-brick asks for it
     volume.gluster("reset-brick", stale.name, "start")
     rot.write(volume.root + "/grown", files["grown"][:9], 0)
-    for name, blocks in ("small", 5), ("large", 70000):  # more than a brick marks at once
+    for name, blocks in ("small", 5), ("large", 70000):
         os.truncate(f"{volume.root}/{name}", blocks * BLOCK)
     volume.await_true(lambda: "Signing:" not in volume.status(), "the running brick has signed")
     with open(current.dir + "/grown", "ab") as copy:
@@ -410,7 +406,7 @@ def bytes_in_a_hole_or_an_empty_file_are_damage(test, clinic):
         for file in sizes:
             rot.write(f"{volume.bricks[0].dir}/{file}", b"garbage")
         volume.remount()
-        expected = {file: errno.EIO if name == "bare" else bytes(min(size, 9))
+        expected = {file: errno.EIO if name == "bare" and size else bytes(min(size, 9))
                     for file, size in sizes.items()} | {"filled": b"line"}
         paths = {file: f"{volume.root}/{file}" for file in expected}
         test.equal({file: harness.errno_of(read, path, 0, 9) or read(path, 0, 9)
@@ -432,12 +428,12 @@ def a_table_is_as_small_as_its_file_allows(test, clinic):
         rot.write(path, b"data", offset)
     volume.await_signed()
     table, = glob.glob(brick + "/.glusterfs/mortar/bitrot.*/??/*")
-    test.check(os.stat(table).st_blocks * 512 < 1 << 20, "long holes have no slots")
+    test.check(os.stat(table).st_blocks * 512 < 1 << 20, "long holes take no room")
     rot.flip(brick + "/file", far // 2)
     volume.scrub()
     test.equal(volume.count("Error count"), 1, "the scrub finds the rot")
     os.truncate(path, BLOCK)
-    volume.await_true(lambda: os.stat(table).st_size < 99, "the table shrinks")
+    volume.await_true(lambda: os.stat(table).st_size <= 128, "the table shrinks")
     test.equal(read(path, 0, 5), b"data\0", "the rest of the file")
     os.truncate(path, 1 << 30)
     volume.await_signed()
@@ -465,14 +461,13 @@ def a_repair_restores_trailing_zeros(test, clinic):
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
-        without_a_good_copy_they_fail, an_append_hides_no_cut,
-        a_short_write_hides_no_cut, a_seek_skips_no_part_of_a_lost_block,
-        a_damaged_size_moves_no_append, an_append_needs_a_known_end,
+        without_a_good_copy_they_fail, an_append_hides_no_cut, a_short_write_hides_no_cut,
+        a_seek_skips_no_part_of_a_lost_block, a_damaged_size_moves_no_append,
         a_listing_shows_no_damaged_size, no_cache_keeps_a_damaged_size,
-        a_sparse_copy_skips_no_lost_data,
-        no_reply_shows_the_size_of_a_cut_file, a_wrong_size_is_noticed_outside_signed_blocks,
-        a_size_that_is_wrong_by_gigabytes_gives_no_data,
-        a_heal_spreads_no_damaged_size, a_stale_replica_confirms_no_size,
-        a_repair_restores_trailing_zeros, bytes_in_a_hole_or_an_empty_file_are_damage,
-        a_table_is_as_small_as_its_file_allows,
-        a_new_replica_gets_the_right_data]), __doc__, clinics.add_arguments)
+        a_sparse_copy_skips_no_lost_data, no_reply_shows_the_size_of_a_cut_file,
+        a_wrong_size_is_noticed_outside_signed_blocks,
+        a_size_that_is_wrong_by_gigabytes_is_not_shown, an_append_follows_the_recorded_end,
+        a_new_replica_gets_the_right_data, a_heal_spreads_no_damaged_size,
+        a_stale_replica_confirms_no_size, bytes_in_a_hole_or_an_empty_file_are_damage,
+        a_table_is_as_small_as_its_file_allows, a_repair_restores_trailing_zeros,
+    ]), __doc__, clinics.add_arguments)

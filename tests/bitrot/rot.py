@@ -11,7 +11,8 @@ sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import clinic as clinics
 import harness
 
-BLOCK = 128 << 10
+PAGE = 4096         # has one checksum
+BLOCK = 32 * PAGE   # is listed and repaired together
 ANCHOR = "trusted.bit-rot.mortar"
 UNCACHED = ["--direct-io-mode=enable", "--attribute-timeout=0"]
 
@@ -39,7 +40,6 @@ def write(path, data, offset=0):
 
 
 def contents_or_errno(path):
-    """One block at a time, because a read fails if each replica has a bad block in it."""
     data = b""
     try:
         while block := read(path, len(data), BLOCK):

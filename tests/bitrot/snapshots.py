@@ -55,8 +55,7 @@ def damage_stays_visible(test, clinic):
         for name in "known", "small", "unseen", "later":
             test.equal(harness.errno_of(read, f"{root}/{name}", 0, 9), errno.EIO, f"{what}: {name}")
             test.equal(read(f"{root}/{name}", BLOCK), files[name][BLOCK:], "its other block")
-        test.equal(harness.errno_of(read, root + "/grown", 2 * BLOCK, 9), errno.EIO,
-                   f"{what}: a block that the disk has added")
+        test.equal(read(root + "/grown"), files["grown"], f"{what}: a file that has grown")
         test.equal(read(root + "/changed"), files["changed"], f"{what}: a good file")
 
     clinic.here.gluster("snapshot", "clone", "twin", "one")

@@ -41,11 +41,11 @@ def small_disk(clinic):
     return clinic.disk
 
 
-def brick_on(clinic, file_system, size):
+def brick_on(clinic, file_system, size, options="loop"):
     image, disk = clinic.test.fresh_dir(file_system) + "/image", f"{clinic.here.dir}/{file_system}"
     os.mkdir(disk)
     for words in (["truncate", "--size=" + size, image], ["mkfs." + file_system, "-q", image],
-                  ["mount", "-o", "loop", image, disk]):
+                  ["mount", "-o", options, image, disk]):
         clinic.test.run(words)
     return cluster.Brick(clinic.here, disk + "/brick")
 
@@ -64,7 +64,8 @@ def a_full_disk_hides_no_damage(test, clinic):
     def check_damaged(when):
         volume.remount()
         test.equal([test.run(["cat", f"{volume.root}/{name}"], ok=None).status for name in names],
-                   [1] * len(names), f"cat {when}")
+                   [1, 1, 1, 0], f"cat {when}")
+        test.equal(os.stat(volume.root + "/grown").st_size, 50, "the size of the last")
         test.equal(volume.count("Error count"), len(names), f"damaged files {when}")
 
     with filled(test, disk):
@@ -89,7 +90,7 @@ def a_write_that_finds_no_room_keeps_the_checksums(test, clinic):
     volume.gluster("set", "storage.reserve", "99")
     volume.await_true(lambda: harness.errno_of(write, volume.root + "/new", b"x"), "it is full")
     test.equal([harness.errno_of(write, f"{volume.root}/{name}", b"n" * 6 * BLOCK)
-                for name in files], [errno.EIO, errno.ENOSPC], "writes that cover the files")
+                for name in files], [errno.ENOSPC] * 2, "writes that cover the files")
     volume.gluster("set", "storage.reserve", "0")
     volume.await_signed()
     test.equal({name: rot.contents_or_errno(f"{volume.root}/{name}") for name in files},
@@ -141,7 +142,9 @@ def a_short_write_into_a_bad_block_leaves_a_good_source(test, clinic):
     volume.bring_back(bricks[2])
     volume.gluster("heal", "enable")
     volume.await_repaired()
-    test.check(rot.contents_or_errno(path) in (data, data[:BLOCK] + b"n" * 4 * BLOCK), "the file")
+    found = read(path)
+    written = len(found) - BLOCK - len(found[BLOCK:].lstrip(b"n"))
+    test.check(found == data[:BLOCK] + b"n" * written + data[BLOCK + written:], "the file")
     volume.delete()
 
 
@@ -169,8 +172,8 @@ def the_quarantine_restores_no_rot(test, clinic):
 
 
 def a_full_btrfs_drops_no_checksums(test, clinic):
-    """There even a slot cannot be overwritten."""
-    brick = brick_on(clinic, "btrfs", "300M")
+    """There even a checksum cannot be overwritten."""
+    brick = brick_on(clinic, "btrfs", "300M", "loop,nodatasum")
     disk = os.path.dirname(brick.dir)
     volume = rot.Volume(clinic, "btrfs", "distribute 1", {"storage.reserve": "0"}, [brick]).enable()
     volume.put(file=SIZE)
@@ -211,8 +214,8 @@ def a_brick_that_was_away_still_repairs(test, clinic):
         volume = rot.Volume(clinic, name, layout, {"performance.write-behind": "off"}).enable()
         damaged, absent, _ = volume.bricks
         if name == "pair":
-            cases = [(verb, change) for verb in (*operations, "append")
-                     for change in (512, -1000, -3 * BLOCK)]
+            cases = [(verb, change) for verb in operations for change in (512, -1000, -3 * BLOCK)]
+            cases.append(("append", 512))
         else:
             cases = [(verb, 512) for verb in operations]
         files = volume.put(**{f"{verb}{change}": SIZE for verb, change in cases})
@@ -221,28 +224,8 @@ def a_brick_that_was_away_still_repairs(test, clinic):
             file = f"{verb}{change}"
             os.truncate(f"{damaged.dir}/{file}", os.stat(f"{damaged.dir}/{file}").st_size + change)
             error = harness.errno_of(operations.get(verb, append), f"{volume.root}/{file}")
-            if verb == "append":
-                test.equal(error, errno.EIO, "an append to an unknown end")
-            if verb == "written" and not error:
-                files[file] = b"new" + files[file][3:]
-        volume.bring_back(absent)
-        volume.end_with(files)
-
-
-def a_change_in_a_bad_block_leaves_it_repairable(test, clinic):
-    """Only the absent brick has the rest of the block."""
-    operations = {"longer": lambda path: os.truncate(path, SIZE + 9000),
-                  "shorter": lambda path: os.truncate(path, SIZE - 1000),
-                  "written": lambda path: write(path, bytes(1024), 4 * BLOCK), "append": append}
-    for name, layout, offset in (("two", "replica 2", 4 * BLOCK + 2000),
-                                 ("three", "disperse 3 redundancy 1", 2 * BLOCK + 1000)):
-        volume = rot.Volume(clinic, name, layout, {"performance.write-behind": "off"}).enable()
-        absent, damaged = volume.bricks[0], volume.bricks[-1]
-        files = volume.put(**dict.fromkeys(operations, SIZE))
-        clinics.unplug_disk(absent)
-        for file, operation in operations.items():
-            flip(f"{damaged.dir}/{file}", offset)
-            test.check(harness.errno_of(operation, f"{volume.root}/{file}"), f"{name}: {file}")
+            test.check(not error or verb == "read", f"{file} is not refused")
+            files[file] = rot.changed(files[file], operations.get(verb, append))
         volume.bring_back(absent)
         volume.end_with(files)
 
@@ -256,8 +239,6 @@ def a_returning_fragment_supplies_what_the_others_lack(test, clinic):
     size = 8 * BLOCK + 5120
     operations = {"longer": lambda path: os.truncate(path, 12 * BLOCK),
                   "far": lambda path: write(path, bytes(4096), 12 * BLOCK),
-                  "shorter": lambda path: os.truncate(path, 8 * BLOCK + 2048),
-                  "inside": lambda path: write(path, b"n" * 2048, 8 * BLOCK),
                   "elsewhere": lambda path: write(path, b"n" * 4096)}
     for name, data_bricks, redundancy in ("narrow", 2, 1), ("wide", 4, 2):
         layout = f"disperse {data_bricks + redundancy} redundancy {redundancy}"
@@ -406,14 +387,13 @@ def a_repair_keeps_holes(test, clinic):
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
-        a_full_disk_hides_no_damage, a_full_brick_starts_and_signs_later,
-        a_brick_that_was_away_still_repairs,
-        a_change_in_a_bad_block_leaves_it_repairable, what_all_copies_have_gained_is_not_cut,
-        a_returning_fragment_supplies_what_the_others_lack,
-        a_change_at_a_damaged_end_leaves_it_repairable, a_bad_block_outlasts_a_disabled_heal,
-        a_cut_loses_no_unsigned_end, a_damaged_brick_that_dies_in_a_write_is_repaired,
-        a_restored_file_keeps_its_checksums_in_a_power_cut, a_full_btrfs_drops_no_checksums,
-        a_write_that_finds_no_room_keeps_the_checksums, the_quarantine_restores_no_rot,
+        a_full_disk_hides_no_damage, a_write_that_finds_no_room_keeps_the_checksums,
         a_write_that_stops_halfway_neither_hides_nor_invents_rot,
-        a_short_write_into_a_bad_block_leaves_a_good_source,
-        a_repair_keeps_holes]), __doc__, clinics.add_arguments)
+        a_short_write_into_a_bad_block_leaves_a_good_source, the_quarantine_restores_no_rot,
+        a_full_btrfs_drops_no_checksums, a_full_brick_starts_and_signs_later,
+        a_brick_that_was_away_still_repairs, a_returning_fragment_supplies_what_the_others_lack,
+        a_bad_block_outlasts_a_disabled_heal, a_change_at_a_damaged_end_leaves_it_repairable,
+        a_cut_loses_no_unsigned_end, a_damaged_brick_that_dies_in_a_write_is_repaired,
+        a_restored_file_keeps_its_checksums_in_a_power_cut, what_all_copies_have_gained_is_not_cut,
+        a_repair_keeps_holes,
+    ]), __doc__, clinics.add_arguments)

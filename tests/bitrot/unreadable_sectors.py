@@ -155,37 +155,21 @@ def an_unreadable_last_page_is_healed(test, clinic):
         volume.delete()
 
 
-def a_scrub_does_not_vouch_for_what_it_cannot_sign(test, clinic):
-    volume, data = spoiled_volume(clinic, "unsigned", 2)
+def an_unreadable_sector_is_repaired(test, clinic):
+    """btrfs has checksums of its own, so its files get none."""
+    volume, data = spoiled_volume(clinic, "sector", 2)
     spoiled, good = volume.bricks
+    volume.gluster("heal", "disable")
     volume.enable().scrub()
-    test.equal(volume.count("Number of Skipped files"), 1, "skipped files")
+    test.equal(volume.count("Error count"), 1, "damaged files")
+    test.equal([rot.ANCHOR in os.listxattr(brick.dir + "/file") for brick in volume.bricks],
+               [False, True], "which copies have checksums")
     result = try_replacing(volume, good)[1]
-    test.check(result.status != 0 and "cannot read a file" in result.text, result.text)
-    result = try_replacing(volume, spoiled)[1]
-    test.check(result.status == 0, result.text)
-    volume.end_with({"file": data})
-
-
-def a_file_with_unreadable_checksums_is_reported(test, clinic):
-    disk = Disk(clinic, "table", options="loop,max_inline=0")
-    volume = rot.Volume(clinic, "table", "replica 2", None,
-                        [disk.brick, *clinic.pool.new_bricks(1)]).enable()
-    files = volume.put(file=AFTER)
-    table, = glob.glob(disk.brick.dir + "/.glusterfs/mortar/bitrot.*/??/*")
-    start = read(table, 0, 32)
-    volume.mount.umount()
-    volume.gluster("stop")
-    disk.spoil(start)
-    volume.gluster("start")
-    volume.mount.mount()
-    volume.scrub()
-    test.check(volume.count("Error count") == 1 and "/file" in volume.status(), volume.status())
-    clinic.see("BITROT_DAMAGE", "critical")
-    test.run(["cp", volume.root + "/file", volume.root + "/copy"])
-    os.rename(volume.root + "/copy", volume.root + "/file")
+    test.check(result.status != 0 and "bad blocks" in result.text, result.text)
+    volume.gluster("heal", "enable")
     volume.await_repaired()
-    volume.end_with(files)
+    test.check(pathlib.Path(spoiled.dir, "file").read_bytes() == data, "the repaired copy")
+    volume.end_with({"file": data})
 
 
 def a_scrub_that_paused_for_days_is_not_recent(test, clinic):
@@ -225,7 +209,7 @@ def check_good_brick_stays(volume):
 
 
 def a_power_cut_erases_no_finding(test, clinic):
-    disk = Disk(clinic, "cut")
+    disk = Disk(clinic, "cut", options="loop,commit=3000,nodatasum")
     volume = rotten_pair(clinic, disk, "cut")
     volume.scrub()
     test.run(["cp", disk.image, disk.image + ".cut"])
@@ -268,8 +252,7 @@ if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         another_replica_is_read, the_only_copy_gives_an_error,
         libgfapi_ends_no_file_early, a_new_brick_is_filled_from_two_damaged_sources,
-        a_new_brick_is_filled_from_the_other_source, a_scrub_does_not_vouch_for_what_it_cannot_sign,
+        a_new_brick_is_filled_from_the_other_source, an_unreadable_sector_is_repaired,
         a_power_cut_erases_no_finding, a_finding_without_an_inode_outlasts_a_restart,
         an_unreadable_last_page_is_healed, no_brick_is_reset_without_an_answer,
-        a_file_with_unreadable_checksums_is_reported,
         a_scrub_that_paused_for_days_is_not_recent]), __doc__, clinics.add_arguments)

@@ -68,6 +68,9 @@ def a_stale_fragment_supplies_a_block_that_has_not_changed(volume):
         overwrite(volume, path, data, 0, BLOCK)
         rot.flip(volume.bricks[1].dir + "/salvaged", 5 * rot.BLOCK)
     volume.await_healed()
+    scrub(volume)
+    volume.await_true(lambda: "salvaged" not in volume.command("bitrot", "scrub", "status"),
+                      "the block is repaired")
     with volume.without([2]):
         volume.test.check(rot.read(path) == data, "the stale brick and the rotten one are whole")
     os.unlink(path)
@@ -104,9 +107,8 @@ def a_fragment_that_the_disk_has_cut_is_repaired(volume):
 
 def lost_blocks_are_overwritten(volume):
     path, data = signed_file(volume, "lost", 3 * BLOCK + 777, (0, 1), (1, 1), (1, 3), (2, 3))
-    volume.test.equal(harness.errno_of(rot.write, path, bytes(BLOCK // 2), BLOCK), errno.EIO,
-                      "a write to half of a lost block")
-    volume.test.equal(harness.errno_of(rot.read, path, BLOCK, BLOCK), errno.EIO, "a read of it")
+    overwrite(volume, path, data, BLOCK + 1024, 1024)
+    volume.test.equal(harness.errno_of(rot.read, path, BLOCK, BLOCK), errno.EIO, "a lost block")
     overwrite(volume, path, data, 0, len(data))
     volume.test.check(rot.read(path) == data, "the file is good once all of it is new")
 
@@ -128,6 +130,7 @@ def a_rollback_restores_no_rot(volume):
     volume.await_true(lambda: "undone" not in volume.command("bitrot", "scrub", "status"),
                       "the block is repaired")
     volume.await_healed()
+    scrub(volume)  # a full brick could not store what it had found
     with volume.without([2]):
         volume.test.check(rot.read(path) == data, "the first two bricks have the data")
 

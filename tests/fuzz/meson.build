@@ -52,6 +52,7 @@ fuzz_targets = {
     'snapshot_record': [mgmt, graph, fop, rpc, core],
     'standing': [fop, rpc, core],
     'store': [mgmt, rpc, core],
+    'sums_anchor': [xlators, graph, fop, rpc, core],
     'trash': [fop, rpc, core],
     'undo_log': [xlators, graph, fop, rpc, core],
     'upcall': [xlators, graph, fop, rpc, core],

@@ -34,7 +34,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_request(data, size);
     for (; size >= sizeof(record); data += sizeof(record), size -= sizeof(record)) {
         memcpy(&record, data, sizeof(record));
-        record.kind = RECORD_BEGIN + record.kind % 6;
+        record.kind = RECORD_BEGIN + record.kind % 7;
         assert(undo_log_append(fd, &end, record, NULL) == 0);
     }
     assert(pwrite(fd, data, size, (off_t)end) == (ssize_t)size);

@@ -119,7 +119,7 @@ def a_bad_block_of_the_secondary_is_replaced(test, clinic):
         "volume", "bitrot", "rot2", "scrub", "status"), "all is signed")
     for name, offset in changes.items():
         with open(f"{pair.far_bricks[0].dir}/{name}", "r+b") as file:
-            os.pwrite(file.fileno(), b"rot", (offset or size) - 3000)
+            os.pwrite(file.fileno(), b"rot", (offset or size - 1000) - 100)
         with open(f"{pair.near}/{name}", "r+b") as file:
             if offset:
                 os.pwrite(file.fileno(), b"new", offset)
@@ -361,10 +361,7 @@ def a_damaged_size_stays_on_the_primary(test, clinic):
             file.write(b"x" * (size - len(data)))
             file.truncate(size)
         os.chmod(f"{pair.near}/{name}", 0o600)
-    harness.comes_true(lambda: pair.session.command("status", "detail").count(
-        "Input/output error") == len(sizes))
-    test.equal(pair.session.command("status", "detail").count("Input/output error"), len(sizes),
-               "failures")
+    pair.session.checkpoint()
     test.equal([name for name in sizes
                 if pathlib.Path(pair.far_bricks[0].dir, name).read_bytes() != data], [],
                "changed copies on the secondary")

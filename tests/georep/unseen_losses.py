@@ -515,7 +515,7 @@ def a_release_that_does_not_count_overwrites_nothing(test, clinic):
     back.command("stop")
 
 
-def a_copy_on_the_primary_replaces_a_damaged_file(test, clinic):
+def a_change_on_the_primary_replaces_a_damaged_size(test, clinic):
     pair = bare_pair(clinic, "i")
     there, file = pair.site.server, pathlib.Path(pair.near, "file")
     for words in ["enable"], ["signing-time", "1"]:
@@ -526,9 +526,7 @@ def a_copy_on_the_primary_replaces_a_damaged_file(test, clinic):
         "volume", "bitrot", "i2", "scrub", "status"), "all is signed")
     os.truncate(pair.far_bricks[0].dir + "/file", 2 * MIB + 9)
     file.write_bytes(pair.random.randbytes(MIB + 5000))
-    pair.session.await_status("Input/output error", "the file is listed")
-    test.run(["sh", "-c", 'cp -a "$0" "$0.new" && mv "$0.new" "$0"', str(file)])
-    pair.check("after the remedy")
+    pair.check("after the change")
     pair.end()
 
 
@@ -553,7 +551,7 @@ def story(test):
         ignore_deletes_keeps_a_lost_file_whose_name_is_reused,
         an_exchange_is_no_deletion,
         a_running_secondary_that_is_emptied_is_filled_again,
-        a_copy_on_the_primary_replaces_a_damaged_file,
+        a_change_on_the_primary_replaces_a_damaged_size,
         a_failback_keeps_what_the_second_site_has_lost,
         a_release_that_does_not_count_overwrites_nothing,
     ])

@@ -185,7 +185,9 @@ def signing_and_scrub(story):
         for _ in story.points("scrub", brake.reached):
             brick.kill()
     story.check_repeated(brake.repeated())
-    story.test.check("Scrubbed files: 200" in story.command("bitrot", "scrub", "status"), "all")
+    story.test.await_true(
+        lambda: "Scrubbed files: 200" in story.command("bitrot", "scrub", "status"),
+        "it ends, after the scan that a kill calls for")
 
 
 def snapshot(story):

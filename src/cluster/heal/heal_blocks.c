@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "cluster/heal/heal_blocks.h"
 
+#include <endian.h>
 #include <errno.h>
 
 #include "core/env.h"
@@ -10,36 +11,49 @@ enum {
     FAILURES_MAX = 8, /* in a row, in one file; after them only a sample of its blocks is tried */
 };
 
-int heal_send_block(struct heal *heal, unsigned sink, const struct bitrot_block *block,
-                    const void *data, uint32_t bytes, enum block_source source)
+static int span_send(struct heal *heal, const struct settlement *span, bool is_whole, unsigned sink)
 {
+    const struct bitrot_span which = { heal->inode->gfid, htobe64(span->read.offset / SPAN_BYTES) };
+    const uint32_t bytes = (uint32_t)(span->read.offset % SPAN_BYTES) + span->bytes;
     AUTO(dict) xdata = dict_new();
 
-    int ret = xdata ? dict_set_bytes(xdata, BITROT_BLOCKS_KEY, block, sizeof(*block)) : -ENOMEM;
-    if (ret == 0 && bytes > 0)
-        ret = dict_set_bytes(xdata, BITROT_DATA_KEY, data, bytes);
-    if (ret == 0 && source != BLOCK_FROM_ANY)
-        ret = dict_set_int(xdata,
-                           source == BLOCK_FROM_CURRENT ? BITROT_IS_CURRENT_KEY
-                                                        : BITROT_KEEPS_END_KEY,
-                           1);
-    return ret
-               ?: heal_send(heal, BRICK_BIT(sink), FOP_IPC, ipc, .op = BITROT_REPAIR,
-                            .xdata = xdata);
+    if (!xdata || dict_set_bytes(xdata, BITROT_BLOCKS_KEY, &which, sizeof(which)) < 0 ||
+        dict_set_bytes(xdata, BITROT_DATA_KEY, span->right[sink], bytes) < 0 ||
+        dict_set_int(xdata, is_whole ? BITROT_IS_CURRENT_KEY : BITROT_SETTLED_KEY, span->settled) <
+            0)
+        return -ENOMEM;
+    return heal_send(heal, BRICK_BIT(sink), FOP_IPC, ipc, .op = BITROT_REPAIR, .xdata = xdata);
 }
 
-/* If all copies have grown alike, no disk has done that, and the added bytes may be wanted. */
+int heal_span(struct heal *heal, struct settlement *span)
+{
+    int ret = span_settle(span);
+    const bool is_whole = ret == 0 && span->read.size == SPAN_BYTES;
+
+    assert(span->read.offset % SUM_BLOCK_BYTES == 0);
+    for_each_brick(i, span->settled ? span->wrong : 0) {
+        const int sent = span_send(heal, span, is_whole, i);
+        ret = ret ?: sent == -EBADMSG && !is_whole ? 0 : sent;
+    }
+    return ret;
+}
+
+/* If all copies have grown, no disk has done that, and the added bytes may be wanted. */
 static bool is_size_disputed(struct heal *heal, unsigned sink)
 {
-    if (heal_inspect(heal, NULL) < 0 || !(heal->present & BRICK_BIT(sink)))
+    if (heal_inspect(heal, NULL) < 0 || !(heal->present & BRICK_BIT(sink)) ||
+        !dict_get(heal_xattrs(heal, sink), BITROT_WRONG_SIZE_KEY))
         return false;
-    for_each_brick(i, heal->present & heal->cluster->data_bricks)
-        if (heal_stat(heal, i)->size != heal_stat(heal, sink)->size)
+    for_each_brick(i, heal->present & heal->cluster->data_bricks) {
+        int64_t wrong = SIZE_IS_RIGHT;
+        (void)!dict_get_int(heal_xattrs(heal, i), BITROT_WRONG_SIZE_KEY, &wrong);
+        if (wrong != SIZE_IS_GROWN)
             return true;
-    return dict_get(heal_xattrs(heal, sink), BITROT_IS_CUT_KEY);
+    }
+    return false;
 }
 
-static int size_restore(struct heal *heal, const struct bitrot_block *block, unsigned sink)
+static int size_restore(struct heal *heal, const struct bitrot_span *block, unsigned sink)
 {
     AUTO(dict) xdata = dict_new();
 
@@ -68,7 +82,7 @@ static bool blocks_repair(struct heal *root, unsigned brick, block_repair_fn *re
 {
     int ret = heal_send(root, BRICK_BIT(brick), FOP_IPC, ipc, .op = BITROT_LIST);
     const struct dict_value *list = dict_get(heal_reply(root, brick)->ipc.xdata, BITROT_BLOCKS_KEY);
-    struct bitrot_block block;
+    struct bitrot_span block;
     gfid_t previous = { 0 };
     bool has_repaired = false, is_restored = false;
     unsigned failures = 0;
@@ -86,7 +100,8 @@ static bool blocks_repair(struct heal *root, unsigned brick, block_repair_fn *re
         ret = heal_fork(root, &block.gfid, &heal);
         if (ret == 0 && is_first)
             is_restored = size_restore(heal, &block, brick) == 0;
-        if (ret == 0 && (is_restored || repair(heal, &block, brick) == 0)) {
+        const uint64_t number = MIN(be64toh(block.number), INT64_MAX / SPAN_BYTES - 1);
+        if (ret == 0 && (is_restored || repair(heal, number * SPAN_BYTES, brick) == 0)) {
             has_repaired = true;
             failures = 0;
         }

@@ -1,18 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Fetches the blocks that features/bitrot-stub has found bad, and sends it good data for them. */
+/* Fetches the spans in which features/bitrot-stub has found damage, and has them repaired. */
 #pragma once
 
 #include "cluster/heal/heal_job.h"
-#include "fop/bitrot.h"
+#include "cluster/settle.h"
 
-enum block_source {
-    BLOCK_FROM_ANY,        /* the data must match the checksum */
-    BLOCK_FROM_OTHER_SIZE, /* and the sink's own size must not be in doubt */
-    BLOCK_FROM_CURRENT,    /* the sender has locked the file, and the source has missed nothing */
-};
-
-/* heal is a job on the block's file. */
-typedef int block_repair_fn(struct heal *heal, const struct bitrot_block *block, unsigned sink);
+/* heal is a job on the file, and the span begins at that offset of the sink's copy. */
+typedef int block_repair_fn(struct heal *heal, uint64_t offset, unsigned sink);
 
 /* Whether the translator's option repair-bitrot is on. */
 bool heal_repairs_bitrot(const struct heal *root);
@@ -23,5 +17,5 @@ void heal_bad_blocks(struct heal *root, unsigned brick, block_repair_fn *repair)
 const char *heal_rot_obstacle(struct heal *root, brick_set staying, unsigned needed,
                               json_t *answer);
 const char *heal_rot_judge(const json_t *answer, brick_set staying, unsigned needed) nowait;
-must_check int heal_send_block(struct heal *heal, unsigned sink, const struct bitrot_block *block,
-                               const void *data, uint32_t bytes, enum block_source source);
+/* Settles blocks that the job has locked, and gives them to the current bricks that need them. */
+must_check int heal_span(struct heal *heal, struct settlement *span);

@@ -75,8 +75,8 @@ static int change_send(struct copy *copy, enum geo_op op, struct geo_message *re
 
     if (copy->is_guarded || !S_ISREG(copy->stat.mode))
         return ret;
-    for (uint32_t bytes = BITROT_BLOCK_BYTES; ret == -EIO && bytes <= GEO_CHUNK_BYTES;
-         bytes += BITROT_BLOCK_BYTES) {
+    for (uint32_t bytes = SPAN_BYTES; ret == -EIO && bytes <= GEO_CHUNK_BYTES;
+         bytes += SPAN_BYTES) {
         request->flags |= op == GEO_FINISH ? GEO_HAS_WRITTEN : 0;
         ret = block_replace(copy, edges.start, bytes) ?: block_replace(copy, edges.end, bytes)
                   ?: link_call(copy->sync->link, op, request, NULL);
@@ -261,8 +261,8 @@ static void room_make(struct copy *copy, struct extents *extents)
 static int size_check(const struct copy *copy, const struct extents *written)
 {
     const uint64_t size = copy->stat.size, former = copy->remote_size;
-    const bool has_left_block = former % BITROT_BLOCK_BYTES != 0 &&
-                                size > former - former % BITROT_BLOCK_BYTES + BITROT_BLOCK_BYTES;
+    const bool has_left_block = former % SPAN_BYTES != 0 &&
+                                size > former - former % SPAN_BYTES + SPAN_BYTES;
     bool may_have_changed = size != former;
     uint8_t byte;
 

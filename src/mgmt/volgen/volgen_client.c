@@ -170,8 +170,6 @@ static void add_set(struct volgen *gen, unsigned set, unsigned first)
         volgen_layer_over(gen, first, width, "cluster/replicate", "%s-replicate-%u",
                           volume_origin_name(volume), set);
         put_replicate(gen, set, first);
-        if (volgen_is_on(gen, "features.bitrot"))
-            volgen_put(gen, "bitrot", "on"); /* GlusterFS ignores it */
     }
     if (gen->is_healer && gen->names_own_parts)
         put_own_layers(gen, "own-bricks", first, volume_set_size(volume),

@@ -42,6 +42,7 @@ void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbite
     if (!is_on || is_arbiter)
         return;
     volgen_put(gen, "generation", "%llu", generation);
+    volgen_put(gen, "has-copies", "%s", volume_set_size(volume) > 1 ? "on" : "off");
     volgen_put(gen, "signing-time", "%s", volgen_value(gen, "features.expiry-time"));
     volgen_put(gen, "scrub-period", "%u",
                scrub_choice(volume, FREQUENCY_OPTION, scrub_frequencies)->number);

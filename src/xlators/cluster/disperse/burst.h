@@ -160,13 +160,6 @@ struct data_change {
 must_check int burst_change(struct disperse_burst *burst, const struct data_change *change,
                             void *reply);
 
-/* --- bad_blocks.c ----------------------------------------------------------------------------- */
-
-/* Rebuilds the blocks that the change touches on these bricks, as far as the others allow. Needs a
- * checkpoint after which no change has been sent. */
-void bad_blocks_rewrite(struct disperse_burst *burst, const struct data_change *change,
-                        brick_set bricks);
-
 /* --- repair.c, names.c ------------------------------------------------------------------------ */
 
 /* Gives the active bricks the newest metadata. Returns 1 if that changed something. */

@@ -4,7 +4,6 @@
  * acknowledged change lies before it. */
 #include <stdlib.h>
 
-#include "fop/bitrot.h"
 #include "fop/fop_codec.h"
 #include "fop/glusterfs_writers.h"
 #include "xlators/cluster/disperse/burst.h"
@@ -22,12 +21,11 @@ struct ticket {
     uint64_t generation;
     uint64_t size_before;
     brick_set targets;
-    bool is_after_rewrite; /* of the bad blocks in its way */
-    bool is_summed;        /* features/shard adds up the blocks that it allocates */
+    bool is_summed; /* features/shard adds up the blocks that it allocates */
 };
 
 /* Runs a checkpoint when nothing is in flight. The caller has set is_settling. */
-static int settle_begin(struct disperse_burst *burst, brick_set survivors)
+static int settle(struct disperse_burst *burst, brick_set survivors)
 {
     pthread_mutex_t *mutex = &burst->base.cluster->mutex;
 
@@ -37,21 +35,10 @@ static int settle_begin(struct disperse_burst *burst, brick_set survivors)
             fcond_wait(&burst->progress, mutex, "changes in flight");
     }
     burst_keep(burst, survivors);
-    return burst_checkpoint(burst, true);
-}
-
-static void settle_end(struct disperse_burst *burst)
-{
-    HOLD(&burst->base.cluster->mutex);
+    const int ret = burst_checkpoint(burst, true);
+    HOLD(mutex);
     burst->is_settling = false;
     fcond_wake_all(&burst->progress);
-}
-
-static int settle(struct disperse_burst *burst, brick_set survivors)
-{
-    const int ret = settle_begin(burst, survivors);
-
-    settle_end(burst);
     return ret;
 }
 
@@ -108,8 +95,6 @@ static struct fanout *send_change(struct disperse_burst *burst, const struct dat
     if (words_put(&xdata, UNDO_KEY, &ticket->request, sizeof(ticket->request)) < 0 ||
         (polls && dict_set_str(xdata, LOCK_COUNT_REQUEST, burst->lock.domain) < 0))
         return NULL;
-    if (ticket->is_after_rewrite && dict_set_int(xdata, BITROT_REPLACES_LOST_KEY, 1) < 0)
-        return NULL;
     if (polls)
         burst->polled_ns = env_now_ns();
     struct fanout *fan = view_fanout_each(&view, ticket->targets, change->op, change->args);
@@ -125,13 +110,12 @@ enum fate {
     FATE_DONE,    /* every active brick has it */
     FATE_PARTIAL, /* enough bricks have it; the caller must commit it on those */
     FATE_REFUSED, /* the caller must undo it */
-    FATE_DAMAGED, /* the same, and then rewrite bad blocks */
     FATE_UNDONE,  /* with an earlier change that failed */
     FATE_UNKNOWN,
 };
 
 static enum fate await_earlier(struct disperse_burst *burst, const struct ticket *ticket,
-                               brick_set done, brick_set damaged)
+                               brick_set done)
 {
     pthread_mutex_t *mutex = &burst->base.cluster->mutex;
 
@@ -145,10 +129,7 @@ static enum fate await_earlier(struct disperse_burst *burst, const struct ticket
         return FATE_UNKNOWN;
     if (burst->generation != ticket->generation)
         return FATE_UNDONE;
-    /* A lost block that has been replaced can be read only after a commit. */
-    burst->is_settling = done != ticket->targets || ticket->is_after_rewrite;
-    if (damaged && !ticket->is_after_rewrite)
-        return FATE_DAMAGED;
+    burst->is_settling = done != ticket->targets;
     if (!burst_is_viable(burst, done))
         return burst->is_settling = true, FATE_REFUSED;
     burst->settled++;
@@ -190,8 +171,7 @@ static int take_reply(struct disperse_burst *burst, const struct ticket *ticket,
 }
 
 /* -EAGAIN: nothing has changed, and the caller tries again. */
-static int run_once(struct disperse_burst *burst, const struct data_change *change, void *reply,
-                    bool *has_rewritten)
+static int run_once(struct disperse_burst *burst, const struct data_change *change, void *reply)
 {
     struct ticket ticket;
 
@@ -200,23 +180,15 @@ static int run_once(struct disperse_burst *burst, const struct data_change *chan
         return settle(burst, burst_active(burst)) ?: -EAGAIN;
     if (ret < 0)
         return ret;
-    ticket.is_after_rewrite = *has_rewritten;
     AUTO(fanout) fan = send_change(burst, change, &ticket);
-    const brick_set done = legs_succeeded(fan), damaged = legs_failed_with(fan, -EIO);
+    const brick_set done = legs_succeeded(fan);
     const brick_set reached = ticket.targets & ~legs_failed_with(fan, -ENOTCONN);
     const int error = legs_error(fan, ticket.targets & ~done);
-    switch (await_earlier(burst, &ticket, done, damaged)) {
+    switch (await_earlier(burst, &ticket, done)) {
     case FATE_DONE:
         return take_reply(burst, &ticket, fan, reply);
     case FATE_PARTIAL:
         return settle(burst, done) < 0 ? -ENOTCONN : take_reply(burst, &ticket, fan, reply);
-    case FATE_DAMAGED:
-        ret = settle_begin(burst, reached);
-        if (ret == 0)
-            bad_blocks_rewrite(burst, change, damaged);
-        settle_end(burst);
-        *has_rewritten = true;
-        return ret == 0 ? -EAGAIN : ret == -ENOSPC || ret == -EIO ? -EIO : -ENOTCONN;
     case FATE_REFUSED:
         ret = settle(burst, reached);
         if (ret < 0 && (done || !error_is_absent(error)) && ret != -FOP_OUTDATED)
@@ -241,7 +213,6 @@ static void forget_stripe(struct disperse_burst *burst, const struct data_change
 int burst_change(struct disperse_burst *burst, const struct data_change *change, void *reply)
 {
     const brick_set unprotected = burst_active(burst) & ~burst->logging;
-    bool has_rewritten = false;
     int ret;
 
     if (unprotected) {
@@ -252,7 +223,7 @@ int burst_change(struct disperse_burst *burst, const struct data_change *change,
     }
     forget_stripe(burst, change);
     do
-        ret = run_once(burst, change, reply, &has_rewritten);
+        ret = run_once(burst, change, reply);
     while (ret == -EAGAIN);
     return ret;
 }

@@ -390,7 +390,7 @@ static bool needs_check(const struct heal *heal, const struct disperse_burst *bu
 
     for_each_brick(i, sinks) {
         const bool is_old = !(survey->of[i].version[PART_CONTENTS] & VERSION_HEALING);
-        if (survey->of[i].length > 0 && (heal_repairs_bitrot(heal) ? is_old : !has_spare))
+        if (survey->of[i].length > 0 && (!has_spare || (is_old && heal_repairs_bitrot(heal))))
             return true;
     }
     return false;

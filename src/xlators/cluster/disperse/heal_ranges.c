@@ -105,9 +105,6 @@ enum heal_scope fragments_find_ranges(struct heal *heal, const struct disperse_b
             return SCOPE_SMALL;
     if (heal->is_full)
         return SCOPE_REQUESTED;
-    /* A sink can repair a bad block only until its heal begins, so all must be read before. */
-    if (heal_repairs_bitrot(heal))
-        return SCOPE_DAMAGED;
     scope = record_choose(heal, burst->current & heal->up, survey, sinks, changed);
     for_each_brick(i, scope == SCOPE_RECORDED ? sinks : 0)
         if (survey->of[i].log.has_log && sink_roll_back(heal, &survey->of[i], i) < 0)

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 xlator_sources += files(
-    'bad_blocks.c',
     'changes.c',
     'checkpoint.c',
     'code.c',

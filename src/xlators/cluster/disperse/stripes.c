@@ -111,12 +111,12 @@ brick_set stripes_spares(const struct disperse_burst *burst)
 }
 
 /* As much as k bricks can put into one buffer. */
-static size_t fragment_limit(const struct disperse *disperse, const struct stripe_read *read)
+static size_t fragment_limit(const struct disperse *disperse)
 {
     const size_t share = (size_t)(BUF_BYTES_MAX / BUF_BYTES_MIN / disperse->data_count) *
                          BUF_BYTES_MIN;
 
-    return read->skips_logs ? READ_FRAGMENT_BYTES : MAX(share, (size_t)READ_FRAGMENT_BYTES);
+    return MAX(share, (size_t)READ_FRAGMENT_BYTES);
 }
 
 /* Each large reply would otherwise take a buffer of the largest size. */
@@ -142,10 +142,10 @@ static void request_fragments(const struct cluster_view *view, struct fanout *fa
 
 /* Returns k bricks that have sent all of the range. */
 static int gather(struct disperse_burst *burst, const struct cluster_view *view, struct fanout *fan,
-                  const struct readv_args *in, brick_set stale, brick_set *ret_bricks)
+                  const struct readv_args *in, brick_set *ret_bricks)
 {
     const unsigned count = burst->disperse->data_count;
-    brick_set candidates = (burst->current | stale) & view_alive(view), good = 0;
+    brick_set candidates = burst->current & view_alive(view), good = 0;
     int error = -ENOTCONN;
 
     while (bricks_count(good) < count) {
@@ -160,7 +160,7 @@ static int gather(struct disperse_burst *burst, const struct cluster_view *view,
             const struct fanout_leg *leg = &fan->leg[i];
             if (leg->ret == (int)in->size && leg->reply.readv.payload.segs == 1)
                 good |= BRICK_BIT(i);
-            else if (leg->ret != -ENOTCONN)
+            else if (leg->ret != -ENOTCONN && error != -EIO)
                 error = leg->ret < 0 ? leg->ret : -EIO;
         }
     }
@@ -184,8 +184,9 @@ static void decode_job(void *arg)
 }
 
 /* Decodes in place wherever the payload has room for whole stripes. */
-static void decode(const struct disperse *disperse, const struct fanout *fan, brick_set bricks,
-                   size_t skipped, const struct payload *to, size_t position, size_t end)
+static void decode(const struct disperse *disperse, const uint8_t *const fragments[],
+                   brick_set bricks, size_t skipped, const struct payload *to, size_t position,
+                   size_t end)
 {
     const size_t stripe_bytes = disperse->stripe_bytes;
     const uint8_t *from[CLUSTER_BRICKS_MAX];
@@ -197,8 +198,7 @@ static void decode(const struct disperse *disperse, const struct fanout *fan, br
         uint8_t *out = payload_at(to, position, &bytes);
         bytes = MIN(bytes, end - position);
         for_each_brick(i, bricks)
-            from[i] = (const uint8_t *)fan->leg[i].reply.readv.payload.iov[0].iov_base +
-                      at / stripe_bytes * CHUNK_BYTES;
+            from[i] = fragments[i] + at / stripe_bytes * CHUNK_BYTES;
         if (at % stripe_bytes == 0 && bytes >= stripe_bytes) {
             bytes -= bytes % stripe_bytes;
             struct decode_job job = { disperse->kernel, &inverse, from, bytes / stripe_bytes, out };
@@ -211,25 +211,91 @@ static void decode(const struct disperse *disperse, const struct fanout *fan, br
     }
 }
 
-/* The xdata keeps the client's caches and descriptor leases away: a brick that rolls a fragment
- * back recalls neither. */
+static void fragments_derive(const struct cluster *cluster, brick_set from,
+                             const uint8_t *const stored[], size_t bytes, uint8_t *const right[])
+{
+    const struct disperse *disperse = disperse_of(cluster);
+    const uint8_t *chunks[CLUSTER_BRICKS_MAX];
+    uint8_t stripe[STRIPE_BYTES_MAX], *to[CLUSTER_BRICKS_MAX];
+    struct code_inverse inverse;
+
+    assert(bytes % CHUNK_BYTES == 0);
+    code_invert(disperse->data_count, from, &inverse);
+    for (size_t at = 0; at < bytes; at += CHUNK_BYTES) {
+        for_each_brick(i, from)
+            chunks[i] = stored[i] + at;
+        for_each_brick(i, cluster->all)
+            to[i] = right[i] + at;
+        code_decode(disperse->kernel, &inverse, chunks, 1, stripe);
+        code_encode(disperse->kernel, disperse->data_count, cluster->all, stripe, 1, to);
+    }
+}
+
+void stripes_rank(const struct disperse_burst *burst, struct cluster_view *view,
+                  struct settlement *span)
+{
+    view->members |= burst->view.members;
+    span->view = view;
+    span->needed = burst->disperse->data_count;
+    span->derive = fragments_derive;
+    span->current = span->preferred = burst->current & view_alive(view);
+    span->stale = view_alive(view) & ~span->current;
+    span->may_guess = view_alive(view) == view->cluster->all;
+}
+
+/* It keeps the client's caches and descriptor leases away: a brick that rolls a fragment back
+ * recalls neither. */
+struct dict *stripes_request(const struct disperse *disperse)
+{
+    const struct undo_request request = { .step = UNDO_READ, .data_bricks = disperse->data_count };
+    AUTO(dict) xdata = NULL;
+
+    return words_put(&xdata, UNDO_KEY, &request, sizeof(request)) < 0 ? NULL : TAKE(xdata);
+}
+
+/* For stripes of which too few fragments match their checksums. Fills the payload from `position`
+ * up to `end`, and repairs nothing. */
+static int settled_decode(const struct disperse_burst *burst, struct stripe_read *read,
+                          struct readv_args in, size_t position, size_t end)
+{
+    const struct disperse *disperse = burst->disperse;
+    const uint64_t last = in.offset + in.size;
+    struct cluster_view view = burst_view(burst, read->call);
+
+    for (; in.offset < last; in.offset += in.size) {
+        const size_t skipped = (read->offset + position) % disperse->stripe_bytes;
+        const uint8_t *fragments[CLUSTER_BRICKS_MAX];
+        in.size = (uint32_t)MIN(last - in.offset, SPAN_BYTES - in.offset % SPAN_BYTES);
+        SETTLEMENT span = { .read = in };
+        stripes_rank(burst, &view, &span);
+        span.may_guess = true;
+        const int ret = span_settle(&span);
+        if (ret < 0)
+            return ret;
+        const brick_set bricks = pick(burst, span.current, span.needed);
+        const size_t next = MIN(end, position + (size_t)in.size * span.needed - skipped);
+        for_each_brick(i, bricks)
+            fragments[i] = span.right[i] + in.offset % SPAN_BYTES;
+        decode(disperse, fragments, bricks, skipped, read->to, position, next);
+        read->stat = span.stat;
+        position = next;
+    }
+    return 0;
+}
+
 int stripes_read(struct disperse_burst *burst, struct stripe_read *read)
 {
     const struct disperse *disperse = burst->disperse;
-    const struct undo_request request = { .step = UNDO_READ,
-                                          .data_bricks = disperse->data_count,
-                                          .number = read->skips_logs };
     struct cluster_view view = burst_view(burst, read->call);
     AUTO(fd) anonymous = read->fd ? NULL : fd_anonymous(burst->base.inode);
-    AUTO(dict) xdata = NULL;
+    AUTO(dict) xdata = stripes_request(disperse);
 
-    if ((!read->fd && !anonymous) || words_put(&xdata, UNDO_KEY, &request, sizeof(request)) < 0)
+    if ((!read->fd && !anonymous) || !xdata)
         return -ENOMEM;
-    view.members |= read->stale;
     for (size_t done = 0, bytes; done < read->to->bytes; done += bytes) {
         const uint64_t offset = read->offset + done, skipped = offset % disperse->stripe_bytes;
         bytes = MIN(read->to->bytes - done,
-                    fragment_limit(disperse, read) * disperse->data_count - skipped);
+                    fragment_limit(disperse) * disperse->data_count - skipped);
         const struct readv_args in = {
             .fd = read->fd ? read->fd : anonymous,
             .offset = (offset - skipped) / disperse->data_count,
@@ -238,18 +304,28 @@ int stripes_read(struct disperse_burst *burst, struct stripe_read *read)
         };
         AUTO(fanout) fan = fanout_new(&view.call, disperse->cluster.count);
         brick_set bricks = 0;
-        const int ret = fan ? gather(burst, &view, fan, &in, read->stale, &bricks) : -ENOMEM;
+        const uint8_t *fragments[CLUSTER_BRICKS_MAX];
+        int ret = fan ? gather(burst, &view, fan, &in, &bricks) : -ENOMEM;
+        if (ret == -EIO) {
+            fanout_free(TAKE(fan));
+            ret = settled_decode(burst, read, in, done, done + bytes);
+        }
         if (ret < 0)
             return ret;
-        decode(disperse, fan, bricks, skipped, read->to, done, done + bytes);
+        if (!bricks)
+            continue;
+        for_each_brick(i, bricks)
+            fragments[i] = fan->leg[i].reply.readv.payload.iov[0].iov_base;
+        decode(disperse, fragments, bricks, skipped, read->to, done, done + bytes);
         read->stat = fan->leg[bricks_first(bricks)].reply.readv.stat;
     }
     return 0;
 }
 
-static int fetch(struct disperse_burst *burst, struct call *caller, struct stripe_read read,
-                 uint8_t *to, uint32_t bytes)
+int stripes_fetch(struct disperse_burst *burst, struct call *caller, uint64_t offset, uint8_t *to,
+                  uint32_t bytes)
 {
+    struct stripe_read read = { .offset = offset };
     struct payload payload = { 0 };
 
     payload_add_borrowed(&payload, to, bytes);
@@ -261,28 +337,6 @@ static int fetch(struct disperse_burst *burst, struct call *caller, struct strip
     reader.times = 0;
     read.call = &reader;
     return stripes_read(burst, &read);
-}
-
-int stripes_fetch(struct disperse_burst *burst, struct call *caller, uint64_t offset, uint8_t *to,
-                  uint32_t bytes)
-{
-    return fetch(burst, caller, (struct stripe_read){ .offset = offset }, to, bytes);
-}
-
-int stripes_rebuild(struct disperse_burst *burst, struct call *caller,
-                    const struct stripe_read *read, unsigned brick, uint32_t bytes,
-                    struct fragments *ret_fragments)
-{
-    const struct disperse *disperse = burst->disperse;
-    AUTO_FREE uint8_t *data = malloc((size_t)bytes * disperse->data_count);
-    const int ret = data ? fetch(burst, caller, *read, data, bytes * disperse->data_count)
-                         : -ENOMEM;
-
-    if (ret < 0)
-        return ret;
-    fragments_alloc(ret_fragments, BRICK_BIT(brick), bytes);
-    fragments_encode(disperse, ret_fragments, BRICK_BIT(brick), 0, data, bytes / CHUNK_BYTES);
-    return 0;
 }
 
 /* A stripe is a hole if k fragments are. Asking all of them errs on the side of data. */

@@ -2,6 +2,7 @@
 /* Between a file's bytes and its fragments. Offsets are the file's, and multiples of the stripe. */
 #pragma once
 
+#include "cluster/settle.h"
 #include "fop/open_flags.h"
 #include "xlators/cluster/disperse/burst.h"
 
@@ -35,8 +36,6 @@ struct stripe_read {
     struct fd *fd;     /* NULL: an anonymous one */
     uint64_t offset;   /* need not be aligned */
     const struct payload *to;
-    brick_set stale;  /* may be read too; the caller must verify the result */
-    bool skips_logs;  /* the changes that stale bricks have not committed are left out */
     struct iatt stat; /* result: of a fragment */
 };
 
@@ -48,10 +47,11 @@ must_check int stripes_read(struct disperse_burst *burst, struct stripe_read *re
 /* The same into memory, for this translator's own use. caller is tried if bricks refuse root. */
 must_check int stripes_fetch(struct disperse_burst *burst, struct call *caller, uint64_t offset,
                              uint8_t *to, uint32_t bytes);
-/* Fetches stripes and computes `bytes` of one brick's fragment from them. read->to is not used. */
-must_check int stripes_rebuild(struct disperse_burst *burst, struct call *caller,
-                               const struct stripe_read *read, unsigned brick, uint32_t bytes,
-                               struct fragments *ret_fragments);
+/* Fills in all that the settling of fragments needs but `read`. The view gets the stale bricks. */
+void stripes_rank(const struct disperse_burst *burst, struct cluster_view *view,
+                  struct settlement *span) nowait;
+/* The xdata of a READ of fragments. NULL: no memory. */
+struct dict *stripes_request(const struct disperse *disperse) nowait;
 /* The first stripe at or after `offset` in which some fragment has data, or all have a hole. It
  * may lie beyond the end of the file. */
 must_check int stripes_seek(struct disperse_burst *burst, bool wants_hole, uint64_t offset,

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 xlator_sources += files(
-    'bad_blocks.c',
     'batch.c',
     'blame.c',
     'choice.c',
@@ -52,8 +51,8 @@ xlator_sources += files(
     'spread.c',
     'recheck.c',
     'replicate.c',
+    'settle.c',
     'shared_sync.c',
-    'sizes.c',
     'sources.c',
     'stale_links.c',
     'standing.c',

@@ -149,8 +149,6 @@ const struct option replicate_options[] = {
                 .help = "Sync the dirty mark before changes, and changes before clearing it."),
     OPTION_BOOL(struct replicate, granular_entry_heal, "granular-entry-heal", .fallback = "no",
                 .flags = OPTION_LIVE, .help = "Heal only recorded names where the marks allow it."),
-    OPTION_BOOL(struct replicate, has_checksums, "bitrot", .fallback = "off", .flags = OPTION_LIVE,
-                .help = "Keep a failed write from spoiling the only good copy of a bad block."),
 
     HEAL_OPTION(OPT_BOOL, "iam-self-heal-daemon", .fallback = "off",
                 .help = "This process is the heal daemon."),

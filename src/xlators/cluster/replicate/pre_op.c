@@ -10,7 +10,6 @@
 #include "fop/standing.h"
 #include "xlators/cluster/replicate/compound.h"
 #include "xlators/cluster/replicate/operations.h"
-#include "xlators/cluster/replicate/sizes.h"
 
 #define SHARED_NS (5 * NS_PER_S)
 
@@ -73,8 +72,8 @@ static void drop_early_marks(struct replica_burst *burst, brick_set early, int32
 
 static bool may_write_early(const struct replica_burst *burst, const struct early_change *early)
 {
-    return early && !burst->rep->has_checksums && !burst->state->is_large &&
-           !burst->state->unsynced[MARK_DATA].holders && compound_reaches_all(&burst->view) &&
+    return early && !burst->state->is_large && !burst->state->unsynced[MARK_DATA].holders &&
+           compound_reaches_all(&burst->view) &&
            fence_is_clear(&burst->view, fop_subject_fd(early->op, early->args));
 }
 
@@ -142,8 +141,6 @@ static int narrow(const struct replica_burst *burst, const struct marks *marks, 
         *set = legs_succeeded(fan);
         for_each_brick(i, *set)
             size[i] = fan->leg[i].reply.fstat.stat.size;
-        if (sizes_differ(burst->rep, *set, size))
-            *set = sizes_intact(&burst->view, fd, *set, size) ?: *set;
     }
     *set = marks_narrow(marks, burst->kind, *set, size);
     return 0;

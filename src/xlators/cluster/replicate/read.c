@@ -6,6 +6,7 @@
 #include "fop/cluster_keys.h"
 #include "graph/bypass.h"
 #include "xlators/cluster/replicate/operations.h"
+#include "xlators/cluster/replicate/settle.h"
 #include "xlators/cluster/replicate/txn.h"
 
 /* After a power cut, self-heal may yet replace pages of the readable copy by the majority's. */
@@ -64,7 +65,7 @@ int replicate_read(struct replicate *rep, struct call *call, enum fop op, const 
     if (op == FOP_READV && !is_copied &&
         (ret = spread_read(rep, &direct, args, sources, reply)) != -EAGAIN)
         return ret;
-    for (;;) {
+    for (brick_set damaged = 0;;) {
         unsigned child = sources_choose_latest(rep, inode, sources);
         ret = is_copied ? copied_read(rep, &direct, child, op, args, reply)
                         : fop_call(rep->cluster.xl->children[child], &direct, op, args, reply);
@@ -82,9 +83,12 @@ int replicate_read(struct replicate *rep, struct call *call, enum fop op, const 
         sources &= ~BRICK_BIT(child);
         if (!sources && !error_is_absent(ret) && sideline_lift(&rep->cluster))
             return -ENOTCONN;
-        if (!sources || ret == -ENOTCONN)
+        damaged |= ret == -EIO && op == FOP_READV && !is_copied ? BRICK_BIT(child) : 0;
+        if ((!sources && !damaged) || ret == -ENOTCONN)
             return ret;
         fop_reply_fini(op, reply);
+        if (!sources)
+            return settled_read(rep, call, damaged, args, reply);
     }
 }
 

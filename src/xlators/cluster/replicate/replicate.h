@@ -41,7 +41,6 @@ struct replicate {
     int64_t arbiter_count;
     _Atomic int64_t quorum_count, read_index, sidelined, read_hash_mode;
     _Atomic bool choose_local, ensure_durability, granular_entry_heal;
-    _Atomic bool has_checksums; /* a brick may refuse a change to a bad block */
     _Atomic enum quorum_type quorum_type;
     _Atomic brick_set read_preference;
 

@@ -8,7 +8,6 @@
 #include "fop/fragments.h"
 #include "xlators/cluster/replicate/burst.h"
 #include "xlators/cluster/replicate/operations.h"
-#include "xlators/cluster/replicate/sizes.h"
 #include "xlators/cluster/replicate/times.h"
 
 #define CACHE_NS NS_PER_S
@@ -71,16 +70,6 @@ static const struct iatt *stat_of(const struct fanout *fan, unsigned child)
     return fop_reply_stat(fan->leg[child].op, &fan->leg[child].reply);
 }
 
-static brick_set intact_of(struct replicate *rep, const gfid_t *gfid, brick_set set,
-                           const uint64_t size[REPLICAS_MAX])
-{
-    const struct cluster_view view = view_connected(&rep->cluster, &(struct call){ 0 });
-    AUTO(inode) inode = inode_get(rep->cluster.xl->graph->inodes, gfid);
-    AUTO(fd) fd = inode ? fd_anonymous(inode) : NULL;
-
-    return sizes_intact(&view, fd, set, size) ?: set;
-}
-
 /* The copies that a burst or self-heal would keep. */
 static brick_set readable_of(struct replicate *rep, const struct fanout *fan,
                              const struct marks *marks, enum mark_kind kind)
@@ -90,8 +79,6 @@ static brick_set readable_of(struct replicate *rep, const struct fanout *fan,
 
     for_each_brick(i, set)
         size[i] = stat_of(fan, i)->size;
-    if (kind == MARK_DATA && sizes_differ(rep, set, size))
-        set = intact_of(rep, &stat_of(fan, bricks_first(set))->gfid, set, size);
     return marks_narrow(marks, kind, set, size);
 }
 

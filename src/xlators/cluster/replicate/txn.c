@@ -209,13 +209,6 @@ static brick_set refusing_of(const struct txn *txn, const struct fanout *fan, en
     return refusing;
 }
 
-/* The bricks that may have refused a change to a bad block. */
-static brick_set damaged_of(const struct txn *txn, const struct fanout *fan)
-{
-    return txn->rep->has_checksums && txn->claim[0].kind == MARK_DATA ? legs_failed_with(fan, -EIO)
-                                                                      : 0;
-}
-
 static int demote(struct txn *txn, brick_set losers)
 {
     int ret = 0;
@@ -272,8 +265,7 @@ static void retry_unchecked(const struct txn *txn, struct fanout *fan, enum fop 
 }
 
 /* If the operation may have changed a copy, dirty stays. If a source has refused it, the copies
- * that were changed or may have been lose to that source. Sources with a bad block lose to one that
- * was changed: its copy of the block no longer has their checksum, so it must not become stale. */
+ * that were changed or may have been lose to that source. */
 static int fail(struct txn *txn, struct fanout *fan, brick_set judges, enum fop op, void *reply)
 {
     const brick_set lost = legs_failed_with(fan, -ENOTCONN);
@@ -292,8 +284,6 @@ static int fail(struct txn *txn, struct fanout *fan, brick_set judges, enum fop 
         return -ENOTCONN;
     if (refusing & txn->view.essential)
         txn->to_revoke = changed;
-    else if (changed & txn->view.essential)
-        txn->to_revoke = damaged_of(txn, fan);
     if (!creates_name(op))
         txn_revoke(txn);
     return fanout_take(fan, bricks_first(legs_failed_with(fan, error)), reply);
@@ -320,14 +310,13 @@ static brick_set judges_of(const struct txn *txn, enum fop op)
 }
 
 /* Stale bricks get the operation only after a judge has accepted it. Those through a descriptor
- * that change data, and syncs, depend on nothing that a stale brick could lack. But it may have
- * the only good copy of a block that the judges refuse to change. */
+ * that change data, and syncs, depend on nothing that a stale brick could lack. */
 static struct fanout *dispatch(struct txn *txn, brick_set judges, enum fop op, const void *args)
 {
     const brick_set members = txn->view.members;
 
-    if ((txn->claim[0].kind == MARK_DATA && op != FOP_TRUNCATE && !txn->rep->has_checksums) ||
-        op == FOP_FSYNC || op == FOP_FSYNCDIR || op == FOP_XATTROP || op == FOP_FXATTROP)
+    if ((txn->claim[0].kind == MARK_DATA && op != FOP_TRUNCATE) || op == FOP_FSYNC ||
+        op == FOP_FSYNCDIR || op == FOP_XATTROP || op == FOP_FXATTROP)
         judges = members;
     if (op == FOP_WRITEV && judges == members)
         return batch_fanout(claim_burst(&txn->claim[0]), &txn->view, args);
@@ -446,8 +435,6 @@ static int apply(struct txn *txn, enum fop op, const void *args, void *reply)
     txn->applied = legs_succeeded(fan);
     if (txn->reply_key)
         txn->with_key = legs_keep_unanimous(&txn->rep->cluster, fan, txn->reply_key);
-    if (damaged_of(txn, fan) & txn->view.essential)
-        txn->ahead |= txn->applied & txn->view.essential & storing_bricks(txn);
     txn->is_contested = is_contested(txn, fan, op, args);
     if (txn->is_contested) {
         claim_burst(&txn->claim[0])->changes++;
@@ -466,9 +453,7 @@ static int apply(struct txn *txn, enum fop op, const void *args, void *reply)
     if (result < 0)
         return fail(txn, fan, judges, op, reply);
 
-    /* Of two replicas, it would otherwise pass for current while the other one is away. */
-    const brick_set damaged = damaged_of(txn, fan) & txn->view.essential;
-    int ret = (damaged ? demote(txn, damaged) : 0) ?: txn_settle(txn, survivors);
+    int ret = txn_settle(txn, survivors);
     if (ret < 0) {
         retire_bursts(txn, true);
         return ret;
@@ -498,7 +483,6 @@ static void assert_sets(const struct txn *txn, bool is_settled)
     const brick_set all = txn->rep->cluster.all;
 
     assert(bricks_within(txn->to_revoke, txn->applied));
-    assert(bricks_within(txn->ahead, txn->rep->cluster.data_bricks));
     for (unsigned i = 0; i < txn->count; i++) {
         const struct replica_burst *burst = claim_burst(&txn->claim[i]);
         const brick_set locked = burst->view.members, first_sources = burst->view.essential;

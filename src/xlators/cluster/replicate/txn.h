@@ -37,7 +37,6 @@ struct txn {
     int64_t lock_count;  /* the most inodelks on any brick, if the request asked */
     brick_set to_revoke; /* where a refused operation has changed a copy */
     brick_set applied;   /* where the operation succeeded, even if the transaction failed */
-    brick_set ahead;     /* sources that have applied it while another one had a bad block there */
     bool needs_spare;    /* it failed, but see txn_run */
     bool is_contested;   /* a LINK has failed because only some bricks still had its file */
 };
@@ -71,5 +70,3 @@ must_check int follow_up_write(struct txn *txn, const struct writev_args *in,
                                struct writev_reply *out);
 must_check int follow_up_mkdir(struct txn *txn, const struct mkdir_args *in,
                                struct mkdir_reply *out);
-/* bad_blocks.c: after a change to a range has failed with -EIO, and has left bricks `ahead`. */
-void bad_blocks_rescue(const struct txn *failed, const struct call *call);

@@ -12,8 +12,8 @@
  * With an arbiter, the blame for a lost brick would leave idle blocks with a single copy. */
 static bool can_keep_bursts(const struct replicate *rep)
 {
-    return rep->ensure_durability && !rep->has_checksums && replicate_has_one_history(rep) &&
-           rep->cluster.eager_lock && rep->cluster.post_op_delay_s > 0 && !rep->cluster.unfilled &&
+    return rep->ensure_durability && replicate_has_one_history(rep) && rep->cluster.eager_lock &&
+           rep->cluster.post_op_delay_s > 0 && !rep->cluster.unfilled &&
            rep->cluster.data_bricks == rep->cluster.all;
 }
 

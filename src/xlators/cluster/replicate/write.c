@@ -2,11 +2,9 @@
 /* Changes to the data and metadata of one inode. */
 #include <fcntl.h>
 
-#include "fop/bitrot.h"
 #include "fop/fop_codec.h"
 #include "fop/write_flags.h"
 #include "xlators/cluster/replicate/operations.h"
-#include "xlators/cluster/replicate/sizes.h"
 #include "xlators/cluster/replicate/txn.h"
 
 #define POLL_NS (250 * NS_PER_MS)
@@ -49,48 +47,17 @@ int txn_write(struct txn *txn, enum fop op, const void *args, void *reply)
     return ret;
 }
 
-static uint64_t largest_of(brick_set set, const uint64_t size[REPLICAS_MAX])
-{
-    uint64_t largest = 0;
-
-    for_each_brick(i, set)
-        largest = MAX(largest, size[i]);
-    return largest;
-}
-
-/* A brick that has been cut short reports the end of a block. Repairing blocks does not remove
- * further ones that a disk has added, so that brick is left to self-heal. */
-static int end_confirm(struct txn *txn, struct fd *fd, brick_set set,
-                       const uint64_t size[REPLICAS_MAX], uint64_t *end)
-{
-    const bool may_be_estimate = *end > 0 && *end % BITROT_BLOCK_BYTES == 0;
-    brick_set overlong = 0;
-
-    set &= txn->rep->cluster.data_bricks;
-    if (!set || (bricks_count(set) > 1 && !sizes_differ(txn->rep, set, size) && !may_be_estimate))
-        return 0;
-    const brick_set intact = sizes_intact(&txn->view, fd, set, size);
-    if (!intact)
-        return -EIO;
-    *end = largest_of(intact, size);
-    for_each_brick(i, set & ~intact)
-        if (size[i] > *end && (size[i] - 1) / BITROT_BLOCK_BYTES > *end / BITROT_BLOCK_BYTES)
-            overlong |= BRICK_BIT(i);
-    return overlong ? txn_settle(txn, txn->view.members & ~overlong) : 0;
-}
-
 static int find_end(struct txn *txn, struct fd *fd, uint64_t *ret_offset)
 {
     brick_set sources = txn->view.members & txn->view.essential;
     AUTO(fanout)
     fan = view_fanout(&txn->view, sources, FOP_FSTAT, &(struct fstat_args){ .fd = fd });
     const brick_set answered = legs_succeeded(fan);
-    uint64_t size[REPLICAS_MAX] = { 0 };
 
+    *ret_offset = 0;
     for_each_brick(i, answered)
-        size[i] = fan->leg[i].reply.fstat.stat.size;
-    *ret_offset = largest_of(answered, size);
-    return answered ? end_confirm(txn, fd, answered, size, ret_offset) : legs_error(fan, sources);
+        *ret_offset = MAX(*ret_offset, fan->leg[i].reply.fstat.stat.size);
+    return answered ? 0 : legs_error(fan, sources);
 }
 
 /* The offset is chosen here, under the lock: a stale brick would append elsewhere. */
@@ -111,17 +78,6 @@ static int run_append(struct txn *txn, enum fop op, const void *args, void *repl
     return ret;
 }
 
-/* For a change to a range of the file, which can run beside others. */
-static int range_transact(struct txn *txn, const struct call *call, txn_body_fn *body, enum fop op,
-                          const void *args, void *reply)
-{
-    const int ret = txn_transact(txn, call, body, op, args, reply);
-
-    if (ret == -EIO && txn->ahead && txn->claim[0].end != UINT64_MAX)
-        bad_blocks_rescue(txn, call);
-    return ret;
-}
-
 /* --- handlers --------------------------------------------------------------------------------- */
 
 static void claim_range(struct txn *txn, struct inode *inode, uint64_t offset, uint64_t bytes)
@@ -129,11 +85,10 @@ static void claim_range(struct txn *txn, struct inode *inode, uint64_t offset, u
     txn_claim(txn, inode, MARK_DATA, offset, offset + MIN(bytes, UINT64_MAX - offset));
 }
 
-/* A failed write-back is reported only during a turn, and rescuing a bad block needs one too. */
+/* A failed write-back is reported only during a turn. */
 static bool may_lock_range(const struct txn *txn, const struct writev_args *in)
 {
-    return !txn->is_stable && !txn->rep->has_checksums && !dict_get(in->xdata, SYNC_KEY) &&
-           !dict_get(in->xdata, CONTENT_KEY);
+    return !txn->is_stable && !dict_get(in->xdata, SYNC_KEY) && !dict_get(in->xdata, CONTENT_KEY);
 }
 
 int replicate_write(struct replicate *rep, struct call *call, enum fop op, const void *args,
@@ -160,7 +115,7 @@ int replicate_write(struct replicate *rep, struct call *call, enum fop op, const
         txn.early = (struct early_change){ .call = call, .op = op, .args = in };
         txn.claim[0].context = &txn.early;
     }
-    return range_transact(&txn, call, txn_write, op, args, reply);
+    return txn_transact(&txn, call, txn_write, op, args, reply);
 }
 
 /* Unless it is cloned, the data passes through the client, because a brick's own copy of the source
@@ -244,7 +199,7 @@ int replicate_change(struct replicate *rep, struct call *call, enum fop op, cons
         txn.early = (struct early_change){ .call = call, .op = op, .args = args };
         txn.claim[0].context = &txn.early;
     }
-    int ret = range_transact(&txn, call, run_change, op, args, reply);
+    int ret = txn_transact(&txn, call, run_change, op, args, reply);
     if (ret < 0 && txn.early.is_in_doubt && !error_is_absent(ret) && ret != -FOP_OUTDATED &&
         ret != -EIO)
         return -ENOTCONN;

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* features/bitrot-stub: detects data that the disk has changed (docs/spec/mortar-bitrot.md).
- * Promises: no read returns bytes of a signed block that do not match its checksum. No write or
- *           crash makes a good block bad. A bad block stays so until it is repaired or wholly
- *           replaced. With `bitrot off`, no operation enters it.
- * Keeps:    checksums, the list of damaged files and the scrubber's progress, all on the brick.
- * Locks:    signing, then a file's lock, then mutex. */
+ * Promises: no read returns a block that does not match its checksum, unless it asks for that. A
+ *           mismatch that a crash or a failed write can explain is never called bad. No write is
+ *           refused for one. With `bitrot off`, no operation enters it.
+ * Keeps:    checksums, the marks of damaged files and the scrubber's progress, all on the brick.
+ * Locks:    a file's blocks, then mutex. */
 #include "xlators/features/bitrot/bitrot.h"
 
 #include <inttypes.h>
@@ -12,6 +12,7 @@
 
 #include "brick/own_files.h"
 #include "core/env_fs.h"
+#include "core/env_fs_sums.h"
 #include "fop/fop_codec.h"
 #include "fop/path_xattrs.h"
 #include "graph/bypass.h"
@@ -49,21 +50,24 @@ static struct inode *overwritten_by(struct bitrot *bitrot, enum fop op, const un
                : NULL;
 }
 
-/* A file that is never written is signed too, so that it must stay empty. */
+/* A file that is never written gets checksums too, so that it must stay empty. Its gfid may have
+ * been another file's. */
 static int creation_serve(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
                           void *reply)
 {
-    bitrot->puts += op == FOP_PUT;
     const int ret = fop_call(first_child(bitrot->xl), call, op, args, reply);
     const struct iatt *stat = fop_reply_stat(op, reply);
 
-    bitrot->puts -= op == FOP_PUT;
-    if (ret >= 0 && stat && S_ISREG(stat->mode))
-        signer_note(bitrot, &stat->gfid);
+    if (ret < 0 || !stat || !S_ISREG(stat->mode))
+        return ret;
+    AUTO(inode) inode = inode_find(bitrot->xl->graph->inodes, &stat->gfid);
+    if (inode && slot_get(&inode->slots, bitrot->xl))
+        (void)!inode_work(bitrot, inode, NULL, NULL); /* a failure leaves it unloaded */
+    closer_note(bitrot, &stat->gfid, false);
     return ret;
 }
 
-/* The signer removes the table of a large file that is gone. Others wait for a scrub. */
+/* The closer removes the table of a file that is gone, or else the next scrub does. */
 static int removal_serve(struct bitrot *bitrot, struct call *call, enum fop op,
                          const union fop_args *in, void *reply)
 {
@@ -74,8 +78,8 @@ static int removal_serve(struct bitrot *bitrot, struct call *call, enum fop op,
                                                        in->unlink.name, &victim);
     const int ret = fop_call(first_child(bitrot->xl), call, op, in, reply);
 
-    if (ret >= 0 && found == 0 && S_ISREG(victim.mode) && blocks_up_to(victim.size) > SCAN_BLOCKS)
-        signer_note(bitrot, &victim.gfid);
+    if (ret >= 0 && found == 0 && S_ISREG(victim.mode) && victim.size > SPAN_BYTES)
+        closer_note(bitrot, &victim.gfid, true);
     return ret;
 }
 
@@ -85,16 +89,12 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
     struct bitrot *bitrot = xl->state;
     const union fop_args *in = args;
 
-    if (op == FOP_IPC && in->ipc.op >= BITROT_LIST && in->ipc.op <= BITROT_RESTORE_SIZE) {
-        if (call->client && !call->client->trusted)
+    if (op == FOP_IPC && in->ipc.op >= BITROT_LIST && in->ipc.op <= BITROT_SPOIL) {
+        if (call->client && (!call->client->trusted || in->ipc.op == BITROT_SPOIL))
             return -EPERM;
-        if (in->ipc.op == BITROT_RESTORE_SIZE)
-            return damage_restore_size(bitrot, in->ipc.xdata, reply);
         return in->ipc.op == BITROT_LIST ? serve_list(bitrot, reply)
-                                         : damage_repair(bitrot, in->ipc.xdata, reply);
+                                         : repair_serve(bitrot, &in->ipc, reply);
     }
-    if (op == FOP_STAT || op == FOP_FSTAT)
-        return bitrot_stat(bitrot, call, op, args, reply);
     if (op == FOP_RCHECKSUM) /* or heal would take a lost block for equal to a hole */
         return range_verify(bitrot, in->rchecksum.fd->inode, in->rchecksum.offset,
                             in->rchecksum.size)
@@ -106,16 +106,18 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
                   ? range_verify(bitrot, in->copy_file_range.in->inode,
                                  in->copy_file_range.in_offset, in->copy_file_range.size)
                   : 0;
+    if (ret == -EIO && bitrot->has_copies) /* the client then reads, and settles what it must */
+        ret = -EXDEV;
     if (ret == 0 && writes)
         ret = written_serve(bitrot, call, op, args, reply, &written);
     else if (ret == 0 && (op == FOP_CREATE || op == FOP_MKNOD || op == FOP_PUT))
         ret = creation_serve(bitrot, call, op, args, reply);
-    else if (ret == 0 && (op == FOP_UNLINK || op == FOP_RENAME) && bitrot->has_large_tables)
+    else if (ret == 0 && (op == FOP_UNLINK || op == FOP_RENAME) && bitrot->has_tables)
         ret = removal_serve(bitrot, call, op, in, reply);
     else if (ret == 0)
         ret = fop_call(first_child(xl), call, op, args, reply);
     if (ret >= 0)
-        reply_cover_missing(bitrot, op, reply);
+        reply_correct(bitrot, op, reply, op == FOP_STAT || op == FOP_FSTAT);
     return ret;
 }
 
@@ -148,7 +150,7 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
     const int damaged = damage_list(bitrot, 1, &blocks);
 
     for (size_t at = 0; files && writer_ok(&blocks) && at < blocks.used;
-         at += sizeof(struct bitrot_block))
+         at += sizeof(struct bitrot_span))
         json_array_append_new(files, damaged_file(bitrot, (const gfid_t *)(blocks.data + at)));
     writer_fini(&blocks);
     HOLD(&bitrot->mutex);
@@ -160,13 +162,13 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
                          ? census_bucket_of(&progress->last) * 100 / CENSUS_BUCKETS
                          : 0,
                      "scanning", bitrot->needs_scan || bitrot->is_scanning, "queued",
-                     (json_int_t)bitrot->queue.count + bitrot->is_signing, "scrubbed",
-                     (json_int_t)progress->scrubbed, "skipped", (json_int_t)progress->skipped,
-                     "ended", (json_int_t)progress->ended_s, "duration",
-                     (json_int_t)progress->duration_s, "damaged", MAX(damaged, 0), "detected",
-                     (json_int_t)bitrot->detected, "repaired", (json_int_t)progress->repaired,
-                     "files", files, "left-s", (json_int_t)job_seconds_left(&bitrot->job),
-                     "scan-percent",
+                     (json_int_t)(bitrot->queue.count + bitrot->idle.count) + bitrot->is_closing,
+                     "scrubbed", (json_int_t)progress->scrubbed, "skipped",
+                     (json_int_t)progress->skipped, "ended", (json_int_t)progress->ended_s,
+                     "duration", (json_int_t)progress->duration_s, "damaged", MAX(damaged, 0),
+                     "detected", (json_int_t)bitrot->detected, "repaired",
+                     (json_int_t)progress->repaired, "files", files, "left-s",
+                     (json_int_t)job_seconds_left(&bitrot->job), "scan-percent",
                      bitrot->is_scanning ? (int)(bitrot->passed * 100 / CENSUS_BUCKETS) : 0);
 }
 
@@ -220,13 +222,10 @@ static int bitrot_init(struct xlator *xl)
     bitrot->home = (struct sums_home){ -1, -1, .generation = (uint32_t)bitrot->generation };
     bitrot->bad_dir = -1;
     bitrot->bad_notes = 1;
-    bitrot->queue = map_of(sizeof(struct queued));
-    bitrot->unfiled = map_of(sizeof(gfid_t));
-    bitrot->unrecorded = map_of(sizeof(uint64_t));
-    bitrot->stash = map_of(sizeof(struct stashed));
+    bitrot->queue = bitrot->idle = map_of(sizeof(struct queued));
+    bitrot->unfiled = map_of(SPAN_BLOCKS);
     pthread_mutex_init(&bitrot->mutex, NULL);
     fcond_init(&bitrot->changed);
-    fmutex_init(&bitrot->signing);
     pacer_init(&bitrot->pacer);
     fgroup_init(&bitrot->fibers, 0);
     return 0;
@@ -244,7 +243,13 @@ static void open_hop(void *arg)
     const bool is_first = home->root < 0;
     if (is_first) {
         home->root = env_openat(AT_FDCWD, bitrot->brick, flags, 0);
-        home->avoids_direct_reads = env_direct_reads_are_stale(env_fs_kind(home->root));
+        const enum env_fs_kind kind = env_fs_kind(home->root);
+        home->avoids_direct_reads = env_direct_reads_are_stale(kind);
+        home->commits_in_order = env_commits_in_order(home->root);
+        home->fs_has_sums = env_fs_checks_data(home->root);
+        home->write_flags = kind == ENV_FS_XFS ? 0 : ENV_NO_RING;
+        env_random(&home->run, sizeof(home->run));
+        home->run |= 1;
     }
     home->dir = home->root < 0 ? home->root : own_dir_open(home->root, name);
     int ret = is_first ? salt_find(home) : 0;
@@ -290,7 +295,7 @@ static void work_begin(void *arg)
         return;
     if (fgroup_start(&bitrot->fibers, "scrubber", scrubber_run, bitrot) < 0)
         log_error(bitrot->xl, -ENOMEM, "cannot start the scrubber");
-    signer_run(bitrot);
+    closer_run(bitrot);
 }
 
 static int bitrot_start(struct xlator *xl)
@@ -309,7 +314,7 @@ static int bitrot_start(struct xlator *xl)
         bitrot->needs_scan = true;
     }
     bitrot->is_inserted = !xl->is_apart;
-    return fgroup_start(&bitrot->fibers, "signer", work_begin, bitrot);
+    return fgroup_start(&bitrot->fibers, "closer", work_begin, bitrot);
 }
 
 static void bitrot_resume(struct xlator *xl)
@@ -365,12 +370,10 @@ static void bitrot_fini(struct xlator *xl)
         if (fds[i] >= 0)
             env_close(fds[i]);
     map_clear(&bitrot->queue, NULL);
+    map_clear(&bitrot->idle, NULL);
     map_clear(&bitrot->unfiled, NULL);
-    map_clear(&bitrot->unrecorded, NULL);
-    map_clear(&bitrot->stash, NULL);
     pacer_fini(&bitrot->pacer);
     fgroup_fini(&bitrot->fibers);
-    fmutex_fini(&bitrot->signing);
     pthread_mutex_destroy(&bitrot->mutex);
 }
 
@@ -385,20 +388,23 @@ static void bitrot_forget(struct xlator *xl, struct inode *inode, void *state)
 static const struct option bitrot_options[] = {
     OPTION_BOOL(struct bitrot, is_on, "bitrot", .fallback = "off", .fixed_because = FIXED,
                 .help = "Keep block checksums, and check every read."),
+    OPTION_BOOL(struct bitrot, has_copies, "has-copies", .fallback = "off", .flags = OPTION_LIVE,
+                .help = "Other bricks can settle the blocks that a crash has left in doubt."),
     OPTION_PATH(struct bitrot, brick, "export", .fixed_because = FIXED,
                 .help = "The brick's directory."),
     OPTION_INT(struct bitrot, generation, "generation", .fallback = "0", .max = UINT32_MAX,
                .fixed_because = FIXED, .help = "Must differ each time that it is turned on."),
     OPTION_INT(struct bitrot, signing_s, "signing-time", .fallback = "120", .min = 1,
                .max = INT32_MAX, .flags = OPTION_LIVE | OPTION_CLAMPED,
-               .help = "Seconds after which written blocks get checksums."),
+               .help = "Seconds after which the checksums of an idle file are synced."),
     OPTION_INT(struct bitrot, period_s, "scrub-period", .fallback = "1209600", .min = 1,
                .max = INT32_MAX, .flags = OPTION_LIVE,
                .help = "Seconds between the starts of scrubs."),
     OPTION_INT(struct bitrot, load_percent, "scrub-load", .fallback = "25", .min = 1, .max = 100,
-               .flags = OPTION_LIVE, .help = "Percentage of the time in which a scrub reads."),
+               .flags = OPTION_LIVE,
+               .help = "Up to 25 a scrub yields; above, it keeps half of the time; at 100, all."),
     OPTION_BOOL(struct bitrot, is_paused, "scrub-paused", .fallback = "off", .flags = OPTION_LIVE,
-                .help = "Do not scrub. Signing and the checks of reads go on."),
+                .help = "Do not scrub. The checks of reads go on."),
     OPTION_END,
 };
 
@@ -420,6 +426,8 @@ const struct xlator_type xlator_features_bitrot_stub = {
     .ask = bitrot_ask,
     .bypass = bitrot_bypass,
     .fops = { .readv = bitrot_readv,
+              .xattrop = bitrot_xattrop,
+              .fsync = bitrot_fsync,
               .lookup = bitrot_lookup,
               .seek = bitrot_seek,
               .readdirp = bitrot_readdirp },

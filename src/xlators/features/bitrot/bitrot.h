@@ -2,37 +2,72 @@
 /* The state that the files of features/bitrot-stub share. */
 #pragma once
 
+#include "brick/sums_format.h"
 #include "core/map.h"
 #include "core/sync.h"
 #include "graph/census.h"
 #include "graph/written.h"
 #include "job/job.h"
 #include "job/pacer.h"
-#include "xlators/features/bitrot/sums.h"
 
 struct json_t;
 
-enum removal_outcome {
-    REMOVAL_INTERRUPTED,
-    REMOVAL_FAILED,
-    REMOVAL_DONE,
+/* What all files of a brick share. */
+struct sums_home {
+    int root;        /* of the brick */
+    _Atomic int dir; /* .glusterfs/mortar/bitrot.GENERATION; -ENOSPC until there is room for it */
+    uint32_t generation;
+    uint64_t salt; /* changes when GlusterFS has served the brick */
+    bool is_salt_unsaved;
+    bool avoids_direct_reads, commits_in_order;
+    bool fs_has_sums;      /* the file system checks data itself, so files get no checksums */
+    int write_flags;       /* for a table, from a fiber */
+    uint64_t run;          /* changes unless the brick was stopped cleanly */
+    _Atomic unsigned open; /* descriptors of tables */
 };
 
-/* In an inode's slot. Writes hold the lock shared, so no slot changes under them. */
+/* GlusterFS's signatures hold only if bitrot detection has stayed on since it made them. */
+static inline bool believes_foreign(const struct sums_home *home)
+{
+    return home->generation == 0;
+}
+
+struct block_lock {
+    TAILQ_ENTRY(block_lock) link;
+    uint64_t first, end;
+    bool is_shared;
+};
+
+/* In an inode's slot. What is not atomic changes only under the lock of the whole file. */
 struct watched {
-    struct frwlock lock;
-    struct sums sums;
-    bool has_foreign;
-    enum removal_outcome outcome; /* of sums.removal */
-    struct fmutex syncing;
-    _Atomic bool is_synced;    /* no slot that has lost its checksum still has it on disk */
-    _Atomic uint64_t noted_ns; /* when the signer was last told of a write */
+    pthread_mutex_t mutex; /* over `locks` */
+    struct fcond unlocked;
+    TAILQ_HEAD(, block_lock) locks; /* granted and waiting, oldest first */
+
+    _Atomic bool is_loaded;
+    bool has_anchor; /* otherwise `anchor` covers nothing */
+    struct sums_anchor anchor;
+    int table;
+    struct old_table old;
+    bool is_read_only; /* the disk was, when a table was opened */
+    bool has_foreign;  /* GlusterFS's xattrs */
+    _Atomic enum wrong_size wrong_size;
+    _Atomic uint64_t size;   /* that it must have */
+    _Atomic bool lacks_size; /* a change has ended unseen, so the disk's size counts */
+    _Atomic bool is_listed;  /* it may have marks */
+    _Atomic bool is_doubted; /* any checksum may be stale */
+    _Atomic uint64_t doubts; /* counts the reasons for that */
+    /* The anchor is open on disk if these two are equal. */
+    _Atomic uint64_t openings, durable_opening;
+    _Atomic unsigned changing;
+    _Atomic uint64_t changes;  /* grows with each, also of the checksums alone */
+    _Atomic uint64_t noted_ns; /* when the closer was last told of one */
 };
 
 /* What outlives the process, as big-endian words. */
 struct progress {
     uint64_t run;
-    uint64_t is_signed;            /* the last process left nothing to be signed */
+    uint64_t ending;               /* of the last process: enum ending */
     uint64_t is_scrubbing;         /* otherwise the next two are of the last scrub */
     uint64_t scrubbed, skipped;    /* files */
     uint64_t began_s, ended_s;     /* of the running or last scrub; ended_s of the last, or 0 */
@@ -40,10 +75,12 @@ struct progress {
     gfid_t last;                   /* that the running scrub has finished */
     uint64_t doubted_s;   /* when it last failed to check a file, or to record a bad block */
     uint64_t scan_bucket; /* where the next scan begins */
+    uint64_t format;      /* earlier releases leave it as it is */
 };
 
 struct bitrot {
     bool is_on;
+    _Atomic bool has_copies;
     char *brick;
     int64_t generation;
     _Atomic int64_t signing_s, period_s, load_percent;
@@ -53,28 +90,25 @@ struct bitrot {
     struct census *census;
     _Atomic bool is_inserted; /* every write passes through it */
     struct sums_home home;
-    _Atomic int bad_dir;                /* an empty file for each file with bad blocks */
+    _Atomic int bad_dir;                /* the marks of each damaged file */
     _Atomic uint64_t bad_notes;         /* counts additions to bad_dir, from 1 */
     _Atomic uint64_t bad_notes_cleared; /* its value when bad_dir was last found empty */
     _Atomic bool is_stopping;
     _Atomic uint64_t detected; /* blocks, by this process */
-    _Atomic unsigned puts;     /* in progress */
-    _Atomic bool has_large_tables;
+    _Atomic bool has_tables;
     bool is_leaving;
-    struct fmutex signing; /* held from marking blocks SETTLING until they are SIGNED */
     struct fgroup fibers;
     struct job job; /* the scrub or scan */
     struct pacer pacer;
 
     pthread_mutex_t mutex; /* over the rest */
     struct fcond changed;
-    struct map queue;      /* gfid: struct queued, oldest first */
-    struct map unfiled;    /* gfids of damaged files for which bad_dir had no room */
-    struct map unrecorded; /* gfid: a bad block whose slot could not be changed */
-    struct map stash;      /* struct bitrot_block, in the host's byte order: struct stashed */
+    struct map queue;   /* gfid: struct queued, oldest first */
+    struct map idle;    /* the same for files that need not wait for further changes */
+    struct map unfiled; /* struct bitrot_span, in the host's byte order: marks without room */
     struct progress progress;
-    bool needs_scan; /* files may be unsigned that are not in the queue */
-    bool is_scanning, is_signing;
+    bool needs_scan; /* files may be open or lack checksums that are not in the queue */
+    bool is_scanning, is_closing;
     uint64_t stopped_s; /* when this process last left a scrub unfinished */
     uint32_t passed;    /* buckets, by the running scrub or scan */
 };
@@ -84,172 +118,186 @@ static inline bool may_have_bad(const struct bitrot *bitrot)
     return bitrot->bad_notes != bitrot->bad_notes_cleared;
 }
 
+static inline uint64_t spans_up_to(uint64_t offset)
+{
+    return offset / SPAN_BYTES + (offset % SPAN_BYTES != 0);
+}
+
+/* --- handles.c: these block ------------------------------------------------------------------- */
+
+/* -ENOENT: there is no such regular file. */
+must_check int handle_open(const struct sums_home *home, const gfid_t *gfid, int flags);
+/* Removes its tables if the file is gone. */
+void table_prune_one(const struct sums_home *home, const gfid_t *gfid);
+/* The same for the gfids that begin with this byte. */
+void tables_prune(const struct sums_home *home, unsigned first_byte);
+
 /* --- watched.c -------------------------------------------------------------------------------- */
 
-typedef int backing_fn(struct bitrot *bitrot, struct backing *backing, void *arg);
-/* Runs fn on a worker, with the file locked and its sums read again. fn may be NULL. -ENOENT: it is
- * no regular file, or gone. */
-must_check int watched_run(struct bitrot *bitrot, struct inode *inode, backing_fn *fn, void *arg);
-/* The same for a caller that holds the lock exclusively. */
-must_check int watched_run_locked(struct bitrot *bitrot, struct inode *inode,
-                                  struct watched *watched, backing_fn *fn, void *arg);
-/* Before a write, under its lock. Writes that come together share one sync. */
-must_check int watched_sync(struct bitrot *bitrot, struct inode *inode, struct watched *watched);
-/* Takes the shared lock with the sums known. After -ENOENT it holds nothing. */
-must_check int watched_enter(struct bitrot *bitrot, struct inode *inode,
-                             struct watched **ret_watched);
-must_check int watched_enter_exclusive(struct bitrot *bitrot, struct inode *inode,
-                                       struct watched **ret_watched);
-void watched_leave(struct bitrot *bitrot, struct watched *watched);
-/* sums_get under that lock. */
-must_check int watched_slots(struct bitrot *bitrot, struct inode *inode, uint64_t first,
-                             unsigned count, uint64_t *slots);
+/* One use of a regular file, with a lock on some of its blocks. Functions that need `fd` run
+ * inside file_run, and say "on a worker". */
+struct file {
+    struct bitrot *bitrot;
+    struct inode *inode;
+    struct watched *state;
+    struct block_lock lock;
+    bool is_locked;
+    int fd;
+    struct stat st;
+    bool was_written; /* its data or size has been repaired */
+};
+
+#define WHOLE_FILE 0, UINT64_MAX, false
+#define NO_BLOCK UINT64_MAX - 1, UINT64_MAX, true /* excludes only the lock of the whole file */
+
+/* Locks the blocks, with the state loaded. -ENOENT: it is no regular file, or gone. */
+must_check int file_enter(struct file *file, uint64_t first, uint64_t end, bool is_shared);
+void file_leave(struct file *file);
+#define FILE_USE __attribute__((cleanup(file_leave))) struct file
+static inline bool file_is_all_mine(const struct file *file)
+{
+    return file->lock.first == 0 && file->lock.end == UINT64_MAX && !file->lock.is_shared;
+}
+
+typedef int file_fn(struct file *file, void *arg);
+/* Runs fn on a worker. */
+must_check int file_run(struct file *file, file_fn *fn, void *arg);
+/* Locks the whole file unless it is, reads its state again, and runs fn, which may be NULL. */
+must_check int file_work(struct file *file, file_fn *fn, void *arg);
+/* Locks the whole file if nobody uses it. Its state may not be loaded. */
+must_check bool file_try_enter(struct file *file) nowait;
+/* file_work, and the lock is released. */
+must_check int inode_work(struct bitrot *bitrot, struct inode *inode, file_fn *fn, void *arg);
 void watched_free(struct bitrot *bitrot, struct watched *watched) nowait;
+
+/* --- sums.c: on a worker, and under the whole lock unless it says otherwise ------------------- */
+
+must_check int state_load(struct file *file);
+void tables_close(struct sums_home *home, struct watched *state) nowait;
+/* Stores it, and makes it the state's. */
+must_check int anchor_store(struct file *file, struct sums_anchor anchor);
+/* Removes all checksums, durably. */
+must_check int anchor_drop(struct file *file);
+/* Before a change. A file without checksums needs nothing. */
+must_check int anchor_open(struct file *file, bool is_durable);
+static inline bool file_is_open(const struct watched *state)
+{
+    return state->anchor.run != SUMS_RUN_CLOSED && state->durable_opening == state->openings;
+}
+/* After a failure that may have left checksums stale. It needs any lock. */
+void file_doubt(struct file *file);
+must_check int table_create(struct file *file);
+/* Removes the tables that the anchor does not need. */
+void tables_drop_unused(struct file *file);
+/* These two need only the lock of their blocks, if the file has a table. The first then also runs
+ * on a fiber. */
+must_check int sums_put(struct file *file, uint64_t first, size_t count, const uint32_t *sums);
+must_check int sums_zero(struct file *file, uint64_t first, uint64_t end);
+/* The first block in that range whose checksum says that it has data, or its end. Any lock. */
+uint64_t sums_find(const struct watched *state, uint64_t first, uint64_t end);
 
 /* --- damage.c --------------------------------------------------------------------------------- */
 
-/* Reads a block that has a checksum, and makes its slot SIGNED or BAD. Returns 0, or -EIO if it is
- * bad. */
-must_check int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block);
-/* Only compares. -EREMOTEIO: the disk cannot read it. Blocks. */
-must_check int block_compare(int fd, uint64_t block, uint64_t slot);
-/* block_judge on a fiber, for a block that has failed a check without the lock. -EIO: it is bad. */
-must_check int block_recheck(struct bitrot *bitrot, struct inode *inode, uint64_t block);
-/* Lists the file as damaged. Blocks. */
+/* What is known of a block that has failed a check. */
+enum block_mark {
+    MARK_NONE = BLOCK_GOOD,
+    MARK_DOUBTFUL = BLOCK_DOUBTFUL,
+    MARK_BAD = BLOCK_BAD,
+    MARK_UNREADABLE,
+};
+
+/* These run on a worker. Marks that cannot be stored are kept in memory. */
+must_check int marks_get(struct file *file, uint64_t span, uint8_t ret_marks[SPAN_BLOCKS]);
+must_check int marks_put(struct file *file, uint64_t span, const uint8_t marks[SPAN_BLOCKS],
+                         bool is_durable);
+must_check int marks_sync(struct file *file);
+/* The first span from that one on that has marks, or UINT64_MAX. */
+uint64_t marks_find(struct file *file, uint64_t span);
+/* Lists the file as damaged. */
 void damage_note(struct bitrot *bitrot, const gfid_t *gfid);
-/* A bad block of the file whose slot does not say so, or UINT64_MAX. */
-uint64_t damage_unrecorded(struct bitrot *bitrot, const gfid_t *gfid) nowait;
-/* false: it certainly has no block that is known to be bad. Blocks. */
 bool damage_is_noted(struct bitrot *bitrot, const gfid_t *gfid);
-/* Marks all blocks bad. */
-must_check int file_condemn(struct bitrot *bitrot, struct backing *backing);
-/* Appends struct bitrot_block for the first bad blocks of the first files. Returns the number of
+/* Appends struct bitrot_span for the first damaged spans of some files. Returns the number of
  * damaged files. */
-struct writer;
-must_check int damage_list(struct bitrot *bitrot, unsigned blocks_each, struct writer *out);
+must_check int damage_list(struct bitrot *bitrot, unsigned spans_each, struct writer *out);
 
-/* --- repair.c --------------------------------------------------------------------------------- */
+/* --- examine.c -------------------------------------------------------------------------------- */
 
-must_check int slots_clear_from(struct backing *backing, uint64_t first);
-/* Lets fn write to the file, and syncs it. Its times and capabilities stay. Blocks. */
-typedef int mend_fn(int fd, const struct backing *backing, const void *arg);
-must_check int backing_mend(struct backing *backing, mend_fn *fn, const void *arg);
-/* Serves BITROT_RESTORE_SIZE. */
-must_check int damage_restore_size(struct bitrot *bitrot, const struct dict *request,
-                                   struct ipc_reply *out);
-must_check int damage_repair(struct bitrot *bitrot, const struct dict *request,
-                             struct ipc_reply *out);
+/* A span as the disk has it. */
+struct examined {
+    uint8_t data[SPAN_BYTES];    /* zeros beyond the file's size, and where it is unreadable */
+    uint32_t bytes;              /* within that size */
+    uint32_t unreadable, failed; /* a bit for each block */
+    uint32_t found[SPAN_BLOCKS];
+    struct block_report report[SPAN_BLOCKS];
+    uint8_t marks[SPAN_BLOCKS];
+};
 
-/* --- splice.c --------------------------------------------------------------------------------- */
+/* Aligned for direct reads; to be freed. NULL: no memory. */
+struct examined *examined_new(void) nowait;
+/* Fills in data, bytes, unreadable and found. On a worker. */
+void span_fetch(struct file *file, uint64_t span, struct examined *ret_span);
+/* Gives each block its verdict, and updates the marks. On a worker, under the span's lock if the
+ * file is open and has a table, and otherwise under the whole lock. */
+must_check int span_examine(struct file *file, uint64_t span, struct examined *ret_span);
+/* The same without a result, for those spans of the range that have marks. */
+must_check int marks_review(struct file *file, uint64_t first_span, uint64_t end_span);
 
-/* Looks for a mixture of the stored block and another copy that matches the slot's checksum.
- * Returns a whole block, which is the caller's, or NULL. Blocks. */
-void *block_splice(int fd, uint64_t block, uint64_t slot, const void *other, size_t bytes);
+/* --- convert.c: on a worker, under the whole lock --------------------------------------------- */
+
+/* Whether some blocks are still to get checksums. */
+bool file_needs_sums(const struct file *file) nowait;
+/* Gives the next few spans checksums. */
+must_check int file_convert(struct file *file, void *unused);
+/* Before a change of these bytes; the lock of their spans suffices unless it truncates. */
+must_check int old_sums_release(struct file *file, const struct extent *extent);
+
+/* --- change.c --------------------------------------------------------------------------------- */
+
+/* Runs an operation that changes those bytes. */
+must_check int written_serve(struct bitrot *bitrot, struct call *call, enum fop op,
+                             const void *args, void *reply, const struct written *written);
+fop_xattrop_fn bitrot_xattrop;
+fop_fsync_fn bitrot_fsync;
 
 /* --- verify.c --------------------------------------------------------------------------------- */
 
-struct chunk {
-    int fd;
-    uint64_t first;
-    uint64_t wanted;              /* a bit for each block to be read */
-    void *room;                   /* page-aligned, for those blocks; NULL: it is allocated */
-    uint64_t found[CHUNK_BLOCKS]; /* their slots; UNSIGNED where the disk fails */
+struct verifier {
+    struct bitrot *bitrot;
+    struct inode *inode;
+    bool is_direct;
+    uint64_t next, end; /* spans */
+    uint64_t bytes;     /* that the last step has read */
+    bool has_failed;    /* some block */
+    void *buffer;       /* to be freed */
 };
-void chunk_hash(void *chunk); /* for hop */
-/* Checks the blocks of one chunk that have checksums. Returns how many it read, or -EIO if one is
- * bad, after it has checked all. */
-must_check int chunk_verify(struct bitrot *bitrot, struct inode *inode, int fd, uint64_t first,
-                            unsigned count);
+
+/* Checks the next few spans that are not holes. */
+must_check int verifier_step(struct verifier *verifier);
+/* -EIO: a span in that range has a block that has failed. */
 must_check int range_verify(struct bitrot *bitrot, struct inode *inode, uint64_t offset,
                             uint64_t bytes);
 fop_readv_fn bitrot_readv;
 fop_lookup_fn bitrot_lookup;
 
-/* --- missing.c -------------------------------------------------------------------------------- */
+/* --- holes.c, size.c -------------------------------------------------------------------------- */
 
-/* If the disk has cut the file short, raises its size to the end of the last lost block, and
- * returns true. */
-bool size_cover_missing(struct bitrot *bitrot, struct iatt *stat);
-/* The same for the attributes in a successful reply. */
-void reply_cover_missing(struct bitrot *bitrot, enum fop op, void *reply);
-/* For a file that ends there on the disk. 1: later blocks are lost. */
-must_check int is_cut_after(struct bitrot *bitrot, struct inode *inode, uint64_t end);
-/* STAT and FSTAT. */
-must_check int bitrot_stat(struct bitrot *bitrot, struct call *call, enum fop op, const void *args,
-                           void *reply);
 fop_seek_fn bitrot_seek;
+/* If the disk has changed the file's size, puts the right one into the attributes. */
+enum wrong_size size_correct(struct bitrot *bitrot, struct inode *inode, struct iatt *stat);
+/* The same for a successful reply. Unless it loads, it may look only at files in memory. */
+enum wrong_size reply_correct(struct bitrot *bitrot, enum fop op, void *reply, bool loads);
+/* Gives the file that size again. On a worker, under the whole lock. */
+must_check int size_restore(struct file *file, void *unused);
 fop_readdirp_fn bitrot_readdirp;
 
-/* --- size.c ----------------------------------------------------------------------------------- */
+/* --- repair.c --------------------------------------------------------------------------------- */
 
-/* If the file does not have its recorded size, marks the blocks in between bad. Blocks. */
-must_check int size_judge(struct bitrot *bitrot, struct backing *backing);
-/* Whether a wrong size makes the block bad, whatever its checksum says. */
-bool size_spoils(const struct backing *backing, uint64_t block) nowait;
-/* Gives the file its recorded size again; lost blocks stay bad. Sets a bool if it may have changed
- * the file. Blocks. */
-must_check int size_restore(struct bitrot *bitrot, struct backing *backing, void *ret_is_restored);
-/* Lets the size change. If blocks are left unmarked, only a truncation to cut_at that removes all
- * of them may do that; UINT64_MAX stands for any other change. Blocks. */
-must_check int size_release(struct backing *backing, uint64_t cut_at);
-/* Whether the file has a wrong size that affects bytes before that offset. */
-bool size_is_wrong_before(struct bitrot *bitrot, struct inode *inode, uint64_t end);
-/* 0: none is known. */
-uint64_t size_recorded(struct bitrot *bitrot, struct inode *inode);
-/* size_judge on a fiber, for a size that was seen in that range. 1: slots may have changed. */
-must_check int size_check(struct bitrot *bitrot, struct inode *inode, uint64_t least,
-                          uint64_t most);
-
-/* --- slots.c: loops over the slots of an extent ----------------------------------------------- */
-
-/* Reaching the end of the file is not enough: the disk may have cut off the rest of the block. */
-static inline bool covers(const struct extent *extent, uint64_t block)
-{
-    const uint64_t start = block * BITROT_BLOCK_BYTES;
-
-    return extent->start <= start && extent->end >= start + BITROT_BLOCK_BYTES;
-}
-
-/* The start of the chunk after that one. Only an extent that is too long for a WRITE skips the
- * signed holes. */
-uint64_t chunk_next(const struct sums *sums, const struct extent *extent, uint64_t first);
-/* Replaces each slot. Returns 1 if one that was or is bad has changed. Blocks. */
-typedef uint64_t slot_edit_fn(uint64_t slot, bool is_covered, const void *arg);
-must_check int slots_edit(struct backing *backing, const struct extent *extent, slot_edit_fn *edit,
-                          const void *arg);
-/* Reads the signed blocks that the extent covers from the disk, and calls fn for those that differ.
- * found: their slot. Blocks. */
-typedef int mismatch_fn(struct bitrot *bitrot, struct backing *backing, uint64_t block,
-                        uint64_t found);
-must_check int slots_compare(struct bitrot *bitrot, struct backing *backing,
-                             const struct extent *extent, mismatch_fn *fn);
-
-/* --- removal.c -------------------------------------------------------------------------------- */
-
-/* The blocks that an operation empties, if they are too many to be read first. Else end is 0. */
-struct removal removal_of_extent(const struct sums *sums, const struct extent *extent) nowait;
-/* Whether an unfinished removal explains that the block is empty. Blocks. */
-bool removal_explains(const struct backing *backing, uint64_t block);
-/* Gives the blocks of sums.removal the slots that fit what has become of them. Blocks. */
-must_check int removal_finish(struct bitrot *bitrot, struct backing *backing,
-                              enum removal_outcome outcome);
-
-/* --- stash.c ---------------------------------------------------------------------------------- */
-
-struct stashed {
-    uint64_t slot, found; /* of the right data, and of the damaged data */
-    uint64_t until_ns;
-};
-
-/* Both block. The second acts on the blocks that have their damaged data again. */
-void stash_save(struct bitrot *bitrot, const struct backing *backing, const struct extent *extent);
-must_check int stash_restore(struct bitrot *bitrot, struct backing *backing, void *extent);
-
-/* --- unsign.c --------------------------------------------------------------------------------- */
-
-/* Runs an operation that changes those bytes. */
-must_check int written_serve(struct bitrot *bitrot, struct call *call, enum fop op,
-                             const void *args, void *reply, struct written *written);
+/* Lets fn write to the file, and syncs it. Its times and capabilities stay. On a worker. */
+typedef int mend_fn(int fd, const void *arg);
+must_check int file_mend(struct file *file, mend_fn *fn, const void *arg);
+/* Serves BITROT_REPAIR, BITROT_RESTORE_SIZE and BITROT_SPOIL. */
+must_check int repair_serve(struct bitrot *bitrot, const struct ipc_args *in,
+                            struct ipc_reply *out);
 
 /* --- foreign.c: GlusterFS's xattrs ------------------------------------------------------------ */
 
@@ -257,30 +305,30 @@ must_check int written_serve(struct bitrot *bitrot, struct call *call, enum fop 
  * new salt. Until that is saved, the continuity file must not be written. Both block. */
 must_check int salt_find(struct sums_home *home);
 must_check int salt_save(struct sums_home *home);
-/* All three block. The first takes over a verdict that the file is bad. */
-must_check int foreign_adopt(struct bitrot *bitrot, struct backing *backing);
+/* The rest run on a worker. The first takes over a verdict that the file is bad. */
+must_check int foreign_adopt(struct file *file);
 /* 0: it does not match its signature. That counts only if the xattrs are still there afterwards. */
 must_check int foreign_verify(struct bitrot *bitrot, const gfid_t *gfid);
-must_check int foreign_remove(struct bitrot *bitrot, struct backing *backing, bool is_bad);
+must_check int foreign_remove(struct file *file, bool is_bad);
 
-/* --- signer.c --------------------------------------------------------------------------------- */
+/* --- closer.c --------------------------------------------------------------------------------- */
 
 struct queued {
     uint64_t queued_ns, written_ns;
 };
 
-void signer_note(struct bitrot *bitrot, const gfid_t *gfid) nowait;
-fiber_fn signer_run;
+/* is_idle: it need not wait for further changes. */
+void closer_note(struct bitrot *bitrot, const gfid_t *gfid, bool is_idle) nowait;
+fiber_fn closer_run;
 
 /* --- pass.c ----------------------------------------------------------------------------------- */
 
 enum pass_flags {
-    PASS_SIGNS_ALL = 1, /* otherwise only blocks that have been SETTLING */
-    PASS_VERIFIES = 2,
-    PASS_IS_THROTTLED = 4,
+    PASS_VERIFIES = 1, /* otherwise only a doubted file is checked */
+    PASS_IS_THROTTLED = 2,
 };
 
-/* Goes through one file. Returns 1 if it has left blocks unsigned. -ECANCELED: the brick stops. */
+/* Gives a file the checksums that it lacks, and ends its doubt. -ECANCELED: the brick stops. */
 must_check int file_pass(struct bitrot *bitrot, const gfid_t *gfid, unsigned flags);
 
 /* --- scrubber.c ------------------------------------------------------------------------------- */
@@ -293,6 +341,7 @@ void progress_close(struct bitrot *bitrot);
 void scrub_request(struct bitrot *bitrot);
 /* Whether a scrub has ended within a day, and nothing has gone unchecked since it began. */
 bool scrub_is_fresh(struct bitrot *bitrot) nowait;
-/* After a piece of work: rests for scrub-load, and while paused. false: the brick stops. */
-must_check bool sweep_pace(struct bitrot *bitrot, bool may_pause);
+/* After a piece of work: yields to applications, and rests while paused. false: the brick stops. */
+must_check bool sweep_pace(struct bitrot *bitrot, uint64_t bytes, bool may_pause);
+void scan_request(struct bitrot *bitrot) nowait;
 fiber_fn scrubber_run;

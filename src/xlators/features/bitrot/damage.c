@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Bad blocks: deciding that one is bad, and listing them. */
+/* The list of damaged files. Each has a sparse file there, with a mark for each block. */
+#include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 
-#include "brick/own_files.h"
-#include "core/guards.h"
+#include "fop/holes.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {
@@ -12,153 +11,131 @@ enum {
     UNFILED_MAX = 4096,
 };
 
-static uint64_t with_state(uint64_t slot, enum slot_state state)
+/* A span beyond any file, for one that is listed without a block. */
+#define NO_SPAN UINT64_MAX
+
+/* --- marks ------------------------------------------------------------------------------------ */
+
+static int marks_open(const struct bitrot *bitrot, const gfid_t *gfid, int flags)
 {
-    return (slot & ~(uint64_t)SLOT_STATE_MASK) | state;
+    char name[UUID_TEXT_SIZE];
+
+    if (bitrot->bad_dir < 0)
+        return flags & O_CREAT ? -ENOSPC : -ENOENT;
+    return env_openat(bitrot->bad_dir, gfid_format(gfid, name), flags | O_CLOEXEC, 0600);
+}
+
+/* NULL marks have been stored. Others do not outlive the process, so another scrub is needed. */
+static void unfiled_put(struct bitrot *bitrot, const gfid_t *gfid, uint64_t span,
+                        const uint8_t *marks)
+{
+    const struct bitrot_span key = { *gfid, span };
+    HOLD(&bitrot->mutex);
+    void *kept = marks && bitrot->unfiled.count < UNFILED_MAX
+                     ? map_put(&bitrot->unfiled, &key, sizeof(key))
+                     : map_get(&bitrot->unfiled, &key, sizeof(key));
+
+    if (kept && marks)
+        memcpy(kept, marks, SPAN_BLOCKS);
+    else if (kept)
+        map_remove(&bitrot->unfiled, kept);
+    if (marks)
+        progress_doubt_locked(&bitrot->progress);
+    bitrot->bad_notes++;
 }
 
 /* Durably, because a scrub that has found it counts after a power cut. */
-static int index_add(const struct bitrot *bitrot, const gfid_t *gfid)
-{
-    char name[UUID_TEXT_SIZE];
-    AUTO_FD fd = env_openat(bitrot->bad_dir, gfid_format(gfid, name),
-                            O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-
-    return fd == -EEXIST ? 0 : fd < 0 ? fd : env_fsync(bitrot->bad_dir, false);
-}
-
-/* An unfiled one does not outlive the process, so another scrub is needed. */
 void damage_note(struct bitrot *bitrot, const gfid_t *gfid)
 {
-    const int ret = index_add(bitrot, gfid);
+    static const uint8_t none[SPAN_BLOCKS];
+    AUTO_FD fd = marks_open(bitrot, gfid, O_WRONLY | O_CREAT | O_EXCL);
+    const int ret = fd == -EEXIST ? 0 : fd < 0 ? fd : env_fsync(bitrot->bad_dir, false);
 
-    HOLD(&bitrot->mutex);
-    void *unfiled = map_get(&bitrot->unfiled, gfid, sizeof(*gfid));
-    if (ret == 0 && unfiled)
-        map_remove(&bitrot->unfiled, unfiled);
-    if (ret < 0)
-        progress_doubt_locked(&bitrot->progress);
-    gfid_t *added = ret < 0 && bitrot->unfiled.count < UNFILED_MAX
-                        ? map_put(&bitrot->unfiled, gfid, sizeof(*gfid))
-                        : NULL;
-    if (added)
-        *added = *gfid;
-    bitrot->bad_notes++;
+    unfiled_put(bitrot, gfid, NO_SPAN, ret < 0 ? none : NULL);
 }
 
 bool damage_is_noted(struct bitrot *bitrot, const gfid_t *gfid)
 {
-    char name[UUID_TEXT_SIZE];
-
-    if (env_faccessat(bitrot->bad_dir, gfid_format(gfid, name), F_OK, 0) != -ENOENT)
-        return true;
+    const struct bitrot_span key = { *gfid, NO_SPAN };
+    AUTO_FD fd = marks_open(bitrot, gfid, O_RDONLY);
     HOLD(&bitrot->mutex);
-    return bitrot->unfiled.count > 0;
+
+    return fd != -ENOENT || map_get(&bitrot->unfiled, &key, sizeof(key));
 }
 
-uint64_t damage_unrecorded(struct bitrot *bitrot, const gfid_t *gfid)
+int marks_get(struct file *file, uint64_t span, uint8_t ret_marks[SPAN_BLOCKS])
 {
+    const struct bitrot_span key = { file->inode->gfid, span };
+    AUTO_FD fd = file->state->is_listed ? marks_open(file->bitrot, &key.gfid, O_RDONLY) : -ENOENT;
+
+    memset(ret_marks, MARK_NONE, SPAN_BLOCKS);
+    const ssize_t bytes = fd < 0 ? fd
+                                 : file_read_at(fd, ret_marks, SPAN_BLOCKS, span * SPAN_BLOCKS);
+    HOLD(&file->bitrot->mutex);
+    const uint8_t *kept = map_get(&file->bitrot->unfiled, &key, sizeof(key));
+    if (kept)
+        memcpy(ret_marks, kept, SPAN_BLOCKS);
+    return kept || bytes == -ENOENT ? 0 : (int)MIN(bytes, 0);
+}
+
+int marks_put(struct file *file, uint64_t span, const uint8_t marks[SPAN_BLOCKS], bool is_durable)
+{
+    const gfid_t *gfid = &file->inode->gfid;
+
+    damage_note(file->bitrot, gfid);
+    file->state->is_listed = true;
+    AUTO_FD fd = marks_open(file->bitrot, gfid, O_WRONLY);
+    int ret = fd < 0 ? fd : file_write_at(fd, marks, SPAN_BLOCKS, span * SPAN_BLOCKS);
+    if (ret == 0 && is_durable)
+        ret = env_fsync(fd, true);
+    unfiled_put(file->bitrot, gfid, span, ret < 0 ? marks : NULL);
+    if (ret < 0 && memchr(marks, MARK_DOUBTFUL, SPAN_BLOCKS))
+        file_doubt(file);
+    return ret;
+}
+
+static uint64_t unfiled_find(struct file *file, uint64_t first)
+{
+    struct bitrot *bitrot = file->bitrot;
+    uint64_t found = NO_SPAN;
+    const uint8_t *marks;
     HOLD(&bitrot->mutex);
-    const uint64_t *block = map_get(&bitrot->unrecorded, gfid, sizeof(*gfid));
 
-    return block ? *block : UINT64_MAX;
-}
-
-/* Only one for each file is kept, and none outlives the process, so another scrub is needed. */
-static void unrecorded_note(struct bitrot *bitrot, const gfid_t *gfid, uint64_t block)
-{
-    HOLD(&bitrot->mutex);
-    uint64_t *noted = bitrot->unrecorded.count < UNFILED_MAX
-                          ? map_put(&bitrot->unrecorded, gfid, sizeof(*gfid))
-                          : NULL;
-
-    if (noted)
-        *noted = block;
-    progress_doubt_locked(&bitrot->progress);
-}
-
-/* --- judging ---------------------------------------------------------------------------------- */
-
-int block_compare(int fd, uint64_t block, uint64_t slot)
-{
-    struct chunk chunk = { .fd = fd, .first = block, .wanted = 1 };
-
-    chunk_hash(&chunk);
-    if (!chunk.found[0])
-        return -EREMOTEIO;
-    return slot_matches(slot, chunk.found[0]) ? 0 : -EIO;
-}
-
-/* Both the page cache and the disk must be right. */
-int block_judge(struct bitrot *bitrot, struct backing *backing, uint64_t block)
-{
-    char gfid[UUID_TEXT_SIZE];
-    uint64_t slot;
-    int ret = sums_get(backing->sums, block, 1, &slot);
-
-    if (ret >= 0 && slot == SLOT_BAD)
-        damage_note(bitrot, &backing->gfid);
-    if (ret < 0 || slot_state(slot) < SLOT_SIGNED || slot == SLOT_BAD)
-        return ret < 0 ? ret : slot == SLOT_BAD ? -EIO : 0;
-    if (slot_state(slot) == SLOT_SIGNED && removal_explains(backing, block))
-        return 0;
-    const bool is_known = damage_unrecorded(bitrot, &backing->gfid) == block;
-    AUTO_FD direct = handle_open(&bitrot->home, &backing->gfid, O_RDONLY | O_DIRECT);
-    const int verdict = block_compare(backing->fd, block, slot)
-                            ?: (direct < 0 ? 0 : block_compare(direct, block, slot));
-    const bool is_good = verdict == 0 && !size_spoils(backing, block);
-    /* The disk may have zeroed the slot instead, and then a stale replica's hole must not win. */
-    const bool doubts_slot = verdict == -EIO && block < backing->sums->zeros_end &&
-                             slot == slot_of_data("", 0);
-    const uint64_t judged = with_state(doubts_slot ? 0 : slot, is_good ? SLOT_SIGNED : SLOT_BAD);
-    if (judged != slot && !is_good && !is_known) {
-        guards_count(GUARD_CHECKSUM_MISMATCH);
-        log_error(bitrot->xl, 0, "block %" PRIu64 " of gfid %s does not match its checksum", block,
-                  gfid_format(&backing->gfid, gfid));
-        count_add(&bitrot->detected, 1);
+    map_each(&bitrot->unfiled, marks) {
+        struct bitrot_span key;
+        memcpy(&key, map_key(&bitrot->unfiled, marks), sizeof(key));
+        if (gfid_equal(&key.gfid, &file->inode->gfid) && key.number >= first &&
+            !is_zeros(marks, SPAN_BLOCKS))
+            found = MIN(found, key.number);
     }
-    if (!is_good)
-        damage_note(bitrot, &backing->gfid);
-    if (judged != slot)
-        ret = sums_put(backing, block, 1, &judged) ?: sums_sync(backing);
-    if (ret < 0 && !is_good)
-        unrecorded_note(bitrot, &backing->gfid, block);
-    if (ret < 0 && !is_known)
-        log_warn(bitrot->xl, ret, "cannot record the state of a block of gfid %s",
-                 gfid_format(&backing->gfid, gfid));
-    return is_good ? 0 : -EIO;
+    return found;
 }
 
-static int recheck(struct bitrot *bitrot, struct backing *backing, void *block)
+/* -ENOSPC: some are only in memory. */
+int marks_sync(struct file *file)
 {
-    return block_judge(bitrot, backing, *(const uint64_t *)block);
+    AUTO_FD fd = marks_open(file->bitrot, &file->inode->gfid, O_RDONLY);
+
+    if (unfiled_find(file, 0) != NO_SPAN)
+        return -ENOSPC;
+    return fd == -ENOENT ? 0 : fd < 0 ? fd : env_fsync(fd, true);
 }
 
-int block_recheck(struct bitrot *bitrot, struct inode *inode, uint64_t block)
+uint64_t marks_find(struct file *file, uint64_t span)
 {
-    int ret = watched_run(bitrot, inode, recheck, &block);
+    AUTO_FD fd = marks_open(file->bitrot, &file->inode->gfid, O_RDONLY);
+    const uint64_t unfiled = unfiled_find(file, span);
+    uint8_t marks[SUM_BLOCK_BYTES];
 
-    return ret == -ENOENT ? 0 : ret;
-}
-
-int file_condemn(struct bitrot *bitrot, struct backing *backing)
-{
-    const uint64_t count = ((uint64_t)backing->st.st_size + BITROT_BLOCK_BYTES - 1) /
-                           BITROT_BLOCK_BYTES;
-    uint64_t slots[CHUNK_BLOCKS];
-    char gfid[UUID_TEXT_SIZE];
-    int ret = 0;
-
-    damage_note(bitrot, &backing->gfid);
-    guards_count(GUARD_CHECKSUM_MISMATCH);
-    log_error(bitrot->xl, 0, "gfid %s does not match the signature that GlusterFS gave it",
-              gfid_format(&backing->gfid, gfid));
-    count_add(&bitrot->detected, count);
-    for (unsigned i = 0; i < CHUNK_BLOCKS; i++)
-        slots[i] = SLOT_BAD;
-    for (uint64_t first = 0; ret == 0 && first < count; first += CHUNK_BLOCKS)
-        ret = sums_put(backing, first, (unsigned)MIN(count - first, CHUNK_BLOCKS), slots);
-    return ret ?: sums_sync(backing);
+    while (fd >= 0 && (span = sums_find_data(fd, SPAN_BLOCKS, span)) < unfiled) {
+        const ssize_t bytes = file_read_at(fd, marks, sizeof(marks), span * SPAN_BLOCKS);
+        if (bytes < SPAN_BLOCKS)
+            break;
+        for (ssize_t at = 0; at + SPAN_BLOCKS <= bytes; at += SPAN_BLOCKS, span++)
+            if (!is_zeros(marks + at, SPAN_BLOCKS))
+                return MIN(span, unfiled);
+    }
+    return unfiled;
 }
 
 /* --- listing ---------------------------------------------------------------------------------- */
@@ -166,7 +143,7 @@ int file_condemn(struct bitrot *bitrot, struct backing *backing)
 struct listing {
     struct bitrot *bitrot;
     gfid_t gfid, files[LISTED_FILES_MAX];
-    unsigned count, blocks_each;
+    unsigned count, spans_each;
     struct writer *out;
     int ret;
 };
@@ -198,67 +175,83 @@ static void files_hop(void *arg)
 {
     struct listing *listing = arg;
     struct bitrot *bitrot = listing->bitrot;
+    const uint8_t *marks;
 
     listing->ret = bitrot->bad_dir < 0 ? 0 : dir_names_each(bitrot->bad_dir, file_note, listing);
     HOLD(&bitrot->mutex);
-    const gfid_t *gfid;
-    map_each(&bitrot->unfiled, gfid)
-        gfid_note(listing, gfid);
+    map_each(&bitrot->unfiled, marks) {
+        struct bitrot_span key;
+        memcpy(&key, map_key(&bitrot->unfiled, marks), sizeof(key));
+        if (key.number == NO_SPAN)
+            gfid_note(listing, &key.gfid);
+    }
 }
 
 static void index_remove(void *arg)
 {
     const struct listing *listing = arg;
+    struct bitrot *bitrot = listing->bitrot;
     char name[UUID_TEXT_SIZE];
 
     /* The next listing tries again. */
-    (void)!env_unlinkat(listing->bitrot->bad_dir, gfid_format(&listing->gfid, name), 0);
-    HOLD(&listing->bitrot->mutex);
-    void *unfiled = map_get(&listing->bitrot->unfiled, &listing->gfid, sizeof(listing->gfid));
-    if (unfiled)
-        map_remove(&listing->bitrot->unfiled, unfiled);
-    void *unrecorded = map_get(&listing->bitrot->unrecorded, &listing->gfid, sizeof(listing->gfid));
-    if (unrecorded)
-        map_remove(&listing->bitrot->unrecorded, unrecorded);
+    (void)!env_unlinkat(bitrot->bad_dir, gfid_format(&listing->gfid, name), 0);
+    HOLD(&bitrot->mutex);
+    for (void *marks = map_next(&bitrot->unfiled, NULL), *next; marks; marks = next) {
+        next = map_next(&bitrot->unfiled, marks);
+        if (memcmp(map_key(&bitrot->unfiled, marks), &listing->gfid, sizeof(gfid_t)) == 0)
+            map_remove(&bitrot->unfiled, marks);
+    }
 }
 
-static int blocks_list(struct bitrot *bitrot, struct backing *backing, void *arg)
+static void span_list(struct listing *listing, uint64_t span)
+{
+    writer_gfid(listing->out, &listing->gfid);
+    writer_u64(listing->out, span);
+}
+
+/* Only the first damaged span is confirmed. The repair of the others confirms them. */
+static int spans_list(struct file *file, void *arg)
 {
     struct listing *listing = arg;
-    uint64_t slots[SCAN_BLOCKS];
+    struct watched *state = file->state;
+    AUTO_FREE struct examined *examined = examined_new();
     unsigned found = 0;
-    int count = 0;
 
-    if (backing->st.st_nlink < 2) /* only a handle: it is deleted, but still open */
-        return 0;
-    for (uint64_t first = 0; found < listing->blocks_each &&
-                             (count = sums_get(backing->sums, first, SCAN_BLOCKS, slots)) > 0;
-         first = sums_skip(backing->sums, first + SCAN_BLOCKS))
-        for (int i = 0; i < count && found < listing->blocks_each; i++)
-            if (slot_state(slots[i]) == SLOT_BAD) {
-                writer_gfid(listing->out, &backing->gfid);
-                writer_u64(listing->out, first + (uint64_t)i);
-                found++;
-            }
-    const uint64_t unrecorded = found ? UINT64_MAX : damage_unrecorded(bitrot, &backing->gfid);
-    if (unrecorded != UINT64_MAX && block_judge(bitrot, backing, unrecorded) < 0) {
-        writer_gfid(listing->out, &backing->gfid);
-        writer_u64(listing->out, unrecorded);
-        found++;
+    if (!examined || file->st.st_nlink < 2) /* only a handle: it is deleted, but still open */
+        return examined ? 0 : -ENOMEM;
+    for (uint64_t span = 0;
+         found < listing->spans_each && (span = marks_find(file, span)) != NO_SPAN; span++) {
+        const int ret = found > 0 ? 0 : span_examine(file, span, examined);
+        if (ret < 0)
+            return ret;
+        if (found > 0 || examined->failed) {
+            span_list(listing, span);
+            found++;
+        }
     }
-    if (count >= 0 && found == 0)
-        index_remove(listing);
-    return count < 0 ? count : found > 0;
+    if (found > 0)
+        return 1;
+    /* An earlier release has listed it, and the conversion will find the blocks. */
+    if (state->wrong_size != SIZE_IS_RIGHT || state->anchor.old.kind != OLD_NONE) {
+        span_list(listing, 0);
+        return 1;
+    }
+    const int ret = span_examine(file, 0, examined); /* its table may be unreadable */
+    if (ret < 0 || examined->failed)
+        return ret ?: (span_list(listing, 0), 1);
+    index_remove(listing);
+    state->is_listed = damage_is_noted(file->bitrot, &listing->gfid);
+    return 0;
 }
 
-int damage_list(struct bitrot *bitrot, unsigned blocks_each, struct writer *out)
+int damage_list(struct bitrot *bitrot, unsigned spans_each, struct writer *out)
 {
     AUTO_FREE struct listing *listing = calloc(1, sizeof(*listing));
     const uint64_t notes = bitrot->bad_notes;
 
     if (!listing || !may_have_bad(bitrot))
         return listing ? 0 : -ENOMEM;
-    *listing = (struct listing){ .bitrot = bitrot, .blocks_each = blocks_each, .out = out };
+    *listing = (struct listing){ .bitrot = bitrot, .spans_each = spans_each, .out = out };
     hop(pool_default(), files_hop, listing);
     unsigned damaged = listing->count;
     if (listing->ret == 0 && damaged == 0)
@@ -266,11 +259,9 @@ int damage_list(struct bitrot *bitrot, unsigned blocks_each, struct writer *out)
     for (unsigned i = 0; i < MIN(listing->count, (unsigned)LISTED_FILES_MAX); i++) {
         listing->gfid = listing->files[i];
         AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &listing->gfid);
-        int ret = inode ? watched_run(bitrot, inode, blocks_list, listing) : -ENOMEM;
-        if (ret == -EIO) { /* its table is unreadable, or has no room to mark a wrong size */
-            writer_gfid(out, &listing->gfid);
-            writer_u64(out, 0);
-        }
+        const int ret = inode_work(bitrot, inode, spans_list, listing);
+        if (ret == -EIO) /* its checksums are unreadable */
+            span_list(listing, 0);
         if (ret == -ENOENT)
             hop(pool_default(), index_remove, listing);
         damaged -= ret == 0 || ret == -ENOENT;

@@ -7,6 +7,7 @@
 
 #include "brick/continuity.h"
 #include "brick/own_files.h"
+#include "core/guards.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 #define VERSION_XATTR "trusted.bit-rot.version"
@@ -16,6 +17,7 @@
 enum {
     TYPE_SHA256 = 1,
     VERSION_BYTES = 16,
+    CHUNK_BYTES = 4 << 20,
 };
 
 struct signature {
@@ -77,22 +79,48 @@ int foreign_verify(struct bitrot *bitrot, const gfid_t *gfid)
     return fd < 0 ? fd : signature_check(fd);
 }
 
-int foreign_remove(struct bitrot *bitrot, struct backing *backing, bool is_bad)
+/* The signature covers the whole file, so no block of it can be believed. */
+static int file_condemn(struct file *file)
 {
-    static const char *const names[] = { VERSION_XATTR, SIGNATURE_XATTR, BAD_XATTR };
-    int ret = is_bad ? file_condemn(bitrot, backing) : 0;
+    const uint64_t blocks = blocks_up_to(file->state->size);
+    const struct sums_anchor anchor = { .run = file->bitrot->home.run,
+                                        .covered = SUMS_COVER_ALL,
+                                        .is_inline = true };
+    uint32_t sums[SPAN_BLOCKS];
+    uint8_t marks[SPAN_BLOCKS];
+    char gfid[UUID_TEXT_SIZE];
+    int ret = anchor_store(file, anchor);
 
-    for (size_t i = 0; ret == 0 && i < ARRAY_SIZE(names); i++) {
-        ret = env_fremovexattr(backing->fd, names[i]);
-        ret = ret == -ENODATA ? 0 : ret;
-    }
-    backing->has_foreign = ret < 0;
-    return ret ?: env_fsync(backing->fd, false);
+    guards_count(GUARD_CHECKSUM_MISMATCH);
+    log_error(file->bitrot->xl, 0, "gfid %s does not match the signature that GlusterFS gave it",
+              gfid_format(&file->inode->gfid, gfid));
+    count_add(&file->bitrot->detected, blocks);
+    memset(sums, 0xff, sizeof(sums));
+    memset(marks, MARK_BAD, sizeof(marks));
+    for (uint64_t first = 0; ret == 0 && first < blocks; first += SPAN_BLOCKS)
+        ret = marks_put(file, first / SPAN_BLOCKS, marks, false)
+                  ?: sums_put(file, first, MIN(blocks - first, SPAN_BLOCKS), sums);
+    closer_note(file->bitrot, &file->inode->gfid, true);
+    return ret ?: marks_sync(file)
+               ?: env_fsync(file->state->table < 0 ? file->fd : file->state->table, false);
 }
 
-int foreign_adopt(struct bitrot *bitrot, struct backing *backing)
+int foreign_remove(struct file *file, bool is_bad)
 {
-    return believes_foreign(&bitrot->home) && env_fgetxattr(backing->fd, BAD_XATTR, NULL, 0) > 0
-               ? foreign_remove(bitrot, backing, true)
+    static const char *const names[] = { VERSION_XATTR, SIGNATURE_XATTR, BAD_XATTR };
+    int ret = is_bad ? file_condemn(file) : 0;
+
+    for (size_t i = 0; ret == 0 && i < ARRAY_SIZE(names); i++) {
+        ret = env_fremovexattr(file->fd, names[i]);
+        ret = ret == -ENODATA ? 0 : ret;
+    }
+    file->state->has_foreign = ret < 0;
+    return ret ?: env_fsync(file->fd, false);
+}
+
+int foreign_adopt(struct file *file)
+{
+    return believes_foreign(&file->bitrot->home) && env_fgetxattr(file->fd, BAD_XATTR, NULL, 0) > 0
+               ? foreign_remove(file, true)
                : 0;
 }

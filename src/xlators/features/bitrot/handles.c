@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "brick/layout.h"
-#include "xlators/features/bitrot/sums.h"
+#include "xlators/features/bitrot/bitrot.h"
 
 /* Its last name may just be going, which moves it to unlink/; or it may be coming back. */
 int handle_open(const struct sums_home *home, const gfid_t *gfid, int flags)
@@ -35,15 +35,20 @@ void table_prune_one(const struct sums_home *home, const gfid_t *gfid)
     char path[SUMS_PATH_SIZE];
     AUTO_FD fd = handle_open(home, gfid, O_PATH);
 
-    if (fd == -ENOENT) /* most files have none, and the next scrub tries again */
-        (void)!env_unlinkat(home->dir, sums_table_path(gfid, path), 0);
+    if (fd != -ENOENT)
+        return;
+    /* Most files have none, and the next scrub tries again. */
+    (void)!env_unlinkat(home->dir, sums_table_path(gfid, SUMS_TABLE_SUFFIX, path), 0);
+    (void)!env_unlinkat(home->dir, sums_table_path(gfid, "", path), 0);
 }
 
 static int table_prune(const char *name, void *home)
 {
+    char text[UUID_TEXT_SIZE];
     gfid_t gfid;
 
-    if (gfid_parse(name, &gfid) == 0)
+    snprintf(text, sizeof(text), "%.*s", UUID_TEXT_SIZE - 1, name);
+    if (gfid_parse(text, &gfid) == 0)
         table_prune_one(home, &gfid);
     return 0;
 }

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Puts the data that the heal daemon sends in the place of bad blocks. */
-#include <endian.h>
+/* Puts the data that a healer has settled in the place of blocks that have failed. */
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 
-#include "brick/own_files.h"
-#include "core/env_extents.h"
+#include "core/env_fs.h"
 #include "fop/cache_lease.h"
 #include "fop/holes.h"
 #include "xlators/features/bitrot/bitrot.h"
@@ -13,227 +12,197 @@
 #define CAPABILITY_XATTR "security.capability"
 
 enum {
-    CAPABILITY_BYTES_MAX = 64,
-    PAGE_BYTES = 4096,
+    CAPABILITY_BYTES_MAX = 64
 };
 
-struct repair {
-    uint64_t block;
-    const void *data;
-    uint32_t bytes;
-    bool is_current, keeps_end;
-    bool cuts, has_written;
-};
-
-/* Only a current replica knows where the file ends. It may have been cut itself, so more goes only
- * if the checksum agrees, or if no checksum says that there was data. slots: this block's and the
- * next one's. */
-static bool ends_file(const struct stat *st, const struct repair *repair, const uint64_t slots[2],
-                      bool matches)
+int file_mend(struct file *file, mend_fn *fn, const void *arg)
 {
-    const uint64_t offset = repair->block * BITROT_BLOCK_BYTES, size = (uint64_t)st->st_size;
-
-    if (!repair->is_current || repair->bytes == BITROT_BLOCK_BYTES ||
-        size <= offset + repair->bytes)
-        return false;
-    const bool may_end = repair->bytes > 0 || slots[0] == SLOT_BAD;
-    if (size <= offset + BITROT_BLOCK_BYTES)
-        return may_end || offset == 0;
-    return may_end && (matches || slots[1] == SLOT_BAD);
-}
-
-int slots_clear_from(struct backing *backing, uint64_t first)
-{
-    const uint64_t none = SLOT_UNSIGNED;
-
-    return backing->sums->kind == SUMS_INLINE && first == 0 ? sums_put(backing, 0, 1, &none)
-                                                            : sums_cut(backing, first);
-}
-
-/* Pages of zeros that the file has as holes stay so. The last page may extend the file. */
-static int pages_write(int fd, const char *data, size_t bytes, uint64_t offset, size_t own)
-{
-    int ret = 0;
-
-    for (size_t at = 0; at < bytes && ret == 0; at += PAGE_BYTES) {
-        const size_t count = MIN(bytes - at, PAGE_BYTES);
-        const int64_t start = (int64_t)(offset + at);
-        const bool may_skip = is_zeros(data + at, count) && (bytes <= own || at + count < bytes);
-        const int64_t found = may_skip ? env_lseek(fd, start, SEEK_DATA) : start;
-        if (found != -ENXIO && found < start + (int64_t)count)
-            ret = file_write_at(fd, data + at, count, offset + at);
-    }
-    return ret;
-}
-
-/* What the block had allocated stays reserved, if the disk lets it. */
-static int block_empty(int fd, uint64_t offset)
-{
-    const uint64_t end = offset + BITROT_BLOCK_BYTES;
-    struct env_extent held[BITROT_BLOCK_BYTES / PAGE_BYTES];
-    const int count = env_extents(fd, offset, held, ARRAY_SIZE(held));
-    const int ret = env_fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset,
-                                  BITROT_BLOCK_BYTES);
-
-    for (int i = 0; ret == 0 && i < count && held[i].offset < end; i++)
-        (void)!env_fallocate(fd, FALLOC_FL_KEEP_SIZE, held[i].offset,
-                             MIN(held[i].bytes, end - held[i].offset));
-    return ret;
-}
-
-/* Without a cut the size stays, unless the data needs more. */
-static int block_write(int fd, const struct backing *backing, const void *arg)
-{
-    const struct repair *repair = arg;
-    const struct stat *st = &backing->st;
-    const uint64_t offset = repair->block * BITROT_BLOCK_BYTES, size = (uint64_t)st->st_size;
-    const uint64_t end = offset + repair->bytes;
-    const size_t own = MIN(size - MIN(size, offset), BITROT_BLOCK_BYTES);
-    AUTO_FREE char *padded = calloc(1, BITROT_BLOCK_BYTES);
-    size_t bytes = repair->bytes;
-
-    if (!padded)
-        return -ENOMEM;
-    memcpy(padded, repair->data, bytes);
-    while (!repair->is_current && bytes > 0 && padded[bytes - 1] == 0)
-        bytes--;
-    if (without_trailing_zeros(padded, bytes) == 0 && block_empty(fd, offset) == 0)
-        return repair->cuts || (bytes > 0 && end > size) ? env_ftruncate(fd, end) : 0;
-    return pages_write(fd, padded, MAX(bytes, own), offset, own)
-               ?: (repair->cuts ? env_ftruncate(fd, end) : 0);
-}
-
-int backing_mend(struct backing *backing, mend_fn *fn, const void *arg)
-{
-    const struct timespec times[2] = { backing->st.st_atim, backing->st.st_mtim };
+    const struct timespec times[2] = { file->st.st_atim, file->st.st_mtim };
     char capability[CAPABILITY_BYTES_MAX];
-    const ssize_t kept = env_fgetxattr(backing->fd, CAPABILITY_XATTR, capability,
-                                       sizeof(capability));
-    AUTO_FD fd = handle_open(backing->home, &backing->gfid, O_WRONLY);
-    int ret = fd < 0 ? fd : fn(fd, backing, arg);
+    const ssize_t kept = env_fgetxattr(file->fd, CAPABILITY_XATTR, capability, sizeof(capability));
+    AUTO_FD fd = handle_open(&file->bitrot->home, &file->inode->gfid, O_WRONLY);
+    int ret = fd < 0 ? fd : fn(fd, arg);
 
-    backing->was_written = true;
+    file->was_written = true;
     if (kept > 0)
-        ret = env_fsetxattr(backing->fd, CAPABILITY_XATTR, capability, (size_t)kept, 0) ?: ret;
+        ret = env_fsetxattr(file->fd, CAPABILITY_XATTR, capability, (size_t)kept, 0) ?: ret;
     return ret ?: env_utimensat(fd, "", times, AT_EMPTY_PATH) ?: env_fsync(fd, false);
 }
 
-/* Without a recorded size, a block with intact data may be bad because the disk has added to it. */
-static bool may_have_wrong_end(const struct backing *backing, const struct repair *repair)
-{
-    const size_t bytes = without_trailing_zeros(repair->data, repair->bytes);
+struct repair {
+    uint64_t number; /* of the span; to spoil, of the block */
+    const uint8_t *data;
+    uint32_t bytes;
+    uint32_t settled, rewritten; /* a bit for each block */
+    struct examined *examined;
+    unsigned repaired; /* blocks that were bad */
+};
 
-    if (backing->sums->has_size)
-        return backing->sums->size != (uint64_t)backing->st.st_size;
-    AUTO_FREE char *own = malloc(bytes + 1);
-    return !own || (file_read_at(backing->fd, own, bytes, repair->block * BITROT_BLOCK_BYTES) ==
-                        (ssize_t)bytes &&
-                    memcmp(own, repair->data, bytes) == 0);
+static size_t block_bytes(const struct repair *repair, size_t index)
+{
+    return MIN(repair->examined->bytes - index * SUM_BLOCK_BYTES, SUM_BLOCK_BYTES);
 }
 
-static int block_repair(struct bitrot *bitrot, struct backing *backing, void *arg)
+/* A disk must read a page to change a part of it, so an unreadable one is freed first. */
+static int blocks_write(int fd, const void *arg)
 {
-    struct repair *repair = arg;
-    char text[UUID_TEXT_SIZE];
-    uint64_t slots[2];
-    int ret = sums_get(backing->sums, repair->block, ARRAY_SIZE(slots), slots);
-    const uint64_t slot = slots[0];
+    const struct repair *repair = arg;
+    int ret = 0;
 
-    if (ret < 0 || slot_state(slot) != SLOT_BAD)
-        return ret < 0                                                      ? ret
-               : damage_unrecorded(bitrot, &backing->gfid) == repair->block ? -EIO
-                                                                            : -EALREADY;
-    uint64_t repaired = slot_of_data(repair->data, repair->bytes);
-    AUTO_FREE void *spliced = repair->is_current || slot == SLOT_BAD || slot_matches(slot, repaired)
-                                  ? NULL
-                                  : block_splice(backing->fd, repair->block, slot, repair->data,
-                                                 repair->bytes);
-    if (spliced) {
-        repair->data = spliced;
-        repair->bytes = (uint32_t)without_trailing_zeros(spliced, BITROT_BLOCK_BYTES);
-        repaired = slot_of_data(spliced, BITROT_BLOCK_BYTES);
+    for (size_t i = 0; ret == 0 && i < SPAN_BLOCKS; i++) {
+        const uint64_t offset = repair->number * SPAN_BYTES + i * SUM_BLOCK_BYTES;
+        if (!(repair->rewritten >> i & 1))
+            continue;
+        assert(repair->examined->failed >> i & 1);
+        if ((repair->examined->unreadable >> i & 1) && block_bytes(repair, i) < SUM_BLOCK_BYTES)
+            (void)!env_fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset,
+                                 SUM_BLOCK_BYTES); /* the write tells */
+        ret = file_write_at(fd, repair->data + i * SUM_BLOCK_BYTES, block_bytes(repair, i), offset);
     }
-    const bool matches = slot != SLOT_BAD && slot_matches(slot, repaired);
-    const bool cuts = ends_file(&backing->st, repair, slots, matches);
-    if (!repair->is_current &&
-        (!matches || (repair->keeps_end && may_have_wrong_end(backing, repair))))
-        return -EBADMSG;
-    if (has_unmarked(backing->sums) && repair->block >= backing->sums->unmarked_first)
-        return -EAGAIN; /* the file must not grow over blocks that have no mark */
-    const bool keeps_size = has_unmarked(backing->sums) && !cuts;
-    const uint64_t end = repair->block * BITROT_BLOCK_BYTES + repair->bytes;
-    ret = keeps_size ? 0 : size_release(backing, end);
-    repair->cuts = cuts;
-    repair->has_written = true;
-    ret = ret ?: backing_mend(backing, block_write, repair)
-              ?: (cuts ? slots_clear_from(backing, repair->block + 1) : 0)
-              ?: sums_put(backing, repair->block, 1, &repaired)
-              ?: sums_sync(backing);
-    if (ret == 0)
-        log_info(bitrot->xl, 0, "block %" PRIu64 " of gfid %s was repaired from a replica",
-                 repair->block, gfid_format(&backing->gfid, text));
     return ret;
 }
 
-/* Clients may have cached the damaged size. */
-static struct dict *change_notice(const gfid_t *gfid)
+/* Returns the blocks that it takes, and gives them their new checksums. */
+static uint32_t blocks_choose(struct repair *repair, uint32_t sums[SPAN_BLOCKS])
 {
-    AUTO(dict) notice = dict_new();
+    const struct examined *examined = repair->examined;
+    uint32_t taken = 0;
 
-    return notice && dict_set_gfid(notice, CACHE_CHANGED_KEY, gfid) == 0 ? TAKE(notice) : NULL;
+    for (size_t i = 0, at = 0; i < SPAN_BLOCKS; i++, at += SUM_BLOCK_BYTES) {
+        const uint32_t bit = UINT32_C(1) << i;
+        if (!(examined->failed & repair->settled & bit) ||
+            at + block_bytes(repair, i) > repair->bytes)
+            continue;
+        sums[i] = block_sum(repair->data + at, block_bytes(repair, i));
+        taken |= bit;
+        if ((examined->unreadable & bit) ||
+            memcmp(repair->data + at, examined->data + at, block_bytes(repair, i)) != 0)
+            repair->rewritten |= bit;
+        repair->repaired += examined->report[i].verdict >= BLOCK_BAD;
+    }
+    return taken;
 }
 
-static int block_of(const struct dict *request, struct bitrot_block *ret_block)
+static int span_replace(struct file *file, struct repair *repair)
 {
-    const struct dict_value *which = dict_get(request, BITROT_BLOCKS_KEY);
+    const struct watched *state = file->state;
+    const uint64_t first = repair->number * SPAN_BLOCKS;
+    const bool is_covered = first < state->anchor.covered;
+    uint32_t sums[SPAN_BLOCKS];
+    int ret = is_covered ? sums_read(&state->anchor, state->table, first, SPAN_BLOCKS, sums) : 0;
+    const uint32_t taken = ret < 0 ? 0 : blocks_choose(repair, sums);
 
-    if (!which || !which->data || which->bytes != sizeof(*ret_block))
-        return -EINVAL;
-    memcpy(ret_block, which->data, sizeof(*ret_block));
-    return 0;
+    if (!taken)
+        return ret;
+    ret = anchor_open(file, true)
+              ?: (repair->rewritten ? file_mend(file, blocks_write, repair) : 0);
+    if (ret == 0 && is_covered)
+        return sums_put(file, first, SPAN_BLOCKS, sums);
+    if (ret == 0 && state->anchor.old.kind == OLD_TABLE && taken == repair->examined->failed)
+        return old_spans_release(&state->old, repair->number, repair->number + 1);
+    return ret;
 }
 
-int damage_restore_size(struct bitrot *bitrot, const struct dict *request, struct ipc_reply *out)
+static int span_repair(struct file *file, void *arg)
 {
-    struct bitrot_block block;
-    bool is_restored = false;
+    AUTO_FREE struct examined *examined = examined_new();
+    struct repair *repair = arg;
+    char text[UUID_TEXT_SIZE];
 
-    if (block_of(request, &block) < 0)
-        return -EINVAL;
-    AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &block.gfid);
-    AUTO(dict) notice = change_notice(&block.gfid);
-    const int ret = inode && notice ? watched_run(bitrot, inode, size_restore, &is_restored)
-                                    : -ENOMEM;
-    if (is_restored)
-        out->xdata = TAKE(notice);
-    HOLD(&bitrot->mutex);
-    bitrot->progress.repaired += ret == 0 && is_restored;
-    return ret ?: is_restored ? 0 : -EALREADY;
+    if (!examined || file->state->wrong_size == SIZE_IS_GROWN)
+        return examined ? -EAGAIN : -ENOMEM;
+    repair->examined = examined;
+    int ret = size_restore(file, NULL)
+                  ?: (file->state->anchor.old.kind == OLD_INLINE ? file_convert(file, NULL) : 0)
+                  ?: span_examine(file, repair->number, examined)
+                  ?: span_replace(file, repair);
+    if (ret == 0 && examined->failed)
+        ret = span_examine(file, repair->number, examined);
+    if (ret < 0)
+        repair->repaired = 0;
+    if (repair->repaired > 0)
+        log_info(file->bitrot->xl, 0, "%u blocks of gfid %s were repaired from other bricks",
+                 repair->repaired, gfid_format(&file->inode->gfid, text));
+    return ret ?: examined->failed ? -EBADMSG : 0;
 }
 
-int damage_repair(struct bitrot *bitrot, const struct dict *request, struct ipc_reply *out)
+static int size_repair(struct file *file, void *arg)
 {
-    const struct dict_value *data = dict_get(request, BITROT_DATA_KEY);
-    struct bitrot_block block;
+    struct repair *repair = arg;
+    const int ret = file->state->wrong_size ? size_restore(file, NULL) : -EALREADY;
 
-    if (block_of(request, &block) < 0 ||
-        (data && (!data->data || data->bytes > BITROT_BLOCK_BYTES)))
-        return -EINVAL;
-    struct repair repair = { .block = be64toh(block.number),
-                             .data = data ? data->data : "",
-                             .bytes = data ? data->bytes : 0,
-                             .is_current = dict_get(request, BITROT_IS_CURRENT_KEY),
-                             .keeps_end = dict_get(request, BITROT_KEEPS_END_KEY) };
-    if (repair.block > INT64_MAX / BITROT_BLOCK_BYTES)
-        return -EINVAL;
-    AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &block.gfid);
-    AUTO(dict) notice = change_notice(&block.gfid);
-    const int ret = inode && notice ? watched_run(bitrot, inode, block_repair, &repair) : -ENOMEM;
-    if (repair.has_written)
-        out->xdata = TAKE(notice);
+    repair->repaired = ret == 0;
+    return ret;
+}
+
+static int block_spoil(struct file *file, void *arg)
+{
+    const struct repair *repair = arg;
+    const uint64_t span = repair->number / SPAN_BLOCKS;
+    struct block_report report;
+    uint8_t marks[SPAN_BLOCKS];
+
+    if (repair->number >= MIN(file->state->anchor.covered, blocks_up_to(file->state->size)))
+        return 0;
+    memcpy(&report, repair->data, sizeof(report));
+    const uint32_t sum = be32toh(report.sum);
+    const int ret = size_restore(file, NULL)
+                        ?: anchor_open(file, true) ?: marks_get(file, span, marks);
+    marks[repair->number % SPAN_BLOCKS] = be32toh(report.verdict) >= BLOCK_BAD ? MARK_BAD
+                                                                               : MARK_DOUBTFUL;
     if (ret == 0)
-        signer_note(bitrot, &block.gfid); /* for its size */
+        (void)!marks_put(file, span, marks, true); /* or they are in memory */
+    return ret ?: sums_put(file, repair->number, 1, &sum)
+               ?: env_fsync(file->state->table < 0 ? file->fd : file->state->table, false);
+}
+
+static int request_parse(const struct ipc_args *in, gfid_t *ret_gfid, struct repair *ret_repair)
+{
+    const bool spoils = in->op == BITROT_SPOIL;
+    const struct dict_value *which = dict_get(in->xdata, BITROT_BLOCKS_KEY);
+    const struct dict_value *data = dict_get(in->xdata,
+                                             spoils ? BITROT_VERDICTS_KEY : BITROT_DATA_KEY);
+    struct bitrot_span span;
+    int64_t settled = 0;
+
+    if (!which || !which->data || which->bytes != sizeof(span) ||
+        (data && (!data->data || data->bytes > SPAN_BYTES)) ||
+        (spoils && (!data || data->bytes != sizeof(struct block_report))))
+        return -EINVAL;
+    memcpy(&span, which->data, sizeof(span));
+    if (dict_get(in->xdata, BITROT_IS_CURRENT_KEY))
+        settled = UINT32_MAX;
+    else
+        (void)!dict_get_int(in->xdata, BITROT_SETTLED_KEY, &settled); /* none without it */
+    *ret_gfid = span.gfid;
+    *ret_repair = (struct repair){ .number = be64toh(span.number),
+                                   .data = data ? data->data : NULL,
+                                   .bytes = data ? data->bytes : 0,
+                                   .settled = (uint32_t)settled };
+    return ret_repair->number >= INT64_MAX / (spoils ? SUM_BLOCK_BYTES : SPAN_BYTES) ? -EINVAL : 0;
+}
+
+int repair_serve(struct bitrot *bitrot, const struct ipc_args *in, struct ipc_reply *out)
+{
+    struct repair repair;
+    gfid_t gfid;
+
+    if (request_parse(in, &gfid, &repair) < 0)
+        return -EINVAL;
+    AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &gfid);
+    FILE_USE file = { .bitrot = bitrot, .inode = inode };
+    AUTO(dict) notice = dict_new();
+    if (!inode || !notice || dict_set_gfid(notice, CACHE_CHANGED_KEY, &gfid) < 0)
+        return -ENOMEM;
+    const int ret = file_work(&file,
+                              in->op == BITROT_REPAIR  ? span_repair
+                              : in->op == BITROT_SPOIL ? block_spoil
+                                                       : size_repair,
+                              &repair);
+    if (file.was_written)
+        out->xdata = TAKE(notice);
+    file_leave(&file);
     HOLD(&bitrot->mutex);
-    bitrot->progress.repaired += ret == 0;
-    return ret == -EALREADY ? 0 : ret;
+    bitrot->progress.repaired += repair.repaired;
+    return ret;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Goes through all handles in gfid order, which renames do not disturb. A scrub checks and signs,
- * and goes on after a restart. A scan only signs, when the signer's queue may have missed files.
- * It goes on after a restart too, and then wraps around, because the queue was lost. */
+/* Goes through all handles in gfid order, which renames do not disturb. A scrub checks every
+ * file, and goes on after a restart. A scan only does what the closer's queue may have missed. It
+ * goes on after a restart too, and then wraps around, because the queue was lost. */
 #include <endian.h>
 #include <errno.h>
 
@@ -12,13 +12,21 @@
 
 enum {
     PROGRESS_WORDS = offsetof(struct progress, last) / sizeof(uint64_t),
+    SUMS_FORMAT = 9,
+    YIELDING_PERCENT_MAX = 25,
     SAVE_MS = 10000,
     SAVE_FILES = 16,
     RETRY_S = 60,
     FRESH_S = 24 * 3600,
     LOOK_EVERY_S = 600, /* the clock may be set */
 };
-static_assert(sizeof(struct progress) == 104, "as on disk");
+static_assert(sizeof(struct progress) == 112, "as on disk");
+
+/* Earlier releases have stored 0 or 1. */
+enum ending {
+    ENDING_OPEN = 8, /* files may be open, or without checksums */
+    ENDING_CLOSED,
+};
 
 static uint64_t now_s(void)
 {
@@ -43,6 +51,7 @@ static void progress_swap(struct progress *progress)
     memcpy(progress, words, sizeof(words));
     progress->doubted_s = htobe64(progress->doubted_s);
     progress->scan_bucket = htobe64(progress->scan_bucket);
+    progress->format = htobe64(progress->format);
 }
 
 static int progress_write(struct bitrot *bitrot)
@@ -65,30 +74,39 @@ int progress_open(struct bitrot *bitrot)
     struct progress *progress = &bitrot->progress;
     AUTO_FD fd = env_openat(home->dir, SUMS_PROGRESS_FILE, O_RDONLY | O_CLOEXEC, 0);
 
-    progress->doubted_s = progress->scan_bucket = 0; /* earlier releases have not stored them */
+    *progress = (struct progress){ 0 }; /* earlier releases have stored less */
     if (fd >= 0 && file_read_at(fd, progress, sizeof(*progress), 0) >=
                        (ssize_t)offsetof(struct progress, doubted_s))
         progress_swap(progress);
     else
         *progress = (struct progress){ .began_s = now_s() };
-    if (!progress->run || continuity_check(home->root, home->dir) == CONTINUITY_BROKEN) {
+    const bool was_earlier_release = progress->ending < ENDING_OPEN;
+    if (was_earlier_release && progress->format == SUMS_FORMAT) { /* it has ignored our checksums */
+        env_random(&home->salt, sizeof(home->salt));
+        home->salt |= 1;
+        home->is_salt_unsaved = true;
+    }
+    if (!progress->run || continuity_check(home->root, home->dir) != CONTINUITY_STOPPED) {
         env_random(&progress->run, sizeof(progress->run));
         progress->run |= 1;
-        progress->is_signed = false;
+        progress->ending = ENDING_OPEN;
     }
     home->run = progress->run;
-    bitrot->needs_scan = !progress->is_signed;
-    progress->is_signed = false;
-    return progress_write(bitrot) ?: salt_save(home) ?: continuity_begin(home->root, home->dir);
+    bitrot->needs_scan = progress->ending != ENDING_CLOSED;
+    progress->ending = ENDING_OPEN;
+    progress->format = SUMS_FORMAT;
+    return salt_save(home) ?: progress_write(bitrot) ?: continuity_begin(home->root, home->dir);
 }
 
 void progress_close(struct bitrot *bitrot)
 {
-    bitrot->progress.is_signed = !bitrot->needs_scan && bitrot->queue.count == 0;
-    int ret = progress_write(bitrot)
-                  ?: salt_save(&bitrot->home)
-                  ?: continuity_end(bitrot->home.root, bitrot->home.dir);
+    const bool is_closed = !bitrot->needs_scan && bitrot->queue.count + bitrot->idle.count == 0;
 
+    bitrot->progress.ending = is_closed ? ENDING_CLOSED : ENDING_OPEN;
+    bitrot->progress.run = bitrot->home.run;
+    const int ret = salt_save(&bitrot->home)
+                        ?: progress_write(bitrot)
+                        ?: continuity_end(bitrot->home.root, bitrot->home.dir);
     if (ret < 0)
         log_warn(bitrot->xl, ret, "cannot save the scrubber's state");
 }
@@ -117,13 +135,6 @@ struct sweep {
     uint32_t first;  /* bucket */
     unsigned pruned; /* first bytes of gfids */
 };
-
-static bool is_queued(struct bitrot *bitrot, const gfid_t *gfid)
-{
-    HOLD(&bitrot->mutex);
-
-    return map_get(&bitrot->queue, gfid, sizeof(*gfid));
-}
 
 static void progress_note(struct bitrot *bitrot, const gfid_t *gfid, int ret)
 {
@@ -166,12 +177,17 @@ static bool is_stopping(void *bitrot)
     return ((const struct bitrot *)bitrot)->is_stopping;
 }
 
-bool sweep_pace(struct bitrot *bitrot, bool may_pause)
+bool sweep_pace(struct bitrot *bitrot, uint64_t bytes, bool may_pause)
 {
+    const int64_t percent = bitrot->load_percent;
+
     pacer_pause(&bitrot->pacer, &(struct pace){ .owner = bitrot->xl,
+                                                .bytes = bytes,
+                                                .is_urgent = percent > YIELDING_PERCENT_MAX,
                                                 .must_end = is_stopping,
                                                 .arg = bitrot,
-                                                .share_percent = (unsigned)bitrot->load_percent });
+                                                .is_in_brick = true,
+                                                .share_percent = percent == 100 ? 100 : 0 });
     HOLD(&bitrot->mutex);
     while (may_pause && bitrot->is_paused && !bitrot->is_stopping) {
         job_pause(&bitrot->job);
@@ -190,12 +206,8 @@ static int record_visit(struct sweep *sweep, const struct census_record *record)
     if (!S_ISREG(record->type) || (record->is_linkto && !record->is_sealed) ||
         memcmp(&record->gfid, &sweep->last, sizeof(gfid_t)) <= 0)
         return 0;
-    const bool is_busy = is_queued(bitrot, &record->gfid);
-    if (is_busy && !sweep->is_scrub)
-        return 0;
-    int ret = file_pass(bitrot, &record->gfid,
-                        PASS_IS_THROTTLED | (sweep->is_scrub ? PASS_VERIFIES : 0) |
-                            (is_busy ? 0 : PASS_SIGNS_ALL));
+    const int ret = file_pass(bitrot, &record->gfid,
+                              PASS_IS_THROTTLED | (sweep->is_scrub ? PASS_VERIFIES : 0));
     if (ret == -ECANCELED)
         return ret;
     if (ret < 0 && ret != -ENOENT)
@@ -226,7 +238,7 @@ static int buckets_visit(struct sweep *sweep, uint32_t bucket, uint32_t end)
         ret = census_scan(bitrot->census, &bucket, end, &batch);
         while (sweep->is_scrub && sweep->pruned < bucket >> 8)
             hop(pool_default(), prune_hop, sweep);
-        if (!sweep_pace(bitrot, sweep->is_scrub))
+        if (!sweep_pace(bitrot, 0, sweep->is_scrub))
             ret = -ECANCELED;
         for (size_t i = 0; ret == 0 && i < batch.count; i++)
             ret = record_visit(sweep, &batch.records[i]);
@@ -285,10 +297,18 @@ static void scrub_begin_locked(struct progress *progress)
         return;
     progress->is_scrubbing = true;
     progress->began_s = now_s();
-    if (progress->doubted_s > progress->began_s) /* the clock has been set back */
+    if (progress->doubted_s >= progress->began_s) /* just now, or the clock has been set back */
         progress->doubted_s = progress->began_s - 1;
     progress->scrubbed = progress->skipped = 0;
     progress->last = gfid_null;
+}
+
+void scan_request(struct bitrot *bitrot)
+{
+    HOLD(&bitrot->mutex);
+
+    bitrot->needs_scan |= !bitrot->is_scanning;
+    fcond_wake_all(&bitrot->changed);
 }
 
 void scrub_request(struct bitrot *bitrot)
@@ -301,7 +321,8 @@ void scrub_request(struct bitrot *bitrot)
     hop(pool_default(), save_hop, bitrot);
 }
 
-/* Waits until there is one to run. A scrub from its start also does a scan's work. */
+/* Waits until there is one to run. A scrub from its start also does a scan's work. One that
+ * goes on waits for the scan, which ends the doubts that a crash has left. */
 static bool sweep_await(struct bitrot *bitrot, uint64_t not_before_ns, struct sweep *ret_sweep)
 {
     struct progress *progress = &bitrot->progress;
@@ -313,7 +334,8 @@ static bool sweep_await(struct bitrot *bitrot, uint64_t not_before_ns, struct sw
         const bool may_run = bitrot->is_inserted && env_now_ns() >= not_before_ns;
         if (may_run && !bitrot->is_paused && is_due)
             scrub_begin_locked(progress);
-        const bool scrubs = progress->is_scrubbing && !bitrot->is_paused;
+        const bool scrubs = progress->is_scrubbing && !bitrot->is_paused &&
+                            (!bitrot->needs_scan || gfid_is_null(&progress->last));
         if (may_run && (scrubs || bitrot->needs_scan)) {
             *ret_sweep = sweep_begin_locked(bitrot, scrubs);
             bitrot->needs_scan &= !gfid_is_null(&ret_sweep->last);

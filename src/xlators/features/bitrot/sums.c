@@ -1,419 +1,392 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "xlators/features/bitrot/sums.h"
-
-#include <endian.h>
+/* A file's anchor and table on the brick's disk.
+ *
+ * Checksums and data reach the disk in any order. So the anchor is opened, durably, before the
+ * first change, and closer.c closes it when both are synced. A file that another run has left open
+ * is doubted. */
 #include <errno.h>
-#include <stdio.h>
+#include <fcntl.h>
+#include <inttypes.h>
 
-#include "brick/own_files.h"
 #include "core/env_fs.h"
+#include "core/guards.h"
+#include "fop/holes.h"
+#include "xlators/features/bitrot/bitrot.h"
 
 #define FOREIGN_XATTR "trusted.bit-rot.version"
 
-/* --- slots ------------------------------------------------------------------------------------ */
+enum {
+    PAGE_SUMS = 1024
+};
 
-int sums_get(const struct sums *sums, uint64_t first, unsigned count, uint64_t *slots)
+/* --- the anchor ------------------------------------------------------------------------------- */
+
+static void table_close(struct sums_home *home, int *fd)
 {
-    const struct iovec iov = { slots, count * sizeof(*slots) };
-
-    assert(sums->kind != SUMS_UNKNOWN && count <= SCAN_BLOCKS);
-    memset(slots, 0, iov.iov_len);
-    if (sums->kind == SUMS_INLINE && first == 0)
-        slots[0] = sums->value;
-    if (sums->kind != SUMS_TABLE)
-        return sums->kind == SUMS_INLINE && first == 0;
-    const uint64_t stored = MIN(sums->length - MIN(sums->length, first), count);
-    ssize_t bytes = stored ? env_preadv(sums->fd, &iov, 1, sums_offset_of(first)) : 0;
-    if (bytes > 0 && (size_t)bytes < stored * sizeof(*slots))
-        bytes = env_readv_rest(sums->fd, &iov, 1, sums_offset_of(first), (size_t)bytes, 0);
-    for (unsigned i = 0; i < count; i++) {
-        slots[i] = slot_of_stored(slots[i], first + i < sums->zeros_end);
-        if (sums->is_void && slot_state(slots[i]) != SLOT_BAD)
-            slots[i] = SLOT_UNSIGNED;
-        if (first + i < sums->unmarked_end && first + i >= sums->unmarked_first &&
-            slot_state(slots[i]) < SLOT_SIGNED)
-            slots[i] = SLOT_BAD;
-    }
-    return (int)(bytes < 0 ? bytes : (ssize_t)stored);
-}
-
-uint64_t sums_skip(const struct sums *sums, uint64_t block)
-{
-    if (sums->length <= block + SCAN_BLOCKS)
-        return block;
-    return MIN(sums_find_stored(sums->fd, block), sums->length);
-}
-
-void sums_trim(struct sums *sums, uint64_t first)
-{
-    uint64_t slots[CHUNK_BLOCKS], length = MAX(first, sums->zeros_end);
-
-    if (sums->kind != SUMS_TABLE || sums->is_read_only)
+    if (*fd < 0)
         return;
-    for (first = length; first < sums->length; first = sums_skip(sums, first + CHUNK_BLOCKS)) {
-        const int count = sums_get(sums, first, CHUNK_BLOCKS, slots);
-        if (count < 0)
-            return;
-        for (int i = 0; i < count; i++)
-            length = slots[i] ? first + (uint64_t)i + 1 : length;
-    }
-    if (length < sums->length && env_ftruncate(sums->fd, sums_offset_of(length)) == 0)
-        sums->length = length;
+    env_close(TAKE_FD(*fd));
+    home->open--;
 }
 
-static int slots_write(int fd, uint64_t first, unsigned count, const uint64_t *slots)
+void tables_close(struct sums_home *home, struct watched *state)
 {
-    uint64_t stored[CHUNK_BLOCKS];
-
-    assert(count <= CHUNK_BLOCKS);
-    for (unsigned i = 0; i < count; i++)
-        stored[i] = htobe64(slots[i] ?: STORED_UNSIGNED);
-    return file_write_at(fd, stored, count * sizeof(*stored), sums_offset_of(first));
+    table_close(home, &state->table);
+    table_close(home, &state->old.fd);
 }
 
-int sums_touch(const struct sums *sums, uint64_t first, unsigned count, const uint64_t *slots)
+int anchor_store(struct file *file, struct sums_anchor anchor)
 {
-    assert(sums->kind == SUMS_TABLE && !sums->is_read_only);
-    return slots_write(sums->fd, first, count, slots);
-}
+    const struct sums_home *home = &file->bitrot->home;
+    struct watched *state = file->state;
 
-/* Mixed with the token, a damaged word is unlikely to name blocks that the table has. */
-static uint64_t pending_mask(const struct sums *sums)
-{
-    return sums->value & ~UINT64_C(1);
-}
-
-static int header_write(const struct sums *sums, struct removal removal)
-{
-    const uint64_t blocks = removal.first << 33 | (removal.end & UINT32_MAX) << 1;
-    const struct sums_header header = { htobe64(sums->value),
-                                        htobe64(blocks ? blocks ^ pending_mask(sums) : 0) };
-
-    return file_write_at(sums->fd, &header, sizeof(header), 0);
-}
-
-static struct removal removal_of(const struct sums *table, const struct sums_header *header)
-{
-    const uint64_t blocks = be64toh(header->pending) ^ pending_mask(table);
-    const uint64_t first = blocks >> 33, end = blocks >> 1 & UINT32_MAX;
-
-    if (!header->pending || sums_names_run(header) || first >= end)
-        return (struct removal){ 0 };
-    if (end == UINT32_MAX)
-        return (struct removal){ first, UINT64_MAX };
-    return end <= table->length ? (struct removal){ first, end } : (struct removal){ 0 };
-}
-
-static int anchor_write(const struct backing *backing, const struct sums *sums)
-{
-    const struct sums_anchor anchor = { htobe32(backing->home->generation),
-                                        htobe32(sums->kind),
-                                        htobe64(backing->st.st_ino ^ backing->home->salt),
-                                        htobe64(sums->value),
-                                        htobe64(sums->has_size ? sums->size : UINT64_MAX),
-                                        htobe64(sums->zeros_end) };
-    const ssize_t bytes = sums->has_size ? SUMS_SIZED_ANCHOR_BYTES : SUMS_SHORT_ANCHOR_BYTES;
-
-    assert(sums->has_size || sums->size == 0);
-    return env_fsetxattr(backing->fd, SUMS_XATTR, &anchor,
-                         sums->zeros_end ? sizeof(anchor) : (size_t)bytes, 0);
-}
-
-void sums_forget(struct sums_home *home, struct sums *sums)
-{
-    if (sums->kind == SUMS_TABLE) {
-        env_close(sums->fd);
-        home->open--;
-    }
-    *sums = (struct sums){ .kind = SUMS_UNKNOWN };
-}
-
-static void table_adopt(struct backing *backing, const struct sums *table)
-{
-    sums_forget(backing->home, backing->sums);
-    *backing->sums = *table;
-    backing->home->open++;
-}
-
-/* A crash must neither lose an inline slot nor bring it back when it is outdated. */
-static int table_create(struct backing *backing)
-{
-    const struct sums before = *backing->sums;
-    struct sums table = { .kind = SUMS_TABLE,
-                          .length = before.kind == SUMS_INLINE,
-                          .has_size = before.has_size,
-                          .size = before.size };
-    char path[SUMS_PATH_SIZE], dir[3];
-
-    snprintf(dir, sizeof(dir), "%02x", backing->gfid.bytes[0]);
-    (void)!env_mkdirat(backing->home->dir, dir, 0700); /* the open tells */
-    env_random(&table.value, sizeof(table.value));
-    AUTO_FD fd = table.fd = env_openat(backing->home->dir, sums_table_path(&backing->gfid, path),
-                                       O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    int ret = fd < 0 ? fd : header_write(&table, table.removal);
-    if (ret == 0 && before.kind == SUMS_INLINE)
-        ret = slots_write(fd, 0, 1, &before.value) ?: env_fsync(fd, false);
-    ret = ret ?: anchor_write(backing, &table);
+    assert(file_is_all_mine(file));
+    assert(anchor.run == SUMS_RUN_CLOSED || !anchor.has_size);
+    anchor.generation = home->generation;
+    anchor.inode = file->st.st_ino ^ home->salt;
+    if (state->is_doubted)
+        anchor.run = SUMS_RUN_DOUBTED;
+    const int ret = sums_anchor_write(file->fd, &anchor);
     if (ret < 0)
         return ret;
-    fd = -1;
-    table_adopt(backing, &table);
-    return before.kind == SUMS_INLINE ? env_fsync(backing->fd, false) : 0;
-}
-
-/* -EAGAIN: a slot in that range is not stored. */
-static int stored_check(const struct sums *sums, uint64_t first, uint64_t end)
-{
-    uint64_t stored[SCAN_BLOCKS];
-
-    for (; first < end; first += SCAN_BLOCKS) {
-        const size_t count = MIN(end - first, SCAN_BLOCKS), wanted = count * sizeof(*stored);
-        const ssize_t bytes = file_read_at(sums->fd, stored, wanted, sums_offset_of(first));
-        if (bytes != (ssize_t)wanted)
-            return bytes < 0 ? (int)bytes : -EAGAIN;
-        for (size_t i = 0; i < count; i++)
-            if (stored[i] == 0)
-                return -EAGAIN;
-    }
+    if (!state->has_anchor) /* a crash that loses it leaves the file without checksums */
+        state->durable_opening = state->openings;
+    state->anchor = anchor;
+    state->has_anchor = true;
     return 0;
 }
 
-int sums_sign_holes(struct backing *backing, uint64_t first, uint64_t end)
+static void anchor_forget(struct file *file)
 {
-    struct sums *sums = backing->sums;
-
-    assert(first < end && !sums->is_read_only && !sums->has_wrong_size);
-    if (end <= sums->zeros_end)
-        return 0;
-    int ret = sums->kind == SUMS_TABLE ? 0 : table_create(backing);
-    struct sums raised = *sums;
-    raised.zeros_end = end;
-    raised.length = MAX(sums->length, end);
-    ret = ret ?: stored_check(sums, sums->zeros_end, first) ?: env_fsync(backing->fd, false)
-              ?: sums_sync(backing) ?: anchor_write(backing, &raised);
-    if (ret == 0)
-        *sums = raised;
-    return ret;
+    tables_close(&file->bitrot->home, file->state);
+    file->state->anchor = (struct sums_anchor){ 0 };
+    file->state->has_anchor = false;
+    file->state->is_doubted = false;
 }
 
-int sums_unsign_holes(struct backing *backing, uint64_t first)
+int anchor_drop(struct file *file)
 {
-    struct sums lowered = *backing->sums;
+    const int ret = env_fremovexattr(file->fd, SUMS_XATTR);
 
-    if (first >= lowered.zeros_end)
-        return 0;
-    lowered.zeros_end = first;
-    const int ret = anchor_write(backing, &lowered) ?: env_fsync(backing->fd, false);
-    if (ret == 0)
-        *backing->sums = lowered;
-    return ret;
+    if (ret < 0 && ret != -ENODATA)
+        return ret;
+    anchor_forget(file);
+    return env_fsync(file->fd, false);
 }
 
-int sums_cut(struct backing *backing, uint64_t first)
+/* An empty file's data shows only with its size, which the journal has after the anchor. */
+int anchor_open(struct file *file, bool is_durable)
 {
-    struct sums *sums = backing->sums;
-
-    if (sums->kind != SUMS_TABLE || first >= sums->length)
-        return 0;
-    if (sums->is_read_only)
-        return -EROFS;
-    const int ret = sums_unsign_holes(backing, first)
-                        ?: env_ftruncate(sums->fd, sums_offset_of(first));
-    if (ret == 0)
-        sums->length = first;
-    return ret;
-}
-
-int sums_put(struct backing *backing, uint64_t first, unsigned count, const uint64_t *slots)
-{
-    struct sums *sums = backing->sums;
+    const struct sums_home *home = &file->bitrot->home;
+    struct watched *state = file->state;
+    struct sums_anchor opened = state->anchor;
     int ret = 0;
 
-    if (sums->is_read_only)
-        return -EROFS;
-    if (sums->kind != SUMS_TABLE && first + count == 1 &&
-        (sums->kind == SUMS_INLINE || backing->st.st_size <= BITROT_BLOCK_BYTES) &&
-        slot_state(slots[0]) != SLOT_SETTLING) {
-        const struct sums small = {
-            .kind = SUMS_INLINE, .value = slots[0], .has_size = sums->has_size, .size = sums->size
-        };
-        ret = anchor_write(backing, &small);
-        if (ret == 0)
-            *sums = small;
-        return ret;
+    if (!state->has_anchor)
+        return 0;
+    state->changes++;
+    if (opened.run != home->run && opened.run != SUMS_RUN_DOUBTED) {
+        assert(state->wrong_size == SIZE_IS_RIGHT);
+        opened.run = home->run;
+        opened.has_size = false;
+        ret = anchor_store(file, opened);
+        if (ret < 0)
+            return ret;
+        state->openings++;
+        closer_note(file->bitrot, &file->inode->gfid, false);
     }
-    ret = sums->kind == SUMS_TABLE ? 0 : table_create(backing);
-    if (ret < 0)
-        return ret;
-    sums->length = MAX(sums->length, first + count);
-    return slots_write(sums->fd, first, count, slots);
-}
-
-int sums_sync(const struct backing *backing)
-{
-    const bool is_table = backing->sums->kind == SUMS_TABLE;
-
-    return env_fsync(is_table ? backing->sums->fd : backing->fd, is_table);
-}
-
-int sums_announce(struct backing *backing, struct removal removal)
-{
-    assert(backing->sums->kind == SUMS_TABLE && removal.first < REMOVABLE_BLOCKS_MAX);
-    assert(removal.end <= REMOVABLE_BLOCKS_MAX || removal.end == UINT64_MAX);
-    const int ret = header_write(backing->sums, removal);
-    if (ret == 0)
-        backing->sums->removal = removal;
-    return ret ?: sums_sync(backing);
-}
-
-int sums_record_size(struct backing *backing)
-{
-    struct sums sized = *backing->sums;
-
-    if (sized.kind == SUMS_NONE || sized.has_size)
+    if (!is_durable || file_is_open(state))
         return 0;
-    sized.has_size = true;
-    sized.size = (uint64_t)backing->st.st_size;
-    const int ret = env_fsync(backing->fd, true) ?: anchor_write(backing, &sized);
+    if (!home->commits_in_order)
+        ret = env_fsync(file->fd, false);
+    else if (file->st.st_size > 0 || !state->anchor.is_inline)
+        ret = env_commit_metadata(home->dir < 0 ? home->root : home->dir);
     if (ret == 0)
-        *backing->sums = sized;
+        state->durable_opening = state->openings;
     return ret;
 }
 
-int sums_forget_size(struct backing *backing)
+/* The anchor stays open if this cannot be stored, so only the inode's eviction would lose it. */
+void file_doubt(struct file *file)
 {
-    struct sums unsized = *backing->sums;
+    struct watched *state = file->state;
+    struct sums_anchor doubted = state->anchor;
 
-    if (!unsized.has_size)
-        return 0;
-    assert(!has_unmarked(&unsized));
-    unsized.has_size = false;
-    unsized.size = 0;
-    const int ret = anchor_write(backing, &unsized) ?: env_fsync(backing->fd, false);
-    if (ret == 0)
-        *backing->sums = unsized;
-    return ret;
-}
-
-int sums_drop(struct backing *backing)
-{
-    int ret = env_fremovexattr(backing->fd, SUMS_XATTR);
-
-    sums_forget(backing->home, backing->sums);
-    backing->sums->kind = SUMS_NONE;
-    return ret < 0 && ret != -ENODATA ? ret : env_fsync(backing->fd, false);
+    if (doubted.run == SUMS_RUN_CLOSED)
+        return;
+    state->doubts++;
+    state->is_doubted = true;
+    doubted.run = SUMS_RUN_DOUBTED;
+    (void)!sums_anchor_write(file->fd, &doubted);
+    closer_note(file->bitrot, &file->inode->gfid, false);
 }
 
 /* --- loading ---------------------------------------------------------------------------------- */
 
-/* What was known to be bad stays so. */
-static int table_reset(struct backing *backing)
+static int table_open(struct file *file, const char *suffix, int *ret_fd)
 {
-    const struct sums *sums = backing->sums;
-    uint64_t slots[CHUNK_BLOCKS];
-    int count;
-
-    for (uint64_t first = 0; (count = sums_get(sums, first, CHUNK_BLOCKS, slots)) > 0;
-         first = sums_skip(sums, first + CHUNK_BLOCKS)) {
-        bool changes = false;
-        for (int i = 0; i < count; i++)
-            if (slots[i] && slot_state(slots[i]) != SLOT_BAD) {
-                slots[i] = SLOT_UNSIGNED;
-                changes = true;
-            }
-        int ret = changes ? slots_write(sums->fd, first, (unsigned)count, slots) : 0;
-        if (ret < 0)
-            return ret;
-    }
-    backing->was_reset = true;
-    return count;
-}
-
-/* For a table that names a run. Its slots hold only if nothing unsynced has been lost since. */
-static int table_upgrade(struct backing *backing, uint64_t run)
-{
-    const bool has_crashed = run != backing->home->run;
-
-    if (backing->sums->is_read_only) {
-        backing->sums->is_void = has_crashed;
-        return 0;
-    }
-    return (has_crashed ? table_reset(backing) : env_fsync(backing->fd, false))
-               ?: sums_sync(backing) ?: sums_announce(backing, (struct removal){ 0 });
-}
-
-static int table_load(struct backing *backing, struct sums table)
-{
+    struct sums_home *home = &file->bitrot->home;
     char path[SUMS_PATH_SIZE];
-    struct sums_header header = { 0 };
-    struct stat st;
 
-    if (backing->home->dir < 0)
-        return 0;
-    AUTO_FD fd = env_openat(backing->home->dir, sums_table_path(&backing->gfid, path),
-                            O_RDWR | O_CLOEXEC, 0);
-    const bool is_read_only = fd == -EROFS;
-    if (is_read_only)
-        fd = env_openat(backing->home->dir, path, O_RDONLY | O_CLOEXEC, 0);
-    const ssize_t bytes = fd < 0 ? fd : file_read_at(fd, &header, sizeof(header), 0);
+    if (home->dir < 0)
+        return -ENOENT;
+    sums_table_path(&file->inode->gfid, suffix, path);
+    int fd = env_openat(home->dir, path, O_RDWR | O_CLOEXEC, 0);
+    file->state->is_read_only |= fd == -EROFS;
+    if (fd == -EROFS)
+        fd = env_openat(home->dir, path, O_RDONLY | O_CLOEXEC, 0);
+    if (fd < 0)
+        return fd;
+    *ret_fd = fd;
+    home->open++;
+    file->bitrot->has_tables = true;
+    return 0;
+}
 
-    if (bytes < 0 && bytes != -ENOENT)
-        return (int)bytes;
-    if (bytes != sizeof(header) || be64toh(header.token) != table.value)
-        return 0;
-    const int ret = env_fstat(fd, &st);
+/* -ENOENT: the table is missing. */
+static int tables_open(struct file *file, struct sums_anchor *anchor)
+{
+    struct watched *state = file->state;
+    int ret = 0;
+
+    if (anchor->old.kind == OLD_TABLE)
+        ret = table_open(file, "", &state->old.fd)
+                  ?: old_table_load(&anchor->old, file->bitrot->home.run, &state->old);
+    if (ret == -ENOENT || ret == -ENODATA) {
+        table_close(&file->bitrot->home, &state->old.fd);
+        anchor->old = (struct old_sums){ 0 };
+        ret = 0;
+    }
+    return ret ?: sums_has_table(anchor) ? table_open(file, SUMS_TABLE_SUFFIX, &state->table) : 0;
+}
+
+/* -ENODATA: the file has no checksums that count. */
+static int anchor_load(struct file *file, struct sums_anchor *ret_anchor)
+{
+    const struct sums_home *home = &file->bitrot->home;
+    int ret = sums_anchor_read(file->fd, ret_anchor);
+
     if (ret < 0)
         return ret;
-    table.length = MAX(((uint64_t)st.st_size - sizeof(header)) / sizeof(uint64_t), table.zeros_end);
-    table.fd = TAKE_FD(fd);
-    table.removal = removal_of(&table, &header);
-    table.is_read_only = is_read_only;
-    table_adopt(backing, &table);
-    return sums_names_run(&header) ? table_upgrade(backing, be64toh(header.pending)) : 0;
+    if (ret_anchor->generation != home->generation ||
+        ret_anchor->inode != (file->st.st_ino ^ home->salt))
+        return -ENODATA;
+    const bool was_served = file->state->has_foreign && believes_foreign(home);
+    ret = was_served ? -ENOENT : tables_open(file, ret_anchor);
+    if (ret != -ENOENT)
+        return ret;
+    ret = anchor_drop(file);
+    return ret == -EROFS ? -ENODATA : ret ?: -ENODATA;
 }
 
-static int sums_load(struct backing *backing)
+static void size_judge(struct file *file)
 {
-    struct sums_anchor anchor = { 0 };
-    const ssize_t bytes = env_fgetxattr(backing->fd, SUMS_XATTR, &anchor, sizeof(anchor));
+    struct watched *state = file->state;
+    const uint64_t found = (uint64_t)file->st.st_size;
+    const enum wrong_size was = state->wrong_size;
+    char gfid[UUID_TEXT_SIZE];
 
-    backing->sums->kind = SUMS_NONE;
-    backing->has_foreign = env_fgetxattr(backing->fd, FOREIGN_XATTR, NULL, 0) > 0;
-    if (bytes < 0 && bytes != -ENODATA && bytes != -ERANGE)
-        return (int)bytes;
-    if (bytes < SUMS_SHORT_ANCHOR_BYTES ||
-        be32toh(anchor.generation) != backing->home->generation ||
-        be64toh(anchor.inode) != (backing->st.st_ino ^ backing->home->salt))
-        return 0;
-    if (backing->has_foreign && believes_foreign(backing->home)) { /* it has been served since */
-        const int ret = sums_drop(backing);
-        return ret == -EROFS ? 0 : ret;
+    state->wrong_size = found < state->size   ? SIZE_IS_CUT
+                        : found > state->size ? SIZE_IS_GROWN
+                                              : SIZE_IS_RIGHT;
+    if (state->wrong_size == SIZE_IS_RIGHT || (was != SIZE_IS_RIGHT && state->is_listed))
+        return;
+    damage_note(file->bitrot, &file->inode->gfid);
+    state->is_listed = true;
+    guards_count(GUARD_CHECKSUM_MISMATCH);
+    count_add(&file->bitrot->detected, 1);
+    log_error(file->bitrot->xl, 0, "gfid %s has %" PRIu64 " bytes instead of %" PRIu64,
+              gfid_format(&file->inode->gfid, gfid), found, (uint64_t)state->size);
+}
+
+/* While a file is open, only this process knows its size. */
+int state_load(struct file *file)
+{
+    struct sums_home *home = &file->bitrot->home;
+    struct watched *state = file->state;
+    struct sums_anchor anchor;
+
+    assert(file_is_all_mine(file));
+    tables_close(home, state);
+    state->is_loaded = state->is_read_only = false;
+    state->has_foreign = env_fgetxattr(file->fd, FOREIGN_XATTR, NULL, 0) > 0;
+    const int ret = anchor_load(file, &anchor);
+    if (ret < 0 && ret != -ENODATA)
+        return ret;
+    if (ret < 0) {
+        anchor_forget(file);
+        anchor = state->anchor;
     }
-    const bool has_size = sums_anchor_has_size(&anchor, bytes);
-    const struct sums stored = { .kind = be32toh(anchor.kind),
-                                 .value = be64toh(anchor.value),
-                                 .zeros_end = MIN(be64toh(anchor.zeros_end),
-                                                  INT64_MAX / BITROT_BLOCK_BYTES),
-                                 .has_size = has_size,
-                                 .size = has_size ? be64toh(anchor.size) : 0 };
-    if (stored.kind == SUMS_INLINE && !stored.zeros_end)
-        *backing->sums = stored;
-    return stored.kind == SUMS_TABLE ? table_load(backing, stored) : 0;
+    const bool is_open = anchor.run != SUMS_RUN_CLOSED;
+    const bool was_open = is_open && state->anchor.run != SUMS_RUN_CLOSED &&
+                          state->anchor.inode == anchor.inode;
+    if (atomic_exchange(&state->lacks_size, false) || !was_open) {
+        state->size = anchor.has_size && !is_open ? anchor.size : (uint64_t)file->st.st_size;
+        state->openings++;
+    }
+    state->is_doubted = is_open && (anchor.run != home->run || (was_open && state->is_doubted));
+    anchor.has_size &= !is_open;
+    state->anchor = anchor;
+    state->has_anchor = ret == 0;
+    state->is_listed = may_have_bad(file->bitrot) &&
+                       damage_is_noted(file->bitrot, &file->inode->gfid);
+    size_judge(file);
+    const int adopted = state->has_foreign ? foreign_adopt(file) : 0;
+    state->is_loaded = adopted == 0;
+    return adopted;
 }
 
-int backing_open(struct backing *backing)
+/* --- checksums -------------------------------------------------------------------------------- */
+
+int table_create(struct file *file)
 {
-    sums_forget(backing->home, backing->sums);
-    backing->fd = handle_open(backing->home, &backing->gfid, O_RDONLY);
-    int ret = backing->fd < 0 ? backing->fd : env_fstat(backing->fd, &backing->st);
-    ret = ret ?: sums_load(backing);
+    struct sums_home *home = &file->bitrot->home;
+    char path[SUMS_PATH_SIZE], dir[3];
+
+    assert(!sums_has_table(&file->state->anchor));
+    if (home->dir < 0)
+        return home->dir;
+    table_close(home, &file->state->table);
+    snprintf(dir, sizeof(dir), "%02x", file->inode->gfid.bytes[0]);
+    (void)!env_mkdirat(home->dir, dir, 0700); /* the open tells */
+    const int fd = env_openat(home->dir,
+                              sums_table_path(&file->inode->gfid, SUMS_TABLE_SUFFIX, path),
+                              O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return fd == -ENOENT ? -EIO : fd; /* it is not the file that is gone */
+    file->state->table = fd;
+    home->open++;
+    file->bitrot->has_tables = true;
+    return 0;
+}
+
+static void table_drop(struct file *file, const char *suffix, int *fd)
+{
+    struct sums_home *home = &file->bitrot->home;
+    char path[SUMS_PATH_SIZE];
+
+    if (*fd >= 0) /* what stays goes with the file */
+        (void)!env_unlinkat(home->dir, sums_table_path(&file->inode->gfid, suffix, path), 0);
+    table_close(home, fd);
+}
+
+void tables_drop_unused(struct file *file)
+{
+    struct watched *state = file->state;
+
+    if (!sums_has_table(&state->anchor))
+        table_drop(file, SUMS_TABLE_SUFFIX, &state->table);
+    if (state->anchor.old.kind != OLD_TABLE)
+        table_drop(file, "", &state->old.fd);
+}
+
+static int table_write(const struct file *file, uint64_t first, size_t count, const uint32_t *sums)
+{
+    uint32_t stored[PAGE_SUMS];
+
+    for (size_t done = 0, part; done < count; done += part) {
+        part = MIN(count - done, PAGE_SUMS - (first + done) % PAGE_SUMS);
+        const struct iovec iov = { stored, part * sizeof(*stored) };
+        for (size_t i = 0; i < part; i++)
+            stored[i] = htobe32(sums[done + i]);
+        const ssize_t bytes = env_writev_file(file->state->table, &iov, 1,
+                                              (first + done) * sizeof(*stored),
+                                              file->bitrot->home.write_flags);
+        if (bytes != (ssize_t)iov.iov_len)
+            return bytes < 0 ? (int)bytes : -ENOSPC;
+    }
+    return 0;
+}
+
+static int table_promote(struct file *file)
+{
+    struct sums_anchor anchor = file->state->anchor;
+
+    anchor.is_inline = false;
+    const int ret = table_create(file)
+                        ?: table_write(file, 0, SPAN_BLOCKS, anchor.sums)
+                        ?: anchor_store(file, anchor);
     if (ret < 0)
-        sums_forget(backing->home, backing->sums);
+        tables_drop_unused(file);
     return ret;
 }
 
-void backing_close(struct backing *backing)
+int sums_put(struct file *file, uint64_t first, size_t count, const uint32_t *sums)
 {
-    if (backing->fd >= 0)
-        env_close(TAKE_FD(backing->fd));
+    const struct watched *state = file->state;
+
+    assert(count == 0 || state->anchor.run != SUMS_RUN_CLOSED);
+    if (count == 0)
+        return 0;
+    file->state->changes++;
+    if (!state->anchor.is_inline)
+        return table_write(file, first, count, sums);
+    if (first + count <= SPAN_BLOCKS) {
+        struct sums_anchor anchor = state->anchor;
+        memcpy(anchor.sums + first, sums, count * sizeof(*sums));
+        const int ret = anchor_store(file, anchor);
+        if (ret != -ENOSPC && ret != -E2BIG) /* other xattrs may have taken the room */
+            return ret;
+    }
+    return table_promote(file) ?: table_write(file, first, count, sums);
+}
+
+/* What cannot be read counts as data. */
+static uint64_t covered_find(const struct watched *state, uint64_t first, uint64_t end)
+{
+    const uint64_t stored_end = state->anchor.is_inline ? MIN(end, SPAN_BLOCKS) : end;
+    uint32_t sums[PAGE_SUMS];
+
+    for (size_t count; first < stored_end; first += count) {
+        if (!state->anchor.is_inline)
+            first = MIN(sums_find_data(state->table, sizeof(*sums), first), end);
+        count = MIN(stored_end - first, PAGE_SUMS);
+        if (sums_read(&state->anchor, state->table, first, count, sums) < 0)
+            return first;
+        for (size_t i = 0; i < count; i++)
+            if (sums[i] != 0)
+                return first + i;
+    }
+    return end;
+}
+
+uint64_t sums_find(const struct watched *state, uint64_t first, uint64_t end)
+{
+    const uint64_t covered = MIN(MAX(state->anchor.covered, first), end);
+    const uint64_t found = covered_find(state, first, covered);
+
+    if (found < covered || covered == end)
+        return found;
+    const uint64_t span = old_span_find(&state->anchor.old, &state->old, covered / SPAN_BLOCKS,
+                                        (end + SPAN_BLOCKS - 1) / SPAN_BLOCKS);
+    return MIN(MAX(span * SPAN_BLOCKS, covered), end);
+}
+
+/* It takes no space that the table did not have. */
+int sums_zero(struct file *file, uint64_t first, uint64_t end)
+{
+    static const uint32_t zeros[PAGE_SUMS];
+    const struct watched *state = file->state;
+    const bool has_table = sums_has_table(&state->anchor);
+    struct stat st;
+    int ret = has_table ? env_fstat(state->table, &st) : 0;
+
+    if (ret < 0)
+        return ret;
+    const uint64_t stored = has_table                 ? ((uint64_t)st.st_size + 3) / sizeof(*zeros)
+                            : state->anchor.is_inline ? SPAN_BLOCKS
+                                                      : 0;
+    if (has_table && end == UINT64_MAX)
+        return first < stored ? env_ftruncate(state->table, first * sizeof(*zeros)) : 0;
+    end = MIN(MIN(end, stored), state->anchor.covered);
+    if (has_table && end > first + PAGE_SUMS &&
+        env_fallocate(state->table, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                      first * sizeof(*zeros), (end - first) * sizeof(*zeros)) == 0)
+        return 0;
+    for (size_t count; ret == 0 && first < end && (first = covered_find(state, first, end)) < end;
+         first += count) {
+        count = MIN(end - first, PAGE_SUMS - first % PAGE_SUMS);
+        ret = sums_put(file, first, count, zeros);
+    }
+    return ret;
 }

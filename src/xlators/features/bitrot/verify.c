@@ -1,301 +1,305 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Checks what is read against the checksums. A mismatch here may be a write that came in between,
- * so only block_recheck, under the lock, calls a block bad. */
+/* Checks what is read against the checksums. A mismatch here is only a reason to examine. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 
-#include "brick/own_files.h"
+#include "core/env_fs.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 #define LOOKUP_CONTENT_KEY "glusterfs.content"
 
 enum {
-    PAGE_BYTES = 4096,
-    READ_TRIES_MAX = 3,
-    PIECES = 4,
-    PIECE_BLOCKS = CHUNK_BLOCKS / PIECES,
+    COMPARED_BLOCKS = 256,
+    STEP_SPANS = 16,
 };
-static_assert(PIECE_BLOCKS * BITROT_BLOCK_BYTES <= BUF_BYTES_MAX, "a piece fits a buffer");
 
-static bool has_checksum(uint64_t slot)
+/* The bytes begin with a block, and with a span if they are not covered. They end with one too, or
+ * with the file. */
+static bool bytes_match(const struct watched *state, uint64_t offset, const uint8_t *data,
+                        size_t bytes)
 {
-    return slot_state(slot) >= SLOT_SIGNED;
+    uint32_t sums[COMPARED_BLOCKS];
+
+    for (size_t at = 0; at < bytes;) {
+        const uint64_t first = (offset + at) / SUM_BLOCK_BYTES;
+        if (first >= state->anchor.covered) {
+            if (state->anchor.old.kind == OLD_NONE)
+                return true;
+            if (old_span_judge(&state->anchor.old, &state->old, first / SPAN_BLOCKS, data + at,
+                               MIN(bytes - at, SPAN_BYTES)) != BLOCK_GOOD)
+                return false;
+            at += SPAN_BYTES;
+            continue;
+        }
+        const size_t count = MIN(MIN(blocks_up_to(bytes - at), state->anchor.covered - first),
+                                 COMPARED_BLOCKS);
+        if (sums_read(&state->anchor, state->table, first, count, sums) < 0)
+            return false;
+        for (size_t i = 0; i < count; i++, at += SUM_BLOCK_BYTES)
+            if (sums[i] != block_sum(data + at, MIN(bytes - at, SUM_BLOCK_BYTES)))
+                return false;
+    }
+    return true;
+}
+
+/* --- ranges ----------------------------------------------------------------------------------- */
+
+struct step {
+    struct verifier *verifier;
+    uint64_t first, end;
+    uint32_t suspects; /* a bit for each span */
+};
+
+static int data_find(struct file *file, void *arg)
+{
+    struct verifier *verifier = arg;
+    const uint64_t end = MIN(verifier->end, spans_up_to(file->state->size));
+    const uint64_t data = MIN(sums_find_data(file->fd, SPAN_BYTES, verifier->next), end);
+
+    if (verifier->next < data)
+        verifier->next = sums_find(file->state, verifier->next * SPAN_BLOCKS, data * SPAN_BLOCKS) /
+                         SPAN_BLOCKS;
+    if (verifier->next >= end)
+        verifier->next = verifier->end;
+    return 0;
 }
 
 /* XFS may fail a direct read that goes on into the space which it has reserved past the end. */
-static ssize_t run_read(int fd, struct iovec iov, uint64_t offset)
+static int step_read(struct file *file, void *arg)
 {
-    const ssize_t bytes = env_preadv(fd, &iov, 1, offset);
-    struct stat st;
+    struct step *step = arg;
+    struct verifier *verifier = step->verifier;
+    const uint64_t offset = step->first * SPAN_BYTES, size = file->state->size;
+    const size_t wanted = MAX(MIN(size, step->end * SPAN_BYTES), offset) - offset;
+    const struct iovec iov = { verifier->buffer, blocks_up_to(wanted) * SUM_BLOCK_BYTES };
+    AUTO_FD direct = verifier->is_direct
+                         ? handle_open(&file->bitrot->home, &file->inode->gfid, O_RDONLY | O_DIRECT)
+                         : -1;
+    const ssize_t got = env_preadv(direct < 0 ? file->fd : direct, &iov, 1, offset);
 
-    if (bytes != -EIO || env_fstat(fd, &st) < 0 || (uint64_t)st.st_size <= offset)
-        return bytes;
-    const uint64_t left = ((uint64_t)st.st_size - offset + PAGE_BYTES - 1) / PAGE_BYTES *
-                          PAGE_BYTES;
-    if (left >= iov.iov_len)
-        return bytes;
-    iov.iov_len = left;
-    return env_preadv(fd, &iov, 1, offset);
-}
-
-/* One request, because O_DIRECT cannot go on behind a short read at the end of the file. */
-static bool run_hash(struct chunk *chunk, char *data, unsigned first, unsigned count)
-{
-    const struct iovec iov = { data, (size_t)count * BITROT_BLOCK_BYTES };
-    const bool is_empty = count > 1 && sums_find_data(chunk->fd, chunk->first + first) >=
-                                           chunk->first + first + count;
-    const ssize_t bytes = is_empty ? 0
-                                   : run_read(chunk->fd, iov,
-                                              (chunk->first + first) * BITROT_BLOCK_BYTES);
-
-    for (size_t i = 0, at = 0; bytes >= 0 && i < count; i++, at += BITROT_BLOCK_BYTES)
-        chunk->found[first + i] = slot_of_data(data + at,
-                                               MIN((size_t)bytes - MIN((size_t)bytes, at),
-                                                   BITROT_BLOCK_BYTES));
-    if (is_empty || bytes < 0 || (size_t)bytes == iov.iov_len)
-        return bytes >= 0;
-    struct stat st; /* an error behind the first blocks also makes a short read */
-    return env_fstat(chunk->fd, &st) == 0 &&
-           (uint64_t)st.st_size <= (chunk->first + first) * BITROT_BLOCK_BYTES + (uint64_t)bytes;
-}
-
-void chunk_hash(void *arg)
-{
-    struct chunk *chunk = arg;
-    const unsigned blocks = (unsigned)__builtin_popcountll(chunk->wanted);
-    AUTO_FREE void *own = NULL;
-
-    memset(chunk->found, 0, sizeof(chunk->found));
-    if (!chunk->room && posix_memalign(&own, PAGE_BYTES, (size_t)blocks * BITROT_BLOCK_BYTES) != 0)
-        return;
-    char *data = chunk->room ?: own;
-    for (unsigned first = 0, count; first < CHUNK_BLOCKS; first += MAX(count, 1u)) {
-        for (count = 0; chunk->wanted >> (first + count) & 1;)
-            count++;
-        if (count > 0 && !run_hash(chunk, data, first, count))
-            memset(&chunk->found[first], 0, count * sizeof(*chunk->found));
+    verifier->bytes = wanted;
+    for (size_t at = 0; at < wanted; at += SPAN_BYTES) {
+        const size_t bytes = MIN(wanted - at, SPAN_BYTES);
+        if (got < (ssize_t)(at + bytes) ||
+            !bytes_match(file->state, offset + at, (uint8_t *)verifier->buffer + at, bytes))
+            step->suspects |= UINT32_C(1) << (at / SPAN_BYTES);
     }
+    return data_find(file, verifier);
 }
 
-/* A payload buffer needs no page faults, and a disk fills it with one request. Waiting for it is
- * safe, because no caller of chunk_verify holds another. */
-static void piece_hash(void *arg)
+static int suspects_examine(struct file *file, void *arg)
 {
-    struct chunk *piece = arg;
-    AUTO(buf) buf = buf_get((size_t)__builtin_popcountll(piece->wanted) * BITROT_BLOCK_BYTES);
+    const struct step *step = arg;
+    AUTO_FREE struct examined *examined = examined_new();
+    int ret = examined ? 0 : -ENOMEM;
 
-    piece->room = buf->data;
-    hop(pool_data(), chunk_hash, piece);
-}
-
-/* The disk reads the later pieces while the first ones are hashed. */
-static void pieces_hash(struct chunk *chunk)
-{
-    struct chunk pieces[PIECES];
-    struct fgroup group;
-
-    fgroup_init(&group, 0);
-    for (unsigned i = 0; i < PIECES; i++) {
-        pieces[i] = *chunk;
-        pieces[i].wanted &= ((1ull << PIECE_BLOCKS) - 1) << (i * PIECE_BLOCKS);
-        if (pieces[i].wanted && fgroup_start(&group, "hash", piece_hash, &pieces[i]) < 0)
-            piece_hash(&pieces[i]);
+    for (uint64_t span = step->first; ret == 0 && span < step->end; span++) {
+        if (!(step->suspects >> (span - step->first) & 1))
+            continue;
+        env_drop_pages(file->fd, span * SPAN_BYTES, SPAN_BYTES);
+        ret = span_examine(file, span, examined);
+        step->verifier->has_failed |= ret == 0 && examined->failed;
     }
-    fgroup_wait(&group, NULL, NULL);
-    fgroup_fini(&group);
-    for (unsigned i = 0; i < CHUNK_BLOCKS; i++)
-        chunk->found[i] = pieces[i / PIECE_BLOCKS].found[i];
+    return ret;
 }
 
-int chunk_verify(struct bitrot *bitrot, struct inode *inode, int fd, uint64_t first, unsigned count)
+int verifier_step(struct verifier *verifier)
 {
-    struct chunk chunk = { .fd = fd, .first = first };
-    uint64_t slots[CHUNK_BLOCKS];
-    int ret = MIN(watched_slots(bitrot, inode, first, count, slots), 0);
+    FILE_USE file = { .bitrot = verifier->bitrot, .inode = verifier->inode };
+    struct step step = { verifier, verifier->next,
+                         .end = MIN(verifier->next + STEP_SPANS, verifier->end) };
 
-    for (unsigned i = 0; ret == 0 && i < count; i++)
-        chunk.wanted |= (uint64_t)has_checksum(slots[i]) << i;
-    pieces_hash(&chunk);
-    for (unsigned i = 0; i < count; i++)
-        if ((chunk.wanted >> i & 1) && slots[i] != chunk.found[i])
-            ret = block_recheck(bitrot, inode, first + i) ?: ret;
-    return ret ?: __builtin_popcountll(chunk.wanted);
-}
-
-struct opening {
-    struct bitrot *bitrot;
-    const gfid_t *gfid;
-    int fd;
-};
-
-static void open_hop(void *arg)
-{
-    struct opening *opening = arg;
-
-    opening->fd = handle_open(&opening->bitrot->home, opening->gfid, O_RDONLY);
+    assert(step.first < step.end);
+    if (!verifier->buffer && posix_memalign(&verifier->buffer, SUM_BLOCK_BYTES,
+                                            (step.end - step.first) * SPAN_BYTES) != 0)
+        return -ENOMEM;
+    verifier->next = step.end;
+    const int ret = file_enter(&file, step.first * SPAN_BLOCKS, step.end * SPAN_BLOCKS, true)
+                        ?: file_run(&file, step_read, &step);
+    return ret < 0 || !step.suspects ? ret : file_work(&file, suspects_examine, &step);
 }
 
 int range_verify(struct bitrot *bitrot, struct inode *inode, uint64_t offset, uint64_t bytes)
 {
-    const uint64_t end = (offset + bytes + BITROT_BLOCK_BYTES - 1) / BITROT_BLOCK_BYTES;
-    struct opening opening = { bitrot, &inode->gfid, -1 };
+    struct verifier verifier = { bitrot, inode, .next = offset / SPAN_BYTES };
+    int ret = 0;
 
-    hop(pool_default(), open_hop, &opening);
-    AUTO_FD fd = opening.fd;
-    int ret = fd;
-    for (uint64_t first = offset / BITROT_BLOCK_BYTES; ret >= 0 && first < end;
-         first += CHUNK_BLOCKS)
-        ret = chunk_verify(bitrot, inode, fd, first, (unsigned)MIN(end - first, CHUNK_BLOCKS));
-    return ret == -ENOENT ? 0 : MIN(ret, 0);
+    verifier.end = offset > INT64_MAX ? 0 : spans_up_to(MIN(offset + bytes, INT64_MAX));
+    while (ret == 0 && verifier.next < verifier.end)
+        ret = verifier_step(&verifier);
+    free(verifier.buffer);
+    return ret == -ENOENT ? 0 : ret ?: verifier.has_failed ? -EIO : 0;
 }
 
 /* --- READ ------------------------------------------------------------------------------------- */
 
-/* The payload begins with a block, and its pieces end with one. */
-static uint64_t slot_of_payload(const struct payload *payload, size_t at)
+static bool payload_matches(const struct watched *state, uint64_t offset,
+                            const struct payload *payload)
 {
-    for (uint32_t i = 0; i < payload->segs; at -= payload->iov[i++].iov_len)
-        if (at < payload->iov[i].iov_len)
-            return slot_of_data((const char *)payload->iov[i].iov_base + at,
-                                MIN(payload->iov[i].iov_len - at, BITROT_BLOCK_BYTES));
-    return slot_of_data("", 0);
+    for (uint32_t i = 0; i < payload->segs; offset += payload->iov[i++].iov_len)
+        if (offset % SUM_BLOCK_BYTES != 0 ||
+            !bytes_match(state, offset, payload->iov[i].iov_base, payload->iov[i].iov_len))
+            return false;
+    return true;
 }
 
-static void payload_cut(struct payload *payload, size_t skip, uint32_t bytes)
+static void payload_cut(struct payload *payload, size_t skip, size_t bytes)
 {
-    struct payload whole = *payload;
+    struct payload whole = *payload, slice = { 0 };
 
+    payload_slice(&slice, &whole, skip, bytes);
     *payload = (struct payload){ 0 };
-    for (uint32_t i = 0; i < whole.segs; i++) {
-        const size_t skipped = MIN(skip, whole.iov[i].iov_len);
-        const uint32_t taken = (uint32_t)MIN(whole.iov[i].iov_len - skipped,
-                                             bytes - payload->bytes);
-        const size_t start = (size_t)((char *)whole.iov[i].iov_base - (char *)whole.buf[i]->data);
-        skip -= skipped;
-        if (taken > 0)
-            payload_add(payload, buf_ref(whole.buf[i]), (uint32_t)(start + skipped), taken);
-    }
+    payload_ref(payload, &slice);
     payload_fini(&whole);
 }
 
-/* Reads the whole blocks. -EAGAIN: one has changed meanwhile, or was wrong only this once. */
-static int blocks_read(struct xlator *xl, struct call *call, const struct readv_args *in,
-                       struct readv_reply *out, const uint64_t *slots, unsigned count)
+/* Reads the whole blocks. -EAGAIN: they must be examined. */
+static int matching_read(struct file *file, struct call *call, const struct readv_args *in,
+                         struct readv_reply *out)
 {
-    const uint64_t first = in->offset / BITROT_BLOCK_BYTES;
-    const size_t skip = in->offset % BITROT_BLOCK_BYTES;
     struct readv_args whole = *in;
     struct call own = *call;
-    int verdict = 0;
+    uint64_t unit = SUM_BLOCK_BYTES, end;
 
+    for (;; unit = SPAN_BYTES) {
+        whole.offset = in->offset - in->offset % unit;
+        end = (in->offset + in->size + unit - 1) / unit * unit;
+        const int ret = file_enter(file, whole.offset / SUM_BLOCK_BYTES, end / SUM_BLOCK_BYTES,
+                                   true);
+        if (ret < 0)
+            return ret;
+        if (unit == SPAN_BYTES || file->state->anchor.old.kind == OLD_NONE ||
+            end / SUM_BLOCK_BYTES <= file->state->anchor.covered)
+            break;
+    }
+    const uint64_t size = file->state->size, skip = in->offset - whole.offset;
+    if (file->state->wrong_size || end - whole.offset > PAYLOAD_BYTES_MAX)
+        return -EAGAIN;
     own.landing = NULL;
-    whole.offset -= skip;
-    whole.size = count * BITROT_BLOCK_BYTES;
-    int ret = fop_readv(first_child(xl), &own, &whole, out);
-    for (unsigned i = 0; (ret >= 0 || ret == -EIO) && i < count; i++)
-        if (has_checksum(slots[i]) &&
-            (ret < 0 || slots[i] != slot_of_payload(&out->payload, (size_t)i * BITROT_BLOCK_BYTES)))
-            verdict = block_recheck(xl->state, in->fd->inode, first + i) ?: verdict ?: -EAGAIN;
-    if (ret < 0 || verdict < 0)
-        return MIN(ret, 0) ?: verdict;
+    whole.size = (uint32_t)(end - whole.offset);
+    const int ret = fop_readv(first_child(file->bitrot->xl), &own, &whole, out);
+    if (ret < 0)
+        return ret == -EIO || ret == -EBADMSG || ret == -EUCLEAN || ret == -ENODATA ? -EAGAIN : ret;
+    if ((size > whole.offset && whole.offset + (uint64_t)ret < MIN(size, end)) ||
+        !payload_matches(file->state, whole.offset, &out->payload))
+        return -EAGAIN;
     out->eof &= skip + in->size >= (size_t)ret;
     if (skip > 0 || in->size < (uint32_t)ret)
         payload_cut(&out->payload, skip, in->size);
     return (int)out->payload.bytes;
 }
 
-static int verified_read(struct xlator *xl, struct call *call, const struct readv_args *in,
-                         struct readv_reply *out)
-{
-    const uint64_t count = (in->offset % BITROT_BLOCK_BYTES + in->size + BITROT_BLOCK_BYTES - 1) /
-                           BITROT_BLOCK_BYTES;
-    struct inode *inode = in->fd->inode;
-    uint64_t slots[CHUNK_BLOCKS];
+struct examined_read {
+    const struct readv_args *in;
+    uint8_t *data;
+    struct writer reports;
+    uint64_t size;
+    bool has_failed;
+};
 
-    for (unsigned tries = 0; count <= CHUNK_BLOCKS && tries < READ_TRIES_MAX; tries++) {
-        bool is_signed = false;
-        int ret = watched_slots(xl->state, inode, in->offset / BITROT_BLOCK_BYTES, (unsigned)count,
-                                slots);
-        for (unsigned i = 0; i < count; i++)
-            is_signed |= has_checksum(slots[i]);
-        if (ret < 0 || !is_signed)
-            return MIN(ret, 0) ?: fop_readv(first_child(xl), call, in, out);
-        ret = blocks_read(xl, call, in, out, slots, (unsigned)count);
+static int read_examine(struct file *file, void *arg)
+{
+    struct examined_read *read = arg;
+    const uint64_t start = read->in->offset, end = MIN(start + read->in->size, file->state->size);
+    AUTO_FREE struct examined *examined = examined_new();
+
+    read->size = file->state->size;
+    for (uint64_t at = start, next; examined && at < end; at = next) {
+        const uint64_t span = at / SPAN_BYTES;
+        next = MIN(end, (span + 1) * SPAN_BYTES);
+        env_drop_pages(file->fd, span * SPAN_BYTES, SPAN_BYTES); /* they may be what is wrong */
+        const int ret = span_examine(file, span, examined);
         if (ret < 0)
-            readv_reply_fini(out);
-        if (ret != -EAGAIN)
             return ret;
+        memcpy(read->data + (at - start), examined->data + at % SPAN_BYTES, next - at);
+        for (uint64_t block = at / SUM_BLOCK_BYTES; block < blocks_up_to(next); block++) {
+            const struct block_report report = examined->report[block % SPAN_BLOCKS];
+            read->has_failed |= report.verdict != BLOCK_GOOD;
+            writer_u32(&read->reports, report.verdict);
+            writer_u32(&read->reports, report.sum);
+        }
     }
-    return range_verify(xl->state, inode, in->offset, in->size)
-               ?: fop_readv(first_child(xl), call, in, out);
+    return examined && writer_ok(&read->reports) ? 0 : -ENOMEM;
 }
 
-/* A file that is cut and partly repaired ends in a good block, but must not be seen to end. */
-static int end_confirm(struct bitrot *bitrot, const struct readv_args *in, struct readv_reply *out,
-                       int bytes)
+/* A read of no bytes checks the descriptor, and gets the attributes. */
+static int examined_read(struct file *file, struct call *call, const struct readv_args *in,
+                         struct readv_reply *out)
 {
-    if (bytes < 0)
-        return bytes;
-    if ((uint32_t)bytes == in->size && !out->eof) {
-        reply_cover_missing(bitrot, FOP_READV, out);
-        return bytes;
+    const bool is_as_stored = dict_get(in->xdata, BITROT_AS_STORED_KEY);
+    AUTO_FREE uint8_t *data = malloc(in->size);
+    struct examined_read read = { in, .data = data };
+    struct readv_args nothing = { .fd = in->fd, .xdata = in->xdata };
+    int ret = data ? MIN(fop_readv(first_child(file->bitrot->xl), call, &nothing, out), 0)
+                   : -ENOMEM;
+
+    payload_fini(&out->payload);
+    ret = ret ?: file_work(file, read_examine, &read);
+    file_leave(file);
+    const uint64_t end = MAX(MIN(in->offset + in->size, read.size), in->offset);
+    if (ret == 0 && is_as_stored && read.reports.used > 0) {
+        out->xdata = out->xdata ?: dict_new();
+        ret = out->xdata ? dict_set_bytes(out->xdata, BITROT_VERDICTS_KEY, read.reports.data,
+                                          (uint32_t)read.reports.used)
+                         : -ENOMEM;
     }
-    const int cut = is_cut_after(bitrot, in->fd->inode, in->offset + (uint64_t)bytes);
-    if (cut == 0)
-        return bytes;
-    if (cut > 0 && (uint32_t)bytes == in->size) {
-        out->eof = false;
-        size_cover_missing(bitrot, &out->stat);
-        return bytes;
-    }
-    readv_reply_fini(out);
-    return cut < 0 ? cut : -EIO;
+    writer_fini(&read.reports);
+    ret = ret
+              ?: read.has_failed && !is_as_stored
+                 ? -EIO
+                 : payload_alloc(&out->payload, (uint32_t)(end - in->offset));
+    if (ret < 0)
+        return ret;
+    payload_copy_in(&out->payload, data);
+    out->stat.size = read.size;
+    out->eof = end >= read.size;
+    return (int)out->payload.bytes;
 }
 
 int bitrot_readv(struct xlator *xl, struct call *call, const struct readv_args *in,
                  struct readv_reply *out)
 {
-    if (in->size == 0 || in->offset > INT64_MAX ||
-        (!call->client && dict_get(in->xdata, BITROT_AS_STORED_KEY)))
+    FILE_USE file = { .bitrot = xl->state, .inode = in->fd->inode };
+    struct readv_args bounded = *in;
+
+    if (in->size == 0 || in->offset > INT64_MAX || !file.inode)
         return fop_readv(first_child(xl), call, in, out);
-    const int bytes = verified_read(xl, call, in, out);
-    if (bytes < 0)
-        return bytes;
-    const uint64_t end = in->offset + (uint64_t)bytes;
-    const int ret = size_check(xl->state, in->fd->inode, bytes > 0 ? end : 0,
-                               (uint32_t)bytes < in->size ? end : UINT64_MAX);
-    if (ret == 0)
-        return end_confirm(xl->state, in, out, bytes);
+    bounded.size = MIN(in->size, (uint32_t)PAYLOAD_BYTES_MAX);
+    int ret = matching_read(&file, call, &bounded, out);
+    if (ret == -ENOENT && !file.is_locked)
+        return fop_readv(first_child(xl), call, in, out);
+    file_leave(&file);
+    if (ret != -EAGAIN && (ret < 0 || size_correct(xl->state, file.inode, &out->stat) == 0))
+        return ret;
     readv_reply_fini(out);
-    return ret < 0 ? ret : end_confirm(xl->state, in, out, verified_read(xl, call, in, out));
+    ret = examined_read(&file, call, &bounded, out);
+    if (ret < 0)
+        readv_reply_fini(out);
+    return ret;
 }
 
 /* Without the contents, the client reads the file. */
 int bitrot_lookup(struct xlator *xl, struct call *call, const struct lookup_args *in,
                   struct lookup_reply *out)
 {
-    int ret = fop_lookup(first_child(xl), call, in, out);
-    uint64_t slots[CHUNK_BLOCKS];
+    const int ret = fop_lookup(first_child(xl), call, in, out);
+    const enum wrong_size wrong = ret < 0 ? SIZE_IS_RIGHT
+                                          : reply_correct(xl->state, FOP_LOOKUP, out, true);
 
-    if (ret >= 0 && size_cover_missing(xl->state, &out->stat)) {
+    if (wrong) {
         out->xdata = out->xdata ?: dict_new();
-        if (!out->xdata || dict_set_int(out->xdata, BITROT_IS_CUT_KEY, 1) < 0)
+        if (!out->xdata || dict_set_int(out->xdata, BITROT_WRONG_SIZE_KEY, wrong) < 0)
             return -ENOMEM;
-        dict_remove(out->xdata, LOOKUP_CONTENT_KEY);
     }
-    if (ret < 0 || !dict_get(out->xdata, LOOKUP_CONTENT_KEY))
+    const struct dict_value *content = ret < 0 ? NULL : dict_get(out->xdata, LOOKUP_CONTENT_KEY);
+    if (!content)
         return ret;
     AUTO(inode) inode = inode_get(xl->graph->inodes, &out->stat.gfid);
-    const struct dict_value *content = dict_get(out->xdata, LOOKUP_CONTENT_KEY);
-    const int count = inode ? watched_slots(xl->state, inode, 0, CHUNK_BLOCKS, slots) : -ENOMEM;
-    bool is_right = count >= 0;
-    for (size_t i = 0; is_right && i < (size_t)count; i++) {
-        const size_t at = MIN(i * BITROT_BLOCK_BYTES, content->bytes);
-        is_right = !has_checksum(slots[i]) ||
-                   slots[i] == slot_of_data((const char *)content->data + at,
-                                            MIN(content->bytes - at, BITROT_BLOCK_BYTES));
-    }
-    if (!is_right)
+    FILE_USE file = { .bitrot = xl->state, .inode = inode };
+    if (wrong || !inode || file_enter(&file, 0, blocks_up_to(content->bytes) + 1, true) < 0 ||
+        content->bytes != file.state->size ||
+        !bytes_match(file.state, 0, content->data, content->bytes))
         dict_remove(out->xdata, LOOKUP_CONTENT_KEY);
     return ret;
 }

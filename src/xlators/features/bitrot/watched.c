@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A file's lock, and its sums in memory. */
+/* A file's state in memory, and the locks on its blocks. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -11,9 +11,9 @@ enum {
 
 void watched_free(struct bitrot *bitrot, struct watched *watched)
 {
-    sums_forget(&bitrot->home, &watched->sums);
-    frwlock_fini(&watched->lock);
-    fmutex_fini(&watched->syncing);
+    assert(TAILQ_EMPTY(&watched->locks));
+    tables_close(&bitrot->home, watched);
+    pthread_mutex_destroy(&watched->mutex);
     free(watched);
 }
 
@@ -24,169 +24,144 @@ static struct watched *watched_of(struct bitrot *bitrot, struct inode *inode)
 
     if (!made)
         return stored;
-    frwlock_init(&made->lock);
-    fmutex_init(&made->syncing);
+    pthread_mutex_init(&made->mutex, NULL);
+    fcond_init(&made->unlocked);
+    TAILQ_INIT(&made->locks);
+    made->table = made->old.fd = -1;
     stored = slot_add(&inode->slots, bitrot->xl, made);
     if (stored != made)
         watched_free(bitrot, made);
     return stored;
 }
 
-static bool has_too_many_open(const struct bitrot *bitrot)
+static bool is_blocked_locked(const struct watched *state, const struct block_lock *lock)
 {
-    return bitrot->home.open > 0 && bitrot->home.open > env_files_max() / DESCRIPTOR_SHARE;
+    for (const struct block_lock *older = TAILQ_FIRST(&state->locks); older != lock;
+         older = TAILQ_NEXT(older, link))
+        if (older->first < lock->end && lock->first < older->end &&
+            !(older->is_shared && lock->is_shared))
+            return true;
+    return false;
 }
 
-struct backing_call {
-    struct bitrot *bitrot;
-    struct watched *watched;
-    struct backing backing;
-    backing_fn *fn;
+static int file_lock(struct file *file, uint64_t first, uint64_t end, bool is_shared)
+{
+    struct watched *state = file->state = file->state ?: watched_of(file->bitrot, file->inode);
+
+    assert(!file->is_locked && first < end);
+    if (!state)
+        return -ENOMEM;
+    file->lock = (struct block_lock){ .first = first, .end = end, .is_shared = is_shared };
+    HOLD(&state->mutex);
+    TAILQ_INSERT_TAIL(&state->locks, &file->lock, link);
+    while (is_blocked_locked(state, &file->lock))
+        fcond_wait(&state->unlocked, &state->mutex, "blocks with checksums");
+    file->is_locked = true;
+    return 0;
+}
+
+bool file_try_enter(struct file *file)
+{
+    struct watched *state = file->state = watched_of(file->bitrot, file->inode);
+
+    assert(!file->is_locked);
+    if (!state)
+        return false;
+    file->lock = (struct block_lock){ .end = UINT64_MAX };
+    HOLD(&state->mutex);
+    file->is_locked = TAILQ_EMPTY(&state->locks);
+    if (file->is_locked)
+        TAILQ_INSERT_TAIL(&state->locks, &file->lock, link);
+    return file->is_locked;
+}
+
+/* may_close: if too many tables are open, and nobody else uses this one. */
+static void file_unlock(struct file *file, bool may_close)
+{
+    struct watched *state = file->state;
+    struct sums_home *home = &file->bitrot->home;
+
+    if (!file->is_locked)
+        return;
+    HOLD(&state->mutex);
+    TAILQ_REMOVE(&state->locks, &file->lock, link);
+    fcond_wake_all(&state->unlocked);
+    file->is_locked = false;
+    if (may_close && TAILQ_EMPTY(&state->locks) && (state->table >= 0 || state->old.fd >= 0) &&
+        home->open > env_files_max() / DESCRIPTOR_SHARE) {
+        tables_close(home, state);
+        state->is_loaded = false;
+    }
+}
+
+void file_leave(struct file *file)
+{
+    file_unlock(file, true);
+}
+
+struct visit {
+    struct file *file;
+    bool loads;
+    file_fn *fn;
     void *arg;
     int ret;
 };
 
-/* Until that has succeeded, the slots must not change. */
-static void removal_settle(struct backing_call *job)
+static void visit_hop(void *arg)
 {
-    if (removal_finish(job->bitrot, &job->backing, job->watched->outcome) == 0)
-        job->watched->outcome = REMOVAL_INTERRUPTED;
-    else
-        job->backing.sums->is_read_only = true;
+    struct visit *visit = arg;
+    struct file *file = visit->file;
+    AUTO_FD fd = file->fd = handle_open(&file->bitrot->home, &file->inode->gfid, O_RDONLY);
+
+    visit->ret = fd < 0 ? fd : env_fstat(fd, &file->st);
+    if (visit->ret == 0 && visit->loads)
+        visit->ret = state_load(file);
+    if (visit->ret == 0 && visit->fn)
+        visit->ret = visit->fn(file, visit->arg);
+    file->fd = -1;
 }
 
-static void job_hop(void *arg)
+static int file_visit(struct file *file, bool loads, file_fn *fn, void *arg)
 {
-    struct backing_call *job = arg;
+    struct visit visit = { file, loads, fn, arg, 0 };
 
-    job->ret = backing_open(&job->backing);
-    if (job->ret == 0 && job->backing.sums->removal.end)
-        removal_settle(job);
-    if (job->ret == 0 && job->backing.has_foreign)
-        job->ret = foreign_adopt(job->bitrot, &job->backing);
-    if (job->ret == 0)
-        job->ret = size_judge(job->bitrot, &job->backing);
-    if (job->ret == 0 && job->fn)
-        job->ret = job->fn(job->bitrot, &job->backing, job->arg);
-    backing_close(&job->backing);
+    assert(file->is_locked);
+    hop(file->lock.is_shared ? pool_data() : pool_default(), visit_hop, &visit);
+    if (!file->lock.is_shared)
+        census_note_change(file->bitrot->census, &file->inode->gfid, file->was_written);
+    return visit.ret;
 }
 
-int watched_run_locked(struct bitrot *bitrot, struct inode *inode, struct watched *watched,
-                       backing_fn *fn, void *arg)
+int file_run(struct file *file, file_fn *fn, void *arg)
 {
-    struct backing_call job = {
-        .bitrot = bitrot,
-        .watched = watched,
-        .backing = { .home = &bitrot->home, .sums = &watched->sums, .gfid = inode->gfid },
-        .fn = fn,
-        .arg = arg,
-    };
-
-    hop(pool_default(), job_hop, &job);
-    census_note_change(bitrot->census, &inode->gfid, job.backing.was_written);
-    watched->has_foreign = job.backing.has_foreign;
-    if (job.backing.needs_sync)
-        watched->is_synced = false;
-    if (watched->sums.length > SCAN_BLOCKS)
-        bitrot->has_large_tables = true;
-    if (job.backing.was_reset)
-        signer_note(bitrot, &inode->gfid);
-    return job.ret;
+    return file_visit(file, false, fn, arg);
 }
 
-int watched_run(struct bitrot *bitrot, struct inode *inode, backing_fn *fn, void *arg)
+int file_work(struct file *file, file_fn *fn, void *arg)
 {
-    struct watched *watched = watched_of(bitrot, inode);
-
-    if (!watched)
-        return -ENOMEM;
-    frwlock_write(&watched->lock);
-    const int ret = watched_run_locked(bitrot, inode, watched, fn, arg);
-    frwlock_unlock(&watched->lock);
-    return ret;
+    if (file->is_locked && !file_is_all_mine(file))
+        file_unlock(file, false);
+    return (file->is_locked ? 0 : file_lock(file, WHOLE_FILE)) ?: file_visit(file, true, fn, arg);
 }
 
-static void sync_hop(void *arg)
+int inode_work(struct bitrot *bitrot, struct inode *inode, file_fn *fn, void *arg)
 {
-    struct backing_call *job = arg;
-    struct backing *backing = &job->backing;
-    const bool is_inline = backing->sums->kind == SUMS_INLINE;
+    FILE_USE file = { .bitrot = bitrot, .inode = inode };
 
-    backing->fd = is_inline ? handle_open(backing->home, &backing->gfid, O_RDONLY) : -1;
-    job->ret = is_inline && backing->fd < 0 ? backing->fd : sums_sync(backing);
-    backing_close(backing);
+    return inode ? file_work(&file, fn, arg) : -ENOMEM;
 }
 
-/* The first write syncs too, because an earlier process may have died before it did. */
-int watched_sync(struct bitrot *bitrot, struct inode *inode, struct watched *watched)
+int file_enter(struct file *file, uint64_t first, uint64_t end, bool is_shared)
 {
-    if (watched->is_synced || watched->sums.kind == SUMS_NONE)
-        return 0;
-    struct backing_call job = {
-        .backing = { .home = &bitrot->home, .sums = &watched->sums, .gfid = inode->gfid }
-    };
-    FLOCK(&watched->syncing);
-    if (!watched->is_synced)
-        hop(pool_default(), sync_hop, &job);
-    watched->is_synced = job.ret == 0;
-    return job.ret;
-}
-
-int watched_enter(struct bitrot *bitrot, struct inode *inode, struct watched **ret_watched)
-{
-    struct watched *watched = watched_of(bitrot, inode);
-    int ret = watched ? 0 : -ENOMEM;
+    int ret = 0;
 
     while (ret == 0) {
-        frwlock_read(&watched->lock);
-        *ret_watched = watched;
-        if (watched->sums.kind != SUMS_UNKNOWN)
-            return 0;
-        frwlock_unlock(&watched->lock);
-        ret = watched_run(bitrot, inode, NULL, NULL);
+        file_unlock(file, false);
+        ret = file_lock(file, first, end, is_shared);
+        if (ret < 0 || file->state->is_loaded)
+            return ret;
+        ret = file_work(file, NULL, NULL);
     }
-    return ret;
-}
-
-int watched_enter_exclusive(struct bitrot *bitrot, struct inode *inode,
-                            struct watched **ret_watched)
-{
-    struct watched *watched = *ret_watched = watched_of(bitrot, inode);
-
-    if (!watched)
-        return -ENOMEM;
-    frwlock_write(&watched->lock);
-    const int ret = watched->sums.kind == SUMS_UNKNOWN
-                        ? watched_run_locked(bitrot, inode, watched, NULL, NULL)
-                        : 0;
-    if (ret < 0)
-        frwlock_unlock(&watched->lock);
-    return ret;
-}
-
-void watched_leave(struct bitrot *bitrot, struct watched *watched)
-{
-    const bool closes = watched->sums.kind == SUMS_TABLE && has_too_many_open(bitrot);
-
-    frwlock_unlock(&watched->lock);
-    if (!closes)
-        return;
-    frwlock_write(&watched->lock);
-    sums_forget(&bitrot->home, &watched->sums);
-    frwlock_unlock(&watched->lock);
-}
-
-int watched_slots(struct bitrot *bitrot, struct inode *inode, uint64_t first, unsigned count,
-                  uint64_t *slots)
-{
-    struct watched *watched = NULL;
-    int ret = watched_enter(bitrot, inode, &watched);
-
-    if (ret != 0) {
-        memset(slots, 0, count * sizeof(*slots));
-        return ret == -ENOENT ? 0 : ret;
-    }
-    ret = sums_get(&watched->sums, first, count, slots);
-    watched_leave(bitrot, watched);
+    file_unlock(file, false);
     return ret;
 }

@@ -124,10 +124,10 @@ static int cut_resume(struct shard_op *op, struct iatt *ret_stat)
     return ret < 0 ? ret : shard_stat_fetch(op, op->file->inode, ret_stat);
 }
 
-/* A brick refuses a cut inside a bad block, and an unfinished cut would stop all writes. */
+/* A disk cannot cut inside a block that it cannot read. An unfinished cut would stop all writes. */
 static int cut_check(struct shard_op *op, uint64_t size)
 {
-    if (size % BITROT_BLOCK_BYTES == 0 || op->shard->has_lost_blocks)
+    if (size % SUM_BLOCK_BYTES == 0 || op->shard->has_lost_blocks)
         return 0;
     return shard_find_data(op, size - 1, 1) == -EIO ? -EIO : 0;
 }

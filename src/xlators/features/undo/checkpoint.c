@@ -52,10 +52,10 @@ static void read_work(void *arg)
     reading->ret = fd < 0 ? fd : undo_log_read_kept(fd, reading->change, reading->buffer);
 }
 
-static int write_bytes(const struct fragment *fragment, struct fd *fd, struct dict *xdata,
-                       uint64_t offset, void *data, uint64_t bytes)
+static int write_bytes(const struct fragment *fragment, struct fd *fd, uint64_t offset, void *data,
+                       uint64_t bytes)
 {
-    struct writev_args in = { .fd = fd, .offset = offset, .xdata = xdata };
+    struct writev_args in = { .fd = fd, .offset = offset };
 
     payload_add_borrowed(&in.payload, data, (uint32_t)bytes);
     const int ret = fragment_run(fragment, FOP_WRITEV, &in);
@@ -66,27 +66,22 @@ static int write_bytes(const struct fragment *fragment, struct fd *fd, struct di
 static int restore(const struct fragment *fragment, struct fd *fd, const struct undo_change *change)
 {
     const struct undo_record *record = &change->record;
-    AUTO(dict) xdata = rot_request(NULL);
     const struct discard_args rest = { .fd = fd,
-                                       .xdata = xdata,
                                        .offset = record->offset + record->kept,
                                        .size = record->bytes - record->kept };
     AUTO(buf) buf = buf_get(MAX(record->bytes, 1));
     struct reading reading = { fragment, change, buf->data, 0 };
 
     assert(fragment->is_sealed);
-    if (!xdata || dict_set_int(xdata, BITROT_ROLLS_BACK_KEY, 1) < 0)
-        return -ENOMEM;
     if (record->kept > 0)
         hop(pool_data(), read_work, &reading);
     int ret = reading.ret;
     if (ret == 0 && record->kept > 0)
-        ret = write_bytes(fragment, fd, xdata, record->offset, buf->data, record->kept);
+        ret = write_bytes(fragment, fd, record->offset, buf->data, record->kept);
     if (ret == 0 && rest.size > 0)
         ret = fragment_run(fragment, FOP_DISCARD, &rest);
     if (ret == -EOPNOTSUPP)
-        ret = write_bytes(fragment, fd, xdata, rest.offset, memset(buf->data, 0, rest.size),
-                          rest.size);
+        ret = write_bytes(fragment, fd, rest.offset, memset(buf->data, 0, rest.size), rest.size);
     return MIN(ret, 0);
 }
 
@@ -118,7 +113,8 @@ static int roll_back(struct fragment *fragment, const struct undo_request *reque
         const struct undo_change *change = &log->changes[i];
         if (change->record.number <= request->number || change->record.offset >= length)
             continue;
-        ret = restore(fragment, fd, change);
+        ret = restore(fragment, fd, change)
+                  ?: spoiled_restore(fragment, log, change->record.number);
         if (ret == -EBADMSG && may_be_unsynced(change) && request->number == 0)
             ret = 0;
     }
@@ -151,7 +147,7 @@ int checkpoint_read_base(struct xlator *xl, struct call *call, const struct read
     struct call reader = *call;
     LOG log = { 0 };
 
-    if (!fragment || in->size > BITROT_BLOCK_BYTES)
+    if (!fragment || in->size > SPAN_BYTES)
         return fragment ? -EINVAL : -ENOMEM;
     reader.landing = NULL;
     frwlock_write(&fragment->lock);
@@ -186,7 +182,6 @@ static int return_to_number(struct fragment *fragment, const struct undo_request
     if ((version & ~VERSION_HEALING) != request->version ||
         report_of(fragment, &log).intact < request->number)
         return -EUCLEAN;
-    rot_recall(fragment, &log, request->number);
     return roll_back(fragment, request, &log, fd, ret_size);
 }
 
@@ -274,12 +269,11 @@ static int checkpoint_commit(struct fragment *fragment, const struct undo_reques
     if (!fragment->prepared.kind || fragment->prepared.version != request->next_version)
         return -EUCLEAN;
     const uint64_t length = fragment_length(fragment->prepared.size, request->data_bricks);
-    const int64_t stored = store_marks(fragment, is_durable || fragment->rot.count > 0);
+    const int64_t stored = store_marks(fragment, is_durable);
     if (stored < 0) {
         fragment->is_loaded = false;
         return (int)stored;
     }
-    rot_clear(fragment, length);
     ret = fragment_drop_log(fragment);
     return ret == 0 && (uint64_t)stored > length ? trim(fragment, length, is_durable) : ret;
 }

@@ -136,7 +136,6 @@ static void take_log(struct fragment *fragment, const struct undo_log *log)
     fragment->is_sealed = log->end > 0;
     fragment->begun = fragment->done = 0;
     fragment->last = (struct undo_record){ 0 };
-    fragment->rot = (struct rot){ 0 };
     fragment->is_loaded = true;
 }
 
@@ -179,7 +178,6 @@ int fragment_load(struct fragment *fragment, struct undo_log *ret_log)
         return ret;
     if (ret < 0 || (ret_log->end && ret_log->begin.version == (version & ~VERSION_HEALING))) {
         take_log(fragment, ret_log);
-        rot_recall(fragment, ret_log, ret_log->prepared.number);
         return 0;
     }
     /* A commit has stored the next version, or self-heal has reset the fragment. */

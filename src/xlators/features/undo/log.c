@@ -63,7 +63,7 @@ static int record_read(int fd, uint64_t position, uint64_t file_bytes, struct un
     for (unsigned i = 0; i < FIELDS; i++)
         words[i] = be64toh(words[i]);
     memcpy(record, words, sizeof(*record));
-    if (record->kind < RECORD_BEGIN || record->kind > RECORD_PREPARED ||
+    if (record->kind < RECORD_BEGIN || record->kind > RECORD_SPOILED ||
         (record->kind == RECORD_BEGIN) != (position == 0) || record->number > UNDO_NUMBER_MAX ||
         record->size > INT64_MAX)
         return 0;
@@ -87,13 +87,25 @@ static int change_add(struct undo_log *log, const struct undo_record *record)
     return 0;
 }
 
+static int spoiled_add(struct undo_log *log, const struct undo_record *record)
+{
+    const size_t count = log->spoiled_count;
+
+    if ((count & (count - 1)) == 0) {
+        void *grown = reallocarray(log->spoiled, MAX(2 * count, 1), sizeof(*log->spoiled));
+        if (!grown)
+            return -ENOMEM;
+        log->spoiled = grown;
+    }
+    log->spoiled[log->spoiled_count++] = *record;
+    return 0;
+}
+
 static bool change_finish(struct undo_log *log, const struct undo_record *done)
 {
     for (size_t i = log->count; i-- > 0;)
-        if (log->changes[i].record.number == done->number) {
-            log->changes[i].has_replaced_rot = done->size == 1;
+        if (log->changes[i].record.number == done->number)
             return log->changes[i].is_done = true;
-        }
     return false;
 }
 
@@ -125,6 +137,8 @@ int undo_log_read(int fd, struct undo_log *ret_log)
             log->begin = record;
         } else if (record.kind == RECORD_CHANGE) {
             ret = change_add(log, &record);
+        } else if (record.kind == RECORD_SPOILED) {
+            ret = spoiled_add(log, &record);
         } else if (record.kind == RECORD_DONE) {
             is_done[record.number] = change_finish(log, &record);
         } else {
@@ -153,4 +167,5 @@ int undo_log_read_kept(int fd, const struct undo_change *change, void *buffer)
 void undo_log_fini(struct undo_log *log)
 {
     free(TAKE(log->changes));
+    free(TAKE(log->spoiled));
 }

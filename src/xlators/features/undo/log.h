@@ -12,9 +12,10 @@
 enum undo_record_kind {
     RECORD_BEGIN = 0x4d6f756e646f0001, /* "Moundo" and the kind */
     RECORD_CHANGE,   /* precedes a change; followed by the bytes that it replaces */
-    RECORD_DONE,     /* the change is complete; with a size of 1, it has replaced bad blocks */
+    RECORD_DONE,     /* the change is complete */
     RECORD_LIMIT,    /* later changes and any PREPARED are void */
     RECORD_PREPARED, /* the fragment is on disk in its state after `number` */
+    RECORD_SPOILED,  /* precedes a CHANGE: one of its blocks does not match its checksum */
 };
 
 struct undo_record {
@@ -28,13 +29,16 @@ struct undo_record {
             uint64_t offset, bytes;
             uint64_t kept, kept_sum; /* the rest of the range was zeros */
         };
+        struct {
+            uint64_t block, verdict, sum; /* SPOILED */
+        };
     };
 };
 
 struct undo_change {
     struct undo_record record;
     uint64_t position; /* of its old bytes in the log */
-    bool is_done, has_replaced_rot;
+    bool is_done;
     bool is_redundant; /* an earlier change has logged all committed bytes of its range */
 };
 
@@ -45,6 +49,8 @@ struct undo_log {
     uint64_t complete;           /* all changes up to this number are done and not void */
     struct undo_change *changes; /* in the order of the file */
     size_t count;
+    struct undo_record *spoiled;
+    size_t spoiled_count;
 };
 
 /* kept may be NULL. Writes at *end and advances it. */

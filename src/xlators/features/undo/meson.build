@@ -3,9 +3,9 @@ xlator_sources += files(
     'checkpoint.c',
     'fragment.c',
     'log.c',
-    'rot.c',
     'snapshot.c',
     'spare.c',
+    'spoiled.c',
     'start.c',
     'undo.c',
 )

@@ -14,7 +14,6 @@
 #include <stdlib.h>
 
 #include "core/env.h"
-#include "fop/bitrot.h"
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "fop/holes.h"
@@ -62,7 +61,7 @@ static bool has_only_zeros(const struct payload *payload)
 /* Only a record about committed bytes must be on disk first: after a power loss the rest is cut.
  * Appends rewrite the last stripe again and again, and one synced record of it is enough. */
 static int log_change(struct fragment *fragment, const struct undo_request *request,
-                      struct undo_record record, bool takes_rot, bool *is_rotten)
+                      struct undo_record record)
 {
     const uint64_t committed = fragment_length(request->base_size, request->data_bricks);
     const uint64_t end = record.offset + record.bytes;
@@ -72,12 +71,8 @@ static int log_change(struct fragment *fragment, const struct undo_request *requ
     struct readv_reply old = { 0 };
 
     int ret = has_old ? fragment_read(fragment, record.offset, record.bytes, NULL, &old) : 0;
-    if (ret == -EIO && takes_rot && !rot_is_split(fragment, record.offset) &&
-        (end >= fragment_length(request->size, request->data_bricks) ||
-         !rot_is_split(fragment, end))) {
-        *is_rotten = true;
-        ret = rot_read(fragment, record.offset, record.bytes, &old);
-    }
+    if (ret == -EIO)
+        ret = spoiled_save(fragment, request, &record, &old);
     if (ret >= 0)
         ret = fragment_append(fragment, request, record,
                               has_only_zeros(&old.payload) ? NULL : &old.payload, is_durable);
@@ -91,9 +86,7 @@ static int change(struct fragment *fragment, struct call *call, const struct und
                   enum fop op, const void *args, void *reply)
 {
     struct undo_record record = { RECORD_CHANGE, request->number, .size = request->size };
-    const bool takes_rot = dict_get(*fop_args_xdata(op, args), BITROT_REPLACES_LOST_KEY);
     union fop_args in;
-    bool is_rotten = false;
 
     memcpy(&in, args, fop_info[op].args_size);
     if (op == FOP_WRITEV) {
@@ -106,30 +99,18 @@ static int change(struct fragment *fragment, struct call *call, const struct und
         uint64_t *length = op == FOP_TRUNCATE ? &in.truncate.offset : &in.ftruncate.offset;
         const uint64_t kept = MAX(fragment_length(request->base_size, request->data_bricks),
                                   fragment->extent);
-        if (*length < kept && rot_is_split(fragment, *length)) /* a commit cannot refuse */
-            return -EIO;
-        is_rotten = takes_rot && *length < kept;
         record.offset = *length = MAX(*length, kept);
     } else {
         return -EINVAL;
     }
     if (request->number == 0 || record.offset > INT64_MAX || record.bytes > UNDO_RANGE_BYTES_MAX)
         return -EINVAL;
-    int ret = log_change(fragment, request, record, takes_rot, &is_rotten);
-    AUTO(dict) xdata = ret == 0 && is_rotten ? rot_request(*fop_args_xdata(op, args)) : NULL;
-    if (ret == 0 && is_rotten) {
-        *fop_args_xdata(op, &in) = xdata;
-        ret = xdata ? 0 : -ENOMEM;
-    }
+    int ret = log_change(fragment, request, record);
     if (ret == 0)
         ret = fop_call(first_child(fragment->xl), call, op, &in, reply);
     if (ret < 0 || (op == FOP_WRITEV && (uint64_t)ret != record.bytes))
         return ret < 0 ? ret : -ENOSPC;
-    if (is_rotten)
-        rot_note(fragment, record.offset, record.bytes);
-    const struct undo_record done = { .kind = RECORD_DONE,
-                                      .number = request->number,
-                                      .size = is_rotten };
+    const struct undo_record done = { .kind = RECORD_DONE, .number = request->number };
     return fragment_append(fragment, request, done, NULL, false) ?: ret;
 }
 

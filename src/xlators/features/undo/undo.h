@@ -9,7 +9,6 @@
 
 enum {
     BOOTS_MAX = 8,
-    ROT_RANGES_MAX = 8,
 };
 
 struct undo {
@@ -29,14 +28,6 @@ struct undo {
     _Atomic uint64_t held_until_ns;
 };
 
-/* What changes have written in and around bad blocks. Blocks that find no room here stay bad. */
-struct rot {
-    struct rot_range {
-        uint64_t start, end;
-    } ranges[ROT_RANGES_MAX];
-    unsigned count;
-};
-
 /* In an inode's slot. It only caches what the log says. */
 struct fragment {
     struct xlator *xl;
@@ -54,7 +45,6 @@ struct fragment {
     bool is_sealed;              /* it takes no more changes */
     uint64_t begun, done;        /* changes */
     struct undo_record last;     /* the one with the highest number */
-    struct rot rot;              /* of the changes that a commit would keep */
 
     struct fmutex syncing; /* with the shared lock, it protects the rest */
     uint64_t synced_end;
@@ -99,21 +89,15 @@ must_check int checkpoint_read_base(struct xlator *xl, struct call *call,
 must_check int checkpoint_step(struct xlator *xl, struct inode *inode,
                                const struct undo_request *request, bool is_durable, void *result);
 
-/* --- rot.c ------------------------------------------------------------------------------------ */
+/* --- spoiled.c -------------------------------------------------------------------------------- */
 
-/* A copy of xdata (may be NULL) for a change after which bad blocks are still bad. */
-struct dict *rot_request(const struct dict *xdata) nowait;
-/* Reads bad blocks too. Replaces the contents of the reply. */
-must_check int rot_read(const struct fragment *fragment, uint64_t offset, uint64_t bytes,
-                        struct readv_reply *out);
-/* Whether a change that starts or ends at this offset would divide a bad block. */
-bool rot_is_split(const struct fragment *fragment, uint64_t offset);
-/* A change with such an xdata is complete. */
-void rot_note(struct fragment *fragment, uint64_t offset, uint64_t bytes);
-/* After a durable commit: makes the blocks good that those changes have covered. */
-/* Notes the log's changes up to that number, after it has been read. */
-void rot_recall(struct fragment *fragment, const struct undo_log *log, uint64_t number);
-void rot_clear(const struct fragment *fragment, uint64_t length);
+/* For a change whose old bytes cannot be read. Logs the blocks that do not match their checksums,
+ * and replaces the contents of the reply with the bytes as they are stored. */
+must_check int spoiled_save(struct fragment *fragment, const struct undo_request *request,
+                            const struct undo_record *change, struct readv_reply *out);
+/* After the change with that number has been undone. */
+must_check int spoiled_restore(const struct fragment *fragment, const struct undo_log *log,
+                               uint64_t number);
 
 /* --- snapshot.c ------------------------------------------------------------------------------- */
 

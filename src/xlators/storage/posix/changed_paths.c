@@ -231,6 +231,7 @@ static int inode_list(struct listing *listing, const gfid_t *gfid, struct range_
 
 static int checksums_list(const char *folder, void *arg)
 {
+    static const char *const suffixes[] = { SUMS_TABLE_SUFFIX, "" };
     struct listing *listing = arg;
     char table[SUMS_PATH_SIZE], path[sizeof(BRICK_OWN_DIR "///") + NAME_BYTES_MAX + sizeof(table)];
     const struct range_map *ranges;
@@ -239,9 +240,11 @@ static int checksums_list(const char *folder, void *arg)
     if (strncmp(folder, SUMS_DIR_PREFIX, strlen(SUMS_DIR_PREFIX)) != 0)
         return 0;
     map_each(&listing->period.inodes, ranges) {
-        snprintf(path, sizeof(path), "/" BRICK_OWN_DIR "/%s/%s", folder,
-                 sums_table_path(map_key(&listing->period.inodes, ranges), table));
-        ret = ret ?: record_add(listing, (struct changed_path){ PATH_ENTRY, .path = path });
+        for (size_t i = 0; i < ARRAY_SIZE(suffixes); i++) {
+            snprintf(path, sizeof(path), "/" BRICK_OWN_DIR "/%s/%s", folder,
+                     sums_table_path(map_key(&listing->period.inodes, ranges), suffixes[i], table));
+            ret = ret ?: record_add(listing, (struct changed_path){ PATH_ENTRY, .path = path });
+        }
     }
     return ret;
 }

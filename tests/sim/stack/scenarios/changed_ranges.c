@@ -368,13 +368,16 @@ static void expect_spoiled_sink_healed(const char *reason)
     image_expect_full(reason);
 }
 
-static void rot_is_looked_for_if_bricks_keep_checksums(void)
+static void checksums_leave_rot_to_the_scrub(void)
 {
     plugins_enable("bitrot");
     image_begin(either_shape(), SIZE);
     bitrot_damage(STALE_BRICK);
     miss_one_write();
-    image_expect_full("damaged");
+    image_heal_unchecked();
+    demand(image_heals(NULL) > 0, "a heal of the changed ranges");
+    bitrot_await_repair();
+    image_heal();
 }
 
 /* On a dispersed set, any one record will do. */
@@ -643,7 +646,7 @@ const struct scenario changed_range_scenarios[] = {
     { "range-writes-beside", writes_go_on_during_the_heal },
     { "range-late-source", a_source_connects_after_the_heal_has_begun },
     { "range-second-outage", a_second_outage_strikes_during_the_heal },
-    { "range-rot", rot_is_looked_for_if_bricks_keep_checksums },
+    { "range-rot", checksums_leave_rot_to_the_scrub },
     { "range-source-crash", a_source_crashes },
     { "range-lone-write-crash", a_write_reaches_only_a_sink_that_crashes },
     { "range-other-server", something_else_has_had_the_stopped_sources },

@@ -180,14 +180,14 @@ static void crash_soon(void *brick)
     fault_crash(admin_server(*(unsigned *)brick), chance(2));
 }
 
-/* A brick crashes at some step of the rebuild, or just after it, and misses the next write. */
+/* A brick crashes at some step of the write, or just after it, and misses the next write. */
 static void a_write_into_a_bad_block_outlasts_a_crash(void)
 {
-    const unsigned bricks = 3 + chance(2);
+    const unsigned bricks = 5 + chance(2);
     unsigned crashed = chance(bricks);
     struct fgroup crashing;
 
-    begin((struct shape){ 1, bricks, 0, 1 });
+    begin((struct shape){ 1, bricks, 0, 2 });
     const unsigned object = make_file(ROOT, NAME_A, 0);
     run_settle();
     bitrot_damage(0);

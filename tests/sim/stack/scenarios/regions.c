@@ -179,7 +179,7 @@ static void other_software_ends_the_maps(void)
 }
 
 /* The first region rots on a source or on the sink, and the scrubber repairs it afterwards. */
-static void with_checksums_a_heal_compares_whole_regions(void)
+static void with_checksums_a_heal_compares_only_regions(void)
 {
     plugins_enable("bitrot");
     regions_begin(replica_3, false);
@@ -524,7 +524,7 @@ const struct scenario region_scenarios[] = {
     { "region-trim", a_burst_that_never_ends_drops_its_idle_regions },
     { "region-unsettled", an_idle_region_stays_while_a_brick_lacks_its_change },
     { "region-other-server", other_software_ends_the_maps },
-    { "region-checksums", with_checksums_a_heal_compares_whole_regions },
+    { "region-checksums", with_checksums_a_heal_compares_only_regions },
     { "region-journal", a_blame_repeats_only_the_changed_ranges_in_the_journal },
     { "region-journal-dead-host",
       a_guest_that_dies_with_its_server_repeats_only_what_was_written_or_copied },

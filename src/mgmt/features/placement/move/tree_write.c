@@ -27,15 +27,18 @@ static json_t *xattr_adapt(const json_t *pair, uint64_t old_inode, uint64_t new_
 {
     json_t *value = json_array_get(pair, 1);
     const size_t bytes = json_string_length(value);
-    struct sums_anchor anchor;
+    char anchor[SUMS_ANCHOR_BYTES_MAX];
+    uint64_t inode;
 
-    if (strcmp(xattr_name(pair), SUMS_XATTR) != 0 || (ssize_t)bytes < SUMS_SHORT_ANCHOR_BYTES ||
+    if (strcmp(xattr_name(pair), SUMS_XATTR) != 0 || bytes < SUMS_ANCHOR_BYTES_MIN ||
         bytes > sizeof(anchor))
         return json_incref(value);
-    memcpy(&anchor, json_string_value(value), bytes);
-    if (anchor.inode)
-        anchor.inode ^= htobe64(old_inode ^ new_inode);
-    return json_stringn_nocheck((const char *)&anchor, bytes);
+    memcpy(anchor, json_string_value(value), bytes);
+    memcpy(&inode, anchor + SUMS_ANCHOR_INODE_OFFSET, sizeof(inode));
+    if (inode)
+        inode ^= htobe64(old_inode ^ new_inode);
+    memcpy(anchor + SUMS_ANCHOR_INODE_OFFSET, &inode, sizeof(inode));
+    return json_stringn_nocheck(anchor, bytes);
 }
 
 static int xattrs_write(int fd, const struct stat *st, const json_t *entry)

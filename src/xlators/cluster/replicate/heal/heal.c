@@ -16,7 +16,6 @@
 #include "fop/standing.h"
 #include "graph/gate.h"
 #include "xlators/cluster/replicate/heal/heal_job.h"
-#include "xlators/cluster/replicate/sizes.h"
 #include "xlators/cluster/replicate/times.h"
 
 bool heal_is_needed(const struct heal *heal)
@@ -125,23 +124,13 @@ static int sinks_accuse(struct heal *heal, struct heal_verdict *data)
     return ret;
 }
 
-/* A size that a disk has changed is wrong until its blocks are repaired. It must neither choose the
- * source nor be given to a sink. */
-static bool has_damaged_size(struct heal *heal)
+/* A brick shows the recorded size, and its copy has that only after the repair. */
+static bool has_damaged_size(const struct heal *heal)
 {
-    const brick_set holders = heal->present & heal->cluster->data_bricks;
-    const brick_set sources = heal_sources(heal, MARK_DATA) & holders;
-    uint64_t size[REPLICAS_MAX] = { 0 };
-
-    for_each_brick(i, heal->present) {
-        if (dict_get(heal_xattrs(heal, i), BITROT_IS_CUT_KEY))
+    for_each_brick(i, heal->present)
+        if (dict_get(heal_xattrs(heal, i), BITROT_WRONG_SIZE_KEY))
             return true;
-        size[i] = heal_stat(heal, i)->size;
-    }
-    if (!sources || marks_agreeing_size(holders, size) == holders)
-        return false;
-    const struct cluster_view view = view_connected(heal->cluster, &heal->call);
-    return !sizes_confirmed(&view, heal->fd, sources, size);
+    return false;
 }
 
 static int data_step(struct heal *heal, struct heal_verdict *data, struct heal_lock *whole)

@@ -38,6 +38,7 @@ struct copy {
     brick_set spares;                /* the other bricks with the source's data */
     brick_set witnesses;             /* must confirm what is read; as of the latest lock */
     brick_set voters;                /* can outvote the source; likewise */
+    brick_set peers;                 /* sinks that have every synced change too, and are as long */
     const struct range_map *changed; /* NULL: the copies may differ anywhere */
     struct heal_space *space;
     uint64_t size;
@@ -217,14 +218,26 @@ static int segment_store(const struct copy *copy, uint64_t offset, char *data, u
     return ret;
 }
 
+/* The verdict's demotions must not make the source's damage win over a good copy. */
+static int source_repair(const struct copy *copy, uint64_t offset, uint32_t bytes)
+{
+    brick_set trusted = BRICK_BIT(copy->source);
+
+    for_each_brick(i, copy->peers)
+        trusted |= is_still_current(copy, i) ? BRICK_BIT(i) : 0;
+    return heal_damaged_range(copy->heal, offset, offset + bytes, trusted);
+}
+
 /* Under the lock. If the source's disk cannot read it, a brick that needs no heal may.
  * *ret_brick has the reply. */
 static int range_read(const struct copy *copy, uint64_t offset, uint32_t bytes, unsigned *ret_brick)
 {
     struct heal *heal = copy->heal;
     const struct readv_args args = { .fd = heal->fd, .offset = offset, .size = bytes };
-    const int ret = heal_call(heal, BRICK_BIT(copy->source), FOP_READV, &args);
+    int ret = heal_call(heal, BRICK_BIT(copy->source), FOP_READV, &args);
 
+    if (ret == -EREMOTEIO && offset % PAGE == 0 && source_repair(copy, offset, bytes) == 0)
+        ret = heal_call(heal, BRICK_BIT(copy->source), FOP_READV, &args);
     *ret_brick = copy->source;
     for_each_brick(i, ret == -EREMOTEIO ? copy->spares : 0) {
         if (is_still_current(copy, i) && heal_call(heal, BRICK_BIT(i), FOP_READV, &args) == 0 &&
@@ -551,6 +564,9 @@ int heal_data(struct heal *heal, const struct heal_verdict *verdict, struct heal
     for_each_brick(sink, copy.sinks) {
         uint64_t size = heal_stat(heal, sink)->size;
         copy.sinks_were_empty &= size == 0;
+        copy.peers |= size < copy.size ? 0
+                                       : (verdict->equals | verdict->outranked | verdict->rivals) &
+                                             BRICK_BIT(sink);
         space.oversized |= heal_stat(heal, sink)->blocks > stat->blocks ? BRICK_BIT(sink) : 0;
         /* After a failed write, XFS has a larger size in memory than on its disk. */
         if (!is_small || size > copy.size || (size < copy.size && copy.is_sparse))

@@ -105,6 +105,9 @@ brick_set heal_name_sources(const struct heal *heal) nowait;
 
 /* Repairs the brick's bad blocks, as far as it can. */
 void heal_bitrot(struct heal *root, unsigned brick);
+/* The same for a locked range, on all sources. `trusted` are sources whatever the marks say. */
+must_check int heal_damaged_range(struct heal *heal, uint64_t offset, uint64_t end,
+                                  brick_set trusted);
 
 /* --- heal_ranges.c ---------------------------------------------------------------------------- */
 

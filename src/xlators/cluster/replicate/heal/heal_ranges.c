@@ -42,11 +42,6 @@ static enum heal_scope scope_by_marks(const struct heal *heal, const struct heal
     for_each_brick(i, data)
         if (heal_stat(heal, i)->size <= RANGES_SMALL_FILE)
             return SCOPE_SMALL;
-    /* The source's bad blocks must be repaired while the sink is still known to be stale. In a
-     * large file that holds for each region, as it would for each shard. */
-    if (replicate_of(heal->cluster)->has_checksums &&
-        heal_stat(heal, verdict->source)->size <= RANGES_REGION_BYTES)
-        return SCOPE_DAMAGED;
     if ((heal->present & ~heal->mortar) || (!heal_dirty(marks) && (verdict->sinks & ~accused)))
         return SCOPE_NO_RECORD;
     for_each_brick(i, heal->present)
@@ -103,15 +98,10 @@ static enum heal_scope scope_by_records(struct heal *heal, const struct heal_ver
     const struct heal_marks *marks = &verdict->marks;
     const brick_set dirty = heal_dirty(marks), accusers = accusers_of(heal, marks);
     struct evidence evidence = { uses_maps, .floor = UINT64_MAX, .mtime_s = INT64_MAX };
-    const bool has_checksums = replicate_of(heal->cluster)->has_checksums;
 
-    if (has_checksums && !uses_maps)
-        changed->shift = RANGES_REGION_SHIFT;
     const int ret = records_gather(heal, changed, &evidence);
     if (ret < 0)
         return ret == -EIO ? SCOPE_DAMAGED : SCOPE_NO_RECORD;
-    if (has_checksums && evidence.floor <= RANGES_REGION_BYTES)
-        return SCOPE_DAMAGED;
     /* A burst's loser keeps its record. Whoever demotes a new or restored copy ends it. */
     const brick_set demoted = marks_demoted(&replica_job(heal)->changelog, MARK_DATA);
     if (demoted && ((demoted & heal->cluster->data_bricks & ~evidence.recorded) ||

@@ -115,7 +115,7 @@ static bool is_undisturbed(const struct file_fill *fill)
     for_each_brick(i, heal->present & ~fill->sink) {
         const bool has_data = heal->cluster->data_bricks & BRICK_BIT(i);
         if (!heal_metadata_matches(heal, source, i) ||
-            dict_get(heal_xattrs(heal, i), BITROT_IS_CUT_KEY) ||
+            dict_get(heal_xattrs(heal, i), BITROT_WRONG_SIZE_KEY) ||
             (has_data && heal_stat(heal, i)->size != fill->file->size))
             return false;
     }
