@@ -5,3 +5,7 @@ executable('sim-distribute-power', 'power.c', 'volume.c', '../world.c', dependen
 executable('sim-shard-power', 'shard_power.c', 'volume.c', '../world.c', dependencies: [xlators])
 executable('sim-replaced-directory', 'replaced_directory.c', 'volume.c', '../world.c',
     dependencies: [xlators])
+test('sim/distribute-costs',
+    executable('sim-distribute-costs', 'costs.c', 'volume.c', '../world.c',
+        dependencies: [xlators]),
+    suite: 'sim', timeout: 300)

@@ -7,14 +7,15 @@
 #include "graph/registry.h"
 
 unsigned replicas = 1;
-bool is_sharded;
+unsigned sets;
+bool is_sharded, is_cached;
 void (*before_request)(unsigned host, enum fop op);
 unsigned allocations_left;
-static bool is_serving[BRICKS_MAX];
+static bool is_serving[SIM_HOSTS_MAX];
 
 unsigned brick_count(void)
 {
-    return replicas == 1 ? 3 : BRICKS_MAX;
+    return sets ? sets * replicas : replicas == 1 ? 3 : BRICKS_MAX;
 }
 
 int must(int ret, const char *what)
@@ -92,7 +93,7 @@ static int probe_any(struct xlator *xl, struct call *call, enum fop op, const vo
 {
     const struct inode *inode = fop_subject(op, args);
     const char *name = fop_subject_name(op, args);
-    unsigned brick = (unsigned)(xl->name[strlen(xl->name) - 1] - '0');
+    unsigned brick = (unsigned)strtoul(strrchr(xl->name, '-') + 1, NULL, 10);
     char gfid[UUID_TEXT_SIZE];
 
     if (sim_self() == MIGRATOR)
@@ -121,7 +122,7 @@ void volume_open(void)
 
 void volume_mount(struct mount *mount, const char *options)
 {
-    char text[4096], address[SIM_ADDRESS_SIZE];
+    char text[8192], address[SIM_ADDRESS_SIZE];
     FILE *stream = fmemopen(text, sizeof(text), "w");
 
     for (unsigned i = 0; i < brick_count(); i++)
@@ -138,10 +139,16 @@ void volume_mount(struct mount *mount, const char *options)
     /* Weights and free space would make the seed depend on the real disk. */
     fprintf(stream,
             "volume v-dht\n type cluster/distribute\n option min-free-disk 0%%\n"
-            " option min-free-inodes 0%%\n option weighted-rebalance off\n%s subvolumes %s\n"
-            "end-volume\nvolume utime\n type features/utime\n subvolumes v-dht\nend-volume\n",
-            options,
-            replicas > 1 ? "v-replicate-0 v-replicate-1" : "v-client-0 v-client-1 v-client-2");
+            " option min-free-inodes 0%%\n option weighted-rebalance off\n%s subvolumes",
+            options);
+    for (unsigned i = 0; i < brick_count() / replicas; i++)
+        fprintf(stream, " v-%s-%u", replicas > 1 ? "replicate" : "client", i);
+    fputs("\nend-volume\nvolume utime\n type features/utime\n subvolumes v-dht\nend-volume\n",
+          stream);
+    if (is_cached)
+        fputs("volume stat\n type performance/md-cache\n option md-cache-timeout 600\n"
+              " subvolumes utime\nend-volume\n",
+              stream);
     if (is_sharded)
         fputs("volume shard\n type features/shard\n option shard-block-size 4MB\n"
               " subvolumes utime\nend-volume\n",

@@ -14,7 +14,9 @@ enum {
 }; /* hosts */
 
 extern unsigned replicas; /* 1 or 3; set before volume_open */
+extern unsigned sets;     /* 0: as above. More than BRICKS_MAX bricks take the hosts that follow */
 extern bool is_sharded;   /* with blocks of 4 MiB */
+extern bool is_cached;    /* clients keep names and attributes under leases; not with shards */
 /* Called before each request of the migrator, with the host of the brick that it goes to. */
 extern void (*before_request)(unsigned host, enum fop op);
 extern unsigned
