@@ -111,11 +111,11 @@ static const struct budget {
     double round_trips, flushes;
 } budgets[] = {
     { "create", create_file, 1.4, 0.05 },
-    { "move", move_file, 6.4, 1 },
-    { "rename", rename_file, 11.3, 1.8 },
-    { "unlink", unlink_file, 8.8, 0.9 },
-    { "mkdir", make_directory, 3.2, 1.2 },
-    { "rmdir", remove_directory, 9.9, 1.2 },
+    { "move", move_file, 5.4, 1 },
+    { "rename", rename_file, 9.6, 1.8 },
+    { "unlink", unlink_file, 7, 0.9 },
+    { "mkdir", make_directory, 2.5, 1.2 },
+    { "rmdir", remove_directory, 8.8, 1.2 },
 };
 
 static void slow_down(uint64_t round_trip_ns, uint64_t flush_ns)

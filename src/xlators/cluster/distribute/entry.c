@@ -108,7 +108,7 @@ static int follow_linkto(struct dht *dht, struct call *call, struct dht_entry *e
 
     entry->has_linkto = true;
     entry->linkto_gfid = found->stat.gfid;
-    int ret = target && entry->is_locked ? dht_guard_await(entry, target) : 0;
+    int ret = target && entry->is_locked ? dht_guard_await(dht, call, entry, target) : 0;
     if (ret == 0)
         ret = target ? ask(call, entry, target) : -ENOENT;
     if (ret < 0)

@@ -99,5 +99,8 @@ int dht_unlink(struct xlator *xl, struct call *call, const struct unlink_args *i
     ret = fop_unlink(entry.cached->xl, call, in, out);
     if (ret >= 0 && entry.has_linkto && dht_sync_dir(entry.cached, in->parent, connections) == 0)
         dht_linkto_remove(call, entry.hashed, &entry);
-    return dht_entries_finish(dht, call, &locks, &entry, 1, ret);
+    ret = dht_entries_finish(dht, call, &locks, &entry, 1, ret);
+    if (ret >= 0)
+        lockset_release_later(dht, &locks, call);
+    return ret;
 }

@@ -229,6 +229,17 @@ void lockset_release(struct lockset *set)
     set->error = 0;
 }
 
+void lockset_adopt(struct lockset *set, struct lockset *from)
+{
+    assert(lkowner_equal(&set->call.owner, &from->call.owner));
+    for (uint32_t i = 0; i < from->count; i++) {
+        const uint32_t count = set->count;
+        add(set, &from->locks[i]);
+        from->locks[i].is_held &= set->count == count;
+    }
+    lockset_release(from);
+}
+
 static void release_run(void *arg)
 {
     AUTO_FREE struct lockset *set = arg;

@@ -36,6 +36,9 @@ void lockset_add_attributes(struct lockset *set, struct subvol *authority, struc
 void lockset_add_links(struct lockset *set, struct subvol *cached, struct inode *file) nowait;
 /* Excludes transactions and heals of cluster/replicate on the file, if there are replicas. */
 void lockset_add_replicas(struct lockset *set, struct subvol *subvol, struct inode *file) nowait;
+/* Hands the held locks of `from`, which has the same owner, to `set`. Without memory they are
+ * released. */
+void lockset_adopt(struct lockset *set, struct lockset *from);
 /* On failure nothing is held. */
 must_check int lockset_take(struct lockset *set);
 /* The same without waiting, and so in any order. -EAGAIN. */

@@ -334,6 +334,8 @@ static int rmdir_locked(struct dht *dht, struct call *call, const struct rmdir_a
         rmdir_reply_fini(out);
         return -EAGAIN;
     }
+    if (ret >= 0)
+        lockset_release_later(dht, &locks, call);
     return ret;
 }
 

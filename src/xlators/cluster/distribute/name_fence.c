@@ -19,12 +19,18 @@ void dht_guards_add(struct lockset *guards, const struct dht_entry *entry, struc
         lockset_add_guard(guards, subvol, entry->parent, entry->name);
 }
 
-int dht_guard_await(const struct dht_entry *entry, struct subvol *subvol)
+/* With an owner of its own, so that the late unlock cannot end a guard that the caller sets. */
+int dht_guard_await(struct dht *dht, const struct call *call, const struct dht_entry *entry,
+                    struct subvol *subvol)
 {
-    LOCKSET guards = dht_guards_init(entry);
+    LOCKSET guard = lockset_init(dht);
 
-    dht_guards_add(&guards, entry, subvol);
-    return lockset_take(&guards);
+    assert(entry->is_locked);
+    if (subvol != entry->hashed)
+        lockset_add_guard(&guard, subvol, entry->parent, entry->name);
+    const int ret = lockset_take(&guard);
+    lockset_release_later(dht, &guard, call);
+    return ret;
 }
 
 struct dict *dht_fenced(const struct dht_entry *entry, const struct dict *xdata)

@@ -17,7 +17,8 @@ struct lockset dht_guards_init(const struct dht_entry *entry) nowait;
 void dht_guards_add(struct lockset *guards, const struct dht_entry *entry, struct subvol *subvol)
     nowait;
 /* Returns when no former holder of the name's lock can change the name on that subvolume. */
-must_check int dht_guard_await(const struct dht_entry *entry, struct subvol *subvol);
+must_check int dht_guard_await(struct dht *dht, const struct call *call,
+                               const struct dht_entry *entry, struct subvol *subvol);
 /* A copy of xdata for a request to the hashed subvolume or a guarded one. The request fails with
  * -ENOTCONN if the lock there has been lost. NULL: no memory. */
 struct dict *dht_fenced(const struct dht_entry *entry, const struct dict *xdata) nowait;

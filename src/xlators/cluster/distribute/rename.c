@@ -102,7 +102,8 @@ static int confirm_lock(const struct renaming *renaming)
     return ret == 0 && dht_all_connections(renaming->dht) != to->connections ? -EAGAIN : ret;
 }
 
-static int rename_file(const struct renaming *renaming)
+/* After a success the guards are among `locks`. */
+static int rename_file(const struct renaming *renaming, struct lockset *locks)
 {
     const struct dht_entry *to = renaming->to;
     struct subvol *home = renaming->from->cached;
@@ -128,10 +129,12 @@ static int rename_file(const struct renaming *renaming)
         *renaming->doubted = renaming->from->found.stat.gfid;
         return -EAGAIN;
     }
-    if (ret >= 0)
+    if (ret >= 0) {
         tidy_up(renaming, connections);
-    else if (ret != -ENOTCONN)
+        lockset_adopt(locks, &guards);
+    } else if (ret != -ENOTCONN) {
         cancel_target(renaming);
+    }
     return ret;
 }
 
@@ -144,7 +147,7 @@ static int rename_file_and_settle(const struct renaming *renaming, struct lockse
     const gfid_t winner = renaming->from->found.stat.gfid, loser = renaming->to->found.stat.gfid;
     struct subvol *remote = replaces_remote(renaming) ? renaming->to->cached : NULL;
 
-    int ret = rename_file(renaming);
+    int ret = rename_file(renaming, locks);
     if (ret == -EAGAIN)
         return ret;
     if (ret >= 0 && remote && dht_all_connections(dht) != connections) {
