@@ -111,8 +111,8 @@ static const struct budget {
     double round_trips, flushes;
 } budgets[] = {
     { "create", create_file, 1.4, 0.05 },
-    { "move", move_file, 5.4, 1 },
-    { "rename", rename_file, 9.6, 1.8 },
+    { "move", move_file, 4.4, 1 },
+    { "rename", rename_file, 8.8, 1.8 },
     { "unlink", unlink_file, 7, 0.9 },
     { "mkdir", make_directory, 2.5, 1.2 },
     { "rmdir", remove_directory, 8.8, 1.2 },

@@ -221,6 +221,29 @@ int lockset_take(struct lockset *set)
     return 0;
 }
 
+static void request_run(void *arg)
+{
+    struct lockset_request *request = arg;
+
+    request->ret = request->take(request->set);
+}
+
+void lockset_request_begin(struct lockset_request *request, struct lockset *set,
+                           int (*take)(struct lockset *set))
+{
+    *request = (struct lockset_request){ .set = set, .take = take };
+    fgroup_init(&request->group, 0);
+    if (fgroup_start(&request->group, "lock", request_run, request) < 0)
+        request_run(request);
+}
+
+int lockset_request_end(struct lockset_request *request)
+{
+    fgroup_wait(&request->group, NULL, NULL);
+    fgroup_fini(&request->group);
+    return request->ret;
+}
+
 void lockset_release(struct lockset *set)
 {
     unlock_all(set);

@@ -20,6 +20,13 @@ struct lockset {
     bool is_incomplete; /* a guard was left out because its subvolume lacks the directory */
 };
 
+struct lockset_request {
+    struct fgroup group;
+    struct lockset *set;
+    int (*take)(struct lockset *set);
+    int ret;
+};
+
 struct lockset lockset_init(struct dht *dht) nowait;
 /* Excludes other multi-step operations on the name, and changes of the parent's layout. */
 void lockset_add_name(struct lockset *set, struct subvol *hashed, struct inode *parent,
@@ -43,6 +50,11 @@ void lockset_adopt(struct lockset *set, struct lockset *from);
 must_check int lockset_take(struct lockset *set);
 /* The same without waiting, and so in any order. -EAGAIN. */
 must_check int lockset_try(struct lockset *set);
+/* Runs lockset_take or lockset_try beside the caller's next request, which must not need the
+ * locks. lockset_request_end waits for the result, and must follow. */
+void lockset_request_begin(struct lockset_request *request, struct lockset *set,
+                           int (*take)(struct lockset *set));
+must_check int lockset_request_end(struct lockset_request *request);
 /* Leaves the set empty and usable. */
 void lockset_release(struct lockset *set);
 /* The same without waiting for the replies, at the end of an application's operation. */

@@ -196,18 +196,6 @@ static bool may_begin_unlocked(struct making *making)
            entry->hashed->syncs_mkdir == dht_connections(entry->hashed);
 }
 
-struct lock_leg {
-    struct lockset *locks;
-    int ret;
-};
-
-static void lock_leg_run(void *arg)
-{
-    struct lock_leg *leg = arg;
-
-    leg->ret = lockset_try(leg->locks);
-}
-
 /* 1: the name leads to the new directory. 0: to nothing, or to something else. */
 static int is_name_ours(const struct making *making)
 {
@@ -227,22 +215,19 @@ static int is_name_ours(const struct making *making)
 static int mkdir_unlocked(struct making *making, bool *has_run)
 {
     const uint64_t connections = dht_all_connections(making->dht);
-    struct lock_leg leg = { &making->locks, -EAGAIN };
-    struct fgroup group;
+    struct lockset_request request;
 
     if (!may_begin_unlocked(making) || plan_layout(making) < 0)
         return -EAGAIN;
     lockset_add_name(&making->locks, making->entry.hashed, making->in->parent, making->in->name);
-    fgroup_init(&group, 0);
-    (void)!fgroup_start(&group, "name lock", lock_leg_run, &leg); /* else it is taken below */
+    lockset_request_begin(&request, &making->locks, lockset_try);
     const int ret = mkdir_hashed(making);
-    fgroup_wait(&group, NULL, NULL);
-    fgroup_fini(&group);
+    const int tried = lockset_request_end(&request);
     if (ret < 0)
         return ret == -EEXIST || ret == -EIO || dht_is_absent(ret) ? -EAGAIN : ret;
     *has_run = true;
-    const int is_ours = leg.ret < 0 && lockset_take(&making->locks) < 0 ? -EAGAIN
-                                                                        : is_name_ours(making);
+    const int is_ours = tried < 0 && lockset_take(&making->locks) < 0 ? -EAGAIN
+                                                                      : is_name_ours(making);
     if (is_ours < 0 || dht_all_connections(making->dht) != connections)
         return -EAGAIN;
     if (is_ours && ret == 0 &&

@@ -48,22 +48,46 @@ static bool needs_linkto(const struct renaming *renaming)
     return !renaming->to->cached && renaming->from->cached != renaming->to->hashed;
 }
 
-/* Makes sure that lookups of the new name will find the file. */
-static int prepare_target(const struct renaming *renaming)
+static int guards_take(struct lockset *guards)
 {
-    struct dht_entry *from = renaming->from, *to = renaming->to;
-    uint64_t connections = dht_connections(to->hashed);
+    const int ret = lockset_take(guards);
 
-    if (to->cached && to->has_linkto && renaming->call->uid != 0)
-        dht_linkto_chown(to->hashed, &to->found.stat);
-    if (replaces_remote(renaming))
-        return dht_replace_begin(renaming->call, from, to);
-    if (!needs_linkto(renaming))
-        return 0;
+    return ret == 0 && guards->is_incomplete ? -ESTALE : ret;
+}
+
+/* A linkto file that leads nowhere is harmless, so it need not wait for the guard. The sync is sent
+ * after both, because its reply confirms the name's lock. */
+static int prepare_linkto(const struct renaming *renaming, struct lockset *guards)
+{
+    const struct dht_entry *from = renaming->from, *to = renaming->to;
+    const uint64_t connections = dht_connections(to->hashed);
+    struct lockset_request request;
+
+    lockset_request_begin(&request, guards, guards_take);
     int ret = dht_linkto_create(renaming->call, to->hashed, to, &from->found.stat, from->cached);
+    const int guarded = lockset_request_end(&request);
+    if (ret == 0 && guarded < 0)
+        dht_linkto_remove(renaming->call, to->hashed, to);
+    if (guarded < 0)
+        return guarded;
     if (ret < 0)
         return ret == -EEXIST ? -EAGAIN : ret;
     return dht_sync_dir(to->hashed, to->parent, connections);
+}
+
+/* Takes the guards, and makes sure that lookups of the new name will find the file. */
+static int prepare_target(const struct renaming *renaming, struct lockset *guards)
+{
+    struct dht_entry *from = renaming->from, *to = renaming->to;
+
+    if (needs_linkto(renaming))
+        return prepare_linkto(renaming, guards);
+    int ret = guards_take(guards);
+    if (ret < 0)
+        return ret;
+    if (to->cached && to->has_linkto && renaming->call->uid != 0)
+        dht_linkto_chown(to->hashed, &to->found.stat);
+    return replaces_remote(renaming) ? dht_replace_begin(renaming->call, from, to) : 0;
 }
 
 static void cancel_target(const struct renaming *renaming)
@@ -114,11 +138,7 @@ static int rename_file(const struct renaming *renaming, struct lockset *locks)
     dht_guards_add(&guards, to, home);
     if (replaces_remote(renaming))
         dht_guards_add(&guards, to, to->cached);
-    int ret = xdata ? lockset_take(&guards) : -ENOMEM;
-    if (ret == 0 && guards.is_incomplete)
-        return -ESTALE;
-    if (ret == 0)
-        ret = prepare_target(renaming);
+    int ret = xdata ? prepare_target(renaming, &guards) : -ENOMEM;
     if (ret == 0)
         ret = confirm_lock(renaming);
     if (ret < 0)
