@@ -112,8 +112,8 @@ static const struct budget {
 } budgets[] = {
     { "create", create_file, 1.4, 0.05 },
     { "move", move_file, 4.4, 1 },
-    { "rename", rename_file, 8.8, 1.8 },
-    { "unlink", unlink_file, 7, 0.9 },
+    { "rename", rename_file, 6.4, 1 },
+    { "unlink", unlink_file, 5, 0.1 },
     { "mkdir", make_directory, 2.5, 1.2 },
     { "rmdir", remove_directory, 8.8, 1.2 },
 };

@@ -9,3 +9,7 @@ test('sim/distribute-costs',
     executable('sim-distribute-costs', 'costs.c', 'volume.c', '../world.c',
         dependencies: [xlators]),
     suite: 'sim', timeout: 300)
+test('sim/distribute-leftovers',
+    executable('sim-distribute-leftovers', 'leftovers.c', 'volume.c', '../world.c',
+        dependencies: [xlators]),
+    args: ['1', '24'], suite: 'sim', timeout: 300)

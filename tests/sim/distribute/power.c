@@ -434,6 +434,9 @@ static void story(void)
     before_request = inject;
     is_calm = true;
     volume_begin();
+    /* The next operations then overtake the removal of a linkto file. */
+    for (unsigned i = 0; i < brick_count() && world_seed % 2 == 0; i++)
+        sim_slow_disk(FIRST_BRICK + i, chance(30) * NS_PER_MS);
     run_client(change_main, 16);
     for (unsigned round = 0; round < ROUNDS; round++) {
         run_client(verify_main, false);

@@ -6,6 +6,7 @@
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "xlators/cluster/distribute/directory.h"
+#include "xlators/cluster/distribute/leftover.h"
 
 int dht_dir_add_pending(struct subvol *authority, struct inode *dir, int32_t delta)
 {
@@ -98,6 +99,7 @@ static int dir_change(struct dht *dht, struct call *call, enum fop op, const voi
     LOCKSET locks = lockset_init(dht);
     struct subvol *authority;
 
+    dht_leftovers_await(dht, dir, NULL); /* they may need its mode, or change its times */
     int ret = find_authority(dht, dir, false, &authority);
     if (ret < 0)
         return ret;

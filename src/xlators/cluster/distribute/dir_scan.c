@@ -3,6 +3,7 @@
 #include <fcntl.h>
 
 #include "xlators/cluster/distribute/directory.h"
+#include "xlators/cluster/distribute/leftover.h"
 
 enum {
     SCAN_BYTES = 32 * 1024,
@@ -105,8 +106,9 @@ int dht_dir_check_empty(struct dht *dht, struct call *call, struct inode *dir)
     const struct opendir_args open = { .inode = dir, .fd = fd };
     const struct readdir_args read = { .fd = fd, .size = PEEK_BYTES };
     struct call admin = dht_admin();
-    AUTO(fanout) fan = fd ? fanout_all(dht->xl, &admin, FOP_OPENDIR, &open) : NULL;
 
+    dht_leftovers_await(dht, dir, NULL);
+    AUTO(fanout) fan = fd ? fanout_all(dht->xl, &admin, FOP_OPENDIR, &open) : NULL;
     if (!fan)
         return -ENOMEM;
     for (uint32_t i = 0; i < dht->count; i++)

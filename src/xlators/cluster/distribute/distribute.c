@@ -19,6 +19,7 @@
 #include "graph/bypass.h"
 #include "graph/locks/table.h"
 #include "graph/upcall.h"
+#include "xlators/cluster/distribute/leftover.h"
 #include "xlators/cluster/distribute/listing.h"
 #include "xlators/cluster/distribute/rebalance/rebalance.h"
 
@@ -183,6 +184,8 @@ static int distribute_init(struct xlator *xl)
     pthread_mutex_init(&dht->mutex, NULL);
     fgroup_init(&dht->background, 0);
     fgroup_init(&dht->unlocks, 0);
+    fgroup_init(&dht->removals, LEFTOVERS_MAX);
+    fcond_init(&dht->leftover_gone);
     dht_subvols_update(dht);
     return dht_configure(xl, &xl->options);
 }
@@ -201,6 +204,7 @@ static void distribute_quiesce(struct xlator *xl)
 {
     struct dht *dht = xl->state;
 
+    fgroup_wait(&dht->removals, NULL, NULL);
     fgroup_wait(&dht->unlocks, NULL, NULL);
 }
 
@@ -221,6 +225,7 @@ static void distribute_fini(struct xlator *xl)
     fgroup_fini(&dht->background);
     distribute_quiesce(xl);
     fgroup_fini(&dht->unlocks);
+    fgroup_fini(&dht->removals);
     dht_rebalance_free(dht->rebalance);
     dht_parked_free(dht);
     hash_rules_fini(&dht->rules);

@@ -62,7 +62,8 @@ struct dht {
     _Atomic uint64_t brick_repair_ns; /* until then, see repair_through_brick */
     _Atomic uint64_t lookups, broadcasts, relocations;
     struct rebalance *rebalance; /* NULL in ordinary clients */
-    struct fgroup background, unlocks;
+    struct fgroup background, unlocks, removals;
+    _Atomic uint64_t leftovers_begun, leftovers_ended;
     _Atomic bool is_stopping;
 
     pthread_mutex_t mutex; /* what follows, and the cached layouts */
@@ -72,6 +73,8 @@ struct dht {
     int64_t task_kind;
     struct dir_listing *parked[32]; /* listing.h */
     struct hash_rules rules;
+    struct leftover *leftovers; /* leftover.h */
+    struct fcond leftover_gone;
 
     /* Tell whether attributes that a listing read ahead predate a change by this client. */
     _Atomic uint64_t listing_clock, changed_at[DHT_CHANGE_STRIPES];
@@ -90,6 +93,8 @@ bool dht_all_up(const struct dht *dht) nowait;
 struct xlator *subvol_replicas(const struct subvol *subvol) nowait;
 uint32_t subvol_brick_count(const struct subvol *subvol) nowait;
 struct xlator *subvol_first_brick(const struct subvol *subvol) nowait;
+/* Whether all its bricks are known to run Mortar. has_extensions speaks for one of them. */
+bool subvol_is_all_mortar(const struct subvol *subvol) nowait;
 /* Runs an operation on every subvolume that is up. NULL: no memory. */
 struct fanout *dht_broadcast(struct dht *dht, const struct call *call, enum fop op,
                              const void *args);

@@ -6,6 +6,7 @@
 #include "core/guards.h"
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
+#include "xlators/cluster/distribute/leftover.h"
 #include "xlators/cluster/distribute/name_fence.h"
 #include "xlators/cluster/distribute/replace.h"
 
@@ -46,6 +47,7 @@ static int unsettle(struct dht_entry *entry)
 
 int dht_entry_hash(struct dht *dht, struct dht_entry *entry, bool refresh)
 {
+    dht_leftovers_await(dht, entry->parent, entry->name); /* sooner than a repair of the name */
     layout_unref(TAKE(entry->layout));
     int ret = dht_layout_get(dht, entry->parent, refresh, &entry->layout);
     if (ret < 0)

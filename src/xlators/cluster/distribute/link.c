@@ -3,6 +3,7 @@
  * with a sync in between, so a crash or a power cut leaves at most a stale linkto file. */
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
+#include "xlators/cluster/distribute/leftover.h"
 
 static int link_once(struct dht *dht, struct call *call, const struct link_args *in,
                      struct link_reply *out)
@@ -95,10 +96,9 @@ int dht_unlink(struct xlator *xl, struct call *call, const struct unlink_args *i
     ret = dht_entries_lock(dht, call, &locks, &entry, 1);
     if (ret < 0 || !entry.cached)
         return ret < 0 ? ret : -ENOENT;
-    uint64_t connections = dht_connections(entry.cached);
     ret = fop_unlink(entry.cached->xl, call, in, out);
-    if (ret >= 0 && entry.has_linkto && dht_sync_dir(entry.cached, in->parent, connections) == 0)
-        dht_linkto_remove(call, entry.hashed, &entry);
+    if (ret >= 0 && entry.has_linkto)
+        dht_leftover_remove(dht, call, &locks, &entry, in->parent);
     ret = dht_entries_finish(dht, call, &locks, &entry, 1, ret);
     if (ret >= 0)
         lockset_release_later(dht, &locks, call);

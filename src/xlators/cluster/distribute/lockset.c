@@ -263,6 +263,24 @@ void lockset_adopt(struct lockset *set, struct lockset *from)
     lockset_release(from);
 }
 
+struct lockset lockset_detach_name(struct lockset *set, struct inode *parent, const char *name)
+{
+    struct lockset own = { .call = set->call };
+
+    for (uint32_t i = 0; i < set->count && own.count == 0; i++) {
+        struct brick_lock *lock = &set->locks[i];
+        if (!lock->is_held || lock->is_guard || lock->inode != parent || !lock->name ||
+            strcmp(lock->name, name) != 0)
+            continue;
+        add(&own, lock);
+        if (own.count > 0) {
+            own.locks[0].name = name;
+            lock->is_held = false;
+        }
+    }
+    return own;
+}
+
 static void release_run(void *arg)
 {
     AUTO_FREE struct lockset *set = arg;

@@ -46,6 +46,10 @@ void lockset_add_replicas(struct lockset *set, struct subvol *subvol, struct ino
 /* Hands the held locks of `from`, which has the same owner, to `set`. Without memory they are
  * released. */
 void lockset_adopt(struct lockset *set, struct lockset *from);
+/* Moves the lock of that name into a set of its own, which borrows the arguments. Without memory
+ * that set is empty, and the lock stays. */
+struct lockset lockset_detach_name(struct lockset *set, struct inode *parent, const char *name)
+    nowait;
 /* On failure nothing is held. */
 must_check int lockset_take(struct lockset *set);
 /* The same without waiting, and so in any order. -EAGAIN. */

@@ -14,6 +14,7 @@ xlator_sources += files(
     'follow.c',
     'handover.c',
     'layout.c',
+    'leftover.c',
     'link.c',
     'linkto.c',
     'listing.c',

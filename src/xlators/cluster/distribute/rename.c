@@ -8,6 +8,7 @@
 #include "fop/rename_flags.h"
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
+#include "xlators/cluster/distribute/leftover.h"
 #include "xlators/cluster/distribute/name_fence.h"
 #include "xlators/cluster/distribute/replace.h"
 
@@ -98,19 +99,29 @@ static void cancel_target(const struct renaming *renaming)
         dht_linkto_remove(renaming->call, renaming->to->hashed, renaming->to);
 }
 
-static void tidy_up(const struct renaming *renaming, uint64_t connections)
+static void finish_replacement(const struct renaming *renaming, uint64_t connections)
 {
     struct dht_entry *from = renaming->from, *to = renaming->to;
 
-    if ((from->has_linkto || replaces_remote(renaming)) &&
-        dht_sync_dir(from->cached, to->parent, connections) < 0)
+    if (dht_sync_dir(from->cached, to->parent, connections) < 0)
         return;
-    if (replaces_remote(renaming))
-        (void)!dht_replace_finish(renaming->call, from, to);
-    else if (to->cached && to->cached != to->hashed)
-        (void)!dht_linkto_swap(renaming->call, to, &from->found.stat, from->cached);
+    (void)!dht_replace_finish(renaming->call, from, to);
     if (from->has_linkto)
         dht_linkto_remove(renaming->call, from->hashed, from);
+}
+
+static void tidy_up(const struct renaming *renaming, struct lockset *locks, uint64_t connections)
+{
+    struct dht_entry *from = renaming->from, *to = renaming->to;
+
+    if (replaces_remote(renaming)) {
+        finish_replacement(renaming, connections);
+        return;
+    }
+    if (to->cached && to->cached != to->hashed)
+        (void)!dht_linkto_swap(renaming->call, to, &from->found.stat, from->cached);
+    if (from->has_linkto)
+        dht_leftover_remove(renaming->dht, renaming->call, locks, from, to->parent);
 }
 
 /* A client that took the name's lock before the guards were set has not waited for them. A reply
@@ -150,7 +161,7 @@ static int rename_file(const struct renaming *renaming, struct lockset *locks)
         return -EAGAIN;
     }
     if (ret >= 0) {
-        tidy_up(renaming, connections);
+        tidy_up(renaming, locks, connections);
         lockset_adopt(locks, &guards);
     } else if (ret != -ENOTCONN) {
         cancel_target(renaming);

@@ -106,6 +106,16 @@ struct xlator *subvol_first_brick(const struct subvol *subvol)
     return replicas ? first_child(replicas) : subvol->xl;
 }
 
+bool subvol_is_all_mortar(const struct subvol *subvol)
+{
+    struct xlator *replicas = subvol_replicas(subvol);
+
+    for (uint32_t i = 0; i < (replicas ? replicas->child_count : 1); i++)
+        if (!xlator_link(replicas ? replicas->children[i] : subvol->xl).is_mortar)
+            return false;
+    return true;
+}
+
 /* With none up it calls all, so that the caller waits for a reconnect as on a single brick. */
 struct fanout *dht_broadcast(struct dht *dht, const struct call *call, enum fop op,
                              const void *args)
