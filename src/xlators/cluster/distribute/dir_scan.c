@@ -100,28 +100,78 @@ bool dht_dir_is_empty_on(struct subvol *subvol, struct inode *dir)
            fop_readdir(subvol->xl, &admin, &read, &page) >= 0 && !has_entries(&page.entries);
 }
 
-int dht_dir_check_empty(struct dht *dht, struct call *call, struct inode *dir)
+void dir_peek_fini(struct dir_peek *peek)
 {
-    AUTO(fd) fd = dir_fd_new(dir);
+    if (peek->fan)
+        fanout_wait(peek->fan);
+    fanout_free(TAKE(peek->fan));
+    fd_unref(TAKE(peek->read.fd));
+}
+
+static bool is_all_mortar(const struct dht *dht)
+{
+    for (uint32_t i = 0; i < dht->count; i++)
+        if (!subvol_is_all_mortar(dht->subvol[i]))
+            return false;
+    return true;
+}
+
+/* Mortar's bricks list a directory that nobody has opened. */
+int dht_peek_begin(struct dht *dht, struct inode *dir, struct dir_peek *peek)
+{
+    struct fd *fd = is_all_mortar(dht) ? fd_anonymous(dir) : dir_fd_new(dir);
     const struct opendir_args open = { .inode = dir, .fd = fd };
-    const struct readdir_args read = { .fd = fd, .size = PEEK_BYTES };
     struct call admin = dht_admin();
 
+    *peek = (struct dir_peek){ .dht = dht, .read = { .fd = fd, .size = PEEK_BYTES } };
+    if (!fd)
+        return -ENOMEM;
+    fd->is_dir = true;
     dht_leftovers_await(dht, dir, NULL);
-    AUTO(fanout) fan = fd ? fanout_all(dht->xl, &admin, FOP_OPENDIR, &open) : NULL;
-    if (!fan)
+    peek->fan = fd->anonymous ? fanout_new(&admin, dht->count)
+                              : fanout_all(dht->xl, &admin, FOP_OPENDIR, &open);
+    if (!peek->fan)
         return -ENOMEM;
     for (uint32_t i = 0; i < dht->count; i++)
-        if (fan->leg[i].ret >= 0)
-            fop_readdir_start(fan, i, dht->subvol[i]->xl, &read);
-    fanout_wait(fan);
+        if (fd->anonymous || peek->fan->leg[i].ret >= 0)
+            fop_readdir_start(peek->fan, i, dht->subvol[i]->xl, &peek->read);
+    return 0;
+}
+
+static bool shows_nothing(const struct fanout_leg *leg)
+{
+    return leg->ret < 0 ? dht_is_absent(leg->ret) : !has_entries(&leg->reply.readdir.entries);
+}
+
+bool dht_peek_is_empty(const struct dir_peek *peek)
+{
+    fanout_wait(peek->fan);
+    for (uint32_t i = 0; i < peek->fan->count; i++)
+        if (!shows_nothing(&peek->fan->leg[i]))
+            return false;
+    return true;
+}
+
+int dht_peek_check_empty(const struct dir_peek *peek, struct call *call)
+{
+    struct dht *dht = peek->dht;
+    struct inode *dir = peek->read.fd->inode;
+
+    fanout_wait(peek->fan);
     for (uint32_t i = 0; i < dht->count; i++) {
         struct purge purge = { .dht = dht, .call = call, .subvol = dht->subvol[i], .dir = dir };
-        int ret = fan->leg[i].ret;
-        if (ret == -EACCES || (ret >= 0 && has_entries(&fan->leg[i].reply.readdir.entries)))
+        int ret = peek->fan->leg[i].ret;
+        if (ret != -ENOTCONN && !shows_nothing(&peek->fan->leg[i]))
             ret = dht_dir_scan(call, purge.subvol, dir, purge_entry, &purge);
         if (ret < 0 && !dht_is_absent(ret) && ret != -EACCES)
             return ret;
     }
     return 0;
+}
+
+int dht_dir_check_empty(struct dht *dht, struct call *call, struct inode *dir)
+{
+    DIR_PEEK peek = { 0 };
+
+    return dht_peek_begin(dht, dir, &peek) ?: dht_peek_check_empty(&peek, call);
 }

@@ -91,5 +91,18 @@ must_check int dht_dir_scan(struct call *call, struct subvol *subvol, struct ino
                             dht_scan_fn *fn, void *arg);
 /* Looks at no entry, so cluster/replicate repairs none and the directory may be locked. */
 bool dht_dir_is_empty_on(struct subvol *subvol, struct inode *dir);
+/* The first entries of a directory on each subvolume, which arrive while the caller goes on. */
+struct dir_peek {
+    struct dht *dht;
+    struct readdir_args read;
+    struct fanout *fan;
+};
+void dir_peek_fini(struct dir_peek *peek);
+#define DIR_PEEK __attribute__((cleanup(dir_peek_fini))) struct dir_peek
+must_check int dht_peek_begin(struct dht *dht, struct inode *dir, struct dir_peek *peek);
+/* Waits for the replies. False also if one is an error. */
+bool dht_peek_is_empty(const struct dir_peek *peek);
 /* -ENOTEMPTY if a subvolume has an entry, after removing stale linkto files. Takes name locks. */
+must_check int dht_peek_check_empty(const struct dir_peek *peek, struct call *call);
+/* The same for a directory. */
 must_check int dht_dir_check_empty(struct dht *dht, struct call *call, struct inode *dir);

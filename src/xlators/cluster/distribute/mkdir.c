@@ -290,8 +290,9 @@ static bool restore_parts(struct dht *dht, struct call *call, const struct dht_e
     return true;
 }
 
+/* peek: NULL if the directory has been checked. Otherwise nothing is removed unless it is empty. */
 static int rmdir_locked(struct dht *dht, struct call *call, const struct rmdir_args *in,
-                        struct rmdir_reply *out)
+                        struct rmdir_reply *out, const struct dir_peek *peek)
 {
     DHT_ENTRY entry = { .parent = in->parent, .name = in->name };
     LOCKSET locks = lockset_init(dht);
@@ -302,6 +303,10 @@ static int rmdir_locked(struct dht *dht, struct call *call, const struct rmdir_a
         return ret;
     if (!dht_entry_is_dir(&entry))
         return entry.cached ? -ENOTDIR : -ENOENT;
+    if (peek && !dht_peek_is_empty(peek)) {
+        lockset_release_later(dht, &locks, call);
+        return -EAGAIN;
+    }
     uint64_t connections = dht_all_connections(dht);
     for (uint32_t i = 0; i < dht->count; i++)
         if (i != entry.cached->index)
@@ -337,12 +342,17 @@ int dht_rmdir(struct xlator *xl, struct call *call, const struct rmdir_args *in,
     if (!dht_entry_is_dir(&entry))
         return entry.cached ? -ENOTDIR : -ENOENT;
     AUTO(inode) dir = inode_get(xl->graph->inodes, &entry.found.stat.gfid);
-    ret = dir ? dht_dir_check_empty(dht, call, dir) : -ENOMEM;
+    DIR_PEEK peek = { 0 };
+    ret = dir ? dht_peek_begin(dht, dir, &peek) : -ENOMEM;
     if (ret < 0)
         return ret;
-    ret = -EAGAIN;
+    /* The name is locked meanwhile, unless that would be for as long as a reconnect takes. */
+    ret = dht_all_up(dht) ? rmdir_locked(dht, call, in, out, &peek) : -EAGAIN;
+    const int checked = ret == -EAGAIN ? dht_peek_check_empty(&peek, call) : 0;
+    if (checked < 0)
+        return checked;
     for (unsigned tries = 0; tries < DHT_TRIES_MAX && ret == -EAGAIN; tries++)
-        ret = rmdir_locked(dht, call, in, out);
+        ret = rmdir_locked(dht, call, in, out, NULL);
     if (ret < 0) /* a name was created meanwhile: restore the parts that were removed */
         dht_run(xl, call, FOP_LOOKUP, &lookup);
     else
