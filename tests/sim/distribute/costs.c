@@ -115,7 +115,7 @@ static const struct budget {
     { "rename", rename_file, 6.4, 1 },
     { "unlink", unlink_file, 5, 0.1 },
     { "mkdir", make_directory, 2.5, 1.2 },
-    { "rmdir", remove_directory, 6.8, 1.2 },
+    { "rmdir", remove_directory, 5.7, 1.2 },
 };
 
 static void slow_down(uint64_t round_trip_ns, uint64_t flush_ns)

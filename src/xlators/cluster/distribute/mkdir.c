@@ -117,7 +117,7 @@ static int find_renamed(struct xlator *xl, struct call *call, const gfid_t *gfid
     return dht_is_absent(ret) ? -EEXIST : MIN(ret, 0);
 }
 
-static bool may_sync_with_mkdir(const struct dht *dht, const struct subvol *subvol)
+static bool may_sync_with_change(const struct dht *dht, const struct subvol *subvol)
 {
     const struct xlator *replicas = subvol_replicas(subvol);
 
@@ -135,7 +135,7 @@ static int mkdir_hashed(struct making *making)
     AUTO(dict) xdata = args.xdata = mkdir_request(args.xdata, making->layout, hashed->index);
 
     if (!xdata ||
-        (may_sync_with_mkdir(making->dht, hashed) && dict_set_int(xdata, SYNC_KEY, 1) < 0) ||
+        (may_sync_with_change(making->dht, hashed) && dict_set_int(xdata, SYNC_KEY, 1) < 0) ||
         (!entry->is_locked &&
          range_put(xdata, PARENT_LAYOUT_KEY, &entry->layout->range[hashed->index]) < 0))
         return -ENOMEM;
@@ -290,15 +290,43 @@ static bool restore_parts(struct dht *dht, struct call *call, const struct dht_e
     return true;
 }
 
+/* Removes the directory from all subvolumes but one, durably. Bricks that can do so sync with the
+ * RMDIR. A part that is missing may be so only in memory, and needs the sync too. */
+static int rmdir_others(struct dht *dht, struct call *call, const struct rmdir_args *in,
+                        const struct subvol *except, uint64_t connections)
+{
+    struct rmdir_args synced = *in;
+    AUTO(dict) xdata = synced.xdata = dict_copy(in->xdata);
+    AUTO(fanout) fan = fanout_new(call, dht->count);
+    bool is_synced = true;
+
+    if (!fan || !xdata || dict_set_int(xdata, SYNC_KEY, 1) < 0)
+        return -ENOMEM;
+    for (uint32_t i = 0; i < dht->count; i++)
+        if (dht->subvol[i] != except)
+            fop_rmdir_start(fan, i, dht->subvol[i]->xl,
+                            may_sync_with_change(dht, dht->subvol[i]) ? &synced : in);
+    fanout_wait(fan);
+    for (uint32_t i = 0; i < dht->count; i++) {
+        struct fanout_leg *leg = &fan->leg[i];
+        is_synced &= !leg->child || (leg->ret >= 0 && dict_get(leg->reply.rmdir.xdata, SYNC_KEY));
+        if (dht_is_absent(leg->ret) || leg->ret == -ENOTDIR)
+            leg->ret = 0;
+    }
+    const int ret = dht_first_error(fan);
+    if (ret < 0 || (is_synced && dht_all_connections(dht) == connections))
+        return ret;
+    return dht_sync_dir_everywhere(dht, in->parent, except, connections);
+}
+
 /* peek: NULL if the directory has been checked. Otherwise nothing is removed unless it is empty. */
 static int rmdir_locked(struct dht *dht, struct call *call, const struct rmdir_args *in,
                         struct rmdir_reply *out, const struct dir_peek *peek)
 {
     DHT_ENTRY entry = { .parent = in->parent, .name = in->name };
     LOCKSET locks = lockset_init(dht);
-    AUTO(fanout) fan = fanout_new(call, dht->count);
 
-    int ret = fan ? dht_entries_lock(dht, call, &locks, &entry, 1) : -ENOMEM;
+    int ret = dht_entries_lock(dht, call, &locks, &entry, 1);
     if (ret < 0)
         return ret;
     if (!dht_entry_is_dir(&entry))
@@ -308,16 +336,7 @@ static int rmdir_locked(struct dht *dht, struct call *call, const struct rmdir_a
         return -EAGAIN;
     }
     uint64_t connections = dht_all_connections(dht);
-    for (uint32_t i = 0; i < dht->count; i++)
-        if (i != entry.cached->index)
-            fop_rmdir_start(fan, i, dht->subvol[i]->xl, in);
-    fanout_wait(fan);
-    for (uint32_t i = 0; i < dht->count; i++)
-        if (dht_is_absent(fan->leg[i].ret) || fan->leg[i].ret == -ENOTDIR)
-            fan->leg[i].ret = 0;
-    ret = dht_first_error(fan);
-    if (ret == 0)
-        ret = dht_sync_dir_everywhere(dht, in->parent, entry.cached, connections);
+    ret = rmdir_others(dht, call, in, entry.cached, connections);
     if (ret == 0)
         ret = fop_rmdir(entry.cached->xl, call, in, out);
     if (ret >= 0 && dht_all_connections(dht) != connections && restore_parts(dht, call, &entry)) {

@@ -317,10 +317,10 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
     else if (ret == 0 && (op == FOP_UNLINK || op == FOP_RENAME))
         note_removal(txn, entries->parent[entries->count - 1], entries->name[entries->count - 1]);
     if (ret == 0)
-        ret = op == FOP_CREATE  ? run_create(txn, args, reply)
-              : op == FOP_MKNOD ? run_mknod(txn, args, reply)
-              : op == FOP_MKDIR ? follow_up_mkdir(txn, args, reply)
-                                : txn_run(txn, op, args, reply);
+        ret = op == FOP_CREATE                     ? run_create(txn, args, reply)
+              : op == FOP_MKNOD                    ? run_mknod(txn, args, reply)
+              : op == FOP_MKDIR || op == FOP_RMDIR ? follow_up_directory(txn, op, args, reply)
+                                                   : txn_run(txn, op, args, reply);
     for (unsigned i = 0; ret >= 0 && i < txn->count; i++)
         if (txn->claim[i].inode == txn->victim && has_removed_victim(op, args, reply, txn->victim))
             claim_burst(&txn->claim[i])->has_lost_mark = true;

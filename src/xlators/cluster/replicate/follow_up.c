@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Accounts for the step that bricks run after a WRITE or MKDIR: attributes, or a sync
+/* Accounts for the step that bricks run after a WRITE, MKDIR or RMDIR: attributes, or a sync
  * (docs/spec/mortar-compounds.md). It is requested only while all copies are equal, and it counts
  * only if every brick confirms it. Otherwise the caller sends it as an operation of its own. */
 #include "fop/compound.h"
+#include "fop/fop_codec.h"
 #include "xlators/cluster/replicate/txn.h"
 
 /* protocol/client has state of an inode that was changed before its brick became a replica, and
@@ -59,10 +60,8 @@ static int write_and_set(struct txn *txn, const struct writev_args *in, struct w
 }
 
 /* `changes` was read before the transaction's own change. */
-static void note_synced(const struct txn *txn, uint64_t changes)
+static void note_synced(struct replica_burst *burst, uint64_t changes)
 {
-    struct replica_burst *burst = claim_burst(&txn->claim[0]);
-
     burst->synced = burst->changes == changes + 1 ? changes + 1 : changes;
 }
 
@@ -79,7 +78,7 @@ static int write_and_sync(struct txn *txn, const struct writev_args *in, enum sy
 
     const int ret = write_with_step(txn, in, SYNC_KEY, metadata ? SYNC_FULL : mode, out);
     if (ret >= 0 && txn->with_key == txn->rep->cluster.all) {
-        note_synced(txn, changes);
+        note_synced(claim_burst(&txn->claim[0]), changes);
         if (metadata && shared_sync_covers(metadata, &txn->view, txn->with_key))
             metadata->synced = metadata_changes;
     }
@@ -100,13 +99,16 @@ int follow_up_write(struct txn *txn, const struct writev_args *in, struct writev
     return txn_run(txn, FOP_WRITEV, in, out);
 }
 
-int follow_up_mkdir(struct txn *txn, const struct mkdir_args *in, struct mkdir_reply *out)
+int follow_up_directory(struct txn *txn, enum fop op, const void *args, void *reply)
 {
-    const uint64_t changes = claim_burst(&txn->claim[0])->changes;
+    struct claim *parent = txn->claim;
 
+    while (parent->inode != fop_subject(op, args))
+        parent++;
+    const uint64_t changes = claim_burst(parent)->changes;
     txn->reply_key = SYNC_KEY;
-    const int ret = txn_run(txn, FOP_MKDIR, in, out);
+    const int ret = txn_run(txn, op, args, reply);
     if (ret >= 0 && txn->with_key == txn->rep->cluster.all)
-        note_synced(txn, changes);
+        note_synced(claim_burst(parent), changes);
     return ret;
 }

@@ -68,5 +68,5 @@ must_check txn_body_fn txn_write;
 /* follow_up.c: txn_run for a request whose xdata may ask for a step after it. */
 must_check int follow_up_write(struct txn *txn, const struct writev_args *in,
                                struct writev_reply *out);
-must_check int follow_up_mkdir(struct txn *txn, const struct mkdir_args *in,
-                               struct mkdir_reply *out);
+/* MKDIR or RMDIR. */
+must_check int follow_up_directory(struct txn *txn, enum fop op, const void *args, void *reply);

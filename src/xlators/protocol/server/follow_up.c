@@ -8,6 +8,7 @@
 
 #include "fop/compound.h"
 #include "fop/content.h"
+#include "fop/fop_codec.h"
 #include "xlators/protocol/server/session.h"
 
 static void acknowledge(struct dict **xdata, const char *key)
@@ -70,10 +71,11 @@ static int follow_write(struct session *session, struct call *call, const struct
     return 0;
 }
 
-static void sync_parent(struct session *session, struct call call, const struct mkdir_args *in,
-                        struct mkdir_reply *out)
+static void sync_parent(struct session *session, struct call call, enum fop op, const void *in,
+                        void *out)
 {
-    AUTO(fd) fd = dict_get(in->xdata, SYNC_KEY) ? fd_anonymous(in->parent) : NULL;
+    const bool is_wanted = dict_get(*fop_args_xdata(op, in), SYNC_KEY);
+    AUTO(fd) fd = is_wanted ? fd_anonymous(fop_subject(op, in)) : NULL;
     const struct fsyncdir_args args = { .fd = fd };
     struct fsyncdir_reply synced = { 0 };
 
@@ -82,7 +84,7 @@ static void sync_parent(struct session *session, struct call call, const struct 
     fd->is_dir = true;
     call.times = 0;
     if (stage_next(STAGE_FOLLOW_UP, session, &call, FOP_FSYNCDIR, &args, &synced) >= 0)
-        acknowledge(&out->xdata, SYNC_KEY);
+        acknowledge(fop_reply_xdata(op, out), SYNC_KEY);
     fsyncdir_reply_fini(&synced);
 }
 
@@ -92,9 +94,9 @@ int follow_up_stage(struct session *session, struct call *call, enum fop op, con
     const struct writev_args *write = args;
     const int ret = stage_next(STAGE_FOLLOW_UP, session, call, op, args, reply);
 
-    assert(op == FOP_WRITEV || op == FOP_MKDIR);
-    if (op == FOP_MKDIR && ret >= 0)
-        sync_parent(session, *call, args, reply);
+    assert(op == FOP_WRITEV || op == FOP_MKDIR || op == FOP_RMDIR);
+    if (op != FOP_WRITEV && ret >= 0)
+        sync_parent(session, *call, op, args, reply);
     if (op == FOP_WRITEV && write->xdata && ret > 0 && ret == (int)write->payload.bytes)
         return follow_write(session, call, write, reply) ?: ret;
     return ret;

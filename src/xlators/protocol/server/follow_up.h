@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The step that a WRITE or MKDIR asks the brick to run after it (mortar-compounds.md). */
+/* The step that a WRITE, MKDIR or RMDIR asks the brick to run after it (mortar-compounds.md). */
 #pragma once
 
 #include "xlators/protocol/server/stages.h"

@@ -44,7 +44,7 @@ static const struct stage_row {
         .any = OP(XATTROP) | OP(CREATE) | OP(MKNOD) | OP(WRITEV) | OP(SETATTR) | OP(FSETATTR),
         .mortar = OP(STAT) },
     [STAGE_FOLLOW_UP] = { "follow-up", follow_up_stage,
-        .mortar = OP(WRITEV) | OP(MKDIR) },
+        .mortar = OP(WRITEV) | OP(MKDIR) | OP(RMDIR) },
     /* Before the cache and migration, which must see the data that it writes back. */
     [STAGE_BLOCK_CUTS] = { "block-cuts", block_cuts_stage,
         .glusterfs = EVERYTHING },
