@@ -385,6 +385,37 @@ static void move_directory_main(void *unused)
     is_busy = false;
 }
 
+/* Nor this. A part of the directory that returned alone would hide the files that have left it. */
+static void remove_directory_main(void *unused)
+{
+    const struct entry *dir = durable.list, *end = durable.list + durable.count;
+    struct mount mount;
+    char name[8];
+
+    (void)unused;
+    volume_mount(&mount, "");
+    AUTO(inode) root = inode_of(&mount, &gfid_root);
+    while (dir < end && !S_ISDIR(dir->stat.mode))
+        dir++;
+    for (const struct entry *entry = dir; entry < end; entry++) {
+        if (!gfid_equal(&entry->parent, &dir->stat.gfid))
+            continue;
+        AUTO(inode) parent = inode_of(&mount, &entry->parent);
+        snprintf(name, sizeof(name), "m%u", moves++);
+        may_lose_name(entry);
+        run(&mount, FOP_RENAME,
+            &(struct rename_args){
+                .oldparent = parent, .oldname = entry->name, .newparent = root, .newname = name });
+    }
+    if (dir < end) {
+        object_of(&dir->stat.gfid)->must_exist = false;
+        may_lose_name(dir);
+        is_calm = false;
+        remove_entry(&mount, dir);
+    }
+    is_busy = false;
+}
+
 static void verify_main(void *is_last)
 {
     struct mount mount;
@@ -429,6 +460,14 @@ static void run_faulty_client(void)
     is_calm = true;
 }
 
+static void run_directory_remover(void)
+{
+    client_survives = chance(2);
+    requests_left = 1 + chance(8 * brick_count());
+    run_client(remove_directory_main, 0);
+    is_calm = true;
+}
+
 static void story(void)
 {
     before_request = inject;
@@ -442,7 +481,10 @@ static void story(void)
         run_client(verify_main, false);
         for (unsigned i = 0; i < brick_count(); i++)
             sim_disk_sync(FIRST_BRICK + i);
-        run_faulty_client();
+        if (world_seed % 3 == 0 && round == 1)
+            run_directory_remover();
+        else
+            run_faulty_client();
         if (chance(2)) /* it meets what the first one has left, before that is on disk */
             run_faulty_client();
         cut_power();
