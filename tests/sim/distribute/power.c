@@ -37,6 +37,7 @@ struct tree {
 
 static struct object objects[OBJECTS_MAX];
 static struct tree durable; /* what a power cut could not undo when the round began */
+static struct tree renamed; /* the names that renames have given to files since then */
 static unsigned object_count, moves, cuts, requests_left, files_on_bricks, others_on_bricks;
 static bool is_busy, is_calm, client_survives, stalls, wants_bystander;
 
@@ -112,12 +113,18 @@ static void may_lose_name(const struct entry *entry)
 
 /* A power cut can undo an unsynced rename after the name was picked, and so put its former file in
  * the way of an operation that removes or replaces whatever has the name. */
+static void may_lose_file_in(const struct tree *tree, const struct entry *entry)
+{
+    for (unsigned i = 0; i < tree->count; i++)
+        if (gfid_equal(&tree->list[i].parent, &entry->parent) &&
+            strcmp(tree->list[i].name, entry->name) == 0)
+            object_of(&tree->list[i].stat.gfid)->must_exist = false;
+}
+
 static void may_lose_former_file(const struct entry *entry)
 {
-    for (unsigned i = 0; i < durable.count; i++)
-        if (gfid_equal(&durable.list[i].parent, &entry->parent) &&
-            strcmp(durable.list[i].name, entry->name) == 0)
-            object_of(&durable.list[i].stat.gfid)->must_exist = false;
+    may_lose_file_in(&durable, entry);
+    may_lose_file_in(&renamed, entry);
 }
 
 static void create(struct mount *mount, const struct entry *entry, struct inode *parent)
@@ -190,6 +197,10 @@ static void change(struct mount *mount)
                                    .newname = to.name });
         if (cuts != cuts_before)
             may_lose_former_file(&to);
+        if (!S_ISDIR(from.stat.mode)) {
+            renamed.list[renamed.count] = to;
+            renamed.list[renamed.count++].stat = from.stat;
+        }
     }
 }
 
@@ -283,6 +294,7 @@ static void verify(struct mount *mount)
         if (durable.list[i].must_exist)
             must(look_up(mount, &durable.list[i]), "find a name that was only replaced");
     durable = now;
+    renamed.count = 0;
 }
 
 /* --- the story --- */
