@@ -13,3 +13,7 @@ test('sim/distribute-leftovers',
     executable('sim-distribute-leftovers', 'leftovers.c', 'volume.c', '../world.c',
         dependencies: [xlators]),
     args: ['1', '24'], suite: 'sim', timeout: 300)
+test('sim/distribute-late-repair',
+    executable('sim-distribute-late-repair', 'late_repair.c', 'volume.c', '../world.c',
+        dependencies: [xlators]),
+    args: ['1', '40'], suite: 'sim', timeout: 300)

@@ -8,6 +8,7 @@
 #include "graph/subdir.h"
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
+#include "xlators/cluster/distribute/name_fence.h"
 
 #define BRICK_REPAIR_PAUSE_NS (5 * NS_PER_S)
 
@@ -177,7 +178,7 @@ bool dht_dir_is_displaced(struct dht *dht, struct inode *parent, const char *nam
 
 /* The subvolume has the directory under another name: a rename was interrupted. */
 static int finish_rename(struct dht *dht, struct subvol *subvol, const struct dht_entry *entry,
-                         struct inode *dir)
+                         struct inode *dir, struct dict *fence)
 {
     AUTO(inode) parent = NULL;
     AUTO_FREE char *path = NULL;
@@ -189,7 +190,8 @@ static int finish_rename(struct dht *dht, struct subvol *subvol, const struct dh
     const struct rename_args args = { .oldparent = parent,
                                       .oldname = strrchr(path, '/') + 1,
                                       .newparent = entry->parent,
-                                      .newname = entry->name };
+                                      .newname = entry->name,
+                                      .xdata = fence };
     const struct dht_entry vacated = { .parent = parent, .name = args.oldname };
     ret = dht_run(subvol->xl, &admin, FOP_RENAME, &args);
     if (ret == 0)
@@ -220,7 +222,8 @@ void dht_dir_vacate(struct dht *dht, const struct dht_entry *entry)
 
 /* The layout comes last, from dht_layout_repair, which also copies the attributes. */
 static int create_missing(struct dht *dht, struct call *call, struct subvol *subvol,
-                          const struct dht_entry *entry, const struct dir_view *view)
+                          const struct dht_entry *entry, const struct dir_view *view,
+                          struct dict *fence)
 {
     AUTO(dict) xdata = dict_new();
     const struct mkdir_args args = { .parent = entry->parent,
@@ -240,27 +243,34 @@ static int create_missing(struct dht *dht, struct call *call, struct subvol *sub
         dht_linkto_remove(call, subvol, entry);
     int ret = dht_run(subvol->xl, &admin, FOP_LOOKUP, &by_gfid);
     if (ret == 0) /* this replaces the other directory in the same step */
-        return finish_rename(dht, subvol, entry, view->inode);
+        return finish_rename(dht, subvol, entry, view->inode, fence);
     if (has_other_dir)
         dht_run(subvol->xl, &admin, FOP_RMDIR, &leftover); /* of an earlier directory, if empty */
     return dht_is_absent(ret) ? dht_run(subvol->xl, &admin, FOP_MKDIR, &args) : ret;
 }
 
-int dht_dir_create_missing(struct dht *dht, struct call *call, const struct dht_entry *entry,
-                           const struct dir_view *view)
+/* fence: the xdata of the renames among the repairs, or NULL. */
+static int create_all_missing(struct dht *dht, struct call *call, const struct dht_entry *entry,
+                              const struct dir_view *view, struct dict *fence)
 {
     int error = 0;
 
     for (uint32_t i = 0; i < dht->count; i++) {
         if (view->layout->range[i].state != RANGE_MISSING)
             continue;
-        int ret = create_missing(dht, call, dht->subvol[i], entry, view);
+        int ret = create_missing(dht, call, dht->subvol[i], entry, view, fence);
         if (ret < 0)
             log_debug(dht->xl, ret, "cannot create directory %s on %s", entry->name,
                       dht->subvol[i]->xl->name);
         error = error ?: MIN(ret, 0);
     }
     return error;
+}
+
+int dht_dir_create_missing(struct dht *dht, struct call *call, const struct dht_entry *entry,
+                           const struct dir_view *view)
+{
+    return create_all_missing(dht, call, entry, view, NULL);
 }
 
 static bool layout_needs_repair(const struct layout *layout)
@@ -300,6 +310,28 @@ static int lock_directory(struct dht *dht, struct lockset *locks, struct inode *
     return ret;
 }
 
+/* The directory's creation or renaming was interrupted, perhaps before a sync. A repair that has
+ * lost its locks must not rename a part after another one has decided for the other name: each name
+ * could then be missing from its hashed subvolume. So the whole directory is guarded everywhere. */
+static int repair_interrupted(struct dht *dht, struct call *call, const struct lookup_args *in,
+                              const struct dht_entry *entry, struct dir_view *view)
+{
+    AUTO(inode) dir = inode_ref(view->inode);
+    const struct dht_entry whole = { .parent = dir, .owner = entry->owner, .is_locked = true };
+    AUTO(dict) fence = dht_fenced(&whole, NULL);
+    LOCKSET guards = dht_guards_init(&whole);
+
+    for (uint32_t i = 0; i < dht->count; i++)
+        dht_guards_add(&guards, &whole, dht->subvol[i]);
+    if (!fence || lockset_take(&guards) < 0)
+        return 0;
+    const int ret = dht_dir_view(dht, call, in, &dir->gfid, view);
+    if (ret < 0 || dht_sync_dir_everywhere(dht, in->parent, NULL, entry->connections) < 0)
+        return ret;
+    create_all_missing(dht, call, entry, view, fence);
+    return dht_dir_read(dht, dir, view);
+}
+
 /* The name's lock waits for a MKDIR, RMDIR or RENAME that is still running. */
 static int repair_name(struct dht *dht, struct call *call, const struct lookup_args *in,
                        struct dir_view *view)
@@ -315,11 +347,9 @@ static int repair_name(struct dht *dht, struct call *call, const struct lookup_a
     int ret = dht_dir_view(dht, call, in, &dir->gfid, view);
     if (ret < 0 || locked < 0 || layout_count(view->layout, RANGE_MISSING) == 0)
         return ret;
-    /* Unless a brick was added, its creation or renaming was interrupted, perhaps before a sync. */
-    if (!layout_is_complete(view->layout) &&
-        dht_sync_dir_everywhere(dht, in->parent, NULL, entry.connections) < 0)
-        return 0;
-    dht_dir_create_missing(dht, call, &entry, view);
+    if (!layout_is_complete(view->layout))
+        return repair_interrupted(dht, call, in, &entry, view);
+    dht_dir_create_missing(dht, call, &entry, view); /* a brick was added */
     return dht_dir_read(dht, view->inode, view);
 }
 
