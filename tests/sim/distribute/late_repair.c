@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* cluster/distribute: a lookup repairs a half-renamed directory, but its RENAME is delayed while
- * bricks restart and another client looks up the other name. Then it dies. One name must remain.
+/* cluster/distribute: a client completes a directory's rename, its own or one that it has found half
+ * done. A RENAME is delayed while bricks restart and another client looks up the other name. Then
+ * the first client dies. One name must remain.
  *
  *     sim-distribute-late-repair FIRST COUNT     runs seeds; with one number, traces that seed */
 #include "volume.h"
@@ -9,6 +10,7 @@ enum phase {
     RENAMING,
     HALF_RENAMED,
     REPAIRING,
+    DELAYING,
     DELAYED,
     CALM
 };
@@ -16,7 +18,7 @@ enum phase {
 static char names[2][16];
 static enum phase phase;
 static unsigned repaired; /* the index of the name that the delayed client looks up */
-static bool is_busy, wants_rival;
+static bool is_busy, wants_rival, delays_renamer;
 
 static void delay_request(void)
 {
@@ -34,10 +36,13 @@ static void inject(unsigned host, enum fop op)
 {
     (void)host;
     if (phase == RENAMING && op == FOP_RENAME) {
-        phase = HALF_RENAMED;
+        phase = delays_renamer ? REPAIRING : HALF_RENAMED;
     } else if (phase == REPAIRING && op == FOP_RENAME) {
+        phase = DELAYING;
         delay_request();
         phase = DELAYED;
+    } else if (phase == DELAYING) { /* a parallel request goes ahead, or is as late */
+        env_sleep(chance(2) * (3 * NS_PER_S - NS_PER_MS));
     } else if (phase == DELAYED || (phase == HALF_RENAMED && op == FOP_RENAME)) {
         is_busy = false;
         sim_kill(MIGRATOR);
@@ -56,8 +61,10 @@ static void rename_main(void *unused)
     must(dht_run(mount.graph->top, &mount.call, FOP_MKDIR, &in), "make the directory");
     for (unsigned i = 0; i < brick_count(); i++)
         sim_disk_sync(FIRST_BRICK + i);
-    must(mount_rename(&mount, names[0], names[1], 0), "rename");
-    wrong("the rename was not interrupted");
+    const int ret = mount_rename(&mount, names[0], names[1], 0);
+    if (phase != DELAYED)
+        wrong("the rename has ended undisturbed, with %d", ret);
+    is_busy = false;
 }
 
 static bool is_found(struct mount *mount, const char *name)
@@ -118,11 +125,13 @@ static void story(void)
 {
     snprintf(names[0], sizeof(names[0]), "old%u", chance(100));
     snprintf(names[1], sizeof(names[1]), "new%u", chance(100));
-    repaired = chance(2);
+    delays_renamer = world_seed % 2;
+    repaired = delays_renamer ? 1 : chance(2);
     before_request = inject;
     volume_begin();
     run_client(RENAMING, rename_main);
-    run_client(REPAIRING, repair_main);
+    if (!delays_renamer)
+        run_client(REPAIRING, repair_main);
     run_client(CALM, verify_main);
 }
 

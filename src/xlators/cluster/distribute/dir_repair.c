@@ -317,13 +317,10 @@ static int repair_interrupted(struct dht *dht, struct call *call, const struct l
                               const struct dht_entry *entry, struct dir_view *view)
 {
     AUTO(inode) dir = inode_ref(view->inode);
-    const struct dht_entry whole = { .parent = dir, .owner = entry->owner, .is_locked = true };
-    AUTO(dict) fence = dht_fenced(&whole, NULL);
-    LOCKSET guards = dht_guards_init(&whole);
+    AUTO(dict) fence = NULL;
+    LOCKSET guards = dht_guards_init(entry);
 
-    for (uint32_t i = 0; i < dht->count; i++)
-        dht_guards_add(&guards, &whole, dht->subvol[i]);
-    if (!fence || lockset_take(&guards) < 0)
+    if (dht_guard_directory(dht, &guards, dir, NULL, &fence) < 0)
         return 0;
     const int ret = dht_dir_view(dht, call, in, &dir->gfid, view);
     if (ret < 0 || dht_sync_dir_everywhere(dht, in->parent, NULL, entry->connections) < 0)

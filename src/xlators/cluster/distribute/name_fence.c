@@ -46,3 +46,26 @@ struct dict *dht_fenced(const struct dht_entry *entry, const struct dict *xdata)
         return NULL;
     return TAKE(request);
 }
+
+int dht_guard_directory(struct dht *dht, struct lockset *guards, struct inode *dir,
+                        const struct dict *xdata, struct dict **ret_xdata)
+{
+    const struct dht_entry whole = { .parent = dir,
+                                     .owner = guards->call.owner,
+                                     .is_locked = true };
+
+    for (uint32_t i = 0; i < dht->count; i++)
+        dht_guards_add(guards, &whole, dht->subvol[i]);
+    *ret_xdata = dht_fenced(&whole, xdata);
+    return *ret_xdata ? lockset_take(guards) : -ENOMEM;
+}
+
+struct dict *dht_fence_of(const struct dict *xdata)
+{
+    const struct dict_value *value = dict_get(xdata, NAME_FENCE_KEY);
+    AUTO(dict) fence = value ? dict_new() : NULL;
+
+    return fence && dict_set_bytes(fence, NAME_FENCE_KEY, value->data, value->bytes) == 0
+               ? TAKE(fence)
+               : NULL;
+}

@@ -196,14 +196,16 @@ static int rename_file_and_settle(const struct renaming *renaming, struct lockse
 
 /* In the reverse order, so that one of the names is found at all times. */
 static void undo_dir_rename(const struct renaming *renaming, struct fanout *fan,
-                            struct subvol *first)
+                            struct subvol *first, const struct dict *xdata)
 {
     struct dht *dht = renaming->dht;
     const struct rename_args *in = renaming->in;
+    AUTO(dict) fence = dht_fence_of(xdata);
     const struct rename_args back = { .oldparent = in->newparent,
                                       .oldname = in->newname,
                                       .newparent = in->oldparent,
-                                      .newname = in->oldname };
+                                      .newname = in->oldname,
+                                      .xdata = fence };
     struct subvol *old = renaming->from->hashed;
     uint64_t connections = dht_connections(old);
 
@@ -229,20 +231,20 @@ static void restore_target(const struct renaming *renaming)
 }
 
 static int rename_dir_others(const struct renaming *renaming, struct subvol *first,
-                             struct fanout *fan)
+                             struct fanout *fan, const struct rename_args *in)
 {
     struct dht *dht = renaming->dht;
     int ret = 0;
 
     for (uint32_t i = 0; i < dht->count; i++)
         if (i != first->index)
-            fop_rename_start(fan, i, dht->subvol[i]->xl, renaming->in);
+            fop_rename_start(fan, i, dht->subvol[i]->xl, in);
     fanout_wait(fan);
     for (uint32_t i = 0; i < dht->count; i++) {
         struct fanout_leg *leg = &fan->leg[i];
         if (leg->ret == -ENOTDIR &&
             dht_linkto_remove(renaming->call, dht->subvol[i], renaming->to) == 0)
-            leg->ret = dht_run(leg->child, renaming->call, FOP_RENAME, renaming->in);
+            leg->ret = dht_run(leg->child, renaming->call, FOP_RENAME, in);
         if (leg->ret >= 0)
             dht_merge_times(&renaming->out->stat, &leg->reply.rename.stat);
         else if (leg->child && leg->ret != -ENOENT && ret != -ENOTCONN)
@@ -254,32 +256,43 @@ static int rename_dir_others(const struct renaming *renaming, struct subvol *fir
 /* Follows the rename on the new name's subvolume. Without the first sync, the old name's subvolume
  * could be the only one to keep the rename in a power cut, and neither name would be found.
  * -EAGAIN: a connection has changed, and steps or locks may be lost. */
-static int spread_dir_rename(const struct renaming *renaming)
+static int spread_dir_rename(const struct renaming *renaming, const gfid_t *gfid)
 {
     struct dht *dht = renaming->dht;
     struct subvol *first = renaming->to->hashed;
     const uint64_t connections = renaming->from->connections;
+    struct rename_args args = *renaming->in;
+    AUTO(inode) dir = inode_get(dht->xl->graph->inodes, gfid);
+    AUTO(dict) fenced = NULL;
     AUTO(fanout) fan = fanout_new(renaming->call, dht->count);
+    LOCKSET guards = dht_guards_init(renaming->to);
 
-    int ret = fan ? dht_sync_dir(first, renaming->to->parent, dht_connections(first)) : -ENOMEM;
+    int ret = fan && dir ? dht_guard_directory(dht, &guards, dir, args.xdata, &fenced) : -ENOMEM;
+    if (ret == 0) /* its reply also confirms the new name's lock */
+        ret = dht_sync_dir(first, renaming->to->parent, dht_connections(first));
     if (dht_all_connections(dht) != connections)
         return -EAGAIN;
     if (ret < 0)
         return -ENOTCONN;
-    ret = rename_dir_others(renaming, first, fan);
-    if (ret < 0 && ret != -ENOTCONN && dht_all_connections(dht) != connections)
+    if (!guards.is_incomplete) /* else a missing part would give ENOTCONN */
+        args.xdata = fenced;
+    ret = rename_dir_others(renaming, first, fan, &args);
+    if (ret < 0 && (ret != -ENOTCONN || dht_all_up(dht)) && dht_all_connections(dht) != connections)
         return -EAGAIN; /* others may have completed it and used the names again */
     /* The replaced directory might not be put back, so lookups complete it as after a crash. */
     if (ret == -ENOTCONN && renaming->to->cached)
         return ret;
     if (ret < 0) {
-        undo_dir_rename(renaming, fan, first);
+        undo_dir_rename(renaming, fan, first, args.xdata);
         restore_target(renaming);
         return ret;
     }
     /* So that later renames never meet an older tree. A failure leaves the rest to lookups. */
     (void)!dht_sync_dir_everywhere(dht, renaming->to->parent, first, connections);
-    return dht_all_connections(dht) != connections ? -EAGAIN : 0;
+    if (dht_all_connections(dht) != connections)
+        return -EAGAIN;
+    lockset_release_later(dht, &guards, renaming->call);
+    return 0;
 }
 
 static bool has_dir(struct subvol *subvol, const struct dht_entry *entry, const gfid_t *gfid)
@@ -312,7 +325,7 @@ static int resume_dir_rename(const struct renaming *renaming, struct lockset *lo
             ? dht_run(to->hashed->xl, renaming->call, FOP_RENAME, renaming->in) < 0
             : !has_dir(to->hashed, to, gfid))
         return -ENOTCONN;
-    return spread_dir_rename(renaming);
+    return spread_dir_rename(renaming, gfid);
 }
 
 /* A full subvolume may never have got the directory. Its ENOENT would mislead the caller. */
@@ -338,7 +351,7 @@ static int rename_dir(const struct renaming *renaming, struct lockset *locks)
     int ret = rename_on(renaming, renaming->to->hashed, renaming->in->xdata);
     if (ret < 0)
         return ret == -ENOENT && lacks_space_for_dir(renaming) ? -ENOSPC : ret;
-    ret = spread_dir_rename(renaming);
+    ret = spread_dir_rename(renaming, &gfid);
     for (unsigned tries = 0; tries < DHT_TRIES_MAX && ret == -EAGAIN; tries++)
         ret = resume_dir_rename(renaming, locks, &gfid, &replaced);
     return ret == -EAGAIN ? -ENOTCONN : ret;
