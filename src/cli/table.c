@@ -653,6 +653,14 @@ static const struct order_kind kinds[] = {
     SNAPSHOT("status [(snapname | volume <volname>)]", "Snapshot Status ",
              "show the bricks of snapshots", snapshot_status_show, snapshot_status_xml,
              snapshots_json),
+#define SNAPSHOT_HOLD(verb, words, text)                                                           \
+    {                                                                                              \
+        .pattern = "snapshot " verb words, .list = HELP_NONE, .help = text, .command = "snapshot", \
+        .parse = snapshot_parse, .failed = "snapshot " verb ": failed: $m",                        \
+        .show = snapshot_done_show, .json = snapshot_changed_json, .flags = ORDER_VERB_IN_FULL     \
+    }
+    SNAPSHOT_HOLD("hold", " <snapname> [force]", "keep a snapshot from being deleted"),
+    SNAPSHOT_HOLD("release", " <snapname>", "end the hold on a snapshot"),
     { .pattern = "snapshot repair [(all | snapname | volume <volname>) "
                  "[plan | status | stop | force]]",
       .list = HELP_NONE,

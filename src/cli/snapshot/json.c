@@ -22,6 +22,7 @@ static const struct view_field snapshot_json[] = {
     FIELD(TEXT, "description", "description"),
     FIELD(TIME, "created", "time"),
     FIELD(BOOL, "active", "active"),
+    FIELD(BOOL, "held", "held"),
     FIELD(TEXT, "schedule", "schedule"),
     FIELD(COUNT, "pauseMicroseconds", "pause-us"),
     NESTED(LIST_OR_NULL, "bricks", "bricks", brick_json),

@@ -265,7 +265,8 @@ enum order_next snapshot_parse(struct order *order)
         { "deactivate", 1, 1, deactivate_parse }, { "delete", 1, 2, delete_parse },
         { "info", 0, 2, subject_parse },          { "list", 0, 1, list_parse },
         { "restore", 1, 1, restore_parse },       { "schedule", 0, 8, schedule_parse },
-        { "status", 0, 2, subject_parse },
+        { "status", 0, 2, subject_parse },        { "hold", 1, 2, activate_parse },
+        { "release", 1, 1, subject_parse },
     };
     const char *verb = order->kind->pattern + strlen("snapshot ");
     size_t i = 0;

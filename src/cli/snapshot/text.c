@@ -61,6 +61,8 @@ int snapshot_done_show(const struct order *order)
         say("snapshot create: success: Snap %s created successfully", name);
     else if (strcmp(verb, "clone") == 0)
         say("snapshot clone: success: Clone %s created successfully", name);
+    else if (strcmp(verb, "hold") == 0)
+        say("Snapshot hold: %s: Snap held successfully", name);
     else
         say("Snapshot %s: %s: Snap %sd successfully", verb, name, verb);
     if (command_truth(order->reply, "soft-limit"))
@@ -127,6 +129,8 @@ static void info_head_show(const char *indent, const json_t *snapshot)
     if (json_object_get(snapshot, "description"))
         say("%s%-25s : %s", indent, "Description", text_of(snapshot, "description"));
     say("%s%-25s : %s", indent, "Created", snapshot_created(snapshot, created));
+    if (command_truth(snapshot, "held"))
+        say("%s%-25s : %s", indent, "Held", "Yes");
 }
 
 static void info_volume_show(const json_t *snapshot)

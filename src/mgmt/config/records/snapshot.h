@@ -16,6 +16,7 @@
 #define SNAPSHOT_STORE ".mortar-snapshots"
 #define METHOD_FULL "copy"
 #define SNAPSHOT_GEO_PREFIX "geo." /* of a `schedule`; no real one has a dot */
+#define SNAPSHOT_GEO_POINT SNAPSHOT_GEO_PREFIX "point"
 #define SNAPSHOT_GEO_SOURCE SNAPSHOT_GEO_PREFIX "source"
 
 enum {
@@ -79,6 +80,7 @@ struct snapshot {
     enum answer active; /* none before the first activation */
     enum answer forced;
     bool is_aborted;
+    bool is_held; /* it stays ready until it is released */
     int64_t time, type, set, arbiter, redundancy;
     int64_t pause_us, since, stamp, slots; /* or NUMBER_ABSENT */
     struct snapshot_repair {
@@ -182,6 +184,13 @@ static inline enum answer answer_of(bool is_true)
 static inline bool snapshot_is_geo(const struct snapshot *record)
 {
     return strncmp(record->schedule ?: "", SNAPSHOT_GEO_PREFIX, strlen(SNAPSHOT_GEO_PREFIX)) == 0;
+}
+
+/* It is not a recovery point yet. */
+static inline bool snapshot_is_geo_draft(const struct snapshot *record)
+{
+    return strcmp(record->schedule ?: "", SNAPSHOT_GEO_POINT) == 0 &&
+           !json_object_get(record->stored, "point");
 }
 
 static inline bool snapshot_is_arbiter(const struct snapshot *record, size_t index)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What no change of the configuration may do to snapshots, or to the options of `.snaps`. */
+#include "mgmt/features/snapshots/hold.h"
 #include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/features/snapshots/steps.h"
 #include "mgmt/volgen/browse.h"
@@ -42,7 +43,8 @@ int snapshots_check(struct change *change)
     int ret = 0;
 
     for_each_changed_volume(pair, change)
-        if (ret == 0 && !pair.after)
-            ret = deletion_check(change, pair.before);
+        if (ret == 0 && pair.before)
+            ret = pair.after ? holds_check(change, pair.before)
+                             : deletion_check(change, pair.before);
     return ret ?: browse_check(change);
 }

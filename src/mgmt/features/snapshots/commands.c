@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "mgmt/features/snapshots/hold.h"
 #include "mgmt/features/snapshots/repair/repair.h"
 #include "mgmt/features/snapshots/snapshots.h"
 
@@ -83,8 +84,10 @@ json_t *snapshot(const json_t *request, void *arg)
         { "create", snapshot_create, 0 },
         { "deactivate", snapshot_deactivate, 0 },
         { "delete", snapshot_delete, 0 },
+        { "hold", snapshot_hold, 0 },
         { "info", snapshot_info, 0 },
         { "list", snapshot_list, 0 },
+        { "release", snapshot_release, 0 },
         { "repair", snapshot_repair, 0 },
         { "restore", snapshot_restore, 0 },
         { "schedule", snapshot_schedule, 0 },

@@ -81,7 +81,8 @@ must_check int snapshot_settle(struct glusterd *glusterd, const char *id, uint64
 /* How many snapshots are to stay by that configuration; at least 1. */
 typedef size_t keep_count_fn(const struct config *config, const struct volume *volume,
                              const char *schedule);
-/* Deletes the oldest until so many are left. schedule NULL: of all snapshots of the volume. */
+/* Deletes the oldest until so many are left, beside the held ones. schedule NULL: of all snapshots
+ * of the volume. */
 void snapshots_trim(struct glusterd *glusterd, const char *volume, const char *schedule,
                     keep_count_fn *keep_count);
 

@@ -19,6 +19,7 @@
 #include "mgmt/config/records/served.h"
 #include "mgmt/config/topology.h"
 #include "mgmt/features/snapshots/commands.h"
+#include "mgmt/features/snapshots/hold.h"
 #include "mgmt/features/snapshots/inventory.h"
 #include "mgmt/features/snapshots/marks.h"
 #include "mgmt/features/snapshots/slot.h"
@@ -196,7 +197,8 @@ static int volume_check(struct change *change, const struct volume *volume, cons
         return refuse_as(change, ERROR_REBALANCING,
                          refuse(change, "rebalance process is running for the volume %s", name));
     const int64_t limit = limit_hard(change->next, volume);
-    const bool replaces = limit_is_enabled(change->next, AUTO_DELETE) ||
+    const bool replaces = (limit_is_enabled(change->next, AUTO_DELETE) &&
+                           holds_count(volume, NULL) < limit) ||
                           command_truth(operation_in(change)->request, "replaces");
     if ((int64_t)snapshot_count(volume) >= limit && !replaces) /* the oldest goes afterwards */
         return refuse_as(change, ERROR_HARD_LIMIT,
@@ -452,9 +454,10 @@ static int name_make(struct creation *creation, bool has_stamp)
 static size_t soft_limit_count(const struct config *config, const struct volume *volume,
                                const char *schedule)
 {
+    const int64_t left = limit_soft(config, volume) - holds_count(volume, NULL);
+
     (void)schedule;
-    return limit_is_enabled(config, AUTO_DELETE) ? (size_t)MAX(limit_soft(config, volume), 1)
-                                                 : KEEP_ALL;
+    return limit_is_enabled(config, AUTO_DELETE) ? (size_t)MAX(left, 1) : KEEP_ALL;
 }
 
 static void limits_apply(struct glusterd *glusterd, json_t *reply)

@@ -10,6 +10,7 @@
 #include "mgmt/config/topology.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/features/snapshots/commands.h"
+#include "mgmt/features/snapshots/hold.h"
 #include "mgmt/features/snapshots/repair/repair.h"
 #include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/store/undo.h"
@@ -143,7 +144,7 @@ static int delete_prepare(struct change *change)
                                                                  : operation_find(operation, "");
 
     for_each_snapshot(record, operation->record)
-        ret = ret ?: deleting_set(change, record);
+        ret = ret ?: hold_check(change, record) ?: deleting_set(change, record);
     return ret;
 }
 
@@ -186,7 +187,8 @@ struct trimming {
 
 static bool is_counted(const struct snapshot *record, const char *schedule)
 {
-    return !snapshot_is_geo(record) && (!schedule || strcmp(record->schedule ?: "", schedule) == 0);
+    return !snapshot_is_geo(record) && !record->is_held &&
+           (!schedule || strcmp(record->schedule ?: "", schedule) == 0);
 }
 
 /* The administrator may have raised the count, or deleted a newer snapshot, in the meantime. */

@@ -4,6 +4,7 @@
 
 #include "mgmt/features/snapshots/copies.h"
 #include "mgmt/features/snapshots/health.h"
+#include "mgmt/features/snapshots/hold.h"
 #include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/health/job_rows.h"
 
@@ -20,6 +21,7 @@ static const struct command commands[] = {
 
 static const struct command steps[] = {
     { "snapshot-copies", snapshot_copies_here, COMMAND_READS },
+    { HOLDS_STEP, holds_confirm_here, COMMAND_READS },
     { "snapshot-running", snapshot_running_here, COMMAND_READS },
     { "snapshot-step", snapshot_step_here, 0 },
     { 0 },

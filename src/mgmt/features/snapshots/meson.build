@@ -10,6 +10,7 @@ mgmt_sources += files(
     'feature.c',
     'finish.c',
     'health.c',
+    'hold.c',
     'homes.c',
     'import.c',
     'inventory.c',

@@ -17,6 +17,7 @@
 #include "mgmt/config/task.h"
 #include "mgmt/config/topology.h"
 #include "mgmt/features/snapshots/commands.h"
+#include "mgmt/features/snapshots/hold.h"
 #include "mgmt/features/snapshots/repair/repair.h"
 #include "mgmt/features/snapshots/slot.h"
 #include "mgmt/process/script.h"
@@ -247,7 +248,7 @@ static int volume_restore(struct config *next, const struct plan *plan)
 static int restore_prepare(struct change *change)
 {
     struct operation *operation = operation_in(change);
-    int ret = operation_find(operation, "");
+    int ret = operation_find(operation, "") ?: hold_check(change, operation->record);
 
     if (ret < 0)
         return ret;

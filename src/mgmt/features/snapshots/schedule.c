@@ -10,6 +10,7 @@
 #include "core/log.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/features/snapshots/commands.h"
+#include "mgmt/features/snapshots/hold.h"
 #include "mgmt/features/snapshots/periods.h"
 
 #define LINE_PREFIX "mortar-schedule-"
@@ -53,6 +54,7 @@ static json_t *schedule_view(const struct volume *volume, const char *name, cons
                            json_pack("{s:s, s:s, s:I, s:I}", "volume", volume->name, "name", name,
                                      "count", (json_int_t)periods.count, "last",
                                      (json_int_t)periods_last(&periods, env_wallclock().tv_sec)));
+    field_put(line, "held", json_integer(holds_count(volume, name)));
     return TAKE(line);
 }
 
@@ -214,7 +216,7 @@ static void schedule_run(struct glusterd *glusterd, const json_t *schedule, json
     if (now_s >= failed_s && now_s - failed_s < MIN(every_s, RETRY_S))
         return;
     const size_t keep = (size_t)command_number(schedule, "keep", 1);
-    if (command_number(schedule, "count", 0) >= (int64_t)keep)
+    if (field_number(schedule, "count") - field_number(schedule, "held") >= (int64_t)keep)
         json_object_set_new(request, "replaces", json_true());
     json_auto_t *reply = snapshot_create(request, glusterd);
     if (step_succeeded(reply)) {

@@ -71,6 +71,7 @@ static json_t *view(struct glusterd *glusterd, const json_t *request, int error,
     json_t *names = json_array(), *details = json_array();
     for_each_snapshot(record, records) {
         json_t *one = record_view(record);
+        field_put(one, "held", json_boolean(record->is_held));
         json_object_set(one, "origin", origin_view(config, origins, record->volume));
         if (has_bricks)
             json_object_set_new(one, "bricks", bricks_view(glusterd, record));

@@ -66,7 +66,7 @@ void pool_snapshots_begin(void)
 void pool_snapshots_administer(void)
 {
     AUTO(snapshot) oldest = snapshots_of(pool_volume(), SNAPSHOT_READY);
-    const unsigned choice = chance(6);
+    const unsigned choice = chance(8);
 
     if (choice <= 1)
         schedule_set();
@@ -74,6 +74,9 @@ void pool_snapshots_administer(void)
         schedule_end();
     else if (choice == 3 || !oldest)
         create();
+    else if (choice >= 6)
+        snapshot_run(oldest->is_held ? "release" : "hold", oldest->name,
+                     json_pack("{s:b}", "force", true));
     else
         snapshot_run(choice == 4 ? "activate" : "delete", oldest->name, NULL);
 }
@@ -124,6 +127,8 @@ static void record_audit(const struct snapshot *before, const struct snapshot *a
     }
     if (!snapshot_is(before, SNAPSHOT_READY))
         return;
+    if (before->is_held && !snapshot_is(after, SNAPSHOT_READY))
+        wrong("snapshot %s is deleted although it is held", before->name);
     if (!snapshot_is(after, SNAPSHOT_READY) && sim_self() != MANAGER)
         deletion_audit(before);
     if (after && before->repair.is_running != after->repair.is_running)
@@ -187,6 +192,9 @@ static void restore_verify(const struct snapshot *record)
     volume_switch("volume-stop", VOLUME_STOPPED);
     if (chance(4))
         faults_strike_server(chance(40) * NS_PER_MS);
+    for (const uint64_t since_ns = env_now_ns();
+         record->is_held && !snapshot_run("release", record->name, NULL);)
+        admin_wait_to_retry(since_ns, "snapshot release");
     for (const uint64_t since_ns = env_now_ns(); !snapshot_run("restore", record->name, NULL);)
         admin_wait_to_retry(since_ns, "snapshot restore");
     volume_switch("volume-start", VOLUME_STARTED);

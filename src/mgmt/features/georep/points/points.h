@@ -17,7 +17,7 @@
 #define GEO_BASE_LINE "mortar-geo-base"           /* from where a promoted volume fails back */
 
 /* In place of a snapshot's schedule. */
-#define GEO_KIND_POINT SNAPSHOT_GEO_PREFIX "point"
+#define GEO_KIND_POINT SNAPSHOT_GEO_POINT
 #define GEO_KIND_SAVED SNAPSHOT_GEO_PREFIX "saved"
 #define GEO_KIND_SOURCE SNAPSHOT_GEO_SOURCE /* and the session's slot */
 

@@ -10,6 +10,7 @@
 #include "mgmt/command/progress.h"
 #include "mgmt/config/topology.h"
 #include "mgmt/config/volume_option.h"
+#include "mgmt/features/snapshots/hold.h"
 #include "mgmt/features/snapshots/snapshots.h"
 
 #define AS_IT_IS "current"
@@ -299,7 +300,9 @@ static int point_restore(struct change *change, struct promotion *promotion)
 
     if (geo_promotion_token(config_volume(config, change->name)) != promotion->token)
         return refuse(change, TAKEN_OVER, change->name);
-    int ret = site_call(&site, "volume-stop", "", json_pack("{s:b}", "force", true), NULL);
+    AUTO(snapshot) record = snapshot_named(config, field_text(request, "name"));
+    int ret = hold_check(change, record)
+                  ?: site_call(&site, "volume-stop", "", json_pack("{s:b}", "force", true), NULL);
     if (ret < 0)
         return ret;
     json_auto_t *reply = snapshot(request, change->glusterd);

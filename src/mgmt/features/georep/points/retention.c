@@ -50,11 +50,11 @@ bool geo_point_has_expired(const json_t *points, size_t index, const struct age_
            (index + NEWEST_KEPT < json_array_size(points) && from_s / step_s == until_s / step_s);
 }
 
-/* A point that is in use stays until it is deactivated. */
+/* A point that is held or in use stays until it is released or deactivated. */
 static bool is_spared(const struct config *config, const struct volume *volume,
                       const struct snapshot *record)
 {
-    return !record || strcmp(record->schedule ?: "", GEO_KIND_POINT) != 0 ||
+    return !record || record->is_held || strcmp(record->schedule ?: "", GEO_KIND_POINT) != 0 ||
            geo_promotion_token(volume) ||
            (record->active == ANSWER_YES && !limit_is_enabled(config, ACTIVATE_ON_CREATE));
 }

@@ -86,19 +86,13 @@ json_t *point_prepare(struct change *change, const struct volume *volume)
 
 /* --- the point -------------------------------------------------------------------------------- */
 
-static bool is_draft(const struct snapshot *record)
-{
-    return strcmp(record->schedule ?: "", GEO_KIND_POINT) == 0 &&
-           !json_object_get(record->stored, "point");
-}
-
 json_t *point_draft(struct change *change, const struct volume *volume)
 {
     AUTO(snapshot) records = snapshots_of(volume, SNAPSHOT_READY);
     int ret = grant_check(change, volume);
 
     for_each_snapshot(record, records)
-        if (ret == 0 && is_draft(record))
+        if (ret == 0 && snapshot_is_geo_draft(record))
             ret = geo_reply_check(change, geo_snapshot_delete(change->glusterd, record));
     if (ret < 0)
         return change_answer(change, ret);
@@ -150,7 +144,7 @@ static int seal_prepare(struct change *change)
     if (ret < 0)
         return ret;
     AUTO(snapshot) record = snapshot_named(change->next, sent.name);
-    if (!record || strcmp(record->volume, change->name) != 0 || !is_draft(record))
+    if (!record || strcmp(record->volume, change->name) != 0 || !snapshot_is_geo_draft(record))
         return refuse(change, "The point's snapshot is gone");
     json_auto_t *point = json_pack("{s:s, s:I, s:I, s:I, s:b, s:O*, s:O*}", "primary",
                                    field_text(change->request, "primary"), "grant",
