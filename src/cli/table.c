@@ -653,6 +653,15 @@ static const struct order_kind kinds[] = {
     SNAPSHOT("status [(snapname | volume <volname>)]", "Snapshot Status ",
              "show the bricks of snapshots", snapshot_status_show, snapshot_status_xml,
              snapshots_json),
+    { .pattern = "snapshot diff <snapname> [<other>] [<PATH>]",
+      .list = HELP_NONE,
+      .help = "list what has changed since a snapshot",
+      .command = "snapshot",
+      .flags = ORDER_IS_LONG | ORDER_VERB_IN_FULL,
+      .parse = snapshot_diff_parse,
+      .failed = "snapshot diff: failed: $m",
+      .show = snapshot_diff_show,
+      .json = snapshot_diff_json },
 #define SNAPSHOT_HOLD(verb, words, text)                                                           \
     {                                                                                              \
         .pattern = "snapshot " verb words, .list = HELP_NONE, .help = text, .command = "snapshot", \

@@ -4,15 +4,20 @@
  *
  *     directory := { enter(name) directory } leave(usage)
  *
- * All streams have the same order, so glusterd adds them up without storing the tree. */
+ * All streams have the same order, so glusterd adds them up without storing the tree. A listing,
+ * for `snapshot diff`, has no usage. Instead each directory begins with its entries, in any order:
+ *
+ *     directory := { entry } { enter(name) directory } leave */
 #pragma once
 
 #include <limits.h>
 #include <stdint.h>
 
 #include "core/auto.h"
+#include "core/uuid.h"
 
 #define DU_REQUEST "du"
+#define DU_ROOT_NAME "." /* of the entry for the volume's root, in the root itself */
 
 struct json_t;
 
@@ -29,13 +34,22 @@ struct du_usage {
     uint64_t bytes, unchanged_bytes, files;
 };
 
+struct du_entry {
+    gfid_t gfid;
+    uint32_t mode, uid;
+    uint64_t version; /* a digest that is the same on every brick, and differs after a change */
+};
+
 struct du_event {
     char name[NAME_MAX + 1]; /* empty: leave */
+    bool is_entry;
     struct du_usage usage;
+    struct du_entry entry;
 };
 
 /* Owned. NULL: no memory. */
 struct json_t *du_enter_to_json(const char *name) nowait;
+struct json_t *du_entry_to_json(const char *name, const struct du_entry *entry) nowait;
 struct json_t *du_leave_to_json(const struct du_usage *usage) nowait;
 /* -EBADMSG */
 must_check int du_event_parse(const struct json_t *json, struct du_event *ret_event) nowait;

@@ -30,3 +30,25 @@ bool xattr_is_excluded(const char *name, enum xattr_copier copier)
             return true;
     return false;
 }
+
+bool xattr_is_of_program(const char *name)
+{
+    static const struct {
+        const char *prefix;
+        bool is_of_program;
+    } prefixes[] = {
+        { "trusted.file-flags", false },
+        { "trusted.worm_", false },
+        { "trusted.reten_state", false },
+        { "trusted.start_time", false },
+        { "trusted.", true },
+        { "user.", true },
+        { "security.", true },
+        { "system.posix_acl_", true },
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
+        if (strncmp(name, prefixes[i].prefix, strlen(prefixes[i].prefix)) == 0)
+            return prefixes[i].is_of_program && !xattr_is_excluded(name, COPIER_GEOREP);
+    return false;
+}

@@ -15,3 +15,5 @@ enum xattr_copier {
 
 /* The caller decides which namespaces it copies at all. */
 bool xattr_is_excluded(const char *name, enum xattr_copier copier) nowait;
+/* An ACL, or an xattr that a program has set: not the volume's own, nor a file's protection. */
+bool xattr_is_of_program(const char *name) nowait;

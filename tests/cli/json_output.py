@@ -15,10 +15,10 @@ from healing import write
 
 NAME = "007"
 NOTE = '<b>"1e3"</b> \\ ü'
-# These need RDMA, XFS, slow work or a failing rebalance. Every other key must get a value.
+# These need RDMA, XFS, slow work or a failure at the right time. Every other key must get a value.
 NOT_PROVOKED = {"process.rdmaPort", "migrationNode.note", "progressBrick.active",
                 "progressBrick.secondsLeft", "progressBrick.bytesLeft", "disk.inodeBytes",
-                "snapshot.schedule",
+                "snapshot.schedule", "snapshotDiff.warnings",
                 *("job." + key for key in ("server", "percent", "done", "secondsLeft", "stop")),
                 *("activeHeal." + key for key in ("path", "gfid", "bytes", "bytesDone",
                                                   "secondsLeft"))}
@@ -100,9 +100,14 @@ def names_and_values_stay_text(test, cli, pool):
 
 def snapshots(test, cli, pool):
     pool.create("kept")
+    mount = pool.mount("kept")
+    os.mkdir(mount.dir + "/old")
     cli.run("snapshotChanged", "snapshot create s kept no-timestamp description text force")
     cli.run("snapshotChanged", "snapshot activate s")
     test.equal(cli.run("snapshots", "snapshot status")["snapshots"], ["s"], "snapshots")
+    os.rename(mount.dir + "/old", mount.dir + "/new")
+    mount.umount()
+    cli.run("snapshotDiff", "snapshot diff s")
     pool[0].gluster("volume", "stop", "kept")   # its disk may lack what a schedule needs
     cli.run("snapshotSchedules", "snapshot schedule kept yearly every 366d keep 1")
     pool[0].gluster("volume", "start", "kept")

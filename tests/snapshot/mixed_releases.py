@@ -33,6 +33,7 @@ def main(test):
             upgrade(site, index)
         for line in "snapshot hold early", "snapshot hold early force":
             site.refuses(line, "runs an earlier release, which would ignore the hold")
+        site.refuses("snapshot diff early", "runs an earlier release. Upgrade and restart it")
     with test.step("an upgraded pool", limit=120):
         upgrade(site, 2)
         site.snapshot("hold", "early")

@@ -5,6 +5,10 @@
 #include "cli/parse.h"
 #include "cli/show.h"
 
+/* diff.c */
+parse_fn snapshot_diff_parse;
+show_fn snapshot_diff_show;
+extern const struct view_field snapshot_diff_json[];
 /* parse.c */
 parse_fn snapshot_parse;
 /* repair.c */

@@ -7,6 +7,7 @@
 #include "mgmt/command/ask.h"
 #include "mgmt/command/brick_steps.h"
 #include "mgmt/command/progress.h"
+#include "mgmt/config/records/served.h"
 #include "mgmt/features/du/merge.h"
 #include "mgmt/pool/pool.h"
 #include "mgmt/volume/bricks/rebalance.h"
@@ -24,7 +25,8 @@ enum {
 
 struct source {
     struct du_run *run;
-    unsigned set;
+    const struct volume *volume;
+    unsigned set, brick; /* the sets of all volumes are numbered together */
     json_t *request, *reply;
     long long entries;
     uint64_t moved_ns; /* when it last made progress, or was not needed */
@@ -32,11 +34,12 @@ struct source {
 
 struct du_run {
     struct glusterd *glusterd;
-    const struct volume *volume;
+    const struct volume *volume; /* NULL: only snapshots are read */
     json_int_t id;
-    unsigned sets, *bricks;
+    unsigned sets;
     struct source *sources;
     struct du_merge *merge;
+    struct du_diff *diff; /* NULL for `volume du` */
     json_t *warnings;
 };
 
@@ -50,8 +53,8 @@ static void source_ask(void *arg)
     struct source *source = arg;
     const struct du_run *run = source->run;
 
-    source->reply = server_ask_brick(run->glusterd, run->volume, run->bricks[source->set],
-                                     source->request, env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+    source->reply = server_ask_brick(run->glusterd, source->volume, source->brick, source->request,
+                                     env_now_ns() + ASK_LIMIT_S * NS_PER_S);
 }
 
 /* `fields` may be NULL. */
@@ -78,8 +81,9 @@ static void sources_ask(struct du_run *run, const char *verb, json_t *fields)
 
 static json_t *source_failure(const struct source *source, int error)
 {
-    const struct brick *brick = &source->run->volume->bricks[source->run->bricks[source->set]];
+    const struct brick *brick = &source->volume->bricks[source->brick];
     const char *text = error == EBUSY       ? "is already running too many of these commands"
+                       : error == EPROTO    ? "runs an earlier release. Upgrade and restart it"
                        : error == ETIMEDOUT ? "makes no progress. See 'gluster health'"
                        : error == ENOTCONN || error == ESRCH || error == EAGAIN
                            ? "has stopped or does not respond. Run the command again"
@@ -96,6 +100,9 @@ static int source_error(struct source *source)
 
     if (command_number(source->reply, "ret", -1) < 0)
         return (uint8_t)field_number(source->reply, "errno") ?: ENOTCONN;
+    if (source->run->diff && !field_is_known(source->reply, "entries") &&
+        !command_truth(source->reply, "can-list"))
+        return EPROTO;
     if (entries != source->entries || !du_merge_awaits(source->run->merge, source->set) ||
         field_count(source->reply, "events") > 0)
         source->moved_ns = env_now_ns();
@@ -161,7 +168,7 @@ static void warnings_add(const struct du_run *run, bool was_rebalancing)
     const long long skipped = sources_sum(run, "skipped");
     const long long repeated = sources_sum(run, "repeated-bytes");
 
-    if (was_rebalancing || has_new_task(run) || sources_sum(run, "migrating") > 0)
+    if (was_rebalancing || (run->volume && has_new_task(run)) || sources_sum(run, "migrating") > 0)
         json_array_append_new(run->warnings,
                               json_string("Files are moving between bricks, so some may be missing "
                                           "or counted twice."));
@@ -188,6 +195,8 @@ static json_t *result_of(const struct du_run *run, bool was_rebalancing)
     const int error = top_error(run);
 
     warnings_add(run, was_rebalancing);
+    if (run->diff)
+        return json_pack("{s:i, s:O}", "ret", 0, "warnings", run->warnings);
     const char *doubt = json_string_value(json_array_get(run->warnings, 0));
     if (error == ENOENT)
         return command_error(-1, error, "The volume has no such directory%s%s", doubt ? ". " : "",
@@ -233,7 +242,9 @@ static json_t *walks_follow(struct du_run *run, bool was_rebalancing)
         if (ret > 0)
             ret = progress_note("Read %lld entries", sources_sum(run, "entries"));
         if (ret < 0)
-            return command_error(-1, -ret, "%s", strerror(-ret));
+            return command_error(-1, -ret, "%s",
+                                 ret == -E2BIG ? "Too many names differ. Give a longer path"
+                                               : strerror(-ret));
         env_sleep(pause_ms * NS_PER_MS);
         sources_ask(run, "poll", NULL);
     }
@@ -242,19 +253,72 @@ static json_t *walks_follow(struct du_run *run, bool was_rebalancing)
 static json_t *walks_run(struct du_run *run, const char *path, json_int_t memory)
 {
     const json_int_t page = MAX(MIN(memory / PAGES_SHARE / run->sets, DU_PAGE_MAX), 1);
-    const bool was_rebalancing = is_rebalancing(run->glusterd, run->volume);
-    json_auto_t *fields = json_pack("{s:s, s:I, s:I, s:I}", "path", path, "before",
+    const bool was_rebalancing = run->volume && is_rebalancing(run->glusterd, run->volume);
+    json_auto_t *fields = json_pack("{s:s, s:I, s:I, s:I, s:b}", "path", path, "before",
                                     (json_int_t)env_wallclock().tv_sec - YEAR_S, "memory", memory,
-                                    "page", page);
+                                    "page", page, "list", run->diff != NULL);
 
     env_random(&run->id, sizeof(run->id));
-    for (unsigned i = 0; i < run->sets; i++)
-        run->sources[i] = (struct source){ run, i, .moved_ns = env_now_ns() };
+    for_each_source(source, run) source->moved_ns = env_now_ns();
     sources_ask(run, "start", fields);
     json_t *result = walks_follow(run, was_rebalancing);
     sources_ask(run, "stop", NULL);
     for_each_source(source, run) json_decref(source->reply);
     return result;
+}
+
+static unsigned sets_of(const struct volume *volume)
+{
+    return volume ? volume->brick_count / volume_set_size(volume) : 0;
+}
+
+/* Returns the command's failure, or command_ok. */
+static json_t *sources_add(struct du_run *run, const struct volume *volume)
+{
+    AUTO_FREE unsigned *bricks = calloc(sets_of(volume), sizeof(*bricks));
+    json_t *chosen = bricks ? du_sources_choose(run->glusterd, volume, bricks, run->warnings)
+                            : NULL;
+
+    for (unsigned i = 0; bricks && i < sets_of(volume); i++, run->sets++)
+        run->sources[run->sets] = (struct source){ run, volume, run->sets, .brick = bricks[i] };
+    return chosen;
+}
+
+json_t *du_path_refusal(const char *text, char path[PATH_MAX])
+{
+    const int ret = path ? du_path_parse(text, path) : -ENOMEM;
+
+    return ret < 0
+               ? command_error(-1, -ret, "%s",
+                               ret == -EINVAL ? "Give a path from the volume's root, without '..'"
+                                              : strerror(-ret))
+               : NULL;
+}
+
+json_t *du_compare(struct glusterd *glusterd, const struct volume *older,
+                   const struct volume *newer, const char *text, struct du_diff **ret_diff)
+{
+    const unsigned sets = sets_of(older) + sets_of(newer);
+    AUTO_FREE char *path = malloc(PATH_MAX);
+    json_t *refusal = du_path_refusal(text, path);
+
+    if (refusal || !path)
+        return refusal;
+    AUTO_FREE struct source *sources = calloc(sets, sizeof(*sources));
+    AUTO(du_merge) merge = du_merge_new(sets, "", 1);
+    json_auto_t *warnings = json_array();
+    if (!sources || !merge || !warnings || !(*ret_diff = du_diff_new(path, sets_of(older))))
+        return NULL;
+    struct du_run run = { glusterd,           newer && !volume_is_snapshot(newer) ? newer : NULL,
+                          .sources = sources, merge,
+                          *ret_diff,          warnings };
+    du_merge_compare(merge, run.diff);
+    for (unsigned i = 0; i < (newer ? 2 : 1); i++) {
+        json_auto_t *chosen = sources_add(&run, i ? newer : older);
+        if (command_number(chosen, "ret", -1) < 0)
+            return TAKE(chosen);
+    }
+    return walks_run(&run, text, DU_MEMORY_MAX);
 }
 
 static json_t *request_run(struct glusterd *glusterd, const struct volume *volume,
@@ -263,29 +327,25 @@ static json_t *request_run(struct glusterd *glusterd, const struct volume *volum
     const char *text = command_text(request, "path", "/");
     const int64_t rows = command_number(request, "count", ROWS_DEFAULT);
     const int64_t memory = command_number(request, "memory", DU_MEMORY_MAX);
-    const unsigned sets = volume->brick_count / volume_set_size(volume);
     AUTO_FREE char *path = malloc(PATH_MAX);
-    const int ret = path ? du_path_parse(text, path) : -ENOMEM;
+    json_t *refusal = du_path_refusal(text, path);
 
-    if (ret < 0)
-        return command_error(-1, -ret, "%s",
-                             ret == -EINVAL ? "Give a path from the volume's root, without '..'"
-                                            : strerror(-ret));
+    if (refusal || !path)
+        return refusal;
     if (rows < 1 || rows > ROWS_MAX)
         return command_error(-1, EINVAL, "list-cnt must be from 1 to %d", ROWS_MAX);
     if (memory < DU_MEMORY_MIN || memory > DU_MEMORY_MAX)
         return command_error(-1, EINVAL, "memory must be from %d to %d", DU_MEMORY_MIN,
                              DU_MEMORY_MAX);
-    AUTO_FREE unsigned *bricks = calloc(sets, sizeof(*bricks));
-    AUTO_FREE struct source *sources = calloc(sets, sizeof(*sources));
-    AUTO(du_merge) merge = du_merge_new(sets, path, (unsigned)rows);
+    AUTO_FREE struct source *sources = calloc(sets_of(volume), sizeof(*sources));
+    AUTO(du_merge) merge = du_merge_new(sets_of(volume), path, (unsigned)rows);
     json_auto_t *warnings = json_array();
-    if (!bricks || !sources || !merge || !warnings)
+    if (!sources || !merge || !warnings)
         return NULL;
-    json_auto_t *chosen = du_sources_choose(glusterd, volume, bricks, warnings);
+    struct du_run run = { glusterd, volume, .sources = sources, merge, NULL, warnings };
+    json_auto_t *chosen = sources_add(&run, volume);
     if (command_number(chosen, "ret", -1) < 0)
         return TAKE(chosen);
-    struct du_run run = { glusterd, volume, 0, sets, bricks, sources, merge, warnings };
     return walks_run(&run, text, memory);
 }
 

@@ -28,6 +28,7 @@ struct level {
 struct du_merge {
     unsigned depth, rows_max, stream_count;
     json_t *rows, *top; /* the largest first */
+    struct du_diff *diff;
     char path[PATH_MAX];
     struct level levels[DU_DEPTH_MAX];
     struct stream streams[];
@@ -69,6 +70,11 @@ void du_merge_free(struct du_merge *merge)
     free(merge);
 }
 
+void du_merge_compare(struct du_merge *merge, struct du_diff *diff)
+{
+    merge->diff = diff;
+}
+
 /* --- streams ---------------------------------------------------------------------------------- */
 
 bool du_merge_has_room(const struct du_merge *merge, unsigned stream)
@@ -106,6 +112,22 @@ static int head_load(struct stream *stream)
         stream->at = 0;
     }
     stream->has_head = ret == 0;
+    return ret;
+}
+
+/* Likewise, but it goes past entries. */
+static int head_find(struct du_merge *merge, struct stream *stream)
+{
+    int ret;
+
+    while ((ret = head_load(stream)) == 0 && stream->head.is_entry) {
+        stream->has_head = false;
+        ret = merge->diff
+                  ? du_diff_add(merge->diff, (unsigned)(stream - merge->streams), &stream->head)
+                  : -EBADMSG;
+        if (ret < 0)
+            break;
+    }
     return ret;
 }
 
@@ -195,13 +217,14 @@ static int merge_advance(struct du_merge *merge)
     {
         if (stream->depth != merge->depth)
             continue;
-        const int ret = head_load(stream);
+        const int ret = head_find(merge, stream);
         if (ret < 0)
             return ret;
         if (*stream->head.name && (!first || strcmp(stream->head.name, first) < 0))
             first = stream->head.name;
     }
-    return first ? level_enter(merge, first) : level_leave(merge);
+    const int ret = merge->diff ? du_diff_move(merge->diff, first) : 0;
+    return ret ?: first ? level_enter(merge, first) : level_leave(merge);
 }
 
 int du_merge_run(struct du_merge *merge)

@@ -11,7 +11,7 @@
 
 #include <jansson.h>
 
-#include "fop/du.h"
+#include "mgmt/features/du/diff.h"
 
 struct du_merge;
 
@@ -19,6 +19,8 @@ struct du_merge;
 struct du_merge *du_merge_new(unsigned streams, const char *top, unsigned rows_max);
 void du_merge_free(struct du_merge *merge);
 AUTO_DEFINE(du_merge, du_merge_free)
+/* The streams are listings, which it passes on to the borrowed `diff`. */
+void du_merge_compare(struct du_merge *merge, struct du_diff *diff);
 
 bool du_merge_has_room(const struct du_merge *merge, unsigned stream);
 /* Whether the merge cannot go on without another page of that stream. */

@@ -35,7 +35,7 @@ static const struct {
     { "volume-modernize", { "show" } },
     { "volume-trash", { "list" } },
     { "volume-quota", { "list", "list-objects" } },
-    { "snapshot", { "list", "info", "status", "create", "delete", "restore" } },
+    { "snapshot", { "list", "info", "status", "diff", "create", "delete", "restore" } },
     { "geo-replication", { "status", "check" } },
     { "peer-detach", { 0 } },
     { "pool-restart", { "status" } },

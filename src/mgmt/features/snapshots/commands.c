@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "mgmt/features/snapshots/diff.h"
 #include "mgmt/features/snapshots/hold.h"
 #include "mgmt/features/snapshots/repair/repair.h"
 #include "mgmt/features/snapshots/snapshots.h"
@@ -84,6 +85,7 @@ json_t *snapshot(const json_t *request, void *arg)
         { "create", snapshot_create, 0 },
         { "deactivate", snapshot_deactivate, 0 },
         { "delete", snapshot_delete, 0 },
+        { "diff", snapshot_diff, 0 },
         { "hold", snapshot_hold, 0 },
         { "info", snapshot_info, 0 },
         { "list", snapshot_list, 0 },

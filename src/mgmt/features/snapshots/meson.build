@@ -7,6 +7,7 @@ mgmt_sources += files(
     'create.c',
     'delete.c',
     'departure.c',
+    'diff.c',
     'feature.c',
     'finish.c',
     'health.c',

@@ -21,6 +21,7 @@ xlator_sources += files(
     'dir.c',
     'disk_watch.c',
     'du/du.c',
+    'du/entry.c',
     'du/links.c',
     'du/names.c',
     'du/walk.c',

@@ -23,6 +23,7 @@ struct du_job {
     struct posix *posix;
     json_int_t id;
     size_t page_bytes_max;
+    bool has_entries;
 
     /* under posix->mutex */
     json_t *page;
@@ -41,6 +42,7 @@ struct du_job {
 };
 
 static const struct job_type du_type = { .name = "du", .unit = "entries" };
+static const struct job_type diff_type = { .name = "snapshot-diff", .unit = "entries" };
 
 /* --- the fiber -------------------------------------------------------------------------------- */
 
@@ -136,7 +138,7 @@ static void job_run(void *arg)
     struct du_job *du = arg;
     struct posix *posix = du->posix;
 
-    job_begin(&du->job, &du_type, &(struct job_target){ 0 });
+    job_begin(&du->job, du->has_entries ? &diff_type : &du_type, &(struct job_target){ 0 });
     while (!must_end(du))
         step_run(du);
     job_end(&du->job);
@@ -186,6 +188,7 @@ static int job_start(struct posix *posix, const json_t *request)
         .posix = posix,
         .id = number_of(request, "id"),
         .page_bytes_max = (size_t)page,
+        .has_entries = json_is_true(json_object_get(request, "list")),
         .page = json_array(),
         .state = 1,
         .abandoned_ns = env_now_ns() + DU_ABANDONED_S * NS_PER_S,
@@ -193,6 +196,8 @@ static int job_start(struct posix *posix, const json_t *request)
         .events = json_array(),
     };
     pacer_init(&du->pacer);
+    if (du->walk && du->has_entries)
+        du_walk_list(du->walk);
     ret = du->page && du->walk && du->events ? job_list(du) : -ENOMEM;
     if (ret == 0 && (ret = posix_fiber_start(posix, "du", job_run, du)) < 0)
         job_unlist(du);
@@ -254,8 +259,9 @@ int du_ask(struct posix *posix, const json_t *request, json_t *answer)
 {
     const char *verb = text_of(request, "verb");
 
-    if (strcmp(verb, "start") == 0)
-        return job_start(posix, request);
+    if (strcmp(verb, "start") == 0) /* release 0.8 ignores "list" */
+        return json_object_set_new(answer, "can-list", json_true()) < 0 ? -ENOMEM
+                                                                        : job_start(posix, request);
     if (strcmp(verb, "state") == 0)
         return state_report(posix, answer);
     HOLD(&posix->mutex);

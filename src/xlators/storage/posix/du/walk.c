@@ -9,7 +9,9 @@
 #include "brick/dir_reader.h"
 #include "fop/cluster_keys.h"
 #include "fop/shard_names.h"
+#include "fop/trash.h"
 #include "xlators/storage/posix/census/census.h"
+#include "xlators/storage/posix/du/entry.h"
 #include "xlators/storage/posix/du/links.h"
 #include "xlators/storage/posix/du/names.h"
 #include "xlators/storage/posix/mdata.h"
@@ -34,6 +36,8 @@ struct level { /* an open directory */
 struct du_walk {
     struct posix *posix;
     char *path;
+    bool has_entries;
+    const char *only; /* in `path`, or NULL: the one name of the top that counts */
     int64_t before_s;
     size_t names_bytes_max;
     struct du_links links;
@@ -104,6 +108,14 @@ static bool is_unchanged(const struct du_walk *walk, const struct object *object
     return !node || !mdata_get(walk->posix, node, &mdata) || mdata.mtime.sec < walk->before_s;
 }
 
+static bool is_passed_over(struct du_walk *walk, const struct object *object, const struct stat *st)
+{
+    if (!object_is_linkto(object, st))
+        return false;
+    walk->counts.migrating += object_getxattr(object, MIGRATION_XATTR, NULL, 0) > 0;
+    return true;
+}
+
 static void link_count(struct du_walk *walk, const struct stat *st, const struct du_usage *usage)
 {
     struct level *level = deepest(walk);
@@ -121,10 +133,8 @@ static void link_count(struct du_walk *walk, const struct stat *st, const struct
 
 static void file_count(struct du_walk *walk, const struct object *object, const struct stat *st)
 {
-    if (object_is_linkto(object, st)) {
-        walk->counts.migrating += object_getxattr(object, MIGRATION_XATTR, NULL, 0) > 0;
+    if (is_passed_over(walk, object, st))
         return;
-    }
     const uint64_t bytes = census_file_bytes(walk->posix, object, st);
     const struct du_usage usage = { bytes, bytes && is_unchanged(walk, object, st) ? bytes : 0, 1 };
 
@@ -137,17 +147,18 @@ static void file_count(struct du_walk *walk, const struct object *object, const 
 /* --- directories ------------------------------------------------------------------------------ */
 
 /* A sharded file's figure includes its blocks. */
-static bool is_internal(const struct posix *posix, int fd, const char *name, const struct stat *st)
+static bool is_internal(const struct du_walk *walk, const struct object *object, const char *name,
+                        const struct stat *st)
 {
-    const struct object object = object_fd(fd);
     gfid_t gfid;
 
-    return st->st_ino == posix->handle_ino || is_parking_name(name) ||
-           (object_gfid(&object, &gfid) == 0 && gfid_is(&gfid, SHARD_DIR_GFID));
+    return st->st_ino == walk->posix->handle_ino || is_parking_name(name) ||
+           (object_gfid(object, &gfid) == 0 &&
+            (gfid_is(&gfid, SHARD_DIR_GFID) || (walk->has_entries && trash_owns(&gfid))));
 }
 
 /* Returns a descriptor. -ENOENT also for what clients do not see. -ENOTDIR also for a symlink. */
-static int child_open(const struct posix *posix, int dir, ino_t dir_ino, const char *name,
+static int child_open(const struct du_walk *walk, int dir, ino_t dir_ino, const char *name,
                       ino_t *ret_ino)
 {
     AUTO_FD fd = env_openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_NOATIME | O_CLOEXEC,
@@ -157,9 +168,10 @@ static int child_open(const struct posix *posix, int dir, ino_t dir_ino, const c
 
     if (ret < 0)
         return ret == -ELOOP ? -ENOTDIR : ret;
-    if (st.st_dev != posix->root_dev)
+    if (st.st_dev != walk->posix->root_dev)
         return -EXDEV;
-    if (dir_ino == posix->root_ino && is_internal(posix, fd, name, &st))
+    const struct object object = object_fd(fd);
+    if (dir_ino == walk->posix->root_ino && is_internal(walk, &object, name, &st))
         return -ENOENT;
     *ret_ino = st.st_ino;
     return TAKE_FD(fd);
@@ -183,7 +195,25 @@ static void listing_begin(struct du_walk *walk)
     walk->is_listing = true;
 }
 
-static int entry_read(struct du_walk *walk)
+static int entry_list(struct du_walk *walk, const char *name, json_t *events)
+{
+    const struct object object = object_at(walk->fd, name);
+    struct du_entry entry;
+    struct stat st;
+    int ret = object_stat(&object, &st);
+
+    if (ret == 0 && (is_passed_over(walk, &object, &st) ||
+                     (S_ISDIR(st.st_mode) && deepest(walk)->ino == walk->posix->root_ino &&
+                      is_internal(walk, &object, name, &st))))
+        return 0;
+    ret = ret ?: du_entry_read(walk->posix, &object, &st, &entry);
+    if (ret == 0)
+        return json_array_append_new(events, du_entry_to_json(name, &entry)) < 0 ? -ENOMEM : 0;
+    failure_note(walk, ret);
+    return 0;
+}
+
+static int entry_read(struct du_walk *walk, json_t *events)
 {
     struct du_names *names = &deepest(walk)->names;
     const bool is_repeated = names->current != NULL; /* the files have been counted */
@@ -198,9 +228,13 @@ static int entry_read(struct du_walk *walk)
         return 0;
     }
     walk->counts.entries++;
+    if (walk->only && walk->depth == 1 && strcmp(entry->d_name, walk->only) != 0)
+        return 0;
+    if (walk->has_entries && !is_repeated && entry_list(walk, entry->d_name, events) < 0)
+        return -ENOMEM;
     if (entry->d_type == DT_DIR)
         return du_names_offer(names, entry->d_name);
-    if (is_repeated && entry->d_type != DT_UNKNOWN)
+    if ((is_repeated || walk->has_entries) && entry->d_type != DT_UNKNOWN)
         return 0;
     const struct object object = object_at(walk->fd, entry->d_name);
     const int ret = object_stat(&object, &st);
@@ -208,7 +242,7 @@ static int entry_read(struct du_walk *walk)
         failure_note(walk, ret);
     else if (S_ISDIR(st.st_mode))
         return du_names_offer(names, entry->d_name);
-    else if (!is_repeated)
+    else if (!is_repeated && !walk->has_entries)
         file_count(walk, &object, &st);
     return 0;
 }
@@ -228,9 +262,9 @@ static int level_enter(struct du_walk *walk, json_t *events)
 {
     const struct level *parent = deepest(walk);
     ino_t ino;
-    const int fd = walk->depth == DU_DEPTH_MAX ? -E2BIG
-                                               : child_open(walk->posix, walk->fd, parent->ino,
-                                                            parent->names.current, &ino);
+    const int fd = walk->depth == DU_DEPTH_MAX
+                       ? -E2BIG
+                       : child_open(walk, walk->fd, parent->ino, parent->names.current, &ino);
 
     if (fd < 0) {
         failure_note(walk, fd);
@@ -245,13 +279,13 @@ static int level_enter(struct du_walk *walk, json_t *events)
 static int level_reopen(struct du_walk *walk)
 {
     ino_t ino = 0;
-    AUTO_FD fd = walk->fd < 0 ? walk->fd : child_open(walk->posix, walk->fd, 0, "..", &ino);
+    AUTO_FD fd = walk->fd < 0 ? walk->fd : child_open(walk, walk->fd, 0, "..", &ino);
 
     if (fd >= 0 && ino == deepest(walk)->ino)
         return TAKE_FD(fd);
-    fd_replace(&fd, child_open(walk->posix, walk->top_fd, 0, ".", &ino));
+    fd_replace(&fd, child_open(walk, walk->top_fd, 0, ".", &ino));
     for (unsigned i = 0; fd >= 0 && i + 1 < walk->depth; i++)
-        fd_replace(&fd, child_open(walk->posix, fd, ino, walk->levels[i].names.current, &ino));
+        fd_replace(&fd, child_open(walk, fd, ino, walk->levels[i].names.current, &ino));
     deepest(walk)->ino = fd < 0 ? 0 : ino;
     return TAKE_FD(fd);
 }
@@ -275,7 +309,7 @@ static int walk_advance(struct du_walk *walk, json_t *events)
     struct du_names *names = &deepest(walk)->names;
 
     if (walk->is_listing)
-        return entry_read(walk);
+        return entry_read(walk, events);
     if (walk->fd >= 0 && du_names_next(names))
         return level_enter(walk, events);
     if (walk->fd < 0 || !names->has_more)
@@ -287,21 +321,21 @@ static int walk_advance(struct du_walk *walk, json_t *events)
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-static int top_open(struct du_walk *walk)
+static int top_open(struct du_walk *walk, json_t *events)
 {
     char *rest = walk->path;
     ino_t ino = 0;
-    AUTO_FD fd = child_open(walk->posix, walk->posix->root_fd, 0, ".", &ino);
+    AUTO_FD fd = child_open(walk, walk->posix->root_fd, 0, ".", &ino);
 
     for (const char *name; fd >= 0 && (name = strsep(&rest, "/"));)
         if (*name)
-            fd_replace(&fd, child_open(walk->posix, fd, ino, name, &ino));
+            fd_replace(&fd, child_open(walk, fd, ino, name, &ino));
     if (fd == -ENOENT || fd == -ENOTDIR)
         walk->counts.top_error = fd;
-    else if ((walk->top_fd = fd < 0 ? fd : child_open(walk->posix, fd, 0, ".", &ino)) < 0)
+    else if ((walk->top_fd = fd < 0 ? fd : child_open(walk, fd, 0, ".", &ino)) < 0)
         return walk->top_fd;
     level_push(walk, fd < 0 ? fd : TAKE_FD(fd), ino);
-    return 0;
+    return walk->has_entries && !walk->only ? entry_list(walk, DU_ROOT_NAME, events) : 0;
 }
 
 struct du_walk *du_walk_new(struct posix *posix, const char *path, int64_t before_s, size_t memory)
@@ -320,9 +354,19 @@ struct du_walk *du_walk_new(struct posix *posix, const char *path, int64_t befor
     return walk;
 }
 
+void du_walk_list(struct du_walk *walk)
+{
+    char *slash = strrchr(walk->path, '/');
+
+    walk->has_entries = true;
+    walk->only = slash ? slash + 1 : NULL;
+    if (slash)
+        *slash = '\0';
+}
+
 int du_walk_step(struct du_walk *walk, json_t *events)
 {
-    int ret = walk->serial ? 0 : top_open(walk);
+    int ret = walk->serial ? 0 : top_open(walk, events);
 
     for (unsigned i = 0; ret == 0 && walk->depth > 0 && i < STEP_ACTIONS; i++)
         ret = walk_advance(walk, events);

@@ -4,7 +4,7 @@
  *
  * Promises: it changes nothing, access times included, and follows no symbolic link.
  * Keeps:    two descriptors, and what `memory` allows for names and hard links.
- * All but du_walk_new run inside hop. */
+ * All but du_walk_new and du_walk_list run inside hop. */
 #pragma once
 
 #include "fop/du.h"
@@ -24,6 +24,9 @@ struct du_counts {
 /* `path` is from du_path_parse. Files with an mtime before before_s are unchanged. NULL: no memory.
  */
 struct du_walk *du_walk_new(struct posix *posix, const char *path, int64_t before_s, size_t memory);
+/* Before the first step: makes it a listing. It then begins in the parent of `path`, where it has
+ * only that entry, and leaves the trash out. */
+void du_walk_list(struct du_walk *walk) nowait;
 /* Does a bounded piece of work and appends its events. 1: there is more. 0: it has ended. */
 must_check int du_walk_step(struct du_walk *walk, struct json_t *events);
 struct du_counts du_walk_counts(const struct du_walk *walk) nowait;

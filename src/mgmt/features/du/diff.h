@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* Compares the listings of an older and a newer tree, as the merge passes them on. It keeps the
+ * names of one directory, and those that differ. Nothing waits. */
+#pragma once
+
+#include <jansson.h>
+
+#include "fop/du.h"
+
+struct du_diff;
+
+/* `path` is from du_path_parse. The streams below older_streams are those of the older tree. */
+struct du_diff *du_diff_new(const char *path, unsigned older_streams);
+void du_diff_free(struct du_diff *diff);
+AUTO_DEFINE(du_diff, du_diff_free)
+
+/* An entry of the present directory. -ENOMEM */
+must_check int du_diff_add(struct du_diff *diff, unsigned stream, const struct du_event *event);
+/* Every stream has listed the directory. Enters `name`, or with NULL leaves. -E2BIG, -ENOMEM. */
+must_check int du_diff_move(struct du_diff *diff, const char *name);
+
+/* The rest is for after the merge. Whether either tree has the path: */
+bool du_diff_has_path(const struct du_diff *diff);
+/* Call it once. Puts "changes" and their "count" into the reply; a long list is cut. -ENOMEM */
+must_check int du_diff_report(struct du_diff *diff, json_t *reply);

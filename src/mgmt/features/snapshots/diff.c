@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "mgmt/features/snapshots/diff.h"
+
+#include <errno.h>
+
+#include "core/log.h"
+#include "mgmt/config/records/served.h"
+#include "mgmt/config/volume.h"
+#include "mgmt/features/du/du.h"
+#include "mgmt/features/snapshots/commands.h"
+
+static json_t *verb_run(const struct reading *reading, command_fn *verb)
+{
+    json_auto_t *request = json_pack("{s:s}", "name", reading->record->name);
+
+    return verb(request, reading->glusterd) ?: command_error(-1, ENOMEM, "%s", strerror(ENOMEM));
+}
+
+json_t *reading_begin(struct reading *reading, struct glusterd *glusterd, const char *name)
+{
+    AUTO(config) before = pool_get(glusterd->pool);
+
+    *reading = (struct reading){ .glusterd = glusterd, .record = snapshot_named(before, name) };
+    if (!reading->record)
+        return command_error(-1, ERROR_NO_SNAPSHOT, "Snapshot (%s) does not exist", name);
+    if (reading->record->active != ANSWER_YES) {
+        json_auto_t *reply = verb_run(reading, snapshot_activate);
+        if (!step_succeeded(reply))
+            return command_error(-1, EIO, "Snapshot %s cannot be activated: %s", name,
+                                 field(reply, "message"));
+        reading->has_activated = true;
+    }
+    AUTO(config) config = pool_get(glusterd->pool);
+    reading->volume = served_volume(config, reading->record->id);
+    return reading->volume ? NULL : command_error(-1, ENOENT, "Snapshot %s has gone", name);
+}
+
+void reading_end(struct reading *reading)
+{
+    json_auto_t *reply = reading->has_activated ? verb_run(reading, snapshot_deactivate) : NULL;
+
+    if (reply && !step_succeeded(reply))
+        log_warn("snapshot", 0, "cannot deactivate %s again: %s", reading->record->name,
+                 field(reply, "message"));
+    volume_unref(reading->volume);
+    snapshot_free(reading->record);
+}
+
+json_t *reading_compare(const struct reading *older, const struct volume *newer, const char *path,
+                        struct du_diff **ret_diff)
+{
+    const char *stores_times = newer ? volume_option(newer, "features.ctime") : NULL;
+    bool is_on;
+
+    if (stores_times && option_parse_bool(stores_times, &is_on) == 0 && !is_on)
+        return command_error(-1, EOPNOTSUPP, "Changes cannot be found while features.ctime is off");
+    json_auto_t *reply = du_compare(older->glusterd, older->volume, newer, path, ret_diff);
+    if (step_succeeded(reply) && !du_diff_has_path(*ret_diff))
+        return command_error(-1, ENOENT, "There is no such path. Symbolic links are not followed");
+    return TAKE(reply);
+}
+
+static json_t *changes_report(const struct reading *older, const struct volume *newer,
+                              const char *path)
+{
+    AUTO(du_diff) diff = NULL;
+    json_auto_t *reply = reading_compare(older, newer, path, &diff);
+
+    if (!step_succeeded(reply))
+        return TAKE(reply);
+    if (du_diff_report(diff, reply) < 0)
+        return NULL;
+    if ((long long)field_count(reply, "changes") < field_number(reply, "count"))
+        field_append(reply, "warnings",
+                     json_sprintf("Only %zu of %lld changes are listed. Give a longer path.",
+                                  field_count(reply, "changes"), field_number(reply, "count")));
+    return TAKE(reply);
+}
+
+json_t *snapshot_diff(const json_t *request, void *arg)
+{
+    const char *other = command_text(request, "other", NULL);
+    const char *path = command_text(request, "path", "/");
+    READING older = { 0 };
+    READING newer = { 0 };
+    json_t *failure = reading_begin(&older, arg, field(request, "name"))
+                          ?: other ? reading_begin(&newer, arg, other)
+                                   : NULL;
+
+    if (failure)
+        return failure;
+    if (other && strcmp(older.record->volume, newer.record->volume) != 0)
+        return command_error(-1, EINVAL, "The snapshots are of different volumes");
+    if (other)
+        return changes_report(&older, newer.volume, path);
+    AUTO(config) config = pool_get(older.glusterd->pool);
+    const struct volume *volume = config_volume(config, older.record->volume);
+    if (!volume || volume->status != VOLUME_STARTED)
+        return command_error(-1, ERROR_NOT_STARTED, "Volume %s is not started",
+                             older.record->volume);
+    return changes_report(&older, volume, path);
+}
