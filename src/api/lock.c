@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Locks of ranges, owned by what glfs_fd_set_lkowner says; without that by all who use the same
  * glfs_t. */
+#include "api/lock.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/sha.h>
@@ -162,4 +164,20 @@ int glfs_file_lock(glfs_fd_t *fd, int cmd, struct flock *flock, glfs_lock_mode_t
 int glfs_posix_lock(glfs_fd_t *fd, int cmd, struct flock *flock)
 {
     return glfs_file_lock(fd, cmd, flock, GLFS_LK_ADVISORY);
+}
+
+int file_try_flock(glfs_fd_t *fd)
+{
+    AUTO(dict) xdata = NULL;
+    struct guest guest;
+    int ret = guest_enter_file(&guest, fd);
+
+    if (ret == 0)
+        ret = (xdata = dict_new()) ? dict_set_int(xdata, FLOCK_KEY, 1) : -ENOMEM;
+    if (ret == 0) {
+        caller_fill_file(guest.file, &guest.call);
+        caller_set_owner(&guest.call, guest.file->owner);
+        ret = lock_do(&guest, CMD_SET, &(struct flock){ .l_type = F_WRLCK }, xdata);
+    }
+    return (int)guest_answer(&guest, ret);
 }

@@ -2,7 +2,8 @@
 /* gluster-restore: copies files from a brick's quarantine into a volume, as an ordinary client.
  * Promises: a file appears whole and synced, or not at all. No name is overwritten, and no symbolic
  *           link in the volume is followed.
- * Output:   one line for each pair of arguments, the errno of its failure or 0. */
+ * Output:   one line for each pair of arguments, the errno of its failure or 0.
+ * With PATH_RESTORE_WORD it restores from a snapshot instead: see snapshot/restore.h. */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -13,18 +14,15 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "api/glfs-handles.h"
 #include "restore/checksums.h"
+#include "restore/client.h"
+#include "restore/snapshot/restore.h"
 
 enum {
     FIXED_ARGUMENTS = 5,
     BUFFER_BYTES = 1 << 20,
-    XATTR_BYTES = 65536,
-    LOG_WARNINGS = 5,
-    PID_NO_ROOT_SQUASH = -4
+    XATTR_BYTES = 65536
 };
-
-int glfs_setfspid(glfs_t *fs, pid_t pid);
 
 struct restore {
     glfs_t *fs;
@@ -34,22 +32,6 @@ struct restore {
 };
 
 static char buffer[BUFFER_BYTES];
-
-static int result_of(ssize_t result)
-{
-    return result < 0 ? -errno : 0;
-}
-
-static int directory_sync(glfs_t *fs, glfs_object_t *directory)
-{
-    glfs_fd_t *fd = glfs_h_opendir(fs, directory);
-    if (!fd)
-        return -errno;
-
-    int ret = result_of(glfs_fsync(fd, NULL, NULL));
-    glfs_closedir(fd);
-    return ret;
-}
 
 /* The mode of a lost directory is unknown, so the new one is private to the file's owner. */
 static int directory_make(struct restore *restore, const char *name, glfs_object_t **ret_directory)
@@ -210,23 +192,16 @@ static int path_restore(glfs_t *fs, const char *source, char *destination)
     return ret;
 }
 
-static int volume_connect(glfs_t *fs, const char *server, const char *port, const char *log)
-{
-    if (!fs || glfs_set_volfile_server(fs, "tcp", server, (int)strtol(port, NULL, 10)) < 0 ||
-        glfs_set_logging(fs, log, LOG_WARNINGS) < 0 || glfs_setfspid(fs, PID_NO_ROOT_SQUASH) < 0 ||
-        glfs_init(fs) < 0)
-        return errno ? -errno : -ENOTCONN;
-    return 0;
-}
-
 int main(int argc, char **argv)
 {
+    if (argc > 1 && strcmp(argv[1], PATH_RESTORE_WORD) == 0)
+        return snapshot_main(argc - 1, argv + 1);
     if (argc <= FIXED_ARGUMENTS || (argc - FIXED_ARGUMENTS) % 2 != 0) {
         fputs("usage: gluster-restore SERVER PORT VOLUME LOG {SOURCE DESTINATION}...\n", stderr);
         return 2;
     }
     glfs_t *fs = glfs_new(argv[3]);
-    int connected = volume_connect(fs, argv[1], argv[2], argv[4]);
+    int connected = volume_connect(fs, argv[1], argv[2], argv[4], true);
     bool has_failed = false;
 
     for (int i = FIXED_ARGUMENTS; i < argc; i += 2) {

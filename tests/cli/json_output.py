@@ -108,6 +108,8 @@ def snapshots(test, cli, pool):
     os.rename(mount.dir + "/old", mount.dir + "/new")
     mount.umount()
     cli.run("snapshotDiff", "snapshot diff s")
+    undo = cli.run("snapshotChanged", "snapshot restore s / force")["undoSnapshot"]
+    pool[0].gluster("snapshot", "delete", undo)
     pool[0].gluster("volume", "stop", "kept")   # its disk may lack what a schedule needs
     cli.run("snapshotSchedules", "snapshot schedule kept yearly every 366d keep 1")
     pool[0].gluster("volume", "start", "kept")

@@ -112,6 +112,20 @@ def snapshots(test, reader):
     test.equal(set(os.listdir(DATA)), NAMES | {HELLO.name}, "files of the restored volume")
 
 
+def damaged_files(test, reader):
+    (reports := DATA / "reports").mkdir()
+    for name in "abc":
+        (reports / name).write_text(name)
+    reader.pool[0].gluster("snapshot", "create", "good", "data", "no-timestamp")
+    for name in "ab":
+        (reports / name).write_text("damaged")
+    (reports / "b").rename(reports / "b.locked")
+    reader.follow("damaged-files.md")
+    test.equal({path.name: path.read_text() for path in reports.iterdir()},
+               {name: name for name in "abc"}, "the restored files")
+    reader.run(f"rm -r {reports}", "the client")
+
+
 def shadow_copies(test, reader):
     reader.follow("samba.md", "Shadow copies")
     name = reader.pool[0].gluster("snapshot", "create", "manual", "data").split("manual_")[1]
@@ -217,8 +231,8 @@ def main(test):
     reader = Reader(test)
     for procedure in (quick_start, first_volume, replace_disk, replace_server_with_same_name,
                       recover_volume, grow_and_shrink, back_up_and_restore,
-                      replace_server_with_other_name, snapshots, shadow_copies, admit_a_client,
-                      vhost_user_disk_needs_no_step, programs_that_are_not_root,
+                      replace_server_with_other_name, snapshots, damaged_files, shadow_copies,
+                      admit_a_client, vhost_user_disk_needs_no_step, programs_that_are_not_root,
                       close_an_open_volume, clients):
         with test.step(procedure.__name__, LIMIT_S):
             procedure(test, reader)

@@ -46,7 +46,7 @@ KNOWS = {
     "api": ("volume", "graph", "fop", "core"),
     "nbd": ("api",),
     "vhost": ("api", "graph", "core"),
-    "restore": ("api", "graph", "brick", "fop"),
+    "restore": ("api", "graph", "brick", "fop", "core"),
     "journal": ("core", "rpc", "fop", "graph", "volume"),
     "find": ("core", "rpc", "fop", "graph", "brick", "journal"),
     "georep": ("core", "rpc", "fop", "graph", "job", "journal"),

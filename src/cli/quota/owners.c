@@ -69,6 +69,12 @@ static enum order_next id_take(const char *type, const char *word, uint64_t *ret
     return number == DEFAULT_ID ? unknown_owner(type, word) : ORDER_SEND;
 }
 
+enum order_next user_take(const char *word, uint64_t *ret_uid)
+{
+    return strcmp(word, DEFAULT_WORD) == 0 ? WRONG("Give a user's name or ID")
+                                           : id_take("user", word, ret_uid);
+}
+
 enum order_next quota_owners_take(struct order *order, unsigned end)
 {
     const char *type = order->args[2];

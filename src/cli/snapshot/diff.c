@@ -39,7 +39,7 @@ static json_t *owner_of(const json_t *row)
 }
 
 /* Control characters become \xHH too, so that a path can be given to a command again. */
-static void row_show(const json_t *row)
+void snapshot_change_show(const json_t *row)
 {
     json_auto_t *name = owner_of(row);
     json_auto_t *uid = json_sprintf("%lld", field_number(row, "uid"));
@@ -56,7 +56,7 @@ static void row_show(const json_t *row)
 int snapshot_diff_show(const struct order *order)
 {
     for_each_in(row, order->reply, "changes")
-        row_show(row);
+        snapshot_change_show(row);
     if (field_number(order->reply, "count") == 0)
         say("No changes");
     fflush(stdout);

@@ -5,6 +5,8 @@
 const struct view_field snapshot_changed_json[] = {
     FIELD(TEXT, "name", "name"),
     FIELD(TEXT, "uuid", "uuid"),
+    FIELD(COUNT, "restored", "restored"),
+    FIELD(TEXT, "undoSnapshot", "undo"),
     { 0 },
 };
 

@@ -93,6 +93,8 @@ static enum order_next deactivate_parse(struct order *order)
 static enum order_next restore_parse(struct order *order)
 {
     word_take(order, "name", 0);
+    if (order->count > 1)
+        return order->args[1][0] == '/' ? snapshot_restore_path_parse(order) : WRONG(INVALID);
     return confirmed(order, "Restore operation will replace the original volume with the "
                             "snapshotted volume. Do you still want to continue?");
 }
@@ -264,7 +266,7 @@ enum order_next snapshot_parse(struct order *order)
         { "config", 0, 5, config_parse },         { "create", 2, 64, create_parse },
         { "deactivate", 1, 1, deactivate_parse }, { "delete", 1, 2, delete_parse },
         { "info", 0, 2, subject_parse },          { "list", 0, 1, list_parse },
-        { "restore", 1, 1, restore_parse },       { "schedule", 0, 8, schedule_parse },
+        { "restore", 1, 7, restore_parse },       { "schedule", 0, 8, schedule_parse },
         { "status", 0, 2, subject_parse },        { "hold", 1, 2, activate_parse },
         { "release", 1, 1, subject_parse },
     };

@@ -8,11 +8,15 @@
 /* diff.c */
 parse_fn snapshot_diff_parse;
 show_fn snapshot_diff_show;
+void snapshot_change_show(const json_t *row);
 extern const struct view_field snapshot_diff_json[];
 /* parse.c */
 parse_fn snapshot_parse;
 /* repair.c */
 int snapshot_repair_run(struct order *order);
+/* restore_path.c */
+parse_fn snapshot_restore_path_parse;
+show_fn snapshot_restore_path_show;
 /* text.c */
 show_fn snapshot_done_show, snapshot_delete_show, snapshot_list_show, snapshot_info_show,
     snapshot_status_show, snapshot_schedule_show, snapshot_configure_show;

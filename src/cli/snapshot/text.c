@@ -57,6 +57,8 @@ int snapshot_done_show(const struct order *order)
 {
     const char *verb = order_text(order, "verb"), *name = text_of(order->reply, "name");
 
+    if (strcmp(verb, "restore-path") == 0)
+        return snapshot_restore_path_show(order);
     if (strcmp(verb, "create") == 0)
         say("snapshot create: success: Snap %s created successfully", name);
     else if (strcmp(verb, "clone") == 0)

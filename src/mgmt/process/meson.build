@@ -12,6 +12,7 @@ mgmt_sources += files(
     'handshake_request.c',
     'local_user.c',
     'portmap.c',
+    'restore_program.c',
     'script.c',
     'server_quorum.c',
     'services/heal_service.c',

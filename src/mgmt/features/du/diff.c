@@ -284,3 +284,13 @@ int du_diff_report(struct du_diff *diff, json_t *reply)
     field_put(reply, "changes", TAKE(rows));
     return ret;
 }
+
+int du_diff_each(struct du_diff *diff, du_path_fn *fn, void *arg)
+{
+    AUTO_FREE struct name **sorted = names_sort(diff);
+    int ret = sorted ? 0 : -ENOMEM;
+
+    for (size_t i = 0; ret == 0 && sorted[i]; i++)
+        ret = fn(path_of(diff, sorted[i]), sorted[i]->exists[OLDER], arg);
+    return ret;
+}

@@ -23,3 +23,6 @@ must_check int du_diff_move(struct du_diff *diff, const char *name);
 bool du_diff_has_path(const struct du_diff *diff);
 /* Call it once. Puts "changes" and their "count" into the reply; a long list is cut. -ENOMEM */
 must_check int du_diff_report(struct du_diff *diff, json_t *reply);
+/* Calls fn on each path that differs, in byte order, until it fails. Returns its error. */
+typedef int du_path_fn(const char *path, bool is_in_older, void *arg);
+must_check int du_diff_each(struct du_diff *diff, du_path_fn *fn, void *arg);

@@ -92,6 +92,7 @@ json_t *snapshot(const json_t *request, void *arg)
         { "release", snapshot_release, 0 },
         { "repair", snapshot_repair, 0 },
         { "restore", snapshot_restore, 0 },
+        { "restore-path", snapshot_restore_path, 0 },
         { "schedule", snapshot_schedule, 0 },
         { "status", snapshot_status, 0 },
     };

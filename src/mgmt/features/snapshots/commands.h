@@ -39,6 +39,7 @@ command_fn snapshot_create, snapshot_clone;               /* create.c */
 command_fn snapshot_activate, snapshot_deactivate;        /* activate.c */
 command_fn snapshot_delete;                               /* delete.c */
 command_fn snapshot_restore;                              /* restore.c */
+command_fn snapshot_restore_path;                         /* restore_path.c */
 command_fn snapshot_list, snapshot_info, snapshot_status; /* view.c */
 command_fn snapshot_config;                               /* limits.c */
 command_fn snapshot_schedule;                             /* schedule.c */

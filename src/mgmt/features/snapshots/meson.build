@@ -26,6 +26,7 @@ mgmt_sources += files(
     'repair/space.c',
     'repair/steps.c',
     'restore.c',
+    'restore_path.c',
     'retire.c',
     'schedule.c',
     'slot.c',

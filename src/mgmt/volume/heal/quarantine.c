@@ -9,12 +9,11 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "core/child.h"
-#include "core/process.h"
 #include "fop/quarantine.h"
 #include "mgmt/command/ask.h"
 #include "mgmt/command/progress.h"
 #include "mgmt/command/servers.h"
+#include "mgmt/process/restore_program.h"
 #include "mgmt/volume/commands.h"
 #include "rpc/command_watch.h"
 
@@ -32,14 +31,8 @@ enum {
 static int words_make(const struct paths *paths, const char *volume, const char *brick_path,
                       const json_t *files, json_t *words)
 {
-    json_t *fixed = json_pack("[o, s, o, s, o]",
-                              json_sprintf("%s/gluster-restore", paths->sbin_dir),
-                              paths->bind ? paths->bind : "localhost",
-                              json_sprintf("%u", paths->listen_port), volume,
-                              json_sprintf("%s/%s-restore.log", paths->log_dir, volume));
-    int failures = json_array_extend(words, fixed);
+    int failures = restore_words_add(paths, volume, words);
 
-    json_decref(fixed);
     for (size_t i = 0; i < json_array_size(files); i++) {
         const json_t *file = json_array_get(files, i);
         AUTO_FREE char *destination = NULL;
@@ -53,22 +46,6 @@ static int words_make(const struct paths *paths, const char *volume, const char 
         failures |= json_array_append_new(words, json_string_nocheck(destination));
     }
     return failures ? -ENOMEM : 0;
-}
-
-static int program_run(const json_t *words, int output)
-{
-    AUTO_FREE char **list = calloc(json_array_size(words) + 1, sizeof(*list));
-    pid_t pid;
-
-    if (!list)
-        return -ENOMEM;
-    for (size_t i = 0; i < json_array_size(words); i++)
-        list[i] = (char *)json_string_value(json_array_get(words, i));
-    int ret = process_spawn(&(struct process_program){ .words = list, .output = output }, &pid);
-    if (ret < 0)
-        return ret;
-    ret = child_await(pid, 0);
-    return MIN(ret, 0);
 }
 
 /* The errno of each file. Those that the program did not get to have none. */
@@ -104,7 +81,7 @@ json_t *quarantine_restore_here(const json_t *request, void *arg)
                          : words_make(&glusterd->paths, volume->name, volume->bricks[index].path,
                                       files, words);
     if (ret == 0)
-        ret = program_run(words, output);
+        ret = restore_program_run(&glusterd->paths, words, 0, output);
     if (ret < 0)
         return command_error(-1, -ret, "gluster-restore cannot be run: %s", strerror(-ret));
     return json_pack("{s:i, s:o}", "ret", 0, "results", results_read(output));

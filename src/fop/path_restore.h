@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* What glusterd and gluster-restore exchange to restore a path from a snapshot.
+ *
+ *     gluster-restore --snapshot SERVER PORT VOLUME LOG SNAPSHOT UNDO PATH DESTINATION OWNER
+ *
+ * SNAPSHOT and UNDO are volfile IDs. Only one of UNDO and DESTINATION is given; what is not given
+ * is "". The input has the paths that differ, in byte order: each is a mark, the path and a NUL.
+ * The output has at most one result for each. The exit status is 0 if it has reached the end;
+ * otherwise the last result may say why not. */
+#pragma once
+
+#include <errno.h>
+#include <stdint.h>
+
+#define PATH_RESTORE_WORD "--snapshot"
+
+enum {
+    PATH_IS_SAVED = '=', /* the snapshot has it */
+    PATH_IS_NEW = '+',
+};
+
+enum { /* results beside other errnos */
+    PATH_UNCHANGED = 0,
+    PATH_RESTORED = -1,
+    PATH_LOCKED = EAGAIN,
+    PATH_OUTDATED = ESTALE,     /* UNDO lacks its present state */
+    PATH_SHARED = ETOOMANYREFS, /* it would be parted from a hard link outside */
+    PATH_NEEDED = ECANCELED,    /* a former name of it has not been restored */
+};
+
+struct path_result {
+    uint32_t offset; /* of the mark in the input */
+    int32_t result;
+};

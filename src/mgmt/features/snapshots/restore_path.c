@@ -1,0 +1,395 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+/* snapshot restore of a path. It takes an undo snapshot, compares the two, and has gluster-restore
+ * change the paths that differ. It keeps no state, so repeating it completes it. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+
+#include "core/escape.h"
+#include "fop/path_restore.h"
+#include "job/job.h"
+#include "mgmt/command/progress.h"
+#include "mgmt/config/volume.h"
+#include "mgmt/features/du/du.h"
+#include "mgmt/features/snapshots/commands.h"
+#include "mgmt/features/snapshots/diff.h"
+#include "mgmt/features/snapshots/hold.h"
+#include "mgmt/process/restore_program.h"
+#include "rpc/human.h"
+#include "rpc/json_name.h"
+
+enum {
+    POLL_MS = 50,
+    PROBLEMS_SHOWN = 100,
+};
+
+static const struct job_type restore_job = { .name = "snapshot-restore", .unit = "names" };
+
+struct restoring {
+    struct glusterd *glusterd;
+    const json_t *request;
+    struct job job;
+    struct reading saved, undo;
+    json_t *undo_name, *warnings;
+    bool has_held;
+    char path[PATH_MAX], destination[PATH_MAX]; /* the second is "" for a restore in place */
+
+    char *list; /* the program's input */
+    size_t list_bytes, list_capacity, count;
+    bool lacks_top;
+    json_t *words;
+    int input, output, status;
+    bool has_ended;
+};
+
+static json_t *verb_run(const struct restoring *restoring, command_fn *verb, const char *name)
+{
+    json_auto_t *request = json_pack("{s:s, s:b}", "name", name, "force", true);
+
+    return verb(request, restoring->glusterd);
+}
+
+static json_t *failure_of(int ret)
+{
+    return ret < 0 ? command_error(-1, -ret, "%s", strerror(-ret)) : NULL;
+}
+
+/* --- before; these return the command's failure, or NULL -------------------------------------- */
+
+/* Retention would commit a file under its temporary name, and a squashed root cannot set owners. */
+static json_t *volume_check(const struct volume *volume)
+{
+    static const char *const obstacles[] = { "features.read-only", "features.worm",
+                                             "features.worm-file-level", "server.root-squash",
+                                             "server.all-squash" };
+
+    if (volume->status != VOLUME_STARTED)
+        return command_error(-1, ERROR_NOT_STARTED, "Volume %s is not started", volume->name);
+    for (size_t i = 0; i < ARRAY_SIZE(obstacles); i++)
+        if (volume_has(volume, obstacles[i]))
+            return command_error(-1, EPERM,
+                                 "A path cannot be restored while %s is on. Mount the snapshot, "
+                                 "and copy the files",
+                                 obstacles[i]);
+    return NULL;
+}
+
+static int path_append(const char *path, bool is_saved, void *arg)
+{
+    struct restoring *restoring = arg;
+    const size_t bytes = restoring->list_bytes + strlen(path) + 2;
+
+    if (bytes > restoring->list_capacity) {
+        char *list = realloc(restoring->list, 2 * bytes);
+        if (!list)
+            return -ENOMEM;
+        restoring->list = list;
+        restoring->list_capacity = 2 * bytes;
+    }
+    snprintf(restoring->list + restoring->list_bytes, bytes - restoring->list_bytes, "%c%s",
+             is_saved ? PATH_IS_SAVED : PATH_IS_NEW, path);
+    restoring->list_bytes = bytes;
+    restoring->count++;
+    restoring->lacks_top |= !is_saved && strcmp(path, restoring->path) == 0;
+    return 0;
+}
+
+static json_t *list_make(struct restoring *restoring, const struct volume *newer)
+{
+    AUTO(du_diff) diff = NULL;
+    json_auto_t *reply = reading_compare(&restoring->saved, newer,
+                                         field(restoring->request, "path"), &diff);
+
+    if (!step_succeeded(reply))
+        return TAKE(reply) ?: failure_of(-ENOMEM);
+    json_decref(restoring->warnings);
+    restoring->warnings = json_incref(json_object_get(reply, "warnings"));
+    restoring->list_bytes = restoring->count = 0;
+    const int ret = du_diff_each(diff, path_append, restoring);
+    return restoring->lacks_top ? command_error(-1, ENOENT, "The snapshot has no such path")
+                                : failure_of(ret);
+}
+
+/* A schedule, or the limit that the undo snapshot reaches, must not take the source away. The hold
+ * stays, because a restore may have to be repeated, and somebody else may rely on it. */
+static json_t *source_hold(struct restoring *restoring, const struct config *config)
+{
+    const struct snapshot *record = restoring->saved.record;
+
+    if (record->is_held || (!record->schedule && !limit_is_enabled(config, AUTO_DELETE)))
+        return NULL;
+    json_auto_t *reply = verb_run(restoring, snapshot_hold, record->name);
+    restoring->has_held = step_succeeded(reply);
+    return restoring->has_held ? NULL : TAKE(reply) ?: failure_of(-ENOMEM);
+}
+
+/* The random part tells apart two restores in one second. */
+static json_t *undo_take(struct restoring *restoring)
+{
+    uint16_t random;
+
+    env_random(&random, sizeof(random));
+    json_auto_t *request = json_pack("{s:o, s:s, s:s, s:b}", "name",
+                                     json_sprintf("before-restore-%04x", random), "volume",
+                                     restoring->saved.record->volume, "description",
+                                     "What the restore of a path has replaced", "force",
+                                     command_truth(restoring->request, "force"));
+    json_auto_t *reply = snapshot_create(request, restoring->glusterd);
+
+    if (!step_succeeded(reply))
+        return command_error(-1, EIO,
+                             "Nothing was changed, because the present state cannot be kept in a "
+                             "snapshot: %s",
+                             field(reply, "message"));
+    restoring->undo_name = json_incref(json_object_get(reply, "name"));
+    return reading_begin(&restoring->undo, restoring->glusterd, field(reply, "name"));
+}
+
+/* --- the program ------------------------------------------------------------------------------ */
+
+static json_t *volfile_id(const struct snapshot *record)
+{
+    return record ? json_sprintf("/snaps/%s/%s", record->name, record->volume) : json_string("");
+}
+
+static int program_prepare(struct restoring *restoring)
+{
+    const json_t *request = restoring->request;
+    json_auto_t *rest = json_pack("[o, o, o, o, o]", volfile_id(restoring->saved.record),
+                                  volfile_id(restoring->undo.record),
+                                  json_string_nocheck(restoring->path),
+                                  json_string_nocheck(restoring->destination),
+                                  field_is_known(request, "uid")
+                                      ? json_sprintf("%lld", field_number(request, "uid"))
+                                      : json_string(""));
+
+    restoring->words = json_pack("[s]", PATH_RESTORE_WORD);
+    if (restore_words_add(&restoring->glusterd->paths, restoring->saved.record->volume,
+                          restoring->words) < 0 ||
+        json_array_extend(restoring->words, rest) < 0)
+        return -ENOMEM;
+    if ((restoring->input = memfd_create("paths", MFD_CLOEXEC)) < 0 ||
+        (restoring->output = memfd_create("results", MFD_CLOEXEC)) < 0)
+        return -errno;
+    const ssize_t bytes = env_pwritev(restoring->input,
+                                      &(struct iovec){ restoring->list, restoring->list_bytes }, 1,
+                                      0, 0);
+    return bytes < 0 ? (int)bytes : (size_t)bytes == restoring->list_bytes ? 0 : -ENOMEM;
+}
+
+static void program_await(void *arg)
+{
+    struct restoring *restoring = arg;
+
+    restoring->status = restore_program_run(&restoring->glusterd->paths, restoring->words,
+                                            restoring->input, restoring->output);
+    restoring->has_ended = true;
+}
+
+/* It goes on if the command's caller has gone. */
+static int program_follow(struct restoring *restoring)
+{
+    struct fgroup group;
+    struct stat st;
+
+    fgroup_init(&group, 0);
+    const int ret = fgroup_start(&group, "gluster-restore", program_await, restoring);
+    while (ret == 0 && !restoring->has_ended) {
+        const size_t done = env_fstat(restoring->output, &st) < 0
+                                ? 0
+                                : MIN((size_t)st.st_size / sizeof(struct path_result),
+                                      restoring->count);
+        job_progress(&restoring->job, done, restoring->count);
+        (void)!progress_note("Restored %zu of %zu names", done, restoring->count);
+        env_sleep(POLL_MS * NS_PER_MS);
+    }
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    return ret ?: MIN(restoring->status, 0);
+}
+
+/* --- afterwards ------------------------------------------------------------------------------- */
+
+struct outcome {
+    long long restored, problems;
+    json_t *text; /* a line for each of the first problems */
+};
+
+static const char *reason_of(int result)
+{
+    switch (result) {
+    case PATH_LOCKED:
+        return "it is locked. Stop the program or guest that uses it";
+    case PATH_OUTDATED:
+        return "it has changed during the restore";
+    case PATH_SHARED:
+        return "it has a hard link outside the path. Restore a directory that has all its names";
+    case PATH_NEEDED:
+        return "it stays until its former name is restored";
+    case ENOENT:
+        return "its directory is missing";
+    case EEXIST:
+        return "the name is taken";
+    default:
+        return strerror(result);
+    }
+}
+
+static void problem_add(struct outcome *outcome, const char *path, int result)
+{
+    if (outcome->problems++ >= PROBLEMS_SHOWN)
+        return;
+    json_auto_t *name = name_to_json(path);
+    AUTO_FREE char *shown = escape(json_string_value(name) ?: "", escape_controls);
+    json_auto_t *before = outcome->text;
+    outcome->text = json_sprintf("%s\n  %.1000s: %s", json_string_value(before) ?: "", shown ?: "",
+                                 reason_of(result));
+}
+
+static struct outcome outcome_read(const struct restoring *restoring)
+{
+    struct outcome outcome = { 0 };
+    struct path_result one;
+
+    for (uint64_t at = 0;
+         env_preadv(restoring->output, &(struct iovec){ &one, sizeof(one) }, 1, at) == sizeof(one);
+         at += sizeof(one)) {
+        outcome.restored += one.result == PATH_RESTORED;
+        if (one.result > 0 && (size_t)one.offset + 1 < restoring->list_bytes)
+            problem_add(&outcome, restoring->list + one.offset + 1, one.result);
+        if (at % (4096 * sizeof(one)) == 0)
+            fiber_yield();
+    }
+    return outcome;
+}
+
+static json_t *success_of(const struct restoring *restoring, long long restored)
+{
+    const struct snapshot *record = restoring->saved.record;
+
+    return json_pack("{s:i, s:s, s:s, s:I, s:O*, s:O*}", "ret", 0, "name", record->name, "uuid",
+                     record->uuid, "restored", (json_int_t)restored, "undo", restoring->undo_name,
+                     "warnings", restoring->warnings);
+}
+
+/* An undo snapshot of nothing would only take space. */
+static void undo_drop(struct restoring *restoring)
+{
+    json_auto_t *name = TAKE(restoring->undo_name);
+
+    restoring->undo.has_activated = false;
+    if (name)
+        json_decref(verb_run(restoring, snapshot_delete, json_string_value(name)));
+}
+
+static json_t *program_run(struct restoring *restoring)
+{
+    const int ret = program_prepare(restoring) ?: program_follow(restoring);
+
+    if (ret < 0) {
+        undo_drop(restoring);
+        return command_error(-1, -ret, "gluster-restore cannot be run: %s", strerror(-ret));
+    }
+    const struct outcome outcome = outcome_read(restoring);
+    json_auto_t *problems = outcome.text;
+    if (restoring->status == 0 && outcome.restored + outcome.problems == 0)
+        undo_drop(restoring);
+    if (restoring->status == 0 && outcome.problems == 0)
+        return success_of(restoring, outcome.restored);
+    return json_pack(
+        "{s:i, s:i, s:o}", "ret", -1, "errno", EIO, "message",
+        json_sprintf("It has %s %s%s%s%s\n%s%s%s",
+                     restoring->status == 0 ? "restored" : "stopped after",
+                     human_count(outcome.restored, "name", "names").text,
+                     outcome.problems ? ". It has failed at " : "",
+                     outcome.problems ? human_count(outcome.problems, "name:", "names:").text : "",
+                     json_string_value(problems) ?: "",
+                     restoring->undo_name ? "Repeat the command to go on. Snapshot " : "",
+                     json_string_value(restoring->undo_name) ?: "",
+                     restoring->undo_name ? " has the state from before."
+                                          : "Give a destination that does not exist."));
+}
+
+/* --- the command ------------------------------------------------------------------------------ */
+
+static json_t *paths_parse(struct restoring *restoring)
+{
+    const char *destination = command_text(restoring->request, "to", NULL);
+    json_t *failure = du_path_refusal(field(restoring->request, "path"), restoring->path)
+                          ?: destination ? du_path_refusal(destination, restoring->destination)
+                                         : NULL;
+
+    if (!*restoring->path)
+        strcpy(restoring->path, "/");
+    if (destination && !*restoring->destination)
+        strcpy(restoring->destination, "/");
+    return failure;
+}
+
+static json_t *restoring_run(struct restoring *restoring)
+{
+    json_t *failure = paths_parse(restoring)
+                          ?: reading_begin(&restoring->saved, restoring->glusterd,
+                                           field(restoring->request, "name"));
+
+    if (failure)
+        return failure;
+    AUTO(config) config = pool_get(restoring->glusterd->pool);
+    const struct volume *volume = config_volume(config, restoring->saved.record->volume);
+    const bool is_in_place = !*restoring->destination;
+    failure = volume ? volume_check(volume) : failure_of(-ENOENT);
+    if (failure)
+        return failure;
+    job_begin(&restoring->job, &restore_job,
+              &(struct job_target){ .volume = volume->name,
+                                    .subject = restoring->saved.record->name });
+    failure = list_make(restoring, is_in_place ? volume : NULL);
+    if (!failure && restoring->count > 0)
+        failure = source_hold(restoring, config);
+    if (!failure && is_in_place && restoring->count > 0)
+        failure = undo_take(restoring) ?: list_make(restoring, restoring->undo.volume);
+    if (!failure && restoring->count > 0)
+        return program_run(restoring);
+    undo_drop(restoring);
+    return failure ?: success_of(restoring, 0);
+}
+
+static void hold_tell(json_t *reply, const char *name)
+{
+    json_auto_t *note = json_sprintf(
+        "Snapshot %s is now held. When you have finished, run 'gluster snapshot release %s'.", name,
+        name);
+
+    if (step_succeeded(reply))
+        json_array_append(json_object_get(reply, "warnings"), note);
+    else
+        field_put(reply, "message",
+                  json_sprintf("%s\n%s", field(reply, "message"), json_string_value(note) ?: ""));
+}
+
+json_t *snapshot_restore_path(const json_t *request, void *arg)
+{
+    AUTO_FREE struct restoring *restoring = calloc(1, sizeof(*restoring));
+
+    if (!restoring)
+        return NULL;
+    restoring->glusterd = arg;
+    restoring->request = request;
+    restoring->input = restoring->output = -1;
+    json_t *reply = restoring_run(restoring);
+    job_end(&restoring->job);
+    if (restoring->has_held)
+        hold_tell(reply, restoring->saved.record->name);
+    reading_end(&restoring->undo);
+    reading_end(&restoring->saved);
+    if (restoring->input >= 0)
+        env_close(restoring->input);
+    if (restoring->output >= 0)
+        env_close(restoring->output);
+    json_decref(restoring->words);
+    json_decref(restoring->warnings);
+    json_decref(restoring->undo_name);
+    free(restoring->list);
+    return reply;
+}

@@ -1,0 +1,292 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: LGPL-2.1-or-later
+"""`snapshot restore` of a path brings it back while the volume is in use, and loses nothing."""
+import concurrent.futures
+import fcntl
+import os
+import random
+import re
+import shutil
+import struct
+
+import support
+
+import cluster
+import harness
+import healing
+import schema
+import trees
+
+USER, COLLEAGUE = 4001, 4002
+VOLUMES = {"plain": ("distribute 3", {"features.trash": "on"}),
+           "sharded": ("2 x replica 3", {"features.shard": "on",
+                                         "features.shard-block-size": "4MB"}),
+           "dispersed": ("disperse 3 redundancy 1", {})}
+
+
+class Case:
+    """A directory of its own in a mounted volume."""
+
+    def __init__(self, site, volume, root, name):
+        self.site, self.test, self.volume, self.root = site, site.test, volume, root
+        self.path, self.dir, self.name = "/" + name, f"{root}/{name}", f"{volume}-{name}"
+        os.mkdir(self.dir)
+
+    def write(self, name, data=b"good", owner=0):
+        os.makedirs(os.path.dirname(path := f"{self.dir}/{name}"), exist_ok=True)
+        support.write_synced(path, data)
+        os.chown(path, owner, owner)
+        return path
+
+    def take(self):
+        self.site.take(self.name, self.volume)
+        return describe(self.dir)
+
+    def restore(self, *words, below="", name=None):
+        reply = self.site.json("restore", name or self.name, self.path + below, *words)
+        self.test.equal(schema.schema_errors("gluster", reply), [], "JSON")
+        return reply
+
+    def fails(self, text, words=""):
+        self.site.refuses(f"snapshot restore {self.name} {self.path}{words}", text)
+
+    def check(self, expected, what, root=None):
+        self.test.equal(trees.differences(describe(root or self.dir), expected), [], what)
+
+
+def describe(root):
+    """Instead of inode numbers, it says which names share one."""
+    tree, first = trees.snapshot(root, with_gfid=False), {}
+    for path, parts in sorted(tree.items()):
+        parts["ino"] = first.setdefault(parts["ino"], path)
+        if parts["mode"].startswith("04"):
+            del parts["mtime"]
+    return tree
+
+
+def a_tree_comes_back(case):
+    test, generator = case.test, random.Random(case.test.seed)
+    trees.fill_named(case.dir, "tree", generator, test.number(50, 300), with_acls=True)
+    image = case.write("image", generator.randbytes(5 * support.MIB))
+    healing.write(image, b"end", 40 * support.MIB)
+    for name in "was-file", "was-directory/inner/file", "one", "other", "moved/large":
+        case.write(name, name.encode())
+    outside = f"{case.root}/outside"
+    support.write_synced(outside, b"before")
+    older, moved = case.take(), os.stat(case.dir + "/moved/large").st_ino
+    trees.change(case.dir + "/tree", generator, test.number(30, 200))
+    stamp = os.stat(image).st_mtime_ns
+    healing.write(image, b"BAD", 4 * support.MIB + 1)
+    os.utime(image, ns=(stamp, stamp))
+    os.unlink(case.dir + "/was-file")
+    case.write("was-file/inner/new")
+    shutil.rmtree(case.dir + "/was-directory")
+    os.symlink("..", case.dir + "/was-directory")
+    for old, new in ("one", "swap"), ("other", "one"), ("swap", "other"), ("moved", "elsewhere"):
+        os.rename(f"{case.dir}/{old}", f"{case.dir}/{new}")
+    os.utime(case.dir + "/elsewhere/large", (1, 1))
+    support.write_synced(outside, b"after")
+    newer, names = describe(case.dir), os.listdir(case.root)
+    undo = case.restore()["undoSnapshot"]
+    case.check(older, "it equals the snapshot")
+    test.equal(os.stat(case.dir + "/moved/large").st_ino, moved, "what has moved is not copied")
+    test.check(os.stat(image).st_blocks * 512 < 10 * support.MIB, "holes stay holes")
+    test.equal((healing.read(outside), os.listdir(case.root)), (b"after", names), "the outside")
+    again = case.restore()
+    test.equal((again["restored"], again["undoSnapshot"]), (0, None), "a second run")
+    case.restore(name=undo)
+    case.check(newer, "the restore is undone")
+    case.restore("to", "/copy")
+    case.check(older, "a copy under another name", case.root + "/copy")
+    case.fails("the name is taken", " to /copy")
+    case.check(newer, "which leaves the original alone")
+    row, = case.site.json("info", case.name)["details"]
+    test.equal((row["active"], row["held"]), (False, False), "the snapshot is as it was")
+
+
+def only_what_differs_is_written(case):
+    paths = [case.write(str(number)) for number in range(20)]
+    older, numbers = case.take(), [os.stat(path).st_ino for path in paths]
+    healing.write(paths[0], b"BAD", 0)
+    healing.write(paths[1], b"BAD", 0)
+    os.chmod(paths[2], 0o777)
+    case.test.equal(case.restore(below="/0")["restored"], 1, "one file")
+    text = case.site.snapshot("restore", case.name, case.path)
+    case.test.check(f"changed  root       {case.path}/1\n" in text and "2 names restored" in text,
+                    "it says what it changes: " + text)
+    case.check(older, "the directory")
+    case.test.equal([os.stat(path).st_ino for path in paths[2:]], numbers[2:], "the same inodes")
+    case.write("new")
+    case.fails("The snapshot has no such path", "/new")
+    case.fails("without '..'", "/..")
+
+
+def one_owners_files(case):
+    own, others = case.write("own", owner=USER), case.write("others", owner=COLLEAGUE)
+    case.take()
+    os.rename(own, own + ".locked")
+    for path in own + ".locked", others:
+        healing.write(path, b"BAD!", 0)
+    case.write("later", owner=COLLEAGUE)
+    case.restore("owner", f"+{USER}")
+    case.test.equal({name: healing.read(f"{case.dir}/{name}") for name in os.listdir(case.dir)},
+                    {"own": b"good", "others": b"BAD!", "later": b"good"}, "the files")
+
+
+def auto_delete_spares_the_source(case):
+    path = case.write("file")
+    older = case.take()
+    healing.write(path, b"BAD!", 0)
+    case.site.snapshot("config", "snap-max-soft-limit", "1")
+    case.site.snapshot("config", case.volume, "snap-max-hard-limit", "2")
+    case.site.snapshot("config", "auto-delete", "enable")
+    text = case.site.snapshot("restore", case.name, case.path)
+    case.site.snapshot("config", "auto-delete", "disable")
+    case.check(older, "the file")
+    case.test.check(f"run 'gluster snapshot release {case.name}'" in text, text)
+    healing.write(path, b"BAD!", 0)
+    case.fails("Nothing was changed, because the present state cannot be kept")
+    case.site.snapshot("release", case.name)
+    case.site.snapshot("config", case.volume, "snap-max-hard-limit", "256")
+    case.test.check("<opRet>0" in case.site.here.gluster("--xml", "snapshot", "restore", case.name,
+                                                         case.path), "XML")
+
+
+def locks_are_respected(case):
+    paths = [case.write(name) for name in ("guest", "flocked", "free")]
+    older = case.take()
+    for path in paths:
+        healing.write(path, b"BAD!", 0)
+    with open(paths[0], "r+b") as guest, open(paths[1], "rb") as flocked, \
+            open(case.write("new"), "r+b") as new:
+        fcntl.fcntl(guest, fcntl.F_OFD_SETLK, struct.pack("hhqqi", fcntl.F_RDLCK, 0, 101, 1, 0))
+        fcntl.flock(flocked, fcntl.LOCK_SH)
+        fcntl.lockf(new, fcntl.LOCK_EX)
+        case.fails("restored 1 name. It has failed at 3 names")
+        case.fails("guest: it is locked")
+    case.test.equal(list(map(healing.read, paths)), [b"BAD!", b"BAD!", b"good"], "the files")
+    case.restore()
+    case.check(older, "without the locks")
+
+
+def links_that_lead_outside(case):
+    for name in "damaged", "deleted":
+        os.link(case.write("inner/" + name), f"{case.dir}/{name}")
+    os.link(case.write("inner/trashed"), case.dir + "/trashed")
+    case.write("inner/moved")
+    older = case.take()
+    healing.write(case.dir + "/damaged", b"BAD!", 0)
+    for name in "inner/deleted", "inner/trashed", "trashed":
+        os.unlink(f"{case.dir}/{name}")
+    os.rename(case.dir + "/inner/moved", case.dir + "/moved")
+    case.fails("damaged: it has a hard link outside the path", "/inner")
+    case.test.equal([os.stat(f"{case.dir}/inner/{name}").st_nlink
+                     for name in ("damaged", "deleted", "trashed", "moved")], [2, 2, 1, 1], "links")
+    case.test.equal(healing.read(case.dir + "/damaged"), b"BAD!", "the outside is untouched")
+    case.restore()
+    case.check(older, "with all names inside")
+
+
+def retention_is_respected(case):
+    case.site.here.gluster("volume", "set", case.volume, "features.immutable-files", "on")
+    path = case.write("file")
+    case.take()
+    healing.write(path, b"BAD!", 0)
+    os.setxattr(path, "trusted.file-flags", b"i")
+    case.fails("file: Operation not permitted")
+    case.site.here.gluster("volume", "set", case.volume, "features.worm", "on")
+    case.fails("while features.worm is on")
+    case.site.here.gluster("volume", "set", case.volume, "features.worm", "off")
+    case.test.equal((os.listdir(case.dir), healing.read(path)), (["file"], b"BAD!"), "the file")
+
+
+def damage_large_file(case, mib):
+    path = case.write("large", os.urandom(mib * support.MIB), USER)
+    older = case.take()
+    support.write_synced(path, b"short")
+    case.write("new")
+    return older, describe(case.dir)
+
+
+def a_quota_stops_it(case):
+    def quota(*words):
+        case.site.here.gluster("volume", "quota", case.volume, *words)
+
+    older, newer = damage_large_file(case, 40)
+    quota("enable")
+    quota("limit-usage", case.path, "5MB")
+    case.site.await_true(lambda: "N/A" not in case.site.here.gluster(
+        "volume", "quota", case.volume, "list"), "the usage is counted")
+    case.fails("large: Disk quota exceeded")
+    case.check(newer, "nothing is lost")
+    quota("disable")
+    case.restore()
+    case.check(older, "without the limit")
+
+
+def a_full_disk_stops_it(case):
+    older, newer = damage_large_file(case, 200)
+    for disk in case.site.disks:
+        assert os.path.ismount(disk.dir) and "/dev/loop" in case.test.run(
+            ["findmnt", "-no", "SOURCE", disk.dir]).text
+        free = os.statvfs(disk.dir)
+        with open(disk.dir + "/filler", "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, free.f_bavail * free.f_frsize - 45 * support.MIB)
+    case.fails("large: No space left on device")
+    case.check(newer, "nothing is lost")
+    for disk in case.site.disks:
+        os.unlink(disk.dir + "/filler")
+    case.site.await_true(lambda: case.site.here.try_gluster(
+        "snapshot", "restore", case.name, case.path).status == 0, "with space again")
+    case.check(older, "it is restored")
+
+
+def interrupt(case, action):
+    """Calls `action` while the large file is being copied. Returns the command's result."""
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        command = threads.submit(case.site.here.try_gluster, "snapshot", "restore", case.name,
+                                 case.path)
+        case.test.await_true(lambda: any(name.startswith(".gluster-restore-")
+                                         for name in os.listdir(case.dir)), "a copy", pause_s=0.002)
+        action()
+        return command.result()
+
+
+def it_goes_on_after_a_crash(case):
+    older, _ = damage_large_file(case, 100)
+    result = interrupt(case, lambda: cluster.kill(case.site.here.pids("--snapshot")))
+    case.test.check(result.status != 0 and "It has stopped" in result.text, result.text)
+    case.test.equal(healing.read(case.dir + "/large"), b"short", "no half of a file")
+    case.restore()
+    case.check(older, "the second run completes it")
+
+
+def a_change_during_the_restore_stays(case):
+    damage_large_file(case, 100)
+    result = interrupt(case, lambda: [case.write(name, b"later") for name in ("new", "large")])
+    case.test.equal(result.text.count("it has changed during the restore"), 2, result.text)
+    case.test.equal({name: healing.read(f"{case.dir}/{name}") for name in os.listdir(case.dir)},
+                    {"new": b"later", "large": b"later"}, "the files")
+
+
+CASES = [a_tree_comes_back, only_what_differs_is_written, one_owners_files, locks_are_respected,
+         links_that_lead_outside, retention_is_respected, a_quota_stops_it, a_full_disk_stops_it,
+         it_goes_on_after_a_crash, a_change_during_the_restore_stays, auto_delete_spares_the_source]
+
+
+def main(test):
+    site = support.Site(test, 3, 2048)
+    for volume, (volume_type, options) in VOLUMES.items():
+        cases = [case for case in CASES if re.search(test.args.cases, f"{volume}:{case.__name__}")]
+        if not cases:
+            continue
+        site.volume(volume, volume_type, options)
+        root = site.mount(volume).dir
+        for case in cases:
+            with test.step(f"{volume}: {case.__name__.replace('_', ' ')}", limit=300):
+                case(Case(site, volume, root, case.__name__))
+            site.snapshot("delete", "all")
+
+
+if __name__ == "__main__":
+    harness.main(main, __doc__, lambda parser: parser.add_argument("--cases", default=""))
