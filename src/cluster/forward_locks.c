@@ -330,8 +330,8 @@ static int take_on_quorum(struct taking *taking, struct cluster_inode *state, bo
     return *ret_hides_loss ? -ENOTCONN : ret;
 }
 
-/* Whether the owner's other fcntl locks stand, but have yet to reach a member. That brick would take
- * it for a newcomer to a mapped file (features/locks/mapped.c). */
+/* Whether the owner's other fcntl locks stand, but have yet to reach a member. That brick would
+ * take it for a newcomer to a mapped file (features/locks/mapped.c). */
 static bool is_catching_up(const struct cluster_view *view, const struct lk_args *in)
 {
     struct lock_row any = lock_row_of(&view->call, in);

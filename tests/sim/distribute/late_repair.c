@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* cluster/distribute: a client completes a directory's rename, its own or one that it has found half
- * done. A RENAME is delayed while bricks restart and another client looks up the other name. Then
- * the first client dies. One name must remain.
+/* cluster/distribute: a client completes a directory's rename, its own or one that it has found
+ * half done. A RENAME is delayed while bricks restart and another client looks up the other name.
+ * Then the first client dies. One name must remain.
  *
  *     sim-distribute-late-repair FIRST COUNT     runs seeds; with one number, traces that seed */
 #include "volume.h"
