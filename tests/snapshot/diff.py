@@ -80,7 +80,7 @@ def moving_the_data_changes_nothing(site, name, width):
     site.take(before := name + "-still", name)
     site.snapshot("activate", before)
     bricks = site.bricks[name]
-    bricks[0].kill()
+    site.here.gluster("volume", "reset-brick", name, bricks[0].name, "start")
     trees.change(mount.dir + "/tree", generator, 25)
     newer = support.describe(mount.dir + "/tree")
     expected = changes(site, before, "/tree")
