@@ -114,8 +114,10 @@ static bool find(const struct block *block, brick_set pool, proof_fn *proof)
     return false;
 }
 
-/* Programs may have read a good preferred replica, so nothing outvotes it. Current fragments are
- * of one state, so a guess is ruled out where they could have confirmed it. */
+/* Programs may have read a good preferred replica, so readers get nothing else. But its disk may
+ * have lost a write with its checksum, so a repair leaves the others their vote in the heal.
+ * Current fragments are of one state, so a guess is ruled out where they could have confirmed it.
+ */
 static bool block_settle(const struct block *block)
 {
     const struct settlement *span = block->span;
@@ -124,6 +126,10 @@ static bool block_settle(const struct block *block)
     const bool may_guess = span->may_guess &&
                            (!span->derive || bricks_count(current) == span->needed);
 
+    if (span->keeps_majority && find(block, current, has_spare_vote))
+        return true;
+    if (span->keeps_majority && !span->may_guess && block->doubtful & span->current)
+        return false; /* the missing brick may confirm it */
     return (!span->derive && find(block, block->good & span->preferred, is_taken)) ||
            find(block, current, has_spare_vote) ||
            find(block, block->good & span->current, is_taken) ||
@@ -144,6 +150,16 @@ static struct block_report report_of(const struct readv_reply *reply, size_t ind
         return (struct block_report){ BLOCK_BAD, SUM_NONE };
     memcpy(&report, (const char *)value->data + index * sizeof(report), sizeof(report));
     return (struct block_report){ be32toh(report.verdict), be32toh(report.sum) };
+}
+
+bool stored_read_is_usable(const struct readv_reply *reply)
+{
+    for (size_t i = 0; i < blocks_up_to(reply->payload.bytes); i++) {
+        const uint32_t verdict = report_of(reply, i).verdict;
+        if (verdict != BLOCK_GOOD && verdict != BLOCK_DOUBTFUL)
+            return false;
+    }
+    return true;
 }
 
 static void block_survey(struct block *block, const struct fanout *fan, const uint8_t *copies)

@@ -24,6 +24,7 @@ struct settlement {
     brick_set stale;
     brick_set witnesses; /* stale replicas of which any majority of the set has each synced byte */
     bool may_guess;      /* a doubtful copy counts even if nothing confirms it */
+    bool keeps_majority; /* replicas that agree keep their bytes, even against a preferred one */
 
     /* Results. Masks have a bit for each block of the span. */
     uint32_t bytes; /* fewer than requested at the end of a replica */
@@ -38,3 +39,6 @@ struct settlement {
 must_check int span_settle(struct settlement *span);
 void settlement_fini(struct settlement *span) nowait;
 #define SETTLEMENT __attribute__((cleanup(settlement_fini))) struct settlement
+
+/* For a READ with BITROT_AS_STORED_KEY: whether every block is good or only doubtful. */
+bool stored_read_is_usable(const struct readv_reply *reply) nowait;

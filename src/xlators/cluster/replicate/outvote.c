@@ -5,6 +5,7 @@
  * vote may be left out. It ends at an error, or when the application has waited too long. */
 #include <fcntl.h>
 
+#include "cluster/settle.h"
 #include "cluster/witnesses.h"
 #include "xlators/cluster/replicate/burst.h"
 
@@ -42,13 +43,19 @@ static void changes_find(const struct vote *vote, struct range_map *changed)
 
 static int pages_copy(struct vote *vote, unsigned source, uint64_t offset, uint32_t pages)
 {
+    AUTO(dict) xdata = dict_new();
     const struct readv_args from = { .fd = vote->fd,
                                      .offset = offset,
-                                     .size = pages * WITNESS_PAGE };
-    AUTO(fanout) read = view_fanout(vote->view, BRICK_BIT(source), FOP_READV, &from);
+                                     .size = pages * WITNESS_PAGE,
+                                     .xdata = xdata };
 
+    if (!xdata || dict_set_int(xdata, BITROT_AS_STORED_KEY, 1) < 0)
+        return -ENOMEM;
+    AUTO(fanout) read = view_fanout(vote->view, BRICK_BIT(source), FOP_READV, &from);
     if (!legs_succeeded(read))
         return legs_error(read, BRICK_BIT(source));
+    if (!stored_read_is_usable(&read->leg[source].reply.readv))
+        return 0;
     const struct writev_args to = { .fd = vote->fd,
                                     .offset = offset,
                                     .flags = O_WRONLY,
@@ -67,13 +74,14 @@ static brick_set outvoting(const struct vote *vote, const struct witnesses *witn
     return witnesses_holding(witnesses, page) & ~majority & BRICK_BIT(vote->winner) ? majority : 0;
 }
 
-/* Returns 1 unless the file ends in the window. */
+/* Returns 1 unless the file ends in the window. Synced data may have a stale checksum by now. */
 static int window_vote(struct vote *vote, uint64_t offset)
 {
     const struct cluster *cluster = vote->view->cluster;
     WITNESSES witnesses = { 0 };
     int ret = witnesses_init(&witnesses, &vote->view->call, cluster->count, vote->fd, offset,
-                             WINDOW_BYTES);
+                             WINDOW_BYTES)
+                  ?: dict_set_int(witnesses.args.xdata, BITROT_AS_STORED_KEY, 1);
 
     for_each_brick(i, ret == 0 ? vote->voters : 0)
         witnesses_ask(&witnesses, i, cluster->xl->children[i], vote->view->link[i].connection);

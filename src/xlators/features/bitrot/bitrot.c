@@ -95,7 +95,8 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
         return in->ipc.op == BITROT_LIST ? serve_list(bitrot, reply)
                                          : repair_serve(bitrot, &in->ipc, reply);
     }
-    if (op == FOP_RCHECKSUM) /* or heal would take a lost block for equal to a hole */
+    /* Unverified, a lost block would look to a heal like a hole. */
+    if (op == FOP_RCHECKSUM && !dict_get(in->rchecksum.xdata, BITROT_AS_STORED_KEY))
         return range_verify(bitrot, in->rchecksum.fd->inode, in->rchecksum.offset,
                             in->rchecksum.size)
                    ?: fop_call(first_child(xl), call, op, args, reply);

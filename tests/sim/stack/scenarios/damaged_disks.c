@@ -215,8 +215,8 @@ static void a_drain_leaves_damage_behind(void)
 static void a_lost_write_before_a_power_cut_loses_to_two_copies(void)
 {
     volume_begin();
-    if (count_data_bricks() == 2 || pool_volume()->redundancy == 1)
-        return; /* no second copy confirms the block */
+    if (count_data_bricks() == 2 || pool_volume()->disperse)
+        return; /* no vote follows the power cut */
     spoil(SIM_LOST_WRITE);
     pool_cut_power(NULL);
     pool_boot_again();

@@ -11,7 +11,8 @@ static int range_repair(struct heal *heal, uint64_t offset, uint32_t bytes, bric
 {
     struct cluster_view view = view_connected(heal->cluster, &heal->call);
     SETTLEMENT span = { .view = &view,
-                        .read = { .fd = heal->fd, .offset = offset, .size = bytes } };
+                        .read = { .fd = heal->fd, .offset = offset, .size = bytes },
+                        .keeps_majority = !trusted };
 
     for_each_brick(i, view.members)
         if (!(heal->up & BRICK_BIT(i)) || view.link[i].connection != heal->connection[i])

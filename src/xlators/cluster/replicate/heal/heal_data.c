@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "cluster/heal/heal_space.h"
+#include "cluster/settle.h"
 #include "core/env.h"
 #include "fop/cluster_keys.h"
 #include "fop/holes.h"
@@ -298,6 +299,28 @@ static int page_majority(const struct copy *copy, unsigned page)
     return -1;
 }
 
+/* Gives the source a page of the majority. That may be synced data with a stale checksum. */
+static int page_take(const struct copy *copy, unsigned voter, uint64_t offset, uint32_t bytes)
+{
+    struct heal *heal = copy->heal;
+    const struct copy back = { .heal = heal, .source = voter, .sinks = BRICK_BIT(copy->source) };
+    const struct readv_reply *page = &heal_reply(heal, voter)->readv;
+    AUTO(dict) xdata = dict_new();
+    int ret = xdata ? dict_set_int(xdata, BITROT_AS_STORED_KEY, 1) : -ENOMEM;
+
+    ret = ret
+              ?: heal_send(heal, BRICK_BIT(voter), FOP_READV, readv, .fd = heal->fd,
+                           .offset = offset, .size = bytes, .xdata = xdata);
+    if (ret < 0 || !stored_read_is_usable(page))
+        return ret;
+    for (uint32_t i = 0; i < page->payload.segs && ret == 0; i++) {
+        const struct iovec *part = &page->payload.iov[i];
+        ret = segment_store(&back, offset, part->iov_base, (uint32_t)part->iov_len);
+        offset += part->iov_len;
+    }
+    return ret;
+}
+
 /* After an interrupted write, the source first takes the pages on which it is outvoted. */
 static int range_outvote(const struct copy *copy, uint64_t offset, uint64_t end)
 {
@@ -312,23 +335,19 @@ static int range_outvote(const struct copy *copy, uint64_t offset, uint64_t end)
     AUTO(dict) xdata = dict_new();
     env_random(&seed, sizeof(seed));
     if (!xdata || dict_set_uint(xdata, BLOCK_SEED_KEY, seed) < 0 ||
-        dict_set_uint(xdata, BLOCK_SUMS_KEY, PAGE) < 0)
+        dict_set_uint(xdata, BLOCK_SUMS_KEY, PAGE) < 0 ||
+        dict_set_int(xdata, BITROT_AS_STORED_KEY, 1) < 0)
         return -ENOMEM;
     int ret = heal_send(heal, copy->voters | BRICK_BIT(copy->source), FOP_RCHECKSUM, rchecksum,
                         .fd = heal->fd, .offset = offset, .size = pages * PAGE, .xdata = xdata);
-    if (ret == -EIO || ret == -EREMOTEIO) /* a copy with a bad block leaves no majority */
+    if (ret == -EIO || ret == -EREMOTEIO) /* a copy that cannot be read leaves no majority */
         return 0;
     for (unsigned page = 0; page < pages && ret == 0; page++)
         winner[page] = (signed char)page_majority(copy, page);
-    for (unsigned page = 0; page < pages && ret == 0; page++, offset += PAGE) {
-        if (winner[page] < 0)
-            continue;
-        const struct copy back = { .heal = heal,
-                                   .source = (unsigned)winner[page],
-                                   .sinks = BRICK_BIT(copy->source),
-                                   .read_bytes = PAGE };
-        ret = range_copy(&back, offset, MIN(offset + PAGE, end));
-    }
+    for (unsigned page = 0; page < pages && ret == 0; page++, offset += PAGE)
+        if (winner[page] >= 0)
+            ret = page_take(copy, (unsigned)winner[page], offset,
+                            (uint32_t)MIN(end - offset, PAGE));
     return ret;
 }
 
