@@ -59,7 +59,8 @@ class Scene:
             self.write()
             clients = self.clients()
             return is_new(clients) and all(
-                (one["connected"], one["locks"]) == ("1", str(LIMIT)) for one in clients)
+                (one["connected"], one["locks"], one["wide-locks-now"]) == ("1", str(LIMIT), "0")
+                for one in clients)
 
         began = time.monotonic()
         self.test.await_true(has_all, "every brick has all locks", 300, 0.2)

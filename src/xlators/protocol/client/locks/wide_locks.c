@@ -70,6 +70,7 @@ void wide_locks_dump(struct remote *remote, struct dump *dump)
 {
     HOLD(&remote->mutex);
     dump_value(dump, "wide-locks", "%lu", (unsigned long)remote->wide.granted);
+    dump_value(dump, "wide-locks-now", "%lu", (unsigned long)remote->wide.count);
     dump_value(dump, "local-lock-answers", "%lu", (unsigned long)remote->wide.local_answers);
 }
 
