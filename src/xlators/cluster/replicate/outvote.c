@@ -44,10 +44,9 @@ static void changes_find(const struct vote *vote, struct range_map *changed)
 static int pages_copy(struct vote *vote, unsigned source, uint64_t offset, uint32_t pages)
 {
     AUTO(dict) xdata = dict_new();
-    const struct readv_args from = { .fd = vote->fd,
-                                     .offset = offset,
-                                     .size = pages * WITNESS_PAGE,
-                                     .xdata = xdata };
+    const struct readv_args from = {
+        .fd = vote->fd, .offset = offset, .size = pages * WITNESS_PAGE, .xdata = xdata
+    };
 
     if (!xdata || dict_set_int(xdata, BITROT_AS_STORED_KEY, 1) < 0)
         return -ENOMEM;
