@@ -171,7 +171,9 @@ static void block_survey(struct block *block, const struct fanout *fan, const ui
         block->right[i] = span->right[i] + block->at;
     for_each_brick(i, legs_succeeded(fan)) {
         const struct readv_reply *reply = &fan->leg[i].reply.readv;
-        if (reply->payload.bytes < block->at - start + block->bytes ||
+        /* A stale fragment may have missed a growth, which adds zeros. A sum must confirm them. */
+        const size_t least = span->derive && span->stale & BRICK_BIT(i) ? 1 : block->bytes;
+        if (reply->payload.bytes < block->at - start + least ||
             reply->payload.bytes > span->read.size)
             continue;
         const struct block_report report = report_of(reply, block->at / SUM_BLOCK_BYTES -

@@ -170,8 +170,11 @@ static void copy_piece(void *arg)
     const uint8_t *data = buf->data;
 
     heal_pace_count(piece->heal, bytes / disperse->data_count);
-    piece->ret = heal_fetch_confirmed(piece->heal, piece->burst, piece->offset, buf->data,
-                                      (uint32_t)bytes);
+    if (piece->sinks)
+        piece->ret = heal_fetch_confirmed(piece->heal, piece->burst, piece->offset, buf->data,
+                                          (uint32_t)bytes);
+    else /* the check before stale fragments are emptied */
+        piece->ret = stripes_fetch_current(piece->burst, piece->offset, buf->data, (uint32_t)bytes);
     for (size_t start = 0, stop = 0; piece->ret == 0 && start < bytes; start = stop) {
         const bool is_hole = is_zeros(data + start, MIN(page, bytes - start));
         while (stop < bytes && is_zeros(data + stop, MIN(page, bytes - stop)) == is_hole)

@@ -269,6 +269,7 @@ static int settled_decode(const struct disperse_burst *burst, struct stripe_read
         SETTLEMENT span = { .read = in };
         stripes_rank(burst, &view, &span);
         span.may_guess = true;
+        span.stale = read->shuns_stale ? 0 : span.stale;
         const int ret = span_settle(&span);
         if (ret < 0)
             return ret;
@@ -336,6 +337,16 @@ int stripes_fetch(struct disperse_burst *burst, struct call *caller, uint64_t of
     struct call reader = call_clone(caller);
     reader.times = 0;
     read.call = &reader;
+    return stripes_read(burst, &read);
+}
+
+int stripes_fetch_current(struct disperse_burst *burst, uint64_t offset, uint8_t *to,
+                          uint32_t bytes)
+{
+    struct payload payload = { 0 };
+    struct stripe_read read = { .offset = offset, .to = &payload, .shuns_stale = true };
+
+    payload_add_borrowed(&payload, to, bytes);
     return stripes_read(burst, &read);
 }
 

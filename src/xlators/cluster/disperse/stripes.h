@@ -36,6 +36,7 @@ struct stripe_read {
     struct fd *fd;     /* NULL: an anonymous one */
     uint64_t offset;   /* need not be aligned */
     const struct payload *to;
+    bool shuns_stale; /* -EIO if only a stale fragment can replace a bad block */
     struct iatt stat; /* result: of a fragment */
 };
 
@@ -47,6 +48,9 @@ must_check int stripes_read(struct disperse_burst *burst, struct stripe_read *re
 /* The same into memory, for this translator's own use. caller is tried if bricks refuse root. */
 must_check int stripes_fetch(struct disperse_burst *burst, struct call *caller, uint64_t offset,
                              uint8_t *to, uint32_t bytes);
+/* Likewise, and it succeeds only if the stale fragments are not needed. */
+must_check int stripes_fetch_current(struct disperse_burst *burst, uint64_t offset, uint8_t *to,
+                                     uint32_t bytes);
 /* Fills in all that the settling of fragments needs but `read`. The view gets the stale bricks. */
 void stripes_rank(const struct disperse_burst *burst, struct cluster_view *view,
                   struct settlement *span) nowait;
