@@ -224,15 +224,26 @@ def a_quota_stops_it(case):
     case.check(older, "without the limit")
 
 
+def fill(disk):
+    free = os.statvfs(disk.dir)
+    surplus = free.f_bavail * free.f_frsize - 45 * support.MIB
+    with open(disk.dir + "/filler", "ab") as file:
+        if surplus > support.MIB:
+            os.posix_fallocate(file.fileno(), file.tell(), surplus)
+
+
 def a_full_disk_stops_it(case):
     older, newer = damage_large_file(case, 200)
     for disk in case.site.disks:
         assert os.path.ismount(disk.dir) and "/dev/loop" in case.test.run(
             ["findmnt", "-no", "SOURCE", disk.dir]).text
-        free = os.statvfs(disk.dir)
-        with open(disk.dir + "/filler", "wb") as file:
-            os.posix_fallocate(file.fileno(), 0, free.f_bavail * free.f_frsize - 45 * support.MIB)
-    case.fails("large: No space left on device")
+        fill(disk)
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        refusal = threads.submit(case.fails, "large: No space left on device")
+        while concurrent.futures.wait([refusal], 0.05).not_done:
+            for disk in case.site.disks:    # the files of earlier cases are still being freed
+                fill(disk)
+        refusal.result()
     case.check(newer, "nothing is lost")
     for disk in case.site.disks:
         os.unlink(disk.dir + "/filler")
