@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "fop/keys.h"
+
 static const struct rule {
     const char *prefix;
     size_t prefix_bytes;
@@ -37,7 +39,7 @@ bool xattr_is_of_program(const char *name)
         const char *prefix;
         bool is_of_program;
     } prefixes[] = {
-        { "trusted.file-flags", false },
+        { FILE_FLAGS_XATTR, false },
         { "trusted.worm_", false },
         { "trusted.reten_state", false },
         { "trusted.start_time", false },
