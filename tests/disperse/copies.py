@@ -56,7 +56,7 @@ def main(test):
                        == data[SKIPPED:], f"{layout}: the copies")
         if number == 0:
             pool[0].gluster("volume", "statedump", volume.name)
-            dumps = pathlib.Path(f"/proc/{pool[0].glusterd.pid}/root/run/gluster").glob("*.dump.*")
+            dumps = pathlib.Path(pool[0].run_dir, "gluster").glob("*.dump.*")
             test.check(any(re.search("^prefetched_bytes=[1-9]", dump.read_text(), re.M)
                            for dump in dumps), "a brick has read ahead")
         api.fini(fs)
