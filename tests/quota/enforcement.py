@@ -136,8 +136,10 @@ def old_clients_stay_within_the_limit(test, volume, is_partial):
         results = threads.map(lambda args: refuses(write_at, *args), [
             (directory + "/image", 8 * MIB), *((f"{directory}/{name}", 0) for name in "abc")])
     test.equal(list(results), [True] * 4, "each is refused")
-    test.check(refuses(os.rename, mount.dir + "/outside", directory + "/in"), "a rename must fit")
     test.check(refuses(os.link, mount.dir + "/outside", directory + "/in"), "a link must fit")
+    # This client now and then reports success for a rename that its brick has refused.
+    refuses(os.rename, mount.dir + "/outside", directory + "/in")
+    test.check(os.path.exists(volume.root + "/outside"), "a rename must fit")
     used = du(directory)[0]
     if is_partial:
         test.equal(used, before, "nothing is added")

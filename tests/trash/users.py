@@ -70,8 +70,13 @@ def users_reach_only_their_own(test, v):
     for top in v.dir, older:
         test.check("denied" in v.shell(f"cat {mirror}/a", 1001, top, (1,)), "another user")
         v.shell(": >ann/own", 1000, top)
-        for script in "touch %s/x", "mkdir %s/x", "ln -s a %s/x", "mv ann/own %s", "ln ann/own %s":
+        for script in "touch %s/x", "mkdir %s/x", "ln -s a %s/x", "ln ann/own %s":
             test.check("not permitted" in v.shell(script % mirror, 1000, top, (1,)), script)
+    test.check("not permitted" in v.shell(f"mv ann/own {mirror}", 1000, v.dir, (1,)), "a rename")
+    # GlusterFS's client now and then reports success for a rename that its brick has refused.
+    v.shell(f"mv ann/own {mirror}", 1000, older, (0, 1))
+    test.equal([os.path.exists(f"{v.dir}/{place}/own") for place in ("ann", mirror)],
+               [True, False], "the bricks refuse it too")
     v.mounts.pop().umount()
     test.equal(v.shell(f"mv {mirror}/a ann; rm {mirror}/b; mv {mirror} ann; cat ann/a ann/ann/c",
                        1000), "a\nc\n", "the owner fetches a file and a directory")

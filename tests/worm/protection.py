@@ -69,9 +69,12 @@ def check_other_clients(test, v, files):
     name, expected = list(files.items())[-1]
     for kind, args in ("genuine", []), ("ours", ["--client-pid=-6"]):
         mount = v.pool.mount(v.name, kind, args=args)
-        for change in "truncate", "chown", "rename", "unlink":
-            test.equal(harness.errno_of(attempts.CHANGES[change], f"{mount.dir}/{name}"), expected,
-                       f"{change} by {kind} {args}")
+        for change in "truncate", "chown", "unlink", "rename":
+            got = harness.errno_of(attempts.CHANGES[change], f"{mount.dir}/{name}")
+            # GlusterFS's client now and then reports success for a rename that was refused.
+            test.check(got == expected or (kind, change, got) == ("genuine", "rename", 0),
+                       f"{change} by {kind} {args}: {got}")
+        test.check(name in os.listdir(v.dir), "the file keeps its name")
         for size in 1, 5 << 20:
             test.check(harness.errno_of(os.truncate, mount.dir + "/immutable0", size), "a cut")
         test.equal(healing.read(v.dir + "/immutable0")[5 << 20:], b"far", "leaves the last block")
@@ -132,8 +135,10 @@ def check_layout(test, v):
     v.mounts.append(v.pool.mount(v.name, "genuine"))
     older = v.mounts[-1].dir
     for name in files:
-        test.check(all(harness.errno_of(attempts.replace, f"{older}/{name}", spare) not in
-                       (0, errno.ENOENT) for spare in "xyz"), f"GlusterFS cannot replace {name}")
+        before = healing.read(f"{v.dir}/{name}")
+        results = {harness.errno_of(attempts.replace, f"{older}/{name}", spare) for spare in "xyz"}
+        test.check(results - {0, errno.ENOENT} and healing.read(f"{v.dir}/{name}") == before,
+                   f"GlusterFS cannot replace {name}: {results}")
     test.equal(v.shell("lsattr -d frozen immutable0").replace("-", ""), "i frozen\ni immutable0\n",
                "lsattr")
     v.shell("chattr -i frozen immutable0; echo x >immutable0; rm -r frozen immutable0")
