@@ -9,7 +9,7 @@ import dataclasses
 from .parts import Refused, levels_up_to
 
 CORES = 2
-CHECK_BUDGET, RELEASE_BUDGET = 1400, 9400
+CHECK_BUDGET, RELEASE_BUDGET = 1420, 9550
 RELEASE_BUILDS = 1500   # the four builds of jobs.BUILDS
 TIMED_SUFFIX = ", timed"
 
