@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""SQLite in WAL mode and LMDB run on two mounts at once while a brick restarts. A program
+"""SQLite in WAL mode, LMDB and numpy run on two mounts at once while a brick restarts. A program
 may be refused, but every commit stays."""
 import os
 import subprocess
@@ -9,7 +9,7 @@ import time
 import support
 
 COMMITS = 40
-PYTHON = "/usr/bin/python3"     # which has the distribution's lmdb
+PYTHON = "/usr/bin/python3"     # which has the distribution's lmdb and numpy
 LMDB = os.path.join(support.HERE, "..", "applications", "lmdb_accounts.py")
 SQLITE = """
 import contextlib, sqlite3, sys, time
@@ -22,6 +22,14 @@ while left:
             left -= 1
             time.sleep(0.02)
     time.sleep(0.05)
+"""
+NUMPY = """
+import numpy, sys, time
+rows = numpy.memmap(sys.argv[1], float, "r+").reshape(-1, 100)
+for _ in range(int(sys.argv[3])):
+    rows[int(sys.argv[2])::4] += 1
+    rows.flush()
+    time.sleep(0.02)
 """
 
 
@@ -52,5 +60,15 @@ def lmdb_keeps_its_commits(test, volume):
     test.equal(int(said), 4 * COMMITS, "the transfers")
 
 
+def numpy_keeps_its_rows(test, volume):
+    """Each page has rows of all four programs."""
+    paths = [volume.mount().path / "array" for _ in range(2)]
+    paths[0].write_bytes(bytes(200 * 100 * 8))
+    run_together(test, volume, [["-c", NUMPY, path, str(first), str(COMMITS)]
+                                for first, path in enumerate(paths * 2)])
+    values = memoryview((volume.mount().path / "array").read_bytes()).cast("d")
+    test.equal(set(values), {COMMITS}, "the numbers")
+
+
 if __name__ == "__main__":
-    support.main([sqlite_keeps_its_commits, lmdb_keeps_its_commits], __doc__)
+    support.main([sqlite_keeps_its_commits, lmdb_keeps_its_commits, numpy_keeps_its_rows], __doc__)

@@ -65,6 +65,22 @@ def flushes_on_one_mount_share_a_turn(test, volume):
     test.check(0 < turns <= allowed, f"{turns} turns, of {allowed:.0f} allowed")
 
 
+def a_lone_mount_writes_whole_pages(test, volume):
+    """As LMDB does it: the truncation costs the mount its lease on the pages that it has kept."""
+    if "disperse" in test.args.volume:
+        return
+    mount = volume.mount()
+    (mount.path / "lone").write_bytes(b"o" * 4 * PAGE)
+    for value in range(20):
+        with mapped(mount.path / "lone") as (fd, memory):
+            os.ftruncate(fd, 4 * PAGE)
+            for at in range(0, 4 * PAGE, PAGE):
+                memory[at] = value
+                memory.flush()
+    merges = support.counter(mount, "write_back_merges")
+    test.check(merges <= 20, f"{merges} of 80 write-backs were compared and merged")
+
+
 def a_mapping_keeps_what_others_write(test, volume):
     here, there = two_paths(volume, b"o" * 2 * PAGE)
     with mapped(here) as (fd, memory), open(there, "r+b", 0) as other:
@@ -164,7 +180,7 @@ def files_that_are_not_mapped_are_locked_by_range(test, volume):
 
 if __name__ == "__main__":
     support.main([alternate_rows_stay, flushes_on_one_mount_share_a_turn,
-                  a_mapping_keeps_what_others_write,
+                  a_lone_mount_writes_whole_pages, a_mapping_keeps_what_others_write,
                   a_page_without_a_copy_fails_only_in_a_conflict,
                   a_database_is_used_by_one_mount_at_a_time, the_rule_outlasts_the_bricks,
                   programs_can_take_turns, files_that_are_not_mapped_are_locked_by_range], __doc__)

@@ -413,6 +413,7 @@ static void fuse_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "init_flags", "0x%llx", (unsigned long long)fuse->flags);
     dump_value(dump, "sync_rings", "%llu", (unsigned long long)fuse->bell.rings);
     dump_value(dump, "write_back_turns", "%llu", (unsigned long long)fuse->pages.turns);
+    dump_value(dump, "write_back_merges", "%llu", (unsigned long long)fuse->pages.merges);
     dump_value(dump, "readers", "%u", fuse->device_count);
     dump_value(dump, "requests_running", "%u", fuse->running);
     dump_value(dump, "requests", "%llu", (unsigned long long)fuse->requests);

@@ -342,13 +342,15 @@ static bool is_unchanged_since_drop(const struct request *req, const struct page
 void pages_lock_end(const struct request *req, const struct handle *handle)
 {
     struct pages *pages = handle->pages.file;
-    const uint64_t now_ns = env_now_ns();
+    const uint64_t now_ns = env_now_ns(), notices = pages ? pages->watch.notices : 0;
 
     if (pages)
         shortened_remove_reader(pages, req->in.pid);
     if (is_unchanged_since_drop(req, pages))
         return;
     kernel_forget_range(req->fuse, handle->fd->inode, 0, 0);
-    if (pages)
-        pages->dropped_ns = now_ns;
+    if (!pages)
+        return;
+    pages->dropped_ns = now_ns;
+    pages->shared_memory.current_notices = notices;
 }

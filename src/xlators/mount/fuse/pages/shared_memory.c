@@ -79,8 +79,10 @@ void shared_memory_note_mark(struct handle *handle)
 
 bool shared_memory_is_exclusive(const struct handle *handle)
 {
-    return handle->pages.file->shared_memory.marks > 0 &&
-           handle->inode_state->crash.fcntl_range_count > 0;
+    const struct pages *pages = handle->pages.file;
+
+    return pages->shared_memory.marks > 0 && handle->inode_state->crash.fcntl_range_count > 0 &&
+           pages->shared_memory.current_notices == pages->watch.notices;
 }
 
 void shared_memory_release(const struct handle *handle)

@@ -14,6 +14,8 @@ struct shared_memory {      /* in struct pages. A new process finds all of it ou
     _Atomic unsigned marks; /* handles that have one */
     _Atomic unsigned looks; /* for a mapping */
     _Atomic uint64_t next_look_ns;
+    _Atomic uint64_t
+        current_notices; /* the watch's, when the pages were last known to be current */
 };
 
 /* Before a request for an fcntl lock or an unlock is noted. */
@@ -23,7 +25,7 @@ void shared_memory_unlock(struct fuse *fuse, const struct handle *handle);
 void shared_memory_note_write_back(const struct handle *handle) nowait;
 bool shared_memory_needs_mark(const struct fuse *fuse, const struct handle *handle) nowait;
 void shared_memory_note_mark(struct handle *handle) nowait;
-/* Whether no other mount can get a lock on the file now. */
+/* Whether no other mount can get a lock on the file now, and none has changed a cached page. */
 bool shared_memory_is_exclusive(const struct handle *handle) nowait;
 /* Before the handle's open stops counting. */
 void shared_memory_release(const struct handle *handle) nowait;

@@ -20,20 +20,43 @@ enum {
 
 /* --- turns ------------------------------------------------------------------------------------ */
 
-static int turn_lock(struct fuse *fuse, struct fd *fd, uint32_t type, struct cache_cover *cover)
+static int turn_send(struct fuse *fuse, struct fd *fd, uint32_t cmd, uint32_t type,
+                     struct cache_cover *cover)
 {
     struct call call = { .cover = cover };
     struct finodelk_reply out = { 0 };
 
     call_owner(&call, 1);
     const struct finodelk_args in = { .fd = fd,
-                                      .cmd = type == RANGE_UNLOCK ? LOCK_CMD_TRY : LOCK_CMD_WAIT,
+                                      .cmd = cmd,
                                       .type = type,
                                       .lock = { .type = type, .owner = call.owner },
                                       .domain = WRITE_BACK_DOMAIN };
     const int ret = fop_finodelk(fuse_child(fuse), &call, &in, &out);
     finodelk_reply_fini(&out);
     return ret;
+}
+
+/* A try goes to all bricks at once, and a wait to one after the other. */
+static int turn_lock(struct fuse *fuse, struct fd *fd, struct cache_cover *cover)
+{
+    const int ret = turn_send(fuse, fd, LOCK_CMD_TRY, RANGE_WRITE, cover);
+
+    return ret == -EAGAIN ? turn_send(fuse, fd, LOCK_CMD_WAIT, RANGE_WRITE, cover) : ret;
+}
+
+/* A mount's own changes can interrupt its lease. The bricks' stamps still tell who has written. */
+static bool stamps_are_unchanged(struct fuse *fuse, struct pages *pages, struct fd *fd)
+{
+    struct call call = { 0 };
+    struct kept_look look;
+    struct iatt stat;
+
+    kept_look_begin(pages, &call, &look);
+    const bool has_basis = look.before.stamps.count > 0 && !look.before.stamps.has_gap;
+    const bool has_stat = has_basis && child_stat(fuse, &call, fd->inode, NULL, &stat) == 0;
+    kept_look_end(&call, &look, has_stat ? &stat : NULL);
+    return look.bytes == KEPT_ALL;
 }
 
 /* A recall or a new session of a brick voids what the grant has told. */
@@ -52,7 +75,7 @@ static void turn_leave(struct fuse *fuse, struct write_backs *turn)
     if (--turn->users > 0 || !turn->locked)
         return;
     AUTO(fd) fd = TAKE(turn->locked);
-    (void)turn_lock(fuse, fd, RANGE_UNLOCK, NULL); /* it fails where the lock has ended */
+    (void)turn_send(fuse, fd, LOCK_CMD_TRY, RANGE_UNLOCK, NULL); /* fails if the lock has ended */
 }
 
 struct keeper {
@@ -106,9 +129,12 @@ static void turn_begin_locked(struct fuse *fuse, struct pages *pages, struct fd 
 
     turn->notices = pages->watch.notices;
     turn->sessions = fuse->xl->graph->brick_sessions;
-    turn->locked = turn_lock(fuse, fd, RANGE_WRITE, &cover) < 0 ? NULL : fd_ref(fd);
-    turn->is_unchanged = turn->locked && cover.unchanged_since_ns &&
-                         cover.unchanged_since_ns < dropped_ns;
+    turn->locked = turn_lock(fuse, fd, &cover) < 0 ? NULL : fd_ref(fd);
+    const bool was_leased = cover.unchanged_since_ns && cover.unchanged_since_ns < dropped_ns;
+    turn->is_unchanged = turn->locked &&
+                         (was_leased || (is_quiet && stamps_are_unchanged(fuse, pages, fd)));
+    if (turn->is_unchanged)
+        pages->shared_memory.current_notices = turn->notices;
     turn->begun_ns = env_now_ns();
     count_add(&fuse->pages.turns, 1);
     if (turn->locked && (turn->is_unchanged || is_quiet) && !gate_is_shut(fuse->xl->graph))
@@ -225,6 +251,8 @@ static struct byte_range run_next(const struct merge *merge, uint64_t from)
 
 static int range_write(const struct merge *merge, const uint8_t *data, struct byte_range range)
 {
+    struct call call = merge->req->call; /* several may be under way */
+
     while (range.start < range.end) {
         struct writev_args in = { .fd = merge->fd,
                                   .offset = merge->offset + range.start,
@@ -232,7 +260,7 @@ static int range_write(const struct merge *merge, const uint8_t *data, struct by
         struct writev_reply out = { 0 };
         payload_add_borrowed(&in.payload, (void *)(uintptr_t)(data + range.start),
                              (uint32_t)(range.end - range.start));
-        const int ret = fop_writev(fuse_child(merge->req->fuse), &merge->req->call, &in, &out);
+        const int ret = fop_writev(fuse_child(merge->req->fuse), &call, &in, &out);
         *merge->stat = out.poststat;
         payload_fini(&in.payload);
         writev_reply_fini(&out);
@@ -259,22 +287,41 @@ static int span_write(struct merge *merge)
     return range_write(merge, merge->stored, span);
 }
 
+struct run_write {
+    const struct merge *merge;
+    struct byte_range run;
+    int ret;
+};
+
+static void run_write(void *arg)
+{
+    struct run_write *write = arg;
+
+    write->ret = range_write(write->merge, write->merge->after, write->run);
+}
+
 static int changes_write(struct merge *merge)
 {
+    struct run_write writes[RUNS_MAX];
+    struct fgroup group;
     unsigned count = 0;
+    int ret = 0;
 
     for_each_run(run, merge)
     {
-        if (++count > RUNS_MAX)
+        if (count == RUNS_MAX)
             return span_write(merge);
+        writes[count++] = (struct run_write){ merge, run, 0 };
     }
-    for_each_run(run, merge)
-    {
-        const int ret = range_write(merge, merge->after, run);
-        if (ret < 0)
-            return ret;
-    }
-    return 0;
+    fgroup_init(&group, 0);
+    for (unsigned i = 0; i < count; i++)
+        if (fgroup_start(&group, "fuse write-back", run_write, &writes[i]) < 0)
+            run_write(&writes[i]);
+    fgroup_wait(&group, NULL, NULL);
+    fgroup_fini(&group);
+    for (unsigned i = 0; i < count; i++)
+        ret = ret ?: writes[i].ret;
+    return ret;
 }
 
 /* The copies are taken before the file is read, so it has every write that they have. */
@@ -326,5 +373,6 @@ int write_back_merge(struct request *req, struct fd *fd, uint32_t flags, struct 
 
     if (!before || !stored || !pages)
         return -ENOMEM;
+    count_add(&req->fuse->pages.merges, 1);
     return merge_run(&merge, handle_of(in->fh)->pages.file) ?: (int)in->size;
 }

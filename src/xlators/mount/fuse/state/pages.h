@@ -31,6 +31,7 @@ struct pages_mount {
     transient struct lock_files lock_files;
     transient struct copy_store *copies; /* see pages/copies.h; may be NULL */
     transient _Atomic uint64_t turns;    /* counts those of pages/write_back.h */
+    transient _Atomic uint64_t merges;   /* and the write-backs that were not written whole */
 };
 
 struct pages_inode {
