@@ -20,6 +20,7 @@ import harness
 import machine
 
 CACHE = "/var/cache/mortar/storage-guest"
+KERNELS = {"12": CACHE, "13": CACHE + "/trixie"}     # of Debian; the second has no ZFS
 METHODS = "/mortar/libexec/glusterd-snapshot-methods"
 MEMORY = "1536M"
 DISK_BYTES = 2 << 30
@@ -71,10 +72,10 @@ def make_disk(path):
         disk.truncate(DISK_BYTES)
 
 
-def prepare(home, script, programs=()):
+def prepare(home, script, programs=(), kernel=CACHE):
     """Returns QEMU's arguments."""
     root = home + "/root"
-    shutil.copytree(CACHE + "/modules", root + "/modules")
+    shutil.copytree(kernel + "/modules", root + "/modules")
     shutil.copy(CACHE + "/bin/busybox", root)
     harness.write_text(root + "/init", INIT)
     harness.write_text(root + "/script", script)
@@ -84,7 +85,7 @@ def prepare(home, script, programs=()):
     subprocess.run("chmod +x init; find . | ./busybox cpio -o -H newc >../initrd; cd ..;"
                    "mkfs.ext4 -q vdd 512m", shell=True, cwd=root,
                    check=True, capture_output=True)
-    words = ["-kernel", CACHE + "/vmlinuz", "-initrd", home + "/initrd", "-nic", "none", "-append",
+    words = ["-kernel", kernel + "/vmlinuz", "-initrd", home + "/initrd", "-nic", "none", "-append",
              "console=ttyS0 loglevel=1 panic=-1 mitigations=off init_on_alloc=0 cryptomgr.notests "
              "no_timer_check "
              "tsc=reliable " + machine.LSM]
@@ -96,8 +97,9 @@ def prepare(home, script, programs=()):
 
 
 class Server(machine.Console):
-    def __init__(self, test, programs=()):
-        self.test, self.arguments = test, prepare(test.fresh_dir("machine"), COMMANDS, programs)
+    def __init__(self, test, programs=(), kernel=CACHE):
+        self.test = test
+        self.arguments = prepare(test.fresh_dir("machine"), COMMANDS, programs, kernel)
         self.boot()
 
     def boot(self):
@@ -164,12 +166,12 @@ class Server(machine.Console):
                              finding["fix"] + " clears it")
 
 
-def run_cases(test, set_up, cases, programs=()):
-    if not (shutil.which("qemu-system-x86_64") and os.path.isdir(CACHE)):
+def run_cases(test, set_up, cases, programs=(), kernel=CACHE):
+    if not (shutil.which("qemu-system-x86_64") and os.path.isdir(kernel)):
         test.skip("no qemu-system-x86_64, or scripts/build-storage-guest has not run")
         test.args.only.unmatched.clear()
         return
-    with Server(test, programs) as server:
+    with Server(test, programs, kernel) as server:
         with test.step("the disks", LIMIT_S):
             server.run_all(set_up)
         for case in cases:

@@ -12,6 +12,8 @@ import selection
 SET_UP = """mkfs.ext4 -q /dev/vda1; mkdir -p /disk
 mount -t ext4 -o noinit_itable,commit=600 /dev/vda1 /disk
 glusterd"""
+MAPPER = ("import mmap, os, sys, time; m = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 0); "
+          "m[:] = b'm' * len(m); os.mkdir(sys.argv[2]); time.sleep(9999)")
 
 
 def the_flusher_causes_no_flush(test, server):
@@ -37,13 +39,43 @@ def both_calls_wait(test, server):
         server.run(f"kill -STOP $brick; {{ {command} & }}")
         server.holds("sleep 3; kill -0 $!", command + " waits for the brick")
         server.run("kill -CONT $brick; wait $!")
-    server.run("seq 1000 >/mnt/v/last; sync -f /mnt/v")
+
+
+def open_files_and_mappings_survive(test, server):
+    """Each mount has a disk of its own, so that one sync cannot stand in for the other."""
+    disks = {"remote": "vdb1", "local": "vdc1"}
+    for name, disk in disks.items():
+        server.run(f"mkfs.ext4 -q /dev/{disk}; mkdir /{disk}; "
+                   f"mount -t ext4 -o noinit_itable,commit=600 /dev/{disk} /{disk}")
+        server.run(f"gluster volume create {name} s1:/{disk}/brick && gluster volume start {name}")
+        server.run(f"mkdir -p /mnt/{name} && MORTAR_SAME_HOST={'on' if name == 'local' else 'off'} "
+                   f"glusterfs -s s1 --volfile-id={name} /mnt/{name}")
+    server.run("mkdir /container; exec 6>/mnt/remote/open 7>/mnt/local/open")
+    for fd, name in enumerate(disks, 6):
+        server.run(f"head -c 9000 /dev/zero >/mnt/{name}/mapped; sync -f /mnt/{name}")
+        server.run(f"python3 -Sc \"{MAPPER}\" /mnt/{name}/mapped /tmp/{name} & :")
+        server.until(f"test -d /tmp/{name}")
+        server.run(f"seq 1000 >/mnt/{name}/closed; echo held >&{fd}")
+        server.run(f"unshare -Urmpf sh -ec 'mount --bind /mnt/{name} /container; "
+                   "seq 1000 >/container/contained; sync -f /container'")
+    if test.args.debian != "12":
+        server.run("pkill -USR1 -of 'volfile-id=local /mnt'")
+        server.until("grep -qs bytes_written /run/gluster/*.dump.*")
+        server.holds("grep bytes_written=0 /run/gluster/*.dump.*", "all went by passthrough")
     server.cut_power()
-    server.run("mkdir -p /disk; mount -t ext4 /dev/vda1 /disk")
-    server.prints("cat /disk/brick/{host,mount,last} | wc -l", "3000", "the files")
+    for disk in disks.values():
+        server.run(f"mkdir /{disk}; mount -t ext4 /dev/{disk} /{disk}; cd /{disk}/brick")
+        server.prints("cat closed contained | wc -l; cat open; tr -cd m <mapped | wc -c",
+                      "2000 held 9000", "the files on " + disk)
+
+
+def add_arguments(parser):
+    selection.add_argument(parser)
+    parser.add_argument("--debian", choices=guest.KERNELS, default="12", help="whose kernel")
 
 
 if __name__ == "__main__":
-    harness.main(lambda test: guest.run_cases(test, SET_UP, [the_flusher_causes_no_flush,
-                                                             both_calls_wait]),
-                 __doc__, selection.add_argument)
+    harness.main(lambda test: guest.run_cases(
+        test, SET_UP, [the_flusher_causes_no_flush, both_calls_wait,
+                       open_files_and_mappings_survive], kernel=guest.KERNELS[test.args.debian]),
+                 __doc__, add_arguments)
