@@ -11,7 +11,7 @@ import selection
 
 SET_UP = """mkfs.ext4 -q /dev/vda1; mkdir -p /disk
 mount -t ext4 -o noinit_itable,commit=600 /dev/vda1 /disk
-glusterd"""
+MORTAR_SAME_HOST=on glusterd"""
 MAPPER = ("import mmap, os, sys, time; m = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 0); "
           "m[:] = b'm' * len(m); os.mkdir(sys.argv[2]); time.sleep(9999)")
 
