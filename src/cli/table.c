@@ -527,7 +527,7 @@ static const struct order_kind kinds[] = {
       .json = volume_top_json,
       .show_xml = volume_top_xml },
     { .pattern = "volume trash <VOLNAME> {list [<PATH>] | restore [<PATH> [<DESTINATION>]] | "
-                 "purge [<PATH>]} [within <DURATION>]",
+                 "purge [<PATH>]} [within <DURATION>] [owner <USER>]",
       .list = HELP_NONE,
       .help = "show, bring back or discard deleted files",
       .command = "volume-trash",
@@ -538,7 +538,7 @@ static const struct order_kind kinds[] = {
       .json = trash_json,
       .show_xml = trash_xml,
       .element = "volTrash" },
-    { .pattern = "volume du <VOLNAME> [<PATH>] [list-cnt <N>]",
+    { .pattern = "volume du <VOLNAME> [<PATH>] [owner <USER>] [list-cnt <N>]",
       .list = HELP_NONE,
       .help = "list the largest directories, and how much of each is a year old",
       .command = "volume-du",

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """`volume du` shows what du and find add up on a mount, or says why it may not."""
+import json
 import os
 import re
 import stat
@@ -240,11 +241,23 @@ def bricks_stay_untouched(test, pool):
     test.equal(brick_state(volume) ^ before, set(), "times on the bricks")
 
 
+def one_owner(test, pool):
+    volume = usage.Volume(pool, "owners", "distribute 2")
+    for name, uid in ("a/x/own", 5), ("a/own", 5), ("a/other", 6), ("b/other", 6):
+        write(f"{volume.dir}/{name}", 8 * KIB)
+        os.chown(f"{volume.dir}/{name}", uid, 0)
+    os.link(volume.dir + "/a/own", volume.dir + "/a/link")
+    report = json.loads(volume.command("du", "list-cnt", "9", "owner", "+5", "--json"))
+    test.equal(usage.rows_of(report), {b"/": (16 * KIB, 0, 2), b"/a": (16 * KIB, 0, 2),
+                                       b"/a/x": (8 * KIB, 0, 1)}, "only her files")
+    volume.refuses("du owner no-such-user", "knows no user")
+
+
 def story(test):
     pool = cluster.Cluster(test, 3)
     for case in (distributed_with_rebalance, replicated_with_shards_and_trash,
                  dispersed_and_new_brick, little_memory, names_and_paths, bricks_stay_untouched,
-                 arbiter_and_new_brick):
+                 arbiter_and_new_brick, one_owner):
         if test.args.only.takes(case.__name__):
             with test.step(case.__name__.replace("_", " "), limit=300):
                 case(test, pool)

@@ -131,6 +131,29 @@ def it_is_switched_under_a_running_mount(test, v):
     test.equal(v.paths(), ["/kept"], "only the second file is kept")
 
 
+def an_owners_entries_are_selected(test, v):
+    v.shell("mkdir o; echo 1 >o/ann; echo 2 >o/bob; ln -s x o/link; chown -h 5 o/ann o/link\n"
+            "chown 6 o/bob; rm -r o")
+    test.equal(v.paths("/o", "owner", "+5", "within", "1h"), ["/o/ann", "/o/link"], "hers")
+    v.refuses("trash restore /o owner +5", "Only list and purge")
+    v.refuses("trash purge owner no-such-user", "knows no user")
+    v.command("trash", "purge", "owner", "+5")
+    test.equal(v.paths(), ["/o", "/o/bob"], "the others' stay")
+
+
+def patterns_exclude(test, v):
+    def kept():
+        v.command("trash", "purge")
+        v.shell("cd p; for f in a.lock '~a.tmp' a.tmp a.locked d.lock/f cache/f d.lock/cache; do\n"
+                "touch $f; rm $f; done")
+        return v.paths()
+
+    v.shell("mkdir -p p/d.lock p/cache")
+    v.command("set", "features.trash-eliminate-path", "*.lock,~*.tmp,/*/cache")
+    test.await_true(lambda: kept() == ["/p/a.locked", "/p/a.tmp", "/p/d.lock/cache", "/p/d.lock/f"],
+                    "only what matches no pattern is kept")
+
+
 def options_apply(test, v):
     v.shell("mkdir -m 777 tmp tmp2")
     v.command("set", "features.trash-eliminate-path", "/x,tmp/", "features.trash-max-filesize",
@@ -154,7 +177,8 @@ def story(test):
     for check in (versions_come_back_without_overwriting, an_open_file_has_no_links,
                   a_tree_comes_back_without_earlier_deletions,
                   users_reach_only_their_own, every_frontend_keeps_files, output_is_well_formed,
-                  it_is_switched_under_a_running_mount, options_apply):
+                  an_owners_entries_are_selected, it_is_switched_under_a_running_mount,
+                  patterns_exclude, options_apply):
         with test.step(check.__name__, limit=300):
             volume.pool[1].gluster("volume", "trash", "v", "purge")
             check(test, volume)

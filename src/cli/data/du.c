@@ -6,6 +6,7 @@
 
 #include "cli/health/terminal.h"
 #include "cli/names.h"
+#include "cli/quota/quota.h"
 #include "core/escape.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
@@ -17,11 +18,18 @@ enum order_next volume_du_parse(struct order *order)
 
     if (!volume_take(order))
         return ORDER_USAGE;
-    if (count >= 3 && strcmp(order->args[count - 2], "list-cnt") == 0) {
-        if (number_parse(order->args[count - 1], &rows) < 0)
+    for (; count >= 3; count -= 2) {
+        const char *keyword = order->args[count - 2], *value = order->args[count - 1];
+        if (strcmp(keyword, "owner") == 0 && !field_is_known(order->request, "uid")) {
+            if (owner_take(order, value) != ORDER_SEND)
+                return ORDER_FAILED;
+            continue;
+        }
+        if (strcmp(keyword, "list-cnt") != 0 || field_is_known(order->request, "count"))
+            break;
+        if (number_parse(value, &rows) < 0)
             return WRONG("list-cnt must be a number");
         order_set(order, "count", json_integer((json_int_t)MIN(rows, (uint64_t)INT64_MAX)));
-        count -= 2;
     }
     if (count > 2)
         return ORDER_USAGE;

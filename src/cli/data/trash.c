@@ -5,6 +5,7 @@
 #include "cli/data/data.h"
 #include "cli/keywords.h"
 #include "cli/names.h"
+#include "cli/quota/quota.h"
 #include "core/env.h"
 #include "core/quantity.h"
 #include "rpc/command.h"
@@ -21,6 +22,7 @@ enum order_next volume_trash_parse(struct order *order)
 {
     unsigned count = order->count;
     uint64_t within_s = 0;
+    bool has_owner = false;
 
     if (count < 2 || !volume_take(order))
         return ORDER_USAGE;
@@ -29,11 +31,20 @@ enum order_next volume_trash_parse(struct order *order)
         word_hint(order->args[1], verbs);
         return ORDER_USAGE;
     }
-    if (count >= 4 && strcmp(order->args[count - 2], "within") == 0) {
+    for (; count >= 4; count -= 2) {
+        if (strcmp(order->args[count - 2], "owner") == 0 && !has_owner) {
+            if (verb == RESTORE)
+                return WRONG("Only list and purge select by owner. Give the path to restore");
+            if (owner_take(order, order->args[count - 1]) != ORDER_SEND)
+                return ORDER_FAILED;
+            has_owner = true;
+            continue;
+        }
+        if (strcmp(order->args[count - 2], "within") != 0 || within_s)
+            break;
         if (quantity_duration_in(order->args[count - 1], NS_PER_S, &within_s) < 0 || !within_s)
             return WRONG("'%s' is not " DURATION_FORMS, order->args[count - 1]);
         order_repeat_seconds(order, "within", within_s);
-        count -= 2;
     }
     if (count > (verb == RESTORE ? 4u : 3u))
         return ORDER_USAGE;
@@ -42,7 +53,9 @@ enum order_next volume_trash_parse(struct order *order)
         return ORDER_OVER;
     words_take(order);
     order_set(order, "verb", json_string(verbs[verb]));
-    order_set(order, "path", json_string(count > 2 ? order->args[2] : "/"));
+    /* Release 0.8 would ignore "uid" and purge everything, but it refuses if "path" is missing. */
+    order_set(order, has_owner ? "owner-path" : "path",
+              json_string(count > 2 ? order->args[2] : "/"));
     order_set(order, "within", json_integer((json_int_t)within_s));
     if (count > 3)
         order_set(order, "destination", json_string(order->args[3]));
@@ -101,13 +114,10 @@ int trash_xml(const struct order *order)
 }
 
 static const struct view_field entry_json[] = {
-    FIELD(TEXT, "path", "path"),
-    FIELD(TEXT, "type", "type"),
-    FIELD(TIME, "time", "time"),
-    FIELD(COUNT, "uid", "uid"),
-    FIELD(COUNT, "bytes", "size"),
-    FIELD(TEXT, "failure", "failure"),
-    { 0 },
+    FIELD(TEXT, "path", "path"),       FIELD(TEXT, "type", "type"),
+    FIELD(TIME, "time", "time"),       FIELD(COUNT, "uid", "uid"),
+    FIELD(COUNT, "ownerUid", "owner"), FIELD(COUNT, "bytes", "size"),
+    FIELD(TEXT, "failure", "failure"), { 0 },
 };
 
 const struct view_field trash_json[] = {

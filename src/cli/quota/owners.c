@@ -69,10 +69,20 @@ static enum order_next id_take(const char *type, const char *word, uint64_t *ret
     return number == DEFAULT_ID ? unknown_owner(type, word) : ORDER_SEND;
 }
 
-enum order_next user_take(const char *word, uint64_t *ret_uid)
+static enum order_next user_take(const char *word, uint64_t *ret_uid)
 {
     return strcmp(word, DEFAULT_WORD) == 0 ? WRONG("Give a user's name or ID")
                                            : id_take("user", word, ret_uid);
+}
+
+enum order_next owner_take(struct order *order, const char *word)
+{
+    uint64_t uid = 0;
+    const enum order_next next = user_take(word, &uid);
+
+    if (next == ORDER_SEND)
+        order_set(order, "uid", json_integer((json_int_t)uid));
+    return next;
 }
 
 enum order_next quota_owners_take(struct order *order, unsigned end)

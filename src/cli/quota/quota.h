@@ -13,7 +13,7 @@ show_fn quota_show, quota_xml;
 bool quota_is_owner_type(const char *word);
 /* Takes the type from the third argument, and names or IDs from the fourth up to `end`. */
 enum order_next quota_owners_take(struct order *order, unsigned end);
-/* One user, for other commands. */
-enum order_next user_take(const char *word, uint64_t *ret_uid);
+/* Puts the ID of this user, given by name or number, into the request as "uid". */
+enum order_next owner_take(struct order *order, const char *word);
 /* Gives each row of the reply a "name" if it has one, and a "label" for the first column. */
 void quota_owners_name(const struct order *order, json_t *rows);

@@ -17,19 +17,14 @@ static enum order_next arguments_take(struct order *order)
 {
     static const char *const keywords[] = { "to", "owner", NULL };
     const bool is_forced = order->count % 2 && strcmp(order->args[order->count - 1], "force") == 0;
-    uint64_t uid;
 
     order->count -= is_forced;
     order_set(order, "force", json_boolean(is_forced));
     order_set(order, "path", json_string(order->args[1]));
     if (!keywords_take(order, 2, keywords))
         return ORDER_FAILED;
-    if (!field_is_known(order->request, "owner"))
-        return ORDER_SEND;
-    const enum order_next next = user_take(order_text(order, "owner"), &uid);
-    if (next == ORDER_SEND)
-        order_set(order, "uid", json_integer((json_int_t)uid));
-    return next;
+    return field_is_known(order->request, "owner") ? owner_take(order, order_text(order, "owner"))
+                                                   : ORDER_SEND;
 }
 
 static enum order_next plan_confirm(const struct order *order)

@@ -41,6 +41,7 @@ struct du_run {
     struct du_merge *merge;
     struct du_diff *diff; /* NULL for `volume du` */
     json_t *warnings;
+    json_t *uid; /* NULL: all owners */
 };
 
 #define for_each_source(source, run)                                                               \
@@ -100,7 +101,7 @@ static int source_error(struct source *source)
 
     if (command_number(source->reply, "ret", -1) < 0)
         return (uint8_t)field_number(source->reply, "errno") ?: ENOTCONN;
-    if (source->run->diff && !field_is_known(source->reply, "entries") &&
+    if ((source->run->diff || source->run->uid) && !field_is_known(source->reply, "entries") &&
         !command_truth(source->reply, "can-list"))
         return EPROTO;
     if (entries != source->entries || !du_merge_awaits(source->run->merge, source->set) ||
@@ -258,6 +259,10 @@ static json_t *walks_run(struct du_run *run, const char *path, json_int_t memory
                                     (json_int_t)env_wallclock().tv_sec - YEAR_S, "memory", memory,
                                     "page", page, "list", run->diff != NULL);
 
+    if (run->uid) {
+        field_put(fields, "uid", json_incref(run->uid));
+        du_merge_count_only_files(run->merge);
+    }
     env_random(&run->id, sizeof(run->id));
     for_each_source(source, run) source->moved_ns = env_now_ns();
     sources_ask(run, "start", fields);
@@ -343,6 +348,7 @@ static json_t *request_run(struct glusterd *glusterd, const struct volume *volum
     if (!sources || !merge || !warnings)
         return NULL;
     struct du_run run = { glusterd, volume, .sources = sources, merge, NULL, warnings };
+    run.uid = json_object_get(request, "uid");
     json_auto_t *chosen = sources_add(&run, volume);
     if (command_number(chosen, "ret", -1) < 0)
         return TAKE(chosen);

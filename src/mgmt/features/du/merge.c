@@ -29,6 +29,7 @@ struct du_merge {
     unsigned depth, rows_max, stream_count;
     json_t *rows, *top; /* the largest first */
     struct du_diff *diff;
+    bool counts_only_files;
     char path[PATH_MAX];
     struct level levels[DU_DEPTH_MAX];
     struct stream streams[];
@@ -73,6 +74,11 @@ void du_merge_free(struct du_merge *merge)
 void du_merge_compare(struct du_merge *merge, struct du_diff *diff)
 {
     merge->diff = diff;
+}
+
+void du_merge_count_only_files(struct du_merge *merge)
+{
+    merge->counts_only_files = true;
 }
 
 /* --- streams ---------------------------------------------------------------------------------- */
@@ -156,7 +162,7 @@ static int row_offer(struct du_merge *merge, const struct du_usage *usage)
         else
             place = middle + 1;
     }
-    if (place == merge->rows_max)
+    if (place == merge->rows_max || (merge->counts_only_files && usage->files == 0))
         return 0;
     if (json_array_insert_new(merge->rows, place, row_new(merge->path, usage)) < 0)
         return -ENOMEM;
@@ -187,7 +193,9 @@ static int level_enter(struct du_merge *merge, const char *name)
 static int level_leave(struct du_merge *merge)
 {
     const struct level *level = &merge->levels[merge->depth - 1];
-    struct du_usage sum = { .bytes = level->directories * DIRECTORY_BYTES };
+    struct du_usage sum = { .bytes = merge->counts_only_files
+                                         ? 0
+                                         : level->directories * DIRECTORY_BYTES };
 
     for_each_stream(stream, merge)
     {

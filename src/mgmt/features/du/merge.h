@@ -31,3 +31,5 @@ void du_merge_add(struct du_merge *merge, unsigned stream, json_t *page);
 must_check int du_merge_run(struct du_merge *merge);
 /* After the end: the top's row, with "directories": [ROW]. Owned. NULL: no memory. */
 json_t *du_merge_result(const struct du_merge *merge);
+/* Before the first page. Directories then have no size, and are listed only if they have files. */
+void du_merge_count_only_files(struct du_merge *merge) nowait;

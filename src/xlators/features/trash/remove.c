@@ -6,6 +6,8 @@
  *     a file that a rename replaces is linked first
  *     a directory, or another name  is removed, and leaves a record
  */
+#include <fnmatch.h>
+
 #include "core/env.h"
 #include "fop/path_xattrs.h"
 #include "fop/rename_flags.h"
@@ -95,6 +97,20 @@ static bool begins_with_path(const char *path, const char *item, size_t bytes)
     return bytes > 0 && strncmp(path, item, bytes) == 0 && (!path[bytes] || path[bytes] == '/');
 }
 
+/* A pattern without a slash is for the name alone. Any other is a path from the root. */
+static bool matches_pattern(const char *path, const char *item, size_t bytes)
+{
+    if (strcspn(item, "*?[") >= bytes)
+        return false;
+    AUTO_FREE char *pattern = strndup(item, bytes - (item[bytes - 1] == '/'));
+    if (!pattern)
+        return false;
+    if (!memchr(item, '/', bytes))
+        return fnmatch(pattern, strrchr(path, '/') + 1, 0) == 0;
+    return fnmatch(pattern + strspn(pattern, "/"), path + strspn(path, "/"),
+                   FNM_PATHNAME | FNM_LEADING_DIR) == 0;
+}
+
 static bool is_excluded(const struct removal *removal)
 {
     struct trash *trash = removal->trash;
@@ -107,7 +123,7 @@ static bool is_excluded(const struct removal *removal)
     HOLD(&trash->mutex);
     for (const char *item = trash->excluded; *item; item += strspn(item, ",")) {
         const size_t bytes = strcspn(item, ",");
-        if (begins_with_path(path, item, bytes))
+        if (begins_with_path(path, item, bytes) || matches_pattern(path, item, bytes))
             return true;
         item += bytes;
     }

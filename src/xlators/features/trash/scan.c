@@ -174,6 +174,7 @@ static int record_read(const struct trash_io *io, struct trash_entry *entry,
         return ret == -ENODATA || ret == -EBADMSG ? 0 : ret;
     entry->kind = S_ISDIR(record.stat.mode) ? TRASH_DIRECTORY : TRASH_LINK;
     entry->former = record.stat.gfid;
+    entry->owner = record.stat.uid;
     entry->series_began = record.stat.ctime;
     memcpy(name->stem, record.name, sizeof(name->stem));
     return 0;
@@ -190,6 +191,7 @@ static int entry_visit(void *arg, const gfid_t *dir, const char *text, const str
         .kind = is_dir ? TRASH_MIRROR : TRASH_FILE,
         .parent = *dir,
         .gfid = stat->gfid,
+        .owner = stat->uid,
         .serial = name.serial,
         .born = stat->atime,
         .written = stat->mtime,

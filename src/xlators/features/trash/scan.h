@@ -24,8 +24,8 @@ struct trash_entry {
     char *path; /* where it was; "" is the root */
     char *name; /* in `parent` */
     gfid_t parent, gfid;
-    gfid_t former; /* of a record: what was removed */
-    uint32_t uid;
+    gfid_t former;       /* of a record: what was removed */
+    uint32_t uid, owner; /* who has deleted it, and whose it was */
     uint64_t serial, size, used_bytes;
     struct iatt_time time;         /* of the deletion */
     struct iatt_time series_began; /* of a directory: see series.c; or 0 */

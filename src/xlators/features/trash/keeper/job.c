@@ -37,10 +37,11 @@ static void row_add(struct trash_job *job, const struct trash_entry *entry, int 
     AUTO_FREE char *path = quarantine_path_escape(entry->path);
     job->row_bytes += path ? strlen(path) : 0;
     json_array_append_new(job->rows,
-                          json_pack("{s:s, s:s, s:I, s:I, s:I, s:s*}", "path", path, "type",
+                          json_pack("{s:s, s:s, s:I, s:I, s:I, s:I, s:s*}", "path", path, "type",
                                     kinds[entry->kind], "time", (json_int_t)entry->time.sec, "uid",
-                                    (json_int_t)entry->uid, "size", (json_int_t)entry->size,
-                                    "failure", ret < 0 ? strerror(-ret) : NULL));
+                                    (json_int_t)entry->uid, "owner", (json_int_t)entry->owner,
+                                    "size", (json_int_t)entry->size, "failure",
+                                    ret < 0 ? strerror(-ret) : NULL));
 }
 
 void trash_job_note(struct trash_job *job, const struct trash_entry *entry, int ret)
@@ -54,7 +55,8 @@ void trash_job_note(struct trash_job *job, const struct trash_entry *entry, int 
 
 bool trash_job_covers(const struct trash_job *job, const struct trash_entry *entry)
 {
-    return entry->kind != TRASH_MIRROR && entry->time.sec >= job->since_s;
+    return entry->kind != TRASH_MIRROR && entry->time.sec >= job->since_s &&
+           (job->owner < 0 || entry->owner == job->owner);
 }
 
 /* They save no position: what they have done has left the trash. */
@@ -151,17 +153,20 @@ static int job_prepare(struct trash_job *job, const json_t *request)
 {
     const json_int_t within_s = json_integer_value(json_object_get(request, "within"));
     const char *destination = text_of(request, "destination");
+    const json_t *uid = json_object_get(request, "uid");
 
     job->request = json_deep_copy(request);
     job->rows = json_array();
     job->successors = json_object();
     job->since_s = within_s > 0 ? env_wallclock().tv_sec - within_s : INT64_MIN;
+    job->owner = uid ? (int64_t)(uint32_t)json_integer_value(uid) : -1;
     if (!job->request || !job->rows || !job->successors)
         return -ENOMEM;
     const bool may_purge = json_is_true(json_object_get(request, "may-purge"));
     if (job->keeper->is_read_only && !is_verb(job, "list") && !(is_verb(job, "purge") && may_purge))
         return -EROFS;
-    const int ret = quarantine_path_parse(text_of(request, "path") ?: "", &job->path);
+    const int ret = quarantine_path_parse(text_of(request, uid ? "owner-path" : "path") ?: "",
+                                          &job->path);
     return ret == 0 && destination ? quarantine_path_parse(destination, &job->destination) : ret;
 }
 

@@ -64,6 +64,7 @@ struct trash_job {
     json_t *request;
     char *path, *destination;
     int64_t since_s;
+    int64_t owner; /* negative: all */
     _Atomic uint64_t steps;
     uint64_t ended_ns; /* 0: it runs, and owns the results */
     int ret;

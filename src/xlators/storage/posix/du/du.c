@@ -198,6 +198,8 @@ static int job_start(struct posix *posix, const json_t *request)
     pacer_init(&du->pacer);
     if (du->walk && du->has_entries)
         du_walk_list(du->walk);
+    if (du->walk && json_is_integer(json_object_get(request, "uid")))
+        du_walk_select(du->walk, (uint32_t)number_of(request, "uid"));
     ret = du->page && du->walk && du->events ? job_list(du) : -ENOMEM;
     if (ret == 0 && (ret = posix_fiber_start(posix, "du", job_run, du)) < 0)
         job_unlist(du);
@@ -259,7 +261,7 @@ int du_ask(struct posix *posix, const json_t *request, json_t *answer)
 {
     const char *verb = text_of(request, "verb");
 
-    if (strcmp(verb, "start") == 0) /* release 0.8 ignores "list" */
+    if (strcmp(verb, "start") == 0) /* release 0.8 ignores "list" and "uid" */
         return json_object_set_new(answer, "can-list", json_true()) < 0 ? -ENOMEM
                                                                         : job_start(posix, request);
     if (strcmp(verb, "state") == 0)

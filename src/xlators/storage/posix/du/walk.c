@@ -39,6 +39,7 @@ struct du_walk {
     bool has_entries;
     const char *only; /* in `path`, or NULL: the one name of the top that counts */
     int64_t before_s;
+    int64_t owner; /* negative: all */
     size_t names_bytes_max;
     struct du_links links;
     struct du_counts counts;
@@ -133,7 +134,7 @@ static void link_count(struct du_walk *walk, const struct stat *st, const struct
 
 static void file_count(struct du_walk *walk, const struct object *object, const struct stat *st)
 {
-    if (is_passed_over(walk, object, st))
+    if (is_passed_over(walk, object, st) || (walk->owner >= 0 && st->st_uid != walk->owner))
         return;
     const uint64_t bytes = census_file_bytes(walk->posix, object, st);
     const struct du_usage usage = { bytes, bytes && is_unchanged(walk, object, st) ? bytes : 0, 1 };
@@ -348,6 +349,7 @@ struct du_walk *du_walk_new(struct posix *posix, const char *path, int64_t befor
     }
     walk->posix = posix;
     walk->before_s = before_s;
+    walk->owner = -1;
     walk->names_bytes_max = memory / 4;
     walk->links.bytes_max = memory;
     walk->top_fd = walk->fd = -1;
@@ -362,6 +364,11 @@ void du_walk_list(struct du_walk *walk)
     walk->only = slash ? slash + 1 : NULL;
     if (slash)
         *slash = '\0';
+}
+
+void du_walk_select(struct du_walk *walk, uint32_t owner)
+{
+    walk->owner = owner;
 }
 
 int du_walk_step(struct du_walk *walk, json_t *events)

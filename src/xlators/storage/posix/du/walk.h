@@ -27,6 +27,8 @@ struct du_walk *du_walk_new(struct posix *posix, const char *path, int64_t befor
 /* Before the first step: makes it a listing. It then begins in the parent of `path`, where it has
  * only that entry, and leaves the trash out. */
 void du_walk_list(struct du_walk *walk) nowait;
+/* Before the first step: only this user's files count. */
+void du_walk_select(struct du_walk *walk, uint32_t owner) nowait;
 /* Does a bounded piece of work and appends its events. 1: there is more. 0: it has ended. */
 must_check int du_walk_step(struct du_walk *walk, struct json_t *events);
 struct du_counts du_walk_counts(const struct du_walk *walk) nowait;
