@@ -8,6 +8,7 @@
 #include "cli/console.h"
 #include "cli/data/data.h"
 #include "cli/data/du.h"
+#include "cli/data/users.h"
 #include "cli/events.h"
 #include "cli/health/health.h"
 #include "cli/jobs.h"
@@ -549,6 +550,28 @@ static const struct order_kind kinds[] = {
       .json = du_json,
       .show_xml = derived_xml,
       .element = "volDu" },
+    { .pattern = "volume locks <VOLNAME> [<PATH>]",
+      .list = HELP_NONE,
+      .help = "list who has which files open or locked",
+      .command = "volume-locks",
+      .flags = ORDER_XML_FAILS | ORDER_VERB_IN_FULL,
+      .parse = volume_locks_parse,
+      .failed = "volume locks: failed$M",
+      .show = volume_locks_show,
+      .json = volume_locks_json,
+      .show_xml = derived_xml,
+      .element = "volLocks" },
+    { .pattern = "volume read-only <VOLNAME> [user <USER> {on|off} [force]]",
+      .list = HELP_NONE,
+      .help = "refuse one user's changes at once, allow them again, or list such users",
+      .command = "volume-read-only",
+      .flags = ORDER_XML_FAILS | ORDER_VERB_IN_FULL,
+      .parse = volume_read_only_parse,
+      .failed = "volume read-only: failed$M",
+      .show = volume_read_only_show,
+      .json = volume_read_only_json,
+      .show_xml = derived_xml,
+      .element = "volReadOnly" },
 
     /* --- bitrot and quota -------------------------------------------------------------------- */
     { .pattern = "volume bitrot <VOLNAME> scrub {pause|resume|status|ondemand}",

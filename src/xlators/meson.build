@@ -123,6 +123,7 @@ xlator_sources = files(
     'protocol/server/stages.c',
     'protocol/server/standing.c',
     'protocol/server/tidings.c',
+    'protocol/server/top/file_users.c',
     'protocol/server/top/meter.c',
     'protocol/server/top/paths.c',
     'protocol/server/top/records.c',

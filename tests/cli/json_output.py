@@ -18,7 +18,7 @@ NOTE = '<b>"1e3"</b> \\ ü'
 # These need RDMA, XFS, slow work or a failure at the right time. Every other key must get a value.
 NOT_PROVOKED = {"process.rdmaPort", "migrationNode.note", "progressBrick.active",
                 "progressBrick.secondsLeft", "progressBrick.bytesLeft", "disk.inodeBytes",
-                "snapshot.schedule", "snapshotDiff.warnings",
+                "snapshot.schedule", "snapshotDiff.warnings", "volumeReadOnly.notes",
                 *("job." + key for key in ("server", "percent", "done", "secondsLeft", "stop")),
                 *("activeHeal." + key for key in ("path", "gfid", "bytes", "bytesDone",
                                                   "secondsLeft"))}
@@ -238,6 +238,10 @@ def trash(test, cli, pool):
     entry, = cli.run("trash", "volume trash bin restore /12")["entries"]
     test.equal((entry["path"], entry["failure"]), ("/12", "File exists"), "a refused restore")
     test.equal(cli.run("du", "volume du bin /.trashcan")["files"], 1, "du of the trash")
+    with open(volume.dir + "/12", "ab"):
+        test.equal(cli.run("volumeLocks", "volume locks bin")["files"][0]["path"], "/12", "locks")
+    test.equal(cli.run("volumeReadOnly", "volume read-only bin user nobody on")["users"],
+               [{"uid": 65534, "name": "nobody"}], "read-only")
 
 
 def jobs_without_a_server(test, cli, volume):
@@ -245,6 +249,7 @@ def jobs_without_a_server(test, cli, volume):
     test.equal(listing["incomplete"][0], "Server s2 did not list its jobs.", "what may be missing")
     cli.run("failure", "jobs none")
     test.check(cli.run("du", "volume du " + NAME)["warnings"], "du warns of the absent brick")
+    test.check(cli.run("volumeLocks", "volume locks " + NAME)["warnings"], "so does locks")
     write(volume.dir + "/missed", b"1")
     heal, = cli.until("jobs", "jobs " + NAME,
                       lambda report: any(job["pending"] for job in report["jobs"]))["jobs"]

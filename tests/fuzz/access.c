@@ -2,6 +2,7 @@
 /* One text, as a list of hosts and as a brick's report of a refusal. Names are resolved by the
  * simulator, so no input reaches a name server. */
 #include "mgmt/config/records/access.h"
+#include "fop/uid_list.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +11,14 @@
 #include "rpc/refusals.h"
 
 #define HOST "192.0.2.1"
+
+static void as_user_list(const char *text)
+{
+    struct uid_list users;
+
+    if (uid_list_parse(text, &users) == 0)
+        assert(users.count <= UID_LIST_MAX && !uid_list_has(&users, 0));
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -71,6 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     as_rules(text);
     as_edited_list(text);
+    as_user_list(text);
     if (command_parse((const char *)data, size, &json) == 0)
         as_refusal(json);
     return 0;

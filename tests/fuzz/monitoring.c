@@ -8,6 +8,7 @@
 #include "mgmt/features/console/traffic.h"
 #include "mgmt/features/events/health_events.h"
 #include "mgmt/features/events/webhooks.h"
+#include "mgmt/features/top/file_users.h"
 #include "mgmt/features/top/top.h"
 #include "mgmt/health/event.h"
 #include "small_stack.h"
@@ -70,6 +71,13 @@ static void as_top_sources(const json_t *sources)
     assert(report && command_number(json_object_get(report, "total"), "load", -1) >= 0);
 }
 
+static void as_file_users(const json_t *replies)
+{
+    json_auto_t *rows = file_users_merge(replies, "", NULL);
+
+    assert(json_is_array(rows));
+}
+
 static int one_input(const uint8_t *data, size_t size)
 {
     AUTO_FREE char *text = strndup(size ? (const char *)data : "", size);
@@ -88,6 +96,7 @@ static int one_input(const uint8_t *data, size_t size)
     as_health_state(json_array_get(json, 0), json_array_get(json, 1));
     as_traffic(json_array_get(json, 0), json_array_get(json, 1));
     as_top_sources(json);
+    as_file_users(json);
     return 0;
 }
 

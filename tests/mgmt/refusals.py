@@ -25,6 +25,7 @@ RULED = """
     features.bitrot features.scrub features.scrub-freq features.scrub-throttle features.quota
     features.inode-quota server.statedump-path auth.reject features.uss locks.mandatory-locking
     transport.address-family features.snapshot-directory features.worm-file-level
+    features.read-only-users
 """.split()
 GOOD = {"bool": "on", "int": "1", "size": "1MB", "percent": "50%", "percent-or-size": "20%",
         "time": "1", "str": "text", "path": "/tmp", "xlator": "v-client-0", "any": "any",

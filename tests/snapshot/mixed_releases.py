@@ -34,9 +34,15 @@ def main(test):
         for line in "snapshot hold early", "snapshot hold early force":
             site.refuses(line, "runs an earlier release, which would ignore the hold")
         site.refuses("snapshot diff early", "runs an earlier release. Upgrade and restart it")
+        for line in "read-only v user +5 on force", "set v features.read-only-users 5":
+            site.refuses("volume " + line, "earlier release, which would ignore the setting")
+        site.refuses("volume du v owner +5", "runs an earlier release. Upgrade and restart it")
+        test.check("runs an earlier release" in site.here.try_gluster("volume", "locks", "v").text,
+                   "locks says what it may lack")
     with test.step("an upgraded pool", limit=120):
         upgrade(site, 2)
         site.snapshot("hold", "early")
+        site.here.gluster("volume", "read-only", "v", "user", "+5", "on")
 
 
 if __name__ == "__main__":

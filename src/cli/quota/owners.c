@@ -102,12 +102,19 @@ enum order_next quota_owners_take(struct order *order, unsigned end)
     return ORDER_SEND;
 }
 
-static json_t *name_find(bool is_user, uint32_t id)
+json_t *owner_name_find(bool is_user, uint32_t id)
 {
     const struct passwd *user = is_user ? getpwuid(id) : NULL;
     const struct group *group = is_user ? NULL : getgrgid(id);
 
     return user || group ? name_escape(user ? user->pw_name : group->gr_name) : NULL;
+}
+
+json_t *owner_label(bool is_user, uint32_t id)
+{
+    json_auto_t *name = owner_name_find(is_user, id);
+
+    return name ? json_sprintf("%s (%u)", json_string_value(name), id) : json_sprintf("%u", id);
 }
 
 void quota_owners_name(const struct order *order, json_t *rows)
@@ -121,10 +128,7 @@ void quota_owners_name(const struct order *order, json_t *rows)
             json_object_set_new(row, "label", json_string(DEFAULT_WORD));
             continue;
         }
-        json_t *name = name_find(is_user, (uint32_t)id);
-        json_object_set_new(row, "label",
-                            name ? json_sprintf("%s (%lld)", json_string_value(name), id)
-                                 : json_sprintf("%lld", id));
-        json_object_set_new(row, "name", name);
+        json_object_set_new(row, "label", owner_label(is_user, (uint32_t)id));
+        json_object_set_new(row, "name", owner_name_find(is_user, (uint32_t)id));
     }
 }

@@ -15,5 +15,8 @@ bool quota_is_owner_type(const char *word);
 enum order_next quota_owners_take(struct order *order, unsigned end);
 /* Puts the ID of this user, given by name or number, into the request as "uid". */
 enum order_next owner_take(struct order *order, const char *word);
+/* Both are the caller's, and printable. The first is NULL if the ID has no name. */
+json_t *owner_name_find(bool is_user, uint32_t id);
+json_t *owner_label(bool is_user, uint32_t id); /* "ann (4001)", or "4001" */
 /* Gives each row of the reply a "name" if it has one, and a "label" for the first column. */
 void quota_owners_name(const struct order *order, json_t *rows);

@@ -10,6 +10,7 @@
 #include "core/env.h"
 #include "core/env_local.h"
 #include "fop/keys.h"
+#include "fop/uid_list.h"
 #include "graph/bypass.h"
 #include "mgmt/command/ask.h"
 #include "mgmt/command/servers.h"
@@ -200,5 +201,8 @@ int leases_recall_for_options(struct change *change)
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         if (is_on(change->volume, keys[i]) && !is_on(before, keys[i]))
             return recall(change, RECALL_WRITERS, true);
+    if (change->volume && before && volume_option(change->volume, READ_ONLY_USERS_OPTION) &&
+        !volume_option(before, READ_ONLY_USERS_OPTION))
+        return recall(change, RECALL_WRITERS, true);
     return 0;
 }

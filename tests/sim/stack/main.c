@@ -267,6 +267,7 @@ int main(int argc, char **argv)
         run_named(full_block_scenarios, "full-blocks", name, first, count);
         run_named(brick_move_scenarios, "brick-moves", name, first, count);
         run_named(access_scenarios, "access", name, first, count);
+        run_named(read_only_scenarios, "read-only", name, first, count);
         run_named(top_scenarios, "top", name, first, count);
         run_named(damaged_disk_scenarios, "damaged-disks", name, first, count);
         run_named(dispute_scenarios, "disputes", name, first, count);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/uid_list.h"
 #include "mgmt/config/records/secure.h"
 #include "mgmt/config/safe_options.h"
 #include "mgmt/config/volume.h"
@@ -198,6 +199,7 @@ static const struct protection {
     { "client.ssl", "on" },
     { "server.root-squash", "on" },
     { "server.all-squash", "on" },
+    { READ_ONLY_USERS_OPTION, NULL },
     { "server.manage-gids", "on" },
     { "server.dynamic-auth", "on" },
     { NFS_ALLOW_OPTION, NULL },

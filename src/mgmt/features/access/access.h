@@ -32,6 +32,10 @@ must_check int access_users(struct change *change, const struct volume *volume, 
 enum admission access_user_admission(const json_t *user, const struct admission_rules *rules);
 command_fn nfs_mounts_here, volfile_clients_here;
 
+/* --- read_only.c ------------------------------------------------------------------------------ */
+command_fn volume_read_only, volume_read_only_users;
+must_check int read_only_users_check(struct change *change, const struct volume *before);
+
 /* --- check.c ---------------------------------------------------------------------------------- */
 must_check int access_check(struct change *change);
 bool nfs_is_open(const struct config *config, const struct volume *volume) nowait;

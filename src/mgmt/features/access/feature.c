@@ -23,6 +23,8 @@ static const struct command commands[] = {
     { "volume-allow", volume_allow, COMMAND_NOTED },
     { "volume-disallow", volume_disallow, COMMAND_NOTED },
     { "volume-close", volume_close, COMMAND_NOTED },
+    { "volume-read-only", volume_read_only, COMMAND_NOTED },
+    { "volume-read-only-users", volume_read_only_users, COMMAND_HINTED },
     { 0 },
 };
 

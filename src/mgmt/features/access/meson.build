@@ -6,5 +6,6 @@ mgmt_sources += files(
     'close.c',
     'feature.c',
     'findings.c',
+    'read_only.c',
     'users.c',
 )

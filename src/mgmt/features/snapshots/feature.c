@@ -2,6 +2,7 @@
 /* The table of snapshots. */
 #include "mgmt/feature.h"
 
+#include "mgmt/command/all_servers.h"
 #include "mgmt/features/snapshots/copies.h"
 #include "mgmt/features/snapshots/health.h"
 #include "mgmt/features/snapshots/hold.h"
@@ -21,7 +22,7 @@ static const struct command commands[] = {
 
 static const struct command steps[] = {
     { "snapshot-copies", snapshot_copies_here, COMMAND_READS },
-    { HOLDS_STEP, holds_confirm_here, COMMAND_READS },
+    { UPGRADED_STEP, upgraded_confirm_here, COMMAND_READS },
     { "snapshot-running", snapshot_running_here, COMMAND_READS },
     { "snapshot-step", snapshot_step_here, 0 },
     { 0 },

@@ -3,8 +3,7 @@
 
 #include <errno.h>
 
-#include "mgmt/command/ask.h"
-#include "mgmt/command/servers.h"
+#include "mgmt/command/all_servers.h"
 #include "mgmt/features/snapshots/commands.h"
 
 #define HELD_WORD "\"held\"" /* in a stored record; the others need not be parsed */
@@ -47,37 +46,6 @@ int64_t holds_count(const struct volume *volume, const char *schedule)
 
 /* --- the commands ----------------------------------------------------------------------------- */
 
-json_t *holds_confirm_here(const json_t *request, void *arg)
-{
-    (void)request;
-    (void)arg;
-    return command_ok();
-}
-
-/* Any server can take a command, or become the leader and run the schedules. */
-static int servers_check(struct change *change, bool is_forced)
-{
-    json_auto_t *replies = servers_call(change->glusterd, NULL,
-                                        json_pack("{s:s}", "command", HOLDS_STEP),
-                                        env_now_ns() + ASK_LIMIT_S * NS_PER_S);
-
-    for (size_t i = 0; i < json_array_size(replies); i++) {
-        const json_t *reply = json_array_get(replies, i);
-        const bool is_down = command_truth(reply, "unreachable");
-        if (is_down && !is_forced)
-            return refuse(change,
-                          "Server %s does not respond, and would ignore the hold if it still runs "
-                          "Mortar 0.8. If it has been upgraded, add 'force'",
-                          field(reply, "host"));
-        if (!is_down && !step_succeeded(reply))
-            return refuse(change,
-                          "Server %s runs an earlier release, which would ignore the hold. Upgrade "
-                          "it first",
-                          field(reply, "host"));
-    }
-    return replies ? 0 : -ENOMEM;
-}
-
 /* A session cannot go on until it has deleted its source, or a draft of a recovery point. */
 static bool is_temporary(const struct snapshot *record)
 {
@@ -97,7 +65,8 @@ static int hold_prepare(struct change *change)
     if (is_temporary(operation->record))
         return refuse(change, "Snapshot %s is a temporary one of geo-replication. Take another",
                       operation->record->name);
-    ret = servers_check(change, command_truth(operation->request, "force"));
+    ret = all_servers_check_upgraded(change, "the hold",
+                                     command_truth(operation->request, "force"));
     operation->record->is_held = true;
     return ret ?: snapshot_put(change->next, operation->record);
 }

@@ -5,11 +5,7 @@
 
 #include "mgmt/features/snapshots/steps.h"
 
-#define HOLDS_STEP "snapshot-holds"
-
 command_fn snapshot_hold, snapshot_release;
-/* HOLDS_STEP. A server that would ignore a hold does not know it. */
-command_fn holds_confirm_here;
 
 /* Refuses if the record is held. For commands that can stop before they begin any work. */
 must_check int hold_check(struct change *change, const struct snapshot *record) nowait;

@@ -2,11 +2,13 @@
 /* The table of `gluster top`. */
 #include "mgmt/feature.h"
 
+#include "mgmt/features/top/file_users.h"
 #include "mgmt/features/top/top.h"
 
-/* Without COMMAND_READS: it names users and files, so the TCP port does not serve it. */
+/* Without COMMAND_READS: they name users and files, so the TCP port does not serve them. */
 static const struct command commands[] = {
     { "top", top_command, COMMAND_HINTED },
+    { "volume-locks", volume_locks, COMMAND_HINTED },
     { 0 },
 };
 

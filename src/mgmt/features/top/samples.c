@@ -51,7 +51,7 @@ struct name {
     bool is_ambiguous;
 };
 
-static void name_note(struct samples *samples, const json_t *row)
+void samples_note_name(struct samples *samples, const json_t *row)
 {
     const char *host = label_part(row, 0), *address = word_of(samples, label_part(row, 1));
     struct name *name = *address ? put(samples, &samples->names, host, strlen(host)) : NULL;
@@ -390,10 +390,10 @@ int samples_init(struct samples *samples, const json_t *sources)
     for_each_in(source, all, "sources") {
         room += field_count(source, "rows") + field_count(source, "jobs");
         for_each_in(row, source, "rows")
-            name_note(samples, row);
+            samples_note_name(samples, row);
         for_each_in(lock, source, "locks") {
-            name_note(samples, json_object_get(lock, "waiter"));
-            name_note(samples, json_object_get(lock, "holder"));
+            samples_note_name(samples, json_object_get(lock, "waiter"));
+            samples_note_name(samples, json_object_get(lock, "holder"));
         }
     }
     if (!all || !(samples->list = calloc(room, sizeof(*samples->list))))

@@ -68,6 +68,8 @@ struct samples {
 /* It needs samples_fini even after a failure, and borrows nothing. */
 must_check int samples_init(struct samples *samples, const json_t *sources);
 void samples_fini(struct samples *samples);
+/* For rows that samples_init has not seen: call it for all of them before samples_actor. */
+void samples_note_name(struct samples *samples, const json_t *row);
 /* From the "client", "uid" and "pid" of a brick's row. It is not valid after lacks_memory. */
 struct actor samples_actor(struct samples *samples, const char *volume, const json_t *row);
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fop/file_users.h"
 #include "fop/lock_waits.h"
 #include "graph/leases/lease_table.h"
 #include "xlators/features/locks/locks.h"
@@ -130,6 +131,8 @@ int locks_ask(struct xlator *xl, const char *what, const json_t *request, json_t
     warm_observe(locks, what, request);
     if (strcmp(what, LOCK_WAITS_REQUEST) == 0)
         return waits_report(locks, request, answer);
+    if (strcmp(what, GRANTED_LOCKS_REQUEST) == 0)
+        return granted_report(locks, answer);
     if (strcmp(what, "clear-locks") != 0)
         return -EOPNOTSUPP;
     int ret = clear_parse(request, &clear);

@@ -334,6 +334,8 @@ must_check int inherit_take(struct xlator *xl, const struct call *call, struct h
 /* waits.c: answers LOCK_WAITS_REQUEST. */
 must_check int waits_report(struct locks *locks, const struct json_t *request,
                             struct json_t *answer);
+/* And GRANTED_LOCKS_REQUEST. */
+must_check int granted_report(struct locks *locks, struct json_t *answer);
 
 /* clear.c */
 int locks_ask(struct xlator *xl, const char *what, const struct json_t *request,

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* Lists who waits for whose lock, for `gluster top`. */
+/* Lists who waits for whose lock, for `gluster top`, and who has one, for `volume locks`. */
 #include <errno.h>
 #include <jansson.h>
 
 #include "core/env.h"
+#include "fop/file_users.h"
 #include "graph/client_label.h"
+#include "graph/graph.h"
 #include "xlators/features/locks/locks.h"
 
 enum {
@@ -18,9 +20,12 @@ static json_t *party_json(const struct held *held)
     const int32_t pid = held_is_range(held) && held->pid ? (int32_t)held->pid : held->caller_pid;
     /* A set takes most of its own locks in nobody's name. */
     const bool has_user = held_is_range(held) || pid > 0;
+    /* After a restart of the brick, a client reclaims locks in its own name. */
+    const bool is_openers = held->fd && held->caller_uid == 0 && !owner_is_proxied(&held->owner);
+    const uint32_t uid = is_openers ? held->fd->uid : held->caller_uid;
 
     return json_pack("{s:o, s:I, s:i}", "client", client_label_json(&label), "uid",
-                     (json_int_t)(has_user ? held->caller_uid : UID_UNKNOWN), "pid", MAX(pid, 0));
+                     (json_int_t)(has_user ? uid : UID_UNKNOWN), "pid", MAX(pid, 0));
 }
 
 static json_t *wait_json(const struct held *want, uint64_t waited_ns)
@@ -50,4 +55,48 @@ int waits_report(struct locks *locks, const json_t *request, json_t *answer)
             return -ENOMEM;
     }
     return json_object_set(answer, "locks", list) < 0 ? -ENOMEM : 0;
+}
+
+/* A program's ranges mostly follow each other, and then make one row. */
+static int granted_add(struct locks *locks, const struct locks_inode *li, json_t *users,
+                       size_t *count)
+{
+    const struct held *held, *last = NULL;
+    LOCKS_HOLD(locks);
+
+    TAILQ_FOREACH(held, &li->granted, in_inode)
+    {
+        if (!held_is_range(held) || held_is_mark(held) ||
+            (last && last->fd == held->fd && last->pid == held->pid && last->type == held->type))
+            continue;
+        if (++*count > FILE_USERS_MAX)
+            break;
+        json_t *row = party_json(last = held);
+        json_object_set_new(row, "uses",
+                            json_integer(held->type == RANGE_WRITE ? USE_EXCLUSIVE_LOCK
+                                                                   : USE_SHARED_LOCK));
+        if (json_array_append_new(users, row) < 0)
+            return -ENOMEM;
+    }
+    return 0;
+}
+
+int granted_report(struct locks *locks, json_t *answer)
+{
+    const char *text;
+    size_t count = 0;
+    json_t *file;
+    gfid_t gfid;
+
+    json_object_foreach(json_object_get(answer, "files"), text, file)
+    {
+        AUTO(inode)
+        inode = gfid_parse(text, &gfid) == 0 ? inode_find(locks->xl->graph->inodes, &gfid) : NULL;
+        const struct locks_inode *li = inode ? slot_get(&inode->slots, locks->xl) : NULL;
+        if (li && granted_add(locks, li, json_object_get(file, "users"), &count) < 0)
+            return -ENOMEM;
+    }
+    if (count > FILE_USERS_MAX)
+        json_object_set_new(answer, "cut", json_true());
+    return 0;
 }

@@ -5,16 +5,19 @@
  *           A client of replicas may clear the dirty mark of changes that it made before.
  *           With `frozen on`, for a snapshot, only self-heal by the pool's own clients may change
  *           anything, to settle what was under way when it was taken.
+ *           The same holds for the `users`, and for root on a descriptor that one of them opened.
  * Keeps:    nothing.
- * Locks:    none. */
+ * Locks:    `mutex`, over the list of users. */
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <jansson.h>
 #include <string.h>
 
 #include "fop/lock_keys.h"
 #include "fop/migration.h"
 #include "fop/standing.h"
+#include "fop/uid_list.h"
 #include "graph/bypass.h"
 #include "graph/footprint.h"
 #include "graph/fop_call.h"
@@ -24,6 +27,9 @@ enum { ADD_32 = 0 };
 struct read_only {
     _Atomic bool on; /* live */
     bool frozen;
+    _Atomic bool has_users;
+    pthread_mutex_t mutex;
+    struct uid_list users;
 };
 
 static bool only_clears_dirty(uint32_t type, const struct dict *dict)
@@ -119,11 +125,27 @@ static bool is_frozen_out(const struct call *call, enum fop op, const void *args
     return op_changes(op, args) || footprint_of(op, args, &unused);
 }
 
+/* Marks and sizes must still be stored: a change may have reached only some replicas, and other
+ * users' changes share its transaction. The kernel writes mapped pages back as root. */
+static bool is_by_refused_user(struct read_only *state, const struct call *call, enum fop op,
+                               const void *args)
+{
+    if (op == FOP_XATTROP || op == FOP_FXATTROP || (call->times & TIMES_RELATIME) ||
+        (call->pid < 0 && call->pid != PID_NO_ROOT_SQUASH) || !call->client ||
+        !op_changes(op, args))
+        return false;
+    const struct fd *fd = call->uid == 0 && op == FOP_WRITEV ? fop_subject_fd(op, args) : NULL;
+    HOLD(&state->mutex);
+    return uid_list_has(&state->users, fd ? fd->uid : call->uid);
+}
+
 static int read_only_any(struct xlator *xl, struct call *call, enum fop op, const void *args,
                          void *reply)
 {
     struct read_only *state = xl->state;
     if (state->on && call->pid >= 0 && op_changes(op, args) && !is_for_internal_change(call, op))
+        return -EROFS;
+    if (state->has_users && is_by_refused_user(state, call, op, args))
         return -EROFS;
     if (state->frozen && is_frozen_out(call, op, args))
         return -EROFS;
@@ -137,12 +159,47 @@ static unsigned read_only_bypass(struct xlator *xl, struct inode *inode, struct 
     const struct read_only *state = xl->state;
 
     (void)inode, (void)child;
-    return state->on ? BYPASS_ALL & ~BYPASS_WRITE : BYPASS_ALL;
+    return state->on || state->has_users ? BYPASS_ALL & ~BYPASS_WRITE : BYPASS_ALL;
+}
+
+static int read_only_reconfigure(struct xlator *xl, const struct option_set *set)
+{
+    struct read_only *state = xl->state;
+    struct uid_list users;
+    const int ret = uid_list_parse(option_set_get(set, "users"), &users);
+
+    if (ret < 0)
+        return ret;
+    HOLD(&state->mutex);
+    state->users = users;
+    state->has_users = users.count > 0;
+    return 0;
+}
+
+static int read_only_init(struct xlator *xl)
+{
+    pthread_mutex_init(&((struct read_only *)xl->state)->mutex, NULL);
+    return read_only_reconfigure(xl, &xl->options);
+}
+
+static int read_only_ask(struct xlator *xl, const char *what, const json_t *request, json_t *answer)
+{
+    struct read_only *state = xl->state;
+
+    (void)request;
+    if (strcmp(what, READ_ONLY_USERS_REQUEST) != 0)
+        return -EOPNOTSUPP;
+    json_t *users = json_array();
+    HOLD(&state->mutex);
+    for (unsigned i = 0; i < state->users.count; i++)
+        json_array_append_new(users, json_integer(state->users.uids[i]));
+    return json_object_set_new(answer, "users", users) < 0 ? -ENOMEM : 0;
 }
 
 static const struct option read_only_options[] = {
     OPTION_BOOL(struct read_only, on, "read-only", .fallback = "off", .flags = OPTION_LIVE,
                 .help = "Refuse changes with EROFS."),
+    OPTION_GLOB(OPT_STR, "users", .help = "Refuse the changes of these user IDs, with commas."),
     OPTION_BOOL(struct read_only, frozen, "frozen", .fallback = "off",
                 .help = "Refuse the changes of internal callers too, except trusted self-heal.",
                 .fixed_because = "A brick does not become a snapshot while it runs."),
@@ -155,6 +212,9 @@ const struct xlator_type xlator_features_read_only = {
     .options = read_only_options,
     .children_min = 1,
     .children_max = 1,
+    .init = read_only_init,
+    .reconfigure = read_only_reconfigure,
+    .ask = read_only_ask,
     .bypass = read_only_bypass,
     .any = read_only_any,
 };

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "fop/file_users.h"
 #include "fop/pause_wire.h"
 #include "job/pacer.h"
 #include "rpc/command.h"
@@ -18,6 +19,7 @@
 #include "xlators/protocol/server/leases/lease_admin.h"
 #include "xlators/protocol/server/pause.h"
 #include "xlators/protocol/server/session.h"
+#include "xlators/protocol/server/top/file_users.h"
 
 enum { FDS_MAX = 100000 }; /* that are told one by one */
 
@@ -186,6 +188,8 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
                    ? -ENOMEM : 0;
     if (strcmp(what, TOP_REQUEST) == 0)
         return top_meter_ask(&server->top, serve_count_waiting, request, answer);
+    if (strcmp(what, FILE_USERS_REQUEST) == 0)
+        return file_users_report(xl, request, answer);
     if (strcmp(what, "metrics") == 0)
         return metrics(server, answer);
     for (size_t i = 0; i < ARRAY_SIZE(reports); i++) {

@@ -8,6 +8,7 @@
 
 #include "fop/batch.h"
 #include "fop/compressed.h"
+#include "fop/file_users.h"
 #include "fop/first_try.h"
 #include "fop/fop_codec.h"
 #include "fop/keys.h"
@@ -136,6 +137,10 @@ static int make_fd(struct serving *serving, struct fd **at)
     (*at)->is_dir = serving->op == FOP_OPENDIR;
     (*at)->is_for_user = serving->call.uid != 0;
     (*at)->uid = serving->call.uid;
+    int64_t opener;
+    if (serving->op == FOP_OPEN && serving->call.pid == 0 && serving->call.uid == 0 &&
+        dict_get_int(serving->args.open.xdata, OPEN_AGAIN_KEY, &opener) == 0)
+        opener_unpack(opener, &(*at)->uid, &(*at)->pid);
     return 0;
 }
 

@@ -9,6 +9,7 @@
 
 #include "core/guards.h"
 #include "fop/cluster_keys.h"
+#include "fop/file_users.h"
 #include "graph/locks/verdict.h"
 #include "graph/opener.h"
 
@@ -49,6 +50,7 @@ static struct remote_fd *rfd_new(const struct call *call, struct fd *fd, bool is
     if (!rfd)
         return NULL;
     rfd->uid = call->uid;
+    rfd->pid = call->pid;
     rfd->gid = call->gid;
     rfd->group_count = call->group_count;
     if (group_bytes)
@@ -164,7 +166,7 @@ static int rfd_open_as(struct remote *remote, struct remote_fd *rfd, struct call
     } else if (inode) {
         AUTO(dict) xdata = dict_new();
         const struct open_args in = { .inode = inode, .flags = rfd->flags, .xdata = xdata };
-        if (!xdata || dict_set_int(xdata, OPEN_AGAIN_KEY, 1) < 0)
+        if (!xdata || dict_set_int(xdata, OPEN_AGAIN_KEY, opener_pack(rfd->uid, rfd->pid)) < 0)
             return -ENOMEM;
         struct open_reply out = { 0 };
         ret = remote_insist(remote, &call, FOP_OPEN, &in, NULL, generation, &out);

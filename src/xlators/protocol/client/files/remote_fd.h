@@ -33,6 +33,7 @@ struct remote_fd {
     struct lease_demand demand;
     _Atomic uint64_t served_at; /* the cache's count of resets when the brick last served it */
     uint32_t uid, gid;          /* who opened it */
+    int32_t pid;
     uint32_t group_count, groups[];
 };
 
