@@ -68,8 +68,9 @@ static void parse_access_files(const uint8_t *data, size_t size)
 
 static int one_input(const uint8_t *data, size_t size)
 {
-    static const struct nfs_program *const programs[] = { &nfs3_program, &nfsacl_program,
-                                                          &mount_program, &nlm_program };
+    static const struct nfs_program *const programs[] = { &nfs3_program,    &nfsacl_program,
+                                                          &mount_program,   &nlm_program,
+                                                          &rquota1_program, &rquota2_program };
     struct nfs_handle handle;
 
     if (size < 3)

@@ -51,7 +51,9 @@ class Site:
 
 
 PROGRAMS = {"nfs 3 tcp 2049", "nfs_acl 3 tcp 2049", "mountd 3 tcp 38465", "nlockmgr 4 tcp 38468",
-            "nlockmgr 4 udp 38468"}
+            "nlockmgr 4 udp 38468",
+            *(f"rquotad {version} {protocol} 38468" for version in "12"
+              for protocol in ("tcp", "udp"))}
 
 
 def rpcbind_may_start_late(test, site):

@@ -8,6 +8,7 @@
 
 #include "cli/health/terminal.h"
 #include "cli/json.h"
+#include "cli/quota/quota.h"
 #include "cli/server.h"
 #include "cli/table.h"
 #include "core/env.h"
@@ -137,6 +138,7 @@ int health_run(struct order *order)
         order_set(order, "volume", json_string(order->args[0]));
     for (;; pause_for(WATCH_PERIOD_S)) {
         json_auto_t *report = reply_fetch(order, HEALTH_LIMIT_S);
+        quota_findings_name(order->cli, report);
         if (!report_show(order, report))
             return STATUS_UNKNOWN;
         if (!order->cli->watches)

@@ -7,7 +7,9 @@
 
 #include "cli/names.h"
 #include "cli/quota/quota.h"
+#include "cli/server.h"
 #include "core/escape.h"
+#include "rpc/json_fields.h"
 #include "rpc/json_name.h"
 
 #define DEFAULT_WORD "default"
@@ -15,6 +17,8 @@
 
 enum {
     NAME_BYTES_SHOWN = 256,
+    OWNERS_NAMED_MAX = 10,
+    OWNERS_LIMIT_S = 5,
 };
 
 bool quota_is_owner_type(const char *word)
@@ -130,5 +134,42 @@ void quota_owners_name(const struct order *order, json_t *rows)
         }
         json_object_set_new(row, "label", owner_label(is_user, (uint32_t)id));
         json_object_set_new(row, "name", owner_name_find(is_user, (uint32_t)id));
+    }
+}
+
+static json_t *owners_text(const json_t *reply, const char *state)
+{
+    json_t *text = json_string("");
+
+    for_each_in(row, reply, state) {
+        json_auto_t *before = text;
+        json_auto_t *label = owner_label(field_is(row, "type", "user"),
+                                         (uint32_t)field_number(row, "id"));
+        if (row_index == OWNERS_NAMED_MAX)
+            return json_sprintf("%s and %zu more", json_string_value(before) ?: "",
+                                field_count(reply, state) - row_index);
+        text = json_sprintf("%s%s %s %s", json_string_value(before) ?: "", row_index ? "," : "",
+                            field_text(row, "type"), json_string_value(label) ?: "?");
+    }
+    return text;
+}
+
+void quota_findings_name(const struct cli *cli, const json_t *report)
+{
+    for_each_in(finding, report, "findings") {
+        const bool is_full = field_is(finding, "code", "QUOTA_OWNER_FULL");
+        if (!is_full && !field_is(finding, "code", "QUOTA_OWNER_SOFT_LIMIT"))
+            continue;
+        json_auto_t *request = json_pack("{s:s, s:s}", "command", "quota-owners-over", "volume",
+                                         field_text(finding, "volume"));
+        json_auto_t *reply = NULL;
+        if (server_ask(cli, request, OWNERS_LIMIT_S, &reply) < 0)
+            return;
+        json_auto_t *owners = owners_text(reply, is_full ? "full" : "soft");
+        const char *text = field_text(finding, "text");
+        if (*text && json_string_length(owners) > 0)
+            field_put(finding, "text",
+                      json_sprintf("%.*s:%s.", (int)strlen(text) - 1, text,
+                                   json_string_value(owners)));
     }
 }

@@ -18,5 +18,7 @@ enum order_next owner_take(struct order *order, const char *word);
 /* Both are the caller's, and printable. The first is NULL if the ID has no name. */
 json_t *owner_name_find(bool is_user, uint32_t id);
 json_t *owner_label(bool is_user, uint32_t id); /* "ann (4001)", or "4001" */
+/* Adds to a health report who is over a limit, if glusterd tells this caller. */
+void quota_findings_name(const struct cli *cli, const json_t *report);
 /* Gives each row of the reply a "name" if it has one, and a "label" for the first column. */
 void quota_owners_name(const struct order *order, json_t *rows);

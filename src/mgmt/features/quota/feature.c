@@ -29,6 +29,7 @@ static void stop(struct glusterd *glusterd)
 
 static const struct command commands[] = {
     { "volume-quota", volume_quota, COMMAND_NOTED },
+    { "quota-owners-over", quota_owners_over, 0 },
     { 0 },
 };
 

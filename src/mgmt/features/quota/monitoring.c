@@ -196,6 +196,30 @@ json_t *quota_health_ask(const struct inquiry *inquiry, const struct volume *vol
     return fields;
 }
 
+json_t *quota_owners_over(const json_t *request, void *arg)
+{
+    struct glusterd *glusterd = arg;
+    AUTO(config) config = pool_get(glusterd->pool);
+    const struct volume *volume = config_volume(config, field_text(request, "volume"));
+    json_t *reply = json_pack("{s:i, s:[], s:[]}", "ret", 0, "full", "soft");
+    struct owner_survey survey = { 0 };
+    struct quota_owner owner;
+
+    if (volume && quota_is_on(volume) &&
+        owner_survey(glusterd, volume, QUOTA_ALL_OWNERS, false,
+                     env_now_ns() + CONSOLE_LIMIT_S * NS_PER_S, &survey) < 0)
+        owner_survey_fini(&survey);
+    for (size_t i = 0; i < survey.owners.count; i++) {
+        const enum state state = state_of(volume, &survey.owners.list[i]);
+        if (state != STATE_BELOW && quota_owner_of(&survey.owners.list[i].limit.gfid, &owner))
+            field_append(reply, state == STATE_FULL ? "full" : "soft",
+                         json_pack("{s:s, s:I}", "type", quota_owner_names[owner.type], "id",
+                                   (json_int_t)owner.id));
+    }
+    owner_survey_fini(&survey);
+    return reply;
+}
+
 /* --- metrics ---------------------------------------------------------------------------------- */
 
 enum figure {

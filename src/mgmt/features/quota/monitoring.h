@@ -10,6 +10,8 @@
 /* The field "quota". It has counts but no paths, since anybody may read the report. */
 inquiry_ask_fn quota_health_ask;
 extern const struct finding_kind quota_findings[];
+/* For root only, so `gluster health` asks for it apart: {full, soft}, each [{type, id}]. */
+command_fn quota_owners_over;
 
 void quota_metrics_page(FILE *out, struct glusterd *glusterd, uint64_t until_ns);
 /* {"limits": [{path, kind, hard, soft, used, provisional}]}, the fullest first. */

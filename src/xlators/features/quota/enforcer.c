@@ -532,6 +532,15 @@ static void figures_bound(uint64_t hard, uint64_t used, uint64_t *least, uint64_
     *available = MIN(*available, left);
 }
 
+/* The limits that the caller's new data would meet there. Root sees only those of directories. */
+static int statfs_scope(const struct request *request, struct inode *inode,
+                        struct scope **ret_scope)
+{
+    return request->call->uid != 0 && request->call->uid != UID_UNKNOWN && S_ISDIR(inode->type)
+               ? scope_of_child(request->enforcer, request->call, inode, ret_scope)
+               : scope_get(request->enforcer, request->call, inode, NULL, ret_scope);
+}
+
 /* Without a reply from every set, the figures of the disks stand. */
 static void statfs_bound(const struct request *request, struct inode *inode, struct fsstat *stat)
 {
@@ -540,13 +549,17 @@ static void statfs_bound(const struct request *request, struct inode *inode, str
     AUTO(scope) scope = NULL;
     struct quota_report report;
 
-    if (scope_get(request->enforcer, request->call, inode, NULL, &scope) < 0)
+    if (statfs_scope(request, inode, &scope) < 0)
         return;
     for (size_t i = 0; i < scope->count; i++) {
-        if (quota_owner_of(&scope->accounts[i]->gfid, NULL))
-            continue;
-        if (account_usage(request->enforcer, scope->accounts[i], &report) < 0)
-            return;
+        const gfid_t *gfid = &scope->accounts[i]->gfid;
+        if (!quota_owner_of(gfid, NULL)) {
+            if (account_usage(request->enforcer, scope->accounts[i], &report) < 0)
+                return;
+        } else if (request->call->uid == 0 ||
+                   owner_usage(request->enforcer, request->call, gfid, &report) < 0) {
+            continue; /* the bricks show no stranger an owner's usage */
+        }
         figures_bound(quota_add(report.hard[QUOTA_BYTES], unit - 1) / unit,
                       quota_add(report.bytes, unit - 1) / unit, &least[QUOTA_BYTES], &stat->blocks,
                       &stat->bfree, &stat->bavail);

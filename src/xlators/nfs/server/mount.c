@@ -15,11 +15,11 @@ struct mount {
     char line[INET6_ADDRSTRLEN + MOUNT_PATH_MAX + 3]; /* in the list of mounts */
 };
 
-static int mount_parse(const struct nfs_request *req, struct mount *mount)
+static int mount_parse(const struct nfs_request *req, const nfs_text *path, struct mount *mount)
 {
     address_host(req->peer, mount->host);
     mount->path[0] = '/'; /* clients may leave it out */
-    int ret = nfs_text_copy(&req->args.path, mount->path + 1, sizeof(mount->path) - 1);
+    int ret = nfs_text_copy(path, mount->path + 1, sizeof(mount->path) - 1);
     if (ret == 0)
         ret = nfs_path_normalize(mount->path);
     if (ret == 0)
@@ -88,10 +88,16 @@ static int export_await(struct nfs_request *req, const char *name)
     return -ENOENT;
 }
 
-static int mount_resolve(struct nfs_request *req, const struct mount *mount)
+static const char *path_in_volume(const struct mount *mount)
+{
+    return strchrnul(mount->path + (mount->path[0] == '/'), '/');
+}
+
+/* Returns the length of the exported part of the path. */
+static int mount_admit(struct nfs_request *req, const struct mount *mount)
 {
     const char *volume = mount->path + (mount->path[0] == '/');
-    const char *path = strchrnul(volume, '/');
+    const char *path = path_in_volume(mount);
     AUTO_FREE char *name = strndup(volume, (size_t)(path - volume));
     int ret = name ? export_await(req, name) : -ENOMEM;
     if (ret < 0)
@@ -111,11 +117,28 @@ static int mount_resolve(struct nfs_request *req, const struct mount *mount)
         req->handle.scope = nfs_scope_of(path, file_bytes);
     }
     if (!nfs_request_is_allowed(req) || (path[export_bytes] && !req->server->exports_dirs))
-        return refuse(req, mount);
+        return -EACCES;
+    return (int)export_bytes;
+}
+
+int nfs_mount_admit(struct nfs_request *req, const nfs_text *path)
+{
+    struct mount mount;
+    const int ret = mount_parse(req, path, &mount) ?: mount_admit(req, &mount);
+
+    return MIN(ret, 0);
+}
+
+static int mount_resolve(struct nfs_request *req, const struct mount *mount)
+{
+    int ret = mount_admit(req, mount);
+
+    if (ret < 0)
+        return ret == -EACCES ? refuse(req, mount) : ret;
     req->call = nfs_request_root_call(req);
     nfs_export_await(req->export);
     graph_enter(req->export->graph);
-    ret = walk(req, path, export_bytes);
+    ret = walk(req, path_in_volume(mount), (size_t)ret);
     graph_leave(req->export->graph);
     return ret;
 }
@@ -123,7 +146,7 @@ static int mount_resolve(struct nfs_request *req, const struct mount *mount)
 static int mount_add(struct nfs_request *req)
 {
     struct mount mount;
-    int ret = mount_parse(req, &mount);
+    int ret = mount_parse(req, &req->args.path, &mount);
 
     if (ret == 0)
         ret = mount_resolve(req, &mount);
@@ -144,7 +167,7 @@ static int mount_remove(struct nfs_request *req)
 {
     struct mount mount;
 
-    if (mount_parse(req, &mount) == 0)
+    if (mount_parse(req, &req->args.path, &mount) == 0)
         line_file_remove(&req->server->mounts, mount.line, false);
     return 0;
 }

@@ -105,6 +105,17 @@ struct nfs_acl_entry { unsigned tag; unsigned id; unsigned permissions; };
 struct nfs_acl { unsigned count; nfs_acl_entry entries<NFS_ACL_MAX>; };
 struct nfs_setacl_args { nfs_fh file; unsigned mask; nfs_acl own; nfs_acl inherited; };
 
+/* --- RQUOTA --- */
+
+struct rquota_user_args { nfs_text path; unsigned id; };
+struct rquota_args { nfs_text path; unsigned type; unsigned id; };
+struct rquota_result {
+    unsigned block_bytes; bool is_active;
+    unsigned blocks_hard; unsigned blocks_soft; unsigned blocks;
+    unsigned files_hard; unsigned files_soft; unsigned files;
+    unsigned blocks_grace_s; unsigned files_grace_s;
+};
+
 /* --- NLM --- */
 
 enum nlm_status {

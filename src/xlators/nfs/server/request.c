@@ -25,7 +25,7 @@ static bool has_root_group(const struct rpc_cred *cred)
     return cred->gid == 0;
 }
 
-static int user_map(struct nfs_request *req)
+int nfs_request_map_user(struct nfs_request *req)
 {
     const struct nfs_rules *rules = req->rules;
     const struct rpc_cred *cred = req->cred;
@@ -91,7 +91,7 @@ int nfs_request_resolve(struct nfs_request *req, const nfs_fh *fh)
     if (!req->needs_no_bricks)
         nfs_export_await(req->export);
     req->inode = nfs_inode(req, &req->handle.gfid);
-    return req->inode ? user_map(req) : -ENOMEM;
+    return req->inode ? nfs_request_map_user(req) : -ENOMEM;
 }
 
 void nfs_put_handle(struct nfs_request *req, const gfid_t *gfid)

@@ -34,6 +34,8 @@ union nfs_args {
     nfs_readdir_args readdir;
     nfs_readdirplus_args readdirplus;
     nfs_setacl_args setacl;
+    rquota_user_args user_quota;
+    rquota_args quota;
     nlm_test_args test;
     nlm_lock_args lock;
     nlm_cancel_args cancel;
@@ -99,6 +101,7 @@ struct nfs_program {
 };
 
 extern const struct nfs_program nfs3_program, nfsacl_program, mount_program, nlm_program;
+extern const struct nfs_program rquota1_program, rquota2_program;
 
 /* Writes the reply's body if the result is RPC_SUCCESS. */
 enum rpc_accept nfs_request_serve(struct nfs_request *req, const struct nfs_program *program);
@@ -107,6 +110,10 @@ enum rpc_accept nfs_request_serve(struct nfs_request *req, const struct nfs_prog
 must_check int nfs_request_resolve(struct nfs_request *req, const nfs_fh *fh);
 /* Whether the rules let the client use req->handle's scope. */
 bool nfs_request_is_allowed(struct nfs_request *req);
+/* Fills req->call from the credential, as the export's rules say. -EACCES. */
+must_check int nfs_request_map_user(struct nfs_request *req);
+/* mount.c: finds the export of a path that the client could mount. -ENOENT. -EACCES. */
+must_check int nfs_mount_admit(struct nfs_request *req, const nfs_text *path);
 /* For what the server does in its own name, after it has checked permissions itself. */
 struct call nfs_request_root_call(const struct nfs_request *req) nowait;
 /* Writes a handle for another file of the same export. */

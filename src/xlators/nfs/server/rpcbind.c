@@ -10,13 +10,18 @@ struct registration {
     uint32_t program, version;
     uint16_t port;
     bool is_served, has_udp;
+    bool has_next_version; /* GETPORT cannot tell two versions apart, so they go together */
 };
 
 static int request(enum portmap_procedure procedure, const struct registration *row, u_int protocol)
 {
-    const portmap_entry entry = { row->program, row->version, protocol, row->port };
+    portmap_entry entry = { row->program, row->version, protocol, row->port };
     int ret = nfs_portmap(LOCAL_HOST, procedure, &entry);
 
+    if (row->has_next_version && procedure != PORTMAP_GETPORT && ret >= 0) {
+        entry.vers++;
+        ret = nfs_portmap(LOCAL_HOST, procedure, &entry);
+    }
     return procedure == PORTMAP_SET && ret == 0 ? -EACCES : ret;
 }
 
@@ -72,10 +77,11 @@ void nfs_rpcbind_update(struct nfs_server *server)
     FLOCK(&server->rpcbind_mutex);
     uint16_t port = nfs_transport_port(server->transport);
     const struct registration rows[] = {
-        { NFS_PROGRAM, NFS_VERSION, port, true, false },
-        { NFSACL_PROGRAM, NFS_VERSION, port, server->has_acl, false },
-        { NLM_PROGRAM, NLM_VERSION, NLM_PORT, server->has_nlm, true },
-        { MOUNT_PROGRAM, NFS_VERSION, MOUNT_PORT, true, server->has_mount_udp },
+        { NFS_PROGRAM, NFS_VERSION, port, true, false, false },
+        { NFSACL_PROGRAM, NFS_VERSION, port, server->has_acl, false, false },
+        { NLM_PROGRAM, NLM_VERSION, NLM_PORT, server->has_nlm, true, false },
+        { MOUNT_PROGRAM, NFS_VERSION, MOUNT_PORT, true, server->has_mount_udp, false },
+        { RQUOTA_PROGRAM, 1, NLM_PORT, true, true, true },
     };
     bool is_wanted = server->registers && !server->is_stopping;
     int ret = 0;

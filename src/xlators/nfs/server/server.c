@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* nfs/server: serves its subvolumes over NFS 3, with MOUNT, NLM and NFSACL.
+/* nfs/server: serves its subvolumes over NFS 3, with MOUNT, NLM, NFSACL and RQUOTA.
  * Promises: data is on the bricks' disks when a stable WRITE or a COMMIT succeeds, and so is every
  *           other change at its reply; the write verifier changes whenever unstable data may be
  *           lost; handles outlive the process.

@@ -23,8 +23,9 @@ enum {
     LISTED_CONNECTIONS_MAX = 4096,
 };
 
-static const struct nfs_program *const programs[] = { &nfs3_program, &nfsacl_program,
-                                                      &mount_program, &nlm_program };
+static const struct nfs_program *const programs[] = { &nfs3_program,    &nfsacl_program,
+                                                      &mount_program,   &nlm_program,
+                                                      &rquota1_program, &rquota2_program };
 
 struct tcp_program {
     struct rpc_program rpc;
@@ -253,12 +254,15 @@ static void udp_serve(void *arg)
     address_host(&datagram->local, req.local_address);
     if (!nfs_floating_enter(&req))
         return;
-    enum rpc_accept result = udp_run(&req, listener->program, &header);
+    const struct nfs_program *program = header.program != RQUOTA_PROGRAM ? listener->program
+                                        : header.version == 1            ? &rquota1_program
+                                                                         : &rquota2_program;
+    enum rpc_accept result = udp_run(&req, program, &header);
     nfs_floating_leave(&req);
     if (result != RPC_SUCCESS)
         w.used = 0;
     if (result == RPC_PROG_MISMATCH)
-        rpc_encode_mismatch(&w, header.xid, listener->program->version);
+        rpc_encode_mismatch(&w, header.xid, program->version);
     else if (result != RPC_SUCCESS)
         rpc_encode_reply(&w, header.xid, result);
     if (writer_ok(&w)) /* after a failure the client retransmits */
@@ -320,9 +324,9 @@ int nfs_transport_reconfigure(struct nfs_transport *transport)
     ret = tcp_listen(transport, MOUNT_PORT);
     if (ret == 0 && server->has_mount_udp)
         ret = udp_listen(transport, &transport->mount_udp, &mount_program, MOUNT_PORT);
-    if (ret == 0 && server->has_nlm)
+    if (ret == 0) /* RQUOTA is there too, so also without NLM */
         ret = tcp_listen(transport, NLM_PORT);
-    if (ret == 0 && server->has_nlm)
+    if (ret == 0)
         ret = udp_listen(transport, &transport->nlm_udp, &nlm_program, NLM_PORT);
     return ret;
 }
