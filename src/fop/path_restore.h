@@ -4,8 +4,9 @@
  *     gluster-restore --snapshot SERVER PORT VOLUME LOG SNAPSHOT UNDO PATH DESTINATION OWNER
  *
  * SNAPSHOT and UNDO are volfile IDs. Only one of UNDO and DESTINATION is given; what is not given
- * is "". The input has the paths that differ, in byte order: each is a mark, the path and a NUL.
- * The output has at most one result for each. The exit status is 0 if it has reached the end;
+ * is "". Each row of the input is a mark, a text and a NUL. First come the gfids of the files that
+ * are open for writing. Then comes the list of the paths that differ, in byte order.
+ * The output has at most one result for each path. The exit status is 0 if it has reached the end;
  * otherwise the last result may say why not. */
 #pragma once
 
@@ -17,18 +18,20 @@
 enum {
     PATH_IS_SAVED = '=', /* the snapshot has it */
     PATH_IS_NEW = '+',
+    PATH_IS_WRITER = '!', /* before a gfid */
 };
 
 enum { /* results beside other errnos */
     PATH_UNCHANGED = 0,
     PATH_RESTORED = -1,
     PATH_LOCKED = EAGAIN,
+    PATH_OPEN = ETXTBSY,        /* a program would go on writing to the replaced file */
     PATH_OUTDATED = ESTALE,     /* UNDO lacks its present state */
     PATH_SHARED = ETOOMANYREFS, /* it would be parted from a hard link outside */
     PATH_NEEDED = ECANCELED,    /* a former name of it has not been restored */
 };
 
 struct path_result {
-    uint32_t offset; /* of the mark in the input */
+    uint32_t offset; /* of the mark in the list */
     int32_t result;
 };

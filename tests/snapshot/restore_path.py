@@ -1,12 +1,15 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """`snapshot restore` of a path brings it back while the volume is in use, and loses nothing."""
+import collections
 import concurrent.futures
 import fcntl
+import json
 import os
 import random
 import re
 import shutil
+import signal
 import struct
 
 import support
@@ -169,6 +172,97 @@ def locks_are_respected(case):
     case.check(older, "without the locks")
 
 
+def open_files_are_respected(case):
+    paths = [case.write(name) for name in ("written", "read", "moved")]
+    older = case.take()
+    for path in paths[:2]:
+        healing.write(path, b"BAD!", 0)
+    os.rename(paths[2], paths[2] + ".away")
+    with open(paths[0], "r+b", 0) as written, open(paths[1], "rb"), \
+            open(paths[2] + ".away", "r+b"), open(case.write("new"), "r+b"):
+        case.fails("restored 3 names. It has failed at 2 names")
+        case.fails("written: it is open for writing")
+        written.write(b"more")
+    case.test.equal(list(map(healing.read, paths)), [b"more", b"good", b"good"], "the files")
+    case.restore()
+    case.check(older, "once they are closed")
+
+
+def writes_grow_with_the_damage(case):
+    """Counts what the bricks are asked, among few and among many files."""
+    def requests(name):
+        case.site.take(name, case.volume)
+        for number in range(5):
+            healing.write(f"{case.dir}/0/{number}", b"BAD!", 0)
+        profile("info", "clear")
+        case.test.equal(case.restore(name=name)["restored"], 5, "names")
+        counts = collections.Counter()
+        text = profile("info", "incremental")
+        for calls, operation in re.findall(r"(\d+) +([A-Z]+)$", text, re.M):
+            counts[operation] += int(calls)
+        return counts
+
+    def profile(*words):
+        return case.site.here.gluster("volume", "profile", case.volume, *words)
+
+    profile("start")
+    for number in range(5):
+        case.write(f"0/{number}")
+    few = requests(case.name)
+    for number in range(400):
+        case.write(f"{number % 4}/more{number}")
+    many = requests(case.name + "-many")
+    profile("stop")
+    case.test.check(few["WRITE"] >= 5 and all(
+        many[operation] == few[operation] for operation in ("WRITE", "CREATE", "FTRUNCATE")),
+        f"the same writes: {few}, {many}")
+
+
+def moving_the_data_loses_nothing(case):
+    """The snapshot is from before a heal, a replaced brick and a rebalance."""
+    site, generator = case.site, random.Random(case.test.seed)
+    bricks, width = site.bricks[case.volume], 1 if case.volume == "plain" else 3
+
+    def volume(verb, *words):
+        return site.here.gluster("volume", verb, case.volume, *words)
+
+    def damage_and_restore(action, what):
+        trees.change(case.dir + "/tree", generator, 15)
+        action()
+        if width > 1:
+            site.await_true(lambda: volume("heal", "info").count("Number of entries: 0") ==
+                            len(bricks) and not any(map(healing.unfinished, bricks)), "healed")
+        case.restore()
+        case.check(older, what)
+
+    def replace():
+        new = site.disks[0].brick(case.name + "-new")
+        volume("replace-brick", bricks[0].name, new.name, "commit", "force")
+        bricks[0] = new
+
+    def rebalance():
+        bricks.extend(site.disks[index].brick(f"{case.name}-more{index}") for index in range(width))
+        volume("add-brick", *(one.name for one in bricks[-width:]), "force")
+        volume("rebalance", "start", "force")
+        site.await_true(lambda: "in progress" not in volume("rebalance", "status"), "rebalanced")
+
+    trees.fill_named(case.dir, "tree", generator, 50, with_acls=True)
+    older = case.take()
+    if width > 1:
+        volume("reset-brick", bricks[0].name, "start")
+        damage_and_restore(lambda: volume("start", "force"), "after a heal")
+        damage_and_restore(replace, "after a replacement")
+    damage_and_restore(rebalance, "after a rebalance")
+
+
+def only_an_administrator(case):
+    case.take()
+    for verb in "diff", "hold", "release", "restore":
+        result = case.site.here.try_gluster("--remote-host=s1", "snapshot", verb, case.name,
+                                            *[case.path] * (verb == "restore"))
+        case.test.check(result.status != 0, f"{verb} from afar: {result.text}")
+
+
 def links_that_lead_outside(case):
     for name in "damaged", "deleted":
         os.link(case.write("inner/" + name), f"{case.dir}/{name}")
@@ -272,6 +366,22 @@ def it_goes_on_after_a_crash(case):
     case.check(older, "the second run completes it")
 
 
+def it_shows_its_progress(case):
+    def look():
+        pid, = case.site.here.pids("--snapshot")
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            case.site.await_true(lambda: any(
+                job["kind"] == "snapshot-restore" and job["percent"] is not None
+                for job in json.loads(
+                    case.site.here.gluster("--json", "jobs"))["jobs"]), "it is a job")
+        finally:
+            os.kill(pid, signal.SIGCONT)
+
+    damage_large_file(case, 100)
+    case.test.equal(interrupt(case, look).status, 0, "it ends")
+
+
 def a_change_during_the_restore_stays(case):
     damage_large_file(case, 100)
     result = interrupt(case, lambda: [case.write(name, b"later") for name in ("new", "large")])
@@ -282,7 +392,9 @@ def a_change_during_the_restore_stays(case):
 
 CASES = [a_tree_comes_back, only_what_differs_is_written, one_owners_files, locks_are_respected,
          links_that_lead_outside, retention_is_respected, a_quota_stops_it, a_full_disk_stops_it,
-         it_goes_on_after_a_crash, a_change_during_the_restore_stays, auto_delete_spares_the_source]
+         it_goes_on_after_a_crash, a_change_during_the_restore_stays, auto_delete_spares_the_source,
+         open_files_are_respected, writes_grow_with_the_damage, it_shows_its_progress,
+         only_an_administrator, moving_the_data_loses_nothing]
 
 
 def main(test):
@@ -291,7 +403,7 @@ def main(test):
         cases = [case for case in CASES if re.search(test.args.cases, f"{volume}:{case.__name__}")]
         if not cases:
             continue
-        site.volume(volume, volume_type, options)
+        site.bricks = {volume: list(site.volume(volume, volume_type, options).bricks)}
         root = site.mount(volume).dir
         for case in cases:
             with test.step(f"{volume}: {case.__name__.replace('_', ' ')}", limit=300):

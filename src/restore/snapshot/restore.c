@@ -33,6 +33,7 @@ enum {
 struct file {
     unsigned saved_names, live_names; /* at the start */
     unsigned restored_names;
+    bool is_written;  /* a program has it open for that */
     bool is_touched;  /* we have changed its ctime */
     bool is_stand_in; /* for some file of the snapshot */
     gfid_t stand_in;  /* the volume's file that equals this one of the snapshot, or null */
@@ -158,10 +159,21 @@ static int loss_begin(struct restore *restore, struct place *live, glfs_fd_t **r
     return 0;
 }
 
+/* The same for the loss of a name, after which a program's writes must not go nowhere. */
+static int name_loss_begin(struct restore *restore, struct place *live, glfs_fd_t **ret_lock)
+{
+    const int ret = loss_begin(restore, live, ret_lock);
+
+    if (ret < 0 || place_is_directory(live))
+        return ret;
+    const struct file *file = file_of(restore, live);
+    return file->is_written && !(file->is_stand_in && live->st.st_nlink > 1) ? -PATH_OPEN : 0;
+}
+
 static int name_remove(struct restore *restore, struct place *live)
 {
     OPEN_FILE lock = NULL;
-    int ret = loss_begin(restore, live, &lock);
+    int ret = name_loss_begin(restore, live, &lock);
 
     ret = ret ?: result_of(glfs_h_unlink(live->fs, live->parent, live->name));
     return ret ?: place_refresh(live) ?: live->object ? -PATH_OUTDATED : 0;
@@ -297,7 +309,7 @@ static int temporary_publish(struct step *step, struct place *temporary)
 
     if (ret < 0 || !live->object)
         return ret ?: result_of(glfs_h_link(live->fs, temporary->object, live->parent, live->name));
-    ret = loss_begin(step->restore, live, &lock) ?: temporary_check(temporary);
+    ret = name_loss_begin(step->restore, live, &lock) ?: temporary_check(temporary);
     ret = ret
               ?: result_of(glfs_h_rename(live->fs, temporary->parent, temporary->name, live->parent,
                                          live->name));
@@ -324,7 +336,12 @@ static int lock_check(const struct step *step)
 {
     OPEN_FILE lock = NULL;
 
-    return step->live.object ? file_lock(&step->live, &lock) : 0;
+    if (!step->live.object || place_is_directory(&step->live))
+        return 0;
+    const struct file *file = file_of(step->restore, &step->live);
+    return file_lock(&step->live, &lock)
+               ?: file->is_written && step->live.st.st_nlink == 1 ? -PATH_OPEN
+                                                                  : 0;
 }
 
 static int file_restore(struct step *step)
@@ -479,8 +496,14 @@ static int list_map(struct restore *restore)
 
     if (list == MAP_FAILED || list[bytes - 1] != '\0')
         return -EINVAL;
-    restore->list = list;
     restore->end = list + bytes;
+    for (; list < restore->end && *list == PATH_IS_WRITER; list = row_next(list)) {
+        struct place writer = { 0 };
+        if (gfid_parse(list + 1, &writer.gfid) < 0)
+            return -EINVAL;
+        file_of(restore, &writer)->is_written = true;
+    }
+    restore->list = list;
     for (const char *row = list; row < restore->end; row = row_next(row))
         if (!*row || row[1] != '/' || !is_within(row + 1, restore->top))
             return -EINVAL;

@@ -15,8 +15,10 @@
 #include "mgmt/features/snapshots/commands.h"
 #include "mgmt/features/snapshots/diff.h"
 #include "mgmt/features/snapshots/hold.h"
+#include "mgmt/features/top/file_users.h"
 #include "mgmt/process/restore_program.h"
 #include "rpc/human.h"
+#include "rpc/json_fields.h"
 #include "rpc/json_name.h"
 
 enum {
@@ -32,6 +34,7 @@ struct restoring {
     struct job job;
     struct reading saved, undo;
     json_t *undo_name, *warnings;
+    json_t *writers; /* of files_being_written, or NULL */
     bool has_held;
     char path[PATH_MAX], destination[PATH_MAX]; /* the second is "" for a restore in place */
 
@@ -153,6 +156,31 @@ static json_t *volfile_id(const struct snapshot *record)
     return record ? json_sprintf("/snaps/%s/%s", record->name, record->volume) : json_string("");
 }
 
+static int input_append(const struct restoring *restoring, void *data, size_t bytes, uint64_t *at)
+{
+    const ssize_t ret = env_pwritev(restoring->input, &(struct iovec){ data, bytes }, 1, *at, 0);
+
+    *at += bytes;
+    return ret < 0 ? (int)ret : (size_t)ret == bytes ? 0 : -ENOMEM;
+}
+
+static int input_write(const struct restoring *restoring)
+{
+    char row[1 + UUID_TEXT_SIZE];
+    const char *gfid;
+    uint64_t at = 0;
+    json_t *unused;
+
+    json_object_foreach(restoring->writers, gfid, unused)
+    {
+        snprintf(row, sizeof(row), "%c%s", PATH_IS_WRITER, gfid);
+        const int ret = input_append(restoring, row, strlen(row) + 1, &at);
+        if (ret < 0)
+            return ret;
+    }
+    return input_append(restoring, restoring->list, restoring->list_bytes, &at);
+}
+
 static int program_prepare(struct restoring *restoring)
 {
     const json_t *request = restoring->request;
@@ -172,10 +200,7 @@ static int program_prepare(struct restoring *restoring)
     if ((restoring->input = memfd_create("paths", MFD_CLOEXEC)) < 0 ||
         (restoring->output = memfd_create("results", MFD_CLOEXEC)) < 0)
         return -errno;
-    const ssize_t bytes = env_pwritev(restoring->input,
-                                      &(struct iovec){ restoring->list, restoring->list_bytes }, 1,
-                                      0, 0);
-    return bytes < 0 ? (int)bytes : (size_t)bytes == restoring->list_bytes ? 0 : -ENOMEM;
+    return input_write(restoring);
 }
 
 static void program_await(void *arg)
@@ -221,6 +246,8 @@ static const char *reason_of(int result)
     switch (result) {
     case PATH_LOCKED:
         return "it is locked. Stop the program or guest that uses it";
+    case PATH_OPEN:
+        return "it is open for writing. 'gluster volume locks' names the program";
     case PATH_OUTDATED:
         return "it has changed during the restore";
     case PATH_SHARED:
@@ -349,6 +376,10 @@ static json_t *restoring_run(struct restoring *restoring)
         failure = source_hold(restoring, config);
     if (!failure && is_in_place && restoring->count > 0)
         failure = undo_take(restoring) ?: list_make(restoring, restoring->undo.volume);
+    if (!failure && is_in_place && restoring->count > 0 &&
+        !(restoring->writers = files_being_written(restoring->glusterd, volume,
+                                                   restoring->warnings)))
+        failure = failure_of(-ENOMEM);
     if (!failure && restoring->count > 0)
         return program_run(restoring);
     undo_drop(restoring);
@@ -388,6 +419,7 @@ json_t *snapshot_restore_path(const json_t *request, void *arg)
     if (restoring->output >= 0)
         env_close(restoring->output);
     json_decref(restoring->words);
+    json_decref(restoring->writers);
     json_decref(restoring->warnings);
     json_decref(restoring->undo_name);
     free(restoring->list);
