@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/btrfs.h>
 #include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
@@ -135,6 +136,21 @@ bool env_only_speculates(int fd)
 
     return is_on(fd, XFS_SUPER_MAGIC) && ioctl(fd, FS_IOC_FSGETXATTR, &attributes) == 0 &&
            !(attributes.fsx_xflags & FS_XFLAG_PREALLOC);
+}
+
+void env_drop_speculation(int fd)
+{
+    struct eofblocks { /* xfs_fs_eofblocks, whose header belongs to xfsprogs */
+        uint32_t version, flags;
+        uint64_t unused[15];
+    } request = { .version = 1, .flags = 1 /* wait */ };
+
+    (void)!ioctl(fd, _IOR('X', 58, struct eofblocks), &request); /* XFS frees them later too */
+}
+
+void env_hasten_frees(int fd)
+{
+    (void)!ioctl(fd, BTRFS_IOC_SYNC); /* unlike syncfs, it wakes the cleaner of subvolumes */
 }
 
 void env_drop_reserved_pages(int fd, uint64_t offset)

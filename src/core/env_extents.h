@@ -20,6 +20,10 @@ struct env_extent {
 must_check int env_extents(int fd, uint64_t offset, struct env_extent *extents, unsigned most);
 /* Whether all blocks beyond the file's end are XFS's own guess, and none was reserved. */
 bool env_only_speculates(int fd);
+/* Frees those blocks of all files on an XFS. */
+void env_drop_speculation(int fd);
+/* Has btrfs free what was deleted now, instead of within 30 s. It may take several calls. */
+void env_hasten_frees(int fd);
 /* Reserved space counts as data for lseek once it is cached, so a copy that follows SEEK_DATA would
  * follow its own read-ahead to the end. This drops the clean pages of the next reservations. */
 void env_drop_reserved_pages(int fd, uint64_t offset);

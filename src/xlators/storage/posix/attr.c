@@ -333,6 +333,9 @@ static int statfs_work(struct posix *posix, struct call *call, const struct stat
                                  vfs.f_blocks - vfs.f_bfree);
     vfs.f_bfree += awaited;
     vfs.f_bavail += awaited;
+    const uint64_t withheld = posix->room.withheld_bytes / MAX(vfs.f_frsize, 1ul);
+    vfs.f_bfree -= MIN((uint64_t)vfs.f_bfree, withheld);
+    vfs.f_bavail -= MIN((uint64_t)vfs.f_bavail, withheld);
     uint64_t reserve = reserve_blocks(posix, &vfs);
     uint64_t bfree = vfs.f_bfree > reserve ? vfs.f_bfree - reserve : 0;
     struct fsstat *stat = &out->statfs;

@@ -569,7 +569,12 @@ static int write_in_turn(struct posix *posix, struct call *call, const struct io
 {
     struct append_id id;
 
-    int ret = (in->flags | io->flags) & O_APPEND ? append_id_get(in->xdata, &id) : 0;
+    const bool appends = (in->flags | io->flags) & O_APPEND;
+    int ret = room_admit(posix, call, (struct room_claim){
+        io->fd, appends ? INT64_MAX / 4 : in->offset, in->payload.bytes, .is_write = true });
+    if (ret < 0)
+        return ret;
+    ret = appends ? append_id_get(in->xdata, &id) : 0;
     if (ret > 0) {
         struct append append = { posix, call, io, in, &id, out, 0 };
         CHANGES_ALONE(io->node);
@@ -824,6 +829,10 @@ static int space_change_open(struct space *space)
         return space->mode < 0 ? -EINVAL : -EBADF; /* as ftruncate(2), fallocate(2) */
     if (space->offset > INT64_MAX || space->size > INT64_MAX)
         return -EINVAL;
+    if (space->mode >= 0 && !(space->mode & FALLOC_FL_PUNCH_HOLE) &&
+        room_admit(space->posix, space->call,
+                   (struct room_claim){ space->io.fd, space->offset, space->size, false }) < 0)
+        return -ENOSPC;
     bool is_exclusive = dict_get(space->xdata, SHARD_WRITE_KEY) ||
                         migration_is_guarded(space->xdata);
     CHANGES_HELD((is_exclusive ? frwlock_write : frwlock_read), space->io.node);

@@ -30,9 +30,10 @@ static bool period_pause(struct posix *posix, uint64_t ns, const char *why)
 double reserve_bytes(struct posix *posix, const struct statvfs *vfs)
 {
     HOLD(&posix->mutex);
-    return posix->reserve.is_percent
-               ? (double)vfs->f_blocks * (double)vfs->f_bsize * posix->reserve.percent / 100
-               : (double)posix->reserve.bytes;
+    return (double)posix->room.withheld_bytes +
+           (posix->reserve.is_percent
+                ? (double)vfs->f_blocks * (double)vfs->f_bsize * posix->reserve.percent / 100
+                : (double)posix->reserve.bytes);
 }
 
 void reserve_check(struct posix *posix)

@@ -5,6 +5,7 @@
 #include "xlators/storage/posix/posix.h"
 
 must_check int health_start(struct posix *posix);
+/* With what is reserved for other volumes. */
 double reserve_bytes(struct posix *posix, const struct statvfs *vfs) nowait;
 /* Is the reserve reached? */
 void reserve_check(struct posix *posix) nowait;

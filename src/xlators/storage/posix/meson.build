@@ -33,6 +33,7 @@ xlator_sources += files(
     'geo_void.c',
     'handle.c',
     'health.c',
+    'room.c',
     'holders.c',
     'leases/lease_journal.c',
     'leases/lend.c',

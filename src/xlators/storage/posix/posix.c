@@ -37,6 +37,7 @@
 #include <sys/utsname.h>
 
 #include "brick/changed_paths.h"
+#include "fop/space_limits.h"
 #include "graph/footprint.h"
 #include "xlators/storage/posix/brick.h"
 #include "xlators/storage/posix/du/du.h"
@@ -400,6 +401,7 @@ static void posix_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "shared_write_stats", "%llu", (unsigned long long)posix->shared_write_stats);
     dump_value(dump, "carried_marks", "%llu", (unsigned long long)posix->carried_marks);
     dump_value(dump, "disk_space_full", "%d", posix->is_full);
+    dump_value(dump, "room_looks", "%llu", (unsigned long long)posix->room.looks);
     dump_value(dump, "is_down", "%d", posix->is_down);
 }
 
@@ -534,6 +536,8 @@ static int posix_ask(struct xlator *xl, const char *what, const struct json_t *r
                             json_integer((env_now_ns() - posix->refused_ns) / NS_PER_S));
         return 0;
     }
+    if (strcmp(what, ROOM_REQUEST) == 0)
+        return room_ask(posix, request, answer);
     if (strcmp(what, DU_REQUEST) == 0)
         return du_ask(posix, request, answer);
     if (strcmp(what, "snapshot") == 0)

@@ -21,6 +21,7 @@
 #include "xlators/storage/posix/disk_watch.h"
 #include "xlators/storage/posix/sync_watch.h"
 #include "xlators/storage/posix/sync_all.h"
+#include "xlators/storage/posix/room.h"
 
 #define HANDLE_DIR ".glusterfs"
 #define XATTR_GFID "trusted.gfid"
@@ -144,6 +145,7 @@ struct posix {
     _Atomic bool is_full, is_down;
     _Atomic bool is_short;               /* of room: writes may hear so, after a wait (data.c) */
     _Atomic uint64_t ample_until_ns;     /* until then, small writes are expected to fit */
+    struct room room;
     struct disk_watch disk_watch;
     struct sync_watch sync_watch;
     bool is_read_only;                   /* as the latest health check found */

@@ -341,7 +341,9 @@ unsigned posix_bypass(struct xlator *xl, struct inode *inode, struct xlator **ch
     (void)inode, (void)child;
     if (posix->is_down)
         return 0;
-    return posix->is_full || capture_needs_writes(posix) ? BYPASS_ALL & ~BYPASS_WRITE : BYPASS_ALL;
+    return posix->is_full || posix->room.withheld_bytes || capture_needs_writes(posix)
+               ? BYPASS_ALL & ~BYPASS_WRITE
+               : BYPASS_ALL;
 }
 
 /* --- start and stop --------------------------------------------------------------------------- */
