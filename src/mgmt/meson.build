@@ -7,7 +7,7 @@ endforeach
 foreach feature : ['access', 'bitrot', 'console', 'events', 'floating', 'georep', 'jobs',
                    'journal', 'placement', 'quota', 'recovery', 'restart', 'secure', 'slow',
                    'snapshots', 'top', 'trash',
-                   'du']
+                   'du', 'space']
     subdir('features' / feature)
 endforeach
 options_table = custom_target('options-table',

@@ -201,7 +201,7 @@ def names_and_paths(test, pool):
              input=test.run(volume.argv("--xml")).output)
     text = test.run(volume.argv()).output.decode()
     test.equal(re.findall(r"[\x00-\x09\x0b-\x1f\x7f-\x9f]", text), [], "control characters")
-    shown = [line[line.index("/"):] for line in text.splitlines()[3:]]
+    shown = [line[line.index("/"):] for line in text.split("\n\n")[0].splitlines()[3:]]
     test.equal(sorted(map(usage.raw, shown)), sorted(b"/" + name for name in ODD_NAMES), "as text")
     test.equal([volume.du(path)["files"] for path in shown], [1] * len(shown), "and as arguments")
 

@@ -26,6 +26,7 @@ Snap Volumes:
 STATUS = """
 Snap Name : s1
 Snap UUID : UUID
+Deleting Frees : SIZE
 
 \tBrick Path        :   s1:DISK/.mortar-snapshots/ID-1/brick
 \tVolume Group      :   N/A (Deactivated Snapshot)
@@ -62,7 +63,8 @@ def text_is_glusterfs(test, site):
     test.equal(site.snapshot("create", "s1", "S", "no-timestamp", "description", 'a "b" <c> = é'),
                "snapshot create: success: Snap s1 created successfully\n", "create")
     test.equal(masked(site, site.snapshot("info", "s1")), INFO, "info")
-    test.equal(masked(site, site.snapshot("status")), STATUS, "status")
+    status = re.sub(r"(?<=Frees : )[\d.]+ .iB", "SIZE", site.snapshot("status"))
+    test.equal(masked(site, status), STATUS, "status, with one line of our own")
     for line, text in REFUSALS:
         site.refuses("snapshot " + line, text)
     test.check("Snapshot Count: 1\n" in site.here.gluster("volume", "info"), "volume info")
@@ -153,10 +155,14 @@ def unusable_bricks_are_refused(test, site):
 
 
 def snapshots_outlive_glusterd(test, site):
-    before = site.json("status")
+    def bricks():
+        return [(row["name"], row["active"], brick["name"], brick["method"], brick["pid"])
+                for row in site.json("status")["details"] for brick in row["bricks"]]
+
+    before = bricks()
     site.here.glusterd.stop()
     site.here.start(args=["--metrics-port=9101"])
-    site.await_true(lambda: site.json("status") == before, "the same bricks run")
+    site.await_true(lambda: bricks() == before, "the same bricks run")
     report = json.loads(site.here.try_gluster("health", "S", "--json").text)
     test.equal([one["code"] for one in report["findings"] if "SNAPSHOT" in one["code"]], [],
                "findings")

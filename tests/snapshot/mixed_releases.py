@@ -33,6 +33,8 @@ def main(test):
             upgrade(site, index)
         for line in "snapshot hold early", "snapshot hold early force":
             site.refuses(line, "runs an earlier release, which would ignore the hold")
+        site.refuses("volume set v storage.reservation 10MB", "would ignore the reservation")
+        test.check("N/A" in site.snapshot("status", "early").split("Frees")[1][:8], "no figure")
         site.refuses("snapshot diff early", "runs an earlier release. Upgrade and restart it")
         for line in "read-only v user +5 on force", "set v features.read-only-users 5":
             site.refuses("volume " + line, "earlier release, which would ignore the setting")
@@ -43,6 +45,7 @@ def main(test):
         upgrade(site, 2)
         site.snapshot("hold", "early")
         site.here.gluster("volume", "read-only", "v", "user", "+5", "on")
+        site.here.gluster("volume", "set", "v", "storage.reservation", "10MB")
 
 
 if __name__ == "__main__":

@@ -97,6 +97,21 @@ def no_dataset_in_use_is_destroyed(test, top):
     test.equal(zfs("list -H -t all -o name"), ["tank"], "what is left")
 
 
+def a_snapshot_shows_its_space(test, top):
+    test.run(["zfs", "create", "tank/sized"])
+    pathlib.Path(top, "sized", "f").write_bytes(test.random.randbytes(8 * MIB))
+    test.run([SCRIPT, "create", top + "/sized", "tank/mortar-s"])
+
+    def mib():
+        test.run(["zfs", "set", "test:commit=now", "tank/sized"])
+        figures = test.run([SCRIPT, "space", "tank/mortar-s"]).text
+        return [int(word) // MIB for word in figures.split()]
+
+    test.equal(mib(), [0, 0, 0], "while the brick has the file")
+    os.unlink(top + "/sized/f")
+    test.await_true(lambda: mib() == [8, 0, 8], "the snapshot alone has it", pause_s=0.5)
+
+
 def story(test):
     packages = glob.glob(machine.ARCHIVES + "zfs-fuse_*.deb")
     if not packages:
@@ -109,6 +124,8 @@ def story(test):
         quota_holds(test, site, top)
     with test.step("no dataset in use is destroyed", limit=300):
         no_dataset_in_use_is_destroyed(test, top)
+    with test.step("a snapshot shows its space", limit=300):
+        a_snapshot_shows_its_space(test, top)
 
 
 if __name__ == "__main__":

@@ -60,8 +60,8 @@ KNOWS_RPC = ("protocol", "nfs")             # translators that speak to the netw
 # The floors of src/mgmt, from the bottom. A file includes only its own and those below it. "" holds
 # glusterd.h and feature.h. Nothing includes a feature from above: main/features.c lists their tables.
 FLOORS = ("base", "config", "", "volgen", "store", "pool", "process", "command", "volume", "health",
-          *("features/" + name for name in """secure access journal quota du top snapshots bitrot
-            georep trash recovery floating restart placement slow events jobs
+          *("features/" + name for name in """secure access journal quota space du top snapshots
+            bitrot georep trash recovery floating restart placement slow events jobs
             console""".split()),
           "main")
 FLOOR_EXCEPTIONS = "tests/style/floors.txt"

@@ -57,6 +57,25 @@ static void warnings_show(const struct order *order)
         complain("Warning: %s", json_string_value(warning) ?: "");
 }
 
+static void space_show(const json_t *space)
+{
+    static const char *const parts[][2] = {
+        { "files", "files" },         { "trash", "trash" },
+        { "snapshots", "snapshots" }, { "other-volumes", "other volumes on the same disks" },
+        { "other", "other data" },    { "reserved", "reserved" },
+        { "free", "free" },           { "size", "total, as in df" },
+    };
+    struct grid grid = grid_begin("SPACE>|TAKEN BY");
+
+    for (size_t i = 0; json_is_object(space) && i < ARRAY_SIZE(parts); i++)
+        grid_row(&grid, (const char *[]){ human_bytes(field_number(space, parts[i][0])).text,
+                                          parts[i][1] });
+    grid_end(&grid);
+    if (field_number(space, "outside") > 0)
+        say("\nZFS keeps another %s for snapshots, which df leaves out.",
+            human_bytes(field_number(space, "outside")).text);
+}
+
 int du_show(const struct order *order)
 {
     struct grid grid = grid_begin("SIZE>|UNCHANGED FOR A YEAR>|FILES>|DIRECTORY");
@@ -65,6 +84,7 @@ int du_show(const struct order *order)
     for_each_in(row, order->reply, "directories")
         row_show(&grid, row);
     grid_end(&grid);
+    space_show(json_object_get(order->reply, "space"));
     warnings_show(order);
     return 0;
 }
@@ -77,12 +97,26 @@ static const struct view_field directory_json[] = {
     { 0 },
 };
 
+static const struct view_field space_json[] = {
+    FIELD(COUNT, "files", "files"),
+    FIELD(COUNT, "trash", "trash"),
+    FIELD(COUNT, "snapshots", "snapshots"),
+    FIELD(COUNT, "otherVolumes", "other-volumes"),
+    FIELD(COUNT, "other", "other"),
+    FIELD(COUNT, "reserved", "reserved"),
+    FIELD(COUNT, "free", "free"),
+    FIELD(COUNT, "size", "size"),
+    FIELD(COUNT, "zfsSnapshots", "outside"),
+    { 0 },
+};
+
 const struct view_field du_json[] = {
     FIELD(TEXT, "path", "path"),
     FIELD(COUNT, "bytes", "bytes"),
     FIELD(COUNT, "unchangedBytes", "unchanged-bytes"),
     FIELD(COUNT, "files", "files"),
     ITEMS("directories", "directory", "directories", directory_json),
+    NESTED(OBJECT, "space", "space", space_json),
     FIELD(TEXTS, "warnings", "warnings"),
     { 0 },
 };

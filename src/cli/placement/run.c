@@ -53,23 +53,42 @@ void placement_tables_print(const json_t *placement)
         say("\nRepairs are suspended for %s.", cell(placement, "hold-seconds", human_seconds).text);
 }
 
+static void space_rows_add(struct grid *grid, const json_t *disk)
+{
+    const json_t *space = json_object_get(disk, "space");
+
+    for (size_t i = 0; json_is_object(space) && i < (field_count(space, "volumes") ?: 1); i++) {
+        const json_t *row = json_array_get(json_object_get(space, "volumes"), i);
+        grid_row(grid,
+                 (const char *[]){ i ? "" : field_text(disk, "name"), field_text(row, "volume"),
+                                   cell(row, "files", human_bytes).text,
+                                   cell(row, "snapshots", human_bytes).text,
+                                   cell(row, "trash", human_bytes).text,
+                                   cell(i ? NULL : space, "former", human_bytes).text,
+                                   cell(i ? NULL : space, "other", human_bytes).text });
+    }
+}
+
 static void space_print(const json_t *reply)
 {
-    struct grid grid = grid_begin("SPACE ON|VOLUME|FILES>|SNAPSHOTS>|TRASH>|FORMER BRICKS>|OTHER>");
+    struct grid grid = grid_begin("OTHER FILE SYSTEM WITH BRICKS|SIZE>|USED>");
 
-    for_each_in(disk, reply, "disks") {
-        const json_t *space = json_object_get(disk, "space");
-        for (size_t i = 0; json_is_object(space) && i < (field_count(space, "volumes") ?: 1); i++) {
-            const json_t *row = json_array_get(json_object_get(space, "volumes"), i);
-            grid_row(&grid,
-                     (const char *[]){ i ? "" : field_text(disk, "name"), field_text(row, "volume"),
-                                       cell(row, "files", human_bytes).text,
-                                       cell(row, "snapshots", human_bytes).text,
-                                       cell(row, "trash", human_bytes).text,
-                                       cell(i ? NULL : space, "former", human_bytes).text,
-                                       cell(i ? NULL : space, "other", human_bytes).text });
-        }
-    }
+    for_each_in(fs, reply, "file-systems")
+        grid_row(&grid,
+                 (const char *[]){ field_text(fs, "name"), cell(fs, "size", human_bytes).text,
+                                   cell(fs, "used", human_bytes).text });
+    grid_end(&grid);
+    grid = grid_begin("SPACE ON|VOLUME|FILES>|SNAPSHOTS>|TRASH>|FORMER BRICKS>|OTHER>");
+    for_each_in(disk, reply, "disks")
+        space_rows_add(&grid, disk);
+    for_each_in(fs, reply, "file-systems")
+        space_rows_add(&grid, fs);
+    grid_end(&grid);
+    grid = grid_begin("RESERVED FOR|BRICK|SIZE>|UNUSED>");
+    for_each_in(row, reply, "reservations")
+        grid_row(&grid, (const char *[]){ field_text(row, "volume"), field_text(row, "brick"),
+                                          cell(row, "size", human_bytes).text,
+                                          cell(row, "unused", human_bytes).text });
     grid_end(&grid);
     for_each_in(row, reply, "managed")
         if (field_number(row, "hard-linked") > 0)
@@ -95,6 +114,12 @@ static int state_show(struct order *order, const char *command)
 
     order_set(order, "command", json_string("pool-disks"));
     json_auto_t *reply = reply_fetch(order, TIMEOUT_S);
+    if (!reply_has_failed(reply) && strcmp(command, "disks") == 0) {
+        order_set(order, "command", json_string("pool-space"));
+        json_auto_t *space = reply_fetch(order, TIMEOUT_S);
+        if (!reply_has_failed(space)) /* it is only for the administrator */
+            json_object_update(reply, space);
+    }
     for_each_in(row, reply, "managed")
         is_running |= field_is_known(row, "plan") && !field_is(row, "plan", "stopped");
     if (!reply_has_failed(reply))

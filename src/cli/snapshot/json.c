@@ -14,6 +14,7 @@ static const struct view_field brick_json[] = {
     FIELD(TEXT, "name", "name"),
     FIELD(TEXT, "method", "method"),
     FIELD(POSITIVE, "pid", "pid"),
+    FIELD(COUNT, "freesBytes", "frees"),
     { 0 },
 };
 
@@ -27,6 +28,8 @@ static const struct view_field snapshot_json[] = {
     FIELD(BOOL, "held", "held"),
     FIELD(TEXT, "schedule", "schedule"),
     FIELD(COUNT, "pauseMicroseconds", "pause-us"),
+    FIELD(COUNT, "freesBytes", "frees"),
+    FIELD(BOOL, "freesIsEstimate", "estimated"),
     NESTED(LIST_OR_NULL, "bricks", "bricks", brick_json),
     { 0 },
 };

@@ -116,6 +116,14 @@ static enum order_next subject_parse(struct order *order)
     return ORDER_SEND;
 }
 
+/* GlusterFS's XML has no place for what a deletion frees. */
+static enum order_next status_parse(struct order *order)
+{
+    if (!order->cli->is_xml)
+        order_set(order, "space", json_true());
+    return subject_parse(order);
+}
+
 /* -1: glusterd did not say. */
 static long long snapshots_count(const struct order *order)
 {
@@ -267,7 +275,7 @@ enum order_next snapshot_parse(struct order *order)
         { "deactivate", 1, 1, deactivate_parse }, { "delete", 1, 2, delete_parse },
         { "info", 0, 2, subject_parse },          { "list", 0, 1, list_parse },
         { "restore", 1, 7, restore_parse },       { "schedule", 0, 8, schedule_parse },
-        { "status", 0, 2, subject_parse },        { "hold", 1, 2, activate_parse },
+        { "status", 0, 2, status_parse },         { "hold", 1, 2, activate_parse },
         { "release", 1, 1, subject_parse },
     };
     const char *verb = order->kind->pattern + strlen("snapshot ");

@@ -4,7 +4,8 @@
 #include <time.h>
 
 #include "cli/snapshot/snapshot.h"
-#include "rpc/command.h"
+#include "rpc/human.h"
+#include "rpc/json_fields.h"
 
 static const char *text_of(const json_t *object, const char *key)
 {
@@ -188,6 +189,11 @@ int snapshot_status_show(const struct order *order)
         const json_t *bricks = json_object_get(snapshot, "bricks");
         say("\nSnap Name : %s\nSnap UUID : %s", text_of(snapshot, "name"),
             text_of(snapshot, "uuid"));
+        if (field_is_known(snapshot, "frees"))
+            say("Deleting Frees : %s%s", command_truth(snapshot, "estimated") ? "about " : "",
+                human_bytes(field_number(snapshot, "frees")).text);
+        else
+            say("Deleting Frees : N/A");
         for (size_t j = 0; j < json_array_size(bricks); j++)
             brick_status_show(snapshot, json_array_get(bricks, j));
     }

@@ -108,7 +108,9 @@ static int visit_one(int dir, const struct dirent64 *entry, dir_visit_fn *visit,
 int dir_each(int dir, dir_visit_fn *visit, void *arg)
 {
     _Alignas(struct dirent64) char dents[DENTS_BYTES];
-    AUTO_FD fd = env_openat(dir, ".", O_RDONLY | O_DIRECTORY, 0); /* an offset of its own */
+    /* An offset of its own. Only root and the owner may leave the access time alone. */
+    const int quiet = env_openat(dir, ".", O_RDONLY | O_DIRECTORY | O_NOATIME, 0);
+    AUTO_FD fd = quiet == -EPERM ? env_openat(dir, ".", O_RDONLY | O_DIRECTORY, 0) : quiet;
     ssize_t bytes = fd;
     int ret = 0;
 

@@ -14,6 +14,7 @@ mgmt_sources += files(
     'records/quota.c',
     'records/secure.c',
     'records/served.c',
+    'records/schedules.c',
     'records/shares.c',
     'records/sideline.c',
     'records/snapshot.c',

@@ -243,6 +243,30 @@ static bool is_out_of_space(const struct finding *f)
     return size > 0 && field_number(f->brick, "free") <= threshold(f, "storage.reserve", size);
 }
 
+/* To delete files frees nothing that a snapshot holds. */
+static void space_advise(struct finding *f)
+{
+    const json_t *space = json_object_get(f->brick, "space");
+    const long long withheld = field_number(space, "withheld");
+    const long long frees = field_number(space, "largest-frees");
+    json_auto_t *reserved = json_sprintf(" %s are reserved for other volumes.",
+                                         human_bytes(withheld).text);
+    json_auto_t *largest = json_sprintf(" Deleting snapshot %s would free %s.",
+                                        field_text(space, "largest-snapshot"),
+                                        human_bytes(frees).text);
+
+    if (space && reserved && largest && !geo_primary_of(f->configured))
+        finding_advice(f,
+                       "Or free some of its disk: files take %s, snapshots %s, the trash %s and "
+                       "other data %s.%s%s",
+                       human_bytes(field_number(space, "files")).text,
+                       human_bytes(field_number(space, "snapshots")).text,
+                       human_bytes(field_number(space, "trash")).text,
+                       human_bytes(field_number(space, "other")).text,
+                       withheld ? json_string_value(reserved) : "",
+                       frees ? json_string_value(largest) : "");
+}
+
 static void brick_full(struct finding *f)
 {
     if (is_out_of_space(f))
@@ -254,6 +278,8 @@ static void brick_full(struct finding *f)
     else
         return;
     growth_advise(f);
+    if (is_out_of_space(f))
+        space_advise(f);
 }
 
 static void space_low(struct finding *f)
@@ -266,6 +292,7 @@ static void space_low(struct finding *f)
                  100.0 * (double)(size - left) / (double)size, human_bytes(left).text,
                  human_bytes(size).text);
     growth_advise(f);
+    space_advise(f);
 }
 
 static void inodes_low(struct finding *f)

@@ -18,6 +18,7 @@
     X(file_system_health) \
     X(placement_feature) \
     X(trash_feature) \
+    X(space_feature) \
     X(floating_feature) \
     X(points_feature) \
     X(secure_feature) \

@@ -37,6 +37,7 @@ static const char *const of_glusterd[] = {
     "features.default-soft-limit", /* quota/commands.py */
     "features.alert-time",         /* quota/recovery.py */
     "server.statedump-path",       /* mgmt/options.py */
+    "storage.reservation",         /* snapshot/space.py */
     "auth.glusterfs-clients",      /* safety/safe_options.py */
 
     "cluster.allow-unsynced-xattrs", /* storage/openzfs.py */

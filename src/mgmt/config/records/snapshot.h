@@ -75,7 +75,8 @@ struct snapshot {
     const char *id, *uuid, *name, *volume, *shard, *source, *owner;
     const char *basis; /* once the instant is fixed: what must stay the same until it is ready */
     const char *description, *schedule, *bitrot, *part_of, *repair_error; /* optional */
-    bool lacked_space; /* that is why the repair failed */
+    const char *gave_way; /* optional: it is being deleted to make room on that disk */
+    bool lacked_space;    /* that is why the repair failed */
     enum snapshot_state state;
     enum answer active; /* none before the first activation */
     enum answer forced;

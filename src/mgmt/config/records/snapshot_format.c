@@ -57,6 +57,7 @@ static const struct key record_keys[] = {
     KEY("lacked-space", FLAG, lacked_space),
     KEY("part-of", OPTIONAL_TEXT, part_of),
     KEY("aborted", FLAG, is_aborted),
+    KEY("gave-way", OPTIONAL_TEXT, gave_way),
     KEY("held", FLAG, is_held),
     KEY("since", OPTIONAL_NUMBER, since),
     KEY("stamp", OPTIONAL_NUMBER, stamp),

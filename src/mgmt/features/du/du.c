@@ -4,11 +4,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/trash.h"
 #include "mgmt/command/ask.h"
 #include "mgmt/command/brick_steps.h"
 #include "mgmt/command/progress.h"
 #include "mgmt/config/records/served.h"
+#include "mgmt/config/records/trash.h"
 #include "mgmt/features/du/merge.h"
+#include "mgmt/features/space/figures.h"
 #include "mgmt/pool/pool.h"
 #include "mgmt/volume/bricks/rebalance.h"
 #include "rpc/human.h"
@@ -355,6 +358,19 @@ static json_t *request_run(struct glusterd *glusterd, const struct volume *volum
     return walks_run(&run, text, memory);
 }
 
+/* The trash is walked, because its daemon's figure is not of this moment. */
+static json_t *space_of(struct glusterd *glusterd, const struct config *config,
+                        const struct volume *volume)
+{
+    json_auto_t *request = json_pack("{s:s+, s:i}", "path", "/",
+                                     volume_option(volume, "features.trash-dir")
+                                         ?: TRASH_DIR_DEFAULT,
+                                     "count", 1);
+    json_auto_t *trash = trash_is_on(volume) ? request_run(glusterd, volume, request) : NULL;
+
+    return space_of_volume(glusterd, config, volume, field_number(trash, "bytes"));
+}
+
 json_t *volume_du(const json_t *request, void *arg)
 {
     struct glusterd *glusterd = arg;
@@ -366,5 +382,8 @@ json_t *volume_du(const json_t *request, void *arg)
         return command_error(-1, ERROR_NO_VOLUME, "Volume %s does not exist", name);
     if (volume->status != VOLUME_STARTED)
         return command_error(-1, ERROR_NOT_STARTED, "Volume %s is not started", name);
-    return request_run(glusterd, volume, request);
+    json_t *result = request_run(glusterd, volume, request);
+    if (field_is(result, "path", "/") && !field_is_known(request, "uid"))
+        field_put(result, "space", space_of(glusterd, config, volume));
+    return result;
 }

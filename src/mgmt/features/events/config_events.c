@@ -144,7 +144,16 @@ static void snapshots_compare(json_t *events, const struct volume *before, const
                 "Snapshot %s of volume %s was taken.", record->name, now->name);
     for_each_snapshot(record, old) {
         const bool is_restored = strcmp(record->uuid, restored) == 0;
-        if (!has_snapshot(new, record->id) && (is_restored || !snapshot_is_geo(record)))
+        AUTO(snapshot) ending = snapshots_mentioning(now, record->id);
+        const char *disk = ending ? ending->gave_way : NULL;
+        if (disk)
+            json_array_append_new(
+                events,
+                event_with(event_new("SNAPSHOT_GAVE_WAY", now->name, record->name,
+                                     "Snapshot %s of volume %s was deleted to make room on %s.",
+                                     record->name, now->name, disk),
+                           "severity", "warning"));
+        else if (!has_snapshot(new, record->id) && (is_restored || !snapshot_is_geo(record)))
             ADD(events, is_restored ? "SNAPSHOT_RESTORED" : "SNAPSHOT_DELETED", now->name,
                 record->name, "Snapshot %s of volume %s was %s.", record->name, now->name,
                 is_restored ? "restored" : "deleted");

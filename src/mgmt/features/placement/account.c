@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "mgmt/features/placement/account.h"
 
-#include "mgmt/config/records/served.h"
 #include "mgmt/config/records/shares.h"
 #include "mgmt/config/records/snapshot.h"
 #include "mgmt/config/records/trash.h"
@@ -20,12 +19,6 @@ static void owner_add(const struct owners *owners, const gfid_t *node, const cha
     if (gfid_equal(node, &owners->disks->all[owners->disk].node) &&
         disk_list_locate(owners->disks, node, path) == (int)owners->disk)
         field_put(owners->by_path, path, json_pack("{s:s, s:s}", "volume", volume, "kind", kind));
-}
-
-/* Only a clone parks entries under the ID of another volume. */
-bool volume_is_clone(const struct volume *volume)
-{
-    return volume_parking_id(volume, NULL);
 }
 
 static void bricks_add(const struct owners *owners, const struct config *config, bool of_clones)
@@ -164,16 +157,6 @@ void account_deduct_trash(struct disk_survey *survey)
 
 /* --- the report ------------------------------------------------------------------------------- */
 
-static json_t *volume_row(json_t *space, const char *name)
-{
-    for_each_in(row, space, "volumes")
-        if (field_is(row, "volume", name))
-            return row;
-    json_t *row = json_pack("{s:s, s:i, s:i, s:i}", "volume", name, "files", 0, "snapshots", 0,
-                            "trash", 0);
-    return json_array_append_new(json_object_get(space, "volumes"), row) < 0 ? NULL : row;
-}
-
 static void trash_separate(const struct disk_survey *survey, unsigned disk, json_t *row)
 {
     const struct volume *volume = config_volume(survey->config, field_text(row, "volume"));
@@ -182,32 +165,15 @@ static void trash_separate(const struct disk_survey *survey, unsigned disk, json
     for (unsigned i = 0; volume && i < volume->brick_count; i++)
         if (survey_brick_disk(survey, &volume->bricks[i]) == (int)disk)
             bytes += (long long)brick_trash(survey, volume, i);
-    bytes = MIN(bytes, field_number(row, "files"));
-    field_add(row, "trash", bytes);
-    field_add(row, "files", -bytes);
+    account_move_to_trash(row, bytes);
 }
 
 json_t *account_report(const struct disk_survey *survey, unsigned disk)
 {
-    json_t *trees = trees_of(survey, disk);
-    long long rest = (long long)survey->status[disk].used;
+    json_t *space = account_divide(trees_of(survey, disk), survey->status[disk].owners,
+                                   (long long)survey->status[disk].used);
 
-    if (!trees)
-        return NULL;
-    json_t *space = json_pack("{s:[], s:i}", "volumes", "former", 0);
-    for (void *at = json_object_iter(trees); at; at = json_object_iter_next(trees, at)) {
-        const json_t *owner = json_object_get(survey->status[disk].owners,
-                                              json_object_iter_key(at));
-        const long long bytes = MIN(field_number(json_object_iter_value(at), "own"), rest);
-        if (owner)
-            field_add(volume_row(space, field_text(owner, "volume")), field_text(owner, "kind"),
-                      bytes);
-        else
-            field_add(space, "former", bytes);
-        rest -= bytes;
-    }
     for_each_in(row, space, "volumes")
         trash_separate(survey, disk, row);
-    field_put(space, "other", json_integer(rest));
     return space;
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "mgmt/features/placement/survey.h"
+#include "mgmt/features/space/parts.h"
 
 /* Of a brick, or of a snapshot's copy. */
 struct tree_size {
@@ -13,8 +14,6 @@ struct tree_size {
     double own;      /* its part of the disk's use */
 };
 
-/* Its origin comes first, for shared blocks and for the space of a repair. */
-bool volume_is_clone(const struct volume *volume) nowait;
 /* {PATH: {volume, kind}} for what the configuration has on that disk; owned. The kinds are "files"
  * and then "snapshots". */
 json_t *account_owners(const struct config *config, const struct disk_list *disks, unsigned disk)

@@ -3,9 +3,10 @@
 #include "mgmt/feature.h"
 
 #include "mgmt/features/placement/disk_worker.h"
-#include "mgmt/features/placement/measure.h"
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/placement/placement.h"
+#include "mgmt/features/placement/space_watch.h"
+#include "mgmt/features/space/measure.h"
 #include "mgmt/health/job_rows.h"
 
 static int detach(struct change *change, const gfid_t *node, const char *host)
@@ -62,8 +63,10 @@ const struct feature placement_feature = {
     .commands = commands,
     .steps = steps,
     .check = placement_follow,
+    .settle = space_watch_settle,
     .detach = detach,
     .check_brick = check_brick,
+    .brick_started = space_watch_note_brick,
     .ask_pool = placement_health_ask,
     .findings = { placement_findings },
     .report_metrics = placement_metrics_print,

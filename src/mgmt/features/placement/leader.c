@@ -11,6 +11,7 @@
 #include "mgmt/features/placement/disk_worker.h"
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/placement/placement.h"
+#include "mgmt/features/placement/space_watch.h"
 #include "mgmt/features/placement/work.h"
 #include "mgmt/pool/peers.h"
 
@@ -150,6 +151,7 @@ int placement_start(struct glusterd *glusterd)
         return -ENOMEM;
     int ret = disk_worker_start(glusterd);
     ret = receiver_start(glusterd) ?: ret;
+    ret = space_watch_start(glusterd) ?: ret;
     return alarm_start(&glusterd->placement->leader, "placement", leader_run, glusterd) ?: ret;
 }
 
@@ -162,6 +164,7 @@ void placement_wake(struct glusterd *glusterd)
     alarm_ring(&work->leader);
     alarm_ring(&work->receiver);
     alarm_ring(&work->disk_worker);
+    alarm_ring(&work->space_watch);
 }
 
 void placement_stop(struct glusterd *glusterd)
@@ -173,5 +176,6 @@ void placement_stop(struct glusterd *glusterd)
     alarm_stop(&work->leader);
     alarm_stop(&work->receiver);
     alarm_stop(&work->disk_worker);
+    alarm_stop(&work->space_watch);
     free(TAKE(glusterd->placement));
 }

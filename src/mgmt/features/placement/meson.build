@@ -11,7 +11,6 @@ mgmt_sources += files(
     'formers.c',
     'jobs.c',
     'leader.c',
-    'measure.c',
     'messages.c',
     'monitoring.c',
     'move/choice.c',
@@ -29,5 +28,6 @@ mgmt_sources += files(
     'repair.c',
     'report.c',
     'shared_trash.c',
+    'space_watch.c',
     'survey.c',
 )

@@ -72,7 +72,9 @@ int brick_with_id(const struct volume *volume, const struct snapshot_entry *entr
 /* Whether, by the standings in the bricks' replies, this one is filled and not rolled back. */
 bool quorum_has_vote(const struct snapshot *record, const json_t *replies, size_t index) nowait;
 
-/* delete.c: gives up a snapshot that is still being created. */
+/* delete.c: in a prepare function, turns the record into a list of copies to remove. */
+must_check int deleting_set(struct change *change, struct snapshot *record);
+/* Gives up a snapshot that is still being created. */
 must_check int snapshot_abort(struct glusterd *glusterd, const char *id);
 /* Does the work of a deleted or restored snapshot until until_ns, and at least one round. 0: it is
  * gone. -EAGAIN: more time is needed. Otherwise *ret_problem (free it) says what is in the way. */

@@ -107,7 +107,7 @@ int snapshot_settle(struct glusterd *glusterd, const char *id, uint64_t until_ns
 
 /* --- the commands ----------------------------------------------------------------------------- */
 
-static int deleting_set(struct change *change, struct snapshot *record)
+int deleting_set(struct change *change, struct snapshot *record)
 {
     record->state = SNAPSHOT_DELETING;
     record->since = env_wallclock().tv_sec;

@@ -34,4 +34,5 @@ mgmt_sources += files(
     'tree.c',
     'upkeep.c',
     'view.c',
+    'yield.c',
 )

@@ -15,8 +15,10 @@
 #include "mgmt/features/snapshots/slot.h"
 #include "mgmt/features/snapshots/snapshots.h"
 #include "mgmt/features/snapshots/step.h"
+#include "mgmt/features/space/reservation.h"
 #include "mgmt/process/script.h"
 #include "mgmt/store/store_text.h"
+#include "rpc/human.h"
 #include "rpc/json_name.h"
 
 enum {
@@ -137,9 +139,25 @@ static int step_probe(struct step *step)
     return brick_ask(step, "probe") ?: method_choose(step);
 }
 
+static int reservations_check(struct step *step)
+{
+    const struct snapshot_entry *entry = step->slot.entry;
+    const long long lacking = entry_uses(entry, METHOD_BLANK)
+                                  ? 0
+                                  : reservation_snapshot_shortfall(step->glusterd, step->config,
+                                                                   entry->path,
+                                                                   entry_uses(entry, METHOD_FULL));
+
+    if (lacking > 0)
+        snprintf(step->message, sizeof(step->message),
+                 "its disk lacks %s for the snapshot, beside what %s keeps free",
+                 human_bytes(lacking).text, RESERVATION_OPTION);
+    return lacking > 0 ? -ENOSPC : 0;
+}
+
 static int step_prepare(struct step *step)
 {
-    int ret = slot_run(slot_prepare, &step->slot);
+    int ret = reservations_check(step) ?: slot_run(slot_prepare, &step->slot);
 
     if (ret == -ENODEV)
         return step_fail(step, ret, "its disk is not mounted. Mount it, or replace the brick");

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* snapshot list, info and status. */
 #include "mgmt/features/snapshots/commands.h"
+#include "mgmt/features/space/figures.h"
+#include "mgmt/features/space/file_systems.h"
 
 enum {
     STATUS_LIMIT_S = 10
@@ -68,6 +70,12 @@ static json_t *view(struct glusterd *glusterd, const json_t *request, int error,
         return command_error(-1, has_bricks ? ERROR_NO_SNAPSHOT : ERROR_MANAGEMENT,
                              "Snapshot (%s) does not exist", name);
     json_auto_t *origins = json_object();
+    json_auto_t *space = has_bricks && records && command_truth(request, "space")
+                             ? file_systems_survey(glusterd,
+                                                   json_pack("{s:s*, s:s*}", "volume",
+                                                             name ? records->volume : volume,
+                                                             "exact", name ? records->id : NULL))
+                             : NULL;
     json_t *names = json_array(), *details = json_array();
     for_each_snapshot(record, records) {
         json_t *one = record_view(record);
@@ -75,10 +83,13 @@ static json_t *view(struct glusterd *glusterd, const json_t *request, int error,
         json_object_set(one, "origin", origin_view(config, origins, record->volume));
         if (has_bricks)
             json_object_set_new(one, "bricks", bricks_view(glusterd, record));
+        if (space)
+            space_of_snapshot(space, record, one);
         json_array_append_new(details, one);
         json_array_append_new(names, json_string(record->name));
     }
-    return json_pack("{s:i, s:o, s:o, s:O*}", "ret", 0, "snapshots", names, "details", details,
+    return json_pack("{s:i, s:O*, s:o, s:o, s:O*}", "ret", 0, "files-read",
+                     json_object_get(space, "files"), "snapshots", names, "details", details,
                      "origin", volume ? origin_view(config, origins, volume) : NULL);
 }
 

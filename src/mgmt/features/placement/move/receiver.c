@@ -21,11 +21,11 @@
 #include "mgmt/base/store_dir.h"
 #include "mgmt/config/records/move.h"
 #include "mgmt/config/volume_option.h"
-#include "mgmt/features/placement/measure.h"
 #include "mgmt/features/placement/move/move.h"
 #include "mgmt/features/placement/move/tree.h"
 #include "mgmt/features/placement/placement.h"
 #include "mgmt/features/placement/work.h"
+#include "mgmt/features/space/measure.h"
 #include "rpc/human.h"
 
 enum {
