@@ -175,7 +175,7 @@ static void job_complete_leased(struct ring_job *ring_job, struct ring_batch *ba
     struct job *job = container_of(ring_job, struct job, ring_job);
     struct deed *deed = &job->deed;
 
-    job->ret = ring_job->io.result;
+    job->ret = leased_check(job->lease, &job->query, deed, ring_job->io.result, false);
     if (deed->op == FOP_WRITEV)
         lease_io_note_write(job->lease);
     const struct iatt *stat = leased_batch_stat(batch, job->lease);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "api/leased.h"
 
+#include "graph/leases/lease_sums.h"
+
 enum {
     TRANSFER_BYTES_MAX = 1 << 30, /* Linux shortens transfers of 2 GiB */
 };
@@ -37,6 +39,7 @@ struct held_lease *leased_begin(const struct file *file, const struct call *call
     AUTO(held_lease) lease = held_lease_find(file->top, file->fd, ret_query);
     if (!lease || !lease_io_fits(lease, lease->flags | deed->flags) ||
         !lease_io_is_aligned(lease, deed->iov, deed->iov_count) ||
+        (ret_query->offset | ret_query->bytes) % lease_read_unit(lease) != 0 ||
         (is_write && call->uid != 0 && may_have_set_id(lease)))
         return NULL;
     return TAKE(lease);
@@ -49,6 +52,14 @@ static bool is_complete(const struct lease_query *query, uint64_t bytes, const s
         return bytes == query->bytes && stat && stat->nlink > 0;
     return bytes == query->bytes || (query->right == BYPASS_READ &&
                                      (bytes == 0 || (stat && query->offset + bytes >= stat->size)));
+}
+
+long leased_check(struct held_lease *lease, const struct lease_query *query,
+                  const struct deed *deed, long result, bool may_wait)
+{
+    return result <= 0 || lease_sums_match(lease, deed->iov, query->offset, (size_t)result, may_wait)
+               ? result
+               : -EIO;
 }
 
 bool leased_end(struct file *file, const struct lease_query *query, const struct deed *deed,
@@ -73,6 +84,7 @@ bool leased_transfer(struct file *file, const struct call *call, const struct de
         *ret_bytes = env_pwritev(lease->fd, deed->iov, deed->iov_count, query.offset, 0);
     else
         *ret_bytes = env_preadv(lease->fd, deed->iov, deed->iov_count, query.offset);
+    *ret_bytes = leased_check(lease, &query, deed, *ret_bytes, true);
     return leased_end(file, &query, deed, *ret_bytes, NULL) ||
            (lease_io_stat(lease, &stat) == 0 && leased_end(file, &query, deed, *ret_bytes, &stat));
 }

@@ -123,6 +123,11 @@ bool env_is_hung_up(int fd)
     return poll(&(struct pollfd){ .fd = fd }, 1, 0) > 0;
 }
 
+ssize_t env_read_cached(int fd, const struct iovec *iov, uint64_t offset)
+{
+    return env_call(preadv2(fd, iov, 1, (off_t)offset, RWF_NOWAIT));
+}
+
 int env_reopen(int fd, int flags)
 {
     char path[32];

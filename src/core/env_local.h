@@ -26,6 +26,9 @@ bool env_local_is_quiet(int channel) nowait;
 /* Whether poll(2) reports an error or a hang-up. */
 bool env_is_hung_up(int fd) nowait;
 
+/* Reads only what is in the page cache. -EAGAIN: nothing is, and the kernel now reads ahead. */
+ssize_t env_read_cached(int fd, const struct iovec *iov, uint64_t offset) nowait;
+
 /* Opens the file of fd again, as a new open file description. */
 must_check int env_reopen(int fd, int flags);
 /* The same through a private read-only mount, so that the new descriptor cannot be reopened for

@@ -23,11 +23,14 @@ enum lease_message_type {
     MESSAGE_GRANT,     /* brick: id, rights (0: refused), times; carries the descriptor */
     MESSAGE_RECALL,    /* brick: id */
     MESSAGE_RETURN,    /* client: id; or LEASE_ID_UNLOCKED, token, and the gfid as uuid */
+    MESSAGE_TABLE,     /* brick, before a GRANT: id; carries the file's table of checksums */
 };
 
 enum {
     /* No program of that mount believes that it has a lock on the file. */
     LEASE_ID_UNLOCKED = 0,
+    /* The token of a request that is not pinned: the client knows MESSAGE_TABLE. */
+    LEASE_TOKEN_CHECKS = 1,
 };
 
 enum {

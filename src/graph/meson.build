@@ -27,6 +27,7 @@ graph_sources = files(
     'latency.c',
     'leases/held_lease.c',
     'leases/lease_io.c',
+    'leases/lease_sums.c',
     'leases/lease_table.c',
     'meta.c',
     'oplist.c',

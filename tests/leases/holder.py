@@ -97,6 +97,11 @@ class Client:
         results |= self.transfer_all(self.api.pread_async, target, skew)
         return [source[:] == target[:], sorted(results)]
 
+    def read_async(self, blocks):
+        memory = mmap.mmap(-1, blocks * BLOCK)
+        results = self.transfer_all(self.api.pread_async, memory, 0)
+        return [sorted(results, key=lambda pair: pair[0]), memory[:].decode()]
+
     def transfer_in_turn(self, function, memory):
         """One block at a time, each from a thread that ends at once."""
         results = queue.Queue()

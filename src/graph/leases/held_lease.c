@@ -32,7 +32,7 @@ struct lease_channel {
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct fcond changed = { TAILQ_HEAD_INITIALIZER(changed.waiters) };
 static LIST_HEAD(, lease_channel) channels;
-static unsigned lease_count;
+static unsigned lease_count; /* and their tables */
 
 /* --- returning leases ------------------------------------------------------------------------- */
 
@@ -55,13 +55,17 @@ static void channel_send(const struct lease_channel *channel, const struct lease
 static void close_descriptor(void *arg)
 {
     struct held_lease *lease = arg;
-    int fd;
+    int fd, table;
     {
         HOLD(&mutex);
         fd = TAKE_FD(lease->fd);
+        table = TAKE_FD(lease->table);
+        lease_count -= lease->has_table;
     }
     if (fd >= 0)
         env_close(fd);
+    if (table >= 0)
+        env_close(table);
 }
 
 void held_lease_unref(struct held_lease *lease)
@@ -128,6 +132,10 @@ static int receive_one(struct lease_channel *channel, struct held_lease **ret_re
     if (message.type == MESSAGE_RECALL) {
         lease->is_recalled = true;
         *ret_recalled = uncache_locked(lease);
+    } else if (message.type == MESSAGE_TABLE && !lease->is_answered && !lease->has_table) {
+        lease->table = TAKE_FD(fd);
+        lease->has_table = true;
+        lease_count++;
     } else if (message.type == MESSAGE_GRANT && !lease->is_answered) {
         lease->fd = TAKE_FD(fd);
         lease->rights = message.rights;
@@ -264,6 +272,7 @@ static struct held_lease *lease_new(const struct lease_request *request)
         return NULL;
     *lease = (struct held_lease){
         .fd = -1,
+        .table = -1,
         .flags = request->flags,
         .gfid = request->gfid,
         .refs = 1,
@@ -285,7 +294,7 @@ static bool wait_granted(struct held_lease *lease)
     while (ret == 0 && !lease->is_answered && lease->channel->is_connected)
         ret = fcond_wait_until(&changed, &mutex, "descriptor lease", until_ns);
     lease->is_answered = true; /* a late grant is discarded */
-    return lease->fd >= 0;
+    return lease->fd >= 0 && (!lease->has_table || lease->table >= 0);
 }
 
 struct held_lease *held_lease_request(const struct lease_request *request)
@@ -300,7 +309,7 @@ struct held_lease *held_lease_request(const struct lease_request *request)
         .id = lease->id,
         .fd_number = request->fd_number,
         .uuid = request->gfid,
-        .token = request->token,
+        .token = request->rights & BYPASS_PINNED ? request->token : LEASE_TOKEN_CHECKS,
     };
     channel_send(lease->channel, &message);
     return wait_granted(lease) ? TAKE(lease) : NULL;
@@ -397,6 +406,8 @@ static void close_inherited(void)
         {
             if (lease->fd >= 0)
                 close(lease->fd);
+            if (lease->table >= 0)
+                close(lease->table);
         }
     }
     LIST_INIT(&channels);

@@ -17,6 +17,8 @@ struct held_lease {
     int fd;
     uint32_t flags;  /* open flags of fd */
     unsigned rights; /* enum bypass */
+    bool has_table;  /* see lease_sums.h */
+    int table;       /* -1 if it has not arrived */
     gfid_t gfid;
     struct lease_times times;
     _Atomic int64_t written_ns; /* wall clock; see lease_io.h */

@@ -23,6 +23,9 @@ struct lease_ops {
      * which the caller passes on and closes. is_confined: see env_reopen_read_only. */
     int (*lend)(struct xlator *xl, struct fd *fd, const struct lease_entry *wanted,
                 bool is_confined, struct lease_times *ret_times);
+    /* Of a translator that checks reads: a new descriptor of the table against which the holder
+     * must check its own, or -1 if the file needs none. -EPERM: it must get no lease. */
+    int (*lend_sums)(struct xlator *xl, struct inode *inode, bool is_confined, int *ret_table);
     /* A reference to a lease that is already held, or NULL. It is asked of the leaf, or of the
      * first translator that allows no bypass. */
     struct held_lease *(*find)(struct xlator *xl, struct fd *fd, struct lease_query *query);

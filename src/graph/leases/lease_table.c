@@ -311,7 +311,7 @@ unsigned lease_table_review(void *holder, const struct lease_review *review)
         count++;
         if (entry->is_recall_sent || (entry->rights & BYPASS_PINNED))
             continue;
-        if (entry->is_recalled || !review->is_allowed(holder, entry->inode, entry->rights)) {
+        if (entry->is_recalled || !review->is_allowed(holder, entry)) {
             entry->is_recalled = true;
             entry->is_recall_sent = review->send_recall(holder, entry->id);
         }

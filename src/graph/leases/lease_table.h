@@ -26,6 +26,7 @@ struct lease_entry {
     int32_t holder_pid;  /* the mount or libgfapi process; changes under the mutex */
     int32_t opener_pid;  /* the application, as its client reported it */
     bool is_for_user;    /* its opener is known not to be root */
+    bool is_checked;     /* a translator has checked reads when it was granted */
     uint64_t id;         /* unique for its holder */
     gfid_t session;      /* null: the client has none */
     uint32_t token;      /* see lease_token_offset; 0: none */
@@ -104,7 +105,7 @@ must_check int lease_table_recall(const struct lease_filter *filter, uint64_t un
 
 struct lease_review {
     /* Both run under the table's mutex and never wait. */
-    bool (*is_allowed)(void *holder, struct inode *inode, unsigned rights);
+    bool (*is_allowed)(void *holder, const struct lease_entry *entry);
     bool (*send_recall)(void *holder, uint64_t id); /* false: try again at the next review */
 };
 /* Sends recalls for the holder's leases that are marked or no longer allowed. Returns how many

@@ -15,7 +15,6 @@
 #include "core/env_fs_sums.h"
 #include "fop/fop_codec.h"
 #include "fop/path_xattrs.h"
-#include "graph/bypass.h"
 
 enum {
     LISTED_BLOCKS_MAX = 256,
@@ -120,12 +119,6 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
     if (ret >= 0)
         reply_correct(bitrot, op, reply, op == FOP_STAT || op == FOP_FSTAT);
     return ret;
-}
-
-static unsigned bitrot_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)
-{
-    (void)inode, (void)child;
-    return ((const struct bitrot *)xl->state)->is_on ? 0 : BYPASS_ALL;
 }
 
 /* --- glusterd --------------------------------------------------------------------------------- */
@@ -426,6 +419,7 @@ const struct xlator_type xlator_features_bitrot_stub = {
     .forget = bitrot_forget,
     .ask = bitrot_ask,
     .bypass = bitrot_bypass,
+    .lease_ops = &bitrot_lease_ops,
     .fops = { .readv = bitrot_readv,
               .xattrop = bitrot_xattrop,
               .fsync = bitrot_fsync,

@@ -6,6 +6,7 @@
 #include "core/map.h"
 #include "core/sync.h"
 #include "graph/census.h"
+#include "graph/leases/lease_ops.h"
 #include "graph/written.h"
 #include "job/job.h"
 #include "job/pacer.h"
@@ -289,6 +290,11 @@ enum wrong_size reply_correct(struct bitrot *bitrot, enum fop op, void *reply, b
 /* Gives the file that size again. On a worker, under the whole lock. */
 must_check int size_restore(struct file *file, void *unused);
 fop_readdirp_fn bitrot_readdirp;
+
+/* --- lend.c ----------------------------------------------------------------------------------- */
+
+extern const struct lease_ops bitrot_lease_ops;
+unsigned bitrot_bypass(struct xlator *xl, struct inode *inode, struct xlator **child) nowait;
 
 /* --- repair.c --------------------------------------------------------------------------------- */
 

@@ -9,6 +9,7 @@ xlator_sources += files(
     'foreign.c',
     'handles.c',
     'holes.c',
+    'lend.c',
     'pass.c',
     'repair.c',
     'scrubber.c',

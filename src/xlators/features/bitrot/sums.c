@@ -29,6 +29,18 @@ static void table_close(struct sums_home *home, int *fd)
     home->open--;
 }
 
+/* The holders of leases must find nothing in it any more. What stays goes with the file. */
+static void table_drop(struct file *file, const char *suffix, int *fd)
+{
+    struct sums_home *home = &file->bitrot->home;
+    char path[SUMS_PATH_SIZE];
+
+    if (*fd >= 0 &&
+        env_unlinkat(home->dir, sums_table_path(&file->inode->gfid, suffix, path), 0) == 0)
+        (void)!env_ftruncate(*fd, 0);
+    table_close(home, fd);
+}
+
 void tables_close(struct sums_home *home, struct watched *state)
 {
     table_close(home, &state->table);
@@ -70,8 +82,10 @@ int anchor_drop(struct file *file)
 
     if (ret < 0 && ret != -ENODATA)
         return ret;
+    const int synced = env_fsync(file->fd, false);
+    table_drop(file, SUMS_TABLE_SUFFIX, &file->state->table);
     anchor_forget(file);
-    return env_fsync(file->fd, false);
+    return synced;
 }
 
 /* An empty file's data shows only with its size, which the journal has after the anchor. */
@@ -258,16 +272,6 @@ int table_create(struct file *file)
     home->open++;
     file->bitrot->has_tables = true;
     return 0;
-}
-
-static void table_drop(struct file *file, const char *suffix, int *fd)
-{
-    struct sums_home *home = &file->bitrot->home;
-    char path[SUMS_PATH_SIZE];
-
-    if (*fd >= 0) /* what stays goes with the file */
-        (void)!env_unlinkat(home->dir, sums_table_path(&file->inode->gfid, suffix, path), 0);
-    table_close(home, fd);
 }
 
 void tables_drop_unused(struct file *file)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "core/env_fs.h"
+#include "fop/payload_cut.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 #define LOOKUP_CONTENT_KEY "glusterfs.content"
@@ -142,16 +143,6 @@ static bool payload_matches(const struct watched *state, uint64_t offset,
             !bytes_match(state, offset, payload->iov[i].iov_base, payload->iov[i].iov_len))
             return false;
     return true;
-}
-
-static void payload_cut(struct payload *payload, size_t skip, size_t bytes)
-{
-    struct payload whole = *payload, slice = { 0 };
-
-    payload_slice(&slice, &whole, skip, bytes);
-    *payload = (struct payload){ 0 };
-    payload_ref(payload, &slice);
-    payload_fini(&whole);
 }
 
 /* Reads the whole blocks. -EAGAIN: they must be examined. */

@@ -5,7 +5,9 @@
 #include <stdlib.h>
 
 #include "core/env_local.h"
+#include "fop/payload_cut.h"
 #include "graph/leases/lease_io.h"
+#include "graph/leases/lease_sums.h"
 #include "xlators/protocol/client/cache/cache.h"
 #include "xlators/protocol/client/files/remote_fd.h"
 
@@ -233,17 +235,20 @@ static int read_leased(struct remote *remote, const struct call *call, const str
                          : obtain(remote, in->fd, BYPASS_READ);
     if (!fits(remote, lease, is_anonymous ? 0 : in->flags))
         return -EOPNOTSUPP;
+    const uint64_t unit = lease_read_unit(lease), skip = in->offset % unit;
+    const uint64_t offset = in->offset - skip, size = (skip + in->size + unit - 1) / unit * unit;
     if (!landing)
         note_arena_io(lease, in->size);
-    if (landing && landing->bytes == in->size && is_aligned(lease, landing))
+    if (landing && landing->bytes == in->size && size == in->size && is_aligned(lease, landing))
         payload_ref(payload, landing);
-    else if (payload_alloc(payload, in->size) < 0)
+    else if (size > PAYLOAD_BYTES_MAX || payload_alloc(payload, (uint32_t)size) < 0)
         return -E2BIG;
-    ssize_t bytes = env_readv_file(lease->fd, payload->iov, (int)payload->segs, in->offset,
+    ssize_t bytes = env_readv_file(lease->fd, payload->iov, (int)payload->segs, offset,
                                    env_flags_of(lease));
     /* After a read that has ended early, the brick finds out why. */
     if (bytes < 0 || lease_io_stat(lease, &out->stat) < 0 ||
-        ((uint64_t)bytes < in->size && in->offset + (uint64_t)bytes < out->stat.size)) {
+        ((uint64_t)bytes < size && offset + (uint64_t)bytes < out->stat.size) ||
+        !lease_sums_match(lease, payload->iov, offset, (size_t)bytes, true)) {
         payload_fini(payload);
         return -EIO;
     }
@@ -252,7 +257,11 @@ static int read_leased(struct remote *remote, const struct call *call, const str
         payload_fini(payload);
         return -ESTALE;
     }
-    payload_truncate(payload, (uint32_t)bytes);
+    bytes = (ssize_t)MIN((uint64_t)bytes - MIN((uint64_t)bytes, skip), in->size);
+    if (skip > 0)
+        payload_cut(payload, skip, (size_t)bytes);
+    else
+        payload_truncate(payload, (uint32_t)bytes);
     out->eof = (uint64_t)bytes < in->size || in->offset + (uint64_t)bytes >= out->stat.size;
     return (int)bytes;
 }

@@ -96,6 +96,15 @@ static bool must_confine(const struct holder *holder, const struct lease_entry *
            (holder->creds.uid != 0 || !(allowed_now(holder, lease->inode) & BYPASS_WRITE));
 }
 
+/* The translator that checks what is read, or NULL. */
+static struct xlator *checker_of(const struct session *session)
+{
+    for (struct xlator *xl = session->export_; xl->child_count == 1; xl = first_child(xl))
+        if (xl->type->lease_ops && xl->type->lease_ops->lend_sums && !xl->type->passes_through(xl))
+            return xl;
+    return NULL;
+}
+
 /* --- granting --------------------------------------------------------------------------------- */
 
 /* It lasts through a hand-over, unlike the process ID. Null: the client has none. */
@@ -107,10 +116,23 @@ static gfid_t session_id(const struct session *session)
                                                                                       : gfid_null;
 }
 
+/* A client of release 0.8 would not check. */
+static int table_lend(const struct holder *holder, struct xlator *checker,
+                      const struct lease_entry *lease, const struct lease_message *request,
+                      int *ret_table)
+{
+    if (!checker || lease->rights != BYPASS_READ)
+        return 0;
+    const int ret = checker->type->lease_ops->lend_sums(checker, lease->inode,
+                                                        must_confine(holder, lease), ret_table);
+    return ret ?: *ret_table >= 0 && request->token != LEASE_TOKEN_CHECKS ? -EPERM : 0;
+}
+
 /* Returns the descriptor and completes the grant. */
 static int lend(struct holder *holder, const struct session *session, struct fd *fd,
-                const struct lease_message *request, struct lease_message *grant)
+                const struct lease_message *request, struct lease_message *grant, int *ret_table)
 {
+    struct xlator *checker = checker_of(session);
     const struct lease_entry lease = {
         .inode = fd->inode,
         .rights = rights_to_grant(holder, fd, request->rights & RIGHTS_KNOWN),
@@ -119,6 +141,7 @@ static int lend(struct holder *holder, const struct session *session, struct fd 
         .holder_pid = holder->creds.pid,
         .opener_pid = fd->pid,
         .is_for_user = fd->is_for_user,
+        .is_checked = checker != NULL,
         .id = grant->id,
         .holder = holder,
     };
@@ -128,7 +151,8 @@ static int lend(struct holder *holder, const struct session *session, struct fd 
 
     bypass_allowed(session->export_, fd->inode, &leaf);
     const struct lease_ops *ops = leaf->type->lease_ops;
-    if (!lease.rights || !ops || !ops->lend)
+    if (!lease.rights || !ops || !ops->lend ||
+        table_lend(holder, checker, &lease, request, ret_table) < 0)
         return -EPERM;
     AUTO_FD lent = ops->lend(leaf, fd, &lease, must_confine(holder, &lease), &grant->times);
     if (lent < 0)
@@ -175,7 +199,7 @@ static struct fd *requested_fd(struct session *session, const struct lease_messa
 }
 
 static int lend_requested(struct holder *holder, const struct lease_message *request,
-                          struct lease_message *grant)
+                          struct lease_message *grant, int *ret_table)
 {
     if (!rpc_conn_user(holder->conn))
         return -EACCES;
@@ -185,7 +209,7 @@ static int lend_requested(struct holder *holder, const struct lease_message *req
         return -EBADF;
     session_note_local(holder);
     graph_enter(holder->xl->graph);
-    int lent = lend(holder, session, fd, request, grant);
+    int lent = lend(holder, session, fd, request, grant, ret_table);
     graph_leave(holder->xl->graph);
     if (lent >= 0 && (grant->rights & BYPASS_WRITE)) {
         content_note_rewrite(session, NULL, &fd->inode->gfid);
@@ -221,15 +245,23 @@ static int serve_message(struct holder *holder)
     if (message.type != MESSAGE_REQUEST)
         return -EBADMSG;
     struct lease_message grant = { .type = MESSAGE_GRANT, .id = message.id };
-    AUTO_FD lent = lend_requested(holder, &message, &grant);
-    return lease_message_send(holder->socket, &grant, lent);
+    AUTO_FD table = -1;
+    AUTO_FD lent = lend_requested(holder, &message, &grant, &table);
+    if (lent >= 0 && table >= 0)
+        ret = lease_message_send(
+            holder->socket, &(struct lease_message){ .type = MESSAGE_TABLE, .id = grant.id }, table);
+    return ret ?: lease_message_send(holder->socket, &grant, lent);
 }
 
 /* --- recalling -------------------------------------------------------------------------------- */
 
-static bool is_allowed(void *holder, struct inode *inode, unsigned rights)
+static bool is_allowed(void *arg, const struct lease_entry *entry)
 {
-    return !(rights & ~allowed_now(holder, inode));
+    const struct holder *holder = arg;
+    const struct session *session = rpc_conn_user(holder->conn);
+
+    return session && !(entry->rights & ~allowed_now(holder, entry->inode)) &&
+           entry->is_checked == (checker_of(session) != NULL);
 }
 
 static bool send_recall(void *arg, uint64_t id)
