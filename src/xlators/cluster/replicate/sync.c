@@ -149,6 +149,14 @@ static int sync_contents(struct sync *sync, struct call *call, enum fop op, cons
     return replicate_on_all(rep, call, op, args, reply);
 }
 
+/* The end of a burst syncs it, or else leaves its changes unsynced. */
+static bool is_at_rest(struct replicate *rep, struct inode *inode, enum mark_kind kind)
+{
+    return rep->ensure_durability && !burst_has_unsynced(rep, inode, kind) &&
+           !burst_is_open(&rep->cluster, inode, kind) &&
+           !burst_is_shared(&rep->cluster, inode, kind);
+}
+
 int replicate_sync(struct replicate *rep, struct call *call, enum fop op, const void *args,
                    void *reply)
 {
@@ -161,6 +169,9 @@ int replicate_sync(struct replicate *rep, struct call *call, enum fop op, const 
                                 burst_has_unsynced(rep, fd->inode, MARK_METADATA);
         return is_pending ? -ENOTCONN : fd_take_loss(fd);
     }
+    if (state && dict_get(*fop_args_xdata(op, args), BRICKS_SYNCED_KEY) &&
+        is_at_rest(rep, fd->inode, MARK_DATA) && is_at_rest(rep, fd->inode, MARK_METADATA))
+        return fd_take_loss(fd);
     if (op == FOP_FSYNCDIR || !((const struct fsync_args *)args)->datasync)
         times_settle(rep, fd);
     int ret = state ? sync_contents(&sync, call, op, args, reply) : -ENOMEM;
