@@ -2,6 +2,7 @@
 /* What features/bitrot-stub and its clients share (docs/spec/mortar-bitrot.md). */
 #pragma once
 
+#include <errno.h>
 #include <string.h>
 
 #include "core/dict.h"
@@ -52,6 +53,16 @@ struct bitrot_span {
     gfid_t gfid;
     uint64_t number; /* big-endian; of a block in BITROT_SPOIL */
 };
+
+static inline must_check int bitrot_span_get(const struct dict *xdata, struct bitrot_span *ret_span)
+{
+    const struct dict_value *value = dict_get(xdata, BITROT_BLOCKS_KEY);
+
+    if (!value || !value->data || value->bytes != sizeof(*ret_span))
+        return -EINVAL;
+    memcpy(ret_span, value->data, sizeof(*ret_span));
+    return 0;
+}
 
 /* A short block counts as filled up with zeros, and zeros have the sum 0. */
 static inline uint32_t block_sum(const void *data, size_t bytes)

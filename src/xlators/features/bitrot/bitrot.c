@@ -37,6 +37,21 @@ static int serve_list(struct bitrot *bitrot, struct ipc_reply *out)
     return ret;
 }
 
+static int command_serve(struct bitrot *bitrot, const struct call *call, const struct ipc_args *in,
+                         struct ipc_reply *out)
+{
+    if (call->client && (!call->client->trusted || in->op == BITROT_SPOIL || in->op == BITROT_OPEN))
+        return -EPERM;
+    switch (in->op) {
+    case BITROT_LIST:
+        return serve_list(bitrot, out);
+    case BITROT_OPEN:
+        return open_serve(bitrot, in);
+    default:
+        return repair_serve(bitrot, in, out);
+    }
+}
+
 /* These name no inode, but overwrite the file that has the name. */
 static struct inode *overwritten_by(struct bitrot *bitrot, enum fop op, const union fop_args *in)
 {
@@ -88,12 +103,10 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
     struct bitrot *bitrot = xl->state;
     const union fop_args *in = args;
 
-    if (op == FOP_IPC && in->ipc.op >= BITROT_LIST && in->ipc.op <= BITROT_SPOIL) {
-        if (call->client && (!call->client->trusted || in->ipc.op == BITROT_SPOIL))
-            return -EPERM;
-        return in->ipc.op == BITROT_LIST ? serve_list(bitrot, reply)
-                                         : repair_serve(bitrot, &in->ipc, reply);
-    }
+    if (op == FOP_IPC && in->ipc.op >= BITROT_LIST && in->ipc.op <= BITROT_OPEN)
+        return command_serve(bitrot, call, &in->ipc, reply);
+    if (op == FOP_IPC && in->ipc.op == COMMIT_MARKS)
+        return commit_serve(bitrot);
     /* Unverified, a lost block would look to a heal like a hole. */
     if (op == FOP_RCHECKSUM && !dict_get(in->rchecksum.xdata, BITROT_AS_STORED_KEY))
         return range_verify(bitrot, in->rchecksum.fd->inode, in->rchecksum.offset,
@@ -188,6 +201,14 @@ static int bitrot_ask(struct xlator *xl, const char *what, const struct json_t *
     if (scrubs)
         scrub_request(bitrot);
     return json_object_set_new(answer, "bitrot", state_of(bitrot, lists)) < 0 ? -ENOMEM : 0;
+}
+
+static void bitrot_dump(struct xlator *xl, struct dump *dump)
+{
+    const struct bitrot *bitrot = xl->state;
+
+    if (bitrot->is_on)
+        dump_value(dump, "changes-that-synced", "%" PRIu64, (uint64_t)bitrot->delayed);
 }
 
 /* --- life ------------------------------------------------------------------------------------- */
@@ -418,6 +439,7 @@ const struct xlator_type xlator_features_bitrot_stub = {
     .passes_through = bitrot_passes_through,
     .forget = bitrot_forget,
     .ask = bitrot_ask,
+    .dump = bitrot_dump,
     .bypass = bitrot_bypass,
     .lease_ops = &bitrot_lease_ops,
     .fops = { .readv = bitrot_readv,

@@ -25,6 +25,7 @@ struct sums_home {
     int write_flags;       /* for a table, from a fiber */
     uint64_t run;          /* changes unless the brick was stopped cleanly */
     _Atomic unsigned open; /* descriptors of tables */
+    _Atomic uint64_t commits_begun, committed; /* of the journal; the number of one that has ended */
 };
 
 /* GlusterFS's signatures hold only if bitrot detection has stayed on since it made them. */
@@ -60,6 +61,7 @@ struct watched {
     _Atomic uint64_t doubts; /* counts the reasons for that */
     /* The anchor is open on disk if these two are equal. */
     _Atomic uint64_t openings, durable_opening;
+    uint64_t opened_after; /* so many commits had begun */
     _Atomic unsigned changing;
     _Atomic uint64_t changes;  /* grows with each, also of the checksums alone */
     _Atomic uint64_t noted_ns; /* when the closer was last told of one */
@@ -96,6 +98,7 @@ struct bitrot {
     _Atomic uint64_t bad_notes_cleared; /* its value when bad_dir was last found empty */
     _Atomic bool is_stopping;
     _Atomic uint64_t detected; /* blocks, by this process */
+    _Atomic uint64_t delayed;  /* changes that have waited for a sync to open their files */
     _Atomic bool has_tables;
     bool is_leaving;
     struct fgroup fibers;
@@ -146,6 +149,7 @@ struct file {
     int fd;
     struct stat st;
     bool was_written; /* its data or size has been repaired */
+    bool has_synced;  /* to open it */
 };
 
 #define WHOLE_FILE 0, UINT64_MAX, false
@@ -179,6 +183,10 @@ void tables_close(struct sums_home *home, struct watched *state) nowait;
 must_check int anchor_store(struct file *file, struct sums_anchor anchor);
 /* Removes all checksums, durably. */
 must_check int anchor_drop(struct file *file);
+/* Makes the openings of all files durable, on a file system that commits in order. */
+must_check int journal_commit(struct sums_home *home);
+/* The anchor is open, but perhaps not yet on disk. */
+void opening_note(struct file *file) nowait;
 /* Before a change. A file without checksums needs nothing. */
 must_check int anchor_open(struct file *file, bool is_durable);
 static inline bool file_is_open(const struct watched *state)
@@ -257,8 +265,14 @@ must_check int old_sums_release(struct file *file, const struct extent *extent);
 /* Runs an operation that changes those bytes. */
 must_check int written_serve(struct bitrot *bitrot, struct call *call, enum fop op,
                              const void *args, void *reply, const struct written *written);
-fop_xattrop_fn bitrot_xattrop;
 fop_fsync_fn bitrot_fsync;
+
+/* --- open_ahead.c ----------------------------------------------------------------------------- */
+
+fop_xattrop_fn bitrot_xattrop;
+/* Serve COMMIT_MARKS and BITROT_OPEN. */
+must_check int commit_serve(struct bitrot *bitrot);
+must_check int open_serve(struct bitrot *bitrot, const struct ipc_args *in);
 
 /* --- verify.c --------------------------------------------------------------------------------- */
 

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 
-#include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
 #include "fop/holes.h"
 #include "fop/open_flags.h"
@@ -82,6 +81,14 @@ static int foreign_end(struct file *file, bool checks)
     return MIN(matches, 0) ?: foreign_remove(file, !matches);
 }
 
+/* It changes no sum, and the journal has a new size after the anchor. */
+static bool only_adds_zeros(const struct change *change)
+{
+    return change->file.bitrot->home.commits_in_order &&
+           (change->kind == CHANGE_ALLOCATE ||
+            (change->kind == CHANGE_TRUNCATE && change->extent.start >= change->file.state->size));
+}
+
 /* A file that cannot get checksums is changed without them. On a full disk, only a change that
  * keeps no byte may drop those that it has. */
 static int change_prepare(struct file *file, void *arg)
@@ -97,7 +104,7 @@ static int change_prepare(struct file *file, void *arg)
         ret = file_convert(file, NULL);
         ret = state->has_anchor ? ret : 0;
     }
-    ret = ret ?: anchor_open(file, true);
+    ret = ret ?: anchor_open(file, !only_adds_zeros(change));
     return ret == -ENOSPC && is_emptying(change) ? anchor_drop(file) : ret;
 }
 
@@ -576,51 +583,14 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
     const int ret = census_change_begin(bitrot->census, &admitted, op, args)
                         ?: change_run(&change, &admitted, op, args, reply);
     file_leave(&change.file);
+    if (change.file.has_synced)
+        count_add(&bitrot->delayed, 1);
     census_change_end(bitrot->census);
     free(change.before);
     return ret;
 }
 
 /* --- syncs ------------------------------------------------------------------------------------ */
-
-static int early_open(struct file *file, void *unused)
-{
-    (void)unused;
-    return file->state->wrong_size || file->state->anchor.covered == 0 ? -EAGAIN
-                                                                       : anchor_open(file, false);
-}
-
-static bool marks_data_dirty(const struct xattrop_args *in)
-{
-    const struct dict_value *dirty = dict_get(in->dict, MARKS_DIRTY_XATTR);
-    int32_t delta = 0;
-
-    if (dirty && dirty->data && dirty->bytes >= sizeof(delta))
-        memcpy(&delta, dirty->data, sizeof(delta));
-    return be32toh((uint32_t)delta) == 1;
-}
-
-/* A replica's pre-op is synced anyway, so the file is opened with it. features/index sends it from
- * a worker, which must not wait for a lock. */
-int bitrot_xattrop(struct xlator *xl, struct call *call, const struct xattrop_args *in,
-                   struct xattrop_reply *out)
-{
-    struct file file = { .bitrot = xl->state, .inode = in->inode };
-    uint64_t opening = 0;
-
-    if (dict_get(in->xdata, DURABLE_KEY) && marks_data_dirty(in) && file_try_enter(&file) &&
-        !file_is_open(file.state) && file_work(&file, early_open, NULL) == 0)
-        opening = file.state->openings;
-    file_leave(&file);
-    const int ret = fop_xattrop(first_child(xl), call, in, out);
-    if (ret >= 0 && opening)
-        atomic_compare_exchange_strong(&file.state->durable_opening,
-                                       &(uint64_t){ MIN(file.state->durable_opening, opening) },
-                                       opening);
-    if (ret >= 0)
-        reply_correct(xl->state, FOP_XATTROP, out, false);
-    return ret;
-}
 
 static int doubt_raise(struct file *file, void *unused)
 {

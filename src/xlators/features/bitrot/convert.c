@@ -85,7 +85,8 @@ int file_convert(struct file *file, void *unused)
     state->changes++;
     ret = ret ?: anchor_store(file, anchor);
     if (ret == 0 && was_closed) {
-        state->openings += had_anchor;
+        if (had_anchor)
+            opening_note(file);
         closer_note(file->bitrot, &file->inode->gfid, true);
     }
     tables_drop_unused(file);

@@ -10,6 +10,7 @@ xlator_sources += files(
     'handles.c',
     'holes.c',
     'lend.c',
+    'open_ahead.c',
     'pass.c',
     'repair.c',
     'scrubber.c',

@@ -159,17 +159,15 @@ static int block_spoil(struct file *file, void *arg)
 static int request_parse(const struct ipc_args *in, gfid_t *ret_gfid, struct repair *ret_repair)
 {
     const bool spoils = in->op == BITROT_SPOIL;
-    const struct dict_value *which = dict_get(in->xdata, BITROT_BLOCKS_KEY);
     const struct dict_value *data = dict_get(in->xdata,
                                              spoils ? BITROT_VERDICTS_KEY : BITROT_DATA_KEY);
     struct bitrot_span span;
     int64_t settled = 0;
 
-    if (!which || !which->data || which->bytes != sizeof(span) ||
+    if (bitrot_span_get(in->xdata, &span) < 0 ||
         (data && (!data->data || data->bytes > SPAN_BYTES)) ||
         (spoils && (!data || data->bytes != sizeof(struct block_report))))
         return -EINVAL;
-    memcpy(&span, which->data, sizeof(span));
     if (dict_get(in->xdata, BITROT_IS_CURRENT_KEY))
         settled = UINT32_MAX;
     else

@@ -88,10 +88,26 @@ int anchor_drop(struct file *file)
     return synced;
 }
 
+int journal_commit(struct sums_home *home)
+{
+    const uint64_t number = ++home->commits_begun;
+    const int ret = env_commit_metadata(home->dir < 0 ? home->root : home->dir);
+
+    if (ret == 0) /* if that lowers it, some file is committed twice */
+        home->committed = number;
+    return ret;
+}
+
+void opening_note(struct file *file)
+{
+    file->state->opened_after = file->bitrot->home.commits_begun;
+    file->state->openings++;
+}
+
 /* An empty file's data shows only with its size, which the journal has after the anchor. */
 int anchor_open(struct file *file, bool is_durable)
 {
-    const struct sums_home *home = &file->bitrot->home;
+    struct sums_home *home = &file->bitrot->home;
     struct watched *state = file->state;
     struct sums_anchor opened = state->anchor;
     int ret = 0;
@@ -106,15 +122,16 @@ int anchor_open(struct file *file, bool is_durable)
         ret = anchor_store(file, opened);
         if (ret < 0)
             return ret;
-        state->openings++;
+        opening_note(file);
         closer_note(file->bitrot, &file->inode->gfid, false);
     }
     if (!is_durable || file_is_open(state))
         return 0;
-    if (!home->commits_in_order)
-        ret = env_fsync(file->fd, false);
-    else if (file->st.st_size > 0 || !state->anchor.is_inline)
-        ret = env_commit_metadata(home->dir < 0 ? home->root : home->dir);
+    file->has_synced = !home->commits_in_order ||
+                       (home->committed <= state->opened_after &&
+                        (file->st.st_size > 0 || !state->anchor.is_inline));
+    if (file->has_synced)
+        ret = home->commits_in_order ? journal_commit(home) : env_fsync(file->fd, false);
     if (ret == 0)
         state->durable_opening = state->openings;
     return ret;
@@ -236,7 +253,7 @@ int state_load(struct file *file)
                           state->anchor.inode == anchor.inode;
     if (atomic_exchange(&state->lacks_size, false) || !was_open) {
         state->size = anchor.has_size && !is_open ? anchor.size : (uint64_t)file->st.st_size;
-        state->openings++;
+        opening_note(file);
     }
     state->is_doubted = is_open && (anchor.run != home->run || (was_open && state->is_doubted));
     anchor.has_size &= !is_open;

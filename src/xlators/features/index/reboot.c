@@ -159,8 +159,10 @@ int index_ipc(struct xlator *xl, struct call *call, const struct ipc_args *in,
     struct index *index = xl->state;
     struct standing next;
 
-    if (in->op == COMMIT_MARKS)
-        return marks_commit(index);
+    if (in->op == COMMIT_MARKS) /* features/bitrot-stub commits in our place, to know of it */
+        return index->shares_journal && fop_ipc(first_child(xl), call, in, out) == 0
+                   ? 0
+                   : marks_commit(index);
     if (index->owes_reboot_flags && in->op == STANDING_SET &&
         standing_from_dict(in->xdata, &next) == 0 && next.state == STANDING_FILLED) {
         hop(pool_default(), flags_set, xl);

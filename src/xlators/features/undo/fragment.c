@@ -297,6 +297,7 @@ static void sync_name_leg(void *arg)
 {
     struct job *job = arg;
 
+    sums_open(job->fragment);
     job->ret = env_fsync(((const struct undo *)job->fragment->xl->state)->dir, false);
 }
 

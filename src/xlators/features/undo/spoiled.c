@@ -45,6 +45,16 @@ static int block_spoil(const struct fragment *fragment, const struct undo_record
     return ret == -EOPNOTSUPP ? 0 : MIN(ret, 0); /* the checksums have been turned off since */
 }
 
+void sums_open(const struct fragment *fragment)
+{
+    const struct bitrot_span which = { fragment->inode->gfid, 0 };
+    AUTO(dict) xdata = dict_new();
+
+    if (xdata && dict_set_bytes(xdata, BITROT_BLOCKS_KEY, &which, sizeof(which)) == 0)
+        (void)!fragment_run(fragment, FOP_IPC, /* or the change does it */
+                            &(struct ipc_args){ .op = BITROT_OPEN, .xdata = xdata });
+}
+
 int spoiled_restore(const struct fragment *fragment, const struct undo_log *log, uint64_t number)
 {
     int ret = 0;

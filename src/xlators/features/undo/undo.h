@@ -95,6 +95,8 @@ must_check int checkpoint_step(struct xlator *xl, struct inode *inode,
  * and replaces the contents of the reply with the bytes as they are stored. */
 must_check int spoiled_save(struct fragment *fragment, const struct undo_request *request,
                             const struct undo_record *change, struct readv_reply *out);
+/* Spares the fragment's first change a sync of its own for the checksums. */
+void sums_open(const struct fragment *fragment);
 /* After the change with that number has been undone. */
 must_check int spoiled_restore(const struct fragment *fragment, const struct undo_log *log,
                                uint64_t number);
