@@ -9,6 +9,7 @@ cluster_sources = files(
     'forward_locks.c',
     'handover.c',
     'heal/heal_blocks.c',
+    'heal/heal_compare.c',
     'heal/heal_control.c',
     'heal/heal_crawl.c',
     'heal/heal_daemon.c',

@@ -187,6 +187,21 @@ static void block_survey(struct block *block, const struct fanout *fan, const ui
     }
 }
 
+/* Two states of a block share at most k - 1 copies, so no other has as many votes. */
+static void losers_find(struct settlement *span, const struct block *block)
+{
+    const brick_set agreeing = agreeing_of(block, span->current);
+    const brick_set losers = block->good & span->current & ~agreeing;
+
+    if (2 * bricks_count(agreeing) < bricks_count(span->current) + span->needed) {
+        span->is_disputed |= losers != 0;
+        return;
+    }
+    span->wrong |= losers;
+    for_each_brick(i, losers)
+        span->outvoted[i] |= UINT32_C(1) << (block->at / SUM_BLOCK_BYTES);
+}
+
 static int blocks_settle(struct settlement *span, const struct fanout *fan, const uint8_t *copies)
 {
     const size_t start = span->read.offset % SPAN_BYTES, end = start + span->bytes;
@@ -197,10 +212,13 @@ static int blocks_settle(struct settlement *span, const struct fanout *fan, cons
         struct block block = { .span = span, .at = at, .bytes = next - at };
         block_survey(&block, fan, copies);
         span->wrong |= span->current & (block.doubtful | block.bad);
-        if (block_settle(&block))
-            span->settled |= UINT32_C(1) << (at / SUM_BLOCK_BYTES);
-        else
+        if (!block_settle(&block)) {
             ret = -EIO;
+            continue;
+        }
+        span->settled |= UINT32_C(1) << (at / SUM_BLOCK_BYTES);
+        if (span->is_clean)
+            losers_find(span, &block);
     }
     return ret;
 }

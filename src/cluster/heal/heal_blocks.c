@@ -4,7 +4,9 @@
 #include <endian.h>
 #include <errno.h>
 
+#include "cluster/heal/heal_compare.h"
 #include "core/env.h"
+#include "fop/bitrot_compare.h"
 
 enum {
     ROUNDS_MAX = 32,  /* of one sweep, so that other heals can run */
@@ -20,7 +22,8 @@ static int span_send(struct heal *heal, const struct settlement *span, bool is_w
     if (!xdata || dict_set_bytes(xdata, BITROT_BLOCKS_KEY, &which, sizeof(which)) < 0 ||
         dict_set_bytes(xdata, BITROT_DATA_KEY, span->right[sink], bytes) < 0 ||
         dict_set_int(xdata, is_whole ? BITROT_IS_CURRENT_KEY : BITROT_SETTLED_KEY, span->settled) <
-            0)
+            0 ||
+        dict_set_int(xdata, BITROT_OUTVOTED_KEY, span->outvoted[sink]) < 0)
         return -ENOMEM;
     return heal_send(heal, BRICK_BIT(sink), FOP_IPC, ipc, .op = BITROT_REPAIR, .xdata = xdata);
 }
@@ -35,7 +38,7 @@ int heal_span(struct heal *heal, struct settlement *span)
         const int sent = span_send(heal, span, is_whole, i);
         ret = ret ?: sent == -EBADMSG && !is_whole ? 0 : sent;
     }
-    return ret;
+    return ret ?: span->is_disputed && !span->wrong ? -ENOTUNIQ : 0;
 }
 
 /* If all copies have grown, no disk has done that, and the added bytes may be wanted. */
@@ -87,6 +90,8 @@ static bool blocks_repair(struct heal *root, unsigned brick, block_repair_fn *re
     bool has_repaired = false, is_restored = false;
     unsigned failures = 0;
 
+    if (ret == 0 && dict_get(heal_reply(root, brick)->ipc.xdata, BITROT_IS_UNCOMPARED_KEY))
+        heal_compare_start(root, brick, repair);
     for (size_t at = 0; ret == 0 && list && list->data && at + sizeof(block) <= list->bytes &&
                         !heal_must_yield(root);
          at += sizeof(block)) {

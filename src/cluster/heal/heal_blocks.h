@@ -17,5 +17,6 @@ void heal_bad_blocks(struct heal *root, unsigned brick, block_repair_fn *repair)
 const char *heal_rot_obstacle(struct heal *root, brick_set staying, unsigned needed,
                               json_t *answer);
 const char *heal_rot_judge(const json_t *answer, brick_set staying, unsigned needed) nowait;
-/* Settles blocks that the job has locked, and gives them to the current bricks that need them. */
+/* Settles blocks that the job has locked, and gives them to the current bricks that need them.
+ * -ENOTUNIQ: none does, but they differ. */
 must_check int heal_span(struct heal *heal, struct settlement *span);

@@ -136,7 +136,7 @@ struct healer {
     pthread_mutex_t mutex; /* protects the rest */
     struct fcond changed;
     unsigned fibers;
-    bool is_woken, is_filler_woken, wants_full;
+    bool is_woken, is_filler_woken, wants_full, is_comparing;
     LIST_HEAD(, heal_transfer) transfers;
     unsigned transfer_count;
     struct heal_disputes disputes;

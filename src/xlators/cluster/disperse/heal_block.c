@@ -14,6 +14,7 @@ static int span_repair(struct heal *heal, const struct disperse_burst *burst, ui
         return xdata ? -EAGAIN : -ENOMEM;
     span.read.size = (uint32_t)MIN(length - offset, SPAN_BYTES);
     stripes_rank(burst, &view, &span);
+    span.is_clean = span.current == heal->cluster->all && !burst->has_recovered;
     return heal_span(heal, &span);
 }
 

@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "cluster/heal/heal_blocks.h"
 #include "cluster/heal/heal_disputes.h"
 #include "xlators/cluster/disperse/stripes.h"
 
@@ -11,7 +10,7 @@ int heal_spare_ask(struct heal *heal, brick_set spares, uint64_t offset, uint32_
                    struct witnesses *ret_spare)
 {
     spares &= heal->up & heal->mortar;
-    if (!spares || heal_repairs_bitrot(heal))
+    if (!spares)
         return 0;
     const unsigned brick = bricks_first(spares);
     const int ret = witnesses_init(ret_spare, &heal->call, heal->settings.count, heal->fd, offset,

@@ -37,6 +37,9 @@ int settlement_rank(struct settlement *span, brick_set trusted)
     span->stale = holders & ~span->current;
     span->witnesses = replicate_has_one_history(rep) ? span->stale & ~rep->cluster.unfilled : 0;
     span->may_guess = (holders | legs_absent(fan) | ~rep->cluster.data_bricks) == ~(brick_set)0;
+    span->is_clean = span->keeps_majority && marks.known == rep->cluster.all &&
+                     sources == rep->cluster.data_bricks && !rep->cluster.unfilled &&
+                     !marks_unclean(&marks, MARK_DATA);
     return 0;
 }
 

@@ -13,6 +13,7 @@
 #include "brick/own_files.h"
 #include "core/env_fs.h"
 #include "core/env_fs_sums.h"
+#include "fop/bitrot_compare.h"
 #include "fop/fop_codec.h"
 #include "fop/path_xattrs.h"
 
@@ -33,6 +34,8 @@ static int serve_list(struct bitrot *bitrot, struct ipc_reply *out)
         ret = dict_set_bytes(out->xdata, BITROT_BLOCKS_KEY, blocks.data, (uint32_t)blocks.used);
     if (ret == 0 && !scrub_is_fresh(bitrot))
         ret = dict_set_int(out->xdata, BITROT_IS_UNSCRUBBED_KEY, 1);
+    if (ret == 0 && copies_need_comparing(bitrot))
+        ret = dict_set_int(out->xdata, BITROT_IS_UNCOMPARED_KEY, 1);
     writer_fini(&blocks);
     return ret;
 }
@@ -45,6 +48,10 @@ static int command_serve(struct bitrot *bitrot, const struct call *call, const s
     switch (in->op) {
     case BITROT_LIST:
         return serve_list(bitrot, out);
+    case BITROT_CHANGED:
+        return changed_serve(bitrot, in, out);
+    case BITROT_DIGESTS:
+        return digests_serve(bitrot, in, out);
     case BITROT_OPEN:
         return open_serve(bitrot, in);
     default:
@@ -103,7 +110,7 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
     struct bitrot *bitrot = xl->state;
     const union fop_args *in = args;
 
-    if (op == FOP_IPC && in->ipc.op >= BITROT_LIST && in->ipc.op <= BITROT_OPEN)
+    if (op == FOP_IPC && in->ipc.op >= BITROT_LIST && in->ipc.op <= BITROT_DIGESTS)
         return command_serve(bitrot, call, &in->ipc, reply);
     if (op == FOP_IPC && in->ipc.op == COMMIT_MARKS)
         return commit_serve(bitrot);

@@ -79,6 +79,10 @@ struct progress {
     uint64_t doubted_s;   /* when it last failed to check a file, or to record a bad block */
     uint64_t scan_bucket; /* where the next scan begins */
     uint64_t format;      /* earlier releases leave it as it is */
+    uint64_t comparing;   /* 0, or 1 plus the bucket at which the comparison goes on */
+    uint64_t compared_s;  /* files that have not changed since then have been compared */
+    uint64_t scrubbed_s;  /* what that becomes: when the last finished scrub began */
+    uint64_t is_alone;    /* it has voided checksums since its last comparison, as a copy does */
 };
 
 struct bitrot {
@@ -100,6 +104,7 @@ struct bitrot {
     _Atomic uint64_t detected; /* blocks, by this process */
     _Atomic uint64_t delayed;  /* changes that have waited for a sync to open their files */
     _Atomic bool has_tables;
+    _Atomic bool has_converted; /* some data since the last scan or scrub */
     bool is_leaving;
     struct fgroup fibers;
     struct job job; /* the scrub or scan */
@@ -114,6 +119,7 @@ struct bitrot {
     bool needs_scan; /* files may be open or lack checksums that are not in the queue */
     bool is_scanning, is_closing;
     uint64_t stopped_s; /* when this process last left a scrub unfinished */
+    uint32_t comparisons; /* that this process has begun */
     uint32_t passed;    /* buckets, by the running scrub or scan */
 };
 
@@ -193,6 +199,11 @@ static inline bool file_is_open(const struct watched *state)
 {
     return state->anchor.run != SUMS_RUN_CLOSED && state->durable_opening == state->openings;
 }
+/* No client has changed it since it was last synced, and no crash has. */
+static inline bool file_is_at_rest(const struct watched *state)
+{
+    return !state->noted_ns && !state->changing && !state->is_doubted && !state->wrong_size;
+}
 /* After a failure that may have left checksums stale. It needs any lock. */
 void file_doubt(struct file *file);
 must_check int table_create(struct file *file);
@@ -250,6 +261,18 @@ void span_fetch(struct file *file, uint64_t span, struct examined *ret_span);
 must_check int span_examine(struct file *file, uint64_t span, struct examined *ret_span);
 /* The same without a result, for those spans of the range that have marks. */
 must_check int marks_review(struct file *file, uint64_t first_span, uint64_t end_span);
+/* Lets those of its blocks fail that the other copies have proved wrong. */
+void span_outvote(struct file *file, uint64_t span, uint32_t blocks, struct examined *examined);
+
+/* --- compare.c -------------------------------------------------------------------------------- */
+
+void comparing_begin_locked(struct bitrot *bitrot) nowait;
+bool copies_need_comparing(struct bitrot *bitrot) nowait;
+/* Serve BITROT_CHANGED and BITROT_DIGESTS. */
+must_check int changed_serve(struct bitrot *bitrot, const struct ipc_args *in,
+                             struct ipc_reply *out);
+must_check int digests_serve(struct bitrot *bitrot, const struct ipc_args *in,
+                             struct ipc_reply *out);
 
 /* --- convert.c: on a worker, under the whole lock --------------------------------------------- */
 
@@ -357,6 +380,7 @@ must_check int file_pass(struct bitrot *bitrot, const gfid_t *gfid, unsigned fla
 void progress_doubt_locked(struct progress *progress) nowait;
 must_check int progress_open(struct bitrot *bitrot);
 void progress_close(struct bitrot *bitrot);
+void progress_save(struct bitrot *bitrot);
 /* Begins a scrub unless one is running, and saves that. */
 void scrub_request(struct bitrot *bitrot);
 /* Whether a scrub has ended within a day, and nothing has gone unchecked since it began. */
@@ -364,4 +388,6 @@ bool scrub_is_fresh(struct bitrot *bitrot) nowait;
 /* After a piece of work: yields to applications, and rests while paused. false: the brick stops. */
 must_check bool sweep_pace(struct bitrot *bitrot, uint64_t bytes, bool may_pause);
 void scan_request(struct bitrot *bitrot) nowait;
+/* Whether a scan or a scrub is under way, or about to be. */
+bool sweep_is_running(struct bitrot *bitrot) nowait;
 fiber_fn scrubber_run;

@@ -113,6 +113,16 @@ static bool needs_pass(const struct file *file)
     return file->state->is_doubted || file_needs_sums(file);
 }
 
+/* The closer does not yield to applications, so it leaves much data to a sweep that does. */
+static bool is_passed_here(const struct file *file)
+{
+    const uint64_t size = file->state->size;
+
+    if (size > PAYLOAD_BYTES_MAX && !file->state->is_doubted && sweep_is_running(file->bitrot))
+        return false;
+    return size <= PASSED_BYTES_MAX;
+}
+
 /* Decides whether the file is to be closed, after it has got what it lacks. */
 static void closing_begin(struct bitrot *bitrot, struct closing *closing)
 {
@@ -120,7 +130,7 @@ static void closing_begin(struct bitrot *bitrot, struct closing *closing)
     FILE_USE file = { .bitrot = bitrot, .inode = inode };
     int ret = inode ? file_work(&file, NULL, NULL) : -ENOMEM;
 
-    if (ret == 0 && needs_pass(&file) && file.state->size <= PASSED_BYTES_MAX) {
+    if (ret == 0 && needs_pass(&file) && is_passed_here(&file)) {
         file_leave(&file);
         ret = file_pass(bitrot, &closing->gfid, 0) ?: file_enter(&file, WHOLE_FILE);
     } else if (ret == 0 && file.state->is_doubted) {

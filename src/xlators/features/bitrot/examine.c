@@ -233,6 +233,25 @@ int span_examine(struct file *file, uint64_t span, struct examined *ret_span)
     return 0;
 }
 
+/* A recent write may not have reached the others yet, if its sender takes no lock. */
+void span_outvote(struct file *file, uint64_t span, uint32_t blocks, struct examined *examined)
+{
+    char gfid[UUID_TEXT_SIZE];
+
+    blocks &= ~examined->failed & (uint32_t)((UINT64_C(1) << blocks_up_to(examined->bytes)) - 1);
+    if (!blocks || !file_is_at_rest(file->state))
+        return;
+    guards_count(GUARD_CHECKSUM_MISMATCH);
+    count_add(&file->bitrot->detected, (unsigned)__builtin_popcount(blocks));
+    log_error(file->bitrot->xl, 0, "block %" PRIu64 " of gfid %s differs from the other copies",
+              span * SPAN_BLOCKS + (unsigned)__builtin_ctz(blocks),
+              gfid_format(&file->inode->gfid, gfid));
+    examined->failed |= blocks;
+    for (size_t i = 0; i < SPAN_BLOCKS; i++)
+        if (blocks >> i & 1)
+            examined->report[i].verdict = BLOCK_BAD;
+}
+
 int marks_review(struct file *file, uint64_t first_span, uint64_t end_span)
 {
     AUTO_FREE struct examined *examined = examined_new();

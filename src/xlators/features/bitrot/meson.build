@@ -3,6 +3,7 @@ xlator_sources += files(
     'bitrot.c',
     'change.c',
     'closer.c',
+    'compare.c',
     'convert.c',
     'damage.c',
     'examine.c',

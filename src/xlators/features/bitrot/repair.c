@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "core/env_fs.h"
+#include "fop/bitrot_compare.h"
 #include "fop/cache_lease.h"
 #include "fop/holes.h"
 #include "xlators/features/bitrot/bitrot.h"
@@ -33,7 +34,7 @@ struct repair {
     uint64_t number; /* of the span; to spoil, of the block */
     const uint8_t *data;
     uint32_t bytes;
-    uint32_t settled, rewritten; /* a bit for each block */
+    uint32_t settled, outvoted, rewritten; /* a bit for each block */
     struct examined *examined;
     unsigned repaired; /* blocks that were bad */
 };
@@ -114,8 +115,11 @@ static int span_repair(struct file *file, void *arg)
     repair->examined = examined;
     int ret = size_restore(file, NULL)
                   ?: (file->state->anchor.old.kind == OLD_INLINE ? file_convert(file, NULL) : 0)
-                  ?: span_examine(file, repair->number, examined)
-                  ?: span_replace(file, repair);
+                  ?: span_examine(file, repair->number, examined);
+    if (ret == 0) {
+        span_outvote(file, repair->number, repair->outvoted, examined);
+        ret = span_replace(file, repair);
+    }
     if (ret == 0 && examined->failed)
         ret = span_examine(file, repair->number, examined);
     if (ret < 0)
@@ -162,7 +166,7 @@ static int request_parse(const struct ipc_args *in, gfid_t *ret_gfid, struct rep
     const struct dict_value *data = dict_get(in->xdata,
                                              spoils ? BITROT_VERDICTS_KEY : BITROT_DATA_KEY);
     struct bitrot_span span;
-    int64_t settled = 0;
+    int64_t settled = 0, outvoted = 0;
 
     if (bitrot_span_get(in->xdata, &span) < 0 ||
         (data && (!data->data || data->bytes > SPAN_BYTES)) ||
@@ -172,11 +176,13 @@ static int request_parse(const struct ipc_args *in, gfid_t *ret_gfid, struct rep
         settled = UINT32_MAX;
     else
         (void)!dict_get_int(in->xdata, BITROT_SETTLED_KEY, &settled); /* none without it */
+    (void)!dict_get_int(in->xdata, BITROT_OUTVOTED_KEY, &outvoted); /* none without it */
     *ret_gfid = span.gfid;
     *ret_repair = (struct repair){ .number = be64toh(span.number),
                                    .data = data ? data->data : NULL,
                                    .bytes = data ? data->bytes : 0,
-                                   .settled = (uint32_t)settled };
+                                   .settled = (uint32_t)settled,
+                                   .outvoted = (uint32_t)(outvoted & settled) };
     return ret_repair->number >= INT64_MAX / (spoils ? SUM_BLOCK_BYTES : SPAN_BYTES) ? -EINVAL : 0;
 }
 

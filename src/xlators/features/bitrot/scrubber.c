@@ -20,7 +20,7 @@ enum {
     FRESH_S = 24 * 3600,
     LOOK_EVERY_S = 600, /* the clock may be set */
 };
-static_assert(sizeof(struct progress) == 112, "as on disk");
+static_assert(sizeof(struct progress) == 144, "as on disk");
 
 /* Earlier releases have stored 0 or 1. */
 enum ending {
@@ -52,6 +52,10 @@ static void progress_swap(struct progress *progress)
     progress->doubted_s = htobe64(progress->doubted_s);
     progress->scan_bucket = htobe64(progress->scan_bucket);
     progress->format = htobe64(progress->format);
+    progress->comparing = htobe64(progress->comparing);
+    progress->compared_s = htobe64(progress->compared_s);
+    progress->scrubbed_s = htobe64(progress->scrubbed_s);
+    progress->is_alone = htobe64(progress->is_alone);
 }
 
 static int progress_write(struct bitrot *bitrot)
@@ -116,9 +120,14 @@ static void save_hop(void *bitrot)
     (void)!progress_write(bitrot); /* after a restart, some files are checked twice */
 }
 
+void progress_save(struct bitrot *bitrot)
+{
+    hop(pool_default(), save_hop, bitrot);
+}
+
 static void position_save(struct job *job)
 {
-    hop(pool_default(), save_hop, container_of(job, struct bitrot, job));
+    progress_save(container_of(job, struct bitrot, job));
 }
 
 static const struct job_type scrub_job = { "scrub", .save = position_save, .save_steps = SAVE_FILES,
@@ -311,6 +320,14 @@ void scan_request(struct bitrot *bitrot)
     fcond_wake_all(&bitrot->changed);
 }
 
+bool sweep_is_running(struct bitrot *bitrot)
+{
+    HOLD(&bitrot->mutex);
+
+    return bitrot->needs_scan || bitrot->is_scanning ||
+           (bitrot->progress.is_scrubbing && !bitrot->is_paused);
+}
+
 void scrub_request(struct bitrot *bitrot)
 {
     {
@@ -318,7 +335,7 @@ void scrub_request(struct bitrot *bitrot)
         scrub_begin_locked(&bitrot->progress);
         fcond_wake_all(&bitrot->changed);
     }
-    hop(pool_default(), save_hop, bitrot);
+    progress_save(bitrot);
 }
 
 /* Waits until there is one to run. A scrub from its start also does a scan's work. One that
@@ -363,8 +380,11 @@ static void sweep_end(const struct sweep *sweep, int ret)
     sweep->bitrot->needs_scan |= ret < 0 && gfid_is_null(&sweep->last);
     if (ret < 0 && sweep->is_scrub)
         sweep->bitrot->stopped_s = now_s();
+    if (ret == 0 && (atomic_exchange(&sweep->bitrot->has_converted, false) || sweep->is_scrub))
+        comparing_begin_locked(sweep->bitrot);
     if (ret < 0 || !sweep->is_scrub)
         return;
+    progress->scrubbed_s = progress->began_s;
     progress->is_scrubbing = false;
     progress->ended_s = now_s();
     progress->duration_s = progress->ended_s - MIN(progress->began_s, progress->ended_s);
@@ -388,7 +408,7 @@ void scrubber_run(void *arg)
     while (sweep_await(bitrot, not_before_ns, &sweep)) {
         int ret = sweep_run(&sweep);
         sweep_end(&sweep, ret);
-        if (sweep.is_scrub)
+        if (sweep.is_scrub || copies_need_comparing(bitrot))
             job_save(&bitrot->job);
         job_end(&bitrot->job);
         if (ret < 0 && ret != -ECANCELED) {

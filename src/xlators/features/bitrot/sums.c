@@ -200,8 +200,11 @@ static int anchor_load(struct file *file, struct sums_anchor *ret_anchor)
     if (ret < 0)
         return ret;
     if (ret_anchor->generation != home->generation ||
-        ret_anchor->inode != (file->st.st_ino ^ home->salt))
+        ret_anchor->inode != (file->st.st_ino ^ home->salt)) {
+        HOLD(&file->bitrot->mutex);
+        file->bitrot->progress.is_alone |= ret_anchor->generation == home->generation;
         return -ENODATA;
+    }
     const bool was_served = file->state->has_foreign && believes_foreign(home);
     ret = was_served ? -ENOENT : tables_open(file, ret_anchor);
     if (ret != -ENOENT)

@@ -8,22 +8,34 @@
 enum {
     SHAPES = 5,
     ROUNDS = 4,
+    COMPARISON_MS = 30000,
 };
 
-static void volume_begin(void)
+static void volume_begin_plain(void)
 {
     static const struct shape shapes[SHAPES] = {
         { 1, 3, 0, 0 }, { 1, 3, 1, 0 }, { 1, 3, 0, 1 }, { 1, 3, 0, 0 }, { 1, 6, 0, 2 }
     };
-    static const unsigned pages[] = { 8, 48, 160 };
 
     plugins_enable("write-through");
     plugins_enable("bitrot");
     begin_without_heal(shapes[world_seed % SHAPES]);
-    bitrot_operate(&first);
-    sleep_ms(3000);
+}
+
+static void image_create(void)
+{
+    static const unsigned pages[] = { 8, 48, 160 };
+
     sectors_create(pages[chance(ARRAY_SIZE(pages))]);
     sleep_ms(IDLE_MS);
+}
+
+static void volume_begin(void)
+{
+    volume_begin_plain();
+    bitrot_operate(&first);
+    sleep_ms(3000);
+    image_create();
 }
 
 /* --- without damage --------------------------------------------------------------------------- */
@@ -225,6 +237,27 @@ static void a_lost_write_before_a_power_cut_loses_to_two_copies(void)
     read_from_every_brick();
 }
 
+/* The damaged copy gets sums that match. */
+static void damage_from_before_the_conversion_is_outvoted(void)
+{
+    volume_begin_plain();
+    if (count_data_bricks() == 2 || pool_volume()->redundancy == 1)
+        return; /* no majority */
+    image_create();
+    spoil(world_seed / SHAPES % 2 ? SIM_CHANGED_BYTES : SIM_LOST_WRITE);
+    sleep_ms(IDLE_MS);
+    bitrot_operate(&first);
+    if (chance(2)) {
+        sleep_ms(chance(3000));
+        pool_cut_power(NULL);
+        pool_boot_again();
+    }
+    heal_all();
+    bitrot_await_repair();
+    sleep_ms(COMPARISON_MS);
+    read_from_every_brick();
+}
+
 const struct scenario damaged_disk_scenarios[] = {
     { "sums-crashes", crashes_and_full_disks_leave_every_block_readable },
     { "sums-changed-bytes", changed_bytes_are_neither_read_nor_copied },
@@ -233,5 +266,6 @@ const struct scenario damaged_disk_scenarios[] = {
     { "sums-misdirected-write", a_misdirected_write_is_neither_read_nor_copied },
     { "sums-drain", a_drain_leaves_damage_behind },
     { "sums-lost-write-and-power", a_lost_write_before_a_power_cut_loses_to_two_copies },
+    { "sums-conversion", damage_from_before_the_conversion_is_outvoted },
     { 0 },
 };

@@ -142,9 +142,7 @@ static int file_copy(struct file_fill *fill)
     struct heal *heal = fill->heal;
     const bool has_data = fill->file->size > 0 && (fill->sink & heal->cluster->data_bricks);
     const unsigned source = fill->file->source;
-    const brick_set others = heal_repairs_bitrot(heal)
-                                 ? 0
-                                 : heal->cluster->data_bricks & ~fill->sink & ~BRICK_BIT(source);
+    const brick_set others = heal->cluster->data_bricks & ~fill->sink & ~BRICK_BIT(source);
     WITNESSES witnesses = { 0 };
     int ret = mark_with_locks(fill, COMPOUND_LOCK_KEY, 0);
 

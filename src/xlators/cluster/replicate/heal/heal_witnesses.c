@@ -3,7 +3,6 @@
 
 #include <errno.h>
 
-#include "cluster/heal/heal_blocks.h"
 #include "cluster/heal/heal_disputes.h"
 
 enum {
@@ -17,8 +16,7 @@ brick_set heal_witnesses_of(const struct heal *heal, unsigned source)
     const brick_set sources = heal_sources(heal, MARK_DATA) & heal->mortar;
     brick_set witnesses = 0;
 
-    if (heal_repairs_bitrot(heal) || !(sources & BRICK_BIT(source)) ||
-        (marks_unclean(marks, MARK_DATA) & sources))
+    if (!(sources & BRICK_BIT(source)) || (marks_unclean(marks, MARK_DATA) & sources))
         return 0;
     for_each_brick(i, sources & heal->cluster->data_bricks & ~BRICK_BIT(source))
         witnesses |= heal_stat(heal, i)->size == heal_stat(heal, source)->size ? BRICK_BIT(i) : 0;
