@@ -20,6 +20,7 @@
 enum {
     LISTED_BLOCKS_MAX = 256,
     ROOM_RETRY_S = 5,
+    DESCRIPTOR_SHARE = 16,
 };
 
 /* --- operations ------------------------------------------------------------------------------- */
@@ -242,6 +243,7 @@ static int bitrot_init(struct xlator *xl)
     }
     bitrot->xl = xl;
     bitrot->home = (struct sums_home){ -1, -1, .generation = (uint32_t)bitrot->generation };
+    bitrot->home.open_max = env_files_max() / DESCRIPTOR_SHARE;
     bitrot->bad_dir = -1;
     bitrot->bad_notes = 1;
     bitrot->queue = bitrot->idle = map_of(sizeof(struct queued));

@@ -25,6 +25,7 @@ struct sums_home {
     int write_flags;       /* for a table, from a fiber */
     uint64_t run;          /* changes unless the brick was stopped cleanly */
     _Atomic unsigned open; /* descriptors of tables */
+    unsigned open_max;     /* above that, idle ones are closed */
     _Atomic uint64_t commits_begun, committed; /* of the journal; the number of one that has ended */
 };
 
@@ -155,6 +156,7 @@ struct file {
     int fd;
     struct stat st;
     bool was_written; /* its data or size has been repaired */
+    bool is_growing;  /* by a write */
     bool has_synced;  /* to open it */
 };
 

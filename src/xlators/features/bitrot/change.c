@@ -263,6 +263,7 @@ static int write_sums_put(struct file *file, void *arg)
 {
     const struct change *change = arg;
 
+    file->is_growing = change->extent.end > file->state->size;
     return sums_put(file, change->first, change->end - change->first, change->after);
 }
 

@@ -275,17 +275,20 @@ int state_load(struct file *file)
 int table_create(struct file *file)
 {
     struct sums_home *home = &file->bitrot->home;
+    const int flags = O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC;
     char path[SUMS_PATH_SIZE], dir[3];
 
     assert(!sums_has_table(&file->state->anchor));
     if (home->dir < 0)
         return home->dir;
     table_close(home, &file->state->table);
-    snprintf(dir, sizeof(dir), "%02x", file->inode->gfid.bytes[0]);
-    (void)!env_mkdirat(home->dir, dir, 0700); /* the open tells */
-    const int fd = env_openat(home->dir,
-                              sums_table_path(&file->inode->gfid, SUMS_TABLE_SUFFIX, path),
-                              O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    sums_table_path(&file->inode->gfid, SUMS_TABLE_SUFFIX, path);
+    int fd = env_openat(home->dir, path, flags, 0600);
+    if (fd == -ENOENT) {
+        snprintf(dir, sizeof(dir), "%02x", file->inode->gfid.bytes[0]);
+        const int made = env_mkdirat(home->dir, dir, 0700);
+        fd = made < 0 && made != -EEXIST ? made : env_openat(home->dir, path, flags, 0600);
+    }
     if (fd < 0)
         return fd == -ENOENT ? -EIO : fd; /* it is not the file that is gone */
     file->state->table = fd;
@@ -327,8 +330,9 @@ static int table_promote(struct file *file)
     struct sums_anchor anchor = file->state->anchor;
 
     anchor.is_inline = false;
+    const size_t count = is_zeros(anchor.sums, sizeof(anchor.sums)) ? 0 : SPAN_BLOCKS;
     const int ret = table_create(file)
-                        ?: table_write(file, 0, SPAN_BLOCKS, anchor.sums)
+                        ?: table_write(file, 0, count, anchor.sums)
                         ?: anchor_store(file, anchor);
     if (ret < 0)
         tables_drop_unused(file);
@@ -345,7 +349,8 @@ int sums_put(struct file *file, uint64_t first, size_t count, const uint32_t *su
     file->state->changes++;
     if (!state->anchor.is_inline)
         return table_write(file, first, count, sums);
-    if (first + count <= SPAN_BLOCKS) {
+    /* A file that fills its span is likely to grow. XFS would give so large an anchor a block. */
+    if (first + count < SPAN_BLOCKS || (first + count == SPAN_BLOCKS && !file->is_growing)) {
         struct sums_anchor anchor = state->anchor;
         memcpy(anchor.sums + first, sums, count * sizeof(*sums));
         const int ret = anchor_store(file, anchor);

@@ -5,10 +5,6 @@
 
 #include "xlators/features/bitrot/bitrot.h"
 
-enum {
-    DESCRIPTOR_SHARE = 16
-};
-
 void watched_free(struct bitrot *bitrot, struct watched *watched)
 {
     assert(TAILQ_EMPTY(&watched->locks));
@@ -88,7 +84,7 @@ static void file_unlock(struct file *file, bool may_close)
     fcond_wake_all(&state->unlocked);
     file->is_locked = false;
     if (may_close && TAILQ_EMPTY(&state->locks) && (state->table >= 0 || state->old.fd >= 0) &&
-        home->open > env_files_max() / DESCRIPTOR_SHARE) {
+        home->open > home->open_max) {
         tables_close(home, state);
         state->is_loaded = false;
     }
