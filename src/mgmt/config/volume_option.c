@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "mgmt/config/records/bitrot.h"
+
 static const struct volume_option options[] = {
 #include "mgmt/options_table.h"
 };
@@ -83,6 +85,8 @@ const char *volume_option_value(const struct config *config, const struct volume
     if (volume && strcmp(option->key, "cluster.quorum-type") == 0 && volume->replica % 2 == 1 &&
         volume->replica > 1)
         return "auto"; /* more than half can be told apart from the rest */
+    if (volume && strcmp(option->key, BITROT_OPTION) == 0 && bitrot_is_on(volume))
+        return "on";
     *ret_is_default = !option->is_written || !volume;
     return option->fallback;
 }

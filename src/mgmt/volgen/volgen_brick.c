@@ -65,7 +65,7 @@ static void add_storage(struct volgen *gen, const struct brick *brick, unsigned 
     }
 }
 
-static void add_recorders(struct volgen *gen, const struct brick *brick)
+static void add_recorders(struct volgen *gen, const struct brick *brick, bool is_served)
 {
     volgen_layer(gen, "features/trash", "trash");
     volgen_put(gen, "trash-dir", ".trashcan");
@@ -74,7 +74,8 @@ static void add_recorders(struct volgen *gen, const struct brick *brick)
     volgen_debug(gen, "trash");
     journal_volgen(gen, brick);
     volgen_debug(gen, "changelog");
-    bitrot_volgen(gen, brick, is_arbiter(gen->volume, (unsigned)(brick - gen->volume->bricks)));
+    bitrot_volgen(gen, brick, is_arbiter(gen->volume, (unsigned)(brick - gen->volume->bricks)),
+                  is_served);
     volgen_debug(gen, "bitrot-stub");
 }
 
@@ -242,7 +243,7 @@ static int brick_text(const struct config *config, const struct volume *volume, 
     assert(index < volume->brick_count);
     volgen_init(&gen, config, volume);
     add_storage(&gen, brick, index);
-    add_recorders(&gen, brick);
+    add_recorders(&gen, brick, is_served);
     add_rules(&gen);
     add_accounts(&gen, brick, is_served);
     add_extras(&gen, is_served);

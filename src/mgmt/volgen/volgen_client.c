@@ -8,6 +8,7 @@
 
 #include "fop/hash_rules.h"
 #include "fop/pause_wire.h"
+#include "mgmt/config/records/bitrot.h"
 #include "mgmt/config/records/journal.h"
 #include "mgmt/config/records/move.h"
 #include "mgmt/config/records/quota.h"
@@ -429,7 +430,7 @@ static int healer_text(const struct config *config, const struct volume *volume,
     volgen_put_each(&gen, "cluster/disperse", "iam-self-heal-daemon", "yes");
     put_background_rates(&gen, "cluster/replicate");
     put_background_rates(&gen, "cluster/disperse");
-    if (volgen_is_on(&gen, "features.bitrot")) {
+    if (is_served ? bitrot_is_on(volume) : volume_has(volume, BITROT_OPTION)) {
         volgen_put_each(&gen, "cluster/replicate", "repair-bitrot", "on");
         volgen_put_each(&gen, "cluster/disperse", "repair-bitrot", "on");
     }

@@ -27,10 +27,11 @@ void journal_volgen(struct volgen *gen, const struct brick *brick)
         volgen_put(gen, "generation", "%llu", generation);
 }
 
-void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbiter)
+void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbiter, bool is_served)
 {
     const struct volume *volume = gen->volume;
-    const bool is_on = volume_has(volume, BITROT_OPTION);
+    const bool is_chosen = volume_has(volume, BITROT_OPTION);
+    const bool is_on = is_served ? bitrot_is_on(volume) : is_chosen;
     const unsigned long long generation = bitrot_generation(volume);
     char suffix[40] = "bitrot-stub";
 
@@ -38,11 +39,16 @@ void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbite
         snprintf(suffix, sizeof(suffix), "bitrot-stub-%llu", generation);
     volgen_layer(gen, "features/bitrot-stub", suffix);
     volgen_put(gen, "export", "%s", brick->path);
-    volgen_put(gen, "bitrot", "%s", is_on && is_arbiter ? "off" : volgen_value(gen, BITROT_OPTION));
+    volgen_put(gen, "bitrot", "%s",
+               !is_on       ? volgen_value(gen, BITROT_OPTION)
+               : is_arbiter ? "off"
+                            : "on");
     if (!is_on || is_arbiter)
         return;
     volgen_put(gen, "generation", "%llu", generation);
     volgen_put(gen, "has-copies", "%s", volume_set_size(volume) > 1 ? "on" : "off");
+    if (!is_chosen) /* or the usual ways to replace a brick would be refused */
+        volgen_put(gen, "demands-scrub", "off");
     volgen_put(gen, "signing-time", "%s", volgen_value(gen, "features.expiry-time"));
     volgen_put(gen, "scrub-period", "%u",
                scrub_choice(volume, FREQUENCY_OPTION, scrub_frequencies)->number);

@@ -6,7 +6,8 @@
 
 /* Each adds a brick's translator. Its name changes with the option, so the graph is drained. */
 void journal_volgen(struct volgen *gen, const struct brick *brick) nowait;
-void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbiter) nowait;
+void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbiter, bool is_served)
+    nowait;
 
 /* Add features/quota to a volfile. A client has it only while quota is on. */
 void quota_volgen_brick(struct volgen *gen, bool is_arbiter) nowait;

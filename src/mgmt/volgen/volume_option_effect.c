@@ -9,6 +9,7 @@
 
 #include "graph/registry.h"
 #include "graph/xlator.h"
+#include "mgmt/config/records/bitrot.h"
 #include "mgmt/config/volume_option.h"
 #include "mgmt/volgen/volgen.h"
 
@@ -78,8 +79,7 @@ static const char *absence(const struct config *config, const struct volume *vol
         return NULL; /* an export is meant to be configured before it is enabled */
     if (strcmp(option->key, "client.ta-brick-port") == 0 && !volume->thin_arbiter)
         return "the volume has no thin arbiter";
-    if (strcmp(option->key, "features.expiry-time") == 0 &&
-        !has_value(volume, "features.bitrot", true))
+    if (strcmp(option->key, "features.expiry-time") == 0 && !bitrot_is_on(volume))
         return "features.bitrot is off";
     if (strcmp(option->xlator, "features/trash") == 0 && strcmp(option->option, "trash") != 0 &&
         !has_value(volume, "features.trash", true))

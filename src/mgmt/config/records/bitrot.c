@@ -40,6 +40,40 @@ bool scrub_is_paused(const struct volume *volume)
     return strcmp(volume_option(volume, SCRUB_OPTION) ?: "", "pause") == 0;
 }
 
+static bool is_wanted_by_default(const struct volume *volume)
+{
+    return volume_set_size(volume) > 1 && !volume_option(volume, BITROT_OPTION);
+}
+
+bool bitrot_is_on(const struct volume *volume)
+{
+    return volume_has(volume, BITROT_OPTION) ||
+           (is_wanted_by_default(volume) && option_set_get(&volume->others, BITROT_DEFAULT_LINE));
+}
+
+bool bitrot_is_due(const struct volume *volume)
+{
+    return is_wanted_by_default(volume) && !bitrot_is_on(volume);
+}
+
+int bitrot_default_keep(struct volume *volume)
+{
+    assert(is_wanted_by_default(volume));
+    return option_set_put(&volume->others, BITROT_DEFAULT_LINE, "on");
+}
+
+void bitrot_default_end_if_unwanted(struct volume *volume)
+{
+    if (!is_wanted_by_default(volume))
+        option_set_drop(&volume->others, BITROT_DEFAULT_LINE);
+}
+
+int bitrot_generation_renew(struct volume *volume)
+{
+    option_set_drop(&volume->others, BITROT_KEPT_LINE);
+    return generation_renew(volume, BITROT_LINE);
+}
+
 /* A snapshot without a generation may have been healed without its checksums being kept. */
 uint64_t bitrot_generation(const struct volume *volume)
 {
@@ -50,7 +84,7 @@ uint64_t bitrot_generation(const struct volume *volume)
 
 json_t *bitrot_record(const struct volume *volume)
 {
-    return volume_has(volume, BITROT_OPTION)
+    return bitrot_is_on(volume)
                ? json_sprintf("%llu", (unsigned long long)bitrot_generation(volume))
                : NULL;
 }

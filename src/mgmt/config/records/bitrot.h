@@ -5,8 +5,9 @@
 #include "mgmt/config/volume.h"
 
 #define BITROT_OPTION "features.bitrot"
-#define BITROT_LINE "mortar-bitrot"           /* its generation */
-#define BITROT_KEPT_LINE "mortar-bitrot-kept" /* that of a snapshot, which then counts instead */
+#define BITROT_LINE "mortar-bitrot"            /* its generation */
+#define BITROT_KEPT_LINE "mortar-bitrot-kept"  /* that of a snapshot, which then counts instead */
+#define BITROT_DEFAULT_LINE "mortar-checksums" /* on without the option, unknown to GlusterFS */
 #define SCRUB_OPTION "features.scrub"
 #define THROTTLE_OPTION "features.scrub-throttle"
 #define FREQUENCY_OPTION "features.scrub-freq"
@@ -25,6 +26,17 @@ const struct scrub_choice *scrub_choice(const struct volume *volume, const char 
                                         const struct scrub_choice *choices) nowait;
 bool scrub_is_paused(const struct volume *volume) nowait;
 
+/* By the owner's command, or by default. */
+bool bitrot_is_on(const struct volume *volume) nowait;
+/* Whether it is to be on by default, and is not yet. */
+bool bitrot_is_due(const struct volume *volume) nowait;
+/* Turns it on by default, in the volume's present generation. */
+must_check int bitrot_default_keep(struct volume *volume) nowait;
+/* The default ends with the redundancy, and when the owner decides. */
+void bitrot_default_end_if_unwanted(struct volume *volume) nowait;
+
+/* Voids all checksums. Needed whenever it is turned on, because files have changed without them. */
+must_check int bitrot_generation_renew(struct volume *volume);
 /* Of the checksums that its bricks use. */
 uint64_t bitrot_generation(const struct volume *volume) nowait;
 /* For a snapshot's record: the generation of its checksums. NULL: it has none. */

@@ -17,16 +17,19 @@ static bool is(const json_t *request, const char *verb, const char *value)
     return field_is(request, "verb", verb) && (!value || field_is(request, "value", value));
 }
 
+/* A volume that has checksums by default keeps them. */
 static int enable(struct change *change)
 {
-    if (volume_has(change->volume, BITROT_OPTION))
+    struct volume *volume = change->volume;
+    int ret = 0;
+
+    if (volume_has(volume, BITROT_OPTION))
         return refuse(change, "Bitrot is already enabled");
-    option_set_drop(&change->volume->others, BITROT_KEPT_LINE);
-    return all_servers_check(change, "bitrot detection")
-               ?: leases_recall(change, RECALL_ALL)
-               ?: generation_renew(change->volume, BITROT_LINE)
-               ?: volume_set_option(change->volume, BITROT_OPTION, "on")
-               ?: volume_set_option(change->volume, SCRUB_OPTION, "Active");
+    if (!bitrot_is_on(volume))
+        ret = all_servers_check(change, "bitrot detection")
+                  ?: leases_recall(change, RECALL_ALL) ?: bitrot_generation_renew(volume);
+    return ret ?: volume_set_option(volume, BITROT_OPTION, "on")
+               ?: volume_set_option(volume, SCRUB_OPTION, "Active");
 }
 
 /* The snapshot would have checksums that later writes have not removed. */
@@ -76,11 +79,12 @@ static int volume_check(struct change *change, const struct volume *volume)
 {
     if (!volume)
         return refuse_unknown_volume(change);
-    /* Copied bricks of a dispersed volume cannot start until it is disabled. */
-    if (volume->status != VOLUME_STARTED &&
-        !(is(change->request, "disable", NULL) && volume_has(volume, BITROT_OPTION)))
+    /* The owner may decline the default before it has begun. */
+    if (is(change->request, "disable", NULL) && (bitrot_is_on(volume) || bitrot_is_due(volume)))
+        return 0;
+    if (volume->status != VOLUME_STARTED)
         return refuse(change, "Volume is stopped, start volume before executing bit rot command.");
-    if (!volume_has(volume, BITROT_OPTION) && !is(change->request, "enable", NULL))
+    if (!bitrot_is_on(volume) && !is(change->request, "enable", NULL))
         return refuse(change, "Bitrot is not enabled on volume %s", change->name);
     return 0;
 }

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "mgmt/command/change.h"
 #include "mgmt/config/records/bitrot.h"
 #include "mgmt/health/findings.h"
 #include "mgmt/health/inquiry.h"
@@ -11,8 +12,11 @@
 /* bitrot.c */
 command_fn volume_bitrot;
 
+/* default.c: hooks of struct feature */
+must_check int bitrot_default_check(struct change *change);
+bool bitrot_default_review(struct glusterd *glusterd, const json_t *report);
+
 /* health.c */
-bool bitrot_is_on(const struct volume *volume) nowait;
 inquiry_ask_fn bitrot_health_ask;
 extern const struct finding_kind bitrot_findings[];
 void bitrot_metrics_print(FILE *out, struct glusterd *glusterd, uint64_t until_ns);

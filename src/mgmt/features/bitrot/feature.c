@@ -17,9 +17,11 @@ static const struct job_control job_controls[] = {
 
 const struct feature bitrot_feature = {
     .commands = commands,
+    .check = bitrot_default_check,
     .ask_volume = bitrot_health_ask,
     .is_asked = bitrot_is_on,
     .findings = { bitrot_findings },
+    .review = bitrot_default_review,
     .metrics = bitrot_metrics_print,
     .job_controls = job_controls,
 };

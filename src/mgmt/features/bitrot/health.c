@@ -6,16 +6,21 @@
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
 
-bool bitrot_is_on(const struct volume *volume)
+static void failing_note(json_t *summary, const struct brick *brick, long long blocks)
 {
-    return volume_has(volume, BITROT_OPTION);
+    if (blocks > 0)
+        field_append(summary, "failing-bricks",
+                     json_pack("{s:o, s:I}", "name",
+                               json_sprintf("%s:%s", brick->host, brick->path), "bad-blocks",
+                               (json_int_t)blocks));
 }
 
-static json_t *bitrot_summary(const json_t *replies)
+static json_t *bitrot_summary(const struct volume *volume, const json_t *replies)
 {
-    json_t *summary = json_pack("{s:i, s:i, s:b, s:n}", "damaged", 0, "repaired", 0, "scrubbing",
-                                false, "scrubbed-at");
-    long long oldest_s = -1;
+    json_t *summary = json_pack("{s:i, s:i, s:b, s:n, s:n, s:[]}", "damaged", 0, "repaired", 0,
+                                "scrubbing", false, "scrubbed-at", "protected-percent",
+                                "failing-bricks");
+    long long oldest_s = -1, percent = -1;
 
     for (size_t i = 0; i < json_array_size(replies); i++) {
         const json_t *state = data_state_part(replies, i, "bitrot");
@@ -25,7 +30,13 @@ static json_t *bitrot_summary(const json_t *replies)
             field_put(summary, "scrubbing", json_true());
         if (state && (oldest_s < 0 || field_number(state, "ended") < oldest_s))
             oldest_s = field_number(state, "ended");
+        const long long share = command_number(state, "protected-percent", -1);
+        if (share >= 0 && (percent < 0 || share < percent))
+            percent = share;
+        failing_note(summary, &volume->bricks[i], field_number(state, "bad-blocks"));
     }
+    if (percent >= 0)
+        field_put(summary, "protected-percent", json_integer(percent));
     if (oldest_s > 0)
         field_put(summary, "scrubbed-at", json_integer(oldest_s));
     return summary;
@@ -35,7 +46,7 @@ json_t *bitrot_health_ask(const struct inquiry *inquiry, const struct volume *vo
 {
     json_auto_t *replies = data_state_ask(inquiry, volume);
 
-    return json_pack("{s:o}", "bitrot", bitrot_summary(replies));
+    return json_pack("{s:o}", "bitrot", bitrot_summary(volume, replies));
 }
 
 static void bitrot_damage(struct finding *f)
@@ -56,9 +67,40 @@ static void bitrot_damage(struct finding *f)
                        f->name);
 }
 
+static void disk_returns_damage(struct finding *f)
+{
+    for_each_in(brick, json_object_get(f->volume, "bitrot"), "failing-bricks") {
+        if (!field_is(brick, "name", f->name))
+            continue;
+        finding_text(
+            f, "The disk of brick %s has returned %s.", f->name,
+            human_count(field_number(brick, "bad-blocks"), "bad block", "bad blocks").text);
+        finding_fix(f, NULL, "gluster volume bitrot %s scrub %s", f->configured->name,
+                    scrub_is_paused(f->configured) ? "resume" : "ondemand");
+    }
+}
+
+static void checksums_pending(struct finding *f)
+{
+    const long long percent = command_number(json_object_get(f->volume, "bitrot"),
+                                             "protected-percent", 100);
+
+    if (percent < 100) {
+        finding_text(f, "Checksums protect %lld%% of the files of volume %s so far.", percent,
+                     f->name);
+    } else if (bitrot_is_due(f->configured) && !finding_pool_is_mixed(f)) {
+        finding_text(f, "Volume %s has no checksums yet.", f->name);
+        finding_advice(f, "It gets them when its servers are up, and all run this release.");
+    }
+}
+
 const struct finding_kind bitrot_findings[] = {
     { "BITROT_DAMAGE", SEVERITY_CRITICAL, SCOPE_VOLUME, bitrot_damage,
       "The other bricks repair them within seconds. Restore those that stay, and check the disk." },
+    { "DISK_RETURNS_DAMAGE", SEVERITY_WARNING, SCOPE_BRICK, disk_returns_damage,
+      "This ends after a scrub that finds no more. If it comes back, replace the disk." },
+    { "CHECKSUMS_PENDING", SEVERITY_NOTICE, SCOPE_VOLUME, checksums_pending,
+      "The others get them in the background." },
     { 0 },
 };
 

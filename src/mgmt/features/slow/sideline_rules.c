@@ -7,6 +7,7 @@
 #include "core/timeout.h"
 #include "fop/space_limits.h"
 #include "mgmt/command/change.h"
+#include "mgmt/config/records/bitrot.h"
 #include "mgmt/config/records/placement.h"
 #include "mgmt/config/records/sideline.h"
 #include "mgmt/features/slow/sideline.h"
@@ -177,6 +178,13 @@ static bool brick_judge(struct glusterd *glusterd, const struct volume *volume,
            is_slow_for(&at, 0);
 }
 
+/* A lazy scrub yields, and may last for days. */
+static bool is_loaded_by_scrub(const struct volume *volume, const json_t *row)
+{
+    return command_truth(json_object_get(row, "bitrot"), "scrubbing") &&
+           scrub_choice(volume, THROTTLE_OPTION, scrub_throttles) != &scrub_throttles[0];
+}
+
 bool sidelines_round(struct glusterd *glusterd, const json_t *report)
 {
     AUTO(config) config = pool_get(glusterd->pool);
@@ -187,8 +195,7 @@ bool sidelines_round(struct glusterd *glusterd, const json_t *report)
         return false;
     for_each_in(row, report, "volumes") {
         const struct volume *volume = config_volume(config, field_text(row, "name"));
-        const bool is_busy = is_maintained ||
-                             command_truth(json_object_get(row, "bitrot"), "scrubbing") ||
+        const bool is_busy = is_maintained || (volume && is_loaded_by_scrub(volume, row)) ||
                              field_is(json_object_get(row, "rebalance"), "state", "running");
         const bool has_glusterfs = sideline_has_glusterfs_clients(row);
         for_each_in(set, volume ? row : NULL, "sets")

@@ -554,7 +554,9 @@ static int clone_fill(struct volume *clone, const struct volume *origin, struct 
     volume_drop_origin_options(clone);
     if (geo_is_secondary(origin)) /* no session feeds the clone */
         volume_drop_option(clone, "features.read-only");
-    int ret = volume_take_layout(clone, record) ?: bitrot_inherit(clone, record->bitrot, "Active");
+    const bool has_default = bitrot_is_on(origin) && !volume_has(origin, BITROT_OPTION);
+    int ret = volume_take_layout(clone, record)
+                  ?: bitrot_inherit(clone, record->bitrot, has_default ? NULL : "Active");
     for (size_t i = 0; i < record->width && ret == 0; i++) {
         struct snapshot_entry *entry = &record->entries[i];
         const char *suffix = marks_suffix(entry->id);

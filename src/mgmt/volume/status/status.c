@@ -11,6 +11,7 @@
 #include "mgmt/command/brick_name.h"
 #include "mgmt/command/brick_steps.h"
 #include "mgmt/command/change.h"
+#include "mgmt/config/records/bitrot.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/process/services/services.h"
 #include "mgmt/volume/commands.h"
@@ -246,8 +247,7 @@ static json_t *daemon_refusal(const struct volume *volume, const char *daemon)
     if (strcmp(daemon, "shd") == 0 && heal_service_supports(volume))
         return command_error(-1, ERROR_MANAGEMENT, "Self-heal Daemon is disabled for volume %s",
                              volume->name);
-    if ((strcmp(daemon, "bitd") == 0 || strcmp(daemon, "scrub") == 0) &&
-        volume_has(volume, "features.bitrot"))
+    if ((strcmp(daemon, "bitd") == 0 || strcmp(daemon, "scrub") == 0) && bitrot_is_on(volume))
         return NULL;
     for (unsigned i = 0; i < ARRAY_SIZE(rows); i++)
         if (strcmp(rows[i].daemon, daemon) == 0)

@@ -33,7 +33,7 @@ static int serve_list(struct bitrot *bitrot, struct ipc_reply *out)
     int ret = out->xdata ? MIN(damage_list(bitrot, LISTED_BLOCKS_MAX, &blocks), 0) : -ENOMEM;
     if (ret == 0 && blocks.used > 0)
         ret = dict_set_bytes(out->xdata, BITROT_BLOCKS_KEY, blocks.data, (uint32_t)blocks.used);
-    if (ret == 0 && !scrub_is_fresh(bitrot))
+    if (ret == 0 && bitrot->demands_scrub && !scrub_is_fresh(bitrot))
         ret = dict_set_int(out->xdata, BITROT_IS_UNSCRUBBED_KEY, 1);
     if (ret == 0 && copies_need_comparing(bitrot))
         ret = dict_set_int(out->xdata, BITROT_IS_UNCOMPARED_KEY, 1);
@@ -170,7 +170,8 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
     writer_fini(&blocks);
     HOLD(&bitrot->mutex);
     const struct progress *progress = &bitrot->progress;
-    return json_pack("{s:I, s:b, s:i, s:b, s:I, s:I, s:I, s:I, s:I, s:i, s:I, s:I, s:O*, s:I, s:i}",
+    return json_pack("{s:I, s:b, s:i, s:b, s:I, s:I, s:I, s:I, s:I, s:i, s:I, s:I, s:O*, s:I, s:i, "
+                     "s:i, s:I}",
                      "generation", (json_int_t)bitrot->generation, "scrubbing",
                      progress->is_scrubbing, "percent",
                      progress->is_scrubbing
@@ -184,7 +185,9 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
                      "detected", (json_int_t)bitrot->detected, "repaired",
                      (json_int_t)progress->repaired, "files", files, "left-s",
                      (json_int_t)job_seconds_left(&bitrot->job), "scan-percent",
-                     bitrot->is_scanning ? (int)(bitrot->passed * 100 / CENSUS_BUCKETS) : 0);
+                     bitrot->is_scanning ? (int)(bitrot->passed * 100 / CENSUS_BUCKETS) : 0,
+                     "protected-percent", (int)(progress->converted * 100 / CENSUS_BUCKETS),
+                     "bad-blocks", (json_int_t)progress->bad_blocks);
 }
 
 static void wake(struct bitrot *bitrot)
@@ -429,6 +432,9 @@ static const struct option bitrot_options[] = {
                .help = "Up to 25 a scrub yields; above, it keeps half of the time; at 100, all."),
     OPTION_BOOL(struct bitrot, is_paused, "scrub-paused", .fallback = "off", .flags = OPTION_LIVE,
                 .help = "Do not scrub. The checks of reads go on."),
+    OPTION_BOOL(struct bitrot, demands_scrub, "demands-scrub", .fallback = "on",
+                .flags = OPTION_LIVE,
+                .help = "The last spare brick may leave only after a recent scrub of this one."),
     OPTION_END,
 };
 

@@ -77,13 +77,12 @@ struct progress {
     uint64_t began_s, ended_s;     /* of the running or last scrub; ended_s of the last, or 0 */
     uint64_t duration_s, repaired; /* of the last scrub; blocks ever */
     gfid_t last;                   /* that the running scrub has finished */
-    uint64_t doubted_s;   /* when it last failed to check a file, or to record a bad block */
-    uint64_t scan_bucket; /* where the next scan begins */
-    uint64_t format;      /* earlier releases leave it as it is */
-    uint64_t comparing;   /* 0, or 1 plus the bucket at which the comparison goes on */
-    uint64_t compared_s;  /* files that have not changed since then have been compared */
-    uint64_t scrubbed_s;  /* what that becomes: when the last finished scrub began */
-    uint64_t is_alone;    /* it has voided checksums since its last comparison, as a copy does */
+    uint64_t doubted_s;          /* when it last failed to check a file, or to record a bad block */
+    uint64_t scan_bucket;        /* where the next scan begins */
+    uint64_t format;             /* earlier releases leave it as it is */
+    uint64_t converted;          /* buckets whose files have got checksums */
+    uint64_t bad_blocks;         /* found since the last complete scrub began */
+    uint64_t earlier_bad_blocks; /* those of them from before the running scrub */
 };
 
 struct bitrot {
@@ -92,7 +91,7 @@ struct bitrot {
     char *brick;
     int64_t generation;
     _Atomic int64_t signing_s, period_s, load_percent;
-    _Atomic bool is_paused;
+    _Atomic bool is_paused, demands_scrub;
 
     struct xlator *xl;
     struct census *census;
@@ -382,7 +381,8 @@ must_check int file_pass(struct bitrot *bitrot, const gfid_t *gfid, unsigned fla
 void progress_doubt_locked(struct progress *progress) nowait;
 must_check int progress_open(struct bitrot *bitrot);
 void progress_close(struct bitrot *bitrot);
-void progress_save(struct bitrot *bitrot);
+/* Counts blocks that the disk has returned wrongly, or not at all. On a worker. */
+void progress_note_bad(struct bitrot *bitrot, unsigned blocks);
 /* Begins a scrub unless one is running, and saves that. */
 void scrub_request(struct bitrot *bitrot);
 /* Whether a scrub has ended within a day, and nothing has gone unchecked since it began. */

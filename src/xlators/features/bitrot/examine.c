@@ -174,6 +174,7 @@ static void marks_update(struct file *file, uint64_t span, const uint8_t before[
         is_durable |= before[i] != after[i] && after[i] >= MARK_BAD;
     }
     count_add(&file->bitrot->detected, detected);
+    progress_note_bad(file->bitrot, detected);
     if (acquits && env_fsync(file->fd, false) < 0)
         return;
     (void)!marks_put(file, span, after, is_durable || acquits); /* or they are in memory */

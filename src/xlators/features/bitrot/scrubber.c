@@ -5,6 +5,7 @@
 #include <endian.h>
 #include <errno.h>
 
+#include "brick/contents.h"
 #include "brick/continuity.h"
 #include "brick/own_files.h"
 #include "core/age.h"
@@ -20,7 +21,7 @@ enum {
     FRESH_S = 24 * 3600,
     LOOK_EVERY_S = 600, /* the clock may be set */
 };
-static_assert(sizeof(struct progress) == 144, "as on disk");
+static_assert(sizeof(struct progress) == 136, "as on disk");
 
 /* Earlier releases have stored 0 or 1. */
 enum ending {
@@ -52,10 +53,9 @@ static void progress_swap(struct progress *progress)
     progress->doubted_s = htobe64(progress->doubted_s);
     progress->scan_bucket = htobe64(progress->scan_bucket);
     progress->format = htobe64(progress->format);
-    progress->comparing = htobe64(progress->comparing);
-    progress->compared_s = htobe64(progress->compared_s);
-    progress->scrubbed_s = htobe64(progress->scrubbed_s);
-    progress->is_alone = htobe64(progress->is_alone);
+    progress->converted = htobe64(progress->converted);
+    progress->bad_blocks = htobe64(progress->bad_blocks);
+    progress->earlier_bad_blocks = htobe64(progress->earlier_bad_blocks);
 }
 
 static int progress_write(struct bitrot *bitrot)
@@ -90,6 +90,10 @@ int progress_open(struct bitrot *bitrot)
         home->salt |= 1;
         home->is_salt_unsaved = true;
     }
+    if (home->is_salt_unsaved)
+        progress->converted = 0;
+    if (home->fs_has_sums || (!progress->converted && brick_has_data(home->root) == 0))
+        progress->converted = CENSUS_BUCKETS;
     if (!progress->run || continuity_check(home->root, home->dir) != CONTINUITY_STOPPED) {
         env_random(&progress->run, sizeof(progress->run));
         progress->run |= 1;
@@ -120,9 +124,19 @@ static void save_hop(void *bitrot)
     (void)!progress_write(bitrot); /* after a restart, some files are checked twice */
 }
 
-void progress_save(struct bitrot *bitrot)
+void progress_note_bad(struct bitrot *bitrot, unsigned blocks)
 {
-    hop(pool_default(), save_hop, bitrot);
+    bool is_news;
+
+    if (blocks == 0)
+        return;
+    {
+        HOLD(&bitrot->mutex);
+        is_news = bitrot->progress.bad_blocks == bitrot->progress.earlier_bad_blocks;
+        bitrot->progress.bad_blocks += blocks;
+    }
+    if (is_news)
+        save_hop(bitrot);
 }
 
 static void position_save(struct job *job)
@@ -143,6 +157,7 @@ struct sweep {
     gfid_t last;
     uint32_t first;  /* bucket */
     unsigned pruned; /* first bytes of gfids */
+    bool has_skipped;
 };
 
 static void progress_note(struct bitrot *bitrot, const gfid_t *gfid, int ret)
@@ -178,6 +193,7 @@ static void position_note(const struct sweep *sweep, uint32_t bucket)
     if (!sweep->is_scrub)
         bitrot->progress.scan_bucket = bucket;
     bitrot->passed = (bucket + CENSUS_BUCKETS - origin) % CENSUS_BUCKETS;
+    bitrot->progress.converted = MAX(bitrot->progress.converted, bitrot->passed);
     job_progress(&bitrot->job, bitrot->passed, CENSUS_BUCKETS);
 }
 
@@ -219,6 +235,7 @@ static int record_visit(struct sweep *sweep, const struct census_record *record)
                               PASS_IS_THROTTLED | (sweep->is_scrub ? PASS_VERIFIES : 0));
     if (ret == -ECANCELED)
         return ret;
+    sweep->has_skipped |= ret < 0 && ret != -ENOENT;
     if (ret < 0 && ret != -ENOENT)
         log_warn(bitrot->xl, ret, "cannot check gfid %s", gfid_format(&record->gfid, text));
     if (ret == -EIO)
@@ -309,6 +326,7 @@ static void scrub_begin_locked(struct progress *progress)
     if (progress->doubted_s >= progress->began_s) /* just now, or the clock has been set back */
         progress->doubted_s = progress->began_s - 1;
     progress->scrubbed = progress->skipped = 0;
+    progress->earlier_bad_blocks = progress->bad_blocks;
     progress->last = gfid_null;
 }
 
@@ -380,11 +398,13 @@ static void sweep_end(const struct sweep *sweep, int ret)
     sweep->bitrot->needs_scan |= ret < 0 && gfid_is_null(&sweep->last);
     if (ret < 0 && sweep->is_scrub)
         sweep->bitrot->stopped_s = now_s();
-    if (ret == 0 && (atomic_exchange(&sweep->bitrot->has_converted, false) || sweep->is_scrub))
-        comparing_begin_locked(sweep->bitrot);
+    if (ret == 0)
+        progress->converted = MAX(progress->converted,
+                                  (uint64_t)CENSUS_BUCKETS - sweep->has_skipped);
     if (ret < 0 || !sweep->is_scrub)
         return;
-    progress->scrubbed_s = progress->began_s;
+    progress->bad_blocks -= progress->earlier_bad_blocks;
+    progress->earlier_bad_blocks = 0;
     progress->is_scrubbing = false;
     progress->ended_s = now_s();
     progress->duration_s = progress->ended_s - MIN(progress->began_s, progress->ended_s);
@@ -408,8 +428,7 @@ void scrubber_run(void *arg)
     while (sweep_await(bitrot, not_before_ns, &sweep)) {
         int ret = sweep_run(&sweep);
         sweep_end(&sweep, ret);
-        if (sweep.is_scrub || copies_need_comparing(bitrot))
-            job_save(&bitrot->job);
+        job_save(&bitrot->job);
         job_end(&bitrot->job);
         if (ret < 0 && ret != -ECANCELED) {
             log_warn(bitrot->xl, ret, "cannot list the brick's files: trying again in a minute");
