@@ -76,7 +76,7 @@ def wake_ups(pid):
 def local_reads_use_one_thread_which_then_sleeps(test, image):
     served = image.serve()
     guest = served.guest()
-    guest.write(BLOCK, b"x" * 2 * PAGE)
+    guest.write(BLOCK, b"x" * 40 * PAGE)    # a file of 32 pages has no table of checksums to lend
     guest.flush()
 
     def others_stay_asleep():
