@@ -84,6 +84,7 @@ def check_size(test, pool, disks, regions):
     name = f"v{regions}"
     volume = healing.Replicas(pool, name, "replica 3", {"performance.strict-o-direct": "on"},
                               bricks=[disk.brick(name) for disk in disks])
+    volume.command("bitrot", "disable")     # after the cut, each brick would check the whole image
     fill(test, volume, regions)
     volume.stop()   # the bricks forget which regions were busy
     volume.command("start")

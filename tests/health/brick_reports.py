@@ -58,14 +58,15 @@ def a_new_backlog_is_in_the_next_report(test, clinic):
     clinic.delete("v", *volume.mounts)
 
 
-def a_command_costs_a_brick_one_request(test, clinic):
+def a_command_costs_a_brick_two_requests(test, clinic):
+    """One is for its checksums."""
     brick = clinic.create("v", "replica 3").bricks[1]
     clinic.await_healthy()
     with clinics.control_requests(brick.server) as requests:
         for _ in range(REPORTS):
             clinic.report()
     count = requests[pid_of(brick)]     # with some pings and background rounds
-    test.check(REPORTS / 2 < count < 2 * REPORTS, f"{count} requests for {REPORTS} reports")
+    test.check(REPORTS < count < 3 * REPORTS, f"{count} requests for {REPORTS} reports")
     clinic.delete("v")
 
 
@@ -102,7 +103,7 @@ def main(test):
     os.environ.pop("MORTAR_MONITOR_INTERVAL", None)
     clinics.Clinic(test).run_cases([a_frozen_brick_is_not_healthy_in_the_next_report,
                                     a_new_backlog_is_in_the_next_report,
-                                    a_command_costs_a_brick_one_request,
+                                    a_command_costs_a_brick_two_requests,
                                     routine_rounds_cost_a_brick_no_request,
                                     a_hung_disk_is_recorded_before_the_next_round])
 

@@ -109,6 +109,8 @@ def they_keep_their_read_leases(test, site, guest):
             assert page[:] == guest.page[:]
         return bytes_sent() - before < 50 * PAGE
 
+    for block in range(guest.blocks):   # a block of up to 128 KiB has no table of checksums to lend
+        os.pwrite(guest.fd, guest.page, (block + 1) * BLOCK - PAGE)
     test.await_true(reads_are_local, "no block is read through a brick", 120)
     test.check(guest.is_warm(), "the blocks are still warm")
 

@@ -25,7 +25,7 @@ static_assert(sizeof(struct progress) == 136, "as on disk");
 
 /* Earlier releases have stored 0 or 1. */
 enum ending {
-    ENDING_OPEN = 8, /* files may be open, or without checksums */
+    ENDING_OPEN = 8, /* files may be doubted, or without checksums */
     ENDING_CLOSED,
 };
 
@@ -106,11 +106,11 @@ int progress_open(struct bitrot *bitrot)
     return salt_save(home) ?: progress_write(bitrot) ?: continuity_begin(home->root, home->dir);
 }
 
+/* A stop syncs all, and the run goes on. So files that are still queued are no reason to search the
+ * brick: their next change or the next scrub closes them. */
 void progress_close(struct bitrot *bitrot)
 {
-    const bool is_closed = !bitrot->needs_scan && bitrot->queue.count + bitrot->idle.count == 0;
-
-    bitrot->progress.ending = is_closed ? ENDING_CLOSED : ENDING_OPEN;
+    bitrot->progress.ending = bitrot->needs_scan ? ENDING_OPEN : ENDING_CLOSED;
     bitrot->progress.run = bitrot->home.run;
     const int ret = salt_save(&bitrot->home)
                         ?: progress_write(bitrot)
