@@ -11,7 +11,6 @@
 #include "mgmt/command/progress.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/lost_blocks.h"
-#include "mgmt/config/records/bitrot.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/features/placement/formers.h"
 #include "mgmt/pool/peers.h"
@@ -237,13 +236,6 @@ static json_t *accept_run(const struct heal_command *command)
 
     if (brick < 0)
         return no_such_brick(name);
-    if (command->volume->type == VOLUME_DISPERSE && bitrot_is_on(command->volume))
-        return command_error(
-            -1, EINVAL,
-            "%s: a copy has no valid checksums, so its damage would go unnoticed. Empty it, "
-            "and self-heal rebuilds it. If the set needs it, first run 'gluster volume bitrot %s "
-            "disable'",
-            name, command->volume->name);
     if (formers_forget(command->glusterd, command->volume) <
         0) /* it must work without a majority */
         log_warn("management", 0,

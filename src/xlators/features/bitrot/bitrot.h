@@ -26,7 +26,8 @@ struct sums_home {
     uint64_t run;          /* changes unless the brick was stopped cleanly */
     _Atomic unsigned open; /* descriptors of tables */
     unsigned open_max;     /* above that, idle ones are closed */
-    _Atomic uint64_t commits_begun, committed; /* of the journal; the number of one that has ended */
+    _Atomic uint64_t commits_begun,
+        committed; /* of the journal; the number of one that has ended */
 };
 
 /* GlusterFS's signatures hold only if bitrot detection has stayed on since it made them. */
@@ -77,11 +78,15 @@ struct progress {
     uint64_t began_s, ended_s;     /* of the running or last scrub; ended_s of the last, or 0 */
     uint64_t duration_s, repaired; /* of the last scrub; blocks ever */
     gfid_t last;                   /* that the running scrub has finished */
-    uint64_t doubted_s;          /* when it last failed to check a file, or to record a bad block */
-    uint64_t scan_bucket;        /* where the next scan begins */
-    uint64_t format;             /* earlier releases leave it as it is */
-    uint64_t converted;          /* buckets whose files have got checksums */
-    uint64_t bad_blocks;         /* found since the last complete scrub began */
+    uint64_t doubted_s;   /* when it last failed to check a file, or to record a bad block */
+    uint64_t scan_bucket; /* where the next scan begins */
+    uint64_t format;      /* earlier releases leave it as it is */
+    uint64_t comparing;   /* 0, or 1 plus the bucket at which the comparison goes on */
+    uint64_t compared_s;  /* files that have not changed since then have been compared */
+    uint64_t scrubbed_s;  /* what that becomes: when the last finished scrub began */
+    uint64_t is_alone;    /* it has voided checksums since its last comparison, as a copy does */
+    uint64_t converted;   /* buckets whose files have got checksums */
+    uint64_t bad_blocks;  /* found since the last complete scrub began */
     uint64_t earlier_bad_blocks; /* those of them from before the running scrub */
 };
 
@@ -118,9 +123,9 @@ struct bitrot {
     struct progress progress;
     bool needs_scan; /* files may be open or lack checksums that are not in the queue */
     bool is_scanning, is_closing;
-    uint64_t stopped_s; /* when this process last left a scrub unfinished */
+    uint64_t stopped_s;   /* when this process last left a scrub unfinished */
     uint32_t comparisons; /* that this process has begun */
-    uint32_t passed;    /* buckets, by the running scrub or scan */
+    uint32_t passed;      /* buckets, by the running scrub or scan */
 };
 
 static inline bool may_have_bad(const struct bitrot *bitrot)
@@ -383,6 +388,7 @@ must_check int progress_open(struct bitrot *bitrot);
 void progress_close(struct bitrot *bitrot);
 /* Counts blocks that the disk has returned wrongly, or not at all. On a worker. */
 void progress_note_bad(struct bitrot *bitrot, unsigned blocks);
+void progress_save(struct bitrot *bitrot);
 /* Begins a scrub unless one is running, and saves that. */
 void scrub_request(struct bitrot *bitrot);
 /* Whether a scrub has ended within a day, and nothing has gone unchecked since it began. */

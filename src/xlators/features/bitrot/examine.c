@@ -173,7 +173,6 @@ static void marks_update(struct file *file, uint64_t span, const uint8_t before[
         acquits |= before[i] == MARK_BAD && after[i] != MARK_BAD;
         is_durable |= before[i] != after[i] && after[i] >= MARK_BAD;
     }
-    count_add(&file->bitrot->detected, detected);
     progress_note_bad(file->bitrot, detected);
     if (acquits && env_fsync(file->fd, false) < 0)
         return;
@@ -243,7 +242,7 @@ void span_outvote(struct file *file, uint64_t span, uint32_t blocks, struct exam
     if (!blocks || !file_is_at_rest(file->state))
         return;
     guards_count(GUARD_CHECKSUM_MISMATCH);
-    count_add(&file->bitrot->detected, (unsigned)__builtin_popcount(blocks));
+    progress_note_bad(file->bitrot, (unsigned)__builtin_popcount(blocks));
     log_error(file->bitrot->xl, 0, "block %" PRIu64 " of gfid %s differs from the other copies",
               span * SPAN_BLOCKS + (unsigned)__builtin_ctz(blocks),
               gfid_format(&file->inode->gfid, gfid));

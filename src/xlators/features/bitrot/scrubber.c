@@ -21,7 +21,7 @@ enum {
     FRESH_S = 24 * 3600,
     LOOK_EVERY_S = 600, /* the clock may be set */
 };
-static_assert(sizeof(struct progress) == 136, "as on disk");
+static_assert(sizeof(struct progress) == 168, "as on disk");
 
 /* Earlier releases have stored 0 or 1. */
 enum ending {
@@ -53,6 +53,10 @@ static void progress_swap(struct progress *progress)
     progress->doubted_s = htobe64(progress->doubted_s);
     progress->scan_bucket = htobe64(progress->scan_bucket);
     progress->format = htobe64(progress->format);
+    progress->comparing = htobe64(progress->comparing);
+    progress->compared_s = htobe64(progress->compared_s);
+    progress->scrubbed_s = htobe64(progress->scrubbed_s);
+    progress->is_alone = htobe64(progress->is_alone);
     progress->converted = htobe64(progress->converted);
     progress->bad_blocks = htobe64(progress->bad_blocks);
     progress->earlier_bad_blocks = htobe64(progress->earlier_bad_blocks);
@@ -130,6 +134,7 @@ void progress_note_bad(struct bitrot *bitrot, unsigned blocks)
 
     if (blocks == 0)
         return;
+    count_add(&bitrot->detected, blocks);
     {
         HOLD(&bitrot->mutex);
         is_news = bitrot->progress.bad_blocks == bitrot->progress.earlier_bad_blocks;
@@ -137,6 +142,11 @@ void progress_note_bad(struct bitrot *bitrot, unsigned blocks)
     }
     if (is_news)
         save_hop(bitrot);
+}
+
+void progress_save(struct bitrot *bitrot)
+{
+    hop(pool_default(), save_hop, bitrot);
 }
 
 static void position_save(struct job *job)
@@ -401,8 +411,11 @@ static void sweep_end(const struct sweep *sweep, int ret)
     if (ret == 0)
         progress->converted = MAX(progress->converted,
                                   (uint64_t)CENSUS_BUCKETS - sweep->has_skipped);
+    if (ret == 0 && (atomic_exchange(&sweep->bitrot->has_converted, false) || sweep->is_scrub))
+        comparing_begin_locked(sweep->bitrot);
     if (ret < 0 || !sweep->is_scrub)
         return;
+    progress->scrubbed_s = progress->began_s;
     progress->bad_blocks -= progress->earlier_bad_blocks;
     progress->earlier_bad_blocks = 0;
     progress->is_scrubbing = false;
