@@ -87,6 +87,7 @@ def two_copies_that_differ_are_reported_and_kept(test, clinic):
 def damage_from_before_the_conversion_is_outvoted(test, clinic):
     for name, kind, share in ("c", "replica 3", 1), ("d", "disperse 6 redundancy 2", 4):
         volume = rot.Volume(clinic, name, kind)
+        volume.gluster("bitrot", "disable")
         write(volume.root + "/file", volume.random.randbytes(4 * PAGE))
         write(volume.root + "/file", volume.random.randbytes(8 * PAGE + 9), FAR)
         victims = [(brick, offset, read(brick.dir + "/file", offset, PAGE))
