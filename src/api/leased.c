@@ -57,7 +57,8 @@ static bool is_complete(const struct lease_query *query, uint64_t bytes, const s
 long leased_check(struct held_lease *lease, const struct lease_query *query,
                   const struct deed *deed, long result, bool may_wait)
 {
-    return result <= 0 || lease_sums_match(lease, deed->iov, query->offset, (size_t)result, may_wait)
+    return result <= 0 ||
+                   lease_sums_match(lease, deed->iov, query->offset, (size_t)result, may_wait)
                ? result
                : -EIO;
 }

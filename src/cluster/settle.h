@@ -30,10 +30,10 @@ struct settlement {
     /* Results. Masks have a bit for each block of the span. */
     uint32_t bytes; /* fewer than requested at the end of a replica */
     uint32_t settled;
-    brick_set wrong;                    /* current bricks with a block that is not good */
+    brick_set wrong;                       /* current bricks with a block that is not good */
     uint32_t outvoted[CLUSTER_BRICKS_MAX]; /* with is_clean: good blocks that are wrong too */
     bool is_disputed;                      /* with is_clean: good ones differ without a majority */
-    uint8_t *right[CLUSTER_BRICKS_MAX]; /* the whole span; only settled blocks count */
+    uint8_t *right[CLUSTER_BRICKS_MAX];    /* the whole span; only settled blocks count */
     struct iatt stat;
     void *memory;
 };

@@ -80,7 +80,7 @@ def two_copies_that_differ_are_reported_and_kept(test, clinic):
     volume.await_true(lambda: any(
         b"too few agree" in read(server.logs + "/glustershd.log") for server in clinic.pool),
                       "the difference is logged")
-    test.equal([read(brick.dir + "/file") for brick in volume.bricks[:2]], [old, page], "the copies")
+    test.equal([read(brick.dir + "/file") for brick in volume.bricks[:2]], [old, page], "both")
     volume.delete()
 
 

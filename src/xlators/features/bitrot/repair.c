@@ -176,7 +176,7 @@ static int request_parse(const struct ipc_args *in, gfid_t *ret_gfid, struct rep
         settled = UINT32_MAX;
     else
         (void)!dict_get_int(in->xdata, BITROT_SETTLED_KEY, &settled); /* none without it */
-    (void)!dict_get_int(in->xdata, BITROT_OUTVOTED_KEY, &outvoted); /* none without it */
+    (void)!dict_get_int(in->xdata, BITROT_OUTVOTED_KEY, &outvoted);   /* none without it */
     *ret_gfid = span.gfid;
     *ret_repair = (struct repair){ .number = be64toh(span.number),
                                    .data = data ? data->data : NULL,

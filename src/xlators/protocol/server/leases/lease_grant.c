@@ -248,8 +248,9 @@ static int serve_message(struct holder *holder)
     AUTO_FD table = -1;
     AUTO_FD lent = lend_requested(holder, &message, &grant, &table);
     if (lent >= 0 && table >= 0)
-        ret = lease_message_send(
-            holder->socket, &(struct lease_message){ .type = MESSAGE_TABLE, .id = grant.id }, table);
+        ret = lease_message_send(holder->socket,
+                                 &(struct lease_message){ .type = MESSAGE_TABLE, .id = grant.id },
+                                 table);
     return ret ?: lease_message_send(holder->socket, &grant, lent);
 }
 
