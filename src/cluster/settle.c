@@ -162,6 +162,11 @@ bool stored_read_is_usable(const struct readv_reply *reply)
     return true;
 }
 
+bool stored_block_is_good(const struct readv_reply *reply, size_t index)
+{
+    return report_of(reply, index).verdict == BLOCK_GOOD;
+}
+
 static void block_survey(struct block *block, const struct fanout *fan, const uint8_t *copies)
 {
     const struct settlement *span = block->span;

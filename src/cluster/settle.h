@@ -45,3 +45,4 @@ void settlement_fini(struct settlement *span) nowait;
 
 /* For a READ with BITROT_AS_STORED_KEY: whether every block is good or only doubtful. */
 bool stored_read_is_usable(const struct readv_reply *reply) nowait;
+bool stored_block_is_good(const struct readv_reply *reply, size_t index) nowait;

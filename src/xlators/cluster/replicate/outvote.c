@@ -22,6 +22,7 @@ struct vote {
     unsigned winner;
     brick_set voters; /* including it */
     bool has_written;
+    uint64_t until_ns;
 };
 
 /* What self-heal will compare. */
@@ -41,19 +42,29 @@ static void changes_find(const struct vote *vote, struct range_map *changed)
     range_map_sort(changed);
 }
 
-static int pages_copy(struct vote *vote, unsigned source, uint64_t offset, uint32_t pages)
+static struct fanout *pages_read(const struct vote *vote, unsigned brick, uint64_t offset,
+                                 uint32_t pages)
 {
     AUTO(dict) xdata = dict_new();
-    const struct readv_args from = {
+    const struct readv_args in = {
         .fd = vote->fd, .offset = offset, .size = pages * WITNESS_PAGE, .xdata = xdata
     };
 
     if (!xdata || dict_set_int(xdata, BITROT_AS_STORED_KEY, 1) < 0)
-        return -ENOMEM;
-    AUTO(fanout) read = view_fanout(vote->view, BRICK_BIT(source), FOP_READV, &from);
+        return NULL;
+    return view_fanout(vote->view, BRICK_BIT(brick), FOP_READV, &in);
+}
+
+/* Without a majority, only a single page that matches its checksum counts. */
+static int pages_copy(struct vote *vote, unsigned source, uint64_t offset, uint32_t pages)
+{
+    AUTO(fanout) read = pages_read(vote, source, offset, pages);
+
     if (!legs_succeeded(read))
         return legs_error(read, BRICK_BIT(source));
-    if (!stored_read_is_usable(&read->leg[source].reply.readv))
+    const struct readv_reply *reply = &read->leg[source].reply.readv;
+    if (bricks_count(vote->voters) > 2 ? !stored_read_is_usable(reply)
+                                       : !reply->payload.bytes || !stored_block_is_good(reply, 0))
         return 0;
     const struct writev_args to = { .fd = vote->fd,
                                     .offset = offset,
@@ -97,22 +108,67 @@ static int window_vote(struct vote *vote, uint64_t offset)
     return ret ?: witnesses_holding(&witnesses, WINDOW_BYTES / WITNESS_PAGE - 1) != 0;
 }
 
+static int span_mend(struct vote *vote, uint64_t offset)
+{
+    const unsigned other = bricks_first(vote->voters & ~BRICK_BIT(vote->winner));
+    AUTO(fanout) read = pages_read(vote, vote->winner, offset, SPAN_BLOCKS);
+    int ret = 0;
+
+    if (!legs_succeeded(read))
+        return legs_error(read, BRICK_BIT(vote->winner));
+    const struct readv_reply *reply = &read->leg[vote->winner].reply.readv;
+    for (size_t i = 0; ret == 0 && i < blocks_up_to(reply->payload.bytes); i++)
+        if (!stored_block_is_good(reply, i))
+            ret = pages_copy(vote, other, offset + i * WITNESS_PAGE, 1);
+    return ret ?: reply->payload.bytes == SPAN_BYTES;
+}
+
+/* Of two copies, one that matches its checksum beats one that does not. Returns like the above. */
+static int window_mend(struct vote *vote, uint64_t offset)
+{
+    const struct cluster *cluster = vote->view->cluster;
+    WITNESSES check = { 0 };
+    int ret = witnesses_init(&check, &vote->view->call, cluster->count, vote->fd, offset,
+                             WINDOW_BYTES);
+
+    if (ret == 0)
+        witnesses_ask(&check, vote->winner, cluster->xl->children[vote->winner],
+                      vote->view->link[vote->winner].connection);
+    ret = ret ?: witnesses_wait(&check);
+    if (ret < 0 || check.answered)
+        return ret ?: witnesses_holding(&check, WINDOW_BYTES / WITNESS_PAGE - 1) != 0;
+    ret = 1;
+    for (uint64_t at = 0; ret > 0 && at < WINDOW_BYTES; at += SPAN_BYTES)
+        ret = env_now_ns() > vote->until_ns ? 0 : span_mend(vote, offset + at);
+    return ret;
+}
+
+static bool has_checksums(const struct vote *vote)
+{
+    AUTO(fanout) read = pages_read(vote, vote->winner, 0, 1);
+
+    return legs_succeeded(read) &&
+           dict_get(read->leg[vote->winner].reply.readv.xdata, BITROT_AS_STORED_KEY);
+}
+
 void outvote_winner(const struct replica_burst *burst, unsigned winner, brick_set sources)
 {
-    const uint64_t until_ns = env_now_ns() + PATIENCE_NS;
     __attribute__((cleanup(range_map_clear))) struct range_map changed = { 0 };
     AUTO(fd) fd = fd_anonymous(burst->inode);
     struct vote vote = { &burst->view, fd, winner,
-                         .voters = sources & ~burst->rep->cluster.unfilled };
+                         .voters = sources & ~burst->rep->cluster.unfilled,
+                         .until_ns = env_now_ns() + PATIENCE_NS };
+    const bool is_pair = bricks_count(vote.voters) == 2;
 
-    if (!fd || bricks_count(vote.voters) < 3 || !(vote.voters & BRICK_BIT(winner)) ||
-        burst->has_glusterfs_brick || !replicate_outvotes(burst->rep))
+    if (!fd || bricks_count(vote.voters) < 2 || !(vote.voters & BRICK_BIT(winner)) ||
+        burst->has_glusterfs_brick || !replicate_has_one_history(burst->rep) ||
+        (is_pair && !has_checksums(&vote)))
         return;
     changes_find(&vote, &changed);
     for (uint64_t at = 0; (at = range_map_next(&changed, at)) <= INT64_MAX - WINDOW_BYTES;
          at += WINDOW_BYTES) {
         at -= at % WITNESS_PAGE;
-        if (env_now_ns() > until_ns || window_vote(&vote, at) <= 0)
+        if (env_now_ns() > vote.until_ns || (is_pair ? window_mend : window_vote)(&vote, at) <= 0)
             break;
     }
     if (vote.has_written) /* before the others stop being sources */

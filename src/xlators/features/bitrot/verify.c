@@ -248,6 +248,15 @@ static int examined_read(struct file *file, struct call *call, const struct read
     return (int)out->payload.bytes;
 }
 
+/* It tells the client that this brick has checksums. */
+static int key_repeat(const struct readv_args *in, struct readv_reply *out, int ret)
+{
+    if (ret < 0 || !dict_get(in->xdata, BITROT_AS_STORED_KEY))
+        return ret;
+    out->xdata = out->xdata ?: dict_new();
+    return out->xdata && dict_set_int(out->xdata, BITROT_AS_STORED_KEY, 1) == 0 ? ret : -ENOMEM;
+}
+
 int bitrot_readv(struct xlator *xl, struct call *call, const struct readv_args *in,
                  struct readv_reply *out)
 {
@@ -262,12 +271,12 @@ int bitrot_readv(struct xlator *xl, struct call *call, const struct readv_args *
         return fop_readv(first_child(xl), call, in, out);
     file_leave(&file);
     if (ret != -EAGAIN && (ret < 0 || size_correct(xl->state, file.inode, &out->stat) == 0))
-        return ret;
+        return key_repeat(in, out, ret);
     readv_reply_fini(out);
     ret = examined_read(&file, call, &bounded, out);
     if (ret < 0)
         readv_reply_fini(out);
-    return ret;
+    return key_repeat(in, out, ret);
 }
 
 /* Without the contents, the client reads the file. */
