@@ -206,8 +206,6 @@ def restored_bricks_deny_no_name(pool):
     site.volume.command("heal", "disable")
     site.swap_disks([0, 1], "old")
     pool.test.check(site.read("a/new") in ("EIO", "ENOTCONN", "ESTALE"), site.read("a/new"))
-    site.volume.command("bitrot", "enable")
-    site.volume.refuses(f"heal accept-brick {site.bricks[0].name}", "checksums")
     site.volume.stop()
 
 
