@@ -135,7 +135,8 @@ static inline bool burst_vouches_for_names(const struct replica_burst *burst)
 /* --- outvote.c -------------------------------------------------------------------------------- */
 
 /* Before the other sources are demoted: gives an interrupted copy the pages of the majority. */
-void outvote_winner(const struct replica_burst *burst, unsigned winner, brick_set sources);
+must_check int outvote_winner(const struct replica_burst *burst, unsigned winner,
+                              brick_set sources);
 
 /* --- pre_op.c --------------------------------------------------------------------------------- */
 

@@ -2,7 +2,8 @@
 /* After a power cut, the first burst makes one copy the only source, and self-heal later copies it
  * over the others. This is the last moment at which they can outvote what its disk has damaged.
  * Nobody has read it yet (read.c), and every source has every synced change, so any part of the
- * vote may be left out. It ends at an error, or when the application has waited too long. */
+ * vote may be left out. It ends at an error, or when the application has waited too long. A copy
+ * that is known to be wrong and has no room for the right bytes must not win, though. */
 #include <fcntl.h>
 
 #include "cluster/settle.h"
@@ -22,6 +23,7 @@ struct vote {
     unsigned winner;
     brick_set voters; /* including it */
     bool has_written;
+    bool lacks_room;
     uint64_t until_ns;
 };
 
@@ -71,8 +73,10 @@ static int pages_copy(struct vote *vote, unsigned source, uint64_t offset, uint3
                                     .flags = O_WRONLY,
                                     .payload = read->leg[source].reply.readv.payload };
     AUTO(fanout) written = view_fanout(vote->view, BRICK_BIT(vote->winner), FOP_WRITEV, &to);
+    const int ret = legs_succeeded(written) ? 0 : legs_error(written, BRICK_BIT(vote->winner));
     vote->has_written = true;
-    return legs_succeeded(written) ? 0 : legs_error(written, BRICK_BIT(vote->winner));
+    vote->lacks_room |= ret == -ENOSPC;
+    return ret;
 }
 
 /* The majority, if the winner has the page and is not part of it. */
@@ -151,7 +155,7 @@ static bool has_checksums(const struct vote *vote)
            dict_get(read->leg[vote->winner].reply.readv.xdata, BITROT_AS_STORED_KEY);
 }
 
-void outvote_winner(const struct replica_burst *burst, unsigned winner, brick_set sources)
+int outvote_winner(const struct replica_burst *burst, unsigned winner, brick_set sources)
 {
     __attribute__((cleanup(range_map_clear))) struct range_map changed = { 0 };
     AUTO(fd) fd = fd_anonymous(burst->inode);
@@ -163,7 +167,7 @@ void outvote_winner(const struct replica_burst *burst, unsigned winner, brick_se
     if (!fd || bricks_count(vote.voters) < 2 || !(vote.voters & BRICK_BIT(winner)) ||
         burst->has_glusterfs_brick || !replicate_has_one_history(burst->rep) ||
         (is_pair && !has_checksums(&vote)))
-        return;
+        return 0;
     changes_find(&vote, &changed);
     for (uint64_t at = 0; (at = range_map_next(&changed, at)) <= INT64_MAX - WINDOW_BYTES;
          at += WINDOW_BYTES) {
@@ -174,4 +178,5 @@ void outvote_winner(const struct replica_burst *burst, unsigned winner, brick_se
     if (vote.has_written) /* before the others stop being sources */
         fanout_free(
             view_fanout(vote.view, BRICK_BIT(winner), FOP_FSYNC, &(struct fsync_args){ .fd = fd }));
+    return vote.lacks_room ? -ENOSPC : 0;
 }

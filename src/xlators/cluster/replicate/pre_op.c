@@ -157,7 +157,9 @@ static int adopt_dirty(struct replica_burst *burst, const struct marks *marks)
     if (ret < 0)
         return ret;
     if (burst->kind == MARK_DATA && (preferred & marks_interrupted(marks, MARK_DATA)))
-        outvote_winner(burst, bricks_first(preferred), sources);
+        ret = outvote_winner(burst, bricks_first(preferred), sources);
+    if (ret < 0)
+        return ret;
     burst->changes++;
     /* Also those that are blamed already: that burst may have told less than a quorum. */
     const brick_set losers = burst->active & marks_storing(burst->rep, burst->kind) & ~preferred &
