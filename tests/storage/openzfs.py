@@ -395,8 +395,9 @@ def other_settings_are_reported(test, server):
     script = "/var/lib/glusterd/snapshot-methods/zfs"     # too slow for one report
     server.run(f"printf '#!/bin/sh\\nsleep 3; exec {guest.METHODS}/zfs $*' | "
                f"install -D /dev/fd/0 {script}")
-    server.run(f"zfs set sync=disabled acltype=off tank/set0; echo 0 >{PARAMETERS}/zfs_zil_saxattr")
-    for code in "SYNC_IGNORED", "FILE_SYSTEM_LIMITED", "XATTRS_NOT_SYNCED":
+    server.run("zfs set sync=disabled acltype=off checksum=off tank/set0")
+    server.run(f"echo 0 >{PARAMETERS}/zfs_zil_saxattr")
+    for code in "SYNC_IGNORED", "FILE_SYSTEM_LIMITED", "CHECKSUMS_DISABLED", "XATTRS_NOT_SYNCED":
         server.cure(server.see(code, "set"), "set")
     server.run(f"rm {script} && zfs create -o casesensitivity=insensitive tank/folded")
     server.volume("folded", "s1:/tank/folded/b")

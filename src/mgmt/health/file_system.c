@@ -197,6 +197,16 @@ static void sync_ignored(struct finding *f)
         finding_advice(f, "Remove the option from /etc/fstab too.");
 }
 
+static void checksums_disabled(struct finding *f)
+{
+    if (!has(f, "checksum-off"))
+        return;
+    finding_text(f, "Damage to data on brick %s goes unnoticed: its dataset has checksum=off.",
+                 f->name);
+    device_fix(f, "zfs set checksum=on", "");
+    finding_advice(f, "That protects only what is written afterwards.");
+}
+
 static void xattrs_not_synced(struct finding *f)
 {
     for (size_t i = 0; i < ARRAY_SIZE(xattr_flaws); i++) {
@@ -269,6 +279,7 @@ static void file_system_limited(struct finding *f)
 
 const struct finding_kind file_system_findings[] = {
     { "SYNC_IGNORED", SEVERITY_WARNING, SCOPE_BRICK, sync_ignored, NULL },
+    { "CHECKSUMS_DISABLED", SEVERITY_WARNING, SCOPE_BRICK, checksums_disabled, NULL },
     { "XATTRS_NOT_SYNCED", SEVERITY_WARNING, SCOPE_BRICK, xattrs_not_synced, NULL },
     { "CASE_IGNORED", SEVERITY_WARNING, SCOPE_BRICK, case_ignored, NULL },
     { "FILE_SYSTEM_LIMITED", SEVERITY_NOTICE, SCOPE_BRICK, file_system_limited, NULL },
