@@ -11,6 +11,7 @@
 enum {
     BURSTS_IDLE_MAX = 1024, /* in place of cluster.bursts_idle_max, without a shared sync */
     WAVE = 32,              /* post-ops of idle bursts at a time, which compete with applications */
+    WIDE_WAVE = 96,         /* where bricks share the syncs; its requests fit a brick's queue */
     WAVE_TAIL = WAVE / 4,   /* the next wave does not wait for so many */
     SYNC_WEIGHT = 2,        /* a post-op with a sync counts as so many */
     EVICTION_CHECK_EVERY = 256, /* new bursts */
@@ -384,6 +385,17 @@ static unsigned idle_max_locked(const struct cluster *cluster)
                : BURSTS_IDLE_MAX;
 }
 
+static unsigned wave_max(const struct cluster *cluster)
+{
+    return cluster->ops->sync_all ? WAVE : WIDE_WAVE;
+}
+
+bool burst_ends_in_crowd(const struct burst *burst)
+{
+    HOLD(&burst->cluster->mutex);
+    return burst->weight && !burst->is_contended && burst->cluster->wave_weight >= WAVE;
+}
+
 /* At this a new one waits. */
 static unsigned count_max_locked(const struct cluster *cluster)
 {
@@ -442,7 +454,7 @@ static uint64_t sweep_locked(struct cluster *cluster)
 {
     const uint64_t now_ns = env_now_ns();
     const uint64_t horizon_ns = now_ns + (cluster->burst_count >= WAVE ? WAVE_WINDOW_NS : 0);
-    const unsigned weight_max = cluster->wave_weight > WAVE_TAIL ? 0 : WAVE;
+    const unsigned weight_max = cluster->wave_weight > WAVE_TAIL ? 0 : wave_max(cluster);
     const bool is_crowded = cluster->burst_count > idle_max_locked(cluster);
     uint64_t next_ns = now_ns + SWEEP_NS;
     struct burst *burst;

@@ -126,6 +126,8 @@ void burst_leave(struct claim *claim) nowait;
 void burst_pass_on(struct claim *claim, struct claim *heir) nowait;
 /* Part locks would only cost the suspended burst requests. */
 void burst_prefer_turns(struct burst *burst) nowait;
+/* Whether the sweeper is ending it together with many others, and nobody has asked for that. */
+bool burst_ends_in_crowd(const struct burst *burst) nowait;
 /* Admits no more claims. */
 void burst_retire(struct burst *burst) nowait;
 /* Whether this client has a burst of that kind, and has given the turn to another. */

@@ -62,6 +62,7 @@ struct disperse_burst {
     struct map arrivals;         /* unsynced names from a rename, link or mkdir */
     bool has_shrunk;        /* since the last checkpoint: a migration must see the version jump */
     bool is_verified;       /* self-heal has compared the current bricks */
+    bool shares_syncs;      /* it is ending, and its PREPARE may sync whole file systems */
     _Atomic bool is_broken; /* quorum was lost in a change: the marks and logs stay */
     struct fmutex syncing;
 

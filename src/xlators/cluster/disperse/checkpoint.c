@@ -152,7 +152,8 @@ static int checkpoint_once(struct disperse_burst *burst)
     AUTO(fd) fd = fd_anonymous(burst->base.inode);
     AUTO(dict) xdata = NULL;
 
-    if (!fd || words_put(&xdata, UNDO_KEY, &request, sizeof(request)) < 0)
+    if (!fd || words_put(&xdata, UNDO_KEY, &request, sizeof(request)) < 0 ||
+        (burst->shares_syncs && dict_set_int(xdata, SHARED_SYNC_KEY, 1) < 0))
         return keep_succeeded(burst, NULL);
     const struct fsync_args in = { .fd = fd, .xdata = xdata };
     AUTO(fanout) prepared = view_fanout(&burst->view, asked, FOP_FSYNC, &in);
@@ -391,6 +392,7 @@ void burst_close(struct burst *base)
     struct disperse_burst *burst = (struct disperse_burst *)base;
     uint64_t deltas[CLUSTER_BRICKS_MAX][PARTS];
 
+    burst->shares_syncs = burst_ends_in_crowd(base);
     const int ret = !burst->is_sound || burst->is_broken ? -ENOTCONN : burst_sync(burst);
     if (ret < 0 && !error_is_absent(ret) && burst->disperse &&
         (burst->settled || burst->is_unsynced[PART_CONTENTS] || burst->is_unsynced[PART_METADATA]))

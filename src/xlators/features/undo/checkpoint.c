@@ -185,8 +185,15 @@ static int return_to_number(struct fragment *fragment, const struct undo_request
     return roll_back(fragment, request, &log, fd, ret_size);
 }
 
+/* Requests that meet share one. After a failure, storage/posix refuses until it restarts. */
+static bool sync_file_system(const struct fragment *fragment)
+{
+    return !fragment->sync_error &&
+           fragment_run(fragment, FOP_IPC, &(struct ipc_args){ .op = SYNC_ALL }) == 0;
+}
+
 static int checkpoint_prepare(struct fragment *fragment, const struct undo_request *request,
-                              struct fsync_reply *out)
+                              bool may_share, struct fsync_reply *out)
 {
     AUTO(fd) fd = fd_anonymous(fragment->inode);
     struct undo_record prepared = { .kind = RECORD_PREPARED,
@@ -198,14 +205,18 @@ static int checkpoint_prepare(struct fragment *fragment, const struct undo_reque
     int ret = fd ? return_to_number(fragment, request, fd, &prepared.size) : -ENOMEM;
     if (ret < 0)
         return ret;
-    ret = fragment_call(fragment, FOP_FSYNC, &(struct fsync_args){ .fd = fd }, out);
+    const bool shares = may_share && sync_file_system(fragment);
+    ret = shares ? 0 : fragment_call(fragment, FOP_FSYNC, &(struct fsync_args){ .fd = fd }, out);
     if (ret < 0) { /* the kernel has dropped the pages, and the next sync would succeed */
         (void)!fragment_append(fragment, request, (struct undo_record){ .kind = RECORD_LIMIT },
                                NULL, true);
         fragment->is_loaded = false;
         return ret;
     }
-    ret = fragment_append(fragment, request, prepared, NULL, true);
+    ret = fragment_append(fragment, request, prepared, NULL, !shares);
+    if (ret == 0 && shares && !sync_file_system(fragment))
+        ret = fragment_sync_log(fragment);
+    count_add(&((struct undo *)fragment->xl->state)->shared_prepares, shares);
     fragment->prepared = prepared;
     fragment->is_loaded = ret == 0;
     const struct undo_report report = { .has_log = 1,
@@ -279,16 +290,18 @@ static int checkpoint_commit(struct fragment *fragment, const struct undo_reques
 }
 
 int checkpoint_step(struct xlator *xl, struct inode *inode, const struct undo_request *request,
-                    bool is_durable, void *result)
+                    const struct dict *xdata, void *result)
 {
     struct fragment *fragment = fragment_of(xl, inode);
+    const bool may_share = dict_get(xdata, SHARED_SYNC_KEY);
+    const bool is_durable = dict_get(xdata, DURABLE_KEY);
 
     if (!fragment)
         return -ENOMEM;
     frwlock_write(&fragment->lock);
     const int ret = request->step == UNDO_QUERY ? checkpoint_query(fragment, result)
                     : request->step == UNDO_PREPARE
-                        ? checkpoint_prepare(fragment, request, result)
+                        ? checkpoint_prepare(fragment, request, may_share, result)
                         : checkpoint_commit(fragment, request, is_durable);
     if (ret == -ENOENT || ret == -ESTALE)
         (void)!fragment_drop_log(fragment); /* the file is deleted; or at the next start */

@@ -330,6 +330,11 @@ static int sync_up_to(struct fragment *fragment, uint64_t end)
     return fragment->synced_end < end ? fragment->sync_error : 0;
 }
 
+int fragment_sync_log(struct fragment *fragment)
+{
+    return sync_up_to(fragment, fragment->end);
+}
+
 int fragment_append(struct fragment *fragment, const struct undo_request *request,
                     struct undo_record record, const struct payload *kept, bool is_durable)
 {

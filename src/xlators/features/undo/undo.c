@@ -185,7 +185,7 @@ static int report_log(struct xlator *xl, struct inode *inode, const struct undo_
                       const struct iatt *stat, struct dict **xdata)
 {
     struct undo_report report = { 0 };
-    const int ret = S_ISREG(stat->mode) ? checkpoint_step(xl, inode, request, false, &report) : 0;
+    const int ret = S_ISREG(stat->mode) ? checkpoint_step(xl, inode, request, NULL, &report) : 0;
 
     return ret < 0 ? ret : words_put(xdata, UNDO_KEY, &report, sizeof(report));
 }
@@ -235,9 +235,8 @@ static int undo_xattrop(struct xlator *xl, struct call *call, const struct xattr
         return fop_xattrop(first_child(xl), call, in, out);
     if (request.step == UNDO_COMMIT && is_frozen_out(xl, call))
         return -EROFS;
-    const bool is_durable = dict_get(in->xdata, DURABLE_KEY) != NULL;
     if (ret == 0 && request.step == UNDO_COMMIT)
-        ret = checkpoint_step(xl, in->inode, &request, is_durable, NULL);
+        ret = checkpoint_step(xl, in->inode, &request, in->xdata, NULL);
     /* A durable commit has synced its version. Recovery repeats a trim that a power loss undoes. */
     if (ret == 0 && (request.step != UNDO_COMMIT || dict_count(in->dict) > 0))
         ret = fop_xattrop(first_child(xl), call, in, out);
@@ -265,7 +264,7 @@ static int undo_fsync(struct xlator *xl, struct call *call, const struct fsync_a
         return -EINVAL;
     if (is_frozen_out(xl, call))
         return -EROFS;
-    ret = is_leaving(xl) ? -EBUSY : checkpoint_step(xl, in->fd->inode, &request, false, out);
+    ret = is_leaving(xl) ? -EBUSY : checkpoint_step(xl, in->fd->inode, &request, in->xdata, out);
     snapshot_await(xl, call);
     return ret;
 }
@@ -291,6 +290,14 @@ static void undo_fini(struct xlator *xl)
         env_close(undo->dir);
 }
 
+static void undo_dump(struct xlator *xl, struct dump *dump)
+{
+    const struct undo *undo = xl->state;
+
+    dump_section(dump, "xlator.features.undo.%s.priv", xl->name);
+    dump_value(dump, "shared_prepares", "%llu", (unsigned long long)undo->shared_prepares);
+}
+
 static const struct option undo_options[] = {
     OPTION_PATH(struct undo, path, "directory", .flags = OPTION_REQUIRED,
                 .help = "Where the logs are: <brick>/.glusterfs/undo."),
@@ -310,6 +317,7 @@ const struct xlator_type xlator_features_undo = {
     .start = undo_start,
     .fini = undo_fini,
     .ask = undo_ask,
+    .dump = undo_dump,
     .forget = undo_forget,
     .fops = {
         .readv = undo_readv,

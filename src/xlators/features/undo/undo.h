@@ -21,6 +21,7 @@ struct undo {
     _Atomic uint64_t leaving_until_ns;
     pthread_mutex_t sparing; /* on workers, while the spare space is taken or used */
     _Atomic bool has_spare;
+    _Atomic uint64_t shared_prepares;
 
     /* Of the snapshot that is being taken. Its requests come one at a time. */
     char *target; /* NULL: the file system copies the brick */
@@ -75,6 +76,8 @@ must_check int fragment_load(struct fragment *fragment, struct undo_log *ret_log
 must_check int fragment_append(struct fragment *fragment, const struct undo_request *request,
                                struct undo_record record, const struct payload *kept,
                                bool is_durable);
+/* Makes all that has been appended durable. */
+must_check int fragment_sync_log(struct fragment *fragment);
 must_check int fragment_drop_log(struct fragment *fragment);
 
 /* --- checkpoint.c ----------------------------------------------------------------------------- */
@@ -87,7 +90,8 @@ must_check int checkpoint_read_base(struct xlator *xl, struct call *call,
 /* Locks and runs a QUERY (result: a struct undo_report), a PREPARE (a struct fsync_reply) or a
  * COMMIT. */
 must_check int checkpoint_step(struct xlator *xl, struct inode *inode,
-                               const struct undo_request *request, bool is_durable, void *result);
+                               const struct undo_request *request, const struct dict *xdata,
+                               void *result);
 
 /* --- spoiled.c -------------------------------------------------------------------------------- */
 

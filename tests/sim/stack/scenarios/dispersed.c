@@ -3,7 +3,9 @@
 #include "../bitrot.h"
 #include "../compare.h"
 #include "../trace.h"
-#include "steps.h"
+#include "bulk.h"
+#include "fop/fop_codec.h"
+#include "fop/keys.h"
 
 static void drain_set(unsigned set)
 {
@@ -287,7 +289,78 @@ static void a_directory_is_lost_only_to_the_rename_that_replaces_it(void)
     run_verify();
 }
 
+enum {
+    CROWD = 40,
+    CROWD_BYTES = 3000,
+};
+
+static unsigned shared_prepares, own_prepares;
+
+static void prepare_count(const struct call *call, enum fop op, const void *args)
+{
+    (void)call;
+    if (op != FOP_FSYNC)
+        return;
+    const bool is_shared = dict_get(((const struct fsync_args *)args)->xdata, SHARED_SYNC_KEY);
+    shared_prepares += is_shared;
+    own_prepares += !is_shared;
+}
+
+/* Returns whether it has its data. It may also be empty or missing. */
+static bool crowd_file_is_whole(unsigned number)
+{
+    char name[32];
+    union fop_reply found = { 0 }, read = { 0 };
+    const struct lookup_args in = { .parent = app_inode(&first, bulk_directory), .name = name };
+
+    snprintf(name, sizeof(name), "bulk%u", number);
+    const int ret = app_call(&first, FOP_LOOKUP, &in, &found);
+    const struct iatt stat = found.lookup.stat;
+    fop_reply_fini(FOP_LOOKUP, &found);
+    if (ret == -ENOENT || (must(ret, "look up") >= 0 && stat.size == 0))
+        return false;
+    AUTO(inode) inode = inode_get(in.parent->table, &stat.gfid);
+    AUTO(fd) fd = fd_anonymous(inode);
+    const struct readv_args whole = { .fd = fd, .size = 2 * CROWD_BYTES };
+    demand(app_call(&first, FOP_READV, &whole, &read) == CROWD_BYTES, "reading a whole file");
+    for (unsigned i = 0; i < read.readv.payload.segs; i++)
+        for (size_t at = 0; at < read.readv.payload.iov[i].iov_len; at++)
+            demand(((uint8_t *)read.readv.payload.iov[i].iov_base)[at] == 1 + number, "its data");
+    fop_reply_fini(FOP_READV, &read);
+    return true;
+}
+
+/* In odd seeds the power fails after the bursts have ended, and in even ones while they do. */
+static void idle_bursts_share_their_syncs_and_outlast_a_power_cut(void)
+{
+    const bool have_ended = world_seed % 2;
+
+    begin_unhealed((struct shape){ 1, 3, 0, 1 });
+    bulk_directory = make_directory(ROOT);
+    bulk_create(0, CROWD, CROWD_BYTES);
+    shared_prepares = own_prepares = 0;
+    before_serving = prepare_count;
+    make_file(ROOT, NAME_A, 0);
+    demand(own_prepares > 0 && shared_prepares == 0, "an fsync without other files' data");
+    for (unsigned ms = 0; ms < 3000 && (have_ended || shared_prepares == 0); ms++)
+        sleep_ms(1);
+    before_serving = NULL;
+    demand(shared_prepares >= (have_ended ? 3 * CROWD / 2 : 1), "sharing syncs");
+    env_sleep(chance(4000) * NS_PER_US);
+    fault_crash(FIRST_CLIENT, true);
+    for (unsigned brick = 0; brick < 3; brick++)
+        fault_crash(admin_server(brick), true);
+    for (unsigned brick = 0; brick < 3; brick++)
+        boot_brick(brick);
+    client_mount(first.client);
+    client_await_bricks(first.client);
+    for (unsigned number = 0; number < CROWD; number++)
+        demand(crowd_file_is_whole(number) || !have_ended, "keeping a file whose burst has ended");
+    bulk_verify();
+}
+
 const struct scenario dispersed_scenarios[] = {
+    { "shared-syncs", idle_bursts_share_their_syncs_and_outlast_a_power_cut },
     { "replaced-directory", a_directory_is_lost_only_to_the_rename_that_replaces_it },
     { "replacement-beside-stale", a_stale_brick_does_not_help_to_undo_a_replacement },
     { "refusal-beside-crash", a_refusal_by_enough_bricks_stands_if_another_dies },
