@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Promises: an early lock never waits on a brick. One that no change takes over is released after
- *           HOLD_NS. There is at most one for each name that this client has made.
+ *           HOLD_NS. There is at most one for each name that this client has made or removed.
  * Keeps:    a claim, so that the burst stays suspended while the lock is here. */
 #include "xlators/cluster/replicate/early_lock.h"
 
@@ -26,8 +26,9 @@ static uint64_t key_of(const char *name)
     return (uint64_t)name_hash(name) + 1;
 }
 
-void early_lock_expect(const struct replica_burst *burst, const char *name)
+void early_lock_expect(const struct replica_burst *burst, const char *name, bool is_removal)
 {
+    burst->state->has_removed_name = is_removal;
     burst->state->new_name = key_of(name);
 }
 
@@ -47,7 +48,7 @@ static void offer(const struct replica_burst *burst, struct early_lock *early, u
     early->bursts = bursts;
     fcond_wake_all(&state->base.changed);
     while (bursts > 0 && state->early_lock == early && env_now_ns() < until_ns)
-        (void)!fcond_wait_until(&state->base.changed, mutex, "a creation", until_ns);
+        (void)!fcond_wait_until(&state->base.changed, mutex, "a change of the name", until_ns);
     if (state->early_lock == early)
         withdraw_locked(state);
 }
@@ -96,10 +97,14 @@ bool early_lock_start(struct replicate *rep, struct inode *dir, const char *name
     return false;
 }
 
-void early_lock_cancel(struct replicate *rep, struct inode *dir)
+void early_lock_review(struct replicate *rep, struct inode *dir, int lookup_ret)
 {
+    struct replica_inode *state = slot_get(&dir->slots, rep->cluster.xl);
+
+    if (state->has_removed_name ? lookup_ret >= 0 : lookup_ret == -ENOENT)
+        return;
     HOLD(&rep->cluster.mutex);
-    withdraw_locked(slot_get(&dir->slots, rep->cluster.xl));
+    withdraw_locked(state);
 }
 
 uint32_t early_lock_take(const struct replica_burst *burst, struct cluster_lock *lock)

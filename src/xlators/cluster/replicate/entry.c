@@ -327,9 +327,9 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
     victim_note_change(txn->claim, txn->count, op, args, reply);
     if (ret >= 0 && creates_inode(op))
         note_created(txn, fop_reply_stat(op, reply));
-    if (ret >= 0 && op != FOP_UNLINK && op != FOP_RMDIR)
+    if (ret >= 0 && op != FOP_RMDIR)
         early_lock_expect(burst_of(txn, entries->parent[entries->count - 1]),
-                          entries->name[entries->count - 1]);
+                          entries->name[entries->count - 1], op == FOP_UNLINK);
     /* After a lost connection others may have found the name and be using it. */
     if (txn->is_contested || (ret < 0 && txn->applied && (creates_inode(op) || op == FOP_LINK) &&
                               !cluster_is_quorum(&txn->rep->cluster, txn->applied) &&

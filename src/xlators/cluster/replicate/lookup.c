@@ -187,8 +187,8 @@ int replicate_lookup(struct replicate *rep, struct call *call, enum fop op, cons
         return -EPERM;
     const bool is_locking = call->pid >= 0 && early_lock_start(rep, in->parent, in->name);
     int ret = replicate_lookup_name(rep, call, in, false, reply);
-    if (is_locking && ret != -ENOENT)
-        early_lock_cancel(rep, in->parent);
+    if (is_locking)
+        early_lock_review(rep, in->parent, ret);
     if (ret == -ESTALE && names_restore(rep, in->parent))
         ret = replicate_lookup_name(rep, call, in, true, reply);
     return ret;
