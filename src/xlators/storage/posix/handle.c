@@ -252,7 +252,8 @@ bool handle_move_recover(struct posix *posix, const char *name)
     if (object_gfid(&object, &carried) < 0 || !gfid_equal(&carried, &gfid))
         return false;
     handle_path(&gfid, path);
-    return env_renameat2(posix->unlink_fd, name, posix->handle_fd, path, 0) == 0;
+    return need_second_dir(posix, &gfid) == 0 &&
+           env_renameat2(posix->unlink_fd, name, posix->handle_fd, path, 0) == 0;
 }
 
 static int link_in_second_dir(struct posix *posix, const gfid_t *gfid, const struct object *object)
