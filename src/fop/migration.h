@@ -21,6 +21,13 @@
 enum layout_commit {
     COMMIT_UNSETTLED = 1, /* this subvolume may hold names that their hashed subvolume lacks */
     COMMIT_DONE = 2,      /* rebalance has finished this subvolume, but not all others */
+    COMMIT_INTERRUPTED = 3, /* a power cut may have taken covered names from this subvolume */
+};
+
+/* The values of COVER_KEY and COVER_NEW_KEY in a request. */
+enum cover_kind {
+    COVER_SINGLE = 1,
+    COVER_REPLICA = 2, /* the brick is one of a replica set */
 };
 
 /* The xdata of enum migration_command. */

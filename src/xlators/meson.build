@@ -19,6 +19,8 @@ xlator_sources = files(
     'features/index/batch.c',
     'features/index/blames.c',
     'features/index/changes.c',
+    'features/index/cover_marks.c',
+    'features/index/covers.c',
     'features/index/index.c',
     'features/index/keeper.c',
     'features/index/kind.c',

@@ -2,11 +2,16 @@
 /* cluster/distribute: changes of names that are interrupted by a client's death, by power cuts of
  * some or all bricks, or by both. Whatever the disks keep, no file is lost, hidden or duplicated.
  *
- *     sim-distribute-power FIRST COUNT     runs seeds; with one number, traces that seed */
+ *     sim-distribute-power FIRST COUNT     runs seeds; with one number, traces that seed
+ *     sim-distribute-power covered ...     the same with runs of changes that wait for no sync
+ *     sim-distribute-power replicas ...    those on two sets of three replicas */
+#include <endian.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <sys/xattr.h>
 
 #include "volume.h"
+#include "xlators/cluster/replicate/heal/heal.h"
 
 enum {
     NAMES = 5,
@@ -39,7 +44,8 @@ static struct object objects[OBJECTS_MAX];
 static struct tree durable; /* what a power cut could not undo when the round began */
 static struct tree renamed; /* the names that renames have given to files since then */
 static unsigned object_count, moves, cuts, requests_left, files_on_bricks, others_on_bricks;
-static bool is_busy, is_calm, client_survives, stalls, wants_bystander;
+static bool is_busy, is_calm, client_survives, stalls, wants_bystander, runs_covered;
+static unsigned interrupted_layouts;
 
 static struct object *object_of(const gfid_t *gfid)
 {
@@ -253,13 +259,16 @@ static int count_file(const char *path, const struct stat *st, int type, struct 
         files_on_bricks++;
     else if (S_ISDIR(st->st_mode) && at->level > 0)
         others_on_bricks++;
+    uint32_t layout[LAYOUT_BYTES / sizeof(uint32_t)];
+    interrupted_layouts += lgetxattr(path, LAYOUT_XATTR, layout, sizeof(layout)) > 0 &&
+                           be32toh(layout[0]) == COMMIT_INTERRUPTED;
     tell("%s %o", path, st->st_mode);
     return FTW_CONTINUE;
 }
 
 static void count_bricks(void)
 {
-    files_on_bricks = others_on_bricks = 0;
+    files_on_bricks = others_on_bricks = interrupted_layouts = 0;
     for (unsigned i = 0; i < brick_count(); i++)
         nftw(world_brick_directory(i), count_file, 16, FTW_PHYS | FTW_ACTIONRETVAL);
 }
@@ -282,13 +291,16 @@ static void verify(struct mount *mount)
     count_bricks();
     for (unsigned i = 0; i < object_count; i++) {
         unsigned names = names_of(&now, &objects[i].gfid);
-        if (names > objects[i].names_max || (names == 0 && objects[i].must_exist))
+        /* Self-heal merges replicas that have kept different steps of a file's renames. */
+        const bool may_gain_links = replicas > 1 && !objects[i].is_dir && objects[i].names_max > 0;
+        if ((names > objects[i].names_max && !may_gain_links) ||
+            (names == 0 && objects[i].must_exist))
             wrong("%s %u has %u names", objects[i].is_dir ? "directory" : "file", i, names);
         files += objects[i].is_dir ? 0 : names;
         objects[i].must_exist = names > 0;
         objects[i].names_max = names;
     }
-    if (files != files_on_bricks)
+    if (files != files_on_bricks && replicas == 1)
         wrong("%u files are visible, but the bricks have %u", files, files_on_bricks);
     for (unsigned i = 0; i < durable.count; i++)
         if (durable.list[i].must_exist)
@@ -428,16 +440,96 @@ static void remove_directory_main(void *unused)
     is_busy = false;
 }
 
+/* Returns the new directory, or else its parent. */
+static gfid_t make_directory(struct mount *mount, const gfid_t *parent_gfid, const char *name)
+{
+    AUTO(inode) parent = inode_of(mount, parent_gfid);
+    AUTO(dict) xdata = gfid_request();
+    struct object *object = &objects[object_count++];
+    const struct mkdir_args args = { .parent = parent, .name = name, .mode = 0755, .xdata = xdata };
+
+    *object = (struct object){ .is_dir = true, .names_max = 1 };
+    must(dict_get_gfid(xdata, "gfid-req", &object->gfid), "make a gfid");
+    return run(mount, FOP_MKDIR, &args) < 0 ? *parent_gfid : object->gfid;
+}
+
+/* Moves the files that are on disk to covered names: in old directories, in new ones, and in one
+ * that takes the name that a file has just left. */
+static void scatter_main(void *unused)
+{
+    const unsigned cuts_at_start = cuts;
+    struct entry vacated = { 0 };
+    struct mount mount;
+
+    (void)unused;
+    volume_mount(&mount, "");
+    for (const struct entry *from = durable.list; from < durable.list + durable.count; from++) {
+        struct entry to = { .parent = from->parent, .stat = from->stat };
+        if (S_ISDIR(from->stat.mode))
+            continue;
+        if (vacated.name[0] && chance(2))
+            to = vacated;
+        else
+            snprintf(to.name, sizeof(to.name), "m%u", moves++ % 10000);
+        for (unsigned depth = chance(3); depth > 0 && object_count < OBJECTS_MAX / 2; depth--) {
+            to.parent = make_directory(&mount, &to.parent, to.name);
+            snprintf(to.name, sizeof(to.name), "m%u", moves++ % 10000);
+        }
+        AUTO(inode) parent = inode_of(&mount, &from->parent);
+        AUTO(inode) new_parent = inode_of(&mount, &to.parent);
+        may_lose_name(from);
+        const int ret = run(&mount, FOP_RENAME,
+                            &(struct rename_args){ .oldparent = parent,
+                                                   .oldname = from->name,
+                                                   .newparent = new_parent,
+                                                   .newname = to.name });
+        vacated = *from;
+        if (cuts != cuts_at_start)
+            may_lose_former_file(&to);
+        if (ret < 0 || cuts != cuts_at_start)
+            break; /* names that it takes for free may be back */
+    }
+    is_busy = false;
+}
+
+static void heal_main(void *unused)
+{
+    struct mount mount;
+
+    (void)unused;
+    volume_mount(&mount, "");
+    const struct xlator *dht = first_child(mount.graph->top);
+    for (unsigned set = 0; set < dht->child_count; set++) {
+        const struct replicate *rep = dht->children[set]->state;
+        while (heal_sweep(rep->cluster.heal) != 0)
+            env_sleep(NS_PER_S);
+    }
+    is_busy = false;
+}
+
+/* The walk has looked up every directory. */
+static void await_settled(void)
+{
+    env_sleep(10 * NS_PER_S);
+    count_bricks();
+    if (interrupted_layouts > 0)
+        wrong("%u layouts stay unsettled", interrupted_layouts);
+}
+
 static void verify_main(void *is_last)
 {
     struct mount mount;
 
     volume_mount(&mount, "");
     verify(&mount);
+    if (runs_covered) {
+        await_settled();
+        verify(&mount);
+    }
     for (unsigned i = durable.count; is_last && i > 0; i--)
         must(remove_entry(&mount, &durable.list[i - 1]), "remove the tree");
     count_bricks();
-    if (is_last && files_on_bricks + others_on_bricks > 0)
+    if (is_last && replicas == 1 && files_on_bricks + others_on_bricks > 0)
         wrong("%u files and %u directories are left", files_on_bricks, others_on_bricks);
     is_busy = false;
 }
@@ -480,6 +572,22 @@ static void run_directory_remover(void)
     is_calm = true;
 }
 
+static void run_scatterer(void)
+{
+    is_calm = chance(2);
+    client_survives = is_calm || chance(3) == 0;
+    requests_left = 1 + chance(100 * brick_count());
+    run_client(scatter_main, 0);
+    is_calm = true;
+}
+
+static void run_verifier(bool is_last)
+{
+    if (replicas > 1)
+        run_client(heal_main, 0);
+    run_client(verify_main, is_last);
+}
+
 static void story(void)
 {
     before_request = inject;
@@ -490,24 +598,28 @@ static void story(void)
         sim_slow_disk(FIRST_BRICK + i, chance(30) * NS_PER_MS);
     run_client(change_main, 16);
     for (unsigned round = 0; round < ROUNDS; round++) {
-        run_client(verify_main, false);
+        run_verifier(false);
         for (unsigned i = 0; i < brick_count(); i++)
             sim_disk_sync(FIRST_BRICK + i);
         if (world_seed % 3 == 0 && round == 1)
             run_directory_remover();
+        else if (runs_covered)
+            run_scatterer();
         else
             run_faulty_client();
-        if (chance(2)) /* it meets what the first one has left, before that is on disk */
+        if (!runs_covered && chance(2)) /* it meets what the first one has left, before that is on disk */
             run_faulty_client();
         cut_power();
         volume_start_bricks();
     }
-    run_client(verify_main, true);
+    run_verifier(true);
 }
 
 int main(int argc, char **argv)
 {
+    replicas = argc > 1 && strcmp(argv[1], "replicas") == 0 ? 3 : 1;
+    runs_covered = replicas > 1 || (argc > 1 && strcmp(argv[1], "covered") == 0);
     volume_open();
-    seeds_run(argc, argv, story);
+    seeds_run(argc - runs_covered, argv + runs_covered, story);
     return world_report();
 }

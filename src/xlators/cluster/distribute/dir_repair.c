@@ -9,6 +9,7 @@
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
 #include "xlators/cluster/distribute/name_fence.h"
+#include "xlators/cluster/distribute/resettle.h"
 
 #define BRICK_REPAIR_PAUSE_NS (5 * NS_PER_S)
 
@@ -475,6 +476,7 @@ int dht_dir_repair(struct dht *dht, struct call *call, const struct lookup_args 
     if (ret < 0)
         return ret;
     repair_layout(dht, view);
+    dht_resettle_later(dht, view);
     if (repair_attributes(dht, view) && !needs_repair(view->layout))
         return 0;
     return dht->is_frozen ? 0 : repair_through_brick(dht, call, in, view);

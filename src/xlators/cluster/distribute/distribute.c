@@ -186,6 +186,7 @@ static int distribute_init(struct xlator *xl)
     fgroup_init(&dht->unlocks, 0);
     fgroup_init(&dht->removals, LEFTOVERS_MAX);
     fcond_init(&dht->leftover_gone);
+    dht->unsettled = map_of(1);
     dht_subvols_update(dht);
     return dht_configure(xl, &xl->options);
 }

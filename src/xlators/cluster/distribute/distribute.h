@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "core/env.h"
+#include "core/map.h"
 #include "fop/fop_codec.h"
 #include "fop/hash_rules.h"
 #include "fop/migration.h"
@@ -34,6 +35,7 @@ struct subvol {
     _Atomic bool is_leaving;      /* remove-brick is emptying it */
     _Atomic bool has_extensions;  /* its bricks support fop/migration.h */
     _Atomic uint64_t syncs_mkdir; /* dht_connections when all its bricks last synced with a MKDIR */
+    _Atomic uint64_t covers;      /* the same when they last covered a name (durable.h) */
     struct fsstat space;          /* under dht->mutex */
     _Atomic uint64_t space_ns;    /* when that was read; 0: never */
 };
@@ -60,6 +62,7 @@ struct dht {
     _Atomic bool knows_commit_hash;
     _Atomic uint64_t lock_owners;
     _Atomic uint64_t brick_repair_ns; /* until then, see repair_through_brick */
+    _Atomic uint64_t resettle_ns;     /* until then, resettle.c takes no directory */
     _Atomic uint64_t lookups, broadcasts, relocations;
     struct rebalance *rebalance; /* NULL in ordinary clients */
     struct fgroup background, unlocks, removals;
@@ -75,6 +78,7 @@ struct dht {
     struct hash_rules rules;
     struct leftover *leftovers; /* leftover.h */
     struct fcond leftover_gone;
+    struct map unsettled; /* resettle.c */
 
     /* Tell whether attributes that a listing read ahead predate a change by this client. */
     _Atomic uint64_t listing_clock, changed_at[DHT_CHANGE_STRIPES];

@@ -26,6 +26,24 @@ uint64_t dht_all_connections(const struct dht *dht)
     return digest;
 }
 
+bool dht_may_order_with_change(const struct dht *dht, const struct subvol *subvol)
+{
+    const struct xlator *replicas = subvol_replicas(subvol);
+
+    return dht->count > 1 && subvol->has_extensions &&
+           !(replicas && replicas->type->children_hold == CHILDREN_HOLD_FRAGMENTS);
+}
+
+int dht_cover_request(const struct subvol *subvol, struct dict *xdata, const char *key)
+{
+    return dict_set_int(xdata, key, subvol_replicas(subvol) ? COVER_REPLICA : COVER_SINGLE);
+}
+
+bool dht_expects_cover(const struct subvol *subvol)
+{
+    return subvol->covers && subvol->covers == dht_connections(subvol);
+}
+
 static void sync_args_fini(struct fsyncdir_args *args)
 {
     fd_unref(args->fd);

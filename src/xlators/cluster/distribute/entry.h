@@ -62,7 +62,10 @@ bool dht_is_linkto(const struct iatt *stat, const struct dict *xattrs) nowait;
 must_check int dht_linkto_create(struct call *call, struct subvol *subvol,
                                  const struct dht_entry *entry, const struct iatt *file,
                                  const struct subvol *target);
-/* The same in place of any linkto file of that name. */
+/* The same on the hashed subvolume. Returns 1 if the name is covered (durable.h). */
+must_check int dht_linkto_cover(struct dht *dht, struct call *call, const struct dht_entry *entry,
+                                const struct iatt *file, const struct subvol *target);
+/* As dht_linkto_create, in place of any linkto file of that name. */
 must_check int dht_linkto_replace(struct call *call, struct subvol *subvol,
                                   const struct dht_entry *entry, const struct iatt *file,
                                   const struct subvol *target);

@@ -33,6 +33,15 @@ static struct dict *pointer_to(const struct subvol *target)
     return dict && dict_set_str(dict, LINKTO_XATTR, target->xl->name) == 0 ? TAKE(dict) : NULL;
 }
 
+/* Returns 1 if the name is covered. */
+static int mknod_as(struct call *call, struct subvol *subvol, const struct mknod_args *args)
+{
+    DHT_REPLY(mknod) made = { 0 };
+    const int ret = fop_mknod(subvol->xl, call, args, &made);
+
+    return ret < 0 ? ret : dict_get(made.xdata, COVER_KEY) != NULL;
+}
+
 /* As the caller if the file is the caller's, because a squashed root could not give it away. */
 static int mknod_owned(struct call *call, struct subvol *subvol, const struct mknod_args *args,
                        const struct iatt *file)
@@ -44,18 +53,21 @@ static int mknod_owned(struct call *call, struct subvol *subvol, const struct mk
         owner.gid = call->gid;
         owner.groups = call->groups;
         owner.group_count = call->group_count;
-        int ret = dht_run(subvol->xl, &owner, FOP_MKNOD, args);
+        int ret = mknod_as(&owner, subvol, args);
         if (ret != -EACCES)
             return ret;
     }
-    int ret = dht_run_admin(subvol->xl, call, FOP_MKNOD, args);
-    if (ret == 0 && (file->uid || file->gid))
+    struct call admin = dht_admin();
+    int ret = mknod_as(&admin, subvol, args);
+    if ((ret == -EACCES || ret == -EPERM) && call->uid != 0) /* root is squashed */
+        ret = mknod_as(call, subvol, args);
+    if (ret >= 0 && (file->uid || file->gid))
         dht_linkto_chown(subvol, file);
     return ret;
 }
 
-int dht_linkto_create(struct call *call, struct subvol *subvol, const struct dht_entry *entry,
-                      const struct iatt *file, const struct subvol *target)
+static int linkto_make(struct call *call, struct subvol *subvol, const struct dht_entry *entry,
+                       const struct iatt *file, const struct subvol *target, bool wants_cover)
 {
     AUTO(dict) xdata = pointer_to(target);
     const struct mknod_args args = {
@@ -64,9 +76,31 @@ int dht_linkto_create(struct call *call, struct subvol *subvol, const struct dht
 
     assert(subvol != target);
     if (!xdata || dict_set_gfid(xdata, DHT_GFID_KEY, &file->gfid) < 0 ||
-        dict_set_str(xdata, DHT_INTERNAL_KEY, "yes") < 0)
+        dict_set_str(xdata, DHT_INTERNAL_KEY, "yes") < 0 ||
+        (wants_cover && dht_cover_request(subvol, xdata, COVER_KEY) < 0))
         return -ENOMEM;
     return mknod_owned(call, subvol, &args, file);
+}
+
+int dht_linkto_create(struct call *call, struct subvol *subvol, const struct dht_entry *entry,
+                      const struct iatt *file, const struct subvol *target)
+{
+    const int ret = linkto_make(call, subvol, entry, file, target, false);
+
+    return MIN(ret, 0);
+}
+
+int dht_linkto_cover(struct dht *dht, struct call *call, const struct dht_entry *entry,
+                     const struct iatt *file, const struct subvol *target)
+{
+    struct subvol *hashed = entry->hashed;
+    const uint64_t connections = dht_connections(hashed);
+    const int ret = linkto_make(call, hashed, entry, file, target,
+                                entry->layout->is_settled && dht_may_order_with_change(dht, hashed));
+
+    if (ret > 0)
+        hashed->covers = connections;
+    return ret;
 }
 
 int dht_linkto_remove(struct call *call, struct subvol *subvol, const struct dht_entry *entry)

@@ -40,6 +40,7 @@ xlator_sources += files(
     'rebalance/recover.c',
     'rename.c',
     'replace.c',
+    'resettle.c',
     'seen.c',
     'space.c',
     'subvol.c',

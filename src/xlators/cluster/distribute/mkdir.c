@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* MKDIR and RMDIR. The hashed subvolume decides whether a directory exists, so it is the first to
- * get it and the last to lose it, also on disk: a part without it would be hidden. */
+ * get it and the last to lose it: a part without it would be hidden. That holds on disk too, unless
+ * the name is covered (durable.h). */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -60,13 +61,16 @@ static int plan_layout(struct making *making)
     return dht_layout_plan(dht, layout, making->path, &making->gfid);
 }
 
-static struct dict *mkdir_request(const struct dict *xdata, const struct layout *layout,
-                                  uint32_t index)
+static struct dict *mkdir_request(const struct dht *dht, const struct dict *xdata,
+                                  const struct layout *layout, uint32_t index)
 {
     static const uint32_t nothing_pending;
     AUTO(dict) request = dict_copy(xdata);
 
     if (!request || range_put(request, LAYOUT_XATTR, &layout->range[index]) < 0)
+        return NULL;
+    if (dht_may_order_with_change(dht, dht->subvol[index]) &&
+        dht_cover_request(dht->subvol[index], request, COVER_NEW_KEY) < 0)
         return NULL;
     if ((int)index == layout->authority &&
         dict_set_bytes(request, MDS_XATTR, &nothing_pending, sizeof(nothing_pending)) < 0)
@@ -87,7 +91,7 @@ static int mkdir_others(struct dht *dht, struct call *call, const struct mkdir_a
         if ((int)i == layout->authority || layout->range[i].state != RANGE_SET)
             continue;
         args[i] = *in;
-        args[i].xdata = mkdir_request(in->xdata, layout, i);
+        args[i].xdata = mkdir_request(dht, in->xdata, layout, i);
         if (args[i].xdata)
             fop_mkdir_start(fan, i, dht->subvol[i]->xl, &args[i]);
         else
@@ -117,31 +121,29 @@ static int find_renamed(struct xlator *xl, struct call *call, const gfid_t *gfid
     return dht_is_absent(ret) ? -EEXIST : MIN(ret, 0);
 }
 
-static bool may_sync_with_change(const struct dht *dht, const struct subvol *subvol)
-{
-    const struct xlator *replicas = subvol_replicas(subvol);
-
-    return dht->count > 1 && subvol->has_extensions &&
-           !(replicas && replicas->type->children_hold == CHILDREN_HOLD_FRAGMENTS);
-}
-
-/* Returns 1 if the name is on disk already. Without the name's lock, bricks check the layout. */
+/* Returns 1 if the name is on disk or covered. Without the name's lock, bricks check the layout. */
 static int mkdir_hashed(struct making *making)
 {
     const struct dht_entry *entry = &making->entry;
     struct subvol *hashed = entry->hashed;
     const uint64_t connections = dht_connections(hashed);
     struct mkdir_args args = *making->in;
-    AUTO(dict) xdata = args.xdata = mkdir_request(args.xdata, making->layout, hashed->index);
+    AUTO(dict) xdata = mkdir_request(making->dht, args.xdata, making->layout, hashed->index);
+    const bool may_order = dht_may_order_with_change(making->dht, hashed);
 
-    if (!xdata ||
-        (may_sync_with_change(making->dht, hashed) && dict_set_int(xdata, SYNC_KEY, 1) < 0) ||
+    args.xdata = xdata;
+    if (!xdata || (may_order && dict_set_int(xdata, SYNC_KEY, 1) < 0) ||
+        (may_order && entry->layout->is_settled &&
+         dht_cover_request(hashed, xdata, COVER_KEY) < 0) ||
         (!entry->is_locked &&
          range_put(xdata, PARENT_LAYOUT_KEY, &entry->layout->range[hashed->index]) < 0))
         return -ENOMEM;
     const int ret = fop_mkdir(hashed->xl, making->call, &args, making->out);
-    if (ret < 0 || !dict_get(making->out->xdata, SYNC_KEY))
+    const bool is_covered = dict_get(making->out->xdata, COVER_KEY);
+    if (ret < 0 || (!is_covered && !dict_get(making->out->xdata, SYNC_KEY)))
         return MIN(ret, 0);
+    if (is_covered)
+        hashed->covers = connections;
     hashed->syncs_mkdir = connections;
     return 1;
 }
@@ -305,7 +307,7 @@ static int rmdir_others(struct dht *dht, struct call *call, const struct rmdir_a
     for (uint32_t i = 0; i < dht->count; i++)
         if (dht->subvol[i] != except)
             fop_rmdir_start(fan, i, dht->subvol[i]->xl,
-                            may_sync_with_change(dht, dht->subvol[i]) ? &synced : in);
+                            dht_may_order_with_change(dht, dht->subvol[i]) ? &synced : in);
     fanout_wait(fan);
     for (uint32_t i = 0; i < dht->count; i++) {
         struct fanout_leg *leg = &fan->leg[i];

@@ -56,24 +56,31 @@ static int guards_take(struct lockset *guards)
     return ret == 0 && guards->is_incomplete ? -ESTALE : ret;
 }
 
-/* A linkto file that leads nowhere is harmless, so it need not wait for the guard. The sync is sent
- * after both, because its reply confirms the name's lock. */
+/* A reply of the hashed subvolume must follow the guards, to confirm the name's lock. That is the
+ * linkto file's if no sync is likely to be needed. Otherwise it is the sync's, and the linkto file,
+ * which is harmless while it leads nowhere, need not wait for the guards. */
 static int prepare_linkto(const struct renaming *renaming, struct lockset *guards)
 {
     const struct dht_entry *from = renaming->from, *to = renaming->to;
     const uint64_t connections = dht_connections(to->hashed);
+    const bool guards_first = to->layout->is_settled && dht_expects_cover(to->hashed);
     struct lockset_request request;
 
-    lockset_request_begin(&request, guards, guards_take);
-    int ret = dht_linkto_create(renaming->call, to->hashed, to, &from->found.stat, from->cached);
-    const int guarded = lockset_request_end(&request);
-    if (ret == 0 && guarded < 0)
+    int guarded = guards_first ? guards_take(guards) : 0;
+    if (guarded < 0)
+        return guarded;
+    if (!guards_first)
+        lockset_request_begin(&request, guards, guards_take);
+    int ret = dht_linkto_cover(renaming->dht, renaming->call, to, &from->found.stat, from->cached);
+    if (!guards_first)
+        guarded = lockset_request_end(&request);
+    if (ret >= 0 && guarded < 0)
         dht_linkto_remove(renaming->call, to->hashed, to);
     if (guarded < 0)
         return guarded;
     if (ret < 0)
         return ret == -EEXIST ? -EAGAIN : ret;
-    return dht_sync_dir(to->hashed, to->parent, connections);
+    return guards_first && ret > 0 ? 0 : dht_sync_dir(to->hashed, to->parent, connections);
 }
 
 /* Takes the guards, and makes sure that lookups of the new name will find the file. */

@@ -184,7 +184,8 @@ static int index_init(struct xlator *xl)
     fcond_init(&index->keeper.changed);
     blames_init(&index->blames);
     records_init(&index->names);
-    index->base_dir = -1;
+    covers_init(&index->covers);
+    index->base_dir = index->covered.dir = -1;
     for (int i = 0; i < KINDS; i++)
         index->kinds[i].dir = -1;
     return 0;
@@ -217,6 +218,7 @@ static void open_kinds(void *arg)
     if (opening->ret < 0)
         return;
     index->shares_journal = shares_journal(index);
+    covers_recover(opening->xl);
     index_note_reboot(opening->xl);
 }
 
@@ -229,10 +231,17 @@ static int index_start(struct xlator *xl)
     return opening.ret < 0 ? opening.ret : keeper_start(xl);
 }
 
+static void index_stop(struct xlator *xl)
+{
+    keeper_stop(xl);
+    covers_stop(xl);
+}
+
 static void index_fini(struct xlator *xl)
 {
     struct index *index = xl->state;
 
+    covers_fini(xl);
     index_save_names(xl);
     records_fini(&index->names);
     for (int i = 0; i < KINDS; i++) {
@@ -269,9 +278,10 @@ const struct xlator_type xlator_features_index = {
     .children_max = 1,
     .init = index_init,
     .start = index_start,
-    .stop = keeper_stop,
+    .stop = index_stop,
     .fini = index_fini,
     .ask = index_ask,
+    .dump = covers_dump,
     .forget = index_forget,
     .fops = {
         .xattrop = index_xattrop,

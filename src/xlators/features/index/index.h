@@ -11,6 +11,7 @@
 #include "graph/fop_call.h"
 #include "xlators/features/index/batch.h"
 #include "xlators/features/index/blames.h"
+#include "xlators/features/index/covers.h"
 #include "xlators/features/index/names/records.h"
 
 enum kind_id {
@@ -57,6 +58,8 @@ struct index {
     struct keeper keeper;
     _Atomic bool owes_reboot_flags; /* until the brick gets its vote */
     struct name_records names;
+    struct covers covers;
+    struct kind covered; /* their marks */
     pthread_mutex_t leaving_mutex;
     struct json_t *leaving; /* ids of the bricks that are about to leave */
     int64_t leaving_epoch;  /* clients with a higher one may blame any brick */
@@ -149,6 +152,12 @@ must_check int leaving_lk(struct xlator *xl, struct call *call, const struct lk_
 void leaving_fini(struct index *index) nowait;
 
 /* reboot.c; on a worker, before the brick serves. */
+struct boot {
+    gfid_t host;
+    uint64_t mount;
+};
+
+must_check int boot_get(const struct index *index, struct boot *ret_boot);
 void index_note_reboot(struct xlator *xl);
 fop_ipc_fn index_ipc;
 

@@ -21,11 +21,6 @@ enum {
     FLAGGED_AT_START_MAX = 16, /* on a brick without a vote */
 };
 
-struct boot {
-    gfid_t host;
-    uint64_t mount;
-};
-
 /* Adds to the counters, and replaces them by the sums. */
 static int counters_add(struct xlator *xl, struct inode *inode, uint32_t counters[COUNTERS])
 {
@@ -82,7 +77,7 @@ static int entries_flag(struct xlator *xl)
     return error ?: reader.error ?: synced;
 }
 
-static int boot_get(const struct index *index, struct boot *ret_boot)
+int boot_get(const struct index *index, struct boot *ret_boot)
 {
     *ret_boot = (struct boot){ .mount = brick_mount_id(index->base_dir) };
     return boot_id_get(&ret_boot->host);

@@ -74,7 +74,8 @@ static int follow_write(struct session *session, struct call *call, const struct
 static void sync_parent(struct session *session, struct call call, enum fop op, const void *in,
                         void *out)
 {
-    const bool is_wanted = dict_get(*fop_args_xdata(op, in), SYNC_KEY);
+    const bool is_wanted = dict_get(*fop_args_xdata(op, in), SYNC_KEY) &&
+                           !dict_get(*fop_reply_xdata(op, out), COVER_KEY);
     AUTO(fd) fd = is_wanted ? fd_anonymous(fop_subject(op, in)) : NULL;
     const struct fsyncdir_args args = { .fd = fd };
     struct fsyncdir_reply synced = { 0 };

@@ -120,7 +120,7 @@ static int mark_done(struct dht *dht, const struct dir_view *view, struct layout
         struct range *range = &layout->range[i];
         if (range->start != used[i].start || range->stop != used[i].stop)
             return -EAGAIN;
-        if (dht->rebalance->is_local[i])
+        if (dht->rebalance->is_local[i] && range->commit != COMMIT_INTERRUPTED)
             range->commit = COMMIT_DONE;
         all_done &= range->commit == COMMIT_DONE || range->commit == dht->commit_hash;
     }

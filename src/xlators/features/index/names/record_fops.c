@@ -9,7 +9,7 @@ int index_change_name(struct xlator *xl, struct call *call, enum fop op, const v
                       void *reply)
 {
     struct index *index = xl->state;
-    const int ret = fop_call(first_child(xl), call, op, args, reply);
+    const int ret = covers_change_name(xl, call, op, args, reply);
 
     records_note_change(&index->names, call, op, args, reply, ret);
     return ret;
