@@ -473,6 +473,12 @@ static int climb_down(struct posix *posix, struct climb *climb, int *ret_fd)
         int next = env_openat2(fd >= 0 ? fd : base, climb->name[i],
                                O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0,
                                RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS);
+        struct stat st;
+        /* A power cut has left the handle, and a file has taken the name since. */
+        if (next == -ENOTDIR &&
+            env_fstatat(fd >= 0 ? fd : base, climb->name[i], &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+            !S_ISLNK(st.st_mode))
+            return -ENOENT;
         if (next < 0)
             return next == -ELOOP ? -ENOTDIR : next;
         if (fd >= 0)
