@@ -112,7 +112,7 @@ static const struct budget {
 } budgets[] = {
     { "create", create_file, 1.4, 0.05 },  { "move", move_file, 4.4, 0.2 },
     { "rename", rename_file, 6.4, 0.2 },   { "unlink", unlink_file, 5, 0.1 },
-    { "mkdir", make_directory, 2.5, 0.2 }, { "rmdir", remove_directory, 5.7, 1.2 },
+    { "mkdir", make_directory, 2.5, 0.2 }, { "rmdir", remove_directory, 5.8, 0.2 },
 };
 
 static void slow_down(uint64_t round_trip_ns, uint64_t flush_ns)

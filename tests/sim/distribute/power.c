@@ -409,37 +409,6 @@ static void move_directory_main(void *unused)
     is_busy = false;
 }
 
-/* Nor this. A part of the directory that returned alone would hide the files that have left it. */
-static void remove_directory_main(void *unused)
-{
-    const struct entry *dir = durable.list, *end = durable.list + durable.count;
-    struct mount mount;
-    char name[8];
-
-    (void)unused;
-    volume_mount(&mount, "");
-    AUTO(inode) root = inode_of(&mount, &gfid_root);
-    while (dir < end && !S_ISDIR(dir->stat.mode))
-        dir++;
-    for (const struct entry *entry = dir; entry < end; entry++) {
-        if (!gfid_equal(&entry->parent, &dir->stat.gfid))
-            continue;
-        AUTO(inode) parent = inode_of(&mount, &entry->parent);
-        snprintf(name, sizeof(name), "m%u", moves++);
-        may_lose_name(entry);
-        run(&mount, FOP_RENAME,
-            &(struct rename_args){
-                .oldparent = parent, .oldname = entry->name, .newparent = root, .newname = name });
-    }
-    if (dir < end) {
-        object_of(&dir->stat.gfid)->must_exist = false;
-        may_lose_name(dir);
-        is_calm = false;
-        remove_entry(&mount, dir);
-    }
-    is_busy = false;
-}
-
 /* Returns the new directory, or else its parent. */
 static gfid_t make_directory(struct mount *mount, const gfid_t *parent_gfid, const char *name)
 {
@@ -451,6 +420,84 @@ static gfid_t make_directory(struct mount *mount, const gfid_t *parent_gfid, con
     *object = (struct object){ .is_dir = true, .names_max = 1 };
     must(dict_get_gfid(xdata, "gfid-req", &object->gfid), "make a gfid");
     return run(mount, FOP_MKDIR, &args) < 0 ? *parent_gfid : object->gfid;
+}
+
+/* The client learns that the bricks leave tombstones. Returns a new directory. The root's marks
+ * must expire, or a power cut would unsettle it. */
+static gfid_t prepare_tombstones(struct mount *mount, struct inode *root)
+{
+    char name[8];
+
+    for (unsigned i = 0; i < 2 * NAMES; i++) {
+        AUTO(dict) xdata = gfid_request();
+        snprintf(name, sizeof(name), "t%u", i);
+        const struct mkdir_args args = {
+            .parent = root, .name = name, .mode = 0755, .xdata = xdata
+        };
+        must(run(mount, FOP_MKDIR, &args), "make a directory");
+        must(run(mount, FOP_RMDIR, &(struct rmdir_args){ .parent = root, .name = name }), "rmdir");
+    }
+    snprintf(name, sizeof(name), "m%u", moves++ % 10000);
+    const gfid_t gfid = make_directory(mount, &gfid_root, name);
+    env_sleep(25 * NS_PER_S);
+    for (unsigned i = 0; i < brick_count(); i++)
+        sim_disk_sync(FIRST_BRICK + i);
+    return gfid;
+}
+
+/* The end of the list if there is none. */
+static const struct entry *parent_of_a_file(void)
+{
+    const struct entry *dir = durable.list, *end = durable.list + durable.count;
+
+    for (; dir < end; dir++)
+        for (const struct entry *entry = dir; entry < end; entry++)
+            if (!S_ISDIR(entry->stat.mode) && gfid_equal(&entry->parent, &dir->stat.gfid))
+                return dir;
+    return end;
+}
+
+/* Nor this. A part of the directory that returned alone would hide the files that have left it. */
+static void remove_directory_main(void *unused)
+{
+    const struct entry *dir = durable.list, *end = durable.list + durable.count;
+    struct mount mount;
+    char name[8];
+
+    (void)unused;
+    volume_mount(&mount, "");
+    AUTO(inode) root = inode_of(&mount, &gfid_root);
+    const gfid_t refuge_gfid = runs_covered ? prepare_tombstones(&mount, root) : gfid_root;
+    AUTO(inode) refuge = inode_of(&mount, &refuge_gfid);
+    if (runs_covered)
+        dir = parent_of_a_file();
+    while (dir < end && !S_ISDIR(dir->stat.mode))
+        dir++;
+    for (const struct entry *entry = dir; entry < end; entry++) {
+        if (!gfid_equal(&entry->parent, &dir->stat.gfid))
+            continue;
+        AUTO(inode) parent = inode_of(&mount, &entry->parent);
+        snprintf(name, sizeof(name), "m%u", moves++);
+        may_lose_name(entry);
+        run(&mount, FOP_RENAME,
+            &(struct rename_args){
+                .oldparent = parent, .oldname = entry->name, .newparent = refuge, .newname = name });
+    }
+    if (dir < end) {
+        object_of(&dir->stat.gfid)->must_exist = false;
+        may_lose_name(dir);
+        is_calm = false;
+        remove_entry(&mount, dir);
+    }
+    if (runs_covered && !is_calm && chance(2)) { /* before the sync in the background */
+        is_calm = true;
+        cut_power();
+    }
+    if (dir < end && runs_covered && chance(3) == 0) {
+        AUTO(inode) parent = inode_of(&mount, &dir->parent);
+        create(&mount, dir, parent); /* it must not hide a part that returns */
+    }
+    is_busy = false;
 }
 
 /* Moves the files that are on disk to covered names: in old directories, in new ones, and in one
@@ -567,7 +614,7 @@ static void run_faulty_client(void)
 static void run_directory_remover(void)
 {
     client_survives = chance(2);
-    requests_left = 1 + chance(8 * brick_count());
+    requests_left = 1 + chance((runs_covered ? 16 : 8) * brick_count());
     run_client(remove_directory_main, 0);
     is_calm = true;
 }
@@ -601,7 +648,7 @@ static void story(void)
         run_verifier(false);
         for (unsigned i = 0; i < brick_count(); i++)
             sim_disk_sync(FIRST_BRICK + i);
-        if (world_seed % 3 == 0 && round == 1)
+        if (runs_covered ? round > 0 && chance(2) : world_seed % 3 == 0 && round == 1)
             run_directory_remover();
         else if (runs_covered)
             run_scatterer();

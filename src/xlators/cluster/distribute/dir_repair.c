@@ -221,6 +221,28 @@ void dht_dir_vacate(struct dht *dht, const struct dht_entry *entry)
     }
 }
 
+/* A linkto file may be all that leads to the directory, so bricks replace it in one step. */
+static int mkdir_over_linkto(const struct dht *dht, struct call *call, struct subvol *subvol,
+                             const struct dht_entry *entry, const struct mkdir_args *plain)
+{
+    AUTO(dict) xdata = dict_copy(plain->xdata);
+    struct mkdir_args args = *plain;
+    struct call admin = dht_admin();
+
+    args.xdata = xdata;
+    if (!xdata || dict_set_int(xdata, "force-replace", 1) < 0 ||
+        dict_set_int(xdata, TOMBSTONE_KEY, 1) < 0 ||
+        dht_cover_request(subvol, xdata, COVER_KEY) < 0)
+        return -ENOMEM;
+    const int ret = subvol == entry->hashed && dht_may_order_with_change(dht, subvol)
+                        ? dht_run(subvol->xl, &admin, FOP_MKDIR, &args)
+                        : -EEXIST;
+    if (ret != -EEXIST)
+        return ret;
+    dht_linkto_remove(call, subvol, entry);
+    return dht_run(subvol->xl, &admin, FOP_MKDIR, plain);
+}
+
 /* The layout comes last, from dht_layout_repair, which also copies the attributes. */
 static int create_missing(struct dht *dht, struct call *call, struct subvol *subvol,
                           const struct dht_entry *entry, const struct dir_view *view,
@@ -240,9 +262,12 @@ static int create_missing(struct dht *dht, struct call *call, struct subvol *sub
         dict_set_str(xdata, DHT_INTERNAL_KEY, "yes") < 0)
         return -ENOMEM;
     const bool has_other_dir = other->ret >= 0 && S_ISDIR(other->reply.lookup.stat.mode);
-    if (other->ret >= 0 && !has_other_dir)
-        dht_linkto_remove(call, subvol, entry);
+    const bool has_file = other->ret >= 0 && !has_other_dir;
     int ret = dht_run(subvol->xl, &admin, FOP_LOOKUP, &by_gfid);
+    if (has_file && dht_is_absent(ret))
+        return mkdir_over_linkto(dht, call, subvol, entry, &args);
+    if (has_file && ret == 0)
+        dht_linkto_remove(call, subvol, entry);
     if (ret == 0) /* this replaces the other directory in the same step */
         return finish_rename(dht, subvol, entry, view->inode, fence);
     if (has_other_dir)

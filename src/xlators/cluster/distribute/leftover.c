@@ -24,8 +24,10 @@ static void sync_and_remove(struct dht *dht, struct call *call, const struct dht
                             struct inode *dir)
 {
     assert(entry->is_locked && entry->has_linkto);
-    if (dht_sync_dir(entry->cached, dir, dht_connections(entry->cached)) == 0 &&
-        dht_all_connections(dht) == entry->connections)
+    const int ret = entry->cached
+                        ? dht_sync_dir(entry->cached, dir, dht_connections(entry->cached))
+                        : dht_sync_dir_everywhere(dht, dir, entry->hashed, entry->connections);
+    if (ret == 0 && dht_all_connections(dht) == entry->connections)
         dht_linkto_remove(call, entry->hashed, entry);
 }
 

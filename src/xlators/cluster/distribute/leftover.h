@@ -15,8 +15,8 @@ enum {
     LEFTOVERS_MAX = 16 /* at once; the next operation waits for one of them */
 };
 
-/* Syncs `dir` where the file was, and removes the linkto file. It may take the name's lock out of
- * `locks`. */
+/* Syncs `dir` where the file was, or without entry->cached on all other subvolumes, and removes
+ * the linkto file. It may take the name's lock out of `locks`. */
 void dht_leftover_remove(struct dht *dht, struct call *call, struct lockset *locks,
                          const struct dht_entry *entry, struct inode *dir);
 /* Waits for the removals that this client has begun: of that name, or with NULL of any. */

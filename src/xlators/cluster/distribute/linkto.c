@@ -184,6 +184,8 @@ int dht_linkto_repair(struct dht *dht, struct call *call, struct dht_entry *entr
     int ret = 0;
 
     assert(entry->is_locked);
+    if (has_linkto && dht_entry_is_dir(entry))
+        return 0; /* the directory's repair replaces it in one step */
     quiet.times = 0;
     if (has_linkto && !is_right) /* the file that it led to must not return after a power cut */
         ret = dht_sync_dir_everywhere(dht, entry->parent, NULL, entry->connections);

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* MKDIR and RMDIR. The hashed subvolume decides whether a directory exists, so it is the first to
  * get it and the last to lose it: a part without it would be hidden. That holds on disk too, unless
- * the name is covered (durable.h). */
+ * the name is covered or has a tombstone (docs/spec/mortar-covered-names.md). */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "xlators/cluster/distribute/directory.h"
 #include "xlators/cluster/distribute/durable.h"
+#include "xlators/cluster/distribute/leftover.h"
 
 /* One attempt to make a directory. */
 struct making {
@@ -292,10 +293,10 @@ static bool restore_parts(struct dht *dht, struct call *call, const struct dht_e
     return true;
 }
 
-/* Removes the directory from all subvolumes but one, durably. Bricks that can do so sync with the
- * RMDIR. A part that is missing may be so only in memory, and needs the sync too. */
+/* Removes the directory from all subvolumes but one, durably if `syncs`. Bricks that can do so sync
+ * with the RMDIR. A part that is missing may be so only in memory, and needs the sync too. */
 static int rmdir_others(struct dht *dht, struct call *call, const struct rmdir_args *in,
-                        const struct subvol *except, uint64_t connections)
+                        const struct subvol *except, uint64_t connections, bool syncs)
 {
     struct rmdir_args synced = *in;
     AUTO(dict) xdata = synced.xdata = dict_copy(in->xdata);
@@ -307,7 +308,7 @@ static int rmdir_others(struct dht *dht, struct call *call, const struct rmdir_a
     for (uint32_t i = 0; i < dht->count; i++)
         if (dht->subvol[i] != except)
             fop_rmdir_start(fan, i, dht->subvol[i]->xl,
-                            dht_may_order_with_change(dht, dht->subvol[i]) ? &synced : in);
+                            syncs && dht_may_order_with_change(dht, dht->subvol[i]) ? &synced : in);
     fanout_wait(fan);
     for (uint32_t i = 0; i < dht->count; i++) {
         struct fanout_leg *leg = &fan->leg[i];
@@ -316,9 +317,45 @@ static int rmdir_others(struct dht *dht, struct call *call, const struct rmdir_a
             leg->ret = 0;
     }
     const int ret = dht_first_error(fan);
-    if (ret < 0 || (is_synced && dht_all_connections(dht) == connections))
+    if (ret < 0 || !syncs || (is_synced && dht_all_connections(dht) == connections))
         return ret;
     return dht_sync_dir_everywhere(dht, in->parent, except, connections);
+}
+
+/* Daemons take further locks, and so could not leave the tombstone's removal for later. */
+static bool may_leave_tombstone(const struct dht *dht, const struct call *call,
+                                const struct dht_entry *entry)
+{
+    return call->pid >= 0 && entry->cached == entry->hashed && dht->count > 1 &&
+           dht_expects_cover(entry->hashed);
+}
+
+/* Removes the last part. With a tombstone the others need not be gone from the disks yet, because
+ * that linkto file makes lookups of the name ask all subvolumes. */
+static int rmdir_last(struct dht *dht, struct call *call, const struct dht_entry *entry,
+                      const struct rmdir_args *in, struct rmdir_reply *out, bool leaves_tombstone)
+{
+    struct subvol *last = entry->cached;
+    const struct subvol *other = dht->subvol[(last->index + 1) % dht->count];
+    const uint64_t connections = dht_connections(last);
+    struct rmdir_args args = *in;
+    AUTO(dict) xdata = dict_copy(in->xdata);
+    gfid_t gfid;
+
+    if (!dht_may_order_with_change(dht, last))
+        return fop_rmdir(last->xl, call, in, out);
+    gfid_generate(&gfid);
+    args.xdata = xdata;
+    if (!xdata || dht_cover_request(last, xdata, COVER_KEY) < 0 ||
+        (leaves_tombstone && (dict_set_str(xdata, TOMBSTONE_KEY, other->xl->name) < 0 ||
+                              dict_set_gfid(xdata, DHT_GFID_KEY, &gfid) < 0)))
+        return -ENOMEM;
+    const int ret = fop_rmdir(last->xl, call, &args, out);
+    if (ret >= 0)
+        last->covers = dict_get(out->xdata, COVER_KEY) ? connections : 0;
+    if (leaves_tombstone && (ret >= 0 ? !dict_get(out->xdata, COVER_KEY) : ret == -ENOTCONN))
+        (void)!dht_sync_dir_everywhere(dht, in->parent, last, entry->connections); /* it is late */
+    return ret;
 }
 
 /* peek: NULL if the directory has been checked. Otherwise nothing is removed unless it is empty. */
@@ -338,12 +375,18 @@ static int rmdir_locked(struct dht *dht, struct call *call, const struct rmdir_a
         return -EAGAIN;
     }
     uint64_t connections = dht_all_connections(dht);
-    ret = rmdir_others(dht, call, in, entry.cached, connections);
+    const bool leaves_tombstone = may_leave_tombstone(dht, call, &entry);
+    ret = rmdir_others(dht, call, in, entry.cached, connections, !leaves_tombstone);
     if (ret == 0)
-        ret = fop_rmdir(entry.cached->xl, call, in, out);
+        ret = rmdir_last(dht, call, &entry, in, out, leaves_tombstone);
     if (ret >= 0 && dht_all_connections(dht) != connections && restore_parts(dht, call, &entry)) {
         rmdir_reply_fini(out);
         return -EAGAIN;
+    }
+    if (ret >= 0 && leaves_tombstone) {
+        entry.cached = NULL;
+        entry.has_linkto = true;
+        dht_leftover_remove(dht, call, &locks, &entry, in->parent);
     }
     if (ret >= 0)
         lockset_release_later(dht, &locks, call);

@@ -435,7 +435,7 @@ static int apply(struct txn *txn, enum fop op, const void *args, void *reply)
     txn->applied = legs_succeeded(fan);
     if (txn->reply_key)
         txn->with_key = legs_keep_unanimous(&txn->rep->cluster, fan, txn->reply_key);
-    if (op == FOP_MKDIR || op == FOP_MKNOD)
+    if (op == FOP_MKDIR || op == FOP_MKNOD || op == FOP_RMDIR)
         (void)legs_keep_unanimous(&txn->rep->cluster, fan, COVER_KEY);
     txn->is_contested = is_contested(txn, fan, op, args);
     if (txn->is_contested) {

@@ -5,6 +5,7 @@
  * power cut keeps either the mark or those names, and its removal needs no sync. */
 #include <endian.h>
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "brick/dir_reader.h"
@@ -29,6 +30,8 @@ void covers_init(struct covers *covers)
     pthread_mutex_init(&covers->files, NULL);
     pthread_mutex_init(&covers->mutex, NULL);
     fcond_init(&covers->changed);
+    for (unsigned i = 0; i < NAME_STRIPES; i++)
+        frwlock_init(&covers->names[i]);
     covers->dirs = map_of(sizeof(struct covered_dir));
 }
 
@@ -71,19 +74,45 @@ static int remember(struct covers *covers, const gfid_t *gfid)
     return dir ? 0 : -ENOMEM;
 }
 
+static int folder_prepare_locked(struct xlator *xl, bool is_replica)
+{
+    struct index *index = xl->state;
+    const bool is_new = !index->covers.is_open;
+    const int ret = is_new ? folder_open_locked(xl) : 0;
+
+    return ret == 0 && (is_new || is_replica != index->covers.is_replica)
+               ? origin_store_locked(index, is_replica)
+               : ret;
+}
+
 int cover_mark(struct xlator *xl, const gfid_t *gfid, bool is_replica)
 {
     struct index *index = xl->state;
-    struct covers *covers = &index->covers;
 
-    HOLD(&covers->files);
-    const bool is_new = !covers->is_open;
-    int ret = is_new ? folder_open_locked(xl) : 0;
-    if (ret == 0 && (is_new || is_replica != covers->is_replica))
-        ret = origin_store_locked(index, is_replica);
-    if (ret < 0 || is_marked(covers, gfid))
+    HOLD(&index->covers.files);
+    const int ret = folder_prepare_locked(xl, is_replica);
+    if (ret < 0 || is_marked(&index->covers, gfid))
         return ret;
-    return kind_link(xl, &index->covered, gfid) ?: remember(covers, gfid);
+    return kind_link(xl, &index->covered, gfid) ?: remember(&index->covers, gfid);
+}
+
+int cover_guard(struct xlator *xl, const gfid_t *gfid, bool is_replica,
+                char ret_name[GUARD_NAME_SIZE])
+{
+    struct index *index = xl->state;
+    char text[UUID_TEXT_SIZE];
+
+    snprintf(ret_name, GUARD_NAME_SIZE, "%s.%llu", gfid_format(gfid, text),
+             (unsigned long long)++index->covers.guards);
+    HOLD(&index->covers.files);
+    return folder_prepare_locked(xl, is_replica)
+               ?: kind_link_at(xl, &index->covered, index->covered.dir, ret_name);
+}
+
+void cover_unguard(struct xlator *xl, const char *name)
+{
+    /* One that stays only unsettles the directory once. */
+    (void)!env_unlinkat(((const struct index *)xl->state)->covered.dir, name, 0);
 }
 
 static bool forget_oldest(struct covers *covers, uint64_t before_ns, gfid_t *ret_gfid)
@@ -182,7 +211,9 @@ static int marks_clear(struct xlator *xl, const struct marks_origin *origin, boo
     gfid_t gfid;
 
     for (const struct dirent64 *entry; (entry = dir_reader_next(&reader));) {
-        int ret = has_rebooted && gfid_parse(entry->d_name, &gfid) == 0
+        char text[UUID_TEXT_SIZE];
+        const bool is_guard = snprintf(text, sizeof(text), "%s", entry->d_name) >= UUID_TEXT_SIZE;
+        int ret = (has_rebooted || is_guard) && gfid_parse(text, &gfid) == 0
                       ? unsettle(xl, &gfid, origin->is_replica)
                       : 0;
         if (ret == 0)

@@ -13,6 +13,8 @@
 enum {
     COVERS_MAX = 4096,    /* marked directories; then the least recently used loses its mark */
     REMOVAL_SLOTS = 8192, /* names that share one only cost a sync */
+    NAME_STRIPES = 32,
+    GUARD_NAME_SIZE = 64,
 };
 
 struct removal_slot {
@@ -25,6 +27,8 @@ struct covers {
     bool is_open;          /* the directory of the marks */
     bool is_replica;       /* as recorded there */
     _Atomic bool is_usable;
+    _Atomic uint64_t guards;            /* numbers them */
+    struct frwlock names[NAME_STRIPES]; /* creations share one; a tombstone's steps have it alone */
 
     pthread_mutex_t mutex; /* the rest */
     struct map dirs;       /* struct covered_dir by gfid, the least recently used first */
@@ -44,8 +48,12 @@ void covers_dump(struct xlator *xl, struct dump *dump);
 void covers_init(struct covers *covers) nowait;
 /* Before the brick serves: unsettles the directories that were marked before a reboot. */
 void covers_recover(struct xlator *xl);
-/* These return with `files` unlocked. A new mark is not on disk yet. */
+/* A new mark is not on disk yet. */
 must_check int cover_mark(struct xlator *xl, const gfid_t *gfid, bool is_replica);
+/* A guard is a mark around two steps. It unsettles the directory at any start, also in this boot. */
+must_check int cover_guard(struct xlator *xl, const gfid_t *gfid, bool is_replica,
+                           char ret_name[GUARD_NAME_SIZE]);
+void cover_unguard(struct xlator *xl, const char *name);
 /* Removes the marks that were last used before that time, and those beyond COVERS_MAX. */
 void covers_expire(struct xlator *xl, uint64_t before_ns);
 

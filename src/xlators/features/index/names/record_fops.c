@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Where features/index meets the records: operations that change names, its start and its end. */
+#include <errno.h>
 #include <string.h>
 
 #include "core/env.h"
+#include "fop/fop_codec.h"
+#include "fop/keys.h"
 #include "xlators/features/index/index.h"
 
 int index_change_name(struct xlator *xl, struct call *call, enum fop op, const void *args,
@@ -10,8 +13,9 @@ int index_change_name(struct xlator *xl, struct call *call, enum fop op, const v
 {
     struct index *index = xl->state;
     const int ret = covers_change_name(xl, call, op, args, reply);
+    const bool is_unknown = op == FOP_RMDIR && dict_get(*fop_args_xdata(op, args), TOMBSTONE_KEY);
 
-    records_note_change(&index->names, call, op, args, reply, ret);
+    records_note_change(&index->names, call, op, args, reply, is_unknown ? -EINPROGRESS : ret);
     return ret;
 }
 
