@@ -112,6 +112,7 @@ static int agent_serve(struct secondary *secondary)
         return fail_with("Out of memory");
     secondary->agent.graph = secondary->client.graph;
     secondary->agent.link = &secondary->link;
+    secondary->agent.may_join = true;
     secondary->agent.grant = grant_ask;
     secondary->agent.ask = point_ask;
     secondary->agent.promotion = promotion_of(reply);
@@ -134,6 +135,15 @@ static void agent_fiber(void *arg)
 {
     (void)!fiber_start("log rotation", rotations_follow, NULL); /* else it keeps its log file */
     _exit(agent_serve(arg));
+}
+
+static void join_fiber(void *arg)
+{
+    const struct secondary *secondary = arg;
+    gfid_t token;
+
+    _exit(gfid_parse(env_variable("SSH_ORIGINAL_COMMAND") + strlen(GEO_JOIN_COMMAND), &token) < 0 ||
+          joining_relay(&secondary->agent.primary, &token) < 0);
 }
 
 static void probe_fiber(void *arg)
@@ -284,7 +294,10 @@ static int secondary_main(int argc, char **argv)
     const bool revokes = strcmp(verb, "revoke") == 0 || (serves && strcmp(wish, GEO_REVOKE) == 0);
     const bool adds_keys = strcmp(verb, "add-keys") == 0 ||
                            (serves && strcmp(wish, GEO_ADD_KEYS) == 0);
-    void (*const serve)(void *) = strcmp(wish, GEO_PROBE) == 0 ? probe_fiber : agent_fiber;
+    const bool joins = strncmp(wish, GEO_JOIN_COMMAND, strlen(GEO_JOIN_COMMAND)) == 0;
+    void (*const serve)(void *) = joins                          ? join_fiber
+                                  : strcmp(wish, GEO_PROBE) == 0 ? probe_fiber
+                                                                 : agent_fiber;
 
     if (!secondary_parse(&secondary, argc, argv) ||
         (!authorizes && !serves && !revokes && !adds_keys))

@@ -191,8 +191,8 @@ int link_start(struct link *link)
     return fgroup_start(&link->reader, "replies", replies_take, link);
 }
 
-int link_call(struct link *link, enum geo_op op, const struct geo_message *request,
-              struct geo_message *reply)
+static int call_on(struct link *link, enum geo_op op, const struct geo_message *request,
+                   struct geo_message *reply)
 {
     const uint32_t id = ++link->last_id;
 
@@ -211,5 +211,32 @@ int link_call(struct link *link, enum geo_op op, const struct geo_message *reque
         map_remove(&link->calls, pending);
     }
     budget_give(&link->places, 1);
+    return ret;
+}
+
+static struct link *least_busy(struct link *link)
+{
+    struct link *best = link;
+
+    for (unsigned i = 0; i < LINK_SIDES_MAX && !link->is_broken; i++)
+        if (link->sides[i] && link->sides[i]->calling_bytes < best->calling_bytes)
+            best = link->sides[i];
+    return best;
+}
+
+int link_call(struct link *link, enum geo_op op, const struct geo_message *request,
+              struct geo_message *reply)
+{
+    struct link *chosen = op == GEO_WRITE ? least_busy(link) : link;
+    const uint64_t began_ns = env_now_ns();
+
+    chosen->calling_bytes += request->bytes;
+    chosen->callers++;
+    const int ret = call_on(chosen, op, request, reply);
+    chosen->callers--;
+    chosen->calling_bytes -= request->bytes;
+    link->is_broken |= chosen->is_broken;
+    if (ret == 0)
+        link->round_trip_ns = MIN(link->round_trip_ns ?: UINT64_MAX, env_now_ns() - began_ns);
     return ret;
 }

@@ -17,6 +17,13 @@ void budget_init(struct budget *budget, uint64_t amount) nowait;
 void budget_take(struct budget *budget, uint64_t amount);
 void budget_give(struct budget *budget, uint64_t amount) nowait;
 
+/* What a further ssh session asks for, before the agent's token. */
+#define GEO_JOIN_COMMAND "gsyncd join "
+
+enum {
+    LINK_SIDES_MAX = 3
+};
+
 struct link {
     int in, out;             /* nonblocking; the same one is a socket */
     uint64_t bytes_per_s;    /* of what is sent; 0: no limit */
@@ -32,6 +39,9 @@ struct link {
     uint32_t last_id;
     struct budget places;
     struct fgroup reader;
+    uint64_t callers, calling_bytes;    /* its running calls, and their data */
+    uint64_t round_trip_ns;             /* of its fastest call; 0: there was none */
+    struct link *sides[LINK_SIDES_MAX]; /* to the same agent, for WRITEs; each may be NULL */
 };
 
 void link_init(struct link *link, int in, int out) nowait;

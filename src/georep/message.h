@@ -34,6 +34,7 @@ enum geo_op {
     GEO_FINISH,
     GEO_POINT,
     GEO_CHANGES,
+    GEO_JOIN,
     GEO_OPS_END,
 };
 

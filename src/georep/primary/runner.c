@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "georep/primary/runner.h"
 
-#include <fcntl.h>
-#include <signal.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 
 #include "core/env.h"
 #include "core/process.h"
@@ -24,7 +21,6 @@ enum {
     PING_MS = 10000,
     SILENCE_S = 180,
     KEEP_LEAD_S = 600,
-    PIPE_BYTES = 1 << 20,
 };
 
 static void pause_for(const struct runner *runner, unsigned ms)
@@ -95,55 +91,23 @@ static void host_skip(struct runner *runner)
         json_array_remove(runner->hosts, 0);
 }
 
-static int ssh_spawn(struct runner *runner, struct process_program program)
-{
-    json_auto_t *words = geo_ssh_words(runner->session, host_of(runner), GSYNCD_VERB);
-    AUTO_FREE char **argv = geo_argv(words);
-
-    program.words = argv;
-    return argv ? process_spawn(&program, &runner->ssh) : -ENOMEM;
-}
-
 static int ssh_open(struct runner *runner, int errors)
 {
-    int down[2] = { -1, -1 }, up[2] = { -1, -1 };
-    int ret = pipe2(down, O_CLOEXEC) < 0 || pipe2(up, O_CLOEXEC) < 0 ||
-                      fcntl(down[1], F_SETFL, O_NONBLOCK) < 0 ||
-                      fcntl(up[0], F_SETFL, O_NONBLOCK) < 0
-                  ? -errno
-                  : 0;
-    AUTO_FD input = down[0];
-    AUTO_FD output = up[1];
+    struct link *link = &runner->ssh.link;
+    const int ret = ssh_link_open(&runner->ssh, runner->session, host_of(runner), GSYNCD_VERB,
+                                  errors);
 
-    link_init(&runner->link, up[0], down[1]);
-    runner->link.bytes_per_s = strtoull(setting(runner, "bandwidth_limit"), NULL, 10) << 10;
-    if (runner->link.bytes_per_s) /* a chunk must pass before the link counts as silent */
-        runner->link.bytes_per_s = MAX(runner->link.bytes_per_s, 16u << 10);
-    if (ret < 0)
-        return ret;
-    (void)fcntl(down[1], F_SETPIPE_SZ, PIPE_BYTES); /* a small one is only slower */
-    return ssh_spawn(runner, (struct process_program){ .input = input,
-                                                       .output = output,
-                                                       .errors = errors,
-                                                       .leads_session = true })
-               ?: link_start(&runner->link);
+    link->bytes_per_s = strtoull(setting(runner, "bandwidth_limit"), NULL, 10) << 10;
+    if (link->bytes_per_s) /* a chunk must pass before the link counts as silent */
+        link->bytes_per_s = MAX(link->bytes_per_s, 16u << 10);
+    return ret;
 }
 
-static void ssh_kill(const struct runner *runner)
+static void link_widen(void *arg)
 {
-    if (runner->ssh > 0)
-        kill(-runner->ssh, SIGKILL);
-}
+    struct runner *runner = arg;
 
-static void ssh_close(struct runner *runner)
-{
-    ssh_kill(runner);
-    while (runner->ssh > 0 && waitpid(runner->ssh, NULL, WNOHANG) == 0)
-        env_sleep(NS_PER_MS);
-    runner->ssh = 0;
-    link_fini(&runner->link);
-    env_close(runner->link.in);
-    env_close(runner->link.out);
+    ssh_link_widen(&runner->ssh, runner->session, host_of(runner));
 }
 
 static void ping_send(void *arg)
@@ -157,13 +121,13 @@ static void link_watch(void *arg)
     struct fgroup pings;
 
     fgroup_init(&pings, 0);
-    for (unsigned ms = 1; !runner->link.is_broken; ms += POLL_MS) {
+    for (unsigned ms = 1; !runner->ssh.link.is_broken; ms += POLL_MS) {
         env_sleep(POLL_MS * NS_PER_MS);
-        if (runner->is_ending || env_now_ns() - runner->link.heard_ns > SILENCE_S * NS_PER_S ||
+        if (runner->is_ending || env_now_ns() - runner->ssh.link.heard_ns > SILENCE_S * NS_PER_S ||
             (ms % ROUND_MS < POLL_MS && runner->sync.frozen.before &&
              points_lack_room(&runner->points)))
-            ssh_kill(runner);
-        else if (ms > PING_MS && fgroup_start(&pings, "ping", ping_send, &runner->link) == 0)
+            ssh_link_kill(&runner->ssh);
+        else if (ms > PING_MS && fgroup_start(&pings, "ping", ping_send, &runner->ssh.link) == 0)
             ms = 0;
     }
     fgroup_wait(&pings, NULL, NULL);
@@ -214,7 +178,7 @@ static int rounds_run(struct runner *runner)
         runner->points.wanted_s = sync->must_commit
                                       ? MAX(runner->checkpoint_s, runner->checkpoint_seen_s)
                                       : 0;
-        ret = runner->link.is_broken ? -ECONNRESET : points_step(&runner->points);
+        ret = runner->ssh.link.is_broken ? -ECONNRESET : points_step(&runner->points);
         if (sync->lacks_records)
             runner->checkpoint_done_s = 0;
         if (ret < 0)
@@ -248,7 +212,7 @@ static unsigned retry_ms_after(const struct runner *runner)
 /* An agent without this operation would also give a file its name before its data. */
 static int agent_check(struct runner *runner)
 {
-    const int ret = link_call(&runner->link, GEO_POINT, &(struct geo_message){ 0 }, NULL);
+    const int ret = link_call(&runner->ssh.link, GEO_POINT, &(struct geo_message){ 0 }, NULL);
 
     return ret == -EOPNOTSUPP ? -EPROTONOSUPPORT : 0;
 }
@@ -261,6 +225,7 @@ static void work(struct runner *runner)
     fgroup_init(&watcher, 0);
     int ret = ssh_open(runner, MAX(errors, 0))
                   ?: fgroup_start(&watcher, "watch", link_watch, runner)
+                  ?: fgroup_start(&watcher, "widen", link_widen, runner)
                   ?: sync_connect(&runner->sync) ?: agent_check(runner) ?: rounds_run(runner);
     if (ret == -ECONNRESET)
         pause_for(runner, 4 * POLL_MS); /* for ssh to say why */
@@ -270,11 +235,11 @@ static void work(struct runner *runner)
     }
     runner->retry_ms = retry_ms_after(runner);
     runner->status = "Faulty";
-    runner->link.is_broken = true;
-    ssh_kill(runner);
+    runner->ssh.link.is_broken = true;
+    ssh_link_kill(&runner->ssh);
     fgroup_wait(&watcher, NULL, NULL);
     fgroup_fini(&watcher);
-    ssh_close(runner);
+    ssh_link_close(&runner->ssh);
     if (points_make_room(&runner->points))
         snprintf(runner->error, sizeof(runner->error), "The primary needed its snapshot's space");
     else if (!runner->is_ending && strstr(runner->error, GEO_PROMOTED_SINCE))
@@ -382,7 +347,7 @@ int runner_start(struct runner *runner)
     runner->retry_ms = RETRY_MS;
     runner->hosts = geo_hosts(runner->session);
     sync->graph = runner->graph;
-    sync->link = &runner->link;
+    sync->link = &runner->ssh.link;
     sync->name = field_text(runner->session, "name");
     sync->store = state_store;
     sync->settings = (struct sync_settings){
@@ -416,7 +381,7 @@ void runner_set_checkpoint(struct runner *runner, int64_t checkpoint_s)
 void runner_end(struct runner *runner)
 {
     runner->is_ending = true;
-    ssh_kill(runner);
+    ssh_link_kill(&runner->ssh);
 }
 
 void runner_fini(struct runner *runner)

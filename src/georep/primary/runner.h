@@ -4,6 +4,7 @@
 #pragma once
 
 #include "georep/points/points.h"
+#include "georep/primary/ssh_link.h"
 
 enum {
     RUNNER_ERROR_SIZE = FEED_WHY_SIZE
@@ -24,9 +25,8 @@ struct runner {
     int64_t checkpoint_seen_s, checkpoint_done_s;
     struct sync sync;
     struct points points;
-    struct link link;
+    struct ssh_link ssh;
     unsigned retry_ms;
-    pid_t ssh;     /* 0: there is none */
     json_t *hosts; /* of the secondary; the first is in use */
 };
 

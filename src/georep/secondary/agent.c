@@ -462,9 +462,24 @@ static int serve_ping(struct agent *agent, const struct geo_message *in, struct 
 
 struct request {
     struct agent *agent;
+    struct link *link;
     uint32_t id, op;
     struct geo_message in;
 };
+
+static void requests_take(void *arg, struct link *link);
+
+static int serve_join(struct agent *agent, const struct geo_message *in, struct geo_message *out)
+{
+    struct joining *joining = &agent->joining;
+
+    (void)in;
+    if (!agent->may_join || joining->is_closing || !gfid_is_null(&joining->token))
+        return -EOPNOTSUPP;
+    const int ret = joining_open(joining, &agent->primary, requests_take, agent);
+    out->stat.gfid = joining->token;
+    return ret;
+}
 
 static bool is_private(const struct geo_message *in)
 {
@@ -479,7 +494,7 @@ static void request_serve(void *arg)
         [GEO_STAT] = agent_stat,       [GEO_LIST] = agent_list,     [GEO_PLACE] = agent_place,
         [GEO_REMOVE] = agent_remove,   [GEO_SUMS] = agent_sums,     [GEO_WRITE] = agent_write,
         [GEO_BEGIN] = agent_begin,     [GEO_FINISH] = agent_finish, [GEO_POINT] = agent_point,
-        [GEO_CHANGES] = agent_changes,
+        [GEO_CHANGES] = agent_changes, [GEO_JOIN] = serve_join,
     };
     AUTO_FREE struct request *request = arg;
     struct agent *agent = request->agent;
@@ -495,7 +510,7 @@ static void request_serve(void *arg)
     if (agent->is_open && request->op <= GEO_COMMIT)
         out.flags |= GEO_IS_OPEN;
     /* The end of the stream stops the reader. */
-    (void)!link_send(agent->link, request->id, (uint32_t)-MIN(ret, 0), &out);
+    (void)!link_send(request->link, request->id, (uint32_t)-MIN(ret, 0), &out);
     budget_give(&agent->bytes, request->in.bytes);
     geo_message_fini(&request->in);
 }
@@ -521,30 +536,37 @@ static void agent_init(struct agent *agent)
     agent->is_fenced = permit_renew(agent) < 0;
 }
 
-void agent_run(struct agent *agent)
+static void requests_take(void *arg, struct link *link)
 {
-    struct fgroup requests, keeper;
+    struct agent *agent = arg;
 
-    agent_init(agent);
-    fgroup_init(&requests, GEO_REQUESTS_MAX);
-    fgroup_init(&keeper, 0);
-    int ret = fgroup_start(&keeper, "permit", permit_keep, agent);
-    while (ret == 0) {
+    for (int ret = 0; ret == 0;) {
         struct request *request = calloc(1, sizeof(*request));
-        ret = request ? link_receive(agent->link, &request->id, &request->op, &request->in)
-                      : -ENOMEM;
+        ret = request ? link_receive(link, &request->id, &request->op, &request->in) : -ENOMEM;
         if (ret == 0) {
             request->agent = agent;
+            request->link = link;
             budget_take(&agent->bytes, request->in.bytes);
-            ret = fgroup_start(&requests, "request", request_serve, request);
+            ret = fgroup_start(&agent->requests, "request", request_serve, request);
         }
-        if (ret < 0 && request)
-            geo_message_fini(&request->in);
         if (ret < 0)
             free(request);
     }
+}
+
+void agent_run(struct agent *agent)
+{
+    struct fgroup keeper;
+
+    agent_init(agent);
+    fgroup_init(&agent->requests, GEO_REQUESTS_MAX);
+    fgroup_init(&keeper, 0);
+    if (fgroup_start(&keeper, "permit", permit_keep, agent) == 0)
+        requests_take(agent, agent->link);
     agent->is_over = true;
-    fgroup_wait(&requests, NULL, NULL);
+    joining_stop(&agent->joining);
+    fgroup_wait(&agent->requests, NULL, NULL);
+    joining_close(&agent->joining);
     fgroup_wait(&keeper, NULL, NULL);
     agent_listings_free(agent);
     changes_free(TAKE(agent->changes));
@@ -554,6 +576,6 @@ void agent_run(struct agent *agent)
         agent->mark.owner = gfid_null;
         (void)!mark_store(agent, &agent->mark); /* the next agent then waits a little */
     }
-    fgroup_fini(&requests);
+    fgroup_fini(&agent->requests);
     fgroup_fini(&keeper);
 }

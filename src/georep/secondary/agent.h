@@ -7,6 +7,7 @@
 
 #include "fop/keys.h"
 #include "georep/link.h"
+#include "georep/secondary/joining.h"
 #include "journal/feed.h"
 #include "journal/tree.h"
 
@@ -47,7 +48,8 @@ struct agent {
     /* If not 0, it serves a promotion while `grant` returns this, and needs no HELLO or mark. */
     int64_t promotion_token;
     struct promotion promotion;
-    bool is_open; /* any host can mount the volume; `grant` keeps it current */
+    bool is_open;  /* any host can mount the volume; `grant` keeps it current */
+    bool may_join; /* further ssh sessions can reach this process */
 
     struct agent_mark mark;
     struct fmutex marking;
@@ -65,6 +67,8 @@ struct agent {
     struct map listings;
     uint64_t last_listing;
     struct budget bytes, reading;
+    struct fgroup requests;
+    struct joining joining;
 };
 
 /* Until the stream ends. */

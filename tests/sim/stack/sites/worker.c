@@ -60,7 +60,7 @@ static void sockets_connect(int *ret_one, int *ret_other)
 static struct worker *worker_of(const struct link *link)
 {
     for (size_t i = 0; i < ARRAY_SIZE(workers); i++)
-        if (workers[i].runner && &workers[i].runner->link == link)
+        if (workers[i].runner && &workers[i].runner->ssh.link == link)
             return &workers[i];
     return NULL;
 }
@@ -93,7 +93,7 @@ static void worker_disconnect(void *arg)
     const struct worker *worker = arg;
 
     if (worker->life == host_life(WORKER_HOST) && worker->is_connected)
-        env_shutdown(worker->runner->link.in);
+        env_shutdown(worker->runner->ssh.link.in);
 }
 
 void workers_disconnect(void)
