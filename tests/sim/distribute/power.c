@@ -548,8 +548,9 @@ static void heal_main(void *unused)
     const struct xlator *dht = first_child(mount.graph->top);
     for (unsigned set = 0; set < dht->child_count; set++) {
         const struct replicate *rep = dht->children[set]->state;
-        while (heal_sweep(rep->cluster.heal) != 0)
-            env_sleep(NS_PER_S);
+        /* A sweep passes over a dirty mark that it sees for the first time. */
+        for (unsigned clean = 0; clean < 3; env_sleep(2 * NS_PER_S))
+            clean = heal_sweep(rep->cluster.heal) == 0 ? clean + 1 : 0;
     }
     is_busy = false;
 }

@@ -1004,6 +1004,41 @@ static void a_lost_handle_is_made_anew(void)
     brick_end(&brick);
 }
 
+static void a_handle_that_leads_to_a_file_is_stale(void)
+{
+    BRICK(brick);
+    struct iatt dir, stat;
+    char path[512];
+
+    check_equal(do_mkdir(&brick, brick.root, "d", 0755, &dir), 0);
+    brick_stop(&brick);
+    snprintf(path, sizeof(path), "%s/d", brick.path);
+    check_equal(rmdir(path), 0);
+    check_equal(brick_start(&brick, NULL), 0);
+    check_equal(do_create(&brick, brick.root, "d", O_RDWR, 0100600, NULL, &stat), 0);
+    check_equal(do_lookup_gfid(&brick, &dir.gfid, &stat), -ENOENT);
+    brick_end(&brick);
+}
+
+static void a_new_directory_gets_its_handle_at_the_start(void)
+{
+    BRICK(brick);
+    struct iatt dir, stat;
+    char handle[512], aside[512], text[UUID_TEXT_SIZE];
+
+    check_equal(do_mkdir(&brick, brick.root, "d", 0755, &dir), 0);
+    brick_stop(&brick);
+    snprintf(handle, sizeof(handle), "%s/.glusterfs/%02x/%02x/%s", brick.path, dir.gfid.bytes[0],
+             dir.gfid.bytes[1], gfid_format(&dir.gfid, text));
+    snprintf(aside, sizeof(aside), "%s/.glusterfs/unlink/%s.dir", brick.path, text);
+    check_equal(rename(handle, aside), 0);
+    *strrchr(handle, '/') = '\0';
+    check(rmdir(handle) == 0 || errno == ENOTEMPTY); /* it may have the root's handle too */
+    check_equal(brick_start(&brick, NULL), 0);
+    check_equal(do_lookup_gfid(&brick, &dir.gfid, &stat), 0);
+    brick_end(&brick);
+}
+
 static void the_reserve_refuses_data_but_not_deletion(void)
 {
     struct brick brick;
@@ -1443,6 +1478,8 @@ int main(void)
         FIBER_CASE(what_was_put_there_by_hand_is_there_at_once, ALL),
         FIBER_CASE(what_is_no_gfid_gives_way_to_one, ALL),
         FIBER_CASE(a_lost_handle_is_made_anew, ALL),
+        FIBER_CASE(a_handle_that_leads_to_a_file_is_stale, ALL),
+        FIBER_CASE(a_new_directory_gets_its_handle_at_the_start, ALL),
         FIBER_CASE(the_reserve_refuses_data_but_not_deletion, ALL),
         FIBER_CASE(deleting_makes_room_also_after_a_restart, REAL),
         FIBER_CASE(direct_writes_are_aligned_or_refused, ALL),

@@ -52,7 +52,8 @@ static int origin_store_locked(struct index *index, bool is_replica)
 {
     struct marks_origin origin = { .is_replica = is_replica };
     const int ret = boot_get(index, &origin.boot)
-                        ?: env_fsetxattr(index->covered.dir, BOOT_XATTR, &origin, sizeof(origin), 0);
+                        ?: env_fsetxattr(index->covered.dir, BOOT_XATTR, &origin, sizeof(origin),
+                                         0);
 
     index->covers.is_replica = ret == 0 ? is_replica : index->covers.is_replica;
     return ret;
@@ -151,7 +152,8 @@ static int range_read(struct xlator *xl, struct inode *dir, struct range *ret_ra
 {
     const struct getxattr_args in = { .inode = dir, .name = LAYOUT_XATTR };
     struct getxattr_reply out = { 0 };
-    const int ret = fop_getxattr(first_child(xl), &(struct call){ .pid = PID_SELF_HEAL }, &in, &out);
+    const int ret = fop_getxattr(first_child(xl), &(struct call){ .pid = PID_SELF_HEAL }, &in,
+                                 &out);
 
     *ret_range = range_decode(ret < 0 ? NULL : dict_get(out.dict, LAYOUT_XATTR));
     getxattr_reply_fini(&out);
@@ -183,7 +185,8 @@ static int range_store(struct xlator *xl, struct inode *dir, const struct range 
     if (!dict || !xdata || range_put(dict, LAYOUT_XATTR, range) < 0 ||
         dict_set_str(xdata, DHT_INTERNAL_KEY, "yes") < 0)
         return -ENOMEM;
-    const int ret = fop_setxattr(first_child(xl), &(struct call){ .pid = PID_SELF_HEAL }, &in, &out);
+    const int ret = fop_setxattr(first_child(xl), &(struct call){ .pid = PID_SELF_HEAL }, &in,
+                                 &out);
     setxattr_reply_fini(&out);
     return MIN(ret, 0);
 }

@@ -8,6 +8,7 @@
  * Keeps:    indices/xattrop, indices/dirty, indices/entry-changes below index-base. In memory, whom
  *           the pending entries blame (blames.h), and the changed names of each directory
  *           that has marks (names/records.h).
+ *           Also the marks of covered names (covers.h).
  * Locks:    an inode's fmutex (in its slot) around each xattrop, so that marks are seen in the
  *           order in which they were stored. */
 #include "xlators/features/index/index.h"
