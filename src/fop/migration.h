@@ -19,8 +19,8 @@
 
 /* Values of the commit word other than the volume's commit hash, which marks a settled layout. */
 enum layout_commit {
-    COMMIT_UNSETTLED = 1, /* this subvolume may hold names that their hashed subvolume lacks */
-    COMMIT_DONE = 2,      /* rebalance has finished this subvolume, but not all others */
+    COMMIT_UNSETTLED = 1,   /* this subvolume may hold names that their hashed subvolume lacks */
+    COMMIT_DONE = 2,        /* rebalance has finished this subvolume, but not all others */
     COMMIT_INTERRUPTED = 3, /* a power cut may have taken covered names from this subvolume */
 };
 

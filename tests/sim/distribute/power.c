@@ -480,8 +480,10 @@ static void remove_directory_main(void *unused)
         snprintf(name, sizeof(name), "m%u", moves++);
         may_lose_name(entry);
         run(&mount, FOP_RENAME,
-            &(struct rename_args){
-                .oldparent = parent, .oldname = entry->name, .newparent = refuge, .newname = name });
+            &(struct rename_args){ .oldparent = parent,
+                                   .oldname = entry->name,
+                                   .newparent = refuge,
+                                   .newname = name });
     }
     if (dir < end) {
         object_of(&dir->stat.gfid)->must_exist = false;
@@ -655,7 +657,8 @@ static void story(void)
             run_scatterer();
         else
             run_faulty_client();
-        if (!runs_covered && chance(2)) /* it meets what the first one has left, before that is on disk */
+        /* It meets what the first one has left, before that is on disk. */
+        if (!runs_covered && chance(2))
             run_faulty_client();
         cut_power();
         volume_start_bricks();

@@ -96,7 +96,8 @@ int dht_linkto_cover(struct dht *dht, struct call *call, const struct dht_entry 
     struct subvol *hashed = entry->hashed;
     const uint64_t connections = dht_connections(hashed);
     const int ret = linkto_make(call, hashed, entry, file, target,
-                                entry->layout->is_settled && dht_may_order_with_change(dht, hashed));
+                                entry->layout->is_settled &&
+                                    dht_may_order_with_change(dht, hashed));
 
     if (ret > 0)
         hashed->covers = connections;

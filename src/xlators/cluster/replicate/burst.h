@@ -36,7 +36,7 @@ struct replica_inode {
     _Atomic bool is_large;           /* last seen above EARLY_WRITE_FILE_BYTES_MAX */
 
     /* early_lock.c */
-    _Atomic uint64_t new_name;     /* 1 + the hash of the latest that this client has changed; or 0 */
+    _Atomic uint64_t new_name;     /* 1 + the hash of the latest that this client changed; or 0 */
     _Atomic bool has_removed_name; /* that change was an UNLINK */
     struct early_lock *early_lock; /* that a change may still take over, or NULL */
     /* choice.c */

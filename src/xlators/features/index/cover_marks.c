@@ -17,7 +17,6 @@
 
 #define DIR_FLAGS (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
 #define PARENT_PATH "../mortar" /* from index-base */
-#define FOLDER "covered"
 
 /* BOOT_XATTR of the marks' directory. */
 struct marks_origin {
@@ -42,7 +41,7 @@ static int folder_open_locked(struct xlator *xl)
     struct index *index = xl->state;
     AUTO_FD parent = env_openat(index->base_dir, PARENT_PATH, DIR_FLAGS, 0);
 
-    index->covered.folder = FOLDER;
+    index->covered.folder = COVERED_DIR;
     const int ret = parent < 0 ? parent : kind_open(xl, parent, &index->covered);
     index->covers.is_open = index->covered.dir >= 0;
     return ret;
@@ -160,7 +159,7 @@ static int range_read(struct xlator *xl, struct inode *dir, struct range *ret_ra
     return ret == -ENOENT || ret == -ESTALE || ret == -ENODATA ? 0 : MIN(ret, 0);
 }
 
-/* Self-heal then gives all replicas one layout: that of a majority that has lost nothing, or ours. */
+/* Self-heal then gives all replicas one layout: that of an intact majority, or ours. */
 static int metadata_mark_dirty(struct xlator *xl, struct inode *dir)
 {
     const uint32_t counters[] = { 0, htobe32(1), 0 };
@@ -236,7 +235,7 @@ void covers_recover(struct xlator *xl)
 
     if (!index->shares_journal || boot_get(index, &boot) < 0)
         return;
-    int ret = env_fstatat(index->base_dir, PARENT_PATH "/" FOLDER, &st, AT_SYMLINK_NOFOLLOW);
+    int ret = env_fstatat(index->base_dir, PARENT_PATH "/" COVERED_DIR, &st, AT_SYMLINK_NOFOLLOW);
     index->covers.is_usable = ret == -ENOENT;
     if (ret == -ENOENT)
         return;

@@ -50,7 +50,7 @@ void covers_init(struct covers *covers) nowait;
 void covers_recover(struct xlator *xl);
 /* A new mark is not on disk yet. */
 must_check int cover_mark(struct xlator *xl, const gfid_t *gfid, bool is_replica);
-/* A guard is a mark around two steps. It unsettles the directory at any start, also in this boot. */
+/* A guard is a mark around two steps. It unsettles the directory at any start. */
 must_check int cover_guard(struct xlator *xl, const gfid_t *gfid, bool is_replica,
                            char ret_name[GUARD_NAME_SIZE]);
 void cover_unguard(struct xlator *xl, const char *name);

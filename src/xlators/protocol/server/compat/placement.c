@@ -175,8 +175,7 @@ static bool range_has_name(const struct session *session, const struct range *ra
 static bool may_have_changed(const struct session *session, const struct range *range)
 {
     return range->commit == COMMIT_UNSETTLED || range->commit == COMMIT_DONE ||
-           range->commit == COMMIT_INTERRUPTED ||
-           server_of(session)->placement.rebalanced_ns;
+           range->commit == COMMIT_INTERRUPTED || server_of(session)->placement.rebalanced_ns;
 }
 
 /* The request itself reports a directory that cannot be read. */
