@@ -77,10 +77,14 @@ def two_copies_that_differ_are_reported_and_kept(test, clinic):
     old = volume.put(file=PAGE)["file"]
     page = lose_writes(volume, {"file": volume.bricks[0]})
     volume.scrub()
-    volume.await_true(lambda: any(
-        b"too few agree" in read(server.logs + "/glustershd.log") for server in clinic.pool),
-                      "the difference is logged")
+    finding = clinic.see("COPIES_DIFFER", "degraded", text="/file")
+    volume.scrub()
+    await_compared(volume)
+    clinic.see("COPIES_DIFFER", "degraded", text="/file")
     test.equal([read(brick.dir + "/file") for brick in volume.bricks[:2]], [old, page], "both")
+    write(volume.root + "/file", page)
+    volume.await_signed()
+    clinic.cure(finding)
     volume.delete()
 
 

@@ -14,6 +14,7 @@ enum {
 };
 
 struct comparer {
+    struct bitrot_span disputed; /* a file of the last batch, which the brick is yet to hear of */
     struct healer *healer;
     unsigned brick;
     block_repair_fn *repair;
@@ -80,10 +81,11 @@ static int file_check_clean(const struct comparer *comparer, struct heal *heal)
     return ret ?: !comparer->has_fragments && heal->healer->ops->is_needed(heal) ? -EBUSY : 0;
 }
 
-static void dispute_log(const struct heal *heal, const char *what)
+static void dispute_note(struct comparer *comparer, const struct heal *heal, const char *what)
 {
     char gfid[UUID_TEXT_SIZE];
 
+    comparer->disputed.gfid = heal->inode->gfid;
     guards_count(GUARD_CHECKSUM_MISMATCH);
     log_error(heal->xl, 0, "the copies of gfid %s match their checksums, but %s",
               gfid_format(&heal->inode->gfid, gfid), what);
@@ -111,9 +113,9 @@ static int file_compare(struct comparer *comparer, struct heal *heal)
         }
     }
     if (is_disputed)
-        dispute_log(heal, "they differ, and too few agree to tell which is right");
+        dispute_note(comparer, heal, "they differ, and too few agree to tell which is right");
     if (ret == -ERANGE && file_check_clean(comparer, heal) == 0)
-        dispute_log(heal, "their sizes differ");
+        dispute_note(comparer, heal, "their sizes differ");
     return ret == -ENOTCONN || ret == -ECANCELED || ret == -ENOMEM ? ret : 0;
 }
 
@@ -137,6 +139,10 @@ static int batch_compare(struct comparer *comparer, struct heal *root)
     if (!xdata || (comparer->position >= 0 &&
                    dict_set_int(xdata, BITROT_POSITION_KEY, comparer->position) < 0))
         return -ENOMEM;
+    if (!gfid_is_null(&comparer->disputed.gfid) &&
+        dict_set_bytes(xdata, BITROT_BLOCKS_KEY, &comparer->disputed, sizeof(file)) < 0)
+        return -ENOMEM;
+    comparer->disputed.gfid = gfid_null;
     int ret = heal_send(root, BRICK_BIT(comparer->brick), FOP_IPC, ipc, .op = BITROT_CHANGED,
                         .xdata = xdata);
     const struct dict *reply = heal_reply(root, comparer->brick)->ipc.xdata;

@@ -34,6 +34,11 @@ static json_t *bitrot_summary(const struct volume *volume, const json_t *replies
         if (share >= 0 && (percent < 0 || share < percent))
             percent = share;
         failing_note(summary, &volume->bricks[i], field_number(state, "bad-blocks"));
+        const json_t *disputed = json_object_get(state, "disputed");
+        if (disputed)
+            field_put(summary, "disputed",
+                      json_string(json_string_value(json_object_get(disputed, "path"))
+                                      ?: field_text(disputed, "gfid")));
     }
     if (percent >= 0)
         field_put(summary, "protected-percent", json_integer(percent));
@@ -80,6 +85,19 @@ static void disk_returns_damage(struct finding *f)
     }
 }
 
+static void copies_differ(struct finding *f)
+{
+    const char *file = field_text(json_object_get(f->volume, "bitrot"), "disputed");
+
+    if (!*file)
+        return;
+    finding_text(f,
+                 "The copies of %s in volume %s differ, and too few agree to tell which is right.",
+                 file, f->name);
+    finding_fix(f, NULL, "gluster volume bitrot %s scrub %s", f->name,
+                scrub_is_paused(f->configured) ? "resume" : "ondemand");
+}
+
 static void checksums_pending(struct finding *f)
 {
     const long long percent = command_number(json_object_get(f->volume, "bitrot"),
@@ -99,6 +117,8 @@ const struct finding_kind bitrot_findings[] = {
       "The other bricks repair them within seconds. Restore those that stay, and check the disk." },
     { "DISK_RETURNS_DAMAGE", SEVERITY_WARNING, SCOPE_BRICK, disk_returns_damage,
       "This ends after a scrub that finds no more. If it comes back, replace the disk." },
+    { "COPIES_DIFFER", SEVERITY_WARNING, SCOPE_VOLUME, copies_differ,
+      "First restore the file from a backup, or delete it. glustershd.log names all such files." },
     { "CHECKSUMS_PENDING", SEVERITY_NOTICE, SCOPE_VOLUME, checksums_pending,
       "The others get them in the background." },
     { 0 },

@@ -158,8 +158,17 @@ static json_t *damaged_file(struct bitrot *bitrot, const gfid_t *gfid)
     return file;
 }
 
+static gfid_t disputed_of(struct bitrot *bitrot)
+{
+    HOLD(&bitrot->mutex);
+
+    return bitrot->progress.disputed;
+}
+
 static json_t *state_of(struct bitrot *bitrot, bool with_files)
 {
+    const gfid_t gfid = disputed_of(bitrot);
+    json_auto_t *disputed = gfid_is_null(&gfid) ? NULL : damaged_file(bitrot, &gfid);
     json_auto_t *files = with_files ? json_array() : NULL;
     struct writer blocks = { 0 };
     const int damaged = damage_list(bitrot, 1, &blocks);
@@ -171,7 +180,7 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
     HOLD(&bitrot->mutex);
     const struct progress *progress = &bitrot->progress;
     return json_pack("{s:I, s:b, s:i, s:b, s:I, s:I, s:I, s:I, s:I, s:i, s:I, s:I, s:O*, s:I, s:i, "
-                     "s:i, s:I}",
+                     "s:i, s:I, s:O*}",
                      "generation", (json_int_t)bitrot->generation, "scrubbing",
                      progress->is_scrubbing, "percent",
                      progress->is_scrubbing
@@ -187,7 +196,7 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
                      (json_int_t)job_seconds_left(&bitrot->job), "scan-percent",
                      bitrot->is_scanning ? (int)(bitrot->passed * 100 / CENSUS_BUCKETS) : 0,
                      "protected-percent", (int)(progress->converted * 100 / CENSUS_BUCKETS),
-                     "bad-blocks", (json_int_t)progress->bad_blocks);
+                     "bad-blocks", (json_int_t)progress->bad_blocks, "disputed", disputed);
 }
 
 static void wake(struct bitrot *bitrot)

@@ -88,6 +88,8 @@ struct progress {
     uint64_t converted;   /* buckets whose files have got checksums */
     uint64_t bad_blocks;  /* found since the last complete scrub began */
     uint64_t earlier_bad_blocks; /* those of them from before the running scrub */
+    uint64_t has_new_dispute;    /* in the running comparison */
+    gfid_t disputed;             /* a file whose copies differ without a majority, or null */
 };
 
 struct bitrot {

@@ -39,23 +39,38 @@ struct position {
     bool is_alone;
 };
 
+/* After a dispute the next comparison has the same files again, so it lasts until they agree. */
+static void comparing_end_locked(struct bitrot *bitrot)
+{
+    struct progress *progress = &bitrot->progress;
+
+    if (!progress->has_new_dispute) {
+        progress->disputed = gfid_null;
+        progress->compared_s = progress->scrubbed_s;
+        progress->is_alone &= bitrot->needs_scan || bitrot->is_scanning;
+    }
+    progress->comparing = progress->has_new_dispute = 0;
+}
+
 /* Returns whether it is time to save the progress. */
 static bool position_advance(struct bitrot *bitrot, const struct dict *request,
                              struct position *ret_position)
 {
     struct progress *progress = &bitrot->progress;
+    struct bitrot_span disputed;
     int64_t done = 0;
     HOLD(&bitrot->mutex);
-    const uint64_t before = progress->comparing;
+    const uint64_t before = progress->comparing, had_dispute = progress->has_new_dispute;
 
+    if (before && bitrot_span_get(request, &disputed) == 0) {
+        progress->disputed = disputed.gfid;
+        progress->has_new_dispute = 1;
+    }
     if (before && dict_get_int(request, BITROT_POSITION_KEY, &done) == 0 &&
         done >> POSITION_BITS == bitrot->comparisons)
         progress->comparing = (uint64_t)(done & ((1 << POSITION_BITS) - 1)) + 1;
-    if (progress->comparing > CENSUS_BUCKETS) {
-        progress->comparing = 0;
-        progress->compared_s = progress->scrubbed_s;
-        progress->is_alone &= bitrot->needs_scan || bitrot->is_scanning;
-    }
+    if (progress->comparing > CENSUS_BUCKETS)
+        comparing_end_locked(bitrot);
     *ret_position = (struct position){
         .round = bitrot->comparisons,
         .bucket = progress->comparing ? (uint32_t)progress->comparing - 1 : CENSUS_BUCKETS,
@@ -63,7 +78,7 @@ static bool position_advance(struct bitrot *bitrot, const struct dict *request,
         .is_alone = progress->is_alone,
     };
     return before / SAVED_BUCKETS != progress->comparing / SAVED_BUCKETS ||
-           (before && !progress->comparing);
+           (before && !progress->comparing) || had_dispute != progress->has_new_dispute;
 }
 
 struct selection {

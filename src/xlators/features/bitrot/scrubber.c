@@ -21,7 +21,7 @@ enum {
     FRESH_S = 24 * 3600,
     LOOK_EVERY_S = 600, /* the clock may be set */
 };
-static_assert(sizeof(struct progress) == 168, "as on disk");
+static_assert(sizeof(struct progress) == 192, "as on disk");
 
 /* Earlier releases have stored 0 or 1. */
 enum ending {
@@ -60,6 +60,7 @@ static void progress_swap(struct progress *progress)
     progress->converted = htobe64(progress->converted);
     progress->bad_blocks = htobe64(progress->bad_blocks);
     progress->earlier_bad_blocks = htobe64(progress->earlier_bad_blocks);
+    progress->has_new_dispute = htobe64(progress->has_new_dispute);
 }
 
 static int progress_write(struct bitrot *bitrot)
