@@ -49,6 +49,7 @@ struct change {
     struct edge edges[2];
     unsigned edge_count;
     uint32_t *before, *after; /* of a write's blocks */
+    bool has_put_sums;        /* `result` tells how that went */
     int result;
     uint64_t done; /* bytes that it has certainly changed */
 };
@@ -106,45 +107,6 @@ static int change_prepare(struct file *file, void *arg)
     }
     ret = ret ?: anchor_open(file, !only_adds_zeros(change));
     return ret == -ENOSPC && is_emptying(change) ? anchor_drop(file) : ret;
-}
-
-static enum scope scope_needed(const struct change *change)
-{
-    const struct watched *state = change->file.state;
-
-    if (!is_ready(change) || state->anchor.is_inline)
-        return SCOPE_FILE;
-    return state->is_listed || state->anchor.old.kind != OLD_NONE ? SCOPE_SPANS : SCOPE_BLOCKS;
-}
-
-static int scope_enter(struct change *change)
-{
-    const uint64_t unit = change->scope == SCOPE_SPANS ? SPAN_BLOCKS : 1;
-    const uint64_t first = change->extent.start / SUM_BLOCK_BYTES;
-    const uint64_t end = blocks_up_to(change->extent.end);
-
-    if (change->scope == SCOPE_FILE)
-        return file_enter(&change->file, WHOLE_FILE);
-    return file_enter(&change->file, first / unit * unit, (end + unit - 1) / unit * unit, false);
-}
-
-static int change_enter(struct change *change)
-{
-    struct file *file = &change->file;
-    const struct watched *known = slot_get(&file->inode->slots, file->bitrot->xl);
-
-    if (!known || !known->is_loaded || change->appends || change->kind == CHANGE_TRUNCATE) {
-        change->scope = SCOPE_FILE; /* the last two must not build on a wrong size */
-        return file_work(file, change_prepare, change);
-    }
-    for (;;) {
-        const int ret = scope_enter(change);
-        if (ret < 0)
-            return ret;
-        if (scope_needed(change) <= change->scope)
-            return is_ready(change) ? 0 : file_work(file, change_prepare, change);
-        change->scope = scope_needed(change);
-    }
 }
 
 /* Puts what the change brings into a block. */
@@ -309,14 +271,11 @@ static int old_release(struct file *file, void *change)
 }
 
 /* Changes no checksum of the new kind. */
-static int change_begin(struct change *change)
+static int change_plan(struct change *change)
 {
-    const struct watched *state;
-    int ret = change_enter(change);
+    const struct watched *state = change->file.state;
+    int ret = 0;
 
-    if (ret < 0)
-        return ret;
-    state = change->file.state;
     if (change->appends)
         change->extent = (struct extent){ state->size, state->size + change->write->payload.bytes };
     const bool may_add_data = change->kind == CHANGE_WRITE || change->kind == CHANGE_COPY;
@@ -338,6 +297,62 @@ static int change_begin(struct change *change)
         blocks_up_to(end) > state->anchor.covered)
         ret = file_run(&change->file, old_release, change);
     return ret;
+}
+
+/* The first write of a file reads nothing, so it stores its checksums in the same visit. */
+static int change_ready(struct file *file, void *arg)
+{
+    struct change *change = arg;
+    const struct watched *state = file->state;
+    int ret = change_prepare(file, change);
+
+    if (ret < 0 || change->kind != CHANGE_WRITE || state->size > 0 || !state->anchor.is_inline ||
+        state->anchor.covered != SUMS_COVER_ALL || state->anchor.old.kind != OLD_NONE)
+        return ret;
+    ret = change_plan(change);
+    change->has_put_sums = ret == 0;
+    if (ret == 0)
+        change->result = write_sums_put(file, change);
+    return ret;
+}
+
+static enum scope scope_needed(const struct change *change)
+{
+    const struct watched *state = change->file.state;
+
+    if (!is_ready(change) || state->anchor.is_inline)
+        return SCOPE_FILE;
+    return state->is_listed || state->anchor.old.kind != OLD_NONE ? SCOPE_SPANS : SCOPE_BLOCKS;
+}
+
+static int scope_enter(struct change *change)
+{
+    const uint64_t unit = change->scope == SCOPE_SPANS ? SPAN_BLOCKS : 1;
+    const uint64_t first = change->extent.start / SUM_BLOCK_BYTES;
+    const uint64_t end = blocks_up_to(change->extent.end);
+
+    if (change->scope == SCOPE_FILE)
+        return file_enter(&change->file, WHOLE_FILE);
+    return file_enter(&change->file, first / unit * unit, (end + unit - 1) / unit * unit, false);
+}
+
+static int change_enter(struct change *change)
+{
+    struct file *file = &change->file;
+    const struct watched *known = slot_get(&file->inode->slots, file->bitrot->xl);
+
+    if (!known || !known->is_loaded || change->appends || change->kind == CHANGE_TRUNCATE) {
+        change->scope = SCOPE_FILE; /* the last two must not build on a wrong size */
+        return file_work(file, change_ready, change);
+    }
+    for (;;) {
+        const int ret = scope_enter(change);
+        if (ret < 0)
+            return ret;
+        if (scope_needed(change) <= change->scope)
+            return is_ready(change) ? 0 : file_work(file, change_ready, change);
+        change->scope = scope_needed(change);
+    }
 }
 
 /* --- after ------------------------------------------------------------------------------------ */
@@ -525,16 +540,18 @@ static int change_run(struct change *change, struct call *call, enum fop op, con
 {
     struct file *file = &change->file;
     struct xlator *child = first_child(file->bitrot->xl);
-    int ret = change_begin(change);
+    int ret = change_enter(change) ?: change->has_put_sums ? 0 : change_plan(change);
 
     if (ret == -EAGAIN) {
         change->scope = SCOPE_FILE;
-        ret = file_work(file, change_prepare, change) ?: change_begin(change);
+        ret = file_work(file, change_prepare, change) ?: change_plan(change);
     }
     if (ret < 0)
         return ret == -ENOENT ? fop_call(child, call, op, args, reply) : ret;
     file->state->changing++;
-    if (change->kind == CHANGE_WRITE && change->first < change->end)
+    if (change->has_put_sums)
+        ret = change->result;
+    else if (change->kind == CHANGE_WRITE && change->first < change->end)
         ret = file->state->anchor.is_inline ? file_run(file, write_sums_put, change)
                                             : write_sums_put(file, change);
     change->result = ret < 0 ? ret : fop_call(child, call, op, args, reply);

@@ -128,8 +128,10 @@ static void closing_begin(struct bitrot *bitrot, struct closing *closing)
 {
     AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, &closing->gfid);
     FILE_USE file = { .bitrot = bitrot, .inode = inode };
-    int ret = inode ? file_work(&file, NULL, NULL) : -ENOMEM;
+    int ret = inode ? file_enter(&file, WHOLE_FILE) : -ENOMEM;
 
+    if (ret == 0 && (!file.state->anchor.is_inline || file.state->is_doubted))
+        ret = file_work(&file, NULL, NULL); /* it may be gone, and have left a table */
     if (ret == 0 && needs_pass(&file) && is_passed_here(&file)) {
         file_leave(&file);
         ret = file_pass(bitrot, &closing->gfid, 0) ?: file_enter(&file, WHOLE_FILE);
