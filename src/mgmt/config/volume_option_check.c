@@ -16,6 +16,7 @@
 
 #include "core/address.h"
 #include "core/env.h"
+#include "fop/uid_list.h"
 #include "mgmt/config/records/sideline.h"
 #include "mgmt/store/store.h"
 #include "mgmt/config/volume_option.h"
@@ -627,12 +628,23 @@ static int check_sideline(const struct check *check)
     return fault ? refuse(check, SIDELINE_OPTION " %s", fault) : 0;
 }
 
+static int check_user_ids(const struct check *check)
+{
+    struct uid_list users;
+
+    if (uid_list_parse(check->value, &users) == 0)
+        return 0;
+    return refuse(check, "%s takes at most %d user IDs other than 0, separated by commas",
+                  check->option->key, UID_LIST_MAX);
+}
+
 static int check_rule(const struct check *check)
 {
     static const struct {
         const char *key;
         int (*check)(const struct check *check);
     } rows[] = {
+        { "features.read-only-users", check_user_ids },
         { "cluster.self-heal-daemon", check_healed },
         { "cluster.disperse-self-heal-daemon", check_dispersed },
         { "cluster.metadata-self-heal", check_replicated },
