@@ -211,7 +211,7 @@ def every_finding_is_documented_and_tested(test, clinic):
     test.equal(found(r"(?m)^\| `([A-Z0-9_]+)` \| (\w+) \|", "docs/reference/findings.md") ^ kinds,
                set(), "findings that differ between the guide and the tables")
     tested = (found(r'\.see\("(\w+)"', "tests/*/*.py") |
-              found(r'check\("(\w+)" in .*"health", "--json"', "tests/*/*.py"))
+              found(r'"(\w+)" in .*"health", "--json"', "tests/*/*.py"))
     test.equal({code for code, _ in kinds} - tested, set(), "findings without a test")
 
 

@@ -397,7 +397,8 @@ def other_settings_are_reported(test, server):
                f"install -D /dev/fd/0 {script}")
     server.run("zfs set sync=disabled acltype=off checksum=off tank/set0")
     server.run(f"echo 0 >{PARAMETERS}/zfs_zil_saxattr")
-    for code in "SYNC_IGNORED", "FILE_SYSTEM_LIMITED", "CHECKSUMS_DISABLED", "XATTRS_NOT_SYNCED":
+    server.cure(server.see("CHECKSUMS_DISABLED", "set"), "set")
+    for code in "SYNC_IGNORED", "FILE_SYSTEM_LIMITED", "XATTRS_NOT_SYNCED":
         server.cure(server.see(code, "set"), "set")
     server.run(f"rm {script} && zfs create -o casesensitivity=insensitive tank/folded")
     server.volume("folded", "s1:/tank/folded/b")
