@@ -3,6 +3,17 @@
 
 #include <errno.h>
 
+/* A write that the stale bricks refuse stands on the sources alone, and blames them again. */
+static brick_set blamed_again(const struct marks *marks, brick_set stale)
+{
+    brick_set again = 0;
+
+    for_each_brick(i, marks->known)
+        for_each_brick(j, stale)
+            again |= marks->pending[i][j][MARK_DATA] > 1 ? BRICK_BIT(j) : 0;
+    return again;
+}
+
 int settlement_rank(struct settlement *span, brick_set trusted)
 {
     const struct replicate *rep = replicate_of(span->view->cluster);
@@ -36,6 +47,7 @@ int settlement_rank(struct settlement *span, brick_set trusted)
                                    marks_preferred(rep, &marks, MARK_DATA, ranked), size);
     span->stale = holders & ~span->current;
     span->witnesses = replicate_has_one_history(rep) ? span->stale & ~rep->cluster.unfilled : 0;
+    span->witnesses &= ~blamed_again(&marks, span->stale);
     span->may_guess = (holders | legs_absent(fan) | ~rep->cluster.data_bricks) == ~(brick_set)0;
     span->is_clean = span->keeps_majority && marks.known == rep->cluster.all &&
                      sources == rep->cluster.data_bricks && !rep->cluster.unfilled &&
