@@ -38,8 +38,7 @@ static bool servers_are_ready(struct glusterd *glusterd, const struct config *co
 static bool may_begin_at_once(const struct change *change, const struct volume *before)
 {
     return before ? volume_set_size(before) == 1
-                  : field_is(change->request, "command", "volume-create") ||
-                        field_is(change->request, "verb", "clone");
+                  : field_is(change->request, "command", "volume-create");
 }
 
 static int volume_follow(struct change *change, const struct volume *before, struct volume *after)
@@ -49,11 +48,12 @@ static int volume_follow(struct change *change, const struct volume *before, str
         return 0;
     if (before && bitrot_is_on(before)) /* the option has been reset */
         return bitrot_default_keep(after);
+    if (!before && option_set_get(&after->others, BITROT_KEPT_LINE)) /* a clone has them already */
+        return generation_renew(after, BITROT_LINE) ?: bitrot_default_keep(after);
     if (!may_begin_at_once(change, before) ||
         !servers_are_ready(change->glusterd, change->next, after))
         return 0;
-    return (before ? bitrot_generation_renew(after) : generation_renew(after, BITROT_LINE))
-               ?: bitrot_default_keep(after); /* a clone keeps its snapshot's checksums */
+    return bitrot_generation_renew(after) ?: bitrot_default_keep(after);
 }
 
 int bitrot_default_check(struct change *change)
