@@ -7,6 +7,7 @@ import pathlib
 
 import rot
 from rot import BLOCK, flip, read, write
+from two_faults import small_disk
 
 import clinic as clinics
 import harness
@@ -50,6 +51,38 @@ def a_replica_is_checked(test, clinic):
 
 def a_fragment_is_checked(test, clinic):
     damage_is_caught_and_its_disk_named(test, clinic, "disperse 3 redundancy 1")
+
+
+def a_disk_that_returns_damage_is_scrubbed_before_it_is_the_only_copy(test, clinic):
+    volume = rot.Volume(clinic, "last", "replica 3 arbiter 1")
+    write(volume.root + "/file", DATA)
+    for brick in volume.bricks[:2]:
+        flip(brick.dir + "/file", 9 + volume.bricks.index(brick) * rot.PAGE)
+    test.check(read(volume.root + "/file") == DATA, "the file")
+    volume.await_repaired()
+    new, = clinic.pool.new_bricks(1, [volume.bricks[1].server])
+    done = clinic.here.try_gluster("volume", "replace-brick", "last", volume.bricks[1].name,
+                                   new.name, "commit", "force")
+    test.check(done.status != 0 and "scrub" in done.text, f"a refusal: {done.text}")
+    volume.delete()
+
+
+def a_clone_keeps_the_checksums_of_its_snapshot(test, clinic):
+    disk = small_disk(clinic)
+    volume = rot.Volume(clinic, "origin", "disperse 3 redundancy 1",
+                        bricks=[disk.brick(f"origin{index}") for index in range(3)])
+    write(volume.root + "/file", DATA)
+    for words in ["create", "kept", "origin", "no-timestamp"], ["activate", "kept"]:
+        clinic.here.gluster("snapshot", *words)
+    for index, path in enumerate(sorted(pathlib.Path(disk.dir).rglob("file"))):
+        flip(str(path), 9 + index * rot.PAGE)
+    clinic.here.gluster("snapshot", "clone", "twin", "kept")
+    clinic.here.gluster("volume", "start", "twin")
+    mount = clinic.pool.mount("twin")
+    test.check(read(mount.dir + "/file") == DATA, "the clone's file")
+    clinic.delete("twin", mount)
+    clinic.here.gluster("snapshot", "delete", "kept")
+    volume.delete()
 
 
 def glusterfs_sees_nothing_until_it_is_enabled(test, clinic):
@@ -101,4 +134,6 @@ if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         a_replica_is_checked, a_fragment_is_checked, glusterfs_sees_nothing_until_it_is_enabled,
         they_come_and_go_with_redundancy, an_older_volume_is_converted_unless_declined,
+        a_disk_that_returns_damage_is_scrubbed_before_it_is_the_only_copy,
+        a_clone_keeps_the_checksums_of_its_snapshot,
     ]), __doc__, clinics.add_arguments)

@@ -90,6 +90,7 @@ def synced_writes_with_stale_checksums_are_read(test, clinic):
         volume.await_true(lambda: rot.contents_or_errno(volume.root + "/file") == files["file"],
                           "it is read before any repair")
         test.equal(volume.count("Error count"), 3, "bricks with stale checksums")
+        test.check("BITROT_DAMAGE" not in clinics.codes_of(clinic.report()), "doubt is no damage")
         volume.gluster("heal", "enable")
         volume.end_with(files)
 

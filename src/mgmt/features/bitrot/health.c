@@ -24,7 +24,8 @@ static json_t *bitrot_summary(const struct volume *volume, const json_t *replies
 
     for (size_t i = 0; i < json_array_size(replies); i++) {
         const json_t *state = data_state_part(replies, i, "bitrot");
-        field_add(summary, "damaged", field_number(state, "damaged"));
+        field_add(summary, "damaged",
+                  field_number(state, "damaged") - field_number(state, "doubtful"));
         field_add(summary, "repaired", field_number(state, "repaired"));
         if (command_truth(state, "scrubbing"))
             field_put(summary, "scrubbing", json_true());

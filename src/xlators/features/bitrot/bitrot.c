@@ -25,15 +25,25 @@ enum {
 
 /* --- operations ------------------------------------------------------------------------------- */
 
+/* A disk that has returned some damage is likely to have more. */
+static bool scrub_is_demanded(struct bitrot *bitrot)
+{
+    HOLD(&bitrot->mutex);
+
+    return bitrot->demands_scrub || bitrot->progress.bad_blocks > 0;
+}
+
 static int serve_list(struct bitrot *bitrot, struct ipc_reply *out)
 {
     struct writer blocks = { 0 };
+    unsigned doubtful;
 
     out->xdata = dict_new();
-    int ret = out->xdata ? MIN(damage_list(bitrot, LISTED_BLOCKS_MAX, &blocks), 0) : -ENOMEM;
+    int ret = out->xdata ? damage_list(bitrot, LISTED_BLOCKS_MAX, &blocks, &doubtful) : -ENOMEM;
+    ret = MIN(ret, 0);
     if (ret == 0 && blocks.used > 0)
         ret = dict_set_bytes(out->xdata, BITROT_BLOCKS_KEY, blocks.data, (uint32_t)blocks.used);
-    if (ret == 0 && bitrot->demands_scrub && !scrub_is_fresh(bitrot))
+    if (ret == 0 && scrub_is_demanded(bitrot) && !scrub_is_fresh(bitrot))
         ret = dict_set_int(out->xdata, BITROT_IS_UNSCRUBBED_KEY, 1);
     if (ret == 0 && copies_need_comparing(bitrot))
         ret = dict_set_int(out->xdata, BITROT_IS_UNCOMPARED_KEY, 1);
@@ -171,7 +181,8 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
     json_auto_t *disputed = gfid_is_null(&gfid) ? NULL : damaged_file(bitrot, &gfid);
     json_auto_t *files = with_files ? json_array() : NULL;
     struct writer blocks = { 0 };
-    const int damaged = damage_list(bitrot, 1, &blocks);
+    unsigned doubtful;
+    const int damaged = damage_list(bitrot, 1, &blocks, &doubtful);
 
     for (size_t at = 0; files && writer_ok(&blocks) && at < blocks.used;
          at += sizeof(struct bitrot_span))
@@ -179,24 +190,22 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
     writer_fini(&blocks);
     HOLD(&bitrot->mutex);
     const struct progress *progress = &bitrot->progress;
-    return json_pack("{s:I, s:b, s:i, s:b, s:I, s:I, s:I, s:I, s:I, s:i, s:I, s:I, s:O*, s:I, s:i, "
-                     "s:i, s:I, s:O*}",
-                     "generation", (json_int_t)bitrot->generation, "scrubbing",
-                     progress->is_scrubbing, "percent",
-                     progress->is_scrubbing
-                         ? census_bucket_of(&progress->last) * 100 / CENSUS_BUCKETS
-                         : 0,
-                     "scanning", bitrot->needs_scan || bitrot->is_scanning, "queued",
-                     (json_int_t)(bitrot->queue.count + bitrot->idle.count) + bitrot->is_closing,
-                     "scrubbed", (json_int_t)progress->scrubbed, "skipped",
-                     (json_int_t)progress->skipped, "ended", (json_int_t)progress->ended_s,
-                     "duration", (json_int_t)progress->duration_s, "damaged", MAX(damaged, 0),
-                     "detected", (json_int_t)bitrot->detected, "repaired",
-                     (json_int_t)progress->repaired, "files", files, "left-s",
-                     (json_int_t)job_seconds_left(&bitrot->job), "scan-percent",
-                     bitrot->is_scanning ? (int)(bitrot->passed * 100 / CENSUS_BUCKETS) : 0,
-                     "protected-percent", (int)(progress->converted * 100 / CENSUS_BUCKETS),
-                     "bad-blocks", (json_int_t)progress->bad_blocks, "disputed", disputed);
+    return json_pack(
+        "{s:I, s:b, s:i, s:b, s:I, s:I, s:I, s:I, s:I, s:i, s:I, s:I, s:O*, s:I, s:i, "
+        "s:i, s:I, s:O*, s:I}",
+        "generation", (json_int_t)bitrot->generation, "scrubbing", progress->is_scrubbing,
+        "percent",
+        progress->is_scrubbing ? census_bucket_of(&progress->last) * 100 / CENSUS_BUCKETS : 0,
+        "scanning", bitrot->needs_scan || bitrot->is_scanning, "queued",
+        (json_int_t)(bitrot->queue.count + bitrot->idle.count) + bitrot->is_closing, "scrubbed",
+        (json_int_t)progress->scrubbed, "skipped", (json_int_t)progress->skipped, "ended",
+        (json_int_t)progress->ended_s, "duration", (json_int_t)progress->duration_s, "damaged",
+        MAX(damaged, 0), "detected", (json_int_t)bitrot->detected, "repaired",
+        (json_int_t)progress->repaired, "files", files, "left-s",
+        (json_int_t)job_seconds_left(&bitrot->job), "scan-percent",
+        bitrot->is_scanning ? (int)(bitrot->passed * 100 / CENSUS_BUCKETS) : 0, "protected-percent",
+        (int)(progress->converted * 100 / CENSUS_BUCKETS), "bad-blocks",
+        (json_int_t)progress->bad_blocks, "disputed", disputed, "doubtful", (json_int_t)doubtful);
 }
 
 static void wake(struct bitrot *bitrot)

@@ -245,8 +245,9 @@ uint64_t marks_find(struct file *file, uint64_t span);
 void damage_note(struct bitrot *bitrot, const gfid_t *gfid);
 bool damage_is_noted(struct bitrot *bitrot, const gfid_t *gfid);
 /* Appends struct bitrot_span for the first damaged spans of some files. Returns the number of
- * damaged files. */
-must_check int damage_list(struct bitrot *bitrot, unsigned spans_each, struct writer *out);
+ * damaged files, including those that are only doubtful. */
+must_check int damage_list(struct bitrot *bitrot, unsigned spans_each, struct writer *out,
+                           unsigned *ret_doubtful);
 
 /* --- examine.c -------------------------------------------------------------------------------- */
 

@@ -7,6 +7,7 @@
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {
+    JUDGED_SPANS_MAX = 1024, /* of a file, to tell doubt from damage */
     LISTED_FILES_MAX = 256,
     UNFILED_MAX = 4096,
 };
@@ -144,6 +145,7 @@ struct listing {
     struct bitrot *bitrot;
     gfid_t gfid, files[LISTED_FILES_MAX];
     unsigned count, spans_each;
+    unsigned doubtful; /* of the examined files, those whose marks a crash explains */
     struct writer *out;
     int ret;
 };
@@ -209,6 +211,22 @@ static void span_list(struct listing *listing, uint64_t span)
     writer_u64(listing->out, span);
 }
 
+static bool is_only_doubtful(struct file *file)
+{
+    uint8_t marks[SPAN_BLOCKS];
+    unsigned spans = 0;
+
+    for (uint64_t span = 0; spans < JUDGED_SPANS_MAX && (span = marks_find(file, span)) != NO_SPAN;
+         span++, spans++) {
+        if (marks_get(file, span, marks) < 0)
+            return false;
+        for (size_t i = 0; i < SPAN_BLOCKS; i++)
+            if (marks[i] != MARK_NONE && marks[i] != MARK_DOUBTFUL)
+                return false;
+    }
+    return spans > 0 && file->state->wrong_size == SIZE_IS_RIGHT;
+}
+
 /* Only the first damaged span is confirmed. The repair of the others confirms them. */
 static int spans_list(struct file *file, void *arg)
 {
@@ -229,6 +247,7 @@ static int spans_list(struct file *file, void *arg)
             found++;
         }
     }
+    listing->doubtful += found > 0 && !examined->unreadable && is_only_doubtful(file);
     if (found > 0)
         return 1;
     /* An earlier release has listed it, and the conversion will find the blocks. */
@@ -244,11 +263,13 @@ static int spans_list(struct file *file, void *arg)
     return 0;
 }
 
-int damage_list(struct bitrot *bitrot, unsigned spans_each, struct writer *out)
+int damage_list(struct bitrot *bitrot, unsigned spans_each, struct writer *out,
+                unsigned *ret_doubtful)
 {
     AUTO_FREE struct listing *listing = calloc(1, sizeof(*listing));
     const uint64_t notes = bitrot->bad_notes;
 
+    *ret_doubtful = 0;
     if (!listing || !may_have_bad(bitrot))
         return listing ? 0 : -ENOMEM;
     *listing = (struct listing){ .bitrot = bitrot, .spans_each = spans_each, .out = out };
@@ -266,5 +287,10 @@ int damage_list(struct bitrot *bitrot, unsigned spans_each, struct writer *out)
             hop(pool_default(), index_remove, listing);
         damaged -= ret == 0 || ret == -ENOENT;
     }
+    /* The examined files are a random choice, so they speak for the others. */
+    const unsigned unexamined = listing->count - MIN(listing->count, (unsigned)LISTED_FILES_MAX);
+    *ret_doubtful = listing->doubtful > 0 && listing->doubtful + unexamined == damaged
+                        ? damaged
+                        : listing->doubtful;
     return listing->ret ?: (int)damaged;
 }
