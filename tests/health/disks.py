@@ -17,6 +17,7 @@ from healing import MIB, read, write
 
 DISPERSED = "disperse 3 redundancy 1"
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
+BY_NAME = {"cluster.min-free-disk": "0", "cluster.weighted-rebalance": "off"}
 
 
 def loop_brick(clinic, index, kind, mib):
@@ -115,10 +116,15 @@ def a_failed_fallocate_takes_no_hidden_space(test, clinic):
         clinic.delete("v", mount)
 
 
+def uneven_sets(clinic, count):
+    """An allocation of 1 GiB fits in their free space, and so begins, but fills the first."""
+    return [loop_brick(clinic, index, "ext4", mib) for mib in (64, 1400) for index in range(count)]
+
+
 def a_failed_fallocate_leaves_no_shards(test, clinic):
-    for layout, count in ("distribute 1", 1), ("replica 3", 3), (DISPERSED, 3):
-        bricks = [loop_brick(clinic, index, "ext4", 64) for index in range(count)]
-        clinic.create("v", layout, SHARDED, bricks)
+    for layout, count in ("distribute 2", 1), ("2 x replica 3", 3), ("2 x " + DISPERSED, 3):
+        bricks = uneven_sets(clinic, count)
+        clinic.create("v", layout, {**SHARDED, **BY_NAME}, bricks)
         mount, data = clinic.pool.mount("v"), test.random.randbytes(4 * MIB + 9)
         write(mount.dir + "/file", data)
         result = test.run(["fallocate", "-l", "1G", mount.dir + "/file"], ok=(1,))
@@ -131,8 +137,8 @@ def a_failed_fallocate_leaves_no_shards(test, clinic):
 
 
 def freeing_shards_loses_no_write_of_another_mount(test, clinic):
-    clinic.create("v", "distribute 1", {**SHARDED, "performance.write-behind": "off"},
-                  [loop_brick(clinic, 0, "ext4", 64)])
+    clinic.create("v", "distribute 2", {**SHARDED, **BY_NAME, "performance.write-behind": "off"},
+                  uneven_sets(clinic, 1))
     mounts, data = [clinic.pool.mount("v") for _ in range(2)], test.random.randbytes(20 * MIB)
     with open(mounts[0].dir + "/file", "wb", buffering=0) as file, subprocess.Popen(
             ["sh", "-c", "for i in $(seq 30); do fallocate -l 1G $0; sleep 0.1; done",

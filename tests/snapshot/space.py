@@ -76,6 +76,22 @@ class Office:
                          **{"no-timestamp": True})
         self.test.require(reply["ret"] == 0, f"snapshot {name} is taken: {reply}")
 
+    def take_generations(self, names, mib):
+        """Each has a file of its own."""
+        self.schedule()
+        for name in names:
+            write(self.home + "/file", mib)
+            self.take_scheduled(name)
+            os.unlink(self.home + "/file")
+
+    def shard_vms(self):
+        self.here.gluster("volume", "set", "vms", "features.shard", "on")
+        self.mounts[1].remount()
+
+    def free_mib(self, index=0):
+        disk = os.statvfs(self.disks[index].dir)
+        return disk.f_bavail * disk.f_frsize // MIB
+
     def names(self):
         return self.site.json("list")["snapshots"]
 
@@ -299,6 +315,25 @@ def a_sample_is_not_the_last_word(test, office):
     test.check("large" not in office.names(), "the snapshot has given way")
 
 
+def a_vast_allocation_of_shards_costs_nothing(test, office):
+    office.shard_vms()
+    office.take_generations(["first", "second", "newest"], 40)
+    with open(office.vms + "/vast", "wb") as file:
+        try:
+            os.posix_fallocate(file.fileno(), 0, 10240 * MIB)
+            test.fail("an allocation beyond the disk succeeds")
+        except OSError as error:
+            test.equal(error.errno, errno.ENOSPC, "the error")
+        test.run(["fallocate", "--zero-range", "-l", "10G", file.name], ok=(1,))
+        test.equal(office.names(), ["first", "second", "newest"], "none goes in vain")
+        size = (office.free_mib() - 90) * MIB
+        for _ in range(2):      # the second needs no space
+            os.posix_fallocate(file.fileno(), 0, size)
+        test.equal(os.fstat(file.fileno()).st_size, size, "one that fits succeeds")
+    os.unlink(office.vms + "/vast")
+    test.run(["fallocate", "-l", str(size), office.vms + "/next"])      # while its blocks go
+
+
 def zfs_has_figures_of_its_own(test, office):
     """tests/storage/zfs_fuse.py tries the real script. This one reports 8, 1 and 20 MiB."""
     store = office.here.dir + "/devices"
@@ -332,6 +367,7 @@ CASES += [("xfs", "distribute 1", zfs_has_figures_of_its_own),
           ("xfs", "distribute 1", a_roomy_disk_is_rarely_looked_at),
           ("xfs", "distribute 1", the_trash_goes_first),
           ("xfs", "distribute 1", a_sample_is_not_the_last_word),
+          ("xfs", "distribute 1", a_vast_allocation_of_shards_costs_nothing),
           ("xfs", "replica 3", figures_add_up), ("xfs", "replica 3", scheduled_ones_give_way),
           ("xfs", "replica 3", a_reservation_is_kept)]
 

@@ -11,6 +11,8 @@
 enum {
     PAGE_SECTORS = 8,
     SECTOR_BYTES = 512,
+    FREEING_POLL_MS = 500,
+    FREEING_POLLS_MAX = 40,
 };
 
 struct change {
@@ -295,6 +297,43 @@ static int extension_run(struct shard_op *op, struct change *change, const struc
     return ret;
 }
 
+/* The bytes by which the volume's free space falls short. 0 also without figures. */
+static uint64_t shortfall_of(struct shard_op *op, uint64_t bytes)
+{
+    struct statfs_reply out = { 0 };
+    const int ret = shard_call(op, FOP_STATFS, &(struct statfs_args){ .inode = op->file->inode },
+                               &out);
+    const bool is_known = ret >= 0 && out.statfs.blocks > 0 && out.statfs.frsize > 0;
+    const uint64_t shortfall = is_known && bytes / out.statfs.frsize > out.statfs.bfree
+                                   ? bytes - out.statfs.bfree * out.statfs.frsize
+                                   : 0;
+
+    statfs_reply_fini(&out);
+    return shortfall;
+}
+
+/* A brick sees one block at a time. It would fill up, and have snapshots deleted, for an allocation
+ * that fails in the end. The blocks of a file that was just removed are still being freed, so this
+ * waits while the free space grows. */
+static bool exceeds_free_space(struct shard_op *op, const struct change *change,
+                               const struct iatt *pre)
+{
+    const uint64_t inside = MIN(pre->size - MIN(pre->size, change->offset), change->bytes);
+    const uint64_t needed = change->bytes - MIN(inside, pre->blocks * SECTOR_BYTES);
+    uint64_t earlier = UINT64_MAX;
+
+    if ((change->fop != FOP_FALLOCATE && change->fop != FOP_ZEROFILL) ||
+        needed <= op->file->block_size)
+        return false;
+    for (unsigned polls = 0;; polls++) {
+        const uint64_t shortfall = shortfall_of(op, needed);
+        if (shortfall == 0 || shortfall >= earlier || polls == FREEING_POLLS_MAX)
+            return shortfall > 0;
+        earlier = shortfall;
+        env_sleep(FREEING_POLL_MS * NS_PER_MS);
+    }
+}
+
 static int change_run(struct shard_op *op, struct change *change, void *reply)
 {
     struct iatt pre = shard_stat_cached(op);
@@ -302,6 +341,8 @@ static int change_run(struct shard_op *op, struct change *change, void *reply)
 
     if (ret < 0)
         return ret;
+    if (exceeds_free_space(op, change, &pre))
+        return -ENOSPC;
     change->boots = op->file->checked_boots;
     change->is_extension = !change->appends && !change->keeps_size && change->bytes > 0 &&
                            change->offset + change->bytes > pre.size;
