@@ -163,6 +163,7 @@ struct cluster {
     struct fcond changed;
     bool has_quorum, is_announcing, is_stopping;
     uint64_t quorum_changed_ns;
+    uint32_t dropped[CLUSTER_BRICKS_MAX];         /* by child: the last connection that was slow */
     _Atomic uint64_t joined_ns;                   /* when a brick last connected */
     _Atomic uint64_t lost_ns[CLUSTER_BRICKS_MAX]; /* since when a child is down, or 0 */
     struct fcond burst_ended;

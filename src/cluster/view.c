@@ -152,7 +152,19 @@ int view_send(const struct cluster_view *view, unsigned child, enum fop op, cons
     return fop_call(view->cluster->xl->children[child], &call, op, args, reply);
 }
 
-/* The legs that are still running long after a quorum has replied. */
+/* Since it replied, a brick may have been too slow for another request. */
+static brick_set staying_locked(const struct cluster_view *view, brick_set bricks)
+{
+    const struct cluster *cluster = view->cluster;
+
+    for_each_brick(i, bricks)
+        if (view->link[i].connection && cluster->dropped[i] == view->link[i].connection)
+            bricks &= ~BRICK_BIT(i);
+    return bricks;
+}
+
+/* The legs that are still running long after a quorum has replied. The caller must disconnect
+ * them: they no longer count for the quorum of other requests. */
 static brick_set stragglers(const struct cluster_view *view, const struct fanout *fan,
                             brick_set targets, uint64_t start_ns)
 {
@@ -169,10 +181,17 @@ static brick_set stragglers(const struct cluster_view *view, const struct fanout
         }
     }
     const brick_set spare = view->spare & cluster_reachable(view->cluster);
+    uint64_t allowed_ns = SLOW_FACTOR * (last_ns - start_ns) + view->cluster->slow_brick_ns;
+    if (env_now_ns() < start_ns + allowed_ns)
+        return 0;
+    replied &= view_alive(view);
+    HOLD(&view->cluster->mutex);
+    replied = staying_locked(view, replied);
     if (!cluster_is_quorum(view->cluster, replied | spare) || !(replied & view->essential))
         return 0;
-    uint64_t allowed_ns = SLOW_FACTOR * (last_ns - start_ns) + view->cluster->slow_brick_ns;
-    return env_now_ns() >= start_ns + allowed_ns ? running : 0;
+    for_each_brick(i, running)
+        view->cluster->dropped[i] = view->link[i].connection;
+    return running;
 }
 
 static void disconnect_stragglers(const struct cluster_view *view, struct fanout *fan,

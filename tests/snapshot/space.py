@@ -334,6 +334,18 @@ def a_vast_allocation_of_shards_costs_nothing(test, office):
     test.run(["fallocate", "-l", str(size), office.vms + "/next"])      # while its blocks go
 
 
+def an_empty_bin_is_not_awaited(test, office):
+    """Clients disconnect a replica that is 4 s behind."""
+    office.take_generations(["older", "newest"], 60)
+    office.here.gluster("volume", "set", "vms", "features.trash", "on")
+    office.mounts[1].remount()
+    write(office.vms + "/image", office.free_mib() - 30)
+    began = time.monotonic()
+    test.equal(write(office.vms + "/more", 50), 50, "the guest writes on")
+    test.check(time.monotonic() - began < 4.5, f"it took {time.monotonic() - began:.1f} s")
+    test.equal(office.names(), ["newest"], "the snapshot has given way")
+
+
 def zfs_has_figures_of_its_own(test, office):
     """tests/storage/zfs_fuse.py tries the real script. This one reports 8, 1 and 20 MiB."""
     store = office.here.dir + "/devices"
@@ -368,6 +380,7 @@ CASES += [("xfs", "distribute 1", zfs_has_figures_of_its_own),
           ("xfs", "distribute 1", the_trash_goes_first),
           ("xfs", "distribute 1", a_sample_is_not_the_last_word),
           ("xfs", "distribute 1", a_vast_allocation_of_shards_costs_nothing),
+          ("xfs", "distribute 1", an_empty_bin_is_not_awaited),
           ("xfs", "replica 3", figures_add_up), ("xfs", "replica 3", scheduled_ones_give_way),
           ("xfs", "replica 3", a_reservation_is_kept)]
 

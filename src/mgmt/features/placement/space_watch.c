@@ -3,12 +3,18 @@
 #include "mgmt/features/placement/space_watch.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "brick/contents.h"
 #include "fop/space_limits.h"
+#include "fop/trash.h"
+#include "mgmt/base/fs_detail.h"
+#include "mgmt/base/store_dir.h"
 #include "mgmt/config/records/schedules.h"
 #include "mgmt/config/records/trash.h"
+#include "mgmt/config/volume.h"
 #include "mgmt/features/placement/work.h"
 #include "mgmt/features/snapshots/yield.h"
 #include "mgmt/features/space/file_systems.h"
@@ -26,6 +32,7 @@ enum {
     PENDING_S = 120,  /* for so long, what belongs to no tree may be on its way out */
     PATIENCE_S = 20,  /* without progress; then requests stop waiting */
     DELETION_S = 600, /* one that takes longer holds up no other */
+    TRASH_DIRS_MAX = 16,
     SETTLE_LIMIT_S = 3,
     SETTLE_POLL_MS = 10,
 };
@@ -158,11 +165,45 @@ static long long pending_bytes(const struct look *look)
     return 0;
 }
 
+/* -ENOTEMPTY at the first file, or when *arg, the directories that it may yet read, is used up. */
+static int file_seek(int dir, const char *name, bool is_directory, void *arg)
+{
+    unsigned *left = arg;
+
+    if (!is_directory || --*left == 0)
+        return -ENOTEMPTY;
+    AUTO_FD below = brick_folder_open(dir, name);
+    return below == -ENOENT ? 0 : below < 0 ? below : dir_each(below, file_seek, left);
+}
+
+static json_t *trash_examine(const json_t *path)
+{
+    unsigned left = TRASH_DIRS_MAX;
+
+    return json_pack("{s:b}", "empty",
+                     file_seek(AT_FDCWD, json_string_value(path), true, &left) >= 0);
+}
+
+/* In doubt, it has. The blocks of a sharded file are not on the brick that has its name. */
 static bool has_trash(const struct look *look)
 {
-    for_each_in(brick, look->fs, "bricks")
-        if (trash_service_is_wanted(NULL, config_volume(look->config, field_text(brick, "volume"))))
+    const uint64_t until_ns = env_now_ns() + LOOK_MS * NS_PER_MS;
+
+    for_each_in(brick, look->fs, "bricks") {
+        const struct volume *volume = config_volume(look->config, field_text(brick, "volume"));
+        if (!trash_service_is_wanted(NULL, volume))
+            continue;
+        if (volume_has(volume, "features.shard") && volume->brick_count > volume_set_size(volume))
             return true;
+        json_auto_t *path = json_sprintf("%s/%s", field_text(brick, "path"),
+                                         volume_option(volume, "features.trash-dir")
+                                             ?: TRASH_DIR_DEFAULT);
+        json_auto_t *found = path ? fs_look(json_string_value(path), trash_examine,
+                                            json_incref(path), until_ns)
+                                  : NULL;
+        if (!command_truth(found, "empty"))
+            return true;
+    }
     return false;
 }
 
@@ -229,7 +270,7 @@ static bool shortage_relieve(struct look *look)
     const bool helps_request = spare < look->needed && spare + freeable >= look->needed;
     const bool helps_disk = spare < headroom_of(look) && spare + freeable > 0;
     if (!victim || !(helps_request || helps_disk) ||
-        (has_trash(look) && is_within(look, "eased-ns", TRASH_TURN_S)))
+        (is_within(look, "trash-ns", TRASH_TURN_S) && is_within(look, "eased-ns", TRASH_TURN_S)))
         return false;
     assert(command_truth(victim, "yields") && field_number(victim, "gain") > 0);
     return victim_delete(look, victim);
@@ -250,6 +291,8 @@ static bool file_system_watch(struct look *look)
     if (is_reserved)
         file_system_measure(look->glusterd, look->fs,
                             (struct measuring){ .until_ns = env_now_ns() + LOOK_MS * NS_PER_MS });
+    if (has_copy(look->fs, NULL) && has_trash(look)) /* its space comes after its names have gone */
+        time_note(look, "trash-ns");
     bricks_tell(look, -1);
     field_put(look->state, "released", json_boolean(!look->is_watched && !look->has_silent));
     field_put(look->state, "withholds",
