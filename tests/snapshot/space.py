@@ -346,6 +346,16 @@ def an_empty_bin_is_not_awaited(test, office):
     test.equal(office.names(), ["newest"], "the snapshot has given way")
 
 
+def an_open_file_holds_up_no_other(test, office):
+    """The brick's file is open, as with a local client's passthrough, and so keeps its blocks."""
+    office.take_generations(["first", "second", "newest"], 60)
+    copy = office.site.json("status", "first")["details"][0]["bricks"][0]["name"]
+    with open(copy.split(":", 1)[1] + "/file", "rb"):
+        mib = office.free_mib() + 20
+        test.equal(write(office.vms + "/image", mib), mib, "the guest writes on")
+        test.equal(office.names(), ["newest"], "the next one has given way too")
+
+
 def zfs_has_figures_of_its_own(test, office):
     """tests/storage/zfs_fuse.py tries the real script. This one reports 8, 1 and 20 MiB."""
     store = office.here.dir + "/devices"
@@ -381,6 +391,7 @@ CASES += [("xfs", "distribute 1", zfs_has_figures_of_its_own),
           ("xfs", "distribute 1", a_sample_is_not_the_last_word),
           ("xfs", "distribute 1", a_vast_allocation_of_shards_costs_nothing),
           ("xfs", "distribute 1", an_empty_bin_is_not_awaited),
+          ("xfs", "distribute 1", an_open_file_holds_up_no_other),
           ("xfs", "replica 3", figures_add_up), ("xfs", "replica 3", scheduled_ones_give_way),
           ("xfs", "replica 3", a_reservation_is_kept)]
 

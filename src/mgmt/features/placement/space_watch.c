@@ -146,6 +146,20 @@ static bool removals_follow(const struct look *look)
     return is_removing;
 }
 
+/* A file that a client of this host still has open keeps its blocks for as long as it likes. */
+static bool is_being_freed(const struct look *look, long long other)
+{
+    const unsigned limit_s = command_truth(look->fs, "late") ? LATE_S : PROMPT_S;
+    const long long least = (long long)space_margin_bytes((uint64_t)field_number(look->fs, "size"));
+
+    if (field_number(look->state, "removed-ns") > field_number(look->state, "freed-ns") ||
+        other < field_number(look->state, "unfreed") - least) {
+        field_put(look->state, "unfreed", json_integer(other));
+        time_note(look, "freed-ns");
+    }
+    return is_within(look, "freed-ns", limit_s);
+}
+
 /* The blocks of a removed copy belong to no tree until the file system has freed them. Returns
  * those bytes, or -EAGAIN if only time can tell. */
 static long long pending_bytes(const struct look *look)
@@ -156,7 +170,8 @@ static long long pending_bytes(const struct look *look)
     const bool follows_removal = field_number(look->state, "removed-ns") >
                                  field_number(look->state, "other-ns");
 
-    if (is_visible && follows_removal && is_within(look, "other-ns", PENDING_S))
+    if (is_visible && follows_removal && is_within(look, "other-ns", PENDING_S) &&
+        is_being_freed(look, other))
         return MAX(other - field_number(look->state, "other"), 0);
     if (is_within(look, "removed-ns", command_truth(look->fs, "late") ? LATE_S : PROMPT_S))
         return -EAGAIN;
