@@ -69,6 +69,7 @@ def each_kind_is_listed(site, name):
     site.refuses(f"snapshot diff {before} /missing/too", "no such path")
     site.refuses(f"snapshot diff {before} /same/..", "without '..'")
     site.refuses(f"snapshot diff {before} missing", "does not exist")
+    site.refuses(f"snapshot diff {before} {before}", "two different snapshots")
     site.snapshot("deactivate", before)
 
 

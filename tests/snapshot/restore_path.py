@@ -382,6 +382,21 @@ def it_shows_its_progress(case):
     case.test.equal(interrupt(case, look).status, 0, "it ends")
 
 
+def a_second_one_is_refused(case):
+    def repeat():
+        pid, = case.site.here.pids("--snapshot")
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            case.site.refuses(f"snapshot restore {case.name} {case.path}", "Another restore")
+        finally:
+            os.kill(pid, signal.SIGCONT)
+
+    older, _ = damage_large_file(case, 100)
+    result = interrupt(case, repeat)
+    case.test.check(result.status == 0 and "goes on if you interrupt" in result.text, result.text)
+    case.check(older, "the first completes")
+
+
 def a_change_during_the_restore_stays(case):
     damage_large_file(case, 100)
     result = interrupt(case, lambda: [case.write(name, b"later") for name in ("new", "large")])
@@ -394,7 +409,7 @@ CASES = [a_tree_comes_back, only_what_differs_is_written, one_owners_files, lock
          links_that_lead_outside, retention_is_respected, a_quota_stops_it, a_full_disk_stops_it,
          it_goes_on_after_a_crash, a_change_during_the_restore_stays, auto_delete_spares_the_source,
          open_files_are_respected, writes_grow_with_the_damage, it_shows_its_progress,
-         only_an_administrator, moving_the_data_loses_nothing]
+         only_an_administrator, moving_the_data_loses_nothing, a_second_one_is_refused]
 
 
 def main(test):

@@ -47,6 +47,7 @@ static enum order_next plan_confirm(const struct order *order)
             snapshot_change_show(row);
     for_each_in(warning, reply, "warnings")
         say("Warning: %s", json_string_value(warning) ?: "");
+    say("Once begun, the restore goes on if you interrupt this command. 'gluster jobs' shows it.");
     return ask(order->cli, "Do you want to continue?") ? ORDER_SEND : ORDER_OVER;
 }
 

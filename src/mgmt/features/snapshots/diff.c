@@ -81,6 +81,9 @@ json_t *snapshot_diff(const json_t *request, void *arg)
 {
     const char *other = command_text(request, "other", NULL);
     const char *path = command_text(request, "path", "/");
+
+    if (other && strcmp(other, field(request, "name")) == 0)
+        return command_error(-1, EINVAL, "Give two different snapshots");
     READING older = { 0 };
     READING newer = { 0 };
     json_t *failure = reading_begin(&older, arg, field(request, "name"))

@@ -354,9 +354,28 @@ static json_t *paths_parse(struct restoring *restoring)
     return failure;
 }
 
+/* Two would take each other's changes for an application's, and one would deactivate the snapshot
+ * that the other reads. An unknown name is reported later. */
+static json_t *volume_claim(struct restoring *restoring)
+{
+    AUTO(config) config = pool_get(restoring->glusterd->pool);
+    AUTO(snapshot) record = snapshot_named(config, field(restoring->request, "name"));
+
+    if (!record)
+        return NULL;
+    const int ret = job_claim(&restoring->job, &restore_job,
+                              &(struct job_target){ .scope = restoring->glusterd,
+                                                    .volume = record->volume });
+    return ret == -EBUSY ? command_error(-1, EBUSY,
+                                         "Another restore of volume %s is running. 'gluster jobs' "
+                                         "shows its progress",
+                                         record->volume)
+                         : failure_of(ret);
+}
+
 static json_t *restoring_run(struct restoring *restoring)
 {
-    json_t *failure = paths_parse(restoring)
+    json_t *failure = paths_parse(restoring) ?: volume_claim(restoring)
                           ?: reading_begin(&restoring->saved, restoring->glusterd,
                                            field(restoring->request, "name"));
 
@@ -368,9 +387,6 @@ static json_t *restoring_run(struct restoring *restoring)
     failure = volume ? volume_check(volume) : failure_of(-ENOENT);
     if (failure)
         return failure;
-    job_begin(&restoring->job, &restore_job,
-              &(struct job_target){ .volume = volume->name,
-                                    .subject = restoring->saved.record->name });
     failure = list_make(restoring, is_in_place ? volume : NULL);
     if (!failure && restoring->count > 0)
         failure = source_hold(restoring, config);
@@ -409,11 +425,11 @@ json_t *snapshot_restore_path(const json_t *request, void *arg)
     restoring->request = request;
     restoring->input = restoring->output = -1;
     json_t *reply = restoring_run(restoring);
-    job_end(&restoring->job);
     if (restoring->has_held)
         hold_tell(reply, restoring->saved.record->name);
     reading_end(&restoring->undo);
     reading_end(&restoring->saved);
+    job_end(&restoring->job);
     if (restoring->input >= 0)
         env_close(restoring->input);
     if (restoring->output >= 0)
