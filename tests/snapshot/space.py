@@ -356,6 +356,16 @@ def an_open_file_holds_up_no_other(test, office):
         test.equal(office.names(), ["newest"], "the next one has given way too")
 
 
+def shards_can_be_overwritten_once(test, office):
+    """XFS allocates beyond the end of the last block, which is no use of the reservation."""
+    office.shard_vms()
+    office.here.gluster("volume", "set", "vms", "storage.reservation", "106MB")
+    write(office.vms + "/image", 100)
+    office.site.take("manual", "vms")
+    test.check(write(office.home + "/filler", DISK_MIB) < DISK_MIB - 200, "home is full early")
+    test.equal(write(office.vms + "/image", 100), 100, "the guest overwrites its image")
+
+
 def zfs_has_figures_of_its_own(test, office):
     """tests/storage/zfs_fuse.py tries the real script. This one reports 8, 1 and 20 MiB."""
     store = office.here.dir + "/devices"
@@ -392,6 +402,7 @@ CASES += [("xfs", "distribute 1", zfs_has_figures_of_its_own),
           ("xfs", "distribute 1", a_vast_allocation_of_shards_costs_nothing),
           ("xfs", "distribute 1", an_empty_bin_is_not_awaited),
           ("xfs", "distribute 1", an_open_file_holds_up_no_other),
+          ("xfs", "distribute 1", shards_can_be_overwritten_once),
           ("xfs", "replica 3", figures_add_up), ("xfs", "replica 3", scheduled_ones_give_way),
           ("xfs", "replica 3", a_reservation_is_kept)]
 

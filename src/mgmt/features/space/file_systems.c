@@ -226,7 +226,7 @@ static void device_measure(const struct paths *paths, json_t *fs, json_t *copy)
 
 void file_system_measure(struct glusterd *glusterd, json_t *fs, struct measuring how)
 {
-    static const char *const of_brick[][2] = { { "unshared", "frees" }, { "bytes", "bytes" }, {} };
+    static const char *const of_brick[][2] = { { "unshared", "firm" }, { "bytes", "bytes" }, {} };
     static const char *const of_copy[][2] = {
         { "frees", "frees" }, { "own", "own" }, { "gain", "yields" }, { "estimated", "sampled" }, {}
     };

@@ -25,6 +25,7 @@ enum {
     BRICK_FILES_MAX = 20000, /* in the sample for which a command waits */
     RANGES_MAX = 1 << 20,    /* further shared extents count for no tree */
     EXTENTS_BATCH = 64,
+    SPECULATION_MIN = 64 << 10, /* XFS adds no less to a file */
     OWN_DEPTH_MAX = 5,
     INODE_BYTES = 512,
     SECTOR_BYTES = 512,
@@ -136,13 +137,28 @@ static int64_t ranges_add(struct ranges *ranges, int dir, const char *name, stru
     return count < 0 && offset == 0 ? count : (int64_t)bytes;
 }
 
+/* XFS allocates beyond the end of a growing file, and takes that back when the disk is full. */
+static uint64_t speculative_bytes(int dir, const char *name, const struct stat *st)
+{
+    AUTO_FD fd = env_openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
+    const uint64_t block = (uint64_t)MAX(st->st_blksize, 1);
+    const uint64_t end = ((uint64_t)st->st_size + block - 1) / block * block;
+    struct env_extent extents[EXTENTS_BATCH];
+    const int count = fd < 0 ? fd : env_extents(fd, end, extents, EXTENTS_BATCH);
+    uint64_t bytes = 0;
+
+    for (int i = 0; i < count; i++)
+        bytes += extents[i].is_shared ? 0 : extents[i].bytes;
+    return bytes > 0 && env_only_speculates(fd) ? bytes : 0;
+}
+
 /* --- one tree --------------------------------------------------------------------------------- */
 
 struct sample {
     struct ranges *shared; /* NULL: no memory */
     struct yield *yield;   /* NULL: the tree stays */
     unsigned buckets_max, buckets;
-    uint64_t files_max, files, bytes, unshared, linked;
+    uint64_t files_max, files, bytes, unshared, linked, speculative;
     double squares; /* of each file's bytes */
 };
 
@@ -166,6 +182,8 @@ static int handle_measure(int dir, const char *name, bool is_directory, void *ar
     sample->bytes += bytes;
     sample->squares += (double)bytes * (double)bytes;
     sample->unshared += bytes - MIN(bytes, shared);
+    if (has_data && sample->shared && bytes - MIN(bytes, shared) >= SPECULATION_MIN)
+        sample->speculative += MIN(speculative_bytes(dir, name, &st), bytes - shared);
     sample->linked += has_data && st.st_nlink > 2 ? bytes : 0;
     return 0;
 }
@@ -268,7 +286,7 @@ static json_t *tree_measure(const char *path, struct sample sample)
     const uint64_t own = sample.unshared +
                          (sample.shared ? ranges_merge(sample.shared) - earlier : 0);
 
-    return json_pack("{s:I, s:I, s:I, s:I, s:b, s:I, s:i, s:I, s:I, s:b}", "bytes",
+    return json_pack("{s:I, s:I, s:I, s:I, s:b, s:I, s:i, s:I, s:I, s:b, s:I}", "bytes",
                      (json_int_t)(factor * (double)sample.bytes), "unshared",
                      (json_int_t)(factor * (double)sample.unshared), "linked",
                      (json_int_t)(factor * (double)sample.linked), "own",
@@ -278,7 +296,8 @@ static json_t *tree_measure(const char *path, struct sample sample)
                      (int)sample.buckets, "frees", (json_int_t)(factor * (double)sample.unshared),
                      "yields",
                      sample.yield ? (json_int_t)(factor * (double)sample.yield->bytes) : 0, "found",
-                     store >= 0);
+                     store >= 0, "firm",
+                     (json_int_t)(factor * (double)(sample.unshared - sample.speculative)));
 }
 
 /* Three standard errors below the estimate, so a few large files are not multiplied. */

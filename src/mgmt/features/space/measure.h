@@ -20,7 +20,8 @@
  *     used     of the disk, at that time
  *     shares   whether the file system has reflinks
  *     trees    {PATH: {bytes, unshared, linked, own}}; see struct tree_size. Each also has
- *              "frees", if it alone were deleted, and "yields", its data that no staying tree has
+ *              "frees", if it alone were deleted, and "yields", its data that no staying tree has.
+ *              "firm" is "frees" without XFS's speculative preallocations
  *
  * is_for_plan: a disk that is measured quickly is measured now. */
 json_t *measurement_get(json_t *disk, bool is_for_plan, uint64_t until_ns);
