@@ -3,15 +3,17 @@
 
 #include <errno.h>
 
-/* A write that the stale bricks refuse stands on the sources alone, and blames them again. */
-static brick_set blamed_again(const struct marks *marks, brick_set stale)
+/* A write that the stale bricks refuse stands on the sources alone, and blames them again. Only a
+ * majority of such bricks can outvote it. */
+static brick_set blamed_again(const struct replicate *rep, const struct marks *marks,
+                              brick_set stale)
 {
     brick_set again = 0;
 
     for_each_brick(i, marks->known)
         for_each_brick(j, stale)
             again |= marks->pending[i][j][MARK_DATA] > 1 ? BRICK_BIT(j) : 0;
-    return again;
+    return 2 * bricks_count(again) > rep->cluster.count ? again : 0;
 }
 
 int settlement_rank(struct settlement *span, brick_set trusted)
@@ -47,7 +49,7 @@ int settlement_rank(struct settlement *span, brick_set trusted)
                                    marks_preferred(rep, &marks, MARK_DATA, ranked), size);
     span->stale = holders & ~span->current;
     span->witnesses = replicate_has_one_history(rep) ? span->stale & ~rep->cluster.unfilled : 0;
-    span->witnesses &= ~blamed_again(&marks, span->stale);
+    span->witnesses &= ~blamed_again(rep, &marks, span->stale);
     span->may_guess = (holders | legs_absent(fan) | ~rep->cluster.data_bricks) == ~(brick_set)0;
     span->is_clean = span->keeps_majority && marks.known == rep->cluster.all &&
                      sources == rep->cluster.data_bricks && !rep->cluster.unfilled &&
