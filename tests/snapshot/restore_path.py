@@ -362,6 +362,8 @@ def it_goes_on_after_a_crash(case):
     result = interrupt(case, lambda: cluster.kill(case.site.here.pids("--snapshot")))
     case.test.check(result.status != 0 and "It has stopped" in result.text, result.text)
     case.test.equal(healing.read(case.dir + "/large"), b"short", "no half of a file")
+    case.site.await_true(lambda: case.path not in case.site.here.gluster(
+        "volume", "locks", case.volume), "the bricks give up the killed program")
     case.restore()
     case.check(older, "the second run completes it")
 
