@@ -21,11 +21,24 @@ int env_openat(int dir, const char *path, int flags, mode_t mode)
                             .fd = dir, .path = path, .flags = flags);
 }
 
+/* RESOLVE_CACHED also fails while any other process mounts, and no seed may depend on that. */
+static long resolved_open(int dir, const char *path, struct open_how *how)
+{
+    long ret = syscall(SYS_openat2, dir, path, how, sizeof(*how));
+
+    if (ret < 0 && errno == EAGAIN && env_kind() == ENV_SIM) {
+        how->resolve &= ~(uint64_t)RESOLVE_CACHED;
+        ret = syscall(SYS_openat2, dir, path, how, sizeof(*how));
+        errno = ret < 0 ? EAGAIN : errno; /* its disks cache every name, and no absent one */
+    }
+    return ret;
+}
+
 int env_openat2(int dir, const char *path, uint64_t flags, uint64_t mode, uint64_t resolve)
 {
     struct open_how how = { .flags = flags | O_CLOEXEC, .mode = mode, .resolve = resolve };
-    return (int)env_watched(syscall(SYS_openat2, dir, path, &how, sizeof(how)), .deed = DEED_OPEN,
-                            .fd = dir, .path = path, .flags = (int)flags);
+    return (int)env_watched(resolved_open(dir, path, &how), .deed = DEED_OPEN, .fd = dir,
+                            .path = path, .flags = (int)flags);
 }
 
 int env_dup(int fd)
