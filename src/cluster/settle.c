@@ -118,7 +118,7 @@ static bool find(const struct block *block, brick_set pool, proof_fn *proof)
  * have lost a write with its checksum, so a repair leaves the others their vote in the heal.
  * Current fragments are of one state, so a guess is ruled out where they could have confirmed it.
  */
-static bool block_settle(const struct block *block)
+static bool block_settle(const struct block *block, bool *ret_is_unconfirmed)
 {
     const struct settlement *span = block->span;
     const brick_set usable = block->good | block->doubtful, current = usable & span->current;
@@ -130,12 +130,16 @@ static bool block_settle(const struct block *block)
         return true;
     if (span->keeps_majority && !span->may_guess && block->doubtful & span->current)
         return false; /* the missing brick may confirm it */
-    return (!span->derive && find(block, block->good & span->preferred, is_taken)) ||
-           find(block, current, has_spare_vote) ||
-           find(block, block->good & span->current, is_taken) ||
-           find(block, current, has_current_sum) || find(block, usable, has_certain_sum) ||
-           (is_in_doubt && find(block, usable & span->witnesses, has_majority)) ||
-           (may_guess && find(block, current, is_taken));
+    if ((!span->derive && find(block, block->good & span->preferred, is_taken)) ||
+        find(block, current, has_spare_vote))
+        return true;
+    *ret_is_unconfirmed = is_in_doubt;
+    if (find(block, block->good & span->current, is_taken) ||
+        find(block, current, has_current_sum) || find(block, usable, has_certain_sum) ||
+        (is_in_doubt && find(block, usable & span->witnesses, has_majority)))
+        return true;
+    *ret_is_unconfirmed &= !span->lacks_bricks;
+    return may_guess && find(block, current, is_taken);
 }
 
 /* A brick without checksums sends no verdicts, and what it can read counts as good. */
@@ -215,13 +219,15 @@ static int blocks_settle(struct settlement *span, const struct fanout *fan, cons
     for (size_t at = start, next; at < end; at = next) {
         next = MIN(end, at - at % SUM_BLOCK_BYTES + SUM_BLOCK_BYTES);
         struct block block = { .span = span, .at = at, .bytes = next - at };
+        bool is_unconfirmed = false;
         block_survey(&block, fan, copies);
         span->wrong |= span->current & (block.doubtful | block.bad);
-        if (!block_settle(&block)) {
+        if (!block_settle(&block, &is_unconfirmed)) {
             ret = -EIO;
             continue;
         }
         span->settled |= UINT32_C(1) << (at / SUM_BLOCK_BYTES);
+        span->unconfirmed |= (uint32_t)is_unconfirmed << (at / SUM_BLOCK_BYTES);
         if (span->is_clean)
             losers_find(span, &block);
     }

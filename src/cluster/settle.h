@@ -24,13 +24,15 @@ struct settlement {
     brick_set stale;
     brick_set witnesses; /* stale replicas of which any majority of the set has each synced byte */
     bool may_guess;      /* a doubtful copy counts even if nothing confirms it */
+    bool lacks_bricks;   /* one that is away could still refute a guess */
     bool keeps_majority; /* replicas that agree keep their bytes, even against a preferred one */
     bool is_clean;       /* all bricks are current and locked, and nothing explains a difference */
 
     /* Results. Masks have a bit for each block of the span. */
     uint32_t bytes; /* fewer than requested at the end of a replica */
     uint32_t settled;
-    brick_set wrong;                       /* current bricks with a block that is not good */
+    uint32_t unconfirmed; /* of those: in doubt, and to be stored, since fewer copies may differ */
+    brick_set wrong;      /* current bricks with a block that is not good */
     uint32_t outvoted[CLUSTER_BRICKS_MAX]; /* with is_clean: good blocks that are wrong too */
     bool is_disputed;                      /* with is_clean: good ones differ without a majority */
     uint8_t *right[CLUSTER_BRICKS_MAX];    /* the whole span; only settled blocks count */

@@ -2,6 +2,9 @@
 #include "xlators/cluster/replicate/settle.h"
 
 #include <errno.h>
+#include <fcntl.h>
+
+#include "xlators/cluster/replicate/txn.h"
 
 /* A write that the stale bricks refuse stands on the sources alone, and blames them again. Only a
  * majority of such bricks can outvote it. */
@@ -50,16 +53,50 @@ int settlement_rank(struct settlement *span, brick_set trusted)
     span->stale = holders & ~span->current;
     span->witnesses = replicate_has_one_history(rep) ? span->stale & ~rep->cluster.unfilled : 0;
     span->witnesses &= ~blamed_again(rep, &marks, span->stale);
-    span->may_guess = (holders | legs_absent(fan) | ~rep->cluster.data_bricks) == ~(brick_set)0;
+    span->lacks_bricks = !bricks_within(rep->cluster.data_bricks, holders | legs_absent(fan));
+    span->may_guess = !span->lacks_bricks;
     span->is_clean = span->keeps_majority && marks.known == rep->cluster.all &&
                      sources == rep->cluster.data_bricks && !rep->cluster.unfilled &&
                      !marks_unclean(&marks, MARK_DATA);
     return 0;
 }
 
+struct reading {
+    const struct readv_args *in;
+    uint64_t end;
+    uint8_t *data;
+    struct iatt *stat;
+    struct txn *txn; /* optional: it has the blocks locked, and stores the unconfirmed ones */
+    bool has_unconfirmed;
+};
+
+/* A block that cannot be stored is read all the same. */
+static void unconfirmed_store(struct txn *txn, const struct settlement *span)
+{
+    const uint64_t end = span->read.offset + span->bytes;
+    AUTO(fd) fd = fd_anonymous(span->read.fd->inode);
+    int ret = fd ? 0 : -ENOMEM;
+
+    assert(txn->claim[0].start <= span->read.offset && end <= txn->claim[0].end);
+    for (uint64_t at = span->read.offset; ret >= 0 && at < end; at += SUM_BLOCK_BYTES) {
+        struct writev_args to = { .fd = fd, .offset = at, .flags = O_WRONLY };
+        struct writev_reply written = { 0 };
+        if (!(span->unconfirmed >> (at % SPAN_BYTES / SUM_BLOCK_BYTES) & 1))
+            continue;
+        const uint32_t bytes = (uint32_t)MIN(end - at, SUM_BLOCK_BYTES);
+        ret = payload_alloc(&to.payload, bytes);
+        if (ret < 0)
+            break;
+        payload_copy_in(&to.payload, span->right[0] + at % SPAN_BYTES);
+        ret = txn_write(txn, FOP_WRITEV, &to, &written);
+        writev_reply_fini(&written);
+        payload_fini(&to.payload);
+    }
+}
+
 /* Whole blocks are read, because only those can be compared with a checksum. Returns the bytes. */
-static int span_read(const struct settlement *ranked, uint64_t offset, uint64_t end, uint8_t *to,
-                     struct iatt *ret_stat)
+static int span_read(struct reading *reading, const struct settlement *ranked, uint64_t offset,
+                     uint64_t end)
 {
     SETTLEMENT span = *ranked;
 
@@ -70,30 +107,64 @@ static int span_read(const struct settlement *ranked, uint64_t offset, uint64_t 
     if (ret < 0)
         return ret;
     const size_t bytes = MAX(MIN(end, span.read.offset + span.bytes), offset) - offset;
-    memcpy(to, span.right[0] + offset % SPAN_BYTES, bytes);
-    *ret_stat = span.stat;
+    memcpy(reading->data + (offset - reading->in->offset), span.right[0] + offset % SPAN_BYTES,
+           bytes);
+    *reading->stat = span.stat;
+    reading->has_unconfirmed |= span.unconfirmed != 0;
+    if (reading->txn)
+        unconfirmed_store(reading->txn, &span);
     return (int)bytes;
+}
+
+/* Returns the bytes. */
+static int spans_read(struct reading *reading, const struct cluster_view *view, brick_set sources)
+{
+    struct settlement ranked = { .view = view, .read.fd = reading->in->fd };
+    uint64_t at = reading->in->offset, next = at;
+    int ret = settlement_rank(&ranked, sources);
+
+    while (ret >= 0 && at == next && at < reading->end) {
+        next = MIN(reading->end, at - at % SPAN_BYTES + SPAN_BYTES);
+        ret = span_read(reading, &ranked, at, next);
+        at += (uint64_t)MAX(ret, 0);
+    }
+    return MIN(ret, 0) ?: (int)(at - reading->in->offset);
+}
+
+/* What a program has read must stay, whichever bricks fail or are demoted next. On a volume that
+ * takes no marks, the first answer stands. */
+static int spans_read_and_store(struct replicate *rep, struct reading reading, int first_answer)
+{
+    const uint64_t start = reading.in->offset - reading.in->offset % SUM_BLOCK_BYTES;
+    struct txn txn = { .rep = rep };
+
+    reading.txn = &txn;
+    txn_claim(&txn, reading.in->fd->inode, MARK_DATA, start,
+              blocks_up_to(reading.end) * SUM_BLOCK_BYTES);
+    int ret = txn_begin(&txn, &(struct call){ 0 });
+    if (ret == 0)
+        ret = spans_read(&reading, &txn.view, txn.view.members & txn.view.essential);
+    else if (ret != -ENOTCONN)
+        ret = first_answer;
+    txn_end(&txn);
+    return ret;
 }
 
 int settled_read(struct replicate *rep, const struct call *call, brick_set sources,
                  const struct readv_args *in, struct readv_reply *out)
 {
     const struct cluster_view view = view_connected(&rep->cluster, call);
-    struct settlement ranked = { .view = &view, .read.fd = in->fd };
-    const uint64_t end = in->offset + MIN(in->size, (uint32_t)PAYLOAD_BYTES_MAX);
-    AUTO_FREE uint8_t *data = malloc(end - in->offset + 1);
-    uint64_t at = in->offset, next = at;
-    int ret = data ? settlement_rank(&ranked, sources) : -ENOMEM;
+    const uint32_t size = MIN(in->size, (uint32_t)PAYLOAD_BYTES_MAX);
+    AUTO_FREE uint8_t *data = malloc(size + 1);
+    struct reading reading = { in, in->offset + size, data, .stat = &out->stat };
+    int ret = data ? spans_read(&reading, &view, sources) : -ENOMEM;
 
-    while (ret >= 0 && at == next && at < end) {
-        next = MIN(end, at - at % SPAN_BYTES + SPAN_BYTES);
-        ret = span_read(&ranked, at, next, data + (at - in->offset), &out->stat);
-        at += (uint64_t)MAX(ret, 0);
-    }
-    ret = MIN(ret, 0) ?: payload_alloc(&out->payload, (uint32_t)(at - in->offset));
+    if (ret >= 0 && reading.has_unconfirmed)
+        ret = spans_read_and_store(rep, reading, ret);
+    ret = MIN(ret, 0) ?: payload_alloc(&out->payload, (uint32_t)ret);
     if (ret < 0)
         return ret;
     payload_copy_in(&out->payload, data);
-    out->eof = at >= out->stat.size;
+    out->eof = in->offset + out->payload.bytes >= out->stat.size;
     return (int)out->payload.bytes;
 }

@@ -4,6 +4,7 @@
 #include "../bitrot.h"
 #include "../capacity.h"
 #include "damage_steps.h"
+#include "glusterfs_client.h"
 
 enum {
     SHAPES = 5,
@@ -11,12 +12,12 @@ enum {
     COMPARISON_MS = 30000,
 };
 
+static const struct shape shapes[SHAPES] = {
+    { 1, 3, 0, 0 }, { 1, 3, 1, 0 }, { 1, 3, 0, 1 }, { 1, 3, 0, 0 }, { 1, 6, 0, 2 }
+};
+
 static void volume_begin_plain(void)
 {
-    static const struct shape shapes[SHAPES] = {
-        { 1, 3, 0, 0 }, { 1, 3, 1, 0 }, { 1, 3, 0, 1 }, { 1, 3, 0, 0 }, { 1, 6, 0, 2 }
-    };
-
     plugins_enable("write-through");
     plugins_enable("bitrot");
     begin_without_heal(shapes[world_seed % SHAPES]);
@@ -80,13 +81,15 @@ static void disks_fill_up(void)
         sectors_lose_unsynced();
 }
 
-static void crashes_and_full_disks_leave_every_block_readable(void)
+static void faults_run(bool with_glusterfs)
 {
     static void (*const faults[])(void) = { pool_loses_power, pool_loses_power_in_a_write,
                                             one_brick_crashes, disks_fill_up };
 
     volume_begin();
     for (unsigned round = 0; round < ROUNDS; round++) {
+        if (with_glusterfs)
+            sectors_writer = chance(2) ? glusterfs_client_write : NULL;
         faults[chance(ARRAY_SIZE(faults))]();
         if (chance(2))
             must(sectors_read_all(), "read");
@@ -94,6 +97,17 @@ static void crashes_and_full_disks_leave_every_block_readable(void)
     heal_all();
     bitrot_await_repair();
     read_from_every_brick();
+}
+
+static void crashes_and_full_disks_leave_every_block_readable(void)
+{
+    faults_run(false);
+}
+
+/* Dispersed volumes do not admit it. */
+static void so_they_do_beside_a_client_of_glusterfs(void)
+{
+    faults_run(!shapes[world_seed % SHAPES].redundancy);
 }
 
 /* --- with one bad disk ------------------------------------------------------------------------ */
@@ -237,6 +251,31 @@ static void a_lost_write_before_a_power_cut_loses_to_two_copies(void)
     read_from_every_brick();
 }
 
+/* The vote after a power cut ends at an error, as it does after 5 s. */
+static int refuse_checksums(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                            void *reply)
+{
+    return op == FOP_RCHECKSUM ? -EIO : request_serve(xl, call, op, args, reply);
+}
+
+/* Only the demoted copies have the page, and then one of them fails. */
+static void a_block_in_doubt_stays_as_it_was_read(void)
+{
+    volume_begin();
+    if (count_data_bricks() == 2 || pool_volume()->disperse)
+        return;
+    must(sectors_write_page(sectors_pages() - 1), "write");
+    pool_cut_power(NULL);
+    sim_disk_damage(admin_server(0), SIM_CHANGED_BYTES, image_disk_path(0), 0);
+    pool_boot_again();
+    request_hook = refuse_checksums;
+    must(sectors_write_page(sectors_pages() - 1), "write");
+    request_hook = NULL;
+    must(sectors_read_page(0), "read");
+    crash_brick(1);
+    must(sectors_read_page(0), "read without one brick");
+}
+
 /* The damaged copy gets sums that match. */
 static void damage_from_before_the_conversion_is_outvoted(void)
 {
@@ -267,5 +306,7 @@ const struct scenario damaged_disk_scenarios[] = {
     { "sums-drain", a_drain_leaves_damage_behind },
     { "sums-lost-write-and-power", a_lost_write_before_a_power_cut_loses_to_two_copies },
     { "sums-conversion", damage_from_before_the_conversion_is_outvoted },
+    { "sums-glusterfs", so_they_do_beside_a_client_of_glusterfs },
+    { "sums-read-stays", a_block_in_doubt_stays_as_it_was_read },
     { 0 },
 };

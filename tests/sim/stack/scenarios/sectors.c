@@ -22,6 +22,7 @@ static struct {
 static unsigned sector_count;
 static uint32_t write_count;
 static struct file *file;
+sectors_writer_fn *sectors_writer;
 
 static uint64_t word_of(unsigned sector, uint32_t write)
 {
@@ -50,7 +51,8 @@ static int range_write(unsigned start, unsigned count)
     for (unsigned i = 0; i < count * SECTOR_WORDS; i++)
         words[i] = word_of(start + i / SECTOR_WORDS, write);
     payload_add_borrowed(&args.payload, words, count * SECTOR);
-    const int ret = app_run(file->app, FOP_WRITEV, &args);
+    const int ret = sectors_writer ? sectors_writer(file->object, &args)
+                                   : app_run(file->app, FOP_WRITEV, &args);
     for (unsigned i = start; i < start + count; i++) {
         sectors[i].is_open = ret < 0;
         sectors[i].acknowledged = ret < 0 ? sectors[i].acknowledged : write;

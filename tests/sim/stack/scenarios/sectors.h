@@ -9,6 +9,10 @@
 void sectors_create(unsigned pages);
 unsigned sectors_pages(void);
 
+/* Optional: it writes in place of the first client. */
+typedef int sectors_writer_fn(unsigned object, const struct writev_args *args);
+extern sectors_writer_fn *sectors_writer;
+
 /* These may fail, and return -errno. */
 int sectors_write_page(unsigned page);
 int sectors_write_pages(unsigned page, unsigned count);
