@@ -32,6 +32,7 @@ GROUPS = {
         two_faults.the_quarantine_restores_no_rot,
         long_holes.a_zeroed_table_lets_no_stale_hole_win,
         snapshots.damage_stays_visible,
+        snapshots.health_names_the_disk_of_a_damaged_snapshot,
     ],
     "repair": [
         failed_writes.no_write_is_refused_and_no_replica_becomes_stale,

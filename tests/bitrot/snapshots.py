@@ -86,6 +86,19 @@ def replicas_repair_it_after_a_restore(test, clinic):
     test.equal({read(brick.dir + "/two") for brick in volume.bricks}, {files["two"]}, "the bricks")
 
 
+def health_names_the_disk_of_a_damaged_snapshot(test, clinic):
+    volume = rot.Volume(clinic, "h", "replica 3").enable()
+    files = volume.put(four=3 * BLOCK)
+    for number, copy in enumerate(take_snapshot(volume, "four")):
+        flip(copy + "/four", number * BLOCK)
+    mount = clinic.pool.mount("snaps/four/h", args=rot.UNCACHED)
+    test.equal(read(mount.dir + "/four"), files["four"], "the other copies have each block")
+    mount.umount()
+    finding = clinic.see("SNAPSHOT_DAMAGE", None, text="of snapshot four")
+    clinic.run_fix(finding)
+    clinic.await_gone(finding)
+
+
 def known_damage_of_a_fragment_stays_known(test, clinic):
     volume = rot.Volume(clinic, "x", "disperse 3 redundancy 1").enable()
     files = volume.put(three=4 * BLOCK, a=9, b=9, c=4 * BLOCK)
@@ -128,5 +141,5 @@ def a_write_during_the_copy_takes_no_checksums_from_it(test, clinic):
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         damage_stays_visible, replicas_repair_it_after_a_restore,
-        known_damage_of_a_fragment_stays_known,
+        health_names_the_disk_of_a_damaged_snapshot, known_damage_of_a_fragment_stays_known,
         a_write_during_the_copy_takes_no_checksums_from_it]), __doc__, clinics.add_arguments)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Bitrot detection in health reports and metrics. */
+#include "mgmt/config/records/served.h"
 #include "mgmt/features/bitrot/bitrot.h"
 #include "mgmt/health/data_state.h"
 #include "mgmt/process/services/heal_service.h"
@@ -17,9 +18,9 @@ static void failing_note(json_t *summary, const struct brick *brick, long long b
 
 static json_t *bitrot_summary(const struct volume *volume, const json_t *replies)
 {
-    json_t *summary = json_pack("{s:i, s:i, s:b, s:n, s:n, s:[]}", "damaged", 0, "repaired", 0,
+    json_t *summary = json_pack("{s:i, s:i, s:b, s:n, s:n, s:[], s:[]}", "damaged", 0, "repaired", 0,
                                 "scrubbing", false, "scrubbed-at", "protected-percent",
-                                "failing-bricks");
+                                "failing-bricks", "damaged-snapshots");
     long long oldest_s = -1, percent = -1;
 
     for (size_t i = 0; i < json_array_size(replies); i++) {
@@ -48,11 +49,34 @@ static json_t *bitrot_summary(const struct volume *volume, const json_t *replies
     return summary;
 }
 
+/* Snapshots are not scrubbed, so only the running bricks know what their readers have met. */
+static void snapshot_damage_note(json_t *summary, const struct inquiry *inquiry,
+                                 const struct snapshot *record)
+{
+    AUTO(volume) volume = snapshot_volume(inquiry->config, record);
+    json_auto_t *replies = volume ? data_state_ask(inquiry, volume) : NULL;
+
+    for (size_t i = 0; i < json_array_size(replies); i++) {
+        const long long blocks = field_number(data_state_part(replies, i, "bitrot"), "detected");
+        if (blocks > 0)
+            field_append(summary, "damaged-snapshots",
+                         json_pack("{s:s, s:o, s:I}", "name", record->name, "brick",
+                                   json_sprintf("%s:%s", volume->bricks[i].host,
+                                                volume->bricks[i].path),
+                                   "bad-blocks", (json_int_t)blocks));
+    }
+}
+
 json_t *bitrot_health_ask(const struct inquiry *inquiry, const struct volume *volume)
 {
     json_auto_t *replies = data_state_ask(inquiry, volume);
+    json_t *summary = bitrot_summary(volume, replies);
+    AUTO(snapshot) records = snapshots_mentioning(volume, "active");
 
-    return json_pack("{s:o}", "bitrot", bitrot_summary(volume, replies));
+    for_each_snapshot(record, records)
+        if (record->bitrot && snapshot_is_served(record) && env_now_ns() < inquiry->until_ns)
+            snapshot_damage_note(summary, inquiry, record);
+    return json_pack("{s:o}", "bitrot", summary);
 }
 
 static void bitrot_damage(struct finding *f)
@@ -84,6 +108,19 @@ static void disk_returns_damage(struct finding *f)
         finding_fix(f, NULL, "gluster volume bitrot %s scrub %s", f->configured->name,
                     scrub_is_paused(f->configured) ? "resume" : "ondemand");
     }
+}
+
+static void snapshot_damage(struct finding *f)
+{
+    const json_t *first = json_array_get(
+        json_object_get(json_object_get(f->volume, "bitrot"), "damaged-snapshots"), 0);
+
+    if (!first)
+        return;
+    finding_text(f, "The disk of %s has returned %s of snapshot %s.", field_text(first, "brick"),
+                 human_count(field_number(first, "bad-blocks"), "bad block", "bad blocks").text,
+                 field_text(first, "name"));
+    finding_fix(f, NULL, "gluster snapshot deactivate %s", field_text(first, "name"));
 }
 
 static void copies_differ(struct finding *f)
@@ -118,6 +155,9 @@ const struct finding_kind bitrot_findings[] = {
       "The other bricks repair them within seconds. Restore those that stay, and check the disk." },
     { "DISK_RETURNS_DAMAGE", SEVERITY_WARNING, SCOPE_BRICK, disk_returns_damage,
       "This ends after a scrub that finds no more. If it comes back, replace the disk." },
+    { "SNAPSHOT_DAMAGE", SEVERITY_WARNING, SCOPE_VOLUME, snapshot_damage,
+      "Reads use its other copies, but a snapshot is not repaired. First check the disk, and take "
+      "a new snapshot." },
     { "COPIES_DIFFER", SEVERITY_WARNING, SCOPE_VOLUME, copies_differ,
       "First restore the file from a backup, or delete it. glustershd.log names all such files." },
     { "CHECKSUMS_PENDING", SEVERITY_NOTICE, SCOPE_VOLUME, checksums_pending,
