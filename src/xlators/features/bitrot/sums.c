@@ -162,7 +162,7 @@ static int table_open(struct file *file, const char *suffix, int *ret_fd)
     if (home->dir < 0)
         return -ENOENT;
     sums_table_path(&file->inode->gfid, suffix, path);
-    int fd = env_openat(home->dir, path, O_RDWR | O_CLOEXEC, 0);
+    int fd = env_openat(home->dir, path, O_RDWR | O_NOATIME | O_CLOEXEC, 0);
     file->state->is_read_only |= fd == -EROFS;
     if (fd == -EROFS)
         fd = env_openat(home->dir, path, O_RDONLY | O_CLOEXEC, 0);
@@ -275,7 +275,7 @@ int state_load(struct file *file)
 int table_create(struct file *file)
 {
     struct sums_home *home = &file->bitrot->home;
-    const int flags = O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC;
+    const int flags = O_RDWR | O_CREAT | O_TRUNC | O_NOATIME | O_CLOEXEC;
     char path[SUMS_PATH_SIZE], dir[3];
 
     assert(!sums_has_table(&file->state->anchor));
