@@ -23,6 +23,11 @@ static json_t *bitrot_run(const char *verb, const char *value)
     return reply;
 }
 
+void bitrot_begin(void)
+{
+    volumes_get_checksums &= world_seed / 5 % 2;
+}
+
 void bitrot_operate(struct app *app)
 {
     (void)app;

@@ -4,6 +4,8 @@
 
 #include "clients.h"
 
+/* In half of the seeds, the volume gets its checksums only later. */
+void bitrot_begin(void);
 void bitrot_operate(struct app *app);
 void bitrot_check(struct app *app);
 /* Signs all files, and then damages the first block of each on that brick. */

@@ -45,6 +45,7 @@ static const struct plugin plugins[] = {
         .name = "bitrot",
         .one_in = 8,
         .options = { "features.expiry-time", "1" },
+        .begin = bitrot_begin,
         .operate = bitrot_operate,
         .verify = bitrot_check,
     },

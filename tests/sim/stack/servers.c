@@ -37,6 +37,7 @@ struct server {
 };
 
 struct config *pool_config;
+bool volumes_get_checksums = true;
 void (*pool_changed)(void);
 void (*pool_changing)(const struct config *next);
 void (*pool_stepping)(const json_t *request);
@@ -492,7 +493,7 @@ enum peer_state __wrap_peers_state(struct peers *peers, const gfid_t *node,
 {
     (void)peers;
     if (ret_hello)
-        *ret_hello = (struct peer_hello){ .node = *node };
+        *ret_hello = (struct peer_hello){ .node = *node, .names_release = volumes_get_checksums };
     const unsigned host = host_of_node(node);
     return host_life(host) && network_connects(sim_self(), host) ? PEER_UP : PEER_DOWN;
 }

@@ -16,6 +16,8 @@ struct glusterd;
 
 /* The committed configuration. */
 extern struct config *pool_config;
+/* false: a new volume is like one from before release 0.9, and has none until `bitrot enable`. */
+extern bool volumes_get_checksums;
 /* Called after each commit. */
 extern void (*pool_changed)(void);
 /* Called before each commit, on the server that makes it. */

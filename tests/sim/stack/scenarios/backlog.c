@@ -274,6 +274,7 @@ static void a_brick_that_reboots_while_it_is_filled_starts_at_once(void)
 {
     static struct env_watch watch;
 
+    volumes_get_checksums = false; /* the search for open files would count, but delays nothing */
     begin_unhealed(replica_3);
     bulk_create(0, scaled(30), 100);
     sleep_ms(3000);

@@ -279,6 +279,7 @@ static void a_block_in_doubt_stays_as_it_was_read(void)
 /* The damaged copy gets sums that match. */
 static void damage_from_before_the_conversion_is_outvoted(void)
 {
+    volumes_get_checksums = false;
     volume_begin_plain();
     if (count_data_bricks() == 2 || pool_volume()->redundancy == 1)
         return; /* no majority */

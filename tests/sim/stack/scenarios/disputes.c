@@ -26,6 +26,7 @@ static void request_note(const struct call *call, enum fop op, const void *args)
 static void file_begin(struct shape shape, unsigned pages)
 {
     plugins_enable("write-through");
+    volumes_get_checksums = false;
     begin_without_heal(shape);
     sectors_create(pages);
     sleep_ms(IDLE_MS);

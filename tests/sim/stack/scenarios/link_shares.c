@@ -99,9 +99,9 @@ static void streams_share_a_link_evenly(void)
         const enum fop op = round ? FOP_READV : FOP_WRITEV;
         start_on_full_link(&deep, op);
         const uint64_t before = deep.done_bytes;
-        stream_run(&shallow, op, 16 * mib);
-        at_most((deep.done_bytes - before) / mib, 24, "MiB of a deep queue beside 16 of another");
-        at_least((deep.done_bytes - before) / mib, 10, "MiB of it");
+        stream_run(&shallow, op, 64 * mib); /* only whole requests count, and 16 are under way */
+        at_most((deep.done_bytes - before) / mib, 96, "MiB of a deep queue beside 64 of another");
+        at_least((deep.done_bytes - before) / mib, 40, "MiB of it");
         stream_stop(&deep);
     }
 }
