@@ -302,7 +302,8 @@ static int zero_range(struct update *update, uint64_t start, uint64_t end)
     return ret < 0 ? ret : (int)MIN(write_range(update, NULL, inner_end, end), 0);
 }
 
-/* Space changes no byte, so it needs no number, and a brick that lacks it stays current. */
+/* Space changes no byte, so it needs no number, and a brick without room stays current. One that is
+ * away must fall behind, or self-heal would not bring it the space. */
 static int allocate(struct update *update, uint64_t start, uint64_t end)
 {
     struct disperse_burst *burst = update->burst;
@@ -318,6 +319,9 @@ static int allocate(struct update *update, uint64_t start, uint64_t end)
 
     if (!burst_is_viable(burst, legs_succeeded(fan)))
         return legs_error(fan, view.members);
+    burst_keep(burst, view.members & ~legs_failed_with(fan, -ENOTCONN));
+    if (burst_exclude_stale(burst, PART_CONTENTS) < 0 || !(legs_succeeded(fan) & burst->current))
+        return -ENOTCONN;
     struct fallocate_reply *out = &fan->leg[bricks_first(legs_succeeded(fan) & burst->current)]
                                        .reply.fallocate;
     marks_scale(disperse, &out->prestat, burst->size);

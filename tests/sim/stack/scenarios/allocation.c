@@ -88,6 +88,18 @@ static void missed_reservations_are_made(void)
         wrong("the reservation beyond the end is lost");
 }
 
+/* Nothing else has changed, so no size or byte shows that the brick lacks something. */
+static void a_missed_reservation_alone_is_made(void)
+{
+    begin_small(either_shape());
+    image_truncate(SIZE / 2);
+    image_rest();
+    crash_brick(STALE_BRICK);
+    image_change_space(FOP_FALLOCATE, 2 * MIB, 16 * PAGE);
+    image_expect_partial(DATA_COST);
+    expect_written(0);
+}
+
 static void missed_trims_free_reserved_space_and_data(void)
 {
     begin_preallocated(replica_3);
@@ -162,6 +174,7 @@ static void a_brick_that_cannot_tell_is_healed_or_heals(void)
 
 const struct scenario allocation_scenarios[] = {
     { "missed-reservation", missed_reservations_are_made },
+    { "missed-reservation-alone", a_missed_reservation_alone_is_made },
     { "missed-trim", missed_trims_free_reserved_space_and_data },
     { "reserved-new-brick", a_new_brick_gets_only_the_data },
     { "many-reservations", more_ranges_than_a_map_holds_are_copied },
