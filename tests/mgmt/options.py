@@ -493,6 +493,8 @@ STEPS = [                       # name, rows that are tried together, what makes
     ("random errors", FAILING_AT_RANDOM, [FAIL_CLIENT, *ERRORS, FAIL_ALWAYS]),
     ("a loud brick", LOUD, [("debug.error-gen", "posix"), *ERRORS, FAIL_ALWAYS]),
     ("delays", SLOW, [OFTEN, LONG, MAKING]),
+    ("delays at a brick's top", [("debug.delay-gen", "io-stats", SLOW[0][2])],
+     [OFTEN, LONG, MAKING]),
     ("how long", SLOW_LONG, [DELAYED, OFTEN, MAKING]),
     ("how often", SLOW_OFTEN, [DELAYED, LONG, MAKING]),
     ("what is slow", SLOW_WHAT, [DELAYED, OFTEN, LONG]),

@@ -247,12 +247,15 @@ static int brick_text(const struct config *config, const struct volume *volume, 
     add_rules(&gen);
     add_accounts(&gen, brick, is_served);
     add_extras(&gen, is_served);
+    if (is_served) /* clients ask for the server's child by the brick's path */
+        volgen_debug(&gen, "io-stats");
     volgen_layer_over(&gen, volgen_count(&gen) - 1, 1, "debug/io-stats", "%s", brick->path);
     volgen_put(&gen, "unique-id", "%s", brick->path);
     if (config->op_version >= OP_VERSION_STATISTICS_ID)
         put_volume_id(&gen, "volume-id");
     volgen_put_logging(&gen, "brick");
-    volgen_debug(&gen, "io-stats");
+    if (!is_served)
+        volgen_debug(&gen, "io-stats");
     add_server(&gen, brick);
     if (is_served) {
         put_identity(&gen, brick, index);
