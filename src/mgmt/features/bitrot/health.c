@@ -18,8 +18,8 @@ static void failing_note(json_t *summary, const struct brick *brick, long long b
 
 static json_t *bitrot_summary(const struct volume *volume, const json_t *replies)
 {
-    json_t *summary = json_pack("{s:i, s:i, s:b, s:n, s:n, s:[], s:[]}", "damaged", 0, "repaired", 0,
-                                "scrubbing", false, "scrubbed-at", "protected-percent",
+    json_t *summary = json_pack("{s:i, s:i, s:b, s:n, s:n, s:[], s:[]}", "damaged", 0, "repaired",
+                                0, "scrubbing", false, "scrubbed-at", "protected-percent",
                                 "failing-bricks", "damaged-snapshots");
     long long oldest_s = -1, percent = -1;
 
@@ -112,8 +112,9 @@ static void disk_returns_damage(struct finding *f)
 
 static void snapshot_damage(struct finding *f)
 {
-    const json_t *first = json_array_get(
-        json_object_get(json_object_get(f->volume, "bitrot"), "damaged-snapshots"), 0);
+    const json_t *first = json_array_get(json_object_get(json_object_get(f->volume, "bitrot"),
+                                                         "damaged-snapshots"),
+                                         0);
 
     if (!first)
         return;
