@@ -299,13 +299,36 @@ static int change_plan(struct change *change)
     return ret;
 }
 
+/* A new file's anchor is first stored with the checksums of its first write. Returns whether that
+ * has worked; otherwise nothing has changed. */
+static bool first_sums_put(struct change *change)
+{
+    struct file *file = &change->file;
+    struct watched *state = file->state;
+
+    if (change->kind != CHANGE_WRITE || state->has_anchor || state->size > 0 ||
+        state->has_foreign || !file_needs_sums(file))
+        return false;
+    state->anchor = (struct sums_anchor){ .run = file->bitrot->home.run,
+                                          .covered = SUMS_COVER_ALL,
+                                          .is_inline = true };
+    change->has_put_sums = change_plan(change) == 0 && change->end < SPAN_BLOCKS &&
+                           write_sums_put(file, change) == 0;
+    if (!state->has_anchor)
+        state->anchor = (struct sums_anchor){ 0 };
+    assert(state->has_anchor || !change->has_put_sums);
+    return change->has_put_sums;
+}
+
 /* The first write of a file reads nothing, so it stores its checksums in the same visit. */
 static int change_ready(struct file *file, void *arg)
 {
     struct change *change = arg;
     const struct watched *state = file->state;
-    int ret = change_prepare(file, change);
 
+    if (first_sums_put(change))
+        return 0;
+    int ret = change_prepare(file, change);
     if (ret < 0 || change->kind != CHANGE_WRITE || state->size > 0 || !state->anchor.is_inline ||
         state->anchor.covered != SUMS_COVER_ALL || state->anchor.old.kind != OLD_NONE)
         return ret;
