@@ -44,9 +44,10 @@ static struct fanout *marks_change(struct transaction *txn, brick_set bricks, in
 
 static brick_set sources_in(const struct transaction *txn, const struct fanout *pre_op)
 {
-    struct marks marks;
+    struct marks marks = { 0 };
 
-    marks_from_replies(txn->rep, pre_op, &marks);
+    for_each_brick(i, legs_succeeded(pre_op))
+        marks_parse(txn->rep, &marks, i, pre_op->leg[i].reply.xattrop.dict);
     return marks.known & txn->rep->cluster.data_bricks & ~marks_blamed(&marks, MARK_DATA);
 }
 
