@@ -9,6 +9,8 @@
 
 #define ANY_OBJECT (~VALUE(0))
 
+bool names_allow_rescue;
+
 static bool is_for_directory(unsigned name)
 {
     return name >= FILE_NAMES;
@@ -246,12 +248,23 @@ static int with_open_directory(struct app *app, unsigned dir, int (*fn)(struct a
     return ret;
 }
 
+static bool note_rescued(const char *text)
+{
+    const char *dot = strchr(text, '.');
+    gfid_t gfid;
+
+    if (!names_allow_rescue || !dot || gfid_parse(dot + 1, &gfid) < 0 || !object_find(&gfid))
+        return false;
+    return objects[object_find(&gfid)].is_rescued = true;
+}
+
 static int name_bit(const char *text)
 {
     for (unsigned name = 0; name < NAMES; name++)
         if (strcmp(text, name_texts[name]) == 0)
             return 1 << name;
-    if (strcmp(text, ".") != 0 && strcmp(text, "..") != 0 && !strstr(text, JUNK_PREFIX))
+    if (strcmp(text, ".") != 0 && strcmp(text, "..") != 0 && !strstr(text, JUNK_PREFIX) &&
+        !note_rescued(text))
         wrong("a name is wrong: a listing has %s, which nobody created", text);
     return 0;
 }

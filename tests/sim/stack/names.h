@@ -6,6 +6,9 @@
 #include "clients.h"
 #include "objects.h"
 
+/* Whether self-heal may name a file NAME.GFID, because other files have won all of its names. */
+extern bool names_allow_rescue;
+
 /* Returns the object. */
 int name_lookup(struct app *app, unsigned dir, unsigned name);
 /* Creates a file or a directory, as the name implies, and returns it. ret_fd may be NULL. */

@@ -21,6 +21,7 @@ struct object {
     struct update *birth; /* NULL: the root */
     unsigned removals;    /* finished operations that may have taken one of its names */
     unsigned links;       /* that may have been made */
+    bool is_rescued;      /* a listing has shown it as NAME.GFID */
     struct variable names[NAMES];
     struct variable cells[CELLS + 1];
     unsigned values_used;

@@ -53,10 +53,11 @@ static void verify_file(struct app *app, unsigned object)
 }
 
 /* An interrupted rename must not become a link. The copies cannot prove that one was interrupted
- * if the file has had links, nor always tell the newer name after a power cut. */
+ * if the file has had links. Fragments cannot always tell the newer name after a power cut. */
 static void verify_name_count(unsigned object, unsigned count)
 {
-    if (count > 1 && objects[object].links == 0 && !history_has_power_loss())
+    if (count > 1 && objects[object].links == 0 &&
+        !(pool_volume()->disperse && history_has_power_loss()))
         wrong("a name is wrong: #%u has %u names without a link", object, count);
 }
 
@@ -101,10 +102,10 @@ void run_verify_tree(struct client_host *client)
     must_succeed = true;
     verify_directory(&app, ROOT, reached);
     for (unsigned object = ROOT; object < object_count; object++)
-        if (!reached[object])
+        if (!reached[object] && !objects[object].is_rescued)
             verify_may_be_gone(object);
         else if (!objects[object].is_dir)
-            verify_name_count(object, reached[object]);
+            verify_name_count(object, reached[object] + objects[object].is_rescued);
     must_succeed = false;
 }
 
