@@ -172,6 +172,14 @@ static const gfid_t *meaning_of(const struct change *change, unsigned index, con
     return stat ? &stat->gfid : NULL;
 }
 
+/* The kernel drops its entry after that, and keeps none for the missing name. A translator's own
+ * removals, as of a linkto file, have xdata. */
+static bool is_applications_unlink(const struct change *change)
+{
+    return change->op == FOP_UNLINK && change->req->call->pid >= 0 &&
+           !dict_count(*fop_args_xdata(change->op, change->args));
+}
+
 static void follow_name_locked(const struct change *change, unsigned index, const gfid_t *victim)
 {
     struct cache *cache = change->req->cache;
@@ -183,7 +191,9 @@ static void follow_name_locked(const struct change *change, unsigned index, cons
     if (change->ret >= 0 && grant == CACHE_GRANTED)
         dir = cache_store_dir_locked(change->req, &parent->gfid, name);
     cache_change_tick(&cache->clock, &(struct cache_change){ .gfid = parent->gfid, .name = name });
-    if (change->ret >= 0)
+    if (change->ret >= 0 && is_applications_unlink(change))
+        cache_uncover_lookup_locked(cache_node_find(&cache->store, &parent->gfid), name);
+    else if (change->ret >= 0)
         cache_cover_name_locked(change->req, dir);
     if (dir) {
         dir->listing_version++;

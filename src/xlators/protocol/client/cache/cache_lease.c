@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The client's side of cache leases. They lapse while the client is idle, but the brick
  * goes on sending recalls, so one renewal brings the whole cache back into force. */
+#include <xxhash.h>
+
 #include "core/guards.h"
 #include "fop/previous_release.h"
 #include "xlators/protocol/client/cache/cache_parts.h"
@@ -233,6 +235,26 @@ void cache_cover_name_locked(const struct cache_request *req, struct cache_node 
         cover_locked(req, &req->call->cover->name_until_ns, dir ? &dir->kernel_names_ns : NULL);
 }
 
+void cache_cover_lookup_locked(const struct cache_request *req, struct cache_node *dir,
+                               const char *name)
+{
+    if (!req->call->cover)
+        return;
+    const uint64_t hash = XXH3_64bits(name, strlen(name));
+    if (dir && dir->latest_name != hash) {
+        dir->kernel_names_ns = cache_node_names_used_ns(dir);
+        dir->latest_name_ns = 0;
+        dir->latest_name = hash;
+    }
+    cover_locked(req, &req->call->cover->name_until_ns, dir ? &dir->latest_name_ns : NULL);
+}
+
+void cache_uncover_lookup_locked(struct cache_node *dir, const char *name)
+{
+    if (dir && dir->latest_name == XXH3_64bits(name, strlen(name)))
+        dir->latest_name_ns = 0;
+}
+
 /* --- recalls ---------------------------------------------------------------------------------- */
 
 static void drop_locked(struct cache *cache, const struct cache_change *change)
@@ -262,7 +284,8 @@ static void release_locked(struct cache *cache, const struct cache_change *chang
     struct cache_node *node = NULL;
 
     while ((node = cache_bucket_next(store, bucket, node)))
-        kernel_ns = MAX(kernel_ns, change->name ? node->kernel_names_ns : node->kernel_attr_ns);
+        kernel_ns = MAX(kernel_ns,
+                        change->name ? cache_node_names_used_ns(node) : node->kernel_attr_ns);
     const bool is_used = kernel_ns && env_now_ns() < kernel_ns + CACHE_KERNEL_NS + CACHE_MARGIN_NS;
     if (is_used && !may_weaken)
         return;

@@ -122,6 +122,10 @@ bool cache_may_store_locked(const struct cache_request *req, uint32_t key) nowai
 /* Tell the frontend how long a reply is covered. NULL: it is not. */
 void cache_cover_attr_locked(const struct cache_request *req, struct cache_node *node) nowait;
 void cache_cover_name_locked(const struct cache_request *req, struct cache_node *dir) nowait;
+/* The same for the lookup of one name. That use ends when this client removes the name. */
+void cache_cover_lookup_locked(const struct cache_request *req, struct cache_node *dir,
+                               const char *name) nowait;
+void cache_uncover_lookup_locked(struct cache_node *dir, const char *name) nowait;
 /* Notifies the translators that rely on a file's recalls, if its lease is withheld. */
 void cache_report_withheld(const struct cache *cache, const struct iatt *stat,
                            enum cache_grant grant);

@@ -141,7 +141,7 @@ static void store_reply(const struct cache_request *req, const struct query *que
     if (query->name && cache_grant_of(xdata, 0) == CACHE_WITHHELD)
         cache_prefetch_postpone_locked(cache, &query->inode->gfid);
     if (query->name)
-        cache_cover_name_locked(req, dir);
+        cache_cover_lookup_locked(req, dir, query->name);
     if (ret >= 0 && cache_is_granted(xdata, 1))
         node = cache_store_stat_locked(req, stat, xdata, keys);
     cache_take_stamp_locked(req, node, xdata);
@@ -261,7 +261,7 @@ static int fetch_for_kernel(const struct cache_request *req, const struct query 
         node->has_stat = false;
     cache_take_stamp_locked(req, node, xdata);
     if (query->name)
-        cache_cover_name_locked(req, dir);
+        cache_cover_lookup_locked(req, dir, query->name);
     cache_cover_attr_locked(req, node);
     cache_store_trim(&req->cache->store, req->cache->policy.bytes_max);
     if (xdata)
@@ -378,7 +378,7 @@ static int answer_name_locked(const struct cache_request *req, struct query *que
         out->postparent = parent->stat;
     if (ret == CACHE_MISS)
         return ret;
-    cache_cover_name_locked(req, dir);
+    cache_cover_lookup_locked(req, dir, query->name);
     cache_prefetch_note_hit_locked(cache, dir, node);
     return ret;
 }

@@ -410,7 +410,7 @@ static void evict(struct cache_store *store, struct cache_object *object)
         return;
     }
     struct cache_node *node = (struct cache_node *)object;
-    uint64_t kernel_ns = MAX(node->kernel_attr_ns, node->kernel_names_ns);
+    uint64_t kernel_ns = MAX(node->kernel_attr_ns, cache_node_names_used_ns(node));
     store->evicted_kernel_ns = MAX(store->evicted_kernel_ns, kernel_ns);
     cache_node_drop_inode(store, node);
     cache_node_drop_names(store, node);

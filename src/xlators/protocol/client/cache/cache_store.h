@@ -42,6 +42,7 @@ struct cache_node {
     struct dict *xattrs;
     uint64_t leased_ns;                       /* since when has_lease has been true */
     uint64_t kernel_attr_ns, kernel_names_ns; /* when the kernel last relied on each lease */
+    uint64_t latest_name_ns, latest_name;     /* not in kernel_names_ns: a lookup, and its hash */
     LIST_HEAD(, cache_item) items, names;     /* under the inode lease and the names lease */
 
     uint32_t listing_version;
@@ -54,6 +55,12 @@ struct cache_node {
     bool is_complete;              /* so is every other name */
     bool was_name_absent;          /* in the brick's latest reply to a lookup */
 };
+
+/* When the kernel last relied on the names lease. */
+static inline uint64_t cache_node_names_used_ns(const struct cache_node *node)
+{
+    return MAX(node->kernel_names_ns, node->latest_name_ns);
+}
 
 struct cache_item {
     struct cache_object object;
