@@ -619,9 +619,25 @@ static bool lock_part(struct claim *claim)
     return true;
 }
 
+/* Clients open their bursts one after another, and no part lock is granted meanwhile. So the first
+ * change does not keep the others waiting, but follows under a part lock. */
+static bool pass_turn(struct claim *claim)
+{
+    struct burst *burst = claim->burst;
+
+    HOLD(&burst->cluster->mutex);
+    if (!claim->may_pass_turn || !claim->part || burst->phase != BURST_OPEN ||
+        !burst->is_turn_wanted || burst->prefers_turns || must_end_locked(burst))
+        return false;
+    move_locked(burst, ON_TURN_OVER);
+    count_add(&burst->cluster->turns_passed, 1);
+    return true;
+}
+
 int burst_join(struct cluster *cluster, struct claim *claim)
 {
     struct cluster_inode *state = cluster_inode_of(cluster, claim->inode);
+    bool has_passed = false; /* only once, because suspending may fail */
 
     assert(!claim->burst);
     while (state && enqueue(cluster, state, claim)) {
@@ -633,7 +649,11 @@ int burst_join(struct cluster *cluster, struct claim *claim)
         const int ret = is_new ? cluster->ops->burst_open(claim) : 0;
         if (is_new ? ret >= 0 : cluster->ops->burst_resume(claim->burst)) {
             publish(claim->burst);
-            return 0;
+            if (!is_new || has_passed || !pass_turn(claim))
+                return 0;
+            has_passed = true;
+            burst_leave(claim);
+            continue;
         }
         burst_retire(claim->burst);
         burst_leave(claim);

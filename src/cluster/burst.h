@@ -25,6 +25,7 @@ struct claim {
     bool is_shared;      /* it does not wait for other shared claims */
     bool is_advance;     /* it only opens the burst, for a change that may never come */
     bool is_partial;     /* set by burst_join: it has a lock on its part, and not the turn */
+    bool may_pass_turn;  /* set by burst_open: the new burst can be suspended before its change */
     void *context;       /* for cluster_ops.burst_open */
     void *part;          /* for cluster_ops.part_lock; NULL: it needs the turn */
     struct burst *burst;

@@ -148,7 +148,7 @@ struct cluster {
     _Atomic uint64_t epoch; /* advances when a brick comes, goes or is found to be stale */
     _Atomic uint64_t next_owner;
     _Atomic uint64_t relocks_wanted; /* counts the locks that a connected brick has missed */
-    _Atomic uint64_t bursts_opened, slow_disconnects;
+    _Atomic uint64_t bursts_opened, turns_passed, slow_disconnects;
 
     /* Set by ops->standings. */
     _Atomic uint32_t

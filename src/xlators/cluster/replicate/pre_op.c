@@ -232,6 +232,8 @@ int pre_op_run(struct claim *claim)
     /* GlusterFS bricks do not reliably report contention, and only data bursts poll for it. */
     if (ret == 0 && burst->kind != MARK_DATA && burst->has_glusterfs_brick)
         burst_yield(&burst->rep->cluster, burst->inode, burst->kind);
+    /* A write may have run with its pre-op. */
+    claim->may_pass_turn = ret == 0 && burst->kind == MARK_ENTRY && turn_is_intact(burst);
     burst->polled_ns = env_now_ns();
     return ret;
 }

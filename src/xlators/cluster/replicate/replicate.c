@@ -305,6 +305,7 @@ static void replicate_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "batched-writes", "%lu", (unsigned long)rep->batched_writes);
     dump_value(dump, "part-locks", "%lu", (unsigned long)rep->part_locks);
     dump_value(dump, "early-locks", "%lu", (unsigned long)rep->early_locks);
+    dump_value(dump, "turns-passed", "%lu", (unsigned long)rep->cluster.turns_passed);
     dump_value(dump, "relaying-pays", "%d", rep->relay.trial.pays);
     dump_value(dump, "spreading-pays", "%d", rep->spread.trial.pays);
     dump_value(dump, "spread-bytes", "%lu", (unsigned long)rep->spread.bytes);
