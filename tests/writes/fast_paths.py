@@ -2,8 +2,10 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Each kind of compound request and batches of writes are used by a real mount on real bricks."""
 import glob
+import mmap
 import os
 import pathlib
+import random
 import re
 import sys
 
@@ -101,10 +103,35 @@ def a_full_brick_fails_only_its_share(test, pool):
     volume.check_healed()
 
 
+def extending_direct_writes_go_in_runs(test, pool):
+    """One brick becomes full in the middle of a call."""
+    disk = placing.Disk(pool[2], 16)
+    bricks = [*pool.new_bricks(2), cluster.Brick(pool[2], disk.dir + "/brick")]
+    volume = healing.Replicas(pool, "film", "replica 3", bricks=bricks)
+    with open(disk.dir + "/filler", "wb") as filler:
+        free = os.statvfs(disk.dir)
+        os.posix_fallocate(filler.fileno(), 0, free.f_bavail * free.f_frsize - 5 * MIB)
+    film = random.Random(1).randbytes(8 * MIB)
+    with mmap.mmap(-1, len(film)) as aligned:
+        aligned[:] = film
+        for _ in range(4):
+            fd = os.open(volume.dir + "/film", os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_DIRECT)
+            test.equal(os.write(fd, aligned), len(film), "bytes written")
+            os.close(fd)
+    test.check(brick_counter(test, volume, "joined_writes") > 0, "writes have joined a run")
+    os.unlink(disk.dir + "/filler")
+    volume.command("heal")
+    volume.check_healed()
+    for brick in bricks:
+        test.check(pathlib.Path(brick.dir, "film").read_bytes() == film, f"the copy in {brick.dir}")
+    volume.stop()
+
+
 def main(test):
     pool = cluster.Cluster(test)
     for case in (small_files_take_their_locks_along, a_new_block_is_created_locked,
-                 small_writes_share_requests, a_full_brick_fails_only_its_share):
+                 small_writes_share_requests, extending_direct_writes_go_in_runs,
+                 a_full_brick_fails_only_its_share):
         with test.step(case.__name__.replace("_", " "), 600):
             case(test, pool)
 

@@ -29,6 +29,7 @@
 #include "xlators/storage/posix/speculation.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/write_edges.h"
+#include "xlators/storage/posix/write_run.h"
 #include "xlators/storage/posix/writeback.h"
 #include "xlators/storage/posix/xattr.h"
 #include "xlators/storage/posix/xattrop.h"
@@ -564,6 +565,44 @@ static int write_shared(struct posix *posix, struct call *call, const struct io 
     return ret;
 }
 
+/* The file system runs such a direct write alone, so it might as well wait here. */
+static bool begins_beyond_end(struct posix *posix, const struct io *io,
+                              const struct writev_args *in)
+{
+    struct iatt now;
+
+    return stat_before(posix, io, &now) == 0 && in->offset > now.size;
+}
+
+/* Under the exclusive content lock. Returns 0 if the write is still to be done by itself. */
+static int write_with_successors(struct posix *posix, struct waiting_write *write)
+{
+    const struct io *io = write->io;
+    struct write_run run;
+    struct iatt before, after;
+
+    write_run_gather(write, &run);
+    if (run.count == 1 || appends_sound(posix) < 0 || stat_before(posix, io, &before) < 0 ||
+        write->in->offset + write->in->payload.bytes < before.size)
+        return 0;
+    for (unsigned i = 0; i < run.count; i++)
+        quarantine_before_write(posix, run.write[i]->in->payload.bytes);
+    const bool is_written = write_run_write(&run);
+    for (unsigned i = 0; i < run.count; i++) /* a failure may have changed the file too */
+        mdata_touch(posix, io->node, run.write[i]->call, run.write[i]->in->xdata,
+                    TIMES_CTIME | TIMES_MTIME);
+    speculation_suspect(io->node);
+    if (stat_after(posix, io, &after) < 0 || !is_written) {
+        node_changed(io->node);
+        return 0;
+    }
+    if (io->file)
+        io->file->is_large = true;
+    write_run_finish(&run, &before, &after);
+    count_add(&posix->joined_writes, run.count - 1);
+    return write->result;
+}
+
 static int write_in_turn(struct posix *posix, struct call *call, const struct io *io,
                          const struct writev_args *in, struct writev_reply *out)
 {
@@ -586,15 +625,25 @@ static int write_in_turn(struct posix *posix, struct call *call, const struct io
     if (ret < 0 && !(ret == -ENOSPC && (has_blocks(io, in) || is_preallocated(io, in))))
         return ret;
     speculation_begin(posix, io->node, in->xdata);
+    struct waiting_write write = { .call = call, .io = io, .in = in, .out = out };
+    const bool may_join = !posix->estimates && waiting_write_fits(&write);
+    if (may_join)
+        waiting_write_list(&write);
     if (!migration_is_guarded(in->xdata)) {
         struct iatt now = { 0 };
         CHANGES(io->node);
-        if (may_share_lock(posix, io, in, &now))
-            return write_shared(posix, call, io, in, &now, out);
+        if (write.result || (!(may_join && begins_beyond_end(posix, io, in)) &&
+                             may_share_lock(posix, io, in, &now))) {
+            waiting_write_end(&write);
+            return write.result ?: write_shared(posix, call, io, in, &now, out);
+        }
     }
     CHANGES_ALONE(io->node); /* the size before and the write are one step */
+    waiting_write_end(&write);
     if (io->is_direct)
         io->node->has_direct_writes = true;
+    if (write.result || (may_join && write_with_successors(posix, &write) > 0))
+        return write.result;
     ret = migration_guard(io->fd, in->xdata);
     return ret < 0 ? ret : write_and_stat(posix, call, io, in, true, out);
 }

@@ -72,6 +72,7 @@ xlator_sources += files(
     'unlinked.c',
     'virtual.c',
     'write_edges.c',
+    'write_run.c',
     'writeback.c',
     'xattr.c',
     'xattr_room.c',

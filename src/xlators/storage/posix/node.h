@@ -81,6 +81,7 @@ struct node {
     uint64_t last_turn;             /* fiber_turn() then */
     struct sector_count sectors;
     LIST_HEAD(, running_write) running_writes; /* write_edges.c */
+    LIST_HEAD(, waiting_write) waiting_writes; /* write_run.c */
     _Atomic enum speculation speculation;      /* speculation.c */
     _Atomic bool had_speculation;              /* at the latest look */
     LIST_HEAD(, open_file) glusterfs_writers; /* size_guard.c */

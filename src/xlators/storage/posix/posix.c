@@ -398,6 +398,7 @@ static void posix_dump(struct xlator *xl, struct dump *dump)
                (unsigned long long)posix->parallel_sparse_writes);
     dump_value(dump, "prefetched_bytes", "%llu", (unsigned long long)posix->prefetched_bytes);
     dump_value(dump, "region_syncs", "%llu", (unsigned long long)posix->region_syncs);
+    dump_value(dump, "joined_writes", "%llu", (unsigned long long)posix->joined_writes);
     dump_value(dump, "shared_write_stats", "%llu", (unsigned long long)posix->shared_write_stats);
     dump_value(dump, "carried_marks", "%llu", (unsigned long long)posix->carried_marks);
     dump_value(dump, "disk_space_full", "%d", posix->is_full);

@@ -11,7 +11,7 @@ struct scenario {
 extern const struct scenario successor_scenarios[], allocation_scenarios[];
 extern const struct scenario full_block_scenarios[], access_scenarios[], read_only_scenarios[];
 extern const struct scenario damaged_disk_scenarios[], dispute_scenarios[];
-extern const struct scenario rename_chain_scenarios[];
+extern const struct scenario rename_chain_scenarios[], write_run_scenarios[];
 extern const struct scenario brick_scenarios[], lock_scenarios[], name_scenarios[],
     shard_scenarios[], snapshot_scenarios[], dispersed_scenarios[], dispersed_move_scenarios[],
     backlog_scenarios[], changed_name_scenarios[], changed_range_scenarios[], fill_scenarios[],
