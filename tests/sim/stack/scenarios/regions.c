@@ -4,7 +4,9 @@
 #include <fcntl.h>
 
 #include "../bitrot.h"
+#include "../brick_counters.h"
 #include "../survey.h"
+#include "../trace.h"
 #include "brick/layout.h"
 #include "fop/range_record.h"
 #include "georep/files.h"
@@ -195,6 +197,40 @@ static void with_checksums_a_heal_compares_only_regions(void)
     at_most(bytes_compared, 2 * (uint64_t)WINDOW_COST, "bytes compared");
     bitrot_await_repair();
     guest_verify(guest);
+}
+
+static uint64_t region_syncs;
+
+static int serve_and_count_syncs(struct xlator *xl, struct call *call, enum fop op,
+                                 const void *args, void *reply)
+{
+    const int ret = request_serve(xl, call, op, args, reply);
+
+    region_syncs = MAX(region_syncs, brick_region_syncs(xl));
+    return ret;
+}
+
+/* The first region takes a stream, as in a restore, and the last stays idle. */
+static void a_reopened_image_keeps_the_regions_of_small_writes(void)
+{
+    regions_begin(replica_3, false);
+    struct guest *guest = guest_idle(NAME_A, REGIONS);
+
+    request_hook = serve_and_count_syncs;
+    guest_stream(guest, 0);
+    for (unsigned region = 0; region < 3; region++) /* the stream has overwritten a counter */
+        guest_write(guest, region);
+    must(guest_sync(guest), "sync");
+    must(file_close(guest->file), "close");
+    sleep_ms(GUEST_IDLE_MS);
+    const uint64_t before = region_syncs;
+    demand(before >= 3, "a wait for each idle region");
+    guest->file = open_file(&first, guest->file->object);
+    guest_write(guest, 1);
+    guest_write(guest, 2);
+    at_most(region_syncs - before, 0, "waits for the map");
+    crash_all(true);
+    verify_partial(guest, 2);
 }
 
 /* --- one large block -------------------------------------------------------------------------- */
@@ -523,6 +559,7 @@ const struct scenario region_scenarios[] = {
     { "region-source-crash", a_source_that_crashes_still_knows_what_the_sink_lacks },
     { "region-trim", a_burst_that_never_ends_drops_its_idle_regions },
     { "region-unsettled", an_idle_region_stays_while_a_brick_lacks_its_change },
+    { "region-reopened", a_reopened_image_keeps_the_regions_of_small_writes },
     { "region-other-server", other_software_ends_the_maps },
     { "region-checksums", with_checksums_a_heal_compares_only_regions },
     { "region-journal", a_blame_repeats_only_the_changed_ranges_in_the_journal },

@@ -15,17 +15,19 @@
 enum {
     IDLE_S = 600, /* until then a region stays in the map, so that its next write need not wait */
     TRIM_INTERVAL_S = 10,
+    STREAMED_KIB = 8192, /* a hard disk takes longer to write so much than to commit a map */
 };
 
 /* Under node.mutex. `map` and `is_live` change only under the inode's stripe too. */
 struct regions {
     struct fmutex storing; /* so that the writes that wait share the next sync */
-    bool was_closed;       /* since the map began, so its regions are not about to be used again */
+    bool was_closed;       /* since the map began, so a restore or a copy may have ended */
     bool is_live;          /* otherwise only the regions' last use counts */
     struct region_map map;
     struct region_set wanted; /* by writes that wait */
     struct region_set ready;  /* in the map before any change there can reach the disk */
     uint16_t used_s[REGIONS_MAX], trimmed_s;
+    uint16_t changed_kib[REGIONS_MAX]; /* since the region was last idle; at most STREAMED_KIB */
 };
 
 /* It wraps, which at worst keeps a region for another IDLE_S. 0 begins as long ago. */
@@ -271,6 +273,11 @@ static enum admission change_admit(const struct posix *posix, struct node *node,
         return change->start < regions->map.floor ? NEEDS_REMOVAL : ADMITTED;
     const unsigned last = MIN(region_at(&regions->map, change->end - 1), REGIONS_MAX - 1u);
     for (unsigned region = region_at(&regions->map, change->start); region <= last; region++) {
+        const uint64_t kib = (change->end - change->start) / 1024 +
+                             (is_idle_locked(regions, region, now_s)
+                                  ? 0
+                                  : regions->changed_kib[region]);
+        regions->changed_kib[region] = (uint16_t)MIN(kib, (uint64_t)STREAMED_KIB);
         regions->used_s[region] = now_s;
         if (!region_set_has(&regions->ready, region)) {
             region_set_put(&regions->wanted, region, true);
@@ -465,21 +472,22 @@ void regions_trim(struct posix *posix, struct node *node, int fd)
 
 /* --- marks ------------------------------------------------------------------------------------ */
 
-/* The regions that are not idle are in every version of the new map, so they are ready. */
+/* The regions that are not idle are in every version of the new map, so they are ready. A close
+ * ends those that took a stream: a restore would leave all of the file in the map. */
 static void busy_regions_carry(struct node *node, struct region_map *map)
 {
     struct regions *regions = node->regions;
     const uint16_t now_s = clock_s();
 
     HOLD(&node->mutex);
-    if (regions->was_closed) {
-        regions->was_closed = false;
-        return;
-    }
-    for (unsigned region = 0; regions->map.shift == map->shift && region < REGIONS_MAX; region++)
+    for (unsigned region = 0; regions->map.shift == map->shift && region < REGIONS_MAX; region++) {
+        if (regions->was_closed && regions->changed_kib[region] == STREAMED_KIB)
+            regions->used_s[region] = (uint16_t)(now_s - IDLE_S);
         region_set_put(&map->changed, region,
                        region_set_has(&regions->map.changed, region) &&
                            !is_idle_locked(regions, region, now_s));
+    }
+    regions->was_closed = false;
 }
 
 /* The pre-op is synced before any overwrite, and with it the end of any earlier map. */
