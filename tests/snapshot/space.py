@@ -13,6 +13,7 @@ import xml.dom.minidom
 import support
 from support import MIB
 
+import cluster
 import harness
 import schema
 
@@ -25,7 +26,7 @@ class Office:
 
     def __init__(self, test, site, kind, volume_type="distribute 1"):
         self.test, self.site, self.here, self.kind = test, site, site.here, kind
-        self.disks = site.disks[:int(volume_type[-1])] if kind == "xfs" else [site.btrfs]
+        self.disks = site.disks[:cluster.layout(volume_type)[1]] if kind == "xfs" else [site.btrfs]
         for disk in self.disks:
             self.require_own(disk)
         for name in "home", "vms":
@@ -366,6 +367,30 @@ def shards_can_be_overwritten_once(test, office):
     test.equal(write(office.vms + "/image", 100), 100, "the guest overwrites its image")
 
 
+def overwrite_randomly(test, path, mib):
+    """Each block once, without a sync in between."""
+    offsets = list(range(0, mib * MIB, 1 << 16))
+    test.random.shuffle(offsets)
+    with open(path, "r+b", 0) as file:
+        for offset in offsets:
+            os.pwrite(file.fileno(), CHUNK[:1 << 16], offset)
+        os.fsync(file.fileno())
+
+
+def undo_logs_leave_a_reservation_whole(test, office):
+    """Each block of the image has a log of its own."""
+    office.here.gluster("volume", "set", "vms", "features.shard-block-size", "16MB")
+    office.shard_vms()
+    office.here.gluster("volume", "set", "vms", "storage.reservation", "160MB")
+    write(office.vms + "/image", 160)
+    office.site.take("manual", "vms")
+    test.check(write(office.home + "/filler", 2 * DISK_MIB) < 2 * DISK_MIB - 320, "home is full")
+    for _ in "shared blocks", "its own":
+        overwrite_randomly(test, office.vms + "/image", 160)
+    test.equal(office.here.gluster("volume", "heal", "vms", "info").count("Number of entries: 0"),
+               3, "no brick has missed a write")
+
+
 def zfs_has_figures_of_its_own(test, office):
     """tests/storage/zfs_fuse.py tries the real script. This one reports 8, 1 and 20 MiB."""
     store = office.here.dir + "/devices"
@@ -404,14 +429,15 @@ CASES += [("xfs", "distribute 1", zfs_has_figures_of_its_own),
           ("xfs", "distribute 1", an_open_file_holds_up_no_other),
           ("xfs", "distribute 1", shards_can_be_overwritten_once),
           ("xfs", "replica 3", figures_add_up), ("xfs", "replica 3", scheduled_ones_give_way),
-          ("xfs", "replica 3", a_reservation_is_kept)]
+          ("xfs", "replica 3", a_reservation_is_kept),
+          ("xfs", "disperse 3 redundancy 1", undo_logs_leave_a_reservation_whole)]
 
 
 def main(test):
     titled = {f"{kind}, {volume_type}: {case.__name__.replace('_', ' ')}": (kind, volume_type, case)
               for kind, volume_type, case in CASES}
     titles = [title for title in titled if re.search(test.args.cases, title)]
-    servers = 3 if any("replica" in title for title in titles) else 1
+    servers = max(cluster.layout(titled[title][1])[1] for title in titles)
     site = support.Site(test, servers, DISK_MIB + 64)
     if not all(title.startswith("xfs") for title in titles):
         site.btrfs = support.OtherDisk(site.here, "btrfs", DISK_MIB)

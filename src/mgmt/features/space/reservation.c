@@ -12,7 +12,8 @@
 #include "rpc/json_fields.h"
 
 enum {
-    MEASURE_LIMIT_S = 10
+    MEASURE_LIMIT_S = 10,
+    UNDO_LOG_BYTES = 16 << 20, /* a brick keeps its logs to a part of what is free */
 };
 
 long long reservation_of(const struct volume *volume)
@@ -41,9 +42,10 @@ static long long part_of(const struct config *config, const json_t *brick)
     const struct volume *volume = config_volume(config, field_text(brick, "volume"));
     const long long bytes = reservation_of(volume);
 
-    return bytes ? (long long)((double)bytes *
-                               brick_part(volume, (unsigned)field_number(brick, "index")))
-                 : 0;
+    if (bytes == 0)
+        return 0;
+    return (long long)((double)bytes * brick_part(volume, (unsigned)field_number(brick, "index"))) +
+           (volume->disperse ? UNDO_LOG_BYTES : 0);
 }
 
 bool file_system_has_reservation(const struct config *config, const json_t *fs)

@@ -10,6 +10,7 @@
 
 enum {
     CHANGES_DUE = 4096, /* so many make the burst end, which empties the logs */
+    SPACE_TRIES_MAX = 3,
 };
 #define LOGGED_BYTES_DUE (UINT64_C(256) << 20)
 #define POLL_NS (250 * NS_PER_MS)
@@ -158,20 +159,25 @@ static int take_reply(struct disperse_burst *burst, const struct ticket *ticket,
 {
     const unsigned brick = bricks_first(legs_succeeded(fan) & burst->current);
     const enum fop op = fan->leg[brick].op;
+    bool is_due = ticket->request.number >= CHANGES_DUE || burst->logged_bytes >= LOGGED_BYTES_DUE;
 
+    for_each_brick(i, legs_succeeded(fan))
+        is_due |= dict_get(*fop_reply_xdata(op, &fan->leg[i].reply), UNDO_DUE_KEY) != NULL;
     fanout_take(fan, brick, reply);
     burst->disperse->has_foreign_readers = dict_get(*fop_reply_xdata(op, reply),
                                                     FOREIGN_READERS_KEY);
     stat_scale(burst->disperse, ticket, fop_reply_prestat(op, reply), ticket->size_before);
     stat_scale(burst->disperse, ticket, fop_reply_poststat(op, reply), ticket->request.size);
-    if (ticket->request.number >= CHANGES_DUE || burst->logged_bytes >= LOGGED_BYTES_DUE)
+    if (is_due)
         burst_retire(&burst->base);
     view_await_cache_leases(&burst->view, legs_succeeded(fan));
     return 0;
 }
 
-/* -EAGAIN: nothing has changed, and the caller tries again. */
-static int run_once(struct disperse_burst *burst, const struct data_change *change, void *reply)
+/* -EAGAIN: nothing has changed, and the caller tries again. A refusal empties the logs, so one for
+ * lack of space is not final if other changes had filled them. */
+static int run_once(struct disperse_burst *burst, const struct data_change *change,
+                    unsigned *space_tries, void *reply)
 {
     struct ticket ticket;
 
@@ -184,6 +190,7 @@ static int run_once(struct disperse_burst *burst, const struct data_change *chan
     const brick_set done = legs_succeeded(fan);
     const brick_set reached = ticket.targets & ~legs_failed_with(fan, -ENOTCONN);
     const int error = legs_error(fan, ticket.targets & ~done);
+    const bool has_other_logs = burst->logged_bytes > change->bytes;
     switch (await_earlier(burst, &ticket, done)) {
     case FATE_DONE:
         return take_reply(burst, &ticket, fan, reply);
@@ -193,6 +200,8 @@ static int run_once(struct disperse_burst *burst, const struct data_change *chan
         ret = settle(burst, reached);
         if (ret < 0 && (done || !error_is_absent(error)) && ret != -FOP_OUTDATED)
             return ret == -ENOSPC || ret == -EIO ? -EIO : -ENOTCONN;
+        if (ret == 0 && error == -ENOSPC && has_other_logs && ++*space_tries < SPACE_TRIES_MAX)
+            return -EAGAIN;
         return error == -EAGAIN || error == -EUCLEAN ? -EIO : error;
     case FATE_UNDONE:
         return -EAGAIN;
@@ -213,6 +222,7 @@ static void forget_stripe(struct disperse_burst *burst, const struct data_change
 int burst_change(struct disperse_burst *burst, const struct data_change *change, void *reply)
 {
     const brick_set unprotected = burst_active(burst) & ~burst->logging;
+    unsigned space_tries = 0;
     int ret;
 
     if (unprotected) {
@@ -223,7 +233,7 @@ int burst_change(struct disperse_burst *burst, const struct data_change *change,
     }
     forget_stripe(burst, change);
     do
-        ret = run_once(burst, change, reply);
+        ret = run_once(burst, change, &space_tries, reply);
     while (ret == -EAGAIN);
     return ret;
 }

@@ -16,7 +16,8 @@ void undo_forget(struct xlator *xl, struct inode *inode, void *state)
 {
     struct fragment *fragment = state;
 
-    (void)xl, (void)inode;
+    (void)inode;
+    ((struct undo *)xl->state)->log_bytes -= fragment->end;
     frwlock_fini(&fragment->lock);
     fmutex_fini(&fragment->syncing);
     pthread_mutex_destroy(&fragment->appending);
@@ -123,11 +124,20 @@ static void drop_work(void *arg)
         (void)!spare_take(undo); /* or before the next write */
 }
 
+static void end_set(struct fragment *fragment, uint64_t end)
+{
+    struct undo *undo = fragment->xl->state;
+
+    undo->log_bytes += end - fragment->end;
+    undo->unseen_bytes += end - MIN(end, (uint64_t)fragment->end);
+    fragment->end = end;
+}
+
 static void take_log(struct fragment *fragment, const struct undo_log *log)
 {
     fragment->begin = log->begin;
     fragment->prepared = log->prepared;
-    fragment->end = log->end;
+    end_set(fragment, log->end);
     fragment->padded = 0;
     fragment->extent = 0;
     fragment->saved_from = UINT64_MAX;
@@ -213,7 +223,7 @@ static int append_locked(struct job *job, int fd)
         ret = -EUCLEAN;
     if (ret == 0)
         ret = undo_log_append(fd, &end, *record, job->kept);
-    fragment->end = job->end = end;
+    end_set(fragment, job->end = end);
     if (ret < 0)
         return ret;
     fragment->done += record->kind == RECORD_DONE;

@@ -9,6 +9,11 @@
 
 #define SPARE_BYTES (UINT64_C(1) << 20)
 
+enum {
+    LOOK_BYTES = 1 << 20, /* are logged between two looks at the free space */
+    FREE_DIVISOR = 4,     /* XFS may allocate as much again as a log has */
+};
+
 bool error_is_no_space(int ret)
 {
     return ret == -ENOSPC || ret == -EDQUOT;
@@ -51,4 +56,31 @@ static void release_work(void *arg)
 void spare_release(struct undo *undo)
 {
     hop(pool_default(), release_work, undo);
+}
+
+/* Without a figure, there is no limit. */
+static uint64_t free_bytes_read(const struct fragment *fragment)
+{
+    struct statfs_reply out = { 0 };
+    const int ret = fragment_call(fragment, FOP_STATFS,
+                                  &(struct statfs_args){ .inode = fragment->inode }, &out);
+    const uint64_t bytes = ret < 0 || out.statfs.blocks == 0
+                               ? UINT64_MAX
+                               : out.statfs.bavail * out.statfs.frsize;
+
+    statfs_reply_fini(&out);
+    return bytes;
+}
+
+bool logs_crowd_disk(const struct fragment *fragment)
+{
+    struct undo *undo = fragment->xl->state;
+
+    if (undo->log_bytes < LOOK_BYTES)
+        return false;
+    if (undo->unseen_bytes >= LOOK_BYTES) {
+        undo->unseen_bytes = 0;
+        undo->free_bytes = free_bytes_read(fragment);
+    }
+    return undo->log_bytes > undo->free_bytes / FREE_DIVISOR;
 }

@@ -82,6 +82,17 @@ static int log_change(struct fragment *fragment, const struct undo_request *requ
     return ret;
 }
 
+/* Without memory, the next change asks. */
+static void checkpoint_request(struct dict **xdata)
+{
+    AUTO(dict) more = dict_copy(*xdata);
+
+    if (!more || dict_set_int(more, UNDO_DUE_KEY, 1) < 0)
+        return;
+    dict_unref(*xdata);
+    *xdata = TAKE(more);
+}
+
 static int change(struct fragment *fragment, struct call *call, const struct undo_request *request,
                   enum fop op, const void *args, void *reply)
 {
@@ -110,6 +121,8 @@ static int change(struct fragment *fragment, struct call *call, const struct und
         ret = fop_call(first_child(fragment->xl), call, op, &in, reply);
     if (ret < 0 || (op == FOP_WRITEV && (uint64_t)ret != record.bytes))
         return ret < 0 ? ret : -ENOSPC;
+    if (logs_crowd_disk(fragment))
+        checkpoint_request(fop_reply_xdata(op, reply));
     const struct undo_record done = { .kind = RECORD_DONE, .number = request->number };
     return fragment_append(fragment, request, done, NULL, false) ?: ret;
 }
@@ -276,6 +289,7 @@ static int undo_init(struct xlator *xl)
     struct undo *undo = xl->state;
 
     undo->dir = -1;
+    undo->free_bytes = UINT64_MAX;
     pthread_mutex_init(&undo->sparing, NULL);
     return 0;
 }

@@ -22,6 +22,9 @@ struct undo {
     pthread_mutex_t sparing; /* on workers, while the spare space is taken or used */
     _Atomic bool has_spare;
     _Atomic uint64_t shared_prepares;
+    _Atomic uint64_t log_bytes;    /* of the loaded fragments */
+    _Atomic uint64_t unseen_bytes; /* logged since free_bytes was read */
+    _Atomic uint64_t free_bytes;
 
     /* Of the snapshot that is being taken. Its requests come one at a time. */
     char *target; /* NULL: the file system copies the brick */
@@ -124,6 +127,8 @@ must_check int spare_take(struct undo *undo);
 void spare_release_locked(struct undo *undo);
 /* The same from a fiber. */
 void spare_release(struct undo *undo);
+/* Whether the brick's logs together take too much of the space that is left for data. */
+bool logs_crowd_disk(const struct fragment *fragment);
 
 /* --- start.c ---------------------------------------------------------------------------------- */
 
