@@ -164,7 +164,8 @@ static brick_set staying_locked(const struct cluster_view *view, brick_set brick
 }
 
 /* The legs that are still running long after a quorum has replied. The caller must disconnect
- * them: they no longer count for the quorum of other requests. */
+ * them: they no longer count for the quorum of other requests. A brick that waits for room is not
+ * slow, and ends that wait by itself. */
 static brick_set stragglers(const struct cluster_view *view, const struct fanout *fan,
                             brick_set targets, uint64_t start_ns)
 {
@@ -174,7 +175,7 @@ static brick_set stragglers(const struct cluster_view *view, const struct fanout
     for_each_brick(i, targets) {
         uint64_t done_ns = fan->leg[i].done_ns;
         if (!done_ns) {
-            running |= BRICK_BIT(i);
+            running |= xlator_link(view->cluster->xl->children[i]).awaits_room ? 0 : BRICK_BIT(i);
         } else if (fan->leg[i].ret >= 0 || error_is_absent(fan->leg[i].ret)) {
             replied |= BRICK_BIT(i);
             last_ns = MAX(last_ns, done_ns);

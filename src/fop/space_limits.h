@@ -8,6 +8,11 @@
 
 #define ROOM_REQUEST "room" /* from glusterd to a brick: docs/spec/mortar-space.md */
 
+enum { /* of ROOM_WAIT_KEY */
+    ROOM_NOTICE_EVERY_S = 1,
+    ROOM_NOTICE_TERM_S = 3,
+};
+
 enum {
     SPACE_TRASH_OLD_PERCENT = 80,    /* the trash keeps only its last day */
     SPACE_GROW_PERCENT = 80,         /* health asks for another disk, not counting the trash */

@@ -61,6 +61,7 @@ struct xlator_link {
     bool is_idle;         /* closed for lack of use; the brick counts as up */
     bool is_in_grace;     /* it has restarted, and cannot recall the cache leases from before */
     bool limits_reads;    /* the link from the brick has been full lately */
+    bool awaits_room;     /* a request of ours has just been waiting for space on its disk */
     enum vouching vouching;
 };
 

@@ -391,6 +391,21 @@ def undo_logs_leave_a_reservation_whole(test, office):
                3, "no brick has missed a write")
 
 
+def a_brick_that_waits_for_room_is_not_slow(test, office):
+    """Only one disk is full. A snapshot has the file in its trash, which is awaited in vain."""
+    office.take_generations(["older", "newest"], 60)
+    office.here.gluster("volume", "set", "home", "features.trash", "on")
+    office.mounts[0].remount()
+    write(office.home + "/deleted", 1)
+    os.unlink(office.home + "/deleted")
+    office.site.take("manual", "home")
+    write(office.disks[2].dir + "/foreign", office.free_mib(2) - 40)
+    test.equal(write(office.vms + "/image", 60), 60, "the guest writes on")
+    test.equal(office.names(), ["newest", "manual"], "the snapshot has given way")
+    test.check("far behind" not in pathlib.Path(office.mounts[1].log).read_text(errors="replace"),
+               "no brick was disconnected")
+
+
 def zfs_has_figures_of_its_own(test, office):
     """tests/storage/zfs_fuse.py tries the real script. This one reports 8, 1 and 20 MiB."""
     store = office.here.dir + "/devices"
@@ -430,7 +445,8 @@ CASES += [("xfs", "distribute 1", zfs_has_figures_of_its_own),
           ("xfs", "distribute 1", shards_can_be_overwritten_once),
           ("xfs", "replica 3", figures_add_up), ("xfs", "replica 3", scheduled_ones_give_way),
           ("xfs", "replica 3", a_reservation_is_kept),
-          ("xfs", "disperse 3 redundancy 1", undo_logs_leave_a_reservation_whole)]
+          ("xfs", "disperse 3 redundancy 1", undo_logs_leave_a_reservation_whole),
+          ("xfs", "replica 3", a_brick_that_waits_for_room_is_not_slow)]
 
 
 def main(test):

@@ -30,6 +30,7 @@
 #include "fop/pause_wire.h"
 #include "fop/peer_release.h"
 #include "fop/previous_release.h"
+#include "fop/space_limits.h"
 #include "fop/standing.h"
 #include "graph/handover/recoveries.h"
 #include "graph/subdir.h"
@@ -723,6 +724,8 @@ struct xlator_link remote_link(struct xlator *xl)
                                  .is_local = remote->is_same_host,
                                  .vouching = remote->vouching,
                                  .limits_reads = remote->bulk.reads.full_bytes > 0,
+                                 .awaits_room = remote->awaits_room_until_ns &&
+                                                env_now_ns() < remote->awaits_room_until_ns,
                                  .is_idle = was_idle || remote->is_idle,
                                  .is_in_grace = cache_is_in_grace(remote->cache) };
 }
@@ -735,6 +738,8 @@ static void tell_upcall(struct remote *remote, uint32_t procedure, struct reader
     if (ret == 0 && upcall.contention && strcmp(upcall.domain, WIDE_KEY) == 0) {
         HOLD(&remote->mutex);
         wide_locks_end_locked(remote, &upcall.gfid, NULL);
+    } else if (ret == 0 && upcall.contention && strcmp(upcall.domain, ROOM_WAIT_KEY) == 0) {
+        remote->awaits_room_until_ns = env_now_ns() + ROOM_NOTICE_TERM_S * NS_PER_S;
     } else if (ret == 0) {
         xlator_notify(remote->xl, EVENT_UPCALL, &upcall);
     } else if (ret == -EOPNOTSUPP) {

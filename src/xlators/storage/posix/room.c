@@ -8,6 +8,7 @@
 #include "core/env_extents.h"
 #include "core/env_fs.h"
 #include "fop/space_limits.h"
+#include "graph/upcall.h"
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
 #include "xlators/storage/posix/unlinked.h"
@@ -126,13 +127,32 @@ static bool has_hope(const struct room *room, const struct admission *admission)
             (uint64_t)admission->lacking <= room->freeable_bytes);
 }
 
-static void room_await(struct room *room, struct admission *admission)
+/* Or it would take this brick for a slow one, and go on without it. */
+static void client_notify(struct posix *posix, const struct client *client)
+{
+    struct upcall notice = { .gfid = gfid_root,
+                             .contention = CONTENTION_INODELK,
+                             .domain = ROOM_WAIT_KEY,
+                             .name = "",
+                             .clients = &client,
+                             .client_count = 1 };
+
+    if (client)
+        xlator_notify(posix->xl, EVENT_UPCALL, &notice);
+}
+
+static void room_await(struct room *room, const struct call *call, struct admission *admission)
 {
     const uint64_t until_ns = env_now_ns() + WAIT_LIMIT_S * NS_PER_S;
+    uint64_t notice_ns = 0;
 
     room->waiters++;
     while (admission->lacking > 0 && has_hope(room, admission) && env_now_ns() < until_ns) {
         room->needed_bytes = MAX((uint64_t)room->needed_bytes, (uint64_t)admission->needed);
+        if (env_now_ns() >= notice_ns) {
+            notice_ns = env_now_ns() + ROOM_NOTICE_EVERY_S * NS_PER_S;
+            client_notify(admission->posix, call->client);
+        }
         if (!posix_pause(admission->posix, POLL_MS * NS_PER_MS, "room on the disk"))
             break;
         hop(pool_default(), admission_hop, admission);
@@ -160,7 +180,7 @@ int room_admit(struct posix *posix, const struct call *call, struct room_claim r
         atomic_fetch_sub(&room->credit_bytes, (int64_t)request.bytes) < (int64_t)request.bytes)
         hop(pool_default(), admission_hop, &admission);
     if (admission.lacking > 0)
-        room_await(room, &admission);
+        room_await(room, call, &admission);
     /* An allocation that fails would fill the disk for a moment, and cost snapshots. */
     if (admission.lacking > 0 && (room->withheld_bytes > 0 || !request.is_write))
         return -ENOSPC;

@@ -73,6 +73,7 @@ struct remote {
         _Atomic bool is_rdma;
         _Atomic bool is_watched_closely;
         _Atomic bool is_idle, was_used;   /* idle.h */
+        _Atomic uint64_t awaits_room_until_ns;
         _Atomic uint64_t boot_digest;     /* of boot_id and mount_id */
         uint64_t boot_end_ns[BOOTS_KNOWN]; /* when we last saw the host in boot n % BOOTS_KNOWN */
         _Atomic int64_t holds;            /* calls, internal locks and leases that keep it open */
