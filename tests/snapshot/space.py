@@ -406,6 +406,26 @@ def a_brick_that_waits_for_room_is_not_slow(test, office):
                "no brick was disconnected")
 
 
+def an_allocation_beyond_one_set_costs_nothing(test, office):
+    """It fits the volume. Blocks stay on the set of their names."""
+    for option in "features.shard-block-size 4MB", "cluster.min-free-disk 0":
+        office.here.gluster("volume", "set", "vms", *option.split())
+    office.shard_vms()
+    office.schedule()
+    for name in "first", "second", "newest":
+        for number in range(20):
+            write(f"{office.home}/{number}", 1)
+        office.take_scheduled(name)
+        test.run(["find", office.home, "-type", "f", "-delete"])
+    write(office.disks[0].dir + "/foreign", office.free_mib() - 40)
+    test.run(["fallocate", "-l", "300M", office.vms + "/image"], ok=(1,))
+    test.equal(office.names(), ["first", "second", "newest"], "none goes in vain")
+    os.unlink(office.vms + "/image")
+    test.await_true(lambda: office.free_mib() >= 38, "its blocks are freed")
+    write(office.disks[0].dir + "/more", 30)
+    test.await_true(lambda: "first" not in office.names(), "they still give way to what stays")
+
+
 def zfs_has_figures_of_its_own(test, office):
     """tests/storage/zfs_fuse.py tries the real script. This one reports 8, 1 and 20 MiB."""
     store = office.here.dir + "/devices"
@@ -446,7 +466,8 @@ CASES += [("xfs", "distribute 1", zfs_has_figures_of_its_own),
           ("xfs", "replica 3", figures_add_up), ("xfs", "replica 3", scheduled_ones_give_way),
           ("xfs", "replica 3", a_reservation_is_kept),
           ("xfs", "disperse 3 redundancy 1", undo_logs_leave_a_reservation_whole),
-          ("xfs", "replica 3", a_brick_that_waits_for_room_is_not_slow)]
+          ("xfs", "replica 3", a_brick_that_waits_for_room_is_not_slow),
+          ("xfs", "distribute 2", an_allocation_beyond_one_set_costs_nothing)]
 
 
 def main(test):

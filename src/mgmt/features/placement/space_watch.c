@@ -69,6 +69,8 @@ static long long headroom_of(const struct look *look)
 /* freeable negative: not known. */
 static void bricks_tell(struct look *look, long long freeable)
 {
+    long long tentative = 0;
+
     look->spare = INT64_MAX / 4;
     look->needed = look->relieved = 0;
     for_each_in(brick, look->fs, "bricks") {
@@ -86,7 +88,17 @@ static void bricks_tell(struct look *look, long long freeable)
         look->spare = reply ? MIN(look->spare, field_number(reply, "spare")) : look->spare;
         look->needed = MAX(look->needed, field_number(reply, "needed"));
         look->relieved += field_number(reply, "relieved");
+        tentative += field_number(reply, "tentative");
     }
+    if (tentative > field_number(look->state, "tentative"))
+        time_note(look, "tentative-ns");
+    field_put(look->state, "tentative", json_integer(tentative));
+}
+
+/* Until the file system has freed the blocks of a removed file. */
+static unsigned freeing_s(const struct look *look)
+{
+    return command_truth(look->fs, "late") ? LATE_S : PROMPT_S;
 }
 
 static bool is_short(const struct look *look)
@@ -149,7 +161,6 @@ static bool removals_follow(const struct look *look)
 /* A file that a client of this host still has open keeps its blocks for as long as it likes. */
 static bool is_being_freed(const struct look *look, long long other)
 {
-    const unsigned limit_s = command_truth(look->fs, "late") ? LATE_S : PROMPT_S;
     const long long least = (long long)space_margin_bytes((uint64_t)field_number(look->fs, "size"));
 
     if (field_number(look->state, "removed-ns") > field_number(look->state, "freed-ns") ||
@@ -157,7 +168,7 @@ static bool is_being_freed(const struct look *look, long long other)
         field_put(look->state, "unfreed", json_integer(other));
         time_note(look, "freed-ns");
     }
-    return is_within(look, "freed-ns", limit_s);
+    return is_within(look, "freed-ns", freeing_s(look));
 }
 
 /* The blocks of a removed copy belong to no tree until the file system has freed them. Returns
@@ -173,7 +184,7 @@ static long long pending_bytes(const struct look *look)
     if (is_visible && follows_removal && is_within(look, "other-ns", PENDING_S) &&
         is_being_freed(look, other))
         return MAX(other - field_number(look->state, "other"), 0);
-    if (is_within(look, "removed-ns", command_truth(look->fs, "late") ? LATE_S : PROMPT_S))
+    if (is_within(look, "removed-ns", freeing_s(look)))
         return -EAGAIN;
     field_put(look->state, "other", json_integer(other));
     time_note(look, "other-ns");
@@ -278,7 +289,7 @@ static bool shortage_relieve(struct look *look)
     const long long pending = is_measured ? pending_bytes(look) : -EAGAIN;
 
     bricks_tell(look, -1); /* the reservations may have shrunk, or somebody has made room */
-    if (pending < 0)
+    if (pending < 0 || is_within(look, "tentative-ns", freeing_s(look)))
         return false;
     verdict_tell(look, freeable + pending);
     const long long spare = look->spare + pending;

@@ -309,7 +309,11 @@ static int allocate(struct update *update, uint64_t start, uint64_t end)
     struct disperse_burst *burst = update->burst;
     const struct disperse *disperse = burst->disperse;
     const uint64_t offset = round_down(disperse, start) / disperse->data_count;
+    AUTO(dict) xdata = dict_get(update->xdata, SHARD_TENTATIVE_KEY) ? dict_new() : NULL;
+    if (xdata && dict_set_int(xdata, SHARD_TENTATIVE_KEY, 1) < 0)
+        return -ENOMEM;
     const struct fallocate_args in = { .fd = update->fd,
+                                       .xdata = xdata,
                                        .flags = FALLOC_FL_KEEP_SIZE,
                                        .offset = offset,
                                        .size = fragment_length(end, disperse->data_count) -

@@ -23,6 +23,7 @@ struct change {
     const struct payload *payload;
     const struct copy_file_range_args *copy; /* whose source is one block, or part of one */
     bool keeps_size, appends, is_sync;
+    bool is_tentative; /* it allocates more than a block */
     bool is_prepaid; /* under a quota limit */
     int64_t prepay_ahead;
     uint64_t done;
@@ -110,6 +111,15 @@ static struct fd **piece_args(const struct change *change, uint64_t offset, uint
     }
 }
 
+/* NULL: no memory. */
+static struct dict *piece_xdata(const struct shard_op *op, const struct change *change)
+{
+    if (!change->is_tentative)
+        return dict_ref(op->shard->atomic_request);
+    AUTO(dict) xdata = dict_copy(op->shard->atomic_request);
+    return xdata && dict_set_int(xdata, SHARD_TENTATIVE_KEY, 1) == 0 ? TAKE(xdata) : NULL;
+}
+
 static int change_block(struct shard_op *op, struct change *change, void *reply)
 {
     uint64_t offset = change->offset + change->done, inside = offset % op->file->block_size;
@@ -123,9 +133,12 @@ static int change_block(struct shard_op *op, struct change *change, void *reply)
         .reply = reply,
         .creates = change->fop != FOP_DISCARD,
     };
+    AUTO(dict) xdata = piece_xdata(op, change);
 
+    if (!xdata)
+        return -ENOMEM;
     *request.fd = change->fd;
-    *fop_args_xdata(change->fop, &args) = op->shard->atomic_request;
+    *fop_args_xdata(change->fop, &args) = xdata;
     int ret = shard_block_call(op, &request);
     /* A replayed reply shows the size after the change, so an equal size counts too. */
     change->block_grew |= shard_reply_stat(change->fop, reply, false)->size <= inside + bytes;
@@ -312,19 +325,23 @@ static uint64_t shortfall_of(struct shard_op *op, uint64_t bytes)
     return shortfall;
 }
 
+/* The least that it has to allocate, if it is an allocation. */
+static uint64_t allocation_bytes(const struct change *change, const struct iatt *pre)
+{
+    const uint64_t inside = MIN(pre->size - MIN(pre->size, change->offset), change->bytes);
+
+    return change->fop == FOP_FALLOCATE || change->fop == FOP_ZEROFILL
+               ? change->bytes - MIN(inside, pre->blocks * SECTOR_BYTES)
+               : 0;
+}
+
 /* A brick sees one block at a time. It would fill up, and have snapshots deleted, for an allocation
  * that fails in the end. The blocks of a file that was just removed are still being freed, so this
  * waits while the free space grows. */
-static bool exceeds_free_space(struct shard_op *op, const struct change *change,
-                               const struct iatt *pre)
+static bool exceeds_free_space(struct shard_op *op, uint64_t needed)
 {
-    const uint64_t inside = MIN(pre->size - MIN(pre->size, change->offset), change->bytes);
-    const uint64_t needed = change->bytes - MIN(inside, pre->blocks * SECTOR_BYTES);
     uint64_t earlier = UINT64_MAX;
 
-    if ((change->fop != FOP_FALLOCATE && change->fop != FOP_ZEROFILL) ||
-        needed <= op->file->block_size)
-        return false;
     for (unsigned polls = 0;; polls++) {
         const uint64_t shortfall = shortfall_of(op, needed);
         if (shortfall == 0 || shortfall >= earlier || polls == FREEING_POLLS_MAX)
@@ -341,7 +358,8 @@ static int change_run(struct shard_op *op, struct change *change, void *reply)
 
     if (ret < 0)
         return ret;
-    if (exceeds_free_space(op, change, &pre))
+    change->is_tentative = allocation_bytes(change, &pre) > op->file->block_size;
+    if (change->is_tentative && exceeds_free_space(op, allocation_bytes(change, &pre)))
         return -ENOSPC;
     change->boots = op->file->checked_boots;
     change->is_extension = !change->appends && !change->keeps_size && change->bytes > 0 &&

@@ -880,7 +880,8 @@ static int space_change_open(struct space *space)
         return -EINVAL;
     if (space->mode >= 0 && !(space->mode & FALLOC_FL_PUNCH_HOLE) &&
         room_admit(space->posix, space->call,
-                   (struct room_claim){ space->io.fd, space->offset, space->size, false }) < 0)
+                   (struct room_claim){ space->io.fd, space->offset, space->size, false,
+                                        dict_get(space->xdata, SHARD_TENTATIVE_KEY) != NULL }) < 0)
         return -ENOSPC;
     bool is_exclusive = dict_get(space->xdata, SHARD_WRITE_KEY) ||
                         migration_is_guarded(space->xdata);

@@ -179,11 +179,12 @@ int room_admit(struct posix *posix, const struct call *call, struct room_claim r
     if (env_now_ns() >= room->credit_until_ns ||
         atomic_fetch_sub(&room->credit_bytes, (int64_t)request.bytes) < (int64_t)request.bytes)
         hop(pool_default(), admission_hop, &admission);
-    if (admission.lacking > 0)
+    if (admission.lacking > 0 && !request.is_tentative)
         room_await(room, call, &admission);
     /* An allocation that fails would fill the disk for a moment, and cost snapshots. */
     if (admission.lacking > 0 && (room->withheld_bytes > 0 || !request.is_write))
         return -ENOSPC;
+    room->tentative += request.is_tentative && admission.needed > 0;
     if (posix->fs_kind == ENV_FS_BTRFS && request.is_write && admission.needed > 0)
         room->unsettled_bytes += request.bytes;
     return 0;
@@ -236,8 +237,9 @@ int room_ask(struct posix *posix, const json_t *request, json_t *answer)
         room->verdict_until_ns = env_now_ns() + VERDICT_S * NS_PER_S;
     }
     hop(pool_default(), question_hop, &question);
-    json_t *fields = json_pack("{s:I, s:I, s:I}", "spare", (json_int_t)question.spare, "needed",
-                               room->waiters ? (json_int_t)room->needed_bytes : 0, "relieved",
-                               (json_int_t)room->relieved);
+    json_t *fields = json_pack("{s:I, s:I, s:I, s:I}", "spare", (json_int_t)question.spare,
+                               "needed", room->waiters ? (json_int_t)room->needed_bytes : 0,
+                               "relieved", (json_int_t)room->relieved, "tentative",
+                               (json_int_t)room->tentative);
     return json_object_update_new(answer, fields) < 0 ? -ENOMEM : 0;
 }

@@ -19,12 +19,14 @@ struct room {
     _Atomic uint64_t credit_until_ns;
     _Atomic uint64_t unsettled_bytes; /* admitted, but perhaps not counted by the file system yet */
     _Atomic uint64_t waiters, needed_bytes, relieved, looks;
+    _Atomic uint64_t tentative; /* such claims that were admitted */
 };
 
 struct room_claim {
     int fd;
     uint64_t offset, bytes;
-    bool is_write; /* which needs new blocks in place of shared ones */
+    bool is_write;     /* which needs new blocks in place of shared ones */
+    bool is_tentative; /* SHARD_TENTATIVE_KEY: nothing is to give way for it */
 };
 
 /* Before data is written or allocated. Waits. -ENOSPC: it would take another volume's space. */
