@@ -9,6 +9,7 @@
 #define BRICK_STORE ".glusterfs"
 #define BRICK_OWN_DIR BRICK_STORE "/mortar"
 #define BRICK_UNLINK_DIR BRICK_STORE "/unlink"
+#define BRICK_SNAPSHOT_STORE ".mortar-snapshots" /* beside the root */
 
 enum {
     BRICK_HANDLE_PATH_SIZE = sizeof(BRICK_STORE "/00/00/") + UUID_TEXT_SIZE

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What glusterd and gluster-restore exchange to restore a path from a snapshot.
  *
- *     gluster-restore --snapshot SERVER PORT VOLUME LOG SNAPSHOT UNDO PATH DESTINATION OWNER
+ *     gluster-restore --snapshot SERVER PORT VOLUME LOG SNAPSHOT UNDO PATH DESTINATION OWNER ID
  *
- * SNAPSHOT and UNDO are volfile IDs. Only one of UNDO and DESTINATION is given; what is not given
- * is "". Each row of the input is a mark, a text and a NUL. First come the gfids of the files that
+ * SNAPSHOT and UNDO are volfile IDs, and ID is the former's volume ID. Only one of UNDO and
+ * DESTINATION is given; what is not given is "".
+ * Each row of the input is a mark, a text and a NUL. First come the gfids of the files that
  * are open for writing. Then comes the list of the paths that differ, in byte order.
  * The output has at most one result for each path. The exit status is 0 if it has reached the end;
  * otherwise the last result may say why not. */
@@ -14,6 +15,7 @@
 #include <stdint.h>
 
 #define PATH_RESTORE_WORD "--snapshot"
+#define PATH_TEMPORARY_MARK ".gluster-restore-" /* and a gfid end the name of a temporary file */
 
 enum {
     PATH_IS_SAVED = '=', /* the snapshot has it */

@@ -351,7 +351,7 @@ def interrupt(case, action):
     with concurrent.futures.ThreadPoolExecutor() as threads:
         command = threads.submit(case.site.here.try_gluster, "snapshot", "restore", case.name,
                                  case.path)
-        case.test.await_true(lambda: any(name.startswith(".gluster-restore-")
+        case.test.await_true(lambda: any(".gluster-restore-" in name
                                          for name in os.listdir(case.dir)), "a copy", pause_s=0.002)
         action()
         return command.result()

@@ -5,11 +5,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/hinted.h"
 #include "api/lock.h"
 #include "fop/xattr_rules.h"
 
 enum {
     BUFFER_BYTES = 1 << 20,
+    PIECE_BYTES = 240 * 4096,     /* whole blocks on each of 1 to 6, 8, 10, 12 or 16 data bricks */
+    CLONED_BYTES_MIN = 64 * 1024, /* a smaller file is written faster than its copy is found */
     XATTR_BYTES = 65536,
     PRIVILEGE_BITS = S_ISUID | S_ISGID | S_IXUSR | S_IXGRP | S_IXOTH,
 };
@@ -185,12 +188,15 @@ int contents_compare(const struct place *one, const struct place *other)
                                          ?: strcmp(buffers[0], buffers[1]) == 0;
 }
 
-/* A short write is continued, to learn its reason. */
-static int part_write(glfs_fd_t *fd, const char *buffer, size_t bytes, off_t offset)
+/* A short write is continued, to learn its reason. hint may be NULL. */
+static int part_write(glfs_fd_t *fd, const char *buffer, size_t bytes, off_t offset,
+                      const struct same_as *hint)
 {
     for (size_t done = 0; done < bytes;) {
-        const ssize_t more = glfs_pwrite(fd, buffer + done, bytes - done, offset + (off_t)done, 0,
-                                         NULL, NULL);
+        const off_t at = offset + (off_t)done;
+        const ssize_t more = hint ? file_write_hinted(fd, buffer + done, (uint32_t)(bytes - done),
+                                                      (uint64_t)at, hint)
+                                  : glfs_pwrite(fd, buffer + done, bytes - done, at, 0, NULL, NULL);
         if (more <= 0)
             return more < 0 ? -errno : -EIO;
         done += (size_t)more;
@@ -199,37 +205,40 @@ static int part_write(glfs_fd_t *fd, const char *buffer, size_t bytes, off_t off
 }
 
 /* Holes stay holes. */
-static int data_copy(const struct place *from, glfs_fd_t *to)
+static int data_copy(const struct place *from, const gfid_t *snapshot, glfs_fd_t *to)
 {
     const off_t size = from->st.st_size;
+    const struct same_as hint = { *snapshot, from->gfid, 0 };
     OPEN_FILE fd = NULL;
     int ret = file_open(from, O_RDONLY, &fd);
 
     for (off_t at = 0, end; ret == 0 && (at = data_find(fd, at, size)) < size; at = end) {
         const off_t hole = glfs_lseek(fd, at, SEEK_HOLE);
-        end = MIN(MIN(hole > at ? hole : size, size), at + BUFFER_BYTES);
+        end = MIN(MIN(hole > at ? hole : size, size), at - at % PIECE_BYTES + PIECE_BYTES);
         ret = part_read(fd, buffers[0], (size_t)(end - at), at)
-                  ?: part_write(to, buffers[0], (size_t)(end - at), at);
+                  ?: part_write(to, buffers[0], (size_t)(end - at), at,
+                                size >= CLONED_BYTES_MIN ? &hint : NULL);
     }
     return ret ?: result_of(glfs_ftruncate(to, size, NULL, NULL));
 }
 
 /* The owner comes first, so that the owner's quota applies. But an owner could then write into a
  * program before it gets its privileges. */
-static int file_fill(const struct place *from, const struct place *to, glfs_fd_t *fd)
+static int file_fill(const struct place *from, const gfid_t *snapshot, const struct place *to,
+                     glfs_fd_t *fd)
 {
     int ret = 0;
 
     if (!(from->st.st_mode & PRIVILEGE_BITS))
         ret = attributes_set(from, to, GFAPI_SET_ATTR_UID | GFAPI_SET_ATTR_GID);
-    ret = ret ?: data_copy(from, fd) ?: result_of(glfs_fsync(fd, NULL, NULL));
+    ret = ret ?: data_copy(from, snapshot, fd) ?: result_of(glfs_fsync(fd, NULL, NULL));
     ret = ret ?: attributes_copy(from, to) ?: result_of(glfs_fsync(fd, NULL, NULL));
     if (ret < 0) /* or the trash would keep it */
         (void)glfs_ftruncate(fd, 0, NULL, NULL);
     return ret;
 }
 
-int object_copy(const struct place *from, struct place *to)
+int object_copy(const struct place *from, const gfid_t *snapshot, struct place *to)
 {
     const mode_t mode = from->st.st_mode;
     OPEN_FILE fd = NULL;
@@ -251,5 +260,5 @@ int object_copy(const struct place *from, struct place *to)
     if (!to->object)
         return -errno;
     ret = result_of(glfs_h_extract_handle(to->object, to->gfid.bytes, sizeof(gfid_t)));
-    return ret ?: fd ? file_fill(from, to, fd) : attributes_copy(from, to);
+    return ret ?: fd ? file_fill(from, snapshot, to, fd) : attributes_copy(from, to);
 }

@@ -14,8 +14,8 @@ must_check int attributes_compare(const struct place *one, const struct place *o
 must_check int attributes_copy(const struct place *from, const struct place *to);
 must_check int times_copy(const struct place *from, const struct place *to);
 /* Creates the name `to` as a synced copy. A directory is empty. After a failure, `to` has an
- * object only if this has made one, and a file's data is freed. */
-must_check int object_copy(const struct place *from, struct place *to);
+ * object only if this has made one, and a file's data is freed. snapshot: the ID of `from`'s. */
+must_check int object_copy(const struct place *from, const gfid_t *snapshot, struct place *to);
 
 /* Locks a regular file in both ways, until *ret_fd is closed. -EAGAIN: somebody holds a lock. */
 must_check int file_lock(const struct place *place, glfs_fd_t **ret_fd);

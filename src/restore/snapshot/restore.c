@@ -10,8 +10,6 @@
 #include "core/map.h"
 #include "restore/snapshot/contents.h"
 
-#define TEMPORARY_PREFIX ".gluster-restore-"
-
 enum { /* the arguments */
     ARG_SERVER = 1,
     ARG_PORT,
@@ -22,6 +20,7 @@ enum { /* the arguments */
     ARG_PATH,
     ARG_DESTINATION,
     ARG_OWNER,
+    ARG_ID,
     ARG_COUNT
 };
 
@@ -42,6 +41,7 @@ struct file {
 
 struct restore {
     glfs_t *live, *saved, *undo; /* without the last, nothing may be replaced */
+    gfid_t saved_id;
     const char *top, *destination;
     int64_t owner;          /* negative: all */
     const char *list, *end; /* of the input */
@@ -262,15 +262,26 @@ static int stand_in_seek(struct step *step)
                : 0;
 }
 
-/* Its name is the same in each run, so that a crash leaves nothing for good. */
+/* It is the same in each run, so that a crash leaves nothing for good. cluster/distribute puts
+ * ".NAME.SUFFIX" on the set of NAME, where the snapshot's blocks are most likely. */
+static void temporary_name(const struct step *step, char name[NAME_MAX + 1])
+{
+    const size_t suffix_bytes = strlen(PATH_TEMPORARY_MARK) + UUID_TEXT_SIZE - 1;
+    char gfid[UUID_TEXT_SIZE], *end = name;
+
+    if (1 + strlen(step->live.name) + suffix_bytes <= NAME_MAX)
+        end = stpcpy(stpcpy(name, "."), step->live.name);
+    strcpy(stpcpy(end, PATH_TEMPORARY_MARK), gfid_format(&step->saved.gfid, gfid));
+}
+
 static int temporary_make(struct step *step, struct place *temporary)
 {
     struct restore *restore = step->restore;
     struct file *file = file_of(restore, &step->saved);
-    char name[sizeof(TEMPORARY_PREFIX) + UUID_TEXT_SIZE] = TEMPORARY_PREFIX;
+    char name[NAME_MAX + 1];
     PLACE stand_in = { 0 };
 
-    gfid_format(&step->saved.gfid, name + strlen(name));
+    temporary_name(step, name);
     int ret = place_beside(temporary, &step->live, name);
     if (ret == 0 && temporary->object)
         ret = name_remove(restore, temporary);
@@ -279,7 +290,7 @@ static int temporary_make(struct step *step, struct place *temporary)
         return ret;
     }
     if (gfid_is_null(&file->stand_in))
-        return object_copy(&step->saved, temporary);
+        return object_copy(&step->saved, &restore->saved_id, temporary);
     ret = place_of_gfid(&stand_in, restore->live, &file->stand_in);
     ret = ret ?: result_of(glfs_h_link(restore->live, stand_in.object, temporary->parent, name));
     if (ret < 0)
@@ -363,7 +374,7 @@ static int directory_restore(struct step *step)
     int ret = step->live.object && !place_is_directory(&step->live) ? way_clear(step) : 0;
 
     if (ret < 0 || !step->live.object)
-        return ret ?: object_copy(&step->saved, &step->live) ?: CHANGED;
+        return ret ?: object_copy(&step->saved, &step->restore->saved_id, &step->live) ?: CHANGED;
     ret = attributes_compare(&step->saved, &step->live);
     if (ret != 0)
         return MIN(ret, 0);
@@ -540,7 +551,8 @@ int snapshot_main(int argc, char **argv)
                                .destination = argv[ARG_DESTINATION],
                                .owner = *argv[ARG_OWNER] ? strtoll(argv[ARG_OWNER], NULL, 10) : -1,
                                .files = map_of(sizeof(struct file)) };
-    int ret = list_map(&restore) ?: volumes_connect(&restore, argv) ?: destination_check(&restore);
+    int ret = gfid_parse(argv[ARG_ID], &restore.saved_id) ?: list_map(&restore);
+    ret = ret ?: volumes_connect(&restore, argv) ?: destination_check(&restore);
     const int stop = ret ? 0 : passes_run(&restore);
 
     if (!stop && (ret = ret ?: directories_finish(&restore)) < 0)

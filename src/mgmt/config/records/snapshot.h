@@ -10,10 +10,11 @@
  * that is absent is "", unless it is optional. One that is assigned must outlive the record. */
 #pragma once
 
+#include "brick/layout.h"
 #include "mgmt/config/config.h"
 #include "rpc/json_fields.h"
 
-#define SNAPSHOT_STORE ".mortar-snapshots"
+#define SNAPSHOT_STORE BRICK_SNAPSHOT_STORE
 #define METHOD_FULL "copy"
 #define SNAPSHOT_GEO_PREFIX "geo." /* of a `schedule`; no real one has a dot */
 #define SNAPSHOT_GEO_POINT SNAPSHOT_GEO_PREFIX "point"

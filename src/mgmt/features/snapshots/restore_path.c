@@ -184,13 +184,15 @@ static int input_write(const struct restoring *restoring)
 static int program_prepare(struct restoring *restoring)
 {
     const json_t *request = restoring->request;
-    json_auto_t *rest = json_pack("[o, o, o, o, o]", volfile_id(restoring->saved.record),
+    const gfid_t id = snapshot_volume_id(restoring->saved.record);
+    json_auto_t *rest = json_pack("[o, o, o, o, o, o]", volfile_id(restoring->saved.record),
                                   volfile_id(restoring->undo.record),
                                   json_string_nocheck(restoring->path),
                                   json_string_nocheck(restoring->destination),
                                   field_is_known(request, "uid")
                                       ? json_sprintf("%lld", field_number(request, "uid"))
-                                      : json_string(""));
+                                      : json_string(""),
+                                  uuid_to_json(&id));
 
     restoring->words = json_pack("[s]", PATH_RESTORE_WORD);
     if (restore_words_add(&restoring->glusterd->paths, restoring->saved.record->volume,

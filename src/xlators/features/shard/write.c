@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* WRITE, FALLOCATE, DISCARD and ZEROFILL: change the blocks, then raise the size. In that order a
  * reader never sees a size whose data has not arrived. */
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 
 #include "fop/quota.h"
+#include "fop/same_as.h"
 #include "fop/write_flags.h"
 #include "xlators/features/shard/shard.h"
 
@@ -21,6 +23,7 @@ struct change {
     uint64_t offset, bytes;
     uint32_t flags;
     const struct payload *payload;
+    const struct dict *xdata;                /* of a write */
     const struct copy_file_range_args *copy; /* whose source is one block, or part of one */
     bool keeps_size, appends, is_sync;
     bool is_tentative; /* it allocates more than a block */
@@ -43,6 +46,7 @@ static struct change change_of_write(const struct writev_args *in)
         .bytes = in->payload.bytes,
         .flags = (flags & ~(uint32_t)(O_APPEND | O_ACCMODE)) | O_RDWR,
         .payload = &in->payload,
+        .xdata = in->xdata,
         .appends = write_appends(in->fd->flags, in->flags),
         .is_sync = flags & O_DSYNC,
     };
@@ -112,12 +116,20 @@ static struct fd **piece_args(const struct change *change, uint64_t offset, uint
 }
 
 /* NULL: no memory. */
-static struct dict *piece_xdata(const struct shard_op *op, const struct change *change)
+static struct dict *piece_xdata(const struct shard_op *op, const struct change *change,
+                                uint64_t index)
 {
-    if (!change->is_tentative)
+    struct same_as hint;
+    const bool has_hint = same_as_get(change->xdata, &hint);
+
+    if (!has_hint && !change->is_tentative)
         return dict_ref(op->shard->atomic_request);
     AUTO(dict) xdata = dict_copy(op->shard->atomic_request);
-    return xdata && dict_set_int(xdata, SHARD_TENTATIVE_KEY, 1) == 0 ? TAKE(xdata) : NULL;
+    hint.block_be = htobe64(index);
+    const int ret = !xdata     ? -ENOMEM
+                    : has_hint ? same_as_put(xdata, &hint)
+                               : dict_set_int(xdata, SHARD_TENTATIVE_KEY, 1);
+    return ret < 0 ? NULL : TAKE(xdata);
 }
 
 static int change_block(struct shard_op *op, struct change *change, void *reply)
@@ -133,7 +145,7 @@ static int change_block(struct shard_op *op, struct change *change, void *reply)
         .reply = reply,
         .creates = change->fop != FOP_DISCARD,
     };
-    AUTO(dict) xdata = piece_xdata(op, change);
+    AUTO(dict) xdata = piece_xdata(op, change, request.index);
 
     if (!xdata)
         return -ENOMEM;

@@ -26,6 +26,7 @@
 #include "xlators/storage/posix/migration/space.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
 #include "xlators/storage/posix/ranges/regions.h"
+#include "xlators/storage/posix/snapshot/sharing.h"
 #include "xlators/storage/posix/speculation.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/write_edges.h"
@@ -376,7 +377,10 @@ static int write_and_stat(struct posix *posix, struct call *call, const struct i
     const struct write_edges edges = write_edges_find(posix, io->node, &out->prestat, offset,
                                                       in->payload.bytes, &running);
     const uint64_t turn = fiber_turn();
-    ssize_t bytes = write_bytes(posix, io, in);
+    const bool is_plain = !io->is_direct && !((in->flags | io->flags) & (O_APPEND | O_DSYNC));
+    ssize_t bytes = is_plain && sharing_replace_write(posix, call, io->fd, in)
+                        ? (ssize_t)in->payload.bytes
+                        : write_bytes(posix, io, in);
     if (bytes < 0)
         return (int)bytes;
     mdata_touch(posix, io->node, call, in->xdata, TIMES_CTIME | TIMES_MTIME);
