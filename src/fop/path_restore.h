@@ -12,7 +12,11 @@
 #pragma once
 
 #include <errno.h>
+#include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
+
+#include "core/uuid.h"
 
 #define PATH_RESTORE_WORD "--snapshot"
 #define PATH_TEMPORARY_MARK ".gluster-restore-" /* and a gfid end the name of a temporary file */
@@ -37,3 +41,12 @@ struct path_result {
     uint32_t offset; /* of the mark in the list */
     int32_t result;
 };
+
+static inline bool name_is_restore_temporary(const char *name)
+{
+    const char *mark = *name == '.' ? strrchr(name, '.') : "";
+    const size_t bytes = strlen(PATH_TEMPORARY_MARK);
+    gfid_t gfid;
+
+    return strncmp(mark, PATH_TEMPORARY_MARK, bytes) == 0 && gfid_parse(mark + bytes, &gfid) == 0;
+}

@@ -95,6 +95,10 @@ def a_tree_comes_back(case):
     test.equal(os.stat(case.dir + "/moved/large").st_ino, moved, "what has moved is not copied")
     test.check(os.stat(image).st_blocks * 512 < 10 * support.MIB, "holes stay holes")
     test.equal((healing.read(outside), os.listdir(case.root)), (b"after", names), "the outside")
+    if case.volume == "plain":
+        kept = case.site.here.gluster("volume", "trash", case.volume, "list", case.path)
+        test.check("was-file" in kept, "the trash is in use")
+        test.check(".gluster-restore-" not in kept, "and has no temporary names: " + kept)
     again = case.restore()
     test.equal((again["restored"], again["undoSnapshot"]), (0, None), "a second run")
     case.restore(name=undo)

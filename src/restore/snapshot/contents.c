@@ -233,7 +233,7 @@ static int file_fill(const struct place *from, const gfid_t *snapshot, const str
         ret = attributes_set(from, to, GFAPI_SET_ATTR_UID | GFAPI_SET_ATTR_GID);
     ret = ret ?: data_copy(from, snapshot, fd) ?: result_of(glfs_fsync(fd, NULL, NULL));
     ret = ret ?: attributes_copy(from, to) ?: result_of(glfs_fsync(fd, NULL, NULL));
-    if (ret < 0) /* or the trash would keep it */
+    if (ret < 0) /* shards are freed only later, and the full disk may be needed now */
         (void)glfs_ftruncate(fd, 0, NULL, NULL);
     return ret;
 }

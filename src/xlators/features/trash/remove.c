@@ -9,6 +9,7 @@
 #include <fnmatch.h>
 
 #include "core/env.h"
+#include "fop/path_restore.h"
 #include "fop/path_xattrs.h"
 #include "fop/rename_flags.h"
 #include "fop/xattr_rules.h"
@@ -135,6 +136,7 @@ static bool is_wanted(const struct removal *removal)
     const struct iatt *stat = &removal->stat;
 
     if (S_ISDIR(stat->mode) != (removal->op == FOP_RMDIR) ||
+        name_is_restore_temporary(removal->name) ||
         (S_ISREG(stat->mode) && stat->size > removal->trash->file_bytes_max))
         return false;
     return removal->op != FOP_RENAME || (stat->nlink == 1 && stat->size > 0);
