@@ -217,7 +217,7 @@ def scheduled_ones_give_way(test, office):
     write(office.home + "/live", 10)
     office.take_scheduled("empty")
     for names in ["held"], ["first", "second"], ["third"], ["newest"]:
-        write(office.home + "/file", 20 if names[0] in ("held", "newest") else 70)
+        write(office.home + "/file", {"held": 24, "newest": 20}.get(names[0], 70))
         for name in names:
             office.take_scheduled(name)
         os.unlink(office.home + "/file")
@@ -239,8 +239,8 @@ def scheduled_ones_give_way(test, office):
     events = office.gluster_json("events", "volume", "home")["events"]
     test.equal([one["subject"] for one in events if one["code"] == "SNAPSHOT_GAVE_WAY"][-3:],
                ["first", "second", "third"], "each is an event")
-    test.check(re.search(r"snapshots 4\d.*Deleting snapshot (held|newest) would free 2\d",
-                         office.advice("BRICK_FULL", "SPACE_LOW")), "the advice names a snapshot")
+    test.check(re.search(r"snapshots 4\d.*Deleting snapshot newest would free 2\d",
+                         office.advice("BRICK_FULL", "SPACE_LOW")), "the advice spares the held one")
 
 
 def a_reservation_is_the_volumes_own(test, office):

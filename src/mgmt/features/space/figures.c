@@ -262,7 +262,7 @@ static json_t *brick_space(const struct config *config, const json_t *fs, const 
     const json_t *largest = NULL;
 
     for_each_in(copy, fs, "copies")
-        if (!field_number(copy, "deleting") &&
+        if (!field_number(copy, "deleting") && !command_truth(copy, "held") &&
             field_number(copy, "frees") > field_number(largest, "frees"))
             largest = copy;
     return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:s?, s:I}", "files",

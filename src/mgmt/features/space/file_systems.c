@@ -110,14 +110,14 @@ static void copy_add(struct listing *listing, const struct snapshot *record,
         gfid_equal(&entry->node, &listing->config->node))
         field_append(
             file_system_at(listing, directory, entry->path), "copies",
-            json_pack("{s:s, s:s, s:s, s:s, s:I, s:b, s:I, s:s, s:s}", "path", entry->copy,
+            json_pack("{s:s, s:s, s:s, s:s, s:I, s:b, s:I, s:s, s:s, s:b}", "path", entry->copy,
                       "volume", record->volume, "id", record->id, "name", record->name, "time",
                       (json_int_t)record->time, "yields",
                       yields && (!*entry->device || strcmp(entry->method, METHOD_ZFS) == 0),
                       "deleting",
                       (json_int_t)(snapshot_is(record, SNAPSHOT_DELETING) ? MAX(record->since, 1)
                                                                           : 0),
-                      "method", entry->method, "device", entry->device));
+                      "method", entry->method, "device", entry->device, "held", record->is_held));
 }
 
 json_t *file_systems_list(const struct config *config, uint64_t until_ns)
