@@ -171,6 +171,9 @@ def locks_are_respected(case):
         fcntl.lockf(new, fcntl.LOCK_EX)
         case.fails("restored 1 name. It has failed at 3 names")
         case.fails("guest: it is locked")
+        for path in "/nosuch", case.path + "/nosuch", case.path + "/free/below":
+            case.site.refuses(f"volume locks {case.volume} {path}", "There is no such path")
+        case.site.here.gluster("volume", "locks", case.volume, case.path + "/free")
     case.test.equal(list(map(healing.read, paths)), [b"BAD!", b"BAD!", b"good"], "the files")
     case.restore()
     case.check(older, "without the locks")

@@ -44,7 +44,8 @@ struct du_run {
     struct du_merge *merge;
     struct du_diff *diff; /* NULL for `volume du` */
     json_t *warnings;
-    json_t *uid; /* NULL: all owners */
+    json_t *uid;         /* NULL: all owners */
+    bool seeks_only_top; /* it ends once the path is known to exist */
 };
 
 #define for_each_source(source, run)                                                               \
@@ -241,7 +242,7 @@ static json_t *walks_follow(struct du_run *run, bool was_rebalancing)
             return source_failure(failed, ret);
         pause_ms = pages_add(run) ? pause_ms / 2 : MIN(2 * pause_ms + 1, (unsigned)PAUSE_MS_MAX);
         ret = du_merge_run(run->merge);
-        if (ret == 0)
+        if (ret == 0 || (run->seeks_only_top && du_diff_has_path(run->diff)))
             return result_of(run, was_rebalancing);
         if (ret > 0)
             ret = progress_note("Read %lld entries", sources_sum(run, "entries"));
@@ -303,8 +304,9 @@ json_t *du_path_refusal(const char *text, char path[PATH_MAX])
                : NULL;
 }
 
-json_t *du_compare(struct glusterd *glusterd, const struct volume *older,
-                   const struct volume *newer, const char *text, struct du_diff **ret_diff)
+static json_t *listings_run(struct glusterd *glusterd, const struct volume *older,
+                            const struct volume *newer, const char *text, bool seeks_only_top,
+                            struct du_diff **ret_diff)
 {
     const unsigned sets = sets_of(older) + sets_of(newer);
     AUTO_FREE char *path = malloc(PATH_MAX);
@@ -320,6 +322,7 @@ json_t *du_compare(struct glusterd *glusterd, const struct volume *older,
     struct du_run run = { glusterd,           newer && !volume_is_snapshot(newer) ? newer : NULL,
                           .sources = sources, merge,
                           *ret_diff,          warnings };
+    run.seeks_only_top = seeks_only_top;
     du_merge_compare(merge, run.diff);
     for (unsigned i = 0; i < (newer ? 2 : 1); i++) {
         json_auto_t *chosen = sources_add(&run, i ? newer : older);
@@ -327,6 +330,21 @@ json_t *du_compare(struct glusterd *glusterd, const struct volume *older,
             return TAKE(chosen);
     }
     return walks_run(&run, text, DU_MEMORY_MAX);
+}
+
+json_t *du_compare(struct glusterd *glusterd, const struct volume *older,
+                   const struct volume *newer, const char *text, struct du_diff **ret_diff)
+{
+    return listings_run(glusterd, older, newer, text, false, ret_diff);
+}
+
+bool du_path_is_missing(struct glusterd *glusterd, const struct volume *volume, const char *text)
+{
+    AUTO(du_diff) diff = NULL;
+    json_auto_t *reply = listings_run(glusterd, volume, NULL, text, true, &diff);
+
+    return command_number(reply, "ret", -1) == 0 && field_count(reply, "warnings") == 0 &&
+           !du_diff_has_path(diff);
 }
 
 static json_t *request_run(struct glusterd *glusterd, const struct volume *volume,

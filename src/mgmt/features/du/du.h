@@ -11,6 +11,8 @@ command_fn volume_du;
  * failure, or a reply with "warnings". Free *ret_diff either way. */
 json_t *du_compare(struct glusterd *glusterd, const struct volume *older,
                    const struct volume *newer, const char *text, struct du_diff **ret_diff);
+/* false also if the bricks cannot tell. */
+bool du_path_is_missing(struct glusterd *glusterd, const struct volume *volume, const char *text);
 /* du_path_parse for commands. NULL: the path is good. */
 json_t *du_path_refusal(const char *text, char path[PATH_MAX]) nowait;
 

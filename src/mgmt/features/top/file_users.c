@@ -208,6 +208,9 @@ json_t *volume_locks(const json_t *request, void *arg)
     json_auto_t *replies = bricks_question(glusterd, volume, false, warnings);
     json_auto_t *rows = replies && top ? file_users_merge(replies, json_string_value(top), warnings)
                                        : NULL;
+    if (*path && json_array_size(rows) == 0 &&
+        du_path_is_missing(glusterd, volume, field_text(request, "path")))
+        return command_error(-1, ENOENT, "There is no such path. Symbolic links are not followed");
     user_names_fill(glusterd, rows);
     return json_pack("{s:i, s:O, s:O}", "ret", 0, "files", rows, "warnings", warnings);
 }
