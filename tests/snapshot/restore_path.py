@@ -396,7 +396,10 @@ def a_second_one_is_refused(case):
         pid, = case.site.here.pids("--snapshot")
         os.kill(pid, signal.SIGSTOP)
         try:
-            case.site.refuses(f"snapshot restore {case.name} {case.path}", "Another restore")
+            for server in case.site.pool.servers:
+                second = server.try_gluster("snapshot", "restore", case.name, case.path)
+                case.test.check(second.status != 0 and "Another restore" in second.text,
+                                second.text)
         finally:
             os.kill(pid, signal.SIGCONT)
 

@@ -103,11 +103,14 @@ json_t *snapshots_import(struct glusterd *glusterd);
  * failures: the caller keeps it between rounds; by snapshot name, when that failed last. */
 bool schedules_run(struct glusterd *glusterd, json_t *failures);
 
-/* upkeep.c: a snapshot that is being created, and that no command runs, is resumed or given up. */
+/* upkeep.c: a snapshot that is being created, and that no command runs, is resumed or given up.
+ * A command that reads a snapshot has its ID here too, and the restore of a path the volume's. */
 struct running {
     LIST_ENTRY(running) link;
     char id[SNAPSHOT_ID_SIZE];
 };
 void running_begin(struct glusterd *glusterd, struct running *running, const gfid_t *id) nowait;
 void running_end(struct running *running) nowait;
+/* Whether a server that replies has it. counts_here: this one is among them. */
+bool running_is_in_pool(struct glusterd *glusterd, const char *id, bool counts_here);
 bool snapshots_are_ending(void) nowait;

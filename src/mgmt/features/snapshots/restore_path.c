@@ -26,12 +26,12 @@ enum {
     PROBLEMS_SHOWN = 100,
 };
 
-static const struct job_type restore_job = { .name = "snapshot-restore", .unit = "names" };
-
 struct restoring {
     struct glusterd *glusterd;
     const json_t *request;
     struct job job;
+    gfid_t volume_id;
+    struct running claim;
     struct reading saved, undo;
     json_t *undo_name, *warnings;
     json_t *writers; /* of files_being_written, or NULL */
@@ -356,8 +356,27 @@ static json_t *paths_parse(struct restoring *restoring)
     return failure;
 }
 
-/* Two would take each other's changes for an application's, and one would deactivate the snapshot
- * that the other reads. An unknown name is reported later. */
+/* Each announces itself before it asks, so two that begin together may both be refused. */
+static int claim_lock(struct job *job)
+{
+    struct restoring *restoring = container_of(job, struct restoring, job);
+
+    running_begin(restoring->glusterd, &restoring->claim, &restoring->volume_id);
+    if (!running_is_in_pool(restoring->glusterd, restoring->claim.id, false))
+        return 0;
+    running_end(&restoring->claim);
+    return -EBUSY;
+}
+
+static void claim_unlock(struct job *job)
+{
+    running_end(&container_of(job, struct restoring, job)->claim);
+}
+
+static const struct job_type restore_job = { "snapshot-restore", "names", .lock = claim_lock,
+                                             .unlock = claim_unlock };
+
+/* Two would take each other's changes for an application's. An unknown name is reported later. */
 static json_t *volume_claim(struct restoring *restoring)
 {
     AUTO(config) config = pool_get(restoring->glusterd->pool);
@@ -365,6 +384,7 @@ static json_t *volume_claim(struct restoring *restoring)
 
     if (!record)
         return NULL;
+    restoring->volume_id = config_volume(config, record->volume)->id;
     const int ret = job_claim(&restoring->job, &restore_job,
                               &(struct job_target){ .scope = restoring->glusterd,
                                                     .volume = record->volume });

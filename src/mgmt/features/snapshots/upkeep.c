@@ -59,6 +59,21 @@ json_t *snapshot_running_here(const json_t *request, void *arg)
     return json_pack("{s:i, s:b}", "ret", 0, "running", is_running(arg, field(request, "id")));
 }
 
+bool running_is_in_pool(struct glusterd *glusterd, const char *id, bool counts_here)
+{
+    if (counts_here && is_running(glusterd, id))
+        return true;
+    json_auto_t *replies = servers_call(glusterd, NULL,
+                                        json_pack("{s:s, s:s}", "command", "snapshot-running", "id",
+                                                  id),
+                                        env_now_ns() + ASK_LIMIT_S * NS_PER_S);
+
+    for (size_t i = counts_here ? 0 : 1; i < json_array_size(replies); i++)
+        if (command_truth(json_array_get(replies, i), "running"))
+            return true;
+    return !replies;
+}
+
 struct resumption {
     struct glusterd *glusterd;
     struct running running;
