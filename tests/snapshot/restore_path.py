@@ -375,6 +375,24 @@ def it_goes_on_after_a_crash(case):
     case.check(older, "the second run completes it")
 
 
+def it_goes_on_after_a_crash_of_glusterd(case):
+    def crash():
+        program = here.pids("--snapshot")
+        here.glusterd.kill9()
+        cluster.kill(program)
+
+    here, (older, _) = case.site.here, damage_large_file(case, 100)
+    case.test.check(interrupt(case, crash).status != 0, "the command fails")
+    here.start()
+    case.site.await_pool()
+    case.site.await_true(lambda: not any(row["active"] for row in case.site.json("info")["details"]),
+                         "both snapshots are deactivated")
+    case.site.await_true(lambda: case.path not in here.gluster("volume", "locks", case.volume),
+                         "the bricks give up the killed program")
+    case.restore()
+    case.check(older, "the second run completes it")
+
+
 def it_shows_its_progress(case):
     def look():
         pid, = case.site.here.pids("--snapshot")
@@ -421,7 +439,8 @@ CASES = [a_tree_comes_back, only_what_differs_is_written, one_owners_files, lock
          links_that_lead_outside, retention_is_respected, a_quota_stops_it, a_full_disk_stops_it,
          it_goes_on_after_a_crash, a_change_during_the_restore_stays, auto_delete_spares_the_source,
          open_files_are_respected, writes_grow_with_the_damage, it_shows_its_progress,
-         only_an_administrator, moving_the_data_loses_nothing, a_second_one_is_refused]
+         only_an_administrator, moving_the_data_loses_nothing, a_second_one_is_refused,
+         it_goes_on_after_a_crash_of_glusterd]
 
 
 def main(test):

@@ -85,6 +85,7 @@ struct snapshot {
     bool is_held; /* it stays ready until it is released */
     int64_t time, type, set, arbiter, redundancy;
     int64_t pause_us, since, stamp, slots; /* or NUMBER_ABSENT */
+    int64_t reading; /* above 0: it is active only for commands; each that begins changes it */
     struct snapshot_repair {
         bool is_queued, is_running, is_forced; /* the others only with the first */
     } repair;
@@ -94,6 +95,12 @@ struct snapshot {
     const json_t *stored; /* what it was read from, so that unknown keys are written back */
     json_t *kept;         /* owns that, and the texts */
 };
+
+static inline bool snapshot_is_only_read(const struct snapshot *record)
+{
+    return record && record->state == SNAPSHOT_READY && record->active == ANSWER_YES &&
+           record->reading > 0;
+}
 
 #define for_each_snapshot(record, list)                                                            \
     for (struct snapshot *record = (list); record; record = record->next)

@@ -52,6 +52,7 @@ static const struct key record_keys[] = {
     KEY("basis", TEXT, basis),
     KEY("pause-us", OPTIONAL_NUMBER, pause_us),
     KEY("active", ANSWER, active),
+    KEY("reading", OPTIONAL_NUMBER, reading),
     KEY("slots", OPTIONAL_NUMBER, slots),
     KEY("repair-error", OPTIONAL_TEXT, repair_error),
     KEY("lacked-space", FLAG, lacked_space),

@@ -14,7 +14,10 @@ enum {
 
 static int active_set(struct operation *operation, bool is_active)
 {
+    const int64_t reading = is_active ? field_number(operation->request, "reading") : 0;
+
     operation->record->active = answer_of(is_active);
+    operation->record->reading = reading > 0 ? reading : NUMBER_ABSENT;
     return snapshot_put(operation->change.next, operation->record);
 }
 
@@ -71,7 +74,9 @@ static int activate_prepare(struct change *change)
 
     if (ret < 0)
         return ret;
-    if (operation->record->active == ANSWER_YES && !command_truth(operation->request, "force"))
+    const bool is_for_reading = field_is_known(operation->request, "reading");
+    if (operation->record->active == ANSWER_YES && !snapshot_is_only_read(operation->record) &&
+        (is_for_reading || !command_truth(operation->request, "force")))
         return refuse(change, "Snapshot %s is already activated.", operation->record->name);
     ret = copies_check(container_of(operation, struct activation, operation));
     return ret ?: active_set(operation, true);
@@ -84,6 +89,9 @@ static int deactivate_prepare(struct change *change)
 
     if (ret == 0 && operation->record->active != ANSWER_YES)
         return refuse(change, "Snapshot %s is already deactivated.", operation->record->name);
+    if (ret == 0 && field_is_known(operation->request, "reading") &&
+        field_number(operation->request, "reading") != operation->record->reading)
+        return refuse(change, "Snapshot %s has been activated again.", operation->record->name);
     return ret ?: active_set(operation, false);
 }
 

@@ -9,11 +9,26 @@
 #include "mgmt/features/du/du.h"
 #include "mgmt/features/snapshots/commands.h"
 
-static json_t *verb_run(const struct reading *reading, command_fn *verb)
+static json_t *verb_run(struct glusterd *glusterd, const struct snapshot *record, command_fn *verb,
+                        int64_t reading)
 {
-    json_auto_t *request = json_pack("{s:s}", "name", reading->record->name);
+    json_auto_t *request = json_pack("{s:s, s:I}", "name", record->name, "reading",
+                                     (json_int_t)reading);
 
-    return verb(request, reading->glusterd) ?: command_error(-1, ENOMEM, "%s", strerror(ENOMEM));
+    return verb(request, glusterd) ?: command_error(-1, ENOMEM, "%s", strerror(ENOMEM));
+}
+
+/* The new number makes a deactivation fail that has not seen this reader. */
+static json_t *reading_activate(const struct reading *reading)
+{
+    uint32_t random;
+
+    env_random(&random, sizeof(random));
+    json_auto_t *reply = verb_run(reading->glusterd, reading->record, snapshot_activate,
+                                  1 + (int64_t)random);
+    return step_succeeded(reply) ? NULL
+                                 : command_error(-1, EIO, "Snapshot %s cannot be activated: %s",
+                                                 reading->record->name, field(reply, "message"));
 }
 
 json_t *reading_begin(struct reading *reading, struct glusterd *glusterd, const char *name)
@@ -23,25 +38,38 @@ json_t *reading_begin(struct reading *reading, struct glusterd *glusterd, const 
     *reading = (struct reading){ .glusterd = glusterd, .record = snapshot_named(before, name) };
     if (!reading->record)
         return command_error(-1, ERROR_NO_SNAPSHOT, "Snapshot (%s) does not exist", name);
-    if (reading->record->active != ANSWER_YES) {
-        json_auto_t *reply = verb_run(reading, snapshot_activate);
-        if (!step_succeeded(reply))
-            return command_error(-1, EIO, "Snapshot %s cannot be activated: %s", name,
-                                 field(reply, "message"));
-        reading->has_activated = true;
-    }
+    const gfid_t id = snapshot_volume_id(reading->record);
+    running_begin(glusterd, &reading->running, &id);
+    json_t *failure = reading->record->active != ANSWER_YES ||
+                              snapshot_is_only_read(reading->record)
+                          ? reading_activate(reading)
+                          : NULL;
+    if (failure)
+        return failure;
     AUTO(config) config = pool_get(glusterd->pool);
     reading->volume = served_volume(config, reading->record->id);
     return reading->volume ? NULL : command_error(-1, ENOENT, "Snapshot %s has gone", name);
 }
 
+void reading_settle(struct glusterd *glusterd, const char *id)
+{
+    AUTO(config) config = pool_get(glusterd->pool);
+    AUTO(snapshot) record = snapshot_get(config, id);
+
+    if (!snapshot_is_only_read(record) || running_is_in_pool(glusterd, id, true))
+        return;
+    json_auto_t *reply = verb_run(glusterd, record, snapshot_deactivate, record->reading);
+    if (!step_succeeded(reply))
+        log_debug("snapshot", 0, "cannot deactivate %s yet: %s", record->name,
+                  field(reply, "message"));
+}
+
 void reading_end(struct reading *reading)
 {
-    json_auto_t *reply = reading->has_activated ? verb_run(reading, snapshot_deactivate) : NULL;
-
-    if (reply && !step_succeeded(reply))
-        log_warn("snapshot", 0, "cannot deactivate %s again: %s", reading->record->name,
-                 field(reply, "message"));
+    if (!reading->record)
+        return;
+    running_end(&reading->running);
+    reading_settle(reading->glusterd, reading->record->id);
     volume_unref(reading->volume);
     snapshot_free(reading->record);
 }

@@ -307,7 +307,6 @@ static void undo_drop(struct restoring *restoring)
 {
     json_auto_t *name = TAKE(restoring->undo_name);
 
-    restoring->undo.has_activated = false;
     if (name)
         json_decref(verb_run(restoring, snapshot_delete, json_string_value(name)));
 }

@@ -9,6 +9,7 @@
 #include "mgmt/command/ask.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/features/snapshots/commands.h"
+#include "mgmt/features/snapshots/diff.h"
 #include "mgmt/features/snapshots/repair/repair.h"
 #include "mgmt/features/snapshots/schedule.h"
 #include "mgmt/features/snapshots/snapshots.h"
@@ -135,7 +136,8 @@ static void orphan_end(struct glusterd *glusterd, const struct snapshot *record)
 
 static bool needs_leader(const struct snapshot *record)
 {
-    return !snapshot_is(record, SNAPSHOT_READY) || record->repair.is_queued;
+    return !snapshot_is(record, SNAPSHOT_READY) || record->repair.is_queued ||
+           snapshot_is_only_read(record);
 }
 
 static bool leader_round(struct glusterd *glusterd)
@@ -149,6 +151,8 @@ static bool leader_round(struct glusterd *glusterd)
         has_work |= needs_leader(record);
         if (snapshot_is(record, SNAPSHOT_CREATING) && !is_running(glusterd, record->id))
             orphan_end(glusterd, record);
+        else if (snapshot_is_only_read(record))
+            reading_settle(glusterd, record->id);
         else if (snapshot_is(record, SNAPSHOT_DELETING) &&
                  snapshot_settle(glusterd, record->id, 0, &problem) < 0 && problem)
             log_debug("snapshot", 0, "%s is not removed yet. %s", record->name, problem);
