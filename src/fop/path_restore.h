@@ -18,6 +18,7 @@
 
 #include "core/uuid.h"
 
+#define PATH_RESTORE_PROGRAM "gluster-restore"
 #define PATH_RESTORE_WORD "--snapshot"
 #define PATH_TEMPORARY_MARK ".gluster-restore-" /* and a gfid end the name of a temporary file */
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "fop/file_users.h"
+#include "fop/path_restore.h"
 #include "graph/bypass.h"
 #include "graph/client_label.h"
 #include "graph/graph.h"
@@ -47,7 +48,13 @@ static bool session_add(struct session *session, bool only_writers, struct map *
     return true;
 }
 
-/* A client that is between two connections still has its files. */
+/* It would keep its successor from the files that it was replacing. */
+static bool is_lost_restore(const struct client *client)
+{
+    return client->is_away && strcmp(client->kind, "gfapi." PATH_RESTORE_PROGRAM) == 0;
+}
+
+/* Any other client that is between two connections still has its files. */
 static bool sessions_add(struct server *server, bool only_writers, struct map *openings)
 {
     struct session *session;
@@ -55,7 +62,7 @@ static bool sessions_add(struct server *server, bool only_writers, struct map *o
 
     LIST_FOREACH(session, &server->kept.every, of_server)
     {
-        if (!session_add(session, only_writers, openings))
+        if (!is_lost_restore(session->client) && !session_add(session, only_writers, openings))
             return false;
     }
     return true;
