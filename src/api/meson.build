@@ -19,7 +19,7 @@ api_bodies = custom_target('api-bodies',
     output: 'bodies.c',
     command: [python, '@INPUT0@', '@INPUT1@', 'bodies', '@OUTPUT@'])
 
-gfapi_lib = shared_library('gfapi',
+api_sources = files(
     'async.c',
     'attr.c',
     'caller.c',
@@ -45,8 +45,10 @@ gfapi_lib = shared_library('gfapi',
     'tree.c',
     'upcall.c',
     'walk.c',
-    'xattr.c',
-    api_bodies, api_headers,
+    'xattr.c')
+
+gfapi_lib = shared_library('gfapi',
+    api_sources, api_bodies, api_headers,
     version: '0.0.0',
     include_directories: src,
     c_args: ['-DUSE_POSIX_ACLS=1'],

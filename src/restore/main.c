@@ -195,7 +195,7 @@ static int path_restore(glfs_t *fs, const char *source, char *destination)
 int main(int argc, char **argv)
 {
     if (argc > 1 && strcmp(argv[1], PATH_RESTORE_WORD) == 0)
-        return snapshot_main(argc - 1, argv + 1);
+        return snapshot_main(argc - 1, argv + 1, STDIN_FILENO, STDOUT_FILENO);
     if (argc <= FIXED_ARGUMENTS || (argc - FIXED_ARGUMENTS) % 2 != 0) {
         fputs("usage: gluster-restore SERVER PORT VOLUME LOG {SOURCE DESTINATION}...\n", stderr);
         return 2;

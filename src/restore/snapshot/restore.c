@@ -45,6 +45,7 @@ struct restore {
     const char *top, *destination;
     int64_t owner;          /* negative: all */
     const char *list, *end; /* of the input */
+    int output;
     struct map files;
 };
 
@@ -451,7 +452,7 @@ static void result_write(const struct restore *restore, const char *row, int ret
     const struct path_result result = { (uint32_t)(row - restore->list),
                                         ret > 0 ? PATH_RESTORED : -ret };
 
-    if (write(STDOUT_FILENO, &result, sizeof(result)) != sizeof(result))
+    if (write(restore->output, &result, sizeof(result)) != sizeof(result))
         abort();
 }
 
@@ -498,12 +499,11 @@ static int passes_run(struct restore *restore)
 
 /* --- the program ------------------------------------------------------------------------------ */
 
-static int list_map(struct restore *restore)
+static int list_map(struct restore *restore, int input)
 {
-    const off_t bytes = lseek(STDIN_FILENO, 0, SEEK_END);
-    const char *list = bytes > 0
-                           ? mmap(NULL, (size_t)bytes, PROT_READ, MAP_PRIVATE, STDIN_FILENO, 0)
-                           : MAP_FAILED;
+    const off_t bytes = lseek(input, 0, SEEK_END);
+    const char *list = bytes > 0 ? mmap(NULL, (size_t)bytes, PROT_READ, MAP_PRIVATE, input, 0)
+                                 : MAP_FAILED;
 
     if (list == MAP_FAILED || list[bytes - 1] != '\0')
         return -EINVAL;
@@ -541,7 +541,7 @@ static int volumes_connect(struct restore *restore, char **argv)
     return ret;
 }
 
-int snapshot_main(int argc, char **argv)
+int snapshot_main(int argc, char **argv, int input, int output)
 {
     if (argc != ARG_COUNT || !*argv[ARG_UNDO] == !*argv[ARG_DESTINATION]) {
         fputs("gluster-restore: use 'gluster snapshot restore'\n", stderr);
@@ -550,8 +550,9 @@ int snapshot_main(int argc, char **argv)
     struct restore restore = { .top = argv[ARG_PATH],
                                .destination = argv[ARG_DESTINATION],
                                .owner = *argv[ARG_OWNER] ? strtoll(argv[ARG_OWNER], NULL, 10) : -1,
+                               .output = output,
                                .files = map_of(sizeof(struct file)) };
-    int ret = gfid_parse(argv[ARG_ID], &restore.saved_id) ?: list_map(&restore);
+    int ret = gfid_parse(argv[ARG_ID], &restore.saved_id) ?: list_map(&restore, input);
     ret = ret ?: volumes_connect(&restore, argv) ?: destination_check(&restore);
     const int stop = ret ? 0 : passes_run(&restore);
 

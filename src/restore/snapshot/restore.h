@@ -9,4 +9,4 @@
 #include "fop/path_restore.h"
 
 /* argv[0] is PATH_RESTORE_WORD. Returns the exit status. */
-int snapshot_main(int argc, char **argv);
+int snapshot_main(int argc, char **argv, int input, int output);

@@ -256,6 +256,7 @@ int main(int argc, char **argv)
         run_named(warm_cost_scenarios, "warm-bursts", name, first, count);
         run_named(warm_fault_scenarios, "warm-bursts", name, first, count);
         run_named(interference_scenarios, "interference", name, first, count);
+        run_named(path_restore_scenarios, "path-restores", name, first, count);
         run_named(region_scenarios, "regions", name, first, count);
         run_named(link_share_scenarios, "link-shares", name, first, count);
         run_named(link_fault_scenarios, "link-faults", name, first, count);

@@ -27,6 +27,23 @@ foreach name : ['env_open_files_each', 'env_process_has_thread', 'env_thread_lin
                 'ioctl', 'mount_stat_node', 'shared_memory_lock_begin', 'filling_note_read']
     stack_wraps += '-Wl,--wrap=' + name
 endforeach
+# The process, the threads and the connection to glusterd that restore/ does without.
+foreach name : ['restore_program_run', 'runtime_begin', 'runtime_end', 'runtime_errand',
+                'glfs_set_logging', 'manager_new', 'manager_add_server', 'manager_fetch',
+                'manager_was_answered', 'manager_doubt', 'manager_end', 'manager_free']
+    stack_wraps += '-Wl,--wrap=' + name
+endforeach
+# libgfapi and the restore, without the names that glusterd and the simulator have too.
+restore_renames = []
+foreach name : ['access_check', 'directory_sync', 'file_close', 'file_lock', 'file_open',
+                'leases_recall', 'name_create', 'name_remove']
+    restore_renames += '-D@0@=api_@0@'.format(name)
+endforeach
+sim_restore = static_library('sim-restore', api_sources, api_bodies, api_headers,
+    snapshot_restore_sources,
+    include_directories: src,
+    c_args: restore_renames + '-DUSE_POSIX_ACLS=1',
+    dependencies: [volume, libacl])
 executable('sim-stack',
     'admin.c',
     'bitrot.c',
@@ -63,6 +80,7 @@ executable('sim-stack',
     'program.c',
     'quorum.c',
     'quota.c',
+    'restore/library.c', 'restore/scenarios.c', 'restore/trees.c',
     'root_times.c',
     'scenarios/access.c',
     'scenarios/backlog.c',
@@ -115,6 +133,7 @@ executable('sim-stack',
     'workload.c',
     '../world.c',
     '../../../src/daemon/heal_graphs.c',
-    link_with: sim_linux,
+    api_headers,
+    link_with: [sim_linux, sim_restore],
     link_args: stack_wraps,
-    dependencies: [mgmt, georep, journal, volume])
+    dependencies: [mgmt, georep, journal, volume, libacl])
