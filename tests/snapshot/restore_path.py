@@ -105,7 +105,7 @@ def a_tree_comes_back(case):
     case.check(newer, "the restore is undone")
     case.restore("to", "/copy")
     case.check(older, "a copy under another name", case.root + "/copy")
-    case.fails("the name is taken", " to /copy")
+    case.fails(" /copy: the name is taken", " to /copy")
     case.check(newer, "which leaves the original alone")
     row, = case.site.json("info", case.name)["details"]
     test.equal((row["active"], row["held"]), (False, False), "the snapshot is as it was")
@@ -126,6 +126,7 @@ def only_what_differs_is_written(case):
     case.write("new")
     case.fails("The snapshot has no such path", "/new")
     case.fails("without '..'", "/..")
+    case.site.refuses(f"snapshot restore {case.name} relative", "<PATH> [to <NEW-PATH>]")
 
 
 def one_owners_files(case):
@@ -169,7 +170,7 @@ def locks_are_respected(case):
         fcntl.fcntl(guest, fcntl.F_OFD_SETLK, struct.pack("hhqqi", fcntl.F_RDLCK, 0, 101, 1, 0))
         fcntl.flock(flocked, fcntl.LOCK_SH)
         fcntl.lockf(new, fcntl.LOCK_EX)
-        case.fails("restored 1 name. It has failed at 3 names")
+        case.fails("Restored 1 name, and left out 3:")
         case.fails("guest: it is locked")
         for path in "/nosuch", case.path + "/nosuch", case.path + "/free/below":
             case.site.refuses(f"volume locks {case.volume} {path}", "There is no such path")
@@ -187,7 +188,7 @@ def open_files_are_respected(case):
     os.rename(paths[2], paths[2] + ".away")
     with open(paths[0], "r+b", 0) as written, open(paths[1], "rb"), \
             open(paths[2] + ".away", "r+b"), open(case.write("new"), "r+b"):
-        case.fails("restored 3 names. It has failed at 2 names")
+        case.fails("Restored 3 names, and left out 2:")
         case.fails("written: it is open for writing")
         written.write(b"more")
     case.test.equal(list(map(healing.read, paths)), [b"more", b"good", b"good"], "the files")
@@ -367,7 +368,7 @@ def interrupt(case, action):
 def it_goes_on_after_a_crash(case):
     older, _ = damage_large_file(case, 100)
     result = interrupt(case, lambda: cluster.kill(case.site.here.pids("--snapshot")))
-    case.test.check(result.status != 0 and "It has stopped" in result.text, result.text)
+    case.test.check(result.status != 0 and "Stopped after" in result.text, result.text)
     case.test.equal(healing.read(case.dir + "/large"), b"short", "no half of a file")
     case.site.await_true(lambda: case.path not in case.site.here.gluster(
         "volume", "locks", case.volume), "the bricks give up the killed program")

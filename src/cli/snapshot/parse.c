@@ -94,7 +94,8 @@ static enum order_next restore_parse(struct order *order)
 {
     word_take(order, "name", 0);
     if (order->count > 1)
-        return order->args[1][0] == '/' ? snapshot_restore_path_parse(order) : WRONG(INVALID);
+        return order->args[1][0] == '/' ? snapshot_restore_path_parse(order)
+                                        : WRONG("Give a path from the volume's root, such as /dir");
     return confirmed(order, "Restore operation will replace the original volume with the "
                             "snapshotted volume. Do you still want to continue?");
 }

@@ -35,9 +35,10 @@ static enum order_next plan_confirm(const struct order *order)
     json_auto_t *reply = NULL;
     const int ret = server_await(order->cli, request, PLAN_LIMIT_S, &reply);
 
-    if (ret < 0 || command_number(reply, "ret", -1) < 0)
-        return WRONG("snapshot restore: failed: %s",
-                     command_text(reply, "message", strerror(-ret)));
+    if (ret < 0 || command_number(reply, "ret", -1) < 0) {
+        complain("snapshot restore: failed: %s", command_text(reply, "message", strerror(-ret)));
+        return ORDER_FAILED;
+    }
     if (field_number(reply, "count") == 0)
         return ORDER_SEND;
     say("These changes since the snapshot will be undone:");
@@ -65,8 +66,11 @@ enum order_next snapshot_restore_path_parse(struct order *order)
 
 int snapshot_restore_path_show(const struct order *order)
 {
-    say("snapshot restore: success: %s restored",
-        human_count(field_number(order->reply, "restored"), "name", "names").text);
+    const long long restored = field_number(order->reply, "restored");
+
+    say("snapshot restore: success: %s %s",
+        restored ? human_count(restored, "name", "names").text : "nothing",
+        restored ? "restored" : "had to be restored");
     if (field_is_known(order->reply, "undo"))
         say("Snapshot %s has the state from before. Delete it once you have checked the files.",
             field_text(order->reply, "undo"));

@@ -276,6 +276,21 @@ static void problem_add(struct outcome *outcome, const char *path, int result)
                                  reason_of(result));
 }
 
+/* The name in the volume, which is not the snapshot's in a restore under another name. */
+static void problem_add_at(struct outcome *outcome, const struct restoring *restoring,
+                           const char *path, int result)
+{
+    const size_t top_bytes = strcmp(path, restoring->path) == 0 ? strlen(path)
+                             : strcmp(restoring->path, "/") == 0 ? 0
+                                                                 : strlen(restoring->path);
+    AUTO_FREE char *moved = NULL;
+
+    if (*restoring->destination && top_bytes <= strlen(path) &&
+        asprintf(&moved, "%s%s", restoring->destination, path + top_bytes) < 0)
+        moved = NULL;
+    problem_add(outcome, moved ?: path, result);
+}
+
 static struct outcome outcome_read(const struct restoring *restoring)
 {
     struct outcome outcome = { 0 };
@@ -286,7 +301,7 @@ static struct outcome outcome_read(const struct restoring *restoring)
          at += sizeof(one)) {
         outcome.restored += one.result == PATH_RESTORED;
         if (one.result > 0 && (size_t)one.offset + 1 < restoring->list_bytes)
-            problem_add(&outcome, restoring->list + one.offset + 1, one.result);
+            problem_add_at(&outcome, restoring, restoring->list + one.offset + 1, one.result);
         if (at % (4096 * sizeof(one)) == 0)
             fiber_yield();
     }
@@ -311,6 +326,29 @@ static void undo_drop(struct restoring *restoring)
         json_decref(verb_run(restoring, snapshot_delete, json_string_value(name)));
 }
 
+static json_t *advice_of(const struct restoring *restoring, const struct outcome *outcome)
+{
+    if (restoring->undo_name)
+        return json_sprintf("\nRepeat the command to go on. Snapshot %s has the state from before.",
+                            json_string_value(restoring->undo_name));
+    return json_string(outcome->restored > 0
+                           ? "\nRemove the incomplete copy before you repeat the command."
+                           : "");
+}
+
+static json_t *incomplete_of(const struct restoring *restoring, const struct outcome *outcome)
+{
+    json_auto_t *advice = advice_of(restoring, outcome);
+    json_auto_t *left_out = json_sprintf(", and left out %lld:%s", outcome->problems,
+                                         json_string_value(outcome->text) ?: "");
+
+    return json_pack("{s:i, s:i, s:o}", "ret", -1, "errno", EIO, "message",
+                     json_sprintf("%s %s%s%s", restoring->status == 0 ? "Restored" : "Stopped after",
+                                  human_count(outcome->restored, "name", "names").text,
+                                  outcome->problems ? json_string_value(left_out) ?: "" : ".",
+                                  json_string_value(advice) ?: ""));
+}
+
 static json_t *program_run(struct restoring *restoring)
 {
     const int ret = program_prepare(restoring) ?: program_follow(restoring);
@@ -325,18 +363,7 @@ static json_t *program_run(struct restoring *restoring)
         undo_drop(restoring);
     if (restoring->status == 0 && outcome.problems == 0)
         return success_of(restoring, outcome.restored);
-    return json_pack(
-        "{s:i, s:i, s:o}", "ret", -1, "errno", EIO, "message",
-        json_sprintf("It has %s %s%s%s%s\n%s%s%s",
-                     restoring->status == 0 ? "restored" : "stopped after",
-                     human_count(outcome.restored, "name", "names").text,
-                     outcome.problems ? ". It has failed at " : "",
-                     outcome.problems ? human_count(outcome.problems, "name:", "names:").text : "",
-                     json_string_value(problems) ?: "",
-                     restoring->undo_name ? "Repeat the command to go on. Snapshot " : "",
-                     json_string_value(restoring->undo_name) ?: "",
-                     restoring->undo_name ? " has the state from before."
-                                          : "Give a destination that does not exist."));
+    return incomplete_of(restoring, &outcome);
 }
 
 /* --- the command ------------------------------------------------------------------------------ */
