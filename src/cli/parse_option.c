@@ -63,9 +63,38 @@ static void items_separate(char *list)
     }
 }
 
+/* Writes the blanks inside each path as a pattern. No value has any, since GlusterFS would put
+ * them into its volfiles as they are. NULL: no memory. */
+static char *paths_encode(const char *list)
+{
+    static const char blank[] = "[[:blank:]]";
+    char *encoded = malloc(strlen(list) * sizeof(blank) + 1), *to = encoded;
+
+    while (encoded && *(list += strspn(list, BLANKS ","))) {
+        size_t bytes = strcspn(list, ",");
+        while (strchr(BLANKS, list[bytes - 1]))
+            bytes--;
+        if (to > encoded)
+            *to++ = ',';
+        if (strcspn(list, "/*?[") >= bytes) /* or it would become a pattern for names */
+            *to++ = '/';
+        for (; bytes > 0; bytes--, list++)
+            to = strchr(BLANKS, *list) ? stpcpy(to, blank) : mempcpy(to, list, 1);
+    }
+    if (encoded)
+        *to = '\0';
+    return encoded;
+}
+
 /* false: there is no value. */
 static bool pair_add(json_t *pairs, const char *key, char *value)
 {
+    const char *dot = strrchr(key, '.');
+    const bool has_paths = strcmp(dot ? dot + 1 : key, "trash-eliminate-path") == 0;
+    AUTO_FREE char *encoded = NULL;
+
+    if (has_paths && has_two_words(value) && !(value = encoded = paths_encode(value)))
+        return false;
     if (strncmp(key, "user.", 5) != 0) { /* what users keep for themselves stays as it is */
         if (lists_clients(key))
             items_separate(value);

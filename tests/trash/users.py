@@ -152,6 +152,17 @@ def patterns_exclude(test, v):
     v.command("set", "features.trash-eliminate-path", "*.lock,~*.tmp,/*/cache")
     test.await_true(lambda: kept() == ["/p/a.locked", "/p/a.tmp", "/p/d.lock/cache", "/p/d.lock/f"],
                     "only what matches no pattern is kept")
+    v.shell("mkdir 'My Mail' MyMail 'p/My Mail'")
+    v.command("set", "features.trash-eliminate-path", "My Mail, * (copy)")
+
+    def kept_with_spaces():
+        v.command("trash", "purge")
+        v.shell("for f in 'My Mail/f' MyMail/f 'p/My Mail/f' 'p/a (copy)' 'p/a(copy)'; do\n"
+                'touch "$f"; rm "$f"; done')
+        return v.paths()
+
+    test.await_true(lambda: kept_with_spaces() == ["/MyMail/f", "/p/My Mail/f", "/p/a(copy)"],
+                    "spaces count")
 
 
 def options_apply(test, v):
