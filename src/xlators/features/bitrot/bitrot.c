@@ -450,6 +450,8 @@ static const struct option bitrot_options[] = {
                .help = "Up to 25 a scrub yields; above, it keeps half of the time; at 100, all."),
     OPTION_BOOL(struct bitrot, is_paused, "scrub-paused", .fallback = "off", .flags = OPTION_LIVE,
                 .help = "Do not scrub. The checks of reads go on."),
+    OPTION_BOOL(struct bitrot, defers_sweeps, "defers-sweeps", .fallback = "off",
+                .flags = OPTION_LIVE, .help = "Begin no walk of the brick."),
     OPTION_BOOL(struct bitrot, demands_scrub, "demands-scrub", .fallback = "on",
                 .flags = OPTION_LIVE,
                 .help = "The last spare brick may leave only after a recent scrub of this one."),

@@ -98,7 +98,7 @@ struct bitrot {
     char *brick;
     int64_t generation;
     _Atomic int64_t signing_s, period_s, load_percent;
-    _Atomic bool is_paused, demands_scrub;
+    _Atomic bool is_paused, demands_scrub, defers_sweeps;
 
     struct xlator *xl;
     struct census *census;

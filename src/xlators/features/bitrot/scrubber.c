@@ -377,7 +377,8 @@ static bool sweep_await(struct bitrot *bitrot, uint64_t not_before_ns, struct sw
     while (!bitrot->is_stopping) {
         const uint64_t due_s = progress->began_s + (uint64_t)bitrot->period_s;
         const bool is_due = now_s() >= due_s || progress->began_s > now_s() + AGE_SKEW_S;
-        const bool may_run = bitrot->is_inserted && env_now_ns() >= not_before_ns;
+        const bool may_run = bitrot->is_inserted && !bitrot->defers_sweeps &&
+                             env_now_ns() >= not_before_ns;
         if (may_run && !bitrot->is_paused && is_due)
             scrub_begin_locked(progress);
         const bool scrubs = progress->is_scrubbing && !bitrot->is_paused &&
