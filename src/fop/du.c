@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "fop/du.h"
 
+#include <endian.h>
 #include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,7 +10,10 @@
 #include "rpc/json_name.h"
 
 enum {
-    ENTRY_TEXT_SIZE = 80 /* without the name */
+    ENTRY_TEXT_SIZE = 80, /* without the name */
+    ENTRY_NUMBERS = 5,
+    DIGIT_BITS = 6,
+    DIGITS = 1 << DIGIT_BITS,
 };
 
 json_t *du_enter_to_json(const char *name)
@@ -30,39 +32,67 @@ json_t *du_leave_to_json(const struct du_usage *usage)
                      clamped(usage->files));
 }
 
-/* One string is much cheaper to pass on than five numbers. No name has a slash. */
+/* Its digits are '0' to 'p' without the backslash, the lowest first. */
+static char *number_put(char *to, uint64_t number)
+{
+    for (*to++ = '/'; number; number >>= DIGIT_BITS) {
+        const unsigned digit = '0' + number % DIGITS;
+        *to++ = (char)(digit + (digit >= '\\'));
+    }
+    return to;
+}
+
+/* Returns what follows it. NULL: it is malformed. */
+static const char *number_get(const char *text, uint64_t *ret_number)
+{
+    uint64_t number = 0;
+
+    if (*text++ != '/')
+        return NULL;
+    for (unsigned shift = 0; *text != '/'; shift += DIGIT_BITS, text++) {
+        const unsigned digit = (unsigned)(*text - '0' - (*text > '\\'));
+        if (digit >= DIGITS || shift >= 64)
+            return NULL;
+        number |= (uint64_t)digit << shift;
+    }
+    *ret_number = number;
+    return text;
+}
+
+/* JSON's cost is in the values and in their characters, so an entry is one short string. No name
+ * has a slash. */
 json_t *du_entry_to_json(const char *name, const struct du_entry *entry)
 {
     json_auto_t *escaped = name_to_json(name);
-    char gfid[UUID_TEXT_SIZE], text[4 * NAME_MAX + ENTRY_TEXT_SIZE];
+    char text[4 * NAME_MAX + ENTRY_TEXT_SIZE], *end = text;
+    uint64_t halves[2];
 
     if (!escaped)
         return NULL;
-    snprintf(text, sizeof(text), "/%s/%" PRIx32 "/%" PRIx32 "/%" PRIx64 "/%s",
-             gfid_format(&entry->gfid, gfid), entry->mode, entry->uid, entry->version,
-             json_string_value(escaped));
-    return json_string_nocheck(text);
+    assert(strlen(name) <= NAME_MAX);
+    memcpy(halves, &entry->gfid, sizeof(halves));
+    const uint64_t numbers[ENTRY_NUMBERS] = { be64toh(halves[0]), be64toh(halves[1]), entry->mode,
+                                              entry->uid, entry->version };
+    for (size_t i = 0; i < ENTRY_NUMBERS; i++)
+        end = number_put(end, numbers[i]);
+    end = stpcpy(stpcpy(end, "/"), json_string_value(escaped));
+    return json_stringn_nocheck(text, (size_t)(end - text));
 }
 
 /* Returns the escaped name. NULL: the text is malformed. */
 static const char *entry_parse(const char *text, struct du_entry *ret_entry)
 {
-    char gfid[UUID_TEXT_SIZE] = "", *end;
-    uint64_t numbers[3];
+    uint64_t numbers[ENTRY_NUMBERS];
 
-    if (strcspn(++text, "/") != sizeof(gfid) - 1)
-        return NULL;
-    memcpy(gfid, text, sizeof(gfid) - 1);
-    text += sizeof(gfid) - 1;
-    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++, text = end) {
-        if (*text != '/')
+    for (size_t i = 0; i < ENTRY_NUMBERS; i++)
+        if (!(text = number_get(text, &numbers[i])))
             return NULL;
-        numbers[i] = strtoull(text + 1, &end, 16);
-    }
-    *ret_entry = (struct du_entry){ .mode = (uint32_t)numbers[0],
-                                    .uid = (uint32_t)numbers[1],
-                                    .version = numbers[2] };
-    return *text == '/' && gfid_parse(gfid, &ret_entry->gfid) == 0 ? text + 1 : NULL;
+    *ret_entry = (struct du_entry){ .mode = (uint32_t)numbers[2],
+                                    .uid = (uint32_t)numbers[3],
+                                    .version = numbers[4] };
+    const uint64_t halves[] = { htobe64(numbers[0]), htobe64(numbers[1]) };
+    memcpy(&ret_entry->gfid, halves, sizeof(ret_entry->gfid));
+    return text + 1;
 }
 
 int du_event_parse(const json_t *json, struct du_event *ret_event)

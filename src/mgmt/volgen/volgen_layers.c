@@ -6,6 +6,7 @@
 #include "mgmt/config/records/bitrot.h"
 #include "mgmt/config/records/journal.h"
 #include "mgmt/config/records/quota.h"
+#include "mgmt/config/records/served.h"
 
 enum {
     LIMITS_PER_OPTION = 16
@@ -55,6 +56,8 @@ void bitrot_volgen(struct volgen *gen, const struct brick *brick, bool is_arbite
     volgen_put(gen, "scrub-load", "%u",
                scrub_choice(volume, THROTTLE_OPTION, scrub_throttles)->number);
     volgen_put(gen, "scrub-paused", "%s", scrub_is_paused(volume) ? "on" : "off");
+    if (volume_is_only_read(volume))
+        volgen_put(gen, "defers-sweeps", "on");
 }
 
 /* --- quota ------------------------------------------------------------------------------------ */

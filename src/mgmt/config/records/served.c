@@ -9,6 +9,7 @@
 #include "mgmt/config/records/move.h"
 
 #define ORIGIN_LINE "snapshot-origin"
+#define READING_LINE "snapshot-reading"
 #define PARKING_LINE "mortar-parking-id"
 #define MOUNT_PREFIX "snaps/"
 #define HEALER_PREFIX "shd/"
@@ -16,6 +17,11 @@
 bool volume_is_snapshot(const struct volume *volume)
 {
     return option_set_get(&volume->others, ORIGIN_LINE);
+}
+
+bool volume_is_only_read(const struct volume *volume)
+{
+    return option_set_get(&volume->others, READING_LINE);
 }
 
 const char *volume_origin_name(const struct volume *volume)
@@ -180,6 +186,9 @@ struct volume *snapshot_volume(const struct config *config, const struct snapsho
 
     if (!volume || settings_take(volume, origin) < 0 || volume_take_layout(volume, record) < 0 ||
         bitrot_inherit(volume, record->bitrot, "pause") < 0)
+        return NULL;
+    if (snapshot_is_only_read(record) && !record->repair.is_running &&
+        option_set_put(&volume->others, READING_LINE, "1") < 0)
         return NULL;
     volume->id = snapshot_volume_id(record);
     volume->status = snapshot_is_served(record) ? VOLUME_STARTED : VOLUME_STOPPED;

@@ -23,6 +23,8 @@ struct config *served_config_for(const struct config *config, const char *id, ch
 /* Whether its processes run: it is activated, or being repaired. */
 bool snapshot_is_served(const struct snapshot *record) nowait;
 bool volume_is_snapshot(const struct volume *volume) nowait;
+/* Such a one whose processes end with the commands that read it. */
+bool volume_is_only_read(const struct volume *volume) nowait;
 /* The name that marks and linkto files on its bricks use. */
 const char *volume_origin_name(const struct volume *volume) nowait;
 

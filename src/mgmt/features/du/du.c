@@ -217,7 +217,7 @@ static json_t *result_of(const struct du_run *run, bool was_rebalancing)
 
 /* --- the command ------------------------------------------------------------------------------ */
 
-/* Returns whether a brick was waiting for its page to be taken. */
+/* Returns whether a brick was about to wait for its page to be taken. */
 static bool pages_add(struct du_run *run)
 {
     bool was_full = false;

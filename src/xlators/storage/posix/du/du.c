@@ -214,8 +214,10 @@ static int page_take_locked(struct du_job *du, json_t *answer)
 
     if (!empty)
         return -ENOMEM;
-    const int ret = json_object_update_new(answer, json_pack("{s:o, s:b}", "events", du->page,
-                                                             "full", is_full_locked(du)));
+    /* "full" has the next poll come sooner, so it is said before the walk has to wait. */
+    const int ret = json_object_update_new(answer,
+                                           json_pack("{s:o, s:b}", "events", du->page, "full",
+                                                     du->page_bytes >= du->page_bytes_max / 2));
     if (is_full_locked(du))
         fcond_wake_all(&du->posix->wake);
     du->page = empty;
