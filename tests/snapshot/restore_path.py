@@ -4,6 +4,8 @@
 import collections
 import concurrent.futures
 import fcntl
+import glob
+import itertools
 import json
 import os
 import random
@@ -310,6 +312,45 @@ def damage_large_file(case, mib):
     return older, describe(case.dir)
 
 
+def shared_bytes(case, gfid):
+    """In the extents of that file and of its shards, on all bricks."""
+    paths = [path for brick in case.site.bricks[case.volume]
+             for path in glob.glob(f"{brick.dir}/.glusterfs/*/*/{gfid}") +
+             glob.glob(f"{brick.dir}/.shard/{gfid}.*")]
+    rows = re.findall(r"^ *\d+:[^:]*:[^:]*: *(\d+):.*shared",
+                      case.test.run(["filefrag", "-v", "-b1024", *paths]).text, re.M)
+    return 1024 * sum(map(int, rows))
+
+
+def the_disks_clone(case):
+    """All but a partial last block. One copy of the first file has bad bytes."""
+    def gfid(name):
+        return os.getxattr(f"{case.dir}/{name}", "glusterfs.gfid.string").decode().rstrip("\0")
+
+    size, names = 3 * support.MIB + 5, [f"file{number}" for number in range(6)]
+    for name in names:
+        case.write(name, os.urandom(size))
+    case.write("image", os.urandom(64 * support.MIB))
+    older, first = case.take(), gfid(names[0])
+    if case.volume != "plain":
+        copy = sorted(path for slot in case.site.copies()
+                      for path in glob.glob(f"{slot}/brick/.glusterfs/*/*/{first}"))[-1]
+        healing.write(copy, b"ROT", 4096)
+    for name in *names, "image":
+        support.write_synced(f"{case.dir}/{name}", b"BAD!")
+    case.restore()
+    case.check(older, "the files")
+    stored = {"plain": 1, "sharded": 3, "dispersed": 1.5}[case.volume]
+    for name in names[1:]:
+        shared = shared_bytes(case, gfid(name))
+        case.test.check(shared >= stored * (size - 5), f"{name} is a clone: {shared} bytes")
+    case.test.check(shared_bytes(case, gfid("image")) >= stored * 64 * support.MIB,
+                    "and so is a file of several shards")
+    for brick in case.site.bricks[case.volume]:
+        for path in glob.glob(f"{brick.dir}{case.path}/{names[0]}"):
+            case.test.check(healing.read(path)[4096:4099] != b"ROT", "no damage is cloned")
+
+
 def a_quota_stops_it(case):
     def quota(*words):
         case.site.here.gluster("volume", "quota", case.volume, *words)
@@ -327,25 +368,37 @@ def a_quota_stops_it(case):
 
 
 def fill(disk):
+    """Leaves less than the reserve."""
     free = os.statvfs(disk.dir)
-    surplus = free.f_bavail * free.f_frsize - 45 * support.MIB
+    surplus = free.f_bavail * free.f_frsize - 8 * support.MIB
     with open(disk.dir + "/filler", "ab") as file:
         if surplus > support.MIB:
             os.posix_fallocate(file.fileno(), file.tell(), surplus)
 
 
 def a_full_disk_stops_it(case):
-    older, newer = damage_large_file(case, 200)
+    """The disks fill while it runs: a clone would need no space, and the undo snapshot some."""
+    def fill_all():
+        pid, = case.site.here.pids("--snapshot")
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            case.site.await_true(is_refused, "the bricks are full")
+        finally:
+            os.kill(pid, signal.SIGCONT)
+
+    def is_refused():
+        for disk in case.site.disks:    # the files of earlier cases are still being freed
+            fill(disk)
+        return case.test.run(["sh", "-c", 'for n in $(seq 30); do touch "$0$n" && exit; done',
+                              f"{case.root}/{next(probes)}-"], ok=(0, 1)).status == 1
+
+    probes, (older, newer) = itertools.count(), damage_large_file(case, 200)
     for disk in case.site.disks:
         assert os.path.ismount(disk.dir) and "/dev/loop" in case.test.run(
             ["findmnt", "-no", "SOURCE", disk.dir]).text
-        fill(disk)
-    with concurrent.futures.ThreadPoolExecutor() as threads:
-        refusal = threads.submit(case.fails, "large: No space left on device")
-        while concurrent.futures.wait([refusal], 0.05).not_done:
-            for disk in case.site.disks:    # the files of earlier cases are still being freed
-                fill(disk)
-        refusal.result()
+    result = interrupt(case, fill_all)
+    case.test.check(result.status != 0 and "large: No space left on device" in result.text,
+                    result.text)
     case.check(newer, "nothing is lost")
     for disk in case.site.disks:
         os.unlink(disk.dir + "/filler")
@@ -436,7 +489,8 @@ def a_change_during_the_restore_stays(case):
                     {"new": b"later", "large": b"later"}, "the files")
 
 
-CASES = [a_tree_comes_back, only_what_differs_is_written, one_owners_files, locks_are_respected,
+CASES = [the_disks_clone,
+         a_tree_comes_back, only_what_differs_is_written, one_owners_files, locks_are_respected,
          links_that_lead_outside, retention_is_respected, a_quota_stops_it, a_full_disk_stops_it,
          it_goes_on_after_a_crash, a_change_during_the_restore_stays, auto_delete_spares_the_source,
          open_files_are_respected, writes_grow_with_the_damage, it_shows_its_progress,
