@@ -439,8 +439,9 @@ def it_goes_on_after_a_crash_of_glusterd(case):
     case.test.check(interrupt(case, crash).status != 0, "the command fails")
     here.start()
     case.site.await_pool()
-    case.site.await_true(lambda: not any(row["active"] for row in case.site.json("info")["details"]),
-                         "both snapshots are deactivated")
+    case.site.await_true(
+        lambda: not any(row["active"] for row in case.site.json("info")["details"]),
+        "both snapshots are deactivated")
     case.site.await_true(lambda: case.path not in here.gluster("volume", "locks", case.volume),
                          "the bricks give up the killed program")
     case.restore()

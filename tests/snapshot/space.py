@@ -240,7 +240,7 @@ def scheduled_ones_give_way(test, office):
     test.equal([one["subject"] for one in events if one["code"] == "SNAPSHOT_GAVE_WAY"][-3:],
                ["first", "second", "third"], "each is an event")
     test.check(re.search(r"snapshots 4\d.*Deleting snapshot newest would free 2\d",
-                         office.advice("BRICK_FULL", "SPACE_LOW")), "the advice spares the held one")
+                         office.advice("BRICK_FULL", "SPACE_LOW")), "the held one is spared")
 
 
 def a_reservation_is_the_volumes_own(test, office):

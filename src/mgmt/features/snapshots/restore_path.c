@@ -280,7 +280,7 @@ static void problem_add(struct outcome *outcome, const char *path, int result)
 static void problem_add_at(struct outcome *outcome, const struct restoring *restoring,
                            const char *path, int result)
 {
-    const size_t top_bytes = strcmp(path, restoring->path) == 0 ? strlen(path)
+    const size_t top_bytes = strcmp(path, restoring->path) == 0  ? strlen(path)
                              : strcmp(restoring->path, "/") == 0 ? 0
                                                                  : strlen(restoring->path);
     AUTO_FREE char *moved = NULL;
@@ -331,9 +331,8 @@ static json_t *advice_of(const struct restoring *restoring, const struct outcome
     if (restoring->undo_name)
         return json_sprintf("\nRepeat the command to go on. Snapshot %s has the state from before.",
                             json_string_value(restoring->undo_name));
-    return json_string(outcome->restored > 0
-                           ? "\nRemove the incomplete copy before you repeat the command."
-                           : "");
+    return json_string(
+        outcome->restored > 0 ? "\nRemove the incomplete copy before you repeat the command." : "");
 }
 
 static json_t *incomplete_of(const struct restoring *restoring, const struct outcome *outcome)
@@ -343,7 +342,8 @@ static json_t *incomplete_of(const struct restoring *restoring, const struct out
                                          json_string_value(outcome->text) ?: "");
 
     return json_pack("{s:i, s:i, s:o}", "ret", -1, "errno", EIO, "message",
-                     json_sprintf("%s %s%s%s", restoring->status == 0 ? "Restored" : "Stopped after",
+                     json_sprintf("%s %s%s%s",
+                                  restoring->status == 0 ? "Restored" : "Stopped after",
                                   human_count(outcome->restored, "name", "names").text,
                                   outcome->problems ? json_string_value(left_out) ?: "" : ".",
                                   json_string_value(advice) ?: ""));

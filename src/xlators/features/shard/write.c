@@ -27,7 +27,7 @@ struct change {
     const struct copy_file_range_args *copy; /* whose source is one block, or part of one */
     bool keeps_size, appends, is_sync;
     bool is_tentative; /* it allocates more than a block */
-    bool is_prepaid; /* under a quota limit */
+    bool is_prepaid;   /* under a quota limit */
     int64_t prepay_ahead;
     uint64_t done;
     bool block_grew;

@@ -29,9 +29,9 @@ static bool has_crashed;
 static json_t *snapshot_ask(const char *verb, const char *name)
 {
     json_t *reply = server_command(victim,
-                                   json_pack("{s:s, s:s, s:s, s:s, s:s, s:b}", "command", "snapshot",
-                                             "verb", verb, "name", name, "volume", VOLUME, "path",
-                                             INSIDE, "no-timestamp", true));
+                                   json_pack("{s:s, s:s, s:s, s:s, s:s, s:b}", "command",
+                                             "snapshot", "verb", verb, "name", name, "volume",
+                                             VOLUME, "path", INSIDE, "no-timestamp", true));
 
     world_note("ADMIN: snapshot %s %s on host %u: %s", verb, name, victim,
                reply ? command_text(reply, "message", "success") : "no reply");

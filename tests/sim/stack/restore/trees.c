@@ -48,7 +48,8 @@ static void file_write(glfs_t *fs, const char *path)
          "write");
     must(result_of(glfs_fsync(fd, NULL, NULL)) ?: result_of(glfs_close(fd)), "close");
     if (hides)
-        must(result_of(glfs_utimens(fs, path, (struct timespec[]){ before.st_atim, before.st_mtim })),
+        must(result_of(
+                 glfs_utimens(fs, path, (struct timespec[]){ before.st_atim, before.st_mtim })),
              "set the times");
 }
 
