@@ -16,6 +16,8 @@
 enum {
     JOBS_MAX = 4,
     EVENT_BYTES = 32, /* beside its name */
+    LISTING_STEPS_MAX = 6,
+    LISTING_HOP_MS = 20,
 };
 
 struct du_job {
@@ -64,11 +66,16 @@ static bool is_full_locked(const struct du_job *du)
     return du->page_bytes >= du->page_bytes_max;
 }
 
+/* While the inodes are cached, a busy server takes longer to wake a worker than a step does. */
 static void step_hop(void *arg)
 {
     struct du_job *du = arg;
+    const uint64_t until_ns = env_now_ns() + LISTING_HOP_MS * NS_PER_MS;
+    unsigned left = du->has_entries ? LISTING_STEPS_MAX : 1;
 
-    du->step_ret = du_walk_step(du->walk, du->events);
+    do
+        du->step_ret = du_walk_step(du->walk, du->events);
+    while (du->step_ret > 0 && --left > 0 && env_now_ns() < until_ns);
 }
 
 static void step_publish(struct du_job *du)
