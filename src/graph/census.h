@@ -10,6 +10,7 @@
 #include "graph/xlator.h"
 
 struct census;
+struct range_map;
 
 enum {
     CENSUS_BUCKETS = 65536
@@ -84,6 +85,19 @@ must_check int census_change_begin(struct census *census, struct call *call, enu
 void census_change_end(struct census *census) nowait;
 /* After a translator may have changed an inode or its checksums directly on the disk. */
 void census_note_change(struct census *census, const gfid_t *gfid, bool has_new_data) nowait;
+
+/* A region map can bound the checksums that a crash leaves in doubt (docs/spec/mortar-bitrot.md).
+ * Call this before an operation's checksums are stored: it puts the change into the map. */
+must_check int census_regions_admit(struct census *census, enum fop op, const void *args);
+/* Whether the file has a map that waits for a sync of its checksums. */
+bool census_regions_need_sync(struct census *census, struct inode *inode, uint64_t run) nowait;
+/* Its changes from before that time are on disk with their checksums, and none are in doubt. */
+void census_regions_note_sync(struct census *census, struct inode *inode, uint64_t run,
+                              uint64_t began_ns);
+/* On a worker: gets the sorted ranges in which that run may have left checksums stale. false: it
+ * may have anywhere. */
+must_check bool census_regions_read(struct census *census, int fd, uint64_t run,
+                                    struct range_map *ret_ranges);
 
 /* Whether the brick has a vote in its replica set, or is in none. */
 bool census_is_filled(struct census *census) nowait;

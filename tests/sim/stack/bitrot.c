@@ -109,6 +109,13 @@ void bitrot_damage(unsigned brick)
         wrong("brick %u has nothing to damage", brick);
 }
 
+long long bitrot_await_passes(void)
+{
+    await_none("signing");
+    await_none("damaged");
+    return sum_of("repaired");
+}
+
 void bitrot_await_repair(void)
 {
     scrub();

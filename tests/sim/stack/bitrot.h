@@ -10,5 +10,7 @@ void bitrot_operate(struct app *app);
 void bitrot_check(struct app *app);
 /* Signs all files, and then damages the first block of each on that brick. */
 void bitrot_damage(unsigned brick);
+/* Waits until no file is in doubt. Returns the blocks that have been found bad so far. */
+long long bitrot_await_passes(void);
 /* Scrubs, and waits until no block is bad. */
 void bitrot_await_repair(void);

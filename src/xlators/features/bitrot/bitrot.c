@@ -125,11 +125,6 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
         return command_serve(bitrot, call, &in->ipc, reply);
     if (op == FOP_IPC && in->ipc.op == COMMIT_MARKS)
         return commit_serve(bitrot);
-    /* Unverified, a lost block would look to a heal like a hole. */
-    if (op == FOP_RCHECKSUM && !dict_get(in->rchecksum.xdata, BITROT_AS_STORED_KEY))
-        return range_verify(bitrot, in->rchecksum.fd->inode, in->rchecksum.offset,
-                            in->rchecksum.size)
-                   ?: fop_call(first_child(xl), call, op, args, reply);
     AUTO(inode) overwritten = overwritten_by(bitrot, op, in);
     struct written written = { .inode = overwritten, .extent.end = UINT64_MAX };
     const bool writes = overwritten || written_by(op, args, &written);
@@ -267,7 +262,8 @@ static int bitrot_init(struct xlator *xl)
     bitrot->home.open_max = env_files_max() / DESCRIPTOR_SHARE;
     bitrot->bad_dir = -1;
     bitrot->bad_notes = 1;
-    bitrot->queue = bitrot->idle = map_of(sizeof(struct queued));
+    bitrot->queue = bitrot->idle = bitrot->busy = map_of(sizeof(struct queued));
+    bitrot->bounds = map_of(sizeof(struct range_map));
     bitrot->unfiled = map_of(SPAN_BLOCKS);
     pthread_mutex_init(&bitrot->mutex, NULL);
     fcond_init(&bitrot->changed);
@@ -416,7 +412,9 @@ static void bitrot_fini(struct xlator *xl)
             env_close(fds[i]);
     map_clear(&bitrot->queue, NULL);
     map_clear(&bitrot->idle, NULL);
+    map_clear(&bitrot->busy, NULL);
     map_clear(&bitrot->unfiled, NULL);
+    bounds_clear(bitrot);
     pacer_fini(&bitrot->pacer);
     fgroup_fini(&bitrot->fibers);
     pthread_mutex_destroy(&bitrot->mutex);
@@ -478,6 +476,7 @@ const struct xlator_type xlator_features_bitrot_stub = {
     .bypass = bitrot_bypass,
     .lease_ops = &bitrot_lease_ops,
     .fops = { .readv = bitrot_readv,
+              .rchecksum = bitrot_rchecksum,
               .xattrop = bitrot_xattrop,
               .fsync = bitrot_fsync,
               .lookup = bitrot_lookup,

@@ -5,6 +5,7 @@
 #include "brick/sums_format.h"
 #include "core/map.h"
 #include "core/sync.h"
+#include "fop/range_map.h"
 #include "graph/census.h"
 #include "graph/leases/lease_ops.h"
 #include "graph/written.h"
@@ -65,8 +66,10 @@ struct watched {
     _Atomic uint64_t openings, durable_opening;
     uint64_t opened_after; /* so many commits had begun */
     _Atomic unsigned changing;
-    _Atomic uint64_t changes;  /* grows with each, also of the checksums alone */
-    _Atomic uint64_t noted_ns; /* when the closer was last told of one */
+    _Atomic uint64_t changes;     /* grows with each, also of the checksums alone */
+    _Atomic uint64_t unsynced_ns; /* older changes of its checksums are on disk; 0: all are */
+    _Atomic uint64_t busy_ns;     /* it is not synced for its region map before then */
+    _Atomic uint64_t noted_ns;    /* when the closer was last told of one */
 };
 
 /* What outlives the process, as big-endian words. */
@@ -112,7 +115,7 @@ struct bitrot {
     _Atomic uint64_t delayed;  /* changes that have waited for a sync to open their files */
     _Atomic bool has_tables;
     _Atomic bool has_converted; /* some data since the last scan or scrub */
-    bool is_leaving;
+    bool is_leaving, has_crashed;
     struct fgroup fibers;
     struct job job; /* the scrub or scan */
     struct pacer pacer;
@@ -121,6 +124,8 @@ struct bitrot {
     struct fcond changed;
     struct map queue;   /* gfid: struct queued, oldest first */
     struct map idle;    /* the same for files that need not wait for further changes */
+    struct map busy;    /* the same for files whose region maps wait for a sync */
+    struct map bounds;  /* gfid: struct range_map, outside of which a doubted file is sound */
     struct map unfiled; /* struct bitrot_span, in the host's byte order: marks without room */
     struct progress progress;
     bool needs_scan; /* files may be open or lack checksums that are not in the queue */
@@ -211,6 +216,18 @@ static inline bool file_is_open(const struct watched *state)
 static inline bool file_is_at_rest(const struct watched *state)
 {
     return !state->noted_ns && !state->changing && !state->is_doubted && !state->wrong_size;
+}
+/* Before its checksums change. */
+static inline void unsynced_note(struct watched *state)
+{
+    if (!state->unsynced_ns)
+        atomic_compare_exchange_strong(&state->unsynced_ns, &(uint64_t){ 0 }, env_now_ns());
+}
+/* Whether a sync would leave all its checksums right on the disk. */
+static inline bool may_bound_doubt(const struct watched *state)
+{
+    return state->anchor.covered == SUMS_COVER_ALL && !state->anchor.is_inline &&
+           !state->is_doubted;
 }
 /* After a failure that may have left checksums stale. It needs any lock. */
 void file_doubt(struct file *file);
@@ -324,6 +341,7 @@ must_check int verifier_step(struct verifier *verifier);
 must_check int range_verify(struct bitrot *bitrot, struct inode *inode, uint64_t offset,
                             uint64_t bytes);
 fop_readv_fn bitrot_readv;
+fop_rchecksum_fn bitrot_rchecksum;
 fop_lookup_fn bitrot_lookup;
 
 /* --- holes.c, size.c -------------------------------------------------------------------------- */
@@ -363,6 +381,16 @@ must_check int foreign_adopt(struct file *file);
 must_check int foreign_verify(struct bitrot *bitrot, const gfid_t *gfid);
 must_check int foreign_remove(struct file *file, bool is_bad);
 
+/* --- bounds.c: the part of a doubted file that its pass must read ----------------------------- */
+
+/* The file has been found open in that run, which has ended. On a worker. */
+void bounds_find(struct file *file, uint64_t run);
+/* From now on, all of it is in doubt, or none. */
+void bounds_drop(struct bitrot *bitrot, const gfid_t *gfid) nowait;
+void bounds_clear(struct bitrot *bitrot) nowait;
+/* Moves the verifier to the next such part from its position on, up to that span. */
+void bounds_next(struct verifier *verifier, uint64_t end) nowait;
+
 /* --- closer.c --------------------------------------------------------------------------------- */
 
 struct queued {
@@ -371,6 +399,8 @@ struct queued {
 
 /* is_idle: it need not wait for further changes. */
 void closer_note(struct bitrot *bitrot, const gfid_t *gfid, bool is_idle) nowait;
+/* The file's data and checksums are to be synced, although it is still being changed. */
+void closer_note_busy(struct bitrot *bitrot, const gfid_t *gfid) nowait;
 fiber_fn closer_run;
 
 /* --- pass.c ----------------------------------------------------------------------------------- */

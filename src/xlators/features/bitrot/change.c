@@ -548,6 +548,7 @@ static void change_end(struct change *change, enum fop op, void *reply)
         census_note_change(file->bitrot->census, &file->inode->gfid, false);
     } else if (file_run(file, change_finish, change) < 0) {
         state->doubts++;
+        bounds_drop(file->bitrot, &file->inode->gfid);
         state->is_doubted = state->anchor.run != SUMS_RUN_CLOSED;
         state->lacks_size = true;
     }
@@ -556,6 +557,9 @@ static void change_end(struct change *change, enum fop op, void *reply)
         state->noted_ns = now_ns;
         closer_note(file->bitrot, &file->inode->gfid, false);
     }
+    if (now_ns >= state->busy_ns && may_bound_doubt(state) &&
+        census_regions_need_sync(file->bitrot->census, file->inode, file->bitrot->home.run))
+        closer_note_busy(file->bitrot, &file->inode->gfid);
 }
 
 static int change_run(struct change *change, struct call *call, enum fop op, const void *args,
@@ -576,7 +580,8 @@ static int change_run(struct change *change, struct call *call, enum fop op, con
         ret = change->result;
     else if (change->kind == CHANGE_WRITE && change->first < change->end)
         ret = file->state->anchor.is_inline ? file_run(file, write_sums_put, change)
-                                            : write_sums_put(file, change);
+                                            : census_regions_admit(file->bitrot->census, op, args)
+                                                  ?: write_sums_put(file, change);
     change->result = ret < 0 ? ret : fop_call(child, call, op, args, reply);
     change_end(change, op, reply);
     file->state->changing--;

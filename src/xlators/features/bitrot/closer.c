@@ -11,6 +11,7 @@ enum {
     BATCH_FILES = 4096,
     SINGLE_SYNCS_MAX = 4, /* more files share a sync of the file system */
     IDLE_GATHER_S = 5,
+    BUSY_PAUSE_S = 5,            /* or each short burst would pay for a sync */
     PASSED_BYTES_MAX = 64 << 20, /* larger files are left to a scan */
 };
 
@@ -29,6 +30,14 @@ void closer_note(struct bitrot *bitrot, const gfid_t *gfid, bool is_idle)
     if (queued ? queue->count == 1 || queue->count == QUEUE_LONG : !bitrot->needs_scan)
         fcond_wake_all(&bitrot->changed);
     bitrot->needs_scan |= !queued;
+}
+
+void closer_note_busy(struct bitrot *bitrot, const gfid_t *gfid)
+{
+    HOLD(&bitrot->mutex);
+
+    if (map_put(&bitrot->busy, gfid, sizeof(*gfid))) /* or the next change asks again */
+        fcond_wake_all(&bitrot->changed);
 }
 
 struct closing {
@@ -72,14 +81,14 @@ static uint64_t due_time_locked(const struct map *queue, uint64_t wait_ns)
     return !oldest ? UINT64_MAX : queue->count >= QUEUE_LONG ? 0 : oldest->queued_ns + wait_ns;
 }
 
-/* 0: the brick stops. */
+/* 0: the brick stops, or a busy file waits. */
 static size_t batch_take(struct bitrot *bitrot, struct closing *batch)
 {
     size_t count = 0;
     HOLD(&bitrot->mutex);
 
     bitrot->is_closing = false;
-    while (count == 0 && !bitrot->is_stopping) {
+    while (count == 0 && !bitrot->is_stopping && bitrot->busy.count == 0) {
         const uint64_t wait_ns = (uint64_t)bitrot->signing_s * NS_PER_S;
         const uint64_t idle_ns = due_time_locked(&bitrot->idle,
                                                  MIN(wait_ns, IDLE_GATHER_S * NS_PER_S));
@@ -198,7 +207,7 @@ static int file_close(struct file *file, void *arg)
     closed.run = SUMS_RUN_CLOSED;
     closed.has_size = true;
     closed.size = state->size;
-    state->noted_ns = 0;
+    state->noted_ns = state->unsynced_ns = 0;
     return anchor_store(file, closed);
 }
 
@@ -226,6 +235,41 @@ static void batch_close(struct bitrot *bitrot, struct closing *batch, size_t cou
     }
 }
 
+static bool busy_take(struct bitrot *bitrot, gfid_t *ret_gfid)
+{
+    HOLD(&bitrot->mutex);
+    struct queued *oldest = map_next(&bitrot->busy, NULL);
+
+    if (!oldest)
+        return false;
+    memcpy(ret_gfid, map_key(&bitrot->busy, oldest), sizeof(*ret_gfid));
+    map_remove(&bitrot->busy, oldest);
+    return true;
+}
+
+/* Afterwards a crash leaves only the file's region map in doubt. That needs no sync at first if the
+ * map is older than all unsynced checksums. */
+static void busy_sync(struct bitrot *bitrot, const gfid_t *gfid)
+{
+    AUTO(inode) inode = inode_get(bitrot->xl->graph->inodes, gfid);
+    FILE_USE file = { .bitrot = bitrot, .inode = inode };
+    const uint64_t began_ns = env_now_ns(), run = bitrot->home.run;
+
+    if (!inode || !census_regions_need_sync(bitrot->census, inode, run) ||
+        file_enter(&file, NO_BLOCK) < 0 || !may_bound_doubt(file.state))
+        return;
+    const uint64_t doubts = file.state->doubts, unsynced_ns = file.state->unsynced_ns;
+    file_leave(&file);
+    census_regions_note_sync(bitrot->census, inode, run, unsynced_ns ?: began_ns);
+    if (!census_regions_need_sync(bitrot->census, inode, run))
+        return;
+    file.state->busy_ns = began_ns + BUSY_PAUSE_S * NS_PER_S;
+    if (file_sync(bitrot, inode) < 0 || file.state->doubts != doubts)
+        return;
+    file.state->unsynced_ns = began_ns;
+    census_regions_note_sync(bitrot->census, inode, run, began_ns);
+}
+
 void closer_run(void *arg)
 {
     struct bitrot *bitrot = arg;
@@ -233,6 +277,10 @@ void closer_run(void *arg)
 
     if (!batch)
         log_error(bitrot->xl, -ENOMEM, "cannot sync checksums: a crash leaves them in doubt");
-    for (size_t count; batch && (count = batch_take(bitrot, batch)) > 0;)
-        batch_close(bitrot, batch, count);
+    while (batch && !bitrot->is_stopping) {
+        gfid_t busy;
+        batch_close(bitrot, batch, batch_take(bitrot, batch));
+        if (!bitrot->is_stopping && busy_take(bitrot, &busy))
+            busy_sync(bitrot, &busy);
+    }
 }

@@ -83,8 +83,10 @@ int file_convert(struct file *file, void *unused)
     anchor.run = file->bitrot->home.run;
     anchor.has_size = false;
     state->changes++;
-    if (state->size > 0)
+    if (state->size > 0) {
         file->bitrot->has_converted = true;
+        unsynced_note(state);
+    }
     ret = ret ?: anchor_store(file, anchor);
     if (ret == 0 && was_closed) {
         if (had_anchor)

@@ -191,8 +191,10 @@ static void bad_sums_void(struct file *file, uint64_t span, const struct examine
             changes = true;
         }
     if (changes && span * SPAN_BLOCKS < file->state->anchor.covered &&
-        sums_put(file, span * SPAN_BLOCKS, SPAN_BLOCKS, sums) < 0)
+        sums_put(file, span * SPAN_BLOCKS, SPAN_BLOCKS, sums) < 0) {
         file->state->doubts++;
+        bounds_drop(file->bitrot, &file->inode->gfid);
+    }
 }
 
 int span_examine(struct file *file, uint64_t span, struct examined *ret_span)

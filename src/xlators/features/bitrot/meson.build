@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 xlator_sources += files(
     'bitrot.c',
+    'bounds.c',
     'change.c',
     'closer.c',
     'compare.c',

@@ -87,6 +87,7 @@ static int doubt_end(struct file *file, void *arg)
     state->changes++;
     ret = anchor_store(file, anchor);
     state->is_doubted = ret < 0;
+    bounds_drop(file->bitrot, &file->inode->gfid);
     return ret;
 }
 
@@ -97,10 +98,15 @@ static int pass_verify(struct pass *pass)
                                        : 0;
     int ret = 0;
 
-    verifier.end = spans_up_to(pass->size);
-    while (ret == 0 && verifier.next < verifier.end)
-        ret = verifier_step(&verifier) ?: pass_pace(pass, verifier.bytes);
-    free(verifier.buffer);
+    const uint64_t end = spans_up_to(pass->size);
+    while (ret == 0 && verifier.next < end) {
+        verifier.end = end;
+        if (!(pass->flags & PASS_VERIFIES))
+            bounds_next(&verifier, end);
+        while (ret == 0 && verifier.next < verifier.end)
+            ret = verifier_step(&verifier) ?: pass_pace(pass, verifier.bytes);
+        free(TAKE(verifier.buffer)); /* the first step has chosen its size */
+    }
     if (ret < 0 || begun < 0 || !pass->is_doubted)
         return ret ?: begun;
     return inode_work(pass->bitrot, pass->inode, doubt_end, pass);

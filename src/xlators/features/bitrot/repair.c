@@ -8,6 +8,7 @@
 #include "fop/bitrot_compare.h"
 #include "fop/cache_lease.h"
 #include "fop/holes.h"
+#include "fop/range_record.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 #define CAPABILITY_XATTR "security.capability"
@@ -97,8 +98,10 @@ static int span_replace(struct file *file, struct repair *repair)
         return ret;
     ret = anchor_open(file, true)
               ?: (repair->rewritten ? file_mend(file, blocks_write, repair) : 0);
-    if (ret == 0 && is_covered)
-        return sums_put(file, first, SPAN_BLOCKS, sums);
+    if (ret == 0 && is_covered) /* no region map tells of a repair */
+        return sums_put(file, first, SPAN_BLOCKS, sums)
+                   ?: state->size > RANGES_REGION_BYTES ? env_fsync(state->table, true)
+                                                        : 0;
     if (ret == 0 && state->anchor.old.kind == OLD_TABLE && taken == repair->examined->failed)
         return old_spans_release(&state->old, repair->number, repair->number + 1);
     return ret;

@@ -12,6 +12,8 @@
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {
+    HEAL_FIRST_S =
+        20, /* after a crash: it restores the redundancy, and replaces most stale blocks */
     PROGRESS_WORDS = offsetof(struct progress, last) / sizeof(uint64_t),
     SUMS_FORMAT = 9,
     YIELDING_PERCENT_MAX = 25,
@@ -100,6 +102,7 @@ int progress_open(struct bitrot *bitrot)
     if (home->fs_has_sums || (!progress->converted && brick_has_data(home->root) == 0))
         progress->converted = CENSUS_BUCKETS;
     if (!progress->run || continuity_check(home->root, home->dir) != CONTINUITY_STOPPED) {
+        bitrot->has_crashed = progress->run != 0;
         env_random(&progress->run, sizeof(progress->run));
         progress->run |= 1;
         progress->ending = ENDING_OPEN;
@@ -437,7 +440,9 @@ bool scrub_is_fresh(struct bitrot *bitrot)
 void scrubber_run(void *arg)
 {
     struct bitrot *bitrot = arg;
-    uint64_t not_before_ns = 0;
+    const uint64_t delay_s = bitrot->has_crashed ? MIN((int64_t)bitrot->signing_s, HEAL_FIRST_S)
+                                                 : 0;
+    uint64_t not_before_ns = env_now_ns() + delay_s * NS_PER_S;
     struct sweep sweep;
 
     while (sweep_await(bitrot, not_before_ns, &sweep)) {

@@ -147,6 +147,7 @@ void file_doubt(struct file *file)
         return;
     state->doubts++;
     state->is_doubted = true;
+    bounds_drop(file->bitrot, &file->inode->gfid);
     doubted.run = SUMS_RUN_DOUBTED;
     (void)!sums_anchor_write(file->fd, &doubted);
     closer_note(file->bitrot, &file->inode->gfid, false);
@@ -258,7 +259,12 @@ int state_load(struct file *file)
         state->size = anchor.has_size && !is_open ? anchor.size : (uint64_t)file->st.st_size;
         opening_note(file);
     }
+    if (is_open && !was_open)
+        state->unsynced_ns = 1; /* nothing is known */
     state->is_doubted = is_open && (anchor.run != home->run || (was_open && state->is_doubted));
+    if (state->is_doubted && !was_open && anchor.run != SUMS_RUN_DOUBTED &&
+        anchor.covered == SUMS_COVER_ALL)
+        bounds_find(file, anchor.run);
     anchor.has_size &= !is_open;
     state->anchor = anchor;
     state->has_anchor = ret == 0;
@@ -347,6 +353,7 @@ int sums_put(struct file *file, uint64_t first, size_t count, const uint32_t *su
     if (count == 0)
         return 0;
     file->state->changes++;
+    unsynced_note(file->state);
     if (!state->anchor.is_inline)
         return table_write(file, first, count, sums);
     /* A file that fills its span is likely to grow. XFS would give so large an anchor a block. */
@@ -402,6 +409,7 @@ int sums_zero(struct file *file, uint64_t first, uint64_t end)
 
     if (ret < 0)
         return ret;
+    unsynced_note(file->state);
     const uint64_t stored = has_table                 ? ((uint64_t)st.st_size + 3) / sizeof(*zeros)
                             : state->anchor.is_inline ? SPAN_BLOCKS
                                                       : 0;

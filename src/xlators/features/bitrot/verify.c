@@ -133,6 +133,57 @@ int range_verify(struct bitrot *bitrot, struct inode *inode, uint64_t offset, ui
     return ret == -ENOENT ? 0 : ret ?: verifier.has_failed ? -EIO : 0;
 }
 
+/* --- RCHECKSUM -------------------------------------------------------------------------------- */
+
+static bool found_sums_match(const struct watched *state, const struct rchecksum_args *in,
+                             const struct dict_value *found)
+{
+    const uint64_t end = MAX(MIN(in->offset + in->size, state->size), in->offset);
+    const size_t count = blocks_up_to(end - in->offset);
+    AUTO_FREE uint32_t *sums = calloc(count + 1, sizeof(*sums));
+
+    return sums && found && found->bytes == count * sizeof(*sums) &&
+           sums_read(&state->anchor, state->table, in->offset / SUM_BLOCK_BYTES, count, sums) ==
+               0 &&
+           (count == 0 || memcmp(sums, found->data, found->bytes) == 0);
+}
+
+/* Lets one read serve both purposes. false: the range must be verified first. */
+static bool matching_rchecksum(struct bitrot *bitrot, struct call *call,
+                               const struct rchecksum_args *in, struct rchecksum_reply *out)
+{
+    FILE_USE file = { .bitrot = bitrot, .inode = in->fd->inode };
+    struct rchecksum_args asked = *in;
+    AUTO(dict) xdata = asked.xdata = dict_copy(in->xdata);
+
+    if (!dict_get(xdata, BLOCK_SUMS_KEY) || !file.inode || in->size == 0 ||
+        in->offset > INT64_MAX || (in->offset | in->size) % SUM_BLOCK_BYTES ||
+        dict_set_int(xdata, BITROT_FOUND_KEY, 1) < 0 ||
+        file_enter(&file, in->offset / SUM_BLOCK_BYTES, (in->offset + in->size) / SUM_BLOCK_BYTES,
+                   true) < 0 ||
+        file.state->anchor.covered != SUMS_COVER_ALL || file.state->wrong_size)
+        return false;
+    if (fop_rchecksum(first_child(bitrot->xl), call, &asked, out) == 0 &&
+        found_sums_match(file.state, in, dict_get(out->xdata, BITROT_FOUND_KEY))) {
+        dict_remove(out->xdata, BITROT_FOUND_KEY);
+        return true;
+    }
+    rchecksum_reply_fini(out);
+    return false;
+}
+
+/* Unverified, a lost block would look to a heal like a hole. */
+int bitrot_rchecksum(struct xlator *xl, struct call *call, const struct rchecksum_args *in,
+                     struct rchecksum_reply *out)
+{
+    if (dict_get(in->xdata, BITROT_AS_STORED_KEY))
+        return fop_rchecksum(first_child(xl), call, in, out);
+    if (matching_rchecksum(xl->state, call, in, out))
+        return 0;
+    return range_verify(xl->state, in->fd->inode, in->offset, in->size)
+               ?: fop_rchecksum(first_child(xl), call, in, out);
+}
+
 /* --- READ ------------------------------------------------------------------------------------- */
 
 static bool payload_matches(const struct watched *state, uint64_t offset,

@@ -11,6 +11,7 @@
 #include <zlib.h>
 
 #include "core/env_extents.h"
+#include "fop/bitrot.h"
 #include "fop/allocation.h"
 #include "fop/checksum.h"
 #include "fop/cluster_keys.h"
@@ -1186,6 +1187,22 @@ static int block_sums(const struct dict *asked, const char *data, size_t bytes,
     return dict_set_bytes(*ret_xdata, BLOCK_SUMS_KEY, sums, count * sizeof(*sums));
 }
 
+/* Spares features/bitrot-stub a second read. */
+static int found_sums_put(const struct dict *asked, const char *data, size_t bytes,
+                          struct dict *reply)
+{
+    const size_t count = blocks_up_to(bytes);
+
+    if (!dict_get(asked, BITROT_FOUND_KEY))
+        return 0;
+    AUTO_FREE uint32_t *sums = calloc(count + 1, sizeof(*sums));
+    if (!sums)
+        return -ENOMEM;
+    for (size_t at = 0; at < bytes; at += SUM_BLOCK_BYTES)
+        sums[at / SUM_BLOCK_BYTES] = block_sum(data + at, MIN(bytes - at, SUM_BLOCK_BYTES));
+    return dict_set_bytes(reply, BITROT_FOUND_KEY, sums, (uint32_t)(count * sizeof(*sums)));
+}
+
 static int rchecksum_work(struct posix *posix, struct call *call, const struct rchecksum_args *in,
                           struct rchecksum_reply *out)
 {
@@ -1212,7 +1229,8 @@ static int rchecksum_work(struct posix *posix, struct call *call, const struct r
     if (count < 0)
         return (int)count;
     if (dict_get(in->xdata, BLOCK_SUMS_KEY))
-        return block_sums(in->xdata, owned, (size_t)count, &out->xdata);
+        return block_sums(in->xdata, owned, (size_t)count, &out->xdata)
+                   ?: found_sums_put(in->xdata, owned, (size_t)count, out->xdata);
     out->weak = (uint32_t)adler32(0, bytes, (uInt)count); /* from 0, not from adler32's own 1 */
     ret = strong_sum(is_sha256, owned, (size_t)count, &out->strong);
     if (ret < 0 || !(out->xdata = dict_new()))

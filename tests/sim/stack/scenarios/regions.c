@@ -180,6 +180,60 @@ static void other_software_ends_the_maps(void)
     demand(full_heals() > 0, "a full heal");
 }
 
+/* Only a scrub finds the rot in the first region, and knows it for rot. */
+static void a_crash_leaves_only_the_regions_checksums_in_doubt(void)
+{
+    regions_begin(replica_3, false);
+    set_option("features.expiry-time", "1");
+    struct guest *guest = guest_idle(NAME_A, REGIONS);
+
+    bitrot_damage(1);
+    for (unsigned ms = 0; ms < 2000; ms += 200, sleep_ms(200)) {
+        guest_write(guest, 2);
+        must(guest_sync(guest), "sync");
+    }
+    crash_all(world_seed % 2);
+    image_heal_unchecked();
+    at_most((uint64_t)bitrot_await_passes(), 0, "bad blocks that the crash has made it read");
+    bitrot_await_repair();
+    demand(bitrot_await_passes() == 1, "the scrub's repair");
+    guest_verify(guest);
+}
+
+static void crash_all_later(void *is_power_loss)
+{
+    crash_all(is_power_loss);
+}
+
+/* Regions enter and leave the map, bursts end, and the crash comes in the middle of a write. */
+static void no_crash_leaves_a_stale_checksum_outside_the_map(void)
+{
+    static const unsigned pauses_ms[] = { 0, 0, 300, 300, 900, 3000 };
+
+    regions_begin(replica_3, false);
+    struct guest *guest = (chance(2) ? guest_thin : guest_cold)(&first, NAME_A, 2 * REGIONS);
+    sleep_ms(chance(3) ? chance(200000) : COLD_MS);
+    for (unsigned steps = 1 + chance(30); steps > 0; steps--) {
+        guest_write(guest, chance(REGIONS));
+        if (chance(2))
+            must(guest_sync(guest), "sync");
+        sleep_ms(pauses_ms[chance(ARRAY_SIZE(pauses_ms))]);
+    }
+    for (unsigned ms = chance(8) ? COLD_MS : 0; ms < COLD_MS; ms += 800, sleep_ms(800)) {
+        guest_write(guest, 0);
+        must(guest_sync(guest), "sync");
+    }
+    run_later(chance(10000) * NS_PER_MS / 1000, crash_all_later, chance(3) ? guest : NULL);
+    while (guest_try_write(guest, chance(2 * REGIONS)) >= 0)
+        ;
+    sleep_ms(10);
+    image_heal_unchecked();
+    (void)bitrot_await_passes();
+    bitrot_await_repair();
+    at_most((uint64_t)bitrot_await_passes(), 0, "bad blocks");
+    guest_verify(guest);
+}
+
 /* The first region rots on a source or on the sink, and the scrubber repairs it afterwards. */
 static void with_checksums_a_heal_compares_only_regions(void)
 {
@@ -561,6 +615,8 @@ const struct scenario region_scenarios[] = {
     { "region-unsettled", an_idle_region_stays_while_a_brick_lacks_its_change },
     { "region-reopened", a_reopened_image_keeps_the_regions_of_small_writes },
     { "region-other-server", other_software_ends_the_maps },
+    { "region-doubt", a_crash_leaves_only_the_regions_checksums_in_doubt },
+    { "region-stale-sums", no_crash_leaves_a_stale_checksum_outside_the_map },
     { "region-checksums", with_checksums_a_heal_compares_only_regions },
     { "region-journal", a_blame_repeats_only_the_changed_ranges_in_the_journal },
     { "region-journal-dead-host",

@@ -5,6 +5,7 @@
 
 enum {
     FORMAT = 1,
+    FORMAT_WITH_RUN = 2,
     SHIFT_MAX = 26, /* enough for the largest file */
 };
 
@@ -46,13 +47,15 @@ static unsigned stored_words(const struct region_map *map)
 
 void region_map_write(struct writer *w, const struct region_map *map)
 {
-    writer_u32(w, FORMAT);
+    writer_u32(w, map->sums_run ? FORMAT_WITH_RUN : FORMAT);
     writer_u32(w, map->shift);
     writer_u64(w, map->epoch);
     writer_u64(w, map->inode);
     writer_u64(w, map->marks);
     writer_u64(w, map->floor);
     writer_u64(w, (uint64_t)map->mtime_s);
+    if (map->sums_run)
+        writer_u64(w, map->sums_run);
     for (unsigned i = 0; i < stored_words(map); i++)
         writer_u64(w, map->changed.words[i]);
 }
@@ -62,10 +65,13 @@ int region_map_read(struct reader *r, struct region_map *ret_map)
     struct region_map map = { 0 };
     uint32_t format;
 
-    if (reader_u32(r, &format) < 0 || format != FORMAT || reader_u32(r, &map.shift) < 0 ||
-        map.shift > SHIFT_MAX || reader_u64(r, &map.epoch) < 0 || reader_u64(r, &map.inode) < 0 ||
-        reader_u64(r, &map.marks) < 0 || reader_u64(r, &map.floor) < 0 || map.floor == 0 ||
-        map.floor > INT64_MAX || reader_i64(r, &map.mtime_s) < 0)
+    if (reader_u32(r, &format) < 0 || (format != FORMAT && format != FORMAT_WITH_RUN) ||
+        reader_u32(r, &map.shift) < 0 || map.shift > SHIFT_MAX || reader_u64(r, &map.epoch) < 0 ||
+        reader_u64(r, &map.inode) < 0 || reader_u64(r, &map.marks) < 0 ||
+        reader_u64(r, &map.floor) < 0 || map.floor == 0 || map.floor > INT64_MAX ||
+        reader_i64(r, &map.mtime_s) < 0)
+        return -EBADMSG;
+    if (format == FORMAT_WITH_RUN && (reader_u64(r, &map.sums_run) < 0 || map.sums_run == 0))
         return -EBADMSG;
     for (unsigned i = 0; i < stored_words(&map); i++)
         if (reader_u64(r, &map.changed.words[i]) < 0)

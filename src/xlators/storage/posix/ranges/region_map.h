@@ -8,7 +8,7 @@
 enum {
     REGIONS_MAX = 2048, /* a longer file has larger regions */
     REGION_WORDS = REGIONS_MAX / 64,
-    REGION_MAP_BYTES_MAX = 48 + REGIONS_MAX / 8,
+    REGION_MAP_BYTES_MAX = 56 + REGIONS_MAX / 8,
 };
 
 struct region_set {
@@ -20,7 +20,8 @@ struct region_map {
     uint64_t marks;        /* their digest, as in a record */
     uint64_t floor;        /* everything from here on counts as changed */
     int64_t mtime_s;
-    uint32_t shift; /* a region has RANGES_REGION_BYTES << shift */
+    uint64_t sums_run; /* not 0: the checksums outside the map are on disk, in that run */
+    uint32_t shift;    /* a region has RANGES_REGION_BYTES << shift */
     struct region_set changed;
 };
 

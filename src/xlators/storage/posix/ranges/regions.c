@@ -6,6 +6,7 @@
 
 #include "brick/evidence.h"
 #include "core/env_fs.h"
+#include "xlators/storage/posix/census/census.h"
 #include "xlators/storage/posix/handle.h"
 #include "xlators/storage/posix/ranges/region_map.h"
 #include "xlators/storage/posix/ranges/table.h"
@@ -15,6 +16,7 @@
 enum {
     IDLE_S = 600, /* until then a region stays in the map, so that its next write need not wait */
     TRIM_INTERVAL_S = 10,
+    SUMS_SYNC_S = 120,
     STREAMED_KIB = 8192, /* a hard disk takes longer to write so much than to commit a map */
 };
 
@@ -26,6 +28,8 @@ struct regions {
     struct region_map map;
     struct region_set wanted; /* by writes that wait */
     struct region_set ready;  /* in the map before any change there can reach the disk */
+    uint64_t began_ns;        /* of the map, or 0 if it was loaded */
+    uint64_t sums_synced_ns;  /* when their last sync began, after that; or 0 */
     uint16_t used_s[REGIONS_MAX], trimmed_s;
     uint16_t changed_kib[REGIONS_MAX]; /* since the region was last idle; at most STREAMED_KIB */
 };
@@ -260,7 +264,7 @@ enum admission {
 };
 
 static enum admission change_admit(const struct posix *posix, struct node *node,
-                                   const struct data_change *change)
+                                   const struct data_change *change, bool counts)
 {
     enum admission admission = ADMITTED;
     const uint16_t now_s = clock_s();
@@ -273,7 +277,7 @@ static enum admission change_admit(const struct posix *posix, struct node *node,
         return change->start < regions->map.floor ? NEEDS_REMOVAL : ADMITTED;
     const unsigned last = MIN(region_at(&regions->map, change->end - 1), REGIONS_MAX - 1u);
     for (unsigned region = region_at(&regions->map, change->start); region <= last; region++) {
-        const uint64_t kib = (change->end - change->start) / 1024 +
+        const uint64_t kib = (counts ? (change->end - change->start) / 1024 : 0) +
                              (is_idle_locked(regions, region, now_s)
                                   ? 0
                                   : regions->changed_kib[region]);
@@ -381,20 +385,21 @@ static int prepare(struct posix *posix, struct node *node, enum admission admiss
     return step.ret;
 }
 
-static int change_prepare(struct posix *posix, struct node *node, const struct data_change *change)
+static int change_prepare(struct posix *posix, struct node *node, const struct data_change *change,
+                          bool counts)
 {
     enum admission admission;
 
     int ret = node->knows_regions ? 0 : prepare(posix, node, ADMITTED);
-    if (ret < 0 || !node->regions || change_admit(posix, node, change) == ADMITTED)
+    if (ret < 0 || !node->regions || change_admit(posix, node, change, counts) == ADMITTED)
         return ret;
     FLOCK(&node->regions->storing);
-    while (ret == 0 && (admission = change_admit(posix, node, change)) != ADMITTED)
+    while (ret == 0 && (admission = change_admit(posix, node, change, false)) != ADMITTED)
         ret = prepare(posix, node, admission);
     return ret;
 }
 
-int regions_note(struct posix *posix, enum fop op, const void *args)
+static int operation_prepare(struct posix *posix, enum fop op, const void *args, bool counts)
 {
     if (!posix->ranges->epoch)
         return 0;
@@ -402,8 +407,113 @@ int regions_note(struct posix *posix, enum fop op, const void *args)
     if (!change.inode || change.inode->type == S_IFDIR)
         return 0;
     struct node *node = node_get(posix, (struct inode *)(uintptr_t)change.inode);
-    const int ret = node ? change_prepare(posix, node, &change) : -ENOMEM;
+    const int ret = node ? change_prepare(posix, node, &change, counts) : -ENOMEM;
     return ret == -ESTALE || ret == -ENOENT ? 0 : ret; /* no heal will find a deleted file */
+}
+
+int regions_note(struct posix *posix, enum fop op, const void *args)
+{
+    return operation_prepare(posix, op, args, true);
+}
+
+/* --- checksums -------------------------------------------------------------------------------- */
+
+int census_regions_admit(struct census *census, enum fop op, const void *args)
+{
+    return operation_prepare(census_posix(census), op, args, false);
+}
+
+bool census_regions_need_sync(struct census *census, struct inode *inode, uint64_t run)
+{
+    struct posix *posix = census_posix(census);
+    struct node *node = node_get(posix, inode);
+
+    if (!node || !node->regions)
+        return false;
+    HOLD(&node->mutex);
+    const struct regions *regions = node->regions;
+    return is_live_locked(posix, node) &&
+           (regions->map.sums_run != run ||
+            env_now_ns() >= regions->sums_synced_ns + SUMS_SYNC_S * NS_PER_S);
+}
+
+struct sums_sync {
+    struct posix *posix;
+    struct node *node;
+    uint64_t run, began_ns;
+};
+
+/* Returns whether the map began before the sync. */
+static bool sums_sync_counts(const struct sums_sync *sync)
+{
+    HOLD(&sync->node->mutex);
+    struct regions *regions = sync->node->regions;
+
+    if (regions->began_ns >= sync->began_ns)
+        return false;
+    regions->sums_synced_ns = sync->began_ns;
+    return true;
+}
+
+static void sums_sync_hop(void *arg)
+{
+    const struct sums_sync *sync = arg;
+    struct region_map map;
+    LOCATED located = {};
+
+    if (locate(sync->posix, sync->node->inode, &located) < 0)
+        return;
+    STRIPES_HELD held = inodes_lock(sync->posix, &sync->node->inode->gfid, NULL);
+    if (!live_map_get(sync->posix, sync->node, &map) || !sums_sync_counts(sync) ||
+        map.sums_run == sync->run)
+        return;
+    map.sums_run = sync->run;
+    if (map_store(&(struct mapped_file){ sync->posix, sync->node, &located.object }, &map) < 0)
+        return; /* the old one promises less */
+    HOLD(&sync->node->mutex);
+    sync->node->regions->map.sums_run = sync->run;
+}
+
+void census_regions_note_sync(struct census *census, struct inode *inode, uint64_t run,
+                              uint64_t began_ns)
+{
+    struct posix *posix = census_posix(census);
+    struct node *node = node_get(posix, inode);
+
+    if (node)
+        hop(pool_default(), sums_sync_hop, &(struct sums_sync){ posix, node, run, began_ns });
+}
+
+/* A hole gets into the map without a wait, so a checksum there may have reached the disk first. */
+static void holes_add(int fd, struct region_map *map)
+{
+    for (unsigned region = 0, tail = region_at(map, map->floor); region < tail; region++) {
+        const int64_t data = env_lseek(fd, (int64_t)region_start(map, region), SEEK_DATA);
+        const unsigned next = data < 0 ? tail : MIN(region_at(map, (uint64_t)data), tail);
+        for (; region < next; region++)
+            region_set_put(&map->changed, region, true);
+    }
+}
+
+bool census_regions_read(struct census *census, int fd, uint64_t run, struct range_map *ret_ranges)
+{
+    const uint64_t epoch = census_posix(census)->ranges->epoch;
+    uint8_t bytes[REGION_MAP_BYTES_MAX];
+    const ssize_t count = env_fgetxattr(fd, REGIONS_XATTR, bytes, sizeof(bytes));
+    struct reader r = reader_of(bytes, (size_t)MAX(count, 0));
+    struct range_record record = { 0 };
+    struct region_map map;
+    struct stat st;
+
+    assert(run != 0);
+    if (!epoch || region_map_read(&r, &map) < 0 || map.epoch != epoch || map.sums_run != run ||
+        env_fstat(fd, &st) < 0 || map.inode != st.st_ino)
+        return false;
+    holes_add(fd, &map);
+    region_map_to_record(&map, &record);
+    *ret_ranges = record.map;
+    range_map_sort(ret_ranges);
+    return true;
 }
 
 /* --- cuts ------------------------------------------------------------------------------------- */
@@ -443,6 +553,9 @@ static bool map_trim(const struct posix *posix, struct node *node,
     }
     if (has_changed)
         map->floor = record->floor;
+    if (has_changed && (!regions->sums_synced_ns ||
+                        env_now_ns() > regions->sums_synced_ns + IDLE_S / 2 * NS_PER_S))
+        map->sums_run = 0; /* the last sync may not have had the checksums of those regions */
     *ret_map = *map;
     return has_changed;
 }
@@ -510,6 +623,8 @@ static int map_begin(const struct mapped_file *file, const struct marked_file *m
         return map_discard(file, false);
     HOLD(&node->mutex);
     node->regions->map = map;
+    node->regions->began_ns = env_now_ns();
+    node->regions->sums_synced_ns = 0;
     node->regions->ready = map.changed;
     node->regions->wanted = (struct region_set){ 0 };
     node->regions->trimmed_s = clock_s();
