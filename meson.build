@@ -5,16 +5,24 @@ project('mortar', 'c',
     license: 'LGPL-2.1-or-later',
     meson_version: '>=1.0.0',
     default_options: [
-        'c_std=gnu17', 'warning_level=2', 'werror=true', 'buildtype=debugoptimized',
+        'c_std=gnu2x', # C23, as meson 1.0 calls it
+        'warning_level=2', 'werror=true', 'buildtype=debugoptimized',
         'b_ndebug=false', # assertions stay on, in release builds too
     ])
 
 cc = meson.get_compiler('c')
+oldest_compilers = {'gcc': '16', 'clang': '22'}
+if cc.get_id() not in oldest_compilers or cc.version().version_compare(
+        '<' + oldest_compilers[cc.get_id()])
+    error('Mortar needs GCC 16 or clang 22, not @0@ @1@. Name one in CC, for example: CC=clang-22'
+        .format(cc.get_id(), cc.version()))
+endif
 fs = import('fs')
 
 add_project_arguments('-D_GNU_SOURCE', '-D_FILE_OFFSET_BITS=64', language: 'c')
 add_project_arguments(cc.get_supported_arguments(
     '-Wshadow', '-Wvla', '-Wno-error=maybe-uninitialized',
+    '-fzero-init-padding-bits=all', # or {0} would clear only the first member of a union
     '-fno-strict-aliasing', '-fno-omit-frame-pointer',
     '-fno-semantic-interposition', # nobody replaces our functions: they may be inlined
     '-fstack-clash-protection', # so that a fiber's overflow meets its guard pages

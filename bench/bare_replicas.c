@@ -21,7 +21,7 @@ enum {
     SERVERS_MAX = 8,
 };
 
-static _Alignas(BLOCK_BYTES) char batch[DEPTH][BLOCK_BYTES];
+static alignas(BLOCK_BYTES) char batch[DEPTH][BLOCK_BYTES];
 
 static int socket_new(void)
 {
@@ -53,7 +53,7 @@ static void batch_write(aio_context_t context, int file, long blocks)
             errx(1, "a write has failed");
 }
 
-static _Noreturn void serve(const char *path)
+[[noreturn]] static void serve(const char *path)
 {
     const struct sockaddr_in any = { .sin_family = AF_INET, .sin_port = htons(PORT) };
     const int listener = socket_new(), file = open(path, O_WRONLY | O_DIRECT | O_CLOEXEC);

@@ -36,7 +36,7 @@ struct request {
     void *arg, *read_buffer;
 };
 
-static _Thread_local struct {
+static thread_local struct {
     struct nfs_context *nfs;
     char host[256], path[1024];
     unsigned pending;

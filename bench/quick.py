@@ -45,7 +45,8 @@ def base_build(test: Any, base: str) -> str:
         source.mkdir(parents=True, exist_ok=True)
         test.run([*GIT, "archive", "-o", f"{source}/source.tar", commit])
         test.run(["tar", "-xf", "source.tar"], cwd=source)
-        test.run(["meson", "setup", "build", "--prefix=/usr"], cwd=source, limit=BUILD_LIMIT_S)
+        test.run(["meson", "setup", "build", "--prefix=/usr", "-Dwerror=false"], cwd=source,
+                 limit=BUILD_LIMIT_S)
     test.run(["ninja", "-C", f"{source}/build", "demo"], limit=BUILD_LIMIT_S)
     return f"{source}/build"
 

@@ -27,7 +27,7 @@ BuildRequires:  autoconf automake libtool make
 %else
 BuildRequires:  pkgconfig(raft) = 0.22.1
 %endif
-BuildRequires:  gcc meson ninja-build python3 rpcgen systemd-rpm-macros
+BuildRequires:  (gcc >= 16 or clang >= 22) meson ninja-build python3 rpcgen systemd-rpm-macros
 BuildRequires:  boost-devel libacl-devel rdma-core-devel
 BuildRequires:  pkgconfig(jansson) pkgconfig(libedit) pkgconfig(liblz4) pkgconfig(libmicrohttpd)
 BuildRequires:  pkgconfig(libmnl) pkgconfig(ncursesw)

@@ -296,7 +296,7 @@ bool brick_has_orphan(int root, const gfid_t *gfid)
 /* Whether one of the first few files lacks the link that is its handle. */
 static bool has_unlinked_file(int parent, const char *path, unsigned *budget)
 {
-    _Alignas(struct dirent64) char dents[DENTS_BYTES / 4];
+    alignas(struct dirent64) char dents[DENTS_BYTES / 4];
     AUTO_FD dir = brick_folder_open(parent, path);
     ssize_t bytes;
     struct stat st;

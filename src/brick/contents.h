@@ -2,8 +2,6 @@
 /* What the directory of a brick shows about its past. The questions return 1, 0 or -errno. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "core/auto.h"
 #include "core/uuid.h"
 

@@ -15,7 +15,7 @@ struct dir_reader {
     int fd; /* borrowed; or the error of its open, which becomes `error` */
     int error;
     size_t at, bytes;
-    _Alignas(struct dirent64) char buffer[4096];
+    alignas(struct dirent64) char buffer[4096];
 };
 
 /* Skips "." and "..". NULL: the end, or an error. The entry is valid until the next call. */

@@ -4,7 +4,6 @@
  * docs/spec/mortar.md. They block, so call them inside hop. root: the brick's directory. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/stat.h>
 

@@ -20,7 +20,7 @@ static struct capture {
     bool is_printed;
 } capture;
 
-static _Noreturn void out_of_memory(void)
+[[noreturn]] static void out_of_memory(void)
 {
     complain("gluster: out of memory");
     _Exit(STATUS_FAILED);

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <liburing.h>
-#include <stdbool.h>
 #include <time.h>
 
 /* Whether the kernel can be told so. If not, the ring is polled, which is slow for a ring with

@@ -16,7 +16,7 @@ enum {
 };
 
 struct xattr_at_args {
-    _Alignas(8) uint64_t value;
+    alignas(8) uint64_t value;
     uint32_t size;
     uint32_t flags;
 };

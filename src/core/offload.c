@@ -26,7 +26,7 @@ static struct stream_thread {
 } stream_threads[STREAM_THREADS_MAX];
 static unsigned stream_thread_count;
 static struct pool *job_pool;
-static _Thread_local bool is_stream_thread;
+static thread_local bool is_stream_thread;
 
 static _Atomic uint64_t overlapped_ns;
 static _Atomic uint64_t job_counts[OFFLOAD_KINDS], request_count;

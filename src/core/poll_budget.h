@@ -3,8 +3,6 @@
  * the recent polls found their event. Otherwise only an occasional poll checks for a change. */
 #pragma once
 
-#include <stdbool.h>
-
 enum {
     POLL_CREDIT_MAX = 8,
     POLL_PROBE_INTERVAL = 32,

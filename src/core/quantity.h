@@ -3,7 +3,6 @@
  * The parsers return -EINVAL for another form, and -ERANGE for a value that is too large. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "core/auto.h"

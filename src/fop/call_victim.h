@@ -3,8 +3,6 @@
  * shows it to protocol/server first, which would else need a LOOKUP to recall cache leases. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "core/uuid.h"
 
 struct call_victim {

@@ -3,7 +3,6 @@
  * stamps of a file tell how much of it has stayed the same between them. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "core/auto.h"

@@ -2,7 +2,6 @@
 /* For code that keeps files sparse. */
 #pragma once
 
-#include <stdbool.h>
 #include <string.h>
 
 /* Of a SEEK, as on the wire. */

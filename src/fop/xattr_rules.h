@@ -2,8 +2,6 @@
 /* Which xattrs belong to one brick, subvolume or volume and must stay there (keys.def). */
 #pragma once
 
-#include <stdbool.h>
-
 #include "core/auto.h"
 
 enum xattr_copier {

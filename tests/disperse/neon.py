@@ -25,8 +25,8 @@ struct CMUnitTest { void (*run)(void **); };
 def run(test):
     program = test.scratch + "/code"
     harness.write_text(test.scratch + "/cmocka.h", CMOCKA)
-    test.run(["aarch64-linux-gnu-gcc", "-O2", "-std=gnu17", "-D_GNU_SOURCE", "-static", "-o",
-              program, "-I", test.scratch, "-I", SOURCE + "/src",
+    test.run(["clang-22", "--target=aarch64-linux-gnu", "-O2", "-std=gnu23", "-D_GNU_SOURCE",
+              "-static", "-o", program, "-I", test.scratch, "-I", SOURCE + "/src",
               SOURCE + "/src/xlators/cluster/disperse/code.c",
               SOURCE + "/tests/unit/disperse/code.c"], limit=LIMIT_S)
     listing = test.run(["aarch64-linux-gnu-objdump", "--disassemble=combine_128", program]).text

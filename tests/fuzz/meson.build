@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-# libFuzzer targets (meson setup -Dfuzz=true with CC=clang): fuzz-NAME, from NAME.c; tests/fuzz/run.py
+# libFuzzer targets (meson setup -Dfuzz=true with CC=clang-22): fuzz-NAME, from NAME.c; tests/fuzz/run.py
 # runs one on its corpus/NAME. In other builds the same targets only replay their corpus.
 if get_option('fuzz')
     fuzz_main = declare_dependency(link_args: '-fsanitize=fuzzer')

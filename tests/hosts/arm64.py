@@ -24,7 +24,7 @@ PROGRAMS = "src/daemon/glusterfs", "src/mgmt/glusterd", "src/cli/gluster"
 GUEST = "10.0.2.15"     # on QEMU's user network
 LIMIT_S = 1500
 CROSS_FILE = f"""[binaries]
-c = 'aarch64-linux-gnu-gcc'
+c = ['clang-22', '--target=aarch64-linux-gnu']
 ar = 'aarch64-linux-gnu-ar'
 pkgconfig = 'pkg-config'
 [built-in options]

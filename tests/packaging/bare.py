@@ -19,6 +19,9 @@ RELEASE = "bookworm"
 FETCHED = "/var/cache/apt/archives"         # packages that this host has need not be fetched again
 DEMO_S_MAX = 180
 FUSE = os.makedev(10, 229)
+INSTALL_COMPILER = """echo deb http://deb.debian.org/debian-security {}-security main >>/etc/apt/sources.list
+apt-get update -q
+DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends clang-22"""
 
 
 def keep_network():
@@ -52,9 +55,13 @@ class System:
         self.mount("-t", "sysfs", "sysfs", self.root + "/sys")
         os.mknod(self.root + "/dev/fuse", stat.S_IFCHR | 0o600, FUSE)
 
+    def install_compiler(self, release=RELEASE):
+        """Debian's own GCC is too old."""
+        self.run(["sh", "-ec", INSTALL_COMPILER.format(release)], 900, self.outside)
+
     def run(self, argv, limit, outside=()):
         return self.test.run([*outside, "env", "-i", "LC_ALL=C", "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
-                              "chroot", self.root, *argv], limit).text
+                              "CC=clang-22", "chroot", self.root, *argv], limit).text
 
     def make(self, target, limit, outside=()):
         return self.run(["make", "-C", "/mortar", target], limit, outside)
@@ -78,6 +85,7 @@ def story(test):
     system = System(test)
     with test.step("a bare system", limit=1000):
         system.install()
+        system.install_compiler()
         test.run(["rsync", "-a", "--exclude=/build*", "--exclude=/.git", ROOT + "/",
                   system.root + "/mortar/"])
     with test.step("make deps-demo deps-deb", limit=1500):

@@ -465,7 +465,7 @@ CASE(symlink_refuses_an_existing_name)
 
 CASE(readlink_cuts_at_the_size_of_the_buffer)
 {
-    char got[10] = "..........";
+    char got[10] __attribute__((nonstring)) = "..........";
 
     OK(symlink("0123456789", "s"));
     EQ(readlink("s", got, 4), 4);

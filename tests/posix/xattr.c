@@ -122,7 +122,7 @@ CASE(xattr_size_is_told_for_a_buffer_of_none)
 
 CASE(xattr_that_does_not_fit_the_buffer_is_erange)
 {
-    char buf[8] = "........";
+    char buf[8] __attribute__((nonstring)) = "........";
 
     make_file("f", 0644);
     OK(setxattr("f", "user.key", "value", 5, 0));

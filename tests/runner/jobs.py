@@ -24,7 +24,8 @@ BUILDS = {
               "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1", **QUICK_LINKER}),
     "tsan": ([*INSTRUMENTED, "-Db_sanitize=thread", "-Doptimization=g"],
              {"TSAN_OPTIONS": "halt_on_error=1:abort_on_error=1:history_size=4"}),
-    "fuzz": ([*INSTRUMENTED, "-Db_sanitize=address,undefined", "-Dfuzz=true"], {"CC": "clang"}),
+    "fuzz": ([*INSTRUMENTED, "-Db_sanitize=address,undefined", "-Dfuzz=true"],
+             {"CC": "clang-22"}),
 }
 
 

@@ -16,6 +16,7 @@ import passed
 import style
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
+TIDY, GCC_ONLY = "clang-tidy-22", "-fzero-init-padding-bits=all"
 YAML_RULES = "{extends: default, rules: {line-length: {max: 100}, document-start: disable}}"
 # The CSI driver's types include those that protoc generates.
 CSI = "integrations/kubernetes"
@@ -62,15 +63,15 @@ def compile_commands(build):
 def tidy_changed(build, sources, headers, configs):
     """A source is checked again when its flags, or a header that it includes, have changed."""
     commands, is_clean = compile_commands(build), True
-    cache = passed.Passed(build + "/passed/clang-tidy", programs=["clang-tidy"])
+    cache = passed.Passed(build + "/passed/clang-tidy", programs=[TIDY])
     for source in sources:
         own = commands.get(source, [])
         folders = {os.path.relpath(os.path.join(build, word[2:])) for command in own
                    for word in shlex.split(command) if word.startswith("-I")}
         inputs = passed.with_includes(source, sorted(folders | {"src"}))
         shown = "|".join(re.escape(path) + "$" for path in inputs if path in headers) or "^$"
-        argv = ["clang-tidy", "--quiet", "-p", build, "--extra-arg=-w", "--header-filter=" + shown,
-                source]
+        argv = [TIDY, "--quiet", "-p", build, "--extra-arg=-w", "--removed-arg=" + GCC_ONLY,
+                "--header-filter=" + shown, source]
         if (key := cache.key(inputs + configs, argv, own)) in cache:
             continue
         if passes(argv):

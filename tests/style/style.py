@@ -309,7 +309,7 @@ def pragma_once(tree):
 
 
 def headers_alone(tree):
-    flags = ["-std=gnu17", "-D_GNU_SOURCE", "-D_FILE_OFFSET_BITS=64", "-Wall", "-Wextra",
+    flags = ["-std=gnu23", "-D_GNU_SOURCE", "-D_FILE_OFFSET_BITS=64", "-Wall", "-Wextra",
              "-Wshadow", "-Wvla", "-Werror", "-fsyntax-only", "-x", "c",
              "-I" + os.path.join(tree.root, "src"), "-isystem", "/usr/include/tirpc"]
     flags += ["-I" + folder for folder in tree.include]

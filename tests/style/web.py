@@ -8,6 +8,7 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 WEB = HERE.parent.parent / "src" / "mgmt" / "features" / "console" / "web"
+OLDEST_NODE = 26
 TAG = "SPDX-License-Identifier: LGPL-2.1-or-later"
 # What turns a string into markup or code, and what needs the internet.
 FORBIDDEN = re.compile(r"(inner|outer|Adjacent)HTML|document\.write|\beval\(|new Function|"
@@ -24,6 +25,12 @@ def run(*argv):
     return [done.stdout or f"{argv[0]} failed"] if done.returncode else []
 
 
+def node_problems():
+    version = subprocess.check_output(["node", "--version"], text=True).strip()
+    is_old = int(version[1:].split(".")[0]) < OLDEST_NODE
+    return [f"the linters need Node.js {OLDEST_NODE}, not {version}"] if is_old else []
+
+
 def text_problems():
     embedded = (WEB.parent / "meson.build").read_text()
     for name in names("*.js", "*.html", "*.css", "*.svg"):
@@ -37,7 +44,8 @@ def text_problems():
 
 
 def main():
-    results = [run("tsc", "--project", "."),
+    results = [node_problems(),
+               run("tsc", "--project", "."),
                run("clang-format", "--dry-run", "--Werror", *names("*.js", "*.ts")),
                run("tidy", "-quiet", "-errors", *names("*.html")),
                run("xmllint", "--noout", *names("*.svg")),

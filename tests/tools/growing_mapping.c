@@ -5,7 +5,6 @@
  *     growing-mapping write|large|append|truncate WRITER'S_PATH READER'S_PATH STEPS */
 #include <err.h>
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>

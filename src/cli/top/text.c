@@ -2,7 +2,6 @@
 #include "cli/top/text.h"
 
 #include <langinfo.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <wchar.h>

@@ -160,8 +160,8 @@ static int service_check(struct service *service, struct handover *state)
 
 /* Its connections stay open meanwhile, because bricks keep a closed one's locks only briefly. It
  * must not clean up: that would close the files and release the locks. */
-static _Noreturn void leave(struct service *service, const struct successor *next,
-                            struct handover *state)
+[[noreturn]] static void leave(struct service *service, const struct successor *next,
+                               struct handover *state)
 {
     log_info("fuse", 0, "handing %s over to process %d", service->args->mount_point, next->pid);
     fuse_handover_leave(service->fuse, state);

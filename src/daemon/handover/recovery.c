@@ -51,7 +51,7 @@ void recovery_detach(void)
         pthread_detach(thread);
 }
 
-static _Noreturn void give_up(const struct service *service, const char *why)
+[[noreturn]] static void give_up(const struct service *service, const char *why)
 {
     log_error("fuse", 0, "cannot recover %s, so the mount ends: %s", service->args->mount_point,
               why);

@@ -58,6 +58,5 @@ void handover_add_descriptor(struct handover *state, int fd) nowait;
 
 /* An integer or a boolean, which may be atomic. Saving does not write to it. */
 #define HANDOVER(state, field)                                                                     \
-    ((state)->is_loading                                                                           \
-         ? (void)((field) = (__typeof__((void)0, (field)))handover_number(state, 0))               \
-         : (void)handover_number(state, (uint64_t)(field)))
+    ((state)->is_loading ? (void)((field) = (typeof((void)0, (field)))handover_number(state, 0))   \
+                         : (void)handover_number(state, (uint64_t)(field)))

@@ -2,7 +2,5 @@
 /* Bugs that the simulation must find. Each disables one safeguard. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Returns false if there is no bug of that name. */
 bool plant_bug(const char *name);

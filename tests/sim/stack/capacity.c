@@ -70,7 +70,7 @@ bool capacity_was_tight(unsigned host)
     return env_now_ns() < tight_until_ns[host];
 }
 
-#define WRAP(name) __typeof__(name) __wrap_##name, __real_##name
+#define WRAP(name) typeof(name) __wrap_##name, __real_##name
 
 WRAP(env_fstatvfs);
 int __wrap_env_fstatvfs(int fd, struct statvfs *ret_statvfs)

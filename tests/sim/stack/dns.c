@@ -3,7 +3,7 @@
 
 #include "servers.h"
 
-__typeof__(env_resolve) __real_env_resolve;
+typeof(env_resolve) __real_env_resolve;
 
 bool dns_is_used;
 

@@ -2,8 +2,6 @@
 /* The name service. As core/env_names.c does, a host keeps the addresses that it has looked up. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Set before run_begin. Otherwise the pool knows its servers by their addresses. */
 extern bool dns_is_used;
 

@@ -8,7 +8,6 @@
  * it began. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef uint64_t value_set;

@@ -6,8 +6,8 @@
 #include "life_cycle.h"
 #include "servers.h"
 
-__typeof__(env_fstat) __real_env_fstat;
-__typeof__(env_fstatat) __real_env_fstatat;
+typeof(env_fstat) __real_env_fstat;
+typeof(env_fstatat) __real_env_fstatat;
 
 static bool is_brick_root(ino_t ino)
 {

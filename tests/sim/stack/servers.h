@@ -12,7 +12,7 @@ struct glusterd;
 #define NEIGHBOUR "w" /* a second volume, which applications do not use */
 
 /* Declares what the linker puts in the place of a function of glusterd's lower layers. */
-#define REPLACE(name) __typeof__(name) __wrap_##name
+#define REPLACE(name) typeof(name) __wrap_##name
 
 /* The committed configuration. */
 extern struct config *pool_config;

@@ -9,7 +9,7 @@
 #include "hosts.h"
 #include "xlators/cluster/disperse/disperse.h"
 
-__typeof__(fop_call) __wrap_fop_call, __real_fop_call;
+typeof(fop_call) __wrap_fop_call, __real_fop_call;
 
 unsigned served[FOP_COUNT];
 void (*before_serving)(const struct call *call, enum fop op, const void *args);

@@ -2,8 +2,6 @@
 /* Random administration: every command that changes a volume's bricks, issued at any time. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Starts an administrator who does that many jobs in the background. */
 void upkeep_start(unsigned jobs);
 bool upkeep_is_over(void);

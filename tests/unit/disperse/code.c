@@ -157,7 +157,7 @@ static void print_speed(const struct code_kernel *kernel, unsigned count, unsign
         BYTES = 512 * 1024,
         ROUNDS = 1000
     };
-    static _Alignas(64) uint8_t whole[BYTES], parts[BRICKS_MAX][BYTES / 2 + 4096];
+    static alignas(64) uint8_t whole[BYTES], parts[BRICKS_MAX][BYTES / 2 + 4096];
     const size_t stripes = BYTES / CHUNK_BYTES / count;
     const uint32_t all = (1u << bricks) - 1;
     struct code_inverse inverse;

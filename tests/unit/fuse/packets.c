@@ -990,7 +990,7 @@ static void xattr_values_are_bytes_in_both_forms_of_the_request(void)
 {
     struct {
         struct fuse_setxattr_in in;
-        char text[10];
+        char text[10] __attribute__((nonstring));
     } packet = { .in = { .size = 3, .flags = 1 }, .text = "user.x\0a\0b" };
     char old[8 + 10], out[8];
 

@@ -118,7 +118,7 @@ static void rows_split_and_join_as_bytes_do(void **state)
         }
         for (unsigned owner = 0; owner < OWNERS; owner++)
             for (unsigned at = 0; at < BYTES; at++) {
-                const __typeof__(model[0][0]) *byte = &model[owner][at];
+                const typeof(model[0][0]) *byte = &model[owner][at];
                 assert_int_equal(type_at(&rows, owner, at), byte->type);
                 runs += byte->type != RANGE_UNLOCK &&
                         (at == 0 || byte[-1].type != byte->type || byte[-1].fd != byte->fd);

@@ -16,7 +16,7 @@ enum {
     USER = 1024
 };
 
-__typeof__(env_resolve_listed) __wrap_env_resolve_listed;
+typeof(env_resolve_listed) __wrap_env_resolve_listed;
 
 int __wrap_env_resolve_listed(const char *host, struct env_address *ret_addresses, int max)
 {

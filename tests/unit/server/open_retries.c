@@ -12,7 +12,7 @@ static struct client remover = { .session = "session" };
 static struct inode dir;
 
 /* Stands in for the brick: the reply holds the result. */
-__typeof__(stage_next) __wrap_stage_next;
+typeof(stage_next) __wrap_stage_next;
 int __wrap_stage_next(enum stage from, struct session *session, struct call *call, enum fop op,
                       const void *args, void *reply)
 {

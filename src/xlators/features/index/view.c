@@ -152,7 +152,7 @@ static bool listing_add(struct listing *listing, const struct dirent64 *entry)
 static void listing_work(void *arg)
 {
     struct listing *listing = arg;
-    _Alignas(struct dirent64) char dents[DENTS_BYTES];
+    alignas(struct dirent64) char dents[DENTS_BYTES];
     AUTO_FD dir = view_open(&listing->view);
     int64_t bytes = dir < 0 ? dir : env_lseek(dir, (int64_t)listing->in->offset, SEEK_SET);
 

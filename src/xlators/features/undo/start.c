@@ -22,7 +22,7 @@ enum {
 struct opening {
     struct undo *undo;
     bool is_new; /* the directory */
-    _Alignas(struct dirent64) char dents[DENTS_BYTES];
+    alignas(struct dirent64) char dents[DENTS_BYTES];
     ssize_t ret;
 };
 

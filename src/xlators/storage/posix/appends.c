@@ -54,7 +54,7 @@ struct header {
 static_assert(sizeof(struct record) == 64 && sizeof(struct header) == 64, "one slot each");
 
 static const char journal[] = APPENDS_FILE;
-static const char magic[16] = "mortar appends 1"; /* without a NUL */
+static const char magic[16] __attribute__((nonstring)) = "mortar appends 1";
 
 struct appends {
     int lock_fd;            /* the journal, locked by whoever serves the brick; -1 */

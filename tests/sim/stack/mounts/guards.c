@@ -13,7 +13,7 @@ static bool is_without(const char *name)
 }
 
 #define GUARD(name, parameters, arguments)                                                         \
-    __typeof__(name) __real_##name, __wrap_##name;                                                 \
+    typeof(name) __real_##name, __wrap_##name;                                                     \
     void __wrap_##name parameters                                                                  \
     {                                                                                              \
         if (!is_without(#name))                                                                    \
@@ -47,8 +47,8 @@ GUARD(watch_raise_size,
       (fuse, call, handle, size))
 /* clang-format on */
 
-__typeof__(size_outdates_read) __real_size_outdates_read, __wrap_size_outdates_read;
-__typeof__(pages_lock_end) __real_pages_lock_end, __wrap_pages_lock_end;
+typeof(size_outdates_read) __real_size_outdates_read, __wrap_size_outdates_read;
+typeof(pages_lock_end) __real_pages_lock_end, __wrap_pages_lock_end;
 
 bool __wrap_size_outdates_read(const struct kernel_size *size, uint64_t end, uint64_t given_before)
 {

@@ -17,7 +17,7 @@
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/recovery/recovery.h"
 
-#define ORIGINAL(name) __typeof__(name) __real_##name, __wrap_##name
+#define ORIGINAL(name) typeof(name) __real_##name, __wrap_##name
 
 ORIGINAL(env_openat);
 ORIGINAL(env_open_files_each);

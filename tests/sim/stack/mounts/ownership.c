@@ -10,11 +10,11 @@
 /* Its statics must end with each process. */
 #include "xlators/mount/fuse/host/ledger.c" /* NOLINT(bugprone-suspicious-include) */
 
-__typeof__(guard_start) __wrap_guard_start;
-__typeof__(ledger_add) __wrap_ledger_add;
-__typeof__(owner_claim) __wrap_owner_claim;
-__typeof__(owner_descriptor) __wrap_owner_descriptor;
-__typeof__(owner_open) __wrap_owner_open;
+typeof(guard_start) __wrap_guard_start;
+typeof(ledger_add) __wrap_ledger_add;
+typeof(owner_claim) __wrap_owner_claim;
+typeof(owner_descriptor) __wrap_owner_descriptor;
+typeof(owner_open) __wrap_owner_open;
 
 enum {
     OWNER_FD = INT_MAX /* it is only passed on */

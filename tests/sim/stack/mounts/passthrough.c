@@ -12,7 +12,7 @@
 #include "xlators/protocol/client/cache/leased_io.h"
 #include "xlators/protocol/server/session.h"
 
-#define ORIGINAL(name) __typeof__(name) __real_##name, __wrap_##name
+#define ORIGINAL(name) typeof(name) __real_##name, __wrap_##name
 
 extern ORIGINAL(client_lease_ops);
 ORIGINAL(fence_announce);

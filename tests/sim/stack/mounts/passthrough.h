@@ -4,8 +4,6 @@
  * lease table, the sessions and features/locks are the real ones. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Set it before machines_begin. */
 extern bool passthrough_is_enabled;
 

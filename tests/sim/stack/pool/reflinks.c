@@ -12,8 +12,8 @@ enum {
 };
 
 slot_fn __real_slot_probe, __wrap_slot_probe;
-__typeof__(env_clone_range) __wrap_env_clone_range;
-__typeof__(env_clone_file) __wrap_env_clone_file;
+typeof(env_clone_range) __wrap_env_clone_range;
+typeof(env_clone_file) __wrap_env_clone_file;
 
 bool disks_can_clone;
 

@@ -2,7 +2,5 @@
 /* Disks that can clone files, as schedules and recovery points demand. The clones are copies. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Set before run_begin. */
 extern bool disks_can_clone;

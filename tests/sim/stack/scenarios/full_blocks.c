@@ -100,7 +100,7 @@ static void scatter_main(void *unused)
 
 static void scatter_write(unsigned count, uint64_t size)
 {
-    scatter = (__typeof__(scatter)){ count, 0, WRITERS, size / (count + 1) / PAGE * PAGE };
+    scatter = (typeof(scatter)){ count, 0, WRITERS, size / (count + 1) / PAGE * PAGE };
     for (unsigned i = 0; i < WRITERS; i++)
         run_later(0, scatter_main, NULL);
     while (scatter.running > 0)

@@ -13,7 +13,7 @@
 #include "rpc/json_fields.h"
 #include "sites.h"
 
-#define WRAP(name) __typeof__(name) __wrap_##name, __real_##name
+#define WRAP(name) typeof(name) __wrap_##name, __real_##name
 
 enum {
     FIRST_PORT = 2222,

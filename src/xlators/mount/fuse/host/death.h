@@ -2,8 +2,6 @@
 /* The death of a mount's process: making it rarer, and clearing what it leaves. These block. */
 #pragma once
 
-#include <stdbool.h>
-
 #define DEAD_MOUNT_VERB "--is-dead-mount" /* for mount.glusterfs: the exit status says it */
 
 /* Has the OOM killer prefer other processes, unless this one has inherited a score. */

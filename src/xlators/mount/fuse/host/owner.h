@@ -6,7 +6,6 @@
  * (end the mount). Releases share it, so it never changes. */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "core/auto.h"

@@ -8,7 +8,6 @@
  *     kind = copies_get(&pages->copies, index, before, &fingerprint); */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/queue.h>
 

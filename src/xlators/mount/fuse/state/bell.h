@@ -3,7 +3,6 @@
  * `talking` comes before that mutex. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "core/sync.h"

@@ -68,7 +68,7 @@ struct cache_item {
     struct cache_node *node;
     uint64_t index;
     uint32_t bytes;
-    _Alignas(uint64_t) uint8_t data[];
+    alignas(uint64_t) uint8_t data[];
 };
 
 struct cache_name {

@@ -46,7 +46,7 @@ int placement_join(struct session *session)
         return -ENOMEM;
     server->glusterfs_sessions++;
     HOLD(&server->kept.mutex);
-    __auto_type known = &server->placement.clients[id % PLACEMENT_CLIENTS];
+    auto known = &server->placement.clients[id % PLACEMENT_CLIENTS];
     if (known->id != id) {
         known->id = id;
         known->first_ns = client_is_first_connection(session->client) ? env_now_ns() : 0;

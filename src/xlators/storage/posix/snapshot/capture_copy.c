@@ -705,7 +705,7 @@ static int directory_begin(struct walk *walk)
 /* One buffer of entries. A directory can be gone only after all its names were recorded. */
 static int directory_step(struct walk *walk)
 {
-    _Alignas(struct dirent64) char dents[DENTS_BYTES];
+    alignas(struct dirent64) char dents[DENTS_BYTES];
     int ret = walk->target < 0 ? directory_begin(walk) : 0;
 
     if (ret < 0)
