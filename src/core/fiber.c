@@ -52,7 +52,8 @@ _Noreturn void fiber_misuse(const struct fiber *fiber, const char *what, const c
 
 /* --- switching -------------------------------------------------------------------------------- */
 
-static void leave_loop(struct lane *lane, struct fiber *fiber)
+/* Inlined, like leave_fiber, or TSan would take the return from the other side's call stack. */
+[[gnu::always_inline]] static inline void leave_loop(struct lane *lane, struct fiber *fiber)
 {
     (void)lane, (void)fiber;
 #if CORE_ASAN
@@ -87,7 +88,8 @@ static void arrive_on_fiber(struct lane *lane, struct fiber *fiber)
 }
 
 /* ends: the fiber does not come back. */
-static void leave_fiber(struct lane *lane, struct fiber *fiber, bool ends)
+[[gnu::always_inline]] static inline void leave_fiber(struct lane *lane, struct fiber *fiber,
+                                                      bool ends)
 {
     (void)lane, (void)fiber, (void)ends;
 #if CORE_ASAN
