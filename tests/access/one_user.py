@@ -62,6 +62,7 @@ class Office:
 def holders_are_listed(office):
     test, pid = office.test, os.getpid()
     os.mkdir(office.dir + "/d", 0o777)
+    os.mkdir(office.dir + "/d/bud")
     with contextlib.ExitStack() as stack:
         with acting_as(ANN):
             locked = stack.enter_context(open(office.dir + "/d/budget", "w+b"))
