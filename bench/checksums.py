@@ -3,8 +3,9 @@
 """What checksums cost: replica 3 with them, divided by the same volume after `bitrot disable`.
 
 Each brick has its own XFS disk, in memory or on the model of a hard disk, and the mounts are on a
-server. The two volumes take turns. CPU time is that of the mount and the bricks. It and the disks'
-work include what follows a load: checksums are synced after 2 s here, in place of 120."""
+server. The two volumes take turns. CPU time is that of the mount and the bricks. In memory,
+checksums are synced after 2 s in place of 120, so that CPU time and the disks' work include that.
+On hard disks, such a sync would fall into every load, so they keep the default."""
 import argparse
 import contextlib
 import dataclasses
@@ -25,6 +26,7 @@ import harness  # isort: skip
 
 LIMIT_S, SIGNING_S, AFTERMATH_S = 3600, 2, 7
 IMAGE_MIB, COLD_IMAGE_MIB = 256, 2048
+COLD = "checksums not in memory"
 COLUMNS = "Time", "CPU", "Disk requests", "Flushes"
 
 
@@ -57,19 +59,13 @@ class Side:
         for path in (path for disk in self.disks
                      for path in glob.glob(disk + "/*/.glusterfs/mortar/bitrot.*/*/*.4k")):
             with open(path, "rb") as file:
+                os.fsync(file)
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 def scattered(kind: str, count: int, depth: int) -> Callable[[Side], None]:
     return lambda side: side.fio(f"--rw={kind}", "--bs=4k", f"--iodepth={depth}",
                                  f"--number_ios={count}", "--fdatasync=32")
-
-
-def cold(load: Callable[[Side], None]) -> Callable[[Side], None]:
-    def run(side: Side) -> None:
-        side.forget_tables()
-        load(side)
-    return run
 
 
 Loads = dict[str, Callable[[Side], None]]
@@ -86,23 +82,28 @@ FILE_LOADS: Loads = {
 }
 HARD_DISK_LOADS: Loads = {
     "a guest reads 4 KiB": scattered("randread", 100, 1),
-    "the same, checksums not in memory": cold(scattered("randread", 100, 1)),
     "a guest writes 4 KiB": scattered("randwrite", 100, 1),
-    "the same, checksums not in memory ": cold(scattered("randwrite", 100, 1)),
+    "it reads, " + COLD: scattered("randread", 100, 1),
+    "it writes, " + COLD: scattered("randwrite", 100, 1),
 }
 
 
 def side_of(pool: Any, name: str, disks: list[str], options: dict[str, str]) -> Side:
     volume = pool.create(name, "replica 3", options, [
         cluster.Brick(server, f"{disk}/{name}") for server, disk in zip(pool.servers, disks)])
-    pool[0].gluster("volume", "bitrot", name,
-                    *(["signing-time", str(SIGNING_S)] if name.endswith("on") else ["disable"]))
+    if name.endswith("off"):
+        pool[0].gluster("volume", "bitrot", name, "disable")
+    elif not pool.test.args.hard_disks:
+        pool[0].gluster("volume", "bitrot", name, "signing-time", str(SIGNING_S))
     mount = pool.mount(name, on=pool[0])
     pids = [pid for brick in volume.bricks for pid in brick.server.pids(brick.dir)]
     return Side(pool.test, mount.dir, [mount.pid, *pids], disks)
 
 
-def measure(sides: list[Side], load: Callable[[Side], None], turn: int) -> list[list[float]]:
+def measure(sides: list[Side], load: Callable[[Side], None], turn: int,
+            is_cold: bool) -> list[list[float]]:
+    for side in sides if is_cold else []:
+        side.forget_tables()
     before = [side.counters() for side in sides]
     seconds = {n: slow_disks.seconds_of(load, sides[n]) for n in (turn % 2, 1 - turn % 2)}
     time.sleep(AFTERMATH_S)
@@ -115,10 +116,10 @@ def compare(test: Any, sides: list[Side], loads: Loads) -> None:
         if not re.search(test.args.only, row):
             continue
         time.sleep(AFTERMATH_S)
-        rounds = [measure(sides, load, turn) for turn in range(test.args.rounds)]
+        rounds = [measure(sides, load, turn, COLD in row) for turn in range(test.args.rounds)]
         cells = (statistics.median(on[n] / off[n] if off[n] else float("nan") for on, off in rounds)
                  for n in range(len(COLUMNS)))
-        print(f"| {row.strip()} | " + " | ".join(f"{cell:.2f}" for cell in cells) + " |",
+        print(f"| {row} | " + " | ".join(f"{cell:.2f}" for cell in cells) + " |",
               flush=True)
         if test.args.counts:
             print(*(" ".join(f"{value:.4g}" for value in side) for one in rounds for side in one),
@@ -143,8 +144,8 @@ def story(test: Any) -> None:
                  for state in states}
         for server in pool.servers:
             stack.callback(server.kill)
-        images = [side_of(pool, "images-" + state, disks[state], slow_disks.virt_options())
-                  for state in states]
+        virt = slow_disks.virt_options() | {"features.shard-block-size": "64GB"}
+        images = [side_of(pool, "images-" + state, disks[state], virt) for state in states]
         for side in images:
             side.fio("--rw=write", "--bs=4m", f"--size={COLD_IMAGE_MIB if is_hard else IMAGE_MIB}m")
             stack.enter_context(open(side.root + "/image", "r+b"))      # as a guest keeps it
