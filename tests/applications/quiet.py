@@ -39,7 +39,9 @@ class Observer:
         self.thread.start()
 
     def health(self):
-        return json.loads(self.pool[0].try_gluster("health", "--json").text)
+        result = self.pool[0].try_gluster("health", "--json")
+        assert result.text.startswith("{"), (result.status, result.text)
+        return json.loads(result.text)
 
     def watch_health(self):
         """A late reply says how busy the machine is, so it counts only in a timed run."""
