@@ -27,7 +27,7 @@ add_project_arguments(cc.get_supported_arguments(
     '-fno-semantic-interposition', # nobody replaces our functions: they may be inlined
     '-fstack-clash-protection', # so that a fiber's overflow meets its guard pages
 ), language: 'c')
-if cc.get_id() == 'clang' # only GCC's warnings are kept at none
+if cc.get_id() == 'clang' # only GCC's warnings stop a build
     add_project_arguments('-Wno-error', language: 'c')
 endif
 if get_option('optimization') == '0'

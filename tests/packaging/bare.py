@@ -19,7 +19,8 @@ RELEASE = "bookworm"
 FETCHED = "/var/cache/apt/archives"         # packages that this host has need not be fetched again
 DEMO_S_MAX = 180
 FUSE = os.makedev(10, 229)
-INSTALL_COMPILER = """echo deb http://deb.debian.org/debian-security {}-security main >>/etc/apt/sources.list
+INSTALL_COMPILER = """read -r _ mirror release _ </etc/apt/sources.list
+echo "deb $mirror-security $release-security main" >>/etc/apt/sources.list
 apt-get update -q
 DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends clang-22"""
 
@@ -55,9 +56,9 @@ class System:
         self.mount("-t", "sysfs", "sysfs", self.root + "/sys")
         os.mknod(self.root + "/dev/fuse", stat.S_IFCHR | 0o600, FUSE)
 
-    def install_compiler(self, release=RELEASE):
+    def install_compiler(self):
         """Debian's own GCC is too old."""
-        self.run(["sh", "-ec", INSTALL_COMPILER.format(release)], 900, self.outside)
+        self.run(["sh", "-ec", INSTALL_COMPILER], 900, self.outside)
 
     def run(self, argv, limit, outside=()):
         return self.test.run([*outside, "env", "-i", "LC_ALL=C", "PATH=/usr/sbin:/usr/bin:/sbin:/bin",

@@ -57,7 +57,7 @@ def story(test):
     system = bare.System(test)
     with test.step("a bare system", limit=LIMIT_S):
         system.install("trixie")
-        system.install_compiler("trixie")
+        system.install_compiler()
         test.run(["rsync", "-a", "--exclude=/build*", "--exclude=/.git", bare.ROOT + "/",
                   system.root + "/mortar/"])
         shell("make deps-deb", system.outside)
