@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "core/sync.h"
+#include "fop/migration.h"
 
 enum { CLIENTS = 8, ROUNDS = 150, NAMES = 5, DIRS = 3 };
 
@@ -156,8 +157,58 @@ static void every_hand_on_the_same_names(void)
     brick_remove(&play.brick);
 }
 
+struct naming {
+    struct brick *brick;
+    gfid_t gfid;
+    mode_t mode;
+    _Atomic unsigned serial;
+};
+
+static void name_by_gfid(void *arg)
+{
+    struct naming *naming = arg;
+    AUTO(dict) xdata = dict_new();
+    char name[16];
+    const struct mknod_args in = {
+        .parent = naming->brick->root, .mode = naming->mode, .name = name, .xdata = xdata
+    };
+    struct mknod_reply out = {};
+
+    snprintf(name, sizeof(name), "n%u", naming->serial++);
+    check_equal(dict_set_gfid(xdata, "gfid-req", &naming->gfid), 0);
+    check_equal(dict_set_str(xdata, DHT_INTERNAL_KEY, "yes"), 0);
+    check_equal(fop_mknod(&naming->brick->xl, &naming->brick->call, &in, &out), 0);
+    mknod_reply_fini(&out);
+}
+
+/* As when two clients link one file, and each name needs a linkto file. */
+static void one_gfid_gets_several_first_names_at_once(void)
+{
+    BRICK(brick);
+    struct naming naming = { .brick = &brick };
+
+    for (int round = 0; round < ROUNDS; round++) {
+        struct fgroup group;
+        struct iatt stat;
+
+        gfid_generate(&naming.gfid);
+        naming.mode = (round % 2 ? S_IFREG : S_IFIFO) | 0600;
+        fgroup_init(&group, 0);
+        for (unsigned i = 0; i < CLIENTS; i++)
+            check_equal(fgroup_start(&group, "client", name_by_gfid, &naming), 0);
+        fgroup_wait(&group, NULL, NULL);
+        fgroup_fini(&group);
+        check_equal(do_lookup_gfid(&brick, &naming.gfid, &stat), 0);
+        check_equal(stat.nlink, CLIENTS);
+    }
+    brick_end(&brick);
+}
+
 int main(void)
 {
-    static const struct fiber_case cases[] = { FIBER_CASE(every_hand_on_the_same_names, ALL) };
+    static const struct fiber_case cases[] = {
+        FIBER_CASE(every_hand_on_the_same_names, ALL),
+        FIBER_CASE(one_gfid_gets_several_first_names_at_once, ALL),
+    };
     return on_backends(cases, ARRAY_SIZE(cases));
 }

@@ -793,7 +793,7 @@ static int mknod_work(struct posix *posix, struct call *call, const struct mknod
     birth.mode = file_mode(&birth, in->mode, in->umask);
     if ((birth.mode & S_IFMT) == 0)
         birth.mode |= S_IFREG;
-    STRIPES_HELD held = names_lock(posix, &in->parent->gfid, in->name);
+    STRIPES_HELD held = names_lock_for(posix, &in->parent->gfid, in->name, &birth.gfid);
     ret = name_is_taken(&birth);
     if (ret == 0 && posix_is_internal(in->xdata))
         ret = link_existing(&birth, &is_existing);

@@ -115,6 +115,15 @@ struct stripes names_lock(struct posix *posix, const gfid_t *parent, const char 
     return held;
 }
 
+struct stripes names_lock_for(struct posix *posix, const gfid_t *parent, const char *name,
+                              const gfid_t *gfid)
+{
+    struct stripes held = lock_both(posix->name_lock, stripe_of(parent, name),
+                                    stripe_of(gfid, NULL));
+    changed_name_note(posix, parent, name);
+    return held;
+}
+
 struct stripes names_lock2(struct posix *posix, const gfid_t *parent1, const char *name1,
                            const gfid_t *parent2, const char *name2)
 {

@@ -232,6 +232,9 @@ struct stripes {
     pthread_mutex_t *mutex[2];
 };
 struct stripes names_lock(struct posix *posix, const gfid_t *parent, const char *name);
+/* Also excludes those that give the same gfid another name in this way. */
+struct stripes names_lock_for(struct posix *posix, const gfid_t *parent, const char *name,
+                              const gfid_t *gfid);
 struct stripes names_lock2(struct posix *posix, const gfid_t *parent1, const char *name1,
                            const gfid_t *parent2, const char *name2);
 struct stripes inodes_lock(struct posix *posix, const gfid_t *one, const gfid_t *two /* or NULL */);
