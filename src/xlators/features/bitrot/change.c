@@ -364,8 +364,8 @@ static int change_enter(struct change *change)
     struct file *file = &change->file;
     const struct watched *known = slot_get(&file->inode->slots, file->bitrot->xl);
 
-    if (!known || !known->is_loaded || change->appends || change->kind == CHANGE_TRUNCATE) {
-        change->scope = SCOPE_FILE; /* the last two must not build on a wrong size */
+    if (!known || !known->is_loaded || (change->kind == CHANGE_TRUNCATE && !is_emptying(change))) {
+        change->scope = SCOPE_FILE; /* a cut must not build on a wrong size */
         return file_work(file, change_ready, change);
     }
     for (;;) {
@@ -622,7 +622,7 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
 
     if (change.extent.start >= change.extent.end || change.extent.start > INT64_MAX)
         return fop_call(first_child(bitrot->xl), call, op, args, reply);
-    if (change.kind != CHANGE_WRITE && change.kind != CHANGE_ZERO)
+    if (change.appends || (change.kind != CHANGE_WRITE && change.kind != CHANGE_ZERO))
         change.scope = SCOPE_FILE;
     if (change.kind != CHANGE_TRUNCATE) /* only a truncation has no end */
         change.extent.end = MIN(change.extent.end, UINT64_MAX - SPAN_BYTES);
