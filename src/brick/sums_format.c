@@ -2,6 +2,7 @@
 #include "brick/sums_format.h"
 
 #include "core/env_fs.h"
+#include "core/env_fs_sums.h"
 
 enum anchor_kind {
     ANCHOR_INLINE = OLD_TABLE + 1,
@@ -114,7 +115,7 @@ int sums_read(const struct sums_anchor *anchor, int table, uint64_t first, size_
             ret_sums[i] = anchor->sums[first + i];
         return 0;
     }
-    ssize_t bytes = env_preadv(table, &iov, 1, offset);
+    ssize_t bytes = env_read_table(table, &iov, offset);
     if (bytes > 0 && (size_t)bytes < iov.iov_len)
         bytes = env_readv_rest(table, &iov, 1, offset, (size_t)bytes, 0);
     for (size_t i = 0; i < count; i++)

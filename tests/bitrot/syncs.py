@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""The first change to a file that has been idle waits for no sync of the checksums."""
+"""Checksums add no wait: for a sync when a file has been idle, for the journal, or for seeks."""
+import glob
 import os
 import re
 
@@ -9,6 +10,7 @@ from rot import BLOCK, PAGE, append, write
 
 import clinic as clinics
 import harness
+import power
 
 
 def rewrite(path):
@@ -93,8 +95,32 @@ def a_syncfs_does_not_sync_each_file_again(test, clinic):
     volume.delete()
 
 
+def tables_on_xfs_keep_their_times_and_are_read_ahead(test, clinic):
+    disk = power.Disk(clinic.here, 320)
+    volume = rot.Volume(clinic, "x", "distribute 1", bricks=[disk.brick("x")]).enable()
+    image, mib = volume.root + "/image", 1 << 20
+    write(image, b"x" * 160 * mib)
+    volume.await_signed()
+    table, = glob.glob(disk.dir + "/x/.glusterfs/mortar/bitrot.*/*/*.4k")
+    before, sums = os.stat(table).st_mtime_ns, rot.read(table)
+    write(image, b"y" * PAGE, 100 * mib)
+    test.check(rot.read(table) != sums, "the table has changed")
+    test.equal(os.stat(table).st_mtime_ns, before, "its mtime")
+    volume.await_signed()
+    with open(table, "rb") as file:
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def cached_kib():
+        return int(test.run(["fincore", "-bno", "RES", table]).text) >> 10
+
+    test.equal(cached_kib(), 0, "KiB of the table in memory")
+    test.equal(rot.read(image, 32 * mib, PAGE), b"x" * PAGE, "a block")
+    volume.await_true(lambda: cached_kib() >= 128, "the rest of the table is read")
+    volume.delete()
+
+
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test).run_cases([
         replicas, fragments, a_stream_through_an_image, a_single_brick_must_wait,
-        a_syncfs_does_not_sync_each_file_again,
+        a_syncfs_does_not_sync_each_file_again, tables_on_xfs_keep_their_times_and_are_read_ahead,
     ]), __doc__, clinics.add_arguments)

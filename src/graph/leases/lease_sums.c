@@ -3,6 +3,7 @@
 
 #include <endian.h>
 
+#include "core/env_fs_sums.h"
 #include "core/env_local.h"
 #include "fop/bitrot.h"
 
@@ -22,7 +23,7 @@ static bool sums_fetch(struct held_lease *lease, uint64_t first, size_t count, b
 {
     const struct iovec iov = { ret_sums, count * sizeof(*ret_sums) };
     const uint64_t offset = first * sizeof(*ret_sums);
-    const ssize_t bytes = may_wait ? env_preadv(lease->table, &iov, 1, offset)
+    const ssize_t bytes = may_wait ? env_read_table(lease->table, &iov, offset)
                                    : env_read_cached(lease->table, &iov, offset);
     struct stat st;
 

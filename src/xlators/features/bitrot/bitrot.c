@@ -288,7 +288,7 @@ static void open_hop(void *arg)
         home->avoids_direct_reads = env_direct_reads_are_stale(kind);
         home->commits_in_order = env_commits_in_order(home->root);
         home->fs_has_sums = env_fs_checks_data(home->root);
-        home->write_flags = kind == ENV_FS_XFS ? 0 : ENV_NO_RING;
+        home->is_xfs = kind == ENV_FS_XFS;
         env_random(&home->run, sizeof(home->run));
         home->run |= 1;
     }

@@ -23,7 +23,7 @@ struct sums_home {
     bool is_salt_unsaved;
     bool avoids_direct_reads, commits_in_order;
     bool fs_has_sums;      /* the file system checks data itself, so files get no checksums */
-    int write_flags;       /* for a table, from a fiber */
+    bool is_xfs;           /* it can write a table without a worker */
     uint64_t run;          /* changes unless the brick was stopped cleanly */
     _Atomic unsigned open; /* descriptors of tables */
     unsigned open_max;     /* above that, idle ones are closed */

@@ -9,6 +9,7 @@
 #include <inttypes.h>
 
 #include "core/env_fs.h"
+#include "core/env_fs_sums.h"
 #include "core/guards.h"
 #include "fop/holes.h"
 #include "xlators/features/bitrot/bitrot.h"
@@ -155,9 +156,18 @@ void file_doubt(struct file *file)
 
 /* --- loading ---------------------------------------------------------------------------------- */
 
-static int table_open(struct file *file, const char *suffix, int *ret_fd)
+static int table_adopt(struct file *file, int fd)
 {
     struct sums_home *home = &file->bitrot->home;
+
+    home->open++;
+    file->bitrot->has_tables = true;
+    return home->is_xfs && !file->state->is_read_only ? env_xfs_stop_times(home->dir, fd) : fd;
+}
+
+static int table_open(struct file *file, const char *suffix, int *ret_fd)
+{
+    const struct sums_home *home = &file->bitrot->home;
     char path[SUMS_PATH_SIZE];
 
     if (home->dir < 0)
@@ -169,9 +179,7 @@ static int table_open(struct file *file, const char *suffix, int *ret_fd)
         fd = env_openat(home->dir, path, O_RDONLY | O_CLOEXEC, 0);
     if (fd < 0)
         return fd;
-    *ret_fd = fd;
-    home->open++;
-    file->bitrot->has_tables = true;
+    *ret_fd = table_adopt(file, fd);
     return 0;
 }
 
@@ -297,9 +305,7 @@ int table_create(struct file *file)
     }
     if (fd < 0)
         return fd == -ENOENT ? -EIO : fd; /* it is not the file that is gone */
-    file->state->table = fd;
-    home->open++;
-    file->bitrot->has_tables = true;
+    file->state->table = table_adopt(file, fd);
     return 0;
 }
 
@@ -324,7 +330,7 @@ static int table_write(const struct file *file, uint64_t first, size_t count, co
             stored[i] = htobe32(sums[done + i]);
         const ssize_t bytes = env_writev_file(file->state->table, &iov, 1,
                                               (first + done) * sizeof(*stored),
-                                              file->bitrot->home.write_flags);
+                                              file->bitrot->home.is_xfs ? 0 : ENV_NO_RING);
         if (bytes != (ssize_t)iov.iov_len)
             return bytes < 0 ? (int)bytes : -ENOSPC;
     }
