@@ -55,6 +55,10 @@ class Side:
         for number in range(count):
             (folder / str(number)).write_bytes(data)
 
+    def synced_files(self, count: int, kib: int) -> None:
+        self.files(count, kib)
+        self.test.run(["sync", "-f", self.root, *self.disks], limit=LIMIT_S)
+
     def forget_tables(self) -> None:
         for path in (path for disk in self.disks
                      for path in glob.glob(disk + "/*/.glusterfs/mortar/bitrot.*/*/*.4k")):
@@ -85,6 +89,10 @@ HARD_DISK_LOADS: Loads = {
     "a guest writes 4 KiB": scattered("randwrite", 100, 1),
     "it reads, " + COLD: scattered("randread", 100, 1),
     "it writes, " + COLD: scattered("randwrite", 100, 1),
+}
+HARD_DISK_FILE_LOADS: Loads = {
+    "new files of 4 KiB": lambda side: side.synced_files(1000, 4),
+    "new files of 300 KiB": lambda side: side.synced_files(300, 300),
 }
 
 
@@ -152,9 +160,9 @@ def story(test: Any) -> None:
         print(f"\n| With checksums | {' | '.join(COLUMNS)} |\n" + "|---" * 5 + "|")
         with model.latency(0):
             compare(test, images, HARD_DISK_LOADS if is_hard else IMAGE_LOADS)
-        if not is_hard:
-            compare(test, [side_of(pool, "files-" + state, disks[state], {}) for state in states],
-                    FILE_LOADS)
+        homes = [side_of(pool, "files-" + state, disks[state], {}) for state in states]
+        with model.latency(0):
+            compare(test, homes, HARD_DISK_FILE_LOADS if is_hard else FILE_LOADS)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -10,6 +10,7 @@ import ctypes
 import mmap
 import os
 import subprocess
+from pathlib import Path
 
 import healing
 
@@ -73,6 +74,10 @@ class Disks:
             device = self.test.run(["losetup", "--direct-io=on", "--find", "--show",
                                     served + "/image"]).text.strip()
             stack.callback(self.test.run, ["losetup", "--detach", device])
+            if self.control.seek_ns:    # Linux sorts and merges the requests for a hard disk
+                scheduler = Path("/sys/block", os.path.basename(device), "queue/scheduler")
+                scheduler.write_text("mq-deadline")
+                stack.callback(scheduler.write_text, "none")
             yield device
 
     @contextlib.contextmanager
