@@ -49,10 +49,11 @@ def new_pool(test: Any, volume_types: list[str]) -> Any:
 @contextlib.contextmanager
 def hard_disks(pool: Any) -> Iterator[None]:
     """Daemons that start meanwhile store their files in memory, and each sync takes 8 ms."""
+    slow = {"LD_PRELOAD": pool.test.tool("slow-syncs.so"), "MORTAR_ENV": "plain"}
     for server in pool.servers:
         pool.test.run(["mount", "-t", "tmpfs", "disk", server.dir])
-    with mock.patch.dict(os.environ, LD_PRELOAD=pool.test.tool("slow-syncs.so"),
-                         MORTAR_ENV="plain"):
+        server.glusterd.env.update(slow)    # it has copied the environment already
+    with mock.patch.dict(os.environ, slow):
         yield
 
 
