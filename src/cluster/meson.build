@@ -38,6 +38,7 @@ cluster_sources = files(
     'relock.c',
     'sideline.c',
     'standings.c',
+    'times.c',
     'trial.c',
     'unanimous.c',
     'victim.c',

@@ -9,6 +9,7 @@ import pathlib
 import re
 import shutil
 import signal
+import struct
 
 import support
 from support import LIMIT_S, MIB
@@ -55,6 +56,26 @@ def mounts_agree(volume, other, model):
         edit_at_random(volume.test, root + "/edited", model, volume.test.number(30, 300))
         for reader in (volume.dir, other):
             volume.test.check(healing.read(reader + "/edited") == model, "a mount reads the edits")
+
+
+def parallel_writes_leave_one_mtime(volume):
+    """They reach the bricks in different orders."""
+    folder = pathlib.Path(volume.dir, "parallel")
+    folder.mkdir()
+    volume.test.run(["fio", "--name=f", f"--directory={folder}", "--nrfiles=40", "--filesize=128k",
+                     "--rw=write", "--bs=8k", "--direct=1", "--ioengine=libaio", "--iodepth=64",
+                     "--file_service_type=sequential"])
+    seen = {path.name: path.stat().st_mtime_ns for path in folder.iterdir()}
+
+    def stored(brick):
+        times = {name: struct.unpack_from(">QQ", os.getxattr(f"{brick.dir}/parallel/{name}",
+                                                             "trusted.glusterfs.mdata"), 25)
+                 for name in seen}
+        return {name: seconds * 10**9 + ns for name, (seconds, ns) in times.items()}
+
+    volume.await_true(lambda: all(stored(brick) == seen for brick in volume.bricks),
+                      "every fragment has the mtime that the mount has shown")
+    shutil.rmtree(folder)
 
 
 def other_clients_agree(volume):
@@ -237,6 +258,7 @@ def run(test):
         other = volume.mount("ours")
     with test.step("two mounts", LIMIT_S):
         mounts_agree(volume, other, model)
+        parallel_writes_leave_one_mtime(volume)
     with test.step("libgfapi and NFS", LIMIT_S):
         other_clients_agree(volume)
     with test.step("an outage", LIMIT_S):

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "cluster/burst.h"
+#include "cluster/times.h"
 #include "core/map.h"
 #include "xlators/cluster/disperse/disperse.h"
 
@@ -80,6 +81,7 @@ struct disperse_burst {
     _Atomic uint64_t polled_ns; /* when a write last asked whether others want the lock */
     uint8_t *stripe;            /* the last one that was written in part, or NULL */
     uint64_t stripe_offset;
+    struct burst_times times[CLUSTER_BRICKS_MAX];
 
     /* lookup.c; under the cluster's mutex */
     unsigned stats; /* since the latest change */

@@ -154,6 +154,14 @@ static void stat_scale(const struct disperse *disperse, const struct ticket *tic
         stat->blocks = blocks;
 }
 
+static void times_note(struct disperse_burst *burst, struct fanout *fan)
+{
+    HOLD(&burst->base.cluster->mutex);
+
+    for_each_brick(i, legs_succeeded(fan))
+        times_note_reply(&burst->times[i], &burst->base.inode->gfid, &fan->leg[i]);
+}
+
 static int take_reply(struct disperse_burst *burst, const struct ticket *ticket, struct fanout *fan,
                       void *reply)
 {
@@ -163,6 +171,7 @@ static int take_reply(struct disperse_burst *burst, const struct ticket *ticket,
 
     for_each_brick(i, legs_succeeded(fan))
         is_due |= dict_get(*fop_reply_xdata(op, &fan->leg[i].reply), UNDO_DUE_KEY) != NULL;
+    times_note(burst, fan);
     fanout_take(fan, brick, reply);
     burst->disperse->has_foreign_readers = dict_get(*fop_reply_xdata(op, reply),
                                                     FOREIGN_READERS_KEY);

@@ -345,6 +345,21 @@ static void name_stale_bricks(const struct disperse_burst *burst, struct dict *x
         (void)!dict_set_str(xdata, STALE_BRICKS_KEY, ids);
 }
 
+/* All fragments get the latest times, which is what a STAT has shown. Without memory they differ. */
+static struct dict *release_xdata(const struct disperse_burst *burst, unsigned brick,
+                                  struct dict *unlocking)
+{
+    const struct burst_times own = burst->times[brick];
+    struct burst_times latest = own;
+
+    for_each_brick(i, burst->current)
+        latest = times_are_later(burst->times[i], latest) ? burst->times[i] : latest;
+    AUTO(dict) xdata = times_need_alignment(own, latest) ? dict_copy(unlocking) : NULL;
+    if (xdata && times_request_alignment(xdata, own, latest) == 0)
+        return TAKE(xdata);
+    return unlocking ? dict_ref(unlocking) : NULL;
+}
+
 /* A mark that cannot be changed is left to self-heal. */
 void burst_release(struct disperse_burst *burst, uint64_t deltas[][PARTS])
 {
@@ -358,10 +373,10 @@ void burst_release(struct disperse_burst *burst, uint64_t deltas[][PARTS])
     if (unlocks)
         name_stale_bricks(burst, xdata);
     for_each_brick(i, burst->marked) {
+        struct dict *unlocking = unlocks && (burst->lock.held & BRICK_BIT(i)) ? xdata : NULL;
         in[i] = (struct xattrop_args){ burst->base.inode, XATTROP_ADD_64,
                                        release_values(burst, i, deltas[i]),
-                                       unlocks && (burst->lock.held & BRICK_BIT(i)) ? xdata
-                                                                                    : NULL };
+                                       release_xdata(burst, i, unlocking) };
         args[i] = &in[i];
         targets |= in[i].dict ? BRICK_BIT(i) : 0;
     }
@@ -369,8 +384,10 @@ void burst_release(struct disperse_burst *burst, uint64_t deltas[][PARTS])
     for_each_brick(i, legs_succeeded(fan))
         if (dict_get(fan->leg[i].reply.xattrop.xdata, COMPOUND_DONE_KEY))
             burst->lock.held &= ~BRICK_BIT(i);
-    for_each_brick(i, targets)
+    for_each_brick(i, burst->marked) {
         dict_unref(in[i].dict);
+        dict_unref(in[i].xdata);
+    }
     burst->marked = 0;
     view_unlock(&burst->view, &burst->lock);
 }

@@ -72,6 +72,24 @@ static brick_set attribute_sources(const struct disperse *disperse, const struct
     return largest_group(fan, newest & current ? newest & current : newest, has_same_attributes);
 }
 
+/* Until a burst has ended, and in a snapshot of it, fragments may differ (cluster/times.h). */
+static brick_set latest_of(const struct fanout *fan, brick_set sources)
+{
+    struct burst_times latest = { 0 };
+    brick_set found = 0;
+
+    for_each_brick(i, sources) {
+        const struct iatt *stat = stat_of(fan, i);
+        const struct burst_times times = { ns_of(stat->mtime), ns_of(stat->ctime) };
+        if (times_are_later(times, latest)) {
+            latest = times;
+            found = 0;
+        }
+        found |= times_are_later(latest, times) ? 0 : BRICK_BIT(i);
+    }
+    return found;
+}
+
 static void take(const struct disperse *disperse, struct fanout *fan, brick_set sources,
                  uint64_t size, void *reply)
 {
@@ -79,7 +97,7 @@ static void take(const struct disperse *disperse, struct fanout *fan, brick_set 
     const gfid_t gfid = stat_of(fan, bricks_first(sources))->gfid;
 
     fop_reply_fini(op, reply);
-    fanout_take(fan, disperse_choose(&disperse->cluster, &gfid, sources), reply);
+    fanout_take(fan, disperse_choose(&disperse->cluster, &gfid, latest_of(fan, sources)), reply);
     marks_scale(disperse, fop_reply_stat(op, reply), size);
     marks_hide(*fop_reply_xdata(op, reply));
 }

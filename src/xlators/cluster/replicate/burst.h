@@ -3,6 +3,7 @@
 #pragma once
 
 #include "cluster/burst.h"
+#include "cluster/times.h"
 #include "xlators/cluster/replicate/range_cuts.h"
 #include "xlators/cluster/replicate/replicate.h"
 
@@ -55,10 +56,6 @@ struct replica_inode {
     unsigned read_checks;          /* in progress */
     uint64_t epoch, checked_ns, rechecked_ns, invalidated_ns, lease_retry_ns;
     uint64_t cache_lease_until_ns; /* see struct sources_stamp */
-};
-
-struct burst_times { /* times.h */
-    uint64_t mtime_ns, ctime_ns;
 };
 
 struct replica_burst {
