@@ -14,6 +14,7 @@
 #include "core/env_fs.h"
 #include "core/env_fs_sums.h"
 #include "fop/bitrot_compare.h"
+#include "fop/call_victim.h"
 #include "fop/fop_codec.h"
 #include "fop/path_xattrs.h"
 
@@ -99,19 +100,37 @@ static int creation_serve(struct bitrot *bitrot, struct call *call, enum fop op,
     return ret;
 }
 
+struct removal {
+    struct call_victim hook, *outer;
+    gfid_t large; /* a victim that may have a table, or null */
+};
+
+static bool victim_note(struct call_victim *hook, const gfid_t *gfid, uint64_t size)
+{
+    struct removal *removal = container_of(hook, struct removal, hook);
+
+    if (size >= SPAN_BYTES)
+        removal->large = *gfid;
+    return !call_victim_is_at(removal->outer, hook->parent, hook->name) ||
+           removal->outer->may_remove(removal->outer, gfid, size);
+}
+
 /* The closer removes the table of a file that is gone, or else the next scrub does. */
 static int removal_serve(struct bitrot *bitrot, struct call *call, enum fop op,
                          const union fop_args *in, void *reply)
 {
-    struct iatt victim;
-    const int found = op == FOP_RENAME ? census_lookup(bitrot->census, in->rename.newparent,
-                                                       in->rename.newname, &victim)
-                                       : census_lookup(bitrot->census, in->unlink.parent,
-                                                       in->unlink.name, &victim);
-    const int ret = fop_call(first_child(bitrot->xl), call, op, in, reply);
+    const struct inode *parent = op == FOP_RENAME ? in->rename.newparent : in->unlink.parent;
+    const char *name = op == FOP_RENAME ? in->rename.newname : in->unlink.name;
+    struct removal removal = { .outer = call->victim };
 
-    if (ret >= 0 && found == 0 && S_ISREG(victim.mode) && victim.size > SPAN_BYTES)
-        closer_note(bitrot, &victim.gfid, true);
+    if (parent && name) {
+        removal.hook = (struct call_victim){ &parent->gfid, name, victim_note };
+        call->victim = &removal.hook;
+    }
+    const int ret = fop_call(first_child(bitrot->xl), call, op, in, reply);
+    call->victim = removal.outer;
+    if (ret >= 0 && !gfid_is_null(&removal.large))
+        closer_note(bitrot, &removal.large, true);
     return ret;
 }
 

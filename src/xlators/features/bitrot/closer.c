@@ -147,6 +147,10 @@ static void closing_begin(struct bitrot *bitrot, struct closing *closing)
     } else if (ret == 0 && file.state->is_doubted) {
         scan_request(bitrot);
     }
+    if (ret == -ENOENT && file.is_locked) { /* its inode may stay, and must not keep their space */
+        tables_close(&bitrot->home, file.state);
+        file.state->is_loaded = false;
+    }
     if (ret == -ENOENT)
         hop(pool_default(), prune_hop, &(struct pruning){ &bitrot->home, &closing->gfid });
     if (ret < 0 || !file.state->has_anchor || file.state->anchor.has_size || file.state->is_doubted)

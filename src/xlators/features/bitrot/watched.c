@@ -137,7 +137,12 @@ int file_work(struct file *file, file_fn *fn, void *arg)
 {
     if (file->is_locked && !file_is_all_mine(file))
         file_unlock(file, false);
-    return (file->is_locked ? 0 : file_lock(file, WHOLE_FILE)) ?: file_visit(file, true, fn, arg);
+    const int ret = (file->is_locked ? 0 : file_lock(file, WHOLE_FILE))
+                        ?: file_visit(file, true, fn, arg);
+    /* Its next use then needs no worker. One with a table would keep a descriptor. */
+    if (ret == 0 && file->state->table < 0 && file->state->old.fd < 0)
+        inode_retain(file->inode);
+    return ret;
 }
 
 int inode_work(struct bitrot *bitrot, struct inode *inode, file_fn *fn, void *arg)

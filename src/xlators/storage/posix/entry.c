@@ -234,10 +234,9 @@ static int victim_announce(const struct victim *victim, const struct call *call)
 {
     struct call_victim *hook = call->victim;
 
-    if (!hook || !victim->is_labelled || !gfid_equal(hook->parent, victim->parent_gfid) ||
-        strcmp(hook->name, victim->name) != 0)
+    if (!victim->is_labelled || !call_victim_is_at(hook, victim->parent_gfid, victim->name))
         return 0;
-    return hook->may_remove(hook, &victim->gfid) ? 0 : -FOP_DECLINED;
+    return hook->may_remove(hook, &victim->gfid, (uint64_t)victim->st.st_size) ? 0 : -FOP_DECLINED;
 }
 
 /* The inode's lock is held too: link counts stay. */

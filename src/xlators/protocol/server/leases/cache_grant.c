@@ -214,11 +214,12 @@ static void claim_names(struct cache_holders *holders, const struct call *call,
 }
 
 /* From here until the claim ends, the clock refuses new leases on the victim. */
-static bool is_victim_unleased(struct call_victim *hook, const gfid_t *gfid)
+static bool is_victim_unleased(struct call_victim *hook, const gfid_t *gfid, uint64_t size)
 {
     struct name_claim *claim = container_of(hook, struct name_claim, hook);
     struct cache_holders *holders = cache_holders_of(claim->session);
 
+    (void)size;
     HOLD(&holders->mutex);
     if (!gfid_is_null(&claim->victim))
         change_clock_end(&holders->clock, cache_inode_lease(&claim->victim));
