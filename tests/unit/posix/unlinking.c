@@ -2,10 +2,12 @@
 /* A file or directory loses its last name just after an operation has found it. */
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "fop/cluster_keys.h"
 #include "fop/fop_codec.h"
+#include "fop/migration.h"
 #include "support.h"
 
 #define KEY "user.key"
@@ -105,10 +107,51 @@ static void a_removed_directory_takes_no_file(void)
     brick_remove(&brick);
 }
 
+static int unlink_unlocked(struct brick *brick, const char *name, uint64_t second)
+{
+    AUTO(dict) xdata = dict_new();
+    struct unlink_reply out = {};
+
+    brick->call.ctime_sec = second;
+    check_equal(dict_set_bytes(xdata, PARENT_LAYOUT_KEY, "layout", 6), 0);
+    const int ret = fop_unlink(&brick->xl, &brick->call,
+                               &(struct unlink_args){ brick->root, name, .xdata = xdata }, &out);
+    unlink_reply_fini(&out);
+    return ret;
+}
+
+/* The mark reaches the bricks of a set at different times, and must not decide alone. */
+static void a_name_that_is_being_replaced_needs_its_lock_before_and_after_the_mark(void)
+{
+    static const char *const names[] = { "loser", "winner", "plain", "other" };
+    const uint64_t second = 0x6fffffff;
+    struct iatt stat;
+    BRICK(brick);
+
+    check_equal(setxattr(brick.path, "trusted.glusterfs.dht", "layout", 6, 0), 0);
+    brick.call.ctime_sec = second;
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        check_equal(do_mknod(&brick, brick.root, names[i], S_IFREG | 0644, &stat), 0);
+    check_equal(do_mknod(&brick, brick.root, "linkto", LINKTO_MODE, &stat), 0);
+    check_equal(do_rename(&brick, brick.root, "loser", brick.root, "loser", &stat), 0);
+    check_equal(do_rename(&brick, brick.root, "winner", brick.root, "linkto", &stat), 0);
+    check_equal(do_rename(&brick, brick.root, "plain", brick.root, "other", &stat), 0);
+
+    check_equal(unlink_unlocked(&brick, "other", second), 0);
+    check_equal(unlink_unlocked(&brick, "loser", second - 2), -EBUSY);
+    check_equal(unlink_unlocked(&brick, "linkto", second + 2), -EBUSY);
+    check_equal(unlink_unlocked(&brick, "linkto", second + 3), 0);
+    check_equal(do_unlink(&brick, brick.root, "loser"), 0);
+    brick_end(&brick);
+}
+
 int main(void)
 {
-    static const struct fiber_case cases[] = { FIBER_CASE(operations_follow_the_file, ALL),
-                                               FIBER_CASE(a_removed_directory_takes_no_file, ALL) };
+    static const struct fiber_case cases[] = {
+        FIBER_CASE(operations_follow_the_file, ALL),
+        FIBER_CASE(a_removed_directory_takes_no_file, ALL),
+        FIBER_CASE(a_name_that_is_being_replaced_needs_its_lock_before_and_after_the_mark, ALL),
+    };
 
     return on_backends(cases, ARRAY_SIZE(cases));
 }

@@ -21,6 +21,7 @@
 #include "xlators/storage/posix/migration/migration.h"
 #include "xlators/storage/posix/migration/seal.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
+#include "xlators/storage/posix/replacing.h"
 #include "xlators/storage/posix/unlinked.h"
 #include "xlators/storage/posix/xattr.h"
 
@@ -336,6 +337,7 @@ static int is_kept_by_request(const struct victim *victim, const struct call *ca
         return -EBUSY;
     if (dict_get(xdata, PARENT_LAYOUT_KEY) &&
         (is_linkto || !victim->is_last ||
+         replacing_is_recent(victim->posix, call, victim->parent_gfid, victim->name) ||
          object_getxattr(&victim->object, REPLACE_XATTR, NULL, 0) > 0))
         return -EBUSY;
     /* A GlusterFS client takes a sealed copy for a stale linkto file. */
@@ -851,6 +853,10 @@ static int rename_work(struct posix *posix, struct call *call, const struct rena
     STRIPES_HELD held = names_lock2(posix, &in->oldparent->gfid, in->oldname,
                                     &in->newparent->gfid, in->newname);
     ret = move_check(&move);
+    /* The first step of distribute's replacement, and the one that puts the winner in place. */
+    if (ret == 0 && move.new.exists &&
+        (is_same_object(&move) || move.new.st.st_mode == LINKTO_MODE))
+        replacing_note(posix, call, &in->newparent->gfid, in->newname);
     return ret < 0 ? ret : move_locked(&move, out);
 }
 POSIX_HOP(rename)

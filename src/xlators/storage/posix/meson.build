@@ -52,6 +52,7 @@ xlator_sources += files(
     'quarantine/quarantine_ask.c',
     'quarantine/quarantine_keep.c',
     'read_streams.c',
+    'replacing.c',
     'ranges/changes.c',
     'ranges/marks.c',
     'ranges/region_map.c',

@@ -101,6 +101,7 @@ struct posix {
     struct loans *loans;                 /* lend.c; NULL: it lends no descriptors */
     _Atomic bool has_peers;              /* replicate or disperse has sent it an xattrop */
     _Atomic uint64_t linked_until_ns;    /* its latest link may be unsynced until then */
+    _Atomic uint64_t replacing[1024];    /* replacing.c */
     _Atomic bool is_sole;                /* nobody else serves this directory */
     _Atomic bool is_leaving;             /* what is closed now will be opened again elsewhere */
     _Atomic bool is_grace;               /* clients may open their files again (unlinked.c) */
