@@ -52,12 +52,14 @@ def main(test):
 
     def write_until_signed(mount, name):
         """GlusterFS's signer can miss a file that is written while it starts, and then never signs
-        that inode."""
+        that inode. On a busy machine it can also miss its brick, and must start again."""
         for _ in range(6):
             rot.write(f"{mount.dir}/{name}", b"x" * 300000)
             if harness.wait_for(lambda: is_signed(name), 15)[0]:
                 return
             os.unlink(f"{mount.dir}/{name}")
+            bitrot("disable")
+            bitrot("enable")
         raise harness.Failed(f"GlusterFS does not sign {name}")
 
     def change_unsigned(byte, added):
