@@ -5,6 +5,7 @@
 #include <sys/xattr.h>
 
 #include "compare.h"
+#include "fop/checksum.h"
 #include "mgmt/config/records/bitrot.h"
 #include "rpc/json_fields.h"
 #include "servers.h"
@@ -107,6 +108,24 @@ void bitrot_damage(unsigned brick)
     json_auto_t *paths = brick_rot(brick);
     if (json_array_size(paths) == 0)
         wrong("brick %u has nothing to damage", brick);
+}
+
+uint64_t bitrot_tables_digest(unsigned brick)
+{
+    char pattern[PATTERN_BYTES], page[4096];
+    uint64_t digest = 0;
+    glob_t found;
+
+    snprintf(pattern, sizeof(pattern), "%s/.glusterfs/mortar/bitrot.*/*/*.4k",
+             pool_volume()->bricks[brick].path);
+    must(-glob(pattern, 0, NULL, &found), "list the tables");
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        AUTO_FD fd = open(found.gl_pathv[i], O_RDONLY);
+        for (ssize_t bytes; (bytes = read(fd, page, sizeof(page))) > 0;)
+            digest = checksum_of(page, (size_t)bytes, digest);
+    }
+    globfree(&found);
+    return digest;
 }
 
 long long bitrot_await_passes(void)

@@ -10,6 +10,8 @@ void bitrot_operate(struct app *app);
 void bitrot_check(struct app *app);
 /* Signs all files, and then damages the first block of each on that brick. */
 void bitrot_damage(unsigned brick);
+/* Changes with the contents of any table of that brick. */
+uint64_t bitrot_tables_digest(unsigned brick);
 /* Waits until no file is in doubt. Returns the blocks that have been found bad so far. */
 long long bitrot_await_passes(void);
 /* Scrubs, and waits until no block is bad. */

@@ -56,6 +56,7 @@ struct watched {
     struct old_table old;
     bool is_read_only; /* the disk was, when a table was opened */
     bool has_foreign;  /* GlusterFS's xattrs */
+    bool has_old_sums; /* from before it was last opened, so they are on disk */
     _Atomic enum wrong_size wrong_size;
     _Atomic uint64_t size;   /* that it must have */
     _Atomic bool lacks_size; /* a change has ended unseen, so the disk's size counts */

@@ -466,6 +466,7 @@ static int file_empty(struct file *file)
     if (ret < 0)
         return had_anchor ? anchor_drop(file) : 0;
     tables_drop_unused(file);
+    file->state->has_old_sums = false;
     return 0;
 }
 

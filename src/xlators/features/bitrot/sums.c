@@ -274,6 +274,7 @@ int state_load(struct file *file)
         anchor.covered == SUMS_COVER_ALL)
         bounds_find(file, anchor.run);
     anchor.has_size &= !is_open;
+    state->has_old_sums |= ret == 0 && !was_open;
     state->anchor = anchor;
     state->has_anchor = ret == 0;
     state->is_listed = may_have_bad(file->bitrot) &&
@@ -337,15 +338,19 @@ static int table_write(const struct file *file, uint64_t first, size_t count, co
     return 0;
 }
 
+/* Without the sync, a power cut could take the checksums of old data from every brick. */
 static int table_promote(struct file *file)
 {
     struct sums_anchor anchor = file->state->anchor;
 
     anchor.is_inline = false;
     const size_t count = is_zeros(anchor.sums, sizeof(anchor.sums)) ? 0 : SPAN_BLOCKS;
+    const bool syncs = count > 0 && file->state->has_old_sums;
     const int ret = table_create(file)
                         ?: table_write(file, 0, count, anchor.sums)
+                        ?: (syncs ? env_fsync(file->state->table, false) : 0)
                         ?: anchor_store(file, anchor);
+    file->has_synced |= syncs;
     if (ret < 0)
         tables_drop_unused(file);
     return ret;

@@ -185,9 +185,8 @@ static void then_the_pool_loses_power(void)
         must(sectors_write_page(sectors_pages() - 1), "write");
 }
 
-static void damage_run(enum sim_damage damage, void (*sequel)(void))
+static void damage_follow(enum sim_damage damage, void (*sequel)(void))
 {
-    volume_begin();
     spoil(damage);
     sleep_ms(IDLE_MS);
     sequel();
@@ -199,6 +198,12 @@ static void damage_run(enum sim_damage damage, void (*sequel)(void))
     bitrot_await_repair();
     run_settle();
     read_from_every_brick();
+}
+
+static void damage_run(enum sim_damage damage, void (*sequel)(void))
+{
+    volume_begin();
+    damage_follow(damage, sequel);
 }
 
 static void damage_run_any(enum sim_damage damage)
@@ -235,6 +240,20 @@ static void a_misdirected_write_is_neither_read_nor_copied(void)
 static void a_drain_leaves_damage_behind(void)
 {
     damage_run(world_seed / SHAPES % (SIM_MISDIRECTED_WRITE + 1), then_the_set_is_drained);
+}
+
+/* The last write moves each fragment's sums from its xattr to a table. With 2+1, only they can tell
+ * which fragment is damaged. */
+static void a_file_that_outgrows_its_xattr_keeps_its_sums(void)
+{
+    plugins_enable("write-through");
+    plugins_enable("bitrot");
+    begin_without_heal((struct shape){ 1, 3, 0, 1 });
+    bitrot_operate(&first);
+    sleep_ms(3000);
+    sectors_create(48);
+    sleep_ms(IDLE_MS);
+    damage_follow(SIM_CHANGED_BYTES, then_the_pool_loses_power);
 }
 
 /* The tables are not synced yet, so the bad disk may keep an old block with its old sum. */
@@ -304,6 +323,7 @@ const struct scenario damaged_disk_scenarios[] = {
     { "sums-read-error", an_unreadable_block_is_repaired },
     { "sums-lost-write", a_lost_write_is_neither_read_nor_copied },
     { "sums-misdirected-write", a_misdirected_write_is_neither_read_nor_copied },
+    { "sums-outgrown", a_file_that_outgrows_its_xattr_keeps_its_sums },
     { "sums-drain", a_drain_leaves_damage_behind },
     { "sums-lost-write-and-power", a_lost_write_before_a_power_cut_loses_to_two_copies },
     { "sums-conversion", damage_from_before_the_conversion_is_outvoted },

@@ -234,6 +234,41 @@ static void no_crash_leaves_a_stale_checksum_outside_the_map(void)
     guest_verify(guest);
 }
 
+static struct xlator *first_brick;
+
+static int serve_and_find_brick(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                                void *reply)
+{
+    first_brick = sim_self() == admin_server(0) ? xl : first_brick;
+    return request_serve(xl, call, op, args, reply);
+}
+
+static void table_await_change(void *ret_has_changed)
+{
+    const uint64_t digest = bitrot_tables_digest(0), syncs = brick_region_syncs(first_brick);
+
+    while (bitrot_tables_digest(0) == digest)
+        env_sleep(NS_PER_US);
+    if (brick_region_syncs(first_brick) == syncs)
+        wrong("a checksum is stored before its region is on disk");
+    *(bool *)ret_has_changed = true;
+}
+
+/* Random power cuts rarely hit the moment between the two. */
+static void a_checksum_is_stored_only_after_its_region_is_synced(void)
+{
+    regions_begin(replica_3, false);
+    struct guest *guest = guest_idle(NAME_A, REGIONS);
+    bool has_changed = false;
+
+    request_hook = serve_and_find_brick;
+    guest_write(guest, 1);
+    run_later(0, table_await_change, &has_changed);
+    guest_write(guest, 2);
+    demand(has_changed, "storing the checksum");
+    guest_verify(guest);
+}
+
 /* The first region rots on a source or on the sink, and the scrubber repairs it afterwards. */
 static void with_checksums_a_heal_compares_only_regions(void)
 {
@@ -616,6 +651,7 @@ const struct scenario region_scenarios[] = {
     { "region-reopened", a_reopened_image_keeps_the_regions_of_small_writes },
     { "region-other-server", other_software_ends_the_maps },
     { "region-doubt", a_crash_leaves_only_the_regions_checksums_in_doubt },
+    { "region-before-sums", a_checksum_is_stored_only_after_its_region_is_synced },
     { "region-stale-sums", no_crash_leaves_a_stale_checksum_outside_the_map },
     { "region-checksums", with_checksums_a_heal_compares_only_regions },
     { "region-journal", a_blame_repeats_only_the_changed_ranges_in_the_journal },
