@@ -65,10 +65,9 @@ bool env_fs_checks_data(int dir)
 int env_xfs_stop_times(int dir, int fd)
 {
     uint64_t handle[16];
-    struct xfs_handle_request request = { .fd = (uint32_t)fd,
-                                          .flags = O_RDWR | O_NOATIME,
-                                          .handle = handle,
-                                          .ret_handle = handle };
+    struct xfs_handle_request request = {
+        .fd = (uint32_t)fd, .flags = O_RDWR | O_NOATIME, .handle = handle, .ret_handle = handle
+    };
 
     request.ret_handle_bytes = &request.handle_bytes;
     if (ioctl(fd, XFS_FD_TO_HANDLE, &request) < 0)
