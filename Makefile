@@ -127,7 +127,7 @@ bench: deps-soak
 	    distribute.py shard.py request_cost.py "vhost_user_blk.py --fetch" vhost_user_blk.py \
 	    disperse.py journal_services.py nfs_servers.py commands.py server_cpu.py \
 	    console_cost.py replica_streams.py small_work.py slow_images.py slow_work.py \
-	    checksums.py "checksums.py --hard-disks"; do \
+	    "checksums.py --short" checksums.py "checksums.py --hard-disks"; do \
 	    MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/$$name; done
 	set -e; for disks in "--files 500" "--files 100 --hard-disks"; do \
 	    MORTAR_BUILD=$(abspath $(BUILD)) python3 bench/everyday_table.py --small-files $$disks \

@@ -5,7 +5,8 @@
 Each brick has its own XFS disk, in memory or on the model of a hard disk, and the mounts are on a
 server. The two volumes take turns. CPU time is that of the mount and the bricks. In memory,
 checksums are synced after 2 s in place of 120, so that CPU time and the disks' work include that.
-On hard disks, such a sync would fall into every load, so they keep the default."""
+On hard disks, such a sync would fall into every load, so they keep the default. So does --short,
+whose many brief turns also suffer less from a machine whose speed drifts."""
 import argparse
 import contextlib
 import dataclasses
@@ -24,7 +25,7 @@ import cluster  # isort: skip (slow_disks extends the path)
 import disk_latency  # isort: skip
 import harness  # isort: skip
 
-LIMIT_S, SIGNING_S, AFTERMATH_S = 3600, 2, 7
+LIMIT_S, SIGNING_S, AFTERMATH_S, SHORT_AFTERMATH_S = 3600, 2, 7, 1.3
 IMAGE_MIB, COLD_IMAGE_MIB = 256, 2048
 COLD = "checksums not in memory"
 COLUMNS = "Time", "CPU", "Disk requests", "Flushes"
@@ -80,6 +81,14 @@ IMAGE_LOADS: Loads = {
     "writing a stream": lambda side: side.fio("--rw=write", "--bs=1m", "--loops=4"),
     "reading a stream": lambda side: side.fio("--rw=read", "--bs=1m", "--loops=8"),
 }
+SHORT_IMAGE_LOADS: Loads = dict(zip(IMAGE_LOADS, [
+    scattered("randwrite", 1000, 1), scattered("randwrite", 4000, 16),
+    scattered("randread", 4000, 1), lambda side: side.fio("--rw=write", "--bs=1m", "--size=128m"),
+    lambda side: side.fio("--rw=read", "--bs=1m", "--loops=2")]))
+SHORT_FILE_LOADS: Loads = {
+    "new files of 4 KiB": lambda side: side.files(300, 4),
+    "new files of 300 KiB": lambda side: side.files(80, 300),
+}
 FILE_LOADS: Loads = {
     "new files of 4 KiB": lambda side: side.files(3000, 4),
     "new files of 300 KiB": lambda side: side.files(300, 300),
@@ -101,11 +110,15 @@ def side_of(pool: Any, name: str, disks: list[str], options: dict[str, str]) -> 
         cluster.Brick(server, f"{disk}/{name}") for server, disk in zip(pool.servers, disks)])
     if name.endswith("off"):
         pool[0].gluster("volume", "bitrot", name, "disable")
-    elif not pool.test.args.hard_disks:
+    elif not pool.test.args.hard_disks and not pool.test.args.short:
         pool[0].gluster("volume", "bitrot", name, "signing-time", str(SIGNING_S))
     mount = pool.mount(name, on=pool[0])
     pids = [pid for brick in volume.bricks for pid in brick.server.pids(brick.dir)]
     return Side(pool.test, mount.dir, [mount.pid, *pids], disks)
+
+
+def settle(test: Any) -> None:
+    time.sleep(SHORT_AFTERMATH_S if test.args.short else AFTERMATH_S)
 
 
 def measure(sides: list[Side], load: Callable[[Side], None], turn: int,
@@ -114,7 +127,7 @@ def measure(sides: list[Side], load: Callable[[Side], None], turn: int,
         side.forget_tables()
     before = [side.counters() for side in sides]
     seconds = {n: slow_disks.seconds_of(load, sides[n]) for n in (turn % 2, 1 - turn % 2)}
-    time.sleep(AFTERMATH_S)
+    settle(sides[0].test)
     return [[seconds[n], *(now - then for now, then in zip(side.counters(), before[n]))]
             for n, side in enumerate(sides)]
 
@@ -123,7 +136,7 @@ def compare(test: Any, sides: list[Side], loads: Loads) -> None:
     for row, load in loads.items():
         if not re.search(test.args.only, row):
             continue
-        time.sleep(AFTERMATH_S)
+        settle(test)
         rounds = [measure(sides, load, turn, COLD in row) for turn in range(test.args.rounds)]
         cells = (statistics.median(on[n] / off[n] if off[n] else float("nan") for on, off in rounds)
                  for n in range(len(COLUMNS)))
@@ -146,6 +159,9 @@ def story(test: Any) -> None:
     pool = cluster.Cluster(test, servers=3)
     model = disk_latency.Disks(test, pool.dir, mb_per_s=180, seek_ms=8)
     is_hard, states = test.args.hard_disks, ("on", "off")
+    image_loads, file_loads = ((HARD_DISK_LOADS, HARD_DISK_FILE_LOADS) if is_hard
+                               else (SHORT_IMAGE_LOADS, SHORT_FILE_LOADS) if test.args.short
+                               else (IMAGE_LOADS, FILE_LOADS))
     with test.step("measure", LIMIT_S), contextlib.ExitStack() as stack:
         disks = {state: [stack.enter_context(model.file_system()) if is_hard
                          else memory_disk(test, pool.dir) for _ in pool.servers]
@@ -159,14 +175,15 @@ def story(test: Any) -> None:
             stack.enter_context(open(side.root + "/image", "r+b"))      # as a guest keeps it
         print(f"\n| With checksums | {' | '.join(COLUMNS)} |\n" + "|---" * 5 + "|")
         with model.latency(0):
-            compare(test, images, HARD_DISK_LOADS if is_hard else IMAGE_LOADS)
+            compare(test, images, image_loads)
         homes = [side_of(pool, "files-" + state, disks[state], {}) for state in states]
         with model.latency(0):
-            compare(test, homes, HARD_DISK_FILE_LOADS if is_hard else FILE_LOADS)
+            compare(test, homes, file_loads)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--hard-disks", action="store_true", help="180 MB/s, and 8 ms for a seek")
+    parser.add_argument("--short", action="store_true", help="in memory, with default options")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--only", default="", metavar="REGEX", help="of the rows")
     parser.add_argument("--counts", action="store_true", help="also each round's own figures")
