@@ -29,6 +29,12 @@ def check_new_checksums(test, pool, brick):
                        f"{name} in {volume}")
 
 
+def restart_signer(server):
+    """On a busy machine, GlusterFS's can miss its brick."""
+    for verb in "disable", "enable":
+        server.gluster("volume", "bitrot", "v", verb)
+
+
 def main(test):
     pool = cluster.Cluster(test, 1, kind="genuine")
     server, names = pool[0], ("good", "rotten")
@@ -51,15 +57,13 @@ def main(test):
         return SIGNATURE in os.listxattr(path) and os.getxattr(path, SIGNATURE)[0] == 1
 
     def write_until_signed(mount, name):
-        """GlusterFS's signer can miss a file that is written while it starts, and then never signs
-        that inode. On a busy machine it can also miss its brick, and must start again."""
+        """GlusterFS's signer can miss a file that is written while it starts, and never sign it."""
         for _ in range(6):
             rot.write(f"{mount.dir}/{name}", b"x" * 300000)
             if harness.wait_for(lambda: is_signed(name), 15)[0]:
                 return
             os.unlink(f"{mount.dir}/{name}")
-            bitrot("disable")
-            bitrot("enable")
+            restart_signer(server)
         raise harness.Failed(f"GlusterFS does not sign {name}")
 
     def change_unsigned(byte, added):

@@ -345,7 +345,7 @@ static void name_stale_bricks(const struct disperse_burst *burst, struct dict *x
         (void)!dict_set_str(xdata, STALE_BRICKS_KEY, ids);
 }
 
-/* All fragments get the latest times, which is what a STAT has shown. Without memory they differ. */
+/* All fragments get the latest times, which a STAT has shown. Without memory they differ. */
 static struct dict *release_xdata(const struct disperse_burst *burst, unsigned brick,
                                   struct dict *unlocking)
 {
