@@ -22,7 +22,6 @@ enum {
     ROWS_MAX = 1000,
     YEAR_S = 365 * 24 * 3600,
     PAUSE_MS_MAX = 100,
-    PAUSE_SHARE = 64, /* of the time so far: the last pause only delays the result */
     STALL_LIMIT_S = 60,
     PAGES_SHARE = 16, /* one page of all sets together takes this fraction of the memory */
 };
@@ -234,7 +233,6 @@ static bool pages_add(struct du_run *run)
 
 static json_t *walks_follow(struct du_run *run, bool was_rebalancing)
 {
-    const uint64_t began_ns = env_now_ns();
     unsigned pause_ms = 1;
     int ret;
 
@@ -242,10 +240,7 @@ static json_t *walks_follow(struct du_run *run, bool was_rebalancing)
         const struct source *failed = source_failed(run, &ret);
         if (failed)
             return source_failure(failed, ret);
-        const unsigned longest_ms = (unsigned)MIN(5 + (env_now_ns() - began_ns) / NS_PER_MS /
-                                                          PAUSE_SHARE,
-                                                  (uint64_t)PAUSE_MS_MAX);
-        pause_ms = pages_add(run) ? pause_ms / 2 : MIN(2 * pause_ms + 1, longest_ms);
+        pause_ms = pages_add(run) ? pause_ms / 2 : MIN(2 * pause_ms + 1, (unsigned)PAUSE_MS_MAX);
         ret = du_merge_run(run->merge);
         if (ret == 0 || (run->seeks_only_top && du_diff_has_path(run->diff)))
             return result_of(run, was_rebalancing);
