@@ -424,8 +424,8 @@ class Test:
             yield
         except Failed as failure:
             self.fail(str(failure))
-        except Exception:
-            self.fail("the test itself broke\n" + traceback.format_exc())
+        except Exception as error:
+            self.fail(f"the test itself broke: {error!r}\n{traceback.format_exc()}")
         finally:
             self.judge_daemons()
             self.steps.pop()
@@ -816,8 +816,8 @@ def tell(story, args, scratch, pipe):
                 test.fail("--only: no case matches " + ", ".join(sorted(only.unmatched)))
         except Failed as failure:
             test.fail(str(failure))
-        except Exception:
-            test.fail("the test itself broke\n" + traceback.format_exc())
+        except Exception as error:
+            test.fail(f"the test itself broke: {error!r}\n{traceback.format_exc()}")
         with test.step("clean end", limit=4 * STOP_LIMIT_S):
             test.stop_all()
         notify("end")
