@@ -72,6 +72,44 @@ def a_mount_that_has_left_its_path_syncs_by_the_clock(test, clinic):
     clinic.delete("v")
 
 
+def sleeps_until_its_end(test, pid):
+    """How often the process's first thread has slept."""
+    last = {}
+
+    def has_ended():
+        try:
+            with open(f"/proc/{pid}/status", encoding="utf-8") as status:
+                last.update(line.split(":", 1) for line in status)
+        except (FileNotFoundError, ProcessLookupError):
+            return True
+        return "zombie" in last["State"]
+
+    test.await_true(has_ended, "the holder ends")
+    return int(last.get("voluntary_ctxt_switches", 0))
+
+
+def an_unmount_ends_a_running_arming(test, clinic):
+    """While a file is open for writing, each syncfs arms a new bell."""
+    def sync_until(fd, stop):
+        while not stop.is_set():
+            ctypes.CDLL(None).syncfs(fd)
+
+    clinic.create("v", "distribute 1")
+    for _ in range(10):
+        mount, stop = moving.Mount(clinic.pool), threading.Event()
+        holder, = holders(test, mount)
+        with open(mount.dir / "file", "wb") as file:
+            syncs = threading.Thread(target=sync_until, args=(file.fileno(), stop))
+            syncs.start()
+            test.run(["umount", "-il", mount.dir])
+            stop.set()
+            syncs.join()
+        sleeps = sleeps_until_its_end(test, holder)
+        test.require(sleeps < 100000, f"the holder has polled {sleeps} times")
+        test.await_true(lambda gone=mount: not gone.processes(), "the process ends")
+    clinic.delete("v")
+
+
 def a_stopped_mount_does_not_block_sync(test, clinic):
     clinic.create("v", "distribute 1")
     mount = moving.Mount(clinic.pool)
@@ -90,6 +128,7 @@ def a_stopped_mount_does_not_block_sync(test, clinic):
 def main(test):
     clinics.Clinic(test).run_cases([each_process_of_a_mount_is_reached,
                                     a_mount_that_has_left_its_path_syncs_by_the_clock,
+                                    an_unmount_ends_a_running_arming,
                                     a_stopped_mount_does_not_block_sync])
 
 

@@ -21,6 +21,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
@@ -39,7 +40,7 @@ enum {
     TREE_CLONE = 1, /* of open_tree(2), which glibc declares only since 2.36 */
     BELLS_MAX = 8,
     STACK_BYTES = 256 * 1024,
-    POLL_US = 20,
+    POLL_NS = 20000,
     POLLS_MAX = 200000,
 };
 
@@ -119,15 +120,27 @@ static int64_t cached_size(int fd)
     return (int64_t)st.stx_size;
 }
 
+/* Fails once the channel is closed. The mount then holds no request any more, so an arming would
+ * wait in vain, and keep the unmounted file system meanwhile. */
+static int poll_pause(unsigned *polls)
+{
+    struct pollfd channel = { .fd = CHANNEL, .events = POLLRDHUP };
+
+    if (++*polls >= POLLS_MAX)
+        return -ETIMEDOUT;
+    return ppoll(&channel, 1, &(struct timespec){ .tv_nsec = POLL_NS }, NULL) > 0 ? -EPIPE : 0;
+}
+
 static int cached_size_await(int fd, int64_t awaited)
 {
-    for (int i = 0; i < POLLS_MAX; i++) {
+    int ret = 0;
+
+    for (unsigned polls = 0; ret == 0; ret = poll_pause(&polls)) {
         const int64_t size = cached_size(fd);
         if (size < 0 || size == awaited)
             return (int)MIN(size, 0);
-        usleep(POLL_US);
     }
-    return -ETIMEDOUT;
+    return ret;
 }
 
 struct direct_write {
@@ -156,15 +169,15 @@ static int page_read_ahead(int fd, size_t index)
 static int residence_await(void *page, bool is_cached)
 {
     unsigned char state;
+    int ret = 0;
 
-    for (int i = 0; i < POLLS_MAX; i++) {
+    for (unsigned polls = 0; ret == 0; ret = poll_pause(&polls)) {
         if (mincore(page, 1, &state) < 0)
             return -errno;
         if ((state & 1) == is_cached)
             return 0;
-        usleep(POLL_US);
     }
-    return -ETIMEDOUT;
+    return ret;
 }
 
 /* Ends when the writer waits for page 1. The mapping must be gone before the inode is dirty. */
