@@ -37,6 +37,7 @@ struct call_later;
 struct call_mark;
 struct call_place;
 struct call_victim;
+struct call_write_step;
 struct lock_change;
 struct payload;
 
@@ -79,9 +80,10 @@ struct call {
     /* Collects how long cache leases cover the reply (fop/cache_lease.h), or NULL. A copy of the
      * call that outlives the operation must clear it. */
     struct cache_cover *cover;
-    /* On a brick, work for the operation's own worker (fop/call_mark.h, call_victim.h), or NULL. */
+    /* On a brick, work for the operation's own worker, or NULL. Each has a header of its name. */
     struct call_mark *mark;
     struct call_victim *victim;
+    struct call_write_step *write_step;
     /* Of reads and writes: flows get equal shares of a full link. 0: each file is a flow. */
     uint64_t flow;
     /* Of a WRITE, or NULL: the bricks that have its payload already (fop/bulk_payload.h). */
@@ -108,7 +110,7 @@ struct call_expiry {
 enum { /* no errnos, nor anything that a peer's errno can become */
     FOP_LATER = 4095,
     FOP_AGAIN = 4094, /* it waited, and an edit of the graph with it: graph_call asks again */
-    FOP_DECLINED = 4093, /* nothing has changed, because of call->mark or call->victim */
+    FOP_DECLINED = 4093, /* nothing has changed, because of the work for its worker */
 };
 struct call_later {
     /* Never waits. It may be called under call->cancel's guard. */

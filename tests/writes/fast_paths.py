@@ -49,6 +49,8 @@ def small_files_take_their_locks_along(test, pool):
         volume.await_healed()
         test.check(compounds(test, volume, kind) >= len(paths), f"each {kind} carries its lock")
     test.check(compounds(test, volume, "XATTROP") >= len(paths), "marks go with their unlocks")
+    test.check(brick_counter(test, volume, "carried_write_steps") >= len(paths),
+               "a new file's first write stores its checksums on its own worker")
     volume.stop()
 
 

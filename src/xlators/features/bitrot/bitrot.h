@@ -187,6 +187,10 @@ static inline bool file_is_all_mine(const struct file *file)
 typedef int file_fn(struct file *file, void *arg);
 /* Runs fn on a worker. */
 must_check int file_run(struct file *file, file_fn *fn, void *arg);
+/* The same on this worker, with a descriptor of the file. It may first read the state again. */
+must_check int file_run_on(struct file *file, int fd, bool loads, file_fn *fn, void *arg);
+/* Keeps its loaded state in memory, if that is cheap. */
+void file_retain(const struct file *file);
 /* Locks the whole file unless it is, reads its state again, and runs fn, which may be NULL. */
 must_check int file_work(struct file *file, file_fn *fn, void *arg);
 /* Locks the whole file if nobody uses it. Its state may not be loaded. */

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "fop/call_write_step.h"
 #include "fop/fop_codec.h"
 #include "fop/holes.h"
 #include "fop/open_flags.h"
@@ -52,6 +53,7 @@ struct change {
     bool has_put_sums;        /* `result` tells how that went */
     int result;
     uint64_t done; /* bytes that it has certainly changed */
+    struct call_write_step step;
 };
 
 /* --- before ----------------------------------------------------------------------------------- */
@@ -563,13 +565,72 @@ static void change_end(struct change *change, enum fop op, void *reply)
         closer_note_busy(file->bitrot, &file->inode->gfid);
 }
 
+/* It reads no data. -FOP_DECLINED: the change must begin again, as any other. */
+static int new_file_ready(struct file *file, void *arg)
+{
+    struct change *change = arg;
+    const struct watched *state = file->state;
+
+    if (state->has_anchor || state->has_foreign || state->size > 0)
+        return -FOP_DECLINED;
+    const int ret = change_ready(file, change);
+    if (ret == 0 && change->has_put_sums)
+        return change->result;
+    return ret == 0 && !state->has_anchor && is_ready(change) ? 0 : -FOP_DECLINED;
+}
+
+static int new_file_step(struct call_write_step *step, int fd)
+{
+    struct change *change = container_of(step, struct change, step);
+    const int ret = file_run_on(&change->file, fd, true, new_file_ready, change);
+
+    return ret < 0 && !change->has_put_sums ? -FOP_DECLINED : ret;
+}
+
+/* The first write through the descriptor that has created the file needs no worker of its own.
+ * Returns whether the change has ended. */
+static bool new_file_write(struct change *change, struct call *call, void *reply)
+{
+    struct file *file = &change->file;
+    struct bitrot *bitrot = file->bitrot;
+
+    if (!change->write || change->appends || change->extent.start > 0 ||
+        !(change->write->fd->flags & O_CREAT) || slot_get(&file->inode->slots, bitrot->xl) ||
+        !file_try_enter(file))
+        return false;
+    const enum scope scope = change->scope;
+    change->scope = SCOPE_FILE;
+    change->step.run = new_file_step;
+    call->write_step = &change->step;
+    file->state->changing++;
+    const int ret = fop_writev(first_child(bitrot->xl), call, change->write, reply);
+    call->write_step = NULL;
+    if (change->step.has_run)
+        census_note_change(bitrot->census, &file->inode->gfid, false);
+    if (ret != -FOP_DECLINED)
+        change->result = ret;
+    if (ret != -FOP_DECLINED && change->step.has_run) {
+        file_retain(file);
+        change_end(change, FOP_WRITEV, reply);
+    }
+    file->state->changing--;
+    if (ret != -FOP_DECLINED)
+        return true;
+    assert(!change->has_put_sums);
+    change->scope = scope;
+    file_leave(file);
+    return false;
+}
+
 static int change_run(struct change *change, struct call *call, enum fop op, const void *args,
                       void *reply)
 {
     struct file *file = &change->file;
     struct xlator *child = first_child(file->bitrot->xl);
-    int ret = change_enter(change) ?: change->has_put_sums ? 0 : change_plan(change);
 
+    if (new_file_write(change, call, reply))
+        return change->result;
+    int ret = change_enter(change) ?: change->has_put_sums ? 0 : change_plan(change);
     if (ret == -EAGAIN) {
         change->scope = SCOPE_FILE;
         ret = file_work(file, change_prepare, change) ?: change_plan(change);

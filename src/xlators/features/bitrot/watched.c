@@ -103,18 +103,25 @@ struct visit {
     int ret;
 };
 
+int file_run_on(struct file *file, int fd, bool loads, file_fn *fn, void *arg)
+{
+    file->fd = fd;
+    int ret = env_fstat(fd, &file->st);
+    if (ret == 0 && loads)
+        ret = state_load(file);
+    if (ret == 0 && fn)
+        ret = fn(file, arg);
+    file->fd = -1;
+    return ret;
+}
+
 static void visit_hop(void *arg)
 {
     struct visit *visit = arg;
     struct file *file = visit->file;
-    AUTO_FD fd = file->fd = handle_open(&file->bitrot->home, &file->inode->gfid, O_RDONLY);
+    AUTO_FD fd = handle_open(&file->bitrot->home, &file->inode->gfid, O_RDONLY);
 
-    visit->ret = fd < 0 ? fd : env_fstat(fd, &file->st);
-    if (visit->ret == 0 && visit->loads)
-        visit->ret = state_load(file);
-    if (visit->ret == 0 && visit->fn)
-        visit->ret = visit->fn(file, visit->arg);
-    file->fd = -1;
+    visit->ret = fd < 0 ? fd : file_run_on(file, fd, visit->loads, visit->fn, visit->arg);
 }
 
 static int file_visit(struct file *file, bool loads, file_fn *fn, void *arg)
@@ -133,15 +140,21 @@ int file_run(struct file *file, file_fn *fn, void *arg)
     return file_visit(file, false, fn, arg);
 }
 
+/* Its next use then needs no worker. One with a table would keep a descriptor. */
+void file_retain(const struct file *file)
+{
+    if (file->state->table < 0 && file->state->old.fd < 0)
+        inode_retain(file->inode);
+}
+
 int file_work(struct file *file, file_fn *fn, void *arg)
 {
     if (file->is_locked && !file_is_all_mine(file))
         file_unlock(file, false);
     const int ret = (file->is_locked ? 0 : file_lock(file, WHOLE_FILE))
                         ?: file_visit(file, true, fn, arg);
-    /* Its next use then needs no worker. One with a table would keep a descriptor. */
-    if (ret == 0 && file->state->table < 0 && file->state->old.fd < 0)
-        inode_retain(file->inode);
+    if (ret == 0)
+        file_retain(file);
     return ret;
 }
 

@@ -13,10 +13,12 @@
 #include "core/env_extents.h"
 #include "fop/bitrot.h"
 #include "fop/allocation.h"
+#include "fop/call_write_step.h"
 #include "fop/checksum.h"
 #include "fop/cluster_keys.h"
 #include "fop/glusterfs_writers.h"
 #include "fop/open_flags.h"
+#include "fop/same_as.h"
 #include "xlators/storage/posix/appends.h"
 #include "xlators/storage/posix/compat/hooks.h"
 #include "xlators/storage/posix/fdstate.h"
@@ -313,10 +315,45 @@ static bool room_make(struct posix *posix, uint64_t bytes)
     return quarantine_make_room(posix, bytes) || unlinked_make_room(posix);
 }
 
-static ssize_t write_bytes(struct posix *posix, const struct io *io, const struct writev_args *in)
+static bool is_plain_write(const struct io *io, const struct writev_args *in)
 {
+    return !io->is_direct && !((in->flags | io->flags) & (O_APPEND | O_DSYNC));
+}
+
+struct stepped_write {
+    struct posix *posix;
+    struct call_write_step *step;
+    const struct io *io;
+    const struct writev_args *in;
+    int step_ret;
+    ssize_t bytes;
+};
+
+static void stepped_write_hop(void *arg)
+{
+    struct stepped_write *write = arg;
+
+    assert(!write->step->has_run);
+    write->step->has_run = true;
+    write->step_ret = write->step->run(write->step, write->io->fd);
+    if (write->step_ret < 0)
+        return;
+    count_add(&write->posix->carried_write_steps, 1);
+    write->bytes = write_once(write->posix, write->io, write->in);
+}
+
+static ssize_t write_bytes(struct posix *posix, struct call_write_step *step, const struct io *io,
+                           const struct writev_args *in)
+{
+    struct stepped_write first = { .posix = posix, .step = step, .io = io, .in = in };
+
     quarantine_before_write(posix, in->payload.bytes);
-    ssize_t bytes = write_once(posix, io, in);
+    if (step)
+        hop(in->payload.bytes > SMALL_FILE_BYTES ? pool_data() : pool_small(), stepped_write_hop,
+            &first);
+    if (first.step_ret < 0)
+        return first.step_ret;
+    ssize_t bytes = step ? first.bytes : write_once(posix, io, in);
     if (bytes >= 0 && bytes < (ssize_t)in->payload.bytes && !(io->flags & O_APPEND) &&
         room_make(posix, in->payload.bytes))
         bytes = write_once(posix, io, in);
@@ -378,10 +415,9 @@ static int write_and_stat(struct posix *posix, struct call *call, const struct i
     const struct write_edges edges = write_edges_find(posix, io->node, &out->prestat, offset,
                                                       in->payload.bytes, &running);
     const uint64_t turn = fiber_turn();
-    const bool is_plain = !io->is_direct && !((in->flags | io->flags) & (O_APPEND | O_DSYNC));
-    ssize_t bytes = is_plain && sharing_replace_write(posix, call, io->fd, in)
+    ssize_t bytes = is_plain_write(io, in) && sharing_replace_write(posix, call, io->fd, in)
                         ? (ssize_t)in->payload.bytes
-                        : write_bytes(posix, io, in);
+                        : write_bytes(posix, call->write_step, io, in);
     if (bytes < 0)
         return (int)bytes;
     mdata_touch(posix, io->node, call, in->xdata, TIMES_CTIME | TIMES_MTIME);
@@ -702,7 +738,11 @@ int brick_writev(struct xlator *xl, struct call *call, const struct writev_args 
         return -EBADF;
     if (in->offset > INT64_MAX)
         return -EINVAL;
+    if (call->write_step &&
+        (!is_plain_write(&io, in) || same_as_get(in->xdata, &(struct same_as){ 0 })))
+        return -FOP_DECLINED;
     ret = write_in_turn(posix, call, &io, in, out);
+    assert(ret <= 0 || !call->write_step || call->write_step->has_run);
     if (needs_page_cache(&io, ret, in->offset, in->payload.bytes))
         ret = write_partial_sector(posix, call, in, out);
     if (ret > 0 && must_store_mtime(&io, in->fd, in->xdata))

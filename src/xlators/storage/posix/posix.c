@@ -410,6 +410,7 @@ static void posix_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "joined_writes", "%llu", (unsigned long long)posix->joined_writes);
     dump_value(dump, "shared_write_stats", "%llu", (unsigned long long)posix->shared_write_stats);
     dump_value(dump, "carried_marks", "%llu", (unsigned long long)posix->carried_marks);
+    dump_value(dump, "carried_write_steps", "%llu", (unsigned long long)posix->carried_write_steps);
     dump_value(dump, "disk_space_full", "%d", posix->is_full);
     dump_value(dump, "room_looks", "%llu", (unsigned long long)posix->room.looks);
     dump_value(dump, "is_down", "%d", posix->is_down);

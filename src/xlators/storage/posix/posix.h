@@ -150,7 +150,8 @@ struct posix {
     struct disk_watch disk_watch;
     struct sync_watch sync_watch;
     bool is_read_only;                   /* as the latest health check found */
-    _Atomic uint64_t fds_open, heals, purges, shared_write_stats, carried_marks;
+    _Atomic uint64_t fds_open, heals, purges, shared_write_stats, carried_marks,
+        carried_write_steps;
     _Atomic uint64_t parallel_sparse_writes, region_syncs, joined_writes;
     _Atomic uint64_t owner_changes; /* of the root, by brick-uid and brick-gid */
     _Atomic uint32_t worker_syncs;       /* FSYNCs that occupy a worker (data.c) */
