@@ -3,16 +3,18 @@
 """Compares this build with another on small and large files: speed, and the daemons' CPU time.
 
 BASE is a commit, which is built below this build's directory, or a directory that is built already.
-The builds take turns until the time is used, and each figure is the median of the rounds."""
+Both run side by side, and take turns at each row, because a machine's speed drifts. Each figure is
+the median of the rounds."""
 import argparse
 import collections
 import contextlib
+import copy
 import itertools
 import os
 import statistics
 import time
 from pathlib import Path
-from typing import Any, Iterator
+from typing import Any, Iterator, Sequence
 from unittest import mock
 
 import everyday_table
@@ -20,7 +22,8 @@ import small_files
 import systems
 from gluster_bench.target import Target
 
-import harness  # isort: skip (systems extends the path)
+import cluster  # isort: skip (systems extends the path)
+import harness  # isort: skip
 import shaping  # isort: skip
 
 SOURCE = Path(__file__).resolve().parent.parent
@@ -61,8 +64,9 @@ def streams(pool: Any, mounts: list[str]) -> Iterator[tuple[str, float, str]]:
     yield "write MiB", rate(256, "if=/dev/zero", f"of={mounts[0]}/large", "conv=fsync"), ""
     yield "read MiB", rate(256, f"if={mounts[1]}/large", "of=/dev/null"), ""
     shaping.limit(pool.servers, SHAPED_MBIT)
-    yield SHAPED_ROW, rate(64, "if=/dev/zero", f"of={mounts[2]}/shaped", "conv=fsync"), ""
+    shaped = rate(64, "if=/dev/zero", f"of={mounts[2]}/shaped", "conv=fsync")
     shaping.limit(pool.servers, None)
+    yield SHAPED_ROW, shaped, ""
 
 
 class Side:
@@ -71,18 +75,45 @@ class Side:
         self.rates: Samples = collections.defaultdict(list)
         self.cpu_ms: Samples = collections.defaultdict(list)
 
-    def measure(self, pool: Any, args: argparse.Namespace) -> None:
-        with mock.patch.dict(os.environ, MORTAR_BUILD=self.build), \
-                systems.mounted(pool, "mortar", args.volume,
-                                [pool.client, pool.client, pool[0]]) as mounts:
-            target = Target("mortar", mounts[0], "", other=mounts[1])
-            before_ns = everyday_table.cpu_time_ns().total()
-            for name, rate, _ in itertools.chain(small_files.measure(target, args.files),
-                                                 streams(pool, mounts)):
-                after_ns = everyday_table.cpu_time_ns().total()
-                self.rates[name].append(rate)
-                self.cpu_ms[name].append((after_ns - before_ns) / 1e6)
-                before_ns = after_ns
+    def start(self, pool: Any, stack: contextlib.ExitStack) -> Iterator[small_files.Row]:
+        """Returns the rows, each of which runs when it is fetched."""
+        args = pool.test.args
+        with mock.patch.dict(os.environ, MORTAR_BUILD=self.build):
+            mounts = stack.enter_context(systems.mounted(pool, "mortar", args.volume,
+                                                         [pool.client, pool.client, pool[0]]))
+        target = Target("mortar", mounts[0], "", other=mounts[1])
+        return itertools.chain(small_files.measure(target, args.files), streams(pool, mounts))
+
+    def measure_next(self, rows: Iterator[small_files.Row]) -> bool:
+        """Returns whether a row was left. The other side's daemons are idle meanwhile."""
+        before_ns = everyday_table.cpu_time_ns().total()
+        row = next(rows, None)
+        if row:
+            self.rates[row[0]].append(row[1])
+            self.cpu_ms[row[0]].append((everyday_table.cpu_time_ns().total() - before_ns) / 1e6)
+        return row is not None
+
+
+def new_pools(test: Any) -> tuple[Any, Any]:
+    """Two groups of servers on one network."""
+    first = systems.new_pool(test, [test.args.volume])
+    second = copy.copy(first)
+    second.servers = [cluster.Server(first, len(first.servers) + number + 1, "ours")
+                      for number in range(len(first.servers))]
+    return first, second
+
+
+def run_round(sides: Sequence[Side], pools: Sequence[Any]) -> None:
+    with contextlib.ExitStack() as stack:
+        turns = [(side, side.start(pool, stack)) for side, pool in zip(sides, pools)]
+        while all(side.measure_next(rows) for side, rows in turns):
+            pass
+
+
+def medians(this: list[float], base: list[float]) -> tuple[float, float, float]:
+    """Of each side, and of the rounds' ratios."""
+    return (statistics.median(this), statistics.median(base),
+            statistics.median(one / other for one, other in zip(this, base, strict=True)))
 
 
 def show(this: Side, base: Side) -> None:
@@ -90,12 +121,11 @@ def show(this: Side, base: Side) -> None:
     print(f"{'':20}" + f"{'this':>9}{'base':>9}{'ratio':>9}" * 2)
     speeds, costs = [], []
     for name in this.rates:
-        rate, base_rate, cpu, base_cpu = (statistics.median(samples[name]) for samples in (
-            this.rates, base.rates, this.cpu_ms, base.cpu_ms))
-        speeds.append(rate / base_rate)
-        costs.append(cpu / base_cpu)
-        print(f"{name:20}{rate:9.0f}{base_rate:9.0f}{speeds[-1]:9.2f}"
-              f"{cpu:9.0f}{base_cpu:9.0f}{costs[-1]:9.2f}")
+        speed = medians(this.rates[name], base.rates[name])
+        cost = medians(this.cpu_ms[name], base.cpu_ms[name])
+        speeds.append(speed[2])
+        costs.append(cost[2])
+        print(f"{name:20}" + ("{:9.0f}{:9.0f}{:9.2f}" * 2).format(*speed, *cost))
     print(f"{'mean, unshaped':20}{statistics.geometric_mean(speeds[:-1]):27.2f}"
           f"{statistics.geometric_mean(costs[:-1]):27.2f}", flush=True)
 
@@ -103,13 +133,13 @@ def show(this: Side, base: Side) -> None:
 def run(test: Any) -> None:
     args = test.args
     this, base = Side(harness.build_dir()), Side(base_build(test, args.base))
-    pool = systems.new_pool(test, [args.volume])
+    pools = new_pools(test)
     began, rounds = time.monotonic(), 0
-    with test.step("measure", args.seconds + systems.LIMIT_S), \
-            systems.hard_disks(pool) if args.hard_disks else contextlib.nullcontext():
+    with test.step("measure", args.seconds + systems.LIMIT_S), contextlib.ExitStack() as stack:
+        for pool in pools if args.hard_disks else ():
+            stack.enter_context(systems.hard_disks(pool))
         while rounds == 0 or (time.monotonic() - began) * (1 + 1 / rounds) < args.seconds:
-            for side in (this, base) if rounds % 2 else (base, this):
-                side.measure(pool, args)
+            run_round((this, base) if rounds % 2 else (base, this), pools)
             rounds += 1
             print(f"round {rounds} ends after {time.monotonic() - began:.0f} s", flush=True)
         show(this, base)
